@@ -48,11 +48,13 @@ by_members(const void *left, const void *right)
     return memcmp(a->members, b->members, sizeof(a->members));
 }
 
+/* Largest first, but sets that have lost all members last. */
 static int
 by_size(const void *left, const void *right)
 {
     const struct copyset *a = left, *b = right;
 
+    if ((a->count == 0) != (b->count == 0)) return a->count == 0 ? 1 : -1;
     if (a->size != b->size) return a->size > b->size ? -1 : 1;
     return by_members(a, b);
 }
@@ -93,7 +95,7 @@ read_ranges(struct search *search)
           by_length);
 }
 
-/* A set ends with its primary. */
+/* A set ends with its primary, unless moves must be direct. */
 static void
 find_old_sets(struct search *search)
 {
@@ -102,7 +104,8 @@ find_old_sets(struct search *search)
     uint32_t count = 0, kept = 0;
 
     for (uint32_t i = 0; i < search->range_count; i++) {
-        if (search->ranges[i].has_primary)
+        if (search->ranges[i].has_primary ||
+            search->request->aim == COPYSETS_DIRECT)
             old[count++] = search->ranges[i].owners;
     }
     qsort(old, count, sizeof(*old), by_members);
@@ -147,7 +150,7 @@ count_least_moves(const struct search *search)
     double all = (double)shares->copies * shares->slot_count;
     double lost = all, lacking = 0;
 
-    if (search->request->may_move_all) return all;
+    if (search->request->aim == COPYSETS_FEWEST) return all;
     for (uint32_t i = 0; i < shares->count; i++) {
         double owned = 0;
 
@@ -322,7 +325,10 @@ copysets_place(const struct copyset_request *request)
         find_old_sets(&search);
         index_ranges(&search);
         search.least_moves = count_least_moves(&search);
-        best = best_grouping(&search);
+        best =
+            request->aim == COPYSETS_DIRECT
+                ? grouping_direct(&search.shares, search.old, search.old_count)
+                : best_grouping(&search);
         (void)deal_slots(&search, &best, lists);
     }
     mem_free(best.sets);

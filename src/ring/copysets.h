@@ -13,6 +13,14 @@
 
 enum { COPYSETS_PER_NODE_MAX = 4 };
 
+enum copyset_aim {
+    COPYSETS_BALANCED,
+    COPYSETS_FEWEST, /* few sets matter more than moved data */
+    /* Copies go straight to the nodes that lack them, which needs little spare
+     * memory. This makes more sets, and does not balance the primaries. */
+    COPYSETS_DIRECT,
+};
+
 struct copyset_node {
     uint32_t number;
     uint64_t dc, rack;
@@ -26,7 +34,7 @@ struct copyset_request {
     const struct ring_replicas *replicas;
     uint64_t home_dc;              /* as in struct ring_set_rules */
     const struct ring_map *before; /* its target is the starting point */
-    bool may_move_all;             /* few sets matter more than moved data */
+    enum copyset_aim aim;
 };
 
 /* Return the owners of each slot, primary first; free them with mem_free(). The

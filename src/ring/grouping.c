@@ -30,6 +30,7 @@ struct group {
 
 struct tally {
     int32_t owned, led, quota; /* slots; `quota` is what `led` must become */
+    bool has_given;
 };
 
 struct attempt {
@@ -61,6 +62,14 @@ lead_load(const struct attempt *attempt, uint32_t node, uint32_t more)
 {
     return (attempt->nodes[node].led + (double)more) /
            fmax(attempt->shares->of[node].led, 1);
+}
+
+static uint32_t
+sets_left(const struct attempt *attempt, uint32_t used)
+{
+    uint32_t most = COPYSETS_PER_NODE_MAX * attempt->shares->count;
+
+    return most > used ? most - used : 0;
 }
 
 /* A random number from 0 to 1. */
@@ -376,9 +385,7 @@ price_of(const struct attempt *attempt, const struct exchange *exchange,
     if (exchange->slots == group->set.size ||
         (twin != NULL && !is_rival(group, twin)))
         return price;
-    return attempt->live < COPYSETS_PER_NODE_MAX * attempt->shares->count
-               ? price + 1
-               : HUGE_VAL;
+    return sets_left(attempt, attempt->live) > 0 ? price + 1 : HUGE_VAL;
 }
 
 /* Try the exchange for the whole group, and for the part that makes both loads
@@ -469,6 +476,85 @@ even_out(struct attempt *attempt)
     }
 }
 
+/* ---- direct moves ---- */
+
+/* Sets with vacancies are cut into pieces, so that many nodes share the fill.
+ */
+static void
+keep_in_pieces(struct attempt *attempt, const struct copyset *old,
+               uint32_t count)
+{
+    const struct shares *shares = attempt->shares;
+    uint64_t cuts = min_u64(2ULL * shares->count, sets_left(attempt, count));
+    uint32_t vacant = 0;
+
+    for (uint32_t i = 0; i < count; i++)
+        vacant += old[i].count < shares->copies ? old[i].size : 0;
+    for (const struct copyset *set = old; set < old + count; set++) {
+        uint32_t pieces = 1, left = set->size;
+
+        if (set->count < shares->copies)
+            pieces += (uint32_t)(cuts * set->size / max_u64(vacant, 1));
+        for (; left > 0; pieces--) {
+            struct group piece = {.set.size = (left + pieces - 1) / pieces};
+            uint32_t primary = set->count > 0
+                                   ? set->members[0]
+                                   : choose_follower(attempt, &piece);
+
+            resize(attempt, add_group(attempt, primary, set),
+                   (int32_t)piece.set.size);
+            left -= piece.set.size;
+        }
+    }
+}
+
+/* Find the fullest node above `load` that `node` can replace somewhere. */
+static struct exchange
+find_giver(struct attempt *attempt, uint32_t node, double load)
+{
+    struct exchange best = {.score = load};
+
+    for (uint32_t i = 0; i < attempt->count; i++) {
+        struct group *group = &attempt->groups[i];
+
+        for (uint32_t seat = 0; seat < group->set.count; seat++) {
+            load = load_of(attempt, group->set.members[seat]);
+            if (group->set.size > 0 && load > best.score &&
+                may_sit(attempt->shares, &group->set, seat, node))
+                best = (struct exchange){group, seat, node, 0, load};
+        }
+    }
+    return best;
+}
+
+static double
+surplus_of(const struct attempt *attempt, uint32_t node)
+{
+    return attempt->nodes[node].owned - attempt->shares->of[node].owned;
+}
+
+/* A node takes the givers' surplus, or more if the sets would not suffice. */
+static void
+take_directly(struct attempt *attempt, uint32_t node, uint32_t capacity)
+{
+    double above = load_of(attempt, node) < load_low ? 1 : load_high;
+
+    while (surplus_of(attempt, node) <= -1 && attempt->count < capacity) {
+        struct exchange next = find_giver(attempt, node, above);
+        double lack = -surplus_of(attempt, node), slots;
+        uint32_t giver;
+
+        if (next.group == NULL) return;
+        giver = next.group->set.members[next.seat];
+        slots = fmax(surplus_of(attempt, giver),
+                     lack / (1 + sets_left(attempt, attempt->live) / 2.0));
+        next.slots =
+            (uint32_t)fmin(next.group->set.size, fmin(lack, ceil(slots)));
+        attempt->nodes[giver].has_given = true;
+        apply(attempt, &next);
+    }
+}
+
 /* ---- the result ---- */
 
 /* The older twin's primary stays, unless the other is clearly less loaded. */
@@ -490,13 +576,15 @@ merge_twins(struct attempt *attempt)
     }
 }
 
+/* Frees the attempt. */
 static struct grouping
-result_of(const struct attempt *attempt)
+finish(struct attempt *attempt)
 {
     struct grouping result = {
         .sets = mem_must_array(NULL, attempt->live, sizeof(*result.sets)),
         .least_owned = 1};
 
+    merge_twins(attempt);
     for (uint32_t i = 0; i < attempt->count; i++) {
         if (attempt->groups[i].set.size > 0)
             result.sets[result.count++] = attempt->groups[i].set;
@@ -506,32 +594,52 @@ result_of(const struct attempt *attempt)
         result.least_owned = fmin(result.least_owned, load_of(attempt, i));
         result.most_led = fmax(result.most_led, lead_load(attempt, i, 0));
     }
+    mem_free(attempt->table);
+    mem_free(attempt->nodes);
+    mem_free(attempt->groups);
     return result;
+}
+
+static struct attempt
+begin(const struct shares *shares, uint32_t capacity, uint64_t seed)
+{
+    struct attempt attempt = {.shares = shares, .rng = {seed}};
+
+    while (attempt.mask < capacity)
+        attempt.mask = 2 * attempt.mask + 1;
+    attempt.table = mem_must_zero((attempt.mask + 1) * sizeof(*attempt.table));
+    attempt.nodes = mem_must_zero(shares->count * sizeof(*attempt.nodes));
+    attempt.groups = mem_must_array(NULL, capacity, sizeof(*attempt.groups));
+    return attempt;
 }
 
 struct grouping
 grouping_try(const struct grouping_start *start)
 {
-    uint32_t nodes = start->shares->count;
-    uint32_t capacity = (1 + EXCHANGES_PER_NODE) * nodes + start->extra_max;
-    struct attempt attempt = {.shares = start->shares, .rng = {start->seed}};
-    struct grouping result;
+    uint32_t capacity =
+        (1 + EXCHANGES_PER_NODE) * start->shares->count + start->extra_max;
+    struct attempt attempt = begin(start->shares, capacity, start->seed);
 
-    while (attempt.mask < capacity)
-        attempt.mask = 2 * attempt.mask + 1;
-    attempt.table = mem_must_zero((attempt.mask + 1) * sizeof(*attempt.table));
-    attempt.nodes = mem_must_zero(nodes * sizeof(*attempt.nodes));
-    attempt.groups = mem_must_array(NULL, capacity, sizeof(*attempt.groups));
     keep_old_sets(&attempt, start);
     set_quotas(&attempt);
     add_new_groups(&attempt);
     meet_quotas(&attempt);
     fill_vacancies(&attempt);
     even_out(&attempt);
-    merge_twins(&attempt);
-    result = result_of(&attempt);
-    mem_free(attempt.table);
-    mem_free(attempt.nodes);
-    mem_free(attempt.groups);
-    return result;
+    return finish(&attempt);
+}
+
+struct grouping
+grouping_direct(const struct shares *shares, const struct copyset *old,
+                uint32_t old_count)
+{
+    uint32_t capacity = EXCHANGES_PER_NODE * shares->count + old_count;
+    struct attempt attempt = begin(shares, capacity, 0);
+
+    keep_in_pieces(&attempt, old, old_count);
+    fill_vacancies(&attempt);
+    for (uint32_t i = 0; i < shares->count; i++) {
+        if (!attempt.nodes[i].has_given) take_directly(&attempt, i, capacity);
+    }
+    return finish(&attempt);
 }

@@ -28,6 +28,9 @@ struct grouping {
 };
 
 struct grouping grouping_try(const struct grouping_start *start);
+/* For COPYSETS_DIRECT. The old sets must cover all slots. */
+struct grouping grouping_direct(const struct shares *shares,
+                                const struct copyset *old, uint32_t old_count);
 
 static inline bool
 copyset_has(const struct copyset *set, uint32_t node)

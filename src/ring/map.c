@@ -149,8 +149,8 @@ count_lists(struct ring_map *map)
         count_list(map, &map->lists[map->of_slot[slot]], map->runs[slot]);
 }
 
-static void
-make_moving_list(const struct ring_list *current,
+void
+ring_list_toward(const struct ring_list *current,
                  const struct ring_list *target, struct ring_list *list)
 {
     uint32_t i;
@@ -227,7 +227,7 @@ fill_lists(struct ring_map *map, const struct ring_list *current)
             lists_equal(&current[slot], &current[slot - 1])) {
             map->of_slot[slot] = map->of_slot[slot - 1];
         } else if (current != NULL) {
-            make_moving_list(&current[slot], &map->lists[final], &list);
+            ring_list_toward(&current[slot], &map->lists[final], &list);
             map->of_slot[slot] = keep_list(map, &finder, &list);
         } else if (circle->joining_count > 0) {
             make_list(circle, slot, token, &target, &list);

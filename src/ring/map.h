@@ -171,6 +171,9 @@ uint32_t ring_map_pending(const struct ring_map *map, uint32_t number);
 uint32_t ring_map_copies(const struct ring_map *map);
 /* True of a member whose data centre is to have no copies. */
 bool ring_map_holds_none(const struct ring_map *map, uint32_t number);
+/* Make the list of a slot that is on its way from `current` to `target`. */
+void ring_list_toward(const struct ring_list *current,
+                      const struct ring_list *target, struct ring_list *list);
 /* True if both lists have the same set of owners, in whatever order. */
 bool ring_list_same_owners(const struct ring_list *a,
                            const struct ring_list *b);

@@ -28,6 +28,7 @@ struct planner {
     uint32_t vnodes;
     bool has_ranges;    /* few sets; `vnodes` does not apply */
     bool copies_tokens; /* from a replaced member or the prior placement */
+    bool moves_slots;   /* more than spares are concerned */
     bool removes_dead;
     bool discards_data; /* of a dead member that could still return */
     bool has_heir;      /* an empty node takes all of a dead member's slots */
@@ -123,6 +124,8 @@ add_named_nodes(struct planner *planner)
                           number, old.number);
         if (layout_find(planner->draft, number) == NULL)
             (void)layout_add(planner->draft, &view);
+        planner->moves_slots |=
+            layout_find(planner->draft, number)->target.token_count > 0;
     }
     return true;
 }
@@ -173,6 +176,7 @@ promote(struct planner *planner, struct layout_member *member)
     if (!can_receive(planner, member)) return false;
     if (member->target.token_count > 0)
         return refuse(planner, "node %u is not a spare", member->number);
+    planner->moves_slots = true;
     if (planner->has_ranges)
         ranges_admit(member);
     else
@@ -398,33 +402,6 @@ edit(struct planner *planner)
     return true;
 }
 
-/* Tokens that were copied stay as they are, if they still form ranges. */
-static void
-place_ranges(const struct planner *planner)
-{
-    struct layout *draft = planner->draft;
-    struct ring_map *before =
-        planner->copies_tokens
-            ? layout_map(draft)
-            : members_map(planner->members,
-                          members_shape(planner->members).replicas);
-    bool is_down[RING_NUMBERS] = {false};
-    struct ranges_input input = {.before = before,
-                                 .is_down = is_down,
-                                 .home_dc = planner->input->home_dc,
-                                 .may_move_all = planner->request->kind ==
-                                                 TOPOLOGY_REBALANCE};
-
-    for (uint32_t i = 0; i < draft->count; i++) {
-        uint32_t number = draft->members[i].number;
-
-        is_down[number] = !plan_is_up(planner->members, number);
-    }
-    if (!planner->copies_tokens || !ranges_are_intact(draft, before))
-        ranges_place(draft, &input);
-    ring_map_free(before);
-}
-
 /* ---- safety checks ---- */
 
 static uint32_t
@@ -601,6 +578,65 @@ edit_and_check(struct planner *planner)
     return true;
 }
 
+/* Add the pending owner and drop at most one, a removed member if possible. */
+static struct ring_list
+next_list(const struct layout *layout, const struct ring_list *now,
+          const struct ring_list *target)
+{
+    struct ring_list next = *now;
+    uint32_t surplus = now->count, i;
+
+    for (i = 0; i < now->count && now->count >= target->count; i++) {
+        if (ring_list_owns(target, now->owners[i])) continue;
+        surplus = i;
+        if (layout_is_removed(layout, now->owners[i])) break;
+    }
+    if (now->pending != RING_NOBODY) {
+        next.owners[surplus] = now->pending;
+        if (surplus == now->count) next.count++;
+    } else if (surplus < now->count) {
+        next.owners[surplus] = next.owners[--next.count];
+    }
+    return ring_list_same_owners(&next, target) ? *target : next;
+}
+
+/* Return the slot's owners and pending owner after so many steps. */
+static struct ring_list
+list_after(const struct layout *draft, const struct ring_map *map,
+           uint32_t slot, uint32_t steps)
+{
+    const struct ring_list *target = ring_map_target(map, slot);
+    struct ring_list list = *ring_map_list(map, slot);
+
+    for (; steps > 0; steps--) {
+        struct ring_list next = next_list(draft, &list, target);
+
+        ring_list_toward(&next, target, &list);
+    }
+    return list;
+}
+
+/* Find the most slots that each node holds at any step of the change. */
+static void
+find_peaks(const struct layout *draft, const struct ring_map *map,
+           uint16_t peaks[RING_NUMBERS])
+{
+    for (uint32_t step = 0; step < ring_map_copies(map); step++) {
+        uint16_t held[RING_NUMBERS] = {0};
+
+        for (uint32_t slot = 0, run; slot < draft->slot_count; slot += run) {
+            struct ring_list list = list_after(draft, map, slot, step);
+
+            run = ring_map_run(map, slot);
+            held[list.pending] += (uint16_t)run;
+            for (uint32_t i = 0; i < list.count; i++)
+                held[list.owners[i]] += (uint16_t)run;
+        }
+        for (uint32_t i = 0; i < RING_NUMBERS; i++)
+            peaks[i] = (uint16_t)max_u64(peaks[i], held[i]);
+    }
+}
+
 /* Return the mean size of one copy of a slot. */
 static double
 bytes_per_slot(const struct members *members, const struct ring_map *map)
@@ -623,17 +659,14 @@ bytes_per_slot(const struct members *members, const struct ring_map *map)
 
 static bool
 has_room(struct planner *planner, const struct ring_map *map,
-         const struct member_view *view, double slot_bytes)
+         const struct member_view *view, uint32_t slots, double slot_bytes)
 {
     const uint64_t *gauges = view->extras->gauges;
     const double megabyte = 1024 * 1024;
     double room = (double)gauges[GAUGE_DATA] + (double)gauges[GAUGE_FREE];
-    uint32_t slots = 0, slot;
 
     if (view->health != MEMBER_UP || !(gauges[GAUGE_FLAGS] & FLAG_NO_EVICTION))
         return true;
-    for (slot = 0; slot < ring_map_slot_count(map); slot++)
-        slots += ring_list_owns(ring_map_target(map, slot), view->number);
     if (slots <= ring_map_owned(map, view->number) ||
         slots * slot_bytes <= room)
         return true;
@@ -644,27 +677,63 @@ has_room(struct planner *planner, const struct ring_map *map,
                   view->number, slots * slot_bytes / megabyte, room / megabyte);
 }
 
+static bool
+all_have_room(struct planner *planner)
+{
+    struct ring_map *map = layout_map(planner->draft);
+    double slot_bytes = bytes_per_slot(planner->members, map);
+    uint16_t peaks[RING_NUMBERS] = {0};
+    struct member_view view;
+    bool fits = true;
+
+    find_peaks(planner->draft, map, peaks);
+    for (uint32_t i = 0; fits && members_at(planner->members, i, &view); i++)
+        fits = has_room(planner, map, &view, peaks[view.number], slot_bytes);
+    ring_map_free(map);
+    return fits;
+}
+
 /* Growing, cancelling and succeeding a dead member are never refused here. */
 static bool
 check_room(struct planner *planner)
 {
     enum topology_kind kind = planner->request->kind;
-    struct member_view view;
-    struct ring_map *map;
-    double slot_bytes;
-    bool fits = true;
-    uint32_t i;
 
-    if (planner->request->is_forced || planner->has_heir ||
-        kind == TOPOLOGY_CANCEL || kind == TOPOLOGY_JOIN ||
-        kind == TOPOLOGY_PROMOTE)
-        return true;
-    map = layout_map(planner->draft);
-    slot_bytes = bytes_per_slot(planner->members, map);
-    for (i = 0; fits && members_at(planner->members, i, &view); i++)
-        fits = has_room(planner, map, &view, slot_bytes);
-    ring_map_free(map);
-    return fits;
+    return planner->request->is_forced || planner->has_heir ||
+           kind == TOPOLOGY_CANCEL || kind == TOPOLOGY_JOIN ||
+           kind == TOPOLOGY_PROMOTE || all_have_room(planner);
+}
+
+/* Tokens that were copied stay as they are, if they still form ranges. */
+static void
+place_ranges(struct planner *planner)
+{
+    const struct members *members = planner->members;
+    struct layout *draft = planner->draft;
+    struct ring_map *before =
+        planner->copies_tokens
+            ? layout_map(draft)
+            : members_map(members, members_shape(members).replicas);
+    bool is_down[RING_NUMBERS] = {false};
+    struct ranges_input input = {before, is_down, planner->input->home_dc,
+                                 COPYSETS_BALANCED};
+
+    if (planner->request->kind == TOPOLOGY_REBALANCE)
+        input.aim = COPYSETS_FEWEST;
+    for (uint32_t i = 0; i < draft->count; i++) {
+        uint32_t number = draft->members[i].number;
+
+        is_down[number] = !plan_is_up(members, number);
+    }
+    if (planner->copies_tokens ? !ranges_are_intact(draft, before)
+                               : planner->moves_slots) {
+        ranges_place(draft, &input);
+        if (input.aim == COPYSETS_BALANCED && !all_have_room(planner)) {
+            input.aim = COPYSETS_DIRECT;
+            ranges_place(draft, &input);
+        }
+    }
+    ring_map_free(before);
 }
 
 /* Replicas hold only the hash of a data centre's name. */
@@ -730,6 +799,7 @@ plan_change(const struct members *members, const struct topology_input *input,
                               .input = input,
                               .request = request,
                               .vnodes = members_shape(members).vnodes,
+                              .moves_slots = request->node_count == 0,
                               .why = why};
 
     if (input->refusal == NULL) planner.draft = members_draft(members);
@@ -762,28 +832,6 @@ plan_change(const struct members *members, const struct topology_input *input,
 }
 
 /* ---- steps ---- */
-
-/* Add the pending owner and drop at most one, a removed member if possible. */
-static struct ring_list
-next_list(const struct layout *layout, const struct ring_list *now,
-          const struct ring_list *target)
-{
-    struct ring_list next = *now;
-    uint32_t surplus = now->count, i;
-
-    for (i = 0; i < now->count && now->count >= target->count; i++) {
-        if (ring_list_owns(target, now->owners[i])) continue;
-        surplus = i;
-        if (layout_is_removed(layout, now->owners[i])) break;
-    }
-    if (now->pending != RING_NOBODY) {
-        next.owners[surplus] = now->pending;
-        if (surplus == now->count) next.count++;
-    } else if (surplus < now->count) {
-        next.owners[surplus] = next.owners[--next.count];
-    }
-    return ring_list_same_owners(&next, target) ? *target : next;
-}
 
 static void
 finish(struct layout *layout)

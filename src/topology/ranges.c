@@ -1,7 +1,6 @@
 #include "topology/ranges.h"
 
 #include "base/memory.h"
-#include "ring/copysets.h"
 
 /* The capacity doubles whenever the count is a power of two. */
 static void
@@ -66,7 +65,7 @@ ranges_place(struct layout *draft, const struct ranges_input *input)
                                       .replicas = &draft->replicas,
                                       .home_dc = input->home_dc,
                                       .before = input->before,
-                                      .may_move_all = input->may_move_all};
+                                      .aim = input->aim};
     struct ring_list *lists;
 
     for (uint32_t i = 0; i < draft->count; i++) {

@@ -6,12 +6,13 @@
 #define TOPOLOGY_RANGES_H
 
 #include "member/layout.h"
+#include "ring/copysets.h"
 
 struct ranges_input {
     const struct ring_map *before; /* its target is the starting point */
     const bool *is_down;           /* by node number; NULL: all are up */
     uint64_t home_dc;
-    bool may_move_all;
+    enum copyset_aim aim;
 };
 
 /* Give a member without tokens a placeholder, so that it is placed next. */

@@ -179,14 +179,13 @@ record(struct ring *ring, uint32_t moves)
 
 /* Return the slot copies that move. */
 static uint32_t
-place(struct ring *ring, bool may_move_all)
+place(struct ring *ring, enum copyset_aim aim)
 {
     struct ring_map *before = ring->map;
     uint32_t moves = 0, blocked = 0;
 
-    ranges_place(ring->layout,
-                 &(struct ranges_input){before, ring->is_down,
-                                        ring->shape->home, may_move_all});
+    ranges_place(ring->layout, &(struct ranges_input){before, ring->is_down,
+                                                      ring->shape->home, aim});
     ring->map = layout_map(ring->layout);
     for (uint32_t slot = 0, run; slot < SLOT_COUNT; slot += run) {
         const struct ring_list *list = ring_map_target(ring->map, slot);
@@ -234,7 +233,7 @@ join(struct ring *ring)
     double moves;
 
     add_node(ring);
-    moves = place(ring, false);
+    moves = place(ring, COPYSETS_BALANCED);
     ring->joins.sum += moves / ring_map_owned(ring->map, ring->last_number);
     ring->joins.count++;
 }
@@ -252,7 +251,7 @@ leave(struct ring *ring)
     double least = ring_map_owned(ring->map, number);
 
     layout_remove(ring->layout, number);
-    ring->leaves.sum += place(ring, false) / least;
+    ring->leaves.sum += place(ring, COPYSETS_BALANCED) / least;
     ring->leaves.count++;
 }
 
@@ -263,7 +262,7 @@ start_ring(const struct shape *shape, uint32_t nodes, uint64_t seed)
 
     ring->shape = shape;
     ring->rng.state = seed;
-    ring->worst.emptiest = 1;
+    ring->worst.emptiest = ring->worst.busiest = 1;
     ring->layout = mem_must_zero(sizeof(*ring->layout));
     ring->layout->slot_count = SLOT_COUNT;
     ring->layout->replicas = (struct ring_replicas){
@@ -272,7 +271,7 @@ start_ring(const struct shape *shape, uint32_t nodes, uint64_t seed)
     ring->map = layout_map(ring->layout);
     while (ring->layout->count < nodes)
         add_node(ring);
-    (void)place(ring, false);
+    (void)place(ring, COPYSETS_BALANCED);
     return ring;
 }
 
@@ -304,7 +303,7 @@ keeps_its_limits(const struct shape *shape, struct history history)
         leave(ring);
         join(ring);
         random_member(ring)->target.weight = random_weight(ring);
-        if (shape->weight_max > 1) (void)place(ring, false);
+        if (shape->weight_max > 1) (void)place(ring, COPYSETS_BALANCED);
     }
     while (ring->layout->count > history.from)
         leave(ring);
@@ -340,12 +339,13 @@ equal_nodes_lead_one_set_each(uint32_t nodes)
 
         while (ring->layout->count < nodes)
             add_node(ring);
-        (void)place(ring, false);
+        (void)place(ring, COPYSETS_BALANCED);
         now = measure(ring);
         PLAIN_CHECK(&tally,
                     now.sets <= 1 && now.fullest < 1.01 && now.busiest < 1.01,
                     "%u nodes after %u", nodes, first);
-        PLAIN_CHECK(&tally, place(ring, true) == 0, "a needless rebalance");
+        PLAIN_CHECK(&tally, place(ring, COPYSETS_FEWEST) == 0,
+                    "a needless rebalance");
         end_ring(ring);
     }
 }
@@ -361,6 +361,69 @@ a_join_does_not_wait_for_a_node_that_is_down(void)
         PLAIN_CHECK(&tally, ring->worst.emptiest > 0.5, "%s", shapes[i].name);
         end_ring(ring);
     }
+}
+
+static void
+direct_moves_are_minimal(const struct shape *shape)
+{
+    struct ring *ring = start_ring(shape, 12, 1);
+    uint32_t least = ring_map_owned(ring->map, 5), moves;
+
+    layout_remove(ring->layout, 5);
+    moves = place(ring, COPYSETS_DIRECT);
+    add_node(ring);
+    moves += place(ring, COPYSETS_DIRECT);
+    least += ring_map_owned(ring->map, ring->last_number);
+    PLAIN_CHECK(&tally,
+                moves <= 1.05 * least && ring->worst.fullest < 1.15 &&
+                    ring->worst.sets <= 4,
+                "%u moves for %u, fullest %.2f", moves, least,
+                ring->worst.fullest);
+    (void)place(ring, COPYSETS_FEWEST);
+    PLAIN_CHECK(&tally, measure(ring).sets <= 2, "%s", shape->name);
+    end_ring(ring);
+}
+
+/* Extreme weights, few slots and any N must still give every slot its owners.
+ */
+static void
+odd_rings_get_all_copies(uint64_t seed)
+{
+    static const double weights[] = {0.01, 1, 1, 7, 1000};
+    struct ring *ring = start_ring(&shapes[seed % ARRAY_LEN(shapes)], 1, seed);
+    struct layout *layout = ring->layout;
+
+    layout->slot_count = 1U << rng_below(&ring->rng, 9);
+    layout->members[0].target.token_count = 1;
+    layout->members[0].target.led_count = 0;
+    for (uint32_t step = 0; step < 12; step++) {
+        struct ring_map *map = layout_map(layout);
+        uint32_t copies = 1 + (uint32_t)rng_below(&ring->rng, RING_OWNERS_MAX);
+
+        add_node(ring);
+        if (step % 4 == 3) layout_remove(layout, random_member(ring)->number);
+        random_member(ring)->target.weight =
+            weights[rng_below(&ring->rng, ARRAY_LEN(weights))];
+        layout->replicas.count = copies;
+        layout->replicas.dc_count = (uint32_t)rng_below(&ring->rng, 3);
+        ranges_place(layout, &(struct ranges_input){
+                                 map, NULL, rng_below(&ring->rng, 3),
+                                 (enum copyset_aim)rng_below(&ring->rng, 3)});
+        ring_map_free(map);
+        map = layout_map(layout);
+        PLAIN_CHECK(&tally, ranges_are_intact(layout, map), "seed %llu",
+                    (unsigned long long)seed);
+        ring_map_free(map);
+    }
+    end_ring(ring);
+}
+
+static void
+many_odd_rings_get_all_copies(void)
+{
+    for (uint64_t seed = 0; seed < (is_full_run() ? SCALED(100, 20) : 20);
+         seed++)
+        odd_rings_get_all_copies(seed);
 }
 
 int
@@ -388,5 +451,8 @@ main(int argc, char **argv)
     PLAIN_CASE(&tally, equal_nodes_lead_one_set_each(6));
     PLAIN_CASE(&tally, equal_nodes_lead_one_set_each(12));
     PLAIN_CASE(&tally, a_join_does_not_wait_for_a_node_that_is_down());
+    PLAIN_CASE(&tally, direct_moves_are_minimal(&shapes[0]));
+    PLAIN_CASE(&tally, direct_moves_are_minimal(&shapes[3]));
+    PLAIN_CASE(&tally, many_odd_rings_get_all_copies());
     return plain_end(&tally);
 }

@@ -337,17 +337,18 @@ run_seed(struct plain *tally, uint64_t seed, struct bank_config options,
     running_options = options.aims_at_commits ? " --commits 1" : "";
     plan(&world, &config, &ring);
     world.moves_slots = seed % 4 == 3;
-    if (seed >= DATACENTERS_FROM) add_datacenters(&world, &config, &ring);
+    if (seed % SIM_FEW_SETS >= DATACENTERS_FROM)
+        add_datacenters(&world, &config, &ring);
     if (world.has_logs) config.log = &log;
     world.sim = sim_new(&config);
-    if (seed >= DATACENTERS_FROM) /* W is not a majority */
+    if (seed % SIM_FEW_SETS >= DATACENTERS_FROM) /* W is not a majority */
         sim_set_setting(world.sim, SETTING_CONDITIONAL_WRITES, "safe");
     if (options.is_noisy) sim_be_noisy(world.sim);
     settle(&world, NULL);
     if (world.bank.db != 0 &&
         sim_call(world.sim, 0, "CONFIG SET pinned-databases 1")[0] != '+')
         verdict_add(&world.verdict, "the database was not pinned");
-    if (world.bank.nodes > 1 && seed < DATACENTERS_FROM)
+    if (world.bank.nodes > 1 && seed % SIM_FEW_SETS < DATACENTERS_FROM)
         world.bank.availability =
             availability_new(world.sim, world.bank.nodes, &world.verdict);
     if (world.verdict.count == 0) work(&world, totals);
@@ -401,7 +402,7 @@ main(int argc, char **argv)
         run_seed(&tally, running, options, &totals);
     }
     for (i = 0; argc == 1 && i < COMMIT_SEEDS; i++) {
-        running = seed + i;
+        running = seed + i + i % 2 * SIM_FEW_SETS;
         run_seed(&tally, running, (struct bank_config){.aims_at_commits = true},
                  &totals);
     }

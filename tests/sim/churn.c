@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "member/layout.h"
 #include "node/inside.h"
+#include "sim/inside.h"
 #include "topology/topology.h"
 
 #include <stdio.h>
@@ -44,7 +45,11 @@ churn_propose(struct churn *churn, bool *may_lose)
     request.weight = 0.5 * (double)(1 + rng_below(churn->dice, 4));
     request.replicas.count =
         churn->lowers_replicas && rng_below(churn->dice, 2) == 0 ? 2 : 3;
-    if (request.kind != TOPOLOGY_CANCEL && request.kind != TOPOLOGY_REPLICAS)
+    if (churn->sim->config.seed >= SIM_FEW_SETS &&
+        rng_below(churn->dice, 6) == 0)
+        request.kind = TOPOLOGY_REBALANCE;
+    else if (request.kind != TOPOLOGY_CANCEL &&
+             request.kind != TOPOLOGY_REPLICAS)
         loses = name_member(churn, node->ring->members, &request);
     if (request.kind == TOPOLOGY_REPLACE ||
         (request.kind == TOPOLOGY_LEAVE && rng_below(churn->dice, 3) == 0))

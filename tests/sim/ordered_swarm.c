@@ -272,7 +272,8 @@ main(int argc, char **argv)
     (void)signal(SIGABRT, on_signal);
     (void)signal(SIGSEGV, on_signal);
     for (uint64_t i = 0; i < count && tally.failed < failures; i++)
-        run_seed(&tally, seed + i, has_log, is_noisy, &totals);
+        run_seed(&tally, seed + i + (argc == 1 && i % 4 > 1 ? SIM_FEW_SETS : 0),
+                 has_log, is_noisy, &totals);
     printf(
         "%llu replies, %llu of them errors; the longest undisturbed pipeline "
         "took %lld ms\n",

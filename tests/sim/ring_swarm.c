@@ -214,6 +214,7 @@ main(int argc, char **argv)
         {NULL, SEVERAL_FROM, is_all ? SEVERAL_SEEDS : 0, 0},
         {NULL, PROBES_FROM, is_all ? PROBE_SEEDS : 0, 0},
         chosen,
+        {NULL, SIM_FEW_SETS, is_all ? CHURN_SEEDS / 2 : 0, TOPOLOGY},
         {NULL, seed + count, is_all ? QUORUM_SEEDS : 0, QUORUMS},
         {NULL, seed, is_all ? LOG_SEEDS : 0, LOG},
         {NULL, seed, is_all ? LEAN_SEEDS : 0, LEAN},

@@ -374,7 +374,8 @@ swarm_run_seed(uint64_t seed, const struct swarm_options *with, bool is_noisy,
     world->with = *with;
     dice->state = seed ^ 0x7069656365736f66;
     world->plan = plan_of(dice);
-    if (seed >= PROBES_FROM && world->plan.nodes == 3 && seed % 3 != 0)
+    if (seed % SIM_FEW_SETS >= PROBES_FROM && world->plan.nodes == 3 &&
+        seed % 3 != 0)
         world->plan.nodes = 5;
     if (with->types && world->plan.nodes == 3 && seed % 3 == 1)
         world->plan.nodes = 5;
@@ -395,9 +396,10 @@ swarm_run_seed(uint64_t seed, const struct swarm_options *with, bool is_noisy,
                                 !world->plan.has_jumps;
     if (with->logs) config.log = &log;
     world->is_noisy = is_noisy;
-    world->several = seed >= SEVERAL_FROM ? 4 : 0;
+    world->several = seed % SIM_FEW_SETS >= SEVERAL_FROM ? 4 : 0;
     world->may_lose = !world->plan.writes_alone && !world->plan.heals_itself;
     if (world->plan.writes_alone) ring.read_quorum = ring.write_quorum = 1;
+    if (with->churn && seed % 3 == 0) ring.vnodes = 8; /* until a rebalance */
     ring.lean_least = with->lean ? 1 : 0;
     ring.is_strict = world->plan.is_strict;
     ring.keeps_siblings = world->plan.keeps_siblings;
@@ -447,7 +449,7 @@ swarm_run_seed(uint64_t seed, const struct swarm_options *with, bool is_noisy,
                 availability_new(world->sim, config.nodes, &world->verdict);
         start_clients(world, config.workers);
         if (with->types) start_types(world, seed, &ring);
-        if (seed >= PROBES_FROM || with->hints)
+        if (seed % SIM_FEW_SETS >= PROBES_FROM || with->hints)
             start_probes(world, seed, &ring);
         run_faults(world, totals);
         (void)sim_run_for(world->sim, 2000);

@@ -42,4 +42,4 @@ sanitize_scripts += tests/process/ring_bus.py tests/process/hostile.py \
 	$(if $(filter 1,$(KULA_FULL)),tests/process/test_log.py \
 	    tests/process/test_save.py)
 
-check_long_scripts += tests/process/helm_long
+check_long_scripts += tests/process/helm_long tests/process/placement_long

@@ -116,7 +116,7 @@ def test_keys_whose_common_owner_is_down(start_ring):
     # Two keys with that node as their only common owner, and two with another.
     found = {}
     for number in range(10000):
-        keys = f"a:{number}", f"b:{number}"
+        keys = f"a:{number}", f"b:{number * number}"
         common = owners(keys[0]) & owners(keys[1])
         if lost in common and len(common) < 3:
             found[len(common)] = keys

@@ -167,19 +167,26 @@ impact_measure(const struct ring_map *map, const uint16_t *primaries,
 
     for (to = 1; to <= slots; to++) {
         const struct ring_list *list = ring_map_list(map, from);
+        uint32_t period =
+            quorums->holders > 0 && list->count > 0 ? list->count : 1;
 
         if (to < slots && ring_map_list(map, to) == list &&
             primaries[to] == primaries[from])
             continue;
-        scene.primary = scene.returning = 0;
-        for (uint32_t i = 0; i < list->count; i++) {
-            uint32_t owner = list->owners[i];
+        for (uint32_t slot = from; slot < to && slot < from + period; slot++) {
+            struct ring_list ranked = ring_map_holders(map, list, slot);
 
-            scene.primary |= (uint32_t)(owner == primaries[from]) << i;
-            scene.returning |= (uint32_t)(states[owner] == IMPACT_RETURNING)
-                               << i;
+            scene.primary = scene.returning = 0;
+            for (uint32_t i = 0; i < ranked.count; i++) {
+                uint32_t owner = ranked.owners[i];
+
+                scene.primary |= (uint32_t)(owner == primaries[from]) << i;
+                scene.returning |= (uint32_t)(states[owner] == IMPACT_RETURNING)
+                                   << i;
+            }
+            add_slots(&scene, &ranked, states,
+                      (to - slot + period - 1) / period, &impact, risks);
         }
-        add_slots(&scene, list, states, to - from, &impact, risks);
         from = to;
     }
     mem_free(risks);

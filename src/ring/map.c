@@ -342,6 +342,44 @@ ring_map_will_own(const struct ring_map *map, uint32_t slot, uint32_t number)
     return ring_list_owns(ring_map_target(map, slot), number);
 }
 
+static bool
+has_rack_of(const struct circle *circle, const struct ring_list *list,
+            uint32_t number)
+{
+    uint16_t index = circle_find(circle, number);
+
+    for (uint32_t i = 0; index != CIRCLE_NONE && i < list->count; i++) {
+        uint16_t other = circle_find(circle, list->owners[i]);
+
+        if (other != CIRCLE_NONE &&
+            circle->members[other].rack == circle->members[index].rack)
+            return true;
+    }
+    return false;
+}
+
+/* As in a walk, the first owner of each rack comes before the rest. */
+struct ring_list
+ring_map_holders(const struct ring_map *map, const struct ring_list *list,
+                 uint32_t slot)
+{
+    struct ring_list holders = {.pending = list->pending};
+    uint32_t end = list->count;
+
+    if (!ring_map_plans_primaries(map)) return *list;
+    for (uint32_t i = 0; i < list->count; i++) {
+        uint16_t number = list->owners[(slot + i) % list->count];
+
+        if (has_rack_of(&map->circle, &holders, number))
+            holders.owners[--end] = number;
+        else
+            holders.owners[holders.count++] = number;
+    }
+    holders.count = list->count;
+    holders.hash = hash_of(&holders);
+    return holders;
+}
+
 /* A walk for stand-ins: on the stack, as all workers share the map. */
 struct search {
     const struct circle *circle;

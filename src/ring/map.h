@@ -171,6 +171,11 @@ uint32_t ring_map_pending(const struct ring_map *map, uint32_t number);
 uint32_t ring_map_copies(const struct ring_map *map);
 /* True of a member whose data centre is to have no copies. */
 bool ring_map_holds_none(const struct ring_map *map, uint32_t number);
+/* Return a list of the slot in the order in which its owners keep values that
+ * have fewer copies. Few sets have few lists, so there the order varies by
+ * slot, with a period of the list's count. */
+struct ring_list ring_map_holders(const struct ring_map *map,
+                                  const struct ring_list *list, uint32_t slot);
 /* Make the list of a slot that is on its way from `current` to `target`. */
 void ring_list_toward(const struct ring_list *current,
                       const struct ring_list *target, struct ring_list *list);

@@ -256,14 +256,13 @@ add_members(struct lean *lean, struct query *query)
 static uint32_t
 choose_holder(struct lean *lean, const struct query *query)
 {
-    const struct ring_list *list =
-        ring_map_list(ring_view_map(lean->view), query->value.id.slot);
+    struct ring_list list = lean_holders(lean, query->value.id.slot, false);
     uint32_t copies = query->value.copies;
 
-    for (uint32_t rank = 0;
-         rank < list->count && (rank < copies || copies == 0); rank++) {
+    for (uint32_t rank = 0; rank < list.count && (rank < copies || copies == 0);
+         rank++) {
         for (uint32_t i = 0; i < query->node_count; i++) {
-            if (query->nodes[i] == list->owners[rank] &&
+            if (query->nodes[i] == list.owners[rank] &&
                 is_reachable(lean, query->nodes[i]))
                 return 1U << i;
         }
@@ -325,9 +324,8 @@ lean_exchange_fill(struct lean *lean, const struct lean_value *value)
 void
 lean_exchange_offer(struct lean *lean, const struct lean_value *value)
 {
-    const struct ring_map *map = ring_view_map(lean->view);
-    const struct ring_list *lists[] = {ring_map_list(map, value->id.slot),
-                                       ring_map_target(map, value->id.slot)};
+    const struct ring_list lists[] = {lean_holders(lean, value->id.slot, false),
+                                      lean_holders(lean, value->id.slot, true)};
     struct query *query;
 
     /* Half of the queries are left for fetches. */
@@ -336,14 +334,14 @@ lean_exchange_offer(struct lean *lean, const struct lean_value *value)
         find_query(lean, value->id) != NULL)
         return;
     for (uint32_t i = 0; i < ARRAY_LEN(lists); i++) {
-        for (uint32_t k = 0; k < min_u64(lists[i]->count, value->copies); k++) {
-            if (!is_reachable(lean, lists[i]->owners[k])) return;
+        for (uint32_t k = 0; k < min_u64(lists[i].count, value->copies); k++) {
+            if (!is_reachable(lean, lists[i].owners[k])) return;
         }
     }
     query = new_query(lean, value);
     for (uint32_t i = 0; i < ARRAY_LEN(lists); i++) {
-        for (uint32_t k = 0; k < min_u64(lists[i]->count, value->copies); k++)
-            add_node(lean, query, lists[i]->owners[k]);
+        for (uint32_t k = 0; k < min_u64(lists[i].count, value->copies); k++)
+            add_node(lean, query, lists[i].owners[k]);
     }
     ask(lean, query, OFFER, UINT32_MAX);
     if (query->node_count < value->copies ||

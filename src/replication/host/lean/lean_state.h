@@ -61,28 +61,36 @@ lean_settled_copy(const struct lean *lean, uint32_t slot)
                : NULL;
 }
 
+/* The slot's present or target owners, by rank. */
+static inline struct ring_list
+lean_holders(const struct lean *lean, uint32_t slot, bool is_target)
+{
+    const struct ring_map *map = ring_view_map(lean->view);
+
+    return ring_map_holders(
+        map, is_target ? ring_map_target(map, slot) : ring_map_list(map, slot),
+        slot);
+}
+
 /* Nodes agree on every rank in a slot if they agree on this. */
 static inline uint64_t
 lean_owner_lists(const struct lean *lean, uint32_t slot)
 {
-    const struct ring_map *map = ring_view_map(lean->view);
-
-    return (uint64_t)ring_map_list(map, slot)->hash << 32 |
-           ring_map_target(map, slot)->hash;
+    return (uint64_t)lean_holders(lean, slot, false).hash << 32 |
+           lean_holders(lean, slot, true).hash;
 }
 
 /* While owners change, the first ones of both lists keep a value. */
 static inline uint32_t
 lean_rank(const struct lean *lean, uint32_t slot, uint32_t node)
 {
-    const struct ring_map *map = ring_view_map(lean->view);
-    const struct ring_list *now = ring_map_list(map, slot);
-    const struct ring_list *target = ring_map_target(map, slot);
+    struct ring_list now = lean_holders(lean, slot, false);
+    struct ring_list target = lean_holders(lean, slot, true);
     uint32_t rank = 0;
 
     while (rank < RING_OWNERS_MAX &&
-           !(rank < now->count && now->owners[rank] == node) &&
-           !(rank < target->count && target->owners[rank] == node))
+           !(rank < now.count && now.owners[rank] == node) &&
+           !(rank < target.count && target.owners[rank] == node))
         rank++;
     return rank;
 }

@@ -114,6 +114,7 @@ is_repeat(const struct json_call *json, uint32_t at)
         bsearch(&key, json->paths.data, json->paths.used / sizeof(key),
                 sizeof(key), compare_paths);
 
+    ASSERT(use != NULL);
     if (use->is_printed) return true;
     use->is_printed = true;
     return false;

@@ -187,6 +187,25 @@ def test_aliases_get_their_own_names_and_keep_an_earlier_one(plane, tmp_path):
                                                    "shop-queue": "queue"}
 
 
+@pytest.mark.parametrize("old, values, policies", [
+    ("maxclients 99", {}, []),
+    ("maxmemory-policy allkeys-lru", {}, ["allkeys-lru"]),
+    ("maxclients 99", {"maxmemoryPolicy": "allkeys-lfu"}, ["allkeys-lfu"])],
+    ids=["none", "usual", "chosen"])
+def test_an_upgrade_keeps_the_eviction_policy(plane, request, old, values,
+                                              policies):
+    """The chart of 0.2 wrote no policy if `config` had none."""
+    name = f"policy-{request.node.callspec.id}"
+    plane.create_namespace(name)
+    plane.api("POST", f"/api/v1/namespaces/{name}/configmaps", {
+        "metadata": {"name": "kula"},
+        "data": {"kula.conf": f"port 6379\n{old}\n"}})
+    rendered = plane.run(
+        "helm", "template", "kula", CHART, "-n", name, "--dry-run=server",
+        "--is-upgrade", "-f", "-", input=json.dumps({**QUICK, **values}))
+    assert re.findall(r"maxmemory-policy (\S+)", rendered) == policies
+
+
 def test_users_cluster_port_policy_and_backup(release):
     api, base = release.kubelet.plane.api, release.kubelet.base
     api("POST", f"{base}/secrets", {

@@ -19,8 +19,9 @@ replicaCount: 3
 # Copies of each key. On a running ring, use `kula-ctl replicas` first.
 copies: 3
 
+# Empty means allkeys-lru for a new ring, and no change for an installed one.
 # Use noeviction for queues and locks.
-maxmemoryPolicy: allkeys-lru
+maxmemoryPolicy: ""
 # More lines of kula.conf. A change restarts the pods one at a time.
 config: ""
 

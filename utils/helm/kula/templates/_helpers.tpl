@@ -147,6 +147,19 @@ tolerations: {{ toJson . }}
 {{- end }}
 {{- end }}
 
+{{/*
+An installed ring keeps its line, or its lack of one. Otherwise an upgrade could
+start to evict its queues.
+*/}}
+{{- define "kula.policy" -}}
+{{- $live := lookup "v1" "ConfigMap" .Release.Namespace (include "kula.name" .) -}}
+{{- if and $live (not .Values.maxmemoryPolicy) -}}
+{{ dig "data" "kula.conf" "" $live | regexFind `(?im)^[ \t]*maxmemory-policy[ \t].*` | trim }}
+{{- else -}}
+maxmemory-policy {{ .Values.maxmemoryPolicy | default "allkeys-lru" }}
+{{- end -}}
+{{- end }}
+
 {{/* Nothing here may depend on the replica count: a change restarts the pods. */}}
 {{- define "kula.conf" -}}
 bind * -::*
@@ -180,9 +193,7 @@ cluster-client-port 7379
 {{- if .Values.auth.usersSecret }}
 aclfile /run/kula/users/users.acl
 {{- end }}
-{{- with .Values.maxmemoryPolicy }}
-maxmemory-policy {{ . }}
-{{- end }}
+{{ include "kula.policy" . }}
 planned-moves {{ .Values.plannedMoves | ternary "yes" "no" }}
 ring-name {{ include "kula.name" . }}
 ring-secret-file /run/kula/secret/ring-secret

@@ -17,6 +17,7 @@ from containers import running_engine
 from control_plane import ControlPlane
 from harness import TIMEOUT, TOP, pairs, wait_for
 from kubelet import HOSTS, Kubelet, passes
+from releases import LEVEL4, old_server
 from steady_load import SteadyLoad
 
 pytestmark = pytest.mark.full
@@ -235,6 +236,20 @@ def test_users_cluster_port_policy_and_backup(release):
     old, new, _ = sorted(volume.iterdir())
     assert old.name == "20020101T000000Z"
     assert b"saved" in (new / "backup.rdb").read_bytes()
+
+
+def test_a_pod_of_the_last_release_can_restart(release):
+    """It sees the new ConfigMap, but has its old image and environment."""
+    old = old_server(LEVEL4)
+    release.apply(replicaCount=1, copies=1)
+    pod, = release.wait_healthy(1)
+    assert pod.client().config_get("role-port") == {
+        "role-port": str(pod.engine.ports[9379])}
+    pod.env = {name: pod.env[name] for name in (
+        "POD_NAME", "HOST_NAME", "RACK_KIND", "REDISCLI_AUTH")}
+    pod.env["PATH"] = f"{old.parent}:{os.environ['PATH']}"
+    result = pod.run(*pod.command, "--check-config")
+    assert result.returncode == 0, result.stderr
 
 
 def test_the_replica_count_grows_and_shrinks_the_ring(release):

@@ -1,8 +1,13 @@
 #!/bin/sh
 # Start a pod's node in the data directory. Arguments go to kula-server.
+#
+# During an upgrade, a restarted container runs this with the image and the
+# environment of the last release.
 set -eu
 # shellcheck source=/dev/null
 . /etc/kula/api.sh
+# shellcheck source=/dev/null
+. /etc/kula/values.sh
 
 # The volume is from a node that left in a scale-down, or that the ring removed.
 # The marker goes last, so that an interrupted run is repeated.
@@ -32,7 +37,9 @@ seeds=$NODES_HOST:16379
 if [ "${POD_NAME##*-}" -ge "$FOUNDERS" ]; then
     seeds=$(seq -s ' ' -f "${POD_NAME%-*}-%g.$seeds" 0 $((FOUNDERS - 1)))
 fi
-echo "ring-seeds $seeds" >/run/kula/private/seeds.conf
+echo "ring-seeds $seeds" >/run/kula/private/pod.conf
+kula-server --version | grep -qF v=0.2. ||
+    echo "role-port $ROLE_PORT" >>/run/kula/private/pod.conf
 
 # Every byte of the password is escaped, so it can contain anything.
 (

@@ -184,7 +184,6 @@ protected-mode no
 {{- end }}
 {{- if .Values.sentinel.enabled }}
 sentinel-port 26379
-role-port 9379
 sentinel-master-names {{ join " " .Values.sentinel.masterNames }}
 {{- end }}
 {{- if (.Values.cluster).enabled }}
@@ -197,7 +196,7 @@ aclfile /run/kula/users/users.acl
 planned-moves {{ .Values.plannedMoves | ternary "yes" "no" }}
 ring-name {{ include "kula.name" . }}
 ring-secret-file /run/kula/secret/ring-secret
-include /run/kula/private/seeds.conf
+include /run/kula/private/pod.conf
 replicas {{ .Values.copies }}
 appendonly {{ .Values.persistence.enabled | ternary "yes" "no" }}
 {{- range $prefix, $policy := (.Values.eviction).prefixes }}

@@ -48,7 +48,7 @@ spec:
           command: [sh, /etc/kula/start.sh]
           args:
             - --announce-address
-            - $(POD_NAME).$(NODES_HOST)
+            - $(POD_NAME).{{ include "kula.nodesHost" . }}
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -56,8 +56,6 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: HOST_NAME
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
-            - {name: NODES_HOST, value: {{ include "kula.nodesHost" . }}}
-            - {name: FOUNDERS, value: {{ min .Values.copies 3 | quote }}}
             - {name: TMPDIR, value: /tmp}
             - {name: RACK_KIND, value: {{ .Values.rack }}}
             {{- include "kula.clientEnv" (list . "127.0.0.1") | nindent 12 }}

@@ -151,6 +151,11 @@ read_info(struct bytes text)
             section = add_section(info, bytes_of(line.data + 2, line.size - 2));
         } else if (line.size > 0 && section != NULL) {
             name = cut(&line, ':');
+            if (bytes_equal(name, BYTES_LIT("module"))) {
+                /* This field repeats, as "module:name=bf,...". */
+                (void)cut(&line, '=');
+                name = cut(&line, ',');
+            }
             put(section, name, info_value(line));
         }
     }

@@ -206,6 +206,11 @@ def test_beyond_loopback_needs_the_password(start_admin):
         "info"]["stats"]["acl_access_denied_auth"] == 20
 
 
+def test_info_has_every_module(start_admin):
+    modules = start_admin().api("info")["info"]["modules"]
+    assert modules["ReJSON"]["ver"] == modules["bf"]["ver"] == 20600
+
+
 def test_acl_rules_hold(start_admin):
     admin = start_admin("--admin-bind", "*")
     command, = code_blocks("monitoring.md", "Access", "")

@@ -142,6 +142,11 @@ def test_password_applies_to_the_ring(ring):
         for in_file, in_force in ("file", "two"), ("edited", "edited"):
             restart_with(in_file)
             assert valid(ring[2]) == [in_force]
+        for password in "one", "":
+            ring[0].call("CONFIG", "SET", "sentinel-requirepass", password)
+            wait_for(lambda: password in valid(ring[2]))
+        restart_with("file")
+        assert valid(ring[2]) == ["file"]
     finally:
         ring[2].call("CONFIG", "SET", "sentinel-requirepass", "")
     wait_for(lambda: all("" in valid(node) for node in ring))

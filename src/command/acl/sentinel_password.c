@@ -8,18 +8,21 @@
 
 enum { RECORD_BYTES_MAX = 256 * USER_HASH_BYTES };
 
-static void
+/* Return the time of the last CONFIG SET, or 0. */
+static uint64_t
 add_record(struct catalog *catalog, struct buf *hashes)
 {
     size_t count;
     struct catalog_record **list =
         catalog_list(catalog, CATALOG_SENTINEL_PASSWORD, &count);
+    uint64_t set_ms = count > 0 ? list[0]->version : 0;
 
     if (count > 0)
         buf_must_add(hashes, list[0]->value.data, list[0]->value.size);
     while (count > 0)
         catalog_release(list[--count]);
     mem_free(list);
+    return set_ms;
 }
 
 /* Return the offset of the password's hash, or SIZE_MAX. */
@@ -36,6 +39,14 @@ find(const struct buf *hashes, struct bytes password)
     return SIZE_MAX;
 }
 
+/* A removal replaces nothing, so a file can always close an open port. */
+static bool
+is_replaced(const struct buf *hashes, struct bytes password)
+{
+    return find(hashes, BYTES_LIT("")) != 0 &&
+           find(hashes, password) != SIZE_MAX;
+}
+
 static void
 add_hash(struct buf *hashes, struct bytes password)
 {
@@ -50,11 +61,12 @@ sentinel_password_is(const struct cmd_shared *shared, struct bytes text)
 {
     char *own = settings_text(shared->settings, SETTING_SENTINEL_REQUIREPASS);
     struct buf hashes = {0};
+    uint64_t set_ms = add_record(shared->users.catalog, &hashes);
     bool is_right;
 
-    add_record(shared->users.catalog, &hashes);
     if (hashes.used > 0 &&
-        (own[0] == '\0' || find(&hashes, bytes_str(own)) != SIZE_MAX))
+        (own[0] == '\0' || set_ms >= (uint64_t)shared->facts.start_wall_ms ||
+         is_replaced(&hashes, bytes_str(own))))
         is_right = find(&hashes, text) == 0;
     else
         is_right = settings_text_is(shared->settings,
@@ -73,7 +85,7 @@ sentinel_password_share(struct cmd_call *call, struct bytes old,
 
     if (!cmd_has_level(call->env->shared, FEATURE_LEVEL_5)) return;
     lock_take(&users->change_lock);
-    add_record(users->catalog, &known);
+    (void)add_record(users->catalog, &known);
     if (find(&known, old) == SIZE_MAX) add_hash(&known, old);
     if (find(&known, password) != 0) add_hash(&value, password);
     buf_must_add(&value, known.data, min_u64(known.used, RECORD_BYTES_MAX));

@@ -104,6 +104,8 @@ def test_refusals(start_node, tmp_path):
     assert "another backup" in fetch(node, file).stderr
     alone = start_node(server=shutil.copy(SERVER, tmp_path))
     assert "cannot run the kula-ctl" in fetch(alone, file).stderr
+    closed = start_node("--rename-command", "KULA.BACKUP", "")
+    assert "disabled" in fetch(closed, file).stderr
 
 
 @pytest.mark.sanitize

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "config/renames.h"
 #include "node/inside.h"
 #include "node/storage/backup_relay.h"
 
@@ -160,6 +161,7 @@ static void
 run_sync(struct cmd_call *call, bool is_psync)
 {
     const struct session *session = inside_session(call);
+    struct bytes backup = BYTES_LIT("kula.backup");
 
     if (session->is_replica || (is_psync && !session->wants_rdb_only)) {
         reply_errorf(call->reply,
@@ -173,6 +175,10 @@ run_sync(struct cmd_call *call, bool is_psync)
             "ERR a snapshot needs a connection that gets no other messages");
     } else if (!cmd_has_level(call->env->shared, FEATURE_LEVEL_5)) {
         reply_error(call->reply, CMD_LEVEL_ERROR);
+    } else if (session->renames != NULL &&
+               !renames_resolve(session->renames, &backup)) {
+        reply_error(call->reply,
+                    "ERR no snapshot: KULA.BACKUP is renamed or disabled");
     } else if (backup_admit(call)) {
         start(call, is_psync);
     }

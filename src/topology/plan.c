@@ -9,6 +9,7 @@
 #include "ring/majority.h"
 #include "topology/gauges.h"
 #include "topology/ranges.h"
+#include "topology/steps.h"
 #include "topology/tokens.h"
 #include "topology/vote.h"
 
@@ -578,65 +579,6 @@ edit_and_check(struct planner *planner)
     return true;
 }
 
-/* Add the pending owner and drop at most one, a removed member if possible. */
-static struct ring_list
-next_list(const struct layout *layout, const struct ring_list *now,
-          const struct ring_list *target)
-{
-    struct ring_list next = *now;
-    uint32_t surplus = now->count, i;
-
-    for (i = 0; i < now->count && now->count >= target->count; i++) {
-        if (ring_list_owns(target, now->owners[i])) continue;
-        surplus = i;
-        if (layout_is_removed(layout, now->owners[i])) break;
-    }
-    if (now->pending != RING_NOBODY) {
-        next.owners[surplus] = now->pending;
-        if (surplus == now->count) next.count++;
-    } else if (surplus < now->count) {
-        next.owners[surplus] = next.owners[--next.count];
-    }
-    return ring_list_same_owners(&next, target) ? *target : next;
-}
-
-/* Return the slot's owners and pending owner after so many steps. */
-static struct ring_list
-list_after(const struct layout *draft, const struct ring_map *map,
-           uint32_t slot, uint32_t steps)
-{
-    const struct ring_list *target = ring_map_target(map, slot);
-    struct ring_list list = *ring_map_list(map, slot);
-
-    for (; steps > 0; steps--) {
-        struct ring_list next = next_list(draft, &list, target);
-
-        ring_list_toward(&next, target, &list);
-    }
-    return list;
-}
-
-/* Find the most slots that each node holds at any step of the change. */
-static void
-find_peaks(const struct layout *draft, const struct ring_map *map,
-           uint16_t peaks[RING_NUMBERS])
-{
-    for (uint32_t step = 0; step < ring_map_copies(map); step++) {
-        uint16_t held[RING_NUMBERS] = {0};
-
-        for (uint32_t slot = 0, run; slot < draft->slot_count; slot += run) {
-            struct ring_list list = list_after(draft, map, slot, step);
-
-            run = ring_map_run(map, slot);
-            held[list.pending] += (uint16_t)run;
-            for (uint32_t i = 0; i < list.count; i++)
-                held[list.owners[i]] += (uint16_t)run;
-        }
-        for (uint32_t i = 0; i < RING_NUMBERS; i++)
-            peaks[i] = (uint16_t)max_u64(peaks[i], held[i]);
-    }
-}
-
 /* Return the mean size of one copy of a slot. */
 static double
 bytes_per_slot(const struct members *members, const struct ring_map *map)
@@ -686,7 +628,7 @@ all_have_room(struct planner *planner)
     struct member_view view;
     bool fits = true;
 
-    find_peaks(planner->draft, map, peaks);
+    steps_find_peaks(planner->draft, map, peaks);
     for (uint32_t i = 0; fits && members_at(planner->members, i, &view); i++)
         fits = has_room(planner, map, &view, peaks[view.number], slot_bytes);
     ring_map_free(map);
@@ -889,7 +831,7 @@ plan_step(const struct members *members, const uint8_t *progress)
         if (now->pending != RING_NOBODY && !plan_is_up(members, now->pending))
             is_ready = false;
         has_arrived &= ring_list_same_owners(now, ring_map_target(map, i));
-        next->current[i] = next_list(layout, now, ring_map_target(map, i));
+        next->current[i] = steps_next(layout, now, ring_map_target(map, i));
     }
     ring_map_free(map);
     for (i = 0; has_arrived && i < layout->count; i++) {

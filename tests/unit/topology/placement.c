@@ -12,6 +12,7 @@
 #include "support/plain.h"
 #include "support/scaled.h"
 #include "topology/ranges.h"
+#include "topology/steps.h"
 
 #include <math.h>
 
@@ -177,12 +178,61 @@ record(struct ring *ring, uint32_t moves)
         worst->busiest = fmax(worst->busiest, now.busiest);
 }
 
+struct spread {
+    uint32_t racks, in_dc[2]; /* of the owners that are not removed */
+};
+
+static struct spread
+spread_of(const struct ring *ring, const struct ring_list *list)
+{
+    struct spread spread = {0};
+
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct layout_member *owner =
+            layout_find(ring->layout, list->owners[i]);
+        bool is_first = owner != NULL;
+
+        for (uint32_t k = 0; k < i && is_first; k++) {
+            const struct layout_member *other =
+                layout_find(ring->layout, list->owners[k]);
+
+            is_first = other == NULL || other->dc != owner->dc ||
+                       other->rack != owner->rack;
+        }
+        spread.racks += is_first;
+        if (owner != NULL) spread.in_dc[owner->dc - 1]++;
+    }
+    return spread;
+}
+
+/* No step may spread a slot's copies less than both its start and its end. */
+static bool
+stays_spread(const struct ring *ring, struct ring_list list,
+             const struct ring_list *target)
+{
+    struct spread start = spread_of(ring, &list), end = spread_of(ring, target);
+
+    while (!ring_list_same_owners(&list, target)) {
+        struct ring_list moving;
+        struct spread now;
+
+        ring_list_toward(&list, target, &moving);
+        list = steps_next(ring->layout, &moving, target);
+        now = spread_of(ring, &list);
+        if (now.racks < min_u64(start.racks, end.racks) ||
+            now.in_dc[0] < min_u64(start.in_dc[0], end.in_dc[0]) ||
+            now.in_dc[1] < min_u64(start.in_dc[1], end.in_dc[1]))
+            return false;
+    }
+    return true;
+}
+
 /* Return the slot copies that move. */
 static uint32_t
 place(struct ring *ring, enum copyset_aim aim)
 {
     struct ring_map *before = ring->map;
-    uint32_t moves = 0, blocked = 0;
+    uint32_t moves = 0, blocked = 0, exposed = 0;
 
     ranges_place(ring->layout, &(struct ranges_input){before, ring->is_down,
                                                       ring->shape->home, aim});
@@ -192,6 +242,8 @@ place(struct ring *ring, enum copyset_aim aim)
 
         run = (uint32_t)min_u64(ring_map_run(before, slot),
                                 ring_map_run(ring->map, slot));
+        if (!stays_spread(ring, *ring_map_target(before, slot), list))
+            exposed += run;
         for (uint32_t i = 0; i < list->count; i++) {
             if (ring_map_will_own(before, slot, list->owners[i])) continue;
             moves += run;
@@ -201,6 +253,8 @@ place(struct ring *ring, enum copyset_aim aim)
     PLAIN_CHECK(&tally,
                 blocked == 0 && ranges_are_intact(ring->layout, ring->map),
                 "%s, %u nodes", ring->shape->name, ring->layout->count);
+    PLAIN_CHECK(&tally, exposed == 0, "%s, %u nodes: %u slots",
+                ring->shape->name, ring->layout->count, exposed);
     ring_map_free(before);
     record(ring, moves);
     return moves;

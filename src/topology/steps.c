@@ -1,0 +1,78 @@
+#include "topology/steps.h"
+
+/* The owner with the highest rank gives way to the pending one. A slot that
+ * changes several owners thus stays in as many racks and data centres. */
+static uint32_t
+leaving_rank(const struct layout *layout, uint32_t owner, uint32_t pending)
+{
+    const struct layout_member *old = layout_find(layout, owner);
+    const struct layout_member *next = layout_find(layout, pending);
+
+    if (old == NULL || next == NULL || old->dc != next->dc) return 0;
+    return old->rack == next->rack ? 2 : 1;
+}
+
+struct ring_list
+steps_next(const struct layout *layout, const struct ring_list *now,
+           const struct ring_list *target)
+{
+    struct ring_list next = *now;
+    uint32_t surplus = now->count, best = 0, i;
+
+    for (i = 0; i < now->count && now->count >= target->count; i++) {
+        uint32_t rank;
+
+        if (ring_list_owns(target, now->owners[i])) continue;
+        if (layout_is_removed(layout, now->owners[i])) {
+            surplus = i;
+            break;
+        }
+        rank = leaving_rank(layout, now->owners[i], now->pending);
+        if (rank < best) continue;
+        best = rank;
+        surplus = i;
+    }
+    if (now->pending != RING_NOBODY) {
+        next.owners[surplus] = now->pending;
+        if (surplus == now->count) next.count++;
+    } else if (surplus < now->count) {
+        next.owners[surplus] = next.owners[--next.count];
+    }
+    return ring_list_same_owners(&next, target) ? *target : next;
+}
+
+/* Return the slot's owners and pending owner after so many steps. */
+static struct ring_list
+list_after(const struct layout *draft, const struct ring_map *map,
+           uint32_t slot, uint32_t steps)
+{
+    const struct ring_list *target = ring_map_target(map, slot);
+    struct ring_list list = *ring_map_list(map, slot);
+
+    for (; steps > 0; steps--) {
+        struct ring_list next = steps_next(draft, &list, target);
+
+        ring_list_toward(&next, target, &list);
+    }
+    return list;
+}
+
+void
+steps_find_peaks(const struct layout *draft, const struct ring_map *map,
+                 uint16_t peaks[RING_NUMBERS])
+{
+    for (uint32_t step = 0; step < ring_map_copies(map); step++) {
+        uint16_t held[RING_NUMBERS] = {0};
+
+        for (uint32_t slot = 0, run; slot < draft->slot_count; slot += run) {
+            struct ring_list list = list_after(draft, map, slot, step);
+
+            run = ring_map_run(map, slot);
+            held[list.pending] += (uint16_t)run;
+            for (uint32_t i = 0; i < list.count; i++)
+                held[list.owners[i]] += (uint16_t)run;
+        }
+        for (uint32_t i = 0; i < RING_NUMBERS; i++)
+            peaks[i] = (uint16_t)max_u64(peaks[i], held[i]);
+    }
+}

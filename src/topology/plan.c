@@ -13,6 +13,7 @@
 #include "topology/tokens.h"
 #include "topology/vote.h"
 
+#include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -330,11 +331,23 @@ replicas_equal(const struct ring_replicas *a, const struct ring_replicas *b)
 }
 
 static bool
+has_broken_ranges(const struct layout *draft)
+{
+    struct ring_map *map = layout_map(draft);
+    bool is_broken = layout_has_ranges(draft) && !ranges_are_intact(draft, map);
+
+    ring_map_free(map);
+    return is_broken;
+}
+
+/* With few sets, a removal moves the others' tokens too. That is not undone. */
+static bool
 cancel(struct planner *planner)
 {
     const struct layout *layout = members_layout(planner->members);
     struct layout *draft = planner->draft;
     bool has_effect = !replicas_equal(&draft->replicas, &draft->prior_replicas);
+    bool moves_tokens = false;
     uint32_t i;
 
     if (layout == NULL || layout->current == NULL)
@@ -343,14 +356,17 @@ cancel(struct planner *planner)
     for (i = 0; i < draft->count; i++) {
         struct layout_member *member = &draft->members[i];
 
-        has_effect |= member->is_leaving ||
-                      !layout_share_equal(&member->target, &member->prior);
+        has_effect |=
+            member->is_leaving ||
+            islessgreater(member->target.weight, member->prior.weight) ||
+            (member->target.token_count > 0) != (member->prior.token_count > 0);
+        moves_tokens |= !layout_share_equal(&member->target, &member->prior);
         member->is_leaving = false;
         layout_share_copy(&member->target, &member->prior);
     }
     planner->has_ranges = layout_has_ranges(draft);
     planner->copies_tokens = true;
-    return has_effect ||
+    return has_effect || (moves_tokens && !has_broken_ranges(draft)) ||
            refuse(
                planner,
                "the ring is restoring its copies, which cannot be cancelled");

@@ -91,6 +91,18 @@ def test_a_conversion_can_be_cancelled(start_ring):
 
 
 @pytest.mark.full
+def test_a_removal_cannot_be_cancelled(start_ring):
+    ring = start_ring(5, "--io-threads", 1)
+    ring[0].client().mset({i: os.urandom(20_000) for i in range(500)})
+    assert ring[0].ctl("jobs", "throttle", "1kb").returncode == 0
+    lost_id = ring[4].id()
+    ring[4].kill()
+    wait_for(lambda: ring[0].ctl("remove", lost_id, "--yes").returncode == 0)
+    refusal = ring[0].ctl("jobs", "cancel", "--yes")
+    assert refusal.returncode == REFUSED and "restoring" in refusal.stderr
+
+
+@pytest.mark.full
 def test_a_nearly_full_ring_moves_copies_directly(start_ring):
     ring = start_ring(8, "--io-threads", 1, "--replicas", 2)
     ring[0].client().mset({i: os.urandom(4000) for i in range(12_000)})

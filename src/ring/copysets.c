@@ -31,7 +31,13 @@ struct search {
     double least_moves; /* slot copies that any placement must make */
 };
 
+/* The slots that a node gains and loses in a change's first step, and later. */
+struct flow {
+    uint32_t gained[2], lost[2];
+};
+
 struct deal {
+    struct flow *flows;      /* by node, unless it is NULL */
     struct ring_list *lists; /* receives the owners, unless it is NULL */
     uint32_t moves;          /* slot copies to be made */
     uint32_t blocked;        /* slots that a node that is down would receive */
@@ -187,6 +193,25 @@ is_blocked(const struct shares *shares, const struct range *range,
     return false;
 }
 
+/* A slot gains one owner in each step, its primary first. Where the order is
+ * open, gains count as early and losses as late. */
+static void
+count_flows(struct flow *flows, const struct copyset *from,
+            const struct copyset *to, uint32_t slots)
+{
+    bool gains_primary = !copyset_has(from, to->members[0]);
+    bool takes_steps = count_common(to, from) + 1 < to->count;
+
+    for (uint32_t i = 0; i < to->count; i++) {
+        if (!copyset_has(from, to->members[i]))
+            flows[to->members[i]].gained[i > 0 && gains_primary] += slots;
+    }
+    for (uint32_t i = 0; i < from->count; i++) {
+        if (!copyset_has(to, from->members[i]))
+            flows[from->members[i]].lost[takes_steps] += slots;
+    }
+}
+
 /* Give the set slots of the range, and deduct them from its size. Slots that
  * would wait for a node that is down stay where they are, if they can. */
 static void
@@ -203,6 +228,8 @@ give(const struct shares *shares, struct range *range, struct copyset *set,
         deal->blocked += slots;
         if (range->owners.count == set->count) owners = &range->owners;
     }
+    if (deal->flows != NULL)
+        count_flows(deal->flows, &range->owners, owners, slots);
     for (uint32_t i = 0; i < list.count; i++)
         list.owners[i] = (uint16_t)shares->of[owners->members[i]].node->number;
     for (uint32_t i = 0; deal->lists != NULL && i < slots; i++)
@@ -231,12 +258,11 @@ give_related(struct search *search, struct copyset *set, uint32_t common,
 
 static struct deal
 deal_slots(struct search *search, const struct grouping *grouping,
-           struct ring_list *lists)
+           struct deal deal)
 {
     size_t bytes = grouping->count * sizeof(*grouping->sets);
     struct copyset *sets = memcpy(mem_must(bytes), grouping->sets, bytes);
     struct range *range = search->ranges;
-    struct deal deal = {.lists = lists};
 
     for (uint32_t i = 0; i < search->range_count; i++)
         search->ranges[i].dealt = 0;
@@ -257,16 +283,40 @@ deal_slots(struct search *search, const struct grouping *grouping,
 
 /* ---- the search ---- */
 
+/* Return the most that a node holds during the change beyond what it holds
+ * before or after, in its shares. A full cache evicts that much. */
+static double
+overshoot_of(const struct search *search, const struct flow *flows)
+{
+    double most = 0;
+
+    for (uint32_t i = 0; i < search->shares.count; i++) {
+        double first = flows[i].gained[0];
+        double later = first - flows[i].lost[0] + flows[i].gained[1];
+        double excess = fmax(first, later) - fmax(0, later - flows[i].lost[1]);
+
+        most = fmax(most, excess / search->shares.of[i].owned);
+    }
+    return most;
+}
+
 /* The cost is in shares of the busiest node. It rises steeply near the limits
  * that the README promises. */
 static double
 cost_of(struct search *search, const struct grouping *grouping)
 {
-    struct deal deal = deal_slots(search, grouping, NULL);
+    struct flow *flows = mem_must_zero(search->shares.count * sizeof(*flows));
+    struct deal deal =
+        deal_slots(search, grouping, (struct deal){.flows = flows});
     double moves = deal.moves / search->least_moves;
+    double overshoot = search->request->aim == COPYSETS_FEWEST
+                           ? 0
+                           : overshoot_of(search, flows);
 
-    return grouping->most_owned + 50 * fmax(0, grouping->most_owned - 1.1) +
-           grouping->most_led - grouping->least_owned / 2 +
+    mem_free(flows);
+    return 0.4 * overshoot + grouping->most_owned +
+           50 * fmax(0, grouping->most_owned - 1.1) + grouping->most_led -
+           grouping->least_owned / 2 +
            0.4 * grouping->count / search->shares.count + 0.1 * moves +
            0.5 * fmax(0, moves - 1.9) + 10 * deal.blocked / search->least_moves;
 }
@@ -329,7 +379,7 @@ copysets_place(const struct copyset_request *request)
             request->aim == COPYSETS_DIRECT
                 ? grouping_direct(&search.shares, search.old, search.old_count)
                 : best_grouping(&search);
-        (void)deal_slots(&search, &best, lists);
+        (void)deal_slots(&search, &best, (struct deal){.lists = lists});
     }
     mem_free(best.sets);
     mem_free(search.ranges);

@@ -417,6 +417,36 @@ a_join_does_not_wait_for_a_node_that_is_down(void)
     }
 }
 
+/* Otherwise a full cache would evict keys because it gets another node. */
+static void
+equal_nodes_need_no_memory_for_a_join(void)
+{
+    struct ring *ring = start_ring(&shapes[1], 4, 1);
+    struct ring_list *current =
+        mem_must_array(NULL, SLOT_COUNT, sizeof(*current));
+
+    while (ring->layout->count < 16) {
+        uint16_t peaks[RING_NUMBERS] = {0};
+        struct layout draft;
+        struct ring_map *map;
+
+        for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+            current[slot] = *ring_map_target(ring->map, slot);
+        join(ring);
+        draft = *ring->layout;
+        draft.current = current;
+        map = layout_map(&draft);
+        steps_find_peaks(&draft, map, peaks);
+        for (uint32_t node = 1; node < ring->last_number; node++) {
+            PLAIN_CHECK(&tally, peaks[node] <= ring_map_owned(map, node),
+                        "node %u of %u", node, draft.count);
+        }
+        ring_map_free(map);
+    }
+    mem_free(current);
+    end_ring(ring);
+}
+
 static void
 direct_moves_are_minimal(const struct shape *shape)
 {
@@ -505,6 +535,7 @@ main(int argc, char **argv)
     PLAIN_CASE(&tally, equal_nodes_lead_one_set_each(6));
     PLAIN_CASE(&tally, equal_nodes_lead_one_set_each(12));
     PLAIN_CASE(&tally, a_join_does_not_wait_for_a_node_that_is_down());
+    PLAIN_CASE(&tally, equal_nodes_need_no_memory_for_a_join());
     PLAIN_CASE(&tally, direct_moves_are_minimal(&shapes[0]));
     PLAIN_CASE(&tally, direct_moves_are_minimal(&shapes[3]));
     PLAIN_CASE(&tally, many_odd_rings_get_all_copies());

@@ -87,6 +87,26 @@ has_live_quorums(const struct members *members, const struct layout *layout,
     return true;
 }
 
+static bool
+has_pending_owners(const struct ring_map *map)
+{
+    for (uint32_t slot = 0; slot < ring_map_slot_count(map);
+         slot += ring_map_run(map, slot)) {
+        if (ring_map_list(map, slot)->pending != RING_NOBODY) return true;
+    }
+    return false;
+}
+
+/* Nodes free the slots that they have lost only once the previous generation
+ * has ended. With few sets, they need that memory for the next fill. */
+static bool
+fills_too_early(const struct layout *layout, const struct ring_sets *sets,
+                const struct ring_map *map)
+{
+    return layout->sets_before != NULL && ring_map_plans_primaries(map) &&
+           has_pending_owners(map) && ring_sets_match(sets, map);
+}
+
 /* Return the layout with the next generation, or without the previous one. */
 static struct layout *
 advance_sets(const struct members *members, const struct topology_input *input,
@@ -97,7 +117,8 @@ advance_sets(const struct members *members, const struct topology_input *input,
         ring_sets_next(layout->sets, map, rules_of(input), layout->epoch + 1);
     struct layout *next;
 
-    if (sets != NULL && !has_live_quorums(members, layout, sets, true)) {
+    if (sets != NULL && (!has_live_quorums(members, layout, sets, true) ||
+                         fills_too_early(layout, sets, map))) {
         ring_sets_free(sets);
         sets = NULL;
     }
@@ -111,16 +132,6 @@ advance_sets(const struct members *members, const struct topology_input *input,
         next->sets = sets;
     }
     return next;
-}
-
-static bool
-has_pending_owners(const struct ring_map *map)
-{
-    for (uint32_t slot = 0; slot < ring_map_slot_count(map);
-         slot += ring_map_run(map, slot)) {
-        if (ring_map_list(map, slot)->pending != RING_NOBODY) return true;
-    }
-    return false;
 }
 
 struct layout *

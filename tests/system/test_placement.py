@@ -103,6 +103,25 @@ def test_a_removal_cannot_be_cancelled(start_ring):
 
 
 @pytest.mark.full
+def test_a_join_takes_no_memory_from_the_old_nodes(start_ring):
+    def data_bytes():
+        return [node.info("memory")["used_memory_dataset"] for node in ring[:6]]
+
+    def has_joined():
+        growth = [now / old for now, old in zip(data_bytes(), before)]
+        assert max(growth) < 1.05
+        return max(growth) < 0.95 and ring[6].info("ring")["replica_sets"] == 3
+
+    ring = start_ring(6, "--io-threads", 1)
+    client = ring[0].client()
+    client.mset({i: os.urandom(2000) for i in range(8000)})
+    assert client.wait(2, 0) == 2
+    before = data_bytes()
+    ring.add()[0].start()
+    wait_for(has_joined, "the join")
+
+
+@pytest.mark.full
 def test_a_nearly_full_ring_moves_copies_directly(start_ring):
     ring = start_ring(8, "--io-threads", 1, "--replicas", 2)
     ring[0].client().mset({i: os.urandom(4000) for i in range(12_000)})

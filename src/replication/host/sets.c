@@ -349,6 +349,14 @@ is_superfluous(const struct sets *sets, const struct set_view *view,
     return view->established_ms != 0;
 }
 
+static bool
+is_dropping_strays(struct sets *sets)
+{
+    return sets->status.has_strays && sets->present.table != NULL &&
+           sets->before.table == NULL &&
+           delivery_is_clean(&sets->sloppy.keys, sets->stray_slot);
+}
+
 static void
 update_status(struct sets *sets, const struct ring_map *map)
 {
@@ -385,7 +393,9 @@ update_status(struct sets *sets, const struct ring_map *map)
     sets->status.unfilled = unfilled;
     sets->status.doubted = doubted;
     sets->status.unsettled = unsettled;
-    sets->status.map_epoch = ring_map_epoch(map);
+    /* With few sets, the next fill needs the memory of the lost slots. */
+    if (!ring_map_plans_primaries(map) || !is_dropping_strays(sets))
+        sets->status.map_epoch = ring_map_epoch(map);
     sets->status.backlog_bytes = backlog_bytes;
 }
 

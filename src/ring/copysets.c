@@ -335,6 +335,16 @@ extra_sets(const struct search *search, uint32_t try)
     return most;
 }
 
+/* The largest old sets may fit no even grouping, so some tries of a rebalance
+ * keep only a few of them. */
+static uint32_t
+old_sets(const struct search *search, uint32_t try)
+{
+    if (search->request->aim != COPYSETS_FEWEST || try % 4 != 2)
+        return search->old_count;
+    return (uint32_t)min_u64(search->old_count, try / 4 % search->shares.count);
+}
+
 static struct grouping
 best_grouping(struct search *search)
 {
@@ -346,7 +356,7 @@ best_grouping(struct search *search)
 
     for (uint32_t i = 0; i < tries; i++) {
         struct grouping next = grouping_try(&(struct grouping_start){
-            &search->shares, search->old, search->old_count,
+            &search->shares, search->old, old_sets(search, i),
             extra_sets(search, i), (uint64_t)search->range_count << 32 | i});
         double cost = cost_of(search, &next);
 

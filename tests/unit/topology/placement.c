@@ -405,6 +405,34 @@ equal_nodes_lead_one_set_each(uint32_t nodes)
 }
 
 static void
+scattered_tokens_become_one_set_each(uint64_t seed)
+{
+    struct ring *ring = start_ring(&shapes[1], 5, seed);
+    struct figures now;
+
+    FOR_NODES(member, ring) {
+        struct layout_share *share = &member->target;
+
+        share->led_count = share->token_count = 0;
+        share->tokens =
+            mem_must_array(share->tokens, SLOT_COUNT, sizeof(*share->tokens));
+    }
+    for (uint64_t slot = 0; slot < SLOT_COUNT;
+         slot += 1 + rng_below(&ring->rng, 100)) {
+        struct layout_share *share = &random_member(ring)->target;
+
+        share->tokens[share->token_count++] = (uint16_t)slot;
+    }
+    ring_map_free(ring->map);
+    ring->map = layout_map(ring->layout);
+    (void)place(ring, COPYSETS_FEWEST);
+    now = measure(ring);
+    PLAIN_CHECK(&tally, now.sets <= 1 && now.busiest < 1.01, "seed %llu",
+                (unsigned long long)seed);
+    end_ring(ring);
+}
+
+static void
 a_join_does_not_wait_for_a_node_that_is_down(void)
 {
     for (uint32_t i = 0; i < ARRAY_LEN(shapes); i++) {
@@ -534,6 +562,8 @@ main(int argc, char **argv)
     PLAIN_CASE(&tally, equal_nodes_lead_one_set_each(4));
     PLAIN_CASE(&tally, equal_nodes_lead_one_set_each(6));
     PLAIN_CASE(&tally, equal_nodes_lead_one_set_each(12));
+    PLAIN_CASE(&tally, scattered_tokens_become_one_set_each(2));
+    PLAIN_CASE(&tally, scattered_tokens_become_one_set_each(10));
     PLAIN_CASE(&tally, a_join_does_not_wait_for_a_node_that_is_down());
     PLAIN_CASE(&tally, equal_nodes_need_no_memory_for_a_join());
     PLAIN_CASE(&tally, direct_moves_are_minimal(&shapes[0]));

@@ -206,7 +206,10 @@ update_primary(struct sets *sets, struct set_view *view)
     } else if (sets->sloppy.limits.is_sloppy && !view->is_blind) {
         shown = view->acting;
     }
-    if (local != NULL && local_set_drops_alone(local)) shown |= SLOT_IS_FORKED;
+    if (local != NULL &&
+        (local_set_drops_alone(local) ||
+         (local->acting_term != 0 && rset_outage(local->log).may_append)))
+        shown |= SLOT_IS_FORKED;
     has_changed = view->primary != known || view->published != shown;
     view->published = (uint16_t)shown;
     return has_changed;

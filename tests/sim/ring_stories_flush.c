@@ -27,12 +27,12 @@ enum fault {
     FAULTS,
 };
 
-enum role { READER, WRITER, PAIR_WRITER, ROLES };
+enum { READER, WRITER, PAIR_WRITER, ROLES };
 
 struct user {
     struct scene *scene;
     struct sim_conn *conn;
-    enum role role;
+    uint32_t role;
     struct buf in;
     bool is_after; /* its request began after the flush was seen */
     uint32_t write;

@@ -111,13 +111,21 @@ find_rule(const struct policy_rules *rules, uint32_t db, struct bytes name)
 }
 
 static uint32_t
-policies_in(const struct policy_rules *rules)
+prefix_policies(const struct policy_rules *rules)
 {
     uint32_t bits = 0;
 
-    if (rules == NULL) return 0;
-    for (uint32_t i = 0; i < rules->prefix_count; i++)
+    for (uint32_t i = 0; rules != NULL && i < rules->prefix_count; i++)
         bits |= 1u << rules->prefixes[i].rule.policy;
+    return bits;
+}
+
+static uint32_t
+policies_in(const struct policy_rules *rules)
+{
+    uint32_t bits = prefix_policies(rules);
+
+    if (rules == NULL) return 0;
     for (uint32_t db = 0; db < STORE_DBS; db++) {
         if (rules->databases[db].is_set)
             bits |= 1u << rules->databases[db].policy;
@@ -225,6 +233,25 @@ policy_evicts_all(const struct store *store)
     uint32_t bits = store->policies.in_rules | 1u << store->policies.fallback;
 
     return (bits & ALLKEYS_POLICIES) == bits;
+}
+
+bool
+policy_evicts_database(const struct store *store, uint32_t db)
+{
+    uint32_t bits = prefix_policies(store->policies.rules);
+
+    return (bits & ALLKEYS_POLICIES) == bits &&
+           policy_may_evict(store, db, BYTES_LIT(""), false);
+}
+
+bool
+policy_evicts_a_database(const struct store *store)
+{
+    for (uint32_t db = 0; db < STORE_DBS; db++) {
+        if (policy_may_evict(store, db, BYTES_LIT(""), false))
+            return policy_evicts_database(store, db);
+    }
+    return false;
 }
 
 bool

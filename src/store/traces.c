@@ -1,23 +1,23 @@
 #include "store/traces.h"
 
 #include "store/causality.h"
+#include "store/collection_entry.h"
 #include "store/lookup.h"
+#include "store/policy.h"
+#include "types/overlay.h"
 
 enum { LISTED = 128 };
 
-/* The tombstone directly follows the write, so that any later one wins. It
+/* The tombstone directly follows `newest`, so that any later write wins. It
  * keeps a counter's expiry for the increments that another node adds. */
-void
-traces_add(struct store *store, uint32_t slot, uint64_t hash,
-           struct stamp since, struct buf *cells)
+static void
+add_tombstone(struct store *store, struct found found, struct stamp newest,
+              struct buf *cells)
 {
-    struct found found = lookup_by_hash(store, slot, hash);
     const struct object *object = place_object(found.place);
-    struct stamp newest = object_newest(object);
     struct record record;
     struct tail seen;
 
-    if (!traces_is_needed(newest, since)) return;
     record_begin(&record, RECORD_TOMBSTONE, object_db(object),
                  object_key(object),
                  stamp_marked(stamp_next(newest, 0, store->node), true));
@@ -30,6 +30,17 @@ traces_add(struct store *store, uint32_t slot, uint64_t hash,
     }
     store_note_stamp(store, record.stamp);
     cell_write(cells, record.stamp, &record);
+}
+
+void
+traces_add(struct store *store, uint32_t slot, uint64_t hash,
+           struct stamp since, struct buf *cells)
+{
+    struct found found = lookup_by_hash(store, slot, hash);
+    struct stamp newest = object_newest(place_object(found.place));
+
+    if (traces_is_needed(newest, since))
+        add_tombstone(store, found, newest, cells);
 }
 
 void
@@ -48,8 +59,8 @@ traces_store(struct store *store, struct buf *cells, int64_t wall_ms)
 
 /* Entries are listed by hash, so the first ones are a random sample. */
 bool
-traces_find_floor(struct store *store, uint32_t slot, struct stamp since,
-                  uint64_t kept, struct record *floor)
+traces_find_floor(struct store *store, const struct store *keys, uint32_t slot,
+                  struct stamp since, uint64_t kept, struct record *floor)
 {
     struct store_entry entries[LISTED], sample[15];
     uint64_t next = 0, total = 0;
@@ -64,6 +75,8 @@ traces_find_floor(struct store *store, uint32_t slot, struct stamp since,
 
             if (!entries[i].is_tombstone ||
                 !traces_is_needed(entries[i].newest, since) ||
+                !store_head_of(store, slot, entries[i].hash, 0, floor) ||
+                !policy_evicts_database(keys, floor->db) ||
                 total++ >= ARRAY_LEN(sample))
                 continue;
             for (;
@@ -77,10 +90,73 @@ traces_find_floor(struct store *store, uint32_t slot, struct stamp since,
     if (total <= kept ||
         !store_head_of(store, slot, sample[(size - 1) / 2].hash, 0, floor))
         return false;
-    record_begin(floor, RECORD_FLOOR, floor->db, bytes_of(NULL, 0),
-                 sample[(size - 1) / 2].newest);
+    record_begin(
+        floor, RECORD_FLOOR, floor->db, bytes_of(NULL, 0),
+        stamp_marked(stamp_next(sample[(size - 1) / 2].newest, 0, 0), true));
     floor->slot = slot;
+    store_note_stamp(store, floor->stamp);
     return true;
+}
+
+/* Return true if the floor takes some elements, or the expiry, of a newer key.
+ */
+static bool
+is_torn_by(const struct object *object, struct stamp floor)
+{
+    struct collection *whole, rest;
+    bool is_torn;
+
+    if (!object_is_indirect(object)) return false;
+    whole = object_indirect(object).collection;
+    layout_share(&rest, whole);
+    is_torn = overlay_clear(&rest, floor) &&
+              (rest.elements.count != whole->elements.count ||
+               rest.expire_ms != whole->expire_ms);
+    layout_deinit(&rest);
+    return is_torn;
+}
+
+static void
+evict_before_floor(struct store *store, const struct record *floor,
+                   uint64_t hash, struct buf *cells)
+{
+    struct found found = lookup_by_hash(store, floor->slot, hash);
+    const struct object *object = place_object(found.place);
+    struct stamp newest = object_newest(object);
+
+    if (object_db(object) != floor->db ||
+        lookup_is_stray(store, floor->slot, object) ||
+        !policy_may_evict(store, floor->db, object_key(object),
+                          place_has_expiry(found.place)))
+        return;
+    if (newest.bits <= floor->stamp.bits) {
+        add_tombstone(store, found, floor->stamp, cells);
+    } else if (is_torn_by(object, floor->stamp)) {
+        add_tombstone(store, found, newest, cells);
+    }
+}
+
+bool
+traces_admit_floor(struct store *store, const struct record *floor,
+                   struct buf *cells)
+{
+    bool is_admitted = policy_evicts_database(store, floor->db);
+    struct store_entry entries[LISTED];
+    uint64_t next = 0;
+
+    if (floor->stamp.bits <= store_floor(store, floor->slot, floor->db).bits)
+        return true;
+    do {
+        uint32_t count =
+            store_entries(store, floor->slot, next, LISTED, entries, &next);
+
+        for (uint32_t i = 0; i < count; i++) {
+            if (!entries[i].is_tombstone &&
+                (!is_admitted || entries[i].newest.bits > floor->stamp.bits))
+                evict_before_floor(store, floor, entries[i].hash, cells);
+        }
+    } while (next != 0);
+    return is_admitted;
 }
 
 bool

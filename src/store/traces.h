@@ -27,8 +27,25 @@ traces_is_needed(struct stamp newest, struct stamp since)
  * *kept to the number that each slot may have. Needs no lock. */
 bool traces_are_too_many(const struct store *store, uint64_t *kept);
 /* Find a floor for about the older half of one database's provisional
- * tombstones. Return false if the slot has no more than `kept` of them. */
-bool traces_find_floor(struct store *store, uint32_t slot, struct stamp since,
-                       uint64_t kept, struct record *floor);
+ * tombstones. Only databases in which `keys` protects nothing count. Return
+ * false if the slot has no more than `kept` of them. */
+bool traces_find_floor(struct store *store, const struct store *keys,
+                       uint32_t slot, struct stamp since, uint64_t kept,
+                       struct record *floor);
+
+/* Such a floor has node number 0 in its stamp, unlike that of a flush. */
+static inline bool
+traces_is_floor(const struct record *record)
+{
+    return record->kind == RECORD_FLOOR && record->db < STORE_DBS &&
+           stamp_is_provisional(record->stamp) &&
+           stamp_node(record->stamp) == 0;
+}
+
+/* Before such a floor is joined: add tombstones to `cells` for the collections
+ * that it would remove in part. Return false if it must not be joined, because
+ * this node protects keys. The tombstones then cover the evictable ones. */
+bool traces_admit_floor(struct store *store, const struct record *floor,
+                        struct buf *cells);
 
 #endif

@@ -205,3 +205,94 @@ CASE(evict_forks, a_full_stand_in_evicts_nothing_from_an_owner)
         sim_free(scene.sim);
     }
 }
+
+/* Evict some writes at a fork, and fill it so that they become a floor. */
+static void
+fold_at(struct sim *sim, uint32_t fork)
+{
+    struct store *store = sim_store(sim, fork);
+
+    write_all(sim, fork, "new", 1);
+    evict_all(sim, fork);
+    store_limit(store, 1024, POLICY_ALLKEYS_RANDOM);
+    (void)sim_run_for(sim, 2000);
+    store_limit(store, 0, POLICY_ALLKEYS_RANDOM);
+}
+
+CASE(evict_forks, a_floor_evicts_a_collection_whole)
+{
+    struct scene scene = scene_of(&SLOPPY, NULL);
+    uint32_t fork = scene.owners[2], other = scene.owners[1];
+    struct sim *sim = scene.sim;
+
+    SAYS(sim, 0, "HSET {k}session user ann", ":1\r\n");
+    cut_off(&scene, fork, "12000");
+    SAYS(sim, other, "SADD {k}lease a", ":1\r\n");
+    SAYS(sim, other, "EXPIRE {k}lease 1000", ":1\r\n");
+    fold_at(sim, fork);
+    SAYS(sim, other, "HSET {k}session seen now", ":1\r\n");
+    SAYS(sim, other, "SADD {k}lease b", ":1\r\n");
+    SAYS(sim, other, "HSET {k}later f v", ":1\r\n");
+    heal(sim);
+    SAYS(sim, other, "EXISTS {k}session {k}lease", ":0\r\n");
+    SAYS(sim, other, "HLEN {k}later", ":1\r\n");
+    sim_free(sim);
+}
+
+CASE(evict_forks, a_floor_spares_keys_that_the_other_side_protects)
+{
+    struct scene scene = scene_of(&SLOPPY, NULL);
+    uint32_t fork = scene.owners[2], other = scene.owners[1];
+    struct sim *sim = scene.sim;
+
+    write_all(sim, 0, "old", 1);
+    cut_off(&scene, fork, "12000");
+    SAYS(sim, other, "KULA.PREFIX SET job maxmemory-policy noeviction", OK);
+    SAYS(sim, other, "RPUSH job{k} a", ":1\r\n");
+    fold_at(sim, fork);
+    heal(sim);
+    SAYS(sim, other, "LLEN job{k}", ":1\r\n");
+    none_is_old(sim);
+    sim_free(sim);
+}
+
+CASE(evict_forks, a_protected_database_leaves_floors_to_the_others)
+{
+    struct scene scene = scene_of(&SLOPPY, NULL);
+    uint32_t fork = scene.owners[2];
+    struct sim *sim = scene.sim;
+    struct store_ring_stats dead;
+
+    SAYS(sim, fork, "KULA.DATABASE SET 1 maxmemory-policy noeviction", OK);
+    write_all(sim, 0, "old", 1);
+    cut_off(&scene, fork, "12000");
+    SAYS(sim, fork, "SELECT 1", OK);
+    SAYS(sim, fork, "MSET {k}job v {k}done v", OK);
+    SAYS(sim, fork, "DEL {k}done", ":1\r\n");
+    SAYS(sim, fork, "SELECT 0", OK);
+    fold_at(sim, fork);
+    store_ring_stats(sim_store(sim, fork), &dead);
+    cr_assert(lt(u64, dead.tombstones, KEYS / 2));
+    heal(sim);
+    none_is_old(sim);
+    SAYS(sim, fork, "SELECT 1", OK);
+    SAYS(sim, fork, "MGET {k}job {k}done", "*2\r\n$1\r\nv\r\n" NIL);
+    sim_free(sim);
+}
+
+CASE(evict_forks, an_isolated_primary_evicts)
+{
+    struct scene scene = scene_of(&SLOPPY, NULL);
+    uint32_t primary = scene.owners[0];
+    struct sim *sim = scene.sim;
+
+    write_all(sim, 0, "old", 1);
+    sim_partition(sim, 1U << primary, ALL & ~(1U << primary));
+    (void)sim_run_for(sim, DETECTED_MS);
+    SAYS(sim, primary, "KULA.QUORUM R 1 W 1", OK);
+    write_all(sim, primary, "new", 1);
+    evict_all(sim, primary);
+    heal(sim);
+    none_is_old(sim);
+    sim_free(sim);
+}

@@ -62,8 +62,8 @@ evict_some(struct hint_store *hints, const struct store *keys,
 
 /* Tombstones may take half of the store, unless nothing else makes space. */
 static void
-fold_tombstones(const struct hint_store *hints, bool is_stuck,
-                const struct hint_eviction *eviction)
+fold_tombstones(const struct hint_store *hints, const struct store *keys,
+                bool is_stuck, const struct hint_eviction *eviction)
 {
     struct store *store = hints->store;
     uint32_t slot = hints->hand;
@@ -75,7 +75,7 @@ fold_tombstones(const struct hint_store *hints, bool is_stuck,
         !eviction->needs_traces(eviction->context, slot))
         return;
     store_lock(store, slot);
-    if (traces_find_floor(store, slot, STAMP_NEVER, 0, &floor)) {
+    if (traces_find_floor(store, keys, slot, STAMP_NEVER, 0, &floor)) {
         store_raise_floor(store, slot, floor.db, floor.stamp,
                           eviction->wall_ms);
         delivery_note(eviction->delivery, slot, 0);
@@ -100,8 +100,10 @@ hint_store_make_room(struct hint_store *hints, const struct store *keys,
         if (!evict_some(hints, keys, eviction)) continue;
         steps++;
         if (policy_evicts_all(keys)) {
-            fold_tombstones(hints, steps > EVICT_STEPS / 2, eviction);
+            fold_tombstones(hints, keys, steps > EVICT_STEPS / 2, eviction);
             passed = 0; /* a further lap frees more */
+        } else if (hints->hash == 0 && policy_evicts_a_database(keys)) {
+            fold_tombstones(hints, keys, steps > EVICT_STEPS / 2, eviction);
         }
         if (hint_store_fits(hints, bytes)) return true;
     }

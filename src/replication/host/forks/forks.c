@@ -184,6 +184,27 @@ join_cell(struct local_set *local, const struct cell *cell, struct stamp since,
     return is_joined;
 }
 
+/* The sender has evicted under its own policy, and has not seen these keys. */
+static bool
+join_evictions(struct local_set *local, const struct cell *floor,
+               struct stamp since, struct buf *entry)
+{
+    struct store *store = local->sets->config.store;
+    bool is_admitted, is_joined = true;
+    struct buf tombstones = {0};
+    struct wire_reader reader;
+    struct cell cell;
+
+    store_lock(store, floor->key.slot);
+    is_admitted = traces_admit_floor(store, &floor->record, &tombstones);
+    store_unlock(store, floor->key.slot);
+    reader = wire_reader(buf_bytes(&tombstones));
+    while (!wire_is_done(&reader) && cell_read(&reader, store, &cell))
+        is_joined &= join_cell(local, &cell, since, entry);
+    buf_deinit(&tombstones);
+    return is_joined && (!is_admitted || join_cell(local, floor, since, entry));
+}
+
 static bool
 join_into_keys(struct local_set *local, const struct cells_message *message,
                uint64_t term)
@@ -201,7 +222,9 @@ join_into_keys(struct local_set *local, const struct cells_message *message,
     wire_put_u8(&sets->changes, 0);
     while (!wire_is_done(&reader) &&
            cell_read(&reader, sets->config.store, &cell)) {
-        is_joined &= join_cell(local, &cell, message->since, entry);
+        is_joined &= traces_is_floor(&cell.record)
+                         ? join_evictions(local, &cell, message->since, entry)
+                         : join_cell(local, &cell, message->since, entry);
         forks_note(sets, cell.key.slot, term);
     }
     if (entry != NULL && entry->used > 1)
@@ -391,7 +414,7 @@ fold_slot(struct local_set *local, uint32_t slot, uint64_t kept)
     if (store_slot_tombstones(store, slot) > kept &&
         !store_is_leased(store, slot)) {
         visited = store_slot_entries(store, slot);
-        if (traces_find_floor(store, slot, message.since, kept, &floor))
+        if (traces_find_floor(store, store, slot, message.since, kept, &floor))
             cell_write(&cells, floor.stamp, &floor);
     }
     store_unlock(store, slot);
@@ -409,8 +432,8 @@ forks_fold_tombstones(struct sets *sets)
     uint32_t slot_count = store_slot_count(store);
     uint64_t visited = 0, kept;
 
-    if (sets->sloppy.keys.unclean_count == 0 || !policy_evicts_all(store) ||
-        !traces_are_too_many(store, &kept))
+    if (sets->sloppy.keys.unclean_count == 0 ||
+        !policy_evicts_a_database(store) || !traces_are_too_many(store, &kept))
         return;
     for (uint32_t i = 0; i < slot_count && visited < TICK_ENTRIES; i++) {
         uint32_t slot = sets->sloppy.fold_slot++ % slot_count;

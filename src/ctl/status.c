@@ -195,8 +195,16 @@ check_policy(struct status *status, const struct gathered *node)
     const char *ours = value_text(status->gather.status, "maxmemory_policy");
     const char *its = value_text(node->answer, "maxmemory_policy");
 
-    if (its[0] == '\0' || ours[0] == '\0' || strcmp(its, ours) == 0) return;
-    problem(status, "%s has another maxmemory-policy: %s", LABEL(node), its);
+    if (its[0] == '\0' || ours[0] == '\0') return;
+    if (strcmp(its, ours) != 0)
+        problem(status, "%s has another maxmemory-policy: %s", LABEL(node),
+                its);
+    if (value_int(status->gather.status, "eviction_rules_digest") !=
+        value_int(node->answer, "eviction_rules_digest"))
+        problem(status,
+                "%s has other eviction rules; compare KULA.PREFIX LIST and "
+                "KULA.DATABASE LIST",
+                LABEL(node));
 }
 
 /* Nodes with different homes forward writes to each other. */

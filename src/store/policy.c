@@ -94,6 +94,25 @@ policy_get_database(const struct policy_rules *rules, uint32_t db)
     return rules != NULL ? rules->databases[db] : (struct policy_rule){0};
 }
 
+uint32_t
+policy_digest(const struct policy_rules *rules)
+{
+    uint64_t digest = 0;
+
+    if (rules == NULL) return 0;
+    for (uint32_t i = 0; i < rules->prefix_count; i++) {
+        const struct policy_prefix *prefix = &rules->prefixes[i];
+
+        digest ^= hash_mix(hash_plain(bytes_of(prefix->name, prefix->size)),
+                           prefix->rule.policy);
+    }
+    for (uint32_t db = 0; db < STORE_DBS; db++) {
+        if (rules->databases[db].is_set)
+            digest ^= hash_mix(db, rules->databases[db].policy);
+    }
+    return (uint32_t)digest;
+}
+
 static struct policy_rule
 find_rule(const struct policy_rules *rules, uint32_t db, struct bytes name)
 {

@@ -47,6 +47,8 @@ struct policy_rule policy_get_prefix(const struct policy_rules *rules,
                                      struct bytes name);
 struct policy_rule policy_get_database(const struct policy_rules *rules,
                                        uint32_t db);
+/* Equal for equal rules, wherever they were set; 0 without rules. */
+uint32_t policy_digest(const struct policy_rules *rules);
 
 /* Give the rules to the store. Return the previous ones or NULL, to be freed
  * once no other thread can be reading them. */

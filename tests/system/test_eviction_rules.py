@@ -119,6 +119,16 @@ def test_bad_directives(tmp_path, line, error):
 
 
 @pytest.mark.full
+def test_status_reports_a_node_without_the_rules(start_ring):
+    ring = start_ring(2)
+    ring[0].options += ["--maxmemory-policy-database", 1, "noeviction"]
+    ring[0].restart()
+    wait_for(lambda: "other eviction rules" in ring[0].ctl("status").stdout)
+    ring[1].call("KULA.DATABASE", "SET", 1, POLICY, "noeviction")
+    ring.wait_healthy()
+
+
+@pytest.mark.full
 def test_rules_wait_for_the_feature_level(start_node):
     node = start_node("--appendonly", "yes", server=old_server(LEVEL4))
     node.server = SERVER

@@ -18,6 +18,7 @@
 #include "node/reports/timing.h"
 #include "node/reports/vitals.h"
 #include "replication/host/summary.h"
+#include "store/policy.h"
 
 static const char *const phases[] = {
     [MEMBER_FRESH] = "fresh",         [MEMBER_JOINING] = "joining",
@@ -682,6 +683,8 @@ put_status(struct report *report)
     reply_bulk_str(report->reply, "maxmemory_policy");
     reply_bulk(report->reply, buf_bytes(&policy));
     buf_deinit(&policy);
+    put_int(report, "eviction_rules_digest",
+            policy_digest(policy_rules(env->shared->store)));
     put_text(report, "refuses_writes", refuses != NULL ? refuses : "");
     reply_bulk_str(report->reply, "nodes");
     put_nodes(report);

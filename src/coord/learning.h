@@ -5,6 +5,10 @@
  * one slot costs them no parallelism. Their rule is the longest prefix of all
  * their keys that ends in a delimiter. A queue has several such hot keys. A
  * cache with a counter has one, and its rule is only tentative.
+ *
+ * Two more kinds of rule are guesses, which may match unrelated keys. A pattern
+ * such as bull:*: stands for many queues whose hot keys have the same suffixes.
+ * A word without a delimiter joins keys such as queues and queue:default.
  */
 #ifndef COORD_LEARNING_H
 #define COORD_LEARNING_H
@@ -24,5 +28,7 @@ void learning_note(struct learning *learning, const struct store_key *keys,
  * again. */
 bool learning_take(struct learning *learning, int64_t now_ms,
                    struct rule_change *change);
+/* Return true for a pattern or a word. */
+bool learning_is_guess(const struct key_rule *rule);
 
 #endif

@@ -17,6 +17,8 @@ src_libkula_a_SOURCES += \
 	src/node/ring.c \
 	src/node/ring_members.c \
 	src/node/ring_turn.c \
+	src/node/rule_census.c \
+	src/node/rule_census.h \
 	src/node/rule_review.c \
 	src/node/rule_review.h \
 	src/node/scaler.c \

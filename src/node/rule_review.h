@@ -6,8 +6,8 @@
 
 struct worker;
 
-/* Each worker offers what its coordinator has learned. Worker 0 also weighs one
- * of the learned rules whose slot this node leads. */
+/* Each worker offers what its coordinator has learned. Worker 0 also weighs
+ * some of the keys that learned rules have gathered on this node. */
 void rule_review_tick(struct worker *worker);
 
 #endif

@@ -38,9 +38,10 @@ key_rule_covers(struct bytes prefix, struct bytes key)
 
 /* ---- Matching ---- */
 
-static size_t
-match_pattern(struct bytes pattern, struct bytes key)
+size_t
+key_rule_match(const struct key_rule *rule, struct bytes key)
 {
+    struct bytes pattern = key_rule_prefix(rule);
     size_t at = 0;
 
     for (size_t i = 0; i < pattern.size; i++) {
@@ -76,6 +77,15 @@ match_literals(const struct key_rules *rules, struct bytes key)
     return key_rule_covers(last, key) ? last.size : 0;
 }
 
+static bool
+is_exception(const struct key_rules *rules, struct bytes prefix)
+{
+    const struct key_rule *rule = key_rules_find(rules, prefix);
+
+    return rule != NULL && !key_rule_is_active(rule) &&
+           !key_rule_is_pattern(prefix);
+}
+
 size_t
 key_rules_match(const struct key_rules *rules, struct bytes key)
 {
@@ -85,12 +95,28 @@ key_rules_match(const struct key_rules *rules, struct bytes key)
     if (!(rules->first_bytes[first / 64] >> first % 64 & 1)) return 0;
     least = match_literals(rules, key);
     for (uint32_t i = 0; i < rules->pattern_count; i++) {
-        size_t size = match_pattern(
-            key_rule_prefix(&rules->all[rules->patterns[i]]), key);
+        const struct key_rule *rule = &rules->all[rules->patterns[i]];
+        size_t size = key_rule_match(rule, key);
 
-        if (size > 0 && (least == 0 || size < least)) least = size;
+        if (size > 0 && (least == 0 || size < least) &&
+            (rule->kind == KEY_RULE_MANUAL ||
+             !is_exception(rules, bytes_of(key.data, size))))
+            least = size;
     }
     return least;
+}
+
+const struct key_rule *
+key_rules_find_pattern(const struct key_rules *rules, struct bytes prefix)
+{
+    for (uint32_t i = 0; i < rules->pattern_count; i++) {
+        const struct key_rule *rule = &rules->all[rules->patterns[i]];
+
+        if (key_rule_is_learned(rule) &&
+            key_rule_match(rule, prefix) == prefix.size)
+            return rule;
+    }
+    return NULL;
 }
 
 uint32_t
@@ -137,12 +163,18 @@ build_index(struct key_rules *rules)
 static uint32_t
 position_of(const struct key_rules *rules, struct bytes prefix)
 {
-    uint32_t at = 0;
+    uint32_t low = 0, high = rules->count;
 
-    while (at < rules->count &&
-           bytes_compare(key_rule_prefix(&rules->all[at]), prefix) < 0)
-        at++;
-    return at;
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+
+        if (bytes_compare(key_rule_prefix(&rules->all[middle]), prefix) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
 }
 
 const struct key_rule *
@@ -171,17 +203,19 @@ key_rules_put(struct key_rules *rules, struct bytes prefix,
               enum key_rule_kind kind, int64_t since_ms)
 {
     uint32_t at = position_of(rules, prefix);
+    const struct key_rule *old = key_rules_find(rules, prefix);
+    struct key_rule rule = make_rule(prefix, (uint8_t)kind, since_ms);
 
-    ASSERT(kind == KEY_RULE_MANUAL || !key_rule_is_pattern(prefix));
-    if (key_rules_find(rules, prefix) == NULL) {
-        if (rules->count == KEY_RULES_MAX ||
-            (key_rule_is_pattern(prefix) &&
-             rules->pattern_count == KEY_PATTERNS_MAX))
-            return false;
+    if (key_rule_is_pattern(prefix) && key_rule_is_active(&rule) &&
+        (old == NULL || !key_rule_is_active(old)) &&
+        rules->pattern_count == KEY_PATTERNS_MAX)
+        return false;
+    if (old == NULL) {
+        if (rules->count == KEY_RULES_MAX) return false;
         memmove(rules->all + at + 1, rules->all + at,
                 (rules->count++ - at) * sizeof(*rules->all));
     }
-    rules->all[at] = make_rule(prefix, (uint8_t)kind, since_ms);
+    rules->all[at] = rule;
     build_index(rules);
     return true;
 }
@@ -226,8 +260,8 @@ key_rules_decode(struct wire_reader *reader, struct key_rules *rules)
         if (reader->is_bad || count > KEY_RULES_MAX || kind >= KEY_RULE_KINDS ||
             since_ms >> 62 != 0 || key_rule_check(prefix) != NULL ||
             bytes_compare(last, prefix) >= 0 ||
-            (key_rule_is_pattern(prefix) &&
-             (kind != KEY_RULE_MANUAL || ++patterns > KEY_PATTERNS_MAX))) {
+            (key_rule_is_pattern(prefix) && kind < KEY_RULE_EXCLUDED &&
+             ++patterns > KEY_PATTERNS_MAX)) {
             reader->is_bad = true;
         } else {
             rules->all[rules->count++] =

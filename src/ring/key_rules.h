@@ -5,6 +5,9 @@
  * In a rule, `*` stands for the bytes up to the next one that the rule names,
  * so `bull:*:` matches `bull:mail:` in `bull:mail:7`. A pinned database has
  * one slot for all its keys, tagged or not.
+ *
+ * A learned pattern has exceptions: it does not match a prefix that has an
+ * inactive entry. Below feature level 5, every pattern is manual.
  */
 #ifndef RING_KEY_RULES_H
 #define RING_KEY_RULES_H
@@ -19,7 +22,7 @@ enum key_rule_kind {
     KEY_RULE_LEARNED,
     KEY_RULE_TENTATIVE, /* learned from a single hot key, as a cache may have */
     KEY_RULE_OUTGROWN,  /* learned and too large, but it could not be undone */
-    /* These three place no key. They only keep a prefix from being learned. */
+    /* These three are inactive. They keep a prefix from being learned. */
     KEY_RULE_EXCLUDED,
     KEY_RULE_TOO_LARGE,
     KEY_RULE_CACHE, /* too large for a tentative rule */
@@ -67,6 +70,8 @@ const char *key_rule_check(struct bytes prefix);
 bool key_rule_is_pattern(struct bytes prefix);
 /* Return true if `key` begins with `prefix`, taken literally. */
 bool key_rule_covers(struct bytes prefix, struct bytes key);
+/* Return the length of the key's prefix that this rule matches, or 0. */
+size_t key_rule_match(const struct key_rule *rule, struct bytes key);
 
 /* Return the length of the prefix that the key hashes as, or 0. Ignores tags.
  */
@@ -78,6 +83,10 @@ uint32_t key_rules_slot(const struct key_rules *rules, uint32_t db,
 /* Return NULL if no rule has exactly this text. */
 const struct key_rule *key_rules_find(const struct key_rules *rules,
                                       struct bytes prefix);
+/* Return a learned pattern that matches all of `prefix`, or NULL. Ignores
+ * exceptions. */
+const struct key_rule *key_rules_find_pattern(const struct key_rules *rules,
+                                              struct bytes prefix);
 /* Add or replace a rule that has passed key_rule_check(). Return false if the
  * table is full. */
 WARN_UNUSED bool key_rules_put(struct key_rules *rules, struct bytes prefix,

@@ -57,8 +57,7 @@ is_valid(const struct rule_change *change, struct bytes prefix)
         return prefix.size == 0;
     if (change->verb == RULE_LEARN && !key_rule_is_learned(&change->rule))
         return false;
-    return key_rule_check(prefix) == NULL &&
-           (change->verb <= RULE_DELETE || !key_rule_is_pattern(prefix));
+    return key_rule_check(prefix) == NULL;
 }
 
 void

@@ -92,7 +92,8 @@ struct walk {
     enum movers which;
     struct buf *hashes;
     struct survey *survey;
-    struct bytes prefix;
+    void (*visit)(void *context, const struct key_sample *sample);
+    void *context;
 };
 
 static uint32_t
@@ -152,29 +153,34 @@ store_survey(struct store *store, struct survey *survey, uint32_t budget)
 }
 
 static void
-weigh_if_matching(void *context, struct object *object)
+sample_entry(void *context, struct object *object)
 {
     const struct walk *walk = context;
+    uint32_t depth = slot_table_of(&walk->store->slots[walk->slot], 0)->depth;
+    struct survey size = {0};
 
-    if (key_rule_covers(walk->prefix, object_key(object)))
-        weigh(walk->survey, object);
+    weigh(&size, object);
+    if (size.keys == 0) return;
+    walk->visit(
+        walk->context,
+        &(struct key_sample){.name = object_key(object),
+                             .db = object_db(object),
+                             .keys = size.keys << depth,
+                             .bytes = size.bytes << depth,
+                             .is_string = !object_is_collection(object),
+                             .has_expiry = object_expiry_ms(object) != 0});
 }
 
-struct survey
-store_weigh_prefix(struct store *store, uint32_t slot, struct bytes prefix)
+void
+store_sample_slot(struct store *store, uint32_t slot,
+                  void (*visit)(void *context, const struct key_sample *sample),
+                  void *context)
 {
-    struct survey survey = {0};
     struct walk walk = {
-        .store = store, .slot = slot, .survey = &survey, .prefix = prefix};
-    uint64_t seen, all;
+        .store = store, .slot = slot, .visit = visit, .context = context};
+    uint64_t from = 0;
 
-    store_lock(store, slot);
-    seen = max_u64(visit_table(&walk, &survey.hash, weigh_if_matching), 1);
-    all = store->slots[slot].used;
-    store_unlock(store, slot);
-    survey.keys = survey.keys * all / seen;
-    survey.bytes = survey.bytes * all / seen;
-    return survey;
+    (void)visit_table(&walk, &from, sample_entry);
 }
 
 static void

@@ -46,9 +46,19 @@ struct survey {
  * zeroed memory for each change. Unlocked. */
 bool store_survey(struct store *store, struct survey *survey, uint32_t budget);
 
-/* Estimate the slot's keys with a prefix from one of its tables. Unlocked. */
-struct survey store_weigh_prefix(struct store *store, uint32_t slot,
-                                 struct bytes prefix);
+/* A live key that stands for `keys` keys of `bytes` in all. */
+struct key_sample {
+    struct bytes name;
+    uint32_t db;
+    uint64_t keys, bytes;
+    bool is_string, has_expiry;
+};
+
+/* Visit the keys of one of the slot's tables. The slot must be locked. */
+void store_sample_slot(struct store *store, uint32_t slot,
+                       void (*visit)(void *context,
+                                     const struct key_sample *sample),
+                       void *context);
 /* Return a database's strays, without tombstones. The slot must be locked. */
 uint32_t store_count_strays(struct store *store, uint32_t slot, uint32_t db);
 

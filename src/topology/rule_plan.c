@@ -4,6 +4,7 @@ enum {
     OPERATOR_ROOM = 32,            /* rules that learning leaves free */
     TOO_LARGE_MS = 10 * 60 * 1000, /* then the prefix is measured again */
     TENTATIVE_SHARE = 25,
+    LEARNED_PATTERNS = KEY_PATTERNS_MAX / 2,
 };
 
 struct rule_limits
@@ -29,12 +30,21 @@ rule_plan_is_backing_off(const struct key_rule *rule, int64_t wall_ms)
            wall_ms - rule->since_ms < TOO_LARGE_MS;
 }
 
+static bool
+has_expired(const struct key_rule *rule, int64_t wall_ms)
+{
+    return is_too_large(rule) && !rule_plan_is_backing_off(rule, wall_ms);
+}
+
+/* The exceptions of a pattern stay, or it would gather their keys. */
 static void
 forget_old_notes(struct key_rules *rules, int64_t wall_ms)
 {
     for (uint32_t i = rules->count; i-- > 0;) {
-        if (is_too_large(&rules->all[i]) &&
-            !rule_plan_is_backing_off(&rules->all[i], wall_ms))
+        const struct key_rule *rule = &rules->all[i];
+
+        if (has_expired(rule, wall_ms) &&
+            key_rules_find_pattern(rules, key_rule_prefix(rule)) == NULL)
             key_rules_remove(rules, i);
     }
 }
@@ -63,18 +73,56 @@ add(struct key_rules *rules, struct bytes prefix, enum key_rule_kind kind,
     return RULE_PLAN_CHANGES;
 }
 
+/* Return the part before the first star. */
+static struct bytes
+stem_of(const struct key_rule *rule)
+{
+    const char *star = memchr(rule->prefix, '*', rule->size);
+
+    return bytes_of(rule->prefix,
+                    star != NULL ? (size_t)(star - rule->prefix) : rule->size);
+}
+
+static bool
+has_star(const struct key_rule *rule)
+{
+    return key_rule_is_pattern(key_rule_prefix(rule));
+}
+
+/* As bull:mail: is of bull:*:. */
+static bool
+is_instance(const struct key_rule *rule, const struct key_rule *pattern)
+{
+    return has_star(pattern) && !has_star(rule) &&
+           key_rule_match(pattern, key_rule_prefix(rule)) == rule->size;
+}
+
 /* A learned rule would take the place of any rule with a longer prefix. */
 static bool
 forbids(const struct key_rule *rule, const struct key_rule *wanted)
 {
-    struct bytes prefix = key_rule_prefix(wanted);
-
-    if (key_rule_is_learned(rule) ||
+    if (key_rule_is_learned(rule) || is_instance(rule, wanted) ||
         (rule->kind == KEY_RULE_CACHE && wanted->kind != KEY_RULE_TENTATIVE))
         return false;
-    return key_rule_covers(prefix, key_rule_prefix(rule)) ||
-           (rule->kind == KEY_RULE_EXCLUDED &&
-            key_rule_covers(key_rule_prefix(rule), prefix));
+    if (key_rule_match(wanted, key_rule_prefix(rule)) > 0) return true;
+    if (rule->kind == KEY_RULE_EXCLUDED &&
+        key_rule_match(rule, key_rule_prefix(wanted)) > 0)
+        return true;
+    /* A pattern may also match just some of an operator's keys. */
+    return has_star(wanted) &&
+           rule->kind ==
+               (has_star(rule) ? KEY_RULE_MANUAL : KEY_RULE_EXCLUDED) &&
+           (key_rule_covers(stem_of(wanted), stem_of(rule)) ||
+            key_rule_covers(stem_of(rule), stem_of(wanted)));
+}
+
+static bool
+is_full(const struct key_rules *rules, const struct key_rule *wanted)
+{
+    if (has_star(wanted) && rules->pattern_count >= LEARNED_PATTERNS)
+        return true;
+    return rules->count >= KEY_RULES_MAX - OPERATOR_ROOM &&
+           key_rules_find(rules, key_rule_prefix(wanted)) == NULL;
 }
 
 static enum rule_plan
@@ -85,31 +133,33 @@ learn(struct key_rules *rules, const struct key_rule *wanted, int64_t wall_ms,
 
     if (key_rules_match(rules, key_rule_prefix(wanted)) > 0)
         return RULE_PLAN_IS_MET;
-    for (uint32_t i = 0; i < rules->count; i++) {
+    for (uint32_t i = rules->count; i-- > 0;) {
         const struct key_rule *rule = &rules->all[i];
 
-        if (forbids(rule, wanted))
+        if (!has_expired(rule, wall_ms) && forbids(rule, wanted))
             return refuse(why, "another entry keeps it from being learned");
-        covered +=
-            key_rule_is_learned(rule) &&
-            key_rule_covers(key_rule_prefix(wanted), key_rule_prefix(rule));
+        if (!key_rule_is_learned(rule)) continue;
+        if (is_instance(rule, wanted)) {
+            key_rules_remove(rules, i);
+        } else if (key_rule_match(wanted, key_rule_prefix(rule)) > 0 &&
+                   (has_star(rule) || ++covered > 1)) {
+            return refuse(why, "it would gather several queues");
+        }
     }
-    if (covered > 1) return refuse(why, "it would gather several queues");
-    if (rules->count >= KEY_RULES_MAX - OPERATOR_ROOM)
+    if (is_full(rules, wanted))
         return refuse(why, "the ring has too many rules");
     return add(rules, key_rule_prefix(wanted), wanted->kind, wall_ms, why);
 }
 
 /* A deleted prefix would be learned again at once, so it stays as excluded. Of
- * a pattern, that is the part before the first star. */
+ * a manual pattern, that is the part before the first star. */
 static enum rule_plan
 withdraw(struct key_rules *rules, const struct key_rule *rule, int64_t wall_ms)
 {
     struct key_rule old = *rule;
-    const char *star = memchr(old.prefix, '*', old.size);
 
     key_rules_remove(rules, (uint32_t)(rule - rules->all));
-    if (star != NULL) old.size = (uint8_t)(star - old.prefix);
+    if (old.kind == KEY_RULE_MANUAL) old.size = (uint8_t)stem_of(&old).size;
     if (key_rule_is_active(&old) && old.size > 0 &&
         key_rules_find(rules, key_rule_prefix(&old)) == NULL)
         (void)!key_rules_put(rules, key_rule_prefix(&old), KEY_RULE_EXCLUDED,
@@ -127,16 +177,34 @@ note_too_large(struct key_rules *rules, const struct key_rule *rule,
                          wall_ms);
 }
 
+/* The rules are in force, so this must not change any key's slot. */
 void
 rule_plan_back_off(struct key_rules *rules, const struct rule_change *change,
                    int64_t wall_ms)
 {
+    struct bytes prefix = key_rule_prefix(&change->rule);
+
     if (change->verb == RULE_LEARN) {
         note_too_large(rules, &change->rule, wall_ms);
-    } else if (change->verb == RULE_UNLEARN) {
-        (void)!key_rules_put(rules, key_rule_prefix(&change->rule),
-                             KEY_RULE_OUTGROWN, wall_ms);
+    } else if (change->verb == RULE_UNLEARN &&
+               key_rules_match(rules, prefix) > 0) {
+        (void)!key_rules_put(rules, prefix, KEY_RULE_OUTGROWN, wall_ms);
     }
+}
+
+/* A prefix without an entry becomes an exception to the learned patterns. */
+static enum rule_plan
+unlearn(struct key_rules *rules, const struct key_rule *rule, int64_t wall_ms,
+        const char **why)
+{
+    const struct key_rule *old = key_rules_find(rules, key_rule_prefix(rule));
+
+    if (old != NULL ? !key_rule_is_learned(old) : has_star(rule))
+        return RULE_PLAN_IS_MET;
+    if (old == NULL && is_full(rules, rule))
+        return refuse(why, "the ring has too many rules");
+    note_too_large(rules, rule, wall_ms);
+    return RULE_PLAN_CHANGES;
 }
 
 enum rule_plan
@@ -160,10 +228,7 @@ rule_plan_apply(struct key_rules *rules, const struct rule_change *change,
         rules->pinned = change->pinned;
         return RULE_PLAN_CHANGES;
     case RULE_LEARN: return learn(rules, &change->rule, wall_ms, why);
-    case RULE_UNLEARN:
-        if (old == NULL || !key_rule_is_learned(old)) break;
-        note_too_large(rules, &change->rule, wall_ms);
-        return RULE_PLAN_CHANGES;
+    case RULE_UNLEARN: return unlearn(rules, &change->rule, wall_ms, why);
     case RULE_RETIRE:
         if (old == NULL || !key_rule_is_learned(old)) break;
         key_rules_remove(rules, (uint32_t)(old - rules->all));

@@ -1,14 +1,16 @@
 """Co-location rules on real nodes: kula-ctl, learning, restarts, snapshots."""
 
 import json
+import os
 import shutil
 import threading
 
 import pytest
 import redis
 from admin_port import basic, start_with_admin
-from harness import pairs, wait_for
+from harness import SERVER, pairs, wait_for
 from ports import free_port
+from releases import LEVEL4, old_server
 
 KEYS = {f"q:{number}": str(number) for number in range(2000)}
 ADD_JOB = """
@@ -65,6 +67,91 @@ def test_rules_are_added_learned_and_deleted(make_ring):
     wait_for(lambda: admin.status("/api/v1/colocation") == 401, "a password")
     assert "learned the rule" in events() and "mail:" not in events()
     assert "mail:" in events(basic("default", "pw"))
+
+
+def learn(node, queues, rule):
+    def add_jobs():
+        pipe = node.client().pipeline(transaction=False)
+        for queue in queues:
+            pipe.eval(ADD_JOB, 2, queue + "id", queue + "wait", queue)
+        pipe.execute()
+        return rules(node).get(rule) == "learned"
+
+    wait_for(add_jobs, f"the rule {rule}")
+
+
+def is_spread(node, prefix):
+    return slot(node, prefix + "1") != slot(node, prefix + "2")
+
+
+def add_backlog(node, queue, count, size):
+    pipe = node.client().pipeline(transaction=False)
+    for number in range(count):
+        pipe.hset(f"{queue}late{number}", "data", os.urandom(size))
+    pipe.execute()
+
+
+def test_a_pattern_gathers_queues_and_no_cache(start_ring):
+    node = start_ring(4)[0]
+    client = node.client()
+    old, new = ({f"app:{name}:{key}": "v" for key in KEYS}
+                for name in ("old", "new"))
+    client.mset(old)
+    learn(node, [f"app:t{number}:" for number in range(30)] * 4, "app:*:")
+    assert not is_spread(node, "app:other:") and is_spread(node, "app:old:")
+    client.mset(new)
+    wait_for(lambda: is_spread(node, "app:new:"), "a spread cache")
+    assert not is_spread(node, "app:t1:")
+    assert set(client.mget([*old, *new])) == {"v"}
+    assert client.llen("app:t1:wait") == int(client.get("app:t1:id"))
+
+
+@pytest.mark.full
+def test_one_tenant_outgrows_a_pattern_alone(start_ring):
+    ring = start_ring(4, "--colocation-max-keys", 4000, "--appendonly", "yes")
+    node = ring[0]
+    learn(node, [f"app:t{number}:" for number in range(30)] * 4, "app:*:")
+    add_backlog(node, "app:t1:", 6000, 1)
+    wait_for(lambda: is_spread(node, "app:t1:"), "an exception")
+    node.kill()
+    node.start()
+    ring.wait_healthy()
+    assert rules(node) == {"app:*:": "learned", "app:t1:": "too-large"}
+    assert node.call("EXISTS", *(f"app:t1:late{number}"
+                                 for number in range(6000))) == 6000
+
+
+@pytest.mark.full
+def test_a_backlog_keeps_its_rule_while_its_owners_have_memory(start_ring):
+    ring = start_ring(4, "--colocation-max-keys", 1000)  # and so 2 MB
+    node = ring[0]
+    for prefix in "mail:", "page:":
+        learn(node, [prefix] * 40, prefix)
+    add_backlog(node, "mail:", 300, 10_000)
+    node.client().mset({f"page:/{n}": os.urandom(10_000) for n in range(300)})
+    wait_for(lambda: is_spread(node, "page:"), "a spread cache")
+    learn(node, ["later:"] * 40, "later:")
+    assert rules(node)["mail:"] == "learned"
+    for each in ring:
+        each.call("CONFIG", "SET", "maxmemory-policy", "noeviction")
+        each.call("CONFIG", "SET", "maxmemory", "4mb")
+    wait_for(lambda: rules(node)["mail:"] != "learned", "the rule's end")
+
+
+@pytest.mark.full
+def test_no_pattern_is_learned_below_level_5(make_ring):
+    ring = make_ring(4)
+    for node in ring:
+        node.server = old_server(LEVEL4)
+    ring.start()
+    ring[0].kill()
+    ring[0].server = SERVER
+    ring[0].start()
+    ring.wait_healthy()
+    queues = [f"app:t{number}:" for number in range(30)] * 5
+    for prefix in "mail:", "later:":
+        learn(ring[0], queues + [prefix] * 80, prefix)
+    assert "app:*:" not in rules(ring[0])
 
 
 def test_a_single_node_takes_no_rules(start_node):

@@ -3,34 +3,79 @@
 #include "base/rng.h"
 #include "support/case.h"
 
-/* Each transaction has `hot` keys in common with the others, and one more. */
-static enum key_rule_kind
-kind_learned(uint64_t seed, uint32_t hot)
+#include <stdio.h>
+
+/* Run transactions on the keys, in which @ stands for one of `tenants` numbers
+ * and % for a new one. Return the first rule, which is empty without any. */
+static struct key_rule
+learned(uint64_t seed, uint32_t tenants, const char *names)
 {
     struct learning *learning = learning_new();
-    struct store_key keys[4] = {0};
+    struct rule_change change = {0};
     struct rng rng = {seed};
-    struct rule_change change;
 
-    for (uint32_t i = 0; i <= hot; i++) {
-        keys[i].name = BYTES_LIT("queue:key");
-        keys[i].hash = rng_next(&rng);
+    for (uint32_t i = 0; i < 1500 && !learning_take(learning, 1, &change);
+         i++) {
+        uint32_t tenant = (uint32_t)rng_below(&rng, tenants), count = 0;
+        struct store_key keys[4] = {0};
+        char text[256] = "", *end = text, *rest;
+
+        for (const char *at = names; *at != '\0'; at++) {
+            if (*at == '@' || *at == '%') {
+                end += snprintf(end, 11, "%u",
+                                *at == '@' ? tenant : (uint32_t)rng_next(&rng));
+            } else {
+                *end++ = *at;
+            }
+        }
+        for (char *name = strtok_r(text, " ", &rest); name != NULL;
+             name = strtok_r(NULL, " ", &rest))
+            keys[count++].name = bytes_str(name);
+        learning_note(learning, keys, count, 1);
     }
-    for (uint32_t i = 0; i < 40; i++) {
-        keys[hot].hash = rng_next(&rng);
-        learning_note(learning, keys, hot + 1, 1);
-    }
-    cr_assert(learning_take(learning, 2, &change));
-    cr_assert(bytes_equal(key_rule_prefix(&change.rule), BYTES_LIT("queue:")));
     learning_free(learning);
-    return change.rule.kind;
+    return change.rule;
+}
+
+static void
+learns(uint32_t tenants, const char *names, const char *prefix)
+{
+    struct key_rule rule = learned(1, tenants, names);
+
+    cr_assert_str_eq(rule.prefix, prefix, "%s: %s", names, rule.prefix);
 }
 
 CASE(learning, hot_keys_are_counted_whatever_their_hashes)
 {
     for (uint64_t seed = 1; seed <= 200; seed++) {
-        cr_assert(kind_learned(seed, 1) == KEY_RULE_TENTATIVE);
-        cr_assert(kind_learned(seed, 2) == KEY_RULE_LEARNED);
-        cr_assert(kind_learned(seed, 3) == KEY_RULE_LEARNED);
+        cr_assert(learned(seed, 1, "q:a q:%").kind == KEY_RULE_TENTATIVE);
+        cr_assert(learned(seed, 1, "q:a q:b q:%").kind == KEY_RULE_LEARNED);
+        cr_assert(learned(seed, 1, "q:a q:b q:c q:%").kind == KEY_RULE_LEARNED);
     }
+}
+
+CASE(learning, many_queues_share_a_pattern)
+{
+    learns(1, "bull:t@:id bull:t@:wait bull:t@:%", "bull:t0:");
+    learns(400, "bull:t@:id bull:t@:wait bull:t@:%", "bull:*:");
+    learns(400, "bull:@-a.@:id bull:@-a.@:wait", "bull:*:");
+    learns(400, "q/@/mail/id q/@/mail/wait", "q/*/mail/");
+    learns(400, "t@:mail:id t@:mail:wait", "*:mail:");
+    learns(400, "t@:id t@:wait", "");
+}
+
+CASE(learning, a_word_needs_no_delimiter)
+{
+    learns(1, "queues queue:default", "queue");
+    learns(1, "unacked unacked_index", "unacked");
+    learns(1, "user1 user2", "");
+    learns(1, "user1 user12", "");
+}
+
+CASE(learning, a_cache_gets_no_rule)
+{
+    learns(400, "cache:@:% cache:@:%", "");
+    learns(400, "cache:@:count cache:@:%", "");
+    learns(100000, "user:@:name user:@:mail", "");
+    learns(1, "users user:%", "");
 }

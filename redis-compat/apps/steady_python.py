@@ -3,7 +3,7 @@
 Usage: steady_python.py rq|celery
 
 Each job must run once, and the worker must stay up. The producer uses the first
-node, and the worker the second.
+node, and the worker the second. It adds BURST jobs at a time (default: 1).
 """
 
 import os
@@ -19,6 +19,7 @@ from rq import Queue
 from common import url, wait_for
 
 NODE = int(os.environ.get("NODE", 0))
+BURST = int(os.environ.get("BURST", 1))
 redis = Redis.from_url(url(NODE))
 app = Celery("steady_python", broker=url(NODE), backend=url(NODE))
 
@@ -37,9 +38,10 @@ def run(key: str, command: list[str], submit: Callable[[int], object]) -> None:
     total = 0
     while not redis.exists("stop"):
         assert worker.poll() is None, "the worker has exited"
-        if total - redis.hlen(key) < 20:
-            submit(total)
-            total += 1
+        if total - redis.hlen(key) < max(20, 2 * BURST):
+            for _ in range(BURST):
+                submit(total)
+                total += 1
         time.sleep(0.02)
     wait_for(lambda: redis.hlen(key) == total or worker.poll() is not None)
     assert worker.poll() is None, "the worker has exited"

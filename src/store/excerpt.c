@@ -135,3 +135,16 @@ excerpt_put(struct store *store, const struct store_key *key,
     return put_collection(store, key, (enum value_type)type, expire_ms,
                           write.parts[0], wall_ms);
 }
+
+enum value_type
+excerpt_type(struct bytes excerpt)
+{
+    return (enum value_type)(uint8_t)excerpt.data[0];
+}
+
+bool
+excerpt_load(struct collection *collection, struct bytes excerpt)
+{
+    return excerpt.size >= HEAD_BYTES &&
+           change_set_run(collection, layout_after(excerpt, HEAD_BYTES));
+}

@@ -14,6 +14,8 @@
 #include "base/buf.h"
 #include "store/store.h"
 
+struct collection;
+
 /* A partial excerpt keeps the key's type. It has `ends` elements from each end
  * of a list, set or sorted set, at least one element of another collection, and
  * nothing of a string. */
@@ -30,5 +32,10 @@ WARN_UNUSED bool excerpt_write(struct store *store, const struct store_key *key,
  * Return false without memory, or if the excerpt is malformed. */
 WARN_UNUSED bool excerpt_put(struct store *store, const struct store_key *key,
                              struct bytes excerpt, int64_t wall_ms);
+/* Return the type of an excerpt that is not empty. It is not validated. */
+enum value_type excerpt_type(struct bytes excerpt);
+/* Add its elements to a collection of that type. Fails as excerpt_put(). */
+WARN_UNUSED bool excerpt_load(struct collection *collection,
+                              struct bytes excerpt);
 
 #endif

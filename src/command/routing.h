@@ -53,7 +53,11 @@ enum cmd_span {
     CMD_SPAN_WHOLE,        /* the default: all of each key, and writes any */
     CMD_SPAN_STORE_FIRST,  /* writes only its first key */
     CMD_SPAN_STORE_SECOND, /* writes only its second key, if it has one */
-    CMD_SPAN_RENAME,       /* moves the first key's value to the second */
+    /* The same two, if the key is replaced by a set or sorted set that can be
+     * far smaller than the other keys. */
+    CMD_SPAN_SELECT_FIRST,
+    CMD_SPAN_SELECT_SECOND,
+    CMD_SPAN_RENAME, /* moves the first key's value to the second */
     /* Moves an element from an end of the first key, or the member that its
      * last argument names. */
     CMD_SPAN_MOVE,

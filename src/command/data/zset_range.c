@@ -360,7 +360,7 @@ const struct cmd_spec cmd_zset_range_table[] = {
      .args_min = 5, .args_max = CMD_ARGS_ANY,
      .flags = CMD_WRITE | CMD_DENYOOM,
      .key_first = 1, .key_last = 2, .key_step = 1,
-     .span = CMD_SPAN_STORE_FIRST,
+     .span = CMD_SPAN_SELECT_FIRST,
      .run = run_zrangestore, .acl = "write sortedset slow",
      .since = "6.2.0",
      .complexity = "O(log N) per member",

@@ -13,12 +13,14 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "command/call_stats.h"
+#include "command/collections.h"
 #include "command/families.h"
 #include "command/key_locks.h"
 #include "command/notify.h"
 #include "command/outbox.h"
 #include "command/txn/branch_format.h"
 #include "command/txn/nest.h"
+#include "command/txn/span.h"
 #include "persist/journal.h"
 #include "store/write_context.h"
 #include "txn/saved_keys.h"
@@ -32,6 +34,8 @@ struct branch {
     struct saved_keys imported;
     struct buf missing; /* names of keys that were claimed in vain */
     struct bytes *args; /* owned; of the present command */
+    const struct store_key *destination; /* of its selection */
+    struct bytes selection;              /* an excerpt, with ROLE_STORE */
     bool writes, wants_answers;
     bool has_failed;   /* for lack of memory, or a malformed command */
     bool is_too_large; /* or for the limit of effects.h */
@@ -280,6 +284,54 @@ has_room(struct branch *branch, const struct cmd_call *inner)
     return !branch->is_too_large;
 }
 
+/* The handler of ROLE_STORE. An empty collection deletes the key. */
+static void
+store_selection(struct cmd_call *call)
+{
+    struct branch *branch = (struct branch *)call->nest;
+    struct bytes excerpt = branch->selection;
+    enum value_type type = excerpt.size > 0 ? excerpt_type(excerpt) : TYPE_SET;
+
+    if (type == TYPE_SET || type == TYPE_ZSET) {
+        struct collection *to =
+            cmd_open_new(call, branch->destination, type, false);
+
+        branch->has_failed |= excerpt.size > 0 && !excerpt_load(to, excerpt);
+    } else {
+        branch->has_failed = true;
+    }
+    reply_ok(call->reply);
+}
+
+/* Run half of a command. It keeps its row, so it causes its usual events. */
+static bool
+run_half(struct branch *branch, const struct branch_command *command,
+         struct cmd_call inner)
+{
+    struct wire_reader imports = wire_reader(command->imports);
+    struct cmd_spec spec = *inner.spec;
+    struct branch_import first;
+    uint32_t at;
+
+    if (!span_selects(&spec, inner.key_count, &at) ||
+        !branch_read_import(&imports, &first))
+        return false;
+    branch->destination = &inner.keys[at];
+    if (command->role == ROLE_STORE) {
+        branch->selection = first.excerpt;
+        spec.run = store_selection;
+        inner.spec = &spec;
+        cmd_run_located(&inner);
+        return true;
+    }
+    if (!saved_keys_has(&branch->imported, branch->destination)) return false;
+    cmd_run_located(&inner);
+    return inner.reply->errors > 0 ||
+           excerpt_write(inner.store, branch->destination,
+                         &(struct excerpt_range){0}, inner.wall_ms,
+                         &inner.reply->out);
+}
+
 static void
 run_command(struct branch *branch, const struct branch_command *command)
 {
@@ -303,7 +355,11 @@ run_command(struct branch *branch, const struct branch_command *command)
     start = begin_block(reply);
     if (put_imports(branch, command->imports) &&
         make_call(branch, command, &inner) && has_room(branch, &inner)) {
-        cmd_run_located(&inner);
+        if (command->role == ROLE_WHOLE) {
+            cmd_run_located(&inner);
+        } else if (!run_half(branch, command, inner)) {
+            branch->has_failed = true;
+        }
         branch->has_failed |= reply->out.used >= start + 4 &&
                               memcmp(reply->out.data + start, "-OOM", 4) == 0;
     } else {

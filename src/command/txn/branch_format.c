@@ -109,9 +109,12 @@ bool
 branch_read_command(struct wire_reader *reader, struct branch_command *command)
 {
     uint64_t count, i;
+    uint8_t lead;
 
     if (!has_more(reader)) return false;
-    command->wants_answer = wire_u8(reader) != 0;
+    lead = wire_u8(reader);
+    command->wants_answer = (lead & 1) != 0;
+    command->role = lead >> 1;
     command->db = wire_u8(reader);
     command->proto = wire_u8(reader);
     count = wire_varint(reader);
@@ -121,7 +124,8 @@ branch_read_command(struct wire_reader *reader, struct branch_command *command)
     command->args.size = (size_t)(reader->at - command->args.data);
     command->arg_count = (uint32_t)count;
     command->imports = wire_bytes(reader);
-    if (count == 0 || (command->proto != 2 && command->proto != 3))
+    if (count == 0 || command->role > ROLE_STORE ||
+        (command->proto != 2 && command->proto != 3))
         reader->is_bad = true;
     return !reader->is_bad;
 }
@@ -129,7 +133,7 @@ branch_read_command(struct wire_reader *reader, struct branch_command *command)
 void
 branch_write_command(struct buf *out, const struct branch_command *command)
 {
-    wire_put_u8(out, command->wants_answer);
+    wire_put_u8(out, (uint8_t)(command->role << 1 | command->wants_answer));
     wire_put_u8(out, command->db);
     wire_put_u8(out, command->proto);
     wire_put_varint(out, command->arg_count);

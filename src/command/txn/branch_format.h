@@ -21,6 +21,7 @@
  * name | bytes excerpt
  *
  * Bit 63 of proto-max-bulk-len is set if the transaction began at level 5.
+ * "Wants answer" is bit 0 of its byte. The other bits are enum branch_role.
  *
  * The reply is a RESP error, or '#' and u8 enum branch_result. After BRANCH_OK:
  *
@@ -102,7 +103,18 @@ struct branch_key {
     struct excerpt_range range;
 };
 
+/* At level 5, a command that stores a selection (span.h) can run in halves. */
+enum branch_role {
+    ROLE_WHOLE,
+    /* Staged only. The destination is an import. Its excerpt follows the reply,
+     * unless that is an error. */
+    ROLE_SELECT,
+    /* Give the destination the excerpt of the first import. */
+    ROLE_STORE,
+};
+
 struct branch_command {
+    uint8_t role; /* enum branch_role */
     bool wants_answer;
     uint8_t db, proto;
     uint32_t arg_count;

@@ -23,7 +23,9 @@ span_key_use(const struct cmd_call *call, uint32_t at)
     switch (call->spec->span) {
     case CMD_SPAN_EACH:
     case CMD_SPAN_WHOLE: break;
+    case CMD_SPAN_SELECT_FIRST:
     case CMD_SPAN_STORE_FIRST: use.is_written &= at == 0; break;
+    case CMD_SPAN_SELECT_SECOND:
     case CMD_SPAN_STORE_SECOND: use.is_written &= at == 1; break;
     case CMD_SPAN_RENAME:
         use.is_source = at == 0;
@@ -38,4 +40,11 @@ span_key_use(const struct cmd_call *call, uint32_t at)
     case CMD_SPAN_EXISTS: use.range.ends = 1; break;
     }
     return use;
+}
+
+bool
+span_selects(const struct cmd_spec *spec, uint32_t key_count, uint32_t *at)
+{
+    *at = spec->span == CMD_SPAN_SELECT_SECOND;
+    return key_count > 1 && (*at == 1 || spec->span == CMD_SPAN_SELECT_FIRST);
 }

@@ -19,5 +19,9 @@ struct key_use {
 
 /* Describe key number `at` of a call whose keys are located. */
 struct key_use span_key_use(const struct cmd_call *call, uint32_t at);
+/* Return true if the command stores a selection, in key number *at. It may then
+ * run at its largest source instead, so that only the result travels. */
+bool span_selects(const struct cmd_spec *spec, uint32_t key_count,
+                  uint32_t *at);
 
 #endif

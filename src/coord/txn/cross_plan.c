@@ -10,6 +10,9 @@
 #include "coord/txn/cross_effects.h"
 #include "coord/txn/cross_stage.h"
 
+/* Sending less of a source costs no more than another round. */
+enum { SELECT_FROM_BYTES = 4096 };
+
 /* A key of the command that is being planned. */
 struct planned_key {
     uint32_t key;
@@ -436,6 +439,16 @@ note_moves(struct cross *cross, const struct plan *plan)
     buf_must_add(&cross->moves, &move, sizeof(move));
 }
 
+static void
+add_import(struct cross *cross, uint32_t number, struct bytes excerpt)
+{
+    const struct store_key *key = &cross->key_set.keys[number];
+    const struct branch_import import = {(uint8_t)key->db, key->name, excerpt};
+
+    if (cross_reserve(cross, &cross->log, key->name.size + excerpt.size))
+        branch_write_import(&cross->log, &import);
+}
+
 static struct extent
 add_imports(struct cross *cross, uint32_t site,
             const struct cross_export *exports, uint32_t count)
@@ -444,14 +457,8 @@ add_imports(struct cross *cross, uint32_t site,
     uint32_t i;
 
     for (i = 0; i < count && cross_is_running(cross); i++) {
-        const struct store_key *key = &cross->key_set.keys[exports[i].key];
-        const struct branch_import import = {(uint8_t)key->db, key->name,
-                                             exports[i].excerpt};
-
-        if (cross_keys(cross)[exports[i].key].site == site) continue;
-        if (cross_reserve(cross, &cross->log,
-                          key->name.size + import.excerpt.size))
-            branch_write_import(&cross->log, &import);
+        if (cross_keys(cross)[exports[i].key].site != site)
+            add_import(cross, exports[i].key, exports[i].excerpt);
     }
     return (struct extent){at, cross->log.used - at};
 }
@@ -467,6 +474,8 @@ list_exports(struct cross *cross, const struct plan *plan, const bool *runs,
         const struct planned_key *planned = &plan_keys(plan)[i];
         struct cross_key *key = &cross_keys(cross)[planned->key];
 
+        /* Only a selection runs away from its destination, and ignores it. */
+        if (planned->use.is_written && !runs[key->site]) continue;
         if (key->mark == mark || (runners == 1 && runs[key->site])) continue;
         key->mark = mark;
         exports[count++] = (struct cross_export){.key = planned->key,
@@ -505,6 +514,106 @@ plan_whole(struct cross *cross, const struct plan *plan)
     return first;
 }
 
+/* Return the site of the largest source, if the command stores a selection and
+ * is cheaper there than at its destination, key number *to. */
+static uint32_t
+selecting_site(const struct cross *cross, const struct plan *plan, uint32_t *to)
+{
+    const struct planned_key *keys = plan_keys(plan);
+    uint64_t most = 0, at_destination = 0;
+    uint32_t site = CROSS_NOWHERE, i;
+
+    if (!cross->limits.has_level_5 ||
+        !span_selects(plan->call->spec, plan_count(plan), to))
+        return CROSS_NOWHERE;
+    for (i = 0; i < plan_count(plan); i++) {
+        const struct cross_key *key = &cross_keys(cross)[keys[i].key];
+
+        if (i == *to) continue;
+        if (key->site == site_of(cross, &keys[*to])) {
+            at_destination += key->bytes;
+        } else if (key->bytes > most) {
+            most = key->bytes;
+            site = key->site;
+        }
+    }
+    return most > 2 * at_destination + SELECT_FROM_BYTES ? site : CROSS_NOWHERE;
+}
+
+/* Run the command at `site` now, without writing anything. */
+static void
+stage_selection(struct cross *cross, const struct plan *plan, uint32_t site,
+                uint32_t to)
+{
+    bool *runs = mem_must_zero(cross_site_count(cross));
+    struct cross_export *exports =
+        mem_must_array(NULL, plan_count(plan), sizeof(*exports));
+    struct cross_step step;
+    uint32_t count;
+
+    runs[site] = true;
+    count = list_exports(cross, plan, runs, 1, exports);
+    if (count > 0) cross_stage(cross, exports, count);
+    /* Absent, unless it is also a source: the first import of a key counts. */
+    exports[count++] = (struct cross_export){.key = plan_keys(plan)[to].key};
+    step = new_step(cross, plan->call, site);
+    step.role = ROLE_SELECT;
+    step.is_write = step.is_overwrite = false;
+    add_args(cross, &step, plan->call->args, plan->call->arg_count);
+    add_keys(cross, &step, plan_keys(plan), plan_count(plan));
+    step.imports = add_imports(cross, site, exports, count);
+    add_step(cross, &step);
+    mem_free(exports);
+    mem_free(runs);
+    if (cross_is_running(cross)) cross_stage(cross, NULL, 0);
+}
+
+/* Move the excerpt from the last step's reply to a step that stores it. */
+static void
+store_selection(struct cross *cross, const struct plan *plan, uint32_t to)
+{
+    const struct planned_key *keys = plan_keys(plan);
+    struct cross_step *last = &cross_steps(cross)[cross_step_count(cross) - 1];
+    struct cross_step step = *last;
+    struct wire_reader reply =
+        wire_reader(extent_bytes(&cross->answers, last->reply));
+    struct bytes excerpt;
+    uint32_t i;
+
+    if (wire_u8(&reply) == '-') return;
+    while (wire_u8(&reply) != '\n' && !reply.is_bad)
+        ;
+    if (reply.is_bad) cross_abandon(cross, CROSS_FAILED);
+    excerpt = wire_rest(&reply);
+    last->reply.size -= excerpt.size;
+    step.site = site_of(cross, &keys[to]);
+    step.role = ROLE_STORE;
+    step.is_write = true;
+    step.reply = step.outbox = (struct extent){0};
+    step.imports.at = cross->log.used;
+    add_import(cross, keys[to].key, excerpt);
+    for (i = 0; i < plan_count(plan); i++) {
+        if (site_of(cross, &keys[i]) != step.site)
+            add_import(cross, keys[i].key, BYTES_LIT(""));
+    }
+    step.imports.size = cross->log.used - step.imports.at;
+    add_step(cross, &step);
+}
+
+/* Return false if the command should run whole instead. */
+static bool
+plan_halves(struct cross *cross, const struct plan *plan)
+{
+    uint32_t first = cross_step_count(cross), to = 0;
+    uint32_t site = selecting_site(cross, plan, &to);
+
+    if (site == CROSS_NOWHERE) return false;
+    stage_selection(cross, plan, site, to);
+    if (cross_is_running(cross)) store_selection(cross, plan, to);
+    add_result(cross, plan->call->spec, first, false);
+    return true;
+}
+
 /* Run a command with CMD_CLAIMS now. Return true if it asked for more keys,
  * which are then added to the plan. */
 static bool
@@ -541,7 +650,7 @@ plan_keyed(struct cross *cross, struct plan *plan)
         place_keys(cross, plan);
         if (cross->has_committed && cross_is_running(cross))
             lease_without_restart(cross, plan);
-        if (!cross_is_running(cross)) return;
+        if (!cross_is_running(cross) || plan_halves(cross, plan)) return;
         if (may_split(cross, plan)) {
             first = cross_step_count(cross);
             plan_split(cross, plan);

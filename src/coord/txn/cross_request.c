@@ -62,6 +62,7 @@ request_add_step(struct cross *cross, struct request *request, uint32_t at,
     const struct cross_step *step = &cross_steps(cross)[at];
     const uint32_t *keys = cross_keys_of(cross, step);
     struct branch_command command = {
+        .role = has_imports ? step->role : ROLE_WHOLE,
         .wants_answer = !step->is_answered,
         .db = step->db,
         .proto = step->proto,

@@ -12,6 +12,7 @@ struct stage_round {
     bool is_leasing; /* it reads nothing */
     struct cross_export *exports;
     uint32_t export_count;
+    uint64_t selected_bytes; /* at most, by steps with ROLE_SELECT */
 };
 
 static struct stage_round
@@ -76,6 +77,7 @@ make_parts(struct cross *cross, struct stage_round *round)
         cross_set_branch(cross, site->number, true);
         request_send(cross, request, parts, "kula.stage", site->next_hop);
     }
+    parts->reply_bytes = round->selected_bytes;
     for (i = 0; i < round->export_count; i++) {
         if (round->exports[i].range.ends == 0)
             parts->reply_bytes +=
@@ -263,6 +265,9 @@ add_pending(struct cross *cross, struct stage_round *round, bool skips_writers)
         request = request_for(cross, round, step->site);
         if (step->needs_room) request->flags |= BRANCH_NEEDS_ROOM;
         request_add_step(cross, request, i, true);
+        for (uint32_t k = 0; step->role == ROLE_SELECT && k < step->keys; k++)
+            round->selected_bytes +=
+                cross_keys(cross)[cross_keys_of(cross, step)[k]].bytes;
     }
 }
 

@@ -54,6 +54,7 @@ struct cross_step {
     struct extent args, imports; /* in cross->log */
     struct extent reply, outbox; /* in cross->answers */
     uint8_t db, proto;
+    uint8_t role; /* enum branch_role, if it is sent with its imports */
     bool is_write, is_random, needs_room;
     bool is_overwrite; /* it leaves nothing of its keys' earlier values */
     bool is_twin;      /* repeats the step before it, at another site */

@@ -123,7 +123,11 @@ rdb_input_length(struct rdb_input *input)
 static bool
 reserve(struct rdb_input *input, struct buf *room, size_t size)
 {
-    return buf_reserve(room, size) == ERR_OK ||
+    size_t spare = room->room - room->used;
+    bool is_allowed = size <= spare || input->may_allocate == NULL ||
+                      input->may_allocate(input->self, size - spare);
+
+    return (is_allowed && buf_reserve(room, size) == ERR_OK) ||
            rdb_input_fail(input, RDB_NO_MEMORY, "out of memory");
 }
 

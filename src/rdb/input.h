@@ -22,6 +22,8 @@ enum rdb_status {
 
 struct rdb_input {
     rdb_source *source; /* NULL: there is only one chunk */
+    /* Optional. Asked before a buffer grows; returns false to refuse. */
+    bool (*may_allocate)(void *self, uint64_t bytes);
     void *self;
     struct bytes chunk;
     size_t at;       /* in the chunk */

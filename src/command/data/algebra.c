@@ -140,7 +140,10 @@ grow_index(struct algebra *algebra)
     size_t size = (size_t)max_u64(64, 4 * algebra->index_size), i;
 
     mem_free(algebra->index);
-    algebra->index = mem_try(size * sizeof(*algebra->index));
+    algebra->index = NULL;
+    if (effects_borrow(algebra->call,
+                       (size - algebra->index_size) * sizeof(*algebra->index)))
+        algebra->index = mem_try(size * sizeof(*algebra->index));
     algebra->result.has_failed = algebra->index == NULL;
     if (algebra->index == NULL) return false;
     memset(algebra->index, 0, size * sizeof(*algebra->index));
@@ -295,8 +298,8 @@ store_result(struct algebra *algebra)
     for (i = 0; i < algebra->result.count; i++) {
         const struct member *member = &algebra->result.items[i];
 
-        (void)elements_put_score(destination, member->name,
-                                 algebra->type == TYPE_SET ? 0 : member->score);
+        if (!elements_store(call, destination, member->name, member->score))
+            break;
     }
     reply_int(call->reply, (int64_t)algebra->result.count);
 }
@@ -304,6 +307,7 @@ store_result(struct algebra *algebra)
 static void
 finish(struct algebra *algebra)
 {
+    algebra->result.call = algebra->call;
     compute(algebra);
     if (algebra->result.has_failed) {
         data_no_memory(algebra->call);
@@ -316,6 +320,7 @@ finish(struct algebra *algebra)
     }
     mem_free(algebra->index);
     mem_free(algebra->result.items);
+    effects_repay(algebra->call);
 }
 
 /* ---- arguments ---- */

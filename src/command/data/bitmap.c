@@ -385,7 +385,9 @@ run_bitop(struct cmd_call *call)
     }
     result->used = 0;
     room = operation == BIT_ONE ? 2 * size : size;
-    if (buf_reserve(result, room) != ERR_OK) {
+    if (!effects_borrow(call, room) || !effects_borrow_value(call, size) ||
+        buf_reserve(result, room) != ERR_OK) {
+        effects_repay(call);
         data_no_memory(call);
         return;
     }
@@ -399,6 +401,7 @@ run_bitop(struct cmd_call *call)
         reply_int(call->reply, (int64_t)size);
     }
     data_trim_scratch(call);
+    effects_repay(call);
 }
 
 /* clang-format off */

@@ -14,12 +14,14 @@
 #include "rdb/writer.h"
 #include "store/collection_view.h"
 #include "types/bloom.h"
+#include "types/json/parse.h"
 
 enum { PIECE_BYTES = 64 * 1024, FREQUENCY_MAX = 255 };
 
 /* ---- DUMP, KULA.DUMP ---- */
 
 struct dump {
+    const struct cmd_call *call;
     struct rdb_writer writer;
     struct stream_id cursor;
     uint64_t epoch;
@@ -27,16 +29,24 @@ struct dump {
 };
 
 static bool
-write_string(struct rdb_writer *writer, const struct object *object)
+write_item(void *context, const struct rdb_item *item)
+{
+    struct dump *dump = context;
+
+    return effects_borrow(dump->call, rdb_item_bytes(item)) &&
+           rdb_writer_add(&dump->writer, item);
+}
+
+static bool
+write_string(struct dump *dump, const struct object *object)
 {
     char scratch[OBJECT_TEXT_ROOM];
 
-    return rdb_writer_add(
-               writer,
-               &(struct rdb_item){.kind = RDB_KEY, .key.type = TYPE_STRING}) &&
-           rdb_writer_add(writer, &(struct rdb_item){
-                                      .kind = RDB_STRING,
-                                      .text = object_text(object, scratch)});
+    return write_item(dump, &(struct rdb_item){.kind = RDB_KEY,
+                                               .key.type = TYPE_STRING}) &&
+           write_item(dump,
+                      &(struct rdb_item){.kind = RDB_STRING,
+                                         .text = object_text(object, scratch)});
 }
 
 /* Return the payload, or no bytes after replying with an error or null. */
@@ -52,15 +62,15 @@ encode(struct cmd_call *call, struct dump *dump, uint64_t budget)
     dump->expire_ms = store_key_expiry_ms(object);
     if (object_type(object) == TYPE_STRING) {
         dump->cursor = STREAM_ID_MIN;
-        is_written = write_string(&dump->writer, object);
+        is_written = write_string(dump, object);
     } else {
         const struct collection *collection =
             txn_read(&call->env->txn, call->store, &call->key, object,
                      object_type(object), call->wall_ms);
 
         dump->epoch = rdb_walk_epoch(collection);
-        is_written = rdb_walk(collection, &dump->cursor, budget, rdb_writer_add,
-                              &dump->writer);
+        is_written =
+            rdb_walk(collection, &dump->cursor, budget, write_item, dump);
     }
     if (is_written) payload = rdb_writer_payload(&dump->writer);
     if (payload.size == 0) data_no_memory(call);
@@ -70,18 +80,19 @@ encode(struct cmd_call *call, struct dump *dump, uint64_t budget)
 static void
 run_dump(struct cmd_call *call)
 {
-    struct dump dump = {.writer.dialect = RDB_FOR_REDIS};
+    struct dump dump = {.call = call, .writer.dialect = RDB_FOR_REDIS};
     struct bytes payload = encode(call, &dump, UINT64_MAX);
 
     if (payload.size > 0) reply_bulk(call->reply, payload);
     rdb_writer_deinit(&dump.writer);
+    effects_repay(call);
 }
 
 /* The payload comes last, where the reply limit does not apply to it. */
 static void
 run_dump_piece(struct cmd_call *call)
 {
-    struct dump dump = {.writer.dialect = RDB_FOR_KULA};
+    struct dump dump = {.call = call, .writer.dialect = RDB_FOR_KULA};
     bool wants_all = cmd_arg_is(call, 2, "all");
     char cursor[STREAM_ID_TEXT_MAX];
     struct bytes payload;
@@ -101,6 +112,7 @@ run_dump_piece(struct cmd_call *call)
         reply_bulk(call->reply, payload);
     }
     rdb_writer_deinit(&dump.writer);
+    effects_repay(call);
 }
 
 /* ---- decoding ---- */
@@ -115,6 +127,27 @@ struct decoded {
 };
 
 static bool
+borrow(void *call, uint64_t bytes)
+{
+    return effects_borrow(call, bytes);
+}
+
+static bool
+decode_document(struct decoded *value, struct bytes text)
+{
+    struct doc_parser parser = {.memory_max = value->bytes_left + text.size,
+                                .reserve = borrow,
+                                .context = value->call};
+    enum doc_parse_result result =
+        doc_parse(&parser, text, value->view.collection);
+
+    value->builder.element_count++;
+    if (result == DOC_INVALID) value->builder.error = "invalid document";
+    return result == DOC_PARSED &&
+           !collection_has_failed(value->view.collection);
+}
+
+static bool
 decode_item(void *context, const struct rdb_item *item)
 {
     struct decoded *value = context;
@@ -124,8 +157,12 @@ decode_item(void *context, const struct rdb_item *item)
     if (item->kind == RDB_SKIPPED) value->builder.error = "unsupported type";
     if (item->kind == RDB_SKIPPED || size > value->bytes_left) return false;
     value->bytes_left -= size;
+    if (!effects_borrow_value(call, size)) return false;
+    if (item->kind == RDB_MODULE && value->type == TYPE_JSON)
+        return decode_document(value, item->text);
     if (item->kind == RDB_STRING)
-        return buf_add(&value->string, item->text.data, size) == ERR_OK;
+        return effects_borrow(call, size) &&
+               buf_add(&value->string, item->text.data, size) == ERR_OK;
     if (item->kind == RDB_KEY) value->type = item->key.type;
     if (value->type == TYPE_STRING) return true;
     if (item->kind == RDB_KEY) {
@@ -133,8 +170,6 @@ decode_item(void *context, const struct rdb_item *item)
             &value->builder,
             collection_view_empty(&value->view, call->store, value->type),
             store_expiry_clock(call->store, call->wall_ms));
-        value->builder.memory_max =
-            min_u64(value->bytes_left, effects_available(call));
     }
     if (!rdb_builder_add(&value->builder, item)) return false;
     if (value->type != TYPE_BLOOM || nest_limits_of(call).has_level_5 ||
@@ -157,6 +192,8 @@ decode(struct cmd_call *call, struct bytes payload, struct decoded *value)
         return arguments_fail(call,
                               "ERR DUMP payload version or checksum are wrong");
     input.skips_cbor = !nest_limits_of(call).has_level_5;
+    input.may_allocate = borrow;
+    input.self = call;
     if (rdb_read_payload(&input, (struct rdb_key){0}, decode_item, value) &&
         (value->type == TYPE_STRING || value->type == TYPE_STREAM ||
          value->builder.element_count > 0))
@@ -174,6 +211,7 @@ release(struct decoded *value)
     collection_view_close(&value->view);
     rdb_builder_deinit(&value->builder);
     buf_deinit(&value->string);
+    effects_repay(value->call);
 }
 
 /* ---- RESTORE ---- */

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "types/layout.h"
 
 #include <stdlib.h>
 
@@ -135,10 +136,13 @@ elements_compare_names(struct bytes a, struct bytes b)
 }
 
 void *
-elements_grow(void *items, size_t count, size_t *capacity, size_t item_size)
+elements_grow(const struct cmd_call *call, void *items, size_t count,
+              size_t *capacity, size_t item_size)
 {
     size_t wanted = (size_t)max_u64(64, 2 * count);
 
+    /* Both growing and qsort() copy the array. */
+    if (!effects_borrow(call, 2 * item_size)) return NULL;
     if (count < *capacity) return items;
     items = mem_try_resize(items, wanted * item_size);
     if (items != NULL) *capacity = wanted;
@@ -149,7 +153,7 @@ bool
 elements_gather(void *context, const struct element *element)
 {
     struct member_list *list = context;
-    struct member *items = elements_grow(list->items, list->count,
+    struct member *items = elements_grow(list->call, list->items, list->count,
                                          &list->capacity, sizeof(*items));
 
     if (items == NULL) {
@@ -159,6 +163,26 @@ elements_gather(void *context, const struct element *element)
     list->items = items;
     items[list->count++] = (struct member){element->name, element->score};
     return true;
+}
+
+bool
+elements_store(const struct cmd_call *call, struct collection *result,
+               struct bytes text, double score)
+{
+    enum { OVERHEAD = 8 };
+    enum value_type type = collection_type(result);
+    size_t bytes = text.size + OVERHEAD;
+
+    /* A sorted set has each member in its index too. */
+    if (!effects_borrow_value(call, bytes) ||
+        (type == TYPE_ZSET && !effects_borrow(call, bytes))) {
+        result->has_failed = true;
+    } else if (type == TYPE_LIST) {
+        collection_insert(result, collection_count(result), text);
+    } else {
+        (void)elements_put_score(result, text, type == TYPE_SET ? 0 : score);
+    }
+    return !collection_has_failed(result);
 }
 
 /* ---- shared handlers ---- */

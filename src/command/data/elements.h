@@ -46,8 +46,9 @@ struct member {
     double score;
 };
 
-/* Zeroed memory is an empty list. */
+/* Zero it and set `call`. */
 struct member_list {
+    const struct cmd_call *call;
     struct member *items;
     size_t count, capacity;
     bool has_failed; /* out of memory */
@@ -59,9 +60,16 @@ element_visitor elements_gather;
 void elements_order_integers(struct member_list *list);
 
 /* Make space for item number `count` of an array. Return the array, or NULL if
- * out of memory, in which case the old one stays valid. */
-void *elements_grow(void *items, size_t count, size_t *capacity,
-                    size_t item_size);
+ * out of memory, in which case the old one stays valid. The caller must call
+ * effects_repay(). */
+void *elements_grow(const struct cmd_call *call, void *items, size_t count,
+                    size_t *capacity, size_t item_size);
+
+/* Add a member or list element to a collection from cmd_open_new(). If the
+ * budget lacks its memory, return false; the command then fails with OOM. The
+ * caller must call effects_repay(). */
+bool elements_store(const struct cmd_call *call, struct collection *result,
+                    struct bytes text, double score);
 
 /* Handlers that the three types share: HLEN, HEXISTS, HDEL and their like. */
 void elements_run_count(struct cmd_call *call, enum value_type type);

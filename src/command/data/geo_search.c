@@ -284,8 +284,8 @@ visit_candidate(void *context, const struct element *member)
                           &match.distance_m)) {
         return true;
     }
-    matches = elements_grow(search->matches, search->count, &search->capacity,
-                            sizeof(match));
+    matches = elements_grow(search->call, search->matches, search->count,
+                            &search->capacity, sizeof(match));
     search->has_failed = matches == NULL;
     if (matches == NULL) return false;
     search->matches = matches;
@@ -376,10 +376,10 @@ store_matches(const struct search *search)
     for (i = 0; i < search->count; i++) {
         const struct match *match = &search->matches[i];
 
-        (void)elements_put_score(zset, match->name,
-                                 search->stores_distance
-                                     ? match->distance_m / search->unit_m
-                                     : match->score);
+        (void)elements_store(call, zset, match->name,
+                             search->stores_distance
+                                 ? match->distance_m / search->unit_m
+                                 : match->score);
     }
     reply_int(call->reply, (int64_t)search->count);
 }
@@ -402,6 +402,7 @@ finish(struct search *search, uint32_t first_option)
 {
     if (parse_options(search, first_option)) run_search(search);
     mem_free(search->matches);
+    effects_repay(search->call);
     buf_deinit(&search->vertices);
 }
 

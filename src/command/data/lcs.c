@@ -95,6 +95,11 @@ make_table(struct cmd_call *call, struct lcs *lcs)
                                  "for LCS exceeds proto-max-bulk-len");
         return false;
     }
+    if (!effects_borrow(call, lcs->b.size * sizeof(*lcs->row) +
+                                  (lcs->wants_length ? 0 : bits / 8))) {
+        data_no_memory(call);
+        return false;
+    }
     lcs->row = mem_try((lcs->b.size + 1) * sizeof(*lcs->row));
     if (!lcs->wants_length) lcs->ups = mem_try(bits / 8 + 1);
     if (lcs->row == NULL || (lcs->ups == NULL && !lcs->wants_length)) {
@@ -227,5 +232,6 @@ data_lcs(struct cmd_call *call)
     }
     mem_free(lcs.row);
     mem_free(lcs.ups);
+    effects_repay(call);
     data_trim_scratch(call);
 }

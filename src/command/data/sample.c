@@ -33,12 +33,13 @@ list_element(void *context, const struct element *element)
 }
 
 static struct population
-population_of(const struct collection *collection)
+population_of(const struct cmd_call *call, const struct collection *collection)
 {
     struct population population = {.collection = collection};
     uint64_t size = collection_count(collection);
 
-    if (collection_has_expired(collection))
+    if (collection_has_expired(collection) &&
+        effects_borrow(call, size * sizeof(*population.listed)))
         population.listed = mem_try(size * sizeof(*population.listed));
     if (population.listed != NULL)
         collection_walk(collection, 0, size, false, list_element, &population);
@@ -130,7 +131,9 @@ static void
 reply_distinct(struct cmd_call *call, const struct population *population,
                uint32_t parts, uint64_t count)
 {
-    uint64_t *ranks = mem_try(count * sizeof(*ranks));
+    uint64_t *ranks = effects_borrow(call, count * sizeof(*ranks))
+                          ? mem_try(count * sizeof(*ranks))
+                          : NULL;
     struct element_writer writer;
 
     if (ranks == NULL) {
@@ -205,7 +208,7 @@ sample(struct cmd_call *call, enum value_type type)
     } else if (count == 0 || size == 0) {
         reply_array(call->reply, 0);
     } else if (count < 0 || (uint64_t)count < size) {
-        struct population population = population_of(collection);
+        struct population population = population_of(call, collection);
 
         if (count < 0) {
             reply_repeating(call, &population, parts, (uint64_t)-count);
@@ -213,6 +216,7 @@ sample(struct cmd_call *call, enum value_type type)
             reply_distinct(call, &population, parts, (uint64_t)count);
         }
         mem_free(population.listed);
+        effects_repay(call);
     } else {
         struct element_writer writer =
             elements_begin_array(call->reply, parts, size);

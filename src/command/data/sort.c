@@ -234,7 +234,7 @@ static bool
 add_item(void *context, const struct element *element)
 {
     struct sort *sort = context;
-    struct item *items = elements_grow(sort->items, sort->count,
+    struct item *items = elements_grow(sort->call, sort->items, sort->count,
                                        &sort->capacity, sizeof(*items));
 
     if (items == NULL) {
@@ -280,7 +280,8 @@ weigh(struct sort *sort, struct item *item)
     }
     item->weight.text = value.size > 0 ? value : BYTES_LIT("");
     if (options->by != 0 &&
-        buf_add(&sort->weights, value.data, value.size) != ERR_OK) {
+        (!effects_borrow(sort->call, 2 * value.size) ||
+         buf_add(&sort->weights, value.data, value.size) != ERR_OK)) {
         sort->is_out_of_memory = true;
     }
 }
@@ -419,8 +420,8 @@ static void
 emit(struct sort *sort, struct collection *list, const struct bytes *value)
 {
     if (list != NULL) {
-        collection_insert(list, collection_count(list),
-                          value != NULL ? *value : BYTES_LIT(""));
+        (void)elements_store(sort->call, list,
+                             value != NULL ? *value : BYTES_LIT(""), 0);
     } else if (value != NULL) {
         reply_bulk(sort->call->reply, *value);
     } else {
@@ -498,6 +499,7 @@ run_sort(struct cmd_call *call)
     buf_deinit(&sort.key);
     buf_deinit(&sort.weights);
     mem_free(sort.items);
+    effects_repay(call);
 }
 
 /* clang-format off */

@@ -213,11 +213,17 @@ run_zrevrangebylex(struct cmd_call *call)
     reply_range(call, RANGE_NAME, true, false);
 }
 
+struct destination {
+    const struct cmd_call *call;
+    struct collection *zset;
+};
+
 static bool
-copy_member(void *destination, const struct element *member)
+copy_member(void *context, const struct element *member)
 {
-    (void)collection_put(destination, member);
-    return !collection_has_failed(destination);
+    const struct destination *to = context;
+
+    return elements_store(to->call, to->zset, member->name, member->score);
 }
 
 static void
@@ -235,7 +241,9 @@ run_zrangestore(struct cmd_call *call)
     destination = cmd_open_new(call, &call->key, TYPE_ZSET, false);
     if (destination == NULL) return;
     range = resolve(source, &query);
-    walk(source, &query, range, copy_member, destination);
+    walk(source, &query, range, copy_member,
+         &(struct destination){call, destination});
+    effects_repay(call);
     reply_int(call->reply, (int64_t)range.count);
 }
 

@@ -10,6 +10,7 @@ enum {
     HEADROOM_MIN = 16 * 1024 * 1024,
     SMALL_BYTES = 256 * 1024,
     SMALL_SHARE = 40, /* of maxmemory, for all workers' small values */
+    RING_COPIES = 3,  /* of a new value: in the store, the entry and a link */
 };
 
 size_t
@@ -74,47 +75,59 @@ small_bytes(const struct cmd_env *env)
                    most / SMALL_SHARE / max_u64(env->shared->worker_count, 1));
 }
 
+enum purpose { FOR_DATA, FOR_BUFFER, FOR_LOAN };
+
 static uint64_t
-headroom(const struct cmd_env *env, uint64_t most, bool adds_data)
+headroom(const struct cmd_env *env, uint64_t most, enum purpose purpose)
 {
     uint64_t bytes = max_u64(most / HEADROOM_SHARE, HEADROOM_MIN);
-    uint64_t container = env->shared->facts.memory_limit_bytes;
+    uint64_t beyond =
+        max_u64(env->shared->facts.memory_limit_bytes, most) - most;
 
-    if (!adds_data && container > most && cmd_may_evict(env->shared))
-        bytes = max_u64(bytes, (container - most) / 2);
+    if (purpose == FOR_LOAN)
+        return max_u64(bytes, beyond - beyond / HEADROOM_SHARE);
+    if (purpose == FOR_BUFFER && cmd_may_evict(env->shared))
+        bytes = max_u64(bytes, beyond / 2);
     return min_u64(bytes, effects_limit(env, true));
 }
 
 static uint64_t
-budget(const struct cmd_call *call, bool adds_data)
+budget(const struct cmd_call *call, enum purpose purpose)
 {
     uint64_t most = nest_limits_here(call->env).maxmemory, used, end;
 
     if (most == 0 || (call->nest != NULL && call->nest->is_decided))
         return UINT64_MAX;
     used = (uint64_t)store_used_bytes(call->env->shared->store);
-    end = most + headroom(call->env, most, adds_data);
-    return end - min_u64(used, adds_data ? end : most);
+    end = most + headroom(call->env, most, purpose);
+    return end - min_u64(used, purpose == FOR_DATA ? end : most);
 }
 
 uint64_t
 effects_available(const struct cmd_call *call)
 {
-    uint64_t all = budget(call, false);
+    uint64_t all = budget(call, FOR_BUFFER);
 
     all -= min_u64(all, atomic_load(&call->env->shared->reserved_bytes));
     return max_u64(all, small_bytes(call->env));
 }
 
-bool
-effects_reserve(const struct cmd_call *call, uint64_t bytes, bool adds_data)
+static bool
+reserve_below(const struct cmd_call *call, uint64_t bytes, uint64_t limit)
 {
     uint64_t others =
         atomic_fetch_add(&call->env->shared->reserved_bytes, bytes);
 
-    if (others + bytes < budget(call, adds_data)) return true;
+    if (others + bytes < limit) return true;
     effects_release(call, bytes);
     return false;
+}
+
+bool
+effects_reserve(const struct cmd_call *call, uint64_t bytes, bool adds_data)
+{
+    return reserve_below(call, bytes,
+                         budget(call, adds_data ? FOR_DATA : FOR_BUFFER));
 }
 
 void
@@ -144,4 +157,37 @@ effects_end_parse(const struct cmd_call *call, uint64_t taken)
     if (taken == 0) return;
     effects_release(call, taken);
     lock_drop(&call->env->shared->parser_lock);
+}
+
+/* The budget is read once, because the store counts a growing result too. */
+bool
+effects_borrow(const struct cmd_call *call, uint64_t bytes)
+{
+    struct effects_loan *loan = &call->env->effects.loan;
+    uint64_t needed = loan->needed + bytes;
+
+    if (needed > loan->reserved + SMALL_BYTES) {
+        if (loan->reserved == 0) loan->budget = budget(call, FOR_LOAN);
+        if (!reserve_below(call, needed - loan->reserved,
+                           needed > small_bytes(call->env) ? loan->budget
+                                                           : UINT64_MAX))
+            return false;
+        loan->reserved = needed;
+    }
+    loan->needed = needed;
+    return true;
+}
+
+bool
+effects_borrow_value(const struct cmd_call *call, uint64_t bytes)
+{
+    return effects_borrow(call, call->env->router != NULL ? RING_COPIES * bytes
+                                                          : bytes);
+}
+
+void
+effects_repay(const struct cmd_call *call)
+{
+    effects_release(call, call->env->effects.loan.reserved);
+    call->env->effects.loan = (struct effects_loan){0};
 }

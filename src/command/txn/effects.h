@@ -12,6 +12,9 @@
  * script-max-memory. The default maxmemory leaves a quarter of itself free in a
  * container. An evicting cache is always full, so its parsers and replies may
  * use half of the container's memory beyond maxmemory, if that is more.
+ *
+ * Redis's own commands *borrow* from the budget. Redis never refuses them, so
+ * their headroom is four fifths of that memory, with any policy.
  */
 #ifndef COMMAND_TXN_EFFECTS_H
 #define COMMAND_TXN_EFFECTS_H
@@ -35,6 +38,10 @@ struct effects {
     struct effects_meter buffers;
     int64_t data_bytes; /* of the store, before the first of them */
     size_t limit;
+    struct effects_loan { /* of the running handler */
+        uint64_t needed, reserved;
+        uint64_t budget; /* when it first reserved */
+    } loan;
 };
 
 /* Without a script, a transaction may also keep the commands that it queued. */
@@ -63,5 +70,13 @@ void effects_release(const struct cmd_call *call, uint64_t bytes);
 WARN_UNUSED bool effects_begin_parse(const struct cmd_call *call,
                                      uint64_t bytes, uint64_t *taken);
 void effects_end_parse(const struct cmd_call *call, uint64_t taken);
+
+/* Count `bytes` more for the running handler, or return false if the budget
+ * lacks them. The handler calls effects_repay() before it returns. */
+WARN_UNUSED bool effects_borrow(const struct cmd_call *call, uint64_t bytes);
+/* The same for bytes of a new value, and their copies for the followers. */
+WARN_UNUSED bool effects_borrow_value(const struct cmd_call *call,
+                                      uint64_t bytes);
+void effects_repay(const struct cmd_call *call);
 
 #endif

@@ -93,20 +93,27 @@ play_run(const char *line, size_t *size)
 {
     char text[1024];
     struct bytes args[ARGS_MAX];
-    struct cmd_call call = {
-        .env = &stage.env,
-        .client = &stage.client,
-        .args = args,
-        .reply = &stage.reply,
-        .store = stage.shared.store,
-        .wall_ms = stage.env.wall_ms,
-    };
     int count;
 
     cr_assert(lt(sz, strlen(line), sizeof(text)));
     count = resp_split_line(bytes_str(line), text, args, ARGS_MAX);
     cr_assert(gt(int, count, 0), "%s", line);
-    call.arg_count = (uint32_t)count;
+    return play_run_args(args, (uint32_t)count, size);
+}
+
+const char *
+play_run_args(const struct bytes *args, uint32_t count, size_t *size)
+{
+    struct cmd_call call = {
+        .env = &stage.env,
+        .client = &stage.client,
+        .args = args,
+        .arg_count = count,
+        .reply = &stage.reply,
+        .store = stage.shared.store,
+        .wall_ms = stage.env.wall_ms,
+    };
+
     call.spec = cmd_find(args, call.arg_count);
     stage.reply.out.used = 0;
     cmd_run(&call, false);

@@ -26,6 +26,8 @@ struct cmd_env *play_env(void);
 
 /* Runs a command; its reply as bytes, terminated, until the next one. */
 const char *play_run(const char *line, size_t *size);
+const char *play_run_args(const struct bytes *args, uint32_t count,
+                          size_t *size);
 void play_check(const char *file, int at, const char *line,
                 const char *expected);
 

@@ -1,9 +1,10 @@
 /*
  * Fail each allocation of a command in turn. It must answer OOM and change
- * nothing, or succeed.
+ * nothing, or succeed. The same holds if the budget refuses the memory.
  */
 #include "base/memory.h"
 #include "play.h"
+#include "resp/parse.h"
 
 #include <stdio.h>
 
@@ -71,4 +72,89 @@ CASE(collection_memory, a_command_without_memory_changes_nothing)
 
     for (size_t i = 0; i < ARRAY_LEN(lines); i++)
         fail_each_allocation(lines[i]);
+}
+
+/* ---- the budget for temporary memory ---- */
+
+enum { MB = 1 << 20 };
+
+/* The command is refused while other workers hold the budget of a small
+ * container. It works in a larger one. */
+static void
+check_borrows(const char *title, const struct bytes *args, uint32_t count)
+{
+    struct cmd_shared *shared = play_env()->shared;
+    const uint64_t held = 64 * MB;
+
+    play("SET out old", "+OK");
+    shared->reserved_bytes = held;
+    shared->facts.memory_limit_bytes = 10 * MB;
+    cr_expect(strncmp(play_run_args(args, count, NULL), "-OOM", 4) == 0, "%s",
+              title);
+    play("STRLEN out", ":3");
+    shared->facts.memory_limit_bytes = 128 * MB;
+    cr_expect(play_run_args(args, count, NULL)[0] != '-', "%s", title);
+    cr_expect(shared->reserved_bytes == held, "%s", title);
+    shared->reserved_bytes = 0;
+}
+
+static void
+check_restore_borrows(const char *dump)
+{
+    struct bytes args[] = {BYTES_LIT("restore"),
+                           BYTES_LIT("out"),
+                           BYTES_LIT("0"),
+                           {0},
+                           BYTES_LIT("replace")};
+    size_t size;
+    const char *reply = play_run(dump, &size), *start = strchr(reply, '\n') + 1;
+    char *payload;
+
+    size -= (size_t)(start - reply) + 2;
+    payload = mem_must_text(start, size);
+    args[3] = bytes_of(payload, size);
+    check_borrows(dump, args, ARRAY_LEN(args));
+    mem_free(payload);
+}
+
+CASE(collection_memory, large_commands_borrow_from_the_budget)
+{
+    static const char *const lines[] = {
+        "SORT z LIMIT 0 1",
+        "SORT one BY w* ALPHA",
+        "SORT one GET w* STORE out",
+        "ZUNION 1 z",
+        "ZDIFFSTORE out 1 z",
+        "ZRANGESTORE out z 0 -1",
+        "ZRANDMEMBER z 34000",
+        "GEORADIUS z 0 1 500 km COUNT 1",
+        "LCS a a",
+        "BITOP NOT out w1",
+        "DUMP z",
+        "DUMP w1",
+    };
+    struct bytes args[16];
+    char text[256], why[SETTING_WHY_BYTES];
+
+    play_begin();
+    for (int i = 0; i < 35000; i++) {
+        snprintf(text, sizeof(text), "GEOADD z 0.%d 1 %d", i, i);
+        (void)play_run(text, NULL);
+    }
+    play("SETRANGE a 1999 x", ":2000");
+    play("SETRANGE w1 999999 x", ":1000000");
+    play("RPUSH one 1", ":1");
+    play("JSON.SET doc $ []", "+OK");
+    for (int i = 0; i < 1000; i++)
+        (void)play_run("JSON.ARRAPPEND doc $ {} {} {} {}", NULL);
+    cr_assert(settings_set(play_env()->shared->settings, SETTING_MAXMEMORY,
+                           &BYTES_LIT("8mb"), 1, why) == 0);
+    for (size_t i = 0; i < ARRAY_LEN(lines); i++)
+        check_borrows(lines[i], args,
+                      (uint32_t)resp_split_line(bytes_str(lines[i]), text, args,
+                                                ARRAY_LEN(args)));
+    check_restore_borrows("DUMP z");
+    check_restore_borrows("DUMP w1");
+    check_restore_borrows("DUMP doc");
+    play_end();
 }

@@ -31,7 +31,7 @@ hash_module(enum value_type type, struct bytes text)
 
     pool_init(&pool, NULL);
     layout_init(&collection, &pool, type);
-    if (module_import(&collection, text, UINT64_MAX, &error) &&
+    if (module_import(&collection, text, &error) &&
         module_export(&collection, &normal))
         text = buf_bytes(&normal);
     hash = hash_plain(text);

@@ -10,7 +10,6 @@ rdb_builder_init(struct rdb_builder *builder, struct collection *collection,
     *builder =
         (struct rdb_builder){.collection = collection,
                              .wall_ms = wall_ms,
-                             .memory_max = UINT64_MAX,
                              .is_new = collection_count(collection) == 0};
     if (collection_type(collection) == TYPE_STREAM)
         stream_open_writable(&builder->stream, collection);
@@ -159,8 +158,7 @@ rdb_builder_add(void *context, const struct rdb_item *item)
         is_ok = add_element(builder, item->element);
     } else if (item->kind == RDB_MODULE) {
         builder->element_count++;
-        is_ok = module_import(builder->collection, item->text,
-                              builder->memory_max, &builder->error);
+        is_ok = module_import(builder->collection, item->text, &builder->error);
     } else if (item->kind == RDB_ENTRY) {
         is_ok = add_entry(builder, item);
     } else if (item->kind == RDB_STREAM) {

@@ -13,7 +13,6 @@ struct rdb_builder {
     struct collection *collection;
     int64_t wall_ms; /* hash fields that have expired by then are left out */
     bool is_new;     /* the collection was empty: a repeated name is an error */
-    uint64_t memory_max;    /* for parsing a document; no limit at first */
     const char *error;      /* NULL after a failure means that memory ran out */
     uint64_t element_count; /* seen, including those left out */
     struct stream stream;

@@ -306,9 +306,9 @@ module_export(const struct collection *collection, struct buf *out)
 
 bool
 module_import(struct collection *collection, struct bytes text,
-              uint64_t memory_max, const char **error)
+              const char **error)
 {
-    struct doc_parser parser = {.memory_max = memory_max};
+    struct doc_parser parser = {.memory_max = UINT64_MAX};
     enum doc_parse_result result;
     struct bloom_totals totals;
 

@@ -21,9 +21,9 @@ void module_write(struct rdb_output *out, enum value_type type,
 /* Append the text of a collection's MODULE item. Return false without memory.
  */
 bool module_export(const struct collection *collection, struct buf *out);
-/* Fill an empty collection from such a text, using up to `memory_max` to parse
- * it. After a failure, *error is NULL if memory ran out. */
+/* Fill an empty collection from such a text. After a failure, *error is NULL if
+ * memory ran out. */
 bool module_import(struct collection *collection, struct bytes text,
-                   uint64_t memory_max, const char **error);
+                   const char **error);
 
 #endif

@@ -4,6 +4,7 @@ A server runs in a folder of its own on a free port, pinned to its cores, and
 ends with the script, however that ends. Standard library only.
 """
 
+import argparse
 import ctypes
 import json
 import os
@@ -24,7 +25,7 @@ ROOT = os.path.dirname(os.path.dirname(HERE))
 RELAY = os.path.join(ROOT, "tests", "support", "relay.py")
 KEY_BYTES = 16
 FIRST_PORT, LAST_PORT = map(
-    int, os.environ.get("KULA_TEST_PORTS", "7600-7699").split("-"))
+    int, os.environ.get("KULA_TEST_PORTS", "7600-7799").split("-"))
 PORTS = range(FIRST_PORT, LAST_PORT + 1)
 BUS_ABOVE = 10000
 START_SECONDS = 20
@@ -34,7 +35,7 @@ environment:
   KULA_LOAD, KULA_SERVER     our binaries (default: in the folder the script is
                              called from, in ./build, or in the source tree)
   REDIS_SERVER, MEMCACHED    the peers' binaries (default: from PATH)
-  KULA_TEST_PORTS            FIRST-LAST, the ports to use (default: 7600-7699)
+  KULA_TEST_PORTS            FIRST-LAST, the ports to use (default: 7600-7799)
 """
 
 
@@ -110,9 +111,15 @@ class Server:
     def __init__(self, name, command, port, folder, cores=(0,)):
         self.name, self.port, self.folder = name, port, folder
         self.log = open(os.path.join(folder, "log"), "wb")
+        self.command, self.cores = command, cores
+        self.spawn()
+
+    def spawn(self) -> None:
+        """Start the process, or start it again after it has ended."""
         self.process = subprocess.Popen(
-            command, cwd=folder, stdin=subprocess.DEVNULL, stdout=self.log,
-            stderr=self.log, preexec_fn=child_setup(usable_cores(cores)))
+            self.command, cwd=self.folder, stdin=subprocess.DEVNULL,
+            stdout=self.log, stderr=self.log,
+            preexec_fn=child_setup(usable_cores(self.cores)))
         self.pid = self.process.pid
 
     def __enter__(self):
@@ -196,6 +203,10 @@ class Server:
         if not line:
             raise OSError("closed")
         return int(line[1:]) if line[0] == ":" else line[1:]
+
+    def stat(self, field: str, section: str = "everything") -> int:
+        return int(self.call("INFO", section).split(f"\n{field}:")[1]
+                   .split()[0])
 
     def key_count(self):
         return self.call("DBSIZE")
@@ -322,19 +333,36 @@ def start_replicated(stack, address_of=None):
     while len(servers) < 3:
         servers.append(stack.enter_context(
             start("redis", ["--replicaof", primary])))
-    deadline = time.monotonic() + 30
-    while servers[0].call("INFO", "replication").count("state=online") < 2:
-        if time.monotonic() > deadline:
-            raise Failure("the replicas did not come up")
-        time.sleep(0.2)
+    wait_for_replicas(servers[0], 2)
     return servers
 
 
-def start_cluster(stack):
-    """Three primaries, a replica each."""
+def wait_for_replicas(primary: Server, count: int) -> None:
+    deadline = time.monotonic() + 30
+    while primary.call("INFO", "replication").count("state=online") < count:
+        if time.monotonic() > deadline:
+            raise Failure("the replicas did not come up")
+        time.sleep(0.05)
+
+
+def start_proxy(primaries: list[Server]) -> Server:
+    """A twemproxy that spreads keys over the primaries."""
+    binary = find_binary("NUTCRACKER", "nutcracker")
+    port, = free_pairs(1)
+    folder = tempfile.mkdtemp(prefix="kula-bench-")
+    Path(folder, "pool.yml").write_text(
+        f"pool:\n  listen: 127.0.0.1:{port}\n  redis: true\n  hash: murmur\n"
+        "  servers:\n"
+        + "".join(f"   - 127.0.0.1:{each.port}:1\n" for each in primaries))
+    return Server("twemproxy", [binary, "-c", "pool.yml", "-a", "127.0.0.1",
+                                "-s", str(port + BUS_ABOVE)], port, folder)
+
+
+def start_cluster(stack, primaries=3, replicas=1):
+    """A Redis Cluster with so many replicas of each primary."""
     binary = find_binary("REDIS_SERVER", "redis-server")
     nodes = []
-    for port in free_pairs(6):
+    for port in free_pairs(primaries * (1 + replicas)):
         folder = tempfile.mkdtemp(prefix="kula-bench-")
         command = [binary, "--port", str(port), "--bind", "127.0.0.1",
                    "--dir", folder, "--save", "", "--cluster-enabled", "yes",
@@ -345,10 +373,11 @@ def start_cluster(stack):
     client = find_binary("REDIS_CLI", "redis-cli")
     subprocess.run([client, "--cluster", "create",
                     *[f"127.0.0.1:{node.port}" for node in nodes],
-                    "--cluster-replicas", "1", "--cluster-yes"],
+                    "--cluster-replicas", str(replicas), "--cluster-yes"],
                    capture_output=True, check=True, timeout=60)
     deadline = time.monotonic() + 30
-    while "cluster_state:ok" not in nodes[0].call("CLUSTER", "INFO"):
+    while not all("cluster_state:ok" in node.call("CLUSTER", "INFO")
+                  for node in nodes):
         if time.monotonic() > deadline:
             raise Failure("the Redis Cluster did not come up")
         time.sleep(0.2)
@@ -363,7 +392,8 @@ def cpu_us(servers):
 
 def load(server, core=1, timeout=900, others=(), **options):
     """Runs the generator; gives its figures as a dictionary. The servers in
-    `others` get equal shares of the connections."""
+    `others` get equal shares of the connections. A list repeats its option.
+    """
     ports = ",".join(str(each.port) for each in (server, *others))
     command = [find_binary("KULA_LOAD", "utils/bench/kula-load"), "--json",
                "--port", ports, "--pid", str(server.pid),
@@ -374,6 +404,8 @@ def load(server, core=1, timeout=900, others=(), **options):
         name = "--" + option.replace("_", "-")
         if value is True:
             command.append(name)
+        elif isinstance(value, list):
+            command += [f"{name}={each}" for each in value]
         elif value is not None and value is not False:
             command += [name, str(value)]
     try:
@@ -418,6 +450,15 @@ class Sampler:
 
     def mean(self):
         return statistics.fmean(self.values)
+
+
+def load_without_errors(servers: list[Server], **options) -> dict:
+    """As load(), on all the servers. An error reply is a failure."""
+    done = load(servers[0], others=servers[1:], **options)
+    if done["errors"] or done["preload_errors"]:
+        raise Failure(f"{servers[0].name}: "
+                      f"{done['first_error'] or 'the preload had errors'}")
+    return done
 
 
 def medians(runs):
@@ -475,6 +516,32 @@ def version(name):
     except (Missing, subprocess.TimeoutExpired):
         return name
     return text.strip().split("\n")[0] or name
+
+
+def positive(text: str) -> int:
+    if not text.isdecimal() or int(text) == 0:
+        raise argparse.ArgumentTypeError(f"not a positive integer: {text!r}")
+    return int(text)
+
+
+def positives(text: str) -> list[int]:
+    return [positive(word) for word in text.split(",")]
+
+
+def executable(text: str) -> str:
+    if not (path := shutil.which(text)):
+        raise argparse.ArgumentTypeError(f"not a program: {text!r}")
+    return os.path.abspath(path)
+
+
+def parser(description: str) -> argparse.ArgumentParser:
+    """A parser whose --help shows the defaults and the environment."""
+    class Formatter(argparse.RawDescriptionHelpFormatter,
+                    argparse.ArgumentDefaultsHelpFormatter):
+        pass
+
+    return argparse.ArgumentParser(description=description, epilog=ENVIRONMENT,
+                                   formatter_class=Formatter)
 
 
 def server_list(text):

@@ -31,7 +31,9 @@
 #define SILENCE_NS ((uint64_t)SILENCE_MS * 1000000u)
 
 struct op {
+    const struct wire_template *command; /* NULL: GET or SET */
     uint32_t key;
+    uint32_t reply_count; /* received so far */
     bool is_set, is_scan, is_wait;
 };
 
@@ -114,9 +116,8 @@ conn_open(struct engine *engine, struct conn *conn)
 
     conn->ops = calloc(batch + 1, sizeof(*conn->ops));
     conn->missed = calloc(batch, sizeof(*conn->missed));
-    conn->out = malloc(
-        WIRE_REQUEST_BYTES_MAX +
-        batch * (WIRE_REQUEST_BYTES_MAX + (size_t)spec->value_bytes_max));
+    conn->out =
+        malloc(WIRE_REQUEST_BYTES_MAX + batch * spec->request_bytes_max);
     if (conn->ops == NULL || conn->missed == NULL || conn->out == NULL) {
         return complain("connection");
     }
@@ -204,16 +205,15 @@ put_op(struct engine *engine, struct conn *conn, struct op op)
 
     assert(conn->op_count < engine->spec.pipeline_max);
     conn->ops[conn->op_count++] = op;
-    if (!op.is_set) {
+    if (!op.is_set && op.command == NULL) {
         conn->out_len += wire_put_get(engine->spec.protocol, out, op.key);
         return;
     }
     if (spread > 0) bytes += keys_random(run->keys, spread + 1);
     value = keys_value(&engine->pool, op.key);
     conn->out_len +=
-        run->command != NULL
-            ? wire_put_command(run->command, out, op.key,
-                               keys_random(run->keys, 1000000000), value, bytes)
+        op.command != NULL
+            ? wire_put_command(op.command, out, op.key, run->keys, value, bytes)
             : wire_put_set(engine->spec.protocol, out, op.key, value, bytes);
     engine->result->value_bytes_sent += bytes;
 }
@@ -230,29 +230,50 @@ may_draw(struct engine *engine)
     return !engine->is_over;
 }
 
+/* Draw the next request. Return false if it is for another shard. */
+static bool
+draw_op(const struct engine_run *run, struct op *op)
+{
+    uint32_t percent = run->get_percent, slot;
+    const struct mix_request *request;
+
+    op->key = keys_next(run->keys, &op->is_scan);
+    if (run->mix == NULL) {
+        op->is_set = percent == 0 ||
+                     (percent < 100 && keys_random(run->keys, 100) >= percent);
+        return true;
+    }
+    request = mix_draw(run->mix, run->keys);
+    op->command = &request->words;
+    op->is_set = !request->is_read;
+    if (run->slot_last - run->slot_first == WIRE_SLOTS - 1) return true;
+    slot = wire_slot(op->command, op->key);
+    return slot >= run->slot_first && slot <= run->slot_last;
+}
+
 /* Builds the next batch; it stays empty when the run is over. */
 static void
 conn_fill(struct engine *engine, struct conn *conn)
 {
     const struct engine_run *run = engine->run;
-    uint32_t i, percent = run->get_percent;
+    const struct wire_template *refill =
+        run->mix != NULL ? &run->mix->refill : NULL;
+    uint32_t i;
 
     assert(conn->op_next == conn->op_count && conn->out_sent == conn->out_len);
     conn->op_count = conn->op_next = 0;
     conn->out_len = conn->out_sent = 0;
     for (i = 0; i < conn->missed_count; i++) {
         put_op(engine, conn,
-               (struct op){.key = conn->missed[i], .is_set = true});
+               (struct op){
+                   .command = refill, .key = conn->missed[i], .is_set = true});
     }
     conn->missed_count = 0;
     while (conn->op_count < run->pipeline && may_draw(engine)) {
         struct op op = {0};
 
-        op.key = keys_next(run->keys, &op.is_scan);
-        op.is_set = percent == 0 ||
-                    (percent < 100 && keys_random(run->keys, 100) >= percent);
         engine->drawn++;
-        put_op(engine, conn, op);
+        if (draw_op(run, &op)) put_op(engine, conn, op);
     }
     if (run->wait_count > 0 && conn->op_count > 0) {
         conn->ops[conn->op_count++] = (struct op){.is_wait = true};
@@ -309,10 +330,6 @@ count_reply(struct engine *engine, struct conn *conn, const struct op *op)
     enum wire_outcome outcome = conn->parser.outcome;
     bool is_hit = outcome == WIRE_HIT;
 
-    if (outcome == WIRE_ERROR && result->errors++ == 0) {
-        memcpy(result->first_error, conn->parser.line,
-               sizeof(result->first_error));
-    }
     if (op->is_wait) return;
     if (op->is_set) {
         result->sets++;
@@ -339,7 +356,7 @@ take_replies(struct engine *engine, struct conn *conn, size_t len,
     uint32_t first = conn->op_next;
 
     while (len > 0 && conn->op_next < conn->op_count) {
-        const struct op *op = &conn->ops[conn->op_next];
+        struct op *op = &conn->ops[conn->op_next];
         size_t used;
 
         if (engine->spec.verifies && !parser->has_body) {
@@ -350,6 +367,12 @@ take_replies(struct engine *engine, struct conn *conn, size_t len,
         len -= used;
         if (parser->is_broken) break;
         if (!parser->is_complete) continue;
+        if (parser->outcome == WIRE_ERROR && engine->result->errors++ == 0)
+            memcpy(engine->result->first_error, parser->line,
+                   sizeof(parser->line));
+        if (op->command != NULL &&
+            ++op->reply_count < op->command->command_count)
+            continue;
         count_reply(engine, conn, op);
         conn->op_next++;
     }
@@ -441,7 +464,7 @@ serve_events(struct engine *engine, int wait_ms)
     int i, count = epoll_wait(engine->epoll_fd, events, EVENTS_MAX, wait_ms);
 
     if (count < 0 && errno != EINTR) return complain("epoll_wait");
-    if (count == 0 && wait_ms > 0) return complain_silence();
+    if (count == 0 && wait_ms == SILENCE_MS) return complain_silence();
     for (i = 0; i < count; i++) {
         struct conn *conn = events[i].data.ptr;
 
@@ -474,9 +497,10 @@ engine_run(struct engine *engine, const struct engine_run *run,
 
     if (run->rate == 0 && !start_all(engine)) return false;
     while (engine->busy_count > 0 || (run->rate > 0 && !engine->is_over)) {
-        /* With a rate it spins: a sleep would end late. */
+        /* With a rate it spins by default: a sleep would end late. */
         if (run->rate > 0 && !start_due(engine)) return false;
-        if (!serve_events(engine, run->rate > 0 ? 0 : SILENCE_MS)) {
+        if (!serve_events(engine,
+                          run->rate > 0 ? (int)run->sleep_ms : SILENCE_MS)) {
             return false;
         }
     }

@@ -10,6 +10,7 @@
 
 #include "hist.h"
 #include "keys.h"
+#include "mix.h"
 #include "wire.h"
 
 #include <stdbool.h>
@@ -28,6 +29,7 @@ struct engine_spec {
     uint32_t connection_count;
     uint32_t pipeline_max;    /* of all runs */
     uint32_t value_bytes_max; /* of all values sent */
+    size_t request_bytes_max;
     bool is_json_values;
     bool verifies; /* compare each value that comes */
 };
@@ -37,13 +39,15 @@ struct engine_run {
     struct keys *keys;
     uint32_t pipeline;
     uint32_t get_percent;
-    const struct wire_template *command; /* sent in place of SET, or NULL */
+    const struct mix *mix;          /* sent in place of GET and SET, or NULL */
+    uint32_t slot_first, slot_last; /* its other requests are skipped */
     uint32_t value_bytes_min, value_bytes_max;
     bool is_cache_aside;    /* a GET that misses is followed by a SET */
     uint64_t request_limit; /* drawn from keys; the SETs after misses not */
     uint64_t time_limit_ns;
     uint32_t wait_count; /* replicas that each batch waits for, with WAIT; 0 */
     uint64_t rate; /* requests a second over all connections; 0: full speed */
+    uint32_t sleep_ms; /* with a rate: wait so long instead of spinning */
 };
 
 struct engine_result {

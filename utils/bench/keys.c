@@ -146,6 +146,9 @@ uint32_t
 keys_next(struct keys *keys, bool *is_scan)
 {
     *is_scan = false;
+    if (keys->spec.hot_percent > 0 &&
+        keys_random(keys, 100) < keys->spec.hot_percent)
+        return keys->spec.first;
     if (keys->spec.first_new != 0 && ++keys->drawn % 2 == 0)
         return keys->spec.first_new + (uint32_t)(keys->drawn / 2 - 1);
     return keys->spec.first + draw(keys, is_scan);

@@ -27,6 +27,7 @@ struct keys_spec {
     enum keys_order order;
     uint32_t first, count; /* up to KEYS_COUNT_MAX each */
     uint32_t first_new;    /* unless 0, every other key is the next from here */
+    uint32_t hot_percent;  /* of all draws give the first key */
     double theta;          /* zipf exponent, above 0, not 1 */
     uint64_t scan_every;   /* zipf draws between two runs */
     uint64_t scan_length;  /* keys in a run; the next goes on where it ended */

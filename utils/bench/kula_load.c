@@ -89,7 +89,7 @@ preload(struct engine *engine, const struct options *options,
     };
 
     order.order = KEYS_SEQUENTIAL;
-    order.first_new = 0;
+    order.first_new = order.hot_percent = 0;
     keys_init(&keys, &order);
     if (!engine_run(engine, &run, &report->measured)) return false;
     report->preload_count = report->measured.sets;
@@ -123,12 +123,16 @@ measure(struct engine *engine, const struct options *options,
         .keys = &keys,
         .pipeline = options->pipeline,
         .get_percent = options->get_percent,
-        .command = options->command.count > 0 ? &options->command : NULL,
+        .mix = options->mix.count > 0 ? &options->mix : NULL,
+        .slot_first = options->slot_first,
+        .slot_last = options->slot_last,
         .value_bytes_min = options->value_bytes_min,
         .value_bytes_max = options->value_bytes_max,
-        .is_cache_aside = options->is_cache_aside,
+        .is_cache_aside =
+            options->is_cache_aside || options->mix.refill.count > 0,
         .wait_count = options->wait_count,
         .rate = options->rate,
+        .sleep_ms = options->sleep_ms,
     };
 
     keys_init(&keys, &options->keys);
@@ -242,6 +246,8 @@ load(const struct options *options)
         .connection_count = options->connection_count,
         .pipeline_max = options->pipeline,
         .value_bytes_max = options->value_bytes_max,
+        .request_bytes_max =
+            mix_request_bytes(&options->mix, options->value_bytes_max),
         .is_json_values = options->is_json_values,
         .verifies = options->verifies,
     };

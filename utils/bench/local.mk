@@ -4,6 +4,7 @@ utils_bench_kula_load_SOURCES = \
 	utils/bench/engine.c utils/bench/engine.h \
 	utils/bench/hist.c utils/bench/hist.h \
 	utils/bench/keys.c utils/bench/keys.h \
+	utils/bench/mix.c utils/bench/mix.h \
 	utils/bench/options.c utils/bench/options.h \
 	utils/bench/usage.c utils/bench/usage.h \
 	utils/bench/wire.c utils/bench/wire.h
@@ -21,6 +22,8 @@ EXTRA_DIST += \
 	utils/bench/distance \
 	utils/bench/exercise \
 	utils/bench/full-ring \
+	utils/bench/growth \
+	utils/bench/growth.table \
 	utils/bench/hitratio \
 	utils/bench/instructions \
 	utils/bench/documents \
@@ -36,6 +39,7 @@ EXTRA_DIST += \
 	utils/bench/resize \
 	utils/bench/restart \
 	utils/bench/ring \
+	utils/bench/scale \
 	utils/bench/scripts \
 	utils/bench/shift \
 	utils/bench/tier \
@@ -44,7 +48,8 @@ EXTRA_DIST += \
 	utils/bench/publish \
 	utils/bench/types \
 	utils/bench/wide \
-	utils/bench/workers
+	utils/bench/workers \
+	utils/bench/workloads
 
 noinst_PROGRAMS += utils/bench/kula-delay
 utils_bench_kula_delay_SOURCES = utils/bench/delay.c

@@ -32,7 +32,15 @@ static const char HELP[] =
     "  --gets PERCENT        GETs; the others are SETs (100)\n"
     "  --command WORDS       send this instead, such as 'HSET h KEY VALUE'.\n"
     "                        KEY is the drawn key, KEY/N that of its number\n"
-    "                        divided by N, and NUMBER a random integer\n"
+    "                        divided by N, OTHER another key, and NUMBER a\n"
+    "                        random integer. A key may have a prefix: a:KEY.\n"
+    "                        ' ; ' separates the commands of one request.\n"
+    "                        Repeat it for a mix, with weights: '9 DEL KEY'\n"
+    "  --read WORDS          the same, but count hits and misses\n"
+    "  --refill WORDS        send this after a --read has missed\n"
+    "  --slots A-B           skip commands whose KEY is in another cluster\n"
+    "                        slot; they still count for --requests\n"
+    "  --hot PERCENT         requests that go to the first key (0)\n"
     "  --cache-aside         only GETs, and a SET after each miss\n"
     "  --order NAME          uniform, zipf, scan or sequential (uniform)\n"
     "  --theta X             exponent of zipf and scan (0.99)\n"
@@ -44,6 +52,7 @@ static const char HELP[] =
     "                        have it, up to 9\n"
     "  --rate N              requests a second over all connections; latency\n"
     "                        then counts from when a request was due\n"
+    "  --sleep MS            with --rate, sleep so long instead of spinning\n"
     "\n"
     "Course\n"
     "  --preload             first SET every key once, in order\n"
@@ -72,6 +81,11 @@ enum option_id {
     OPT_JSON_VALUES,
     OPT_GETS,
     OPT_COMMAND,
+    OPT_READ,
+    OPT_REFILL,
+    OPT_SLOTS,
+    OPT_HOT,
+    OPT_SLEEP,
     OPT_CACHE_ASIDE,
     OPT_ORDER,
     OPT_THETA,
@@ -105,6 +119,11 @@ static const struct option OPTIONS[] = {
     {"json-values", no_argument, NULL, OPT_JSON_VALUES},
     {"gets", required_argument, NULL, OPT_GETS},
     {"command", required_argument, NULL, OPT_COMMAND},
+    {"read", required_argument, NULL, OPT_READ},
+    {"refill", required_argument, NULL, OPT_REFILL},
+    {"slots", required_argument, NULL, OPT_SLOTS},
+    {"hot", required_argument, NULL, OPT_HOT},
+    {"sleep", required_argument, NULL, OPT_SLEEP},
     {"cache-aside", no_argument, NULL, OPT_CACHE_ASIDE},
     {"order", required_argument, NULL, OPT_ORDER},
     {"theta", required_argument, NULL, OPT_THETA},
@@ -166,17 +185,15 @@ parse_real(const char *text, double most, double *number)
 
 /* "100" or "16-2048" */
 static bool
-parse_sizes(const char *text, struct options *options)
+parse_range(const char *text, uint32_t most, uint32_t *first, uint32_t *last)
 {
     uint64_t least;
     char *end;
 
-    if (!number_prefix(text, KEYS_VALUE_BYTES_MAX, &least, &end)) return false;
-    options->value_bytes_min = options->value_bytes_max = (uint32_t)least;
-    if (*end == '\0') return true;
-    return *end == '-' &&
-           parse_u32(end + 1, options->value_bytes_min, KEYS_VALUE_BYTES_MAX,
-                     &options->value_bytes_max);
+    if (!number_prefix(text, most, &least, &end)) return false;
+    *first = *last = (uint32_t)least;
+    return *end == '\0' ||
+           (*end == '-' && parse_u32(end + 1, *first, most, last));
 }
 
 static bool
@@ -255,10 +272,19 @@ take(struct options *o, int id, const char *value)
         return parse_u32(value, 0, KEYS_COUNT_MAX, &o->keys.first);
     case OPT_NEW_KEYS:
         return parse_u32(value, 1, KEYS_COUNT_MAX, &o->keys.first_new);
-    case OPT_VALUE_SIZE: return parse_sizes(value, o);
+    case OPT_VALUE_SIZE:
+        return parse_range(value, KEYS_VALUE_BYTES_MAX, &o->value_bytes_min,
+                           &o->value_bytes_max);
     case OPT_JSON_VALUES: o->is_json_values = true; return true;
     case OPT_GETS: return parse_u32(value, 0, 100, &o->get_percent);
-    case OPT_COMMAND: return wire_parse_template(&o->command, value);
+    case OPT_COMMAND: return mix_add(&o->mix, value, false);
+    case OPT_READ: return mix_add(&o->mix, value, true);
+    case OPT_REFILL: return wire_parse_template(&o->mix.refill, value);
+    case OPT_SLOTS:
+        return parse_range(value, WIRE_SLOTS - 1, &o->slot_first,
+                           &o->slot_last);
+    case OPT_HOT: return parse_u32(value, 0, 100, &o->keys.hot_percent);
+    case OPT_SLEEP: return parse_u32(value, 0, 1000, &o->sleep_ms);
     case OPT_CACHE_ASIDE: o->is_cache_aside = true; return true;
     case OPT_ORDER: return parse_order(value, &o->keys.order);
     case OPT_THETA: return parse_real(value, 10.0, &o->keys.theta);
@@ -312,7 +338,13 @@ check(struct options *options, bool has_requests, bool has_seconds)
     if (theta < 1e-6 || fabs(theta - 1.0) < 1e-6) {
         return wrong("--theta must be above 0 and not 1");
     }
-    if (options->command.count > 0) {
+    if (options->slot_last - options->slot_first < WIRE_SLOTS - 1 &&
+        (options->mix.count == 0 || options->request_count == 0 ||
+         options->warmup_seconds > 0.0))
+        return wrong("--slots needs --command and --requests, and no --warmup");
+    if (options->mix.refill.count > 0 && options->mix.count == 0)
+        return wrong("--refill needs --read");
+    if (options->mix.count > 0) {
         if (options->protocol != WIRE_RESP || options->verifies)
             return wrong("--command needs RESP and excludes --verify");
         options->get_percent = 0;
@@ -345,6 +377,7 @@ options_parse(struct options *options, int argc, char **argv)
         .value_bytes_min = 100,
         .value_bytes_max = 100,
         .get_percent = 100,
+        .slot_last = WIRE_SLOTS - 1,
     };
     while ((id = getopt_long(argc, argv, "", OPTIONS, NULL)) != -1) {
         if (id == '?') return wrong("unknown option");

@@ -5,6 +5,7 @@
 #define BENCH_OPTIONS_H
 
 #include "keys.h"
+#include "mix.h"
 #include "wire.h"
 
 #include <stdbool.h>
@@ -26,7 +27,8 @@ struct options {
     uint32_t value_bytes_min, value_bytes_max;
     bool is_json_values;
     uint32_t get_percent;
-    struct wire_template command;
+    struct mix mix;
+    uint32_t slot_first, slot_last;
     bool is_cache_aside;
     bool preloads;
     bool verifies;
@@ -36,6 +38,7 @@ struct options {
     double warmup_seconds;
     uint32_t wait_count;
     uint64_t rate;
+    uint32_t sleep_ms;
 };
 
 enum options_verdict {

@@ -7,8 +7,6 @@
  */
 #include "wire.h"
 
-#include "keys.h"
-
 #include <stdlib.h>
 #include <string.h>
 
@@ -262,41 +260,60 @@ wire_put_set(enum wire_protocol protocol, char *out, uint32_t key,
 static bool
 parse_word(struct wire_word *word)
 {
-    char *end;
+    char *colon = strrchr(word->text, ':'), *end;
+    char *name = colon != NULL ? colon + 1 : word->text;
 
     word->divisor = 1;
-    if (strcmp(word->text, "KEY") == 0) {
+    if (strcmp(name, "KEY") == 0) {
         word->kind = WIRE_KEY;
+    } else if (strcmp(name, "OTHER") == 0) {
+        word->kind = WIRE_OTHER;
     } else if (strcmp(word->text, "NUMBER") == 0) {
         word->kind = WIRE_NUMBER;
     } else if (strcmp(word->text, "VALUE") == 0) {
         word->kind = WIRE_VALUE;
-    } else if (strncmp(word->text, "KEY/", 4) == 0) {
+    } else if (strncmp(name, "KEY/", 4) == 0) {
         word->kind = WIRE_KEY;
-        word->divisor = (uint32_t)strtoul(word->text + 4, &end, 10);
-        return *end == '\0' && word->divisor > 0;
+        word->divisor = (uint32_t)strtoul(name + 4, &end, 10);
+        if (*end != '\0' || word->divisor == 0) return false;
     }
+    if (word->kind != WIRE_TEXT) *name = '\0';
     return true;
 }
 
 bool
 wire_parse_template(struct wire_template *command, const char *text)
 {
-    uint32_t values = 0;
+    struct wire_word *first = command->words;
+    size_t len;
 
     memset(command, 0, sizeof(*command));
-    while (*(text += strspn(text, " ")) != '\0') {
+    for (; *(text += strspn(text, " ")) != '\0'; text += len) {
         struct wire_word *word = &command->words[command->count];
-        size_t len = strcspn(text, " ");
 
+        len = strcspn(text, " ");
+        if (len == 1 && *text == ';') {
+            first = word;
+            continue;
+        }
         if (command->count++ == WIRE_WORDS_MAX || len > WIRE_WORD_BYTES_MAX)
             return false;
         memcpy(word->text, text, len);
         if (!parse_word(word)) return false;
-        values += word->kind == WIRE_VALUE;
-        text += len;
+        command->value_count += word->kind == WIRE_VALUE;
+        command->command_count += word == first;
+        first->arity++;
     }
-    return command->count > 0 && values <= 1;
+    return command->count > 0;
+}
+
+size_t
+wire_template_bytes(const struct wire_template *command, size_t value_bytes)
+{
+    const size_t framing = 20;
+
+    return command->count * (WIRE_WORD_BYTES_MAX + KEYS_KEY_BYTES + framing) +
+           command->value_count * value_bytes;
 }
 
 static char *
@@ -308,26 +325,62 @@ put_bulk(char *out, const char *bytes, size_t len)
 
 size_t
 wire_put_command(const struct wire_template *command, char *out, uint32_t key,
-                 uint32_t number, const char *value, size_t value_bytes)
+                 struct keys *keys, const char *value, size_t value_bytes)
 {
-    char *end =
-        PUT_TEXT(put_number(PUT_TEXT(out, "*"), command->count), "\r\n");
-    char text[WIRE_WORD_BYTES_MAX];
+    char text[WIRE_WORD_BYTES_MAX + KEYS_KEY_BYTES], *end = out;
     uint32_t i;
+    bool is_scan;
 
     for (i = 0; i < command->count; i++) {
         const struct wire_word *word = &command->words[i];
-        const char *stop = NULL;
+        char *stop = stpcpy(text, word->text);
 
+        if (word->arity > 0)
+            end = PUT_TEXT(put_number(PUT_TEXT(end, "*"), word->arity), "\r\n");
         switch (word->kind) {
-        case WIRE_TEXT: stop = put(text, word->text, strlen(word->text)); break;
-        case WIRE_KEY: stop = put_key(text, key / word->divisor); break;
-        case WIRE_NUMBER: stop = put_number(text, number); break;
+        case WIRE_TEXT: break;
+        case WIRE_KEY: stop = put_key(stop, key / word->divisor); break;
+        case WIRE_OTHER: stop = put_key(stop, keys_next(keys, &is_scan)); break;
+        case WIRE_NUMBER:
+            stop = put_number(stop, keys_random(keys, 1000000000));
+            break;
         case WIRE_VALUE: end = put_bulk(end, value, value_bytes); continue;
         }
         end = put_bulk(end, text, (size_t)(stop - text));
     }
     return (size_t)(end - out);
+}
+
+/* CRC16 (XMODEM), a byte at a time. */
+static uint32_t
+crc16(const char *text, const char *end)
+{
+    uint32_t crc = 0;
+
+    for (; text < end; text++) {
+        uint32_t top = crc >> 8 ^ (unsigned char)*text;
+
+        top ^= top >> 4;
+        crc = (crc << 8 ^ top << 12 ^ top << 5 ^ top) & 0xffff;
+    }
+    return crc;
+}
+
+uint32_t
+wire_slot(const struct wire_template *command, uint32_t key)
+{
+    char text[WIRE_WORD_BYTES_MAX + KEYS_KEY_BYTES];
+    uint32_t i;
+
+    for (i = 0; i < command->count; i++) {
+        const struct wire_word *word = &command->words[i];
+
+        if (word->kind != WIRE_KEY) continue;
+        return crc16(text,
+                     put_key(stpcpy(text, word->text), key / word->divisor)) %
+               WIRE_SLOTS;
+    }
+    return 0;
 }
 
 size_t

@@ -8,14 +8,17 @@
 #ifndef BENCH_WIRE_H
 #define BENCH_WIRE_H
 
+#include "keys.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-/* What a request needs at most beside its value. */
+/* What a GET or SET needs at most beside its value. */
 #define WIRE_REQUEST_BYTES_MAX 512
-#define WIRE_WORDS_MAX 10
+#define WIRE_WORDS_MAX 32
 #define WIRE_WORD_BYTES_MAX 40
+#define WIRE_SLOTS 16384
 #define WIRE_LINE_BYTES_MAX 128
 
 enum wire_protocol {
@@ -61,21 +64,29 @@ size_t wire_put_get(enum wire_protocol protocol, char *out, uint32_t key);
 size_t wire_put_set(enum wire_protocol protocol, char *out, uint32_t key,
                     const char *value, size_t value_bytes);
 
-/* A command in which some words stand for parts of a request. */
+/* Commands in which some words stand for parts of a request. */
 struct wire_template {
-    uint32_t count; /* 0: none */
+    uint32_t count; /* of words; 0: none */
+    uint32_t command_count, value_count;
     struct wire_word {
-        enum { WIRE_TEXT, WIRE_KEY, WIRE_NUMBER, WIRE_VALUE } kind;
+        enum { WIRE_TEXT, WIRE_KEY, WIRE_OTHER, WIRE_NUMBER, WIRE_VALUE } kind;
         uint32_t divisor; /* of the key's number */
-        char text[WIRE_WORD_BYTES_MAX + 1];
+        uint32_t arity;   /* of the command that starts here, or 0 */
+        char text[WIRE_WORD_BYTES_MAX + 1]; /* or the key's prefix */
     } words[WIRE_WORDS_MAX];
 };
 
-/* Parse the argument of --command. Return false if it is invalid. */
+/* Parse the words of --command. Return false if they are invalid. */
 bool wire_parse_template(struct wire_template *command, const char *text);
+/* Return an upper bound for wire_put_command(). */
+size_t wire_template_bytes(const struct wire_template *command,
+                           size_t value_bytes);
+/* OTHER and NUMBER are drawn from `keys`. */
 size_t wire_put_command(const struct wire_template *command, char *out,
-                        uint32_t key, uint32_t number, const char *value,
+                        uint32_t key, struct keys *keys, const char *value,
                         size_t value_bytes);
+/* Return the cluster slot of the first KEY, or 0. Hash tags are ignored. */
+uint32_t wire_slot(const struct wire_template *command, uint32_t key);
 
 /* WAIT, of RESP: up to 9 replicas, for at most a second. */
 size_t wire_put_wait(char *out, uint32_t replicas);

@@ -14,6 +14,18 @@ set_follow_is_primary(const struct rset *set, uint32_t owner)
            status->promise == set->own->promise;
 }
 
+void
+rset_ask_for_repair(struct rset *set)
+{
+    set->own->is_repairing = true;
+    set->own->is_forked = set->is_receiving = false;
+    set->own->is_withholding = set->has_provisional;
+    set->repairs++;
+    set_copy_jump(set, set->own->position);
+    set_copy_save(set);
+    set_peers_restart_streams(set);
+}
+
 /* An entry that does not follow is a duplicate, or comes after a lost message.
  * In that case the primary is told of the loss and starts again. */
 static void
@@ -30,7 +42,7 @@ take_entry(struct rset *set, const struct set_entry *entry, struct bytes bytes)
     if (is_repairing) {
         set_copy_record(set, entry);
         set->cursor = entry->position;
-    } else {
+    } else if (!set->own->is_repairing) {
         bytes.size -= entry->changes.size;
         set_copy_add(set, entry, bytes);
     }

@@ -205,13 +205,8 @@ rset_damage(struct rset *set)
     for (uint32_t i = 0; i < set->options.owners; i++)
         set_stream_drain(set, i);
     own->role = own->leader = SET_FOLLOWER;
-    own->is_repairing = own->is_damaged = true;
-    own->is_forked = set->is_receiving = false;
-    own->is_withholding = set->has_provisional;
-    set->repairs++;
-    set_copy_jump(set, own->position);
-    set_copy_save(set);
-    set_peers_restart_streams(set);
+    own->is_damaged = true;
+    rset_ask_for_repair(set);
     advance(set);
 }
 

@@ -301,6 +301,9 @@ void rset_fork(struct rset *set);
  * and steps down. The copy goes on voting with its position, and needs a
  * repair. */
 void rset_damage(struct rset *set);
+/* In `apply`, which has changed no key: this copy cannot take the entry. It is
+ * repaired instead, and votes with the position before that entry. */
+void rset_ask_for_repair(struct rset *set);
 
 /* Send part of the comparison. Keys in it must be the current ones. Returns
  * false if the repair with that owner has ended or was abandoned. */

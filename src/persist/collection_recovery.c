@@ -1,7 +1,8 @@
 /*
  * Nothing marks a collection that a writer abandoned, so the list is bounded by
  * what can be in progress at once: one relogged collection and a few that are
- * being fetched. The oldest is dropped.
+ * being fetched. The oldest is dropped. Preloads last longer, and stay until
+ * their last piece or the end of the log.
  */
 #include "persist/collection_recovery.h"
 
@@ -11,6 +12,7 @@
 #include "store/cold_collection.h"
 #include "store/collection_changes.h"
 #include "store/collection_entry.h"
+#include "store/entry.h"
 #include "store/lookup.h"
 #include "store/pinning.h"
 #include "types/change_set.h"
@@ -22,7 +24,7 @@ struct assembly {
     struct assembly *next; /* the most recently extended comes first */
     uint64_t id, hash, place;
     uint32_t count; /* of pieces so far */
-    bool is_relogged;
+    bool is_relogged, is_preloaded;
     struct collection collection;
     struct summary summary;
     struct buf pieces;  /* store/cold_collection.h */
@@ -63,7 +65,10 @@ begin(struct assembly **list, const struct store_key *key,
     uint32_t count = 1;
 
     while (*list != NULL) {
-        if ((is_relogged && (*list)->is_relogged) || count == ASSEMBLIES_MAX) {
+        if ((*list)->is_preloaded) {
+            list = &(*list)->next;
+        } else if ((is_relogged && (*list)->is_relogged) ||
+                   count == ASSEMBLIES_MAX) {
             free_assembly(unlink_assembly(list));
         } else {
             list = &(*list)->next;
@@ -119,6 +124,34 @@ install(struct store *store, const struct store_key *key,
     return ERR_OK;
 }
 
+/* Give a preload's elements the header in its last piece. */
+static bool
+replace_header(struct assembly *assembly, struct wire_reader *reader)
+{
+    struct collection elements = assembly->collection;
+    bool is_fine =
+        image_read_header(reader, elements.pool, &assembly->collection,
+                          &assembly->summary) &&
+        assembly->collection.type == elements.type;
+
+    elements.expire_ms = assembly->collection.expire_ms;
+    if (is_fine) collection_copy(&assembly->collection, &elements);
+    layout_deinit(&elements);
+    return is_fine;
+}
+
+/* The value that a preload has replaced may be later in the log than its start.
+ */
+static void
+drop_replaced(struct store *store, const struct store_key *key, int64_t wall_ms)
+{
+    struct found found = lookup_key(store, key);
+
+    if (found.place.bucket != NULL)
+        entry_drop(store, &found, place_object(found.place), key->hash,
+                   wall_ms);
+}
+
 static bool
 read_frame(struct store *store, const struct log_frame *frame,
            struct journal_collection *out, struct store_key *key)
@@ -143,17 +176,29 @@ collection_recovery_piece(struct store *store, struct assembly **list,
     reader = wire_reader(piece.data);
     if (piece.number > 0) {
         assembly = take(list, &key, &piece);
-        if (assembly == NULL) return ERR_OK; /* its start was compacted away */
+        if (assembly == NULL) { /* its start was compacted away */
+            if (frame->flags == (JOURNAL_IS_PRELOADED | JOURNAL_IS_LAST) &&
+                piece.data.size > 0)
+                drop_replaced(store, &key, wall_ms);
+            return ERR_OK;
+        }
+        if (assembly->is_preloaded && (frame->flags & JOURNAL_IS_LAST) &&
+            !replace_header(assembly, &reader)) {
+            free_assembly(assembly);
+            return piece.data.size == 0 ? ERR_OK : ERR_SYNTAX;
+        }
     } else {
         assembly =
             begin(list, &key, &piece, frame->flags & JOURNAL_IS_RELOGGED);
         assembly->place = place;
+        assembly->is_preloaded = frame->flags & JOURNAL_IS_PRELOADED;
         if (!image_read_header(&reader, &store->pool, &assembly->collection,
                                &assembly->summary)) {
             err = ERR_SYNTAX;
         }
     }
-    assembly->lacks_places |= store->tier == NULL || payload_place == 0;
+    assembly->lacks_places |=
+        store->tier == NULL || payload_place == 0 || assembly->is_preloaded;
     if (!assembly->lacks_places && piece.data.size > 0) {
         cold_pieces_add(&assembly->pieces,
                         payload_place +

@@ -15,6 +15,7 @@
 #include "store/lookup.h"
 #include "store/observer.h"
 #include "store/order.h"
+#include "store/preload.h"
 #include "store/slot.h"
 
 /* An object may not know its place: one that is older than the log, or was read
@@ -97,6 +98,7 @@ keep_collection(struct store *store, struct compaction *compaction,
     key = store_key_in(store, frame->slot, piece.db, piece.key);
     if (key.slot >= store->slot_count) return 0;
     store_lock(store, key.slot);
+    preload_lose_logged(store, key.slot, place);
     found = lookup_key(store, &key);
     if (found.place.bucket != NULL && journal_log(store) != NULL &&
         (object_is_indirect(place_object(found.place)) ||

@@ -11,6 +11,7 @@
 #include "store/cold_collection.h"
 #include "store/lookup.h"
 #include "store/observer.h"
+#include "store/preload.h"
 #include "store/tier.h"
 #include "types/image.h"
 
@@ -77,7 +78,8 @@ place_entry(struct store *store, const struct log_frame *frame, uint64_t place)
     }
 }
 
-/* The same for the first piece of a collection. */
+/* The same for the first piece of a collection. One that was preloaded has an
+ * earlier place already. */
 static void
 place_collection(struct store *store, const struct log_frame *frame,
                  uint64_t place)
@@ -92,7 +94,8 @@ place_collection(struct store *store, const struct log_frame *frame,
     found = lookup_key(store, &key);
     if (found.place.bucket == NULL) return;
     object = place_object(found.place);
-    if ((object->flags & OBJECT_PLACED) && object_is_indirect(object))
+    if ((object->flags & OBJECT_PLACED) && object_is_indirect(object) &&
+        object_place(object) == 0)
         memcpy(object_place_at(object), &place, 8);
 }
 
@@ -313,7 +316,10 @@ journal_piece(struct store *store, const struct store_key *key,
     if (first != NULL) image_write_header(first, &payload);
     wire_put_raw(&payload, operations);
     frame.payload = buf_bytes(&payload);
-    place = journal_append(store, &frame);
+    /* A preload's elements change no key, and need their place now. */
+    place = flags == JOURNAL_IS_PRELOADED
+                ? log_append(journal_log(store), &frame, &frame.slot, 1)
+                : journal_append(store, &frame);
     if (pieces->list != NULL)
         cold_pieces_add(pieces->list, place + lead, buf_rest(&payload, lead));
     buf_deinit(&payload);
@@ -339,6 +345,25 @@ journal_end_relog(struct relog *relog)
     relog->is_active = false;
 }
 
+static void
+on_preload(struct store *store, struct preload *preload,
+           struct bytes operations)
+{
+    struct piece_log *pieces = &preload->logged;
+    bool is_first = preload->rank == 0 && operations.size > 0;
+
+    if (!is_first && pieces->first_place == 0) return;
+    if (!log_has_room(journal_log(store),
+                      operations.size + preload->name.used + 128)) {
+        pieces->first_place = 0;
+        return;
+    }
+    (void)journal_piece(store, &preload->key, pieces,
+                        is_first ? &preload->collection : NULL, operations,
+                        JOURNAL_IS_PRELOADED |
+                            (operations.size == 0 ? JOURNAL_IS_LAST : 0));
+}
+
 /* Return the place of the first piece. */
 static uint64_t
 append_image(struct store *store, uint32_t slot, const struct object *object)
@@ -353,6 +378,13 @@ append_image(struct store *store, uint32_t slot, const struct object *object)
 
     layout_drop_logged(collection);
     if (journal_of(store)->is_muted[slot]) return 0;
+    if (preload_take_logged(store, &key, collection, &pieces)) {
+        uint64_t place = pieces.first_place;
+
+        (void)journal_piece(store, &key, &pieces, collection, bytes_of(NULL, 0),
+                            JOURNAL_IS_PRELOADED | JOURNAL_IS_LAST);
+        return place;
+    }
     do {
         piece.used = 0;
         progress =
@@ -541,6 +573,7 @@ free_journal(struct store_observer *observer)
 static const struct store_observer OBSERVER = {
     .write = on_write,
     .change = on_change,
+    .preload = on_preload,
     .expiry = on_expiry,
     .remove = on_remove,
     .wipe = on_wipe,
@@ -568,6 +601,8 @@ journal_attach(struct store *store, struct log *log)
         observer = &journal->observer;
     }
     store_lock_all(store);
+    for (uint32_t slot = 0; slot < store->slot_count; slot++)
+        preload_lose_logged(store, slot, UINT64_MAX);
     old = store->observer;
     store->observer = observer;
     if (log != NULL) store->keeps_places = true;

@@ -30,7 +30,9 @@
  *                  The data of all pieces with one id is a collection's image
  *                  (types/image.h). Flag 1: the last piece, at which the image
  *                  replaces the key. Flag 2, on piece 0: the key's CHANGE
- * frames between the pieces apply to the image.
+ *                  frames between the pieces apply to the image.
+ *                  Flag 4: of a preload (store/preload.h). The data of its last
+ *                  piece is the header that counts, or empty if it was dropped.
  *
  * set_format.h defines the kinds from 64 on.
  */
@@ -63,6 +65,7 @@ enum {
     JOURNAL_IS_EVICTED = 1, /* flag of GONE */
     JOURNAL_IS_LAST = 1,    /* flags of PIECE */
     JOURNAL_IS_RELOGGED = 2,
+    JOURNAL_IS_PRELOADED = 4,
     JOURNAL_PIECE_BYTES = 48 * 1024, /* usual size of its data */
     JOURNAL_ALL_DBS = 255,
     JOURNAL_FLOORS = 254,     /* in a WIPE */

@@ -10,6 +10,7 @@
 #include "persist/relog.h"
 #include "store/entry.h"
 #include "store/observer.h"
+#include "store/preload.h"
 #include "store/reclaim.h"
 #include "store/slot.h"
 
@@ -181,6 +182,7 @@ rewrite_some(struct writer *writer, struct log_rewrite *rewrite)
     bool has_names = rewrite->is_alone || rewrite->is_all;
 
     if (journal_log(writer->store) == NULL) return true;
+    preload_lose_logged(writer->store, rewrite->slot, writer->since);
     if (!rewrite->has_facts)
         write_facts(writer->store, rewrite->slot, has_names);
     rewrite->has_facts = true; /* what is new has frames of its own */

@@ -7,6 +7,7 @@
 #include "store/collection_entry.h"
 #include "store/heat.h"
 #include "store/lookup.h"
+#include "store/preload.h"
 #include "store/slot.h"
 #include "types/image.h"
 
@@ -96,6 +97,7 @@ collection_tidy(struct store *store, int64_t wall_ms)
     struct hand *hand = &store->tidy_hand;
     uint32_t budget = TICK_ENTRIES, left = store->slot_count;
 
+    preload_tick(store);
     if (pool_bytes(&store->pool) == 0 || store->is_filling) return;
     (void)tree_sweep(&store->pool, TICK_NODES);
     while (budget > 0 && left > 0) {

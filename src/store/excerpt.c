@@ -5,11 +5,18 @@
 #include "store/collection_view.h"
 #include "store/entry.h"
 #include "store/lookup.h"
+#include "store/preload.h"
 #include "types/change_set.h"
 #include "types/image.h"
 #include "types/operation.h"
 
-enum { FLAG_RAW = 1, FLAG_TEXT = 2, HEAD_BYTES = 10 };
+enum {
+    FLAG_RAW = 1,
+    FLAG_TEXT = 2,
+    FLAG_PIECE = 4,
+    FLAG_PRELOADED = 8,
+    HEAD_BYTES = 10
+};
 
 /* ---- writing ---- */
 
@@ -55,6 +62,38 @@ write_elements(const struct collection *collection,
     return writer.is_fine;
 }
 
+struct excerpt_range
+excerpt_range_of_form(char room[EXCERPT_FORM_BYTES], enum excerpt_form form,
+                      uint64_t number)
+{
+    room[0] = (char)form;
+    bytes_put_little(room + 1, number, 8);
+    return (struct excerpt_range){.member = {room, EXCERPT_FORM_BYTES}};
+}
+
+/* `out` ends with the head. */
+static bool
+write_form(const struct collection *collection,
+           const struct excerpt_range *range, struct buf *out)
+{
+    struct wire_reader reader = wire_reader(range->member);
+    char *flags = out->data + out->used - HEAD_BYTES + 1;
+    uint8_t form = wire_u8(&reader);
+    uint64_t number = wire_u64(&reader);
+
+    if (form != EXCERPT_PIECE) {
+        *flags = FLAG_PRELOADED;
+        wire_put_u64(out, number);
+        return form == EXCERPT_REFERENCE ||
+               write_elements(collection, range, out);
+    }
+    *flags = FLAG_PIECE;
+    number = min_u64(number, collection->elements.count);
+    wire_put_varint(out, number);
+    wire_put_varint(out, collection->elements.count);
+    return preload_write_elements(collection, &number, out);
+}
+
 bool
 excerpt_write(struct store *store, const struct store_key *key,
               const struct excerpt_range *range, int64_t wall_ms,
@@ -80,17 +119,54 @@ excerpt_write(struct store *store, const struct store_key *key,
         return range->ends > 0 || buf_add(out, text.data, text.size) == ERR_OK;
     }
     collection_view_open(&view, store, object)->now_ms = wall_ms;
-    is_fine = write_elements(view.collection, range, out);
+    is_fine = range->ends == 0 && range->member.size == EXCERPT_FORM_BYTES &&
+                      image_bytes(view.collection) > PRELOAD_SEND_BYTES
+                  ? write_form(view.collection, range, out)
+                  : write_elements(view.collection, range, out);
     collection_view_close(&view);
     return is_fine;
 }
 
 /* ---- reading ---- */
 
+bool
+excerpt_read_piece(struct bytes excerpt, struct preload_piece *piece)
+{
+    struct wire_reader reader = wire_reader(layout_after(excerpt, HEAD_BYTES));
+
+    if (excerpt.size < HEAD_BYTES || excerpt.data[1] != FLAG_PIECE)
+        return false;
+    piece->kind = PRELOAD_ELEMENTS;
+    piece->type = (uint8_t)excerpt.data[0];
+    piece->rank = wire_varint(&reader);
+    piece->count = wire_varint(&reader);
+    piece->operations = wire_rest(&reader);
+    return !reader.is_bad;
+}
+
+bool
+excerpt_is_usable(struct store *store, struct bytes excerpt, bool must_last)
+{
+    return excerpt.size != HEAD_BYTES + 8 ||
+           excerpt.data[1] != FLAG_PRELOADED ||
+           (!must_last &&
+            preload_is_ready(store,
+                             bytes_little(excerpt.data + HEAD_BYTES, 8)));
+}
+
+static bool
+fill(struct store *store, struct collection *collection, uint64_t preload,
+     struct bytes operations)
+{
+    if (preload != 0 && preload_copy(store, preload, collection)) return true;
+    return (preload == 0 || operations.size > 0) &&
+           change_set_run(collection, operations);
+}
+
 static bool
 put_collection(struct store *store, const struct store_key *key,
-               enum value_type type, int64_t expire_ms, struct bytes operations,
-               int64_t wall_ms)
+               enum value_type type, const struct store_write *write,
+               uint64_t preload, int64_t wall_ms)
 {
     struct found found = lookup_key(store, key);
     struct collection collection;
@@ -98,8 +174,8 @@ put_collection(struct store *store, const struct store_key *key,
 
     layout_init(&collection, &store->pool, type);
     collection.stamp = store_mint(store, key->slot, wall_ms);
-    collection.expire_ms = expire_ms;
-    is_fine = change_set_run(&collection, operations) &&
+    collection.expire_ms = write->expire_ms;
+    is_fine = fill(store, &collection, preload, write->parts[0]) &&
               collection_entry_put(store, &found, key, &collection,
                                    PLACE_COMPACTLY, 0);
     layout_deinit(&collection);
@@ -114,6 +190,7 @@ excerpt_put(struct store *store, const struct store_key *key,
     struct found found = lookup_key(store, key);
     uint8_t type = wire_u8(&reader), flags = wire_u8(&reader);
     int64_t expire_ms = (int64_t)wire_u64(&reader);
+    uint64_t preload = flags == FLAG_PRELOADED ? wire_u64(&reader) : 0;
     struct store_write write = {
         .parts = {wire_rest(&reader)},
         .part_count = 1,
@@ -128,12 +205,12 @@ excerpt_put(struct store *store, const struct store_key *key,
                    wall_ms);
     if (excerpt.size == 0) return true;
     if (reader.is_bad || type == TYPE_BYTES || type >= VALUE_TYPE_COUNT ||
-        expire_ms < 0)
+        expire_ms < 0 || (flags & FLAG_PIECE))
         return false;
     if (type == TYPE_STRING)
         return store_put(store, key, &write, wall_ms, NULL) == ERR_OK;
-    return put_collection(store, key, (enum value_type)type, expire_ms,
-                          write.parts[0], wall_ms);
+    return put_collection(store, key, (enum value_type)type, &write, preload,
+                          wall_ms);
 }
 
 enum value_type

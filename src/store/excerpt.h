@@ -5,6 +5,9 @@
  *     absent       nothing
  *     string       u8 0 | u8 1 raw, 2 text | i64 expiry | the bytes
  *     collection   u8 enum value_type | u8 0 | i64 expiry | operations
+ *     piece        u8 type | u8 4 | i64 expiry | varint rank | varint count |
+ *                  operations
+ *     preloaded    u8 type | u8 8 | i64 expiry | u64 id | [operations]
  *
  * It has no version. The key's slot must be locked.
  */
@@ -23,6 +26,28 @@ struct excerpt_range {
     uint64_t ends;       /* 0: the whole value */
     struct bytes member; /* of a set; included if it exists */
 };
+
+/* Other forms of a large collection, for preload.h. A range asks for one with
+ * no ends, and u8 form | u64 number as its member. */
+enum excerpt_form {
+    EXCERPT_WHOLE,
+    EXCERPT_PIECE,     /* from this rank on */
+    EXCERPT_REFERENCE, /* to the preload with this id */
+    EXCERPT_BOTH,      /* that and the elements */
+};
+enum { EXCERPT_FORM_BYTES = 9 };
+
+struct preload_piece;
+
+struct excerpt_range excerpt_range_of_form(char room[EXCERPT_FORM_BYTES],
+                                           enum excerpt_form form,
+                                           uint64_t number);
+/* Return false if the excerpt is no piece. */
+bool excerpt_read_piece(struct bytes excerpt, struct preload_piece *piece);
+/* Return false for a bare reference, unless its preload is ready and the
+ * excerpt need not last. */
+bool excerpt_is_usable(struct store *store, struct bytes excerpt,
+                       bool must_last);
 
 /* Return false without memory, or if the value cannot be read. */
 WARN_UNUSED bool excerpt_write(struct store *store, const struct store_key *key,

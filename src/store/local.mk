@@ -69,6 +69,8 @@ src_libkula_a_SOURCES += \
 	src/store/pinning.h \
 	src/store/policy.c \
 	src/store/policy.h \
+	src/store/preload.c \
+	src/store/preload.h \
 	src/store/pressure.h \
 	src/store/provisional.c \
 	src/store/provisional.h \

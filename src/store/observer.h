@@ -20,6 +20,9 @@ struct store_observer {
     /* An indirect collection has taken this change set. */
     void (*change)(struct store *store, uint32_t slot,
                    const struct object *object, struct bytes change_set);
+    /* A preload has these elements from its rank on. None: it is dropped. */
+    void (*preload)(struct store *store, struct preload *preload,
+                    struct bytes operations);
     /* Only the expiry changed. `before` is the previous object_version(). */
     void (*expiry)(struct store *store, uint32_t slot, struct object *object,
                    uint64_t before);

@@ -12,6 +12,7 @@
 #include "store/merge.h"
 #include "store/observer.h"
 #include "store/order.h"
+#include "store/preload.h"
 #include "store/stubs.h"
 #include "types/change_set.h"
 #include "types/image.h"
@@ -267,6 +268,7 @@ share_elements(struct store *store, const struct copy_source *source,
     struct collection_view view;
     const struct object *object;
 
+    if (source->version == 0) return preload_copy(store, source->hash, to);
     if (found.place.bucket == NULL ||
         object_version(place_object(found.place)) != source->version)
         return false;

@@ -8,6 +8,7 @@
 #include "store/databases.h"
 #include "store/flush.h"
 #include "store/observer.h"
+#include "store/preload.h"
 #include "store/reclaim.h"
 #include "store/replicate.h"
 #include "store/slot.h"
@@ -71,6 +72,7 @@ store_free(struct store *store)
     if (store == NULL) return;
     if (store->observer != NULL) store->observer->free(store->observer);
     store->observer = NULL;
+    preload_free_all(store);
     for (i = 0; i < store->slot_count; i++) {
         flush_entries(store, &store->slots[i], -1, STAMP_EPOCH_MS);
         slot_drop_directory(&store->slots[i]); /* if deletions emptied it */

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "store/collection_entry.h"
 #include "store/lookup.h"
+#include "store/preload.h"
 #include "types/image.h"
 
 enum { KEPT_BYTES = 1024 * 1024, KEPT_CHANGES = 4096 };
@@ -76,15 +77,26 @@ write_context_note_copy(struct store *store, const struct store_key *source,
     wire_put_raw(&context->bytes, target->name);
     header_at = context->bytes.used;
     image_write_header(object_indirect(to).collection, &context->bytes);
-    copy =
-        (struct captured_copy){.source = *source,
-                               .target = *target,
-                               .source_stamp = from->stamp,
-                               .target_stamp = to->stamp,
-                               .source_version = object_version(from),
-                               .target_version = object_version(to),
-                               .header.size = context->bytes.used - header_at};
+    copy = (struct captured_copy){
+        .source = *source,
+        .target = *target,
+        .source_stamp = from->stamp,
+        .target_stamp = to->stamp,
+        .source_version = object_version(from),
+        .target_version = object_version(to),
+        .preload = preload_id_of(store, target, object_indirect(to).collection),
+        .header.size = context->bytes.used - header_at};
     memcpy(context->bytes.data + last->offset, &copy, sizeof(copy));
+}
+
+void
+write_context_note_piece(struct store *store, uint32_t slot, struct bytes piece)
+{
+    struct write_context *context = write_context_mark(store, slot).context;
+
+    if (context == NULL) return;
+    write_context_capture(context, slot, piece);
+    context->changes[context->count - 1].is_piece = true;
 }
 
 struct captured_copy

@@ -15,6 +15,7 @@ struct captured_change {
     uint64_t hash;
     size_t offset, size; /* in write_context.bytes */
     bool is_copy;        /* size is 0, and a captured_copy is at the offset */
+    bool is_piece;       /* of a preload (preload.h); `hash` is its slot */
     bool is_sent;        /* for replication/repair/copied.c */
 };
 
@@ -23,6 +24,7 @@ struct captured_copy {
     struct store_key source, target;
     struct stamp source_stamp, target_stamp;
     uint64_t source_version, target_version;
+    uint64_t preload;    /* that has the same elements, or 0 */
     struct bytes header; /* of the target's image */
 };
 
@@ -49,6 +51,8 @@ void write_context_capture(struct write_context *context, uint64_t hash,
 void write_context_note_copy(struct store *store,
                              const struct store_key *source,
                              const struct store_key *target);
+void write_context_note_piece(struct store *store, uint32_t slot,
+                              struct bytes piece);
 /* The result borrows from the context. */
 struct captured_copy write_context_copy(const struct write_context *context,
                                         const struct captured_change *change);

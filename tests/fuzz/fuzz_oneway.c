@@ -10,6 +10,7 @@
 #include "replication/repair/changes.h"
 #include "replication/repair/sink.h"
 #include "replication/repair/source.h"
+#include "store/preload.h"
 #include "store/write_context.h"
 #include "unit/store/collections.h"
 
@@ -131,6 +132,22 @@ deliver(struct pair *pair, uint32_t to, struct bytes patches)
     return true;
 }
 
+/* Preload a list with one element. */
+static void
+put_piece(uint32_t slot, struct buf *entry)
+{
+    struct buf piece = {0};
+
+    preload_write_piece(
+        &piece, &(struct preload_piece){.id = 1,
+                                        .target = BYTES_LIT("a"),
+                                        .type = TYPE_LIST,
+                                        .count = 1,
+                                        .operations = BYTES_LIT("\4\0\1x")});
+    changes_put_piece(entry, slot, buf_bytes(&piece));
+    buf_deinit(&piece);
+}
+
 /* Copy the large list, and send a high floor. */
 static void
 put_copy(struct store *store, struct buf *entry)
@@ -143,6 +160,9 @@ put_copy(struct store *store, struct buf *entry)
     if (!store_record(store, &key, 0, &record)) return;
     record.db = 255;
     changes_put_copy(entry, &source, key.slot, &record);
+    put_piece(key.slot, entry);
+    changes_put_copy(entry, &(struct copy_source){key.slot, 1, 0}, key.slot,
+                     &record);
     store_raise_floor(store, 0, 200, store_clock(store, 0), WALL);
     changes_put_stamps(entry, store, 0);
 }

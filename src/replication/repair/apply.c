@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "ring/slot.h"
+#include "store/preload.h"
 #include "store/reclaim.h"
 
 enum { ITEMS_KEPT = 128 }; /* as many as a batch of writes has */
@@ -41,8 +42,8 @@ static bool
 apply_item(struct store *store, const struct change_item *item,
            struct staging *staging, int64_t wall_ms)
 {
-    if (staging == NULL && item->kind != ITEM_STAMPS &&
-        item->kind != ITEM_REMOVAL && item->record.kind == RECORD_FLOOR) {
+    if (staging == NULL && item->kind == ITEM_RECORD &&
+        item->record.kind == RECORD_FLOOR) {
         store_raise_floor_lazily(store, item->key.slot, item->record.db,
                                  item->record.stamp, wall_ms);
         return true;
@@ -102,9 +103,13 @@ repair_apply(const struct repair_scope *scope, struct bytes changes,
             !scope_has(scope, item->key.slot))
             return ERR_SYNTAX;
         add_slot(&slots, item->key.slot);
-        if (UNLIKELY(item->kind == ITEM_COPY)) {
+        if (UNLIKELY(item->kind == ITEM_COPY || item->kind == ITEM_PIECE)) {
             if (!scope_has(scope, item->source.slot)) return ERR_SYNTAX;
             add_slot(&slots, item->source.slot);
+            if (staging == NULL && item->kind == ITEM_COPY &&
+                item->source.version == 0 &&
+                !preload_is_complete(store, item->source.hash))
+                return ERR_UNKNOWN;
         }
         if (count == ITEMS_KEPT) continue;
         store_prefetch_slot(store, &item->key);

@@ -8,6 +8,7 @@
 
 /* ERR_SYNTAX: the changes are malformed or name another slot; none was applied.
  * ERR_STATE: some could not be applied; the others were. `staging` may be NULL.
+ * ERR_UNKNOWN, only then: they need a preload that is lost; none was applied.
  */
 WARN_UNUSED int repair_apply(const struct repair_scope *scope,
                              struct bytes changes, struct staging *staging,

@@ -2,6 +2,7 @@
 
 #include "ring/slot.h"
 #include "store/floors.h"
+#include "store/preload.h"
 #include "store/pressure.h"
 
 enum { RECORD_IN_SLOT = 0x42, HAS_HIGH_FLOORS = 1 << SLOT_STAMPS };
@@ -50,6 +51,14 @@ changes_put_copy(struct buf *out, const struct copy_source *source,
     wire_put_u64(out, source->hash);
     wire_put_u64(out, source->version);
     record_write(out, header);
+}
+
+void
+changes_put_piece(struct buf *out, uint32_t slot, struct bytes piece)
+{
+    wire_put_u8(out, ITEM_PIECE);
+    wire_put_varint(out, slot);
+    wire_put_bytes(out, piece);
 }
 
 void
@@ -112,6 +121,17 @@ read_copy(struct wire_reader *reader, const struct store *store,
     return out->record.is_header;
 }
 
+static bool
+read_piece(struct wire_reader *reader, struct change_item *out)
+{
+    struct preload_piece piece;
+
+    out->piece = wire_bytes(reader);
+    if (reader->is_bad || !preload_read_piece(out->piece, &piece)) return false;
+    out->source.slot = piece.source_slot;
+    return true;
+}
+
 bool
 changes_read(struct wire_reader *reader, const struct store *store,
              struct change_item *out)
@@ -120,7 +140,7 @@ changes_read(struct wire_reader *reader, const struct store *store,
     uint8_t kind = wire_u8(&ahead);
     uint64_t slot;
 
-    if (kind < ITEM_REMOVAL || kind > ITEM_COPY)
+    if (kind < ITEM_REMOVAL || kind > ITEM_PIECE)
         return read_record(reader, store, out);
     *reader = ahead;
     slot = wire_varint(reader);
@@ -133,6 +153,8 @@ changes_read(struct wire_reader *reader, const struct store *store,
     out->kind = kind;
     out->is_of_key = kind == ITEM_REMOVAL;
     out->key = (struct store_key){.slot = (uint32_t)slot};
+    if (kind == ITEM_PIECE)
+        return read_piece(reader, out) && slot <= UINT32_MAX;
     if (kind == ITEM_REMOVAL) out->key.hash = wire_u64(reader);
     return (kind == ITEM_REMOVAL || read_stamps(reader, &out->stamps)) &&
            !reader->is_bad && slot <= UINT32_MAX;
@@ -144,11 +166,16 @@ changes_apply(struct store *store, const struct change_item *item,
 {
     const struct record *record = &item->record;
     const struct store_key *key = &item->key;
+    struct preload_piece piece;
 
     if (item->kind == ITEM_STAMPS) {
         overwrite_slot_stamps(store, key->slot, &item->stamps);
     } else if (item->kind == ITEM_REMOVAL) {
         overwrite_remove(store, key->slot, key->hash);
+    } else if (item->kind == ITEM_PIECE) {
+        /* A lost preload matters only to the entry that uses it. */
+        if (preload_read_piece(item->piece, &piece))
+            (void)preload_apply(store, key->slot, &piece);
     } else if (item->kind == ITEM_COPY) {
         return overwrite_copy(store, key, &item->source, record->value);
     } else if (record->kind == RECORD_FLOOR) {

@@ -1,7 +1,7 @@
 /*
  * changes.h - the changes of a log entry, and of a repair's pieces.
  *
- * They are a sequence of records (object/record.h) and of four other items:
+ * They are a sequence of records (object/record.h) and of five other items:
  *
  *     u8 0x40 | varint slot | u64 key hash       removal without a tombstone
  *     u8 0x41 | varint slot | u32 mask | u64 for each bit
@@ -10,7 +10,10 @@
  *     u8 0x42 | varint slot | record             of a key outside slot_of()
  *     u8 0x43 | varint slot | u16 source slot | u64 its key hash |
  *               u64 its version | record         a header that takes the
- *                                                source's elements (copied.h)
+ *                                                source's elements (copied.h);
+ *                                                with version 0, the hash is
+ *                                                the id of a preload
+ *     u8 0x44 | varint slot | bytes piece        see store/preload.h
  *
  * So a follower needs no co-location rules to apply them.
  */
@@ -30,6 +33,7 @@ WARN_UNUSED bool changes_put_key(struct buf *out, struct store *store,
                                  uint32_t slot, uint64_t hash);
 void changes_put_copy(struct buf *out, const struct copy_source *source,
                       uint32_t slot, const struct record *header);
+void changes_put_piece(struct buf *out, uint32_t slot, struct bytes piece);
 /* Add the slot's floors and horizons. */
 void changes_put_stamps(struct buf *out, const struct store *store,
                         uint32_t slot);
@@ -38,7 +42,8 @@ enum item_kind {
     ITEM_RECORD,
     ITEM_REMOVAL = 0x40,
     ITEM_STAMPS = 0x41,
-    ITEM_COPY = 0x43
+    ITEM_COPY = 0x43,
+    ITEM_PIECE = 0x44
 };
 
 struct change_item {
@@ -47,6 +52,7 @@ struct change_item {
     struct store_key key; /* a removal or an eviction has no name */
     struct record record;
     struct slot_stamps stamps;
+    struct bytes piece;
     struct copy_source source; /* its slot must be checked and locked too */
 };
 

@@ -67,6 +67,12 @@ write_copy(struct buf *out, struct write_context *context, uint32_t at,
     uint64_t *target = keys->version_of(keys->self, &copy.target);
     struct buf sets = {0};
 
+    if (copy.preload != 0) {
+        copy.source.slot = copy.target.slot;
+        copy.source.hash = copy.preload;
+        copy.source_version = 0;
+        source = &copy.source_version;
+    }
     /* A target that is as before shows that the command was undone. */
     if (source != NULL && target != NULL &&
         *target != store_version(keys->store, &copy.target) &&
@@ -94,8 +100,17 @@ copied_write(struct buf *out, struct write_context *context,
     if (context->is_provisional || context->bytes.used > CAPTURED_BYTES_MAX)
         return;
     for (uint32_t i = 0; i < context->count && copies < COPIES_MAX; i++) {
-        if (LIKELY(!context->changes[i].is_copy)) continue;
-        write_copy(out, context, i, keys);
+        struct captured_change *change = &context->changes[i];
+
+        if (LIKELY(!change->is_copy && !change->is_piece)) continue;
+        if (change->is_copy) {
+            write_copy(out, context, i, keys);
+        } else if (change->size > 0) {
+            changes_put_piece(
+                out, (uint32_t)change->hash,
+                bytes_of(context->bytes.data + change->offset, change->size));
+        }
+        change->is_sent |= change->is_piece;
         copies++;
     }
     if (LIKELY(copies == 0)) return;

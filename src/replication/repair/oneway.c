@@ -142,6 +142,10 @@ oneway_apply(struct oneway *oneway, struct bytes changes, int64_t wall_ms)
                                                                  : ERR_SYNTAX;
     }
     error = repair_apply(&oneway->scope, changes, NULL, wall_ms);
+    if (UNLIKELY(error == ERR_UNKNOWN)) {
+        if (!is_repairing) rset_ask_for_repair(oneway->set);
+        return ERR_OK;
+    }
     return is_repairing && error == ERR_STATE ? ERR_OK : error;
 }
 

@@ -132,6 +132,8 @@ src_libkula_a_SOURCES += \
 	src/coord/txn/cross_placement.h \
 	src/coord/txn/cross_plan.c \
 	src/coord/txn/cross_plan.h \
+	src/coord/txn/cross_preload.c \
+	src/coord/txn/cross_preload.h \
 	src/coord/txn/cross_request.c \
 	src/coord/txn/cross_request.h \
 	src/coord/txn/cross_snapshot.c \

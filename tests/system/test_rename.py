@@ -1,4 +1,6 @@
-"""RENAME, COPY and MOVE send no elements to owners that have them."""
+"""RENAME, COPY and MOVE of large collections."""
+
+import pytest
 
 from harness import wait_for
 
@@ -52,3 +54,56 @@ def test_only_names_travel(start_ring):
     ring = start_ring(4, relay=True)
     for commands, expected in CASES:
         check(ring, commands, expected)
+
+
+def fill(client, key, kind):
+    """Write about 1.5 MB."""
+    pipe = client.pipeline(transaction=False)
+    for i in range(750):
+        text = f"{i:2000}"
+        pipe.execute_command(kind, key, *{
+            "SADD": [text], "RPUSH": [text], "HSET": [i, text],
+            "ZADD": [i % 7, text], "XADD": ["*", "f", text]}[kind])
+    pipe.execute()
+
+
+# Each turns the key `?a` into `?b`.
+LARGE_CASES = [
+    ("SADD", "RENAME ?a ?b"),
+    ("HSET", "MULTI; RENAME ?a ?b; EXPIRE ?b 999; EXEC"),
+    ("ZADD", "MULTI; EXPIRE ?a 999; RENAMENX ?a ?b; EXEC"),
+    ("RPUSH", "COPY ?a ?c; MULTI; RENAME ?a ?b; RENAME ?c ?d; DEL ?d; EXEC"),
+    ("XADD", "EVAL redis.call('rename',KEYS[1],KEYS[2]) 2 ?a ?b"),
+    ("SADD", "MULTI; RENAME ?a ?c; RENAME ?c ?d; RENAME ?d ?b; EXEC"),
+    ("SADD", "MOVE ?a 1; SELECT 1; COPY ?a ?b DB 0; DEL ?a; SELECT 0"),
+]
+
+
+@pytest.mark.parametrize("count", [
+    1, pytest.param(3, marks=pytest.mark.full), 5])
+def test_values_in_pieces_survive_a_crash(start_node, start_ring, count):
+    options = "--appendonly", "yes"
+    nodes = start_ring(count, *options) if count > 1 else [
+        start_node(*options)]
+    values = {}
+    for number, (kind, commands) in enumerate(LARGE_CASES):
+        client = nodes[number % count].client(decode_responses=False)
+        fill(client, f"{number}a", kind)
+        values[f"{number}b"] = client.dump(f"{number}a")
+        client.response_callbacks.clear()
+        pipe = client.pipeline(transaction=False)
+        for command in commands.replace("?", str(number)).split(";"):
+            pipe.execute_command(*command.split())
+        pipe.exists(f"{number}a").exists(f"{number}b").persist(f"{number}b")
+        assert pipe.execute()[-3:] == [0, 1, "EXPIRE" in commands], commands
+    if count == 1:
+        assert nodes[0].info()["cmdstat_move"]["calls"] == 1
+    for node in nodes:
+        node.kill()
+        assert "did not apply" not in node.log()
+    for node in nodes:
+        node.start(wait=False)
+    wait_for(lambda: nodes[0].call("DBSIZE") == len(values))
+    client = nodes[0].client(decode_responses=False)
+    assert all(wait_for(lambda: client.dump(key)) == value
+               for key, value in values.items())

@@ -10,6 +10,7 @@
 #include "command/key_info.h"
 #include "command/notify.h"
 #include "command/server/admin.h"
+#include "command/txn/large_copy.h"
 #include "store/collection_view.h"
 #include "store/moving.h"
 #include "store/write_context.h"
@@ -75,10 +76,14 @@ static bool
 copy_collection(struct cmd_call *call, const struct object *object,
                 const struct store_key *key)
 {
-    struct collection *copy =
-        cmd_open_new(call, key, object_type(object), false);
     struct collection_view view;
+    struct collection *copy;
 
+    if (large_copy_needs_pieces(call, &call->key)) {
+        call->is_refused = call->is_spanning = true;
+        return false;
+    }
+    copy = cmd_open_new(call, key, object_type(object), false);
     if (copy == NULL) return false;
     collection_copy(copy, collection_view_open(&view, call->store, object));
     collection_view_close(&view);

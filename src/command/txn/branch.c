@@ -19,6 +19,7 @@
 #include "command/notify.h"
 #include "command/outbox.h"
 #include "command/txn/branch_format.h"
+#include "command/txn/large_copy.h"
 #include "command/txn/nest.h"
 #include "command/txn/span.h"
 #include "persist/journal.h"
@@ -37,6 +38,7 @@ struct branch {
     const struct store_key *destination; /* of its selection */
     struct bytes selection;              /* an excerpt, with ROLE_STORE */
     bool writes, wants_answers;
+    bool lacks_preload;
     bool has_failed;   /* for lack of memory, or a malformed command */
     bool is_too_large; /* or for the limit of effects.h */
 };
@@ -95,6 +97,9 @@ survey(struct branch *branch)
         while (branch_read_import(&imports, &import)) {
             uint32_t slot = store_key(call->store, import.db, import.name).slot;
 
+            branch->lacks_preload |=
+                !excerpt_is_usable(call->store, import.excerpt,
+                                   branch->head.phase == PHASE_PREPARE);
             if (key_locks_has(call->env, slot)) continue;
             cmd_slots_add(call->env, slot);
             call->wants_slots = true;
@@ -117,6 +122,7 @@ check_keys(const struct branch *branch)
     struct branch_key key;
     uint32_t i;
 
+    if (branch->lacks_preload) return BRANCH_CHANGED;
     for (i = 0; branch_read_key(&reader, &key); i++) {
         struct watch_token token = {key.watch,
                                     (key.flags & BRANCH_KEY_WATCH_ABSENT) != 0};
@@ -590,6 +596,16 @@ locate(struct cmd_call *call)
     return true;
 }
 
+/* A piece changes no key, so it waits for no lease or lock. */
+static bool
+locate_preload(struct cmd_call *call)
+{
+    bool is_located = locate(call);
+
+    call->lease_owner = LEASE_OVERRIDE;
+    return is_located;
+}
+
 static enum write_class
 classify(const struct bytes *args, uint32_t count)
 {
@@ -630,6 +646,14 @@ const struct cmd_spec cmd_branch_table[] = {
      .complexity = "O(N) for N keys",
      .summary = "Checks that the keys which a transaction read are unchanged.",
      .syntax = "head commands"},
+    {.name = "kula.preload", .group = "transactions",
+     .args_min = 3, .args_max = 3, .level = FEATURE_LEVEL_5,
+     .flags = CMD_WRITE | CMD_HEAD | BRANCH_FLAGS,
+     .locate = locate_preload, .classify = classify, .route = CMD_ROUTE_COMMIT,
+     .run = large_copy_run_preload, .acl = "write slow", .since = "1.0.0",
+     .complexity = "O(N) for a piece of N bytes",
+     .summary = "Gives a key's owners a piece of its next value.",
+     .syntax = "head piece"},
     {.name = NULL},
 };
 /* clang-format on */

@@ -21,6 +21,7 @@
 #include "command/gates.h"
 #include "command/key_locks.h"
 #include "command/outbox.h"
+#include "command/txn/large_copy.h"
 #include "command/txn/packed.h"
 #include "persist/journal.h"
 #include "store/moving.h"
@@ -277,6 +278,11 @@ run(struct nest *nest, struct cmd_call *call)
     if (nest->is_abandoned || !admit_keyless(local, call->spec) ||
         !prepare_keys(local, call))
         return;
+    if (large_copy_is_possible(call->spec) &&
+        large_copy_needs_pieces(local->outer, &call->key)) {
+        hand_over(local);
+        return;
+    }
     call->all_held = true;
     if (LIKELY(!(call->spec->flags & CMD_NESTS))) {
         cmd_run_located(call);

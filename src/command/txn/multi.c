@@ -18,6 +18,7 @@
 #include "command/families.h"
 #include "command/key_locks.h"
 #include "command/server/admin.h"
+#include "command/txn/large_copy.h"
 #include "command/txn/multi_inside.h"
 #include "persist/journal.h"
 
@@ -339,6 +340,23 @@ run_queue(struct cmd_call *call, const struct multi_state *multi)
     call->client->running = NULL;
 }
 
+static bool
+has_large_copy(const struct cmd_call *call, const struct multi_state *multi)
+{
+    uint32_t db = call->client->db;
+
+    for (uint32_t i = 0; i < multi->count; i++) {
+        const struct queued *queued = &multi->queue[i];
+        const struct named_command command = {queued->spec, queued->args,
+                                              queued->arg_count, db};
+
+        if (large_copy_is_queued(call, &command))
+            return packed_kind(call->client) == PACKED_WHOLE;
+        db = packed_db_after(call, &command);
+    }
+    return false;
+}
+
 /* Return false after an error, or if the coordinator must run it. A script may
  * have to be undone and run again, which the coordinator provides for. */
 static bool
@@ -356,7 +374,7 @@ lock_transaction(struct cmd_call *call, const struct multi_state *multi)
     lock_all_needed(call, multi);
     call->is_refused = (call->client->watched_count > 0 ||
                         (multi->flags & (CMD_WRITE | CMD_READONLY))) &&
-                       meets_lease(call);
+                       (meets_lease(call) || has_large_copy(call, multi));
     if (call->is_refused) unlock_all_needed(call, multi);
     return !call->is_refused;
 }

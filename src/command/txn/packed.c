@@ -7,7 +7,9 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "command/txn/large_copy.h"
 #include "command/txn/multi_inside.h"
+#include "persist/journal.h"
 
 enum { NUMBER_ROOM = NUMBER_INT_ROOM, WAS_ABSENT = STORE_LOW_DBS };
 
@@ -178,6 +180,18 @@ run_commands(struct cmd_call *call, struct packed_reader *reader)
     }
 }
 
+static bool
+has_large_copy(struct packed_reader reader)
+{
+    struct named_command command;
+
+    if (journal_log(reader.call->store) == NULL) return false;
+    while (packed_next_command(&reader, &command)) {
+        if (large_copy_is_queued(reader.call, &command)) return true;
+    }
+    return false;
+}
+
 void
 packed_run(struct cmd_call *call)
 {
@@ -191,6 +205,10 @@ packed_run(struct cmd_call *call)
     }
     if (!watched_are_unchanged(&reader)) {
         reply_null_array(call->reply);
+        return;
+    }
+    if (call->nest == NULL && has_large_copy(reader)) {
+        call->is_refused = call->is_spanning = true;
         return;
     }
     reply_array(call->reply, reader.command_count);

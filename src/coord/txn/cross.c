@@ -24,6 +24,7 @@
 #include "coord/txn/cross_effects.h"
 #include "coord/txn/cross_placement.h"
 #include "coord/txn/cross_plan.h"
+#include "coord/txn/cross_preload.h"
 #include "coord/txn/cross_snapshot.h"
 #include "coord/txn/cross_stage.h"
 #include "resp/reply_limit.h"
@@ -253,6 +254,7 @@ begin_attempt(struct cross *cross, uint8_t proto)
     cross->nest.is_abandoned = cross->is_rolled_back = false;
     cross->reply.out.used = cross->outbox.used = 0;
     cross->reply.is_broken = false;
+    cross->planned = 0;
     cross->reply.proto = cross->client.proto = proto;
     cross->client.db = cross->op->db;
     cross_reset(cross);
@@ -291,9 +293,8 @@ attempt(struct cross *cross)
 }
 
 static void
-run_transaction(void *argument)
+run_attempts(struct cross *cross)
 {
-    struct cross *cross = argument;
     struct coord *coord = cross->coord;
     int64_t give_up_ms = INT64_MAX, attempts_ms = 0;
     uint8_t proto = cross->op->proto;
@@ -326,6 +327,13 @@ run_transaction(void *argument)
     }
 }
 
+static void
+run_transaction(void *cross)
+{
+    run_attempts(cross);
+    cross_preload_end(cross);
+}
+
 /* ---- on the worker's stack ---- */
 
 static struct fiber *
@@ -350,10 +358,10 @@ give_fiber(struct coord *coord, struct fiber *fiber)
 static void
 cross_free(struct cross *cross)
 {
-    struct buf *buffers[] = {&cross->killed,    &cross->keys,  &cross->verdict,
-                             &cross->sites,     &cross->steps, &cross->moves,
-                             &cross->step_keys, &cross->log,   &cross->results,
-                             &cross->answers,   &cross->outbox};
+    struct buf *buffers[] = {
+        &cross->killed,  &cross->keys,    &cross->verdict,   &cross->sites,
+        &cross->steps,   &cross->moves,   &cross->step_keys, &cross->log,
+        &cross->results, &cross->answers, &cross->outbox,    &cross->transfers};
     uint32_t i;
 
     for (i = 0; i < ARRAY_LEN(buffers); i++)

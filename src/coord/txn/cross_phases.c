@@ -73,6 +73,7 @@ choose_sites(struct commit *commit)
         enlist(commit, step->site);
         if (step->is_write)
             bytes[step->site] += step->args.size + step->imports.size;
+        if (sites[step->site].must_decide) bytes[step->site] = SIZE_MAX;
     }
     for (uint32_t i = 0; i < cross->key_set.count; i++) {
         if (cross_is_checked(&cross_keys(cross)[i]))

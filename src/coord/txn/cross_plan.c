@@ -5,9 +5,11 @@
 #include "base/ticks.h"
 #include "command/call_stats.h"
 #include "command/outbox.h"
+#include "command/txn/large_copy.h"
 #include "command/txn/span.h"
 #include "coord/txn/cross_commit.h"
 #include "coord/txn/cross_effects.h"
+#include "coord/txn/cross_preload.h"
 #include "coord/txn/cross_stage.h"
 
 /* Sending less of a source costs no more than another round. */
@@ -497,7 +499,13 @@ plan_whole(struct cross *cross, const struct plan *plan)
     uint32_t first = cross_step_count(cross), i;
     struct cross_step step;
 
-    if (count > 0) cross_stage(cross, exports, count);
+    if (cross->limits.has_level_5 && large_copy_is_possible(call->spec) &&
+        plan_count(plan) == 2) {
+        cross_preload_stage(cross, plan_keys(plan)[0].key,
+                            plan_keys(plan)[1].key, exports, count);
+    } else if (count > 0) {
+        cross_stage(cross, exports, count);
+    }
     step = new_step(cross, call, site_of(cross, plan_keys(plan)));
     add_args(cross, &step, call->args, call->arg_count);
     add_keys(cross, &step, plan_keys(plan), plan_count(plan));
@@ -687,7 +695,11 @@ cross_plan(struct cross *cross, struct cmd_call *call)
     }
     for (i = 0; i < count; i++)
         plan_key(cross, &plan, &keys[i], span_key_use(call, i));
-    if (!(call->spec->flags & CMD_ATTEMPT)) call_stats_note_nested(call);
+    if (!(call->spec->flags & CMD_ATTEMPT) &&
+        ++cross->planned > cross->counted) {
+        cross->counted++;
+        call_stats_note_nested(call);
+    }
     plan_keyed(cross, &plan);
     buf_deinit(&plan.keys);
 }

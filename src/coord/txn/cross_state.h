@@ -32,7 +32,8 @@ struct cross_site {
     uint64_t fence;    /* of the primary, in its last reply */
     uint64_t set;      /* while it commits in two phases; 0: it takes no part */
     bool has_branch, writes, is_committed;
-    bool is_settled; /* it has decided, and all others have finished */
+    bool must_decide; /* it cannot prepare; see cross_preload.c */
+    bool is_settled;  /* it has decided, and all others have finished */
 };
 
 struct cross_key {
@@ -97,9 +98,11 @@ struct cross {
     struct bytes *args;   /* owned; its arguments */
     struct client client;
     struct reply reply;
-    struct buf killed;      /* of an EXEC: varint command, bytes reply */
-    struct key_set key_set; /* grows across attempts */
-    struct buf keys;        /* struct cross_key, by position in key_set */
+    struct buf killed;         /* of an EXEC: varint command, bytes reply */
+    struct key_set key_set;    /* grows across attempts */
+    struct buf keys;           /* struct cross_key, by position in key_set */
+    struct buf transfers;      /* of cross_preload.c */
+    uint64_t planned, counted; /* commands: in this attempt, and in any */
     uint32_t attempts;
     bool has_committed;   /* something may have been written */
     bool has_failed_part; /* of a write with CMD_SPAN_EACH */

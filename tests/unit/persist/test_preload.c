@@ -112,7 +112,10 @@ CASE(preload, the_log_may_lose_its_pieces_before_the_write)
         world_begin(&world, NO_TROUBLE | COLLECTIONS);
         key = preload(&world, 1);
         if (is_rewrite) {
-            rewrite.since = log_place(log_rewrite_begin(world.log), 0);
+            while (rewrite.since == 0) {
+                settle(&world);
+                rewrite.since = log_place(log_rewrite_begin(world.log), 0);
+            }
             cr_assert(rewrite_step(world.store, &rewrite, UINT32_MAX));
             log_rewrite_end(world.log);
             settle(&world);

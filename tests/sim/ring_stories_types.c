@@ -4,6 +4,7 @@
  */
 #include "sim/story.h"
 
+#include "command/command.h"
 #include "replication/host/state.h"
 #include "types/layout.h"
 
@@ -595,6 +596,9 @@ CASE(ring_types, a_rename_waits_for_the_copies_of_a_large_hash)
     uint32_t i;
 
     fill(&scene, "{k}new", 10 * LARGE);
+    /* At level 5, only the new name is sent. */
+    node_shared(sim_node(scene.sim, scene.a))->feature_level =
+        FEATURE_LEVEL_ORDERED;
     for (i = 0; i < 9; i++)
         if (i / 3 != i % 3) sim_slow(scene.sim, i / 3, i % 3, 70);
     from_ms = sim_now_ms(scene.sim);

@@ -6,6 +6,10 @@
  * is decided by set t and prepared at the other. It writes both keys, or with
  * SKEW only that of set t. Leases are left out, because safety needs none.
  *
+ * With SHORT, nothing is read beforehand: each set reads its key as it prepares
+ * or decides. The fence is one from any earlier time, and the client has its
+ * reply before FINISH.
+ *
  * A coordinator can stop at any step. A primary can ask about a transaction at
  * any time, and a failover forgets what only the primary knew.
  */
@@ -60,15 +64,26 @@ active [2] proctype coordinator()
     byte t = _pid;
 
     seen_fence[t] = fence[t];
+#ifndef SHORT
     seen_own[t] = version[t];
     seen_other[t] = version[OTHER(t)];
+#endif
     wants_prepare[t] = true;
     if
     :: prepare_reply[t] == YES ->
+#ifdef FENCE_AFTER_PREPARE
+        seen_fence[t] = fence[t];
+#endif
         wants_decide[t] = true;
         if
         :: decide_reply[t] == YES ->
-            atomic { finish(t, true) };
+            atomic {
+#ifdef SHORT
+                /* After the reply, a reader sees the write or waits for it. */
+                assert(is_applied[t] || is_prepared[t]);
+#endif
+                finish(t, true)
+            };
             is_settled[t] = true
         :: decide_reply[t] == NO -> atomic { finish(t, false) }
 #ifdef DROP_IN_DOUBT
@@ -91,6 +106,9 @@ active [2] proctype primaries()
     do
     :: d_step { wants_prepare[t] ->
         wants_prepare[t] = false;
+#ifdef SHORT
+        seen_other[t] = version[p];
+#endif
         prepare_reply[t] = (!is_sealed[p] &&
                             version[p] == seen_other[t] -> YES : NO);
 #ifdef READERS_DO_NOT_PREPARE
@@ -101,6 +119,9 @@ active [2] proctype primaries()
     }
     :: d_step { wants_decide[t] ->
         wants_decide[t] = false;
+#ifdef SHORT
+        seen_own[t] = version[t];
+#endif
         if
         :: !is_sealed[t] && version[t] == seen_own[t] &&
 #ifndef DECIDE_OVER_LOCKS

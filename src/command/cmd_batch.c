@@ -39,6 +39,8 @@ cmd_batch_level_of(const struct cmd_spec *row)
     if (row->key_shape == CMD_KEYS_NONE ||
         (row->flags & (CMD_ANY_KEYS | CMD_BLOCKING | CMD_ADMIN)))
         return 0;
+    if (row->route == CMD_ROUTE_COMMIT)
+        return row->flags & CMD_WRITE ? FEATURE_LEVEL_5 : 0;
     if (row->flags & CMD_INTERNAL)
         return row->run == packed_run ? FEATURE_LEVEL_5 : 0;
     if (row->route == CMD_ROUTE_SPLIT || row->span == CMD_SPAN_MOVE ||
@@ -81,6 +83,8 @@ cmd_batch_takes(const struct cmd_call *call, bool is_divisible)
 {
     if (call->spec->batch_level == 0 || call->arg_count > UINT8_MAX)
         return false;
+    if (call->spec->route == CMD_ROUTE_COMMIT)
+        return is_divisible && call->key_count <= UINT8_MAX;
     if (is_divisible)
         return call->spec->run != packed_run || takes_transaction(call);
     /* SET with GET replies with a value. */
@@ -193,12 +197,12 @@ append_keys(struct cmd_call *call, const struct named_command *command)
 
         return key_locks_append(call, &call->env->keys, &key);
     }
-    if (command->spec->run != packed_run)
+    if (!(command->spec->flags & CMD_INTERNAL))
         return key_locks_append_command(call, command);
     packed = *call;
     packed.args = command->args;
     packed.arg_count = command->arg_count;
-    if (!packed_locate(&packed)) return false;
+    if (!command->spec->locate(&packed)) return false;
     call->keys = packed.keys;
     call->key_args = packed.key_args;
     call->key_count = packed.key_count;
@@ -237,6 +241,9 @@ cmd_batch_locate(struct cmd_call *call)
         one->first_key = (uint16_t)call->key_count;
         if (!append_keys(call, &command)) return false;
         if (call->key_count <= one->first_key ||
+            call->key_count - one->first_key > UINT8_MAX ||
+            (one->spec->route == CMD_ROUTE_COMMIT) !=
+                cmd_batch_has_phases(batch) ||
             (one->spec->flags & ~call->spec->flags & CMD_WRITE))
             return false;
         one->key_count = (uint8_t)(call->key_count - one->first_key);
@@ -259,6 +266,12 @@ focus(struct cmd_call *one, const struct cmd_call *call,
     one->key_args = &call->key_args[command->first_key];
     one->key_count = has_list ? command->key_count : 0;
     one->is_in_batch = true;
+}
+
+void
+cmd_batch_focus(struct cmd_call *one, const struct cmd_call *call, uint32_t at)
+{
+    focus(one, call, &call->env->batch->commands[at]);
 }
 
 /* ---- Screening ---- */

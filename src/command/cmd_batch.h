@@ -47,6 +47,13 @@ struct cmd_batch {
     } commands[CMD_BATCH_MAX];
 };
 
+/* The phases of short commits share a batch only with each other. */
+static inline bool
+cmd_batch_has_phases(const struct cmd_batch *batch)
+{
+    return batch->commands[0].spec->route == CMD_ROUTE_COMMIT;
+}
+
 /* For the columns of struct cmd_spec. */
 bool cmd_batch_is_repeatable(const struct cmd_spec *row);
 uint8_t cmd_batch_level_of(const struct cmd_spec *row);
@@ -62,6 +69,9 @@ WARN_UNUSED bool cmd_batch_read(struct cmd_batch *batch,
 /* The same into cmd_env.batch, and locate all keys. Call it before the batch
  * runs: cmd_locate() looks only at its first command. */
 WARN_UNUSED bool cmd_batch_locate(struct cmd_call *call);
+/* Make `one`, a copy of a located batch's call, that of one of its commands. */
+void cmd_batch_focus(struct cmd_call *one, const struct cmd_call *call,
+                     uint32_t at);
 
 /* Skip the commands of a located KULA.BATCH that would have to wait, or that
  * `allows` rejects, and remove their keys from the call. No slot is locked.

@@ -16,6 +16,7 @@ struct batch_kind {
     uint64_t quorums; /* the connection's overrides, and their result */
     uint32_t flags;
     uint8_t proto, db;
+    uint8_t phase; /* enum branch_phase; PHASE_DECIDE includes FINISH */
     bool is_write;
     bool is_divisible; /* see command/cmd_batch.h */
 };

@@ -27,6 +27,7 @@
 #include "coord/state.h"
 #include "coord/timers.h"
 #include "coord/txn/cross.h"
+#include "coord/txn/key_locks.h"
 #include "coord/txn/lease_queue.h"
 #include "coord/txn/participant.h"
 #include "coord/txn/recovery.h"
@@ -206,6 +207,8 @@ coord_free(struct coord *coord)
     write_context_deinit(&coord->exec.context);
     set_turn_deinit(coord);
     learning_free(coord->learning);
+    mem_free(coord->short_history);
+    buf_deinit(&coord->lock_waiters);
     mem_free(coord->due);
     mem_free(coord->awaits);
     mem_free(coord->args);
@@ -362,6 +365,7 @@ coord_turn(struct coord *coord)
     if (coord_has_bus(coord)) {
         set_turn_run(coord);
         recover_transactions(coord);
+        if (set_locks_are_due(coord)) set_locks_retry(coord);
     }
     if (coord->oldest != NULL) timers_turn(coord);
     if (coord->ordered.unsent != NULL) batching_submit(coord);
@@ -389,7 +393,7 @@ coord_deadline_ms(const struct coord *coord)
     /* since the turn's end */
     if (coord->due_count > 0 || coord->ordered.unsent != NULL ||
         coord->workers_to_wake != 0 || lease_queue_has_ready(coord) ||
-        set_turn_is_due(coord))
+        set_turn_is_due(coord) || set_locks_are_due(coord))
         return 0;
     if (coord->deadline_ms < at) at = coord->deadline_ms;
     if (coord->oldest == NULL) at = INT64_MAX;

@@ -136,12 +136,16 @@ src_libkula_a_SOURCES += \
 	src/coord/txn/cross_preload.h \
 	src/coord/txn/cross_request.c \
 	src/coord/txn/cross_request.h \
+	src/coord/txn/cross_short.c \
+	src/coord/txn/cross_short.h \
 	src/coord/txn/cross_snapshot.c \
 	src/coord/txn/cross_snapshot.h \
 	src/coord/txn/cross_stage.c \
 	src/coord/txn/cross_stage.h \
 	src/coord/txn/cross_state.c \
 	src/coord/txn/cross_state.h \
+	src/coord/txn/finishing.c \
+	src/coord/txn/finishing.h \
 	src/coord/txn/key_locks.c \
 	src/coord/txn/key_locks.h \
 	src/coord/txn/lease_queue.c \

@@ -65,6 +65,9 @@ enum op_history {
     OP_HAS_TRIED = 1 << 7,    /* it goes to its set without a batch */
     OP_WAS_DIRECT = 1 << 8,   /* see one_set/direct_read.h */
     OP_WAS_RETURNED = 1 << 9, /* by a batch that ran nothing */
+    OP_FINISHES = 1 << 10,    /* see txn/finishing.h */
+    OP_MAY_PARK = 1 << 11,   /* a phase of a short commit that waits for keys */
+    OP_WAS_BEHIND = 1 << 12, /* a transaction that waited for its client's */
 };
 
 #define WAITS_ANYWHERE UINT32_MAX
@@ -189,6 +192,14 @@ op_has_fixed_slots(const struct op *op)
     return (op->spec->key_shape == CMD_KEYS_ONE && op->touched_count == 1) ||
            (op->spec->batch_level != 0 && op->touched_count > 0) ||
            op_is_split(op);
+}
+
+/* Return true for an EXEC that uses only the keys that it names. */
+static inline bool
+op_is_plain_exec(const struct op *op)
+{
+    return op_has(op, OP_CROSS) && !op_has(op, OP_OWNS_CLIENT) &&
+           (op->spec->flags & CMD_INTERNAL) && op->spec->batch_level != 0;
 }
 
 /* Return the first op of the same client, even if that has left. */

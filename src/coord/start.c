@@ -14,6 +14,7 @@
 #include "coord/scatter/wait_replicas.h"
 #include "coord/scatter/wait_synced.h"
 #include "coord/txn/cross.h"
+#include "coord/txn/finishing.h"
 #include "coord/txn/participant.h"
 #include "coord/txn/phases.h"
 #include "coord/txn/transaction.h"
@@ -27,6 +28,17 @@ walks_all_slots(const struct cmd_spec *spec)
            spec->route == CMD_ROUTE_PEER_READ;
 }
 
+/* Return true if the command must see acknowledged writes, but meets no locks.
+ * A SCAN checks this for each step. */
+static bool
+needs_finished_commits(const struct cmd_call *call)
+{
+    enum cmd_route route = call->spec->route;
+
+    return route == CMD_ROUTE_PEER_WAIT || route == CMD_ROUTE_PEER_READ ||
+           route == CMD_ROUTE_READ_ALL;
+}
+
 static struct outcome
 start_keyless(struct coord *coord, struct cmd_call *call)
 {
@@ -37,6 +49,8 @@ start_keyless(struct coord *coord, struct cmd_call *call)
     /* Other nodes may have switched to the next rules. */
     if (walks_all_slots(call->spec) && store_is_holding(coord->store))
         return route_wait(coord, call);
+    if (needs_finished_commits(call) && finishing_is_awaited(coord))
+        return finishing_wait(coord, call);
     if (walks_all_slots(call->spec) && !(call->spec->flags & CMD_WRITE) &&
         atomic_flush_is_holding(coord)) {
         struct outcome outcome = route_wait(coord, call);

@@ -96,6 +96,12 @@ struct coord {
     struct fiber **fibers; /* owned; idle ones */
     uint32_t fiber_count;
 
+    /* cross_short.c */
+    struct short_history *short_history; /* owned; NULL until needed */
+
+    /* txn/key_locks.c */
+    struct buf lock_waiters; /* uint64_t ids of ops */
+
     /* cross_placement.c */
     struct learning *learning; /* owned; NULL until needed */
 

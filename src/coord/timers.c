@@ -79,6 +79,7 @@ fire(struct coord *coord, struct op *op)
         return outcome_of(op, OUTCOME_RUN_AGAIN);
     case STEP_PARTS:
         if (op->cross != NULL) return cross_timer(coord, op);
+        if (op_has(op, OP_FINISHES)) return outcome_of(op, OUTCOME_SCATTER);
         break;
     case STEP_FORWARDED: return direct_read_timer(coord, op);
     case STEP_BATCHED:

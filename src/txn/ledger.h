@@ -36,7 +36,8 @@ struct ledger_note {
     uint32_t slot;  /* one that it leases while its coordinator lives */
     uint8_t copies; /* its W */
     struct bytes sets, keys;
-    struct bytes head, commands; /* of a prepare; command/txn/branch_format.h */
+    /* See command/txn/branch_format.h. An outcome has at most the flags. */
+    struct bytes head, commands;
 };
 
 struct ledger_lock {
@@ -57,12 +58,21 @@ struct ledger_record {
     struct ledger_lock locks[];
 };
 
-/* Sums over the ledgers of a node. */
+enum { LEDGER_CLAIMS = 256 };
+
+/* What the ledgers of a node have in common. */
 struct ledger_totals {
     _Atomic uint32_t records, prepares; /* may be read without the lock */
     size_t bytes;
     uint32_t slot_count;
     uint32_t *locks; /* by slot */
+    /* For coord/txn/key_locks.c. The bitmaps are of workers. */
+    uint64_t waiting_workers;
+    _Atomic uint64_t woken_workers;
+    struct ledger_claim {
+        uint64_t hash;
+        int64_t until_ms;
+    } claims[LEDGER_CLAIMS];
 };
 
 struct ledger {

@@ -6,6 +6,7 @@
 #include "sim/story.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { NODES = 7, WINDOW_MS = 40, RECOVERY_MS = 4000, STUCK_MS = 6000 };
 
@@ -103,11 +104,24 @@ end_whole(const struct scene *scene, uint32_t node)
 
 static const char DONE[] = "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:1\r\n";
 
+/* The coordinator learns the fences, so that its next commit is a short one. */
+static struct scene
+short_scene(void)
+{
+    struct scene scene = scene_of(NULL);
+
+    sim_say(scene.sim, scene.coordinator, 0,
+            with_b(&scene, "MULTI\r\nDEL {a} {?}\r\nEXEC\r\n"));
+    (void)sim_hear(scene.sim, scene.coordinator, 0, 3);
+    (void)sim_run_for(scene.sim, 300);
+    return scene;
+}
+
 static void
 crash_primary(bool of_a, int64_t step_ms)
 {
     for (int64_t ms = 0; ms <= WINDOW_MS; ms += step_ms) {
-        struct scene scene = scene_of(NULL);
+        struct scene scene = ms % 3 == 0 ? scene_of(NULL) : short_scene();
 
         begin(&scene, "INCR {?}n");
         (void)sim_run_for(scene.sim, ms);
@@ -374,4 +388,272 @@ CASE(ring_commit, a_request_that_is_always_sent_back_times_out)
     (void)sim_run_for(sim, 500);
     SAYS(sim, scene.a[0], "SET {a}other v", "+OK\r\n");
     sim_free(sim);
+}
+
+/* ---- The short commit ---- */
+
+/* With the simulator's jitter, a round trip takes two to three delays. */
+enum { DELAY_MS = 20, COMMIT_MS = 4 * 3 * DELAY_MS };
+
+static void
+delay_all(struct sim *sim, uint32_t nodes)
+{
+    for (uint32_t i = 0; i < nodes * nodes; i++)
+        sim_slow(sim, i / nodes, i % nodes, DELAY_MS);
+}
+
+/* Return the simulated time that the replies take. */
+static int64_t
+time_of(struct sim *sim, uint32_t node, const char *lines, uint32_t replies)
+{
+    int64_t began_ms = sim_now_ms(sim);
+
+    sim_say(sim, node, 0, lines);
+    cr_assert(strchr(sim_hear(sim, node, 0, replies), '-') == NULL);
+    return sim_now_ms(sim) - began_ms;
+}
+
+CASE(ring_commit, a_multi_over_two_primaries_takes_four_round_trips)
+{
+    struct scene scene = short_scene();
+
+    /* The first message asks the other nodes for their subscriptions. */
+    SAYS(scene.sim, scene.coordinator, "PUBLISH c m", ":0\r\n");
+    delay_all(scene.sim, NODES);
+    for (int i = 0; i < 3; i++) {
+        cr_assert(le(
+            i64,
+            time_of(
+                scene.sim, scene.coordinator,
+                with_b(
+                    &scene,
+                    "MULTI\r\nINCR {a}\r\nINCR {?}\r\nPUBLISH c m\r\nEXEC\r\n"),
+                5),
+            COMMIT_MS));
+    }
+    sim_free(scene.sim);
+}
+
+CASE(ring_commit, a_multi_over_twelve_primaries_takes_four_round_trips)
+{
+    enum { PRIMARIES = 12 };
+    struct sim *sim = ring_of(&SLOPPY, PRIMARIES, 1);
+    struct buf lines = {0};
+    char key[16];
+
+    buf_must_printf(&lines, "MULTI\r\n");
+    for (uint32_t i = 0, found = 0; found < PRIMARIES; i++) {
+        (void)snprintf(key, sizeof(key), "k%u", i);
+        if (primary_of(sim, 0, PRIMARIES, key) != found) continue;
+        buf_must_printf(&lines, "INCR %s\r\n", key);
+        found++;
+    }
+    buf_must_add(&lines, "EXEC\r\n", sizeof("EXEC\r\n"));
+    (void)time_of(sim, 0, lines.data, PRIMARIES + 2); /* for the fences */
+    delay_all(sim, PRIMARIES);
+    cr_assert(le(i64, time_of(sim, 0, lines.data, PRIMARIES + 2), COMMIT_MS));
+    buf_deinit(&lines);
+    sim_free(sim);
+}
+
+/* Their other keys share a slot, and have more to write. */
+CASE(ring_commit, transactions_on_one_counter_do_not_wait_for_each_other)
+{
+    enum { CLIENTS = 2, ROUNDS = 4 };
+    struct scene scene = scene_of(NULL);
+    int64_t began_ms = 0;
+    char lines[100];
+
+    for (uint32_t round = 0; round < ROUNDS; round++) {
+        if (round == ROUNDS - 1) delay_all(scene.sim, NODES);
+        began_ms = sim_now_ms(scene.sim);
+        for (uint32_t i = 0; i < CLIENTS * NODES; i++) {
+            (void)snprintf(
+                lines, sizeof(lines),
+                "MULTI\r\nSET {a}job%u-%u payload\r\nINCR {?}n\r\nEXEC\r\n",
+                round, i);
+            sim_say(scene.sim, i % NODES, i / NODES, with_b(&scene, lines));
+        }
+        for (uint32_t i = 0; i < CLIENTS * NODES; i++)
+            (void)sim_hear(scene.sim, i % NODES, i / NODES, 4);
+    }
+    cr_assert(le(i64, sim_now_ms(scene.sim) - began_ms, COMMIT_MS));
+    SAYS(scene.sim, 0, with_b(&scene, "GET {?}n"), "$2\r\n56\r\n");
+    sim_free(scene.sim);
+}
+
+CASE(ring_commit, a_pipeline_waits_only_for_the_transactions_that_it_depends_on)
+{
+    struct scene scene = short_scene();
+
+    delay_all(scene.sim, NODES);
+    sim_say(scene.sim, scene.coordinator, 0,
+            with_b(&scene, "MULTI\r\nINCR {a}n\r\nINCR {?}n\r\nEXEC\r\nSET "
+                           "other 1\r\nINCR {?}n\r\n"));
+    (void)sim_run_for(scene.sim, 3 * DELAY_MS);
+    SAYS(scene.sim, scene.b[0], "GET other", "$1\r\n1\r\n");
+    cr_assert(strstr(sim_hear(scene.sim, scene.coordinator, 0, 6),
+                     "*2\r\n:1\r\n:1\r\n+OK\r\n:2\r\n") != NULL);
+    sim_free(scene.sim);
+}
+
+CASE(ring_commit, an_acknowledged_commit_is_seen_before_it_has_finished)
+{
+    static const char *const reads[][2] = {
+        {"GET {?}n", "$1\r\n1"}, {"DBSIZE", ":2"}, {"SCAN 0", "}n\r"}};
+
+    for (uint32_t i = 0; i < ARRAY_LEN(reads); i++) {
+        struct scene scene = short_scene();
+
+        sim_slow(scene.sim, scene.coordinator, scene.b[0], 100);
+        begin(&scene, "INCR {?}n");
+        cr_assert(strcmp(sim_hear(scene.sim, scene.coordinator, 0, 4), DONE) ==
+                  0);
+        cr_assert(count_records(&scene, scene.b[0]) == 1);
+        cr_assert(
+            strstr(sim_call(scene.sim, scene.b[0], with_b(&scene, reads[i][0])),
+                   reads[i][1]) != NULL,
+            "%s", reads[i][0]);
+        sim_free(scene.sim);
+    }
+}
+
+CASE(ring_commit, the_primaries_finish_a_short_commit_for_a_dead_coordinator)
+{
+    for (int is_decided = 0; is_decided < 2; is_decided++) {
+        struct scene scene = short_scene();
+
+        begin(&scene, "INCR {?}n");
+        run_until_recorded(&scene, is_decided ? scene.a : scene.b);
+        sim_crash(scene.sim, scene.coordinator, true);
+        SAYS(scene.sim, scene.b[0], with_b(&scene, "INCR {?}other"), ":1\r\n");
+        cr_assert(count_records(&scene, scene.b[0]) == 1);
+        cr_assert(end_whole(&scene, scene.b[1]) == is_decided);
+    }
+}
+
+CASE(ring_commit, a_short_commit_does_not_revive_a_key_that_expired_on_its_way)
+{
+    struct scene scene = short_scene();
+
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "SET {?}n 1 PX 50"), "+OK\r\n");
+    sim_slow(scene.sim, scene.coordinator, scene.b[0], 80);
+    begin(&scene, "PERSIST {?}n");
+    (void)sim_run_for(scene.sim, 55);
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "GET {?}n"), "$-1\r\n");
+    cr_assert(strstr(sim_hear(scene.sim, scene.coordinator, 0, 4),
+                     ":1\r\n:0\r\n") != NULL);
+    sim_free(scene.sim);
+}
+
+/* Each transaction pushes to three lists. The lengths in its reply give its
+ * place in each of them. */
+enum {
+    LISTS = 60,
+    WIDTH = 3,
+    PUSHERS = 4,
+    DEPTH = 8,
+    PUSHES = PUSHERS * DEPTH
+};
+
+struct push {
+    uint32_t lists[WIDTH], lengths[WIDTH];
+    bool is_replayed;
+};
+
+static void
+say_pushes(struct sim *sim, uint32_t pusher, struct push *pushes,
+           struct rng *dice)
+{
+    struct buf lines = {0};
+
+    for (struct push *push = pushes; push < pushes + DEPTH; push++) {
+        buf_must_printf(&lines, "MULTI\r\n");
+        for (uint32_t i = 0; i < WIDTH; i++) {
+            push->lists[i] =
+                (uint32_t)rng_below(dice, LISTS / WIDTH) * WIDTH + i;
+            buf_must_printf(&lines, "RPUSH %u %u\r\n", push->lists[i], pusher);
+        }
+        buf_must_printf(&lines, "EXEC\r\n");
+    }
+    buf_must_add(&lines, "", 1);
+    sim_say(sim, pusher / 2, pusher % 2, lines.data);
+    buf_deinit(&lines);
+}
+
+static void
+hear_pushes(struct sim *sim, uint32_t pusher, struct push *pushes)
+{
+    const char *all =
+        sim_hear(sim, pusher / 2, pusher % 2, DEPTH * (WIDTH + 2));
+    const char *at = all;
+    uint32_t last[LISTS] = {0};
+
+    for (uint32_t i = 0; i < DEPTH * WIDTH; i++) {
+        struct push *push = &pushes[i / WIDTH];
+        uint32_t list = push->lists[i % WIDTH], length;
+
+        at = strchr(at, ':');
+        cr_assert(at != NULL, "%s", all);
+        length = (uint32_t)strtoul(++at, NULL, 10);
+        cr_assert(length > last[list], "a pipeline is out of order");
+        push->lengths[i % WIDTH] = last[list] = length;
+    }
+}
+
+/* Return false if no transaction can be the next in a serial order. */
+static bool
+replay_next(struct push *pushes, uint32_t *lengths)
+{
+    for (struct push *push = pushes; push < pushes + PUSHES; push++) {
+        bool is_next = !push->is_replayed;
+
+        for (uint32_t i = 0; i < WIDTH; i++)
+            is_next &= push->lengths[i] == lengths[push->lists[i]] + 1;
+        if (!is_next) continue;
+        for (uint32_t i = 0; i < WIDTH; i++)
+            lengths[push->lists[i]]++;
+        return push->is_replayed = true;
+    }
+    return false;
+}
+
+static void
+push_through_a_crash(uint64_t seed)
+{
+    enum { SIZE = 4, ROUNDS = 12 };
+    struct sim *sim =
+        ring_with_logs(&STRICT, SIZE, seed, seed % 2 ? NULL : &QUICK);
+    uint32_t lengths[LISTS] = {0};
+    struct rng dice = {seed};
+
+    for (uint32_t round = 0; round < ROUNDS; round++) {
+        struct push pushes[PUSHES] = {0};
+
+        for (uint32_t i = 0; i < PUSHERS; i++)
+            say_pushes(sim, i, &pushes[i * DEPTH], &dice);
+        (void)sim_run_for(sim, (int64_t)rng_below(&dice, 25));
+        if (round % 4 == 3) sim_reset_one(sim);
+        if (round == ROUNDS - 3) sim_crash(sim, SIZE - 1, seed % 3 == 0);
+        for (uint32_t i = 0; i < PUSHERS; i++)
+            hear_pushes(sim, i, &pushes[i * DEPTH]);
+        for (uint32_t i = 0; i < PUSHES; i++)
+            cr_assert(replay_next(pushes, lengths), "seed %u", (uint32_t)seed);
+        (void)sim_run_for(sim, 250); /* the keys cease to count as hot */
+    }
+    sim_start(sim, SIZE - 1);
+    is_equal(sim, SIZE);
+    sim_free(sim);
+}
+
+CASE(ring_commit, transactions_that_share_batches_are_serializable)
+{
+    for (uint64_t seed = 1; seed <= 2; seed++)
+        push_through_a_crash(seed);
+}
+
+FULL_CASE(ring_commit, shared_batches_survive_a_crash_at_many_moments)
+{
+    for (uint64_t seed = 3; seed <= 20; seed++)
+        push_through_a_crash(seed);
 }

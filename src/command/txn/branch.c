@@ -23,8 +23,10 @@
 #include "command/txn/nest.h"
 #include "command/txn/span.h"
 #include "persist/journal.h"
+#include "store/field_expiry.h"
 #include "store/write_context.h"
 #include "txn/saved_keys.h"
+#include "types/type_ops.h"
 
 struct branch {
     struct nest nest; /* must be first */
@@ -76,6 +78,16 @@ end_block(struct reply *reply, size_t start)
 
 /* ---- before the commands ---- */
 
+static bool
+is_write(const struct branch_command *command)
+{
+    struct wire_reader args = wire_reader(command->args);
+    const struct bytes words[] = {wire_bytes(&args), wire_bytes(&args)};
+    const struct cmd_spec *spec = cmd_find(words, args.is_bad ? 1 : 2);
+
+    return spec != NULL && (spec->flags & CMD_WRITE);
+}
+
 /* Return false if the slots of the imports must be locked first. */
 static bool
 survey(struct branch *branch)
@@ -87,13 +99,10 @@ survey(struct branch *branch)
 
     while (branch_read_command(&commands, &command)) {
         struct wire_reader imports = wire_reader(command.imports);
-        struct wire_reader args = wire_reader(command.args);
-        const struct bytes words[] = {wire_bytes(&args), wire_bytes(&args)};
-        const struct cmd_spec *spec = cmd_find(words, args.is_bad ? 1 : 2);
         struct branch_import import;
 
         branch->wants_answers |= command.wants_answer;
-        branch->writes |= spec != NULL && (spec->flags & CMD_WRITE);
+        branch->writes = branch->writes || is_write(&command);
         while (branch_read_import(&imports, &import)) {
             uint32_t slot = store_key(call->store, import.db, import.name).slot;
 
@@ -107,10 +116,33 @@ survey(struct branch *branch)
         branch->has_failed |= imports.is_bad;
     }
     branch->has_failed |= commands.is_bad;
+    if (branch->head.phase == PHASE_PREPARE && call->stage == NULL &&
+        !branch->wants_answers)
+        return !call->wants_slots; /* nothing runs yet */
     for (i = 0; i < call->key_count && !call->wants_slots; i++)
         branch->has_failed |=
             key_set_add(&branch->own, &call->keys[i]) == KEY_SET_NONE;
     return !call->wants_slots;
+}
+
+/* A short commit takes its time before it has the keys. It must not see what
+ * others may have seen expire since. */
+static bool
+has_expired_since(const struct cmd_call *call, const struct store_key *key,
+                  int64_t wall_ms)
+{
+    const struct collection *hash;
+    const struct object *object;
+
+    if (call->wall_ms <= wall_ms) return false;
+    object = store_get(call->store, key, STORE_NO_TOUCH | STORE_HEAD, wall_ms);
+    if (object == NULL) return false;
+    if (object_is_expired(object, call->wall_ms)) return true;
+    if (!object_is_indirect(object)) return false;
+    hash = object_indirect(object).collection;
+    return field_expiry_is_used(hash) &&
+           hash_expired_count(hash, call->wall_ms) >
+               hash_expired_count(hash, wall_ms);
 }
 
 static enum branch_result
@@ -135,6 +167,9 @@ check_keys(const struct branch *branch)
             store_live_version(call->store, &call->keys[i], wall_ms) !=
                 key.version)
             return BRANCH_CHANGED;
+        if (call->stage == NULL && (branch->head.flags & BRANCH_SHORT) &&
+            has_expired_since(call, &call->keys[i], wall_ms))
+            return BRANCH_CONFLICT;
     }
     return BRANCH_OK;
 }

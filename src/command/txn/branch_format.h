@@ -42,8 +42,9 @@
 #include "store/excerpt.h"
 
 enum branch_flag {
-    BRANCH_FIRST = 1 << 0,    /* the branch begins with this request */
-    BRANCH_MAY_WAIT = 1 << 1, /* for leases; otherwise BRANCH_CONFLICT */
+    BRANCH_FIRST = 1 << 0,    /* KULA.STAGE: the branch begins with it */
+    BRANCH_SHORT = 1 << 0,    /* the others: it began without leases; level 5 */
+    BRANCH_MAY_WAIT = 1 << 1, /* for others; otherwise BRANCH_CONFLICT */
     BRANCH_WRITES = 1 << 2,   /* it will write, so the log must take writes */
     BRANCH_NEEDS_ROOM = 1 << 3,
     BRANCH_CONDITIONAL = 1 << 4, /* its write class */
@@ -138,6 +139,13 @@ bool branch_read_import(struct wire_reader *reader,
 
 /* Return PHASE_NONE if the head is malformed. */
 enum branch_phase branch_phase_of(struct bytes head);
+
+/* Only the first byte of the head is needed. Not for KULA.STAGE. */
+static inline bool
+branch_is_short(struct bytes head)
+{
+    return head.size > 0 && (head.data[0] & BRANCH_SHORT);
+}
 
 static inline bool
 branch_result_is(struct bytes reply, enum branch_result result)

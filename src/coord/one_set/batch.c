@@ -3,9 +3,11 @@
 #include "base/feature_level.h"
 #include "bus/wire.h"
 #include "command/notify.h"
+#include "command/txn/branch_format.h"
 #include "config/events.h"
 #include "coord/one_set/sequences.h"
 #include "coord/scatter/wait_track.h"
+#include "pubsub/hub.h"
 #include "replication/host/sets.h"
 
 #include <string.h>
@@ -42,6 +44,7 @@ kind_of(const struct coord *coord, const struct batch_request *request)
         .flags = op_flags_of(coord->env, client),
         .proto = client->proto,
         .db = (uint8_t)client->db,
+        .phase = request->phase,
         .is_write = is_write(request->call) || request->after.sequence != 0,
         .is_divisible = cmd_has_level(coord->env->shared, FEATURE_LEVEL_5),
     };
@@ -52,7 +55,8 @@ is_same_kind(const struct batch_kind *a, const struct batch_kind *b)
 {
     return a->set == b->set && a->quorums == b->quorums &&
            a->flags == b->flags && a->proto == b->proto && a->db == b->db &&
-           a->is_write == b->is_write && a->is_divisible == b->is_divisible;
+           a->phase == b->phase && a->is_write == b->is_write &&
+           a->is_divisible == b->is_divisible;
 }
 
 static struct set_batch **
@@ -90,6 +94,7 @@ static bool
 has_overflowed(const struct set_batch *batch, const struct client *client)
 {
     return client->op_count > PIPELINE_MAX && !batch->may_stall &&
+           batch->kind.phase == PHASE_NONE &&
            wait_track_client(&batch->members[batch->count - 1].op->asker) ==
                client;
 }
@@ -276,13 +281,32 @@ client_of(const struct op *op)
     return parent->spec == op->spec ? parent->asker.client : NULL;
 }
 
+/* Prepares have batches of their own, because their locks take effect only
+ * with the entry. Phases need no order, and NOLOOP needs to know the writer. */
+static struct client *
+client_of_phase(struct coord *coord, struct batch_request *request)
+{
+    const struct cmd_call *call = request->call;
+    enum branch_phase phase = branch_phase_of(call->args[1]);
+
+    if (phase == PHASE_NONE || !branch_is_short(call->args[1]) ||
+        call->key_count == 0 ||
+        sets_id(coord->ordered.sets, call->key.slot) != request->set ||
+        (notify_listening(coord->env) & HUB_TRACKING))
+        return NULL;
+    request->phase = phase == PHASE_PREPARE ? PHASE_PREPARE : PHASE_DECIDE;
+    coord->proxy.last_batch = 0;
+    return &coord->proxy;
+}
+
 bool
 batch_join(struct coord *coord, struct batch_request *request)
 {
     struct op *op = coord->op;
     struct set_batch *batch = NULL;
 
-    request->client = client_of(op);
+    request->client =
+        op_is_branch(op) ? client_of_phase(coord, request) : client_of(op);
     if (request->client == NULL || op->touched_count == 0 ||
         op->waiter != NULL || (op->spec->flags & CMD_ATTEMPT))
         return false;

@@ -21,6 +21,7 @@ struct batch_request {
     uint64_t set;
     struct quorum quorum;
     struct predecessor after;
+    uint8_t phase;                /* of struct batch_kind */
     const struct set_batch *only; /* no other will do; NULL: any */
 };
 

@@ -8,7 +8,8 @@
 static bool
 has_any_slots(const struct op *op)
 {
-    if (op->step == STEP_PARTS) return !parts_is_scan(op) && !op_is_split(op);
+    if (op->step == STEP_PARTS)
+        return !parts_is_scan(op) && !op_is_split(op) && !op_is_plain_exec(op);
     return op->touched_count == 0 && op->parts != NULL &&
            (op->spec->flags & CMD_WHOLE) != 0;
 }

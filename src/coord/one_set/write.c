@@ -41,6 +41,12 @@ append(struct coord *coord, struct bytes reply, struct bytes changes,
     coord->ordered.has_appended = true;
 }
 
+static bool
+is_batch_of_phases(const struct coord *coord)
+{
+    return op_is_batch(coord->op) && cmd_batch_has_phases(coord->env->batch);
+}
+
 static void
 append_reply(struct coord *coord, const struct cmd_call *call,
              struct bytes changes)
@@ -51,9 +57,12 @@ append_reply(struct coord *coord, const struct cmd_call *call,
     execute_check_reply(call, start);
     if (UNLIKELY(call->spec->route == CMD_ROUTE_COMMIT))
         phases_note(coord, call, buf_rest(&call->reply->out, start), &notes);
+    if (is_batch_of_phases(coord))
+        phases_note_batch(coord, call, buf_rest(&call->reply->out, start),
+                          &notes);
     append(coord, buf_rest(&call->reply->out, start), changes,
            buf_bytes(&notes));
-    if (UNLIKELY(notes.used > 0)) buf_deinit(&notes);
+    if (UNLIKELY(notes.room > 0)) buf_deinit(&notes);
 }
 
 static bool
@@ -142,6 +151,8 @@ screen_batch(struct coord *coord, struct cmd_call *call, bool is_refused)
     struct local_set *local = coord->ordered.local;
     struct cmd_shared *shared = coord->env->shared;
 
+    if (is_batch_of_phases(coord))
+        return !is_refused && phases_screen_batch(coord, call);
     if (is_refused)
         return cmd_check_log(call) &&
                cmd_batch_screen(call, is_unlocked_and_needs_no_memory, local);
@@ -170,7 +181,7 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
     is_refused &= !op_is_batch(coord->op);
     /* A prepare is refused instead, so that its other sets let go of theirs. */
     if (sets_are_paused(coord->ordered.sets) && phase_of(call) == PHASE_NONE &&
-        !flush_step_ends_hold(call)) {
+        !is_batch_of_phases(coord) && !flush_step_ends_hold(call)) {
         set->delayed_ms = coord_now(coord);
         return;
     }
@@ -198,6 +209,9 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
     } else if (!has_reply && attempt_is_grouped(call)) {
         reply_error(call->reply, ATTEMPT_REGROUP);
         append_reply(coord, call, nothing);
+    } else if (!has_reply && phases_needs_keys(call)) {
+        if (set_locks_refuse_short(coord, coord->ordered.local, call))
+            append_reply(coord, call, nothing);
     } else if (has_reply || execute_refuse_lost_lease(call) ||
                set_locks_refuse(coord, coord->ordered.local, call)) {
         append_reply(coord, call, nothing);
@@ -252,6 +266,7 @@ admit(struct coord *coord, const struct local_set *local, struct bytes *reply)
     if (request.since == 0) request.since = UINT64_MAX;
     if (set->must_cancel) request.after = 0;
     request.is_urgent = set->must_cancel || op_is_branch(coord->op) ||
+                        is_batch_of_phases(coord) ||
                         coord->op->spec->route == CMD_ROUTE_PEER_FLUSH;
     if (!count_copies(coord, local)) return RSET_REFUSED;
     if (!set_scope_begin_write(coord, local)) return RSET_REFUSED;
@@ -384,6 +399,7 @@ set_write_run(struct coord *coord, struct cmd_call *call)
         op_note_slots(coord->op, call);
     }
     is_refused = !flush_step_ends_hold(call) && !write_changes_admit(call);
+    if (phases_needs_keys(call)) is_refused = !phases_check_node(call);
     op_outbox_note_tracking(coord);
     coord->exec.quorum = quorum_of_call(coord, call);
     coord->ordered.reply_start = start;

@@ -17,6 +17,7 @@
 #include "coord/scatter/broadcast.h"
 #include "coord/scatter/parts.h"
 #include "coord/state.h"
+#include "coord/txn/finishing.h"
 #include "store/moving.h"
 #include "store/reclaim.h"
 
@@ -380,6 +381,9 @@ keyspace_scan(struct coord *coord, struct cmd_call *call)
     uint32_t slot, number;
     uint64_t cursor;
 
+    if ((broadcast_is_assignment(coord, call) || owns_all(coord)) &&
+        finishing_is_awaited(coord))
+        return finishing_wait(coord, call);
     if (broadcast_is_assignment(coord, call))
         return serve(coord, call, BROADCAST_ASSIGN_ARGS);
     call->scan_end = 0;
@@ -396,7 +400,11 @@ keyspace_scan(struct coord *coord, struct cmd_call *call)
     slot = (uint32_t)(store_scan_position(coord->store, cursor) >> 32);
     if (slot >= coord->view->slot_count) return execute_local(coord, call);
     call->scan_end = whole_until(coord, cluster_foreign_slots(call), slot);
-    if (call->scan_end > slot) return scan_here(coord, call);
+    if (call->scan_end > slot) {
+        call->scan_end = finishing_first_slot(coord, slot, call->scan_end);
+        return call->scan_end > slot ? scan_here(coord, call)
+                                     : finishing_wait(coord, call);
+    }
     number = route_primary(coord, slot);
     if (number == RING_NOBODY || !coord_link_is_usable(coord, number) ||
         number == coord->view->self || !route_may_pass_on(coord)) {

@@ -17,6 +17,7 @@
 #include "coord/scatter/wait_synced.h"
 #include "coord/state.h"
 #include "coord/txn/cross.h"
+#include "coord/txn/finishing.h"
 #include "coord/txn/recovery.h"
 #include "coord/txn/transaction.h"
 #include "store/moving.h"
@@ -244,6 +245,7 @@ struct outcome
 scatter_gather_join(struct coord *coord, struct op *op)
 {
     if (op->parts->flush != NULL) return atomic_flush_join(coord, op);
+    if (op_has(op, OP_FINISHES)) return finishing_join(coord, op);
     if (op->parts->join == JOIN_TRANSACTION)
         return op->cross != NULL ? cross_resume(coord, op)
                                  : recovery_join(coord, op);

@@ -3,6 +3,8 @@
  *
  *     lease the known keys --> run the body --> commit --> end the branches
  *
+ * A short commit leaves out the leases (cross_short.h).
+ *
  * The body is a script's handler, the commands of an EXEC, or one command. An
  * abandoned attempt has written nothing, unless has_committed says otherwise.
  */
@@ -11,6 +13,7 @@
 #include "base/ticks.h"
 #include "command/acl/permit.h"
 #include "command/call_stats.h"
+#include "command/clock.h"
 #include "command/txn/packed.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
@@ -25,14 +28,16 @@
 #include "coord/txn/cross_placement.h"
 #include "coord/txn/cross_plan.h"
 #include "coord/txn/cross_preload.h"
+#include "coord/txn/cross_short.h"
 #include "coord/txn/cross_snapshot.h"
 #include "coord/txn/cross_stage.h"
 #include "resp/reply_limit.h"
 
 enum {
     CROSSES_MAX = 1024, /* per worker; further ones wait */
-    FIBERS_KEPT = 128,
-    SLICE_US = 2000,   /* of a script, before it gives way */
+    FIBERS_KEPT = 256,
+    FIRST_BYTES_MAX = 64 * 1024, /* of a buffer; it grows from there */
+    SLICE_US = 2000,             /* of a script, before it gives way */
     SLICE_WORK = 1000, /* the same without a clock; a command is one unit */
     WORK_OF_PAUSE = 250,
 };
@@ -221,8 +226,10 @@ survey_exec(struct cross *cross, struct packed_reader reader)
         cross_keys(cross)[at].is_watched = true;
         cross_keys(cross)[at].watch = token;
     }
-    while (packed_next_command(&reader, &command))
+    while (packed_next_command(&reader, &command)) {
         flags |= command.spec->flags;
+        cross->needs_leases |= !cross_short_takes(command.spec);
+    }
     if (reader.commands_left > 0)
         cross_answer(cross, BYTES_LIT("-ERR malformed transaction from another "
                                       "node\r\n"));
@@ -276,7 +283,12 @@ attempt(struct cross *cross)
         flags = survey_exec(cross, reader);
     }
     set_flags(cross, flags);
-    cross_lease_all(cross);
+    cross_short_begin(cross);
+    if (cross->is_short) {
+        cross->wall_ms = cmd_clock_read(cross->coord->env);
+    } else {
+        cross_lease_all(cross);
+    }
     if (is_exec(cross)) {
         run_exec(cross, &reader);
     } else if (flags & CMD_NESTS) {
@@ -403,6 +415,13 @@ cross_new(struct coord *coord, struct op *op, const struct cmd_call *call)
     }
     for (i = 0; i < op->arg_count; i++)
         cross->args[i] = wire_bytes(&reader);
+    buf_must_reserve(&cross->log, min_u64(op->args.used, FIRST_BYTES_MAX) + 64);
+    buf_must_reserve(&cross->keys,
+                     min_u64((call->key_count + 1) * sizeof(struct cross_key),
+                             FIRST_BYTES_MAX));
+    buf_must_reserve(&cross->steps,
+                     min_u64((call->key_count + 1) * sizeof(struct cross_step),
+                             FIRST_BYTES_MAX));
     cross->call = (struct cmd_call){
         .env = coord->env,
         .client = &cross->client,
@@ -506,6 +525,13 @@ is_first_in_line(struct coord *coord, struct op *op)
     return client_order_allows(coord, op, 0, &after);
 }
 
+/* The session keeps waiting commands more cheaply. */
+static void
+stop_pipeline(const struct op *op)
+{
+    if (op->asker.client != NULL) op->asker.client->flags |= CLIENT_BARRIER;
+}
+
 struct outcome
 cross_run(struct coord *coord, struct cmd_call *call)
 {
@@ -515,13 +541,18 @@ cross_run(struct coord *coord, struct cmd_call *call)
     if (!has_args) return op_error(coord, op, "ERR out of memory");
     op_mark(op, OP_CROSS);
     op_note_slots(op, call);
-    /* Later commands have to wait, and the session keeps them more cheaply. */
-    if (op->asker.client != NULL) op->asker.client->flags |= CLIENT_BARRIER;
-    if (!coord_is_alone(coord) && ring_view_map(coord->view) == NULL)
+    if (!op_is_plain_exec(op)) stop_pipeline(op);
+    if (!coord_is_alone(coord) && ring_view_map(coord->view) == NULL) {
+        stop_pipeline(op);
         return pass_on(coord, call);
+    }
     if (coord->cross_count == CROSSES_MAX ||
-        (!coord_is_alone(coord) && !is_first_in_line(coord, op)))
+        (!coord_is_alone(coord) && !is_first_in_line(coord, op))) {
+        stop_pipeline(op);
+        op_mark(op, OP_WAS_BEHIND);
+        op->set.delayed_ms = coord_now(coord);
         return outcome_wait(op, RETRY_MS);
+    }
     if (!cross_new(coord, op, call))
         return op_error(coord, op, "ERR out of memory");
     stat_add(&coord->stats.cross_transactions);

@@ -49,7 +49,9 @@ confirm(struct cross *cross)
         struct request request = {0};
         uint64_t slot = order[i] >> 32;
 
-        request_begin(cross, &request, (struct branch_head){0});
+        request_begin(
+            cross, &request,
+            (struct branch_head){.flags = cross->is_short ? BRANCH_SHORT : 0});
         for (; i < count && order[i] >> 32 == slot; i++)
             request_add_key(cross, &request, (uint32_t)order[i], true, NULL);
         request_send(cross, &request, parts, "kula.confirm", RING_NOBODY);
@@ -157,12 +159,14 @@ cross_commit(struct cross *cross)
     if (!cross_is_running(cross)) return;
     if (writers > 0 && route_has_one_set(cross->coord, cross->key_set.keys,
                                          cross->key_set.count)) {
+        cross_require_leases(cross);
         make_request(cross, &request,
                      cross_site_count(cross) > 1 ? CROSS_NOWHERE : 0);
         commit_round(cross, &request, 1);
         return;
     }
     if (writers > 0 && cross_phases_run(cross)) return;
+    if (writers > 0) cross_require_leases(cross);
     cross_stage_readers(cross);
     confirm(cross);
     if (writers > 0) commit_sites(cross, writers);

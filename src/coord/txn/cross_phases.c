@@ -1,9 +1,13 @@
 #include "coord/txn/cross_phases.h"
 
+#include "command/notify.h"
 #include "coord/one_set/waiting.h"
 #include "coord/quorum.h"
 #include "coord/txn/cross_request.h"
+#include "coord/txn/cross_short.h"
 #include "coord/txn/cross_stage.h"
+#include "coord/txn/finishing.h"
+#include "pubsub/hub.h"
 #include "ring/slot.h"
 
 struct commit {
@@ -56,13 +60,15 @@ enlist(struct commit *commit, uint32_t at)
 }
 
 /* The site with the most to write decides, since its commands are sent once and
- * are not logged. */
+ * are not logged. A contended key comes first, since DECIDE locks nothing. */
 static void
 choose_sites(struct commit *commit)
 {
     const struct cross *cross = commit->cross;
     const struct cross_site *sites = cross_sites(cross);
     size_t *bytes = mem_must_zero(cross_site_count(cross) * sizeof(*bytes));
+    uint32_t contended =
+        cross->is_short ? cross_short_decider(cross) : CROSS_NOWHERE;
 
     for (uint32_t i = 0; i < cross_step_count(cross); i++) {
         const struct cross_step *step = &cross_steps(cross)[i];
@@ -84,6 +90,8 @@ choose_sites(struct commit *commit)
             sites[commit->decider].set == 0)
             commit->decider = i;
     }
+    if (contended != CROSS_NOWHERE && sites[contended].set != 0)
+        commit->decider = contended;
     mem_free(bytes);
 }
 
@@ -126,6 +134,19 @@ fix_random_steps(struct cross *cross)
 
 /* ---- The phases ---- */
 
+/* A first PREPARE reports a conflict, so that the contended key is learned. One
+ * that follows its client's transaction may only be ahead of that FINISH. */
+static uint8_t
+flags_of(const struct cross *cross, enum branch_phase phase)
+{
+    bool may_wait = phase != PHASE_PREPARE || cross->attempts > 1 ||
+                    op_has(cross->op, OP_WAS_BEHIND);
+
+    if (!cross->is_short) return 0;
+    return (uint8_t)(BRANCH_SHORT | (may_wait ? BRANCH_MAY_WAIT : 0) |
+                     (cross->needs_room ? BRANCH_NEEDS_ROOM : 0));
+}
+
 static void
 begin_request(const struct commit *commit, struct request *request,
               uint32_t site, enum branch_phase phase)
@@ -140,7 +161,8 @@ begin_request(const struct commit *commit, struct request *request,
         if (prepares(commit, i)) wire_put_u64(&others, sites[i].set);
     }
     request_begin(commit->cross, request,
-                  (struct branch_head){.phase = phase,
+                  (struct branch_head){.flags = flags_of(commit->cross, phase),
+                                       .phase = phase,
                                        .set = sites[site].set,
                                        .fence = sites[site].fence,
                                        .others = buf_bytes(&others)});
@@ -165,6 +187,11 @@ prepare(const struct commit *commit)
                      RING_NOBODY);
     }
     has_replies = cross_round(cross, parts);
+    for (uint32_t i = 0, at = 0; has_replies && at < count; i++) {
+        if (prepares(commit, i))
+            cross_short_note_reply(cross, i,
+                                   buf_bytes(&parts->part[at++].reply));
+    }
     for (uint32_t i = 0; i < count; i++) {
         if (has_replies &&
             request_check(cross, buf_bytes(&parts->part[i].reply), &rest))
@@ -191,6 +218,7 @@ decide(const struct commit *commit)
     if (cross_round(cross, parts)) {
         struct bytes reply = buf_bytes(&parts->part[0].reply);
 
+        cross_short_note_reply(cross, commit->decider, reply);
         if (!request_was_refused(reply)) decision = DECISION_UNKNOWN;
         if (request_check(cross, reply, &rest)) {
             decision = DECISION_YES;
@@ -201,6 +229,19 @@ decide(const struct commit *commit)
     return decision;
 }
 
+/* Invalidations and further copies must precede the reply. So must a FINISH
+ * that the primaries will soon cease to expect. */
+static bool
+may_reply_first(const struct cross *cross)
+{
+    const struct coord *coord = cross->coord;
+
+    return cross->is_short && cross_is_running(cross) &&
+           cross->op->own.w <= coord->view->write_quorum &&
+           !(notify_listening(coord->env) & HUB_TRACKING) &&
+           coord_now(coord) - cross->began_ms < coord->timeout_ms * 3 / 4;
+}
+
 /* Return true if no set has a prepare left. This runs also for an attempt that
  * has been abandoned, and its failure changes nothing for the client. */
 static bool
@@ -209,7 +250,8 @@ finish(const struct commit *commit, bool commits)
     struct cross *cross = commit->cross;
     struct parts *parts = parts_new(JOIN_TRANSACTION, 2);
     enum cross_ending ending = cross->ending;
-    bool is_finished;
+    const struct cross_site *decider = &cross_sites(cross)[commit->decider];
+    bool is_finished = false;
 
     if (!cross->is_cancelled) cross->ending = CROSS_RUNNING;
     for (uint32_t i = 0; i < cross_site_count(cross); i++) {
@@ -221,12 +263,12 @@ finish(const struct commit *commit, bool commits)
         request_send(cross, &request, parts, "kula.commit", RING_NOBODY);
         request_deinit(&request);
     }
-    is_finished = cross_round(cross, parts);
-    for (uint32_t i = 0; is_finished && i < parts->count; i++) {
-        struct bytes reply = buf_bytes(&parts->part[i].reply);
-
-        is_finished = branch_result_is(reply, BRANCH_OK) ||
-                      branch_result_is(reply, BRANCH_UNKNOWN);
+    if (commits && may_reply_first(cross)) {
+        finishing_begin(
+            cross->coord, parts, cross->op,
+            (struct finishing){cross->id, decider->set, decider->number});
+    } else {
+        is_finished = cross_round(cross, parts) && finishing_is_complete(parts);
     }
     if (!cross->is_cancelled) cross->ending = ending;
     cross->nest.is_abandoned = !cross_is_running(cross);

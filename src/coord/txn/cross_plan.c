@@ -647,6 +647,43 @@ learn_claimed_keys(struct cross *cross, struct plan *plan, uint32_t first)
     return true;
 }
 
+/* Return true for a small SET whose only option is a valid EX or PX. */
+static bool
+always_replies_ok(const struct cmd_call *call)
+{
+    enum { SMALL_BYTES = 4096 };
+    const struct bytes *args = call->args;
+    int64_t ttl;
+
+    if (strcmp(call->spec->name, "set") != 0 ||
+        args[1].size + args[2].size > SMALL_BYTES)
+        return false;
+    return call->arg_count == 3 ||
+           (call->arg_count == 5 &&
+            (cmd_arg_is(call, 3, "ex") || cmd_arg_is(call, 3, "px")) &&
+            number_parse_int(args[4], &ttl) && ttl > 0 && ttl <= UINT32_MAX);
+}
+
+/* A prepare runs its commands only if it needs one of their replies. */
+static void
+plan_one_key(struct cross *cross, const struct cmd_call *call,
+             const struct store_key *key)
+{
+    const struct planned_key planned = {.key = cross_add_key(cross, key)};
+    struct cross_step step;
+
+    if (planned.key == KEY_SET_NONE || !cross_place_key(cross, planned.key))
+        return;
+    step = new_step(cross, call, site_of(cross, &planned));
+    add_args(cross, &step, call->args, call->arg_count);
+    add_keys(cross, &step, &planned, 1);
+    step.is_answered = always_replies_ok(call);
+    if (step.is_answered)
+        step.reply = cross_keep(cross, &cross->answers, BYTES_LIT("+OK\r\n"));
+    add_step(cross, &step);
+    add_result(cross, call->spec, cross_step_count(cross) - 1, false);
+}
+
 static void
 plan_keyed(struct cross *cross, struct plan *plan)
 {
@@ -691,6 +728,11 @@ cross_plan(struct cross *cross, struct cmd_call *call)
     }
     if (count == 0) {
         run_here(cross, call);
+        return;
+    }
+    if (cross->is_short && count == 1) {
+        plan_one_key(cross, call, keys);
+        call_stats_note_nested(call);
         return;
     }
     for (i = 0; i < count; i++)

@@ -2,11 +2,13 @@
 
 #include "coord/frames.h"
 
+enum { FIRST_BYTES = 512 }; /* most requests then never grow */
+
 void
 request_begin(struct cross *cross, struct request *request,
               struct branch_head head)
 {
-    head.flags =
+    head.flags |=
         cross->flags | (head.phase != PHASE_NONE ? BRANCH_HAS_PHASE : 0);
     head.transaction = cross->id;
     head.wall_ms = cross->wall_ms;
@@ -14,6 +16,8 @@ request_begin(struct cross *cross, struct request *request,
     head.limits = cross->limits;
     request->mark = ++cross->mark;
     request->flags = head.flags;
+    buf_must_reserve(&request->head, FIRST_BYTES);
+    buf_must_reserve(&request->commands, FIRST_BYTES);
     branch_write_head(&request->head, &head);
 }
 
@@ -49,7 +53,8 @@ request_add_key(struct cross *cross, struct request *request, uint32_t key,
         entry.flags |= BRANCH_KEY_EXPORT;
         entry.range = *export;
     }
-    if (cross_append(cross, &request->keys, &key, sizeof(key)) &&
+    if (((request->flags & BRANCH_HAS_PHASE) ||
+         cross_append(cross, &request->keys, &key, sizeof(key))) &&
         cross_reserve(cross, &request->head,
                       entry.name.size + entry.range.member.size))
         branch_write_key(&request->head, &entry);
@@ -149,7 +154,10 @@ request_check(struct cross *cross, struct bytes reply, struct wire_reader *rest)
     case BRANCH_CONFLICT: cross_abandon(cross, CROSS_RESTART); break;
     case BRANCH_LOCKED: cross_abandon(cross, CROSS_LOCKED); break;
     case BRANCH_NO_MEMORY: cross_no_memory(cross); break;
-    case BRANCH_TOO_LARGE: cross_too_large(cross); break;
+    case BRANCH_TOO_LARGE:
+        cross_require_leases(cross); /* a batch has less space for replies */
+        cross_too_large(cross);
+        break;
     default: cross_abandon(cross, CROSS_RETRY); break;
     }
     return false;

@@ -9,13 +9,13 @@
 /* Zero it, add keys and steps, send it, and read the reply of its part. */
 struct request {
     struct buf head, commands;
-    struct buf keys;     /* uint32_t positions, in the order of `head` */
+    struct buf keys;     /* uint32_t positions, as in `head`; not for phases */
     struct buf answered; /* uint32_t steps that want an answer */
     uint32_t mark;
     uint8_t flags;
 };
 
-/* Of `head`, only the phase and its fields are used. */
+/* Of `head`, only further flags, the phase and its fields are used. */
 void request_begin(struct cross *cross, struct request *request,
                    struct branch_head head);
 void request_deinit(struct request *request);

@@ -4,6 +4,7 @@
 #include "command/clock.h"
 #include "coord/coord_link.h"
 #include "coord/txn/cross_request.h"
+#include "coord/txn/cross_short.h"
 
 /* What a round is to do. */
 struct stage_round {
@@ -133,6 +134,7 @@ fix_choice(struct cross *cross, struct cross_step *step)
 static void
 note_fence(struct cross *cross, uint32_t number, uint64_t fence)
 {
+    cross_short_note_fence(cross->coord, number, fence);
     for (uint32_t i = 0; i < cross_site_count(cross); i++) {
         if (cross_sites(cross)[i].number == number)
             cross_sites(cross)[i].fence = fence;
@@ -277,6 +279,7 @@ cross_stage(struct cross *cross, struct cross_export *exports, uint32_t count)
     struct stage_round round = begin_round(cross);
     uint32_t i;
 
+    cross_require_leases(cross);
     round.exports = exports;
     round.export_count = count;
     for (i = 0; i < count; i++) {

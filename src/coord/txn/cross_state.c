@@ -20,6 +20,14 @@ cross_abandon(struct cross *cross, enum cross_ending ending)
 }
 
 void
+cross_require_leases(struct cross *cross)
+{
+    if (!cross->is_short) return;
+    cross->needs_leases = true;
+    cross_abandon(cross, CROSS_RESTART);
+}
+
+void
 cross_answer(struct cross *cross, struct bytes reply)
 {
     if (!cross_is_running(cross)) return;
@@ -48,7 +56,8 @@ cross_reserve(struct cross *cross, struct buf *buf, size_t size)
     if (buf->used + size > BUFFER_BYTES_MAX) {
         cross_answer(cross, BYTES_LIT("-ERR a transaction across nodes cannot "
                                       "hold more than 1 GiB\r\n"));
-    } else if (buf_reserve(buf, size + FIELDS_BYTES) != ERR_OK) {
+    } else if (buf->room - buf->used < size + FIELDS_BYTES &&
+               buf_reserve(buf, size + FIELDS_BYTES) != ERR_OK) {
         cross_no_memory(cross);
     }
     return cross_is_running(cross);
@@ -227,7 +236,8 @@ cross_tell_sites(struct cross *cross, bool keeps)
         struct cross_site *site = &cross_sites(cross)[i];
         struct branch_news news = {.transaction = cross->id, .keeps = keeps};
 
-        if (!site->has_branch) continue;
+        if (!site->has_branch && !(cross->is_short && site == settled))
+            continue;
         if (settled != NULL && settled->number == site->number)
             news.settled_set = settled->set;
         participant_tell(cross->coord, site->next_hop, news);
@@ -253,6 +263,8 @@ cross_reset(struct cross *cross)
     cross_tell_sites(cross, false);
     cross->id = new_id(cross->coord);
     cross->attempts++;
+    cross->is_short = false;
+    cross->began_ms = coord_now(cross->coord);
     cross->wall_ms = cross->watch_ms = coord_wall(cross->coord);
     cross->limits = nest_limits_here(cross->coord->env);
     cross->sites.used = cross->steps.used = cross->results.used = 0;

@@ -105,6 +105,7 @@ struct cross {
     uint64_t planned, counted; /* commands: in this attempt, and in any */
     uint32_t attempts;
     bool has_committed;   /* something may have been written */
+    bool needs_leases;    /* it cannot be a short commit */
     bool has_failed_part; /* of a write with CMD_SPAN_EACH */
 
     /* The present attempt. */
@@ -113,6 +114,8 @@ struct cross {
     struct nest_limits limits;
     uint8_t flags; /* enum branch_flag, of all its requests */
     bool needs_room, is_rolled_back;
+    bool is_short; /* it has taken no leases: cross_short.h */
+    int64_t began_ms;
     enum cross_ending ending;
     struct buf verdict;
     struct buf sites, steps, results, moves; /* arrays of the structs above */
@@ -169,7 +172,9 @@ cross_is_running(const struct cross *cross)
 
 /* Abandon the attempt, unless it is already. */
 void cross_abandon(struct cross *cross, enum cross_ending ending);
-/* The same with CROSS_ANSWERED. */
+/* Restart a short commit with leases. Do nothing to any other attempt. */
+void cross_require_leases(struct cross *cross);
+/* Abandon it with CROSS_ANSWERED. */
 void cross_answer(struct cross *cross, struct bytes reply);
 void cross_no_memory(struct cross *cross);
 void cross_too_large(struct cross *cross);

@@ -1,8 +1,14 @@
 #include "coord/txn/key_locks.h"
 
+#include "command/txn/branch_format.h"
 #include "coord/execute.h"
 #include "coord/one_set/flush_step.h"
 #include "coord/one_set/waiting.h"
+
+enum {
+    CLAIM_MS = 50,       /* at least */
+    WAITERS_MAX = 65536, /* further ones only poll */
+};
 
 static const struct ledger_record *
 older(const struct ledger_record *one, const struct ledger_record *other)
@@ -34,6 +40,139 @@ set_locks_allow_sloppy(const struct local_set *local,
     return set_locks_allow(local, call) || flush_hold_of(local) != NULL;
 }
 
+/* ---- Claims ---- */
+
+/* The lock's age stands in for the time that the claimant needs to return. */
+static void
+claim(const struct coord *coord, const struct ledger_record *holder,
+      const struct cmd_call *call)
+{
+    struct ledger_claim *claims = coord->ordered.sets->ledgers.claims;
+    int64_t more_ms = 4 * (coord_now(coord) - holder->since_ms);
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    if (more_ms > coord->timeout_ms) more_ms = coord->timeout_ms;
+    for (uint32_t i = 0; i < count; i++) {
+        if (coord->ordered.sets->ledgers.locks[keys[i].slot] == 0) continue;
+        claims[keys[i].hash % LEDGER_CLAIMS] = (struct ledger_claim){
+            keys[i].hash, coord_now(coord) + CLAIM_MS + more_ms};
+    }
+}
+
+bool
+set_locks_are_claimed(const struct local_set *local,
+                      const struct cmd_call *call)
+{
+    for (uint32_t i = 0; i < call->key_count; i++) {
+        uint64_t hash = call->keys[i].hash;
+        const struct ledger_claim *one =
+            &local->sets->ledgers.claims[hash % LEDGER_CLAIMS];
+
+        if (one->hash == hash && local->sets->time.now_ms < one->until_ms)
+            return true;
+    }
+    return false;
+}
+
+/* ---- Waiting ---- */
+
+static void
+await_unlock(struct coord *coord)
+{
+    struct op *op = coord->op;
+
+    op->set.delayed_ms = coord_now(coord);
+    coord->ordered.sets->ledgers.waiting_workers |= UINT64_C(1)
+                                                    << coord->env->worker;
+    if (coord->lock_waiters.used < WAITERS_MAX * sizeof(op->id))
+        buf_must_add(&coord->lock_waiters, &op->id, sizeof(op->id));
+}
+
+void
+set_locks_wake(struct coord *coord)
+{
+    struct ledger_totals *totals = &coord->ordered.sets->ledgers;
+
+    if (totals->waiting_workers == 0) return;
+    totals->woken_workers |= totals->waiting_workers;
+    coord->workers_to_wake |= totals->waiting_workers;
+    totals->waiting_workers = 0;
+}
+
+bool
+set_locks_are_due(const struct coord *coord)
+{
+    return coord->lock_waiters.used > 0 &&
+           (coord->ordered.sets->ledgers.woken_workers >> coord->env->worker &
+            1);
+}
+
+void
+set_locks_retry(struct coord *coord)
+{
+    const uint64_t *ids = (const void *)coord->lock_waiters.data;
+
+    coord->ordered.sets->ledgers.woken_workers &=
+        ~(UINT64_C(1) << coord->env->worker);
+    for (size_t i = 0; i < coord->lock_waiters.used / sizeof(*ids); i++) {
+        struct op *op = op_find(coord, ids[i]);
+
+        if (op != NULL && op->step == STEP_RETRY) op_set_timer(coord, op, 0);
+    }
+    buf_deinit(&coord->lock_waiters);
+}
+
+static int64_t
+waited_ms(const struct coord *coord)
+{
+    return coord_wall(coord) - (int64_t)(coord->op->began_us / 1000);
+}
+
+/* Short commits wait only for older ones, and no other transaction waits for a
+ * lock. So there is no cycle. */
+static bool
+may_wait_for(const struct branch_head *head, const struct ledger_record *holder)
+{
+    struct branch_head other;
+
+    if (holder == NULL) return true;
+    if (!branch_read_head(holder->note.head, &other)) return false;
+    if (!(other.flags & BRANCH_SHORT)) return true;
+    return (head->flags & BRANCH_MAY_WAIT) &&
+           (other.wall_ms != head->wall_ms
+                ? other.wall_ms < head->wall_ms
+                : other.transaction < head->transaction);
+}
+
+/* Its commands run at the time when it began, so it does not wait for long. */
+bool
+set_locks_refuse_short(struct coord *coord, const struct local_set *local,
+                       struct cmd_call *call)
+{
+    const struct ledger_record *holder = set_locks_holder(local, call);
+    struct branch_head head;
+    bool may_wait =
+        branch_read_head(call->args[1], &head) &&
+        waited_ms(coord) < coord->timeout_ms / 4 &&
+        flush_hold_of(local) == NULL &&
+        !(cmd_keys_are_moving(coord->env->shared) && cmd_is_held(call));
+
+    /* The holder's node thus learns that this key's set should decide. */
+    if (holder != NULL && head.phase == PHASE_DECIDE)
+        claim(coord, holder, call);
+    for (uint32_t i = 0; i < call->key_count && may_wait; i++)
+        may_wait = may_wait_for(
+            &head, ledger_holder(&local->ledger, call->keys[i].hash));
+    if (!may_wait) {
+        execute_reply_branch(call, BRANCH_CONFLICT);
+        return true;
+    }
+    op_mark(coord->op, OP_MAY_PARK);
+    if (holder != NULL) await_unlock(coord);
+    return false;
+}
+
 /* A low threshold is meant for scripts. */
 static bool
 is_stuck(const struct coord *coord, const struct ledger_record *holder)
@@ -51,6 +190,9 @@ refuse(struct coord *coord, struct cmd_call *call,
        const struct ledger_record *holder)
 {
     if (holder == NULL) return false;
+    if (call->lease_owner != 0 ||
+        waited_ms(coord) > coord_now(coord) - holder->since_ms + 1)
+        claim(coord, holder, call);
     if (is_stuck(coord, holder)) {
         reply_error(call->reply,
                     "BUSY a key is locked by a transaction whose outcome is at "
@@ -58,7 +200,7 @@ refuse(struct coord *coord, struct cmd_call *call,
     } else if (call->lease_owner != 0) {
         execute_reply_branch(call, BRANCH_LOCKED);
     } else {
-        coord->op->set.delayed_ms = coord_now(coord);
+        await_unlock(coord);
         return false;
     }
     return true;

@@ -1,9 +1,9 @@
 /*
  * key_locks.h - keep commands away from the keys of prepared transactions.
  *
- * Such a transaction normally has the leases of its slots too, and commands
- * wait in their queues. They meet its locks only at followers, and after a
- * failure.
+ * A lock has no queue. Its waiters try again when a prepare ends. One that
+ * short commits could starve claims the key, and they cannot prepare it for a
+ * while.
  */
 #ifndef COORD_TXN_KEY_LOCKS_H
 #define COORD_TXN_KEY_LOCKS_H
@@ -32,10 +32,23 @@ bool set_locks_allow_sloppy(const struct local_set *local,
  * reply: BRANCH_LOCKED, or BUSY if the lock is old. */
 bool set_locks_refuse(struct coord *coord, const struct local_set *local,
                       struct cmd_call *call);
+/* The same for PREPARE or DECIDE of a short commit, which may also have met a
+ * lease. */
+bool set_locks_refuse_short(struct coord *coord, const struct local_set *local,
+                            struct cmd_call *call);
+bool set_locks_are_claimed(const struct local_set *local,
+                           const struct cmd_call *call);
+/* A prepare ends: wake the workers that have waiters. */
+void set_locks_wake(struct coord *coord);
 
 /* ---- Without it ---- */
 
-/* The same for KULA.STAGE, whose keys may be in several sets. */
+/* Return true if this worker has been woken. */
+bool set_locks_are_due(const struct coord *coord);
+/* Let its waiters try again. */
+void set_locks_retry(struct coord *coord);
+
+/* As set_locks_refuse() for KULA.STAGE, whose keys may be in several sets. */
 bool set_locks_refuse_stage(struct coord *coord, struct cmd_call *call);
 
 #endif

@@ -27,7 +27,7 @@ oldest_holder(const struct coord *coord, const struct op *op)
 static bool
 must_park(const struct coord *coord, const struct op *op)
 {
-    return !op_is_branch(op) && !op_is_batch(op) &&
+    return (!op_is_branch(op) || op_has(op, OP_MAY_PARK)) && !op_is_batch(op) &&
            oldest_holder(coord, op).owner != 0;
 }
 

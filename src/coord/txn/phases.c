@@ -1,9 +1,11 @@
 #include "coord/txn/phases.h"
 
 #include "coord/execute.h"
+#include "coord/txn/key_locks.h"
 #include "replication/host/guard.h"
 #include "replication/host/pause.h"
 #include "replication/host/transactions.h"
+#include "txn/key_set.h"
 
 enum {
     RECORDS_MAX = 1 << 18, /* of a set */
@@ -32,6 +34,11 @@ admit_record(const struct local_set *local, const struct cmd_call *call,
         ledger->bytes + bytes > LEDGER_BYTES_MAX ||
         ledger_find(ledger, head->transaction) != NULL)
         return BRANCH_LOST;
+    /* Only leases keep fetched values here. */
+    if ((head->flags & BRANCH_SHORT) &&
+        (store_has_stubs(call->store) ||
+         (head->phase == PHASE_PREPARE && set_locks_are_claimed(local, call))))
+        return BRANCH_CONFLICT;
     if (head->phase == PHASE_DECIDE)
         return head->fence == local->sets->fence ? BRANCH_OK : BRANCH_LOST;
     return local->sets->time.now_ms < local->flush_ms ||
@@ -47,6 +54,21 @@ is_prepared(const struct local_set *local, uint64_t transaction)
         ledger_find(&local->ledger, transaction);
 
     return record != NULL && record->note.kind == LEDGER_PREPARE;
+}
+
+/* The attempt with leases reports the error. */
+bool
+phases_check_node(struct cmd_call *call)
+{
+    size_t start = call->reply->out.used;
+
+    if ((!(call->args[1].data[0] & BRANCH_NEEDS_ROOM) ||
+         cmd_check_room(call)) &&
+        cmd_check_log(call))
+        return true;
+    call->reply->out.used = start;
+    execute_reply_branch(call, BRANCH_LOST);
+    return false;
 }
 
 bool
@@ -83,7 +105,7 @@ phases_admit(struct coord *coord, struct cmd_call *call)
 }
 
 void
-phases_note(const struct coord *coord, const struct cmd_call *call,
+phases_note(struct coord *coord, const struct cmd_call *call,
             struct bytes reply, struct buf *out)
 {
     struct ledger_note note = {.kind = LEDGER_REMOVAL};
@@ -100,7 +122,11 @@ phases_note(const struct coord *coord, const struct cmd_call *call,
         note.slot = call->keys[0].slot;
         note.copies = coord->exec.quorum.w;
         note.sets = head.others;
-    } else if (!is_prepared(coord->ordered.local, head.transaction)) {
+        if (head.flags & BRANCH_SHORT)
+            note.head = bytes_of(call->args[1].data, 1);
+    } else if (is_prepared(coord->ordered.local, head.transaction)) {
+        set_locks_wake(coord);
+    } else {
         return;
     }
     if (head.phase == PHASE_PREPARE) {
@@ -113,6 +139,63 @@ phases_note(const struct coord *coord, const struct cmd_call *call,
     }
     ledger_note_write(out, &note);
     buf_deinit(&keys);
+}
+
+struct screen {
+    const struct local_set *local;
+    struct key_set prepared; /* by earlier phases of the batch */
+};
+
+static bool
+may_run_in_batch(void *self, const struct cmd_call *one)
+{
+    struct screen *screen = self;
+    const struct local_set *local = screen->local;
+    struct branch_head head;
+
+    if (!branch_read_head(one->args[1], &head) || head.set != local->set->id ||
+        !(head.flags & BRANCH_SHORT) || head.phase > PHASE_FINISH)
+        return false;
+    if (head.phase == PHASE_FINISH) return is_prepared(local, head.transaction);
+    if (admit_record(local, one, &head) != BRANCH_OK ||
+        !set_locks_allow(local, one))
+        return false;
+    for (uint32_t i = 0; i < one->key_count; i++) {
+        if (key_set_find(&screen->prepared, &one->keys[i]) != KEY_SET_NONE ||
+            (head.phase == PHASE_PREPARE &&
+             key_set_add(&screen->prepared, &one->keys[i]) == KEY_SET_NONE))
+            return false;
+    }
+    return true;
+}
+
+bool
+phases_screen_batch(struct coord *coord, struct cmd_call *call)
+{
+    struct screen screen = {.local = coord->ordered.local};
+    bool may_run = cmd_batch_screen(call, may_run_in_batch, &screen);
+
+    key_set_deinit(&screen.prepared);
+    return may_run;
+}
+
+void
+phases_note_batch(struct coord *coord, const struct cmd_call *call,
+                  struct bytes reply, struct buf *out)
+{
+    struct cmd_batch_result results[CMD_BATCH_MAX];
+    uint32_t count = call->env->batch->count;
+    struct cmd_call one = *call;
+
+    if (!cmd_batch_read_results(reply, count, results)) return;
+    buf_must_reserve(out, coord->op->args.used);
+    for (uint32_t i = 0; i < count; i++) {
+        if (results[i].bytes == 0) continue;
+        cmd_batch_focus(&one, call, i);
+        phases_note(coord, &one,
+                    bytes_of(reply.data + results[i].at, results[i].bytes),
+                    out);
+    }
 }
 
 bool

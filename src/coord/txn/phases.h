@@ -18,12 +18,29 @@ phase_of(const struct cmd_call *call)
                : PHASE_NONE;
 }
 
+/* Return true for PREPARE and DECIDE of a short commit. */
+static inline bool
+phases_needs_keys(const struct cmd_call *call)
+{
+    enum branch_phase phase = phase_of(call);
+
+    return (phase == PHASE_PREPARE || phase == PHASE_DECIDE) &&
+           branch_is_short(call->args[1]);
+}
+
+/* Check memory and the log for such a call, without the sets' lock. Return
+ * false if it has its reply. */
+bool phases_check_node(struct cmd_call *call);
 /* Before the call executes in coord->ordered.local. Return false if it has its
  * reply, and is not to execute. */
 bool phases_admit(struct coord *coord, struct cmd_call *call);
 /* Write the note that goes with that reply, if any. */
-void phases_note(const struct coord *coord, const struct cmd_call *call,
+void phases_note(struct coord *coord, const struct cmd_call *call,
                  struct bytes reply, struct buf *out);
+/* The same two for a batch. It skips each phase that would be refused. */
+bool phases_screen_batch(struct coord *coord, struct cmd_call *call);
+void phases_note_batch(struct coord *coord, const struct cmd_call *call,
+                       struct bytes reply, struct buf *out);
 /* Return true if a flush must wait for prepares. New ones are refused then. */
 bool phases_delay_flush(const struct coord *coord, struct local_set *local);
 

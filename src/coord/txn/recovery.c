@@ -48,6 +48,9 @@ set_round(struct op *op, struct branch_head head)
 static bool
 is_due(const struct coord *coord, const struct ledger_record *record)
 {
+    if (branch_is_short(record->note.head) &&
+        coord_now(coord) < record->since_ms + coord->timeout_ms)
+        return false;
     return !record->is_settled && coord_now(coord) >= record->resolve_ms &&
            leases_holder(lease_table(coord), record->note.slot).owner !=
                record->note.transaction;

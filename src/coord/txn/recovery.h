@@ -2,7 +2,8 @@
  * recovery.h - finish the transactions that their coordinators have left.
  *
  * A primary takes up a record of its ledger once the transaction has no lease
- * here. That only avoids needless aborts: it would be safe at any time.
+ * here, or after quorum-timeout-ms if it is a short commit. That only avoids
+ * needless aborts: it would be safe at any time.
  *
  *     prepare   ask the set that decides; then finish, with or without commands
  *     outcome   poll the other sets; it is settled when none has a prepare

@@ -3,6 +3,7 @@
  */
 #include "coord/txn/transaction.h"
 
+#include "base/feature_level.h"
 #include "command/call_stats.h"
 #include "command/txn/multi.h"
 #include "command/txn/packed.h"
@@ -102,7 +103,7 @@ refuses_spanning(const struct coord *coord)
 /* Run a transaction that one node cannot run as one command. */
 static struct outcome
 run_spanning(struct coord *coord, struct cmd_call *call,
-             struct cmd_call *packed)
+             struct cmd_call *packed, bool is_mixed)
 {
     struct client *client = call->client;
     struct outcome outcome;
@@ -113,13 +114,19 @@ run_spanning(struct coord *coord, struct cmd_call *call,
                           "keys with different owners (exec-spanning refuse)");
     }
     stat_add(&coord->stats.exec_spanning);
+    call->is_taken = true;
+    if (!is_mixed && !(packed->spec->flags & CMD_ANY_KEYS) &&
+        cmd_has_level(coord->env->shared, FEATURE_LEVEL_5)) {
+        outcome = cross_run(coord, packed);
+        packed_leave(call);
+        return outcome;
+    }
     if (!op_keep_call(coord, packed)) {
         outcome = op_error(coord, coord->op, "ERR out of memory");
     } else {
         op_mark(coord->op, OP_OWNS_CLIENT);
         outcome = cross_run(coord, packed);
     }
-    call->is_taken = true;
     client->flags |= CLIENT_BARRIER;
     multi_discard(client);
     return outcome;
@@ -142,7 +149,7 @@ run_packed(struct coord *coord, struct cmd_call *call, bool is_mixed)
     } else if (is_mixed ||
                (!coord_is_alone(coord) &&
                 !route_has_one_set(coord, packed.keys, packed.key_count))) {
-        outcome = run_spanning(coord, call, &packed);
+        outcome = run_spanning(coord, call, &packed, is_mixed);
     } else {
         outcome = keyed_run(coord, &packed);
         call->is_taken = packed.is_taken;

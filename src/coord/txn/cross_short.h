@@ -1,0 +1,24 @@
+/*
+ * cross_short.h - choose the short commit, and the set that decides it.
+ *
+ * A worker remembers the fences of primaries, and the keys on which its short
+ * commits have met conflicts. txn/README describes the protocol.
+ */
+#ifndef COORD_TXN_CROSS_SHORT_H
+#define COORD_TXN_CROSS_SHORT_H
+
+#include "coord/txn/cross_state.h"
+
+/* Return true if the command can be planned without staging. */
+bool cross_short_takes(const struct cmd_spec *spec);
+/* For an EXEC of such commands: set cross->is_short if it needs no leases. */
+void cross_short_begin(struct cross *cross);
+/* Return the site of the most contended key, or CROSS_NOWHERE. */
+uint32_t cross_short_decider(const struct cross *cross);
+/* Learn from a site's reply to PREPARE or DECIDE. */
+void cross_short_note_reply(struct cross *cross, uint32_t site,
+                            struct bytes reply);
+void cross_short_note_fence(struct coord *coord, uint32_t number,
+                            uint64_t fence);
+
+#endif

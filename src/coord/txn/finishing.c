@@ -1,0 +1,104 @@
+#include "coord/txn/finishing.h"
+
+#include "command/txn/branch_format.h"
+#include "coord/one_set/waiting.h"
+#include "coord/route.h"
+#include "coord/txn/participant.h"
+
+void
+finishing_begin(struct coord *coord, struct parts *round, const struct op *exec,
+                struct finishing outcome)
+{
+    const struct bytes name = BYTES_LIT("kula.commit");
+    struct client nobody = {
+        .proto = 2, .flags = exec->flags, .quorum = exec->own};
+    struct cmd_call call = {.client = &nobody, .spec = cmd_find(&name, 1)};
+    struct op *op;
+
+    coord->asker =
+        (struct asker){.deadline_ms = coord_now(coord) + coord->timeout_ms};
+    coord->op = NULL;
+    op = op_for_call(coord, &call);
+    op_mark(op, OP_FINISHES);
+    buf_must_add(&op->args, &outcome, sizeof(outcome));
+    op_set_timer(coord, op_scatter(coord, op, round).op, 0);
+}
+
+bool
+finishing_is_complete(const struct parts *round)
+{
+    for (uint32_t i = 0; i < round->count; i++) {
+        struct bytes reply = buf_bytes(&round->part[i].reply);
+
+        if (!branch_result_is(reply, BRANCH_OK) &&
+            !branch_result_is(reply, BRANCH_UNKNOWN))
+            return false;
+    }
+    return true;
+}
+
+struct outcome
+finishing_join(struct coord *coord, struct op *op)
+{
+    const struct finishing *outcome = (const void *)op->args.data;
+
+    if (finishing_is_complete(op->parts))
+        participant_tell(
+            coord, outcome->primary,
+            (struct branch_news){.transaction = outcome->transaction,
+                                 .settled_set = outcome->set});
+    return outcome_of(op, OUTCOME_DONE);
+}
+
+static bool
+has_short_prepare(const struct ledger *ledger, int64_t from_ms, int64_t to_ms)
+{
+    for (const struct ledger_record *record = NULL;
+         ledger->prepares > 0 && (record = ledger_next(ledger, record));) {
+        if (record->note.kind == LEDGER_PREPARE &&
+            branch_is_short(record->note.head) && record->since_ms > from_ms &&
+            record->since_ms <= to_ms)
+            return true;
+    }
+    return false;
+}
+
+bool
+finishing_is_awaited(const struct coord *coord)
+{
+    struct sets *sets = coord->ordered.sets;
+    int64_t arrived_ms = coord_now(coord) + 1; /* both clocks are rounded */
+    const struct local_set *local;
+    bool is_awaited = false;
+
+    if (sets->ledgers.prepares == 0) return false;
+    if (coord->op != NULL)
+        arrived_ms -= coord_wall(coord) - (int64_t)(coord->op->began_us / 1000);
+    waiting_lock(coord);
+    for (uint32_t at = 0; !is_awaited && (local = sets_next_local(sets, &at));)
+        is_awaited = has_short_prepare(
+            &local->ledger, coord_now(coord) - coord->timeout_ms, arrived_ms);
+    sets_leave(sets);
+    return is_awaited;
+}
+
+uint32_t
+finishing_first_slot(const struct coord *coord, uint32_t slot, uint32_t end)
+{
+    if (!finishing_is_awaited(coord)) return end;
+    waiting_lock(coord);
+    while (slot < end && coord->ordered.sets->ledgers.locks[slot] == 0)
+        slot++;
+    sets_leave(coord->ordered.sets);
+    return slot;
+}
+
+struct outcome
+finishing_wait(struct coord *coord, struct cmd_call *call)
+{
+    struct outcome outcome = route_wait(coord, call);
+
+    coord->op->set.delayed_ms = coord_now(coord);
+    outcome.delay_ms = 1;
+    return outcome;
+}

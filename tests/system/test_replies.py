@@ -21,7 +21,7 @@ FIXTURES = ["SET string 10", "HSET hash a 1", "RPUSH list a b", "SADD set a b",
 # node.
 LEFT_OUT = re.compile(r"b[lrz]|xread|wait|.*subscribe|monitor|multi|quit|hello"
                       r"|shutdown|debug|client\|(reply|pause|kill|tracking)"
-                      r"|acl|config|migrate|kula\.")
+                      r"|acl|config|migrate|sync|kula\.")
 
 
 def tokens(arguments):

@@ -85,8 +85,8 @@ X(SYSLOG_FACILITY, "syslog-facility", ENUM, WORKS, F_FIXED, "local0", 0, 0, SYSL
 X(MAXCLIENTS, "maxclients", INT, WORKS, 0, "10000", 1, 4294967295, NONE, NONE) \
 X(MAXMEMORY, "maxmemory", MEMORY, WORKS, 0, "0", 0, LONG_TOP, NONE, NONE) \
 X(MAXMEMORY_POLICY, "maxmemory-policy", ENUM, WORKS, 0, "noeviction", 0, 0, POLICY, NONE) \
-X(PREFIX_POLICY, "maxmemory-policy-prefix", POLICY_RULES, WORKS, F_FIXED, "", 0, 120, NONE, NONE) \
-X(DATABASE_POLICY, "maxmemory-policy-database", POLICY_RULES, WORKS, F_FIXED, "", 0, 120, NONE, NONE) \
+X(PREFIX_POLICY, "eviction-policy-prefix", POLICY_RULES, WORKS, F_FIXED, "", 0, 120, NONE, NONE) \
+X(DATABASE_POLICY, "eviction-policy-database", POLICY_RULES, WORKS, F_FIXED, "", 0, 120, NONE, NONE) \
 X(MAXMEMORY_SAMPLES, "maxmemory-samples", INT, KEPT, 0, "5", 1, INT_TOP, NONE, OWN_EVICTION) \
 X(MAXMEMORY_EVICTION_TENACITY, "maxmemory-eviction-tenacity", INT, KEPT, 0, "10", 0, 100, NONE, OWN_EVICTION) \
 X(MAXMEMORY_CLIENTS, "maxmemory-clients", PERCENT, LATER, 0, "0", -100, LONG_TOP, NONE, NOT_YET) \

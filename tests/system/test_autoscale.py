@@ -184,7 +184,7 @@ def test_full_cache_neither_grows_nor_shrinks(start_ring):
 def test_only_protected_memory_is_pressure(start_ring):
     ring = with_spares(start_ring(
         3, *QUICK, "--maxmemory", "128mb", "--scale-memory-high", 70,
-        "--maxmemory-policy-prefix", "page:", "allkeys-lru"), 1)
+        "--eviction-policy-prefix", "page:", "allkeys-lru"), 1)
     write(ring[0], {f"page:{i}": os.urandom(8000) for i in range(16000)})
     assert ring[0].info()["evicted_keys"] > 0
     assert events(ring[0], "scale-out") == []

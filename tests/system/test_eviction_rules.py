@@ -61,7 +61,7 @@ def test_rules_protect_existing_keys(start_node):
 
 def test_import_mode_suspends_rules(start_node):
     node = start_node("--maxmemory", LIMIT, "--import-mode", "yes",
-                      "--maxmemory-policy-prefix", "page:", "allkeys-lru")
+                      "--eviction-policy-prefix", "page:", "allkeys-lru")
     with refused("maxmemory"):
         write(node.client(), "page:", FILLS)
     assert node.info()["evicted_keys"] == 0
@@ -71,9 +71,9 @@ def test_import_mode_suspends_rules(start_node):
 
 @pytest.mark.sanitize
 def test_commands_override_the_file_and_survive_restarts(start_node):
-    node = start_node("--maxmemory-policy-prefix", "a:", "volatile-ttl",
-                      "--maxmemory-policy-prefix", "b:", "noeviction",
-                      "--maxmemory-policy-database", 2, "allkeys-lfu")
+    node = start_node("--eviction-policy-prefix", "a:", "volatile-ttl",
+                      "--eviction-policy-prefix", "b:", "noeviction",
+                      "--eviction-policy-database", 2, "allkeys-lfu")
     node.call("KULA.PREFIX", "SET", "a:", "w", 1)
     node.call("KULA.PREFIX", "SET", "b:", "r", 1, POLICY, "ALLKEYS-LRU")
     node.call("KULA.PREFIX", "SET", "c c", POLICY, "allkeys-lrm")
@@ -121,7 +121,7 @@ def test_bad_directives(tmp_path, line, error):
 @pytest.mark.full
 def test_status_reports_a_node_without_the_rules(start_ring):
     ring = start_ring(2)
-    ring[0].options += ["--maxmemory-policy-database", 1, "noeviction"]
+    ring[0].options += ["--eviction-policy-database", 1, "noeviction"]
     ring[0].restart()
     wait_for(lambda: "other eviction rules" in ring[0].ctl("status").stdout)
     ring[1].call("KULA.DATABASE", "SET", 1, POLICY, "noeviction")

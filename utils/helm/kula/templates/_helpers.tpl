@@ -200,10 +200,10 @@ include /run/kula/private/pod.conf
 replicas {{ .Values.copies }}
 appendonly {{ .Values.persistence.enabled | ternary "yes" "no" }}
 {{- range $prefix, $policy := (.Values.eviction).prefixes }}
-maxmemory-policy-prefix {{ quote $prefix }} {{ $policy }}
+eviction-policy-prefix {{ quote $prefix }} {{ $policy }}
 {{- end }}
 {{- range $db, $policy := (.Values.eviction).databases }}
-maxmemory-policy-database {{ $db }} {{ $policy }}
+eviction-policy-database {{ $db }} {{ $policy }}
 {{- end }}
 include /etc/kula/bootstrap.conf
 include /run/kula/private/password.conf

@@ -372,17 +372,21 @@ run_logged(struct cmd_call *one, size_t most)
 {
     struct reply *reply = one->reply;
     size_t start = reply->out.used;
+    uint64_t hits = metric_get(&one->env->metrics.keyspace_hits);
 
     reply->most = start + most;
     one->is_refused = needs_stub(one, true);
     if (!one->is_refused) cmd_run_located(one);
     if (UNLIKELY(one->is_refused))
         return (struct cmd_batch_result){.spent = CMD_BATCH_ALONE};
-    if (UNLIKELY(reply->is_broken)) {
+    if (UNLIKELY(reply->is_broken || (reply->out.used > start + most &&
+                                      !(one->spec->flags & CMD_WRITE)))) {
         reply->is_broken = false;
         reply->out.used = start;
-        if (!(one->spec->flags & CMD_WRITE))
+        if (!(one->spec->flags & CMD_WRITE)) {
+            one->env->metrics.keyspace_hits = hits;
             return (struct cmd_batch_result){.spent = CMD_BATCH_ALONE};
+        }
         reply->most = SIZE_MAX;
         reply_error(reply, reply_limit_error(true));
     }
@@ -424,9 +428,10 @@ run_writes(struct cmd_call *call)
             continue;
         }
         focus(&one, call, &batch->commands[i]);
-        results[i] = run_logged(&one, one.spec->flags & CMD_WRITE
-                                          ? most
-                                          : min_u64(most, BYTES_MAX));
+        results[i] =
+            run_logged(&one, one.spec->flags & CMD_WRITE
+                                 ? most
+                                 : min_u64(most, CMD_BATCH_LOGGED_READ_MAX));
         has_ended = results[i].bytes == 0 || out->used - start > BYTES_MAX ||
                     has_overfilled(&one, data_bytes);
     }

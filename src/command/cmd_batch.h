@@ -25,6 +25,7 @@
 enum {
     CMD_BATCH_MAX = 255,
     CMD_BATCH_MAX_LEVEL_4 = 64,
+    CMD_BATCH_LOGGED_READ_MAX = 1024, /* bytes; every copy logs its reply */
     CMD_BATCH_DIVISIBLE = 0x80,
     CMD_BATCH_PARTIAL = 1,
 };

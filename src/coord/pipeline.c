@@ -91,8 +91,13 @@ pipeline_take(struct coord *coord, struct cmd_call *call)
     request.quorum = quorum_of_call(coord, call);
     if ((client_slots_add(call->client, slot) &&
          !follow_earlier(&request, slot)) ||
-        (batch = batch_put(coord, &request)) == NULL)
+        (batch = batch_put(coord, &request)) == NULL) {
+        /* It must wait for a read. Unread input waits more cheaply than ops. */
+        if (request.only != NULL && !(call->spec->flags & CMD_WRITE) &&
+            call->client->op_count > PIPELINE_MAX)
+            call->client->flags |= CLIENT_BARRIER;
         return false;
+    }
     op = pipeline_for(coord, call);
     batch->members[batch->count - 1].op = op;
     batch->members[batch->count - 1].item = op->command_count - 1;

@@ -180,6 +180,29 @@ CASE(batches, large_replies_end_a_batch_of_writes_in_order)
     end();
 }
 
+CASE(batches, a_large_read_behind_a_write_is_not_logged)
+{
+    begin(&SLOPPY, 3446);
+    SAYS(sim, owners[0], "SETRANGE a 9999 x", ":10000\r\n");
+    IS(replies_to(owners[1], "EXPIRE a 100\r\nGET a\r\n", 2),
+       ":1\r\n$10000\r\n");
+    cr_expect(lt(sz, primary_log().reply_bytes, 1000));
+    end();
+}
+
+CASE(batches, a_strict_read_does_not_take_its_neighbours_mode)
+{
+    sim = ring_of(&SLOPPY, 4, 3447);
+    owners_of(sim, 4, "a", owners);
+    SAYS(sim, owners[0], "KULA.PREFIX SET st: r 3 w 3 mode strict", "+OK\r\n");
+    SAYS(sim, owners[0], "KULA.PREFIX SET sl: r 3 w 3 mode sloppy", "+OK\r\n");
+    sim_crash(sim, owners[2], false);
+    (void)sim_run_for(sim, 5000);
+    cr_expect(strstr(replies_to(owners[0], "GET sl:{a}\r\nGET st:{a}\r\n", 2),
+                     "$-1\r\n-NOQUORUM") != NULL);
+    sim_free(sim);
+}
+
 CASE(batches, an_idle_workers_replies_are_released)
 {
     begin(&SLOPPY, 3444);

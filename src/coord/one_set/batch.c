@@ -28,24 +28,26 @@ is_write(const struct cmd_call *call)
 
 /* ---- Choosing ---- */
 
-/* The mode of the quorum matters only where no batch runs. */
+/* A batch of writes takes the strictest mode of its commands. */
 static inline struct batch_kind
 kind_of(const struct coord *coord, const struct batch_request *request)
 {
     const struct client *client = request->call->client;
     struct quorum own = client->quorum, quorum = request->quorum;
+    bool is_logged = is_write(request->call) || request->after.sequence != 0;
 
     return (struct batch_kind){
         .set = request->set,
         .quorums =
             (uint64_t)(own.r | own.w << 8 | own.scope << 16 | own.mode << 24)
                 << 32 |
-            (uint64_t)(quorum.r | quorum.w << 8 | quorum.scope << 16),
+            (uint64_t)(quorum.r | quorum.w << 8 | quorum.scope << 16 |
+                       (is_logged ? 0 : quorum.mode << 24)),
         .flags = op_flags_of(coord->env, client),
         .proto = client->proto,
         .db = (uint8_t)client->db,
         .phase = request->phase,
-        .is_write = is_write(request->call) || request->after.sequence != 0,
+        .is_write = is_logged,
         .is_divisible = cmd_has_level(coord->env->shared, FEATURE_LEVEL_5),
     };
 }
@@ -165,7 +167,8 @@ may_share(const struct coord *coord, const struct batch_request *request,
     if (is_write(call)) return true;
     /* A logged read has only the quorum of a write. */
     if (kind->is_write)
-        return kind->is_divisible && request->quorum.r <= request->quorum.w;
+        return kind->is_divisible && request->quorum.r <= request->quorum.w &&
+               request->client->op_largest <= CMD_BATCH_LOGGED_READ_MAX;
     /* Level 4 cannot forward a batch of reads. */
     return kind->is_divisible ||
            ring_list_owns(

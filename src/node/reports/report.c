@@ -659,7 +659,7 @@ put_status(struct report *report)
     struct buf policy = {0};
 
     if (report->ring == NULL) report->least = report->most = 1;
-    reply_map(report->reply, FACT_PAIRS + 21 + DATACENTERS_PAIRS);
+    reply_map(report->reply, FACT_PAIRS + 22 + DATACENTERS_PAIRS);
     put_facts(report);
     put_bool(report, "enabled", report->ring != NULL);
     put_text(report, "standing", state);

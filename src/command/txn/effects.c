@@ -98,6 +98,9 @@ budget(const struct cmd_call *call, enum purpose purpose)
 
     if (most == 0 || (call->nest != NULL && call->nest->is_decided))
         return UINT64_MAX;
+    /* A transaction goes on after an error, and may delete the sources. */
+    if (purpose == FOR_LOAN && call->is_in_exec && !call->is_in_script)
+        return UINT64_MAX;
     used = (uint64_t)store_used_bytes(call->env->shared->store);
     end = most + headroom(call->env, most, purpose);
     return end - min_u64(used, purpose == FOR_DATA ? end : most);

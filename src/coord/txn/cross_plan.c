@@ -715,6 +715,7 @@ cross_plan(struct cross *cross, struct cmd_call *call)
     struct plan plan = {.call = call};
     const struct store_key *keys;
     uint32_t count, i;
+    bool is_simple;
 
     cross_effects_check(cross);
     if (!cmd_locate(call, false)) cross_no_memory(cross);
@@ -730,18 +731,15 @@ cross_plan(struct cross *cross, struct cmd_call *call)
         run_here(cross, call);
         return;
     }
-    if (cross->is_short && count == 1) {
-        plan_one_key(cross, call, keys);
-        call_stats_note_nested(call);
-        return;
-    }
-    for (i = 0; i < count; i++)
+    is_simple = cross->is_short && count == 1;
+    if (is_simple) plan_one_key(cross, call, keys);
+    for (i = 0; !is_simple && i < count; i++)
         plan_key(cross, &plan, &keys[i], span_key_use(call, i));
     if (!(call->spec->flags & CMD_ATTEMPT) &&
         ++cross->planned > cross->counted) {
         cross->counted++;
         call_stats_note_nested(call);
     }
-    plan_keyed(cross, &plan);
+    if (!is_simple) plan_keyed(cross, &plan);
     buf_deinit(&plan.keys);
 }

@@ -225,7 +225,9 @@ cross_lease_all(struct cross *cross)
         const struct cross_site *sites = cross_sites(cross);
 
         round.is_leasing = true;
-        if (cross->needs_room) request->flags |= BRANCH_NEEDS_ROOM;
+        /* A value that was sent ahead already has its memory. */
+        if (cross->needs_room && cross->transfers.used == 0)
+            request->flags |= BRANCH_NEEDS_ROOM;
         for (i = 0; i < cross->key_set.count; i++) {
             if (sites[cross_keys(cross)[i].site].number == sites[site].number)
                 request_add_key(cross, request, i, true, NULL);
@@ -265,7 +267,8 @@ add_pending(struct cross *cross, struct stage_round *round, bool skips_writers)
             (skips_writers && cross_sites(cross)[step->site].writes))
             continue;
         request = request_for(cross, round, step->site);
-        if (step->needs_room) request->flags |= BRANCH_NEEDS_ROOM;
+        if (step->needs_room && cross->transfers.used == 0)
+            request->flags |= BRANCH_NEEDS_ROOM;
         request_add_step(cross, request, i, true);
         for (uint32_t k = 0; step->role == ROLE_SELECT && k < step->keys; k++)
             round->selected_bytes +=

@@ -6,7 +6,7 @@
  *     u8 0x40 | varint slot | u64 key hash       removal without a tombstone
  *     u8 0x41 | varint slot | u32 mask | u64 for each bit
  *                                                the slot's nonzero stamps
- *               bit 20 has bytes instead: the list of store/floors.h
+ *               bit 21 has bytes instead: the list of store/floors.h
  *     u8 0x42 | varint slot | record             of a key outside slot_of()
  *     u8 0x43 | varint slot | u16 source slot | u64 its key hash |
  *               u64 its version | record         a header that takes the

@@ -153,6 +153,10 @@ CASE(collection_memory, large_commands_borrow_from_the_budget)
         check_borrows(lines[i], args,
                       (uint32_t)resp_split_line(bytes_str(lines[i]), text, args,
                                                 ARRAY_LEN(args)));
+    play_env()->shared->reserved_bytes = 1024 * (uint64_t)MB;
+    play("MULTI", "+OK");
+    play("LCS a a", "+QUEUED");
+    cr_expect(strncmp(play_run("EXEC", NULL), "*1\r\n$2000", 9) == 0);
     check_restore_borrows("DUMP z");
     check_restore_borrows("DUMP w1");
     check_restore_borrows("DUMP doc");

@@ -8,8 +8,8 @@
 #include "command/families.h"
 #include "command/key_locks.h"
 #include "command/txn/packed.h"
-#include "coord/one_set/stubs.h"
-#include "resp/quorum_error.h"
+#include "resp/reply_limit.h"
+#include "store/replicate.h"
 
 enum {
     /* A batch ends early once its replies, or its growth of a full store, have

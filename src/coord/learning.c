@@ -11,7 +11,6 @@
 #include "base/memory.h"
 #include "ring/slot.h"
 
-#include <ctype.h>
 #include <stdio.h>
 
 enum {
@@ -81,7 +80,7 @@ static bool
 is_word(struct bytes prefix, const struct store_key *keys, uint32_t count)
 {
     if (prefix.size < WORD_LEAST ||
-        !isalpha((unsigned char)prefix.data[prefix.size - 1]))
+        (uint8_t)((prefix.data[prefix.size - 1] | 0x20) - 'a') > 'z' - 'a')
         return false;
     for (uint32_t i = 0; i < count; i++) {
         if (keys[i].name.size == prefix.size ||

@@ -191,3 +191,9 @@ store_changes(const struct store *store)
         sum += metric_get(&store->changes[i]);
     return sum;
 }
+
+void
+store_count_expired_fields(struct store *store, uint64_t count)
+{
+    if (count > 0) atomic_fetch_add(&store->expired_fields, count);
+}

@@ -18,12 +18,6 @@ store_confirm_time(struct store *store, int64_t wall_ms)
     atomic_store(&store->ring->confirmed_ms, wall_ms);
 }
 
-void
-store_count_expired_fields(struct store *store, uint64_t count)
-{
-    if (count > 0) atomic_fetch_add(&store->expired_fields, count);
-}
-
 /* Fields that expired before this time may be freed. */
 static int64_t
 purge_ms(const struct store *store, uint32_t now)

@@ -44,7 +44,8 @@ def test_every_alert_has_a_passing_test():
     tests = (MONITORING / "alerts_test.yml").read_text()
     alerts = re.findall(r"- alert: (\w+)",
                         (MONITORING / "alerts.yml").read_text())
-    assert alerts and alerts == re.findall(r"- alertname: (\w+)", tests)
+    tested = re.findall(r"- alertname: (\w+)", tests)
+    assert alerts and alerts == list(dict.fromkeys(tested))
 
 
 @pytest.mark.full

@@ -523,6 +523,10 @@ CASE(ordered, an_entry_that_finds_no_memory_travels_by_repair)
         uint32_t client = (leader(0, "big") + i % 2) % 3;
         uint64_t repairs = count_repairs();
 
+        /* At level 5, the entry of a COPY has no elements. */
+        for (uint32_t node = 0; node < 3; node++)
+            node_shared(sim_node(sim, node))->feature_level =
+                FEATURE_LEVEL_ORDERED;
         large_left = i;
         mem_set_fault(fails_one_large);
         SAYS(sim, client, "COPY big other", ":1\r\n");

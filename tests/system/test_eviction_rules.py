@@ -113,7 +113,7 @@ def test_commands_override_the_file_and_survive_restarts(start_node):
     ('prefix "" noeviction', "1 to 64"), ('prefix "a b" noeviction', "spaces"),
     ("database 99999 noeviction", "a number from 0")])
 def test_bad_directives(tmp_path, line, error):
-    (tmp_path / "kula.conf").write_text(f"{POLICY}-{line}\n")
+    (tmp_path / "kula.conf").write_text(f"eviction-policy-{line}\n")
     result = run(SERVER, tmp_path / "kula.conf", "--check-config")
     assert result.returncode != 0 and error in result.stdout + result.stderr
 

@@ -157,6 +157,7 @@ CASE(collection_memory, large_commands_borrow_from_the_budget)
     play("MULTI", "+OK");
     play("LCS a a", "+QUEUED");
     cr_expect(strncmp(play_run("EXEC", NULL), "*1\r\n$2000", 9) == 0);
+    play_env()->shared->reserved_bytes = 0;
     check_restore_borrows("DUMP z");
     check_restore_borrows("DUMP w1");
     check_restore_borrows("DUMP doc");

@@ -16,6 +16,7 @@ src_libkula_a_SOURCES += \
 	src/base/histogram.h \
 	src/base/lock.c \
 	src/base/lock.h \
+	src/base/lock_order.h \
 	src/base/log_line.c \
 	src/base/log_line.h \
 	src/base/memory.c \

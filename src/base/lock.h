@@ -17,6 +17,21 @@ struct lock {
 /* Set when this thread sleeps for a lock; cleared by command/clock.h. */
 extern _Thread_local bool lock_has_slept;
 
+/* Set only by the simulator, whose threads are fibers. It runs other threads,
+ * and returns. `awaited` is NULL if the caller could go on at once. A caller
+ * that `may_give_up` does so unless the lock is then free. */
+extern void (*lock_scheduler)(const struct lock *awaited, bool may_give_up);
+
+/* A point at which the simulator may switch threads. */
+static inline void
+lock_yield(void)
+{
+    if (UNLIKELY(lock_scheduler != NULL)) lock_scheduler(NULL, false);
+}
+
+/* Both return false if the lock stays taken: for a microsecond; for 2 ms. */
+WARN_UNUSED bool lock_spin(struct lock *lock);
+WARN_UNUSED bool lock_take_soon(struct lock *lock);
 void lock_take_slowly(struct lock *lock);
 void lock_wake(struct lock *lock);
 

@@ -233,6 +233,7 @@ frame_is_known(uint8_t type)
     case FRAME_EVICT:
     case FRAME_DEAD_KEYS:
     case FRAME_SETS:
+    case FRAME_CARRIER:
     case FRAME_PRIMARIES:
     case FRAME_GOSSIP:
     case FRAME_GOSSIP_ANSWER:

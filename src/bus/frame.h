@@ -62,6 +62,7 @@ enum frame_type {
     FRAME_MONITOR = 31, /* coord/script_monitor.h */
     FRAME_EVICT = 39,   /* node/evict.c */
     /* replication/host/ */
+    FRAME_CARRIER = 45,   /* replication/host/carrier.h */
     FRAME_SETS = 46,      /* replication/log/channel.h */
     FRAME_PRIMARIES = 47, /* replication/host/directory.h */
     /* member/ */

@@ -11,14 +11,22 @@ enum { ERROR_BYTES_MAX = 1024, ITEM_REPLY_MAX = 1 << 20 };
 void
 batch_op_open(const struct op *op, struct batch_end *end)
 {
+    struct bytes reply = buf_bytes(&op->reply);
+
     ASSERT(batch_sequence(op->batch) == 0);
     for (uint32_t i = 0; i < op->batch->count; i++) {
         PREFETCH_WRITE(&op->batch->members[i].op->open_items);
         PREFETCH_WRITE(&op->batch->members[i].op->reply);
     }
     end->op = op;
-    end->has_results = cmd_batch_read_results(
-        buf_bytes(&op->reply), op->batch->command_count, end->results);
+    end->span = 0;
+    if (!op->is_write && reply.size >= sizeof(end->span)) {
+        reply.size -= sizeof(end->span);
+        end->span =
+            (uint32_t)bytes_little(reply.data + reply.size, sizeof(end->span));
+    }
+    end->has_results =
+        cmd_batch_read_results(reply, op->batch->command_count, end->results);
 }
 
 struct outcome
@@ -103,6 +111,8 @@ batch_op_take(struct coord *coord, const struct batch_end *end, uint32_t at)
     member->set.delayed_ms = coord_now(coord); /* a read may be too early */
     member->spent = result->spent;
     member->order.shown = op->order.shown;
+    member->order.span = end->span;
+    member->order.batch = batch->serial;
     if (member->is_write) wait_track_note(member);
     return outcome_of(member, OUTCOME_DONE);
 }

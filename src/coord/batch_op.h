@@ -14,6 +14,8 @@
 
 struct batch_end {
     const struct op *op; /* of the batch */
+    uint32_t
+        span; /* see read_order; it follows the reply of a batch of reads */
     bool has_results;
     struct cmd_batch_result results[CMD_BATCH_MAX];
 };

@@ -72,6 +72,8 @@ src_libkula_a_SOURCES += \
 	src/coord/one_set/flush_step.h \
 	src/coord/one_set/move.c \
 	src/coord/one_set/move.h \
+	src/coord/one_set/parallel.c \
+	src/coord/one_set/parallel.h \
 	src/coord/one_set/read.c \
 	src/coord/one_set/read.h \
 	src/coord/one_set/release.c \

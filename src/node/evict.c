@@ -93,7 +93,7 @@ count_slot(struct ring *ring, uint32_t slot, const struct ring_list *list)
     uint32_t primary, keys, i;
     bool is_led;
 
-    store_lock(view->store, slot);
+    if (!store_visit_slot(view->store, slot)) return;
     is_led = may_evict(ring, slot);
     keys = store_slot_candidates(view->store, slot);
     store_unlock(view->store, slot);

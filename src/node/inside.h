@@ -279,12 +279,12 @@ struct bus_peer {
     bool is_calling;   /* it has dialled an open link of this worker */
     uint32_t calls;    /* of ring->calls, as last seen */
     struct bus_dial dial;
-    struct bus_link *answered; /* newest OPEN one that it dialled, or NULL */
+    struct bus_link *answered;   /* newest OPEN one that it dialled, or NULL */
+    struct bus_link *moved_link; /* see replication/host/carrier.h */
     /* worker 0 */
-    struct bus_link
-        *sets_link;  /* that has carried the last frame of replication/host/ */
-    bool is_up;      /* PEER_REACHABLE was set and not yet missed */
-    bool is_doubted; /* another link broke: nothing was heard since */
+    struct bus_link *sets_link; /* the home link of the same */
+    bool is_up;                 /* PEER_REACHABLE was set and not yet missed */
+    bool is_doubted;   /* another link broke: nothing was heard since */
     int64_t gossip_ms; /* it said last what it thinks of this node; 0 */
     /* when to log that other workers have no link to it; 0: they have */
     int64_t log_unlinked_ms;

@@ -146,12 +146,13 @@ ring_deadline_ms(const struct worker *worker)
     if (bus->due_count > 0 ||
         (!inside_is_reading(worker) && bus->epoch != atomic_load(&ring->epoch)))
         deadline_ms = now_ms;
-    if (worker->index != 0 || inside_is_reading(worker)) return deadline_ms;
+    if (inside_is_reading(worker)) return deadline_ms;
     if (atomic_load(&ring->is_active) && ring_view_map(ring->view) != NULL) {
-        int64_t sets_ms = sets_deadline_ms(ring->sets);
+        int64_t sets_ms = sets_deadline_ms(ring->sets, worker->index, now_ms);
 
         if (sets_ms < deadline_ms) deadline_ms = sets_ms;
     }
+    if (worker->index != 0) return deadline_ms;
     if (placement_host_deadline_ms(ring) < deadline_ms)
         deadline_ms = placement_host_deadline_ms(ring);
     /* the other workers are roused, and are to take one turn */

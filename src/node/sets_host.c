@@ -25,27 +25,66 @@ time_of(const struct worker *worker)
 
 /* ---- Links ---- */
 
-static size_t
-unsent_to(void *context, uint16_t node, bool *is_new)
+static struct worker *
+worker_of(void *ring, uint32_t index)
 {
-    struct worker *worker = &((struct ring *)context)->node->workers[0];
+    return &((struct ring *)ring)->node->workers[index];
+}
+
+static bool
+renew_home(void *context, uint16_t node)
+{
+    struct worker *worker = worker_of(context, 0);
     struct link *link = bus_link_to(worker, node);
     struct bus_peer *peer = worker->bus->by_number[node];
 
-    if (link == NULL) return SIZE_MAX;
-    *is_new = peer->sets_link != link->owner;
+    if (link == NULL || peer->sets_link == link->owner) return false;
     peer->sets_link = link->owner;
-    return link_unsent(link);
+    return true;
+}
+
+static bool
+choose_link(void *context, uint32_t index, uint16_t node)
+{
+    struct worker *worker = worker_of(context, index);
+    struct link *link = bus_link_to(worker, node);
+
+    if (link != NULL) worker->bus->by_number[node]->moved_link = link->owner;
+    return link != NULL;
+}
+
+/* Return NULL if the link is lost. */
+static struct bus_link *
+find_link(void *context, struct sets_link which, uint16_t node)
+{
+    const struct bus_peer *peer =
+        worker_of(context, which.worker)->bus->by_number[node];
+    struct bus_link *link;
+
+    if (peer == NULL) return NULL;
+    link = which.is_moved ? peer->moved_link : peer->sets_link;
+    return bus_is_open(link) && link->number == node &&
+                   link->peer_close == CLOSE_NONE
+               ? link
+               : NULL;
+}
+
+static size_t
+unsent_to(void *context, struct sets_link which, uint16_t node)
+{
+    const struct bus_link *link = find_link(context, which, node);
+
+    return link != NULL ? link_unsent(&link->link) : SIZE_MAX;
 }
 
 static void
-send_to(void *context, uint16_t node, uint8_t type, struct bytes payload)
+send_to(void *context, struct sets_link which, uint16_t node, uint8_t type,
+        struct bytes payload)
 {
-    struct worker *worker = &((struct ring *)context)->node->workers[0];
-    struct bus_link *link = worker->bus->by_number[node]->sets_link;
+    struct bus_link *link = find_link(context, which, node);
 
-    if (bus_is_open(link))
-        bus_write(worker, link,
+    if (link != NULL)
+        bus_write(worker_of(context, which.worker), link,
                   &(struct frame){.type = type, .payload = payload}, true);
 }
 
@@ -59,10 +98,18 @@ void
 sets_host_frame(struct worker *worker, struct bus_link *link,
                 const struct frame *frame)
 {
+    struct sets *sets = worker->node->ring->sets;
+    bool is_ready = link->number != 0 && !inside_is_reading(worker);
+
+    if (frame->type == FRAME_CARRIER) {
+        if (is_ready && sets_move_channel(sets, worker->index, link->number,
+                                          time_of(worker)))
+            link->peer->moved_link = link;
+        return;
+    }
     /* The sender must learn that the frame was not taken. */
-    if (link->number == 0 || inside_is_reading(worker) ||
-        !sets_receive(worker->node->ring->sets, link->number, frame,
-                      time_of(worker)))
+    if (!is_ready || !sets_receive(sets, worker->index, link->number, frame,
+                                   time_of(worker)))
         link_break(&link->link, "a frame of the replica sets was not taken");
 }
 
@@ -103,8 +150,9 @@ sets_host_start(struct ring *ring, const struct node_config *config)
 
     ring->sets = sets_new(&(struct sets_config){
         .store = ring->node->shared.store,
+        .workers = config->worker_count,
         .view = ring->view,
-        .links = {unsent_to, send_to, ring},
+        .links = {renew_home, choose_link, unsent_to, send_to, ring},
         .log = log_text,
         .save_run = save_run,
         .log_context = ring,
@@ -234,12 +282,9 @@ sets_host_turn_end(struct worker *worker)
     struct ring *ring = worker->node->ring;
     uint64_t workers;
 
-    if (worker->index == 0) {
-        pass_on_health(worker);
-        if (sets_turn(ring->sets, time_of(worker))) ring_raise(worker);
-    } else if (sets_are_due(ring->sets)) {
-        ring_rouse(worker, 0);
-    }
+    if (worker->index == 0) pass_on_health(worker);
+    if (sets_turn(ring->sets, worker->index, time_of(worker)))
+        ring_raise(worker);
     workers = sets_take_workers_to_wake(ring->sets);
     for (; workers != 0; workers &= workers - 1)
         ring_rouse(worker, (uint32_t)__builtin_ctzll(workers));

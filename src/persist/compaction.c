@@ -167,6 +167,11 @@ static uint64_t
 keep(struct store *store, struct compaction *compaction,
      const struct log_frame *frame, uint64_t place)
 {
+    if (frame->slot < store->slot_count) {
+        compaction->is_blocked = !store_visit_slot(store, frame->slot);
+        if (compaction->is_blocked) return 0;
+        store_unlock(store, frame->slot);
+    }
     switch (frame->kind) {
     case JOURNAL_OBJECT: return keep_object(store, compaction, frame, place);
     case JOURNAL_PIECE: return keep_collection(store, compaction, frame, place);
@@ -179,6 +184,13 @@ keep(struct store *store, struct compaction *compaction,
     default: break;
     }
     return 0;
+}
+
+static bool
+must_pause(const struct compaction *compaction)
+{
+    return compaction->lacks_room || compaction->is_relogging ||
+           compaction->is_blocked;
 }
 
 static uint64_t
@@ -194,8 +206,7 @@ keep_all(struct store *store, struct compaction *compaction,
         return keep(store, compaction, frame,
                     log_place(reader->id, reader->frame_at + LOG_FRAME_BYTES));
     }
-    while (!compaction->lacks_room && !compaction->is_relogging &&
-           journal_next(&group, &inner)) {
+    while (!must_pause(compaction) && journal_next(&group, &inner)) {
         uint64_t at = (uint64_t)(inner.payload.data - reader->bytes.data);
 
         bytes += keep(store, compaction, &inner, log_place(reader->id, at));
@@ -223,6 +234,7 @@ step(struct store *store, struct compaction *compaction, struct bytes segment,
             compaction->is_damaged = true; /* its number may be another */
     }
     compaction->lacks_room = compaction->is_relogging = false;
+    compaction->is_blocked = false;
     if (!relog_step(store, bytes, &compaction->bytes)) return false;
     while (reader->at < until) {
         before = *reader;
@@ -233,7 +245,7 @@ step(struct store *store, struct compaction *compaction, struct bytes segment,
             } else {
                 log_reader_damaged(reader);
             }
-            if (compaction->lacks_room || compaction->is_relogging) {
+            if (must_pause(compaction)) {
                 /* this frame is read again later */
                 *reader = before;
                 return false;
@@ -256,8 +268,10 @@ compaction_step(struct store *store, struct compaction *compaction,
 {
     const struct store_order *order =
         compaction->evicts_disk_values ? order_begin(store) : NULL;
-    bool is_over = step(store, compaction, segment, bytes);
+    bool is_over;
 
+    order_exclude(store);
+    is_over = step(store, compaction, segment, bytes);
     order_end(order);
     return is_over;
 }

@@ -16,6 +16,7 @@ struct compaction {
     bool must_end; /* from log_clean_bytes(): an END frame is required */
     bool has_begun;
     bool lacks_room;   /* the log cannot take a large value yet: retry later */
+    bool is_blocked;   /* a slow command has the next slot */
     bool is_relogging; /* a large collection is being written (relog.h) */
     bool
         is_damaged; /* something could not be read or copied: rewrite the log */

@@ -95,7 +95,7 @@ page_out_slot(struct store *store, uint32_t at)
     struct table *table;
     uint32_t count = 0, i;
 
-    store_lock(store, at);
+    if (!store_visit_slot(store, at)) return 0;
     for (; (table = slot_hand_table(slot, &hand)) != NULL; hand.bucket++) {
         for (i = 0; i < BUCKET_ENTRIES; i++) {
             struct place place = {&table->buckets[hand.bucket], i};

@@ -11,6 +11,7 @@
 #include "store/cold_collection.h"
 #include "store/lookup.h"
 #include "store/observer.h"
+#include "store/order.h"
 #include "store/preload.h"
 #include "store/tier.h"
 #include "types/image.h"
@@ -136,6 +137,7 @@ append_some(struct store *store, const struct group *group, struct bytes frames)
             .kind = JOURNAL_GROUP,
             .payload = bytes_of(frames.data, frames.size - reader.rest.size)};
     }
+    order_before_logging(store);
     place = log_append(journal_of(store)->log, &frame, group->slots,
                        group->slot_count);
     if (place > 0) {
@@ -182,8 +184,10 @@ journal_append(struct store *store, const struct log_frame *frame)
     struct group *group = journal->groups[frame->slot];
 
     if (UNLIKELY(journal->is_muted[frame->slot])) return 0;
-    if (LIKELY(group == NULL))
+    if (LIKELY(group == NULL)) {
+        order_before_logging(store);
         return log_append(journal->log, frame, &frame->slot, 1);
+    }
     group_add(store, group, frame);
     return 0;
 }

@@ -14,10 +14,14 @@ src_libkula_a_SOURCES += \
 	src/replication/host/anti_entropy.h \
 	src/replication/host/calm.c \
 	src/replication/host/calm.h \
+	src/replication/host/carrier.c \
+	src/replication/host/carrier.h \
 	src/replication/host/directory.c \
 	src/replication/host/directory.h \
 	src/replication/host/durable.c \
 	src/replication/host/durable.h \
+	src/replication/host/execution.c \
+	src/replication/host/execution.h \
 	src/replication/host/guard.c \
 	src/replication/host/guard.h \
 	src/replication/host/handover.c \

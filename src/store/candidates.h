@@ -32,7 +32,7 @@ void candidates_mark(struct store *store, uint32_t slot, struct place place,
 
 /* Advance the pass, which also measures the protected keys. The tick rests
  * between passes. Both need the evictor's lock, and no slot lock. */
-void candidates_step(struct store *store);
+bool candidates_step(struct store *store); /* false: a slot is busy */
 void candidates_tick(struct store *store);
 
 #endif

@@ -70,7 +70,7 @@ visit_table(struct store *store, uint32_t slot, struct table *table)
     return work;
 }
 
-void
+bool
 candidates_step(struct store *store)
 {
     struct candidates *candidates = &store->candidates;
@@ -83,19 +83,20 @@ candidates_step(struct store *store)
     while (pass->slot < store->slot_count && work < STEP_WORK) {
         struct table *table;
 
-        store_lock(store, pass->slot);
+        if (!store_visit_slot(store, pass->slot)) return false;
         table = slot_table_of(&store->slots[pass->slot], pass->hash);
         work += 1 + visit_table(store, pass->slot, table);
         pass->hash = (pass->hash | UINT64_MAX >> table->depth) + 1;
         store_unlock(store, pass->slot);
         pass->slot += pass->hash == 0;
     }
-    if (pass->slot < store->slot_count) return;
+    if (pass->slot < store->slot_count) return true;
     candidates->protected_bytes = pass->bytes;
     candidates->protected_disk_bytes = pass->disk_bytes;
     candidates->version = version;
     *pass =
         (struct candidate_pass){.version = version, .rest_ticks = REST_TICKS};
+    return true;
 }
 
 void
@@ -105,6 +106,6 @@ candidates_tick(struct store *store)
     if (store->candidates.pass.rest_ticks > 0 && !candidates_are_stale(store)) {
         store->candidates.pass.rest_ticks--;
     } else {
-        candidates_step(store);
+        (void)candidates_step(store);
     }
 }

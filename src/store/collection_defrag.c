@@ -106,7 +106,7 @@ step(struct store *store)
         uint32_t slot = defrag->hand.slot;
         bool is_done;
 
-        store_lock(store, slot);
+        if (!store_visit_slot(store, slot)) break;
         is_done = visit_slot(store, &budget);
         store_unlock(store, slot);
         if (!is_done) break;

@@ -105,7 +105,7 @@ collection_tidy(struct store *store, int64_t wall_ms)
         bool has_more = false;
 
         if (store->needs_tidying[slot] || hand->table > 0 || hand->bucket > 0) {
-            store_lock(store, slot);
+            if (!store_visit_slot(store, slot)) return;
             has_more = tidy_buckets(store, hand, &budget, wall_ms);
             store_unlock(store, slot);
         }

@@ -167,7 +167,7 @@ look_on(struct store *store, struct hand *hand, uint32_t *compresses)
     struct slot *slot = &store->slots[at];
     struct table *table;
 
-    store_lock(store, at);
+    if (!store_visit_slot(store, at)) return UINT32_MAX; /* ends the tick */
     table = slot_hand_table(slot, hand);
     for (looked = 0; table != NULL && looked < LOOK_BUCKETS; looked++) {
         table_prefetch_objects(table, hand->bucket);

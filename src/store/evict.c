@@ -324,6 +324,18 @@ prefetch_victims(struct table *table, uint32_t from, uint32_t heat)
     }
 }
 
+/* Return false if the hand has passed a busy slot instead. */
+static bool
+lock_next_slot(struct store *store, struct hand *hand, struct search *search)
+{
+    skip_slots(store, hand, search);
+    if (store_visit_slot(store, hand->slot)) return true;
+    slot_hand_next(store, hand);
+    search->passed++;
+    search->barren++;
+    return false;
+}
+
 /* Looks at up to HAND_BUCKETS buckets under one lock. */
 static void
 sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
@@ -335,10 +347,9 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
     struct table *table;
     struct slot *slot;
 
-    skip_slots(store, hand, search);
+    if (!lock_next_slot(store, hand, search)) return;
     at = hand->slot;
     slot = &store->slots[at];
-    store_lock(store, at);
     table = table_to_judge(store, hand, search);
     if (table != NULL && !search->is_to_disk)
         prefetch_victims(table, hand->bucket,
@@ -379,7 +390,7 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
         search->passed++;
     }
     search->barren = search->seen > seen ? 0 : search->barren + 1;
-    store_unlock(store, at);
+    order_unlock(store, at);
 }
 
 /* Evicts the entry that expires first, or any for a random policy, of some
@@ -394,10 +405,9 @@ sweep_for_one(struct store *store, struct hand *hand, struct search *search)
     struct slot *slot;
     uint32_t at, i;
 
-    skip_slots(store, hand, search);
+    if (!lock_next_slot(store, hand, search)) return;
     at = hand->slot;
     slot = &store->slots[at];
-    store_lock(store, at);
     table = table_to_judge(store, hand, search);
     for (i = 0; table != NULL && i < HAND_BUCKETS * BUCKET_ENTRIES; i++) {
         uint32_t b = hand->bucket + i / BUCKET_ENTRIES;
@@ -428,7 +438,7 @@ sweep_for_one(struct store *store, struct hand *hand, struct search *search)
     hand->bucket += HAND_BUCKETS;
     if (table == NULL || slot_hand_table(slot, hand) == NULL)
         slot_hand_next(store, hand);
-    store_unlock(store, at);
+    order_unlock(store, at);
 }
 
 /* True if nothing is there that the policy lets go. */
@@ -455,7 +465,7 @@ may_continue(struct store *store, struct search *search)
     search->policy = atomic_load(&store->evictor.policy);
     search->is_by_marks = candidates_are_marked(store);
     while (search->policy != POLICY_NOEVICTION && candidates_are_stale(store)) {
-        candidates_step(store);
+        if (!candidates_step(store)) break;
         search->barren = 0;
         if (store->candidates.count > 0) break;
     }

@@ -212,10 +212,10 @@ expire_due(struct store *store, uint32_t budget, int64_t wall_ms)
             now) {
             continue;
         }
-        store_lock(store, at);
+        if (!store_visit_slot(store, at)) continue;
         is_done = store_is_leased(store, at) ||
                   expire_slot(store, at, i == 0 ? from : 0, now, &expiry);
-        store_unlock(store, at);
+        order_unlock(store, at);
         if (!is_done) {
             store->expire_hand = at;
             return expiry.dropped > expiry.looked / WORTH_SHARE;

@@ -107,7 +107,7 @@ empty_a_slab(struct store *store)
         uint32_t at = heap_slab_owner(slab, i);
 
         if (at == HEAP_OWNER_FREE) continue;
-        store_lock(store, at);
+        if (!store_visit_slot(store, at)) break;
         /* it may have gone, even to another slot, before the lock was ours */
         if (heap_slab_owner(slab, i) == at &&
             move_object(store, &store->slots[at], at,
@@ -427,6 +427,18 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
     return ERR_MEMORY;
 }
 
+/* A command that executes cannot evict. It was given room at its admission, and
+ * other workers may have used that since. */
+static bool
+fits_meanwhile(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    return used_bytes(store) + (int64_t)bytes <= aim_bytes(max_bytes) ||
+           (store->tier != NULL && !atomic_load(&store->is_tier_spent)) ||
+           is_data_minor(store) ||
+           (evict_has_candidates(store, atomic_load(&store->evictor.policy)) &&
+            fits_overshoot(store, max_bytes, bytes));
+}
+
 int
 store_make_room(struct store *store, size_t bytes, int64_t wall_ms)
 {
@@ -437,6 +449,10 @@ store_make_room(struct store *store, size_t bytes, int64_t wall_ms)
 
     if (max_bytes == 0) return ERR_OK;
     if (LIKELY(look_at_room(store, max_bytes, bytes).is_enough)) return ERR_OK;
+    if (lock_order.sets == SETS_HOLD_EXECUTING) {
+        store_tier_room(store, wall_ms);
+        return fits_meanwhile(store, max_bytes, bytes) ? ERR_OK : ERR_MEMORY;
+    }
     order = order_begin(store);
     lock_take(&store->evictor.lock);
     err = find_room(store, max_bytes, bytes, wall_ms);
@@ -481,10 +497,12 @@ store_tier_room(struct store *store, int64_t wall_ms)
         atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
     struct search search = {
         .policy = POLICY_ALLKEYS_LRU, .wall_ms = wall_ms, .is_to_disk = true};
+    const struct store_order *order;
     uint32_t steps = 0;
 
     if (store->tier == NULL || max_bytes == 0) return;
     if (LIKELY(look_at_room(store, max_bytes, 0).is_enough)) return;
+    order = order_begin(store);
     lock_take(&store->evictor.lock);
     while (!look_at_room(store, max_bytes, 0).is_enough) {
         if (store_reclaim(store)) continue;
@@ -507,6 +525,7 @@ store_tier_room(struct store *store, int64_t wall_ms)
         (int64_t)max_bytes)
         heap_trim(store->heap, UINT32_MAX);
     lock_drop(&store->evictor.lock);
+    order_end(order);
 }
 
 uint64_t

@@ -7,6 +7,7 @@
 #ifndef STORE_ORDER_H
 #define STORE_ORDER_H
 
+#include "base/lock_order.h"
 #include "store/state.h"
 
 static inline const struct store_order *
@@ -28,6 +29,35 @@ static inline void
 order_end(const struct store_order *order)
 {
     if (order != NULL) order->end(order->self);
+}
+
+/* Call it with no slot locked. Afterwards store_lock() is allowed. */
+static inline void
+order_exclude(const struct store *store)
+{
+    const struct store_order *order = order_of_store(store);
+
+    if (order != NULL && !lock_order_allows_slots())
+        (void)order->exclude(order->self, true);
+}
+
+/* Unlock a slot that store_visit() has locked in order to drop keys. */
+static inline void
+order_unlock(struct store *store, uint32_t slot)
+{
+    const struct store_order *order = order_of_store(store);
+
+    if (order != NULL && lock_order.is_dropping) order->visited(order->self);
+    store_unlock(store, slot);
+}
+
+/* A write's frames must share a step of the commit log with its entry. */
+static inline void
+order_before_logging(const struct store *store)
+{
+    const struct store_order *order = order_of_store(store);
+
+    if (order != NULL && lock_order.is_writing) order->logging(order->self);
 }
 
 static inline bool

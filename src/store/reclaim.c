@@ -4,6 +4,7 @@
 #include "store/entry.h"
 #include "store/flush.h"
 #include "store/lookup.h"
+#include "store/order.h"
 #include "store/slot.h"
 
 enum { STEP_ENTRIES = 5000 };
@@ -101,7 +102,7 @@ store_reclaim_slot(struct store *store, uint32_t slot)
 void
 store_lock(struct store *store, uint32_t slot)
 {
-    if (!store->is_single) lock_take(&store->slots[slot].lock);
+    if (!store->is_single) store_lock_lazily(store, slot);
     if (UNLIKELY(store->flushed_count > 0))
         (void)free_marked(store, slot, UINT32_MAX);
 }
@@ -126,13 +127,41 @@ store_lock_all(struct store *store)
 /* ---- in the background ---- */
 
 bool
+store_try_lock_lazily(struct store *store, uint32_t slot)
+{
+    return store->is_single || lock_spin(&store->slots[slot].lock);
+}
+
+bool
+store_visit_lazily(struct store *store, uint32_t slot)
+{
+    const struct store_order *order;
+
+    if (LIKELY(store_try_lock_lazily(store, slot))) return true;
+    order = order_of_store(store);
+    if (order != NULL && lock_order.sets < SETS_HOLD_EXCLUSIVE)
+        return lock_take_soon(&store->slots[slot].lock);
+    if (order != NULL && !order->exclude(order->self, false)) return false;
+    store_lock_lazily(store, slot);
+    return true;
+}
+
+bool
+store_visit_slot(struct store *store, uint32_t slot)
+{
+    if (!store_visit_lazily(store, slot)) return false;
+    store_reclaim_slot(store, slot);
+    return true;
+}
+
+bool
 store_reclaim_from(struct store *store, uint32_t *at)
 {
     uint32_t budget = STEP_ENTRIES;
 
     for (; *at < store->slot_count; ++*at) {
-        if (!store->dbs[*at].has_flushed) continue;
-        store_lock_lazily(store, *at);
+        if (!store->dbs[*at].has_flushed || !store_visit_lazily(store, *at))
+            continue;
         budget = free_marked(store, *at, budget);
         store_unlock(store, *at);
         if (budget == 0) break;

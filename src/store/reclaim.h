@@ -30,6 +30,9 @@ bool store_is_flushed(const struct store *store, uint32_t slot, uint32_t db);
 /* Reclaim some thousand entries from slot *at on, and advance *at. Return true
  * after the last slot. */
 bool store_reclaim_from(struct store *store, uint32_t *at);
+/* As store_visit_slot() and store_try_lock(), but flushed keys stay. */
+WARN_UNUSED bool store_visit_lazily(struct store *store, uint32_t slot);
+WARN_UNUSED bool store_try_lock_lazily(struct store *store, uint32_t slot);
 /* The same from where the last call stopped. Return false if there was nothing
  * to reclaim. */
 bool store_reclaim(struct store *store);

@@ -172,6 +172,13 @@ void store_count_drops(struct store *store, uint64_t expired, uint64_t evicted);
 struct store_order {
     /* No lock of the store is held. After false, `end` is not called. */
     bool (*begin)(void *self);
+    /* Let this thread wait for slots (base/lock_order.h). Unless it `must`,
+     * return false if that would take long. No slot is locked. */
+    bool (*exclude)(void *self, bool must);
+    /* A slot whose keys may have been dropped is about to be unlocked. */
+    void (*visited)(void *self);
+    /* An executing write is about to append to the commit log. */
+    void (*logging)(void *self);
     /* These two run with the slot locked. */
     bool (*may_drop)(void *self, uint32_t slot);
     void (*dropped)(void *self, uint32_t slot, uint64_t hash,

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "store/counts.h"
 #include "store/lookup.h"
+#include "store/order.h"
 #include "store/reclaim.h"
 #include "store/store.h"
 #include "store/table.h"
@@ -18,7 +19,9 @@ _Static_assert(sizeof(struct slot) == 64, "a slot is a cache line");
 void
 store_lock_lazily(struct store *store, uint32_t slot)
 {
-    if (!store->is_single) lock_take(&store->slots[slot].lock);
+    if (store->is_single) return;
+    ASSERT(lock_order_allows_slots() || order_of_store(store) == NULL);
+    lock_take(&store->slots[slot].lock);
 }
 
 void

@@ -65,6 +65,9 @@ uint32_t store_slot_count(const struct store *store);
 void store_lock(struct store *store, uint32_t slot);
 void store_unlock(struct store *store, uint32_t slot);
 WARN_UNUSED bool store_try_lock(struct store *store, uint32_t slot);
+/* Lock a slot for background work, with no other slot locked. Return false if
+ * a slow command of a ring is in the way. */
+WARN_UNUSED bool store_visit_slot(struct store *store, uint32_t slot);
 /* While a transaction has a slot, its keys are neither evicted nor removed by
  * active expiry. These two need no lock. */
 void store_set_leased(struct store *store, uint32_t slot, bool is_leased);

@@ -133,10 +133,10 @@ tombstone_purge(struct store *store, uint32_t budget, int64_t wall_ms)
         if (atomic_load_explicit(&ring->slots[at].least,
                                  memory_order_relaxed) <=
                 max_u64(shed, horizon_purge_limit(store, at, wall_ms)) &&
-            order_may_drop(store, at)) {
-            store_lock(store, at);
-            is_done = purge_slot(store, at, &budget, wall_ms);
-            store_unlock(store, at);
+            order_may_drop(store, at) && store_visit_slot(store, at)) {
+            is_done = order_may_drop(store, at) &&
+                      purge_slot(store, at, &budget, wall_ms);
+            order_unlock(store, at);
         } else {
             ring->purge_table = 0;
         }

@@ -65,7 +65,7 @@ struct ledger_totals {
     _Atomic uint32_t records, prepares; /* may be read without the lock */
     size_t bytes;
     uint32_t slot_count;
-    uint32_t *locks; /* by slot */
+    _Atomic uint32_t *locks; /* by slot; may be read without the lock */
     /* For coord/txn/key_locks.c. The bitmaps are of workers. */
     uint64_t waiting_workers;
     _Atomic uint64_t woken_workers;

@@ -4,6 +4,7 @@
 #include "command/gates.h"
 #include "coord/capture.h"
 #include "coord/state.h"
+#include "replication/host/execution.h"
 #include "replication/host/lean/lean_retained.h"
 #include "replication/host/local_set.h"
 #include "replication/repair/changes.h"
@@ -30,8 +31,12 @@ note_key(struct coord *coord, const struct store_key *keys, uint32_t at)
     buf_must_add(&coord->ordered.written, &written, sizeof(written));
     if (UNLIKELY(atomic_load_explicit(&coord->view->is_lean,
                                       memory_order_relaxed)) &&
-        coord->ordered.store == coord->store)
+        coord->ordered.store == coord->store) {
+        bool was_taken = execution_lock(coord->ordered.sets);
+
         lean_retain(coord->ordered.sets->lean, &keys[at]);
+        execution_unlock(coord->ordered.sets, was_taken);
+    }
     store_set_write_context(coord->ordered.store, keys[at].slot,
                             &coord->exec.context);
 }

@@ -162,6 +162,7 @@ client_order_allows(struct coord *coord, struct op *op, uint64_t set,
     client = own->asker.client;
     *after = (struct predecessor){0};
     op->order.shown = op->order.least = (struct position){0};
+    op->order.batch = op->order.span = 0;
     if (op->order.state == READ_EARLY) op->order.state = READ_IN_ORDER;
     if (own->previous == NULL || op_is_branch(op)) return true;
     walk.has_moved = may_have_moved(op, op_first_in_line(own));
@@ -187,9 +188,21 @@ tell_next(const struct op *op)
         next = next->next;
     if (next == NULL || next->order.state != READ_EARLY) return;
     next->order.state = READ_IN_ORDER;
+    next->order.least_batch = op->order.batch;
     next->order.least = op->order.shown.index != 0
                             ? op->order.shown
                             : (struct position){UINT64_MAX, UINT64_MAX};
+}
+
+/* The reads of one batch run in their order. */
+static bool
+may_show_less(const struct read_order *order)
+{
+    struct position earliest = order->shown;
+
+    if (order->batch == 0 || order->batch != order->least_batch)
+        earliest.index -= min_u64(order->span, earliest.index);
+    return position_less(earliest, order->least);
 }
 
 bool
@@ -198,8 +211,7 @@ client_order_accepts(struct op *op)
     struct read_order *order = &op->order;
 
     if (op->asker.client == NULL) return true;
-    if (order->state == READ_EARLY ||
-        position_less(order->shown, order->least)) {
+    if (order->state == READ_EARLY || may_show_less(order)) {
         order->state = READ_PATIENT;
         order->least = (struct position){0};
         op_set_restart(&op->set);

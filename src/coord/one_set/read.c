@@ -1,7 +1,10 @@
 #include "coord/one_set/read.h"
 
+#include "bus/wire.h"
+#include "command/outbox.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
+#include "coord/one_set/parallel.h"
 #include "coord/one_set/scope.h"
 #include "coord/one_set/sloppy.h"
 #include "coord/one_set/stubs.h"
@@ -67,14 +70,20 @@ enter(void *self, struct cmd_call *call)
 {
     const struct coord *coord = self;
 
-    return set_locks_allow(coord->ordered.local, call) &&
-           set_stubs_enter(self, call);
+    return parallel_is_unlocked(coord, call) && set_stubs_enter(self, call);
 }
 
+/* With its slots locked, a lone read gets its exact position. */
 static void
 leave(void *self, struct cmd_call *call)
 {
-    (void)self, (void)call;
+    const struct coord *coord = self;
+
+    if (call->is_in_batch) {
+        lock_yield();
+    } else if (!call->wants_slots) {
+        (void)execution_lock(coord->ordered.sets);
+    }
 }
 
 static bool
@@ -86,8 +95,7 @@ extend(void *self, struct cmd_call *call)
     one.keys = &call->keys[call->key_count - 1];
     one.key_count = 1;
     return sets_has_slot(coord->ordered.local, one.keys->slot) &&
-           set_locks_allow(coord->ordered.local, &one) &&
-           set_stubs_extend(call) &&
+           parallel_is_unlocked(coord, &one) && set_stubs_extend(call) &&
            quorum_of_call(coord, &one).r <= coord->exec.quorum.r;
 }
 
@@ -108,23 +116,63 @@ locate_batch(struct cmd_call *call, const struct local_set *local)
     return is_whole;
 }
 
+/* Return false if the call has no reply. */
+static bool
+execute(struct coord *coord, struct cmd_call *call)
+{
+    const struct cmd_guard guard = {enter, leave, coord, lost, extend, true};
+    bool has_run;
+
+    call->is_spanning = call->wants_slots = false;
+    if (!op_is_batch(coord->op)) {
+        if (parallel_must_wait(coord, call)) return false;
+    } else if (!locate_batch(call, coord->ordered.local) ||
+               (coord->ordered.avoids_busy_slots &&
+                !cmd_batch_screen(call, parallel_may_run, coord))) {
+        return false;
+    }
+    call->guard = &guard;
+    has_run = cmd_execute(call, true);
+    call->guard = NULL;
+    return has_run;
+}
+
+/* The read may have seen any entry so far, and must wait for its commit. Return
+ * false if the copy has left the log meanwhile. */
+static bool
+note_position(struct op *op, const struct local_set *local, uint64_t repairs)
+{
+    struct rset_info info = rset_info(local->log);
+
+    if (op_is_batch(op))
+        op->order.span =
+            (uint32_t)(info.position.index - op->order.shown.index);
+    op->set.ticket.index = op->order.shown.index = info.position.index;
+    return info.repairs == repairs && !local->is_damaged;
+}
+
 static struct outcome
 look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
         bool is_local)
 {
-    const struct cmd_guard guard = {enter, leave, coord, lost, extend, true};
-    size_t start = call->reply->out.used;
+    uint64_t repairs = rset_info(local->log).repairs;
+    size_t start = call->reply->out.used, events = outbox_mark(call->env);
     struct op *op = coord->op;
     bool has_run;
 
-    if (op_is_batch(op) && !locate_batch(call, local)) {
-        op_set_restart(&op->set);
-        return outcome_wait(op, 0);
-    }
     coord->ordered.local = local;
-    call->guard = &guard;
-    has_run = cmd_execute(call, true);
-    call->guard = NULL;
+    op->set.awaits_value = false;
+    if (parallel_is_ruled_out(local)) guard_exclude(local->sets);
+    parallel_begin(coord);
+    has_run = execute(coord, call);
+    execution_end(local->sets);
+    if (!note_position(op, local, repairs) || (!has_run && op_is_batch(op))) {
+        call->reply->out.used = start;
+        call->reply->is_broken = false;
+        outbox_discard(call->env, events);
+        op_set_restart(&op->set);
+        return outcome_wait(op, op_is_batch(op) ? 0 : RETRY_MS);
+    }
     if (!has_run && call->is_spanning) {
         op_mark(op, OP_CROSS);
         return outcome_of(op, OUTCOME_RUN_AGAIN);
@@ -135,6 +183,7 @@ look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
         return outcome_wait(op,
                             RETRY_MS); /* a lease, a lock, or a value on disk */
     execute_take_reply(op, call, start);
+    if (op_is_batch(op)) wire_put_u32(&op->reply, op->order.span);
     op->set.verdict = SET_DONE;
     op->set.awaits_value = false;
     op_set_advance(&op->set, op->set.stage == STAGE_IN_ROUND

@@ -398,6 +398,7 @@ sloppy_run(struct coord *coord, struct cmd_call *call,
     coord->exec.quorum = quorum_of_call(coord, call);
     coord->ordered.reply_start = start;
     waiting_lock(coord);
+    guard_exclude(coord->ordered.sets);
     outcome = run_locked(coord, call, route, is_refused);
     sets_leave(coord->ordered.sets);
     call->reply->out.used = start;

@@ -35,7 +35,9 @@ struct direct_read {
 /* Of a read; see client_order.h. */
 struct read_order {
     struct position shown; /* its generation and index; zero: unknown */
-    struct position least; /* that an earlier read has shown */
+    uint32_t span; /* a batch may show keys from so many entries earlier */
+    uint64_t batch, least_batch; /* whose positions these are; 0: none */
+    struct position least;       /* that an earlier read has shown */
     enum {
         READ_IN_ORDER,
         READ_EARLY,   /* an earlier read has no reply yet */
@@ -150,6 +152,7 @@ struct ordered {
     struct store *store;     /* the node's, or that of its hints */
     size_t reply_start;
     bool has_appended;
+    bool avoids_busy_slots;    /* see parallel.h */
     bool lacks_keys;           /* sloppy.c: it has only hints */
     bool is_oversized;         /* the changes are too large for an entry */
     struct copy_plan standins; /* for a W above the usable members */

@@ -25,11 +25,14 @@ fetch_key(struct coord *coord, const struct cmd_call *call,
     struct op_set *set = &coord->op->set;
     struct lean_value value;
     enum lean_fetch fetch;
+    bool was_taken;
 
     if (!stubs_describe(call->store, key, call->wall_ms, &value) ||
         !value.is_stub)
         return true;
+    was_taken = execution_lock(coord->ordered.sets);
     fetch = lean_exchange_fetch(coord->ordered.sets->lean, &value);
+    execution_unlock(coord->ordered.sets, was_taken);
     set->awaits_value |= fetch <= LEAN_IS_SOUGHT;
     if (fetch == LEAN_IS_COMING && value.bytes >= LARGE_BYTES)
         set->delayed_ms = coord_now(coord);
@@ -70,6 +73,7 @@ set_stubs_stage(struct coord *coord, const struct cmd_call *call)
 
     if (LIKELY(!store_has_stubs(coord->store))) return true;
     waiting_lock(coord);
+    guard_exclude(coord->ordered.sets);
     for (uint32_t i = 0; i < call->key_count; i++) {
         store_lock(coord->store, call->keys[i].slot);
         is_ready &= fetch_key(coord, call, &call->keys[i], false);

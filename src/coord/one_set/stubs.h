@@ -1,7 +1,7 @@
 /*
  * stubs.h - commands on keys whose values only other owners keep.
  *
- * Except where noted, these functions need the sets' lock.
+ * Except where noted, these functions run in an execution.
  */
 #ifndef COORD_ONE_SET_STUBS_H
 #define COORD_ONE_SET_STUBS_H

@@ -135,11 +135,13 @@ enum cmd_lost
 waiting_on_lost_value(void *self, bool is_stub)
 {
     const struct coord *coord = self;
+    struct sets *sets = coord->ordered.sets;
+    bool was_taken = execution_lock(sets);
+    bool is_elsewhere = !is_stub && sets_scrub_will_replace(
+                                        sets, coord->ordered.local->slots[0]);
 
-    return !is_stub && sets_scrub_will_replace(coord->ordered.sets,
-                                               coord->ordered.local->slots[0])
-               ? CMD_LOST_ELSEWHERE
-               : CMD_LOST;
+    execution_unlock(sets, was_taken);
+    return is_elsewhere ? CMD_LOST_ELSEWHERE : CMD_LOST;
 }
 
 static bool

@@ -13,6 +13,7 @@
 #include "coord/one_set/flush.h"
 #include "coord/one_set/flush_step.h"
 #include "coord/one_set/move.h"
+#include "coord/one_set/parallel.h"
 #include "coord/one_set/scope.h"
 #include "coord/one_set/sloppy.h"
 #include "coord/one_set/stubs.h"
@@ -70,8 +71,7 @@ enter(void *self, struct cmd_call *call)
 {
     struct coord *coord = self;
 
-    if (!set_locks_allow(coord->ordered.local, call) ||
-        !set_stubs_enter(coord, call))
+    if (!parallel_is_unlocked(coord, call) || !set_stubs_enter(coord, call))
         return false;
     write_changes_begin(coord, call, coord->ordered.standins.needed > 0);
     return true;
@@ -86,30 +86,35 @@ extend(void *self, struct cmd_call *call)
     one.keys = &call->keys[call->key_count - 1];
     one.key_count = 1;
     if (!sets_has_slot(coord->ordered.local, one.keys->slot) ||
-        !set_locks_allow(coord->ordered.local, &one) ||
-        !set_stubs_extend(call) ||
+        !parallel_is_unlocked(coord, &one) || !set_stubs_extend(call) ||
         quorum_of_call(coord, &one).w > coord->exec.quorum.w)
         return false;
     write_changes_extend(coord, call);
     return true;
 }
 
-/* A script that needs more slots has been undone. */
+/* The entry takes its position while the slots are locked. A script that needs
+ * more slots has been undone, and waits for them without the sets' lock. */
 static void
 leave(void *self, struct cmd_call *call)
 {
     struct coord *coord = self;
     bool is_complete = write_changes_end(coord, call);
     bool is_undone = call->wants_slots || call->is_spanning || call->is_refused;
+    struct local_set *local = coord->ordered.local;
+    bool was_taken;
 
+    if (is_complete && is_undone) return;
+    was_taken = execution_lock(local->sets);
+    if (!is_complete && (is_undone || !coord->ordered.is_oversized))
+        sets_note_damage(local);
+    if (is_undone) execution_unlock(local->sets, was_taken);
+    if (is_undone || local->is_damaged) return;
     if (is_complete) {
-        if (!is_undone)
-            append_reply(coord, call, buf_bytes(&coord->ordered.changes));
-    } else if (coord->ordered.is_oversized && !is_undone) {
-        append_reply(coord, call, BYTES_LIT("\0")); /* only the flags */
-        rset_drop_backlog(coord->ordered.local->log);
+        append_reply(coord, call, buf_bytes(&coord->ordered.changes));
     } else {
-        coord->ordered.local->is_damaged = true;
+        append_reply(coord, call, BYTES_LIT("\0")); /* only the flags */
+        rset_drop_backlog(local->log);
     }
 }
 
@@ -132,53 +137,65 @@ execute_flush(struct coord *coord, struct cmd_call *call)
 }
 
 static bool
-is_unlocked(void *local, const struct cmd_call *one)
-{
-    return set_locks_allow(local, one);
-}
-
-static bool
-is_unlocked_and_needs_no_memory(void *local, const struct cmd_call *one)
+may_run_without_memory(void *coord, const struct cmd_call *one)
 {
     return !(one->spec->flags & (CMD_DENYOOM | CMD_RENEWS)) &&
-           set_locks_allow(local, one);
+           parallel_may_run(coord, one);
 }
 
 /* Return false if none of the batch's commands can run. */
 static bool
 screen_batch(struct coord *coord, struct cmd_call *call, bool is_refused)
 {
-    struct local_set *local = coord->ordered.local;
     struct cmd_shared *shared = coord->env->shared;
 
     if (is_batch_of_phases(coord))
         return !is_refused && phases_screen_batch(coord, call);
     if (is_refused)
         return cmd_check_log(call) &&
-               cmd_batch_screen(call, is_unlocked_and_needs_no_memory, local);
-    return (local->ledger.prepares == 0 && !leases_any(&shared->leases) &&
+               cmd_batch_screen(call, may_run_without_memory, coord);
+    return (coord->ordered.sets->ledgers.prepares == 0 &&
+            !coord->ordered.avoids_busy_slots && !leases_any(&shared->leases) &&
             !cmd_keys_are_moving(shared) &&
             store_external_count(coord->store) == 0) ||
-           cmd_batch_screen(call, is_unlocked, local);
+           cmd_batch_screen(call, parallel_may_run, coord);
+}
+
+/* Return false if the call has no reply. */
+static bool
+execute_keyed(struct coord *coord, struct cmd_call *call, bool is_refused)
+{
+    const struct cmd_guard guard = {enter,  leave, coord, waiting_on_lost_value,
+                                    extend, true};
+    bool has_reply = false;
+
+    parallel_begin(coord);
+    call->is_spanning =
+        op_is_batch(coord->op) && !screen_batch(coord, call, is_refused);
+    if (op_is_batch(coord->op) ? !call->is_spanning
+                               : !parallel_must_wait(coord, call)) {
+        call->guard = &guard;
+        call->wants_slots = false;
+        has_reply = cmd_execute(call, true);
+        call->guard = NULL;
+    }
+    execution_end(coord->ordered.sets);
+    return has_reply;
 }
 
 /* With an entry afterwards, the call has its reply unless it is spanning. */
 static void
 execute(struct coord *coord, struct cmd_call *call, bool is_refused)
 {
-    const struct cmd_guard guard = {enter,  leave, coord, waiting_on_lost_value,
-                                    extend, true};
     const struct bytes nothing = bytes_of(NULL, 0);
     struct op_set *set = &coord->op->set;
     bool has_reply = true;
 
-    if (set->must_cancel ||
-        (op_is_batch(coord->op) && !screen_batch(coord, call, is_refused))) {
-        set->verdict = set->must_cancel ? SET_CANCELLED : SET_SPANNING;
+    if (set->must_cancel) {
+        set->verdict = SET_CANCELLED;
         append(coord, nothing, nothing, nothing);
         return;
     }
-    is_refused &= !op_is_batch(coord->op);
     /* A prepare is refused instead, so that its other sets let go of theirs. */
     if (sets_are_paused(coord->ordered.sets) && phase_of(call) == PHASE_NONE &&
         !is_batch_of_phases(coord) && !flush_step_ends_hold(call)) {
@@ -195,13 +212,10 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
         append_reply(coord, call, buf_bytes(&coord->ordered.changes));
         return;
     }
-    if (!is_refused && (LIKELY(call->spec->route != CMD_ROUTE_COMMIT) ||
-                        phases_admit(coord, call))) {
-        call->guard = &guard;
-        call->wants_slots = false;
-        has_reply = cmd_execute(call, true);
-        call->guard = NULL;
-    }
+    if (op_is_batch(coord->op) ||
+        (!is_refused && (LIKELY(call->spec->route != CMD_ROUTE_COMMIT) ||
+                         phases_admit(coord, call))))
+        has_reply = execute_keyed(coord, call, is_refused);
     if (coord->ordered.has_appended || coord->ordered.local->is_damaged) return;
     if (!has_reply && call->is_spanning) {
         set->verdict = SET_SPANNING;
@@ -268,7 +282,10 @@ admit(struct coord *coord, const struct local_set *local, struct bytes *reply)
     request.is_urgent = set->must_cancel || op_is_branch(coord->op) ||
                         is_batch_of_phases(coord) ||
                         coord->op->spec->route == CMD_ROUTE_PEER_FLUSH;
-    if (!count_copies(coord, local)) return RSET_REFUSED;
+    /* A resend can reach another worker while its first attempt executes. */
+    if (execution_has_session(local, request.session) ||
+        !count_copies(coord, local))
+        return RSET_REFUSED;
     if (!set_scope_begin_write(coord, local)) return RSET_REFUSED;
     return rset_admit(local->log, &request, reply, &set->ticket);
 }
@@ -300,6 +317,16 @@ ship_to_standins(struct coord *coord, struct local_set *local)
     return set->shipment != NULL;
 }
 
+static bool
+needs_exclusive_use(const struct coord *coord, const struct cmd_call *call)
+{
+    return lock_order.sets == SETS_HOLD_EXCLUSIVE ||
+           call->spec->route == CMD_ROUTE_PEER_FLUSH ||
+           call->spec->route == CMD_ROUTE_PEER_MOVE ||
+           coord->ordered.standins.needed > 0 ||
+           !rset_is_steady(coord->ordered.local->log);
+}
+
 static struct outcome
 run_admitted(struct coord *coord, struct cmd_call *call,
              struct local_set *local, bool is_refused)
@@ -316,9 +343,13 @@ run_admitted(struct coord *coord, struct cmd_call *call,
     coord->ordered.local = local;
     coord->ordered.has_appended = false;
     coord->ordered.changes.used = 0;
-    sets_begin_write(coord->ordered.sets);
+    if (needs_exclusive_use(coord, call) || parallel_is_ruled_out(local)) {
+        guard_exclude(coord->ordered.sets);
+        sets_begin_write(coord->ordered.sets);
+    }
     execute(coord, call, is_refused);
-    if (local->is_damaged) local_set_check(local); /* another member runs it */
+    if (local->is_damaged && lock_order.sets != SETS_HOLD_RETURNED)
+        local_set_check(local); /* another member runs it */
     if (!coord->ordered
              .has_appended) /* a lease, a lock, or a value elsewhere */
         return outcome_wait(op, op->set.awaits_value ? HOLD_MS : RETRY_MS);
@@ -345,6 +376,7 @@ run_locked(struct coord *coord, struct cmd_call *call, bool is_refused)
     struct local_set *local = sets_find(coord->ordered.sets, op->set.id);
     struct bytes reply = {0};
 
+    if (local != NULL && local->is_damaged) local_set_check(local);
     if (local == NULL || !rset_info(local->log).holds_tenure)
         return verdict_apply(coord, op, SET_AGAIN);
     if (!waiting_has_all_slots(op, local)) {
@@ -391,7 +423,7 @@ set_write_run(struct coord *coord, struct cmd_call *call)
 {
     size_t start = call->reply->out.used;
     struct outcome outcome;
-    bool is_refused;
+    bool is_refused, is_phase;
 
     if (op_is_batch(coord->op)) {
         if (!cmd_batch_locate(call))
@@ -403,9 +435,14 @@ set_write_run(struct coord *coord, struct cmd_call *call)
     op_outbox_note_tracking(coord);
     coord->exec.quorum = quorum_of_call(coord, call);
     coord->ordered.reply_start = start;
+    /* A phase is admitted by the ledger, which no other may change meanwhile.
+     */
+    is_phase = phase_of(call) != PHASE_NONE || is_batch_of_phases(coord);
+    if (is_phase) lock_take(&coord->ordered.sets->phases);
     waiting_lock(coord);
     outcome = run_locked(coord, call, is_refused);
     sets_leave(coord->ordered.sets);
+    if (is_phase) lock_drop(&coord->ordered.sets->phases);
     call->reply->out.used = start;
     return outcome;
 }

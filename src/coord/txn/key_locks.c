@@ -220,7 +220,13 @@ set_locks_refuse_stage(struct coord *coord, struct cmd_call *call)
     const struct ledger_record *oldest = NULL;
     bool is_refused;
 
-    if (sets == NULL || sets->ledgers.prepares == 0) return false;
+    if (sets == NULL) return false;
+    /* A PREPARE that began before the leases has its entry once it unlocks. */
+    for (uint32_t i = 0; i < call->key_count; i++) {
+        store_lock(call->store, call->keys[i].slot);
+        store_unlock(call->store, call->keys[i].slot);
+    }
+    if (sets->ledgers.prepares == 0) return false;
     waiting_lock(coord);
     for (uint32_t i = 0; i < call->key_count; i++) {
         const struct store_key *key = &call->keys[i];

@@ -169,11 +169,22 @@ may_run_in_batch(void *self, const struct cmd_call *one)
     return true;
 }
 
+static bool
+screen_one(void *self, const struct cmd_call *one)
+{
+    struct sets *sets = ((struct screen *)self)->local->sets;
+    bool was_taken = execution_lock(sets);
+    bool may_run = may_run_in_batch(self, one);
+
+    execution_unlock(sets, was_taken);
+    return may_run;
+}
+
 bool
 phases_screen_batch(struct coord *coord, struct cmd_call *call)
 {
     struct screen screen = {.local = coord->ordered.local};
-    bool may_run = cmd_batch_screen(call, may_run_in_batch, &screen);
+    bool may_run = cmd_batch_screen(call, screen_one, &screen);
 
     key_set_deinit(&screen.prepared);
     return may_run;

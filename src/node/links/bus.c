@@ -99,6 +99,7 @@ lose(struct worker *worker, struct bus_link *link)
     }
     if (link->peer != NULL) {
         if (link->peer->answered == link) link->peer->answered = NULL;
+        if (link->peer->moved_link == link) link->peer->moved_link = NULL;
         if (link->peer->sets_link == link) link->peer->sets_link = NULL;
         if (link->peer->dial.link == link)
             bus_dial_later(worker, &link->peer->dial, was_good);

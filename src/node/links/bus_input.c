@@ -135,7 +135,7 @@ on_frame(void *self, struct link *base, const struct frame *frame)
         stop_frame(worker, link, frame->type);
         return;
     }
-    if (frame->type == FRAME_SETS || frame->type == FRAME_PRIMARIES) {
+    if (frame->type >= FRAME_CARRIER && frame->type <= FRAME_PRIMARIES) {
         sets_host_frame(worker, link, frame);
         return;
     }

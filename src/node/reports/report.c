@@ -9,6 +9,7 @@
 #include "node/reports/report.h"
 
 #include "base/memory.h"
+#include "base/ticks.h"
 #include "command/server/admin.h"
 #include "command/server/info.h"
 #include "coord/coord.h"
@@ -811,6 +812,9 @@ info_sets(struct report *report)
     line(report, "replica_sets", status->count);
     line(report, "replica_sets_led", status->led);
     line(report, "replica_set_elections", status->elections);
+    line(report, "replica_set_locked_usec",
+         (uint64_t)((double)status->locked_ticks / ticks_per_us));
+    line(report, "replica_set_takeovers", status->takeovers);
     line(report, "replica_set_repairs", status->repairs);
     line(report, "replica_set_backlog_bytes", status->backlog_bytes);
     line(report, "transactions_prepared", report->totals.prepares.count);

@@ -31,6 +31,7 @@ enter_sets(const struct worker *worker)
     if (node->ring == NULL || !atomic_load(&node->ring->is_active)) return NULL;
     sets_enter(node->ring->sets,
                (struct sets_time){worker->env->now_ms, worker->env->wall_ms});
+    guard_exclude(node->ring->sets);
     return node->ring->sets;
 }
 

@@ -6,7 +6,7 @@
 void
 sets_enter(struct sets *sets, struct sets_time time)
 {
-    guard_enter(sets, time);
+    guard_share(sets, time);
 }
 
 void
@@ -62,6 +62,14 @@ void
 sets_begin_write(struct sets *sets)
 {
     durable_begin(sets);
+}
+
+void
+sets_note_damage(struct local_set *local)
+{
+    local->is_damaged = true;
+    durable_save(local);
+    guard_commit(local->sets);
 }
 
 bool

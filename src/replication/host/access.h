@@ -2,13 +2,15 @@
  * access.h - a node's sets, as a command uses them.
  *
  * Call these functions between sets_enter() and sets_leave(). A local_set is
- * valid until then. A command executes in between too.
+ * valid until then. A command executes in between too (execution.h).
  */
 #ifndef REPLICATION_HOST_ACCESS_H
 #define REPLICATION_HOST_ACCESS_H
 
+#include "replication/host/execution.h"
 #include "replication/host/local_set.h"
 
+/* Call guard_exclude() before locking a slot. */
 void sets_enter(struct sets *sets, struct sets_time time);
 void sets_leave(struct sets *sets);
 
@@ -30,6 +32,9 @@ bool sets_has_slot(const struct local_set *local, uint32_t slot);
 /* Call before a write executes, so that a crash keeps its changes only with its
  * entry. */
 void sets_begin_write(struct sets *sets);
+/* A write has changed keys but can have no entry. No later command counts until
+ * local_set_check() has had the copy repaired. */
+void sets_note_damage(struct local_set *local);
 /* Return true while a commit may rest on a checkpoint that is not durable. */
 bool sets_are_saving(const struct sets *sets);
 /* Have the worker woken when a commit or a read may have completed. */

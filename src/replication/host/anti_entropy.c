@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "command/txn/branch_format.h"
+#include "replication/host/guard.h"
 #include "store/overwrite.h"
 #include "store/reclaim.h"
 
@@ -11,6 +12,7 @@ enum {
     INTERVAL_MS = 2000,   /* between two comparisons of a set */
     SET_INTERVAL_MS = 50, /* the same for each of a node's sets, if longer */
     ANSWER_MS = 5000,
+    STARVED_MS = 60 * 1000,
     STEP_SLOTS = 4096, /* in one question, and about that in one tick */
 };
 
@@ -18,6 +20,18 @@ static uint32_t
 step_end(const struct local_set *local, uint32_t first)
 {
     return (uint32_t)min_u64(first + STEP_SLOTS, local->set->slot_count);
+}
+
+/* Slow commands go first, but not for ever. */
+static bool
+may_read_digests(struct sets *sets)
+{
+    if (sets->starved_ms == 0)
+        sets->starved_ms = sets->time.now_ms + STARVED_MS;
+    if (sets->time.now_ms >= sets->starved_ms) guard_exclude(sets);
+    if (!guard_try_exclude(sets)) return false;
+    sets->starved_ms = 0;
+    return true;
 }
 
 /* Horizons are left out, because a restart may lower them. */
@@ -67,7 +81,8 @@ anti_entropy_receive(struct local_set *local, uint32_t from,
     if (is_answer && id == comparison->id) {
         comparison->digests[from] = word;
         comparison->answered |= 1U << from;
-    } else if (!is_answer && !local->is_handed_over && !local->is_damaged) {
+    } else if (!is_answer && !local->is_handed_over && !local->is_damaged &&
+               may_read_digests(local->sets)) {
         comparison->confirmed_ms = (int64_t)min_u64(word, INT64_MAX);
         (void)send_to(local, from, id, (uint32_t)first,
                       digest_from(local, (uint32_t)first));
@@ -211,7 +226,8 @@ lead(struct local_set *local, bool may_ask)
     if (!may_ask || comparison->id != 0 || local->is_damaged ||
         store_is_reclaiming(local->sets->config.store) ||
         (comparison->first == 0 &&
-         now_ms - comparison->since_ms < interval_ms(local->sets)))
+         now_ms - comparison->since_ms < interval_ms(local->sets)) ||
+        !may_read_digests(local->sets))
         return 0;
     return begin_step(local);
 }

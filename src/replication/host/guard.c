@@ -1,30 +1,116 @@
 #include "replication/host/guard.h"
 
+#include "base/ticks.h"
 #include "replication/host/durable.h"
 
-static _Thread_local enum guard_hold hold;
+void
+guard_take(struct sets *sets, enum sets_hold hold)
+{
+    lock_yield();
+    lock_take(&sets->lock);
+    lock_order.sets = (uint8_t)hold;
+    if (sets->config.workers > 1) sets->locked_ticks -= ticks_now();
+}
+
+void
+guard_drop(struct sets *sets, enum sets_hold hold)
+{
+    if (sets->config.workers > 1) {
+        sets->locked_ticks += ticks_now();
+        atomic_store_explicit(&sets->status.locked_ticks, sets->locked_ticks,
+                              memory_order_relaxed);
+    }
+    lock_order.sets = (uint8_t)hold;
+    lock_drop(&sets->lock);
+}
+
+/* A single worker has nobody to make way for. */
+void
+guard_share(struct sets *sets, struct sets_time time)
+{
+    ASSERT(lock_order.sets == SETS_HOLD_NONE);
+    for (;;) {
+        guard_take(sets, sets->config.workers > 1 ? SETS_HOLD_SHARED
+                                                  : SETS_HOLD_EXCLUSIVE);
+        if (LIKELY(!sets->is_closed)) break;
+        guard_drop(sets, SETS_HOLD_NONE);
+        lock_take(&sets->gate);
+        lock_drop(&sets->gate);
+    }
+    if (time.wall_ms != 0) sets->time.wall_ms = time.wall_ms;
+    if (time.now_ms > sets->time.now_ms) sets->time.now_ms = time.now_ms;
+}
+
+/* An open gate's lock is only ever held in passing, so it can be taken here. */
+static NOINLINE void
+await_executions(struct sets *sets, bool must)
+{
+    uint64_t left = sets->executing;
+
+    lock_take(&sets->gate);
+    sets->is_closed = true;
+    guard_drop(sets, SETS_HOLD_NONE);
+    for (; left != 0; left &= left - 1) {
+        struct set_execution *execution =
+            &sets->executions[__builtin_ctzll(left)];
+
+        if (must) {
+            lock_take(&execution->lock);
+        } else if (!lock_take_soon(&execution->lock)) {
+            execution->is_overdue = true;
+            break;
+        }
+        lock_drop(&execution->lock);
+    }
+    guard_take(sets, SETS_HOLD_SHARED);
+    sets->is_closed = false;
+    lock_drop(&sets->gate);
+}
+
+void
+guard_exclude(struct sets *sets)
+{
+    if (lock_order.sets == SETS_HOLD_EXCLUSIVE) return;
+    ASSERT(lock_order.sets == SETS_HOLD_SHARED);
+    if (sets->executing != 0) await_executions(sets, true);
+    ASSERT(sets->executing == 0);
+    lock_order.sets = SETS_HOLD_EXCLUSIVE;
+}
+
+bool
+guard_try_exclude(struct sets *sets)
+{
+    if (lock_order.sets != SETS_HOLD_SHARED)
+        return lock_order.sets == SETS_HOLD_EXCLUSIVE;
+    for (uint64_t left = sets->executing; left != 0; left &= left - 1) {
+        if (sets->executions[__builtin_ctzll(left)].is_overdue) return false;
+    }
+    if (sets->executing != 0) await_executions(sets, false);
+    if (sets->executing == 0) lock_order.sets = SETS_HOLD_EXCLUSIVE;
+    return sets->executing == 0;
+}
 
 void
 guard_enter(struct sets *sets, struct sets_time time)
 {
-    ASSERT(hold == GUARD_FREE);
-    lock_take(&sets->lock);
-    hold = GUARD_HELD;
-    sets->time.wall_ms = time.wall_ms;
-    if (time.now_ms > sets->time.now_ms) sets->time.now_ms = time.now_ms;
+    guard_share(sets, time);
+    guard_exclude(sets);
 }
 
-void
-guard_enter_to_drop(struct sets *sets)
-{
-    ASSERT(hold == GUARD_FREE);
-    lock_take(&sets->lock);
-    hold = GUARD_DROPPING;
-}
-
+/* The thread that has closed the gate may be in the middle of an event. It then
+ * does this for the commands that it waits for. */
 void
 guard_commit(struct sets *sets)
 {
+    struct local_set *local;
+
+    if (UNLIKELY(sets->is_closed)) return;
+    if (UNLIKELY(sets->has_delayed_election)) {
+        sets->has_delayed_election = false;
+        for (uint32_t at = 0; (local = sets_next_local(sets, &at));)
+            rset_elect(local->log);
+        guard_note_progress(sets);
+    }
     if (durable_commit(sets)) guard_note_progress(sets);
 }
 
@@ -32,14 +118,7 @@ void
 guard_leave(struct sets *sets)
 {
     guard_commit(sets);
-    hold = GUARD_FREE;
-    lock_drop(&sets->lock);
-}
-
-enum guard_hold
-guard_hold(void)
-{
-    return hold;
+    guard_drop(sets, SETS_HOLD_NONE);
 }
 
 void

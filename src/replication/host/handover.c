@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "bus/wire.h"
+#include "replication/host/guard.h"
 #include "replication/host/local_set.h"
 #include "replication/host/recovered.h"
 #include "replication/host/transactions.h"
@@ -332,6 +333,7 @@ supersede_predecessors(struct sets *sets, uint32_t index)
 static void
 seal(struct local_set *local)
 {
+    guard_exclude(local->sets);
     transactions_forget(local);
     if (ledger_next(&local->ledger, NULL) == NULL && local_set_may_write(local))
         rset_seal(local->log);

@@ -25,13 +25,14 @@ log_event(const struct local_set *local, const char *what)
     config->log(config->log_context, line);
 }
 
+/* A busy slot keeps its horizon until the next one, as after a restart. */
 static void
 raise_horizon(const struct local_set *local, struct stamp horizon)
 {
     struct store *store = local->sets->config.store;
 
     for (uint32_t i = 0; i < local->set->slot_count; i++) {
-        store_lock_lazily(store, local->slots[i]);
+        if (!store_visit_lazily(store, local->slots[i])) continue;
         store_set_repaired(store, local->slots[i], horizon, horizon);
         store_unlock(store, local->slots[i]);
     }
@@ -298,6 +299,7 @@ local_set_new(struct sets *sets, const struct ring_sets *table, uint32_t index,
     struct local_set *local = mem_must_zero(sizeof(*local));
     uint32_t count = 0;
 
+    guard_exclude(sets);
     local->sets = sets;
     local->set = &table->sets[index];
     local->is_heir = start.is_heir;
@@ -318,6 +320,7 @@ void
 local_set_free(struct local_set *local)
 {
     if (local == NULL) return;
+    guard_exclude(local->sets);
     durable_detach(local);
     end_log(local);
     guard_note_progress(local->sets);
@@ -390,6 +393,7 @@ local_set_check(struct local_set *local)
 
     if (!local->is_damaged && later_run == 0) return;
     if (later_run >> 63 != 0) return; /* no stamp is above it */
+    guard_exclude(local->sets);
     log_event(local,
               local->is_damaged
                   ? "a key is lost, or an entry did not apply; this copy "

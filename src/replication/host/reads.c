@@ -10,19 +10,49 @@ enum {
     UNSENT_MAX = 256 * 1024,  /* on the link; likewise */
 };
 
+/* Return false if the report is full. */
+static bool
+open_report(struct local_set *local)
+{
+    struct sets *sets = local->sets;
+    bool is_primary =
+        sets->primaries[local->slots[0]] % RING_NUMBERS == sets->self;
+
+    if (local->reads.used >= (is_primary ? SAMPLE_BYTES : REPORT_BYTES))
+        return false;
+    if (local->reads.used == 0) wire_put_u8(&local->reads, CHECK_READS);
+    if (sets->report_ms != 0) return true;
+    sets->report_ms = sets->time.now_ms + REPORT_MS;
+    guard_note_due(sets);
+    return true;
+}
+
+static void
+put_read(struct buf *out, uint32_t slot, uint64_t hash)
+{
+    wire_put_varint(out, slot);
+    wire_put_u64(out, hash);
+}
+
 void
 reads_note(struct local_set *local, uint32_t slot, uint64_t hash)
 {
-    struct sets *sets = local->sets;
-    bool is_primary = sets->primaries[slot] % RING_NUMBERS == sets->self;
+    if (open_report(local)) put_read(&local->reads, slot, hash);
+}
 
-    if (local->reads.used >= (is_primary ? SAMPLE_BYTES : REPORT_BYTES)) return;
-    if (local->reads.used == 0) wire_put_u8(&local->reads, CHECK_READS);
-    wire_put_varint(&local->reads, slot);
-    wire_put_u64(&local->reads, hash);
-    if (sets->report_ms != 0) return;
-    sets->report_ms = sets->time.now_ms + REPORT_MS;
-    guard_note_due(sets);
+void
+reads_keep(struct set_execution *execution, uint32_t slot, uint64_t hash)
+{
+    if (execution->reads.used < SAMPLE_BYTES)
+        put_read(&execution->reads, slot, hash);
+}
+
+void
+reads_collect(struct set_execution *execution)
+{
+    if (open_report(execution->local))
+        wire_put_raw(&execution->local->reads, buf_bytes(&execution->reads));
+    execution->reads.used = 0;
 }
 
 static void
@@ -64,7 +94,7 @@ reads_receive(struct local_set *local, struct bytes report)
         uint64_t slot = wire_varint(&reader), hash = wire_u64(&reader);
 
         if (reader.is_bad || slot >= store_slot_count(store)) return false;
-        store_lock(store, (uint32_t)slot);
+        if (!store_try_lock(store, (uint32_t)slot)) continue;
         if (is_primary) {
             store_note_read(store, (uint32_t)slot, hash);
             reads_note(local, (uint32_t)slot, hash);

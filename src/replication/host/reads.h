@@ -18,4 +18,8 @@ int64_t reads_report(struct sets *sets);
 /* Return false if the report is malformed. */
 WARN_UNUSED bool reads_receive(struct local_set *local, struct bytes report);
 
+/* reads_note() in two steps, for a command that executes without the lock. */
+void reads_keep(struct set_execution *execution, uint32_t slot, uint64_t hash);
+void reads_collect(struct set_execution *execution);
+
 #endif

@@ -1,6 +1,7 @@
 #include "replication/host/scrub.h"
 
 #include "replication/host/durable.h"
+#include "replication/host/guard.h"
 #include "store/overwrite.h"
 #include "store/tier.h"
 
@@ -72,6 +73,7 @@ drop_unreadable(struct sets *sets, struct store_key key)
     struct record record;
 
     if (local == NULL || !may_drop_unreadable(local)) return;
+    guard_exclude(sets);
     store_lock(store, key.slot);
     if (!overwrite_export(store, key.slot, key.hash, &record) &&
         store_head_of(store, key.slot, key.hash, 0, &record)) {
@@ -94,8 +96,7 @@ scrub_slots(struct sets *sets)
         uint32_t slot = sets->scrub_slot++ % count;
         struct local_set *local = repairable(sets, slot);
 
-        if (local == NULL) continue;
-        store_lock(store, slot);
+        if (local == NULL || !store_visit_slot(store, slot)) continue;
         if (store_scrub_slot(store, slot, &bytes))
             note_damage(local, slot, "corrupt");
         store_unlock(store, slot);

@@ -1,6 +1,6 @@
 /*
  * The events of a node's sets. Any worker may receive a frame or append an
- * entry. One worker sends, so each peer gets the entries over one link.
+ * entry. Each peer gets the entries over one link (carrier.h).
  */
 #include "replication/host/sets.h"
 
@@ -8,6 +8,7 @@
 #include "bus/wire.h"
 #include "replication/host/anti_entropy.h"
 #include "replication/host/calm.h"
+#include "replication/host/carrier.h"
 #include "replication/host/directory.h"
 #include "replication/host/durable.h"
 #include "replication/host/forks/forks.h"
@@ -29,6 +30,7 @@ enum {
     FRAME_BYTES = 128 * 1024,
     UNSENT_MAX = 2 << 20, /* on a link, before it gets another frame */
     POLL_MS = 1,
+    WATCH_MS = 3,   /* a waiting worker checks whether a channel is held up */
     MUTE_MS = 2000, /* for a checkpoint, before the others stop waiting */
 };
 
@@ -37,7 +39,8 @@ send_frame(void *context, uint16_t node, struct bytes frame)
 {
     const struct sets_links *links = &((struct sets *)context)->config.links;
 
-    links->send(links->context, node, FRAME_SETS, frame);
+    links->send(links->context, directory_peer(context, node)->link, node,
+                FRAME_SETS, frame);
 }
 
 static bool
@@ -45,6 +48,8 @@ receive_message(void *context, uint16_t node, struct bytes message)
 {
     struct sets *sets = context;
 
+    guard_exclude(sets);
+    carrier_recall(sets, directory_peer(sets, node));
     if (lean_message_is_one(message))
         return lean_exchange_receive(sets->lean, node, message);
     sets->is_calm = false;
@@ -58,6 +63,8 @@ sets_new(const struct sets_config *config)
     uint32_t slot_count = store_slot_count(config->store);
 
     sets->config = *config;
+    sets->executions =
+        mem_must_zero(config->workers * sizeof(*sets->executions));
     sets->time.wall_ms = config->wall_ms;
     sets->stamp.bits = max_u64(config->ceiling.bits, config->last_run);
     sets->deadline_ms = INT64_MAX;
@@ -90,7 +97,9 @@ sets_free(struct sets *sets)
     store_set_order(sets->config.store, NULL);
     durable_close(sets);
     mem_free(sets->durable_memory);
+    guard_enter(sets, sets->time);
     handover_end(sets);
+    guard_leave(sets);
     sets_handoff_deinit(sets);
     rset_table_free(sets->table);
     for (uint32_t i = 0; i < sets->peer_count; i++)
@@ -100,6 +109,10 @@ sets_free(struct sets *sets)
     buf_deinit(&sets->changes);
     buf_deinit(&sets->announcement);
     buf_deinit(&sets->dropped);
+    buf_deinit(&sets->drop_entry.items);
+    for (uint32_t i = 0; i < sets->config.workers; i++)
+        buf_deinit(&sets->executions[i].reads);
+    mem_free(sets->executions);
     lean_free(sets->lean);
     summary_free(sets->summary);
     mem_free(sets->ledgers.locks);
@@ -169,7 +182,7 @@ sets_reachable(struct sets *sets, uint32_t node, bool is_reachable,
 {
     struct sets_peer *peer;
 
-    guard_enter(sets, time);
+    guard_share(sets, time);
     peer = directory_peer(sets, node);
     if (peer->is_reachable != is_reachable) {
         if (is_reachable && directory_is_isolated(sets))
@@ -177,6 +190,7 @@ sets_reachable(struct sets *sets, uint32_t node, bool is_reachable,
         peer->is_reachable = is_reachable;
         sets->has_heard = true;
         if (!is_reachable) sets->status.disturbed_ms = time.now_ms;
+        if (peer->link.is_moved) carrier_recall(sets, peer);
         directory_pass_on(sets, peer);
         refresh_all(sets);
     }
@@ -189,7 +203,7 @@ sets_note_hindered(struct sets *sets, uint32_t node, bool is_hindered,
 {
     struct sets_peer *peer;
 
-    guard_enter(sets, time);
+    guard_share(sets, time);
     peer = directory_peer(sets, node);
     if (peer->is_hindered != is_hindered) {
         peer->is_hindered = is_hindered;
@@ -202,7 +216,7 @@ void
 sets_allow_leading(struct sets *sets, bool may_lead, bool is_at_home,
                    struct sets_time time)
 {
-    guard_enter(sets, time);
+    guard_share(sets, time);
     if (sets->may_lead != may_lead || sets->is_at_home != is_at_home) {
         sets->is_at_home = is_at_home;
         sets->may_lead = may_lead;
@@ -212,15 +226,16 @@ sets_allow_leading(struct sets *sets, bool may_lead, bool is_at_home,
 }
 
 bool
-sets_receive(struct sets *sets, uint32_t node, const struct frame *frame,
-             struct sets_time time)
+sets_receive(struct sets *sets, uint32_t worker, uint32_t node,
+             const struct frame *frame, struct sets_time time)
 {
     bool is_ok;
 
-    guard_enter(sets, time);
+    guard_share(sets, time);
     if (frame->type == FRAME_PRIMARIES) {
         is_ok = directory_receive(sets, node, frame->payload);
     } else {
+        carrier_note_frame(directory_peer(sets, node), worker);
         sets->has_bad_piece = false;
         is_ok = rset_table_receive(sets->table, (uint16_t)node,
                                    frame->payload) == ERR_OK &&
@@ -233,6 +248,18 @@ sets_receive(struct sets *sets, uint32_t node, const struct frame *frame,
     return is_ok;
 }
 
+bool
+sets_move_channel(struct sets *sets, uint32_t worker, uint32_t node,
+                  struct sets_time time)
+{
+    bool has_moved;
+
+    guard_share(sets, time);
+    has_moved = carrier_accept(sets, directory_peer(sets, node), worker);
+    guard_leave(sets);
+    return has_moved;
+}
+
 /* ---- Turns ---- */
 
 static void
@@ -242,24 +269,33 @@ call_again(struct sets *sets, int64_t at_ms)
 }
 
 static void
-serve_peer(struct sets *sets, struct sets_peer *peer)
+wake_carrier(struct sets *sets, const struct sets_peer *peer)
+{
+    uint64_t bit = UINT64_C(1) << peer->link.worker;
+
+    if ((sets->due_carriers & bit) ||
+        (sets->is_calm && peer->told == sets->announced &&
+         peer->move != CARRIER_ANSWERED &&
+         !rset_table_has_output(sets->table, peer->node)))
+        return;
+    sets->due_carriers |= bit;
+    sets->workers_to_wake |= bit;
+}
+
+static void
+serve_peer(struct sets *sets, struct sets_peer *peer, uint32_t worker)
 {
     const struct sets_links *links = &sets->config.links;
-    bool is_new = false;
-    size_t unsent = links->unsent(links->context, peer->node, &is_new);
+    size_t unsent = carrier_open(sets, peer, worker);
 
     if (unsent == SIZE_MAX) return;
-    if (is_new) {
-        peer->told = 0;
-        rset_table_link_reset(sets->table, peer->node);
-    }
     if (durable_is_saving(sets)) {
         if (sets->is_mute) directory_tell(sets, peer);
         return;
     }
     if (!sets->is_calm) call_again(sets, repairs_serve(sets, peer, unsent));
     while (unsent < UNSENT_MAX && rset_table_flush(sets->table, peer->node))
-        unsent = links->unsent(links->context, peer->node, &is_new);
+        unsent = links->unsent(links->context, peer->link, peer->node);
     if (unsent >= UNSENT_MAX) call_again(sets, sets->time.now_ms + POLL_MS);
     directory_tell(sets, peer);
 }
@@ -299,13 +335,12 @@ sets_are_due(const struct sets *sets)
            durable_is_due(sets);
 }
 
-bool
-sets_turn(struct sets *sets, struct sets_time time)
+/* Return true if a slot's set or primary has changed. */
+static bool
+advance(struct sets *sets)
 {
     bool has_changed;
 
-    if (!sets_are_due(sets) && time.now_ms < sets->deadline_ms) return false;
-    guard_enter(sets, time);
     follow_log(sets);
     calm_review(sets);
     directory_read(sets);
@@ -316,22 +351,60 @@ sets_turn(struct sets *sets, struct sets_time time)
     guard_commit(sets);
     has_changed = !sets->is_calm && directory_publish(sets);
     if (!sets->is_calm) calm_begin(sets);
+    sets->was_calm = sets->is_calm;
     sets_lag_sample(sets);
     atomic_store_explicit(&sets->is_due, false, memory_order_relaxed);
+    return has_changed;
+}
+
+static bool
+is_watching(const struct sets *sets, uint32_t worker)
+{
+    return sets->config.workers > 1 && (sets->waiting_workers >> worker & 1);
+}
+
+/* Only news wakes the carriers, or two of them would wake each other for ever.
+ * Worker 0 keeps the deadline. */
+bool
+sets_turn(struct sets *sets, uint32_t worker, struct sets_time time)
+{
+    uint64_t bit = UINT64_C(1) << worker;
+    bool has_news = sets_are_due(sets) || time.now_ms >= sets->deadline_ms;
+    bool has_changed;
+    int64_t deadline_ms;
+
+    if (!has_news && !(sets->due_carriers & bit) && !is_watching(sets, worker))
+        return false;
+    guard_share(sets, time);
+    deadline_ms = sets->deadline_ms;
+    has_news |= sets_are_due(sets);
+    has_changed = has_news && advance(sets);
+    if (sets->due_carriers & bit) sets->due_carriers &= ~bit;
     for (uint32_t i = 0; i < sets->peer_count; i++) {
-        if (sets->peers[i].is_reachable) serve_peer(sets, &sets->peers[i]);
+        struct sets_peer *peer = &sets->peers[i];
+
+        if (!peer->is_reachable) continue;
+        serve_peer(sets, peer, worker);
+        if (has_news && peer->link.worker != worker) wake_carrier(sets, peer);
     }
     /* Each set refuses writes by itself when its uncommitted entries fill it.
      */
     (void)rset_table_trim(sets->table);
+    if (worker != 0 && sets->deadline_ms < deadline_ms)
+        sets->workers_to_wake |= 1;
     guard_leave(sets);
     return has_changed;
 }
 
 int64_t
-sets_deadline_ms(const struct sets *sets)
+sets_deadline_ms(const struct sets *sets, uint32_t worker, int64_t now_ms)
 {
-    return sets_are_due(sets) ? 0 : atomic_load(&sets->deadline_ms);
+    int64_t at_ms = worker == 0 ? atomic_load(&sets->deadline_ms) : INT64_MAX;
+
+    if (sets_are_due(sets)) return 0;
+    return is_watching(sets, worker) && now_ms + WATCH_MS < at_ms
+               ? now_ms + WATCH_MS
+               : at_ms;
 }
 
 /* A cancelled join need not wait until the node has been filled. */
@@ -405,7 +478,7 @@ sets_tick(struct sets *sets, const struct ring_map *map, uint64_t repair_rate,
 {
     struct local_set *local;
 
-    guard_enter(sets, time);
+    guard_share(sets, time);
     for (uint32_t at = 0; repair_rate != sets->repair_rate &&
                           (local = sets_next_local(sets, &at));)
         memset(local->resume_us, 0, sizeof(local->resume_us));
@@ -427,7 +500,7 @@ void
 sets_set_limits(struct sets *sets, const struct sets_limits *limits,
                 struct sets_time time)
 {
-    guard_enter(sets, time);
+    guard_share(sets, time);
     sets->has_heard |= limits->is_sloppy != sets->sloppy.limits.is_sloppy;
     sets->sloppy.limits = *limits;
     sets->status.may_have_forks = limits->may_have_forks;

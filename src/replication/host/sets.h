@@ -1,9 +1,8 @@
 /*
  * sets.h - one node's replica sets, on its store.
  *
- * One lock guards all of them. It is held while a command executes, so an entry
- * has exactly the changes between two positions. Take it before any slot's
- * lock. The functions here take it themselves; access.h is for commands.
+ * One lock guards all of them; base/lock_order.h has its place. The functions
+ * here take it themselves. access.h is for commands.
  */
 #ifndef REPLICATION_HOST_SETS_H
 #define REPLICATION_HOST_SETS_H
@@ -16,18 +15,30 @@
 struct ring_view;
 struct sets;
 
-/* Called with the lock held, and only from sets_turn(). */
+/* The link that carries a peer's channel; see carrier.h. */
+struct sets_link {
+    uint8_t worker;
+    bool is_moved; /* otherwise it is the home link */
+};
+
+/* Called with the lock held, from sets_turn() of the worker that has the link.
+ */
 struct sets_links {
-    /* Return the unsent bytes on the link to a reachable node, or SIZE_MAX if
-     * there is none. Sets *is_new if it is not the link that was last used. */
-    size_t (*unsent)(void *context, uint16_t node, bool *is_new);
-    void (*send)(void *context, uint16_t node, uint8_t type,
-                 struct bytes payload);
+    /* Make worker 0's data link the home link. Return true if it was another.
+     */
+    bool (*renew_home)(void *context, uint16_t node);
+    /* Move the channel to the worker's data link. Return false without one. */
+    bool (*choose)(void *context, uint32_t worker, uint16_t node);
+    /* Return the link's unsent bytes, or SIZE_MAX if it is lost. */
+    size_t (*unsent)(void *context, struct sets_link link, uint16_t node);
+    void (*send)(void *context, struct sets_link link, uint16_t node,
+                 uint8_t type, struct bytes payload);
     void *context;
 };
 
 struct sets_config {
     struct store *store;
+    uint32_t workers;
     const struct ring_view *view; /* for prefixes with fewer copies */
     struct sets_links links;
     /* Any thread, with the lock held. */
@@ -79,16 +90,20 @@ void sets_note_hindered(struct sets *sets, uint32_t node, bool is_hindered,
 void sets_allow_leading(struct sets *sets, bool may_lead, bool is_at_home,
                         struct sets_time time);
 /* Handle SETS or PRIMARIES. Return false if the link must be reset. */
-WARN_UNUSED bool sets_receive(struct sets *sets, uint32_t node,
+WARN_UNUSED bool sets_receive(struct sets *sets, uint32_t worker, uint32_t node,
                               const struct frame *frame, struct sets_time time);
+/* Handle CARRIER. Return true if the channel moves to the frame's link. */
+bool sets_move_channel(struct sets *sets, uint32_t worker, uint32_t node,
+                       struct sets_time time);
 
 /* Return true if sets_turn() has something to do. Needs no lock. */
 bool sets_are_due(const struct sets *sets);
-/* Advance handovers and repairs, and send. Always call it from the same thread.
+/* Advance handovers and repairs, and send. Every worker calls it.
  * Return true if a slot's set or primary has changed. */
-bool sets_turn(struct sets *sets, struct sets_time time);
+bool sets_turn(struct sets *sets, uint32_t worker, struct sets_time time);
 /* The monotonic time at which sets_turn() is due at the latest. */
-int64_t sets_deadline_ms(const struct sets *sets);
+int64_t sets_deadline_ms(const struct sets *sets, uint32_t worker,
+                         int64_t now_ms);
 /* Housekeeping, about every 100 ms. `map` says which copies are wanted.
  * `repair_rate` limits the bytes per second that one node receives; 0: no
  * limit. */
@@ -164,7 +179,9 @@ struct sets_status {
     _Atomic uint64_t provisional_writes, hints_sent;
     _Atomic uint64_t hint_count, hint_bytes, hints_taken, hints_delivered;
     _Atomic uint64_t elections, repairs, backlog_bytes;
-    _Atomic uint64_t damaged; /* copies that were found damaged */
+    _Atomic uint64_t locked_ticks; /* counted only with several workers */
+    _Atomic uint64_t takeovers;    /* of channels from busy workers */
+    _Atomic uint64_t damaged;      /* copies that were found damaged */
     /* Entries that did not apply, and copies that anti-entropy found wrong. */
     _Atomic uint64_t diverged;
     _Atomic uint64_t rounds;       /* of anti-entropy */

@@ -144,6 +144,12 @@ struct sets_peer {
     uint64_t told;           /* the last announcement sent to it */
     uint64_t heard;          /* its last announcement */
     struct buf announcement; /* the sets of that one */
+
+    /* carrier.c */
+    struct sets_link link;
+    uint8_t receiver; /* the worker that took its last frame */
+    enum { CARRIER_SETTLED, CARRIER_MOVED, CARRIER_ANSWERED } move;
+    int64_t moved_ms, home_until_ms;
 };
 
 /* A key that the store has dropped by itself. */
@@ -186,8 +192,24 @@ struct sloppy {
     uint32_t fold_slot; /* see forks_fold_tombstones() */
 };
 
+/* A worker's command; see execution.h. */
+struct set_execution {
+    struct lock lock;
+    bool is_overdue; /* background work has given up waiting for it */
+    struct local_set *local;
+    const struct rset_request *request; /* borrowed; NULL for a read */
+    int64_t seen_ms;
+    struct buf reads; /* only its worker uses it; see reads.h */
+};
+
 struct sets {
     struct lock lock;
+    bool is_closed;            /* a thread with the gate waits for commands */
+    bool has_delayed_election; /* see rset_end_write() */
+    uint64_t executing;        /* a bitmap of workers */
+    uint64_t locked_ticks;
+    struct lock gate, phases;         /* see base/lock_order.h */
+    struct set_execution *executions; /* owned; by worker */
     struct sets_config config;
     uint32_t self;
     struct store_order order;
@@ -212,6 +234,7 @@ struct sets {
     _Atomic enum rset_disk disk, needed_disk; /* see storage.h */
     bool has_bad_piece;
     bool is_calm;       /* see calm.h */
+    bool was_calm;      /* at the end of the last turn */
     bool is_mute;       /* it has long been waiting for its disk */
     bool has_saved_run; /* see sets_config */
     struct buf stopped; /* until the first table has been followed */
@@ -233,6 +256,7 @@ struct sets {
     uint64_t entries_sent, entries_applied;
 
     uint64_t last_question; /* anti_entropy.c */
+    int64_t starved_ms;     /* likewise; 0: no comparison waits */
     int64_t report_ms;      /* reads.c; 0: no report waits */
 
     /* transactions.c */
@@ -246,12 +270,18 @@ struct sets {
     /* upkeep.c */
     struct buf dropped; /* struct dropped_key */
     struct buf traces;  /* tombstones for some of those */
+    struct {
+        struct local_set *local; /* NULL: there is none */
+        uint64_t counts[DROP_PURGED + 1];
+        struct buf items;
+    } drop_entry; /* that has yet to be appended */
     uint32_t stray_slot;
     int64_t horizon_ms, release_ms;
 
     _Atomic bool is_due;
     _Atomic int64_t deadline_ms;
     _Atomic uint64_t waiting_workers, workers_to_wake;
+    _Atomic uint64_t due_carriers; /* workers that have something to send */
     struct sets_status status;
 };
 

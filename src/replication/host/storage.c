@@ -126,7 +126,8 @@ sets_hold_log(struct sets *sets, uint64_t below_id, struct sets_time time)
 {
     uint64_t id;
 
-    guard_enter(sets, time);
+    guard_share(sets, time);
+    if (below_id == 0) guard_exclude(sets);
     if (sets->durable == NULL) return true;
     durable_serve(sets, below_id);
     hint_log_serve(sets, below_id);

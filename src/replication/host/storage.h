@@ -40,6 +40,7 @@ void sets_note_lost_values(struct sets *sets, struct sets_time time);
  * No step is open until sets_release_log(), so the caller can rewrite missed
  * frames and delete segments. Return false if a set still has an unwritten
  * record, or needs a segment below `below_id`. The lock is held in either case.
+ * Only with a `below_id` of 0 may the caller lock slots.
  */
 bool sets_hold_log(struct sets *sets, uint64_t below_id, struct sets_time time);
 void sets_release_log(struct sets *sets);

@@ -2,7 +2,7 @@
 
 #include "bus/wire.h"
 #include "replication/host/durable.h"
-#include "replication/host/guard.h"
+#include "replication/host/execution.h"
 #include "replication/host/local_set.h"
 #include "replication/host/reads.h"
 #include "replication/host/transactions.h"
@@ -33,8 +33,12 @@ local_of_slot(const struct sets *sets, uint32_t slot)
 static bool
 begin_dropping(void *context)
 {
-    if (guard_hold() != GUARD_FREE) return false;
-    guard_enter_to_drop(context);
+    struct sets *sets = context;
+
+    if (lock_order.sets != SETS_HOLD_NONE) return false;
+    guard_share(sets, (struct sets_time){0});
+    if (sets->sloppy.keys.unclean_count > 0) guard_exclude(sets); /* traces */
+    lock_order.is_dropping = true;
     return true;
 }
 
@@ -49,7 +53,7 @@ static bool
 may_drop(void *context, uint32_t slot)
 {
     const struct local_set *local =
-        guard_hold() == GUARD_DROPPING ? local_of_slot(context, slot) : NULL;
+        lock_order.is_dropping ? local_of_slot(context, slot) : NULL;
 
     return local != NULL && may_change_keys(local) &&
            local->sets->ledgers.locks[slot] == 0;
@@ -85,69 +89,110 @@ note_dropped(void *context, uint32_t slot, uint64_t hash, enum store_drop why)
     buf_must_add(&sets->dropped, &key, sizeof(key));
 }
 
-/* Log the first keys that are in one set, and return their number. A slot's
- * stamps follow its keys, because dropping a key can raise them. */
-static size_t
-log_dropped(struct sets *sets, const struct dropped_key *keys, size_t count)
+static void
+append_drops(struct sets *sets)
 {
-    struct local_set *local = local_of_slot(sets, keys[0].slot);
-    struct store *store = sets->config.store;
-    uint64_t drops[DROP_PURGED + 1] = {0};
-    size_t end = 0;
+    struct local_set *local = sets->drop_entry.local;
 
-    for (; end < count && local_of_slot(sets, keys[end].slot) == local; end++)
-        drops[keys[end].why]++;
+    if (local == NULL) return;
     sets->changes.used = 0;
     wire_put_u8(&sets->changes, LOCAL_SET_DROPS);
-    wire_put_varint(&sets->changes, drops[DROP_EXPIRED]);
-    wire_put_varint(&sets->changes, drops[DROP_EVICTED]);
-    for (size_t i = 0; i < end; i++) {
-        uint32_t slot = keys[i].slot;
-        bool is_written;
-
-        store_lock(store, slot);
-        overwrite_log_remains(store, slot, keys[i].hash);
-        is_written = changes_put_key(&sets->changes, store, slot, keys[i].hash);
-        if (i + 1 == end || keys[i + 1].slot != slot)
-            changes_put_stamps(&sets->changes, store, slot);
-        store_unlock(store, slot);
-        local->is_damaged |= !is_written;
-    }
+    wire_put_varint(&sets->changes, sets->drop_entry.counts[DROP_EXPIRED]);
+    wire_put_varint(&sets->changes, sets->drop_entry.counts[DROP_EVICTED]);
+    wire_put_raw(&sets->changes, buf_bytes(&sets->drop_entry.items));
     if (rset_info(local->log).holds_tenure)
         (void)local_set_append(local, NULL, bytes_of(NULL, 0),
                                buf_bytes(&sets->changes));
-    return end;
+    sets->drop_entry.local = NULL;
+    sets->drop_entry.items.used = 0;
+    memset(sets->drop_entry.counts, 0, sizeof(sets->drop_entry.counts));
+}
+
+/* A slot's stamps follow its keys, because dropping a key can raise them. */
+static void
+encode_drops(struct sets *sets, bool is_locked)
+{
+    const struct dropped_key *keys = (const void *)sets->dropped.data;
+    size_t count = sets->dropped.used / sizeof(*keys);
+    struct buf *items = &sets->drop_entry.items;
+    struct store *store = sets->config.store;
+
+    for (size_t i = 0; i < count; i++) {
+        uint32_t slot = keys[i].slot;
+        struct local_set *local = local_of_slot(sets, slot);
+
+        if (local != sets->drop_entry.local) append_drops(sets);
+        sets->drop_entry.local = local;
+        sets->drop_entry.counts[keys[i].why]++;
+        if (!is_locked) store_lock(store, slot);
+        overwrite_log_remains(store, slot, keys[i].hash);
+        local->is_damaged |= !changes_put_key(items, store, slot, keys[i].hash);
+        if (i + 1 == count || keys[i + 1].slot != slot)
+            changes_put_stamps(items, store, slot);
+        if (!is_locked) store_unlock(store, slot);
+    }
+    sets->dropped.used = 0;
+}
+
+/* A command may take the slot next. Its entry must follow that of the drops. */
+static void
+note_visited(void *context)
+{
+    if (lock_order.sets == SETS_HOLD_SHARED) encode_drops(context, true);
+}
+
+static bool
+exclude(void *context, bool must)
+{
+    if (lock_order.sets == SETS_HOLD_SHARED) append_drops(context);
+    if (must) guard_exclude(context);
+    return guard_try_exclude(context);
 }
 
 static void
 end_dropping(void *context)
 {
     struct sets *sets = context;
-    const struct dropped_key *keys = (const void *)sets->dropped.data;
-    size_t count = sets->dropped.used / sizeof(*keys);
 
     if (sets->traces.used > 0)
         traces_store(sets->config.store, &sets->traces, sets->time.wall_ms);
-    for (size_t done = 0; done < count;)
-        done += log_dropped(sets, keys + done, count - done);
-    sets->dropped.used = 0;
+    encode_drops(sets, false);
+    append_drops(sets);
+    lock_order.is_dropping = false;
     guard_leave(sets);
 }
+
+/* ---- Commands ---- */
 
 static void
 note_read(void *context, uint32_t slot, uint64_t hash)
 {
     struct sets *sets = context;
-    struct local_set *local =
-        guard_hold() == GUARD_HELD ? local_of_slot(sets, slot) : NULL;
+    struct local_set *local;
 
-    if (local != NULL) reads_note(local, slot, hash);
+    if (lock_order.sets == SETS_HOLD_EXECUTING) {
+        reads_keep(&sets->executions[lock_order.worker], slot, hash);
+    } else if (lock_order.sets != SETS_HOLD_NONE && !lock_order.is_dropping &&
+               (local = local_of_slot(sets, slot)) != NULL) {
+        reads_note(local, slot, hash);
+    }
+}
+
+/* Steps cannot interleave, so the write keeps the lock from here on. */
+static void
+begin_logging(void *context)
+{
+    (void)execution_lock(context);
+    durable_begin(context);
 }
 
 void
 sets_upkeep_attach(struct sets *sets)
 {
     sets->order = (struct store_order){.begin = begin_dropping,
+                                       .exclude = exclude,
+                                       .visited = note_visited,
+                                       .logging = begin_logging,
                                        .may_drop = may_drop,
                                        .dropped = note_dropped,
                                        .end = end_dropping,
@@ -230,11 +275,11 @@ drop_strays(struct sets *sets)
         uint32_t slot = sets->stray_slot++;
 
         if (local_of_slot(sets, slot) != NULL) continue;
-        if (!delivery_is_clean(&sets->sloppy.keys, slot)) {
+        if (!delivery_is_clean(&sets->sloppy.keys, slot) ||
+            !store_visit_slot(store, slot)) {
             sets->stray_slot = slot;
             break;
         }
-        store_lock(store, slot);
         dropped += store_slot_entries(store, slot);
         store_forget_slot(store, slot);
         store_unlock(store, slot);
@@ -261,5 +306,7 @@ sets_upkeep_tick(struct sets *sets)
     if (now_ms >= sets->horizon_ms) sets->horizon_ms = now_ms + HORIZON_MS;
     drop_strays(sets);
     if (sets->changes.room > BUFFER_KEPT) buf_deinit(&sets->changes);
+    if (sets->drop_entry.items.room > BUFFER_KEPT)
+        buf_deinit(&sets->drop_entry.items);
     if (sets->dropped.room > BUFFER_KEPT) buf_deinit(&sets->dropped);
 }

@@ -112,7 +112,7 @@ bool
 rset_poll_read(struct rset *set, struct rset_read *read,
                struct rset_ticket *ticket)
 {
-    if (!set_status_is_whole(set->own)) return false;
+    if (!set_status_is_whole(set->own) || set_is_deposed(set)) return false;
     if (!read->is_confirmed) confirm(set, read);
     if (!read->is_confirmed) {
         ask(set, read);

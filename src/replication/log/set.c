@@ -21,6 +21,8 @@ check_invariants(const struct rset *set)
     ASSERT(set->base.index + set->backlog.count == own->position.index);
     ASSERT(!own->is_repairing || (set->backlog.count == 0 && own->commit == 0));
     ASSERT(!own->is_forked || (own->is_repairing && !own->is_damaged));
+    ASSERT(set->executing == 0 ||
+           (own->role == SET_PRIMARY && set->sessions.seal.index == 0));
     if (set->is_receiving) {
         ASSERT(!own->is_forked && !own->is_withholding);
         ASSERT(own->is_repairing && own->role == SET_FOLLOWER);
@@ -39,12 +41,34 @@ report_change(const struct rset *set)
     set_peers_changed(set);
 }
 
+bool
+rset_is_steady(const struct rset *set)
+{
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_owner *owner = &set->owners[i];
+
+        if (owner->status.promise > set->own->promise ||
+            (owner->is_reachable && owner->status.wants_to_lead > set->rank))
+            return false;
+    }
+    return set->own->role == SET_PRIMARY && !set->own->is_stopping;
+}
+
+/* An executing write cannot be undone, so it must get its entry. To the other
+ * owners, the delay looks like that of a message. */
+static void
+elect(struct rset *set)
+{
+    set->has_delayed_election = set->executing > 0 && !rset_is_steady(set);
+    if (!set->has_delayed_election) set_election_advance(set);
+}
+
 /* The rules depend only on the state, not on the event that changed it. */
 static void
 advance(struct rset *set)
 {
     set_follow_recover(set);
-    set_election_advance(set);
+    elect(set);
     set->is_stalled = false;
     set->spared = 0;
     set->needed_disk = RSET_DISK_FREE;
@@ -80,6 +104,7 @@ void
 rset_free(struct rset *set)
 {
     if (set == NULL) return;
+    ASSERT(set->executing == 0);
     set_sessions_clear(&set->sessions);
     byte_queue_clear(&set->backlog);
     buf_deinit(&set->header);
@@ -272,7 +297,7 @@ rset_receive(struct rset *set, uint32_t from, struct bytes bytes)
     if (!set_message_read(bytes, set->options.owners, &message))
         return ERR_SYNTAX;
     if (set_peers_hear(set, from, &message)) {
-        set_election_advance(set);
+        elect(set);
         if (set_follow_is_primary(set, from)) {
             error = set_follow_receive(set, from, &message);
         } else if (message.kind == SET_BODY_PIECE &&
@@ -357,7 +382,8 @@ static bool
 takes_requests(const struct rset *set)
 {
     return set->own->role == SET_PRIMARY && set->own->leader == SET_PRIMARY &&
-           !set->is_stalled && !set_election_is_yielding(set) &&
+           !set->is_stalled && !set_is_deposed(set) &&
+           !set_election_is_yielding(set) &&
            set->backlog.bytes <= set->options.backlog_max;
 }
 
@@ -375,6 +401,26 @@ rset_admit(const struct rset *set, const struct rset_request *request,
     ticket->repairs = set->repairs;
     return set_sessions_admit(&set->sessions, request, set->options.replies_max,
                               reply, &ticket->index);
+}
+
+void
+rset_begin_write(struct rset *set)
+{
+    ASSERT(rset_is_steady(set));
+    set->executing++;
+}
+
+bool
+rset_end_write(struct rset *set)
+{
+    ASSERT(set->executing > 0);
+    return --set->executing == 0 && set->has_delayed_election;
+}
+
+void
+rset_elect(struct rset *set)
+{
+    if (set->has_delayed_election) advance(set);
 }
 
 static struct rset_ticket

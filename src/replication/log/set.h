@@ -207,11 +207,19 @@ enum { RSET_REPLY_PARTIAL = 1 };
 /* Return true at a primary that has capacity for another entry, and no seal. */
 bool rset_may_append(const struct rset *set);
 /* `reply` is valid until the set next changes. Between RSET_EXECUTE and its
- * rset_append(), the only calls that may change the set are other sessions'
- * rset_append(). So workers can execute at the same time. */
+ * rset_append(), only other sessions may append or be admitted. Any further
+ * event needs rset_begin_write(). */
 enum rset_admission rset_admit(const struct rset *set,
                                const struct rset_request *request,
                                struct bytes *reply, struct rset_ticket *ticket);
+/* Return true at a primary that has no reason to give up its role. */
+bool rset_is_steady(const struct rset *set);
+/* Between these calls, a steady primary keeps its role through all events. The
+ * host must not seal, damage or free the set. If the second returns true, call
+ * rset_elect() after the write's rset_append(). */
+void rset_begin_write(struct rset *set);
+WARN_UNUSED bool rset_end_write(struct rset *set);
+void rset_elect(struct rset *set);
 /* Log a write that the host has executed, even if it changed nothing. `request`
  * is NULL for the primary's own writes, such as evictions. An empty reply
  * cancels the request: neither it nor any that must follow it will run. `notes`

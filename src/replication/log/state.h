@@ -55,6 +55,9 @@ struct rset {
     uint32_t spared; /* followers that get no entries */
     enum rset_disk needed_disk;
 
+    uint32_t executing; /* writes; see rset_begin_write() */
+    bool has_delayed_election;
+
     bool has_provisional; /* see rset_withhold() */
     bool is_stalled;      /* a primary that has no commit quorum to send to */
 
@@ -72,6 +75,17 @@ static inline bool
 set_is_removed(const struct rset *set, uint32_t owner)
 {
     return set->removed >> owner & 1;
+}
+
+/* Return true if a primary keeps its role only for the writes that execute. */
+static inline bool
+set_is_deposed(const struct rset *set)
+{
+    for (uint32_t i = 0; set->has_delayed_election && i < set->options.owners;
+         i++) {
+        if (set->owners[i].status.promise > set->own->promise) return true;
+    }
+    return false;
 }
 
 /* Baseline x86-64 has no popcount instruction, and a mask has only 8 bits. */

@@ -309,6 +309,15 @@ fill_channel(struct rset_table *table, struct peer *peer, uint16_t node)
 }
 
 bool
+rset_table_has_output(struct rset_table *table, uint16_t node)
+{
+    struct peer *peer = peer_of(table, node);
+
+    if (channel_unsent(&peer->channel) == 0) fill_channel(table, peer, node);
+    return channel_unsent(&peer->channel) > 0;
+}
+
+bool
 rset_table_flush(struct rset_table *table, uint16_t node)
 {
     struct peer *peer = peer_of(table, node);
@@ -327,6 +336,16 @@ rset_table_unsent(const struct rset_table *table, uint16_t node)
 {
     if (node >= table->peer_count || table->peers[node] == NULL) return 0;
     return channel_unsent(&table->peers[node]->channel);
+}
+
+size_t
+rset_table_in_transit(const struct rset_table *table, uint16_t node)
+{
+    const struct channel *channel;
+
+    if (node >= table->peer_count || table->peers[node] == NULL) return 0;
+    channel = &table->peers[node]->channel;
+    return channel_unsent(channel) + channel->in.bytes.used - channel->in.taken;
 }
 
 /* Lower one limit for all sets until their sum fits. */

@@ -52,11 +52,15 @@ WARN_UNUSED int rset_table_receive(struct rset_table *table, uint16_t node,
 /* Add a message of the host to the stream. */
 void rset_table_send(struct rset_table *table, uint16_t node,
                      struct bytes message);
+/* Return true if rset_table_flush() has something to send. */
+bool rset_table_has_output(struct rset_table *table, uint16_t node);
 /* Send at most one frame to `node`. Returns false if nothing was due. */
 bool rset_table_flush(struct rset_table *table, uint16_t node);
 
 /* The bytes that wait for `node`. The host paces repairs by this. */
 size_t rset_table_unsent(const struct rset_table *table, uint16_t node);
+/* The same, plus the received part of a message. */
+size_t rset_table_in_transit(const struct rset_table *table, uint16_t node);
 /* Trim the largest backlogs if all of them exceed the budget. Returns false if
  * uncommitted entries still do; the host then refuses writes. */
 bool rset_table_trim(struct rset_table *table);

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "ring/slot.h"
+#include "store/order.h"
 #include "store/preload.h"
 #include "store/reclaim.h"
 
@@ -23,19 +24,50 @@ add_slot(struct slot_set *set, uint32_t slot)
     set->words[word] |= UINT64_C(1) << slot % 64;
 }
 
-/* In ascending order. */
-static void
-visit_slots(const struct slot_set *set, struct store *store,
-            void (*visit)(struct store *store, uint32_t slot))
+/* Visit the slots below `end` in ascending order, until `visit` returns false.
+ * Return that slot, or `end`. */
+static inline uint32_t
+visit_slots(const struct slot_set *set, struct store *store, uint32_t end,
+            bool (*visit)(struct store *store, uint32_t slot))
 {
     for (uint32_t i = 0; i < ARRAY_LEN(set->used); i++) {
         for (uint64_t used = set->used[i]; used != 0; used &= used - 1) {
             uint32_t word = 64 * i + (uint32_t)__builtin_ctzll(used);
 
-            for (uint64_t bits = set->words[word]; bits != 0; bits &= bits - 1)
-                visit(store, 64 * word + (uint32_t)__builtin_ctzll(bits));
+            for (uint64_t bits = set->words[word]; bits != 0;
+                 bits &= bits - 1) {
+                uint32_t slot = 64 * word + (uint32_t)__builtin_ctzll(bits);
+
+                if (slot == end || !visit(store, slot)) return slot;
+            }
         }
     }
+    return end;
+}
+
+static bool
+lock_one(struct store *store, uint32_t slot)
+{
+    store_lock_lazily(store, slot);
+    return true;
+}
+
+static bool
+unlock_one(struct store *store, uint32_t slot)
+{
+    store_unlock(store, slot);
+    return true;
+}
+
+static void
+lock_slots(const struct slot_set *set, struct store *store)
+{
+    uint32_t busy = visit_slots(set, store, SLOT_COUNT, store_try_lock_lazily);
+
+    if (LIKELY(busy == SLOT_COUNT)) return;
+    (void)visit_slots(set, store, busy, unlock_one);
+    order_exclude(store);
+    (void)visit_slots(set, store, SLOT_COUNT, lock_one);
 }
 
 static bool
@@ -117,11 +149,11 @@ repair_apply(const struct repair_scope *scope, struct bytes changes,
         rest = reader;
     }
     if (count > 0) prefetch_keys(store, keys, count);
-    visit_slots(&slots, store, store_lock_lazily);
+    lock_slots(&slots, store);
     for (uint32_t i = 0; i < count; i++)
         is_applied &= apply_item(store, &items[i], staging, wall_ms);
     while (!wire_is_done(&rest) && changes_read(&rest, store, items))
         is_applied &= apply_item(store, items, staging, wall_ms);
-    visit_slots(&slots, store, store_unlock);
+    (void)visit_slots(&slots, store, SLOT_COUNT, unlock_one);
     return is_applied ? ERR_OK : ERR_STATE;
 }

@@ -5,6 +5,7 @@
 #include "replication/repair/apply.h"
 #include "replication/repair/sink.h"
 #include "ring/map.h"
+#include "store/order.h"
 
 struct oneway {
     struct rset *set;
@@ -17,6 +18,8 @@ struct oneway {
 static void
 drop_source(struct oneway *oneway, uint32_t follower)
 {
+    if (oneway->sources[follower] == NULL) return;
+    order_exclude(oneway->scope.store);
     repair_source_free(oneway->sources[follower]);
     oneway->sources[follower] = NULL;
 }
@@ -24,6 +27,8 @@ drop_source(struct oneway *oneway, uint32_t follower)
 static void
 drop_sink(struct oneway *oneway)
 {
+    if (oneway->sink == NULL) return;
+    order_exclude(oneway->scope.store);
     repair_sink_free(oneway->sink);
     oneway->sink = NULL;
 }
@@ -75,6 +80,7 @@ link_to(const struct oneway *oneway, uint32_t owner)
 void
 oneway_begin_repair(struct oneway *oneway, uint32_t follower)
 {
+    order_exclude(oneway->scope.store);
     drop_sink(oneway);
     drop_source(oneway, follower);
     oneway->sources[follower] =
@@ -88,6 +94,7 @@ oneway_step(struct oneway *oneway, uint32_t follower)
     enum repair_step step = REPAIR_ABANDONED;
 
     if (oneway->sources[follower] == NULL) return REPAIR_IDLE;
+    order_exclude(oneway->scope.store);
     if (is_primary(oneway))
         step = repair_source_step(oneway->sources[follower]);
     if (step == REPAIR_ABANDONED) drop_source(oneway, follower);
@@ -118,6 +125,7 @@ int
 oneway_receive_piece(struct oneway *oneway, uint32_t from, struct bytes piece,
                      int64_t now_ms)
 {
+    order_exclude(oneway->scope.store);
     if (is_primary(oneway)) return receive_at_primary(oneway, from, piece);
     if (piece.size > 0 && piece.data[0] == PIECE_START) {
         drop_sink(oneway);
@@ -138,6 +146,7 @@ oneway_apply(struct oneway *oneway, struct bytes changes, int64_t wall_ms)
 
     if (!is_repairing) drop_sink(oneway);
     if (oneway->sink != NULL) {
+        order_exclude(oneway->scope.store);
         return repair_sink_apply(oneway->sink, changes, wall_ms) ? ERR_OK
                                                                  : ERR_SYNTAX;
     }
@@ -152,6 +161,7 @@ oneway_apply(struct oneway *oneway, struct bytes changes, int64_t wall_ms)
 bool
 oneway_has_all_keys(struct oneway *oneway)
 {
+    order_exclude(oneway->scope.store);
     if (oneway->sink == NULL || !repair_sink_finish(oneway->sink)) return false;
     drop_sink(oneway);
     return true;

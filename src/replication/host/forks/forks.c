@@ -435,6 +435,7 @@ forks_fold_tombstones(struct sets *sets)
     if (sets->sloppy.keys.unclean_count == 0 ||
         !policy_evicts_a_database(store) || !traces_are_too_many(store, &kept))
         return;
+    guard_exclude(sets);
     for (uint32_t i = 0; i < slot_count && visited < TICK_ENTRIES; i++) {
         uint32_t slot = sets->sloppy.fold_slot++ % slot_count;
         struct local_set *local = sets_upkeep_fork_of(sets, slot);

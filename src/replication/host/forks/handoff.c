@@ -146,6 +146,9 @@ sets_handoff_turn(struct sets *sets)
     if (present->table == NULL) return next_ms;
     for (uint32_t i = 0; !sets->is_calm && i < present->own_count; i++)
         next_ms = earlier(next_ms, update_set(sets, present->own[i]));
+    if (sloppy->to_self.used > 0 || sloppy->keys.unclean_count > 0 ||
+        sloppy->hints.unclean_count > 0)
+        guard_exclude(sets);
     if (sloppy->to_self.used > 0) receive_own(sets);
     next_ms = earlier(
         next_ms,

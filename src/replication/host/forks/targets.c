@@ -1,6 +1,7 @@
 #include "replication/host/forks/targets.h"
 
 #include "base/hash.h"
+#include "replication/host/carrier.h"
 #include "replication/host/directory.h"
 #include "replication/host/forks/hint_log.h"
 #include "replication/host/guard.h"
@@ -24,7 +25,7 @@ send_cells(void *context, uint16_t node, const struct cells_message *message)
     if (node == sets->self) {
         wire_put_bytes(&sets->sloppy.to_self, buf_bytes(&bytes));
     } else {
-        rset_table_send(sets->table, node, buf_bytes(&bytes));
+        carrier_send(sets, node, buf_bytes(&bytes));
         directory_peer(sets, node)->has_unsent_cells |= message->cells.size > 0;
     }
     buf_deinit(&bytes);

@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "replication/host/guard.h"
 #include "replication/host/lean/lean_exchange.h"
 #include "replication/host/lean/lean_retained.h"
 
@@ -172,6 +173,9 @@ lean_tick(struct lean *lean)
     lean->is_filling = false;
     lean->sets->order.replacing = is_lean ? retain_replaced : NULL;
     if (lean->sets->present.table == NULL) return;
+    if (is_lean || store_has_stubs(lean->store) || lean->queries.count > 0 ||
+        lean->retained.count > 0)
+        guard_exclude(lean->sets);
     lean_exchange_tick(lean);
     lean_retained_tick(lean);
     if (!store_has_stubs(lean->store) &&
@@ -193,6 +197,7 @@ lean_turn(struct lean *lean)
 
     if (LIKELY(!lean->is_filling) || lean->fills > 0) return INT64_MAX;
     if (sets->time.now_ms < lean->fill_ms) return lean->fill_ms;
+    guard_exclude(lean->sets);
     while (slots > 0 && entries < FILL_ENTRIES && lean->fills < FILL_QUERIES &&
            lean->fill_bytes < FILL_BYTES &&
            store_short_bytes(lean->store) == 0) {

@@ -6,6 +6,7 @@
 #include "replication/host/lean/lean_exchange.h"
 
 #include "base/memory.h"
+#include "replication/host/carrier.h"
 #include "replication/host/directory.h"
 #include "replication/host/durable.h"
 #include "replication/host/guard.h"
@@ -67,7 +68,7 @@ send_message(struct lean *lean, uint16_t node,
 {
     lean->message.used = 0;
     lean_message_write(message, &lean->message);
-    rset_table_send(lean->sets->table, node, buf_bytes(&lean->message));
+    carrier_send(lean->sets, node, buf_bytes(&lean->message));
     if (lean->message.room > BUFFER_KEPT) buf_deinit(&lean->message);
     guard_note_due(lean->sets);
 }

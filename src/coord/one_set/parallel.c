@@ -1,0 +1,69 @@
+#include "coord/one_set/parallel.h"
+
+#include "coord/one_set/flush_step.h"
+#include "coord/op.h"
+#include "store/reclaim.h"
+
+/* The hold of a flush locks all keys without counting in any slot. */
+bool
+parallel_is_ruled_out(const struct local_set *local)
+{
+    return local->ledger.prepares > 0 && flush_hold_of(local) != NULL;
+}
+
+void
+parallel_begin(struct coord *coord)
+{
+    struct sets *sets = coord->ordered.sets;
+    struct op *op = coord->op;
+
+    coord->ordered.avoids_busy_slots =
+        sets->executing != 0 &&
+        execution_slow_workers(sets, coord_wall(coord) -
+                                         (int64_t)(op->began_us / 1000)) != 0;
+    execution_begin(coord->ordered.local, coord->env->worker,
+                    op->is_write ? &op->set.request : NULL);
+}
+
+bool
+parallel_check_ledger(const struct coord *coord, const struct cmd_call *call)
+{
+    struct sets *sets = coord->ordered.sets;
+    bool must_look = lock_order.sets != SETS_HOLD_EXECUTING;
+    bool was_taken, is_unlocked;
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    for (uint32_t i = 0; i < count && !must_look; i++)
+        must_look = sets->ledgers.locks[keys[i].slot] != 0;
+    if (!must_look) return true;
+    was_taken = execution_lock(sets);
+    is_unlocked = set_locks_allow(coord->ordered.local, call);
+    execution_unlock(sets, was_taken);
+    return is_unlocked;
+}
+
+bool
+parallel_must_wait(struct coord *coord, const struct cmd_call *call)
+{
+    const struct store_key *keys;
+    uint32_t count;
+
+    if (LIKELY(!coord->ordered.avoids_busy_slots)) return false;
+    keys = cmd_located_keys(call, &count);
+    for (uint32_t i = 0; i < count; i++) {
+        if (!store_try_lock_lazily(call->store, keys[i].slot)) {
+            coord->op->set.delayed_ms = coord_now(coord);
+            return true;
+        }
+        store_unlock(call->store, keys[i].slot);
+    }
+    return false;
+}
+
+bool
+parallel_may_run(void *coord, const struct cmd_call *call)
+{
+    return parallel_is_unlocked(coord, call) &&
+           !parallel_must_wait(coord, call);
+}

@@ -1,0 +1,44 @@
+/*
+ * execution.h - run an admitted command outside the lock of the sets.
+ *
+ * A write takes the lock again before it unlocks its slots, and appends its
+ * entry. So whoever locks a slot finds it as of the log's position. Meanwhile
+ * its set keeps its role, and no local_set is freed.
+ */
+#ifndef REPLICATION_HOST_EXECUTION_H
+#define REPLICATION_HOST_EXECUTION_H
+
+#include "replication/host/guard.h"
+
+/* Drop the lock, unless it is held exclusively. `request` is NULL for a read.
+ */
+void execution_begin(struct local_set *local, uint32_t worker,
+                     const struct rset_request *request);
+/* The lock is held afterwards, and the role stays until it is dropped. */
+void execution_end(struct sets *sets);
+
+/* Take the lock in the middle of a command. Return false if it was held. */
+static inline bool
+execution_lock(struct sets *sets)
+{
+    if (lock_order.sets != SETS_HOLD_EXECUTING) return false;
+    guard_take(sets, SETS_HOLD_RETURNED);
+    return true;
+}
+
+/* Undo execution_lock(), given its result. */
+static inline void
+execution_unlock(struct sets *sets, bool was_taken)
+{
+    if (was_taken) guard_drop(sets, SETS_HOLD_EXECUTING);
+}
+
+/* ---- With the lock ---- */
+
+/* Return true if a write of the session is executing in the set. */
+bool execution_has_session(const struct local_set *local, uint32_t session);
+/* Return a bitmap of the workers whose commands are slow, and have been
+ * executing for at least `least_ms`. */
+uint64_t execution_slow_workers(struct sets *sets, int64_t least_ms);
+
+#endif

@@ -10,8 +10,6 @@ utils_bench_kula_load_SOURCES = \
 	utils/bench/wire.c utils/bench/wire.h
 utils_bench_kula_load_LDADD = -lm
 check_helpers += utils/bench/kula-load
-noinst_PROGRAMS += utils/bench/kula-write-path
-utils_bench_kula_write_path_SOURCES = utils/bench/write_path.c
 check_long_scripts += utils/bench/check
 EXTRA_DIST += \
 	utils/bench/README \
@@ -19,6 +17,7 @@ EXTRA_DIST += \
 	utils/bench/bench.py \
 	utils/bench/check \
 	utils/bench/copies \
+	utils/bench/cores \
 	utils/bench/distance \
 	utils/bench/exercise \
 	utils/bench/full-ring \
@@ -36,6 +35,7 @@ EXTRA_DIST += \
 	utils/bench/mixed \
 	utils/bench/overload \
 	utils/bench/packed \
+	utils/bench/production.py \
 	utils/bench/resize \
 	utils/bench/restart \
 	utils/bench/ring \

@@ -1,0 +1,59 @@
+"""The four production workloads; `workloads --help` names their sources."""
+
+from typing import Any, NamedTuple
+
+import bench
+
+Options = dict[str, Any]  # of kula-load
+
+
+class Workload(NamedTuple):
+    key_bytes: int
+    value_bytes: int
+    theta: float
+    store: str  # the command that creates a key
+    read: str
+    writes: list[str]
+    refills: bool = False
+
+    def named(self, command: str) -> str:
+        """Pad the keys to their length. Counters have keys of their own."""
+        letter = "n" if "INCR" in command else "v"
+        prefix = letter * (self.key_bytes - bench.KEY_BYTES - 1)
+        return command.replace("KEY", f"{prefix}:KEY")
+
+    def item_bytes(self) -> int:
+        return self.key_bytes + self.value_bytes * self.store.count("VALUE")
+
+    def fill(self, keys: int) -> Options:
+        return {"command": self.named(self.store), "order": "sequential",
+                "keys": keys, "requests": keys, "value_size": self.value_bytes,
+                "pipeline": 64, "connections": 4}
+
+    def mix(self, keys: int) -> Options:
+        return {"read": self.named(self.read),
+                "command": list(map(self.named, self.writes)),
+                "refill": self.refills and self.named(self.store),
+                "order": "zipf", "theta": self.theta, "keys": keys,
+                "value_size": self.value_bytes}
+
+
+def sets(weight: int, ttl: int, condition: str = "") -> list[str]:
+    return [f"{weight * fifths // 5} SET KEY VALUE {condition} EX {seconds}"
+            for fifths, seconds in ((4, ttl), (1, 5))]
+
+
+FILL = "SET KEY VALUE NX EX 86400"  # outlasts the run, however slow the fill
+HMSET = "HMSET KEY" + "".join(f" field{i} VALUE" for i in range(10))
+WORKLOADS = {  # weights are in thousandths
+    "read-mostly": Workload(
+        20, 273, 1.21, FILL, "930 GET KEY",
+        sets(40, 86400, "NX") + sets(20, 86400, "IFEQ VALUE"), refills=True),
+    "churn": Workload(
+        44, 1030, 0.30, FILL, "200 GET KEY", sets(800, 300)),
+    "counters": Workload(
+        35, 224, 0.27, FILL, "360 GET KEY",
+        sets(310, 120) + ["300 INCR KEY", "20 DEL KEY"]),
+    "profiles": Workload(
+        23, 100, 0.99, HMSET, "500 HGETALL KEY", [f"500 {HMSET}"]),
+}

@@ -85,6 +85,7 @@ scaled(uint64_t bytes, uint64_t part, uint64_t whole)
     return (uint64_t)((double)bytes * (double)part / (double)whole);
 }
 
+/* The slot is locked. */
 static void
 count_slot(struct ring *ring, uint32_t slot, const struct ring_list *list)
 {
@@ -93,10 +94,8 @@ count_slot(struct ring *ring, uint32_t slot, const struct ring_list *list)
     uint32_t primary, keys, i;
     bool is_led;
 
-    if (!store_visit_slot(view->store, slot)) return;
     is_led = may_evict(ring, slot);
     keys = store_slot_candidates(view->store, slot);
-    store_unlock(view->store, slot);
     primary = is_led ? view->self : ring_primary(ring, slot);
     if (primary == view->self && !is_led) return;
     evictions->fellows[primary].led++;
@@ -117,6 +116,7 @@ take_census(struct worker *worker)
     struct evictions *evictions = ring->evictions;
     const struct ring_view *view = ring->view;
     const struct ring_map *map = ring_view_map(view);
+    bool may_wait = true;
     uint32_t i;
 
     /* Locking every slot would free all flushed keys in one turn. */
@@ -132,7 +132,13 @@ take_census(struct worker *worker)
     for (i = 0; i < view->slot_count; i++) {
         const struct ring_list *list = ring_map_list(map, i);
 
-        if (ring_list_owns(list, view->self)) count_slot(ring, i, list);
+        if (!ring_list_owns(list, view->self)) continue;
+        if ((may_wait ? store_visit_slot : store_try_lock)(view->store, i)) {
+            count_slot(ring, i, list);
+            store_unlock(view->store, i);
+        } else {
+            may_wait = false; /* a slow command may have many slots */
+        }
     }
     store_defer_eviction(view->store,
                          evictions->fellows[view->self].keys * DEFER_SHARE <

@@ -40,6 +40,8 @@ src_libkula_a_SOURCES += \
 	src/replication/host/repairs.h \
 	src/replication/host/scrub.c \
 	src/replication/host/scrub.h \
+	src/replication/host/sending.c \
+	src/replication/host/sending.h \
 	src/replication/host/sets.c \
 	src/replication/host/sets.h \
 	src/replication/host/state.h \

@@ -21,15 +21,12 @@
 #include "replication/host/lean/lean_message.h"
 #include "replication/host/local_set.h"
 #include "replication/host/reads.h"
-#include "replication/host/repairs.h"
 #include "replication/host/scrub.h"
+#include "replication/host/sending.h"
 #include "replication/host/summary.h"
 #include "replication/host/upkeep.h"
 
 enum {
-    FRAME_BYTES = 128 * 1024,
-    UNSENT_MAX = 2 << 20, /* on a link, before it gets another frame */
-    POLL_MS = 1,
     WATCH_MS = 3,   /* a waiting worker checks whether a channel is held up */
     MUTE_MS = 2000, /* for a checkpoint, before the others stop waiting */
 };
@@ -65,6 +62,7 @@ sets_new(const struct sets_config *config)
     sets->config = *config;
     sets->executions =
         mem_must_zero(config->workers * sizeof(*sets->executions));
+    sets->parcels = mem_must_zero(config->workers * sizeof(*sets->parcels));
     sets->time.wall_ms = config->wall_ms;
     sets->stamp.bits = max_u64(config->ceiling.bits, config->last_run);
     sets->deadline_ms = INT64_MAX;
@@ -80,7 +78,7 @@ sets_new(const struct sets_config *config)
         .receive = receive_message,
         .context = sets,
         .run = sets->status.run,
-        .frame_max = FRAME_BYTES,
+        .frame_max = SENDING_FRAME_BYTES,
         .message_max = SIZE_MAX / 2,
         .backlog_max = config->backlog_max,
     });
@@ -113,6 +111,7 @@ sets_free(struct sets *sets)
     for (uint32_t i = 0; i < sets->config.workers; i++)
         buf_deinit(&sets->executions[i].reads);
     mem_free(sets->executions);
+    sending_deinit(sets);
     lean_free(sets->lean);
     summary_free(sets->summary);
     mem_free(sets->ledgers.locks);
@@ -263,44 +262,6 @@ sets_move_channel(struct sets *sets, uint32_t worker, uint32_t node,
 /* ---- Turns ---- */
 
 static void
-call_again(struct sets *sets, int64_t at_ms)
-{
-    if (at_ms < sets->deadline_ms) sets->deadline_ms = at_ms;
-}
-
-static void
-wake_carrier(struct sets *sets, const struct sets_peer *peer)
-{
-    uint64_t bit = UINT64_C(1) << peer->link.worker;
-
-    if ((sets->due_carriers & bit) ||
-        (sets->is_calm && peer->told == sets->announced &&
-         peer->move != CARRIER_ANSWERED &&
-         !rset_table_has_output(sets->table, peer->node)))
-        return;
-    sets->due_carriers |= bit;
-    sets->workers_to_wake |= bit;
-}
-
-static void
-serve_peer(struct sets *sets, struct sets_peer *peer, uint32_t worker)
-{
-    const struct sets_links *links = &sets->config.links;
-    size_t unsent = carrier_open(sets, peer, worker);
-
-    if (unsent == SIZE_MAX) return;
-    if (durable_is_saving(sets)) {
-        if (sets->is_mute) directory_tell(sets, peer);
-        return;
-    }
-    if (!sets->is_calm) call_again(sets, repairs_serve(sets, peer, unsent));
-    while (unsent < UNSENT_MAX && rset_table_flush(sets->table, peer->node))
-        unsent = links->unsent(links->context, peer->link, peer->node);
-    if (unsent >= UNSENT_MAX) call_again(sets, sets->time.now_ms + POLL_MS);
-    directory_tell(sets, peer);
-}
-
-static void
 find_needed_disk(struct sets *sets)
 {
     enum rset_disk worst = RSET_DISK_FREE;
@@ -345,9 +306,9 @@ advance(struct sets *sets)
     calm_review(sets);
     directory_read(sets);
     sets->deadline_ms = handover_advance(sets);
-    call_again(sets, sets_handoff_turn(sets));
-    call_again(sets, reads_report(sets));
-    call_again(sets, lean_turn(sets->lean));
+    sets_call_again(sets, sets_handoff_turn(sets));
+    sets_call_again(sets, reads_report(sets));
+    sets_call_again(sets, lean_turn(sets->lean));
     guard_commit(sets);
     has_changed = !sets->is_calm && directory_publish(sets);
     if (!sets->is_calm) calm_begin(sets);
@@ -363,8 +324,7 @@ is_watching(const struct sets *sets, uint32_t worker)
     return sets->config.workers > 1 && (sets->waiting_workers >> worker & 1);
 }
 
-/* Only news wakes the carriers, or two of them would wake each other for ever.
- * Worker 0 keeps the deadline. */
+/* Worker 0 keeps the deadline. */
 bool
 sets_turn(struct sets *sets, uint32_t worker, struct sets_time time)
 {
@@ -379,20 +339,14 @@ sets_turn(struct sets *sets, uint32_t worker, struct sets_time time)
     deadline_ms = sets->deadline_ms;
     has_news |= sets_are_due(sets);
     has_changed = has_news && advance(sets);
-    if (sets->due_carriers & bit) sets->due_carriers &= ~bit;
-    for (uint32_t i = 0; i < sets->peer_count; i++) {
-        struct sets_peer *peer = &sets->peers[i];
-
-        if (!peer->is_reachable) continue;
-        serve_peer(sets, peer, worker);
-        if (has_news && peer->link.worker != worker) wake_carrier(sets, peer);
-    }
+    sending_begin(sets, worker, has_news);
     /* Each set refuses writes by itself when its uncommitted entries fill it.
      */
     (void)rset_table_trim(sets->table);
     if (worker != 0 && sets->deadline_ms < deadline_ms)
         sets->workers_to_wake |= 1;
     guard_leave(sets);
+    sending_end(sets, worker);
     return has_changed;
 }
 
@@ -492,6 +446,7 @@ sets_tick(struct sets *sets, const struct ring_map *map, uint64_t repair_rate,
     lean_tick(sets->lean);
     update_status(sets, map);
     summary_update(sets);
+    sending_tick(sets);
     guard_note_progress(sets);
     guard_leave(sets);
 }

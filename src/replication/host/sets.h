@@ -21,8 +21,7 @@ struct sets_link {
     bool is_moved; /* otherwise it is the home link */
 };
 
-/* Called with the lock held, from sets_turn() of the worker that has the link.
- */
+/* Called from sets_turn() of the worker that has the link. */
 struct sets_links {
     /* Make worker 0's data link the home link. Return true if it was another.
      */

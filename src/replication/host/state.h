@@ -10,6 +10,7 @@
 #include "replication/hints/delivery.h"
 #include "replication/hints/hints.h"
 #include "replication/host/sets.h"
+#include "replication/log/channel.h"
 #include "replication/log/table.h"
 #include "replication/repair/oneway.h"
 #include "txn/ledger.h"
@@ -202,6 +203,17 @@ struct set_execution {
     struct buf reads; /* only its worker uses it; see reads.h */
 };
 
+/* Messages that a worker frames after it has dropped the lock. */
+struct parcels {
+    struct parcel {
+        struct channel channel;
+        struct sets_link link;
+        uint16_t node;
+    } all[4];
+    uint32_t count;
+    struct buf frame;
+};
+
 struct sets {
     struct lock lock;
     bool is_closed;            /* a thread with the gate waits for commands */
@@ -210,6 +222,7 @@ struct sets {
     uint64_t locked_ticks;
     struct lock gate, phases;         /* see base/lock_order.h */
     struct set_execution *executions; /* owned; by worker */
+    struct parcels *parcels;          /* likewise */
     struct sets_config config;
     uint32_t self;
     struct store_order order;
@@ -284,6 +297,13 @@ struct sets {
     _Atomic uint64_t due_carriers; /* workers that have something to send */
     struct sets_status status;
 };
+
+/* Have sets_turn() run by this time. */
+static inline void
+sets_call_again(struct sets *sets, int64_t at_ms)
+{
+    if (at_ms < sets->deadline_ms) sets->deadline_ms = at_ms;
+}
 
 static inline struct set_view *
 generation_view(const struct generation *generation, uint64_t id)

@@ -102,7 +102,8 @@ sets_have_log(const struct sets *sets)
 void
 sets_note_alone(struct sets *sets, bool is_alone, struct sets_time time)
 {
-    guard_enter(sets, time);
+    guard_share(sets, time);
+    if (is_alone || sets->is_alone) guard_exclude(sets);
     sets->is_alone = is_alone;
     if (sets->durable != NULL) sets->durable->has_direct_writes = is_alone;
     if (sets->durable != NULL && is_alone && sets->self == RING_NOBODY) {

@@ -83,6 +83,18 @@ channel_write_frame(struct channel *channel, size_t size, struct buf *frame)
     compact(out);
 }
 
+void
+channel_hand_over(struct channel *channel, struct channel *parcel)
+{
+    struct buf spare = parcel->out.bytes;
+
+    ASSERT(spare.used == 0);
+    parcel->out = channel->out;
+    channel->out.offset += channel_unsent(channel);
+    channel->out.bytes = spare;
+    channel->out.taken = 0;
+}
+
 int
 channel_add_frame(struct channel *channel, struct bytes frame)
 {

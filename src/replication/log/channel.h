@@ -44,4 +44,8 @@ WARN_UNUSED int channel_add_frame(struct channel *channel, struct bytes frame);
 WARN_UNUSED int channel_take(struct channel *channel, size_t size_max,
                              uint64_t *set, struct bytes *message);
 
+/* Move the unsent bytes to `parcel`, which has none. Its frames continue the
+ * stream, and must be sent before any later one. */
+void channel_hand_over(struct channel *channel, struct channel *parcel);
+
 #endif

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 
 enum { CHECK_BEHIND_BYTES = 1 << 20 }; /* of unsent entries, at most */
+enum { SHORT_BYTES = 2048 }; /* a longer entry is not worth copying again */
 
 static bool
 needs_repair(const struct rset *set, const struct set_status *status)
@@ -97,7 +98,7 @@ entry_after(const struct rset *set, uint64_t index)
     return byte_queue_get(&set->backlog, index - set->base.index);
 }
 
-/* Send the next entries that are not large, and return their size. */
+/* Send the next entries that are short, and return their size. */
 static size_t
 send_batch(struct rset *set, uint32_t to, size_t budget)
 {
@@ -108,7 +109,7 @@ send_batch(struct rset *set, uint32_t to, size_t budget)
 
     /* Growing would copy the entries several times. */
     while (end < set->own->position.index && size < budget &&
-           entry_after(set, end).size < SET_LARGE_BYTES) {
+           entry_after(set, end).size < SHORT_BYTES) {
         size += entry_after(set, end++).size;
         body.room += 10;
     }
@@ -132,7 +133,7 @@ send_entries(struct rset *set, uint32_t to, size_t budget)
          stream->sent < set->own->position.index && size < budget;) {
         struct bytes entry = entry_after(set, stream->sent);
 
-        if (entry.size < SET_LARGE_BYTES &&
+        if (entry.size < SHORT_BYTES &&
             stream->sent + 1 < set->own->position.index) {
             size +=
                 send_batch(set, to, min_u64(budget - size, SET_LARGE_BYTES));
@@ -194,7 +195,9 @@ set_stream_flush(struct rset *set, uint32_t to, size_t budget)
 {
     if (set->spared >> to & 1) return;
     choose(set, to);
-    if (set->owners[to].stream.state != STREAM_PROBING)
+    /* Executing writes may have been appended as a repair began. */
+    if (set->owners[to].stream.state != STREAM_PROBING &&
+        set->owners[to].stream.sent >= set->base.index)
         send_entries(set, to, budget);
 }
 

@@ -283,14 +283,15 @@ rset_table_send(struct rset_table *table, uint16_t node, struct bytes message)
     channel_put(&peer_of(table, node)->channel, 0, bytes_of(NULL, 0), message);
 }
 
-/* Flush due sets until the channel has a frame's worth. A set that has sent
+/* Flush due sets until the channel has `size` bytes. A set that has sent
  * something is due again, behind the others. */
 static void
-fill_channel(struct rset_table *table, struct peer *peer, uint16_t node)
+fill_channel(struct rset_table *table, struct peer *peer, uint16_t node,
+             size_t size)
 {
     size_t frame_max = table->options.frame_max, at = 0;
 
-    while (at < peer->due.used && channel_unsent(&peer->channel) < frame_max) {
+    while (at < peer->due.used && channel_unsent(&peer->channel) < size) {
         struct row *row;
         uint32_t owner;
         uint64_t id;
@@ -313,7 +314,7 @@ rset_table_has_output(struct rset_table *table, uint16_t node)
 {
     struct peer *peer = peer_of(table, node);
 
-    if (channel_unsent(&peer->channel) == 0) fill_channel(table, peer, node);
+    if (channel_unsent(&peer->channel) == 0) fill_channel(table, peer, node, 1);
     return channel_unsent(&peer->channel) > 0;
 }
 
@@ -323,11 +324,25 @@ rset_table_flush(struct rset_table *table, uint16_t node)
     struct peer *peer = peer_of(table, node);
     struct buf *frame = &table->frame;
 
-    fill_channel(table, peer, node);
+    fill_channel(table, peer, node, table->options.frame_max);
     if (channel_unsent(&peer->channel) == 0) return false;
     frame->used = 0;
     channel_write_frame(&peer->channel, table->options.frame_max, frame);
     table->options.send(table->options.context, node, buf_bytes(frame));
+    return true;
+}
+
+bool
+rset_table_take(struct rset_table *table, uint16_t node, size_t budget,
+                struct channel *parcel)
+{
+    struct peer *peer = peer_of(table, node);
+    size_t size;
+
+    fill_channel(table, peer, node, budget);
+    size = channel_unsent(&peer->channel);
+    if (size == 0 || size > 2 * budget) return false;
+    channel_hand_over(&peer->channel, parcel);
     return true;
 }
 

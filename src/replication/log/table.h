@@ -10,6 +10,7 @@
 
 #include "replication/log/set.h"
 
+struct channel;
 struct rset_table;
 
 struct rset_table_options {
@@ -56,6 +57,11 @@ void rset_table_send(struct rset_table *table, uint16_t node,
 bool rset_table_has_output(struct rset_table *table, uint16_t node);
 /* Send at most one frame to `node`. Returns false if nothing was due. */
 bool rset_table_flush(struct rset_table *table, uint16_t node);
+/* Move about `budget` bytes at most to `parcel` (channel_hand_over()), so that
+ * the caller can frame them later. Returns false if nothing was due, or a
+ * message is too large for that. */
+bool rset_table_take(struct rset_table *table, uint16_t node, size_t budget,
+                     struct channel *parcel);
 
 /* The bytes that wait for `node`. The host paces repairs by this. */
 size_t rset_table_unsent(const struct rset_table *table, uint16_t node);

@@ -1,0 +1,126 @@
+#include "replication/host/sending.h"
+
+#include "base/memory.h"
+#include "replication/host/carrier.h"
+#include "replication/host/directory.h"
+#include "replication/host/durable.h"
+#include "replication/host/repairs.h"
+
+enum {
+    UNSENT_MAX = 2 << 20, /* on a link, before it gets another frame */
+    POLL_MS = 1,
+};
+
+static void
+wake_carrier(struct sets *sets, const struct sets_peer *peer)
+{
+    sets->due_carriers |= UINT64_C(1) << peer->link.worker;
+    sets->workers_to_wake |= UINT64_C(1) << peer->link.worker;
+}
+
+static bool
+has_work(struct sets *sets, const struct sets_peer *peer)
+{
+    return !sets->is_calm || peer->told != sets->announced ||
+           peer->move == CARRIER_ANSWERED ||
+           rset_table_has_output(sets->table, peer->node);
+}
+
+/* Return false if the frames must be written now, as before an announcement. */
+static bool
+take_parcel(struct sets *sets, const struct sets_peer *peer, size_t budget)
+{
+    struct parcels *parcels = &sets->parcels[peer->link.worker];
+    struct parcel *parcel = parcels->all + parcels->count;
+
+    if (sets->config.workers == 1 || peer->told != sets->announced ||
+        parcels->count == ARRAY_LEN(parcels->all) ||
+        !rset_table_take(sets->table, peer->node, budget, &parcel->channel))
+        return false;
+    parcel->link = peer->link;
+    parcel->node = peer->node;
+    parcels->count++;
+    if (channel_unsent(&parcel->channel) >= budget)
+        sets_call_again(sets, sets->time.now_ms + POLL_MS);
+    return true;
+}
+
+static void
+serve_peer(struct sets *sets, struct sets_peer *peer, uint32_t worker)
+{
+    const struct sets_links *links = &sets->config.links;
+    size_t unsent = carrier_open(sets, peer, worker);
+
+    if (unsent == SIZE_MAX) return;
+    if (durable_is_saving(sets)) {
+        if (sets->is_mute) directory_tell(sets, peer);
+        return;
+    }
+    if (!sets->is_calm)
+        sets_call_again(sets, repairs_serve(sets, peer, unsent));
+    if (unsent < UNSENT_MAX && take_parcel(sets, peer, UNSENT_MAX - unsent))
+        return;
+    while (unsent < UNSENT_MAX && rset_table_flush(sets->table, peer->node))
+        unsent = links->unsent(links->context, peer->link, peer->node);
+    if (unsent >= UNSENT_MAX)
+        sets_call_again(sets, sets->time.now_ms + POLL_MS);
+    directory_tell(sets, peer);
+}
+
+/* Without news, two carriers would wake each other for ever. */
+void
+sending_begin(struct sets *sets, uint32_t worker, bool has_news)
+{
+    if (sets->due_carriers >> worker & 1)
+        sets->due_carriers &= ~(UINT64_C(1) << worker);
+    for (uint32_t i = 0; i < sets->peer_count; i++) {
+        struct sets_peer *peer = &sets->peers[i];
+
+        if (!peer->is_reachable) continue;
+        serve_peer(sets, peer, worker);
+        if (has_news && peer->link.worker != worker &&
+            !(sets->due_carriers >> peer->link.worker & 1) &&
+            has_work(sets, peer))
+            wake_carrier(sets, peer);
+    }
+}
+
+void
+sending_end(struct sets *sets, uint32_t worker)
+{
+    const struct sets_links *links = &sets->config.links;
+    struct parcels *parcels = &sets->parcels[worker];
+
+    for (uint32_t i = 0; i < parcels->count; i++) {
+        struct parcel *parcel = &parcels->all[i];
+
+        while (channel_unsent(&parcel->channel) > 0) {
+            parcels->frame.used = 0;
+            channel_write_frame(&parcel->channel, SENDING_FRAME_BYTES,
+                                &parcels->frame);
+            links->send(links->context, parcel->link, parcel->node, FRAME_SETS,
+                        buf_bytes(&parcels->frame));
+        }
+    }
+    parcels->count = 0;
+}
+
+void
+sending_tick(struct sets *sets)
+{
+    for (uint32_t i = 0; i < sets->peer_count; i++)
+        wake_carrier(sets, &sets->peers[i]);
+}
+
+void
+sending_deinit(struct sets *sets)
+{
+    for (uint32_t i = 0; i < sets->config.workers; i++) {
+        struct parcels *parcels = &sets->parcels[i];
+
+        for (size_t k = 0; k < ARRAY_LEN(parcels->all); k++)
+            channel_deinit(&parcels->all[k].channel);
+        buf_deinit(&parcels->frame);
+    }
+    mem_free(sets->parcels);
+}

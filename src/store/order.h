@@ -41,7 +41,17 @@ order_exclude(const struct store *store)
         (void)order->exclude(order->self, true);
 }
 
-/* Unlock a slot that store_visit() has locked in order to drop keys. */
+/* The same, but return false if a command is slow. */
+static inline bool
+order_try_exclude(const struct store *store)
+{
+    const struct store_order *order = order_of_store(store);
+
+    return order == NULL || lock_order_allows_slots() ||
+           order->exclude(order->self, false);
+}
+
+/* Unlock a slot that store_visit_slot() has locked in order to drop keys. */
 static inline void
 order_unlock(struct store *store, uint32_t slot)
 {

@@ -127,6 +127,12 @@ store_lock_all(struct store *store)
 /* ---- in the background ---- */
 
 bool
+store_is_locked(const struct store *store, uint32_t slot)
+{
+    return lock_is_taken(&store->slots[slot].lock);
+}
+
+bool
 store_try_lock_lazily(struct store *store, uint32_t slot)
 {
     return store->is_single || lock_spin(&store->slots[slot].lock);

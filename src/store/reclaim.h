@@ -33,6 +33,7 @@ bool store_reclaim_from(struct store *store, uint32_t *at);
 /* As store_visit_slot() and store_try_lock(), but flushed keys stay. */
 WARN_UNUSED bool store_visit_lazily(struct store *store, uint32_t slot);
 WARN_UNUSED bool store_try_lock_lazily(struct store *store, uint32_t slot);
+bool store_is_locked(const struct store *store, uint32_t slot); /* a hint */
 /* The same from where the last call stopped. Return false if there was nothing
  * to reclaim. */
 bool store_reclaim(struct store *store);

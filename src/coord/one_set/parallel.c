@@ -4,6 +4,8 @@
 #include "coord/op.h"
 #include "store/reclaim.h"
 
+enum { YOUNG_MS = 20 };
+
 /* The hold of a flush locks all keys without counting in any slot. */
 bool
 parallel_is_ruled_out(const struct local_set *local)
@@ -17,10 +19,14 @@ parallel_begin(struct coord *coord)
     struct sets *sets = coord->ordered.sets;
     struct op *op = coord->op;
 
-    coord->ordered.avoids_busy_slots =
-        sets->executing != 0 &&
-        execution_slow_workers(sets, coord_wall(coord) -
-                                         (int64_t)(op->began_us / 1000)) != 0;
+    coord->ordered.on_busy = BUSY_BLOCK;
+    if (sets->executing != 0) {
+        int64_t age_ms = coord_wall(coord) - (int64_t)(op->began_us / 1000);
+
+        if (age_ms < YOUNG_MS) coord->ordered.on_busy = BUSY_PROBE;
+        if (execution_slow_workers(sets, age_ms - YOUNG_MS) != 0)
+            coord->ordered.on_busy = BUSY_AVOID;
+    }
     execution_begin(coord->ordered.local, coord->env->worker,
                     op->is_write ? &op->set.request : NULL);
 }
@@ -49,10 +55,14 @@ parallel_must_wait(struct coord *coord, const struct cmd_call *call)
     const struct store_key *keys;
     uint32_t count;
 
-    if (LIKELY(!coord->ordered.avoids_busy_slots)) return false;
+    if (LIKELY(coord->ordered.on_busy == BUSY_BLOCK)) return false;
     keys = cmd_located_keys(call, &count);
     for (uint32_t i = 0; i < count; i++) {
-        if (!store_try_lock_lazily(call->store, keys[i].slot)) {
+        if (!store_is_locked(call->store, keys[i].slot)) continue;
+        if (!(coord->ordered.on_busy == BUSY_PROBE
+                  ? store_visit_lazily
+                  : store_try_lock_lazily)(call->store, keys[i].slot)) {
+            coord->ordered.on_busy = BUSY_AVOID;
             coord->op->set.delayed_ms = coord_now(coord);
             return true;
         }

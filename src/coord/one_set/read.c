@@ -127,7 +127,7 @@ execute(struct coord *coord, struct cmd_call *call)
     if (!op_is_batch(coord->op)) {
         if (parallel_must_wait(coord, call)) return false;
     } else if (!locate_batch(call, coord->ordered.local) ||
-               (coord->ordered.avoids_busy_slots &&
+               (parallel_must_wait(coord, call) &&
                 !cmd_batch_screen(call, parallel_may_run, coord))) {
         return false;
     }

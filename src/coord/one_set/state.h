@@ -152,7 +152,9 @@ struct ordered {
     struct store *store;     /* the node's, or that of its hints */
     size_t reply_start;
     bool has_appended;
-    bool avoids_busy_slots;    /* see parallel.h */
+    /* What a command does about a busy slot; see parallel.h. With PROBE it
+     * blocks for a moment, to see if the holder is slow. */
+    enum { BUSY_BLOCK, BUSY_PROBE, BUSY_AVOID } on_busy;
     bool lacks_keys;           /* sloppy.c: it has only hints */
     bool is_oversized;         /* the changes are too large for an entry */
     struct copy_plan standins; /* for a W above the usable members */

@@ -155,7 +155,7 @@ screen_batch(struct coord *coord, struct cmd_call *call, bool is_refused)
         return cmd_check_log(call) &&
                cmd_batch_screen(call, may_run_without_memory, coord);
     return (coord->ordered.sets->ledgers.prepares == 0 &&
-            !coord->ordered.avoids_busy_slots && !leases_any(&shared->leases) &&
+            !parallel_must_wait(coord, call) && !leases_any(&shared->leases) &&
             !cmd_keys_are_moving(shared) &&
             store_external_count(coord->store) == 0) ||
            cmd_batch_screen(call, parallel_may_run, coord);

@@ -1,6 +1,7 @@
 #include "coord/txn/phases.h"
 
 #include "coord/execute.h"
+#include "coord/one_set/parallel.h"
 #include "coord/txn/key_locks.h"
 #include "replication/host/guard.h"
 #include "replication/host/pause.h"
@@ -142,6 +143,7 @@ phases_note(struct coord *coord, const struct cmd_call *call,
 }
 
 struct screen {
+    struct coord *coord;
     const struct local_set *local;
     struct key_set prepared; /* by earlier phases of the batch */
 };
@@ -172,18 +174,19 @@ may_run_in_batch(void *self, const struct cmd_call *one)
 static bool
 screen_one(void *self, const struct cmd_call *one)
 {
-    struct sets *sets = ((struct screen *)self)->local->sets;
+    struct coord *coord = ((struct screen *)self)->coord;
+    struct sets *sets = coord->ordered.sets;
     bool was_taken = execution_lock(sets);
     bool may_run = may_run_in_batch(self, one);
 
     execution_unlock(sets, was_taken);
-    return may_run;
+    return may_run && !parallel_must_wait(coord, one);
 }
 
 bool
 phases_screen_batch(struct coord *coord, struct cmd_call *call)
 {
-    struct screen screen = {.local = coord->ordered.local};
+    struct screen screen = {.coord = coord, .local = coord->ordered.local};
     bool may_run = cmd_batch_screen(call, screen_one, &screen);
 
     key_set_deinit(&screen.prepared);

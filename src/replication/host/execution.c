@@ -40,8 +40,19 @@ execution_end(struct sets *sets)
         sets->has_delayed_election |= rset_end_write(execution->local->log);
     if (execution->reads.used > 0) reads_collect(execution);
     sets->executing &= ~(UINT64_C(1) << lock_order.worker);
+    if (sets->has_deferred) guard_note_due(sets);
     lock_order.is_writing = false;
     lock_drop(&execution->lock);
+}
+
+bool
+execution_is_in(const struct local_set *local)
+{
+    for (uint64_t left = local->sets->executing; left != 0; left &= left - 1) {
+        if (local->sets->executions[__builtin_ctzll(left)].local == local)
+            return true;
+    }
+    return false;
 }
 
 bool

@@ -35,6 +35,8 @@ execution_unlock(struct sets *sets, bool was_taken)
 
 /* ---- With the lock ---- */
 
+/* Return true if a command is executing in the set. */
+bool execution_is_in(const struct local_set *local);
 /* Return true if a write of the session is executing in the set. */
 bool execution_has_session(const struct local_set *local, uint32_t session);
 /* Return a bitmap of the workers whose commands are slow, and have been

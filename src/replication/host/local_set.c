@@ -57,20 +57,25 @@ on_apply(void *context, struct bytes changes)
     struct wire_reader reader = wire_reader(changes);
     uint8_t flags = wire_u8(&reader);
     struct stamp horizon = {flags & LOCAL_SET_HORIZON ? wire_u64(&reader) : 0};
+    uint64_t expired = flags & LOCAL_SET_DROPS ? wire_varint(&reader) : 0;
+    uint64_t evicted = flags & LOCAL_SET_DROPS ? wire_varint(&reader) : 0;
+    int error = ERR_SYNTAX;
 
     if (local->is_handed_over || local->is_damaged) return;
     durable_begin(local->sets);
     local->has_changed = true;
-    local->sets->entries_applied++;
     if (horizon.bits != 0) raise_horizon(local, horizon);
-    if (flags & LOCAL_SET_DROPS) {
-        uint64_t expired = wire_varint(&reader);
-
-        store_count_drops(local->sets->config.store, expired,
-                          wire_varint(&reader));
+    if (!reader.is_bad)
+        error = oneway_apply(local->oneway, wire_rest(&reader), time.wall_ms);
+    if (error == ERR_LIMIT) {
+        rset_defer(local->log);
+        local->sets->has_deferred = true;
+        return;
     }
-    if (reader.is_bad || oneway_apply(local->oneway, wire_rest(&reader),
-                                      time.wall_ms) != ERR_OK) {
+    local->sets->entries_applied++;
+    if (flags & LOCAL_SET_DROPS)
+        store_count_drops(local->sets->config.store, expired, evicted);
+    if (error != ERR_OK) {
         local->is_damaged = true;
         local->sets->status.diverged++;
     }

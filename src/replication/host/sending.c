@@ -8,6 +8,7 @@
 
 enum {
     UNSENT_MAX = 2 << 20, /* on a link, before it gets another frame */
+    SPARE_MAX = 256 * 1024,
     POLL_MS = 1,
 };
 
@@ -93,6 +94,7 @@ sending_end(struct sets *sets, uint32_t worker)
 
     for (uint32_t i = 0; i < parcels->count; i++) {
         struct parcel *parcel = &parcels->all[i];
+        size_t size = min_u64(channel_unsent(&parcel->channel), SPARE_MAX);
 
         while (channel_unsent(&parcel->channel) > 0) {
             parcels->frame.used = 0;
@@ -101,6 +103,8 @@ sending_end(struct sets *sets, uint32_t worker)
             links->send(links->context, parcel->link, parcel->node, FRAME_SETS,
                         buf_bytes(&parcels->frame));
         }
+        /* It returns to a channel, where it would grow under the lock. */
+        buf_must_reserve(&parcel->channel.out.bytes, 2 * size);
     }
     parcels->count = 0;
 }

@@ -11,9 +11,9 @@
 #include "replication/host/carrier.h"
 #include "replication/host/directory.h"
 #include "replication/host/durable.h"
+#include "replication/host/execution.h"
 #include "replication/host/forks/forks.h"
 #include "replication/host/forks/handoff.h"
-#include "replication/host/guard.h"
 #include "replication/host/handover.h"
 #include "replication/host/lag.h"
 #include "replication/host/lean/lean.h"
@@ -296,6 +296,22 @@ sets_are_due(const struct sets *sets)
            durable_is_due(sets);
 }
 
+/* A copy that defers admits no reads, so those that execute in it end. */
+static void
+catch_up(struct sets *sets)
+{
+    struct local_set *local;
+
+    sets->has_deferred = false;
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        if (!execution_is_in(local)) {
+            rset_catch_up(local->log);
+        } else if (rset_is_deferring(local->log)) {
+            sets->has_deferred = true;
+        }
+    }
+}
+
 /* Return true if a slot's set or primary has changed. */
 static bool
 advance(struct sets *sets)
@@ -303,6 +319,7 @@ advance(struct sets *sets)
     bool has_changed;
 
     follow_log(sets);
+    if (UNLIKELY(sets->has_deferred)) catch_up(sets);
     calm_review(sets);
     directory_read(sets);
     sets->deadline_ms = handover_advance(sets);

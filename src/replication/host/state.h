@@ -218,6 +218,7 @@ struct sets {
     struct lock lock;
     bool is_closed;            /* a thread with the gate waits for commands */
     bool has_delayed_election; /* see rset_end_write() */
+    bool has_deferred;         /* see rset_defer() */
     uint64_t executing;        /* a bitmap of workers */
     uint64_t locked_ticks;
     struct lock gate, phases;         /* see base/lock_order.h */

@@ -33,7 +33,7 @@ take_entry(struct rset *set, const struct set_entry *entry, struct bytes bytes)
 {
     bool is_repairing = set->own->is_repairing;
 
-    if (is_repairing && !set->is_receiving) return;
+    if (is_repairing ? !set->is_receiving : set->pace == PACE_DEFERRING) return;
     if (!set_entry_follows(entry,
                            is_repairing ? set->cursor : set->own->position))
         return;
@@ -42,7 +42,7 @@ take_entry(struct rset *set, const struct set_entry *entry, struct bytes bytes)
     if (is_repairing) {
         set_copy_record(set, entry);
         set->cursor = entry->position;
-    } else if (!set->own->is_repairing) {
+    } else if (!set->own->is_repairing && set->pace != PACE_DEFERRING) {
         bytes.size -= entry->changes.size;
         set_copy_add(set, entry, bytes);
     }

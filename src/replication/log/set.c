@@ -69,6 +69,7 @@ advance(struct rset *set)
 {
     set_follow_recover(set);
     elect(set);
+    if (set->own->role == SET_PRIMARY) set->pace = PACE_IN_STEP;
     set->is_stalled = false;
     set->spared = 0;
     set->needed_disk = RSET_DISK_FREE;
@@ -277,6 +278,28 @@ rset_remove(struct rset *set, uint32_t owner)
 }
 
 void
+rset_defer(struct rset *set)
+{
+    ASSERT(set->own->role == SET_FOLLOWER && !set->own->is_repairing);
+    set->pace = PACE_DEFERRING;
+}
+
+bool
+rset_is_deferring(const struct rset *set)
+{
+    return set->pace == PACE_DEFERRING;
+}
+
+void
+rset_catch_up(struct rset *set)
+{
+    if (set->pace != PACE_DEFERRING) return;
+    set->pace = PACE_CATCHING_UP;
+    set_peers_restart_streams(set);
+    report_change(set);
+}
+
+void
 rset_link_reset(struct rset *set, uint32_t owner)
 {
     ASSERT(is_peer(set, owner));
@@ -300,6 +323,9 @@ rset_receive(struct rset *set, uint32_t from, struct bytes bytes)
         elect(set);
         if (set_follow_is_primary(set, from)) {
             error = set_follow_receive(set, from, &message);
+            if (set->pace == PACE_CATCHING_UP &&
+                set->own->position.index >= message.status.commit)
+                set->pace = PACE_IN_STEP;
         } else if (message.kind == SET_BODY_PIECE &&
                    set_stream_is_repairing(set, from) &&
                    owner->status.echo >= owner->stream.round) {
@@ -506,7 +532,8 @@ rset_info(const struct rset *set)
         .seal = set->sessions.seal,
         .may_have_lost = own->may_have_lost,
         .is_repairing = own->is_repairing,
-        .may_lag = own->disk != RSET_DISK_FREE && own->role != SET_PRIMARY,
+        .may_lag = (own->disk != RSET_DISK_FREE || set->pace != PACE_IN_STEP) &&
+                   own->role != SET_PRIMARY,
         .is_whole = set_status_is_whole(own),
         .repairs = set->repairs,
         .later_run = set->later_run,

@@ -313,6 +313,12 @@ void rset_damage(struct rset *set);
  * repaired instead, and votes with the position before that entry. */
 void rset_ask_for_repair(struct rset *set);
 
+/* In `apply` of a whole copy, which has changed no key: a slow read has a slot.
+ * The copy ignores entries until rset_catch_up() has them sent again. */
+void rset_defer(struct rset *set);
+bool rset_is_deferring(const struct rset *set);
+void rset_catch_up(struct rset *set);
+
 /* Send part of the comparison. Keys in it must be the current ones. Returns
  * false if the repair with that owner has ended or was abandoned. */
 bool rset_send_piece(struct rset *set, uint32_t to, struct bytes piece);
@@ -339,7 +345,7 @@ struct rset_info {
     struct position seal; /* zero if the log has none */
     bool may_have_lost;
     bool is_repairing;
-    bool may_lag;  /* the primary may be holding back entries from it */
+    bool may_lag;  /* entries may be held back from it, or deferred */
     bool is_whole; /* a prefix of the log, with all that it has acknowledged */
     uint64_t repairs;
     /* If not 0, others know this later run of ours and ignore us. The host must

@@ -58,6 +58,9 @@ struct rset {
     uint32_t executing; /* writes; see rset_begin_write() */
     bool has_delayed_election;
 
+    /* At a follower; see rset_defer(). */
+    enum { PACE_IN_STEP, PACE_DEFERRING, PACE_CATCHING_UP } pace;
+
     bool has_provisional; /* see rset_withhold() */
     bool is_stalled;      /* a primary that has no commit quorum to send to */
 

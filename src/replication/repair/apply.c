@@ -59,15 +59,21 @@ unlock_one(struct store *store, uint32_t slot)
     return true;
 }
 
-static void
+/* Return false if a slow command has one of them. */
+static bool
 lock_slots(const struct slot_set *set, struct store *store)
 {
-    uint32_t busy = visit_slots(set, store, SLOT_COUNT, store_try_lock_lazily);
+    for (bool has_waited = false;; has_waited = true) {
+        uint32_t busy =
+            visit_slots(set, store, SLOT_COUNT, store_try_lock_lazily);
 
-    if (LIKELY(busy == SLOT_COUNT)) return;
-    (void)visit_slots(set, store, busy, unlock_one);
-    order_exclude(store);
+        if (LIKELY(busy == SLOT_COUNT)) return true;
+        (void)visit_slots(set, store, busy, unlock_one);
+        if (has_waited) return false;
+        if (order_try_exclude(store)) break;
+    }
     (void)visit_slots(set, store, SLOT_COUNT, lock_one);
+    return true;
 }
 
 static bool
@@ -149,7 +155,7 @@ repair_apply(const struct repair_scope *scope, struct bytes changes,
         rest = reader;
     }
     if (count > 0) prefetch_keys(store, keys, count);
-    lock_slots(&slots, store);
+    if (!lock_slots(&slots, store)) return ERR_LIMIT;
     for (uint32_t i = 0; i < count; i++)
         is_applied &= apply_item(store, &items[i], staging, wall_ms);
     while (!wire_is_done(&rest) && changes_read(&rest, store, items))

@@ -7,6 +7,7 @@
 #include "replication/repair/staging.h"
 
 /* ERR_SYNTAX: the changes are malformed or name another slot; none was applied.
+ * ERR_LIMIT: a slow command has one of the slots; none was applied.
  * ERR_STATE: some could not be applied; the others were. `staging` may be NULL.
  * ERR_UNKNOWN, only then: they need a preload that is lost; none was applied.
  */

@@ -144,9 +144,9 @@ oneway_apply(struct oneway *oneway, struct bytes changes, int64_t wall_ms)
     bool is_repairing = rset_info(oneway->set).is_repairing;
     int error;
 
+    if (is_repairing) order_exclude(oneway->scope.store);
     if (!is_repairing) drop_sink(oneway);
     if (oneway->sink != NULL) {
-        order_exclude(oneway->scope.store);
         return repair_sink_apply(oneway->sink, changes, wall_ms) ? ERR_OK
                                                                  : ERR_SYNTAX;
     }

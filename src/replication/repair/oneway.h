@@ -16,9 +16,9 @@ struct oneway;
 struct oneway *oneway_new(struct rset *set, const struct repair_scope *scope);
 void oneway_free(struct oneway *oneway); /* accepts NULL */
 
-/* Apply an entry's changes (changes.h) to a whole or a repairing copy. After an
- * error, the copy is damaged: the entry was malformed, or a whole copy lacked a
- * base version or memory. */
+/* Apply an entry's changes (changes.h) to a whole or a repairing copy. After
+ * ERR_LIMIT, call rset_defer(). After another error, the copy is damaged: the
+ * entry was malformed, or a whole copy lacked a base version or memory. */
 WARN_UNUSED int oneway_apply(struct oneway *oneway, struct bytes changes,
                              int64_t wall_ms);
 void oneway_begin_repair(struct oneway *oneway, uint32_t follower);

@@ -10,11 +10,13 @@ enum {
     AVOIDED_MS = 2000, /* a follower that was of no use */
 };
 
-/* Return the link to a follower that is no farther away than the primary. */
+/* Return the link to a follower that is no farther away than the primary.
+ * Prefer one that gets a packet in this turn anyway. */
 static struct link *
 pick_follower(const struct coord *coord, const struct set_route *route)
 {
     const struct ring_view *view = coord->view;
+    struct link *first = NULL;
 
     for (uint32_t i = 0; i < route->set.member_count; i++) {
         uint32_t number =
@@ -28,11 +30,13 @@ pick_follower(const struct coord *coord, const struct set_route *route)
             !coord_link_is_usable(coord, number))
             continue;
         link = coord_link_to(coord, number);
-        if (coord_link_of(link)->avoided_until_ms <= coord_now(coord) &&
-            !coord_link_is_backlogged(link))
-            return link;
+        if (coord_link_of(link)->avoided_until_ms > coord_now(coord) ||
+            coord_link_is_backlogged(link))
+            continue;
+        if (link->batch_parts > 0) return link;
+        if (first == NULL) first = link;
     }
-    return NULL;
+    return first;
 }
 
 static bool

@@ -16,6 +16,9 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+/* Limits of serve_with_late(). */
+enum { LATE_POLLS_MAX = 8, LATE_US_PER_LINK = 50, LATE_US_MAX = 600 };
+
 void
 turn_listen(struct loop *loop, bool is_on)
 {
@@ -365,6 +368,23 @@ serve_all(struct loop *loop, const struct epoll_event *events, int count)
     if (loop->batch != NULL) batch_run(loop);
 }
 
+/* Each turn may cost a packet on every link. So a busy turn also serves what
+ * has arrived meanwhile. It never waits for that. */
+static void
+serve_with_late(struct loop *loop, struct epoll_event *events, int count)
+{
+    uint64_t links = atomic_load(&loop->peer_count);
+    uint64_t until_us =
+        clock_mono_us() + min_u64(links * LATE_US_PER_LINK, LATE_US_MAX);
+
+    for (uint32_t polls = 0; count > 0; polls++) {
+        serve_all(loop, events, count);
+        if (polls == LATE_POLLS_MAX || clock_mono_us() >= until_us) return;
+        count = epoll_wait(loop->epoll_fd, events, LOOP_EVENTS_MAX, 0);
+        if (count > 0) loop->yield.events += (uint32_t)count;
+    }
+}
+
 static void
 maybe_yield(struct loop *loop)
 {
@@ -421,7 +441,11 @@ turn_run(struct loop *loop)
     loop->handshakes[0].steps = loop->handshakes[1].steps = 0;
     if (loop->has_failed_peers) peer_close_failed(loop);
     if (may_hold) served = serve_peers(loop, events, count);
-    if (served == 0) serve_all(loop, events, count);
+    if (served == 0 && count > 1 && loop->peers != NULL) {
+        serve_with_late(loop, events, count);
+    } else if (served == 0) {
+        serve_all(loop, events, count);
+    }
     if (worker_has_backlog(loop->worker) && !loop->is_stopping)
         run_backlog(loop);
     if (UNLIKELY(loop->has_reads)) run_reads(loop);

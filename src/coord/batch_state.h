@@ -8,6 +8,7 @@
 #ifndef COORD_BATCH_STATE_H
 #define COORD_BATCH_STATE_H
 
+#include "base/memory.h"
 #include "coord/op.h"
 
 /* What the commands of a batch have in common. */
@@ -48,6 +49,23 @@ struct set_batch {
     uint8_t latest[64];      /* by slot: the count after its latest read */
     struct batch_member members[];
 };
+
+static inline void
+batch_destroy(struct set_batch *batch)
+{
+    buf_deinit(&batch->args);
+    mem_free(batch);
+}
+
+/* Lend the arguments to the batch's op, or take them back. */
+static inline void
+batch_swap_args(struct set_batch *batch)
+{
+    struct buf args = batch->args;
+
+    batch->args = batch->op->args;
+    batch->op->args = args;
+}
 
 /* Return 0 for reads, and once the request has ended. */
 static inline uint64_t

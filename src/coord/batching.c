@@ -1,6 +1,7 @@
 #include "coord/batching.h"
 
 #include "bus/wire.h"
+#include "coord/batch_pool.h"
 #include "coord/dispatch.h"
 #include "coord/one_set/batch.h"
 #include "coord/pipeline.h"
@@ -47,8 +48,7 @@ new_batch_op(struct coord *coord, struct set_batch *batch)
     op = batch->op = op_for_call(coord, &call);
     op_set_commands(coord, op, 0);
     op->batch = batch;
-    buf_deinit(&op->args);
-    op->args = batch->args;
+    batch_swap_args(batch);
     op->set.id = batch->kind.set;
     op->set.request = batch->number;
     put_index(op);
@@ -70,8 +70,7 @@ unwrap(struct coord *coord, struct set_batch *batch)
     op_mark(op, OP_HAS_TRIED);
     op->set.id = batch->kind.set;
     op->set.request = batch->number;
-    buf_deinit(&batch->args);
-    mem_free(batch);
+    batch_pool_give(coord, batch);
     return op;
 }
 

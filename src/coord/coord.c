@@ -5,6 +5,7 @@
 #include "coord/coord.h"
 
 #include "command/txn/packed.h"
+#include "coord/batch_pool.h"
 #include "coord/batching.h"
 #include "coord/client_queue.h"
 #include "coord/coord_link.h"
@@ -203,6 +204,8 @@ coord_free(struct coord *coord)
     participant_link_lost(coord, NULL);
     replies_free(coord);
     op_free_pool(coord);
+    while (batch_pool_shrink(coord))
+        continue;
     slot_waits_deinit(&coord->waits);
     write_context_deinit(&coord->exec.context);
     set_turn_deinit(coord);
@@ -373,6 +376,7 @@ coord_turn(struct coord *coord)
     if (UNLIKELY(coord->parked != NULL)) replies_turn(coord);
     if (coord->await_count > 0) timers_poll_awaits(coord);
     if (coord->due_count > 0) client_queue_turn(coord);
+    if (coord->oldest == NULL) (void)batch_pool_shrink(coord);
     /* It grows to the size of the largest value. */
     if (UNLIKELY(coord->scratch.room > BUFFERS_KEPT))
         buf_deinit(&coord->scratch);

@@ -7,6 +7,7 @@
 
 #include "bus/wire.h"
 #include "coord/batch_op.h"
+#include "coord/batch_pool.h"
 #include "coord/client_queue.h"
 #include "coord/coord_link.h"
 #include "coord/one_set/client_order.h"
@@ -45,7 +46,8 @@ finish_members(struct coord *coord, struct op *op)
     if (end.has_results) op_stats_count_items(coord, op, end.results);
     for (uint32_t i = 0; i < count; i++)
         dispatch(coord, batch_op_take(coord, &end, i));
-    mem_free(op->batch);
+    batch_swap_args(op->batch);
+    batch_pool_give(coord, op->batch);
     op->batch = NULL;
 }
 

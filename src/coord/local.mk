@@ -2,6 +2,8 @@ src_libkula_a_SOURCES += \
 	src/coord/admission.h \
 	src/coord/batch_op.c \
 	src/coord/batch_op.h \
+	src/coord/batch_pool.c \
+	src/coord/batch_pool.h \
 	src/coord/batch_state.h \
 	src/coord/batching.c \
 	src/coord/batching.h \

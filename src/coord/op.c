@@ -666,7 +666,7 @@ op_free_pool(struct coord *coord)
 
         if (op->touched != &op->one) mem_free(op->touched);
         if (op->step == STEP_AWAIT) mem_free(op->await);
-        if (op_is_batch(op)) mem_free(op->batch);
+        if (op_is_batch(op) && op->batch != NULL) batch_destroy(op->batch);
         user_release(op->user);
         lease_queue_leave(coord, &op->waiter);
         parts_free(op->parts);

@@ -55,6 +55,10 @@ struct coord {
         int64_t round_trip_ms; /* the shortest on any link so far */
     } distances[RING_DCS_MAX];
 
+    /* batch_pool.c */
+    struct set_batch *spare_batches; /* owned */
+    uint32_t spare_count;
+
     /* timers.c */
     struct buf timed; /* struct op *; all that have a timer, and some others */
     int64_t retry_ms; /* no op's timer is earlier */

@@ -5,6 +5,7 @@
 #include "command/notify.h"
 #include "command/txn/branch_format.h"
 #include "config/events.h"
+#include "coord/batch_pool.h"
 #include "coord/one_set/sequences.h"
 #include "coord/scatter/wait_track.h"
 #include "pubsub/hub.h"
@@ -16,8 +17,7 @@ enum {
     BYTES_MAX = 128 * 1024,        /* then it takes no further command */
     COMMAND_BYTES_MAX = 16 * 1024, /* of arguments and the expected reply */
     WRITES_MAX = 128,              /* more would not stay in the CPU's cache */
-    FIRST_BYTES = 4096,
-    SEARCH_MAX = 16, /* open batches that a command looks at */
+    SEARCH_MAX = 16,               /* open batches that a command looks at */
 };
 
 static bool
@@ -139,17 +139,13 @@ open_batch(struct coord *coord, const struct batch_request *request,
         (kind.is_write &&
          !sequences_open(coord, kind.set, &number, request->after.sequence)))
         return NULL;
-    batch = mem_must(sizeof(*batch) + room * sizeof(*batch->members));
-    *batch = (struct set_batch){
-        .older = *bucket,
-        .serial = ++ordered->last_batch,
-        .kind = kind,
-        .client = is_private(request) ? request->client->id : 0,
-        .class = WRITE_OVERWRITE,
-        .room = room,
-        .number = number,
-    };
-    buf_must_reserve(&batch->args, FIRST_BYTES);
+    batch = batch_pool_take(coord, room);
+    batch->older = *bucket;
+    batch->serial = ++ordered->last_batch;
+    batch->kind = kind;
+    batch->client = is_private(request) ? request->client->id : 0;
+    batch->class = WRITE_OVERWRITE;
+    batch->number = number;
     wire_put_bytes(&batch->args, cmd_batch_name(kind.is_write));
     if (ordered->unsent != NULL) ordered->last_unsent->next = batch;
     if (ordered->unsent == NULL) ordered->unsent = batch;
@@ -342,7 +338,6 @@ batch_free_unsent(struct coord *coord)
 
     for (; batch != NULL; batch = next) {
         next = batch->next;
-        buf_deinit(&batch->args);
-        mem_free(batch);
+        batch_destroy(batch);
     }
 }

@@ -1,6 +1,7 @@
 #include "coord/batch_op.h"
 
 #include "coord/pipeline.h"
+#include "coord/scatter/scatter_gather.h"
 #include "coord/scatter/wait_track.h"
 #include "resp/quorum_error.h"
 
@@ -15,6 +16,7 @@ batch_op_open(const struct op *op, struct batch_end *end)
 
     ASSERT(batch_sequence(op->batch) == 0);
     for (uint32_t i = 0; i < op->batch->count; i++) {
+        PREFETCH_WRITE(&op->batch->members[i].op->step);
         PREFETCH_WRITE(&op->batch->members[i].op->open_items);
         PREFETCH_WRITE(&op->batch->members[i].op->reply);
     }
@@ -36,6 +38,11 @@ batch_op_prepare(struct coord *coord, const struct batch_end *end, uint32_t at)
     uint32_t bytes = end->has_results ? end->results[member->command].bytes : 0;
     struct op *op = member->op;
 
+    if (batch_member_is_part(member)) {
+        PREFETCH_WRITE(&op->parts->part[member->item].reply);
+        if (UNLIKELY(bytes == 0))
+            scatter_gather_expand(coord, end->op->batch, at);
+    }
     if (!op->is_pipeline) return outcome_none();
     if (LIKELY(bytes > 0 && bytes <= ITEM_REPLY_MAX)) {
         PREFETCH_WRITE(&pipeline_items(op)[member->item]);
@@ -100,6 +107,11 @@ batch_op_take(struct coord *coord, const struct batch_end *end, uint32_t at)
                    bytes_of(op->reply.data + result->at, result->bytes))
                    ? outcome_of(member, OUTCOME_DONE)
                    : outcome_none();
+    if (batch_member_is_part(&batch->members[at]))
+        return scatter_gather_collect(
+            member, batch->members[at].item,
+            bytes_of(op->reply.data + result->at, result->bytes),
+            result->spent);
     ASSERT(member->step == STEP_BATCHED && member->batch == batch);
     op_leave_batch(coord, member);
     if (UNLIKELY(!end->has_results)) return take_failure(coord, op, member);

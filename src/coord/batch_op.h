@@ -21,8 +21,8 @@ struct batch_end {
 };
 
 void batch_op_open(const struct op *op, struct batch_end *end);
-/* Expand the pipeline of member `at` if its result needs an op, and return the
- * pipeline's outcome. Call it for all members first. */
+/* Give member `at` an op if its result needs one, and return the outcome of
+ * its pipeline. Call it for all members first. */
 WARN_UNUSED struct outcome
 batch_op_prepare(struct coord *coord, const struct batch_end *end, uint32_t at);
 /* Take member `at` out of the batch, and return its outcome. */

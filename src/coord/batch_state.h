@@ -28,8 +28,15 @@ struct batch_member {
     uint16_t spec, slot;
     uint8_t arg_count;
     uint8_t command; /* its place in the request; equal reads share one */
-    uint8_t item;    /* if `op` is a pipeline */
+    uint8_t item;    /* if `op` is a pipeline, or a split command */
 };
+
+/* Return true for a part that has no op. `op` is then its parent. */
+static inline bool
+batch_member_is_part(const struct batch_member *member)
+{
+    return member->op->step == STEP_PARTS;
+}
 
 struct set_batch {
     struct batch_kind kind;

@@ -6,6 +6,7 @@
 #include "coord/one_set/batch.h"
 #include "coord/pipeline.h"
 #include "coord/proxy.h"
+#include "coord/scatter/scatter_gather.h"
 
 static void
 put_index(struct op *op)
@@ -64,8 +65,10 @@ unwrap(struct coord *coord, struct set_batch *batch)
     if (op->is_pipeline) {
         pipeline_expand(coord, op);
         dispatch(coord, outcome_of(op, OUTCOME_DONE));
-        op = batch->members->op;
+    } else if (batch_member_is_part(batch->members)) {
+        scatter_gather_expand(coord, batch, 0);
     }
+    op = batch->members->op;
     op_leave_batch(coord, op);
     op_mark(op, OP_HAS_TRIED);
     op->set.id = batch->kind.set;

@@ -75,7 +75,8 @@ finish(struct coord *coord, struct op *op)
                      buf_bytes(&op->reply), op->spent);
         asker->link = NULL;
     } else if (asker->parent != NULL) {
-        next = scatter_gather_collect(op);
+        next = scatter_gather_collect(asker->parent, asker->part,
+                                      buf_bytes(&op->reply), op->spent);
         asker->parent = NULL;
     }
     op_release(coord, op);

@@ -1,14 +1,18 @@
 /*
- * Parts are ordinary commands, and are routed again when they start.
+ * A part joins a batch at once if it can, and then needs no op. Other parts are
+ * ordinary commands, and are routed again when they start.
  */
 #include "coord/scatter/multi_key.h"
 
 #include "command/attempt.h"
 #include "coord/execute.h"
+#include "coord/one_set/batch.h"
 #include "coord/op.h"
 #include "coord/outcome.h"
+#include "coord/quorum.h"
 #include "coord/scatter/parts.h"
 #include "coord/scatter/split_writes.h"
+#include "coord/scatter/wait_track.h"
 #include "coord/txn/cross.h"
 #include "replication/host/sets.h"
 
@@ -29,7 +33,6 @@ part_for(const struct coord *coord, struct parts *parts,
     if (part == NULL) return NULL;
     part->set = set;
     part->db = (uint8_t)call->client->db;
-    parts_put_args(part, call->args, 1);
     return part;
 }
 
@@ -48,6 +51,8 @@ split(struct coord *coord, const struct cmd_call *call)
         parts_new(split_join(call->spec), call->client->proto);
     uint32_t i;
 
+    for (i = 0; i < call->key_count; i++)
+        sets_prefetch(coord->ordered.sets, call->keys[i].slot);
     parts->key_count = call->key_count;
     parts->part_of =
         mem_must_array(NULL, call->key_count, sizeof(*parts->part_of));
@@ -59,10 +64,76 @@ split(struct coord *coord, const struct cmd_call *call)
             return NULL;
         }
         parts->part_of[i] = (uint16_t)(part - parts->part);
+    }
+    return parts;
+}
+
+/* Return true if no earlier command of the client concerns the op's keys. */
+static bool
+may_batch_parts(struct coord *coord, struct op *op)
+{
+    struct predecessor after;
+
+    return op->asker.client != NULL && !op_has(op, OP_KEY_BY_KEY) &&
+           !(coord->env->shared->move_era & 1) &&
+           client_order_allows(coord, op, 0, &after) && after.sequence == 0;
+}
+
+/* Return false if part `at` of coord->op cannot join a batch. */
+static bool
+batch_part(struct coord *coord, const struct cmd_call *call,
+           const struct parts *parts, uint32_t at)
+{
+    uint32_t step = (uint32_t)call->spec->key_step;
+    struct store_key keys[UINT8_MAX];
+    struct bytes args[UINT8_MAX];
+    struct cmd_call one = *call;
+    struct batch_request request = {.call = &one,
+                                    .client = coord->op->asker.client,
+                                    .set = parts->part[at].set};
+    struct set_batch *batch;
+
+    if (at > UINT8_MAX) return false;
+    args[0] = call->args[0];
+    one.args = args;
+    one.keys = keys;
+    one.arg_count = 1;
+    one.key_count = 0;
+    for (uint32_t i = 0; i < call->key_count; i++) {
+        if (parts->part_of[i] != at) continue;
+        if (one.arg_count + step > ARRAY_LEN(args)) return false;
+        if (one.key_count == 0) one.key = call->keys[i];
+        keys[one.key_count++] = call->keys[i];
+        for (uint32_t k = 0; k < step; k++)
+            args[one.arg_count++] = call->args[call->key_args[i] + k];
+    }
+    request.quorum = quorum_of_call(coord, &one);
+    batch = batch_put(coord, &request);
+    if (batch == NULL) return false;
+    batch->members[batch->count - 1].op = coord->op;
+    batch->members[batch->count - 1].item = (uint8_t)at;
+    return true;
+}
+
+/* Start the first parts in batches, and give the others their arguments. */
+static void
+fill_parts(struct coord *coord, const struct cmd_call *call,
+           struct parts *parts)
+{
+    if (may_batch_parts(coord, coord->op)) {
+        while (parts->next < parts->count &&
+               batch_part(coord, call, parts, parts->next))
+            parts->next++;
+    }
+    if (parts->next > 0 && coord->op->is_write) wait_track_note(coord->op);
+    for (uint32_t i = 0; i < call->key_count; i++) {
+        struct part *part = &parts->part[parts->part_of[i]];
+
+        if (parts->part_of[i] < parts->next) continue;
+        if (part->arg_count == 0) parts_put_args(part, call->args, 1);
         parts_put_args(part, &call->args[call->key_args[i]],
                        (uint32_t)call->spec->key_step);
     }
-    return parts;
 }
 
 static struct outcome
@@ -87,6 +158,7 @@ run_split(struct coord *coord, struct cmd_call *call)
         parts_free(parts);
         return outcome_wait(coord->op, RETRY_MS);
     }
+    fill_parts(coord, call, parts);
     return op_scatter(coord, coord->op, parts);
 }
 

@@ -125,18 +125,32 @@ scatter_gather_start_next(struct coord *coord, struct op *op)
     return outcome_of(part, OUTCOME_DONE);
 }
 
+void
+scatter_gather_expand(struct coord *coord, struct set_batch *batch, uint32_t at)
+{
+    struct batch_member *member = &batch->members[at];
+    struct part *part = &member->op->parts->part[member->item];
+    struct bytes args = batch_args_of(batch, member);
+    struct cmd_call call;
+
+    buf_must_add(&part->args, args.data, args.size);
+    part->arg_count = member->arg_count;
+    member->op = new_part(coord, member->op, member->item, &call);
+    member->op->batch = batch;
+    op_set_step(coord, member->op, STEP_BATCHED);
+}
+
 /* ---- gathering ---- */
 
 struct outcome
-scatter_gather_collect(const struct op *part)
+scatter_gather_collect(struct op *parent, uint32_t at, struct bytes reply,
+                       uint32_t spent)
 {
-    struct op *parent = part->asker.parent;
     struct parts *parts = parent->parts;
-    uint32_t at = part->asker.part;
 
     ASSERT(parent->step == STEP_PARTS && at < parts->next && parts->left > 0);
-    buf_must_add(&parts->part[at].reply, part->reply.data, part->reply.used);
-    parent->spent += part->spent;
+    buf_must_add(&parts->part[at].reply, reply.data, reply.size);
+    parent->spent += spent;
     parts->left--;
     if (!parts->is_starting) return outcome_of(parent, OUTCOME_SCATTER);
     parts->here++;

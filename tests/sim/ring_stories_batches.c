@@ -406,6 +406,22 @@ CASE(batches, a_leased_key_delays_no_other_client_and_is_not_overtaken)
     end();
 }
 
+/* The MSET has another W, so it is alone in its batch. */
+CASE(batches, a_lone_write_on_a_leased_key_delays_no_other_client)
+{
+    struct lease *lease;
+
+    begin(&SLOPPY, 3448);
+    SAYS(sim, owners[1], "KULA.PREFIX SET all: w 3", "+OK\r\n");
+    lease = take_lease(0);
+    say_both(owners[1], "MSET L 1 all:a 1\r\nAPPEND L 2\r\n", "INCR b\r\n");
+    IS(sim_hear(sim, owners[1], OTHER, 1), ":1\r\n");
+    cr_expect(leases_leave(&node_shared(sim_node(sim, owners[0]))->leases,
+                           lease) != 0);
+    IS(sim_hear(sim, owners[1], 0, 2), "+OK\r\n:2\r\n");
+    end();
+}
+
 CASE(batches, writes_keep_their_order_if_they_are_split_after_a_disconnection)
 {
     struct buf commands = {0};

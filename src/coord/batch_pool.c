@@ -1,6 +1,6 @@
 #include "coord/batch_pool.h"
 
-enum { SPARES_MAX = 64, ARGS_BYTES = 4096 };
+enum { SPARES_MAX = 64, SPARE_MS = 100, ARGS_BYTES = 4096 };
 
 static struct set_batch *
 take_spare(struct coord *coord)
@@ -45,12 +45,12 @@ batch_pool_give(struct coord *coord, struct set_batch *batch)
     batch->next = coord->spare_batches;
     coord->spare_batches = batch;
     coord->spare_count++;
+    coord->spares_until_ms = coord_now(coord) + SPARE_MS;
 }
 
-bool
-batch_pool_shrink(struct coord *coord)
+void
+batch_pool_clear(struct coord *coord)
 {
-    if (coord->spare_count == 0) return false;
-    batch_destroy(take_spare(coord));
-    return true;
+    while (coord->spare_count > 0)
+        batch_destroy(take_spare(coord));
 }

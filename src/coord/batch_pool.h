@@ -11,7 +11,7 @@
 /* Return a zeroed batch with `room` for members, and an empty `args`. */
 struct set_batch *batch_pool_take(struct coord *coord, uint32_t room);
 void batch_pool_give(struct coord *coord, struct set_batch *batch);
-/* Free one spare batch. Return false if there is none. */
-bool batch_pool_shrink(struct coord *coord);
+/* Free the spare batches. Call it once `spares_until_ms` has passed. */
+void batch_pool_clear(struct coord *coord);
 
 #endif

@@ -204,8 +204,7 @@ coord_free(struct coord *coord)
     participant_link_lost(coord, NULL);
     replies_free(coord);
     op_free_pool(coord);
-    while (batch_pool_shrink(coord))
-        continue;
+    batch_pool_clear(coord);
     slot_waits_deinit(&coord->waits);
     write_context_deinit(&coord->exec.context);
     set_turn_deinit(coord);
@@ -376,7 +375,7 @@ coord_turn(struct coord *coord)
     if (UNLIKELY(coord->parked != NULL)) replies_turn(coord);
     if (coord->await_count > 0) timers_poll_awaits(coord);
     if (coord->due_count > 0) client_queue_turn(coord);
-    if (coord->oldest == NULL) (void)batch_pool_shrink(coord);
+    if (coord_now(coord) > coord->spares_until_ms) batch_pool_clear(coord);
     /* It grows to the size of the largest value. */
     if (UNLIKELY(coord->scratch.room > BUFFERS_KEPT))
         buf_deinit(&coord->scratch);

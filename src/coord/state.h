@@ -58,6 +58,7 @@ struct coord {
     /* batch_pool.c */
     struct set_batch *spare_batches; /* owned */
     uint32_t spare_count;
+    int64_t spares_until_ms;
 
     /* timers.c */
     struct buf timed; /* struct op *; all that have a timer, and some others */

@@ -6,7 +6,7 @@
  *     epoll_wait -> submit receives -> run each, copy its replies -> submit
  *                   sends -> settle
  *
- * A reply is copied to a slice of its own, for the worker's reply buffer is
+ * Replies are copied to the batch's output, for the worker's reply buffer is
  * used again by the next session; what is too large for a slice is sent
  * directly. Nothing here waits: all operations are non-blocking, so they are
  * complete when the submit returns.
@@ -31,19 +31,21 @@ enum {
     /* Slices start at different cache sets: the odd lines in between. */
     SLICE_BYTES = 16 * 1024,
     SLICE_STRIDE = SLICE_BYTES + 64 * 5,
+    WARM_BYTES = 24 * 1024, /* of output, that stay in the CPU's cache */
 };
 
 struct job {
     struct conn *conn;
     int result;        /* bytes, or -errno */
-    uint32_t to_send;  /* bytes in the output slice */
+    uint32_t to_send;  /* bytes in the output */
+    uint32_t out_at;   /* where they begin */
     bool is_full_read; /* there may be more to read */
 };
 
 struct batch {
     struct io_uring ring;
     int error; /* errno of a refused submit; nothing is submitted after it */
-    uint32_t count;
+    uint32_t count, out_used;
     struct job jobs[BATCH_MAX];
     char *input, *output; /* BATCH_MAX slices each */
 };
@@ -166,10 +168,11 @@ decrypt_one(struct loop *loop, struct job *job, char *input)
     job->result = plain.size > 0 ? (int)plain.size : -EAGAIN;
 }
 
-/* Takes the replies into the job's slice, if they fit. */
+/* Takes the replies into the batch's output, if they fit in a slice. */
 static bool
-take_output(struct loop *loop, struct job *job, char *out)
+take_output(struct loop *loop, struct batch *batch, struct job *job)
 {
+    char *out = batch->output + batch->out_used;
     struct bytes pieces[2];
     uint32_t count;
 
@@ -184,6 +187,8 @@ take_output(struct loop *loop, struct job *job, char *out)
             (uint32_t)tls_encrypt(job->conn->tls, pieces[0], out, SLICE_BYTES);
         if (job->to_send == 0) return false;
     }
+    job->out_at = batch->out_used;
+    batch->out_used += job->to_send;
     worker_sent(loop->worker, job->conn->session, pieces[0].size);
     return true;
 }
@@ -210,7 +215,7 @@ run_one(struct loop *loop, struct batch *batch, uint32_t index)
                (size_t)job->result);
     job->conn->is_bulky = job->result > LOOP_BULK_BYTES;
     job->is_full_read = job->result == SLICE_BYTES;
-    if (take_output(loop, job, slice(batch->output, index))) return;
+    if (take_output(loop, batch, job)) return;
     if (!conn_flush(loop, job->conn)) job->conn = NULL;
 }
 
@@ -248,8 +253,9 @@ send_all(struct batch *batch)
         if (batch->error != 0) continue;
         sqe = io_uring_get_sqe(&batch->ring);
         ASSERT(sqe != NULL);
-        io_uring_prep_send(sqe, job->conn->source.fd, slice(batch->output, i),
-                           job->to_send, MSG_NOSIGNAL | MSG_DONTWAIT);
+        io_uring_prep_send(sqe, job->conn->source.fd,
+                           batch->output + job->out_at, job->to_send,
+                           MSG_NOSIGNAL | MSG_DONTWAIT);
         io_uring_sqe_set_data64(sqe, i);
         count++;
     }
@@ -269,7 +275,7 @@ finish_one(struct loop *loop, struct batch *batch, uint32_t index)
         return;
     }
     if (sent < job->to_send) {
-        conn_keep(job->conn, bytes_of(slice(batch->output, index) + sent,
+        conn_keep(job->conn, bytes_of(batch->output + job->out_at + sent,
                                       job->to_send - sent));
     }
     if (conn_settle(loop, job->conn) && job->is_full_read &&
@@ -286,7 +292,7 @@ finish_all(struct loop *loop, struct batch *batch)
     send_all(batch);
     for (i = 0; i < batch->count; i++)
         finish_one(loop, batch, i);
-    batch->count = 0;
+    batch->count = batch->out_used = 0;
 }
 
 static void
@@ -339,11 +345,11 @@ batch_run_woken(struct loop *loop, struct conn *first)
             conn_continue(loop, conn);
             continue;
         }
-        if (batch->count == BATCH_MAX) finish_all(loop, batch);
+        if (batch->count == BATCH_MAX || batch->out_used >= WARM_BYTES)
+            finish_all(loop, batch);
         batch->jobs[batch->count] = (struct job){.conn = conn};
         conn_input(loop, conn, NULL, 0);
-        if (!take_output(loop, &batch->jobs[batch->count],
-                         slice(batch->output, batch->count)) &&
+        if (!take_output(loop, batch, &batch->jobs[batch->count]) &&
             !conn_flush(loop, conn)) {
             continue;
         }

@@ -437,6 +437,8 @@ turn_run(struct loop *loop)
     count = epoll_wait(loop->epoll_fd, events, LOOP_EVENTS_MAX, wait_ms(loop));
     loop->is_busy = count > 0;
     if (loop->is_busy) loop->yield.events += (uint32_t)count;
+    for (int i = 0; i < count; i++)
+        PREFETCH(events[i].data.ptr);
     begin_turn(loop);
     loop->handshakes[0].steps = loop->handshakes[1].steps = 0;
     if (loop->has_failed_peers) peer_close_failed(loop);

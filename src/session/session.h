@@ -35,7 +35,7 @@ enum {
     SESSION_ROOM_LEAST = 64 * 1024,  /* of a bulk: worth its own receive */
     SESSION_ROOM_MAX = 256 * 1024,   /* bytes of it in one receive */
     SESSION_TAKE_LEAST = 64 * 1024,  /* unsent: worth taking the buffer */
-    SESSION_OUT_KEEP = 256,          /* of that, once all is sent */
+    SESSION_OUT_KEEP = 4096,         /* of that, once all is sent */
     SESSION_UNDER_WAY_MAX = 1024,    /* commands under way in the ring, */
     SESSION_UNDER_WAY_BYTES = 16 << 20, /* and what they may take */
 };

@@ -3,6 +3,7 @@
  */
 #include "sim/story.h"
 
+#include "base/memory.h"
 #include "replication/host/access.h"
 #include "store/state.h"
 
@@ -318,6 +319,29 @@ CASE(batches, a_long_pipeline_on_one_key_takes_few_round_trips)
     end();
 }
 
+/* Ops stay in their pool, so the allocated blocks show how many were needed. */
+CASE(batches, a_deep_pipeline_of_large_reads_needs_few_ops)
+{
+    enum { READS = 1000 };
+    struct buf lines = {0};
+    uint64_t blocks;
+
+    begin(&SLOPPY, 3449);
+    buf_must_printf(&lines, "SET a v%01500d\r\nGET a\r\n", 0);
+    (void)replies_to(owners[1], lines.data, 2);
+    lines.used = 0;
+    for (uint32_t i = 0; i < READS; i++)
+        buf_must_printf(&lines, "GET a\r\n");
+    blocks = mem_live_count();
+    cr_expect(
+        eq(u32,
+           occurrences(replies_to(owners[1], lines.data, READS), "$1501\r\nv"),
+           READS));
+    cr_expect(lt(u64, mem_live_count(), blocks + READS / 4));
+    buf_deinit(&lines);
+    end();
+}
+
 CASE(batches, a_new_expiry_travels_without_its_value)
 {
     struct buf set = {0};
@@ -404,6 +428,24 @@ CASE(batches, a_leased_key_delays_no_other_client_and_is_not_overtaken)
                            lease) != 0);
     IS(sim_hear(sim, owners[1], 0, 4), "+OK\r\n:2\r\n:3\r\n$3\r\n123\r\n");
     end();
+}
+
+CASE(batches, a_part_on_a_leased_key_waits_alone_and_is_not_overtaken)
+{
+    struct lease *lease;
+
+    sim = ring_of(&SLOPPY, 5, 3450);
+    owners_of(sim, 5, "L", owners);
+    lease = take_lease(0);
+    say_both(owners[1],
+             "MSET a 1 L 2 b 3 c 4\r\nAPPEND L 5\r\nMGET c L b a\r\n",
+             "MSET d 6 e 7 f 8 g 9 h 0 i 1\r\nEXISTS d e f g h i j\r\n");
+    IS(sim_hear(sim, owners[1], OTHER, 2), "+OK\r\n:6\r\n");
+    cr_expect(leases_leave(&node_shared(sim_node(sim, owners[0]))->leases,
+                           lease) != 0);
+    IS(sim_hear(sim, owners[1], 0, 3),
+       "+OK\r\n:2\r\n*4\r\n$1\r\n4\r\n$2\r\n25\r\n$1\r\n3\r\n$1\r\n1\r\n");
+    sim_free(sim);
 }
 
 /* The MSET has another W, so it is alone in its batch. */

@@ -195,6 +195,7 @@ append_keys(struct cmd_call *call, const struct named_command *command)
         struct store_key key =
             store_key(call->store, command->db, command->args[1]);
 
+        store_prefetch_slot(call->store, &key);
         return key_locks_append(call, &call->env->keys, &key);
     }
     if (!(command->spec->flags & CMD_INTERNAL))

@@ -21,8 +21,7 @@ _Static_assert(CMD_SPECS_MAX * 2 <= NAMES_SIZE, "names stay sparse");
 
 struct folded {
     uint64_t first, last;
-    uint32_t size;
-    uint32_t parent; /* index of the container + 1; 0: none */
+    uint64_t shape; /* size | (index of the container + 1, or 0) << 40 */
 };
 
 struct name_entry {
@@ -110,7 +109,7 @@ fold(struct bytes name, uint32_t parent)
     const uint64_t bit_5 = 0x2020202020202020u;
     const char *at = name.data;
     size_t size = name.size;
-    struct folded folded = {0, 0, (uint32_t)size, parent};
+    struct folded folded = {0, 0, size | (uint64_t)parent << 40};
 
     if (size >= 8) {
         folded.first = load_8(at) | bit_5;
@@ -130,8 +129,8 @@ fold(struct bytes name, uint32_t parent)
 static inline uint32_t
 name_place(const struct folded *name)
 {
-    uint64_t mixed = name->first ^ (name->last << 17 | name->last >> 47) ^
-                     ((uint64_t)name->parent << 40) ^ name->size;
+    uint64_t mixed =
+        name->first ^ (name->last << 17 | name->last >> 47) ^ name->shape;
 
     mixed ^= mixed >> 31;
     return (uint32_t)(mixed * 0x9e3779b97f4a7c15u >> (64 - NAMES_BITS));
@@ -157,8 +156,7 @@ find_word(struct bytes word, uint32_t parent)
 
         if (entry->spec == NULL) return NULL;
         if (entry->name.first != name.first || entry->name.last != name.last ||
-            entry->name.size != name.size ||
-            entry->name.parent != name.parent) {
+            entry->name.shape != name.shape) {
             continue;
         }
         if (LIKELY(entry->is_plain) ||

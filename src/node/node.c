@@ -605,9 +605,11 @@ worker_expect(struct worker *worker, const struct expected_input *inputs,
         if (!resp_peek_key(inputs[i].data, inputs[i].size, &key)) continue;
         keys[key_count] = store_key(store, session->client.db, key);
         if (!is_loading) session->ahead = keys[key_count];
-        store_prefetch_slot(store, &keys[key_count]);
-        if (router != NULL) router->expect(router->self, keys[key_count].slot);
-        key_count++;
+        if (router != NULL) { /* the command runs later, or elsewhere */
+            router->expect(router->self, keys[key_count].slot);
+        } else {
+            store_prefetch_slot(store, &keys[key_count++]);
+        }
     }
     store_prefetch(store, keys, key_count);
 }

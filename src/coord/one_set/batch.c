@@ -52,13 +52,15 @@ kind_of(const struct coord *coord, const struct batch_request *request)
     };
 }
 
+/* With ==, gcc stores the small fields and stalls on loading them as one. */
 static inline bool
 is_same_kind(const struct batch_kind *a, const struct batch_kind *b)
 {
     return a->set == b->set && a->quorums == b->quorums &&
-           a->flags == b->flags && a->proto == b->proto && a->db == b->db &&
-           a->phase == b->phase && a->is_write == b->is_write &&
-           a->is_divisible == b->is_divisible;
+           ((a->flags ^ b->flags) |
+            (uint32_t)((a->proto ^ b->proto) | (a->db ^ b->db) |
+                       (a->phase ^ b->phase) | (a->is_write ^ b->is_write) |
+                       (a->is_divisible ^ b->is_divisible))) == 0;
 }
 
 static struct set_batch **

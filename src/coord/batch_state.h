@@ -40,11 +40,10 @@ batch_member_is_part(const struct batch_member *member)
 
 struct set_batch {
     struct batch_kind kind;
-    uint64_t client;  /* the id of the only one that may join it; 0: any */
-    uint64_t serial;  /* larger in younger batches */
-    bool may_stall;   /* it follows a request that may wait for a lock */
-    bool is_followed; /* by a batch of the same turn; set as they leave */
-    uint8_t class;    /* the least enum write_class */
+    uint64_t client; /* the id of the only one that may join it; 0: any */
+    uint64_t serial; /* larger in younger batches */
+    bool may_stall;  /* it follows a request that may wait for a lock */
+    uint8_t class;   /* the least enum write_class */
     uint32_t count, room, command_count;
     uint32_t bytes; /* of arguments and expected replies */
 

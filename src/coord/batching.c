@@ -77,43 +77,19 @@ unwrap(struct coord *coord, struct set_batch *batch)
     return op;
 }
 
-static void
-mark_predecessor(const struct set_batch *batch)
-{
-    for (struct set_batch *older = batch->older; older != NULL;
-         older = older->older) {
-        if (older->kind.set != batch->kind.set ||
-            older->number.sequence > batch->number.after)
-            continue;
-        older->is_followed |= older->number.sequence == batch->number.after;
-        return;
-    }
-}
-
-/* Outside a batch, a command may wait for a lock. Other clients' commands must
- * not be behind it then. */
-static bool
-is_lone(const struct set_batch *batch)
-{
-    const struct op *first = batch->members->op;
-
-    return batch->count == 1 && first->command_count == 1 &&
-           first->is_write == batch->kind.is_write &&
-           (batch->may_stall || !batch->is_followed);
-}
-
 void
 batching_submit(struct coord *coord)
 {
     struct set_batch *batch = batch_close_all(coord), *next;
 
-    for (next = batch; next != NULL; next = next->next) {
-        if (next->number.after != 0) mark_predecessor(next);
-    }
     for (; batch != NULL; batch = next) {
+        const struct op *first = batch->members->op;
+        bool is_lone = batch->count == 1 && first->command_count == 1 &&
+                       first->is_write == batch->kind.is_write;
+
         next = batch->next;
-        dispatch(coord, proxy_run_op(coord, is_lone(batch)
-                                                ? unwrap(coord, batch)
-                                                : new_batch_op(coord, batch)));
+        dispatch(coord,
+                 proxy_run_op(coord, is_lone ? unwrap(coord, batch)
+                                             : new_batch_op(coord, batch)));
     }
 }

@@ -16,7 +16,7 @@ static struct link *
 pick_follower(const struct coord *coord, const struct set_route *route)
 {
     const struct ring_view *view = coord->view;
-    struct link *first = NULL;
+    struct link *first = NULL, *on_probation = NULL;
 
     for (uint32_t i = 0; i < route->set.member_count; i++) {
         uint32_t number =
@@ -33,10 +33,14 @@ pick_follower(const struct coord *coord, const struct set_route *route)
         if (coord_link_of(link)->avoided_until_ms > coord_now(coord) ||
             coord_link_is_backlogged(link))
             continue;
+        if (ring_view_health(view, number) & PEER_PROBATION) {
+            on_probation = link;
+            continue;
+        }
         if (link->batch_parts > 0) return link;
         if (first == NULL) first = link;
     }
-    return first;
+    return first != NULL ? first : on_probation;
 }
 
 static bool

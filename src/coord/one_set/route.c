@@ -48,13 +48,14 @@ is_guest(const struct op *op)
 /* Return true if too few members survive for waiting to make sense. */
 static bool
 is_hopeless(const struct coord *coord, const struct cmd_call *call,
-            const struct ring_set *set)
+            const struct set_route *route)
 {
+    const struct ring_set *set = &route->set;
     uint32_t needed = set->quorum;
 
     if (!coord->op->is_write)
         needed = (uint32_t)min_u64(needed, quorum_of_call(coord, call).r);
-    return quorum_survivors(coord, set->members, set->member_count) < needed &&
+    return verdict_lacks_members(coord, route, needed) &&
            ((coord->op->is_write && op_has(coord->op, OP_HAS_RUN)) ||
             !sloppy_has_hope(coord, call, set));
 }
@@ -63,7 +64,6 @@ static struct outcome
 pass_on(struct coord *coord, struct cmd_call *call,
         const struct set_route *route)
 {
-    const struct ring_set *set = &route->set;
     struct op *op = coord->op;
     uint32_t target = route->primary;
     int64_t until_ms;
@@ -73,7 +73,7 @@ pass_on(struct coord *coord, struct cmd_call *call,
                               : coord_link_relay(coord, route, op->set.tries++);
     if (is_guest(op) && (target == RING_NOBODY || op->asker.hops >= HOPS_MAX))
         return verdict_apply(coord, op, SET_AGAIN);
-    if (route->primary == RING_NOBODY && is_hopeless(coord, call, set))
+    if (route->primary == RING_NOBODY && is_hopeless(coord, call, route))
         return outcome_of(op, OUTCOME_FAILED);
     if (target == RING_NOBODY ||
         coord_link_is_backlogged(coord_link_to(coord, target)))

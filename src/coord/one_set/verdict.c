@@ -2,6 +2,7 @@
 
 #include "coord/one_set/sequences.h"
 #include "coord/op_outbox.h"
+#include "coord/quorum.h"
 #include "coord/scatter/wait_track.h"
 #include "coord/state.h"
 #include "replication/host/access.h"
@@ -97,4 +98,50 @@ verdict_finish(struct coord *coord, struct op *op)
     /* If it has not run, the requests that follow it would wait for ever. */
     sequences_close(coord, op, true);
     return SET_DONE;
+}
+
+/* Return a bit for each member that may have lost entries. Outside the set,
+ * that is one which stays RETURNING after the last failure has ceased to delay
+ * ops. */
+static uint32_t
+doubted_members(const struct coord *coord, const struct ring_set *set)
+{
+    struct sets *sets = coord->ordered.sets;
+    const struct local_set *local;
+    uint32_t members = 0;
+
+    sets_enter(sets, (struct sets_time){coord_now(coord), coord_wall(coord)});
+    local = sets_find(sets, set->id);
+    if (local != NULL) members = rset_doubted(local->log);
+    sets_leave(sets);
+    if (local != NULL || coord_now(coord) - sets_status(sets)->disturbed_ms <
+                             2 * coord->timeout_ms)
+        return members;
+    for (uint32_t i = 0; i < set->member_count; i++) {
+        if (ring_view_health(coord->view, set->members[i]) & PEER_RETURNING)
+            members |= 1U << i;
+    }
+    return members;
+}
+
+/* A doubted member counts again only with the word of an election quorum, or of
+ * all the others. */
+bool
+verdict_lacks_members(const struct coord *coord, const struct set_route *route,
+                      uint32_t needed)
+{
+    const struct ring_set *set = &route->set;
+    uint32_t survivors =
+        quorum_survivors(coord, set->members, set->member_count);
+    uint32_t reliable = 0, doubted;
+
+    if (survivors < needed) return true;
+    if (survivors == set->member_count || route->acting == RING_NOBODY)
+        return false;
+    doubted = doubted_members(coord, set);
+    for (uint32_t i = 0; i < set->member_count; i++)
+        reliable +=
+            !(doubted >> i & 1) && quorum_is_survivor(coord, set->members[i]);
+    return reliable <
+           min_u64(needed, ring_view_overlap(set->member_count, set->quorum));
 }

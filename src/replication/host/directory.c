@@ -293,7 +293,10 @@ update_announcement(struct sets *sets)
     if (sets->announced != 0 &&
         bytes_equal(buf_bytes(list), buf_rest(&sets->announcement, 8)))
         return false;
-    sets->announced = guard_mint(sets, 0);
+    /* The clock may have passed the ceiling, if the disk has stalled. */
+    sets->stamp = stamp_next(sets->stamp, 0, sets->self);
+    store_note_stamp(sets->config.store, sets->stamp);
+    sets->announced = sets->stamp.bits;
     sets->announcement.used = 0;
     wire_put_u64(&sets->announcement, sets->announced);
     wire_put_raw(&sets->announcement, buf_bytes(list));

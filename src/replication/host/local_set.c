@@ -337,17 +337,20 @@ local_set_free(struct local_set *local)
 
 /* Reachability is ignored. Members learn of it at different times, so their
  * ranks would differ whenever the node flaps. */
-static bool
-has_hindered_member(const struct local_set *local)
+static uint32_t
+hindered_members(const struct local_set *local)
 {
     const struct sets *sets = local->sets;
+    uint32_t members = 0;
 
     for (uint32_t i = 0; i < sets->peer_count; i++) {
-        if (sets->peers[i].is_hindered &&
-            ring_set_member_index(local->set, sets->peers[i].node) >= 0)
-            return true;
+        int index;
+
+        if (!sets->peers[i].is_hindered) continue;
+        index = ring_set_member_index(local->set, sets->peers[i].node);
+        if (index >= 0) members |= 1U << index;
     }
-    return false;
+    return members;
 }
 
 /* A hindered primary hands over to any member of a higher rank. With a home
@@ -362,7 +365,7 @@ rank_in(const struct local_set *local)
     if (local->set->preferred == local->self) return RSET_FIRST_CHOICE;
     if (sets->is_at_home) return RSET_PREFERRED;
     return table != NULL && table->rules.home_dc == 0 &&
-                   has_hindered_member(local)
+                   hindered_members(local) != 0
                ? RSET_PREFERRED
                : RSET_ANY;
 }
@@ -383,6 +386,7 @@ local_set_refresh(struct local_set *local)
         rset_remove(local->log, i);
     }
     rset_note_disk(local->log, sets->disk);
+    rset_avoid(local->log, hindered_members(local));
     rset_prefer(local->log, rank_in(local));
     if (sets->is_stopping) {
         rset_stop(local->log);

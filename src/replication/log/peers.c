@@ -60,10 +60,27 @@ infers_commit(const struct rset *set, const struct set_owner *follower)
 }
 
 void
+rset_avoid(struct rset *set, uint32_t owners)
+{
+    set->avoided = owners;
+}
+
+uint32_t
+rset_doubted(const struct rset *set)
+{
+    uint32_t owners = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        owners |= (uint32_t)set->owners[i].status.may_have_lost << i;
+    return owners;
+}
+
+void
 rset_tick(struct rset *set)
 {
     const struct set_status *own = set->own;
 
+    if (set->avoided != 0) set->late = set->avoided;
     if (own->role != SET_PRIMARY) return;
     for (uint32_t i = 0; i < set->options.owners; i++) {
         struct set_owner *owner = &set->owners[i];

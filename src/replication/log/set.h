@@ -135,6 +135,10 @@ enum rset_rank { RSET_ANY, RSET_PREFERRED, RSET_FIRST_CHOICE };
 
 /* An owner that has caught up replaces a primary of a lower rank. */
 void rset_prefer(struct rset *set, enum rset_rank rank);
+/* Reads ask these owners last; a bit for each. */
+void rset_avoid(struct rset *set, uint32_t owners);
+/* Return a bit for each owner that says it may have lost entries. */
+uint32_t rset_doubted(const struct rset *set);
 
 /* What an owner's commit log still takes. */
 enum rset_disk { RSET_DISK_FREE, RSET_DISK_NO_GROWTH, RSET_DISK_FULL };

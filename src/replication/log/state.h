@@ -46,6 +46,7 @@ struct rset {
     uint64_t repairs;
     uint32_t removed; /* a bit for each owner */
     uint32_t late;    /* those that did not answer the last overdue read */
+    uint32_t avoided; /* see rset_avoid() */
     enum rset_rank rank;
     uint64_t stop_round; /* statuses that echo it know that we are stopping */
     uint64_t later_run;

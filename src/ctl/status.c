@@ -5,7 +5,8 @@
  * Healthy: all members are up, normal, answer and reach each other; every slot
  * has all the copies it can have, none waits for a newcomer; no copy is
  * unsettled, no slot dirty, no hint kept; all have the same map, and take
- * writes.
+ * writes. A sick node or a wrong clock makes it DEGRADED, which is no problem:
+ * scripts that wait for all copies must be able to go on and replace that node.
  */
 #include "ctl/status.h"
 
@@ -347,11 +348,14 @@ put_verdict(const struct status *status, struct buf *out)
     const char *name = value_text(first, "name");
     long long least = (long long)value_int(first, "copies_least");
     bool is_healthy = status->problem_count == 0, has_color;
+    bool is_well = is_healthy && !status_findings_are_degraded(&status->gather);
 
     has_color = status->ctl->has_color;
     buf_must_printf(out, "%s%s%s: ",
-                    table_paint(is_healthy ? TABLE_GOOD : TABLE_BAD, has_color),
-                    is_healthy ? "HEALTHY" : "NOT HEALTHY",
+                    table_paint(is_well ? TABLE_GOOD : TABLE_BAD, has_color),
+                    is_well      ? "HEALTHY"
+                    : is_healthy ? "DEGRADED"
+                                 : "NOT HEALTHY",
                     table_paint(TABLE_PLAIN, has_color));
     if (!is_healthy) {
         buf_must_printf(out, "%s", status->problems.data);
@@ -547,6 +551,7 @@ write_json(const struct status *status, struct buf *out)
     json_begin(&json, out, "status");
     json_bool(&json, "ok", status->problem_count == 0);
     json_bool(&json, "healthy", status->problem_count == 0);
+    json_bool(&json, "degraded", status_findings_are_degraded(&status->gather));
     json_text(&json, "ring", value_text(first, "name"));
     json_bool(&json, "enabled", value_bool(first, "enabled"));
     for (i = 0; i < ARRAY_LEN(numbers); i++)

@@ -146,7 +146,8 @@ put_kind(const struct output *output, const char *kind, bool is_from_all)
                 (is_from_all && is_reported_before(gather, node, text)))
                 continue;
             line.used = 0;
-            if (is_from_all && strcmp(kind, "full") != 0)
+            if (is_from_all && strcmp(kind, "full") != 0 &&
+                strcmp(kind, "sick") != 0)
                 put_viewpoint(gather, text, &line);
             buf_must_printf(&line, "%s", text);
             put(output, kind, buf_bytes(&line), value_text(finding, "command"),
@@ -193,7 +194,27 @@ put_all(const struct output *output)
     put_kind(output, "full", true);
     put_kind(output, "working", true);
     put_fix(output);
+    put_kind(output, "sick", true);
+    put_kind(output, "clock", false);
     put_kind(output, "warning", false);
+}
+
+bool
+status_findings_are_degraded(const struct gather *gather)
+{
+    for (uint32_t i = 0; i < gather->count; i++) {
+        const redisReply *findings = findings_of(&gather->nodes[i]);
+
+        for (size_t k = 0; k < value_count(findings); k++) {
+            const redisReply *finding = value_at(findings, k);
+
+            if (value_is(finding, "kind", "sick") ||
+                (value_is(finding, "kind", "clock") &&
+                 gather->nodes[i].is_first))
+                return true;
+        }
+    }
+    return false;
 }
 
 void

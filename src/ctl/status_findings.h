@@ -21,5 +21,7 @@ void status_findings_write_text(const struct gather *gather,
 /* Write the array `findings`. */
 void status_findings_write_json(const struct gather *gather,
                                 const struct ctl *ctl, struct json *json);
+/* Return true if a node is sick or has a wrong clock. */
+bool status_findings_are_degraded(const struct gather *gather);
 
 #endif

@@ -539,6 +539,17 @@ report_full(struct writer *writer, const struct diagnosis_member *self)
     emit(writer, "full", WRITES, slots);
 }
 
+static void
+report_sick(struct writer *writer, const struct diagnosis_member *member)
+{
+    say_name(writer, member);
+    buf_must_printf(
+        &writer->text,
+        " %s. It yields its primaries until it has been stable for a while.",
+        member->sickness);
+    emit(writer, "sick", 0, member->slots);
+}
+
 /* ---- clocks ---- */
 
 /* Return the member with the median clock, or NULL if all are close enough. */
@@ -590,7 +601,7 @@ check_clocks(struct writer *writer)
         say_name(writer, reference);
         say(writer, ". Keys and locks can expire early or late, so live keys "
                     "can read as absent. Synchronize the clocks with NTP.");
-        emit(writer, "warning", 0, member->slots);
+        emit(writer, "clock", 0, member->slots);
     }
 }
 
@@ -712,6 +723,8 @@ diagnosis_run(const struct diagnosis_input *input,
     for (i = 0; i < input->member_count; i++) {
         if (input->members[i].is_self && input->refuses_writes != NULL)
             report_full(&writer, &input->members[i]);
+        if (input->members[i].sickness != NULL && !input->members[i].is_failed)
+            report_sick(&writer, &input->members[i]);
     }
     check_clocks(&writer);
     check_quorums(&writer);

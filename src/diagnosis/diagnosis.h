@@ -20,6 +20,7 @@ struct diagnosis_member {
     bool has_heir;   /* a new node with its name or address waits to join */
     bool has_clock;  /* clock_offset_ms is known */
     int64_t clock_offset_ms; /* ahead of this node */
+    const char *sickness;    /* a phrase that follows its name, or NULL */
 };
 
 struct diagnosis_input {
@@ -40,6 +41,7 @@ struct diagnosis_input {
 struct finding {
     /* "failing": commands fail; "working": they do not, despite an outage;
      * "fix": how to end the outage; "full": this node refuses writes;
+     * "sick": a node is slow; "clock": its clock is wrong;
      * "warning": the ring works, but is badly laid out or configured. */
     const char *kind;
     uint32_t classes;    /* bitmap of the enum impact_class that fail */

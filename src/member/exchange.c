@@ -46,6 +46,7 @@ put_round(struct members *members, const struct member *about)
     codec_loads(members);
     endpoints_put(members, &members->out, RELAYED_EXTRAS);
     extras_put(members, &members->out, RELAYED_EXTRAS);
+    condition_put(members, &members->out);
 }
 
 void

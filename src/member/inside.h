@@ -17,6 +17,7 @@
 #define MEMBER_INSIDE_H
 
 #include "bus/wire.h"
+#include "member/condition.h"
 #include "member/layout.h"
 #include "member/member.h"
 
@@ -104,6 +105,7 @@ struct member {
     struct member_facts facts; /* tokens and served are owned */
     struct member_endpoint endpoint;
     uint64_t endpoint_version; /* as extras_version */
+    struct member_condition condition;
 };
 
 struct seed {
@@ -161,6 +163,7 @@ struct probation {
     bool is_cut;
     bool is_for_link; /* on probation only while a link is broken */
     bool is_hindered; /* members_hinder */
+    int64_t sick_ms;  /* it was last sick; 0: never */
 };
 
 struct promise {
@@ -223,6 +226,8 @@ struct members {
     int64_t gave_up_ms;  /* a ring of its own, for another; 0: never */
     int64_t next_exchange_ms, next_seed_ms, save_ms; /* save_ms 0: no need */
     bool has_failed_save;
+    bool has_saved;      /* in this run */
+    bool is_save_queued; /* it may not be on disk yet */
     int64_t load_told_ms;
     uint64_t load_told_hints, load_told_oldest;
     bool has_load;
@@ -343,6 +348,7 @@ enum section {
     SECTION_VOTE = 14, /* only in kula.members */
     SECTION_ENDPOINTS = 15,
     SECTION_ROLE_PORTS = 16,
+    SECTION_CONDITION = 17,
 };
 enum news_kind { NEWS_SUSPECT = 1, NEWS_DOWN = 2 };
 struct head {
@@ -392,6 +398,11 @@ bool endpoints_take(struct members *members, uint32_t sender,
                     struct bytes body);
 bool endpoints_take_role_ports(struct members *members, struct bytes body);
 const struct member_endpoint *endpoints_of(const struct member *member);
+
+/* ---- condition.c ---- */
+void condition_put(const struct members *members, struct buf *out);
+bool condition_take(struct members *members, const struct node_id *from,
+                    struct bytes body);
 
 /* ---- layout_gossip.c ---- */
 void layout_gossip_put(const struct members *members, struct buf *out);
@@ -473,6 +484,7 @@ uint8_t found_flags(const struct members *members);
 /* ---- saved.c ---- */
 bool saved_write(struct members *members); /* now; false: it could not be */
 void saved_soon(struct members *members);  /* within a second */
+void saved_write_later(struct members *members); /* without waiting */
 bool saved_read(struct members *members, struct bytes bytes);
 
 static inline bool

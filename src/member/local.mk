@@ -3,6 +3,8 @@ src_libkula_a_SOURCES += \
 	src/member/catalog.h \
 	src/member/claim.c \
 	src/member/codec.c \
+	src/member/condition.c \
+	src/member/condition.h \
 	src/member/detector.c \
 	src/member/endpoints.c \
 	src/member/exchange.c \
@@ -24,4 +26,6 @@ src_libkula_a_SOURCES += \
 	src/member/rumour.c \
 	src/member/saved.c \
 	src/member/seeds.c \
+	src/member/sickness.c \
+	src/member/sickness.h \
 	src/member/views.c

@@ -151,6 +151,9 @@ struct member_effects {
      * the others may have gone on without it */
     void (*was_down)(void *self);
     void *self;
+    /* like `save`, but in the background; a later save supersedes it. May be
+     * NULL */
+    void (*save_later)(void *self, struct bytes bytes);
 };
 
 struct members;

@@ -277,7 +277,7 @@ members_tick(struct members *members, int64_t now_ms, int64_t wall_ms)
     members->busy_ms = 0;
     members_judge(members);
     if (members->save_ms != 0 && now_ms >= members->save_ms)
-        saved_write(members);
+        saved_write_later(members);
     members_step_end(members);
 }
 

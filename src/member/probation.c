@@ -21,7 +21,8 @@
  *     it was taken for DOWN
  *
  * So is one that can take no writes, as its disk is full (members_hinder):
- * until it has been able to for the term.
+ * until it has been able to for the term. The same holds for a sick node
+ * (sickness.h).
  *
  * A node that has no link to a live member is on probation for as long as that
  * lasts. Otherwise both ends of the broken link would act as primary of the
@@ -60,6 +61,7 @@ set_probation(struct members *members, bool is_on)
 {
     members->self->facts.is_on_probation = is_on;
     members->probation.is_for_link = false;
+    if (!is_on) members->self->condition.cause = SICK_NONE;
     members_own_changed(members);
 }
 
@@ -136,6 +138,33 @@ members_hinder(struct members *members, bool is_hindered)
                     "writes: on probation, not a primary");
         set_probation(members, true);
     }
+    members_step_end(members);
+}
+
+/* Some nodes are sick only as primaries. The doubling term limits how often
+ * they try again. */
+void
+members_set_sickness(struct members *members, enum sickness_cause cause)
+{
+    struct probation *probation = &members->probation;
+    int64_t now_ms = members->now_ms;
+
+    if (cause == SICK_NONE) return;
+    members_step_begin(members);
+    if (!serves_term(members)) {
+        if (probation->sick_ms == 0 ||
+            now_ms - probation->sick_ms >= FORGIVEN_MS)
+            probation->level = 0;
+        if (probation->level <= LEVEL_MAX) probation->level++;
+        set_probation(members, true);
+    }
+    if (members->self->condition.cause != cause)
+        members_log(members,
+                    "members: this node %s: on probation, not a primary until "
+                    "stable for %lld s",
+                    sickness_text(cause), (long long)term_ms(probation) / 1000);
+    members->self->condition.cause = cause;
+    probation->steady_ms = probation->sick_ms = now_ms;
     members_step_end(members);
 }
 

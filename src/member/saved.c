@@ -36,14 +36,12 @@ put_rows(struct buf *out, struct members *members)
     buf_deinit(&sections);
 }
 
-bool
-saved_write(struct members *members)
+static struct buf
+encode(struct members *members)
 {
     struct buf out = {0};
-    bool is_kept;
     uint32_t i;
 
-    members->save_ms = 0;
     wire_put_u32(&out, SAVED_MAGIC);
     wire_put_u8(&out,
                 (uint8_t)((members->is_founder ? SAVED_FOUNDER : 0) |
@@ -64,11 +62,41 @@ saved_write(struct members *members)
     probation_put(members, &out);
     put_rows(&out, members);
     wire_put_u64(&out, hash_plain(buf_bytes(&out)));
+    return out;
+}
+
+bool
+saved_write(struct members *members)
+{
+    struct buf out = encode(members);
+    bool is_kept;
+
+    members->save_ms = 0;
+    members->has_saved = true;
+    members->is_save_queued = false;
     is_kept = members->effects.save(members->effects.self, buf_bytes(&out));
     members->has_failed_save = !is_kept;
     if (!is_kept) saved_soon(members);
     buf_deinit(&out);
     return is_kept;
+}
+
+/* A run's first save records its incarnation, and a retry needs the result. */
+void
+saved_write_later(struct members *members)
+{
+    struct buf out;
+
+    if (members->effects.save_later == NULL || !members->has_saved ||
+        members->has_failed_save) {
+        (void)saved_write(members);
+        return;
+    }
+    out = encode(members);
+    members->save_ms = 0;
+    members->is_save_queued = true;
+    members->effects.save_later(members->effects.self, buf_bytes(&out));
+    buf_deinit(&out);
 }
 
 void
@@ -80,7 +108,8 @@ saved_soon(struct members *members)
 void
 members_flush(struct members *members)
 {
-    if (members->save_ms != 0) (void)saved_write(members);
+    if (members->save_ms != 0 || members->is_save_queued)
+        (void)saved_write(members);
 }
 
 /* Who was JOINING goes on with that: RETURNING, it would own all that it was

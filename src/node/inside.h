@@ -478,7 +478,8 @@ struct ring {
         uint16_t port;
     } seeds[MEMBER_SEEDS_MAX];
     uint32_t seed_count;
-    struct dead_keys *dead_keys; /* owned */
+    struct dead_keys *dead_keys;    /* owned */
+    struct sickness_host *sickness; /* owned */
 };
 
 static inline bool

@@ -30,6 +30,8 @@ src_libkula_a_SOURCES += \
 	src/node/settle.c \
 	src/node/shard_view.c \
 	src/node/shard_view.h \
+	src/node/sickness_host.c \
+	src/node/sickness_host.h \
 	src/node/stop.c \
 	src/node/topology_host.c \
 	src/node/topology_host.h \

@@ -78,6 +78,8 @@ struct node_effects {
     bool (*save)(void *self, enum node_file file, struct bytes bytes);
     /* node_save() is to be called soon, by no worker; never during this call */
     void (*save_soon)(void *self);
+    /* member_effects.save_later, for NODE_FILE_MEMBERS; may be NULL */
+    void (*save_members_later)(void *self, struct bytes bytes);
     void (*random)(void *self, void *out, size_t size); /* for nonces */
     void (*log)(void *self, const char *line);
     /* later worker_fetched, never during this call; NULL: values are read by

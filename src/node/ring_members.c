@@ -130,6 +130,14 @@ member_save(void *self, struct bytes bytes)
 }
 
 static void
+member_save_later(void *self, struct bytes bytes)
+{
+    const struct node_effects *effects = &((struct ring *)self)->node->effects;
+
+    effects->save_members_later(effects->self, bytes);
+}
+
+static void
 member_log(void *self, const char *line)
 {
     ring_log(self, line);
@@ -152,8 +160,15 @@ void
 ring_members_start(struct ring *ring, const struct node_config *node_config)
 {
     const struct member_config *config = &node_config->ring->member;
-    struct member_effects effects = {member_send, member_changed,  member_save,
-                                     member_log,  member_was_down, ring};
+    struct member_effects effects = {
+        member_send,
+        member_changed,
+        member_save,
+        member_log,
+        member_was_down,
+        ring,
+        node_config->effects.save_members_later != NULL ? member_save_later
+                                                        : NULL};
     uint32_t i;
 
     ring->seed_count = config->seed_count;

@@ -15,6 +15,7 @@
 #include "node/sets_host.h"
 #include "node/settings/feature.h"
 #include "node/settings/ring_config.h"
+#include "node/sickness_host.h"
 #include "node/topology_host.h"
 
 #include <string.h>
@@ -36,6 +37,7 @@ ring_tick(struct worker *worker)
     restart_tick(worker);
     if (inside_is_reading(worker)) return;
     ring_members_tick(worker);
+    sickness_host_tick(worker);
     sets_host_tick(worker);
     upkeep_tick(worker);
     topology_host_tick(worker);
@@ -117,6 +119,7 @@ ring_turn_end(struct worker *worker)
     catch_up(worker);
     if (worker->index == 0) {
         evict_ship(worker);
+        sickness_host_turn(worker);
         ring_members_send_letters(worker);
         ring_settle(worker);
         catch_up(worker);
@@ -155,6 +158,8 @@ ring_deadline_ms(const struct worker *worker)
     if (worker->index != 0) return deadline_ms;
     if (placement_host_deadline_ms(ring) < deadline_ms)
         deadline_ms = placement_host_deadline_ms(ring);
+    if (sickness_host_deadline_ms(ring) < deadline_ms)
+        deadline_ms = sickness_host_deadline_ms(ring);
     /* the other workers are roused, and are to take one turn */
     if (ring->is_stale && now_ms + 1 < deadline_ms) deadline_ms = now_ms + 1;
     return deadline_ms;
@@ -197,6 +202,7 @@ ring_new(struct node *node, const struct node_config *config)
     ring->link = from->link;
     ring->evictions = evict_new();
     ring->dead_keys = dead_keys_new();
+    ring->sickness = sickness_host_new();
     memcpy(ring->hash_seed, config->store.hash_seed, sizeof(ring->hash_seed));
     ring->view = ring_view_new(node->shared.store);
     ring->view->self = config->store.node;
@@ -242,6 +248,7 @@ ring_free(struct ring *ring)
     mem_free(ring->scaler);
     mem_free(ring->evictions);
     mem_free(ring->dead_keys);
+    mem_free(ring->sickness);
     sets_free(ring->sets);
     topology_free(ring->topology);
     placement_host_free(ring);

@@ -1,11 +1,12 @@
 /*
  * Worker 0 rebuilds the roster in each tick. Every worker visits its sessions
- * only after a change, or while the node departs or cannot serve.
+ * only after a change, or while the node departs, is sick or cannot serve.
  */
 #include "node/sentinel_host.h"
 
 #include "base/memory.h"
 #include "command/server/maintenance.h"
+#include "member/condition.h"
 #include "member/layout.h"
 #include "node/inside.h"
 #include "node/messages/pushes.h"
@@ -30,6 +31,7 @@ struct failover {
     uint16_t role_port;              /* enters `endpoint` at feature level 5 */
     /* Since when, or NEVER. Worker 0 writes them. */
     _Atomic int64_t departing_ms, stopping_ms, unavailable_ms;
+    _Atomic int64_t sick_ms;       /* while another node is ready */
     int64_t changed_ms;            /* the first change that is not published */
     int64_t replay_ms;             /* until when directory.former is kept */
     _Atomic uint32_t publications; /* rises when events are due */
@@ -198,6 +200,21 @@ note_since(_Atomic int64_t *since_ms, bool is_so, int64_t now_ms)
         atomic_store(since_ms, is_so ? now_ms : NEVER);
 }
 
+static bool
+should_shed_clients(struct ring *ring, const struct roster *roster)
+{
+    bool has_ready = false, is_sick;
+
+    for (uint32_t i = 0; i < roster->count; i++)
+        has_ready |= roster->nodes[i].tier == TIER_READY;
+    if (ring == NULL || !has_ready) return false;
+    lock_take(&ring->lock);
+    is_sick =
+        members_condition(ring->members, ring->view->self).cause != SICK_NONE;
+    lock_drop(&ring->lock);
+    return is_sick;
+}
+
 static void
 update(struct worker *worker)
 {
@@ -220,6 +237,8 @@ update(struct worker *worker)
     replace_roster(failover, fresh, now_ms);
     atomic_store(&failover->has_successor, roster_has_successor(&fresh));
     note_since(&failover->unavailable_ms, is_unavailable, now_ms);
+    note_since(&failover->sick_ms, should_shed_clients(node->ring, &fresh),
+               now_ms);
     note_since(&failover->stopping_ms, is_stopping, now_ms);
     note_since(&failover->departing_ms, is_stopping || leaves, now_ms);
 }
@@ -234,8 +253,9 @@ struct visit {
     struct reply text;
 };
 
-/* A connection to a stopping node is closed between two requests, so that none
- * is left in doubt, and only once, in case the client comes back here. */
+/* A connection to a stopping or sick node is closed between two requests, so
+ * that none is left in doubt, and only once, in case the client comes back
+ * here. */
 static bool
 must_close(const struct visit *visit, const struct session *session)
 {
@@ -284,7 +304,8 @@ visit_sessions(struct worker *worker)
     struct failover *failover = worker->node->failover;
     uint32_t publications = atomic_load(&failover->publications);
     int64_t settled_ms = worker->env->now_ms - SETTLE_MS;
-    int64_t stopping_ms = atomic_load(&failover->stopping_ms);
+    int64_t stopping_ms = failover->stopping_ms != NEVER ? failover->stopping_ms
+                                                         : failover->sick_ms;
     bool has_sentinel = failover->endpoint.sentinel_port != 0;
     bool closes = has_sentinel || failover->role_port != 0;
     struct visit visit = {
@@ -301,7 +322,8 @@ visit_sessions(struct worker *worker)
     };
     struct session *session;
 
-    if (!visit.publishes && !visit.is_departing && !visit.is_unavailable)
+    if (!visit.publishes && !visit.is_departing && !visit.is_unavailable &&
+        visit.stopping_ms == INT64_MIN)
         return;
     failover->workers[worker->index].publications = publications;
     reply_init(&visit.text);
@@ -406,7 +428,7 @@ failover_host_start(struct node *node)
         return;
     failover = node->failover = mem_must_zero(sizeof(*failover));
     failover->departing_ms = failover->stopping_ms = NEVER;
-    failover->unavailable_ms = NEVER;
+    failover->unavailable_ms = failover->sick_ms = NEVER;
     read_endpoint(settings, &failover->endpoint);
     failover->role_port =
         port_setting(settings, SETTING_ROLE_PORT, SETTING_ROLE_ANNOUNCE_PORT);

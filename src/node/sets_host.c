@@ -4,6 +4,7 @@
 #include "coord/coord.h"
 #include "member/layout.h"
 #include "node/dead_keys.h"
+#include "node/sickness_host.h"
 #include "node/storage/log.h"
 #include "replication/host/storage.h"
 #include "topology/topology.h"
@@ -83,6 +84,7 @@ send_to(void *context, struct sets_link which, uint16_t node, uint8_t type,
 {
     struct bus_link *link = find_link(context, which, node);
 
+    sickness_host_note_bytes(context, payload.size);
     if (link != NULL)
         bus_write(worker_of(context, which.worker), link,
                   &(struct frame){.type = type, .payload = payload}, true);

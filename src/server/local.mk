@@ -23,6 +23,8 @@ src_libkulaos_a_SOURCES += \
 	src/server/log_survey.h \
 	src/server/options.c \
 	src/server/options.h \
+	src/server/pause_meter.c \
+	src/server/pause_meter.h \
 	src/server/preflight.c \
 	src/server/preflight.h \
 	src/server/prepare.c \
@@ -35,6 +37,8 @@ src_libkulaos_a_SOURCES += \
 	src/server/reload.h \
 	src/server/ring_setup.c \
 	src/server/ring_setup.h \
+	src/server/saver.c \
+	src/server/saver.h \
 	src/server/secret.c \
 	src/server/secret.h \
 	src/server/seeds.c \

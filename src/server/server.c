@@ -17,9 +17,9 @@
 #include "base/memory.h"
 #include "config/choices.h"
 #include "node/settings/feature.h"
+#include "node/storage/log.h"
 #include "node/storage/save.h"
 #include "node/topology_host.h"
-#include "os/chore.h"
 #include "os/clock.h"
 #include "os/crash.h"
 #include "os/errand.h"
@@ -36,10 +36,12 @@
 #include "server/log_loader.h"
 #include "server/log_start.h"
 #include "server/log_stop.h"
+#include "server/pause_meter.h"
 #include "server/preflight.h"
 #include "server/prepare.h"
 #include "server/reload.h"
 #include "server/ring_setup.h"
+#include "server/saver.h"
 #include "server/start_errors.h"
 #include "server/start_timer.h"
 #include "server/tls_setup.h"
@@ -62,7 +64,8 @@ struct server {
     struct node *node;
     struct identity identity;
     struct ring_setup ring;
-    struct chore *saver; /* of what its node wants to be kept */
+    struct saver saver;
+    struct pause_meter *pause_meter;
     struct log_setup log;
     struct tls_setup tls;
     struct upgrade upgrade;
@@ -279,7 +282,7 @@ on_save(void *self, enum node_file file, struct bytes bytes)
 {
     struct server *server = self;
 
-    return ring_setup_save(&server->ring, file, bytes);
+    return saver_write(&server->saver, file, bytes);
 }
 
 static void
@@ -302,15 +305,15 @@ on_save_soon(void *self)
 {
     struct server *server = self;
 
-    chore_ask(server->saver);
+    saver_wake(&server->saver);
 }
 
 static void
-save(void *self)
+on_save_members_later(void *self, struct bytes bytes)
 {
     struct server *server = self;
 
-    node_save(server->node, (int64_t)(clock_wall_us() / 1000));
+    saver_queue_members(&server->saver, bytes);
 }
 
 static void
@@ -456,6 +459,7 @@ on_tick(void *self)
     struct process_use use;
 
     tick_tls(server, facts);
+    saver_tick(&server->saver);
     if (server->is_serving) upgrade_tick(&server->upgrade, server->node);
     process_use(&use);
     leave_out_log(server, &use);
@@ -573,10 +577,20 @@ open_ports(struct server *server)
 static int
 make_saver(struct server *server)
 {
-    server->saver = chore_new(save, server);
-    if (server->saver != NULL) return ERR_OK;
+    if (saver_start(&server->saver, &server->ring)) return ERR_OK;
     log_line(LOG_LEVEL_WARNING,
              "cannot start: failed to create the thread that saves node state");
+    return ERR_SYSTEM;
+}
+
+static int
+start_pause_meter(struct server *server)
+{
+    if (!node_has_ring(server->node)) return ERR_OK;
+    server->pause_meter = pause_meter_start(server->node);
+    if (server->pause_meter != NULL) return ERR_OK;
+    log_line(LOG_LEVEL_WARNING,
+             "cannot start: failed to create the thread that measures pauses");
     return ERR_SYSTEM;
 }
 
@@ -624,6 +638,7 @@ make_node(struct server *server)
                     .save = on_save,
                     .require_level = on_require_level,
                     .save_soon = on_save_soon,
+                    .save_members_later = on_save_members_later,
                     .random = on_random,
                     .read = on_read,
                     .log_kick = on_log_kick,
@@ -781,8 +796,7 @@ serve(struct server *server)
     start_timer_stop(server->start_timer);
     http_stop(server->http);
     server->is_unsaved = !log_stop(&server->log);
-    chore_free(server->saver); /* it may be writing the ceiling */
-    server->saver = NULL;
+    saver_stop(&server->saver); /* it may be writing the ceiling */
     node_stopped(server->node);
     if (topology_host_is_removed(server->node)) mark_removed(server);
     remove_files(server);
@@ -853,7 +867,9 @@ start_and_serve(struct server *server)
     if (err == ERR_OK) err = make_saver(server);
     if (err == ERR_OK) {
         make_node(server);
+        if (node_has_ring(server->node)) server->saver.node = server->node;
         err = http_start(&server->http, server->node, server->loops);
+        if (err == ERR_OK) err = start_pause_meter(server);
         if (err == ERR_OK) err = begin_log(server);
         if (err == ERR_OK) err = serve(server);
     }
@@ -862,7 +878,8 @@ start_and_serve(struct server *server)
     start_timer_free(server->start_timer);
     user_list_deinit(&server->users);
     hook_deinit(&server->hook);
-    chore_free(server->saver);
+    saver_stop(&server->saver);
+    pause_meter_stop(server->pause_meter);
     http_stop(server->http);
     let_go(server->node);
     http_free(server->http);

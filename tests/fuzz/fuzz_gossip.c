@@ -48,8 +48,8 @@ check_event(void *self, enum topology_source source, const char *action,
 static struct members *
 start_member(uint8_t number)
 {
-    const struct member_effects effects = {drop_frame, ignore, check_saved,
-                                           drop_line,  ignore, NULL};
+    const struct member_effects effects = {
+        drop_frame, ignore, check_saved, drop_line, ignore, NULL, NULL};
     const struct member_config config = {
         .self = {{number}},
         .number = number,

@@ -163,8 +163,8 @@ world_start(struct world *world, uint32_t index)
 {
     struct host *node = &world->nodes[index];
     struct member_config *config = mem_must_zero(sizeof(*config));
-    struct member_effects effects = {on_send, on_changed,  on_save,
-                                     on_log,  on_was_down, node};
+    struct member_effects effects = {on_send,     on_changed, on_save, on_log,
+                                     on_was_down, node,       NULL};
     uint32_t i;
 
     ASSERT(node->members == NULL);

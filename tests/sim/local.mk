@@ -75,6 +75,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_reads.c \
 	tests/sim/ring_stories_scripts.c \
 	tests/sim/ring_stories_users.c \
+	tests/sim/ring_stories_sick.c \
 	tests/sim/ring_stories_stop.c \
 	tests/sim/ring_stories_topology.c \
 	tests/sim/ring_stories_tracking.c \

@@ -119,8 +119,9 @@ def test_status_names_a_wrong_clock(make_ring, tmp_path):
     (ring[1].dir / "ahead").touch()
     for node in ring:
         wait_for(lambda: "exceeds clock-skew-max-ms" in node.log())
-        wait_slowly(lambda: "Warning: The clock of cache-1 is 1" in
+        wait_slowly(lambda: "The clock of cache-1 is 1" in
                     node.ctl("status").stdout)
+    assert ask(ring[0], "status")["degraded"]
 
 
 @pytest.mark.full

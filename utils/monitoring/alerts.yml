@@ -98,6 +98,13 @@ groups:
         annotations:
           summary: Over 1 % of requests between nodes take more than 100 ms.
 
+      - alert: KulaNodeSick
+        expr: max by (job) (kula_ring_nodes{state="sick"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A node is much slower than its peers. Run kula-ctl status.
+
       # Half of the default clock-skew-max-ms.
       - alert: KulaClockSkew
         expr: max by (job) (kula_clock_skew_seconds) > 0.25

@@ -11,6 +11,7 @@
 #include "node/dead_keys.h"
 #include "node/links/busy.h"
 #include "node/sets_host.h"
+#include "node/sickness_host.h"
 
 static struct bus_link *
 of_link(struct link *link)
@@ -275,6 +276,8 @@ worker_bus_input(struct worker *worker, struct link *link, struct bytes bytes)
     uint64_t signs = link->signs, ponged_id = link->ponged_id;
     int64_t heard_ms = link->heard_ms;
 
+    if (worker->index == 0)
+        sickness_host_note_bytes(worker->node->ring, bytes.size);
     link_input(link, &events, bytes, env->now_ms, env->wall_ms);
     if (link->in.used > 0 && link->state == LINK_OPEN)
         note_progress(worker, link, heard_ms);

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "command/prefix.h"
 #include "diagnosis/diagnosis.h"
+#include "member/condition.h"
 #include "member/layout.h"
 #include "node/admin/control.h"
 #include "node/inside.h"
@@ -77,6 +78,8 @@ collect_members(const struct ring *ring, struct diagnosis_input *input)
         member->is_returning = view.facts->phase == MEMBER_RETURNING;
         member->is_failed = !member->is_reachable && view.health != MEMBER_UP;
         member->has_heir = member->is_failed && has_heir(ring->members, &view);
+        member->sickness =
+            sickness_text(members_condition(ring->members, view.number).cause);
         member->has_clock = view.is_self || trip.us != 0;
         member->clock_offset_ms = trip.clock_offset_ms;
         (void)snprintf(member->name, sizeof(member->name), "%s",

@@ -13,6 +13,7 @@
 #include "command/server/admin.h"
 #include "command/server/info.h"
 #include "coord/coord.h"
+#include "member/condition.h"
 #include "node/inside.h"
 #include "node/placement_host.h"
 #include "node/reports/findings.h"
@@ -713,7 +714,7 @@ static void
 info_members(struct report *report)
 {
     uint32_t counts[MEMBER_REMOVED + 1] = {0}, joining = 0, i;
-    uint32_t probation = 0;
+    uint32_t probation = 0, sick = 0;
     struct member_view view;
 
     if (report->ring == NULL) {
@@ -725,6 +726,9 @@ info_members(struct report *report)
             if (view.health == MEMBER_REMOVED) continue;
             if (view.facts->phase == MEMBER_JOINING) joining++;
             if (view.facts->is_on_probation) probation++;
+            sick +=
+                members_condition(report->ring->members, view.number).cause !=
+                SICK_NONE;
         }
         lock_drop(&report->ring->lock);
     }
@@ -733,6 +737,7 @@ info_members(struct report *report)
     line(report, "ring_nodes_down", counts[MEMBER_DOWN]);
     line(report, "ring_nodes_joining", joining);
     line(report, "ring_nodes_on_probation", probation);
+    line(report, "ring_nodes_sick", sick);
 }
 
 static void

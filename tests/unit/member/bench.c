@@ -96,8 +96,8 @@ bench_init(struct bench *bench, uint8_t id)
 void
 bench_start(struct bench *bench)
 {
-    const struct member_effects effects = {on_send, on_changed,  on_save,
-                                           on_log,  on_was_down, bench};
+    const struct member_effects effects = {
+        on_send, on_changed, on_save, on_log, on_was_down, bench, NULL};
 
     bench->members = members_new(&bench->config, &effects, bench->now_ms,
                                  BENCH_WALL + bench->now_ms);

@@ -1,0 +1,268 @@
+/*
+ * Worker 0 keeps at most one PING under way to each witness. Meanwhile it asks
+ * for a turn every POLL_MS, and counts no more than that per turn as waiting.
+ * So its own long turns do not look like a slow network.
+ *
+ * The disk is timed in ticks, so that a pause of the process is no stall.
+ */
+#include "node/sickness_host.h"
+
+#include "base/feature_level.h"
+#include "base/memory.h"
+#include "log/log.h"
+#include "member/condition.h"
+#include "node/inside.h"
+#include "topology/topology.h"
+
+enum {
+    READING_MS = 1000,
+    RECENT_MS = 1500,
+    PROBE_MS = 100,
+    SUSPECT_PROBE_MS = 20, /* at 5 % loss, nearly every second has one */
+    POLL_MS = 5,
+    /* The ceiling is saved 15 ticks before it runs out. The rest of them are
+     * for the handover. */
+    SAVE_TICKS = 9,
+    SYNC_TICKS = 20,
+};
+
+struct probe {
+    bool is_open;
+    int64_t sent_ms;
+    uint32_t wait_ms;
+};
+
+struct stall {
+    uint64_t done, ticks;
+};
+
+struct sickness_host {
+    _Atomic bool is_on;
+    _Atomic uint32_t quota_cores;
+    _Atomic uint64_t paused_ms, saves_begun, saves_ended;
+    struct stall save, sync;
+    struct sickness sickness;
+    struct sickness_verdict verdict;
+    struct sickness_reading reading; /* under way */
+    struct probe probes[SICKNESS_WITNESSES];
+    int64_t reading_ms, turn_ms, deadline_ms;
+    uint64_t cpu_us;
+    uint32_t peers, fit_peers; /* that are up, and of those not on probation */
+};
+
+struct sickness_host *
+sickness_host_new(void)
+{
+    struct sickness_host *host = mem_must_zero(sizeof(*host));
+
+    host->deadline_ms = INT64_MAX;
+    return host;
+}
+
+void
+sickness_host_note_cpu(struct node *node, uint64_t paused_ms,
+                       uint32_t quota_cores)
+{
+    struct sickness_host *host = node->ring->sickness;
+
+    host->paused_ms += paused_ms;
+    host->quota_cores = quota_cores;
+    host->is_on = true;
+}
+
+void
+sickness_host_note_save(struct node *node, bool has_ended)
+{
+    struct sickness_host *host = node->ring->sickness;
+
+    atomic_fetch_add(has_ended ? &host->saves_ended : &host->saves_begun, 1);
+}
+
+void
+sickness_host_note_bytes(struct ring *ring, size_t bytes)
+{
+    ring->sickness->reading.bus_bytes += bytes;
+}
+
+/* ---- Probes ---- */
+
+static struct bus_link *
+link_to(const struct worker *worker, uint32_t number)
+{
+    const struct bus_peer *peer = worker->bus->by_number[number];
+
+    return peer != NULL && bus_is_open(peer->dial.link) ? peer->dial.link
+                                                        : NULL;
+}
+
+/* A PING's id is its time. Return when the probe needs a turn. */
+static int64_t
+advance_probe(struct worker *worker, struct probe *probe,
+              struct sickness_witness *witness)
+{
+    const struct sickness_host *host = worker->node->ring->sickness;
+    struct bus_link *link = link_to(worker, witness->number);
+    int64_t now_ms = worker->env->now_ms;
+    int64_t next_ms = probe->sent_ms +
+                      (host->verdict.is_suspect ? SUSPECT_PROBE_MS : PROBE_MS);
+
+    if (link == NULL || link->open_ms > probe->sent_ms) probe->is_open = false;
+    if (link == NULL) return INT64_MAX;
+    if (probe->is_open) {
+        probe->wait_ms +=
+            (uint32_t)min_u64((uint64_t)(now_ms - host->turn_ms), POLL_MS);
+        if (link->link.ponged_id < (uint64_t)probe->sent_ms)
+            return now_ms + POLL_MS;
+        probe->is_open = false;
+        sickness_add_probe(&witness->probes,
+                           (uint32_t)(now_ms - probe->sent_ms), probe->wait_ms);
+    }
+    if (now_ms < next_ms) return host->verdict.is_suspect ? next_ms : INT64_MAX;
+    (void)link_confirm(&link->link, now_ms, now_ms, worker->env->wall_ms);
+    bus_look_at(worker, link);
+    *probe = (struct probe){.is_open = true, .sent_ms = now_ms};
+    return now_ms + POLL_MS;
+}
+
+void
+sickness_host_turn(struct worker *worker)
+{
+    struct sickness_host *host = worker->node->ring->sickness;
+    struct sickness_witness *witnesses = host->reading.witnesses;
+
+    host->deadline_ms = INT64_MAX;
+    for (uint32_t i = 0; i < SICKNESS_WITNESSES && witnesses[i].number != 0;
+         i++) {
+        int64_t due_ms = advance_probe(worker, &host->probes[i], &witnesses[i]);
+
+        if (due_ms < host->deadline_ms) host->deadline_ms = due_ms;
+    }
+    host->turn_ms = worker->env->now_ms;
+}
+
+int64_t
+sickness_host_deadline_ms(const struct ring *ring)
+{
+    return ring->sickness->deadline_ms;
+}
+
+/* ---- Readings; the ring lock is held ---- */
+
+/* The witnesses are the next fit members by number in this data centre. */
+static void
+begin_reading(struct ring *ring)
+{
+    struct sickness_host *host = ring->sickness;
+    struct sickness_reading next = {0};
+    uint32_t self = ring->view->self, count = 0;
+
+    host->peers = host->fit_peers = 0;
+    for (uint32_t i = 1; i < RING_NUMBERS; i++) {
+        uint32_t number = (self + i) % RING_NUMBERS;
+        struct member_view view;
+
+        if (!members_by_number(ring->members, number, &view) ||
+            view.health != MEMBER_UP || view.facts->phase == MEMBER_JOINING ||
+            topology_is_spare(ring->topology, &view))
+            continue;
+        host->peers++;
+        if (view.facts->is_on_probation) continue;
+        host->fit_peers++;
+        if (count == SICKNESS_WITNESSES ||
+            ring_view_dc(ring->view, number) != ring_view_dc(ring->view, self))
+            continue;
+        if (host->reading.witnesses[count].number != number)
+            host->probes[count].is_open = false;
+        next.witnesses[count++].number = number;
+    }
+    host->reading = next;
+}
+
+static void
+end_reading(struct worker *worker)
+{
+    const struct cmd_env *env = worker->env;
+    const struct process_facts *facts = &env->shared->facts;
+    struct members *members = worker->node->ring->members;
+    struct sickness_host *host = worker->node->ring->sickness;
+    struct sickness_reading *reading = &host->reading;
+    uint64_t span_ms = (uint64_t)(env->now_ms - host->reading_ms);
+    uint64_t cpu_us =
+        max_u64(host->cpu_us, facts->cpu_user_us + facts->cpu_sys_us);
+
+    reading->paused_percent = (uint32_t)min_u64(
+        atomic_exchange(&host->paused_ms, 0) * 100 / span_ms, 100);
+    reading->cpu_percent = (uint32_t)((cpu_us - host->cpu_us) / span_ms / 10);
+    reading->quota_cores = host->quota_cores;
+    reading->threads = worker->node->worker_count;
+    host->cpu_us = cpu_us;
+    host->reading_ms = env->now_ms;
+    for (uint32_t i = 0; i < SICKNESS_WITNESSES; i++) {
+        struct sickness_witness *witness = &reading->witnesses[i];
+        struct member_condition its =
+            members_condition(members, witness->number);
+
+        witness->report = its.report;
+        witness->is_recent =
+            its.heard_ms != 0 && env->now_ms - its.heard_ms < RECENT_MS;
+    }
+    host->verdict = sickness_step(&host->sickness, reading);
+    if (!cmd_has_level(env->shared, FEATURE_LEVEL_5)) return;
+    members_set_report(members, &host->verdict.report);
+    for (uint32_t i = 0; host->verdict.is_suspect && i < SICKNESS_WITNESSES;
+         i++) {
+        struct member_view view;
+
+        if (members_by_number(members, reading->witnesses[i].number, &view))
+            members_exchange(members, &view.id, env->now_ms, env->wall_ms);
+    }
+}
+
+/* ---- The disk ---- */
+
+/* Return the ticks for which work has waited without any progress. */
+static uint64_t
+count_stall(struct stall *stall, uint64_t done, uint64_t wanted)
+{
+    if (done != stall->done || done >= wanted)
+        *stall = (struct stall){.done = done};
+    stall->ticks += done < wanted;
+    return stall->ticks;
+}
+
+/* A follower saves no ceiling, but with appendfsync always its clients wait for
+ * its log. A log that reports errors is handled by storage/log.c. */
+static bool
+is_disk_stalled(const struct worker *worker)
+{
+    struct sickness_host *host = worker->node->ring->sickness;
+    struct log *log = worker->strict_log;
+
+    return count_stall(&host->save, host->saves_ended, host->saves_begun) >=
+               SAVE_TICKS ||
+           (log != NULL && log_error(log) == 0 && !log_has_missed(log) &&
+            count_stall(&host->sync, log_synced(log), log_position(log)) >=
+                SYNC_TICKS);
+}
+
+/* If half of the peers are on probation, the trouble is not this node's. */
+void
+sickness_host_tick(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct sickness_host *host = ring->sickness;
+    enum sickness_cause cause = SICK_NONE;
+    bool is_stalled;
+
+    if (!host->is_on || !ring->is_joined) return;
+    is_stalled = is_disk_stalled(worker);
+    ring_enter(worker, NULL);
+    if (worker->env->now_ms - host->reading_ms >= READING_MS) {
+        end_reading(worker);
+        begin_reading(ring);
+    }
+    if (2 * host->fit_peers > host->peers) cause = host->verdict.cause;
+    if (is_stalled && host->fit_peers > 0) cause = SICK_DISK;
+    members_set_sickness(ring->members, cause);
+    ring_leave(worker);
+}

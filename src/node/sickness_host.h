@@ -1,0 +1,29 @@
+/*
+ * sickness_host.h - take the readings for member/sickness.h, watch the disk,
+ * and put a sick node on probation.
+ */
+#ifndef NODE_SICKNESS_HOST_H
+#define NODE_SICKNESS_HOST_H
+
+#include "node/node.h"
+
+struct ring;
+
+/* ---- For the server; any thread. The node must have a ring. ---- */
+
+/* The process could not run for `paused_ms`, and has that CPU quota (0: none).
+ * The node judges itself only after the first call. */
+void sickness_host_note_cpu(struct node *node, uint64_t paused_ms,
+                            uint32_t quota_cores);
+/* Call before and after each write of a node file. */
+void sickness_host_note_save(struct node *node, bool has_ended);
+
+/* ---- Worker 0 ---- */
+
+struct sickness_host *sickness_host_new(void); /* release it with mem_free() */
+void sickness_host_note_bytes(struct ring *ring, size_t bytes); /* on the bus */
+void sickness_host_tick(struct worker *worker);
+void sickness_host_turn(struct worker *worker);
+int64_t sickness_host_deadline_ms(const struct ring *ring);
+
+#endif

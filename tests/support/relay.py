@@ -9,6 +9,7 @@ direction between two nodes:
     stall   bytes of FROM don't reach TO, until the rule is lifted: loss of
             packets as TCP shows it
     delay   they come so many seconds later
+    lose    1 / `seconds` pieces come 0.2 s later, as if TCP had resent them
     alter   of 1 / `seconds` pieces one bit is wrong
     shorten of 1 / `seconds` pieces the end is missing; then the connection ends
 
@@ -18,7 +19,7 @@ of bytes carried so far:
     {"listen": [HOST, PORT], "to": [HOST, PORT], "node": N}
     {"id": HEX, "node": N}                  this node id calls itself N
     {"rule": "stall", "from": N, "to": N}
-    {"rule": "delay", "from": N, "to": N, "seconds": X}     or alter, shorten
+    {"rule": "delay", "from": N, "to": N, "seconds": X}     or another rule
     {"rule": "open", "from": N, "to": N}
     {"rule": "delay", "seconds": X}         between any two without a rule, and
                                             for callers that are no nodes
@@ -40,6 +41,7 @@ import time
 
 HEAD_BYTES = 48
 QUEUED_PIECES = 256
+RESEND_SECONDS = 0.2
 
 ids = {}
 EVERYWHERE = (None, None)
@@ -109,7 +111,9 @@ class Connection:
                 if self.tape:
                     self.note(is_forward, piece)
                 kind, seconds = self.rule(is_forward)
-                if kind != "delay":
+                if kind == "lose":
+                    seconds = 0 if dice.randrange(seconds) else RESEND_SECONDS
+                elif kind != "delay":
                     seconds = 0
                 pieces.put((time.monotonic() + seconds, piece))
         except OSError:

@@ -42,6 +42,8 @@ EXTRA_DIST += \
 	utils/bench/scale \
 	utils/bench/scripts \
 	utils/bench/shift \
+	utils/bench/sick \
+	utils/bench/stall_disk.c \
 	utils/bench/tier \
 	utils/bench/tier-ring \
 	utils/bench/tls \

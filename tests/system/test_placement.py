@@ -139,6 +139,8 @@ def test_an_upgraded_ring_keeps_its_tokens_until_told(make_ring):
     for node in ring:
         node.server = old_server(LEVEL4)
     ring.start()
+    refusal = ring[0].ctl("rebalance", "--yes")
+    assert refusal.returncode == REFUSED and "finalize" in refusal.stderr
     for node in ring:
         node.stop()
         node.server = SERVER

@@ -5,18 +5,17 @@ of `*`. Host names come from nss_wrapper, and ports become free ports.
 """
 
 import contextlib
-import ctypes.util
 import itertools
 import os
 import re
 import subprocess
 import urllib.request
 
-import pytest
 import redis
 
 from harness import CRASH, SERVER, TIMEOUT, run
 from ports import BUS_ABOVE, free_port
+from private_hosts import hosts_preload
 
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -126,10 +125,7 @@ class Engine:
 @contextlib.contextmanager
 def running_engine(root):
     """Yield an Engine. Afterwards, end its processes and check their logs."""
-    library = ctypes.util.find_library("nss_wrapper")
-    if not library:
-        pytest.skip("nss_wrapper is not installed")
-    engine = Engine(root, library)
+    engine = Engine(root, hosts_preload(root))
     try:
         yield engine
     finally:

@@ -1,6 +1,5 @@
 """Seed names, bootstrap-expect, and the addresses that nodes bind."""
 
-import ctypes.util
 import os
 import socket
 
@@ -9,19 +8,17 @@ import redis
 
 from admin_port import AdminPort
 from harness import TIMEOUT, pairs, wait_for
+from private_hosts import hosts_preload
 
 
 class Hosts:
     """A private hosts file for one server, served by nss_wrapper."""
 
     def __init__(self, node, name):
-        library = ctypes.util.find_library("nss_wrapper")
-        if not library:
-            pytest.skip("nss_wrapper is not installed")
         self.name = name
         self.path = node.dir.with_suffix(".hosts")
         self.version = 0
-        self.env = dict(os.environ, LD_PRELOAD=library,
+        self.env = dict(os.environ, LD_PRELOAD=hosts_preload(node.dir.parent),
                         NSS_WRAPPER_HOSTS=str(self.path))
 
     def publish(self, addresses):

@@ -1,4 +1,6 @@
 src_libkula_a_SOURCES += \
+	src/sentinel/askers.c \
+	src/sentinel/askers.h \
 	src/sentinel/inside.h \
 	src/sentinel/masters.c \
 	src/sentinel/moves.c \

@@ -105,11 +105,38 @@ share_name(struct cmd_call *call, struct directory *directory,
     if (is_due) env->shared->host->tell_peers(call, TOPIC_MASTER_NAME, name);
 }
 
+/* The client's master may later have to send it elsewhere (moves.h). */
+static void
+share_host(struct cmd_call *call, struct directory *directory)
+{
+    const struct cmd_env *env = call->env;
+    struct bytes host = client_host(call->client->address);
+    uint32_t now_s = (uint32_t)(env->now_ms / 1000);
+    struct buf text = {0};
+    struct asker *asker;
+    bool is_due;
+
+    lock_take(&directory->lock);
+    asker = askers_add(&directory->askers, host);
+    is_due =
+        asker->share_s <= now_s && cmd_has_level(env->shared, FEATURE_LEVEL_5);
+    if (is_due) asker->share_s = now_s + SHARE_EVERY_MS / 1000;
+    lock_drop(&directory->lock);
+    if (!is_due) return;
+    buf_must_printf(&text, " %.*s", (int)host.size, host.data);
+    env->shared->host->tell_peers(call, TOPIC_MASTER_NAME, buf_bytes(&text));
+    buf_deinit(&text);
+}
+
 void
 sentinel_take_name(struct directory *directory, struct bytes name)
 {
     lock_take(&directory->lock);
-    (void)remember_name(directory, name);
+    if (name.size > 0 && name.data[0] == ' ')
+        (void)askers_add(&directory->askers,
+                         bytes_of(name.data + 1, name.size - 1));
+    else
+        (void)remember_name(directory, name);
     lock_drop(&directory->lock);
 }
 
@@ -431,6 +458,7 @@ masters_run(struct cmd_call *call, struct directory *directory)
         return;
     }
     if (call->arg_count == 3) share_name(call, directory, call->args[2]);
+    share_host(call, directory);
     open_view(&view, call, directory, &names);
     row->run(&view);
     lock_drop(&directory->lock);

@@ -7,10 +7,15 @@
 #include "sentinel/moves.h"
 
 #include "base/number.h"
+#include "config/choices.h"
 
 /* A client that is silent for this long after MOVING is an idle one in a pool.
  * It reads the push only with its next command. */
 enum { QUIET_MS = 2000 };
+
+/* After a change of the roster. By the first time, all Sentinels give the new
+ * answer, and clients that subscribe have moved by themselves. */
+enum { SPREAD_FROM_MS = 2000, SPREAD_UNTIL_MS = 60000 };
 
 int64_t
 moves_grace_ms(const struct settings *settings)
@@ -119,4 +124,35 @@ moves_is_application(const struct client *client)
             strncmp(last->name, "kula.", 5) != 0) ||
            (last->flags & CMD_MAY_REPLICATE) ||
            strcmp(last->group, "transactions") == 0;
+}
+
+/* A close can cross a request, which then fails. Only a ring that scales by
+ * itself takes that risk, because it cannot work otherwise. */
+bool
+moves_is_spreading(const struct settings *settings, int64_t stable_ms)
+{
+    return stable_ms >= SPREAD_FROM_MS && stable_ms < SPREAD_UNTIL_MS &&
+           settings_int(settings, SETTING_AUTOSCALE) == AUTOSCALE_YES;
+}
+
+bool
+moves_is_misplaced(const struct client *client, const struct cmd_env *env,
+                   struct directory *directory, int64_t stable_ms)
+{
+    const struct roster_node *master = NULL;
+    bool is_misplaced;
+
+    if (client->created_ms >= env->now_ms - stable_ms + SPREAD_FROM_MS ||
+        client->sees_roles || has_lasting_state(client) ||
+        (client->flags & CLIENT_MULTI) || client->watched_count > 0 ||
+        !moves_is_application(client))
+        return false;
+    lock_take(&directory->lock);
+    if (askers_has(&directory->askers, client_host(client->address)))
+        master = roster_choose(&directory->roster, client,
+                               is_tls(client, env->shared->settings));
+    is_misplaced =
+        master != NULL && !master->is_self && master->tier == TIER_READY;
+    lock_drop(&directory->lock);
+    return is_misplaced;
 }

@@ -1,5 +1,6 @@
 /*
- * moves.h - take the clients off a node that departs or cannot serve.
+ * moves.h - take the clients off a node that departs, cannot serve, or is no
+ * longer their master.
  */
 #ifndef SENTINEL_MOVES_H
 #define SENTINEL_MOVES_H
@@ -17,5 +18,12 @@ int64_t moves_grace_ms(const struct settings *settings);
 /* Return true if the connection may have come through Sentinel, and would be
  * better off at another node. Administrators' connections are not. */
 bool moves_is_application(const struct client *client);
+/* Return true if it is time to look for misplaced clients, when the roster has
+ * been the same for `stable_ms`. */
+bool moves_is_spreading(const struct settings *settings, int64_t stable_ms);
+/* Return true if the connection is older than the roster, would go to another
+ * node if it were closed, and would lose no state. */
+bool moves_is_misplaced(const struct client *client, const struct cmd_env *env,
+                        struct directory *directory, int64_t stable_ms);
 
 #endif

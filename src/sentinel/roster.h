@@ -7,6 +7,7 @@
 #include "base/lock.h"
 #include "command/server/role.h"
 #include "member/member.h"
+#include "sentinel/askers.h"
 
 enum {
     ROSTER_ID_BYTES = 40,
@@ -50,6 +51,7 @@ struct directory {
     bool is_changing; /* events will soon be published */
     /* Master names that clients have asked for, the most recent first. */
     struct master_name names[ROSTER_NAMES_MAX];
+    struct askers askers;
 };
 
 /* Return the node for this client, or NULL if none has that kind of port. */

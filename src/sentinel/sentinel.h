@@ -16,7 +16,8 @@ void sentinel_run(struct cmd_call *call, struct directory *directory);
 /* The role of this node for a client of role-port. */
 void sentinel_role(const struct cmd_call *call, struct directory *directory,
                    struct role *role);
-/* TOPIC_MASTER_NAME: a client has asked another node for this master name. */
+/* TOPIC_MASTER_NAME: a client has asked another node for this master name.
+ * After a leading space, which no name has, it is such a client's host. */
 void sentinel_take_name(struct directory *directory, struct bytes name);
 
 bool sentinel_is_subscribed(const struct client *client); /* any client */

@@ -10,6 +10,8 @@
 #include "os/clock.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 enum { KEYS = 10000, LOW_OPS = 100, BURST_MS = 1000 };
 
@@ -22,15 +24,11 @@ rate_of(const struct demo_traffic *traffic)
 }
 
 static void
-send_requests(struct demo_traffic *traffic, struct peer *peer)
+send_requests(struct demo_traffic *traffic, struct peer *peer, uint64_t count)
 {
-    int64_t now_ms = clock_mono_ms();
-    uint64_t count = min_u64((uint64_t)(now_ms - traffic->sent_ms), BURST_MS) *
-                     rate_of(traffic) / 1000,
-             i;
+    uint64_t i;
     void *reply;
 
-    traffic->sent_ms = now_ms;
     for (i = 0; i < count; i++) {
         if (redisAppendCommand(peer->context, "SET demo:%u value",
                                traffic->next_key++ % KEYS) != REDIS_OK)
@@ -39,6 +37,35 @@ send_requests(struct demo_traffic *traffic, struct peer *peer)
     for (i = 0; i < count && redisGetReply(peer->context, &reply) == REDIS_OK;
          i++)
         freeReplyObject(reply);
+}
+
+/* Follow the ring, as Sentinel clients on many hosts would. */
+static void
+spread_requests(struct demo_traffic *traffic, const struct ctl *ctl)
+{
+    redisReply *topology =
+        peer_try(ctl, 2, (const char *[]){"KULA.TOPOLOGY", "STATUS"});
+    const redisReply *nodes = value_find(topology, "nodes");
+    int64_t now_ms = clock_mono_ms();
+    uint64_t count = min_u64((uint64_t)(now_ms - traffic->sent_ms), BURST_MS) *
+                     rate_of(traffic) / 1000;
+    uint64_t owners = 0;
+
+    traffic->sent_ms = now_ms;
+    for (size_t i = 0; i < value_count(nodes); i++)
+        owners += value_int(value_at(nodes, i), "slots") > 0;
+    for (size_t i = 0; owners > 0 && i < value_count(nodes); i++) {
+        const redisReply *node = value_at(nodes, i);
+        const char *colon = strrchr(value_text(node, "address"), ':');
+        struct peer peer;
+
+        if (colon == NULL || value_int(node, "slots") == 0) continue;
+        if (peer_open(&peer, ctl, ctl->host,
+                      (uint16_t)strtoul(colon + 1, NULL, 10), BURST_MS))
+            send_requests(traffic, &peer, count / owners);
+        peer_close(&peer);
+    }
+    freeReplyObject(topology);
 }
 
 static void
@@ -84,7 +111,7 @@ demo_traffic_step(struct demo_traffic *traffic, const struct ctl *ctl)
     if (state != NULL) {
         write_new_events(traffic, events, &out);
         turn_if_scaled(traffic, state, &out);
-        send_requests(traffic, &peer);
+        spread_requests(traffic, ctl);
     }
     if (ctl->is_json) out.used = 0;
     ctl_print(&out);

@@ -17,8 +17,8 @@ struct demo_traffic {
     char last_event[64]; /* id of the newest event printed */
 };
 
-/* Send the requests that are due to the node that `ctl` names, and print new
- * events. Call several times a second. A node that is down is skipped. */
+/* Spread the requests that are due over the nodes in use, and print new events.
+ * Call several times a second. A node that is down is skipped. */
 void demo_traffic_step(struct demo_traffic *traffic, const struct ctl *ctl);
 
 #endif

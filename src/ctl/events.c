@@ -113,8 +113,9 @@ events_run(struct ctl *ctl)
 static void
 write_state(const redisReply *state, struct buf *out)
 {
-    static const char *const heads[] = {"SIGNAL", ">MEAN", ">LOW", ">HIGH"};
-    static const char *const fields[] = {"mean", "low", "high"};
+    static const char *const heads[] = {"SIGNAL", ">BUSIEST", ">MEAN",
+                                        ">LOW",   ">HIGH",    ">NODE"};
+    static const char *const fields[] = {"peak", "mean", "low", "high"};
     const redisReply *signals = value_find(state, "signals");
     struct table table;
     size_t i, k;
@@ -137,7 +138,9 @@ write_state(const redisReply *state, struct buf *out)
 
         table_put(&table, TABLE_PLAIN, "%s", value_text(signal, "name"));
         for (k = 0; k < ARRAY_LEN(fields); k++) {
-            if (k > 0 && value_int(signal, "high") == 0) {
+            if (value_find(signal, fields[k]) == NULL) {
+                table_put(&table, TABLE_PLAIN, "-"); /* release 0.2 */
+            } else if (k > 1 && value_int(signal, "high") == 0) {
                 table_put(&table, TABLE_PLAIN, "off");
             } else {
                 table_put(&table, TABLE_PLAIN, "%lld%s",
@@ -145,6 +148,11 @@ write_state(const redisReply *state, struct buf *out)
                           value_text(signal, "unit"));
             }
         }
+        if (value_int(signal, "peak") == 0)
+            table_put(&table, TABLE_PLAIN, "-");
+        else
+            table_put(&table, TABLE_PLAIN, "%lld",
+                      (long long)value_int(signal, "node"));
     }
     table_write(&table, out);
     table_discard(&table);

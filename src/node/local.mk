@@ -4,6 +4,8 @@ src_libkula_a_SOURCES += \
 	src/node/evict.c \
 	src/node/inside.c \
 	src/node/inside.h \
+	src/node/load_meter.c \
+	src/node/load_meter.h \
 	src/node/lone.c \
 	src/node/lone.h \
 	src/node/node.c \

@@ -6,99 +6,32 @@
 #include "node/scaler.h"
 
 #include "base/memory.h"
-#include "command/server/info.h"
 #include "node/admin/control.h"
 #include "node/admin/events.h"
 #include "node/inside.h"
+#include "node/load_meter.h"
 #include "node/settings/agreed.h"
-#include "node/storage/disk_limit.h"
-#include "store/policy.h"
-#include "store/pressure.h"
 #include "topology/autoscale.h"
 #include "topology/gauges.h"
 #include "topology/topology.h"
 
 #include <stdio.h>
 
-enum { USABLE_PERCENT = 90 }; /* of a node's capacity, for planning */
-
 static const struct bytes task_name = {"scale-task", 10};
 
 struct scaler {
     struct autoscale machine;
-    uint64_t cpu_us; /* process CPU time at sampled_ms */
-    int64_t sampled_ms;
+    struct load_meter meter; /* only worker 0 uses it */
     char refusal[TOPOLOGY_TEXT_BYTES];
 };
 
 /* ---- this node's load ---- */
 
-static uint64_t
-measure_cpu(struct worker *worker, struct scaler *scaler)
+void
+scaler_set_cores(struct node *node, double cores)
 {
-    const struct process_facts *facts = &worker->node->shared.facts;
-    uint64_t total_us =
-        metric_get(&facts->cpu_user_us) + metric_get(&facts->cpu_sys_us);
-    uint64_t used_us = total_us - min_u64(total_us, scaler->cpu_us);
-    uint64_t available_us =
-        (uint64_t)(worker->env->now_ms - scaler->sampled_ms) * 1000 *
-        worker->node->worker_count;
-
-    scaler->cpu_us = total_us;
-    scaler->sampled_ms = worker->env->now_ms;
-    return min_u64(100, used_us * 100 / max_u64(available_us, 1));
-}
-
-static uint64_t
-free_bytes(uint64_t used, uint64_t capacity)
-{
-    uint64_t usable = capacity / 100 * USABLE_PERCENT;
-
-    return capacity == 0 ? UINT64_MAX : usable - min_u64(usable, used);
-}
-
-/*
- * Memory pressure is how close the node is to refusing writes. A node that
- * evicts, or moves values to disk, fills any amount of memory by design, so its
- * memory is no reason to grow. Where rules protect only some keys, the node
- * counts as one that does not evict and holds just those.
- */
-static void
-measure_storage(const struct ring *ring, uint64_t *gauges)
-{
-    const struct cmd_shared *shared = &ring->node->shared;
-    bool is_mixed = policy_rules(shared->store) != NULL &&
-                    policy_evicts_some(shared->store) &&
-                    !policy_evicts_all(shared->store);
-    bool evicts = cmd_may_evict(shared) && !is_mixed;
-    uint64_t protected_bytes = policy_protected_bytes(shared->store);
-    uint64_t capacity = (uint64_t)ring_setting(ring, SETTING_MAXMEMORY), used;
-    struct store_stats stats;
-
-    store_stats(shared->store, &stats);
-    used = stats.used_bytes -
-           min_u64(stats.used_bytes, stats.heap_bytes - stats.object_bytes);
-    gauges[GAUGE_DATA] = stats.object_bytes + stats.table_bytes;
-    gauges[GAUGE_PAYLOAD] = stats.object_bytes;
-    if (is_mixed) {
-        used = used - min_u64(used, gauges[GAUGE_DATA]) + protected_bytes;
-        gauges[GAUGE_DATA] = protected_bytes;
-    }
-    gauges[GAUGE_FREE] = free_bytes(used, capacity);
-    if (atomic_load(&shared->log) != NULL) {
-        used = info_live_bytes(shared->store);
-        capacity = disk_limit_capacity(shared->settings);
-        gauges[GAUGE_PAYLOAD] = max_u64(stats.object_bytes, used);
-        if (is_mixed)
-            used = protected_bytes + policy_protected_disk_bytes(shared->store);
-        gauges[GAUGE_DATA] = max_u64(gauges[GAUGE_DATA], used);
-        gauges[GAUGE_FREE] = min_u64(evicts ? gauges[GAUGE_FREE] : UINT64_MAX,
-                                     free_bytes(used, capacity));
-    }
-    if (!evicts) gauges[GAUGE_FLAGS] |= FLAG_NO_EVICTION;
-    if (store_is_overfull(shared->store)) gauges[GAUGE_FLAGS] |= FLAG_OVERFULL;
-    if (!evicts && capacity > 0)
-        gauges[SCALE_MEMORY] = min_u64(100, used * 100 / capacity);
+    if (node->ring != NULL && node->ring->scaler != NULL)
+        node->ring->scaler->meter.cores = cores;
 }
 
 static uint64_t
@@ -134,6 +67,7 @@ read_config(const struct ring *ring)
             (uint64_t)ring_setting(ring, SETTING_SCALE_MIN_NODES),
             ring_replicas_total(&ring->replicas)),
         .max_nodes = (uint32_t)ring_setting(ring, SETTING_SCALE_MAX_NODES),
+        .copies = ring_replicas_total(&ring->replicas),
         .window_ms = ring_setting(ring, SETTING_SCALE_WINDOW) * 1000,
         .cooldown_ms = ring_setting(ring, SETTING_SCALE_COOLDOWN) * 1000,
         .hook_timeout_ms =
@@ -169,11 +103,13 @@ read_member(const struct ring *ring, const struct member_view *view,
                    view->extras->name);
     node->role =
         topology_is_spare(ring->topology, view) ? SCALE_SPARE : SCALE_OWNER;
+    node->datacenter = ring_name_hash(bytes_str(view->facts->dc));
     node->is_up =
         view->health == MEMBER_UP && (gauges[GAUGE_FLAGS] & FLAG_VALID);
     node->is_synced = view->facts->phase == MEMBER_NORMAL &&
                       (gauges[GAUGE_FLAGS] & FLAG_SYNCED);
     node->load = (struct scale_load){
+        .traffic = gauges_unpack_traffic(gauges[GAUGE_TRAFFIC]),
         .data_bytes = gauges[GAUGE_DATA],
         .free_bytes = gauges[GAUGE_FREE],
         .has_out_hook = gauges[GAUGE_FLAGS] & FLAG_OUT_HOOK,
@@ -291,14 +227,15 @@ scaler_second(struct worker *worker, uint64_t ops_per_s)
         [SCALE_OPS] = ops_per_s, [GAUGE_FLAGS] = own_flags(ring)};
 
     if (atomic_load(&worker->node->shared.is_loading)) return;
-    measure_storage(ring, gauges);
-    ring_enter(worker, NULL);
     if (ring->scaler == NULL) {
+        ring_enter(worker, NULL);
         ring->scaler = mem_must_zero(sizeof(*ring->scaler));
         ring->scaler->machine.effects = (struct autoscale_effects){
             on_propose, on_run_hook, on_save, on_event, worker};
+        ring_leave(worker);
     }
-    gauges[SCALE_CPU] = measure_cpu(worker, ring->scaler);
+    load_meter_read(&ring->scaler->meter, worker, gauges);
+    ring_enter(worker, NULL);
     members_set_gauges(ring->members, gauges);
     if (members_self_number(ring->members) != 0) step(worker);
     ring_leave(worker);
@@ -348,11 +285,15 @@ control_scale(struct cmd_call *call)
     reply_bulk_str(reply, "signals");
     reply_array(reply, SCALE_SIGNALS);
     for (signal = 0; signal < SCALE_SIGNALS; signal++) {
-        reply_map(reply, 5);
+        const struct scale_reading *reading = &machine.policy.readings[signal];
+
+        reply_map(reply, 7);
         control_put_text(reply, "name", scale_policy_signal_name(signal));
         control_put_text(reply, "unit", scale_policy_signal_unit(signal));
-        control_put_int(reply, "mean", (uint64_t)machine.policy.mean[signal]);
+        control_put_int(reply, "mean", (uint64_t)reading->mean);
         control_put_int(reply, "low", config.low[signal]);
         control_put_int(reply, "high", config.high[signal]);
+        control_put_int(reply, "peak", (uint64_t)reading->peak);
+        control_put_int(reply, "node", reading->busiest);
     }
 }

@@ -7,10 +7,13 @@
 
 #include "base/base.h"
 
+struct node;
 struct worker;
 
 /* Gossip this node's load and step the autoscaler. Worker 0, once a second. */
 void scaler_second(struct worker *worker, uint64_t ops_per_s);
+/* Set the cores that count as a CPU load of 100 %. Worker 0. */
+void scaler_set_cores(struct node *node, double cores);
 /* Collect a running hook's output and result. Worker 0, every tick. */
 void scaler_poll_hook(struct worker *worker);
 

@@ -51,6 +51,8 @@ src_libkulaos_a_SOURCES += \
 	src/server/start_timer.h \
 	src/server/tls_setup.c \
 	src/server/tls_setup.h \
+	src/server/usable_cores.c \
+	src/server/usable_cores.h \
 	src/server/upgrade.c \
 	src/server/upgrade.h
 EXTRA_DIST += src/server/README

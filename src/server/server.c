@@ -16,6 +16,7 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "config/choices.h"
+#include "node/scaler.h"
 #include "node/settings/feature.h"
 #include "node/storage/log.h"
 #include "node/storage/save.h"
@@ -46,6 +47,7 @@
 #include "server/start_timer.h"
 #include "server/tls_setup.h"
 #include "server/upgrade.h"
+#include "server/usable_cores.h"
 #include "store/pressure.h"
 
 #include <errno.h>
@@ -71,6 +73,7 @@ struct server {
     struct upgrade upgrade;
     struct user_list users; /* of its files, as at the start */
     struct hook hook;
+    struct usable_cores cores;
     struct http *http;
     struct reload reload;
     struct start_timer *start_timer;
@@ -461,6 +464,9 @@ on_tick(void *self)
     tick_tls(server, facts);
     saver_tick(&server->saver);
     if (server->is_serving) upgrade_tick(&server->upgrade, server->node);
+    if (settings_int(server->settings, SETTING_AUTOSCALE) != AUTOSCALE_NO)
+        scaler_set_cores(server->node, usable_cores_get(&server->cores,
+                                                        server->worker_count));
     process_use(&use);
     leave_out_log(server, &use);
     atomic_store_explicit(&facts->rss_bytes, use.rss_bytes,

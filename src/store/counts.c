@@ -137,6 +137,17 @@ store_stub_count(const struct store *store)
                                           memory_order_relaxed);
 }
 
+bool
+store_tier_is_exhausted(const struct store *store)
+{
+    uint64_t keys = 0;
+
+    if (!atomic_load(&store->is_tier_spent)) return false;
+    for (uint32_t db = 0; db < STORE_DBS; db++)
+        keys += store_count(store, db);
+    return keys + store_paged_count(store) > 2 * store_external_count(store);
+}
+
 uint64_t
 store_paged_count(const struct store *store)
 {

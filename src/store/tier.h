@@ -40,6 +40,9 @@ bool store_tier_lacks(const struct store *store, uint64_t bytes);
 bool store_tier_is_busy(const struct store *store);
 /* Return true if writers must wait for that, since nothing else can leave. */
 bool store_tier_is_behind(const struct store *store);
+/* Return true if the last search found too few values to move, although most
+ * keys in memory still have theirs. Small values never move. */
+bool store_tier_is_exhausted(const struct store *store);
 
 /* While the disk is full, writes that add data are refused. Thread-safe. */
 void store_set_disk_full(struct store *store, bool is_full);

@@ -298,7 +298,9 @@ scale_out(struct autoscale *scaler, const struct scale_view *view)
     int64_t left_ms =
         scaler->task_since_ms + (int64_t)backoff_ms / 2 - view->now_ms;
 
-    if (policy->owners >= view->config.max_nodes) {
+    if (policy->obstacle != NULL) {
+        report_once(scaler, view, "blocked", policy->obstacle);
+    } else if (policy->owners >= view->config.max_nodes) {
         report_once(scaler, view, "blocked", "scale-max-nodes is reached");
     } else if (spare != NULL) {
         propose(scaler, view, AUTOSCALE_PROMOTE, spare);

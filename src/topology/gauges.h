@@ -7,8 +7,15 @@
 #include "topology/scale_policy.h"
 
 /* The scaling signals come first. DATA, FREE and PAYLOAD are in bytes.
- * PAYLOAD is DATA without the index. */
-enum { GAUGE_DATA = SCALE_SIGNALS, GAUGE_FREE, GAUGE_FLAGS, GAUGE_PAYLOAD };
+ * PAYLOAD is DATA without the index. Release 0.2 sends a TRAFFIC of 0, and
+ * relays that of others. */
+enum {
+    GAUGE_DATA = SCALE_SIGNALS,
+    GAUGE_FREE,
+    GAUGE_FLAGS,
+    GAUGE_PAYLOAD,
+    GAUGE_TRAFFIC,
+};
 enum {
     FLAG_VALID = 1,
     FLAG_SYNCED = 2,
@@ -17,5 +24,19 @@ enum {
     FLAG_NO_EVICTION = 16,
     FLAG_OVERFULL = 32, /* store_is_overfull() */
 };
+
+static inline uint64_t
+gauges_pack_traffic(struct scale_traffic traffic)
+{
+    return traffic.execution | (uint64_t)traffic.hot_percent << 8 |
+           (uint64_t)traffic.hot_slot << 16;
+}
+
+static inline struct scale_traffic
+gauges_unpack_traffic(uint64_t gauge)
+{
+    return (struct scale_traffic){(uint8_t)gauge, (uint8_t)(gauge >> 8),
+                                  (uint16_t)(gauge >> 16)};
+}
 
 #endif

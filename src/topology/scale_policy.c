@@ -1,10 +1,11 @@
 /*
- * Signals are means over the owners, because another node cannot relieve a
- * single hot key. The ring shrinks only if the remaining nodes would stay
- * clearly below every high mark, so no choice of marks makes it oscillate
- * under a steady load.
+ * The busiest owner decides, because it is the first to fail its clients. The
+ * ring shrinks only if that node would stay clearly below every high mark, so
+ * no choice of marks makes it oscillate under a steady load.
  */
 #include "topology/scale_policy.h"
+
+#include "topology/scale_obstacle.h"
 
 #include <stdio.h>
 
@@ -37,12 +38,6 @@ scale_policy_node(const struct scale_view *view, uint32_t number)
         if (view->nodes[i].identity.number == number) return &view->nodes[i];
     }
     return NULL;
-}
-
-static bool
-is_live_owner(const struct scale_node *node)
-{
-    return node->role == SCALE_OWNER && node->is_up;
 }
 
 /* Order by permanence: regular members before spares, then by age. */
@@ -92,37 +87,76 @@ count_members(struct scale_policy *policy, const struct scale_view *view)
         leader != NULL && 2 * up > members ? leader->identity.number : 0;
 }
 
-static double
-mean_of(const struct scale_view *view, enum scale_signal signal)
+/* The newest sample in the form of a reading. */
+static struct scale_reading
+sample(const struct scale_view *view, enum scale_signal signal)
 {
-    uint32_t count = 0, i;
-    double sum = 0;
+    const struct scale_node *busiest = NULL;
+    struct scale_reading now = {0};
+    uint64_t count = 0, sum = 0, execution = 0;
 
-    for (i = 0; i < view->node_count; i++) {
-        if (!is_live_owner(&view->nodes[i])) continue;
-        sum += (double)view->nodes[i].load.signals[signal];
+    for (uint32_t i = 0; i < view->node_count; i++) {
+        const struct scale_node *node = &view->nodes[i];
+
+        if (node->is_up) execution += node->load.traffic.execution;
+        if (!scale_policy_is_live_owner(node)) continue;
+        sum += node->load.signals[signal];
         count++;
+        if (busiest == NULL ||
+            node->load.signals[signal] > busiest->load.signals[signal])
+            busiest = node;
     }
-    return count > 0 ? sum / count : 0;
+    if (busiest == NULL) return now;
+    now.busiest = busiest->identity.number;
+    now.mean = (double)sum / (double)count;
+    now.peak = (double)busiest->load.signals[signal];
+    now.projected = now.peak * (double)count / (double)max_u64(count - 1, 1);
+    /* In the smallest ring, one primary also executes the others' share. */
+    if (signal == SCALE_CPU && count == view->config.copies + 1)
+        now.projected +=
+            (double)(min_u64(execution, sum) * (count - 1)) / (double)count;
+    now.obstacle = scale_obstacle_find(view, signal, busiest);
+    now.stuck = now.obstacle != NULL ? now.peak : 0;
+    return now;
 }
 
-static bool
-is_high(struct scale_policy *policy, const struct scale_config *config)
+static void
+smooth(struct scale_reading *reading, struct scale_reading now, double weight)
 {
-    enum scale_signal signal;
+    reading->mean += weight * (now.mean - reading->mean);
+    reading->peak += weight * (now.peak - reading->peak);
+    reading->projected += weight * (now.projected - reading->projected);
+    reading->stuck += weight * (now.stuck - reading->stuck);
+    /* A pause between bursts says nothing about their cause. */
+    if (now.peak * 2 < reading->peak) return;
+    reading->busiest = now.busiest;
+    if (now.obstacle != NULL) reading->obstacle = now.obstacle;
+}
 
-    for (signal = 0; signal < SCALE_SIGNALS; signal++) {
+/* Find the signal that is furthest above its mark, among those with or without
+ * an obstacle. */
+static bool
+is_high(struct scale_policy *policy, const struct scale_config *config,
+        bool is_stuck)
+{
+    double worst = 1;
+
+    for (enum scale_signal signal = 0; signal < SCALE_SIGNALS; signal++) {
+        const struct scale_reading *reading = &policy->readings[signal];
         const char *name = scale_policy_signal_name(signal);
         double high = (double)config->high[signal];
 
-        if (config->high[signal] == 0 || policy->mean[signal] <= high) continue;
+        if (config->high[signal] == 0 || reading->peak <= worst * high ||
+            is_stuck != (reading->stuck * 2 > reading->peak))
+            continue;
+        worst = reading->peak / high;
+        policy->obstacle = is_stuck ? reading->obstacle : NULL;
         (void)snprintf(policy->reason, sizeof(policy->reason),
-                       "mean %s %.0f%s is above scale-%s-high %.0f", name,
-                       policy->mean[signal], scale_policy_signal_unit(signal),
-                       name, high);
-        return true;
+                       "%s %.0f%s on node %u is above scale-%s-high %.0f", name,
+                       reading->peak, scale_policy_signal_unit(signal),
+                       reading->busiest, name, high);
     }
-    return false;
+    return worst > 1;
 }
 
 static bool
@@ -132,20 +166,20 @@ is_low(struct scale_policy *policy, const struct scale_config *config)
     bool has_signal = false;
 
     for (signal = 0; signal < SCALE_SIGNALS; signal++) {
-        double projected =
-            policy->mean[signal] * policy->owners / (policy->owners - 1);
+        const struct scale_reading *reading = &policy->readings[signal];
 
         if (config->high[signal] == 0) continue;
-        if (policy->mean[signal] >= (double)config->low[signal] ||
-            projected * 100 > (double)config->high[signal] * PROJECTED_PERCENT)
+        if (reading->peak >= (double)config->low[signal] ||
+            reading->projected * 100 >
+                (double)config->high[signal] * PROJECTED_PERCENT)
             return false;
         has_signal = true;
     }
     (void)snprintf(
         policy->reason, sizeof(policy->reason),
         "load is below the low marks (cpu %.0f%%, ops %.0f/s, memory %.0f%%)",
-        policy->mean[SCALE_CPU], policy->mean[SCALE_OPS],
-        policy->mean[SCALE_MEMORY]);
+        policy->readings[SCALE_CPU].peak, policy->readings[SCALE_OPS].peak,
+        policy->readings[SCALE_MEMORY].peak);
     return has_signal;
 }
 
@@ -158,7 +192,8 @@ find_trend(struct scale_policy *policy, const struct scale_config *config)
                        policy->owners, config->min_nodes);
         return SCALE_OUT;
     }
-    if (is_high(policy, config)) return SCALE_OUT;
+    if (is_high(policy, config, false) || is_high(policy, config, true))
+        return SCALE_OUT;
     if (policy->owners > max_u64(config->min_nodes, 1) &&
         is_low(policy, config))
         return SCALE_IN;
@@ -173,6 +208,7 @@ scale_policy_observe(struct scale_policy *policy, const struct scale_view *view)
         (double)elapsed_ms /
         ((double)elapsed_ms + (double)view->config.window_ms / SMOOTHING_SHARE);
     uint32_t owners = policy->owners, leader = policy->leader;
+    bool was_stuck = policy->obstacle != NULL;
     enum scale_direction trend = SCALE_HOLD;
     enum scale_signal signal;
 
@@ -180,13 +216,14 @@ scale_policy_observe(struct scale_policy *policy, const struct scale_view *view)
     if (view->is_changing || policy->owners != owners)
         policy->changed_ms = view->now_ms;
     for (signal = 0; signal < SCALE_SIGNALS; signal++)
-        policy->mean[signal] +=
-            weight * (mean_of(view, signal) - policy->mean[signal]);
+        smooth(&policy->readings[signal], sample(view, signal), weight);
+    policy->obstacle = NULL;
     /* Moving data is load too, and must not count towards the next change. */
     if (view->config.is_enabled && !view->is_changing)
         trend = find_trend(policy, &view->config);
     if (trend != policy->trend || policy->leader != leader ||
-        policy->owners != owners || elapsed_ms > STALL_MS)
+        policy->owners != owners || elapsed_ms > STALL_MS ||
+        (was_stuck && policy->obstacle == NULL))
         policy->trend_since_ms = view->now_ms;
     if (policy->leader == 0 || elapsed_ms > STALL_MS)
         policy->unstable_ms = view->now_ms;
@@ -218,8 +255,8 @@ scale_policy_fits(const struct scale_view *view, uint32_t number,
     for (i = 0; i < view->node_count; i++) {
         const struct scale_node *node = &view->nodes[i];
 
-        if (is_live_owner(node) && node->identity.number != number &&
-            node->load.free_bytes < bytes)
+        if (scale_policy_is_live_owner(node) &&
+            node->identity.number != number && node->load.free_bytes < bytes)
             return false;
     }
     return true;

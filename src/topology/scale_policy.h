@@ -16,9 +16,17 @@ enum scale_direction { SCALE_HOLD, SCALE_OUT, SCALE_IN };
 
 enum scale_role { SCALE_OWNER, SCALE_SPARE, SCALE_REMOVED };
 
+/* The commands of one node's clients, wherever they run. */
+struct scale_traffic {
+    uint8_t execution;   /* their run time, on the scale of SCALE_CPU */
+    uint8_t hot_percent; /* of the keys used that are in hot_slot */
+    uint16_t hot_slot;
+};
+
 /* What each node gossips about itself. */
 struct scale_load {
     uint64_t signals[SCALE_SIGNALS];
+    struct scale_traffic traffic;
     uint64_t data_bytes; /* what others must take over if it leaves */
     uint64_t free_bytes; /* what it can take without evicting or refusing */
     bool has_out_hook, has_in_hook;
@@ -33,14 +41,15 @@ struct scale_identity {
 struct scale_node {
     struct scale_identity identity;
     enum scale_role role;
-    bool is_up;     /* alive, and its load is recent */
-    bool is_synced; /* none of its slots waits for repair */
+    uint64_t datacenter; /* a hash of its name */
+    bool is_up;          /* alive, and its load is recent */
+    bool is_synced;      /* none of its slots waits for repair */
     struct scale_load load;
 };
 
 struct scale_config {
     bool is_enabled, is_dry_run;
-    uint32_t min_nodes, max_nodes;
+    uint32_t min_nodes, max_nodes, copies;
     uint64_t high[SCALE_SIGNALS]; /* 0: the signal is ignored */
     uint64_t low[SCALE_SIGNALS];
     int64_t window_ms, cooldown_ms, hook_timeout_ms, node_timeout_ms;
@@ -56,18 +65,34 @@ struct scale_view {
     int64_t now_ms;
 };
 
+/* One signal over the live owners. The figures are smoothed over time. */
+struct scale_reading {
+    double mean, peak;
+    double projected;     /* the peak with one owner fewer */
+    double stuck;         /* the part of the peak that had an obstacle */
+    const char *obstacle; /* the latest from scale_obstacle_find(), or NULL */
+    uint32_t busiest;     /* the node with the peak; 0: none */
+};
+
 /* All zero is the initial state. */
 struct scale_policy {
-    double mean[SCALE_SIGNALS]; /* over live owners, smoothed over time */
+    struct scale_reading readings[SCALE_SIGNALS];
     uint32_t owners, spares;    /* spares: only the live ones */
     uint32_t leader;            /* the node that acts; 0: no majority */
     uint32_t newest;            /* the highest node number */
     bool is_healthy;            /* every owner is up and in sync */
     enum scale_direction trend; /* what the load asks for */
     char reason[SCALE_TEXT_BYTES];
-    int64_t unstable_ms; /* this node last stalled or missed a majority */
+    const char *obstacle; /* why SCALE_OUT would not help, or NULL */
+    int64_t unstable_ms;  /* this node last stalled or missed a majority */
     int64_t trend_since_ms, changed_ms, observed_ms;
 };
+
+static inline bool
+scale_policy_is_live_owner(const struct scale_node *node)
+{
+    return node->role == SCALE_OWNER && node->is_up;
+}
 
 /* Update the figures and the trend. Call about once a second. */
 void scale_policy_observe(struct scale_policy *policy,

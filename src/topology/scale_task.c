@@ -115,10 +115,10 @@ scale_task_json(const struct scale_task *task,
                     is_out ? "scale-out" : "scale-in", reason,
                     policy->owners + is_out);
     put_name(out, view->ring_name);
-    buf_must_printf(out,
-                    "\",\"load\":{\"cpu\":%.0f,\"ops\":%.0f,\"memory\":%.0f}",
-                    policy->mean[SCALE_CPU], policy->mean[SCALE_OPS],
-                    policy->mean[SCALE_MEMORY]);
+    buf_must_printf(
+        out, "\",\"load\":{\"cpu\":%.0f,\"ops\":%.0f,\"memory\":%.0f}",
+        policy->readings[SCALE_CPU].mean, policy->readings[SCALE_OPS].mean,
+        policy->readings[SCALE_MEMORY].mean);
     put_seeds(view, out);
     if (!is_out) {
         buf_must_printf(out, ",\"node\":{\"number\":%u,\"port\":%u,\"host\":\"",

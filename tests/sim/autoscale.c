@@ -26,6 +26,7 @@ static struct world {
     struct rng rng;
     char task[512], events[16384];
     double demand; /* percent of one node's CPU, for the whole ring */
+    void (*shape)(struct scale_load *load, uint32_t i); /* makes it uneven */
     bool has_hooks, never_boots, hook_hangs;
     const char *hook_error;
     uint32_t changing, change_left_s, boot_left_s;
@@ -153,6 +154,7 @@ start(uint32_t members, uint32_t spares, double demand)
     world.view.config = (struct scale_config){.is_enabled = true,
                                               .min_nodes = 3,
                                               .max_nodes = 16,
+                                              .copies = 3,
                                               .high = {70, 0, 80},
                                               .low = {30, 0, 50},
                                               .window_ms = 60000,
@@ -180,6 +182,8 @@ run_second(void)
     if (world.view.is_changing) cpu += 25;
     for (i = 0; i < world.view.node_count; i++)
         world.nodes[i].load.signals[SCALE_CPU] = min_u64((uint64_t)cpu, 100);
+    for (i = 0; world.shape != NULL && i < world.view.node_count; i++)
+        world.shape(&world.nodes[i].load, i);
     for (i = 0; i < world.view.node_count; i++) {
         struct autoscale *scaler = &world.scalers[i];
 
@@ -384,4 +388,110 @@ CASE(autoscale, failing_hooks_back_off)
     world.hook_error = "timed out";
     run(HOUR_S);
     cr_expect(world.releases == 3 && events_with("timed out") == 3);
+}
+
+/* ---- uneven load ---- */
+
+/* The ring must reach this size, never shrink, and record `event` once. */
+static void
+settles(void (*shape)(struct scale_load *, uint32_t), uint32_t nodes,
+        const char *event)
+{
+    start(3, 5, 0);
+    world.shape = shape;
+    run(HOUR_S);
+    cr_expect(owners() == nodes && world.reversals == 0 &&
+                  events_with(event) == 1,
+              "%s", world.events);
+}
+
+static void
+scripts_through_the_primary(struct scale_load *load, uint32_t i)
+{
+    load->signals[SCALE_CPU] = owners() > 3 ? 92 / owners() : i == 1 ? 90 : 1;
+    load->signals[SCALE_OPS] = i == 1 ? 500 : 0;
+    load->traffic.execution = i == 1 ? 88 : 0;
+}
+
+CASE(autoscale, a_busy_primary_gets_help_and_keeps_it)
+{
+    settles(scripts_through_the_primary, 4, "cpu 90% on node 2");
+}
+
+static void
+hot_key(struct scale_load *load, uint32_t i)
+{
+    load->signals[SCALE_CPU] = 99;
+    load->signals[SCALE_OPS] = i < owners() ? 50000 : 0;
+    load->traffic = (struct scale_traffic){.hot_percent = 90, .hot_slot = 7};
+}
+
+static void
+a_key_for_each_node(struct scale_load *load, uint32_t i)
+{
+    hot_key(load, i);
+    load->traffic.hot_slot = (uint16_t)i;
+}
+
+CASE(autoscale, one_hot_key_is_reported_instead)
+{
+    settles(hot_key, 3, "one hot key");
+    settles(a_key_for_each_node, 8, "no spare is up");
+}
+
+static void
+clients_on_one_node(struct scale_load *load, uint32_t i)
+{
+    load->signals[SCALE_CPU] = i == 0 ? 99 : 60;
+    load->signals[SCALE_OPS] = i == 0 ? 50000 : 2;
+}
+
+static void
+clients_on_three_nodes(struct scale_load *load, uint32_t i)
+{
+    clients_on_one_node(load, i / 3);
+}
+
+CASE(autoscale, clients_that_do_not_spread_are_reported)
+{
+    settles(clients_on_one_node, 3, "too few of the nodes");
+    settles(clients_on_three_nodes, 4, "too few of the nodes");
+}
+
+static void
+one_slow_machine(struct scale_load *load, uint32_t i)
+{
+    load->signals[SCALE_CPU] = i == 2 ? 99 : 10;
+}
+
+static void
+one_large_key(struct scale_load *load, uint32_t i)
+{
+    load->data_bytes = load->signals[SCALE_MEMORY] = i < 3 ? 95 : 5;
+}
+
+CASE(autoscale, growth_ends_when_a_new_node_stays_idle)
+{
+    settles(one_slow_machine, 4, "almost idle");
+    settles(one_large_key, 4, "almost empty");
+}
+
+static void
+one_small_node(struct scale_load *load, uint32_t i)
+{
+    load->signals[SCALE_CPU] = 216 / owners();
+    load->signals[SCALE_MEMORY] = (i == 2 ? 297 : 30) / owners();
+}
+
+static void
+a_small_node_and_a_hot_key(struct scale_load *load, uint32_t i)
+{
+    one_small_node(load, i);
+    hot_key(load, i);
+}
+
+CASE(autoscale, the_scarcest_resource_that_a_node_adds_decides)
+{
+    settles(one_small_node, 4, "memory 99% on node 3");
+    settles(a_small_node_and_a_hot_key, 4, "memory 99% on node 3");
 }

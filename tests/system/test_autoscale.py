@@ -19,6 +19,8 @@ from ports import free_port
 QUICK = ["--scale-window", 1, "--scale-cooldown", 0, "--scale-cpu-high", 0,
          "--autoscale", "yes"]
 BY_TRAFFIC = [*QUICK, "--scale-ops-high", 120, "--scale-max-nodes", 4]
+ONE_COPY = ["--replicas", 1, "--read-quorum", 1, "--write-quorum", 1,
+            "--scale-min-nodes", 1]
 DATA = {f"key:{i}": f"value {i}" for i in range(2000)}
 
 
@@ -58,17 +60,20 @@ def check(node, values):
 
 
 @contextlib.contextmanager
-def traffic(node, batch):
-    """Increment `batch` counters ten times a second and check each reply."""
+def traffic(nodes, batch, prefix="counter"):
+    """Increment `batch` counters ten times a second, through the nodes in
+    turn, and check each reply."""
     done = threading.Event()
 
     def send():
-        pipeline = node.client().pipeline(transaction=False)
+        pipelines = [node.client().pipeline(transaction=False)
+                     for node in nodes]
         count = 0
         while not done.wait(0.1):
             count += 1
+            pipeline = pipelines[count % len(nodes)]
             for i in range(batch):
-                pipeline.incr(f"counter:{batch}:{i}")
+                pipeline.incr(f"{prefix}:{batch}:{i}")
             assert pipeline.execute() == [count] * batch
 
     with ThreadPoolExecutor() as pool:
@@ -95,8 +100,8 @@ def test_traffic_promotes_and_retires_a_spare(start_ring):
                           for key in list(DATA)[:20]) for client in clients)
 
     wait_size(ring[0], 3)
-    with traffic(ring[1], 3):
-        with traffic(ring[0], 300):
+    with traffic([ring[1]], 3):
+        with traffic(ring[:3], 300):
             write(ring[0], DATA)
             wait_size(ring[0], 4)
             assert copies_on_spares()[1] > 0
@@ -106,6 +111,39 @@ def test_traffic_promotes_and_retires_a_spare(start_ring):
         wait_event(node, "scale-in", "below the low marks")
         check(node, DATA)
     wait_for(lambda: copies_on_spares() == [0, 0], "empty spares")
+
+
+@pytest.mark.full
+def test_load_that_would_not_spread_is_reported(start_ring):
+    ring = with_spares(start_ring(3, *BY_TRAFFIC, "--scale-window", 4), 1)
+    with traffic(ring[:3], 100, "{tag}"):
+        wait_event(ring[0], "blocked", "one hot key or hash tag")
+    with traffic([ring[1]], 100):
+        wait_event(ring[0], "blocked", "clients use too few of the nodes")
+    assert events(ring[0], "scale-out") == []
+
+
+@pytest.mark.parametrize("options, size", [
+    (["--appendonly", "yes"], 20000),
+    pytest.param(["--disk-max-bytes", "1gb"], 40, marks=pytest.mark.full)])
+def test_memory_counts_with_a_log(start_ring, options, size):
+    [node] = start_ring(1, *QUICK, *ONE_COPY, "--maxmemory", "32mb",
+                        "--io-threads", 1, *options)
+    with pytest.raises(redis.ResponseError, match="maxmemory"):
+        for i in range(10000):
+            node.client().mset({f"{i}:{k:0200}": os.urandom(size)
+                                for k in range(40000 // size)})
+    wait_event(node, "blocked", "above scale-memory-high")
+
+
+@pytest.mark.full
+def test_values_on_disk_are_no_memory_pressure(start_ring):
+    [node] = start_ring(1, *QUICK, *ONE_COPY, "--maxmemory", "32mb",
+                        "--io-threads", 1, "--disk-max-bytes", "1gb")
+    for i in range(3000):
+        node.call("SET", i, os.urandom(20000))
+    wait_for(lambda: 6 <= report(node, "autoscale")["signals"][2]["peak"] < 20)
+    assert events(node, "blocked") == []
 
 
 @pytest.mark.parametrize("name", ["scale-out-command", "scale-in-command",
@@ -148,8 +186,8 @@ def test_example_hook_starts_and_stops_a_node(start_ring, tmp_path):
     ring = start_ring(3, *BY_TRAFFIC, "--scale-out-command", hook,
                       "--scale-in-command", hook)
     try:
-        with traffic(ring[1], 3):
-            with traffic(ring[0], 300):
+        with traffic([ring[1]], 3):
+            with traffic(ring[:3], 300):
                 write(ring[0], DATA)
                 wait_size(ring[0], 4)
                 assert len(list(pool.iterdir())) == 1
@@ -235,10 +273,9 @@ def test_demo_scales_out_and_in(tmp_path):
 
 
 @pytest.mark.full
-def test_cpu_load_is_measured(start_ring):
-    [node] = start_ring(1, *QUICK, "--replicas", 1, "--read-quorum", 1,
-                        "--write-quorum", 1, "--scale-min-nodes", 1,
-                        "--io-threads", 1, "--scale-cpu-high", 5)
+def test_one_busy_thread_is_cpu_load(start_ring):
+    [node] = start_ring(1, *QUICK, *ONE_COPY, "--io-threads", 24,
+                        "--scale-cpu-high", 5)
     write(node, {"a": "a" * 3000, "b": "ab" * 1500})
     wait_for(lambda: node.call("LCS", "a", "b", "LEN")
              and events(node, "blocked", "above scale-cpu-high 5"))

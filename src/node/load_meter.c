@@ -1,0 +1,167 @@
+/*
+ * Every figure comes from counters and samples that are kept anyway.
+ */
+#include "node/load_meter.h"
+
+#include "command/server/info.h"
+#include "node/inside.h"
+#include "node/storage/disk_limit.h"
+#include "store/policy.h"
+#include "store/pressure.h"
+#include "store/tier.h"
+#include "topology/gauges.h"
+
+enum {
+    USABLE_PERCENT = 90, /* of a node's capacity, for planning */
+    HOT_STALE_S = 10,    /* without a sample, after which no key is hot */
+};
+
+/* ---- CPU and traffic ---- */
+
+/* Return the growth of a counter, which CONFIG RESETSTAT may have restarted. */
+static double
+advance(uint64_t *last, uint64_t now)
+{
+    uint64_t growth = now - min_u64(now, *last);
+
+    *last = now;
+    return (double)growth;
+}
+
+static uint64_t
+command_ticks(const struct node *node)
+{
+    uint32_t count = cmd_count();
+    uint64_t ticks = 0;
+
+    for (uint32_t worker = 0; worker < node->worker_count; worker++) {
+        for (uint32_t i = 0; i < count; i++)
+            ticks += metric_get(&node->workers[worker].env->stats[i].ticks);
+    }
+    return ticks;
+}
+
+/* Truncated names may be equal for different keys. */
+static uint16_t
+slot_of_key(const struct store *store, const struct hot_key *key)
+{
+    if (key->name_bytes > sizeof(key->name)) return (uint16_t)key->hash;
+    return (uint16_t)store_key(store, key->db, hot_key_name(key)).slot;
+}
+
+/* Boyer and Moore's majority vote. The ranks add up to all uses of keys. */
+static struct scale_traffic
+find_hot_slot(struct cmd_shared *shared, int64_t now_ms)
+{
+    struct hot_keys *hot = &shared->hot_keys;
+    uint16_t slots[HOT_KEYS] = {0}, slot = 0;
+    double lead = 0, all = 0, uses = 0;
+
+    lock_take(&hot->lock);
+    for (uint32_t i = 0; i < HOT_KEYS; i++) {
+        const struct hot_key *key = &hot->keys[i];
+
+        if (key->rank <= 0 || now_ms / 1000 > hot->second + HOT_STALE_S)
+            continue;
+        slots[i] = slot_of_key(shared->store, key);
+        all += key->rank;
+        lead += slots[i] == slot ? key->rank : -key->rank;
+        if (lead >= 0) continue;
+        lead = -lead;
+        slot = slots[i];
+    }
+    for (uint32_t i = 0; i < HOT_KEYS; i++)
+        uses += slots[i] == slot ? hot->keys[i].rank : 0;
+    lock_drop(&hot->lock);
+    return (struct scale_traffic){.hot_percent =
+                                      (uint8_t)(all > 0 ? 100 * uses / all : 0),
+                                  .hot_slot = slot};
+}
+
+static void
+measure_work(struct load_meter *meter, const struct worker *worker,
+             uint64_t *gauges)
+{
+    struct node *node = worker->node;
+    const struct process_facts *facts = &node->shared.facts;
+    int64_t now_ms = worker->env->now_ms;
+    struct scale_traffic traffic = find_hot_slot(&node->shared, now_ms);
+    double us_per_percent =
+        (double)max_u64((uint64_t)(now_ms - meter->sampled_ms), 1) * 10 *
+        (meter->cores > 0 ? meter->cores : node->worker_count);
+    double cpu_us = advance(&meter->cpu_us, metric_get(&facts->cpu_user_us) +
+                                                metric_get(&facts->cpu_sys_us));
+    double command_us = advance(&meter->command_ticks, command_ticks(node)) *
+                        worker->env->limits.us_per_tick;
+
+    meter->sampled_ms = now_ms;
+    traffic.execution =
+        (uint8_t)min_u64(UINT8_MAX, (uint64_t)(command_us / us_per_percent));
+    gauges[SCALE_CPU] = min_u64(100, (uint64_t)(cpu_us / us_per_percent));
+    gauges[GAUGE_TRAFFIC] = gauges_pack_traffic(traffic);
+}
+
+/* ---- storage ---- */
+
+/* Count memory or the disk; the fuller one decides. 0 is no limit. */
+static void
+count_space(uint64_t *gauges, uint64_t used, uint64_t capacity)
+{
+    uint64_t usable = capacity / 100 * USABLE_PERCENT;
+
+    if (capacity == 0) return;
+    gauges[GAUGE_FREE] =
+        min_u64(gauges[GAUGE_FREE], usable - min_u64(usable, used));
+    if (gauges[GAUGE_FLAGS] & FLAG_NO_EVICTION)
+        gauges[SCALE_MEMORY] =
+            max_u64(gauges[SCALE_MEMORY], min_u64(100, used * 100 / capacity));
+}
+
+/*
+ * Memory pressure is how close the node is to refusing writes. A node that
+ * evicts, or can move values to disk, fills any amount of memory by design, so
+ * its memory is no reason to grow. Where rules protect only some keys, the node
+ * counts as one that does not evict and holds just those.
+ */
+static void
+measure_storage(const struct cmd_shared *shared, uint64_t *gauges)
+{
+    const struct store *store = shared->store;
+    bool is_mixed = policy_rules(store) != NULL && policy_evicts_some(store) &&
+                    !policy_evicts_all(store);
+    bool evicts = cmd_may_evict(shared) && !is_mixed;
+    uint64_t protected_bytes = policy_protected_bytes(store);
+    uint64_t disk = disk_limit_capacity(shared->settings), used;
+    struct store_stats stats;
+
+    if (!evicts) gauges[GAUGE_FLAGS] |= FLAG_NO_EVICTION;
+    if (store_is_overfull(store)) gauges[GAUGE_FLAGS] |= FLAG_OVERFULL;
+    store_stats(store, &stats);
+    used = stats.used_bytes -
+           min_u64(stats.used_bytes, stats.heap_bytes - stats.object_bytes);
+    gauges[GAUGE_DATA] = stats.object_bytes + stats.table_bytes;
+    gauges[GAUGE_PAYLOAD] = stats.object_bytes;
+    gauges[GAUGE_FREE] = UINT64_MAX;
+    if (is_mixed) {
+        used = used - min_u64(used, gauges[GAUGE_DATA]) + protected_bytes;
+        gauges[GAUGE_DATA] = protected_bytes;
+    }
+    if (disk == 0 || evicts || store_tier_is_exhausted(store))
+        count_space(
+            gauges, used,
+            (uint64_t)settings_int(shared->settings, SETTING_MAXMEMORY));
+    if (atomic_load(&shared->log) == NULL) return;
+    used = gauges[GAUGE_PAYLOAD] = info_live_bytes(store);
+    if (disk == 0) return;
+    if (is_mixed) used = protected_bytes + policy_protected_disk_bytes(store);
+    gauges[GAUGE_DATA] = max_u64(gauges[GAUGE_DATA], used);
+    count_space(gauges, used, disk);
+}
+
+void
+load_meter_read(struct load_meter *meter, const struct worker *worker,
+                uint64_t *gauges)
+{
+    measure_work(meter, worker, gauges);
+    measure_storage(&worker->node->shared, gauges);
+}

@@ -1,0 +1,22 @@
+/*
+ * load_meter.h - measure this node's load, as the gauges of topology/gauges.h.
+ */
+#ifndef NODE_LOAD_METER_H
+#define NODE_LOAD_METER_H
+
+#include "base/base.h"
+
+struct worker;
+
+/* All zero is the initial state. */
+struct load_meter {
+    double cores; /* that the load can use; 0: one for each worker */
+    uint64_t cpu_us, command_ticks; /* totals at sampled_ms */
+    int64_t sampled_ms;
+};
+
+/* Fill in the gauges of CPU, traffic and storage. Worker 0, once a second. */
+void load_meter_read(struct load_meter *meter, const struct worker *worker,
+                     uint64_t *gauges);
+
+#endif

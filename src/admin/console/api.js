@@ -75,7 +75,9 @@
  * @property {Status} status
  * @property {NodeReport[]} nodes Those that answered.
  * @property {RingEvent[]} [events]
- * @property {{mode: string, state: string}} [scale]
+ * @property {{mode: string, state: string, nodes: number, spares: number,
+ *     signals: {name: string, unit: string, peak: number, node: number,
+ *     mean: number, low: number, high: number}[]}} [scale]
  * @property {{description: string, nodes: {number: number, role: string}[]}}
  *     [topology]
  *

@@ -131,6 +131,7 @@ async function updateOverview() {
     panels.showVitals(status, nodes);
     panels.showLinks(nodes);
     panels.showTransfers(overview);
+    panels.showScale(overview);
     panels.showEvents(overview);
 }
 

@@ -202,7 +202,28 @@ export function showFindings(findings) {
 }
 
 /** @param {Overview} overview */
-export function showEvents({events = [], transitions, scale}) {
+export function showScale({scale}) {
+    if (!scale || scale.mode === "no") {
+        fill(byId("autoscale"), "");
+        fill(byId("scale"), empty("Autoscaling is off."));
+        return;
+    }
+    fill(byId("autoscale"), `${scale.nodes} in use, ${scale.spares} spare` +
+        (scale.mode === "yes" ? "" : ", dry run"));
+    fill(byId("scale"), table([
+        ["Signal", "", ({name}) => name],
+        ["Busiest", "", ({peak, node}) => peak > 0 ? nodeName(node) : ""],
+        ["Load", "number", ({peak, high, unit}) => high > 0 && peak > high
+            ? badge("warn", format.count(peak) + unit)
+            : format.count(peak) + unit],
+        ["Mean", "number medium", ({mean, unit}) => format.count(mean) + unit],
+        ["Marks", "number", ({low, high, unit}) => high === 0 ? "off"
+            : `${format.count(low)}\u2013${format.count(high)}${unit}`],
+    ], scale.signals), entry([], html("p", "", withNames(scale.state))));
+}
+
+/** @param {Overview} overview */
+export function showEvents({events = [], transitions}) {
     const changes = events.map(event =>
         ({...event, tone: "", text: withNames(event.text)}));
     const seen = transitions.map(({time_ms, action, number}) => {
@@ -218,9 +239,6 @@ export function showEvents({events = [], transitions, scale}) {
             html("small", "", format.time(event.time_ms)),
         ])).reverse();
 
-    fill(byId("autoscale"), !scale || scale.mode === "no" ? "Autoscaling is off"
-        : `Autoscaling${scale.mode === "yes" ? "" : " (dry run)"}: ` +
-          withNames(scale.state));
     fill(byId("events"),
         ...rows.length > 0 ? rows : [empty("Nothing has happened yet.")]);
 }

@@ -14,6 +14,7 @@ check_long_scripts += utils/bench/check
 EXTRA_DIST += \
 	utils/bench/README \
 	utils/bench/RESULTS.md \
+	utils/bench/autoscale \
 	utils/bench/bench.py \
 	utils/bench/check \
 	utils/bench/copies \

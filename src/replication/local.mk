@@ -59,6 +59,8 @@ src_libkula_a_SOURCES += \
 	src/replication/host/forks/handoff.h \
 	src/replication/host/forks/hint_log.c \
 	src/replication/host/forks/hint_log.h \
+	src/replication/host/forks/locked_cells.c \
+	src/replication/host/forks/locked_cells.h \
 	src/replication/host/forks/sloppy.c \
 	src/replication/host/forks/sloppy.h \
 	src/replication/host/forks/targets.c \

@@ -1,4 +1,6 @@
 src_libkula_a_SOURCES += \
+	src/store/backdate.c \
+	src/store/backdate.h \
 	src/store/candidates.c \
 	src/store/candidates.h \
 	src/store/candidates_pass.c \

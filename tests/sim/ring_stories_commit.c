@@ -546,6 +546,135 @@ CASE(ring_commit, a_short_commit_does_not_revive_a_key_that_expired_on_its_way)
     sim_free(scene.sim);
 }
 
+/* ---- Sloppy writes between the reply and FINISH ---- */
+
+/* The transaction's command, the later write, a read, and its reply. */
+static const char *const RIVALS[][4] = {
+    {"SET {?}s old", "SET {?}s new", "GET {?}s", "$3\r\nnew\r\n"},
+    {"DEL {?}d", "SET {?}d new", "GET {?}d", "$3\r\nnew\r\n"},
+    {"SET {?}e old", "DEL {?}e", "EXISTS {?}e", ":0\r\n"},
+    {"SET {?}c 5", "INCR {?}c", "GET {?}c", "$1\r\n6\r\n"},
+    {"INCR {?}i", "SET {?}i 7", "GET {?}i", "$1\r\n7\r\n"},
+    {"HSET {?}h f 1 g 1", "HSET {?}h f 2", "HMGET {?}h f g",
+     "*2\r\n$1\r\n2\r\n$1\r\n1\r\n"},
+    {"ZPOPMIN {?}z", "ZADD {?}z 0 c", "ZRANGE {?}z 0 -1",
+     "*2\r\n$1\r\nc\r\n$1\r\nb\r\n"},
+};
+
+static void
+isolate(struct sim *sim, uint32_t nodes)
+{
+    sim_partition(sim, nodes, ((1U << NODES) - 1) & ~nodes);
+}
+
+static uint32_t
+deciders_of(const struct scene *scene)
+{
+    return 1U << scene->a[0] | 1U << scene->a[1];
+}
+
+/* The third owner of {b}, which misses the prepare, and a stand-in. */
+static uint32_t
+fork_of(const struct scene *scene)
+{
+    return ((1U << NODES) - 1) &
+           ~(deciders_of(scene) | 1U << scene->b[0] | 1U << scene->b[1] |
+             1U << scene->coordinator);
+}
+
+static struct scene
+write_before_finish(void)
+{
+    struct scene scene = short_scene();
+    struct sim *sim = scene.sim;
+    struct buf lines = {0};
+
+    SAYS(sim, 0, with_b(&scene, "MSET {?}d 0 {?}e 0"), "+OK\r\n");
+    SAYS(sim, 0, with_b(&scene, "ZADD {?}z 1 a 2 b"), ":2\r\n");
+    (void)sim_run_for(sim, 100);
+    isolate(sim, fork_of(&scene));
+    sim_slow(sim, scene.coordinator, scene.b[0], 100);
+    buf_must_printf(&lines, "MULTI\r\nSET {a}long %0200d\r\n", 0);
+    for (uint32_t i = 0; i < ARRAY_LEN(RIVALS); i++)
+        buf_must_printf(&lines, "%s\r\n", with_b(&scene, RIVALS[i][0]));
+    buf_must_add(&lines, "EXEC\r\n", sizeof("EXEC\r\n"));
+    (void)time_of(sim, scene.coordinator, lines.data, ARRAY_LEN(RIVALS) + 3);
+    buf_deinit(&lines);
+    isolate(sim, 1U << scene.coordinator);
+    isolate(sim, deciders_of(&scene));
+    sim_crash(sim, scene.coordinator, true);
+    (void)sim_run_for(sim, STUCK_MS);
+    cr_assert(count_records(&scene, scene.b[0]) == 1);
+    for (uint32_t i = 0; i < ARRAY_LEN(RIVALS); i++)
+        cr_assert(*sim_call(sim, scene.b[2], with_b(&scene, RIVALS[i][1])) !=
+                  '-');
+    SAYS(sim, scene.b[2], with_b(&scene, "SET {?}free 1"), "+OK\r\n");
+    return scene;
+}
+
+static void
+heal_except(struct sim *sim, uint32_t nodes)
+{
+    sim_heal(sim);
+    isolate(sim, nodes);
+    (void)sim_run_for(sim, STUCK_MS);
+}
+
+static void
+end_with_later_writes(const struct scene *scene)
+{
+    heal_except(scene->sim, 0);
+    for (uint32_t i = 0; i < ARRAY_LEN(RIVALS); i++)
+        SAYS(scene->sim, scene->b[0], with_b(scene, RIVALS[i][2]),
+             RIVALS[i][3]);
+    for (uint32_t i = 0; i < NODES; i++) {
+        if (!sim_is_up(scene->sim, i)) sim_start(scene->sim, i);
+    }
+    is_equal(scene->sim, NODES);
+    sim_free(scene->sim);
+}
+
+CASE(ring_commit, a_later_write_wins_if_it_arrives_after_the_finish)
+{
+    struct scene scene = write_before_finish();
+
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "SET {?}clock 1"), "+OK\r\n");
+    heal_except(scene.sim, fork_of(&scene));
+    cr_assert(count_records(&scene, scene.b[0]) == 0);
+    end_with_later_writes(&scene);
+}
+
+/* It keeps both of its copies meanwhile, and holds up no other key. */
+CASE(ring_commit, a_later_write_wins_if_it_arrives_before_the_finish)
+{
+    for (int loses_owner = 0; loses_owner < 2; loses_owner++) {
+        struct scene scene = write_before_finish();
+        uint32_t standin =
+            (uint32_t)__builtin_ctz(fork_of(&scene) & ~(1U << scene.b[2]));
+
+        heal_except(scene.sim, deciders_of(&scene));
+        cr_assert(sim_sets(scene.sim, scene.b[2])->ledgers.prepares == 1);
+        SAYS(scene.sim, scene.b[0], with_b(&scene, "GET {?}free"),
+             "$1\r\n1\r\n");
+        sim_crash(scene.sim, loses_owner ? scene.b[2] : standin, false);
+        end_with_later_writes(&scene);
+    }
+}
+
+CASE(ring_commit, a_later_flush_wins_if_it_arrives_before_the_finish)
+{
+    struct scene scene = write_before_finish();
+
+    sim_say(scene.sim, scene.b[2], 1, "KULA.QUORUM W 1\r\nFLUSHALL\r\n");
+    (void)sim_hear(scene.sim, scene.b[2], 1, 2);
+    heal_except(scene.sim, deciders_of(&scene));
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "EXISTS {?}free"), ":0\r\n");
+    heal_except(scene.sim, 0);
+    SAYS(scene.sim, scene.b[0], with_b(&scene, "EXISTS {?}s {?}i {?}h"),
+         ":0\r\n");
+    sim_free(scene.sim);
+}
+
 /* Each transaction pushes to three lists. The lengths in its reply give its
  * place in each of them. */
 enum {

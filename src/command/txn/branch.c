@@ -23,6 +23,7 @@
 #include "command/txn/nest.h"
 #include "command/txn/span.h"
 #include "persist/journal.h"
+#include "store/backdate.h"
 #include "store/field_expiry.h"
 #include "store/write_context.h"
 #include "txn/saved_keys.h"
@@ -538,24 +539,57 @@ prepare(struct branch *branch)
     call->stage = NULL;
 }
 
-/* The commands run at the transaction's time, but need fresh stamps. */
+static void
+reply_moment(struct branch *branch)
+{
+    const struct cmd_call *call = branch->call;
+    struct stamp moment = backdate_moment(call->store, call->keys,
+                                          call->key_count, call->wall_ms);
+
+    reply_number(call->reply, moment.bits, 8);
+    if (call->reply->is_broken)
+        branch->has_failed = branch->is_too_large = true;
+}
+
 static void
 commit(struct branch *branch)
 {
     const struct cmd_call *call = branch->call;
-    uint32_t slot = call->keys[0].slot, i;
+    uint32_t slot = call->keys[0].slot;
     size_t journal = journal_group_mark(call->store, slot);
     size_t outbox = outbox_mark(call->env);
     struct context_mark context = write_context_mark(call->store, slot);
 
-    for (i = 0; i < call->key_count && branch->writes; i++)
-        (void)store_mint(call->store, call->keys[i].slot, call->wall_ms);
     run_commands(branch);
     if (!branch->has_failed) return;
     saved_keys_restore(&branch->real, call->store);
     journal_group_discard(call->store, slot, journal);
     write_context_discard(context);
     outbox_discard(call->env, outbox);
+}
+
+/* The commands run at the transaction's time, which does not suit their stamps.
+ * A write that also goes to stand-ins is delivered only if its stamp is new. */
+static void
+stamp_and_commit(struct branch *branch)
+{
+    const struct cmd_call *call = branch->call;
+    const struct write_context *context =
+        write_context_mark(call->store, call->keys[0].slot).context;
+    struct backdate backdate = {.store = call->store,
+                                .keys = call->keys,
+                                .count = call->key_count,
+                                .moment = {branch->head.fence}};
+
+    if (branch->head.phase == PHASE_FINISH && branch->head.limits.has_level_5 &&
+        context != NULL && !context->is_provisional) {
+        backdate_begin(&backdate);
+    } else {
+        for (uint32_t i = 0; i < call->key_count && branch->writes; i++)
+            (void)store_mint(call->store, call->keys[i].slot, call->wall_ms);
+    }
+    commit(branch);
+    backdate_end(&backdate);
 }
 
 /* ---- the rows ---- */
@@ -569,8 +603,9 @@ run_checked(struct branch *branch)
         stage(branch);
     } else if (branch->head.phase == PHASE_PREPARE) {
         prepare(branch);
+        if (branch->head.limits.has_level_5) reply_moment(branch);
     } else {
-        commit(branch);
+        stamp_and_commit(branch);
     }
 }
 

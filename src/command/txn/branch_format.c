@@ -75,6 +75,18 @@ branch_write_in_phase(struct buf *out, struct bytes head,
     wire_put_raw(out, wire_rest(&read.keys));
 }
 
+void
+branch_set_fence(char *head, size_t size, uint64_t fence)
+{
+    enum { BEFORE_LIMITS = 1 + 3 * 8, PHASE_AND_SET = 1 + 8 };
+    struct wire_reader reader = wire_reader(bytes_of(head, size));
+
+    (void)wire_take(&reader, BEFORE_LIMITS);
+    (void)wire_varint(&reader);
+    (void)wire_varint(&reader);
+    bytes_put_little(head + (reader.at - head) + PHASE_AND_SET, fence, 8);
+}
+
 bool
 branch_read_key(struct wire_reader *reader, struct branch_key *key)
 {

@@ -31,6 +31,9 @@
  *     each key with BRANCH_KEY_EXPORT  block excerpt (store/excerpt.h)
  *
  *     KULA.STAGE only                  u64 the node's fence
+ *     PREPARE at level 5               u64 its moment (store/backdate.h)
+ *
+ * The logged PREPARE and its FINISH have that moment in place of the fence.
  *
  * A block is a u32 size and the data. Other fields are those of bus/wire.h.
  */
@@ -154,6 +157,13 @@ branch_result_is(struct bytes reply, enum branch_result result)
            reply.data[1] == (char)result;
 }
 
+/* The reply must be the BRANCH_OK of a PREPARE at level 5. */
+static inline uint64_t
+branch_moment_of(struct bytes reply)
+{
+    return reply.size >= 8 ? bytes_little(reply.data + reply.size - 8, 8) : 0;
+}
+
 static inline struct bytes
 branch_read_block(struct wire_reader *reader)
 {
@@ -164,6 +174,8 @@ void branch_write_head(struct buf *out, const struct branch_head *head);
 /* Write a head that has a phase again, with another. */
 void branch_write_in_phase(struct buf *out, struct bytes head,
                            enum branch_phase phase);
+/* Change the fence of an encoded head that has a phase. */
+void branch_set_fence(char *head, size_t size, uint64_t fence);
 void branch_write_key(struct buf *out, const struct branch_key *key);
 void branch_write_command(struct buf *out,
                           const struct branch_command *command);

@@ -152,6 +152,8 @@ begin_request(const struct commit *commit, struct request *request,
               uint32_t site, enum branch_phase phase)
 {
     const struct cross_site *sites = cross_sites(commit->cross);
+    uint64_t fence =
+        phase == PHASE_FINISH ? sites[site].moment : sites[site].fence;
     struct buf others = {0};
 
     if (phase == PHASE_PREPARE)
@@ -164,7 +166,7 @@ begin_request(const struct commit *commit, struct request *request,
                   (struct branch_head){.flags = flags_of(commit->cross, phase),
                                        .phase = phase,
                                        .set = sites[site].set,
-                                       .fence = sites[site].fence,
+                                       .fence = fence,
                                        .others = buf_bytes(&others)});
     buf_deinit(&others);
 }
@@ -188,9 +190,13 @@ prepare(const struct commit *commit)
     }
     has_replies = cross_round(cross, parts);
     for (uint32_t i = 0, at = 0; has_replies && at < count; i++) {
-        if (prepares(commit, i))
-            cross_short_note_reply(cross, i,
-                                   buf_bytes(&parts->part[at++].reply));
+        struct bytes reply = buf_bytes(&parts->part[at].reply);
+
+        if (!prepares(commit, i)) continue;
+        cross_short_note_reply(cross, i, reply);
+        if (cross->limits.has_level_5)
+            cross_sites(cross)[i].moment = branch_moment_of(reply);
+        at++;
     }
     for (uint32_t i = 0; i < count; i++) {
         if (has_replies &&

@@ -30,6 +30,7 @@ struct cross_site {
     uint32_t next_hop; /* the primary or the relay */
     uint32_t slot;     /* of one of the keys */
     uint64_t fence;    /* of the primary, in its last reply */
+    uint64_t moment;   /* of its prepare */
     uint64_t set;      /* while it commits in two phases; 0: it takes no part */
     bool has_branch, writes, is_committed;
     bool must_decide; /* it cannot prepare; see cross_preload.c */

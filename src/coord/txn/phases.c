@@ -105,13 +105,33 @@ phases_admit(struct coord *coord, struct cmd_call *call)
     return false;
 }
 
+static void
+write_prepare(struct buf *out, struct ledger_note note,
+              const struct cmd_call *call, uint64_t moment)
+{
+    struct bytes head = call->args[1];
+    struct buf fields = {0};
+
+    buf_must_reserve(&fields,
+                     head.size + (call->key_count + 1UL) * LEDGER_KEY_BYTES);
+    wire_put_raw(&fields, head);
+    branch_set_fence(fields.data, head.size, moment);
+    for (uint32_t i = 0; i < call->key_count; i++)
+        ledger_key_write(&fields, call->keys[i].slot, call->keys[i].hash);
+    note.kind = LEDGER_PREPARE;
+    note.head = bytes_of(fields.data, head.size);
+    note.keys = buf_rest(&fields, head.size);
+    note.commands = call->args[2];
+    ledger_note_write(out, &note);
+    buf_deinit(&fields);
+}
+
 void
 phases_note(struct coord *coord, const struct cmd_call *call,
             struct bytes reply, struct buf *out)
 {
     struct ledger_note note = {.kind = LEDGER_REMOVAL};
     struct branch_head head;
-    struct buf keys = {0};
 
     if (!branch_result_is(reply, BRANCH_OK) ||
         !branch_read_head(call->args[1], &head) || head.phase == PHASE_NONE ||
@@ -131,15 +151,11 @@ phases_note(struct coord *coord, const struct cmd_call *call,
         return;
     }
     if (head.phase == PHASE_PREPARE) {
-        for (uint32_t i = 0; i < call->key_count; i++)
-            ledger_key_write(&keys, call->keys[i].slot, call->keys[i].hash);
-        note.kind = LEDGER_PREPARE;
-        note.keys = buf_bytes(&keys);
-        note.head = call->args[1];
-        note.commands = call->args[2];
+        write_prepare(out, note, call,
+                      head.limits.has_level_5 ? branch_moment_of(reply) : 0);
+    } else {
+        ledger_note_write(out, &note);
     }
-    ledger_note_write(out, &note);
-    buf_deinit(&keys);
 }
 
 struct screen {

@@ -15,7 +15,7 @@ enum cells_kind {
     CELLS_BATCH,   /* part of a delivery to the primary of `term` */
     CELLS_CONFIRM, /* answer once `copies` owners have all that you have */
     /* Answers, with the id of the question. */
-    CELLS_TAKEN,
+    CELLS_TAKEN, /* except for its cells, whose keys are locked; level 5 */
     /* A change set did not apply, so send the keys' cells. Of a batch: there
      * is no space for it. */
     CELLS_LACKING,

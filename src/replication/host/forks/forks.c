@@ -3,6 +3,7 @@
 #include "replication/host/directory.h"
 #include "replication/host/durable.h"
 #include "replication/host/forks/hint_log.h"
+#include "replication/host/forks/locked_cells.h"
 #include "replication/host/guard.h"
 #include "replication/host/local_set.h"
 #include "replication/host/upkeep.h"
@@ -15,6 +16,7 @@ enum { ANSWER_MS = 3000 }; /* then the sender has started again */
 
 struct waiting_answer {
     struct cells_message question; /* without its cells */
+    struct buf locked;             /* those that the sender must keep */
     uint16_t node;
     struct rset_ticket ticket; /* index 0: it waits for no commit */
     uint64_t run, log_position;
@@ -65,13 +67,15 @@ send_answer(struct sets *sets, uint16_t node, uint64_t id, enum cells_kind kind)
         sets, node, &(struct cells_message){.kind = kind, .id = id});
 }
 
+/* The answer takes over `locked`. */
 static void
 answer_later(struct sets *sets, uint16_t node,
              const struct cells_message *question,
-             const struct local_set *committer)
+             const struct local_set *committer, struct buf locked)
 {
     struct waiting_answer answer = {
         .question = *question,
+        .locked = locked,
         .node = node,
         .log_position = forks_log_position(sets),
         .until_ms = sets->time.now_ms + ANSWER_MS,
@@ -108,6 +112,16 @@ outcome_of(const struct sets *sets, const struct waiting_answer *answer)
     return rset_outcome(local->log, answer->ticket, (uint32_t)copies);
 }
 
+static void
+send_taken(struct sets *sets, const struct waiting_answer *answer)
+{
+    struct cells_message message = answer->question;
+
+    message.kind = CELLS_TAKEN;
+    message.cells = buf_bytes(&answer->locked);
+    sets->sloppy.keys_host.links.send(sets, answer->node, &message);
+}
+
 void
 forks_answer(struct sets *sets)
 {
@@ -123,10 +137,24 @@ forks_answer(struct sets *sets)
             all[kept++] = all[i];
             continue;
         }
-        send_answer(sets, all[i].node, all[i].question.id,
-                    outcome == RSET_COMMITTED ? CELLS_TAKEN : CELLS_REFUSED);
+        if (outcome == RSET_COMMITTED) {
+            send_taken(sets, &all[i]);
+        } else {
+            send_answer(sets, all[i].node, all[i].question.id, CELLS_REFUSED);
+        }
+        buf_deinit(&all[i].locked);
     }
     waiting->used = kept * sizeof(*all);
+}
+
+void
+forks_free_answers(struct sets *sets)
+{
+    struct waiting_answer *all = (void *)sets->sloppy.answers.data;
+
+    for (size_t i = 0; i < sets->sloppy.answers.used / sizeof(*all); i++)
+        buf_deinit(&all[i].locked);
+    buf_deinit(&sets->sloppy.answers);
 }
 
 /* ---- Taking cells ---- */
@@ -205,9 +233,10 @@ join_evictions(struct local_set *local, const struct cell *floor,
     return is_joined && (!is_admitted || join_cell(local, floor, since, entry));
 }
 
+/* The cells of locked keys go to `locked` instead. */
 static bool
 join_into_keys(struct local_set *local, const struct cells_message *message,
-               uint64_t term)
+               uint64_t term, struct buf *locked)
 {
     struct sets *sets = local->sets;
     struct buf *entry =
@@ -222,6 +251,10 @@ join_into_keys(struct local_set *local, const struct cells_message *message,
     wire_put_u8(&sets->changes, 0);
     while (!wire_is_done(&reader) &&
            cell_read(&reader, sets->config.store, &cell)) {
+        if (locked_cells_refuse(local, &cell, message->since)) {
+            cell_write(locked, cell.oldest, &cell.record);
+            continue;
+        }
         is_joined &= traces_is_floor(&cell.record)
                          ? join_evictions(local, &cell, message->since, entry)
                          : join_cell(local, &cell, message->since, entry);
@@ -238,10 +271,24 @@ take_hints(struct sets *sets, uint16_t node,
            const struct cells_message *message, uint64_t term)
 {
     if (hint_log_join(sets, message, term)) {
-        answer_later(sets, node, message, NULL);
+        answer_later(sets, node, message, NULL, (struct buf){0});
     } else {
         send_answer(sets, node, message->id, CELLS_LACKING);
     }
+}
+
+/* The cells of locked keys become this node's hints. */
+static bool
+join_or_keep(struct local_set *local, struct cells_message message)
+{
+    struct buf locked = {0};
+    bool is_joined = join_into_keys(local, &message, message.term, &locked);
+
+    message.cells = buf_bytes(&locked);
+    if (locked.used > 0)
+        is_joined &= hint_log_join(local->sets, &message, message.term);
+    buf_deinit(&locked);
+    return is_joined;
 }
 
 /* An owner that follows a primary, or has no keys, is only a stand-in. */
@@ -261,8 +308,8 @@ take_copy(struct sets *sets, uint16_t node, const struct cells_message *message)
         } else {
             send_answer(sets, node, message->id, CELLS_REFUSED);
         }
-    } else if (join_into_keys(local, message, message->term)) {
-        answer_later(sets, node, message, NULL);
+    } else if (join_or_keep(local, *message)) {
+        answer_later(sets, node, message, NULL, (struct buf){0});
     } else {
         send_answer(sets, node, message->id, CELLS_LACKING);
     }
@@ -294,6 +341,7 @@ take_batch(struct local_set *local, uint16_t node,
     bool is_acting = !info.holds_tenure && local->acting_term != 0 &&
                      local->acting_term == message->term &&
                      outage.acting == local->self;
+    struct buf locked = {0};
 
     if (is_primary && !outage.may_append) {
         send_answer(sets, node, message->id, CELLS_SEALED);
@@ -303,9 +351,10 @@ take_batch(struct local_set *local, uint16_t node,
         take_others_hints(sets, node, message);
     } else if ((is_primary || is_acting) &&
                has_all_slots(local, message->cells) &&
-               join_into_keys(local, message, 0)) {
-        answer_later(sets, node, message, is_primary ? local : NULL);
+               join_into_keys(local, message, 0, &locked)) {
+        answer_later(sets, node, message, is_primary ? local : NULL, locked);
     } else {
+        buf_deinit(&locked);
         send_answer(sets, node, message->id, CELLS_REFUSED);
     }
 }
@@ -324,10 +373,25 @@ take_question(struct sets *sets, uint16_t node,
         take_others_hints(sets, node, message);
     } else if (local != NULL && rset_info(local->log).is_whole &&
                rset_info(local->log).position.tenure == message->term) {
-        answer_later(sets, node, message, local);
+        answer_later(sets, node, message, local, (struct buf){0});
     } else {
         send_answer(sets, node, message->id, CELLS_REFUSED);
     }
+}
+
+/* Cells that come back become hints, past their limit. So they keep W copies
+ * while this node's keys are repaired. */
+static void
+take_answer(struct sets *sets, struct cells_message *answer)
+{
+    struct sloppy *sloppy = &sets->sloppy;
+
+    if (answer->cells.size > 0) {
+        if (!hint_log_join(sets, answer, 0)) answer->kind = CELLS_LACKING;
+        sloppy->hints.survey_ms = sets->time.now_ms + LOCKED_CELLS_RETRY_MS;
+    }
+    delivery_answer(&sloppy->keys, answer, sets->time.now_ms);
+    delivery_answer(&sloppy->hints, answer, sets->time.now_ms);
 }
 
 /* The sender may have switched to rules that give such a key another slot. */
@@ -357,15 +421,15 @@ forks_receive(struct sets *sets, uint16_t node, struct bytes bytes)
     if (message.cells.size > 0 && message.since.bits < sloppy->since.bits)
         sloppy->since = message.since;
     if (has_held_keys(sets->config.store, message.cells)) {
-        send_answer(sets, node, message.id, CELLS_REFUSED);
+        if (message.kind < CELLS_TAKEN)
+            send_answer(sets, node, message.id, CELLS_REFUSED);
     } else if (message.kind == CELLS_COPY) {
         take_copy(sets, node, &message);
     } else if (message.kind <= CELLS_CONFIRM) {
         take_question(sets, node, &message);
     } else if (!shipment_answer(&sloppy->shipments, node, &message,
                                 &sloppy->keys_host.links)) {
-        delivery_answer(&sloppy->keys, &message, sets->time.now_ms);
-        delivery_answer(&sloppy->hints, &message, sets->time.now_ms);
+        take_answer(sets, &message);
     } else if (message.kind == CELLS_REFUSED) {
         directory_peer(sets, node)->full_ms = sets->time.now_ms;
     }
@@ -419,7 +483,7 @@ fold_slot(struct local_set *local, uint32_t slot, uint64_t kept)
     }
     store_unlock(store, slot);
     message.cells = buf_bytes(&cells);
-    if (cells.used > 0) (void)join_into_keys(local, &message, 0);
+    if (cells.used > 0) (void)join_or_keep(local, message);
     buf_deinit(&cells);
     return visited;
 }

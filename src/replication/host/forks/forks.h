@@ -22,6 +22,7 @@ bool forks_is_logged(const struct sets *sets, uint64_t log_position);
 bool forks_receive(struct sets *sets, uint16_t node, struct bytes message);
 /* Send the answers that no longer wait for a commit or a sync. */
 void forks_answer(struct sets *sets);
+void forks_free_answers(struct sets *sets);
 /* Return true if `bytes` fit among the hints, after evicting some. */
 bool forks_make_room(struct sets *sets, size_t bytes);
 /* On a full node, replace the forks' oldest tombstones by floors. */

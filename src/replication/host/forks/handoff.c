@@ -30,7 +30,7 @@ sets_handoff_deinit(struct sets *sets)
     delivery_deinit(&sloppy->hints);
     shipment_free_all(&sloppy->shipments);
     store_free(sloppy->hint_store.store);
-    buf_deinit(&sloppy->answers);
+    forks_free_answers(sets);
     buf_deinit(&sloppy->to_self);
 }
 

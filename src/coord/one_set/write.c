@@ -71,7 +71,9 @@ enter(void *self, struct cmd_call *call)
 {
     struct coord *coord = self;
 
-    if (!parallel_is_unlocked(coord, call) || !set_stubs_enter(coord, call))
+    /* Phases have been screened one by one, and FINISH holds its locks. */
+    if ((!is_batch_of_phases(coord) && !parallel_is_unlocked(coord, call)) ||
+        !set_stubs_enter(coord, call))
         return false;
     write_changes_begin(coord, call, coord->ordered.standins.needed > 0);
     return true;

@@ -161,7 +161,7 @@ phases_note(struct coord *coord, const struct cmd_call *call,
 struct screen {
     struct coord *coord;
     const struct local_set *local;
-    struct key_set prepared; /* by earlier phases of the batch */
+    struct key_set prepared; /* or finished, earlier in the batch */
 };
 
 static bool
@@ -174,13 +174,14 @@ may_run_in_batch(void *self, const struct cmd_call *one)
     if (!branch_read_head(one->args[1], &head) || head.set != local->set->id ||
         !(head.flags & BRANCH_SHORT) || head.phase > PHASE_FINISH)
         return false;
-    if (head.phase == PHASE_FINISH) return is_prepared(local, head.transaction);
-    if (admit_record(local, one, &head) != BRANCH_OK ||
-        !set_locks_allow(local, one))
+    if (head.phase == PHASE_FINISH
+            ? !is_prepared(local, head.transaction)
+            : admit_record(local, one, &head) != BRANCH_OK ||
+                  !set_locks_allow(local, one))
         return false;
     for (uint32_t i = 0; i < one->key_count; i++) {
         if (key_set_find(&screen->prepared, &one->keys[i]) != KEY_SET_NONE ||
-            (head.phase == PHASE_PREPARE &&
+            (head.phase != PHASE_DECIDE &&
              key_set_add(&screen->prepared, &one->keys[i]) == KEY_SET_NONE))
             return false;
     }

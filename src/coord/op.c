@@ -586,7 +586,8 @@ wake_behind(struct coord *coord, const struct op *ended)
     const struct asker *asker = &ended->asker;
     struct op *op = asker->client != NULL ? asker->client->ops : ended->next;
 
-    if (asker->link != NULL || (op != NULL && op_has_fixed_slots(ended))) {
+    if (asker->link != NULL ||
+        (op != NULL && (ended->is_pipeline || op_has_fixed_slots(ended)))) {
         slot_waits_wake(&coord->waits, ended);
         coord->retry_ms = coord_now(coord);
         return;

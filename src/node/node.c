@@ -652,6 +652,20 @@ worker_room(struct worker *worker, struct session *session, size_t *room)
     return session_room(session, worker->env, room);
 }
 
+/* Return true if the fresh replies end just before that of an EXEC, which is
+ * under way. They then leave with the next output, which saves a packet. */
+static NOINLINE bool
+awaits_exec(const struct worker *worker, const struct session *session)
+{
+    enum { BYTES_MAX = 4096 };
+    const struct bytes queued = BYTES_LIT("+QUEUED\r\n");
+    const struct buf *fresh = &worker->reply.out;
+
+    return worker->current == session && session->out.used == 0 &&
+           fresh->used >= queued.size && fresh->used <= BYTES_MAX &&
+           bytes_equal(buf_rest(fresh, fresh->used - queued.size), queued);
+}
+
 uint32_t
 worker_output(struct worker *worker, struct session *session,
               struct bytes pieces[2])
@@ -663,6 +677,7 @@ worker_output(struct worker *worker, struct session *session,
         hold_output(worker, session)) {
         return 0;
     }
+    if (session->client.ops != NULL && awaits_exec(worker, session)) return 0;
     if (UNLIKELY(session->out.used > session->out_at)) {
         pieces[count++] = bytes_of(session->out.data + session->out_at,
                                    session->out.used - session->out_at);

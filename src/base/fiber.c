@@ -2,10 +2,13 @@
  * The stack is as large as a thread's, and takes memory only where it is used.
  * The sanitizers are told of every switch.
  */
+#undef _FORTIFY_SOURCE /* its longjmp() refuses another stack */
+
 #include "base/fiber.h"
 
 #include "base/memory.h"
 
+#include <setjmp.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <ucontext.h>
@@ -22,11 +25,16 @@
 #elif defined(__SANITIZE_THREAD__) || HAS_FEATURE(thread_sanitizer)
 #define WITH_TSAN 1
 #include <sanitizer/tsan_interface.h>
+#elif !defined(__CET__) && !defined(__ARM_FEATURE_GCS_DEFAULT)
+/* swapcontext() makes a system call, but only it can switch shadow stacks. */
+#define WITH_JUMPS 1
 #endif
 
 enum { STACK_BYTES = 8 << 20, GUARD_BYTES = 64 << 10 };
 
 struct context {
+    bool has_jump;
+    jmp_buf jump;
     ucontext_t registers;
     const void *stack;
     size_t stack_bytes;
@@ -64,6 +72,12 @@ switch_context(struct context *from, struct context *to)
     (void)getcontext(&from->registers);
     if (!has_left) {
         has_left = true;
+        (void)setcontext(&to->registers);
+    }
+#elif defined(WITH_JUMPS)
+    from->has_jump = true;
+    if (_setjmp(from->jump) == 0) {
+        if (to->has_jump) _longjmp(to->jump, 1);
         (void)setcontext(&to->registers);
     }
 #else

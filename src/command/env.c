@@ -10,6 +10,7 @@
 #include "command/reply_size.h"
 #include "command/txn/nest.h"
 #include "store/policy.h"
+#include "txn/saved_keys.h"
 
 enum {
     KEYS_ROOM_KEPT = 4096,  /* more is given back with the next tick */
@@ -44,6 +45,8 @@ cmd_env_deinit(struct cmd_env *env)
     key_list_deinit(&env->keys);
     key_list_deinit(&env->outer_keys);
     local_nest_free(env->local_nest);
+    if (env->branch_undo != NULL) saved_keys_deinit(env->branch_undo);
+    mem_free(env->branch_undo);
     buf_deinit(&env->scratch);
     buf_deinit(&env->outbox);
     buf_deinit(&env->handler_events);

@@ -72,9 +72,8 @@ key_set_find(const struct key_set *set, const struct store_key *key)
 }
 
 static bool
-grow(struct key_set *set)
+grow(struct key_set *set, uint32_t room)
 {
-    uint32_t room = set->room > 0 ? 2 * set->room : FEW_KEYS, i;
     size_t index_bytes = 2 * (size_t)room * sizeof(*set->index);
     struct store_key *keys =
         room <= KEYS_MAX ? mem_try_resize(set->keys, room * sizeof(*keys))
@@ -89,7 +88,7 @@ grow(struct key_set *set)
     set->room = room;
     if (index == NULL) return true;
     memset(index, 0, index_bytes);
-    for (i = 0; i < set->count; i++)
+    for (uint32_t i = 0; i < set->count; i++)
         *cell_of(set, &keys[i]) = i + 1;
     return true;
 }
@@ -111,6 +110,14 @@ allocate_name(struct key_set *set, size_t size)
     return block->data + block->used - size;
 }
 
+static struct store_key *
+put(struct key_set *set, const struct store_key *key)
+{
+    if (set->index != NULL) *cell_of(set, key) = set->count + 1;
+    set->keys[set->count] = *key;
+    return &set->keys[set->count++];
+}
+
 uint32_t
 key_set_add(struct key_set *set, const struct store_key *key)
 {
@@ -118,12 +125,28 @@ key_set_add(struct key_set *set, const struct store_key *key)
     char *name;
 
     if (at != KEY_SET_NONE) return at;
-    if (set->count == set->room && !grow(set)) return KEY_SET_NONE;
+    if (set->count == set->room &&
+        !grow(set, set->room > 0 ? 2 * set->room : FEW_KEYS))
+        return KEY_SET_NONE;
     name = allocate_name(set, key->name.size);
     if (name == NULL) return KEY_SET_NONE;
     if (key->name.size > 0) memcpy(name, key->name.data, key->name.size);
-    if (set->index != NULL) *cell_of(set, key) = set->count + 1;
-    set->keys[set->count] = *key;
-    set->keys[set->count].name.data = name;
-    return set->count++;
+    put(set, key)->name.data = name;
+    return set->count - 1;
+}
+
+bool
+key_set_borrow(struct key_set *set, const struct store_key *keys,
+               uint32_t count)
+{
+    uint32_t room = 1;
+
+    while (room < count && room <= KEYS_MAX)
+        room *= 2;
+    if (!grow(set, room)) return false;
+    for (uint32_t i = 0; i < count; i++) {
+        if (key_set_find(set, &keys[i]) == KEY_SET_NONE)
+            (void)put(set, &keys[i]);
+    }
+    return true;
 }

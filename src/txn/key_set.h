@@ -22,6 +22,11 @@ struct key_set {
 void key_set_clear(struct key_set *set);
 void key_set_deinit(struct key_set *set);
 
+/* Fill a zeroed set with these keys, whose names must outlive it. It cannot be
+ * cleared or added to. Return false without memory. */
+WARN_UNUSED bool key_set_borrow(struct key_set *set,
+                                const struct store_key *keys, uint32_t count);
+
 /* Return the key's position, or KEY_SET_NONE. */
 uint32_t key_set_find(const struct key_set *set, const struct store_key *key);
 /* Add the key unless it is there, and return its position; KEY_SET_NONE without

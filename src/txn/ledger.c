@@ -103,13 +103,13 @@ add_record(struct ledger *ledger, struct bytes encoded, size_t keys,
 {
     size_t head =
         sizeof(struct ledger_record) + keys * sizeof(struct ledger_lock);
-    struct ledger_record *record = mem_must_zero(head + encoded.size);
+    struct ledger_record *record = mem_must(head + encoded.size);
     char *copy = memcpy((char *)record + head, encoded.data, encoded.size);
     struct wire_reader in = wire_reader(bytes_of(copy, encoded.size));
 
+    *record = (struct ledger_record){.bytes = head + encoded.size,
+                                     .since_ms = now_ms};
     (void)read_note(&in, ledger->totals->slot_count, &record->note);
-    record->bytes = head + encoded.size;
-    record->since_ms = now_ms;
     for (size_t i = 0; i < keys; i++) {
         record->locks[i].record = record;
         hash_index_add(&ledger->by_key, &record->locks[i].by_key,
@@ -172,6 +172,24 @@ ledger_write(const struct ledger *ledger, struct buf *out)
     for (const struct ledger_record *record = NULL;
          (record = ledger_next(ledger, record));)
         ledger_note_write(out, &record->note);
+}
+
+void
+ledger_settle(struct ledger *ledger, struct ledger_record *record)
+{
+    record->is_settled = true;
+    chain_remove(&record->in_ledger);
+    chain_append(ledger->records.next, &record->in_ledger);
+}
+
+void
+ledger_write_removals(const struct ledger *ledger, struct buf *out)
+{
+    for (const struct ledger_record *record = NULL;
+         (record = ledger_next(ledger, record)) && record->is_settled;)
+        ledger_note_write(out, &(struct ledger_note){
+                                   .kind = LEDGER_REMOVAL,
+                                   .transaction = record->note.transaction});
 }
 
 struct ledger_record *

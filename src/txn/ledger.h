@@ -94,6 +94,11 @@ WARN_UNUSED bool ledger_take(struct ledger *ledger, struct bytes notes,
 /* Write the notes that make an empty ledger equal to this one. */
 void ledger_write(const struct ledger *ledger, struct buf *out);
 
+/* Mark an outcome as settled. Such outcomes come first in an iteration. */
+void ledger_settle(struct ledger *ledger, struct ledger_record *record);
+/* Write the notes that remove them. */
+void ledger_write_removals(const struct ledger *ledger, struct buf *out);
+
 /* These return NULL if there is none. */
 struct ledger_record *ledger_find(const struct ledger *ledger,
                                   uint64_t transaction);

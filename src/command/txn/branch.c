@@ -34,10 +34,11 @@ struct branch {
     struct cmd_call *call;
     struct branch_head head;
     struct key_set own;
-    struct saved_keys real; /* own keys, as they were before the request */
+    struct saved_keys *real; /* own keys, as they were before the request */
     struct saved_keys imported;
-    struct buf missing; /* names of keys that were claimed in vain */
-    struct bytes *args; /* owned; of the present command */
+    struct buf missing;       /* names of keys that were claimed in vain */
+    struct bytes few_args[6]; /* of the present command */
+    struct bytes *args;       /* owned; if it has more */
     const struct store_key *destination; /* of its selection */
     struct bytes selection;              /* an excerpt, with ROLE_STORE */
     bool writes, wants_answers;
@@ -96,7 +97,6 @@ survey(struct branch *branch)
     struct cmd_call *call = branch->call;
     struct wire_reader commands = wire_reader(call->args[2]);
     struct branch_command command;
-    uint32_t i;
 
     while (branch_read_command(&commands, &command)) {
         struct wire_reader imports = wire_reader(command.imports);
@@ -120,10 +120,10 @@ survey(struct branch *branch)
     if (branch->head.phase == PHASE_PREPARE && call->stage == NULL &&
         !branch->wants_answers)
         return !call->wants_slots; /* nothing runs yet */
-    for (i = 0; i < call->key_count && !call->wants_slots; i++)
-        branch->has_failed |=
-            key_set_add(&branch->own, &call->keys[i]) == KEY_SET_NONE;
-    return !call->wants_slots;
+    if (call->wants_slots) return false;
+    branch->has_failed |=
+        !key_set_borrow(&branch->own, call->keys, call->key_count);
+    return true;
 }
 
 /* A short commit takes its time before it has the keys. It must not see what
@@ -250,9 +250,9 @@ put_imports(struct branch *branch, struct bytes imports)
 static bool
 save_for_undo(struct branch *branch, const struct store_key *key)
 {
-    return branch->call->stage != NULL || saved_keys_has(&branch->real, key) ||
+    return branch->call->stage != NULL || saved_keys_has(branch->real, key) ||
            saved_keys_has(&branch->imported, key) ||
-           saved_keys_save(&branch->real, branch->call->store, key,
+           saved_keys_save(branch->real, branch->call->store, key,
                            COPY_TO_UNDO);
 }
 
@@ -261,13 +261,15 @@ make_call(struct branch *branch, const struct branch_command *command,
           struct cmd_call *inner)
 {
     struct wire_reader reader = wire_reader(command->args);
-    struct bytes *args =
-        mem_try_resize(branch->args, command->arg_count * sizeof(*args));
+    struct bytes *args = branch->few_args;
     const struct store_key *keys;
     uint32_t count, i;
 
-    if (args == NULL) return false;
-    branch->args = args;
+    if (command->arg_count > ARRAY_LEN(branch->few_args)) {
+        args = mem_try_resize(branch->args, command->arg_count * sizeof(*args));
+        if (args == NULL) return false;
+        branch->args = args;
+    }
     for (i = 0; i < command->arg_count; i++)
         args[i] = wire_bytes(&reader);
     inner->args = args;
@@ -464,7 +466,7 @@ swap_in(struct branch *branch)
         const struct store_key *key = &branch->own.keys[i];
 
         if (!branch->writes && !saved_keys_has(call->stage, key)) continue;
-        if (saved_keys_save(&branch->real, call->store, key, COPY_TO_RESTORE)) {
+        if (saved_keys_save(branch->real, call->store, key, COPY_TO_RESTORE)) {
             saved_keys_put(call->stage, call->store, key);
         } else {
             branch->has_failed = true;
@@ -478,12 +480,12 @@ swap_out(struct branch *branch)
     const struct cmd_call *call = branch->call;
     uint32_t i;
 
-    for (i = 0; i < branch->real.set.count; i++) {
+    for (i = 0; i < branch->real->set.count; i++) {
         branch->has_failed |= !saved_keys_stage(call->stage, call->store,
-                                                &branch->real.set.keys[i],
-                                                &branch->real.copies[i]);
+                                                &branch->real->set.keys[i],
+                                                &branch->real->copies[i]);
     }
-    saved_keys_restore(&branch->real, call->store);
+    saved_keys_restore(branch->real, call->store);
     if (call->stage->staged_bytes >
         call->stage->staged_largest +
             effects_limit(call->env, branch->head.flags & BRANCH_SCRIPT))
@@ -534,7 +536,7 @@ prepare(struct branch *branch)
     mute_all(call, true);
     swap_in(branch);
     run_commands(branch);
-    saved_keys_restore(&branch->real, call->store);
+    saved_keys_restore(branch->real, call->store);
     mute_all(call, false);
     call->stage = NULL;
 }
@@ -562,7 +564,7 @@ commit(struct branch *branch)
 
     run_commands(branch);
     if (!branch->has_failed) return;
-    saved_keys_restore(&branch->real, call->store);
+    saved_keys_restore(branch->real, call->store);
     journal_group_discard(call->store, slot, journal);
     write_context_discard(context);
     outbox_discard(call->env, outbox);
@@ -629,6 +631,9 @@ run_branch(struct cmd_call *call)
         (branch.head.phase == PHASE_NONE && call->stage == NULL &&
          (branch.head.flags & BRANCH_ONE_OF_MANY));
     if (!survey(&branch)) return;
+    if (call->env->branch_undo == NULL)
+        call->env->branch_undo = mem_must_zero(sizeof(*branch.real));
+    branch.real = call->env->branch_undo;
     result =
         branch.head.phase == PHASE_FINISH ? BRANCH_OK : check_keys(&branch);
     reply_result(call->reply, result);
@@ -640,7 +645,7 @@ run_branch(struct cmd_call *call)
                      branch.is_too_large ? BRANCH_TOO_LARGE : BRANCH_NO_MEMORY);
     }
     key_set_deinit(&branch.own);
-    saved_keys_deinit(&branch.real);
+    saved_keys_clear(branch.real);
     saved_keys_deinit(&branch.imported);
     buf_deinit(&branch.missing);
     mem_free(branch.args);

@@ -371,9 +371,11 @@ static void
 cross_free(struct cross *cross)
 {
     struct buf *buffers[] = {
-        &cross->killed,  &cross->keys,    &cross->verdict,   &cross->sites,
-        &cross->steps,   &cross->moves,   &cross->step_keys, &cross->log,
-        &cross->results, &cross->answers, &cross->outbox,    &cross->transfers};
+        &cross->killed,     &cross->keys,          &cross->verdict,
+        &cross->sites,      &cross->steps,         &cross->moves,
+        &cross->step_keys,  &cross->log,           &cross->results,
+        &cross->answers,    &cross->outbox,        &cross->transfers,
+        &cross->spare_head, &cross->spare_commands};
     uint32_t i;
 
     for (i = 0; i < ARRAY_LEN(buffers); i++)
@@ -386,6 +388,27 @@ cross_free(struct cross *cross)
     client_deinit(&cross->client);
     mem_free(cross->args);
     mem_free(cross);
+}
+
+static void
+reserve(struct buf *buf, size_t bytes)
+{
+    buf_must_reserve(buf, min_u64(bytes, FIRST_BYTES_MAX) + 64);
+}
+
+/* Most transactions have one command for each key, with a short reply. */
+static void
+reserve_buffers(struct cross *cross, size_t keys)
+{
+    enum { REPLY_BYTES = 8, SITES = 8 };
+
+    reserve(&cross->log, cross->op->args.used);
+    reserve(&cross->keys, keys * sizeof(struct cross_key));
+    reserve(&cross->steps, keys * sizeof(struct cross_step));
+    reserve(&cross->step_keys, keys * sizeof(uint32_t));
+    reserve(&cross->results, keys * sizeof(struct cross_result));
+    reserve(&cross->answers, keys * REPLY_BYTES);
+    reserve(&cross->sites, min_u64(keys, SITES) * sizeof(struct cross_site));
 }
 
 /* Return false without memory. */
@@ -415,13 +438,7 @@ cross_new(struct coord *coord, struct op *op, const struct cmd_call *call)
     }
     for (i = 0; i < op->arg_count; i++)
         cross->args[i] = wire_bytes(&reader);
-    buf_must_reserve(&cross->log, min_u64(op->args.used, FIRST_BYTES_MAX) + 64);
-    buf_must_reserve(&cross->keys,
-                     min_u64((call->key_count + 1) * sizeof(struct cross_key),
-                             FIRST_BYTES_MAX));
-    buf_must_reserve(&cross->steps,
-                     min_u64((call->key_count + 1) * sizeof(struct cross_step),
-                             FIRST_BYTES_MAX));
+    reserve_buffers(cross, call->key_count);
     cross->call = (struct cmd_call){
         .env = coord->env,
         .client = &cross->client,

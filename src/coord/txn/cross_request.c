@@ -16,6 +16,9 @@ request_begin(struct cross *cross, struct request *request,
     head.limits = cross->limits;
     request->mark = ++cross->mark;
     request->flags = head.flags;
+    request->head = cross->spare_head;
+    request->commands = cross->spare_commands;
+    cross->spare_head = cross->spare_commands = (struct buf){0};
     buf_must_reserve(&request->head, FIRST_BYTES);
     buf_must_reserve(&request->commands, FIRST_BYTES);
     branch_write_head(&request->head, &head);
@@ -109,6 +112,19 @@ request_add_site(struct cross *cross, struct request *request, uint32_t site)
     }
 }
 
+static void
+recycle(struct buf *used, struct buf *spare)
+{
+    enum { KEPT_BYTES = 16 * 1024 };
+
+    if (spare->room > 0 || used->room > KEPT_BYTES) {
+        buf_deinit(used);
+    } else {
+        *spare = (struct buf){.data = used->data, .room = used->room};
+        *used = (struct buf){0};
+    }
+}
+
 void
 request_send(struct cross *cross, struct request *request, struct parts *round,
              const char *command, uint32_t number)
@@ -120,8 +136,8 @@ request_send(struct cross *cross, struct request *request, struct parts *round,
     request->head.data[0] = (char)request->flags;
     if (cross_reserve(cross, &part->args, args[1].size + args[2].size))
         parts_put_args(part, args, ARRAY_LEN(args));
-    buf_deinit(&request->head);
-    buf_deinit(&request->commands);
+    recycle(&request->head, &cross->spare_head);
+    recycle(&request->commands, &cross->spare_commands);
 }
 
 /* ---- replies ---- */

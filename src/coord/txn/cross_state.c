@@ -77,7 +77,7 @@ cross_keep(struct cross *cross, struct buf *buf, struct bytes bytes)
 {
     size_t at = buf->used;
 
-    (void)cross_append(cross, buf, bytes.data, bytes.size);
+    if (bytes.size > 0) (void)cross_append(cross, buf, bytes.data, bytes.size);
     return (struct extent){at, buf->used - at};
 }
 
@@ -252,7 +252,7 @@ new_id(struct coord *coord)
     coord->last_serial = max_u64(coord->last_serial + 1, coord->env->wall_us);
     return hash_mix(coord->last_serial,
                     (uint64_t)coord_self(coord) << 8 | coord->env->worker) |
-           1;
+           UINT64_C(1) << 63;
 }
 
 void

@@ -99,10 +99,11 @@ struct cross {
     struct bytes *args;   /* owned; its arguments */
     struct client client;
     struct reply reply;
-    struct buf killed;         /* of an EXEC: varint command, bytes reply */
-    struct key_set key_set;    /* grows across attempts */
-    struct buf keys;           /* struct cross_key, by position in key_set */
-    struct buf transfers;      /* of cross_preload.c */
+    struct buf killed;      /* of an EXEC: varint command, bytes reply */
+    struct key_set key_set; /* grows across attempts */
+    struct buf keys;        /* struct cross_key, by position in key_set */
+    struct buf spare_head, spare_commands; /* of cross_request.c */
+    struct buf transfers;                  /* of cross_preload.c */
     uint64_t planned, counted; /* commands: in this attempt, and in any */
     uint32_t attempts;
     bool has_committed;   /* something may have been written */

@@ -219,7 +219,8 @@ phases_note_batch(struct coord *coord, const struct cmd_call *call,
     struct cmd_call one = *call;
 
     if (!cmd_batch_read_results(reply, count, results)) return;
-    buf_must_reserve(out, coord->op->args.used);
+    buf_must_reserve(out, coord->op->args.used * 5 / 4);
+    ledger_write_removals(&coord->ordered.local->ledger, out);
     for (uint32_t i = 0; i < count; i++) {
         if (results[i].bytes == 0) continue;
         cmd_batch_focus(&one, call, i);

@@ -42,7 +42,7 @@ transactions_settle(struct sets *sets, uint64_t id, uint64_t transaction)
     if (view != NULL && view->local != NULL)
         record = ledger_find(&view->local->ledger, transaction);
     if (record == NULL || record->note.kind != LEDGER_OUTCOME) return;
-    record->is_settled = true;
+    ledger_settle(&view->local->ledger, record);
     if (transactions_are_draining(view->local)) guard_note_due(sets);
 }
 
@@ -52,14 +52,7 @@ transactions_forget(struct local_set *local)
     const struct bytes nothing = bytes_of(NULL, 0);
     struct buf notes = {0};
 
-    for (const struct ledger_record *record = NULL;
-         (record = ledger_next(&local->ledger, record));) {
-        if (record->is_settled)
-            ledger_note_write(
-                &notes,
-                &(struct ledger_note){.kind = LEDGER_REMOVAL,
-                                      .transaction = record->note.transaction});
-    }
+    ledger_write_removals(&local->ledger, &notes);
     if (notes.used == 0) return;
     durable_begin(local->sets);
     (void)local_set_append_notes(local, NULL, nothing, nothing,

@@ -560,6 +560,7 @@ struct cmd_call {
     bool all_held;       /* inside EXEC: every lock needed is held */
     bool is_in_exec;     /* or in a script */
     bool is_in_script;
+    uint16_t db_count; /* in an EXEC, of its client's node; 0: this node's */
     uint32_t scan_end; /* SCAN ends its step before this slot; 0: at the last */
     const _Atomic uint64_t *scan_skipped; /* as in store_span */
     bool is_in_batch; /* which has located and prefetched its keys */

@@ -124,11 +124,12 @@ data_db_arg(struct cmd_call *call, uint32_t at, uint32_t *db)
         return false;
     }
     count = settings_int(call->env->shared->settings, SETTING_DATABASES);
+    if (call->db_count != 0) count = call->db_count;
     if (value < 0 || value >= count) {
         reply_error(call->reply, "ERR DB index is out of range");
         return false;
     }
-    if (value >= key_locks_db_count(call->env->shared)) {
+    if (key_locks_db_arg(call, call->args[at]) == STORE_DBS) {
         /* A new node has not learnt the level yet. */
         reply_error(call->reply,
                     call->env->shared->is_loading

@@ -87,12 +87,13 @@ key_locks_db_count(const struct cmd_shared *shared)
 uint32_t
 key_locks_db_arg(const struct cmd_call *call, struct bytes arg)
 {
+    uint32_t count = call->db_count != 0
+                         ? call->db_count
+                         : key_locks_db_count(call->env->shared);
     int64_t db;
 
-    return number_parse_int(arg, &db) && db >= 0 &&
-                   db < key_locks_db_count(call->env->shared)
-               ? (uint32_t)db
-               : STORE_DBS;
+    return number_parse_int(arg, &db) && db >= 0 && db < count ? (uint32_t)db
+                                                               : STORE_DBS;
 }
 
 uint32_t

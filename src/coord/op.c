@@ -610,11 +610,27 @@ op_count_latency(struct coord *coord, const struct op *op, bool is_write,
     metric_add(&latency->counts[bucket], count);
 }
 
+static NOINLINE void
+count_exec_errors(struct coord *coord, const struct op *op)
+{
+    struct cmd_call call = {.env = coord->env, .arg_count = op->arg_count};
+
+    if (op->reply.used == 0 ||
+        memchr(op->reply.data, '-', op->reply.used) == NULL ||
+        !op_decode_args(coord, buf_bytes(&op->args), op->arg_count))
+        return;
+    call.args = coord->args;
+    packed_count_errors(&call, buf_bytes(&op->reply),
+                        op_has(op, OP_OWNS_CLIENT));
+}
+
 void
 op_end(struct coord *coord, struct op *op)
 {
     if (op->asker.client != NULL) {
         if (!op->is_pipeline) op_count_latency(coord, op, op->is_write, 1);
+        if (op->is_uncounted && op->spec->run == packed_run)
+            count_exec_errors(coord, op);
     } else {
         if (op->previous != NULL) op->previous->next = op->next;
         if (op->next != NULL) op->next->previous = op->previous;

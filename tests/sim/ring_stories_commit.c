@@ -747,6 +747,15 @@ replay_next(struct push *pushes, uint32_t *lengths)
     return false;
 }
 
+static long
+served_by(const struct scene *scene, uint32_t node)
+{
+    const char *field =
+        strstr(sim_call(scene->sim, node, "INFO ring"), "coordinator_served:");
+
+    return strtol(strchr(field, ':') + 1, NULL, 10);
+}
+
 static void
 push_through_a_crash(uint64_t seed)
 {
@@ -773,6 +782,26 @@ push_through_a_crash(uint64_t seed)
     sim_start(sim, SIZE - 1);
     is_equal(sim, SIZE);
     sim_free(sim);
+}
+
+CASE(ring_commit, a_batch_of_finishes_is_not_sent_again)
+{
+    struct scene scene = short_scene();
+    long before = served_by(&scene, scene.b[0]);
+
+    sim_send_together(scene.sim, true);
+    for (uint32_t i = 0; i < 2; i++) {
+        char lines[100];
+
+        (void)snprintf(lines, sizeof(lines),
+                       "MULTI\r\nSET {a}%u payload\r\nINCR {?}%u\r\nEXEC\r\n",
+                       i, i);
+        sim_say(scene.sim, scene.coordinator, 2 * i, with_b(&scene, lines));
+    }
+    sim_send_together(scene.sim, false);
+    (void)sim_run_for(scene.sim, 2 * COMMIT_MS);
+    cr_assert(eq(i64, served_by(&scene, scene.b[0]) - before, 4));
+    sim_free(scene.sim);
 }
 
 CASE(ring_commit, transactions_that_share_batches_are_serializable)

@@ -256,6 +256,20 @@ save_for_undo(struct branch *branch, const struct store_key *key)
                            COPY_TO_UNDO);
 }
 
+/* All sites of a MOVE or COPY must agree on whether its target database exists.
+ * It does if the coordinator has listed the key there. */
+static bool
+locate_inner(const struct branch *branch, struct cmd_call *inner)
+{
+    if ((inner->spec->flags & CMD_OTHER_DB) &&
+        branch->head.limits.has_level_5) {
+        inner->db_count = STORE_DBS;
+        if (!cmd_locate(inner, false)) return false;
+        if (!has_key(branch, &inner->keys[1])) inner->db_count = 1;
+    }
+    return cmd_locate(inner, false);
+}
+
 static bool
 make_call(struct branch *branch, const struct branch_command *command,
           struct cmd_call *inner)
@@ -281,7 +295,7 @@ make_call(struct branch *branch, const struct branch_command *command,
         inner->spec->key_shape == CMD_KEYS_NONE ||
         (inner->spec->flags & (CMD_NESTS | CMD_IN_MULTI)) ||
         (inner->spec->flags & (CMD_INTERNAL | CMD_ATTEMPT)) == CMD_INTERNAL ||
-        !cmd_locate(inner, false))
+        !locate_inner(branch, inner))
         return false;
     keys = cmd_located_keys(inner, &count);
     for (i = 0; i < count; i++) {

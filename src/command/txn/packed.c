@@ -5,8 +5,10 @@
  */
 #include "command/txn/packed.h"
 
+#include "base/feature_level.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "bus/wire.h"
 #include "command/txn/large_copy.h"
 #include "command/txn/multi_inside.h"
 #include "persist/journal.h"
@@ -26,8 +28,9 @@ number_at(const struct cmd_call *call, uint64_t at, int64_t most,
 bool
 packed_open(struct packed_reader *reader, const struct cmd_call *call)
 {
-    int64_t watched, commands;
+    int64_t databases, watched, commands;
 
+    if (!number_at(call, 1, STORE_DBS, &databases)) databases = 0;
     if (!number_at(call, 2, call->arg_count, &watched) ||
         !number_at(call, 3 + 3 * (uint64_t)watched, call->arg_count, &commands))
         return false;
@@ -39,6 +42,7 @@ packed_open(struct packed_reader *reader, const struct cmd_call *call)
         .command_count = (uint32_t)commands,
         .commands_left = (uint32_t)commands,
         .db = call->client != NULL ? call->client->db : 0,
+        .db_count = (uint16_t)databases,
     };
     return true;
 }
@@ -95,7 +99,10 @@ packed_next_command(struct packed_reader *reader, struct named_command *command)
     if (command->spec == NULL || (command->spec->flags & CMD_INTERNAL) ||
         !cmd_has_arity(command->spec, command->arg_count))
         return false;
-    reader->db = packed_db_after(call, command);
+    if (command->spec->route == CMD_ROUTE_SELECT)
+        reader->db = packed_db_after(
+            &(struct cmd_call){.env = call->env, .db_count = reader->db_count},
+            command);
     reader->command_at += 1 + (uint32_t)count;
     reader->commands_left--;
     return true;
@@ -111,6 +118,7 @@ packed_locate(struct cmd_call *call)
     struct store_key key;
 
     if (!packed_open(&reader, call)) return true;
+    call->db_count = reader.db_count;
     while (packed_next_watched(&reader, &key, &token)) {
         if (!key_locks_append(call, &call->env->keys, &key)) return false;
     }
@@ -173,6 +181,7 @@ run_commands(struct cmd_call *call, struct packed_reader *reader)
             .wall_ms = call->wall_ms,
             .all_held = true,
             .is_in_exec = true,
+            .db_count = reader->db_count,
             .nest = call->nest,
         };
 
@@ -219,6 +228,62 @@ packed_run(struct cmd_call *call)
     run_commands(call, &reader);
     if (call->nest == NULL) key_locks_swap(call->env);
     call->client->db = db;
+}
+
+/* ---- statistics ---- */
+
+/* Take a reply's first line and its string, if any. Return how many elements
+ * follow. */
+static uint64_t
+skip_header(struct wire_reader *in)
+{
+    uint8_t type = wire_u8(in);
+    const char *start = in->at;
+    int64_t count;
+
+    while (wire_u8(in) != '\r' && !in->is_bad)
+        ;
+    if (wire_u8(in) != '\n' ||
+        !number_parse_int(bytes_of(start, (size_t)(in->at - start) - 2),
+                          &count) ||
+        count < 0)
+        return 0;
+    switch (type) {
+    case '$':
+    case '=': (void)wire_take(in, (uint64_t)count + 2); return 0;
+    case '*':
+    case '~':
+    case '>': return (uint64_t)count;
+    case '%': return 2 * (uint64_t)count;
+    default: return 0;
+    }
+}
+
+void
+packed_count_errors(const struct cmd_call *call, struct bytes reply,
+                    bool is_mixed)
+{
+    struct wire_reader in = wire_reader(reply);
+    struct cmd_env *env = call->env;
+    struct named_command command;
+    struct packed_reader reader;
+
+    if (!packed_open(&reader, call) || skip_header(&in) != reader.command_count)
+        return;
+    while (packed_next_command(&reader, &command)) {
+        const char *start = in.at;
+
+        for (uint64_t left = 1; left > 0 && !in.is_bad; left--)
+            left += skip_header(&in);
+        if (in.is_bad || *start != '-' ||
+            (is_mixed && command.spec->key_shape == CMD_KEYS_NONE &&
+             command.spec->route == CMD_ROUTE_BY_KEYS))
+            continue;
+        metric_add(&env->stats[command.spec->index].failed, 1);
+        metric_add(&env->metrics.error_replies, 1);
+        error_stats_note(&env->errors,
+                         bytes_of(start, (size_t)(in.at - start)));
+    }
 }
 
 /* ---- packing ---- */
@@ -308,6 +373,7 @@ pack_number(struct packer *packer, int64_t value)
 struct bytes *
 packed_make(const struct cmd_call *call, uint32_t *arg_count, char **numbers)
 {
+    const struct cmd_shared *shared = call->env->shared;
     const struct client *client = call->client;
     const struct multi_state *multi = client->multi;
     uint32_t room = 4 + 3 * client->watched_count, i, k;
@@ -321,7 +387,9 @@ packed_make(const struct cmd_call *call, uint32_t *arg_count, char **numbers)
     packer.args[packer.arg_count++] = multi->flags & CMD_ANY_KEYS
                                           ? BYTES_LIT("kula.exec_nested")
                                           : BYTES_LIT("kula.exec");
-    pack_number(&packer, 0);
+    pack_number(&packer, cmd_has_level(shared, FEATURE_LEVEL_5)
+                             ? key_locks_db_count(shared)
+                             : 0);
     pack_number(&packer, client->watched_count);
     for (i = 0; i < client->watched_count; i++) {
         const struct watched *watched = &client->watched[i];

@@ -6,8 +6,8 @@
  *               commands {how many arguments, argument ...}
  *
  * Numbers are decimal text. A watched key's database has a bit inserted at
- * value 16, which is set if the key was absent. `databases` is unused. Clients
- * can't send it.
+ * value 16, which is set if the key was absent. `databases` is their number at
+ * the client's node, or 0 below level 5. Clients can't send it.
  */
 #ifndef COMMAND_TXN_PACKED_H
 #define COMMAND_TXN_PACKED_H
@@ -46,6 +46,7 @@ struct packed_reader {
     const struct cmd_call *call;
     uint32_t watched_at, watched_left, command_at, command_count, commands_left;
     uint32_t db;
+    uint16_t db_count; /* for the calls of its commands */
 };
 
 /* Return false if it is malformed. */
@@ -54,6 +55,11 @@ bool packed_next_watched(struct packed_reader *reader, struct store_key *key,
                          struct watch_token *token);
 bool packed_next_command(struct packed_reader *reader,
                          struct named_command *command);
+
+/* Count the errors among the replies of a KULA.EXEC's commands. With
+ * `is_mixed`, those that ran as the client have counted their own. */
+void packed_count_errors(const struct cmd_call *call, struct bytes reply,
+                         bool is_mixed);
 
 void packed_run(struct cmd_call *call);
 bool packed_locate(struct cmd_call *call);

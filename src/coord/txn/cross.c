@@ -198,6 +198,7 @@ run_exec(struct cross *cross, struct packed_reader *reader)
             .store = cross->call.store,
             .wall_ms = cross->wall_ms,
             .is_in_exec = true,
+            .db_count = reader->db_count,
         };
 
         cross->client.db = command.db;

@@ -104,7 +104,7 @@ put_result(struct cross *cross, const struct cross_result *result,
     }
     for (i = 0; i < result->steps && is_error; i++)
         steps[i].is_overwrite = false;
-    if (is_error && steps[0].site != CROSS_NOWHERE)
+    if (is_error && !result->is_deferred && steps[0].site != CROSS_NOWHERE)
         note_error(cross, result->spec, text);
     if (result->is_split && !is_error) {
         merge_split(cross, result, reply);
@@ -205,11 +205,12 @@ add_step(struct cross *cross, const struct cross_step *step)
 
 /* The steps from `first` on are the command's. */
 static void
-add_result(struct cross *cross, const struct cmd_spec *spec, uint32_t first,
+add_result(struct cross *cross, const struct cmd_call *call, uint32_t first,
            bool is_split)
 {
-    const struct cross_result result = {
-        spec, first, cross_step_count(cross) - first, is_split};
+    const struct cross_result result = {call->spec, first,
+                                        cross_step_count(cross) - first,
+                                        is_split, call_stats_is_deferred(call)};
 
     (void)cross_append(cross, &cross->results, &result, sizeof(result));
 }
@@ -224,7 +225,7 @@ add_answered(struct cross *cross, const struct cmd_call *call,
     step.reply = cross_keep(cross, &cross->answers, reply);
     step.outbox = cross_keep(cross, &cross->answers, outbox);
     add_step(cross, &step);
-    add_result(cross, call->spec, cross_step_count(cross) - 1, false);
+    add_result(cross, call, cross_step_count(cross) - 1, false);
 }
 
 /* ---- commands without keys ---- */
@@ -618,7 +619,7 @@ plan_halves(struct cross *cross, const struct plan *plan)
     if (site == CROSS_NOWHERE) return false;
     stage_selection(cross, plan, site, to);
     if (cross_is_running(cross)) store_selection(cross, plan, to);
-    add_result(cross, plan->call->spec, first, false);
+    add_result(cross, plan->call, first, false);
     return true;
 }
 
@@ -681,7 +682,7 @@ plan_one_key(struct cross *cross, const struct cmd_call *call,
     if (step.is_answered)
         step.reply = cross_keep(cross, &cross->answers, BYTES_LIT("+OK\r\n"));
     add_step(cross, &step);
-    add_result(cross, call->spec, cross_step_count(cross) - 1, false);
+    add_result(cross, call, cross_step_count(cross) - 1, false);
 }
 
 static void
@@ -700,13 +701,13 @@ plan_keyed(struct cross *cross, struct plan *plan)
             first = cross_step_count(cross);
             plan_split(cross, plan);
             if (is_all_or_nothing(spec)) try_parts(cross, call, first);
-            add_result(cross, spec, first, true);
+            add_result(cross, call, first, true);
             return;
         }
         first = plan_whole(cross, plan);
     } while ((spec->flags & CMD_CLAIMS) &&
              learn_claimed_keys(cross, plan, first));
-    add_result(cross, spec, first, false);
+    add_result(cross, call, first, false);
 }
 
 void

@@ -68,7 +68,8 @@ struct cross_step {
 struct cross_result {
     const struct cmd_spec *spec;
     uint32_t first_step, steps;
-    bool is_split; /* one step per key */
+    bool is_split;    /* one step per key */
+    bool is_deferred; /* see call_stats_is_deferred() */
 };
 
 /* Site `from` must not commit before site `to`. */

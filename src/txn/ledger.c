@@ -79,6 +79,14 @@ ledger_init(struct ledger *ledger, struct ledger_totals *totals)
     chain_init(&ledger->records);
 }
 
+/* Writers hold the lock. An atomic addition would wait for the new record to
+ * reach the cache. */
+static void
+add_to(_Atomic uint32_t *total, uint32_t step)
+{
+    atomic_store_explicit(total, *total + step, memory_order_release);
+}
+
 static void
 count_record(struct ledger *ledger, const struct ledger_record *record,
              int32_t sign)
@@ -88,10 +96,10 @@ count_record(struct ledger *ledger, const struct ledger_record *record,
 
     ledger->bytes += (size_t)sign * record->bytes;
     totals->bytes += (size_t)sign * record->bytes;
-    totals->records += step;
+    add_to(&totals->records, step);
     if (record->note.kind != LEDGER_PREPARE) return;
     ledger->prepares += step;
-    totals->prepares += step;
+    add_to(&totals->prepares, step);
     for (size_t i = 0; i < key_count(&record->note); i++)
         totals->locks[slot_at(&record->note, i)] += step;
 }
@@ -157,6 +165,8 @@ ledger_take(struct ledger *ledger, struct bytes notes, int64_t now_ms)
         struct ledger_note note;
 
         if (!read_note(&in, ledger->totals->slot_count, &note)) return false;
+        for (size_t i = 0; i < key_count(&note); i++)
+            PREFETCH_WRITE(&ledger->totals->locks[slot_at(&note, i)]);
         old = ledger_find(ledger, note.transaction);
         if (old != NULL) remove_record(ledger, old);
         if (note.kind != LEDGER_REMOVAL)

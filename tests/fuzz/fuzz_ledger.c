@@ -18,6 +18,7 @@ check_head(struct bytes head)
 
     if (branch_phase_of(head) == PHASE_NONE) return;
     branch_write_in_phase(&out, head, PHASE_FINISH);
+    branch_set_fence(out.data, out.used, UINT64_MAX);
     ASSERT(branch_phase_of(buf_bytes(&out)) == PHASE_FINISH);
     buf_deinit(&out);
 }

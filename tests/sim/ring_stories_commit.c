@@ -559,6 +559,8 @@ static const char *const RIVALS[][4] = {
      "*2\r\n$1\r\n2\r\n$1\r\n1\r\n"},
     {"ZPOPMIN {?}z", "ZADD {?}z 0 c", "ZRANGE {?}z 0 -1",
      "*2\r\n$1\r\nc\r\n$1\r\nb\r\n"},
+    /* The fork has added c before the transaction. */
+    {"ZPOPMIN {?}y", "PING", "ZRANGE {?}y 0 -1", "*1\r\n$1\r\nc\r\n"},
 };
 
 static void
@@ -591,8 +593,11 @@ write_before_finish(void)
 
     SAYS(sim, 0, with_b(&scene, "MSET {?}d 0 {?}e 0"), "+OK\r\n");
     SAYS(sim, 0, with_b(&scene, "ZADD {?}z 1 a 2 b"), ":2\r\n");
+    SAYS(sim, 0, with_b(&scene, "ZADD {?}y 1 a"), ":1\r\n");
     (void)sim_run_for(sim, 100);
     isolate(sim, fork_of(&scene));
+    (void)sim_run_for(sim, STUCK_MS);
+    SAYS(sim, scene.b[2], with_b(&scene, "ZADD {?}y 0 c"), ":1\r\n");
     sim_slow(sim, scene.coordinator, scene.b[0], 100);
     buf_must_printf(&lines, "MULTI\r\nSET {a}long %0200d\r\n", 0);
     for (uint32_t i = 0; i < ARRAY_LEN(RIVALS); i++)

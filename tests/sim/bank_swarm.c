@@ -406,6 +406,12 @@ main(int argc, char **argv)
         run_seed(&tally, running, (struct bank_config){.aims_at_commits = true},
                  &totals);
     }
+    if (argc == 1) {
+        running = 7310013; /* all cells of a message meet locks */
+        run_seed(&tally, running,
+                 (struct bank_config){.nodes = 5, .aims_at_commits = true},
+                 &totals);
+    }
     for (i = 0; argc == 1 && i < DATACENTER_SEEDS; i++) {
         running = DATACENTERS_FROM + i;
         run_seed(&tally, running, options, &totals);

@@ -251,6 +251,7 @@ join_into_keys(struct local_set *local, const struct cells_message *message,
     wire_put_u8(&sets->changes, 0);
     while (!wire_is_done(&reader) &&
            cell_read(&reader, sets->config.store, &cell)) {
+        forks_note(sets, cell.key.slot, term); /* its delivery ends the fork */
         if (locked_cells_refuse(local, &cell, message->since)) {
             cell_write(locked, cell.oldest, &cell.record);
             continue;
@@ -258,7 +259,6 @@ join_into_keys(struct local_set *local, const struct cells_message *message,
         is_joined &= traces_is_floor(&cell.record)
                          ? join_evictions(local, &cell, message->since, entry)
                          : join_cell(local, &cell, message->since, entry);
-        forks_note(sets, cell.key.slot, term);
     }
     if (entry != NULL && entry->used > 1)
         (void)local_set_append(local, NULL, bytes_of(NULL, 0),

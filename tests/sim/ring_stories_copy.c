@@ -69,14 +69,20 @@ rank_at(const struct scene *scene, uint32_t node)
 
 /* Stop when the target's primary has so many elements. */
 static void
-rename_until(const struct scene *scene, uint64_t rank)
+run_until(const struct scene *scene, const char *command, const char *rest,
+          uint64_t rank)
 {
-    sim_say(scene->sim, scene->coordinator, 0,
-            on_source(scene, "RENAME", "live\r\n"));
+    sim_say(scene->sim, scene->coordinator, 0, on_source(scene, command, rest));
     for (int ms = 0; rank_at(scene, scene->to[0]) < rank; ms++) {
         cr_assert(ms < 10000);
         (void)sim_run_for(scene->sim, 1);
     }
+}
+
+static void
+rename_until(const struct scene *scene, uint64_t rank)
+{
+    run_until(scene, "RENAME", "live\r\n", rank);
 }
 
 static void
@@ -206,6 +212,45 @@ FULL_CASE(ring_copy, a_follower_without_the_preload_helps_to_elect_the_other)
         sim_heal(scene.sim);
         cr_assert(end_whole(&scene, ":600\r\n"));
     }
+}
+
+CASE(ring_copy, followers_without_the_preload_outlive_their_primary)
+{
+    for (int64_t ms = 10; ms <= 50; ms += 20) {
+        struct scene scene = scene_of(NULL, false);
+        struct store *store = sim_store(scene.sim, scene.to[0]);
+        const struct store_key key = store_key(store, 0, BYTES_LIT("live"));
+        uint64_t old = store_version(store, &key);
+
+        rename_until(&scene, 300);
+        preload_free_all(sim_store(scene.sim, scene.to[1]));
+        preload_free_all(sim_store(scene.sim, scene.to[2]));
+        for (int i = 0; store_version(store, &key) == old; i++) {
+            cr_assert(i < 10000);
+            (void)sim_run_for(scene.sim, 1);
+        }
+        (void)sim_run_for(scene.sim, ms);
+        sim_crash(scene.sim, scene.to[0], false);
+        hear_ok(&scene);
+        cr_assert(end_whole(&scene, ":600\r\n"));
+    }
+}
+
+/* The target becomes full while the value is under way. */
+CASE(ring_copy, a_copy_is_not_refused_for_its_own_preload)
+{
+    struct scene scene = scene_of(NULL, false);
+
+    run_until(&scene, "COPY", "live REPLACE\r\n", 300);
+    store_limit(sim_store(scene.sim, scene.to[0]), 1024, POLICY_NOEVICTION);
+    cr_assert(strcmp(sim_hear(scene.sim, scene.coordinator, 0, 1), ":1\r\n") ==
+              0);
+    cr_assert(rank_at(&scene, scene.to[0]) == 0);
+    cr_assert(strncmp(sim_call(scene.sim, scene.coordinator,
+                               on_source(&scene, "COPY", "live REPLACE")),
+                      "-OOM", 4) == 0);
+    cr_assert(rank_at(&scene, scene.to[0]) == 0);
+    sim_free(scene.sim);
 }
 
 FULL_CASE(ring_copy, a_preload_can_be_lost_right_before_the_commit)

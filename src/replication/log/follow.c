@@ -14,16 +14,20 @@ set_follow_is_primary(const struct rset *set, uint32_t owner)
            status->promise == set->own->promise;
 }
 
+/* The copy stays whole, like one that is behind the backlog. It can still be
+ * elected, and the primary decides when it is safe to overwrite. */
 void
 rset_ask_for_repair(struct rset *set)
 {
-    set->own->is_repairing = true;
-    set->own->is_forked = set->is_receiving = false;
-    set->own->is_withholding = set->has_provisional;
-    set->repairs++;
-    set_copy_jump(set, set->own->position);
-    set_copy_save(set);
+    set->own->has_declined = true;
+    set->declined_tenure = set->own->promise;
     set_peers_restart_streams(set);
+}
+
+static bool
+takes_entries(const struct rset *set)
+{
+    return !set->own->has_declined && set->pace != PACE_DEFERRING;
 }
 
 /* An entry that does not follow is a duplicate, or comes after a lost message.
@@ -33,7 +37,7 @@ take_entry(struct rset *set, const struct set_entry *entry, struct bytes bytes)
 {
     bool is_repairing = set->own->is_repairing;
 
-    if (is_repairing ? !set->is_receiving : set->pace == PACE_DEFERRING) return;
+    if (is_repairing ? !set->is_receiving : !takes_entries(set)) return;
     if (!set_entry_follows(entry,
                            is_repairing ? set->cursor : set->own->position))
         return;
@@ -42,7 +46,7 @@ take_entry(struct rset *set, const struct set_entry *entry, struct bytes bytes)
     if (is_repairing) {
         set_copy_record(set, entry);
         set->cursor = entry->position;
-    } else if (!set->own->is_repairing && set->pace != PACE_DEFERRING) {
+    } else if (takes_entries(set)) {
         bytes.size -= entry->changes.size;
         set_copy_add(set, entry, bytes);
     }

@@ -20,7 +20,7 @@ set_fork_able_owners(const struct rset *set)
         const struct set_owner *owner = &set->owners[i];
 
         if (is_present(owner) && !owner->status.may_have_lost &&
-            !owner->status.is_repairing &&
+            !owner->status.is_repairing && !owner->status.has_declined &&
             set_copy_continues(set, owner->status.position))
             able |= 1U << i;
     }

@@ -11,7 +11,8 @@ enum {
     IS_WITHHOLDING = 128,
     DISK_UNIT = 256,     /* times the enum rset_disk */
     AWAITED_UNIT = 1024, /* times the awaited rank */
-    ALL_FLAGS = (RSET_FIRST_CHOICE + 1) * AWAITED_UNIT - 1
+    HAS_DECLINED = 4096,
+    ALL_FLAGS = 2 * HAS_DECLINED - 1
 };
 
 /* Far above any real index, and far from overflow. */
@@ -63,6 +64,7 @@ set_status_write(const struct set_status *status, struct buf *out)
                              (status->is_repairing ? IS_REPAIRING : 0U) |
                              (status->is_stopping ? IS_STOPPING : 0U) |
                              (status->is_damaged ? IS_DAMAGED : 0U) |
+                             (status->has_declined ? HAS_DECLINED : 0U) |
                              (status->is_forked ? IS_FORKED : 0U) |
                              (status->is_withholding ? IS_WITHHOLDING : 0U) |
                              (status->wants_to_lead ? WANTS_TO_LEAD : 0U) |
@@ -93,9 +95,11 @@ set_status_read(struct wire_reader *in)
     status.is_damaged = flags & IS_DAMAGED;
     status.is_forked = flags & IS_FORKED;
     status.is_withholding = flags & IS_WITHHOLDING;
+    status.has_declined = flags & HAS_DECLINED;
     status.disk = (uint8_t)(flags % AWAITED_UNIT / DISK_UNIT);
-    status.awaited_rank = (uint8_t)(flags / AWAITED_UNIT);
-    if (status.disk > RSET_DISK_FULL) in->is_bad = true;
+    status.awaited_rank = (uint8_t)(flags % HAS_DECLINED / AWAITED_UNIT);
+    if (status.disk > RSET_DISK_FULL || status.awaited_rank > RSET_FIRST_CHOICE)
+        in->is_bad = true;
     if (flags & WANTS_TO_LEAD)
         status.wants_to_lead =
             flags & IS_FIRST_CHOICE ? RSET_FIRST_CHOICE : RSET_PREFERRED;

@@ -30,6 +30,7 @@ struct set_status {
     bool is_damaged;     /* it lacks keys that its position includes */
     bool is_forked;      /* is_repairing, but only provisional writes differ */
     bool is_withholding; /* it must deliver those before it is repaired */
+    bool has_declined;   /* the next entry; only from feature level 5 */
     uint8_t disk;        /* its enum rset_disk */
     uint8_t wants_to_lead; /* its enum rset_rank, if it would win an election */
     uint8_t awaited_rank;  /* of another owner that it expects to stand */

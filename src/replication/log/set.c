@@ -70,6 +70,8 @@ advance(struct rset *set)
     set_follow_recover(set);
     elect(set);
     if (set->own->role == SET_PRIMARY) set->pace = PACE_IN_STEP;
+    set->own->has_declined &=
+        set->declined_tenure == set->own->promise && !set->own->is_repairing;
     set->is_stalled = false;
     set->spared = 0;
     set->needed_disk = RSET_DISK_FREE;
@@ -231,8 +233,13 @@ rset_damage(struct rset *set)
     for (uint32_t i = 0; i < set->options.owners; i++)
         set_stream_drain(set, i);
     own->role = own->leader = SET_FOLLOWER;
-    own->is_damaged = true;
-    rset_ask_for_repair(set);
+    own->is_repairing = own->is_damaged = true;
+    own->is_forked = set->is_receiving = false;
+    own->is_withholding = set->has_provisional;
+    set->repairs++;
+    set_copy_jump(set, own->position);
+    set_copy_save(set);
+    set_peers_restart_streams(set);
     advance(set);
 }
 

@@ -61,6 +61,7 @@ struct rset {
 
     /* At a follower; see rset_defer(). */
     enum { PACE_IN_STEP, PACE_DEFERRING, PACE_CATCHING_UP } pace;
+    uint64_t declined_tenure; /* in which own->has_declined was set */
 
     bool has_provisional; /* see rset_withhold() */
     bool is_stalled;      /* a primary that has no commit quorum to send to */

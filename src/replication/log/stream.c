@@ -12,7 +12,8 @@ enum { SHORT_BYTES = 2048 }; /* a longer entry is not worth copying again */
 static bool
 needs_repair(const struct rset *set, const struct set_status *status)
 {
-    return status->is_repairing || !set_copy_continues(set, status->position);
+    return status->is_repairing || status->has_declined ||
+           !set_copy_continues(set, status->position);
 }
 
 /* Return true if `other` should be relied on for a commit before `follower` is

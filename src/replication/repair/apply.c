@@ -119,6 +119,21 @@ repair_prefetch(const struct store *store, const struct bytes *changes,
     prefetch_keys(store, keys, found);
 }
 
+/* The slots must be locked, so that no preload expires before its use. */
+static bool
+lacks_preload(struct store *store, struct bytes changes)
+{
+    struct wire_reader reader = wire_reader(changes);
+    struct change_item item;
+
+    while (!wire_is_done(&reader) && changes_read(&reader, store, &item)) {
+        if (item.kind == ITEM_COPY && item.source.version == 0 &&
+            !preload_is_complete(store, item.source.hash))
+            return true;
+    }
+    return false;
+}
+
 /* All slots are locked first, so the items after ITEMS_KEPT are decoded twice.
  */
 int
@@ -131,7 +146,7 @@ repair_apply(const struct repair_scope *scope, struct bytes changes,
     struct store *store = scope->store;
     struct slot_set slots;
     uint32_t count = 0;
-    bool is_applied = true;
+    bool is_applied = true, has_copy = false;
 
     memset(slots.used, 0, sizeof(slots.used));
     while (!wire_is_done(&reader)) {
@@ -144,10 +159,7 @@ repair_apply(const struct repair_scope *scope, struct bytes changes,
         if (UNLIKELY(item->kind == ITEM_COPY || item->kind == ITEM_PIECE)) {
             if (!scope_has(scope, item->source.slot)) return ERR_SYNTAX;
             add_slot(&slots, item->source.slot);
-            if (staging == NULL && item->kind == ITEM_COPY &&
-                item->source.version == 0 &&
-                !preload_is_complete(store, item->source.hash))
-                return ERR_UNKNOWN;
+            has_copy |= item->kind == ITEM_COPY;
         }
         if (count == ITEMS_KEPT) continue;
         store_prefetch_slot(store, &item->key);
@@ -156,6 +168,11 @@ repair_apply(const struct repair_scope *scope, struct bytes changes,
     }
     if (count > 0) prefetch_keys(store, keys, count);
     if (!lock_slots(&slots, store)) return ERR_LIMIT;
+    if (UNLIKELY(has_copy) && staging == NULL &&
+        lacks_preload(store, changes)) {
+        (void)visit_slots(&slots, store, SLOT_COUNT, unlock_one);
+        return ERR_UNKNOWN;
+    }
     for (uint32_t i = 0; i < count; i++)
         is_applied &= apply_item(store, &items[i], staging, wall_ms);
     while (!wire_is_done(&rest) && changes_read(&rest, store, items))

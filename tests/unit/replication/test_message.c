@@ -8,6 +8,7 @@ CASE(set_status, the_numbers_among_its_flags_do_not_overlap)
 
     for (uint32_t i = 0; i < DISKS * RANKS * RANKS; i++) {
         struct set_status sent = {.disk = (uint8_t)(i % DISKS),
+                                  .has_declined = i % 2,
                                   .wants_to_lead = (uint8_t)(i / DISKS % RANKS),
                                   .awaited_rank = (uint8_t)(i / DISKS / RANKS)};
         struct set_status got;
@@ -21,6 +22,7 @@ CASE(set_status, the_numbers_among_its_flags_do_not_overlap)
         cr_assert(eq(u8, got.disk, sent.disk));
         cr_assert(eq(u8, got.wants_to_lead, sent.wants_to_lead));
         cr_assert(eq(u8, got.awaited_rank, sent.awaited_rank));
+        cr_assert(got.has_declined == sent.has_declined);
         buf_deinit(&out);
     }
 }

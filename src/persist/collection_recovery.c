@@ -2,7 +2,7 @@
  * Nothing marks a collection that a writer abandoned, so the list is bounded by
  * what can be in progress at once: one relogged collection and a few that are
  * being fetched. The oldest is dropped. Preloads last longer, and stay until
- * their last piece or the end of the log.
+ * their last piece or a piece of a later process run.
  */
 #include "persist/collection_recovery.h"
 
@@ -57,6 +57,13 @@ collection_recovery_end(struct assembly **list)
         free_assembly(unlink_assembly(list));
 }
 
+/* Each run starts a new segment, and counts its ids from that place. */
+static bool
+is_of_earlier_run(const struct assembly *assembly, uint64_t id)
+{
+    return assembly->place != 0 && assembly->place >> 32 < id >> 32;
+}
+
 static struct assembly *
 begin(struct assembly **list, const struct store_key *key,
       const struct journal_collection *piece, bool is_relogged)
@@ -65,9 +72,10 @@ begin(struct assembly **list, const struct store_key *key,
     uint32_t count = 1;
 
     while (*list != NULL) {
-        if ((*list)->is_preloaded) {
+        if ((*list)->is_preloaded && !is_of_earlier_run(*list, piece->id)) {
             list = &(*list)->next;
-        } else if ((is_relogged && (*list)->is_relogged) ||
+        } else if ((*list)->is_preloaded ||
+                   (is_relogged && (*list)->is_relogged) ||
                    count == ASSEMBLIES_MAX) {
             free_assembly(unlink_assembly(list));
         } else {

@@ -356,7 +356,10 @@ on_preload(struct store *store, struct preload *preload,
     struct piece_log *pieces = &preload->logged;
     bool is_first = preload->rank == 0 && operations.size > 0;
 
-    if (!is_first && pieces->first_place == 0) return;
+    /* Recovery keeps even an incomplete one until it reads the drop. */
+    if (operations.size == 0 ? pieces->count == 0
+                             : !is_first && pieces->first_place == 0)
+        return;
     if (!log_has_room(journal_log(store),
                       operations.size + preload->name.used + 128)) {
         pieces->first_place = 0;

@@ -333,7 +333,7 @@ preload_take_logged(struct store *store, const struct store_key *key,
         if (at->logged.first_place == 0 || !is_same(at, key, collection))
             continue;
         *out = at->logged;
-        at->logged.first_place = 0;
+        at->logged = (struct piece_log){0};
         break;
     }
     lock_drop(&store->preload_lock);

@@ -158,3 +158,42 @@ CASE(preload, the_replaced_value_does_not_return_after_expiry_and_compaction)
     compact_one_segment(&world);
     end(&world);
 }
+
+struct replay {
+    struct store *store;
+    struct recovery recovery;
+};
+
+static void
+replay_frame(void *self, const struct log_reader *reader,
+             const struct log_frame *frame)
+{
+    struct replay *replay = self;
+
+    recovery_apply(replay->store, &replay->recovery, reader, frame, WALL);
+}
+
+CASE(preload, recovery_frees_abandoned_ones)
+{
+    for (int is_restart = 0; is_restart < 2; is_restart++) {
+        struct replay replay = {.recovery.parts = 1};
+        struct store_key key;
+        struct world world;
+
+        world_begin(&world, NO_TROUBLE | COLLECTIONS);
+        key = preload(&world, 1);
+        if (is_restart) {
+            journal_attach(world.store, world.log);
+            push(&world, &key);
+        } else {
+            preload_lose_logged(world.store, key.slot, UINT64_MAX);
+            preload_free_all(world.store);
+        }
+        replay.store = world_make_like(&world);
+        disk_read(world.disk, &(struct disk_found){0}, replay_frame, &replay);
+        cr_expect(replay.recovery.assemblies == NULL, "%d", is_restart);
+        recovery_deinit(&replay.recovery);
+        store_free(replay.store);
+        end(&world);
+    }
+}

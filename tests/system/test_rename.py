@@ -3,6 +3,7 @@
 import pytest
 
 from harness import wait_for
+from releases import LEVEL4, old_server
 
 MEMBERS = [f"{i:500}" for i in range(2000)]
 KEYS = [(0, "{t}a"), (0, "{t}b"), (0, "{t}c"), (1, "{t}a")]
@@ -107,3 +108,18 @@ def test_values_in_pieces_survive_a_crash(start_node, start_ring, count):
     client = nodes[0].client(decode_responses=False)
     assert all(wait_for(lambda: client.dump(key)) == value
                for key, value in values.items())
+
+
+@pytest.mark.full
+def test_a_node_without_a_bus_can_roll_back(make_node, tmp_path):
+    path = str(tmp_path / "s")
+    node = make_node("--appendonly", "yes", "--port", 0, "--unixsocket", path)
+    node.client_options = {"unix_socket_path": path}
+    client = node.start().client()
+    fill(client, "a", "SADD")
+    client.rename("a", "b")
+    client.eval("redis.call('copy', 'b', 'c')", 0)
+    node.kill()
+    node.server = old_server(LEVEL4)
+    node.start()
+    assert [node.call("SCARD", key) for key in "abc"] == [0, 750, 750]

@@ -22,14 +22,22 @@ is_provisional(const struct cmd_call *call, uint32_t slot)
     return context != NULL && context->is_provisional;
 }
 
+/* A node without a bus has no level to raise. Its log must stay readable for
+ * the previous release, which would otherwise start without the key. */
+static bool
+may_preload(const struct cmd_call *call, uint32_t slot)
+{
+    return call->env->shared->feature_level >= FEATURE_LEVEL_5 &&
+           !is_provisional(call, slot);
+}
+
 bool
 large_copy_needs_pieces(const struct cmd_call *call,
                         const struct store_key *source)
 {
     return call->env->coordinator != NULL && !call->all_held &&
            preload_is_long_to_log(call->store, source) &&
-           cmd_has_level(call->env->shared, FEATURE_LEVEL_5) &&
-           !is_provisional(call, source->slot);
+           may_preload(call, source->slot);
 }
 
 bool
@@ -56,7 +64,7 @@ large_copy_run_preload(struct cmd_call *call)
     }
     slot = call->keys[0].slot;
     if (piece.source_slot == call->keys[call->key_count - 1].slot &&
-        !is_provisional(call, slot) &&
+        may_preload(call, slot) &&
         (piece.rank > 0 || piece.kind == PRELOAD_DROP ||
          preload_has_room(call->store))) {
         bytes_put_little(reply + 2, preload_apply(call->store, slot, &piece),

@@ -78,6 +78,7 @@ add_peer(struct roster *roster, const struct member_view *view)
     node->number = (uint16_t)view->number;
     node->port = view->extras->cluster_port;
     memcpy(node->zone, view->extras->zone, sizeof(node->zone));
+    node->is_down = view->health == MEMBER_DOWN;
     node->is_reachable =
         (ring_view_health(roster->view, view->number) & PEER_REACHABLE) != 0;
     if (node->is_reachable) note_usable(roster, view->number);

@@ -463,8 +463,11 @@ def test_a_new_master_of_all_slots_makes_phpredis_reload(make_ring):
     moved = wait_for(lambda: error_of(call, "GET", key), "MOVED")
     assert moved.endswith(f" ::ffff:{node.host}:{node.cluster_port}")
     assert call("GET", key) is None
+    address = f":{lost.cluster_port}@{lost.bus_port}"
+    wait_for(lambda: f"{address} master,fail" in call("CLUSTER", "NODES"))
     # Lettuce would back off from a listed node, and stall on its return.
-    wait_for(lambda: f":{lost.cluster_port}@" not in call("CLUSTER", "NODES"))
+    call("CLIENT", "SETNAME", "lettuce#ClusterTopologyRefresh")
+    assert address not in call("CLUSTER", "NODES")
 
 
 def test_clients_survive_a_crash_and_a_return(make_ring):

@@ -391,9 +391,23 @@ write_shards(struct cmd_call *call, struct topology_view *view)
     }
 }
 
-/* Lettuce redials every listed node, with pauses that grow to 30 s. If a dead
- * one were listed, commands for its slots would wait that long on its return.
- */
+static const char *
+flags_of(const struct shard_node *node)
+{
+    if (node->number == SHARD_SELF) return "myself,master";
+    if (node->is_reachable) return "master";
+    return node->is_down ? "master,fail" : "master,fail?";
+}
+
+/* Lettuce redials every listed node, with pauses that grow to 30 s. If it saw a
+ * dead one, commands for its slots would wait that long on its return. */
+static bool
+is_lettuce_refresh(const struct client *client)
+{
+    return client->name != NULL &&
+           strcmp(client->name, "lettuce#ClusterTopologyRefresh") == 0;
+}
+
 static void
 write_nodes(struct cmd_call *call, struct topology_view *view)
 {
@@ -405,12 +419,13 @@ write_nodes(struct cmd_call *call, struct topology_view *view)
         const struct shard_node *node = &view->table.nodes[i];
         uint32_t end = end_of_group(view, node, at);
 
-        if (!node->is_reachable) continue;
-        buf_must_printf(
-            &text, "%s %s:%u@%u %smaster - 0 %" PRId64 " %" PRIu64 " connected",
-            id_of(call, node), host_of(call, node).text, node->port,
-            node->bus_port, node->number == SHARD_SELF ? "myself," : "",
-            call->wall_ms, view->table.epoch);
+        if (!node->is_reachable && is_lettuce_refresh(call->client)) continue;
+        buf_must_printf(&text, "%s %s:%u@%u %s - 0 %" PRId64 " %" PRIu64 " %s",
+                        id_of(call, node), host_of(call, node).text, node->port,
+                        node->bus_port, flags_of(node),
+                        node->is_reachable ? call->wall_ms : 0,
+                        view->table.epoch,
+                        node->is_reachable ? "connected" : "disconnected");
         for (; at < end; at++) {
             buf_must_printf(&text, " %u", view->ranges[at].first);
             if (view->ranges[at].last > view->ranges[at].first)

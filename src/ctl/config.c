@@ -11,6 +11,8 @@
 
 #include <fnmatch.h>
 
+#define SENTINEL_HASH "sentinel-requirepass-sha256"
+
 static const char *const secrets[] = {
     "*pass", "masterauth", "ring-secret", "hash-seed", "scale-*-command",
 };
@@ -46,6 +48,7 @@ static const char *const individual[] = {
 struct row {
     const struct gather *gather;
     const char *name;
+    const char *field;      /* of CONFIG GET, with the value to compare */
     const char *ring_value; /* NULL: none */
     /* For requirepass: each node's ACL GETUSER default. Otherwise NULL. */
     const struct gathered *users;
@@ -103,6 +106,20 @@ ask_users(const struct ctl *ctl, const struct gather *gather)
     return users;
 }
 
+/* Likewise for sentinel-requirepass. Release 0.2 does not report the hash. */
+static const char *
+field_of(const struct gather *gather, enum setting id)
+{
+    bool has_hash = id == SETTING_SENTINEL_REQUIREPASS;
+
+    for (uint32_t i = 0; has_hash && i < gather->count; i++) {
+        const redisReply *all = gather->nodes[i].answer;
+
+        has_hash = all == NULL || value_find(all, SENTINEL_HASH) != NULL;
+    }
+    return has_hash ? SENTINEL_HASH : settings_name(id);
+}
+
 /* NULL if the node did not answer or lacks the setting. */
 static const char *
 node_value(const struct row *row, uint32_t index)
@@ -110,8 +127,8 @@ node_value(const struct row *row, uint32_t index)
     const redisReply *all = row->gather->nodes[index].answer;
 
     if (row->users != NULL) return password_hash(&row->users[index]);
-    return value_find(all, row->name) != NULL ? value_text(all, row->name)
-                                              : NULL;
+    return value_find(all, row->field) != NULL ? value_text(all, row->field)
+                                               : NULL;
 }
 
 static const char *
@@ -261,7 +278,7 @@ report(const struct ctl *ctl, const struct gather *gather, struct buf *out)
     bool is_ok;
 
     for (id = 0; id < SETTING_COUNT; id++) {
-        struct row row = {gather, settings_name(id), NULL,
+        struct row row = {gather, settings_name(id), field_of(gather, id), NULL,
                           id == SETTING_REQUIREPASS ? users : NULL};
         const redisReply *shared = value_find(ring, row.name);
 
@@ -288,5 +305,6 @@ config_run(struct ctl *ctl)
         return config_change(ctl, ctl->word_count, ctl->words);
     if (strcmp(action, "get") != 0 && strcmp(action, "diff") != 0)
         return ctl_usage(ctl);
-    return gather_tell(ctl, 3, (const char *[]){"CONFIG", "GET", "*"}, report);
+    return gather_tell(
+        ctl, 4, (const char *[]){"CONFIG", "GET", "*", SENTINEL_HASH}, report);
 }

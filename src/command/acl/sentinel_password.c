@@ -56,24 +56,32 @@ add_hash(struct buf *hashes, struct bytes password)
     buf_must_add(hashes, hash, sizeof(hash));
 }
 
-bool
-sentinel_password_is(const struct cmd_shared *shared, struct bytes text)
+void
+sentinel_password_hash(const struct cmd_shared *shared,
+                       char hash[USER_HASH_BYTES])
 {
     char *own = settings_text(shared->settings, SETTING_SENTINEL_REQUIREPASS);
     struct buf hashes = {0};
     uint64_t set_ms = add_record(shared->users.catalog, &hashes);
-    bool is_right;
 
-    if (hashes.used > 0 &&
+    if (hashes.used >= USER_HASH_BYTES &&
         (own[0] == '\0' || set_ms >= (uint64_t)shared->facts.start_wall_ms ||
          is_replaced(&hashes, bytes_str(own))))
-        is_right = find(&hashes, text) == 0;
+        memcpy(hash, hashes.data, USER_HASH_BYTES);
     else
-        is_right = settings_text_is(shared->settings,
-                                    SETTING_SENTINEL_REQUIREPASS, text);
+        user_hash_password(bytes_str(own), hash);
     buf_deinit(&hashes);
     mem_free(own);
-    return is_right;
+}
+
+bool
+sentinel_password_is(const struct cmd_shared *shared, struct bytes text)
+{
+    char right[USER_HASH_BYTES], given[USER_HASH_BYTES];
+
+    sentinel_password_hash(shared, right);
+    user_hash_password(text, given);
+    return CRYPTO_memcmp(right, given, sizeof(right)) == 0;
 }
 
 void

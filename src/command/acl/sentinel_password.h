@@ -13,6 +13,8 @@
 
 #include "command/command.h"
 
+void sentinel_password_hash(const struct cmd_shared *shared,
+                            char hash[USER_HASH_BYTES]);
 /* An empty text matches if there is no password. */
 bool sentinel_password_is(const struct cmd_shared *shared, struct bytes text);
 /* For CONFIG SET, which replies. `old` was this node's setting. */

@@ -28,6 +28,23 @@ show_pair(struct cmd_call *call, struct bytes name, enum setting id)
     reply_bulk(call->reply, buf_bytes(value));
 }
 
+/* The password in force may have been set at another node. Only its hash is
+ * known here, which kula-ctl compares. No pattern matches this name. */
+static bool
+show_sentinel_hash(struct cmd_call *call, uint32_t at)
+{
+    const struct cmd_shared *shared = call->env->shared;
+    char hash[USER_HASH_BYTES];
+
+    if (!cmd_arg_is(call, at, "sentinel-requirepass-sha256")) return false;
+    sentinel_password_hash(shared, hash);
+    reply_bulk(call->reply, call->args[at]);
+    reply_bulk(call->reply, sentinel_password_is(shared, BYTES_LIT(""))
+                                ? BYTES_LIT("")
+                                : bytes_of(hash, sizeof(hash)));
+    return true;
+}
+
 static bool
 is_pattern(struct bytes text)
 {
@@ -112,7 +129,9 @@ admin_config_get(struct cmd_call *call)
             continue;
         }
         id = settings_find(call->args[at]);
-        if (id < 0 || is_repeated(call, at)) continue;
+        if (is_repeated(call, at)) continue;
+        pairs += show_sentinel_hash(call, at);
+        if (id < 0) continue;
         if (!settings_is_listed(settings, (enum setting)id, true)) continue;
         if (any_matches(call, name.text)) continue; /* comes below */
         show_pair(call, call->args[at], (enum setting)id);

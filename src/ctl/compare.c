@@ -145,6 +145,7 @@ compare_run(struct ctl *ctl)
     is_ok =
         source_open(&compare.source, ctl, ctl->words[0], &compare.failure) &&
         pipeline_open_ring(&compare.ring, ctl, &compare.failure) &&
+        fetch_check_databases(ctl, &compare.failure) &&
         source_pin(&compare.source) &&
         source_scan(&compare.source, check_source_keys, &compare) &&
         fetch_scan(&compare.ring, check_ring_keys, &compare) &&

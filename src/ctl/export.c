@@ -517,6 +517,8 @@ export_run(struct ctl *ctl)
 
     if (ctl->word_count != 1) return ctl_usage(ctl);
     export.path = ctl->words[0];
+    if (!fetch_check_databases(ctl, &failure))
+        return ctl_fail(ctl, failure.code, "%s", failure.text);
     if (source_is_url(export.path)) return import_run_reversed(ctl);
     if (ctl->is_following || ctl->copies_settings)
         return ctl_fail(ctl, CTL_USAGE,

@@ -4,7 +4,11 @@
  */
 #include "ctl/fetch.h"
 
+#include "ctl/gather.h"
 #include "rdb/reader.h"
+
+#include <stdio.h>
+#include <stdlib.h>
 
 #define FIRST_CURSOR BYTES_LIT("0-0")
 
@@ -64,6 +68,43 @@ fetch_scan(struct pipeline *server, fetch_key_visitor *visit, void *context)
         if (!fetch_scan_database(server, db, visit, context)) return false;
     }
     return true;
+}
+
+/* Return the highest database in which a reachable node has keys. */
+static uint64_t
+last_database(const struct ctl *ctl)
+{
+    struct gather gather;
+    uint64_t last = 0;
+
+    (void)gather_run(&gather, ctl, 2, (const char *[]){"INFO", "keyspace"});
+    for (uint32_t i = 0; i < gather.count; i++) {
+        const char *line = value_bytes(gather.nodes[i].answer).data;
+
+        while ((line = strstr(line, "\ndb")) != NULL)
+            last = max_u64(last, strtoull(line += 3, NULL, 10));
+    }
+    gather_deinit(&gather);
+    return last;
+}
+
+bool
+fetch_check_databases(const struct ctl *ctl, struct failure *failure)
+{
+    uint64_t last = last_database(ctl);
+    char db[NUMBER_INT_ROOM];
+    struct peer peer;
+
+    if (last == 0) return true;
+    (void)snprintf(db, sizeof(db), "%llu", (unsigned long long)last);
+    if (peer_open_first(&peer, ctl))
+        freeReplyObject(peer_call(&peer, 2, (const char *[]){"SELECT", db}));
+    peer_close(&peer);
+    return strstr(peer.error, "DB index is out of range") == NULL ||
+           failure_set(failure, CTL_REFUSED,
+                       "the ring has keys in database %s, which this node "
+                       "lacks; use a node whose `databases` is above %s",
+                       db, db);
 }
 
 bool

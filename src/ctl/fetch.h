@@ -21,6 +21,10 @@ bool fetch_scan(struct pipeline *server, fetch_key_visitor *visit,
 bool fetch_scan_database(struct pipeline *server, uint32_t db,
                          fetch_key_visitor *visit, void *context);
 
+/* Fail if a node of the ring has keys in a database beyond the `databases` of
+ * the contacted one. A scan would omit them. */
+bool fetch_check_databases(const struct ctl *ctl, struct failure *failure);
+
 /* Visit the keys of a list, FETCH_KEYS_MAX at a time. */
 bool fetch_each(const struct key_list *list, fetch_key_visitor *visit,
                 void *context);

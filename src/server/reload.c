@@ -4,6 +4,7 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "command/acl/login.h"
+#include "command/acl/user_file.h"
 #include "config/derived.h"
 #include "node/reports/own_call.h"
 #include "node/settings/access.h"
@@ -198,6 +199,8 @@ apply_all(struct reload *reload, const struct settings *settings,
     struct user_list users = {0};
     bool is_ok = acl_file_load(node_shared(node)->settings, settings, AT_FDCWD,
                                &users, problems) == 0 &&
+                 (cmd_has_level(node_shared(node), FEATURE_LEVEL_5) ||
+                  user_file_fits_level_4(&users, problems)) &&
                  apply_settings(reload, settings, node, problems);
 
     if (is_ok)

@@ -15,6 +15,7 @@
 #include "base/lock.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "command/acl/user_file.h"
 #include "config/choices.h"
 #include "node/scaler.h"
 #include "node/settings/feature.h"
@@ -610,6 +611,9 @@ load_users(struct server *server)
     cmd_table_init();
     count = acl_file_load(server->settings, server->settings, AT_FDCWD,
                           &server->users, &problems);
+    if (server->identity.version < FEATURE_LEVEL_5 &&
+        access(ring_setup_file_name(NODE_FILE_MEMBERS), F_OK) == 0)
+        count += !user_file_fits_level_4(&server->users, &problems);
     if (count > 0)
         log_line(LOG_LEVEL_WARNING, "cannot start: %.*s",
                  (int)problems.used - 1, problems.data);

@@ -1,12 +1,13 @@
 """All 256 databases are kept apart, wherever their keys go."""
 
 import shutil
+import signal
 from pathlib import Path
 
 import pytest
 import redis
 
-from harness import wait_for
+from harness import TIMEOUT, wait_for
 from releases import finalize, restore
 from test_backup import succeed
 
@@ -71,6 +72,36 @@ def test_high_databases_wait_for_the_level(make_node):
             client.execute_command(*command.split())
     finalize([node])
     assert client.select(255)
+
+
+def test_acl_files_wait_for_the_level(make_node, tmp_path):
+    path, high = tmp_path / "users.acl", "user site on (db=0,16)\n"
+    node = make_node(*MANY, "--aclfile", path)
+    restore(node, "level4", "saved")
+    path.write_text(high)
+    assert node.start(wait=False).process.wait(TIMEOUT) == 1
+    path.write_text("user site on db=15\n")
+    node.start()
+    path.write_text(high)
+    node.process.send_signal(signal.SIGHUP)
+    wait_for(lambda: node.log().count("need feature level 5") == 2)
+    with pytest.raises(redis.ResponseError, match="need feature level 5"):
+        node.call("ACL", "LOAD")
+    finalize([node])
+    for each in node.restart(), make_node(*node.options).start():
+        assert "db=0,16" in str(each.call("ACL", "LIST"))
+
+
+@pytest.mark.full
+def test_export_omits_no_database(make_ring, tmp_path):
+    ring = make_ring(2, "--replicas", 1)
+    ring[0].options += MANY
+    ring.start()[0].client(db=20).set("key", "value")
+    url = f"redis://{ring[0].host}:{ring[0].port}"
+    for words in ("export", tmp_path / "a"), ("export", url), ("compare", url):
+        result = ring[1].ctl(*words)
+        assert result.returncode and "keys in database 20" in result.stderr
+    succeed(ring[0], "export", tmp_path / "a")
 
 
 @pytest.mark.full

@@ -278,6 +278,8 @@ parse_file(struct cmd_call *call, struct bytes text, struct user_list *file)
     uint32_t count =
         user_file_read(call->env->shared->settings, text, file, &problems);
 
+    if (!cmd_has_level(call->env->shared, FEATURE_LEVEL_5))
+        count += !user_file_fits_level_4(file, &problems);
     if (count > 0) {
         reply_errorf(call->reply,
                      "ERR %.*sWARNING: ACL errors detected, no change to the "

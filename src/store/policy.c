@@ -264,13 +264,11 @@ policy_evicts_database(const struct store *store, uint32_t db)
 }
 
 bool
-policy_evicts_a_database(const struct store *store)
+policy_has_allkeys(const struct store *store)
 {
-    for (uint32_t db = 0; db < STORE_DBS; db++) {
-        if (policy_may_evict(store, db, BYTES_LIT(""), false))
-            return policy_evicts_database(store, db);
-    }
-    return false;
+    uint32_t bits = store->policies.in_rules | 1u << store->policies.fallback;
+
+    return (bits & ALLKEYS_POLICIES) != 0 && policy_evicts_some(store);
 }
 
 bool

@@ -68,9 +68,10 @@ bool policy_may_evict(const struct store *store, uint32_t db, struct bytes name,
 /* Return true if some key, or every key, could be evicted. */
 bool policy_evicts_some(const struct store *store);
 bool policy_evicts_all(const struct store *store);
-/* Return true if every key of this database, or of some database, could be. */
+/* Return true if every key of this database could be. */
 bool policy_evicts_database(const struct store *store, uint32_t db);
-bool policy_evicts_a_database(const struct store *store);
+/* Return true if some key without an expiry could be. */
+bool policy_has_allkeys(const struct store *store);
 /* Return true if some rule has an LRM policy. */
 bool policy_has_lrm_rule(const struct store *store);
 /* The slot's evicted-through, or STAMP_NEVER if the rules protect the key. */

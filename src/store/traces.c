@@ -3,10 +3,14 @@
 #include "store/causality.h"
 #include "store/collection_entry.h"
 #include "store/lookup.h"
+#include "store/overwrite.h"
 #include "store/policy.h"
 #include "types/overlay.h"
+#include "version/counter.h"
 
-enum { LISTED = 128 };
+#define MARKER_PREFIX "\377kula.evicted"
+
+enum { LISTED = 128, MARKER_BYTES = sizeof(MARKER_PREFIX) - 1 + 2 };
 
 /* The tombstone directly follows `newest`, so that any later write wins. It
  * keeps a counter's expiry for the increments that another node adds. */
@@ -57,6 +61,29 @@ traces_store(struct store *store, struct buf *cells, int64_t wall_ms)
     buf_deinit(cells);
 }
 
+bool
+traces_is_floor(const struct record *record)
+{
+    if (!stamp_is_provisional(record->stamp) || stamp_node(record->stamp) != 0)
+        return false;
+    if (record->kind == RECORD_FLOOR) return record->db < STORE_DBS;
+    return record->kind == RECORD_TOMBSTONE &&
+           record->key.size == MARKER_BYTES &&
+           memcmp(record->key.data, MARKER_PREFIX, MARKER_BYTES - 2) == 0;
+}
+
+/* Return true, and its head, if a floor or marker may replace the entry. */
+static bool
+is_foldable(struct store *store, const struct store *keys, uint32_t slot,
+            const struct store_entry *entry, struct stamp since,
+            struct record *head)
+{
+    return entry->is_tombstone && traces_is_needed(entry->newest, since) &&
+           store_head_of(store, slot, entry->hash, 0, head) &&
+           !traces_is_floor(head) &&
+           policy_may_evict(keys, head->db, head->key, false);
+}
+
 /* Entries are listed by hash, so the first ones are a random sample. */
 bool
 traces_find_floor(struct store *store, const struct store *keys, uint32_t slot,
@@ -73,10 +100,7 @@ traces_find_floor(struct store *store, const struct store *keys, uint32_t slot,
         for (uint32_t i = 0; i < count; i++) {
             uint32_t at = size;
 
-            if (!entries[i].is_tombstone ||
-                !traces_is_needed(entries[i].newest, since) ||
-                !store_head_of(store, slot, entries[i].hash, 0, floor) ||
-                !policy_evicts_database(keys, floor->db) ||
+            if (!is_foldable(store, keys, slot, &entries[i], since, floor) ||
                 total++ >= ARRAY_LEN(sample))
                 continue;
             for (;
@@ -96,6 +120,56 @@ traces_find_floor(struct store *store, const struct store *keys, uint32_t slot,
     floor->slot = slot;
     store_note_stamp(store, floor->stamp);
     return true;
+}
+
+/* The last two bytes put the name into the slot: CRC16 is run backwards. */
+static struct bytes
+name_marker(uint32_t slot, char name[MARKER_BYTES])
+{
+    uint32_t crc = slot;
+
+    for (uint32_t i = 0; i < 16; i++)
+        crc = (crc & 1 ? crc ^ 0x11021 : crc) >> 1;
+    crc ^= slot_crc16(BYTES_LIT(MARKER_PREFIX));
+    memcpy(name, MARKER_PREFIX, sizeof(MARKER_PREFIX));
+    name[MARKER_BYTES - 2] = (char)(crc >> 8);
+    name[MARKER_BYTES - 1] = (char)crc;
+    return bytes_of(name, MARKER_BYTES);
+}
+
+void
+traces_put_marker(struct store *store, const struct store *keys,
+                  const struct record *floor, struct stamp since,
+                  int64_t wall_ms, struct buf *changed)
+{
+    char name[MARKER_BYTES];
+    const struct store_key key =
+        store_key(store, floor->db, name_marker(floor->slot, name));
+    struct store_entry entries[LISTED];
+    struct record record;
+    uint64_t next = 0;
+
+    if (key.slot != floor->slot) return; /* a co-location rule matches it */
+    record_begin(&record, RECORD_TOMBSTONE, key.db, key.name, floor->stamp);
+    (void)store_merge(store, &key, &record, wall_ms, NULL);
+    buf_must_add(changed, &key.hash, sizeof(key.hash));
+    if (!store_head_of(store, key.slot, key.hash, 0, &record) ||
+        !traces_is_floor(&record) || record.stamp.bits < floor->stamp.bits)
+        return;
+    do {
+        uint32_t count =
+            store_entries(store, key.slot, next, LISTED, entries, &next);
+
+        for (uint32_t i = 0; i < count; i++) {
+            if (entries[i].newest.bits > floor->stamp.bits ||
+                !is_foldable(store, keys, key.slot, &entries[i], since,
+                             &record) ||
+                record.db != key.db)
+                continue;
+            overwrite_remove(store, key.slot, entries[i].hash);
+            buf_must_add(changed, &entries[i].hash, sizeof(uint64_t));
+        }
+    } while (next != 0);
 }
 
 /* Return true if the floor takes some elements, or the expiry, of a newer key.
@@ -118,7 +192,7 @@ is_torn_by(const struct object *object, struct stamp floor)
 
 static void
 evict_before_floor(struct store *store, const struct record *floor,
-                   uint64_t hash, struct buf *cells)
+                   bool is_admitted, uint64_t hash, struct buf *cells)
 {
     struct found found = lookup_by_hash(store, floor->slot, hash);
     const struct object *object = place_object(found.place);
@@ -131,7 +205,10 @@ evict_before_floor(struct store *store, const struct record *floor,
         return;
     if (newest.bits <= floor->stamp.bits) {
         add_tombstone(store, found, floor->stamp, cells);
-    } else if (is_torn_by(object, floor->stamp)) {
+    } else if (is_torn_by(object, floor->stamp) ||
+               (!is_admitted && object_is_counter(object) &&
+                counter_base_stamp(object_value(object)).bits <=
+                    floor->stamp.bits)) {
         add_tombstone(store, found, newest, cells);
     }
 }
@@ -140,7 +217,8 @@ bool
 traces_admit_floor(struct store *store, const struct record *floor,
                    struct buf *cells)
 {
-    bool is_admitted = policy_evicts_database(store, floor->db);
+    bool is_admitted =
+        floor->kind == RECORD_FLOOR && policy_evicts_database(store, floor->db);
     struct store_entry entries[LISTED];
     uint64_t next = 0;
 
@@ -153,7 +231,8 @@ traces_admit_floor(struct store *store, const struct record *floor,
         for (uint32_t i = 0; i < count; i++) {
             if (!entries[i].is_tombstone &&
                 (!is_admitted || entries[i].newest.bits > floor->stamp.bits))
-                evict_before_floor(store, floor, entries[i].hash, cells);
+                evict_before_floor(store, floor, is_admitted, entries[i].hash,
+                                   cells);
         }
     } while (next != 0);
     return is_admitted;

@@ -280,6 +280,71 @@ CASE(evict_forks, a_protected_database_leaves_floors_to_the_others)
     sim_free(sim);
 }
 
+static struct scene
+scene_with_jobs(const struct sim_log *log)
+{
+    struct scene scene = scene_of(&SLOPPY, log);
+
+    SAYS(scene.sim, 0, "KULA.PREFIX SET job maxmemory-policy noeviction", OK);
+    SAYS(scene.sim, 0, "MSET job{k}old v job{k}done v {k}n 5", OK);
+    write_all(scene.sim, 0, "old", 1);
+    return scene;
+}
+
+static void
+change_jobs(struct sim *sim, uint32_t node)
+{
+    SAYS(sim, node, "SET job{k}new v", OK);
+    cr_assert(sim_call(sim, node, "DEL job{k}done {k}n")[0] == ':');
+}
+
+static void
+end_with_jobs(struct sim *sim)
+{
+    heal(sim);
+    none_is_old(sim);
+    SAYS(sim, 0, "MGET job{k}old job{k}new job{k}done {k}n",
+         "*4\r\n$1\r\nv\r\n$1\r\nv\r\n" NIL NIL);
+    sim_free(sim);
+}
+
+CASE(evict_forks, a_fork_with_a_protected_prefix_frees_its_tombstones)
+{
+    for (uint32_t owner = 0; owner < 3; owner += 2) {
+        struct scene scene = scene_with_jobs(&QUICK);
+        uint32_t fork = scene.owners[owner];
+        struct sim *sim = scene.sim;
+        struct store *store = sim_store(sim, fork);
+        struct store_ring_stats dead;
+
+        cut_off(&scene, fork, "12000");
+        SAYS(sim, fork, "KULA.QUORUM W 1", OK);
+        change_jobs(sim, fork);
+        write_all(sim, fork, "new", 1);
+        while (store_count(store, 0) > 2)
+            cr_assert(store_evict_bytes(store, 1 << 20, NULL, NULL,
+                                        sim_wall_ms(sim, fork)) > 0);
+        store_limit(store, 1024, POLICY_ALLKEYS_RANDOM);
+        (void)sim_run_for(sim, 2000);
+        store_ring_stats(store, &dead);
+        cr_assert(lt(u64, dead.tombstones, KEYS / 2));
+        SAYS(sim, scene.owners[1], "INCR {k}n", ":6\r\n");
+        sim_crash(sim, fork, false);
+        sim_start(sim, fork);
+        end_with_jobs(sim);
+    }
+}
+
+CASE(evict_forks, full_stand_ins_with_a_protected_prefix_take_writes)
+{
+    struct scene scene = scene_with_jobs(NULL);
+
+    cut_off(&scene, scene.others[1], "12000");
+    change_jobs(scene.sim, scene.others[0]);
+    write_all(scene.sim, scene.others[0], "new", 1000);
+    end_with_jobs(scene.sim);
+}
+
 CASE(evict_forks, an_isolated_primary_evicts)
 {
     struct scene scene = scene_of(&SLOPPY, NULL);

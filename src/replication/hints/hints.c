@@ -76,8 +76,16 @@ fold_tombstones(const struct hint_store *hints, const struct store *keys,
         return;
     store_lock(store, slot);
     if (traces_find_floor(store, keys, slot, STAMP_NEVER, 0, &floor)) {
-        store_raise_floor(store, slot, floor.db, floor.stamp,
-                          eviction->wall_ms);
+        struct buf changed = {0};
+
+        if (policy_evicts_database(keys, floor.db)) {
+            store_raise_floor(store, slot, floor.db, floor.stamp,
+                              eviction->wall_ms);
+        } else {
+            traces_put_marker(store, keys, &floor, STAMP_NEVER,
+                              eviction->wall_ms, &changed);
+        }
+        buf_deinit(&changed);
         delivery_note(eviction->delivery, slot, 0);
     }
     store_unlock(store, slot);
@@ -88,23 +96,29 @@ hint_store_make_room(struct hint_store *hints, const struct store *keys,
                      size_t bytes, const struct hint_eviction *eviction)
 {
     uint32_t slot_count = store_slot_count(keys), steps = 0;
+    uint64_t least;
 
     (void)hint_store_open(hints, keys);
     if (hint_store_fits(hints, bytes)) return true;
     if (bytes > hints->max_bytes || !policy_evicts_some(keys)) return false;
-    for (uint32_t passed = 0; passed <= slot_count && steps < EVICT_STEPS;) {
+    least = hint_store_bytes(hints);
+    /* Two laps that free nothing end it. In the second, it counts as stuck. */
+    for (uint32_t passed = 0;
+         passed <= 2 * slot_count && steps < EVICT_STEPS;) {
         if (hints->hash == 0) {
             hints->hand = (hints->hand + 1) % slot_count;
             passed++;
         }
         if (!evict_some(hints, keys, eviction)) continue;
         steps++;
-        if (policy_evicts_all(keys)) {
-            fold_tombstones(hints, keys, steps > EVICT_STEPS / 2, eviction);
-            passed = 0; /* a further lap frees more */
-        } else if (hints->hash == 0 && policy_evicts_a_database(keys)) {
-            fold_tombstones(hints, keys, steps > EVICT_STEPS / 2, eviction);
-        }
+        if (policy_evicts_all(keys) ||
+            (hints->hash == 0 && policy_has_allkeys(keys)))
+            fold_tombstones(hints, keys,
+                            steps > EVICT_STEPS / 2 || passed > slot_count,
+                            eviction);
+        if (policy_evicts_all(keys) || hint_store_bytes(hints) < least)
+            passed = 0;
+        least = min_u64(least, hint_store_bytes(hints));
         if (hint_store_fits(hints, bytes)) return true;
     }
     return false;

@@ -212,6 +212,28 @@ join_cell(struct local_set *local, const struct cell *cell, struct stamp since,
     return is_joined;
 }
 
+/* evicted-through then keeps out late copies of the older writes. */
+static void
+put_marker(struct local_set *local, const struct record *floor,
+           struct stamp since, struct buf *entry)
+{
+    struct store *store = local->sets->config.store;
+    struct buf changed = {0};
+    const uint64_t *hashes;
+
+    store_lock(store, floor->slot);
+    traces_put_marker(store, store, floor, since, local->sets->time.wall_ms,
+                      &changed);
+    store_raise_evicted(store, floor->slot, floor->stamp);
+    hashes = (const void *)changed.data;
+    for (size_t i = 0; entry != NULL && i < changed.used / sizeof(*hashes); i++)
+        local->is_damaged |=
+            !changes_put_key(entry, store, floor->slot, hashes[i]);
+    if (entry != NULL) changes_put_stamps(entry, store, floor->slot);
+    store_unlock(store, floor->slot);
+    buf_deinit(&changed);
+}
+
 /* The sender has evicted under its own policy, and has not seen these keys. */
 static bool
 join_evictions(struct local_set *local, const struct cell *floor,
@@ -221,15 +243,18 @@ join_evictions(struct local_set *local, const struct cell *floor,
     bool is_admitted, is_joined = true;
     struct buf tombstones = {0};
     struct wire_reader reader;
+    struct record record = floor->record;
     struct cell cell;
 
+    record.slot = floor->key.slot;
     store_lock(store, floor->key.slot);
-    is_admitted = traces_admit_floor(store, &floor->record, &tombstones);
+    is_admitted = traces_admit_floor(store, &record, &tombstones);
     store_unlock(store, floor->key.slot);
     reader = wire_reader(buf_bytes(&tombstones));
     while (!wire_is_done(&reader) && cell_read(&reader, store, &cell))
         is_joined &= join_cell(local, &cell, since, entry);
     buf_deinit(&tombstones);
+    if (is_joined && !is_admitted) put_marker(local, &record, since, entry);
     return is_joined && (!is_admitted || join_cell(local, floor, since, entry));
 }
 
@@ -496,8 +521,8 @@ forks_fold_tombstones(struct sets *sets)
     uint32_t slot_count = store_slot_count(store);
     uint64_t visited = 0, kept;
 
-    if (sets->sloppy.keys.unclean_count == 0 ||
-        !policy_evicts_a_database(store) || !traces_are_too_many(store, &kept))
+    if (sets->sloppy.keys.unclean_count == 0 || !policy_has_allkeys(store) ||
+        !traces_are_too_many(store, &kept))
         return;
     guard_exclude(sets);
     for (uint32_t i = 0; i < slot_count && visited < TICK_ENTRIES; i++) {

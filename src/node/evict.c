@@ -12,6 +12,7 @@
  */
 #include "node/inside.h"
 
+#include "base/log_line.h"
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "replication/host/sets.h"
@@ -50,6 +51,7 @@ struct evictions {
     int64_t census_due_ms, ask_due_ms;
     uint64_t unmatched_bytes; /* evicted here since the others were asked */
     uint64_t short_bytes;     /* the shortage that they were asked to cover */
+    int64_t warned_limit;     /* the last maxmemory that was too low */
 };
 
 /* The store's hook: any worker, with the slot locked. */
@@ -324,6 +326,23 @@ evict_second(struct worker *worker)
         ask_others(worker, store_short_bytes(store), ring->evictions->keys);
 }
 
+static void
+warn_of_low_limit(struct ring *ring)
+{
+    const struct store *store = ring->node->shared.store;
+    int64_t limit = ring_setting(ring, SETTING_MAXMEMORY);
+    int64_t overhead = store_used_bytes(store) - store_data_bytes(store);
+
+    if (limit == 0 || limit > overhead ||
+        limit == ring->evictions->warned_limit)
+        return;
+    ring->evictions->warned_limit = limit;
+    log_line(LOG_LEVEL_WARNING,
+             "maxmemory is %lld bytes, but this node uses %lld MiB apart from "
+             "its keys, so writes get OOM; raise maxmemory",
+             (long long)limit, (long long)(overhead >> 20) + 1);
+}
+
 void
 evict_tick(struct worker *worker)
 {
@@ -333,6 +352,7 @@ evict_tick(struct worker *worker)
     for (i = 1; i < evictions->fellow_end; i++)
         evictions->fellows[i].credit /= 2;
     store_step_limit(worker->node->shared.store);
+    warn_of_low_limit(worker->node->ring);
 }
 
 /* ---- life ---- */

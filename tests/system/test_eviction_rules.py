@@ -231,3 +231,11 @@ def test_queues_share_a_full_ring_with_a_cache(start_ring):
         assert clients[name].exists(*keys) == len(keys)
     assert all(node.info()["evicted_keys"] > 0 for node in ring)
     print(f"{turnovers:.1f} turnovers")
+
+
+def test_a_limit_without_space_for_keys_is_logged(start_node):
+    node = start_node("--maxmemory", 100)
+    wait_for(lambda: "maxmemory is 100 bytes" in node.log())
+    node.call("CONFIG", "SET", "maxmemory", 200)
+    wait_for(lambda: "maxmemory is 200 bytes" in node.log())
+    assert node.log().count("raise maxmemory") == 2

@@ -77,6 +77,14 @@ def test_a_single_node_reports_the_same(start_node):
     check_scan(nodes)
 
 
+def test_a_restarted_script_counts_its_commands_once(start_node):
+    node = start_node("--appendonly", "yes")
+    node.call("RPUSH", "a", *["x" * 2000] * 750)
+    node.call("EVAL", "redis.call('rename', 'a', 'b')", 2, "a", "b")
+    assert node.info()["transaction_restarts"] > 0
+    assert calls(node)["eval"] == calls(node)["rename"] == (1, 0)
+
+
 def test_a_pause_blocks_clients_and_stops_expiry(start_node):
     node = start_node()
     client, writer = node.client(), node.client()

@@ -31,7 +31,8 @@ bool
 route_has_one_set(const struct coord *coord, const struct store_key *keys,
                   uint32_t count)
 {
-    const struct ring_map *map = ring_view_map(coord->view);
+    const struct ring_map *map =
+        coord_has_bus(coord) ? ring_view_map(coord->view) : NULL;
     uint32_t i;
 
     for (i = 1; map != NULL && i < count; i++) {

@@ -501,12 +501,16 @@ store_tier_room(struct store *store, int64_t wall_ms)
         atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
     struct search search = {
         .policy = POLICY_ALLKEYS_LRU, .wall_ms = wall_ms, .is_to_disk = true};
+    bool is_writing = lock_order.is_writing;
     const struct store_order *order;
     uint32_t steps = 0;
 
     if (store->tier == NULL || max_bytes == 0) return;
     if (LIKELY(look_at_room(store, max_bytes, 0).is_enough)) return;
     order = order_begin(store);
+    /* The collections that are logged here are no part of a write's step, which
+     * would take the sets' lock after the evictor's. */
+    lock_order.is_writing = false;
     lock_take(&store->evictor.lock);
     while (!look_at_room(store, max_bytes, 0).is_enough) {
         if (store_reclaim(store)) continue;
@@ -529,6 +533,7 @@ store_tier_room(struct store *store, int64_t wall_ms)
         (int64_t)max_bytes)
         heap_trim(store->heap, UINT32_MAX);
     lock_drop(&store->evictor.lock);
+    lock_order.is_writing = is_writing;
     order_end(order);
 }
 

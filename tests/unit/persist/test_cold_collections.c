@@ -2,6 +2,7 @@
  * Indirect collections on disk. Two stores get the same changes. One of them
  * moves its collections to disk, loads them and compacts its log in between.
  */
+#include "base/lock_order.h"
 #include "persist/footer.h"
 #include "persist/recovery.h"
 #include "persist/relog.h"
@@ -530,5 +531,42 @@ CASE(cold_collections, a_cold_collection_is_exported_whole_for_overwriting)
     journal_attach(store, NULL);
     store_free(store);
     store_free(copy);
+    bed_end(&bed);
+}
+
+static bool
+refuse_dropping(void *self)
+{
+    (void)self;
+    return false;
+}
+
+static void
+count_step(void *steps)
+{
+    ++*(uint32_t *)steps;
+}
+
+/* A step takes the sets' lock, whose holder may be waiting for the evictor. */
+CASE(cold_collections, a_write_that_makes_room_opens_no_step)
+{
+    uint32_t steps = 0;
+    const struct store_order order = {
+        .begin = refuse_dropping, .logging = count_step, .self = &steps};
+    struct store *store = make_store(SLOTS, true);
+    const struct store_key key = key_at(store, 0);
+    struct bed bed;
+
+    bed_begin(&bed, store);
+    grow(store, &bed, 0, 10, WALL);
+    store_limit(store, 1, POLICY_ALLKEYS_LRU);
+    store_set_order(store, &order);
+    lock_order =
+        (struct lock_order){.sets = SETS_HOLD_EXECUTING, .is_writing = true};
+    store_tier_room(store, WALL);
+    cr_expect(is_cold(store, &key) && lock_order.is_writing);
+    cr_expect(steps == 0);
+    lock_order = (struct lock_order){0};
+    store_free(store);
     bed_end(&bed);
 }

@@ -362,8 +362,13 @@ put_nodes(struct report *report)
 static uint32_t
 copies(const struct report *report)
 {
+    uint32_t total;
+
     if (report->ring == NULL) return 1;
-    return ring_replicas_total(&report->ring->replicas);
+    lock_take(&report->ring->lock);
+    total = ring_replicas_total(&report->ring->replicas);
+    lock_drop(&report->ring->lock);
+    return total;
 }
 
 static const char *

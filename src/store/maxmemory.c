@@ -452,7 +452,9 @@ store_make_room(struct store *store, size_t bytes, int64_t wall_ms)
     if (lock_order.sets == SETS_HOLD_EXECUTING) {
         bool is_writing = lock_order.is_writing;
 
-        lock_order.is_writing = false; /* a spill logs no part of the write */
+        /* Keys that are logged as they go to disk are no part of the write. Its
+         * step would take the sets' lock under the evictor's. */
+        lock_order.is_writing = false;
         store_tier_room(store, wall_ms);
         lock_order.is_writing = is_writing;
         return fits_meanwhile(store, max_bytes, bytes) ? ERR_OK : ERR_MEMORY;

@@ -24,7 +24,7 @@ parallel_begin(struct coord *coord)
         int64_t age_ms = coord_wall(coord) - (int64_t)(op->began_us / 1000);
 
         if (age_ms < YOUNG_MS) coord->ordered.on_busy = BUSY_PROBE;
-        if (execution_slow_workers(sets, age_ms - YOUNG_MS) != 0)
+        if (execution_may_be_slow(sets, age_ms - YOUNG_MS))
             coord->ordered.on_busy = BUSY_AVOID;
     }
     execution_begin(coord->ordered.local, coord->env->worker,

@@ -65,7 +65,7 @@ take_over(struct sets *sets, struct sets_peer *peer, uint32_t worker)
 {
     const struct sets_links *links = &sets->config.links;
     uint32_t workers = sets->config.workers;
-    uint64_t slow = execution_slow_workers(sets, 0);
+    uint64_t slow = execution_slow_workers(sets);
     bool is_held_up = (slow >> peer->link.worker | slow >> peer->receiver) & 1;
     bool is_own = !peer->link.is_moved && workers >= SPREAD_WORKERS &&
                   worker == 1 + (peer - sets->peers) % (workers - 1);

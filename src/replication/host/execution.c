@@ -17,6 +17,7 @@ execution_begin(struct local_set *local, uint32_t worker,
     lock_take(&execution->lock);
     execution->local = local;
     execution->request = request;
+    execution->admitted_ms = sets->time.now_ms;
     execution->seen_ms = 0;
     execution->is_overdue = false;
     sets->executing |= UINT64_C(1) << worker;
@@ -24,7 +25,6 @@ execution_begin(struct local_set *local, uint32_t worker,
     lock_order.worker = (uint8_t)worker;
     lock_order.is_writing = request != NULL;
     guard_drop(sets, SETS_HOLD_EXECUTING);
-    lock_yield();
 }
 
 void
@@ -71,21 +71,33 @@ execution_has_session(const struct local_set *local, uint32_t session)
     return false;
 }
 
+bool
+execution_may_be_slow(const struct sets *sets, int64_t least_ms)
+{
+    if (least_ms < SLOW_MS) least_ms = SLOW_MS;
+    for (uint64_t left = sets->executing; left != 0; left &= left - 1) {
+        if (sets->time.now_ms -
+                sets->executions[__builtin_ctzll(left)].admitted_ms >=
+            least_ms)
+            return true;
+    }
+    return false;
+}
+
 /* A worker's own time is that of its turn's start. So a command's age counts
  * from when another worker first saw it. */
 uint64_t
-execution_slow_workers(struct sets *sets, int64_t least_ms)
+execution_slow_workers(struct sets *sets)
 {
     int64_t now_ms = sets->time.now_ms;
     uint64_t slow = 0;
 
-    if (least_ms < SLOW_MS) least_ms = SLOW_MS;
     for (uint64_t left = sets->executing; left != 0; left &= left - 1) {
         int worker = __builtin_ctzll(left);
         struct set_execution *other = &sets->executions[worker];
 
         if (other->seen_ms == 0) other->seen_ms = now_ms;
-        if (now_ms - other->seen_ms >= least_ms) slow |= UINT64_C(1) << worker;
+        if (now_ms - other->seen_ms >= SLOW_MS) slow |= UINT64_C(1) << worker;
     }
     return slow;
 }

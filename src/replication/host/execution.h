@@ -39,8 +39,9 @@ execution_unlock(struct sets *sets, bool was_taken)
 bool execution_is_in(const struct local_set *local);
 /* Return true if a write of the session is executing in the set. */
 bool execution_has_session(const struct local_set *local, uint32_t session);
-/* Return a bitmap of the workers whose commands are slow, and have been
- * executing for at least `least_ms`. */
-uint64_t execution_slow_workers(struct sets *sets, int64_t least_ms);
+/* Return true if a command may be slow, and at least `least_ms` old. */
+bool execution_may_be_slow(const struct sets *sets, int64_t least_ms);
+/* Return a bitmap of the workers whose commands are known to be slow. */
+uint64_t execution_slow_workers(struct sets *sets);
 
 #endif

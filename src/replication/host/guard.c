@@ -1,6 +1,7 @@
 #include "replication/host/guard.h"
 
 #include "base/ticks.h"
+#include "bus/busy.h"
 #include "replication/host/durable.h"
 
 void
@@ -19,9 +20,24 @@ guard_drop(struct sets *sets, enum sets_hold hold)
         sets->locked_ticks += ticks_now();
         atomic_store_explicit(&sets->status.locked_ticks, sets->locked_ticks,
                               memory_order_relaxed);
+        lock_yield();
     }
     lock_order.sets = (uint8_t)hold;
     lock_drop(&sets->lock);
+    lock_yield();
+}
+
+/* Requests may be waiting for a long command in many ways, such as for an
+ * election that it delays. They must not time out meanwhile. */
+static void
+advance_time(struct sets *sets, int64_t now_ms)
+{
+    sets->time.now_ms = now_ms;
+    for (uint64_t left = sets->executing; left != 0; left &= left - 1) {
+        if (now_ms - sets->executions[__builtin_ctzll(left)].admitted_ms >=
+            BUSY_ROUND_MS)
+            sets->status.disturbed_ms = now_ms;
+    }
 }
 
 /* A single worker has nobody to make way for. */
@@ -38,7 +54,7 @@ guard_share(struct sets *sets, struct sets_time time)
         lock_drop(&sets->gate);
     }
     if (time.wall_ms != 0) sets->time.wall_ms = time.wall_ms;
-    if (time.now_ms > sets->time.now_ms) sets->time.now_ms = time.now_ms;
+    if (time.now_ms > sets->time.now_ms) advance_time(sets, time.now_ms);
 }
 
 /* An open gate's lock is only ever held in passing, so it can be taken here. */

@@ -199,7 +199,7 @@ struct set_execution {
     bool is_overdue; /* background work has given up waiting for it */
     struct local_set *local;
     const struct rset_request *request; /* borrowed; NULL for a read */
-    int64_t seen_ms;
+    int64_t admitted_ms, seen_ms;       /* it began between these */
     struct buf reads; /* only its worker uses it; see reads.h */
 };
 

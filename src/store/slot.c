@@ -16,12 +16,23 @@
 
 _Static_assert(sizeof(struct slot) == 64, "a slot is a cache line");
 
+static NOINLINE void
+lock_in_sets(struct store *store, uint32_t slot)
+{
+    ASSERT(lock_order_allows_slots() || order_of_store(store) == NULL);
+    lock_yield();
+    lock_take(&store->slots[slot].lock);
+}
+
 void
 store_lock_lazily(struct store *store, uint32_t slot)
 {
     if (store->is_single) return;
-    ASSERT(lock_order_allows_slots() || order_of_store(store) == NULL);
-    lock_take(&store->slots[slot].lock);
+    if (lock_order.sets == SETS_HOLD_NONE) {
+        lock_take(&store->slots[slot].lock);
+    } else {
+        lock_in_sets(store, slot);
+    }
 }
 
 void

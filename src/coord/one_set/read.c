@@ -70,6 +70,7 @@ enter(void *self, struct cmd_call *call)
 {
     const struct coord *coord = self;
 
+    lock_yield();
     return parallel_is_unlocked(coord, call) && set_stubs_enter(self, call);
 }
 

@@ -76,6 +76,7 @@ enter(void *self, struct cmd_call *call)
         !set_stubs_enter(coord, call))
         return false;
     write_changes_begin(coord, call, coord->ordered.standins.needed > 0);
+    lock_yield();
     return true;
 }
 

@@ -154,6 +154,7 @@ end_dropping(void *context)
 {
     struct sets *sets = context;
 
+    lock_yield();
     if (sets->traces.used > 0)
         traces_store(sets->config.store, &sets->traces, sets->time.wall_ms);
     encode_drops(sets, false);

@@ -301,7 +301,7 @@ sets_host_note_busy_peers(struct worker *worker)
          link = link->next) {
         if (link->link.busy_ms != 0 &&
             now_ms - link->link.busy_ms < LINK_SILENT_MS)
-            sets_note_delay(worker->node->ring->sets, now_ms);
+            sets_note_busy(worker->node->ring->sets, now_ms);
     }
 }
 

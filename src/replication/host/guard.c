@@ -32,11 +32,13 @@ guard_drop(struct sets *sets, enum sets_hold hold)
 static void
 advance_time(struct sets *sets, int64_t now_ms)
 {
+    if (now_ms - sets->time.now_ms >= ACTING_AFTER_MS)
+        sets->status.busy_ms = now_ms; /* ticks were missed */
     sets->time.now_ms = now_ms;
     for (uint64_t left = sets->executing; left != 0; left &= left - 1) {
         if (now_ms - sets->executions[__builtin_ctzll(left)].admitted_ms >=
             BUSY_ROUND_MS)
-            sets->status.disturbed_ms = now_ms;
+            sets->status.busy_ms = sets->status.disturbed_ms = now_ms;
     }
 }
 

@@ -486,6 +486,12 @@ sets_note_delay(struct sets *sets, int64_t now_ms)
     sets->status.disturbed_ms = now_ms;
 }
 
+void
+sets_note_busy(struct sets *sets, int64_t now_ms)
+{
+    sets->status.busy_ms = sets->status.disturbed_ms = now_ms;
+}
+
 uint64_t
 sets_take_workers_to_wake(struct sets *sets)
 {

@@ -124,6 +124,8 @@ void sets_set_limits(struct sets *sets, const struct sets_limits *limits,
 /* A peer is busy with a slow command, so timeouts start again. Needs no lock.
  */
 void sets_note_delay(struct sets *sets, int64_t now_ms);
+/* The same if the cause is a busy peer. */
+void sets_note_busy(struct sets *sets, int64_t now_ms);
 /* Return a bitmap of the workers whose commands may go on now. */
 uint64_t sets_take_workers_to_wake(struct sets *sets);
 
@@ -189,6 +191,7 @@ struct sets_status {
     struct repair_counts repair;
     /* When a peer last failed or was busy, or a generation began; monotonic. */
     _Atomic int64_t disturbed_ms;
+    _Atomic int64_t busy_ms; /* the same for a slow command on any node */
 };
 
 const struct sets_status *sets_status(const struct sets *sets);

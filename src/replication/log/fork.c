@@ -69,6 +69,8 @@ rset_outage(const struct rset *set)
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_status *status = &set->owners[i].status;
 
+        outage.awaits_owner |=
+            set->owners[i].is_reachable && !set->owners[i].is_heard;
         if (!is_present(&set->owners[i])) continue;
         losses += status->may_have_lost;
         if (outage.acting == RSET_NO_OWNER ||

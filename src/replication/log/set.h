@@ -286,6 +286,7 @@ bool rset_poll_read(struct rset *set, struct rset_read *read,
 /* ---- Without a quorum ---- */
 
 struct rset_outage {
+    bool awaits_owner; /* one is reachable, but has not spoken in this set */
     /* The owner that should take provisional writes. RSET_NO_OWNER: the set can
      * commit or elect, or a reachable primary decides that. */
     uint32_t acting;

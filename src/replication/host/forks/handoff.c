@@ -1,5 +1,6 @@
 #include "replication/host/forks/handoff.h"
 
+#include "bus/busy.h"
 #include "replication/host/durable.h"
 #include "replication/host/forks/forks.h"
 #include "replication/host/forks/hint_log.h"
@@ -71,6 +72,11 @@ update_acting(struct local_set *local)
     if (local->stalled_ms == 0) local->stalled_ms = now_ms | 1;
     if (now_ms < local->stalled_ms + ACTING_AFTER_MS)
         return local->stalled_ms + ACTING_AFTER_MS;
+    /* A slow command can keep other members from starting a new set. */
+    if (outage.awaits_owner && local->acting_term == 0 &&
+        now_ms < sets->status.busy_ms + ACTING_AFTER_MS &&
+        now_ms < local->stalled_ms + BUSY_STUCK_MS)
+        return sets->status.busy_ms + ACTING_AFTER_MS;
     if (info.holds_tenure) {
         local->acting_term = info.tenure;
     } else if (local->acting_term == 0 || local->acting_term == info.tenure ||

@@ -39,6 +39,10 @@
 #define DIRECT 0 /* the read comes from a node outside the set */
 #endif
 
+#ifndef THREADS
+#define THREADS 0 /* other steps come between a write's admission and entry */
+#endif
+
 #define ELECTION (N - Q + 1) /* also the read quorum */
 #define LENGTH (TENURES + REQUESTS + 1)
 #define NOBODY N
@@ -81,6 +85,10 @@ mtype read = IDLE;
 byte reader, read_needs, read_asked, read_waits_for, read_result;
 
 byte committed, commit_tenure, losses, stops;
+
+#if THREADS
+byte executing[N]; /* the tenure in which a write was admitted, or 0 */
+#endif
 
 hidden byte i, k, seen, has_key, whole, damaged;
 
@@ -219,6 +227,9 @@ inline end_repair(n, t)
 inline lose(n)
 {
     losses++;
+#if THREADS
+    executing[n] = 0;
+#endif
     for (i : 1 .. TENURES) {
         orphaned = orphaned | (candidate[i] == n -> BIT(i) : 0)
     }
@@ -379,19 +390,25 @@ inline check()
 #define FOLLOWS \
     (role[n] == FOLLOWER && length[OWN] > 0 && !IS_OF_EARLIER_RUN(OWN))
 
+#if THREADS && !defined(STEP_DOWN_WHILE_EXECUTING)
+#define MAY_STEP_DOWN (executing[n] == 0)
+#else
+#define MAY_STEP_DOWN true
+#endif
+
 #define STEPS_FOR_TENURE(t) \
     STEP(t <= TENURES && t > OWN && state[n] == WHOLE && \
-         candidate[t] == NOBODY) \
+         candidate[t] == NOBODY && MAY_STEP_DOWN) \
         stand(n, t) DONE \
     STEP(t <= TENURES && t > OWN && state[n] != LOST && \
-         candidate[t] != NOBODY) \
+         candidate[t] != NOBODY && MAY_STEP_DOWN) \
         hear_of_tenure(n, t) DONE
 
 #define STEPS_WITH_OWNER(other) \
     STEP(other < N && other != n && state[n] == LOST) \
         confirm(other) DONE \
     STEP(other < N && other != n && stops < STOPS && state[n] == WHOLE && \
-         HAS_TAKEN_OVER(other, n)) \
+         HAS_TAKEN_OVER(other, n) && MAY_STEP_DOWN) \
         stops++; \
         role[n] = FOLLOWER; \
         state[n] = REPAIRING DONE \
@@ -413,8 +430,16 @@ active [N] proctype owner()
 
     STEP(role[n] == CANDIDATE && COUNT(votes[OWN]) >= ELECTION)
         win(n, OWN) DONE
+#if THREADS
+    STEP(role[n] == PRIMARY && executing[n] == 0)
+        executing[n] = OWN DONE
+    STEP(executing[n] != 0)
+        execute(n, executing[n]);
+        executing[n] = 0 DONE
+#else
     STEP(role[n] == PRIMARY)
         execute(n, OWN) DONE
+#endif
     STEP(state[n] == WHOLE && FOLLOWS && position[n] != END(OWN) &&
          CONTAINS(END(OWN), position[n]))
         position[n] = POSITION(OWN, INDEX(position[n]) + 1);

@@ -4,7 +4,7 @@
  * must converge and leak nothing.
  *
  *     atomic_swarm [--seed FIRST] [--count SEEDS] [--noisy 1] [--failures MOST]
- *                  [--nodes COUNT]
+ *                  [--nodes COUNT] [--threads 1]
  *
  * In some seeds, a node leaves or changes its weight meanwhile, or a database
  * is pinned. A seed uses a random subset of the clients' jobs and one
@@ -19,6 +19,7 @@
 #include "replication/host/access.h"
 #include "sim/atomic.h"
 #include "sim/rule_fault.h"
+#include "sim/threads.h"
 #include "store/store.h"
 #include "support/plain.h"
 
@@ -470,6 +471,8 @@ plan(struct world *world, uint32_t nodes)
     }
 }
 
+static bool has_threads;
+
 static void
 run_seed(struct run *run, uint64_t seed)
 {
@@ -479,7 +482,9 @@ run_seed(struct run *run, uint64_t seed)
     uint64_t blocks = mem_live_count();
 
     plan(&world, run->nodes);
+    if (has_threads) world.config.workers = sim_threads_of_seed(seed);
     world.sim = sim_new(&world.config);
+    if (has_threads) sim_interleave(world.sim, NULL, NULL);
     if (run->is_noisy) sim_be_noisy(world.sim);
     settle(&world, 3);
     if (clients->db != 0 &&
@@ -487,17 +492,18 @@ run_seed(struct run *run, uint64_t seed)
         verdict_add(&world.verdict, "the database was not pinned");
     if (world.verdict.count == 0) work(&world, run);
     sim_free(world.sim);
-    PLAIN_CHECK(&run->tally, world.verdict.count == 0,
-                "--seed %llu (%u nodes, %u workers, %s%s, %s, %u KB, %s)\n%.*s",
-                (unsigned long long)seed, clients->nodes, world.config.workers,
-                world.ring.is_strict ? "strict" : "sloppy",
-                world.config.log != NULL ? ", logs" : "",
-                clients->db != 0       ? "pinned"
-                : world.tag_count == 1 ? "one slot"
-                                       : "several slots",
-                clients->large_bytes / 1000,
-                disturbance_names[world.disturbance],
-                (int)world.verdict.text.used, world.verdict.text.data);
+    PLAIN_CHECK(
+        &run->tally, world.verdict.count == 0,
+        "--seed %llu%s (%u nodes, %u workers, %s%s, %s, %u KB, %s)\n%.*s",
+        (unsigned long long)seed, has_threads ? " --threads 1" : "",
+        clients->nodes, world.config.workers,
+        world.ring.is_strict ? "strict" : "sloppy",
+        world.config.log != NULL ? ", logs" : "",
+        clients->db != 0       ? "pinned"
+        : world.tag_count == 1 ? "one slot"
+                               : "several slots",
+        clients->large_bytes / 1000, disturbance_names[world.disturbance],
+        (int)world.verdict.text.used, world.verdict.text.data);
     verdict_deinit(&world.verdict);
     if (mem_live_count() != blocks)
         PLAIN_CHECK(&run->tally, false, "--seed %llu leaks",
@@ -510,8 +516,9 @@ static uint64_t running;
 static void
 on_signal(int number)
 {
-    (void)printf("replay: tests/sim/atomic_swarm --seed %llu --count 1\n",
-                 (unsigned long long)running);
+    (void)printf("replay: tests/sim/atomic_swarm --seed %llu --count 1%s\n",
+                 (unsigned long long)running,
+                 has_threads ? " --threads 1" : "");
     (void)signal(number, SIG_DFL);
     (void)raise(number);
 }
@@ -527,6 +534,7 @@ main(int argc, char **argv)
                                    SIM_NODES_MAX),
         .is_noisy = plain_option(argc, argv, "--noisy", 0) != 0};
 
+    has_threads = plain_option(argc, argv, "--threads", 0) != 0;
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     (void)signal(SIGABRT, on_signal);
     (void)signal(SIGSEGV, on_signal);

@@ -4,7 +4,7 @@
  * leak nothing.
  *
  *     bank_swarm [--seed FIRST] [--count SEEDS] [--nodes COUNT] [--noisy 1]
- *                [--commits 1]
+ *                [--commits 1] [--threads 1]
  *
  * With --commits, rings have several sets, and faults aim at open commits.
  *
@@ -14,6 +14,7 @@
 #include "replication/host/state.h"
 #include "sim/bank.h"
 #include "sim/rule_fault.h"
+#include "sim/threads.h"
 #include "support/plain.h"
 
 #include <signal.h>
@@ -317,7 +318,8 @@ add_datacenters(struct world *world, struct sim_config *config,
 
 /* The seed under way, for a run that ends by a signal. */
 static uint64_t running;
-static const char *running_options;
+static char running_options[32];
+static bool has_threads;
 
 static void
 run_seed(struct plain *tally, uint64_t seed, struct bank_config options,
@@ -334,13 +336,17 @@ run_seed(struct plain *tally, uint64_t seed, struct bank_config options,
     uint64_t blocks = mem_live_count();
     struct sim_ring ring;
 
-    running_options = options.aims_at_commits ? " --commits 1" : "";
+    (void)snprintf(running_options, sizeof(running_options), "%s%s",
+                   options.aims_at_commits ? " --commits 1" : "",
+                   has_threads ? " --threads 1" : "");
     plan(&world, &config, &ring);
     world.moves_slots = seed % 4 == 3;
     if (seed % SIM_FEW_SETS >= DATACENTERS_FROM)
         add_datacenters(&world, &config, &ring);
     if (world.has_logs) config.log = &log;
+    if (has_threads) config.workers = sim_threads_of_seed(seed);
     world.sim = sim_new(&config);
+    if (has_threads) sim_interleave(world.sim, NULL, NULL);
     if (seed % SIM_FEW_SETS >= DATACENTERS_FROM) /* W is not a majority */
         sim_set_setting(world.sim, SETTING_CONDITIONAL_WRITES, "safe");
     if (options.is_noisy) sim_be_noisy(world.sim);
@@ -390,6 +396,7 @@ main(int argc, char **argv)
     struct bank_totals totals = {0};
     struct plain tally = {0};
 
+    has_threads = plain_option(argc, argv, "--threads", 0) != 0;
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     (void)signal(SIGABRT, on_signal);
     (void)signal(SIGSEGV, on_signal);

@@ -8,6 +8,7 @@
 #include "node/inside.h"
 #include "replication/host/lag.h"
 #include "replication/host/sets.h"
+#include "sim/threads.h"
 #include "store/replicate.h"
 #include "support/record.h"
 #include "topology/topology.h"
@@ -391,6 +392,7 @@ check_contents(struct sim *sim, uint32_t nodes, struct verdict *verdict)
     for (slot = 0; slot < store_slot_count(sim_store(sim, 0)); slot++)
         compare_slot(sim, nodes, slot, verdict);
     for (i = 0; i < nodes; i++) {
+        sim_finish_turns(sim, i);
         if (!store_ok(sim_store(sim, i)))
             verdict_add(verdict, "node %u: the store is damaged", i);
         if (sets_status(sim_sets(sim, i))->diverged > 0)

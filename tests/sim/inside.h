@@ -5,7 +5,7 @@
 #define SIM_INSIDE_H
 
 #include "persist/recovery.h"
-#include "sim/sim.h"
+#include "sim/threads.h"
 
 enum { CALL_CONNS = 9, TICK_MS = 100, FILES = NODE_FILES, WORKERS_MAX = 4 };
 
@@ -20,6 +20,8 @@ enum event_type {
     EVENT_WAKE,    /* a session wants to be looked at */
     EVENT_TURN,    /* a worker's deadline */
     EVENT_CALL,
+    EVENT_RESUME,      /* a suspended worker goes on */
+    EVENT_WATCHDOG,    /* or its watchdog answers for it */
     EVENT_FETCHED,     /* the disk was asked for a value, and has none */
     EVENT_SAVE,        /* node_save() was asked for */
     EVENT_LOG,         /* the log's thread has done something, or is to look */
@@ -38,6 +40,7 @@ struct event {
     uint32_t node, worker;
     bool keeps_turn;  /* EVENT_INPUT: see sim_send_together() */
     uint32_t side;    /* EVENT_BUS_*: which end it is for */
+    uint32_t serial;  /* see threads.c */
     uint64_t life;    /* of the node; an event of an earlier one is dropped */
     uint64_t conn_id; /* not a pointer: it may be gone by then */
     struct buf bytes; /* owned */
@@ -51,6 +54,7 @@ struct sim_conn {
     uint32_t node, worker;
     struct session *session; /* NULL: the node has closed it */
     bool is_waiting;         /* the node is paused: not accepted yet */
+    bool is_abandoned;       /* by its client; the worker has yet to notice */
     int64_t delay_ms;
     int64_t last_in_ms, last_out_ms; /* order is kept */
     bool is_held;
@@ -82,6 +86,11 @@ struct sim_log_state {
     struct log_stats stats;
 };
 
+/* When a long turn began. */
+struct busy_turn {
+    int64_t from_ms, wall_ms;
+};
+
 struct sim_node {
     struct sim *sim;
     struct node *node; /* NULL: not started, or crashed */
@@ -90,9 +99,9 @@ struct sim_node {
     uint64_t life; /* counts starts */
     int64_t offset_ms, drift_ppm;
     int64_t paused_until_ms;
-    bool is_busy;                       /* the pause is one of sim_busy */
-    int64_t busy_from_ms, busy_wall_ms; /* when that turn began */
-    int64_t watchdog_ms;                /* its next round */
+    bool is_busy; /* the pause is one of sim_busy */
+    struct busy_turn busy;
+    int64_t watchdog_ms; /* its next round */
     uint32_t index;
     bool is_down;     /* it wants to be shut down */
     bool is_crashing; /* its effects go nowhere */
@@ -128,7 +137,9 @@ struct sim {
     struct sim_node nodes[SIM_NODES_MAX];
     struct sim_conn conns[SIM_CONNS_MAX];
     struct caller callers[SIM_NODES_MAX][CALL_CONNS];
-    struct net *net; /* NULL without a ring */
+    struct net *net;         /* NULL without a ring */
+    struct threads *threads; /* NULL: every turn runs whole */
+    int64_t until_ms;        /* of sim_run() */
     uint64_t trace, events;
     struct sim_turn turn; /* with a ring or a log alone */
     bool is_running, is_noisy, sends_together;
@@ -136,6 +147,8 @@ struct sim {
 
 /* sim.c */
 void inside_push(struct sim *sim, struct event event);
+/* With the order that it has already. */
+void inside_push_again(struct sim *sim, struct event event);
 /* Begins a turn of a node's worker. The node is up. */
 struct worker *inside_turn(struct sim *sim, uint32_t node, uint32_t worker);
 /* It may end now: links' output is sent, the deadline noted. */
@@ -170,8 +183,9 @@ void net_wake(struct sim *sim, uint32_t node, uint32_t worker,
               struct link *link);
 void net_flush(struct sim *sim, uint32_t node, uint32_t worker);
 void net_event(struct sim *sim, const struct event *event);
-/* One round of a busy node's watchdog. */
-void net_answer_busy(struct sim *sim, uint32_t node);
+/* One round of a busy node's watchdog, for a bitmap of workers. */
+void net_answer_busy(struct sim *sim, uint32_t node, uint32_t workers,
+                     struct busy_turn turn);
 /* The node's ends are gone; called before it is freed. */
 void net_node_gone(struct sim *sim, uint32_t node, bool silent);
 

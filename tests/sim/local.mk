@@ -3,6 +3,7 @@ check_LIBRARIES = tests/sim/libsim.a
 tests_sim_libsim_a_SOURCES = tests/sim/sim.c tests/sim/sim_node.c \
 	tests/sim/sim_call.c tests/sim/net.c tests/sim/log_node.c \
 	tests/sim/sim.h tests/sim/inside.h \
+	tests/sim/threads.c tests/sim/threads.h \
 	tests/support/disk.c tests/support/disk.h \
 	tests/sim/ring_client.c tests/sim/ring_client.h \
 	tests/sim/check.c tests/sim/check_ring.c tests/sim/check_versions.c \
@@ -135,8 +136,9 @@ tests_sim_oneway_swarm_LDADD = $(PLAIN_LDADD)
 
 EXTRA_DIST += tests/sim/README tests/sim/check-bugs tests/sim/fresh-seeds \
 	tests/sim/log_long tests/sim/gossip_long tests/sim/bugs \
-	tests/sim/ordered_log_short
-check_scripts += tests/sim/fresh-seeds tests/sim/ordered_log_short
+	tests/sim/ordered_log_short tests/sim/threads_short
+check_scripts += tests/sim/fresh-seeds tests/sim/ordered_log_short \
+	tests/sim/threads_short
 check_long_scripts += tests/sim/check-bugs tests/sim/log_long \
 	tests/sim/gossip_long
 
@@ -191,6 +193,7 @@ tests_sim_ordered_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/ordered_stories
 tests_sim_ordered_stories_SOURCES = tests/sim/ordered_stories.c \
 	tests/sim/ordered_stories_datacenters.c \
+	tests/sim/ordered_stories_threads.c tests/sim/story.c \
 	tests/sim/ordered_stories_forks.c tests/sim/ordered_stories_log.c $(ordered_world_sources)
 tests_sim_ordered_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ordered_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)

@@ -214,12 +214,14 @@ static void
 close_side(struct sim *sim, struct side *side)
 {
     struct link *link = side->link;
+    uint64_t id = side->conn->id;
 
     side->link = NULL;
     drop_pieces(side, 0);
     link->loop_data = NULL;
     worker_bus_closed(node_worker(sim->nodes[side->node].node, side->worker),
                       link);
+    if (conn_by_id(sim->net, id) == NULL) return; /* while it was suspended */
     tell_end(sim, other_of(side));
     if (other_of(side)->link == NULL) conn_free(sim->net, side->conn);
 }
@@ -234,7 +236,7 @@ add_piece(struct sim *sim, struct side *to, struct bytes bytes)
     struct piece *piece;
     int64_t at_ms;
 
-    if (to->is_reset) return;
+    if (to->is_reset || sim->nodes[from->node].is_crashing) return;
     if (to->count == to->room) {
         to->room = to->room * 2 + 8;
         to->pieces = mem_must_array(to->pieces, to->room, sizeof(*to->pieces));
@@ -315,27 +317,26 @@ net_flush(struct sim *sim, uint32_t node, uint32_t worker)
 }
 
 static void
-answer_busy(struct sim *sim, struct side *from)
+answer_busy(struct sim *sim, struct side *from, struct busy_turn turn)
 {
-    const struct sim_node *node = &sim->nodes[from->node];
     struct side *to = other_of(from);
     bool has_unread = from->count > 0 && !is_cut(sim, to, from) &&
                       from->pieces[0].ready_ms <= sim->now_ms;
     struct buf frame = {0};
 
-    if (!busy_is_owed(node->busy_from_ms, from->link->heard_ms, has_unread))
-        return;
+    if (!busy_is_owed(turn.from_ms, from->link->heard_ms, has_unread)) return;
     if (link_unsent(from->link) > 0) {
         pump(sim, from);
     } else if (to->bytes_coming < WINDOW) {
-        busy_write(&frame, node->busy_wall_ms);
+        busy_write(&frame, turn.wall_ms);
         add_piece(sim, to, buf_bytes(&frame));
         buf_deinit(&frame);
     }
 }
 
 void
-net_answer_busy(struct sim *sim, uint32_t node)
+net_answer_busy(struct sim *sim, uint32_t node, uint32_t workers,
+                struct busy_turn turn)
 {
     struct net *net = sim->net;
     uint32_t i, k;
@@ -344,9 +345,9 @@ net_answer_busy(struct sim *sim, uint32_t node)
         for (k = 0; k < 2 && net->conns[i] != NULL; k++) {
             struct side *side = &net->conns[i]->sides[k];
 
-            if (side->node == node && side->link != NULL &&
-                link_may_interject(side->link))
-                answer_busy(sim, side);
+            if (side->node == node && (workers >> side->worker & 1) &&
+                side->link != NULL && link_may_interject(side->link))
+                answer_busy(sim, side, turn);
         }
     }
 }
@@ -532,6 +533,7 @@ net_event(struct sim *sim, const struct event *event)
     if (event->type != EVENT_BUS_CONNECT &&
         sim->nodes[event->node].node != NULL) {
         (void)inside_turn(sim, event->node, event->worker);
+        if (conn_by_id(sim->net, event->conn_id) == NULL) return;
     }
     switch (event->type) {
     case EVENT_BUS_CONNECT: on_connect(sim, side); return;
@@ -548,6 +550,8 @@ net_event(struct sim *sim, const struct event *event)
     case EVENT_MESSAGE:
     case EVENT_WAKE:
     case EVENT_TURN:
+    case EVENT_RESUME:
+    case EVENT_WATCHDOG:
     case EVENT_FETCHED:
     case EVENT_SAVE:
     case EVENT_LOG:

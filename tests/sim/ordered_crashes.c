@@ -3,13 +3,13 @@
  */
 #include "log/order.h"
 #include "node/inside.h"
-#include "replication/host/sets.h"
+#include "replication/host/state.h"
 #include "sim/inside.h"
 #include "sim/ordered_world.h"
 
 #include <errno.h>
 
-enum { HANDOVER_MS = 4000, TROUBLE_MS = 5000 };
+enum { HANDOVER_MS = 4000, TROUBLE_MS = 5000, SLOTS = 64 };
 
 static uint32_t
 roll(struct ordered_world *world, uint32_t below)
@@ -34,32 +34,62 @@ may_cut_power(struct ordered_world *world)
     return world->log->policy == LOG_SYNC_ALWAYS && roll(world, 3) > 0;
 }
 
-/* Return 0 if the node's log does not promise to have all of its keys. */
-static uint64_t
-logged_digest(struct ordered_world *world, uint32_t node)
-{
-    struct log *log = sim_log(world->sim, node);
+/* The slots that a node's log promises to have as they are now. */
+struct logged {
+    bool is_known[SLOTS];
+    uint64_t digests[SLOTS];
+};
 
-    return log != NULL && log_is_covered(log)
-               ? log_node_digest(world->sim, node)
-               : 0;
+/* A suspended worker may have changed its locked slots, or be in the middle of
+ * a step. The comparison of the copies shows whether those recover to a prefix.
+ */
+static void
+note_logged(struct sim *sim, uint32_t node, struct logged *logged)
+{
+    const struct store *store = sim_store(sim, node);
+    const struct sets *sets = sim_sets(sim, node);
+    struct log *log = sim_log(sim, node);
+
+    ASSERT(store_slot_count(store) == SLOTS);
+    if (log == NULL || !log_is_covered(log) || lock_is_taken(&sets->lock) ||
+        sets->is_closed)
+        return;
+    for (uint32_t slot = 0; slot < SLOTS; slot++) {
+        logged->is_known[slot] = !sim_is_locked(sim, node, slot);
+        logged->digests[slot] = store_digest(store, slot);
+    }
+}
+
+static bool
+has_recovered(const struct store *store, const struct logged *logged)
+{
+    for (uint32_t slot = 0; slot < SLOTS; slot++) {
+        if (logged->is_known[slot] &&
+            logged->digests[slot] != store_digest(store, slot))
+            return false;
+    }
+    return true;
 }
 
 /* A killed process must recover exactly the keys that it had. */
 static void
 crash_all(struct ordered_world *world, bool has_lost_power)
 {
-    uint64_t digests[ORDERED_NODES_MAX] = {0};
+    struct logged logged[ORDERED_NODES_MAX] = {0};
     uint32_t down = 0;
 
     world->disturbed = UINT32_MAX;
+    if (world->has_threads && roll(world, 4) > 0) {
+        sim_await_write(world->sim);
+        (void)sim_run_for(world->sim, roll(world, 100));
+    }
     for (uint32_t i = 0; i < world->nodes; i++) {
         if (!sim_is_up(world->sim, i)) continue;
         memset(sim_disk(world->sim, i)->errors, 0,
                sizeof(sim_disk(world->sim, i)->errors));
         if (sets_status(sim_node(world->sim, i)->ring->sets)->damaged > 0)
             ordered_fail(world, "an entry did not apply at node %u", i);
-        if (!has_lost_power) digests[i] = logged_digest(world, i);
+        if (!has_lost_power) note_logged(world->sim, i, &logged[i]);
         sim_crash(world->sim, i, has_lost_power);
         down |= 1U << i;
     }
@@ -69,8 +99,7 @@ crash_all(struct ordered_world *world, bool has_lost_power)
         if (!(down >> node & 1)) continue;
         (void)sim_run_for(world->sim, roll(world, 2) * roll(world, 1500));
         sim_start(world->sim, node);
-        if (digests[node] != 0 &&
-            digests[node] != log_node_digest(world->sim, node))
+        if (!has_recovered(sim_store(world->sim, node), &logged[node]))
             ordered_fail(world, "node %u recovered other keys", node);
         down &= ~(1U << node);
     }

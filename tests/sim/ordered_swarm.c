@@ -2,6 +2,7 @@
  * ordered_swarm.c - whole nodes with ordered replication, under random faults.
  *
  *     ordered_swarm [--seed N] [--count N] [--failures N] [--log 1] [--noisy 1]
+ *                   [--threads 1]
  *
  * With an even seed, one node at a time fails, joins or leaves, and the clients
  * of all others must get no error. With an odd seed, partitions and pauses come
@@ -26,14 +27,14 @@ struct run {
 };
 
 static uint64_t running;
-static bool runs_with_log;
+static char running_options[32];
 
 static void
 on_signal(int number)
 {
     /* NOLINTNEXTLINE(bugprone-signal-handler): the process is ending anyway */
     (void)printf("replay: tests/sim/ordered_swarm --seed %llu --count 1%s\n",
-                 (unsigned long long)running, runs_with_log ? " --log 1" : "");
+                 (unsigned long long)running, running_options);
     (void)signal(number, SIG_DFL);
     (void)raise(number);
 }
@@ -195,8 +196,8 @@ disturb(struct run *run)
 /* ---- A seed ---- */
 
 static void
-run_seed(struct plain *tally, uint64_t seed, bool has_log, bool is_noisy,
-         struct ordered_world *totals)
+run_seed(struct plain *tally, uint64_t seed, bool has_log, bool has_threads,
+         bool is_noisy, struct ordered_world *totals)
 {
     struct run run = {.is_rough = seed % 2 == 1, .is_noisy = is_noisy};
     struct ordered_world *world = &run.world;
@@ -208,7 +209,7 @@ run_seed(struct plain *tally, uint64_t seed, bool has_log, bool is_noisy,
         .load_most_ms = 200 * (int64_t)(seed / 4 % 2)};
 
     running = seed;
-    runs_with_log = has_log;
+    world->has_threads = has_threads;
     world->log = has_log ? &log : NULL;
     world->nodes = started + 1;
     world->ring = (struct sim_ring){
@@ -220,7 +221,10 @@ run_seed(struct plain *tally, uint64_t seed, bool has_log, bool is_noisy,
         .net_delay_ms = 1 + (int64_t)(seed % 5),
         .clock_offset_ms = 100};
     run.members = (1U << started) - 1;
-    ordered_start(world, seed, 1 + (uint32_t)(seed / 6 % 3), started, is_noisy);
+    ordered_start(world, seed,
+                  has_threads ? sim_threads_of_seed(seed)
+                              : 1 + (uint32_t)(seed / 6 % 3),
+                  started, is_noisy);
     if (run.is_rough) {
         world->disturbed = UINT32_MAX;
         shake(&run);
@@ -228,6 +232,7 @@ run_seed(struct plain *tally, uint64_t seed, bool has_log, bool is_noisy,
     ordered_clients_start(world);
     for (uint32_t i = 0; i < EVENTS && world->failure[0] == '\0'; i++) {
         wait_up_to(&run, 500);
+        if (has_threads && roll(&run, 2)) sim_await_write(world->sim);
         disturb(&run);
         if (has_log) ordered_crash(world);
         (void)ordered_settle(world);
@@ -246,8 +251,7 @@ run_seed(struct plain *tally, uint64_t seed, bool has_log, bool is_noisy,
     if (world->failure[0] == '\0') ordered_check_copies(world);
     PLAIN_CHECK(tally, world->failure[0] == '\0',
                 "%s\nreplay: tests/sim/ordered_swarm --seed %llu --count 1%s",
-                world->failure, (unsigned long long)seed,
-                has_log ? " --log 1" : "");
+                world->failure, (unsigned long long)seed, running_options);
     totals->replies += world->replies;
     totals->errors += world->errors;
     if (world->longest_ms > totals->longest_ms)
@@ -264,16 +268,20 @@ main(int argc, char **argv)
                      is_full_run() ? DEFAULT_SEEDS : SCALED(DEFAULT_SEEDS, 2));
     uint64_t failures = plain_option(argc, argv, "--failures", FAILURES_MAX);
     bool has_log = plain_option(argc, argv, "--log", 0) != 0;
+    bool has_threads = plain_option(argc, argv, "--threads", 0) != 0;
     bool is_noisy = plain_option(argc, argv, "--noisy", 0) != 0;
     struct ordered_world totals = {0};
     struct plain tally = {0};
 
+    (void)snprintf(running_options, sizeof(running_options), "%s%s",
+                   has_log ? " --log 1" : "",
+                   has_threads ? " --threads 1" : "");
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     (void)signal(SIGABRT, on_signal);
     (void)signal(SIGSEGV, on_signal);
     for (uint64_t i = 0; i < count && tally.failed < failures; i++)
         run_seed(&tally, seed + i + (argc == 1 && i % 4 > 1 ? SIM_FEW_SETS : 0),
-                 has_log, is_noisy, &totals);
+                 has_log, has_threads, is_noisy, &totals);
     printf(
         "%llu replies, %llu of them errors; the longest undisturbed pipeline "
         "took %lld ms\n",

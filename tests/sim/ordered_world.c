@@ -26,6 +26,7 @@ ordered_start(struct ordered_world *world, uint64_t seed, uint32_t workers,
                                               .log = world->log});
     if (world->log != NULL)
         sim_set_setting(world->sim, SETTING_AUTO_AOF_REWRITE_MIN_SIZE, "200kb");
+    if (world->has_threads) sim_interleave(world->sim, NULL, NULL);
     if (is_noisy) sim_be_noisy(world->sim);
     sim_exit_when_stopped(world->sim);
     (void)ordered_settle(world);
@@ -153,6 +154,7 @@ ordered_check_copies(struct ordered_world *world)
         const struct ring *ring = ring_of_node(world, node);
 
         if (ring == NULL) continue;
+        sim_finish_turns(world->sim, node);
         slot_count = store_slot_count(ring->node->shared.store);
         if (sets_status(ring->sets)->damaged > 0 ||
             sets_status(ring->sets)->diverged > 0)

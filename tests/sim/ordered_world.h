@@ -4,7 +4,7 @@
 #ifndef SIM_ORDERED_WORLD_H
 #define SIM_ORDERED_WORLD_H
 
-#include "sim/sim.h"
+#include "sim/threads.h"
 
 enum { ORDERED_NODES_MAX = 7 };
 
@@ -12,6 +12,7 @@ struct ordered_world {
     struct sim *sim;
     struct sim_ring ring;
     const struct sim_log *log; /* NULL: no commit log */
+    bool has_threads;          /* the seed interleaves the workers */
     bool may_lose;             /* acknowledged writes, from now on */
     uint32_t nodes;            /* that exist; some may be down */
     /* A bit for each node whose clients may get errors. */

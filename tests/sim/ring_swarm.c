@@ -8,6 +8,7 @@
  *     tests/sim/ring_swarm --seed 17 --count 1 --types 1   collections
  *     tests/sim/ring_swarm --seed 17 --count 1 --datacenters 1  two or three
  *     tests/sim/ring_swarm --seed 17 --count 1 --hints 1   hints are lost
+ *     tests/sim/ring_swarm --seed 17 --count 1 --threads 1 workers interleave
  */
 #include "sim/ring_swarm.h"
 
@@ -98,7 +99,7 @@ static const struct {
     {"--quorums", &with.quorums}, {"--log", &with.logs},
     {"--lean", &with.lean},       {"--topology", &with.churn},
     {"--types", &with.types},     {"--datacenters", &with.datacenters},
-    {"--hints", &with.hints}};
+    {"--hints", &with.hints},     {"--threads", &with.threads}};
 
 static uint32_t
 options_of(int argc, char **argv)

@@ -28,6 +28,7 @@ struct swarm_options {
     bool types;          /* the clients use collections instead of strings */
     bool datacenters;    /* a WAN, scopes and a home */
     bool hints;          /* holders of hints lose their data */
+    bool threads;        /* the workers are interleaved */
 };
 
 /* What a seed is about. */

@@ -13,6 +13,7 @@
 
 #include "base/memory.h"
 #include "replication/host/state.h"
+#include "sim/threads.h"
 
 #include <stdio.h>
 
@@ -416,6 +417,7 @@ swarm_run_seed(uint64_t seed, const struct swarm_options *with, bool is_noisy,
     config.nodes = world->plan.nodes;
     config.workers = rng_below(dice, 5) == 0 ? 2 : 1;
     if (with->types) config.workers = 1 + (uint32_t)rng_below(dice, 3);
+    if (with->threads) config.workers = sim_threads_of_seed(seed);
     config.delay_most_ms = (int64_t)rng_below(dice, 10);
     config.cut_one_in = (uint32_t)rng_below(dice, 4);
     totals->faults[SLOW_LINKS] += ring.slow_links > 0;
@@ -425,6 +427,7 @@ swarm_run_seed(uint64_t seed, const struct swarm_options *with, bool is_noisy,
     totals->faults[NO_ROUNDS] += !world->plan.has_rounds;
     totals->faults[SIBLINGS] += world->plan.keeps_siblings;
     world->sim = sim_new(&config);
+    if (with->threads) sim_interleave(world->sim, NULL, NULL);
     world->churn = (struct churn){.sim = world->sim,
                                   .dice = dice,
                                   .verdict = &world->verdict,

@@ -4,19 +4,6 @@
  */
 #include "set_world.h"
 
-/* A conditional write changes its keys only if the first has an even version.
- */
-struct command {
-    uint8_t keys[2];
-    uint8_t is_conditional;
-};
-
-struct request {
-    struct rset_request id;
-    uint64_t attempt;
-    struct command command;
-};
-
 struct answer {
     struct rset_request id;
     uint64_t attempt;
@@ -104,17 +91,51 @@ execute(struct owner *node, const struct request *request,
 }
 
 static void
+end_write(struct owner *node, uint32_t session, bool is_lost)
+{
+    const struct request *request = &node->executing[session];
+
+    if (!(node->executing_sessions >> session & 1)) return;
+    node->executing_sessions &= ~(1U << session);
+    if (!is_lost) {
+        struct waiter *waiter = &node->waiters[node->waiter_count++];
+
+        *waiter = (struct waiter){.request = request->id};
+        execute(node, request, waiter);
+    }
+    if (rset_end_write(node->set) && !is_lost) rset_elect(node->set);
+}
+
+void
+client_end_writes(struct owner *node, bool are_lost)
+{
+    for (uint32_t session = 0; session < NODES_MAX; session++)
+        end_write(node, session, are_lost);
+}
+
+/* A session's writes execute one at a time. */
+static void
 receive_request(struct owner *node, const struct request *request)
 {
     struct waiter waiter = {.request = request->id};
     struct answer answer = {.id = request->id, .attempt = request->attempt};
     struct bytes reply = {0};
 
+    end_write(node, request->id.session, false);
     answer.admission =
-        node->waiter_count == WAITERS_MAX
+        node->waiter_count +
+                    (uint32_t)__builtin_popcount(node->executing_sessions) ==
+                WAITERS_MAX
             ? RSET_REFUSED
             : rset_admit(node->set, &request->id, &reply, &waiter.ticket);
     if (answer.admission == RSET_EARLY) answer.admission = RSET_REFUSED;
+    if (answer.admission == RSET_EXECUTE && node->world->has_threads &&
+        rset_is_steady(node->set)) {
+        rset_begin_write(node->set);
+        node->executing[request->id.session] = *request;
+        node->executing_sessions |= 1U << request->id.session;
+        return;
+    }
     if (answer.admission == RSET_EXECUTE) {
         execute(node, request, &waiter);
     } else if (answer.admission == RSET_DUPLICATE) {
@@ -248,6 +269,10 @@ client_step(struct owner *node)
 {
     bool has_acted = release_replies(node);
 
+    if (node->executing_sessions != 0) {
+        end_write(node, world_random(node->world, NODES_MAX), false);
+        has_acted = true;
+    }
     has_acted |= send_requests(node);
     for (uint32_t i = 0; i < READERS; i++)
         has_acted |= step_reader(node, &node->readers[i]);

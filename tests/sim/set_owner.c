@@ -258,6 +258,7 @@ owner_damage(struct owner *node)
 {
     struct world *world = node->world;
 
+    client_end_writes(node, false);
     world_trace(node, "loses a key");
     world->has_lost_too_much |= !owner_may_lose(node, RESTART_DAMAGED);
     world->has_lost_any = node->has_lost = true;
@@ -300,6 +301,7 @@ owner_stop(struct owner *node, enum restart how)
         keep_records(node,
                      node->synced_records + world_random(world, unsynced + 1));
     }
+    client_end_writes(node, true);
     rset_free(node->set);
     resend_deinit(&node->resend);
     *node = (struct owner){

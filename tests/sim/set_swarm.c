@@ -1,7 +1,7 @@
 /*
  * set_swarm.c - one replica set under random clients and faults.
  *
- *     set_swarm [--seed N] [--count N] [--noisy 1] [--failures N]
+ *     set_swarm [--seed N] [--count N] [--noisy 1] [--failures N] [--threads 1]
  */
 #include "set_world.h"
 
@@ -240,6 +240,8 @@ add_totals(struct world_totals *sum, const struct world_totals *totals)
     sum->mixed += totals->mixed;
 }
 
+static bool has_threads;
+
 static void
 run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
          struct world_totals *sum)
@@ -250,6 +252,7 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
     struct plan plan = choose_plan(world);
     bool is_known_to_be_new = world_random(world, 4) > 0;
 
+    world->has_threads = has_threads;
     world->is_noisy = is_noisy;
     world->has_journal = world_random(world, 2);
     if (world_random(world, 2)) world->preferred = any_node(world)->id;
@@ -267,9 +270,10 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
     if (!world->failure[0]) heal(world);
     PLAIN_CHECK(tally, !world->failure[0],
                 "%u owners, quorum %u\n  %s\n"
-                "replay: tests/sim/set_swarm --seed %llu --count 1 --noisy 1",
+                "replay: tests/sim/set_swarm --seed %llu --count 1 --threads "
+                "%d --noisy 1",
                 options.owners, options.quorum, world->failure,
-                (unsigned long long)seed);
+                (unsigned long long)seed, has_threads);
     add_totals(sum, &world->totals);
     world_free(world);
     if (mem_live_count() != blocks)
@@ -277,7 +281,7 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
 }
 
 /* The line to print if an assertion ends the run. */
-static char replay[80];
+static char replay[96];
 static size_t replay_size;
 
 static void
@@ -299,14 +303,15 @@ main(int argc, char **argv)
     struct world_totals sum = {0};
     struct plain tally = {0};
 
+    has_threads = plain_option(argc, argv, "--threads", 0) != 0;
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     (void)signal(SIGABRT, on_abort);
     for (uint64_t seed = first; seed < first + count && tally.failed < failures;
          seed++) {
         replay_size = (size_t)snprintf(
             replay, sizeof(replay),
-            "replay: tests/sim/set_swarm --seed %llu --count 1\n",
-            (unsigned long long)seed);
+            "replay: tests/sim/set_swarm --seed %llu --count 1 --threads %d\n",
+            (unsigned long long)seed, has_threads);
         run_seed(&tally, seed, is_noisy, &sum);
     }
     printf("%llu writes, %llu reads, %llu duplicates, %llu uncertain, "

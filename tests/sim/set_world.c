@@ -31,6 +31,7 @@ void
 world_free(struct world *world)
 {
     FOR_NODES(world, node) {
+        client_end_writes(node, true);
         rset_free(node->set);
         resend_deinit(&node->resend);
         byte_queue_clear(&node->disk);

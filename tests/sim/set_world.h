@@ -35,6 +35,19 @@ struct waiter {
     struct reply reply;
 };
 
+/* A conditional write changes its keys only if the first has an even version.
+ */
+struct command {
+    uint8_t keys[2];
+    uint8_t is_conditional;
+};
+
+struct request {
+    struct rset_request id;
+    uint64_t attempt;
+    struct command command;
+};
+
 struct reader {
     enum { READ_IDLE, READ_ASKING, READ_LOOKED_UP } state;
     struct rset_read read;
@@ -75,6 +88,8 @@ struct owner {
     bool is_retired; /* a primary has dropped its replies */
     struct waiter waiters[WAITERS_MAX];
     uint32_t waiter_count;
+    struct request executing[NODES_MAX]; /* of each session */
+    uint32_t executing_sessions;         /* a bit for each */
     struct reader readers[READERS];
 };
 
@@ -96,6 +111,7 @@ struct world {
     struct link links[NODES_MAX][NODES_MAX];
     uint32_t preferred; /* as the primary; may be RSET_NO_OWNER */
     bool has_journal;   /* every request also writes key 0 */
+    bool has_threads;   /* events reach a set while its writes execute */
     bool is_noisy;
 
     struct buf versions; /* of struct version */
@@ -156,6 +172,8 @@ void client_read(struct owner *node);
 void client_retire(struct owner *primary, struct owner *coordinator);
 void client_receive(struct owner *node, enum traffic traffic,
                     struct bytes message);
+/* Complete the executing writes, or lose them as in a crash. */
+void client_end_writes(struct owner *node, bool are_lost);
 bool client_step(struct owner *node);
 bool client_is_waiting(const struct owner *node);
 

@@ -23,9 +23,8 @@ swap(struct event *a, struct event *b)
     *b = keep;
 }
 
-/* With the order that it has already. */
-static void
-push_again(struct sim *sim, struct event event)
+void
+inside_push_again(struct sim *sim, struct event event)
 {
     size_t at = sim->heap_count;
 
@@ -46,7 +45,7 @@ inside_push(struct sim *sim, struct event event)
 {
     event.order = sim->next_order++;
     event.life = sim->nodes[event.node].life;
-    push_again(sim, event);
+    inside_push_again(sim, event);
 }
 
 static struct event
@@ -133,6 +132,7 @@ sim_free(struct sim *sim)
         event_drop(&event);
     }
     net_free(sim);
+    threads_free(sim);
     for (i = 0; i < sim->config.nodes; i++) {
         for (k = 0; k < CALL_CONNS; k++) {
             buf_deinit(&sim->callers[i][k].got);
@@ -278,9 +278,9 @@ open_session(struct sim *sim, struct sim_conn *conn)
                              .local_address = "127.0.0.1:6379"};
     const char *refusal = NULL;
 
-    conn->is_waiting = false;
     conn->session = worker_open(inside_turn(sim, conn->node, conn->worker),
                                 &info, &refusal);
+    conn->is_waiting = false;
     if (conn->session != NULL) conn->session->loop_data = conn;
     return conn->session != NULL;
 }
@@ -298,7 +298,7 @@ sim_connect(struct sim *sim, uint32_t node, uint32_t worker, void *context,
                               .context = context,
                               .on_executed = on_executed,
                               .on_bytes = on_bytes};
-    if (sim_is_paused(sim, node))
+    if (sim_is_paused(sim, node) || sim_has_threads(sim))
         conn->is_waiting = true;
     else if (!open_session(sim, conn))
         return NULL;
@@ -371,6 +371,23 @@ close_conn(struct sim *sim, struct sim_conn *conn)
     conn->session = NULL;
 }
 
+static void
+release_conn(struct sim *sim, struct sim_conn *conn)
+{
+    close_conn(sim, conn);
+    *conn = (struct sim_conn){0};
+}
+
+static void
+wake_conn(struct sim *sim, const struct sim_conn *conn)
+{
+    inside_push(sim, (struct event){.at_ms = sim->now_ms,
+                                    .type = EVENT_WAKE,
+                                    .node = conn->node,
+                                    .worker = conn->worker,
+                                    .conn_id = conn->id});
+}
+
 void
 inside_close_all(struct sim *sim, uint32_t node, bool silent)
 {
@@ -380,6 +397,7 @@ inside_close_all(struct sim *sim, uint32_t node, bool silent)
         struct sim_conn *conn = &sim->conns[i];
 
         if (conn->id == 0 || conn->node != node) continue;
+        if (conn->is_abandoned) release_conn(sim, conn);
         if (conn->session == NULL && !conn->is_waiting) continue;
         close_conn(sim, conn);
         if (!silent) tell_closed(sim, conn);
@@ -392,8 +410,14 @@ sim_disconnect(struct sim *sim, struct sim_conn *conn)
     bool is_open = conn->session != NULL;
     uint32_t node = conn->node, worker = conn->worker;
 
-    close_conn(sim, conn);
-    *conn = (struct sim_conn){0};
+    if (sim_has_threads(sim) && !sim_is_closed(conn)) {
+        conn->is_abandoned = true;
+        conn->on_executed = NULL;
+        conn->on_bytes = NULL;
+        wake_conn(sim, conn);
+        return;
+    }
+    release_conn(sim, conn);
     if (is_open) inside_turn_end(sim, node, worker);
 }
 
@@ -401,13 +425,7 @@ void
 sim_hold_output(struct sim *sim, struct sim_conn *conn, bool hold)
 {
     conn->is_held = hold;
-    if (!hold) {
-        inside_push(sim, (struct event){.at_ms = sim->now_ms,
-                                        .type = EVENT_WAKE,
-                                        .node = conn->node,
-                                        .worker = conn->worker,
-                                        .conn_id = conn->id});
-    }
+    if (!hold) wake_conn(sim, conn);
 }
 
 bool
@@ -436,7 +454,7 @@ take_output(struct sim *sim, struct sim_conn *conn, struct worker *worker)
         sent += pieces[i].size;
     }
     worker_sent(worker, conn->session, sent);
-    if (sent == 0) {
+    if (sent == 0 || sim->nodes[conn->node].is_crashing) {
         buf_deinit(&event.bytes);
         return;
     }
@@ -458,13 +476,7 @@ after_turn(struct sim *sim, struct sim_conn *conn, struct worker *worker)
         tell_closed(sim, conn);
         return;
     }
-    if (session->wants_more) {
-        inside_push(sim, (struct event){.at_ms = sim->now_ms,
-                                        .type = EVENT_WAKE,
-                                        .node = conn->node,
-                                        .worker = conn->worker,
-                                        .conn_id = conn->id});
-    }
+    if (session->wants_more) wake_conn(sim, conn);
 }
 
 /* Bytes (or none) reach the node. */
@@ -476,6 +488,7 @@ feed(struct sim *sim, struct sim_conn *conn, const struct event *event)
     struct bytes pieces[2];
     uint32_t count;
 
+    if (conn->is_abandoned) release_conn(sim, conn);
     if (conn->is_waiting && !open_session(sim, conn)) tell_closed(sim, conn);
     if (conn->session == NULL) return;
     worker = inside_turn(sim, conn->node, conn->worker);
@@ -548,6 +561,8 @@ carry_out(struct sim *sim, struct event *event)
         inside_turn_end(sim, event->node, event->worker);
         break;
     case EVENT_CALL: event->call(event->context); break;
+    case EVENT_RESUME:
+    case EVENT_WATCHDOG: threads_event(sim, event); break;
     case EVENT_FETCHED:
         worker_fetched(inside_turn(sim, event->node, event->worker),
                        event->context, 0);
@@ -584,6 +599,8 @@ fate_of(struct sim *sim, const struct event *event)
     case EVENT_TICK:
     case EVENT_TURN:
     case EVENT_MESSAGE:
+    case EVENT_RESUME:
+    case EVENT_WATCHDOG:
     case EVENT_FETCHED:
     case EVENT_SAVE:
     case EVENT_LOG:
@@ -598,45 +615,93 @@ fate_of(struct sim *sim, const struct event *event)
     return node->paused_until_ms > sim->now_ms ? FATE_LATER : FATE_NOW;
 }
 
+static bool
+is_for_worker(const struct event *event)
+{
+    return event->type != EVENT_CALL && event->type != EVENT_OUTPUT &&
+           event->type != EVENT_SAVE && event->type != EVENT_LOG &&
+           event->type != EVENT_BUS_CONNECT && event->type != EVENT_RESUME &&
+           event->type != EVENT_WATCHDOG;
+}
+
 /* The open turn may take this event, too. */
 static bool
 may_join(const struct sim *sim, const struct event *event)
 {
-    return event->type != EVENT_CALL && event->type != EVENT_OUTPUT &&
-           event->type != EVENT_SAVE && event->type != EVENT_LOG &&
-           event->type != EVENT_BUS_CONNECT &&
-           event->at_ms == sim->turn.at_ms && event->node == sim->turn.node &&
-           event->worker == sim->turn.worker;
+    return is_for_worker(event) && event->at_ms == sim->turn.at_ms &&
+           event->node == sim->turn.node && event->worker == sim->turn.worker;
+}
+
+/* Carry out an event, or end the turn if it is NULL. Return false if another
+ * loop has taken over meanwhile. */
+static bool
+run_worker(struct sim *sim, uint32_t node, uint32_t worker, struct event *event)
+{
+    bool is_detached;
+
+    threads_enter(sim, node, worker);
+    if (event != NULL) carry_out(sim, event);
+    if (sim->turn.is_open && (event == NULL || threads_is_detached(sim)))
+        finish_turn(sim);
+    is_detached = threads_is_detached(sim);
+    threads_leave(sim);
+    return !is_detached;
+}
+
+/* Return as run_worker(). */
+static bool
+dispatch(struct sim *sim, struct event event)
+{
+    bool goes_on = true;
+
+    switch (fate_of(sim, &event)) {
+    case FATE_NOW:
+        if (!is_for_worker(&event)) {
+            carry_out(sim, &event);
+        } else if (sim_is_suspended(sim, event.node, event.worker)) {
+            threads_defer(sim, &event);
+            return true;
+        } else {
+            goes_on = run_worker(sim, event.node, event.worker, &event);
+        }
+        sim->events++;
+        break;
+    case FATE_LATER:
+        event.at_ms = sim->nodes[event.node].paused_until_ms;
+        inside_push_again(sim, event);
+        return true;
+    case FATE_NEVER: break;
+    }
+    event_drop(&event);
+    return goes_on;
+}
+
+static void
+run_events(void *context)
+{
+    struct sim *sim = context;
+
+    do {
+        /* what the turn's end makes may come first */
+        if (sim->turn.is_open &&
+            (sim->heap_count == 0 || !may_join(sim, &sim->heap[0])) &&
+            !run_worker(sim, sim->turn.node, sim->turn.worker, NULL))
+            return;
+        if (sim->heap_count == 0 || sim->heap[0].at_ms > sim->until_ms) return;
+        ASSERT(sim->heap[0].at_ms >= sim->now_ms);
+        sim->now_ms = sim->heap[0].at_ms;
+    } while (dispatch(sim, pop(sim)));
 }
 
 bool
 sim_run(struct sim *sim, int64_t until_ms)
 {
-    sim->is_running = true;
-    for (;;) {
-        struct event event;
+    int64_t outer_ms = sim->until_ms;
 
-        if (sim->turn.is_open &&
-            (sim->heap_count == 0 || !may_join(sim, &sim->heap[0]))) {
-            finish_turn(sim); /* what it makes may come first */
-        }
-        if (sim->heap_count == 0 || sim->heap[0].at_ms > until_ms) break;
-        event = pop(sim);
-        ASSERT(event.at_ms >= sim->now_ms);
-        sim->now_ms = event.at_ms;
-        switch (fate_of(sim, &event)) {
-        case FATE_NOW:
-            sim->events++;
-            carry_out(sim, &event);
-            break;
-        case FATE_LATER:
-            event.at_ms = sim->nodes[event.node].paused_until_ms;
-            push_again(sim, event);
-            continue;
-        case FATE_NEVER: break;
-        }
-        event_drop(&event);
-    }
+    sim->is_running = true;
+    sim->until_ms = until_ms;
+    threads_drive(sim, run_events);
+    sim->until_ms = outer_ms;
     sim->is_running = false;
     sim->now_ms = until_ms;
     return sim->heap_count > 0;

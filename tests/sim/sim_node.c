@@ -384,6 +384,7 @@ end(struct sim *sim, uint32_t index, bool silent)
     sim->turn.is_open = false;
     node->is_crashing = true;
     log_node_crash(sim, index, silent);
+    sim_finish_turns(sim, index); /* only to free their memory */
     inside_close_all(sim, index, silent);
     if (sim->net != NULL) net_node_gone(sim, index, silent);
     node_free(node->node);
@@ -409,6 +410,7 @@ sim_crash(struct sim *sim, uint32_t index, bool silent)
 void
 sim_exit(struct sim *sim, uint32_t index)
 {
+    sim_finish_turns(sim, index);
     log_node_close(sim, index);
     node_stopped(sim->nodes[index].node);
     sim_crash(sim, index, false);
@@ -488,9 +490,10 @@ watchdog_round(void *context)
 
     if (!node->is_busy || sim->now_ms != node->watchdog_ms ||
         !sim_is_paused(sim, node->index) ||
-        sim->now_ms - node->busy_from_ms >= BUSY_STUCK_MS)
+        sim->now_ms - node->busy.from_ms >= BUSY_STUCK_MS)
         return;
-    if (sim->net != NULL) net_answer_busy(sim, node->index);
+    if (sim->net != NULL)
+        net_answer_busy(sim, node->index, UINT32_MAX, node->busy);
     for (i = 0; i < sim->config.workers; i++)
         node->workers[i].busy_ms += BUSY_ROUND_MS;
     node->watchdog_ms += BUSY_ROUND_MS;
@@ -504,11 +507,12 @@ sim_busy(struct sim *sim, uint32_t index, int64_t until_ms)
     bool is_same_turn = node->is_busy && sim_is_paused(sim, index);
 
     if (node->node == NULL) return;
+    sim_finish_turns(sim, index);
     node->paused_until_ms = until_ms;
     if (is_same_turn) return;
     node->is_busy = true;
-    node->busy_from_ms = sim->now_ms;
-    node->busy_wall_ms = sim_wall_ms(sim, index);
+    node->busy.from_ms = sim->now_ms;
+    node->busy.wall_ms = sim_wall_ms(sim, index);
     node->watchdog_ms = sim->now_ms + BUSY_ROUND_MS;
     sim_at(sim, node->watchdog_ms, watchdog_round, node);
 }

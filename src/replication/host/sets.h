@@ -124,7 +124,7 @@ void sets_set_limits(struct sets *sets, const struct sets_limits *limits,
 /* A peer is busy with a slow command, so timeouts start again. Needs no lock.
  */
 void sets_note_delay(struct sets *sets, int64_t now_ms);
-/* The same if the cause is a busy peer. */
+/* The same, and a stalled handover does not count as an outage for now. */
 void sets_note_busy(struct sets *sets, int64_t now_ms);
 /* Return a bitmap of the workers whose commands may go on now. */
 uint64_t sets_take_workers_to_wake(struct sets *sets);

@@ -78,6 +78,16 @@ sickness_host_note_save(struct node *node, bool has_ended)
     atomic_fetch_add(has_ended ? &host->saves_ended : &host->saves_begun, 1);
 }
 
+uint64_t
+sickness_host_pending_save(const struct node *node)
+{
+    uint64_t ended;
+
+    if (node->ring == NULL) return 0;
+    ended = node->ring->sickness->saves_ended;
+    return ended < node->ring->sickness->saves_begun ? ended + 1 : 0;
+}
+
 void
 sickness_host_note_bytes(struct ring *ring, size_t bytes)
 {

@@ -17,6 +17,8 @@ void sickness_host_note_cpu(struct node *node, uint64_t paused_ms,
                             uint32_t quota_cores);
 /* Call before and after each write of a node file. */
 void sickness_host_note_save(struct node *node, bool has_ended);
+/* Return a number for the write under way, or 0. Needs no ring. */
+uint64_t sickness_host_pending_save(const struct node *node);
 
 /* ---- Worker 0 ---- */
 

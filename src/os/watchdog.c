@@ -10,6 +10,7 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "bus/busy.h"
+#include "node/sickness_host.h"
 #include "os/clock.h"
 #include "os/signals.h"
 
@@ -17,6 +18,7 @@
 #include <time.h>
 
 enum { SUSPENDED_MS = 1000 }; /* without a round */
+enum { STALLED_ROUNDS = 1500 / BUSY_ROUND_MS };
 
 struct watchdog {
     struct loops *all;
@@ -25,6 +27,7 @@ struct watchdog {
     pthread_cond_t stopped;
     bool is_over; /* under the mutex */
     bool is_stuck;
+    uint64_t save, save_rounds; /* a write of a node file, and its age */
 };
 
 /* One stuck worker silences all, because others may be waiting for its locks.
@@ -50,6 +53,20 @@ check_stuck(struct watchdog *watchdog, int64_t now_ms)
     return false;
 }
 
+/* A worker that waits for a stalled disk cannot hand over its primaries. Its
+ * silence lets the other nodes take them. */
+static bool
+check_disk(struct watchdog *watchdog)
+{
+    uint64_t save = sickness_host_pending_save(watchdog->all->node);
+
+    if (save != watchdog->save) watchdog->save_rounds = 0;
+    watchdog->save = save;
+    if (save != 0 && ++watchdog->save_rounds == STALLED_ROUNDS)
+        log_line(LOG_LEVEL_WARNING, "a sync in the data directory has stalled");
+    return watchdog->save_rounds >= STALLED_ROUNDS;
+}
+
 /* A worker may wake before the watchdog does. */
 int64_t
 watchdog_resumed_ms(const struct loops *all, int64_t now_ms)
@@ -70,7 +87,7 @@ run_round(struct watchdog *watchdog)
     all->resumed_ms = watchdog_resumed_ms(all, now_ms);
     all->round_ms = now_ms;
     watchdog->is_stuck = check_stuck(watchdog, now_ms);
-    if (watchdog->is_stuck) return;
+    if (check_disk(watchdog) || watchdog->is_stuck) return;
     for (i = 0; i < all->worker_count; i++) {
         struct loop *loop = &all->loops[i];
         int64_t turn_ms = atomic_load(&loop->turn_ms);

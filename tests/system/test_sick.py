@@ -75,3 +75,15 @@ def test_a_primary_with_a_stalled_disk_hands_over(make_ring, tmp_path, log):
     wait_for(lambda: "has a stalled disk" in other.ctl("status").stdout)
     ring_status = other.ctl("status", "--wait")
     assert ring_status.returncode == 0 and sick.call("GET", "k") == "61"
+
+
+@pytest.mark.full
+def test_an_idle_primary_with_a_stalled_disk_is_replaced(make_ring, tmp_path):
+    sick, other, _ = start_stallable(make_ring(3), tmp_path)
+    ceiling = sick.dir / "kula.ceiling"
+    wait_for(lambda: time.time() - ceiling.stat().st_mtime > 4)  # it ran out
+    (sick.dir / "stall").touch()
+    assert other.call("INCR", "k") == 1
+    assert "has been blocked" not in sick.log()
+    (sick.dir / "stall").unlink()
+    assert wait_for(lambda: sick.call("GET", "k")) == "1"

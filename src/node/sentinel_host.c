@@ -31,6 +31,7 @@ struct failover {
     uint16_t role_port;              /* enters `endpoint` at feature level 5 */
     /* Since when, or NEVER. Worker 0 writes them. */
     _Atomic int64_t departing_ms, stopping_ms, unavailable_ms;
+    _Atomic int64_t roster_ms;     /* the latest change */
     _Atomic int64_t sick_ms;       /* while another node is ready */
     int64_t changed_ms;            /* the first change that is not published */
     int64_t replay_ms;             /* until when directory.former is kept */
@@ -181,6 +182,7 @@ replace_roster(struct failover *failover, struct roster fresh, int64_t now_ms)
     if (now_ms >= failover->replay_ms) directory->former.count = 0;
     if (!is_same(&old, &fresh)) {
         roster_merge(&directory->former, &old);
+        failover->roster_ms = now_ms;
         failover->replay_ms = now_ms + REPLAY_MS;
         if (!directory->is_changing) failover->changed_ms = now_ms;
         directory->is_changing = true;
@@ -253,6 +255,15 @@ struct visit {
     struct reply text;
 };
 
+static bool
+is_between_requests(const struct session *session)
+{
+    return session_is_done(session) && session->client.ops == NULL &&
+           session->blocked == NULL &&
+           session->query.used == session->query_at &&
+           session->out.used == session->out_at;
+}
+
 /* A connection to a stopping or sick node is closed between two requests, so
  * that none is left in doubt, and only once, in case the client comes back
  * here. */
@@ -266,10 +277,7 @@ must_close(const struct visit *visit, const struct session *session)
     if (!moves_is_application(client)) return false;
     if (visit->is_unavailable) return true;
     return client->created_ms <= visit->stopping_ms &&
-           client->moves.mode == MOVES_OFF && session_is_done(session) &&
-           client->ops == NULL && session->blocked == NULL &&
-           session->query.used == session->query_at &&
-           session->out.used == session->out_at;
+           client->moves.mode == MOVES_OFF && is_between_requests(session);
 }
 
 static void
@@ -336,12 +344,31 @@ visit_sessions(struct worker *worker)
     }
 }
 
+static void
+spread_sessions(struct worker *worker)
+{
+    struct failover *failover = worker->node->failover;
+    int64_t stable_ms = worker->env->now_ms - failover->roster_ms;
+    struct session *session;
+
+    if (!moves_is_spreading(worker->node->shared.settings, stable_ms)) return;
+    for (session = worker->first; session != NULL; session = session->next) {
+        if (!is_between_requests(session) ||
+            !moves_is_misplaced(&session->client, worker->env,
+                                &failover->directory, stable_ms))
+            continue;
+        session->client.flags |= CLIENT_KILLED;
+        inside_wake(worker, session);
+    }
+}
+
 void
 failover_host_tick(struct worker *worker)
 {
     if (worker->node->failover == NULL) return;
     if (worker->index == 0) update(worker);
     visit_sessions(worker);
+    spread_sessions(worker);
 }
 
 bool

@@ -386,6 +386,7 @@ struct cmd_shared {
     uint64_t (*read_wall_us)(void); /* clock.h; NULL: a turn takes no time */
     _Atomic uint64_t next_client_id;
     _Atomic uint64_t reserved_bytes; /* see effects_reserve() */
+    _Atomic uint64_t lent_bytes;     /* those of them that are loans */
     _Atomic uint32_t feature_level;  /* of the ring; 0: there is no ring */
     _Atomic uint32_t monitor_count;
     _Atomic uint32_t move_era;      /* odd while keys may change their slots */

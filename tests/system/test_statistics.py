@@ -129,3 +129,12 @@ def test_an_unread_key_has_no_frequency_as_it_ages(start_node):
     wait_for(lambda: 0 < pairs(client.execute_command(
         "KULA.PREFIXMEMORY"))["bytes"] < 5000, "its compression")
     assert client.object("FREQ", "key") == 0
+
+
+def test_a_keyless_script_is_timed(common_ring):
+    client, script = common_ring[0].client(), "for i = 1, 100000 do end"
+    client.config_set("slowlog-log-slower-than", 1)
+    client.eval(script, 0)
+    log = common_ring[0].call("SLOWLOG", "GET", -1)
+    client.config_set("slowlog-log-slower-than", 10000)
+    assert ["EVAL", script, "0"] in [entry[3] for entry in log]

@@ -106,10 +106,20 @@ budget(const struct cmd_call *call, enum purpose purpose)
     return end - min_u64(used, purpose == FOR_DATA ? end : most);
 }
 
+/* Loans have a larger budget, so they count only against that. */
+static uint64_t
+budget_with_loans(const struct cmd_call *call, enum purpose purpose)
+{
+    uint64_t own = budget(call, purpose);
+    uint64_t beyond = max_u64(budget(call, FOR_LOAN), own) - own;
+
+    return own + min_u64(call->env->shared->lent_bytes, beyond);
+}
+
 uint64_t
 effects_available(const struct cmd_call *call)
 {
-    uint64_t all = budget(call, FOR_BUFFER);
+    uint64_t all = budget_with_loans(call, FOR_BUFFER);
 
     all -= min_u64(all, atomic_load(&call->env->shared->reserved_bytes));
     return max_u64(all, small_bytes(call->env));
@@ -129,8 +139,9 @@ reserve_below(const struct cmd_call *call, uint64_t bytes, uint64_t limit)
 bool
 effects_reserve(const struct cmd_call *call, uint64_t bytes, bool adds_data)
 {
-    return reserve_below(call, bytes,
-                         budget(call, adds_data ? FOR_DATA : FOR_BUFFER));
+    return reserve_below(
+        call, bytes,
+        budget_with_loans(call, adds_data ? FOR_DATA : FOR_BUFFER));
 }
 
 void
@@ -170,11 +181,16 @@ effects_borrow(const struct cmd_call *call, uint64_t bytes)
     uint64_t needed = loan->needed + bytes;
 
     if (needed > loan->reserved + SMALL_BYTES) {
+        uint64_t more = needed - loan->reserved;
+
         if (loan->reserved == 0) loan->budget = budget(call, FOR_LOAN);
-        if (!reserve_below(call, needed - loan->reserved,
+        call->env->shared->lent_bytes += more;
+        if (!reserve_below(call, more,
                            needed > small_bytes(call->env) ? loan->budget
-                                                           : UINT64_MAX))
+                                                           : UINT64_MAX)) {
+            call->env->shared->lent_bytes -= more;
             return false;
+        }
         loan->reserved = needed;
     }
     loan->needed = needed;
@@ -191,6 +207,9 @@ effects_borrow_value(const struct cmd_call *call, uint64_t bytes)
 void
 effects_repay(const struct cmd_call *call)
 {
-    effects_release(call, call->env->effects.loan.reserved);
+    uint64_t bytes = call->env->effects.loan.reserved;
+
+    effects_release(call, bytes);
+    if (bytes > 0) call->env->shared->lent_bytes -= bytes;
     call->env->effects.loan = (struct effects_loan){0};
 }

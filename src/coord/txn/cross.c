@@ -496,10 +496,14 @@ struct outcome
 cross_resume(struct coord *coord, struct op *op)
 {
     struct cross *cross = op->cross;
+    uint64_t began = ticks_now();
     struct outcome outcome;
+    bool is_done;
 
     keep_alive(coord, cross);
-    if (fiber_resume(cross->fiber)) {
+    is_done = fiber_resume(cross->fiber);
+    op->spent += call_stats_units(coord->env, ticks_now() - began);
+    if (is_done) {
         outcome = conclude(coord, op);
         cross_free(cross);
         return outcome;

@@ -163,3 +163,24 @@ CASE(collection_memory, large_commands_borrow_from_the_budget)
     check_restore_borrows("DUMP doc");
     play_end();
 }
+
+CASE(collection_memory, a_loan_leaves_json_its_budget)
+{
+    char why[SETTING_WHY_BYTES];
+    struct cmd_call call = {0};
+
+    play_begin();
+    call.env = play_env();
+    call.env->shared->facts.memory_limit_bytes = 128 * MB;
+    cr_assert(settings_set(call.env->shared->settings, SETTING_MAXMEMORY,
+                           &BYTES_LIT("8mb"), 1, why) == 0);
+    cr_assert(effects_borrow(&call, 64 * MB));
+    cr_assert(effects_reserve(&call, 10 * MB, true));
+    cr_assert(!effects_reserve(&call, 20 * MB, true));
+    cr_assert(effects_borrow(&call, 21 * MB));
+    cr_assert(!effects_reserve(&call, 10 * MB, true));
+    effects_repay(&call);
+    effects_release(&call, 10 * MB);
+    cr_assert(effects_available(&call) <= 24 * MB);
+    play_end();
+}

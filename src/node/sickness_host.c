@@ -39,7 +39,7 @@ struct stall {
 struct sickness_host {
     _Atomic bool is_on;
     _Atomic uint32_t quota_cores;
-    _Atomic uint64_t paused_ms, saves_begun, saves_ended;
+    _Atomic uint64_t paused_ms, saves_begun, saves_ended, bus_bytes;
     struct stall save, sync;
     struct sickness sickness;
     struct sickness_verdict verdict;
@@ -91,7 +91,7 @@ sickness_host_pending_save(const struct node *node)
 void
 sickness_host_note_bytes(struct ring *ring, size_t bytes)
 {
-    ring->sickness->reading.bus_bytes += bytes;
+    ring->sickness->bus_bytes += bytes;
 }
 
 /* ---- Probes ---- */
@@ -203,6 +203,7 @@ end_reading(struct worker *worker)
     reading->paused_percent = (uint32_t)min_u64(
         atomic_exchange(&host->paused_ms, 0) * 100 / span_ms, 100);
     reading->cpu_percent = (uint32_t)((cpu_us - host->cpu_us) / span_ms / 10);
+    reading->bus_bytes = atomic_exchange(&host->bus_bytes, 0);
     reading->quota_cores = host->quota_cores;
     reading->threads = worker->node->worker_count;
     host->cpu_us = cpu_us;

@@ -15,6 +15,7 @@ struct ring;
  * The node judges itself only after the first call. */
 void sickness_host_note_cpu(struct node *node, uint64_t paused_ms,
                             uint32_t quota_cores);
+void sickness_host_note_bytes(struct ring *ring, size_t bytes); /* on the bus */
 /* Call before and after each write of a node file. */
 void sickness_host_note_save(struct node *node, bool has_ended);
 /* Return a number for the write under way, or 0. Needs no ring. */
@@ -23,7 +24,6 @@ uint64_t sickness_host_pending_save(const struct node *node);
 /* ---- Worker 0 ---- */
 
 struct sickness_host *sickness_host_new(void); /* release it with mem_free() */
-void sickness_host_note_bytes(struct ring *ring, size_t bytes); /* on the bus */
 void sickness_host_tick(struct worker *worker);
 void sickness_host_turn(struct worker *worker);
 int64_t sickness_host_deadline_ms(const struct ring *ring);

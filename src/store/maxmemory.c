@@ -450,13 +450,7 @@ store_make_room(struct store *store, size_t bytes, int64_t wall_ms)
     if (max_bytes == 0) return ERR_OK;
     if (LIKELY(look_at_room(store, max_bytes, bytes).is_enough)) return ERR_OK;
     if (lock_order.sets == SETS_HOLD_EXECUTING) {
-        bool is_writing = lock_order.is_writing;
-
-        /* Keys that are logged as they go to disk are no part of the write. Its
-         * step would take the sets' lock under the evictor's. */
-        lock_order.is_writing = false;
         store_tier_room(store, wall_ms);
-        lock_order.is_writing = is_writing;
         return fits_meanwhile(store, max_bytes, bytes) ? ERR_OK : ERR_MEMORY;
     }
     order = order_begin(store);

@@ -276,8 +276,7 @@ worker_bus_input(struct worker *worker, struct link *link, struct bytes bytes)
     uint64_t signs = link->signs, ponged_id = link->ponged_id;
     int64_t heard_ms = link->heard_ms;
 
-    if (worker->index == 0)
-        sickness_host_note_bytes(worker->node->ring, bytes.size);
+    sickness_host_note_bytes(worker->node->ring, bytes.size);
     link_input(link, &events, bytes, env->now_ms, env->wall_ms);
     if (link->in.used > 0 && link->state == LINK_OPEN)
         note_progress(worker, link, heard_ms);

@@ -31,7 +31,7 @@ struct failover {
     uint16_t role_port;              /* enters `endpoint` at feature level 5 */
     /* Since when, or NEVER. Worker 0 writes them. */
     _Atomic int64_t departing_ms, stopping_ms, unavailable_ms;
-    _Atomic int64_t roster_ms;     /* the latest change */
+    _Atomic int64_t roster_ms;     /* when a node last became ready */
     _Atomic int64_t sick_ms;       /* while another node is ready */
     int64_t changed_ms;            /* the first change that is not published */
     int64_t replay_ms;             /* until when directory.former is kept */
@@ -171,6 +171,16 @@ is_same(const struct roster *a, const struct roster *b)
     return true;
 }
 
+static uint32_t
+count_ready(const struct roster *roster)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < roster->count; i++)
+        count += roster->nodes[i].tier == TIER_READY;
+    return count;
+}
+
 static void
 replace_roster(struct failover *failover, struct roster fresh, int64_t now_ms)
 {
@@ -182,7 +192,8 @@ replace_roster(struct failover *failover, struct roster fresh, int64_t now_ms)
     if (now_ms >= failover->replay_ms) directory->former.count = 0;
     if (!is_same(&old, &fresh)) {
         roster_merge(&directory->former, &old);
-        failover->roster_ms = now_ms;
+        if (count_ready(&fresh) > count_ready(&old))
+            failover->roster_ms = now_ms;
         failover->replay_ms = now_ms + REPLAY_MS;
         if (!directory->is_changing) failover->changed_ms = now_ms;
         directory->is_changing = true;
@@ -205,11 +216,9 @@ note_since(_Atomic int64_t *since_ms, bool is_so, int64_t now_ms)
 static bool
 should_shed_clients(struct ring *ring, const struct roster *roster)
 {
-    bool has_ready = false, is_sick;
+    bool is_sick;
 
-    for (uint32_t i = 0; i < roster->count; i++)
-        has_ready |= roster->nodes[i].tier == TIER_READY;
-    if (ring == NULL || !has_ready) return false;
+    if (ring == NULL || count_ready(roster) == 0) return false;
     lock_take(&ring->lock);
     is_sick =
         members_condition(ring->members, ring->view->self).cause != SICK_NONE;
@@ -264,7 +273,7 @@ is_between_requests(const struct session *session)
            session->out.used == session->out_at;
 }
 
-/* A connection to a stopping or sick node is closed between two requests, so
+/* A connection to a stopping node is closed between two requests, so
  * that none is left in doubt, and only once, in case the client comes back
  * here. */
 static bool
@@ -312,8 +321,7 @@ visit_sessions(struct worker *worker)
     struct failover *failover = worker->node->failover;
     uint32_t publications = atomic_load(&failover->publications);
     int64_t settled_ms = worker->env->now_ms - SETTLE_MS;
-    int64_t stopping_ms = failover->stopping_ms != NEVER ? failover->stopping_ms
-                                                         : failover->sick_ms;
+    int64_t stopping_ms = atomic_load(&failover->stopping_ms);
     bool has_sentinel = failover->endpoint.sentinel_port != 0;
     bool closes = has_sentinel || failover->role_port != 0;
     struct visit visit = {
@@ -344,14 +352,19 @@ visit_sessions(struct worker *worker)
     }
 }
 
+/* Move clients to a new node, or away from this one while it is sick. */
 static void
 spread_sessions(struct worker *worker)
 {
     struct failover *failover = worker->node->failover;
-    int64_t stable_ms = worker->env->now_ms - failover->roster_ms;
+    int64_t sick_ms = atomic_load(&failover->sick_ms);
+    int64_t stable_ms = worker->env->now_ms -
+                        (sick_ms != NEVER ? sick_ms : failover->roster_ms);
     struct session *session;
 
-    if (!moves_is_spreading(worker->node->shared.settings, stable_ms)) return;
+    if (!moves_is_spreading(worker->node->shared.settings, stable_ms,
+                            sick_ms != NEVER))
+        return;
     for (session = worker->first; session != NULL; session = session->next) {
         if (!is_between_requests(session) ||
             !moves_is_misplaced(&session->client, worker->env,

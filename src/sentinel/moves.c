@@ -126,13 +126,15 @@ moves_is_application(const struct client *client)
            strcmp(last->group, "transactions") == 0;
 }
 
-/* A close can cross a request, which then fails. Only a ring that scales by
- * itself takes that risk, because it cannot work otherwise. */
+/* A close can cross a request, which then fails. Only a sick node and a ring
+ * that scales by itself take that risk. */
 bool
-moves_is_spreading(const struct settings *settings, int64_t stable_ms)
+moves_is_spreading(const struct settings *settings, int64_t stable_ms,
+                   bool is_sick)
 {
     return stable_ms >= SPREAD_FROM_MS && stable_ms < SPREAD_UNTIL_MS &&
-           settings_int(settings, SETTING_AUTOSCALE) == AUTOSCALE_YES;
+           (is_sick ||
+            settings_int(settings, SETTING_AUTOSCALE) == AUTOSCALE_YES);
 }
 
 bool

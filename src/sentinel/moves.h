@@ -18,9 +18,10 @@ int64_t moves_grace_ms(const struct settings *settings);
 /* Return true if the connection may have come through Sentinel, and would be
  * better off at another node. Administrators' connections are not. */
 bool moves_is_application(const struct client *client);
-/* Return true if it is time to look for misplaced clients, when the roster has
- * been the same for `stable_ms`. */
-bool moves_is_spreading(const struct settings *settings, int64_t stable_ms);
+/* Return true if it is time to look for misplaced clients, `stable_ms` after a
+ * node became ready or this one sick. */
+bool moves_is_spreading(const struct settings *settings, int64_t stable_ms,
+                        bool is_sick);
 /* Return true if the connection is older than the roster, would go to another
  * node if it were closed, and would lose no state. */
 bool moves_is_misplaced(const struct client *client, const struct cmd_env *env,

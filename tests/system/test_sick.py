@@ -34,8 +34,11 @@ def test_a_starved_primary_loses_its_slots_and_clients(make_ring):
     enable_sentinel(*ring)
     wait_agreed(ring.start())
     sick, *others = primary_first(ring)
+    master_of(sick, "127.0.0.1")
     application = Wire(sick.port)
     assert application.call("SET", "k", "v") == "OK"
+    watching = Wire(sick.port)
+    assert watching.call("WATCH", "k") == "OK"
 
     def starve():
         sick.pause()
@@ -46,6 +49,7 @@ def test_a_starved_primary_loses_its_slots_and_clients(make_ring):
     wait_for(starve)
     wait_for(lambda: any(map(leads, others)))
     assert application.is_closed()
+    assert watching.call("GET", "k") == "v"
     for node in ring:
         wait_for(lambda: all(master_of(node, f"127.0.3.{n}")[1] != sick.port
                              for n in range(1, 20)))

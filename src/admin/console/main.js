@@ -47,6 +47,7 @@ function showHealth(overview) {
     const list = byId("problems");
     const {findings} = overview.status;
     const fails = findings.some(({kind}) => kind === "failing");
+    const isSick = findings.some(({kind}) => ["sick", "clock"].includes(kind));
 
     if (hidden > 0) problems.push(`And ${hidden} more.`);
     list.hidden = problems.length === 0;
@@ -57,7 +58,7 @@ function showHealth(overview) {
         html("li", index < Math.max(failed, 1) ? "lead" : "", text)));
     if (overview.status.loading) showVerdict("warn", "Starting");
     else if (fails) showVerdict("bad", "Commands fail");
-    else if (list.hidden) showVerdict("good", "Healthy");
+    else if (list.hidden && !isSick) showVerdict("good", "Healthy");
     else showVerdict(tone, tone === "bad" ? "Degraded" : "Needs attention");
 }
 

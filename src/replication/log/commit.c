@@ -118,6 +118,7 @@ rset_follower(const struct rset *set, uint32_t owner)
         .acknowledged = acknowledged(set, owner),
         .keeps_up = follower->is_reachable && follower->is_heard &&
                     !(set->spared >> owner & 1) &&
+                    !follower->status.has_declined &&
                     set_status_is_whole(&follower->status),
     };
 }

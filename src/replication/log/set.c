@@ -539,7 +539,8 @@ rset_info(const struct rset *set)
         .seal = set->sessions.seal,
         .may_have_lost = own->may_have_lost,
         .is_repairing = own->is_repairing,
-        .may_lag = (own->disk != RSET_DISK_FREE || set->pace != PACE_IN_STEP) &&
+        .may_lag = (own->disk != RSET_DISK_FREE || own->has_declined ||
+                    set->pace != PACE_IN_STEP) &&
                    own->role != SET_PRIMARY,
         .is_whole = set_status_is_whole(own),
         .repairs = set->repairs,

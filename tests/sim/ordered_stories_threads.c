@@ -24,6 +24,7 @@ static struct hold {
     int64_t ms;      /* 0 once a write has stopped */
     uint32_t worker; /* of that write */
     uint32_t passed; /* yield points with the slot locked */
+    bool is_read;
 } hold;
 
 #define HEARS(node, which, count, replies)                                     \
@@ -41,7 +42,7 @@ schedule(void *context, uint32_t node, uint32_t worker)
     int64_t ms = hold.ms;
 
     (void)context;
-    if (ms == 0 || node != hold.node || !lock_order.is_writing ||
+    if (ms == 0 || node != hold.node || lock_order.is_writing == hold.is_read ||
         lock_order.sets != SETS_HOLD_EXECUTING)
         return SIM_GO_ON;
     hold.passed += sim_is_locked(world.sim, node, hold.slot);
@@ -137,6 +138,56 @@ CASE(threads, a_slow_command_delays_only_its_worker_and_its_slot)
         end();
     }
     cr_assert(takeovers > 0);
+}
+
+/* Stop a worker while it reads the key "a". */
+static void
+hold_read(uint32_t follower, uint32_t slow, int64_t ms)
+{
+    SAYS(world.sim, follower, "SET a 1", "+OK\r\n");
+    hold = (struct hold){.node = follower,
+                         .slot = key_slot("a"),
+                         .point = BEFORE_HANDLER,
+                         .ms = ms,
+                         .is_read = true};
+    sim_say(world.sim, follower, slow, "GET a\r\n");
+    for (uint32_t i = 0; i < 5000 && hold.ms != 0; i++)
+        (void)sim_run_for(world.sim, 1);
+    cr_assert(is_held());
+}
+
+CASE(threads, an_entry_for_a_slow_read_stops_no_other_client)
+{
+    for (uint32_t slow = 0; slow < 2; slow++) {
+        struct sim *sim = start(3, 2, slow ? &QUICK : NULL);
+        uint32_t primary = leader("a"), follower = (primary + 1) % 3;
+
+        hold_read(follower, slow, SLOW_MS);
+        SAYS_ON(follower, !slow, "INCR a", ":2\r\n");
+        SAYS(sim, primary, "SET b 1", "+OK\r\n");
+        SAYS_ON(follower, !slow, "GET b", "$1\r\n1\r\n");
+        SAYS_ON(follower, !slow, "GET a", "$1\r\n2\r\n");
+        cr_assert(is_held());
+        cr_assert(sim_hear(sim, follower, slow, 1)[0] == '$');
+        end();
+    }
+}
+
+CASE(threads, a_commit_that_needs_a_slow_follower_does_not_time_out)
+{
+    for (uint32_t slow = 0; slow < 4; slow++) {
+        struct sim *sim = start(3, 4, NULL);
+        uint32_t primary = leader("a"), away = (primary + 2) % 3, follower;
+
+        sim_partition(sim, 1U << away, 7 & ~(1U << away));
+        (void)sim_run_for(sim, 10000 + 250 * slow);
+        follower = (primary + 1) % 3;
+        hold_read(follower, slow, 10 * SLOW_MS);
+        SAYS(sim, primary, "INCR a", ":2\r\n");
+        cr_assert(sim_hear(sim, follower, slow, 1)[0] == '$');
+        sim_heal(sim);
+        end();
+    }
 }
 
 CASE(threads, a_primary_is_deposed_while_a_write_executes)

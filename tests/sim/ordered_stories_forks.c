@@ -561,10 +561,10 @@ lose_quorum_in_a_handover(bool survives_primary, const struct sim_log *log)
     for (uint32_t node = 0; node < 3; node++) {
         if (node != primary) sim_slow(sim, primary, node, 150);
     }
-    /* It must hear of the generation from others before the seal arrives. */
-    if (!survives_primary) sim_slow(sim, primary, survivor, 250);
     sim_start(sim, 3);
-    while (sets_status(sim_sets(sim, survivor))->epoch == epoch)
+    /* The survivor may hear of the generation only from node 3. */
+    while (sets_status(sim_sets(sim, survivor))->epoch == epoch &&
+           sets_status(sim_sets(sim, 3))->epoch <= epoch)
         cr_assert(sim_run_for(sim, 1) && sim_now_ms(sim) < 60000);
     sim_partition(sim, 1U << survivor | 8, 7 & ~(1U << survivor));
     (void)sim_run_for(sim, 10000);

@@ -70,6 +70,22 @@ find_link(void *context, struct sets_link which, uint16_t node)
                : NULL;
 }
 
+/* A PING's id is its time. */
+static bool
+confirm_home(void *context, uint16_t node, int64_t until_ms)
+{
+    struct bus_link *home = find_link(context, (struct sets_link){0}, node);
+    struct worker *worker = worker_of(context, 0);
+    int64_t now_ms = worker->env->now_ms;
+
+    if (home == NULL) return false;
+    if (home->link.pinged_ms <= until_ms && now_ms > until_ms) {
+        (void)link_confirm(&home->link, now_ms, now_ms, worker->env->wall_ms);
+        bus_wake(worker, &home->link);
+    }
+    return home->link.ponged_id > (uint64_t)until_ms;
+}
+
 static size_t
 unsent_to(void *context, struct sets_link which, uint16_t node)
 {
@@ -154,7 +170,8 @@ sets_host_start(struct ring *ring, const struct node_config *config)
         .store = ring->node->shared.store,
         .workers = config->worker_count,
         .view = ring->view,
-        .links = {renew_home, choose_link, unsent_to, send_to, ring},
+        .links = {renew_home, confirm_home, choose_link, unsent_to, send_to,
+                  ring},
         .log = log_text,
         .save_run = save_run,
         .log_context = ring,

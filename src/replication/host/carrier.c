@@ -29,7 +29,10 @@ carrier_recall(struct sets *sets, struct sets_peer *peer)
 void
 carrier_send(struct sets *sets, uint16_t node, struct bytes message)
 {
-    carrier_recall(sets, directory_peer(sets, node));
+    struct sets_peer *peer = directory_peer(sets, node);
+
+    carrier_recall(sets, peer);
+    peer->message_ms = INT64_MAX;
     rset_table_send(sets->table, node, message);
 }
 
@@ -37,8 +40,7 @@ static bool
 may_move(const struct sets *sets, const struct sets_peer *peer)
 {
     return sets->was_calm && !sets->is_stopping &&
-           sets->time.now_ms >= peer->home_until_ms &&
-           !peer->has_unsent_cells &&
+           sets->time.now_ms >= peer->home_until_ms && peer->message_ms == 0 &&
            rset_table_in_transit(sets->table, peer->node) < BULK_BYTES;
 }
 
@@ -81,6 +83,22 @@ take_over(struct sets *sets, struct sets_peer *peer, uint32_t worker)
                 bytes_of(NULL, 0));
 }
 
+/* A new stream would overtake the message, which nobody sends again. */
+static void
+confirm_message(const struct sets *sets, struct sets_peer *peer)
+{
+    const struct sets_links *links = &sets->config.links;
+
+    if (peer->message_ms == INT64_MAX) {
+        if (rset_table_unsent(sets->table, peer->node) == 0)
+            peer->message_ms = sets->time.now_ms;
+    } else if (sets->time.now_ms >= peer->home_until_ms &&
+               links->confirm_home(links->context, peer->node,
+                                   peer->message_ms)) {
+        peer->message_ms = 0;
+    }
+}
+
 size_t
 carrier_open(struct sets *sets, struct sets_peer *peer, uint32_t worker)
 {
@@ -89,6 +107,7 @@ carrier_open(struct sets *sets, struct sets_peer *peer, uint32_t worker)
 
     if (worker == 0 && links->renew_home(links->context, peer->node))
         restart(sets, peer, (struct sets_link){0});
+    if (worker == 0 && peer->message_ms != 0) confirm_message(sets, peer);
     if (sets->config.workers > 1) take_over(sets, peer, worker);
     if (peer->link.worker != worker) return SIZE_MAX;
     if (peer->move == CARRIER_ANSWERED) peer->move = CARRIER_SETTLED;

@@ -9,7 +9,7 @@
  * A move restarts the stream, like a new link. Entries recover from that in one
  * round trip. Repairs would start again, so channels move only while all sets
  * are calm. Provisional writes must precede worker 0's DEAD_KEYS frames, so the
- * host's own messages bring a channel home.
+ * host's own messages bring a channel home, until they have arrived.
  */
 #ifndef REPLICATION_HOST_CARRIER_H
 #define REPLICATION_HOST_CARRIER_H

@@ -26,6 +26,8 @@ struct sets_links {
     /* Make worker 0's data link the home link. Return true if it was another.
      */
     bool (*renew_home)(void *context, uint16_t node);
+    /* Return true once the peer has all that the home link took until then. */
+    bool (*confirm_home)(void *context, uint16_t node, int64_t until_ms);
     /* Move the channel to the worker's data link. Return false without one. */
     bool (*choose)(void *context, uint32_t worker, uint16_t node);
     /* Return the link's unsent bytes, or SIZE_MAX if it is lost. */

@@ -151,6 +151,9 @@ struct sets_peer {
     uint8_t receiver; /* the worker that took its last frame */
     enum { CARRIER_SETTLED, CARRIER_MOVED, CARRIER_ANSWERED } move;
     int64_t moved_ms, home_until_ms;
+    /* When the last host message was on the home link. INT64_MAX: not yet; 0:
+     * it has arrived. */
+    int64_t message_ms;
 };
 
 /* A key that the store has dropped by itself. */

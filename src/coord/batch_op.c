@@ -46,6 +46,11 @@ batch_op_prepare(struct coord *coord, const struct batch_end *end, uint32_t at)
     if (!op->is_pipeline) return outcome_none();
     if (LIKELY(bytes > 0 && bytes <= ITEM_REPLY_MAX)) {
         PREFETCH_WRITE(&pipeline_items(op)[member->item]);
+        if (op->reply.used + bytes <= op->reply.room) {
+            PREFETCH_WRITE(op->reply.data + op->reply.used);
+            PREFETCH_WRITE(op->reply.data + op->reply.used + bytes / 2);
+            PREFETCH_WRITE(op->reply.data + op->reply.used + bytes);
+        }
         return outcome_none();
     }
     pipeline_expand(coord, op);

@@ -6,7 +6,7 @@
 #include "coord/scatter/wait_track.h"
 #include "replication/host/sets.h"
 
-enum { REPLY_BYTES_RESERVED = 16 * 1024 };
+enum { REPLY_BYTES_RESERVED = 16 * 1024, WARM_BYTES = 2048 };
 
 /* Order the request after the client's latest open command on the slot. Return
  * false if that needs one_set/client_order.h. */
@@ -188,6 +188,11 @@ pipeline_collect(const struct op *op, struct buf *out)
     const struct pipeline_item *end = item + op->command_count;
 
     buf_must_reserve(out, op->reply.used);
+    /* The replies are read out of order, and have left the CPU's cache. */
+    for (size_t at = 0; at < min_u64(op->reply.used, WARM_BYTES); at += 64) {
+        PREFETCH(op->reply.data + at);
+        PREFETCH_WRITE(out->data + out->used + at);
+    }
     while (item < end) {
         size_t at = item->reply.at, size = 0;
 

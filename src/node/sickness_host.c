@@ -28,6 +28,7 @@ enum {
 
 struct probe {
     bool is_open;
+    bool is_caller; /* of its link */
     int64_t sent_ms;
     uint32_t wait_ms;
 };
@@ -96,13 +97,14 @@ sickness_host_note_bytes(struct ring *ring, size_t bytes)
 
 /* ---- Probes ---- */
 
+/* On the data link, a busy node's probes share packets with its requests. */
 static struct bus_link *
 link_to(const struct worker *worker, uint32_t number)
 {
     const struct bus_peer *peer = worker->bus->by_number[number];
+    struct link *link = peer != NULL ? bus_data_link(peer) : NULL;
 
-    return peer != NULL && bus_is_open(peer->dial.link) ? peer->dial.link
-                                                        : NULL;
+    return link != NULL ? link->owner : NULL;
 }
 
 /* A PING's id is its time. Return when the probe needs a turn. */
@@ -116,7 +118,9 @@ advance_probe(struct worker *worker, struct probe *probe,
     int64_t next_ms = probe->sent_ms +
                       (host->verdict.is_suspect ? SUSPECT_PROBE_MS : PROBE_MS);
 
-    if (link == NULL || link->open_ms > probe->sent_ms) probe->is_open = false;
+    if (link == NULL || link->open_ms > probe->sent_ms ||
+        link->link.is_caller != probe->is_caller)
+        probe->is_open = false;
     if (link == NULL) return INT64_MAX;
     if (probe->is_open) {
         probe->wait_ms +=
@@ -130,7 +134,8 @@ advance_probe(struct worker *worker, struct probe *probe,
     if (now_ms < next_ms) return host->verdict.is_suspect ? next_ms : INT64_MAX;
     (void)link_confirm(&link->link, now_ms, now_ms, worker->env->wall_ms);
     bus_look_at(worker, link);
-    *probe = (struct probe){.is_open = true, .sent_ms = now_ms};
+    *probe = (struct probe){
+        .is_open = true, .is_caller = link->link.is_caller, .sent_ms = now_ms};
     return now_ms + POLL_MS;
 }
 

@@ -147,6 +147,8 @@ receive_all(struct batch *batch)
 
         ASSERT(sqe != NULL); /* the ring has BATCH_MAX */
         batch->jobs[i].result = -EAGAIN;
+        PREFETCH_WRITE(slice(batch->input, i));
+        PREFETCH_WRITE(batch->jobs[i].conn->session);
         io_uring_prep_recv(sqe, batch->jobs[i].conn->source.fd,
                            slice(batch->input, i), SLICE_BYTES, MSG_DONTWAIT);
         io_uring_sqe_set_data64(sqe, i);

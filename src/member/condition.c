@@ -16,7 +16,7 @@ struct member_condition
 members_condition(const struct members *members, uint32_t number)
 {
     const struct member *member = members->by_number[number];
-    struct member_condition condition = {SICK_NONE};
+    struct member_condition condition = {.cause = SICK_NONE};
 
     if (member == NULL || !rows_is_live(member)) return condition;
     condition = member->condition;

@@ -130,7 +130,7 @@ compare(const struct sickness *sickness, const struct sickness_witness *witness)
 struct sickness_verdict
 sickness_step(struct sickness *sickness, const struct sickness_reading *reading)
 {
-    struct sickness_verdict verdict = {SICK_NONE};
+    struct sickness_verdict verdict = {.cause = SICK_NONE};
     uint32_t witnesses = 0, starved = 0, slow = 0, lossy = 0;
 
     memmove(sickness->readings + 1, sickness->readings,

@@ -26,7 +26,7 @@ check_head(struct bytes head)
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    uint32_t locks[SLOTS] = {0};
+    _Atomic uint32_t locks[SLOTS] = {0};
     struct ledger_totals totals = {.slot_count = SLOTS, .locks = locks};
     struct ledger first, second;
     struct buf notes = {0};

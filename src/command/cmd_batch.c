@@ -497,6 +497,16 @@ skip_later_reads(const struct cmd_call *call, uint32_t at, uint32_t slot)
     }
 }
 
+/* Prefetch as many keys as stay in the CPU's cache, and return their end. */
+static uint32_t
+prefetch_from(const struct cmd_call *call, uint32_t first)
+{
+    uint32_t count = (uint32_t)min_u64(call->key_count - first, CMD_BATCH_MAX);
+
+    store_prefetch(call->store, call->keys + first, count);
+    return first + count;
+}
+
 /* Each command takes its own locks, and passes the guard by itself. */
 static void
 run_reads(struct cmd_call *call)
@@ -506,9 +516,9 @@ run_reads(struct cmd_call *call)
     struct buf *out = &call->reply->out;
     size_t start = out->used, most = call->reply->most - start;
     struct cmd_call one = *call;
+    uint32_t warm = prefetch_from(call, 0);
     size_t bytes = 0;
 
-    key_locks_prefetch(call);
     (void)call_stats_lap(call->env);
     for (uint32_t i = 0; i < batch->count; i++) {
         const struct cmd_batch_command *command = &batch->commands[i];
@@ -517,6 +527,8 @@ run_reads(struct cmd_call *call)
             results[i] = (struct cmd_batch_result){.spent = CMD_BATCH_ALONE};
             continue;
         }
+        if ((uint32_t)command->first_key + command->key_count > warm)
+            warm = prefetch_from(call, warm);
         focus(&one, call, command);
         results[i] = run_read(&one, command->repeats, min_u64(most, BYTES_MAX));
         bytes += (size_t)results[i].bytes * (command->repeats + 1U);

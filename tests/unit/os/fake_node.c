@@ -1,6 +1,7 @@
 #include "fake_node.h"
 
 #include "base/err.h"
+#include "node/sickness_host.h"
 #include "support/case.h"
 #include "support/listen.h"
 
@@ -291,4 +292,11 @@ worker_fetched(struct worker *worker, struct value_read *read, size_t got)
     (void)worker;
     (void)read;
     (void)got;
+}
+
+uint64_t
+sickness_host_pending_save(const struct node *node)
+{
+    (void)node;
+    return 0;
 }

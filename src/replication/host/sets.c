@@ -372,7 +372,8 @@ sets_deadline_ms(const struct sets *sets, uint32_t worker, int64_t now_ms)
 {
     int64_t at_ms = worker == 0 ? atomic_load(&sets->deadline_ms) : INT64_MAX;
 
-    if (sets_are_due(sets)) return 0;
+    /* A carrier may have taken its own wake-up after its turn. */
+    if (sets_are_due(sets) || (sets->due_carriers >> worker & 1)) return 0;
     return is_watching(sets, worker) && now_ms + WATCH_MS < at_ms
                ? now_ms + WATCH_MS
                : at_ms;

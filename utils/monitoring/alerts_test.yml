@@ -208,6 +208,19 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: kula_ring_nodes{job="kula", instance="a", state="sick"}
+        values: 0x9 1x9
+    alert_rule_test:
+      - {alertname: KulaNodeSick, eval_time: 11m}
+      - alertname: KulaNodeSick
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {job: kula, severity: warning}
+            exp_annotations:
+              summary: A node is much slower than its peers. Run kula-ctl status.
+
+  - interval: 1m
+    input_series:
       - series: kula_clock_skew_seconds{job="kula", instance="a"}
         values: 0.01x14 0.4x15
     alert_rule_test:
@@ -231,16 +244,3 @@ tests:
           - exp_labels: {job: kula, instance: a, severity: warning}
             exp_annotations:
               summary: A certificate of a expires within 14 days.
-
-  - interval: 1m
-    input_series:
-      - series: kula_ring_nodes{job="kula", instance="a", state="sick"}
-        values: 0x9 1x9
-    alert_rule_test:
-      - {alertname: KulaNodeSick, eval_time: 11m}
-      - alertname: KulaNodeSick
-        eval_time: 13m
-        exp_alerts:
-          - exp_labels: {job: kula, severity: warning}
-            exp_annotations:
-              summary: A node is much slower than its peers. Run kula-ctl status.

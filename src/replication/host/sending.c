@@ -19,11 +19,13 @@ wake_carrier(struct sets *sets, const struct sets_peer *peer)
     sets->workers_to_wake |= UINT64_C(1) << peer->link.worker;
 }
 
+/* Channels are at home around a handover, which is quicker if worker 0 hears of
+ * all news and writes its messages itself. */
 static bool
 has_work(struct sets *sets, const struct sets_peer *peer)
 {
-    return !sets->is_calm || peer->told != sets->announced ||
-           peer->move == CARRIER_ANSWERED ||
+    return !peer->link.is_moved || !sets->is_calm ||
+           peer->told != sets->announced || peer->move == CARRIER_ANSWERED ||
            rset_table_has_output(sets->table, peer->node);
 }
 

@@ -4,6 +4,7 @@
 #include "replication/host/access.h"
 #include "sim/ordered_world.h"
 #include "sim/story.h"
+#include "store/pressure.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -344,6 +345,7 @@ CASE(forks, a_full_ring_takes_writes_without_a_quorum)
 {
     struct sim *sim = start(usual, 5, NULL);
     struct store_stats stats;
+    uint64_t full_bytes;
 
     ALL_SAY(0, "SETRANGE old:", "500000 x", ":500001\r\n");
     for (uint32_t node = 2; node < 5; node++)
@@ -351,10 +353,15 @@ CASE(forks, a_full_ring_takes_writes_without_a_quorum)
     (void)sim_run_for(sim, 10000);
     for (uint32_t node = 0; node < 2; node++) {
         store_stats(sim_store(sim, node), &stats);
-        store_limit(sim_store(sim, node), stats.used_bytes - (8 << 20),
-                    POLICY_ALLKEYS_LRU);
+        store_approach_limit(sim_store(sim, node), stats.used_bytes - (8 << 20),
+                             POLICY_ALLKEYS_LRU);
     }
-    ALL_SAY(0, "SET new:", "v", "+OK\r\n");
+    full_bytes = stats.used_bytes;
+    for (uint32_t i = 0; stats.used_bytes > full_bytes - (7 << 20); i++) {
+        cr_assert(i < 200, "the forks do not evict");
+        ALL_SAY(0, "SET new:", "v", "+OK\r\n");
+        store_stats(sim_store(sim, 1), &stats);
+    }
     sim_free(sim);
 }
 

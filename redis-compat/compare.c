@@ -142,13 +142,14 @@ has_same_leaves(struct comparing *comparing, const struct tree *a,
 static bool
 is_near(struct comparing *comparing, const struct tree *a, const struct tree *b)
 {
-    int64_t one, two;
+    int64_t one, two, tolerance = comparing->op->step->tolerance;
 
     if (a->type != ':' || !tree_int(a, &one) || !tree_int(b, &two) || one < 0 ||
         two < 0) {
         return differ(comparing, "different values");
     }
-    if (llabs(one - two) > comparing->op->step->tolerance) {
+    if (llabs(one - two) >
+        tolerance + tolerance * comparing->rules->elapsed_s / 2) {
         return differ(comparing, "too far apart");
     }
     return true;
@@ -395,7 +396,8 @@ is_same_time(struct comparing *comparing, const struct tree *a,
         !tree_int(&b->kids[1], &part)) {
         return differ(comparing, "not a time");
     }
-    if (llabs(one - two) > 2 || part < 0 || part > 999999) {
+    if (llabs(one - two) > 2 + comparing->rules->elapsed_s || part < 0 ||
+        part > 999999) {
         return differ(comparing, "too far apart");
     }
     return true;

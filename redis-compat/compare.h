@@ -12,6 +12,8 @@ enum { RULES = 64 };
 /* The numbered list of differences that are allowed. */
 struct rules {
     bool is_ring; /* those that only rings may use count */
+    int64_t
+        elapsed_s; /* since the keys were reset; a server may have stalled */
     bool is_listed[RULES];
     char *text[RULES]; /* the first line of each */
     uint64_t used[RULES];

@@ -211,7 +211,7 @@ show_difference(struct differ *differ, uint64_t epoch, const struct op **ops,
     if (kind->count > 2 || differ->shown >= SHOWN_MAX) return;
     differ->shown++;
     if (!differ->is_whole) shrink_ops(&shrink);
-    printf("difference %llu: %s: %s (--replay %llu:%llu)\n",
+    printf("FAILED: difference %llu: %s: %s (--replay %llu:%llu)\n",
            (unsigned long long)differ->differences, finding->op->row->name,
            finding->why, (unsigned long long)differ->seed,
            (unsigned long long)epoch);

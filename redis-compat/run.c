@@ -180,6 +180,7 @@ run_batch(struct runner *runner, struct pair *pair, const struct batch *batch,
     pair->links[OURS].skips_flushes =
         runner->rules.is_ring && !awaits_push(batch->ops[batch->count - 1]);
     pair_exchange(pair, out, batch->want, runner->patience_ms, &replies);
+    runner->rules.elapsed_s = time(NULL) - runner->reset_s;
     is_same = compare_batch(runner, pair, batch, &replies, kept, finding);
     if (is_same &&
         pair->links[OURS].is_closed != pair->links[REFERENCE].is_closed) {
@@ -497,6 +498,7 @@ run_ops(struct runner *runner, const struct op *const *ops, uint32_t count,
 
     *finding = (struct finding){0};
     run_reset(runner);
+    runner->reset_s = time(NULL);
     for (uint32_t at = 0; at < count;) {
         uint32_t taken = fill_batch(runner, &batch, ops, count, at);
         struct pair *pair = &runner->pairs[ops[at]->conn];

@@ -78,6 +78,8 @@ def cases_of(test, status, output, junit, seconds):
             problem = problem or "unreadable JUnit report"
     if problem:
         if not any(case.outcome == "failed" for case in cases):
+            if check := FAILED_CHECK.search(output):
+                problem += f": {check[1]}"
             cases.append(Case("failed", test, seconds, problem))
     elif status == EXIT_SKIPPED:
         reason = output.strip().rpartition("\n")[2]

@@ -3,8 +3,8 @@
 costs little traffic.
 
 DEBUG KULA-DROP and KULA-FLIP lose and alter one node's copy of a key, behind
-the digest's back. All bytes between the nodes pass a relay, which counts them;
-what an idle ring sends in the same time is subtracted, as measured before.
+the digest's back. All bytes between the nodes pass a relay, which counts them
+from the start of the repair. What an idle ring sends meanwhile is subtracted.
 
 KULA_LONG=1: a million keys. Exit 77 where kula-ctl was not built."""
 
@@ -80,13 +80,17 @@ def damage(ring, traffic, usual, kind, node, key):
     check(good[0] is not None and good[1:] == good[:1] * 2, f"{what}: before",
           good)
     before, keepers = traffic.now(), sent_by_keepers(ring)
-    start = time.monotonic()
+    start = since = time.monotonic()
     reply = clients[node.index]("DEBUG", kind, key)
     check(reply == "+OK", what, reply)
     hurt = clients[node.index]("KULA.LOCAL", key)
     check(hurt != good[0], f"{what}: it is hurt", hurt)
     now = hurt
     while now != good[0] and time.monotonic() - start < MENDED_S:
+        # The idle rate is inexact, so the wait for the scrub must not count.
+        sample = traffic.now(), time.monotonic()
+        if sent_by_keepers(ring) == keepers:
+            before, since = sample
         time.sleep(0.1)
         now = clients[node.index]("KULA.LOCAL", key)
     took = time.monotonic() - start
@@ -94,7 +98,7 @@ def damage(ring, traffic, usual, kind, node, key):
     check([client("KULA.LOCAL", key) for client in clients] == good,
           f"{what}: the others are as before")
     time.sleep(1)  # what is still under way
-    seconds = time.monotonic() - start
+    seconds = time.monotonic() - since
     cost = traffic.now() - before - usual * seconds
     print(f"{what}: mended after {took:.1f} s, {cost / 1024:.1f} KB more than "
           f"idle in {seconds:.1f} s; keepers sent "

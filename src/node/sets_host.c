@@ -107,6 +107,12 @@ send_to(void *context, struct sets_link which, uint16_t node, uint8_t type,
 }
 
 static void
+wake_worker(void *context, uint32_t worker, uint32_t other)
+{
+    ring_rouse(worker_of(context, worker), other);
+}
+
+static void
 log_text(void *context, const char *line)
 {
     ring_log(context, line);
@@ -171,7 +177,7 @@ sets_host_start(struct ring *ring, const struct node_config *config)
         .workers = config->worker_count,
         .view = ring->view,
         .links = {renew_home, confirm_home, choose_link, unsent_to, send_to,
-                  ring},
+                  wake_worker, ring},
         .log = log_text,
         .save_run = save_run,
         .log_context = ring,
@@ -182,6 +188,7 @@ sets_host_start(struct ring *ring, const struct node_config *config)
         .wall_ms = config->store.wall_ms,
         .repair_ms = config->ring->repair_ms,
         .joins_copies = config->ring->joins_copies,
+        .shares_small_frames = config->ring->shares_small_frames,
     });
 }
 

@@ -20,6 +20,7 @@
 #include "replication/host/lean/lean_exchange.h"
 #include "replication/host/lean/lean_message.h"
 #include "replication/host/local_set.h"
+#include "replication/host/parallel_apply.h"
 #include "replication/host/reads.h"
 #include "replication/host/scrub.h"
 #include "replication/host/sending.h"
@@ -45,6 +46,7 @@ receive_message(void *context, uint16_t node, struct bytes message)
 {
     struct sets *sets = context;
 
+    parallel_apply_finish(sets);
     guard_exclude(sets);
     carrier_recall(sets, directory_peer(sets, node));
     if (lean_message_is_one(message))
@@ -112,6 +114,7 @@ sets_free(struct sets *sets)
         buf_deinit(&sets->executions[i].reads);
     mem_free(sets->executions);
     sending_deinit(sets);
+    lanes_deinit(&sets->lanes);
     lean_free(sets->lean);
     summary_free(sets->summary);
     mem_free(sets->ledgers.locks);
@@ -236,9 +239,11 @@ sets_receive(struct sets *sets, uint32_t worker, uint32_t node,
     } else {
         carrier_note_frame(directory_peer(sets, node), worker);
         sets->has_bad_piece = false;
+        parallel_apply_begin(sets, worker, frame->payload.size);
         is_ok = rset_table_receive(sets->table, (uint16_t)node,
                                    frame->payload) == ERR_OK &&
                 !sets->has_bad_piece;
+        parallel_apply_finish(sets);
         /* before a damaged copy acknowledges or serves anything */
         (sets->is_calm ? check_changed : check_all)(sets);
     }
@@ -350,6 +355,7 @@ sets_turn(struct sets *sets, uint32_t worker, struct sets_time time)
     bool has_changed;
     int64_t deadline_ms;
 
+    guard_help(sets);
     if (!has_news && !(sets->due_carriers & bit) && !is_watching(sets, worker))
         return false;
     guard_share(sets, time);

@@ -34,6 +34,8 @@ struct sets_links {
     size_t (*unsent)(void *context, struct sets_link link, uint16_t node);
     void (*send)(void *context, struct sets_link link, uint16_t node,
                  uint8_t type, struct bytes payload);
+    /* From sets_receive(): give another worker a turn at once. */
+    void (*wake)(void *context, uint32_t worker, uint32_t other);
     void *context;
 };
 
@@ -59,6 +61,7 @@ struct sets_config {
     /* The keys are from a release without a log. Deliver them to the primaries
      * as provisional writes, until has_undelivered is false. */
     bool joins_copies;
+    bool shares_small_frames; /* for tests of parallel_apply.h */
 };
 
 struct sets_time {
@@ -183,6 +186,7 @@ struct sets_status {
     _Atomic uint64_t hint_count, hint_bytes, hints_taken, hints_delivered;
     _Atomic uint64_t elections, repairs, backlog_bytes;
     _Atomic uint64_t locked_ticks; /* counted only with several workers */
+    _Atomic uint64_t helped_lanes; /* applied by others than the receiver */
     _Atomic uint64_t takeovers;    /* of channels from busy workers */
     _Atomic uint64_t damaged;      /* copies that were found damaged */
     /* Entries that did not apply, and copies that anti-entropy found wrong. */

@@ -113,6 +113,22 @@ spec_of(const struct bytes *args, uint32_t count, uint32_t most)
                : NULL;
 }
 
+/* Return true if the command after `last` has the same name and arity. */
+static inline bool
+is_like(const struct cmd_batch_command *last, const struct bytes *args,
+        uint32_t count)
+{
+    const struct bytes *name = args - last->arg_count;
+
+    if (count != last->arg_count || args->size != name->size ||
+        last->spec->key_first != 1)
+        return false;
+    for (size_t i = 0; i < name->size; i++) {
+        if (args->data[i] != name->data[i]) return false;
+    }
+    return true;
+}
+
 uint32_t
 cmd_batch_count(struct bytes index)
 {
@@ -129,6 +145,7 @@ cmd_batch_read(struct cmd_batch *batch, const struct bytes *args,
 {
     struct bytes index = args[arg_count - 1];
     const uint8_t *item = (const uint8_t *)index.data;
+    const struct cmd_spec *spec = NULL;
     uint32_t at = 1, step;
 
     batch->count = cmd_batch_count(index);
@@ -136,9 +153,11 @@ cmd_batch_read(struct cmd_batch *batch, const struct bytes *args,
     batch->is_divisible = (*item++ & CMD_BATCH_DIVISIBLE) != 0;
     step = 1 + batch->is_divisible;
     for (uint32_t i = 0; i < batch->count; i++, item += step) {
-        const struct cmd_spec *spec =
-            spec_of(&args[at], item[0], arg_count - 1 - at);
+        uint32_t most = arg_count - 1 - at;
 
+        if (i == 0 || item[0] > most ||
+            !is_like(&batch->commands[i - 1], &args[at], item[0]))
+            spec = spec_of(&args[at], item[0], most);
         if (spec == NULL) return false;
         batch->commands[i] = (struct cmd_batch_command){
             .spec = spec,

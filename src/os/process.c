@@ -57,6 +57,19 @@ time_us(struct timeval time)
     return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_usec;
 }
 
+/* Opening the file costs more than reading it. */
+static bool
+read_statm(char text[FILE_ROOM])
+{
+    static int fd = -1;
+    ssize_t size;
+
+    if (fd < 0) fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+    size = fd >= 0 ? pread(fd, text, FILE_ROOM - 1, 0) : 0;
+    if (size > 0) text[size] = '\0';
+    return size > 0;
+}
+
 void
 process_use(struct process_use *use)
 {
@@ -69,7 +82,7 @@ process_use(struct process_use *use)
         use->user_us = time_us(usage.ru_utime);
         use->sys_us = time_us(usage.ru_stime);
     }
-    if (read_small("/proc/self/statm", text) &&
+    if (read_statm(text) &&
         sscanf(text, "%llu %llu %llu", &total, &resident, &shared) == 3) {
         use->rss_bytes = resident * (uint64_t)sysconf(_SC_PAGESIZE);
         use->file_bytes = shared * (uint64_t)sysconf(_SC_PAGESIZE);

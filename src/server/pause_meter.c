@@ -12,6 +12,7 @@ enum {
     SLEEP_MS = 30,   /* well below a quota's usual period of 100 ms */
     JITTER_MS = 20,  /* a crowded scheduler causes shorter delays */
     QUOTA_MS = 2000, /* a quota can change while the process runs */
+    CALM_QUOTA_MS = 20 * 1000,
 };
 
 struct pause_meter {
@@ -25,7 +26,7 @@ measure(void *self)
 {
     struct pause_meter *meter = self;
     uint64_t cores = UINT64_MAX;
-    int64_t quota_due_ms = 0;
+    int64_t read_ms = -CALM_QUOTA_MS;
 
     while (!meter->is_over) {
         int64_t start_ms = clock_mono_ms(), late_ms;
@@ -33,8 +34,8 @@ measure(void *self)
         clock_rest(SLEEP_MS * 1000);
         late_ms = clock_mono_ms() - start_ms - SLEEP_MS;
         if (late_ms < JITTER_MS) late_ms = 0;
-        if (start_ms >= quota_due_ms) {
-            quota_due_ms = start_ms + QUOTA_MS;
+        if (start_ms >= read_ms + (late_ms > 0 ? QUOTA_MS : CALM_QUOTA_MS)) {
+            read_ms = start_ms;
             cores = cgroup_read("/proc/self/cgroup", "/sys/fs/cgroup").cores;
         }
         sickness_host_note_cpu(meter->node, (uint64_t)late_ms,

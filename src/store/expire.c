@@ -190,6 +190,18 @@ expire_slot(struct store *store, uint32_t at, uint32_t from, uint32_t now,
     return true;
 }
 
+/* Every tick asks, and mostly no slot is due. */
+static bool
+is_any_due(const struct store *store, uint32_t now)
+{
+    const _Atomic uint32_t *at = store->expire_at;
+    const _Atomic uint32_t *end = at + store->slot_count;
+
+    while (at < end && atomic_load_explicit(at, memory_order_relaxed) >= now)
+        at++;
+    return at < end;
+}
+
 static bool
 expire_due(struct store *store, uint32_t budget, int64_t wall_ms)
 {
@@ -202,6 +214,7 @@ expire_due(struct store *store, uint32_t budget, int64_t wall_ms)
     if (store->ring != NULL) expiry.wall_ms -= store->ring->skew_ms;
     now = expire_tick(expiry.wall_ms);
     atomic_store(&store->expire_now, now);
+    if (from == 0 && !is_any_due(store, now)) return false;
 
     /* The first slot may be entered in the middle, so it also comes last. */
     for (i = 0; i < store->slot_count + (from > 0); i++) {

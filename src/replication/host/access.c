@@ -51,11 +51,13 @@ sets_find(const struct sets *sets, uint64_t id)
 bool
 sets_has_slot(const struct local_set *local, uint32_t slot)
 {
-    const struct generation *generation =
-        generation_of(local->sets, local->set->id);
+    uint32_t count = local->set->slot_count;
 
-    return generation->table->count == 1 ||
-           ring_sets_of_slot(generation->table, slot) == local->set;
+    /* With few sets, the slots are mostly one range. */
+    if (count > 0 && local->slots[count - 1] - local->slots[0] == count - 1)
+        return slot - local->slots[0] < count;
+    return ring_sets_of_slot(generation_of(local->sets, local->set->id)->table,
+                             slot) == local->set;
 }
 
 void

@@ -16,6 +16,9 @@
 enum {
     QUIET_MS = 2000, /* without a command, after which the clients have left */
     LEAVE_WAIT_MS = 60000,
+    /* Clients redial a node after pauses that double, up to 30 s in Lettuce. */
+    LONG_ABSENCE_MS = 10000,
+    BACKOFF_MAX_MS = 30000,
 };
 
 struct shard_view {
@@ -25,12 +28,17 @@ struct shard_view {
     int64_t quiet_ms;                /* when the clients count as gone */
     int64_t redirect_ms[SLOT_COUNT]; /* from when clients are redirected */
     uint16_t masters[SLOT_COUNT];    /* the next table's */
+    struct absence {
+        int64_t since_ms; /* 0: it is reachable */
+        int64_t until_ms; /* clients may not have noticed its return */
+    } absences[RING_NUMBERS];
 };
 
 /* The nodes of one update. */
 struct roster {
     const struct ring_view *view;
     const struct sets *sets;
+    const struct absence *absences;
     uint32_t self;
     struct shard_node *nodes; /* owned, until it is published */
     uint32_t count;
@@ -52,11 +60,46 @@ describe(struct shard_node *to, const struct member_view *view)
     to->bus_port = view->facts->bus_port;
 }
 
+static uint32_t
+health_of(const struct roster *roster, uint32_t number)
+{
+    return ring_view_health(roster->view, number) |
+           (roster->absences[number].until_ms != 0 ? PEER_PROBATION : 0);
+}
+
+/* After a long absence, others serve a node's slots while clients may still be
+ * backing off from it. Return true if that has ended for one. */
+static bool
+follow_absences(struct shard_view *view, int64_t now_ms)
+{
+    const struct shard_table *table = &view->shards.table;
+    bool has_ended = false;
+
+    for (uint32_t i = 1; i < table->node_count; i++) {
+        struct absence *absence = &view->absences[table->nodes[i].number];
+
+        if (table->nodes[i].is_reachable) {
+            absence->since_ms = 0;
+        } else if (absence->since_ms == 0) {
+            absence->since_ms = now_ms;
+        } else if (now_ms - absence->since_ms >= LONG_ABSENCE_MS) {
+            absence->until_ms =
+                now_ms +
+                (int64_t)min_u64((uint64_t)(now_ms - absence->since_ms),
+                                 BACKOFF_MAX_MS);
+        }
+        if (absence->until_ms == 0 || now_ms < absence->until_ms) continue;
+        absence->until_ms = 0;
+        has_ended = true;
+    }
+    return has_ended;
+}
+
 static void
 note_usable(struct roster *roster, uint32_t number)
 {
     roster->is_usable[number] = true;
-    if (!(ring_view_health(roster->view, number) & PEER_PASSIVE))
+    if (!(health_of(roster, number) & PEER_PASSIVE))
         roster->active[roster->active_count++] = (uint16_t)number;
 }
 
@@ -120,6 +163,7 @@ roster_new(struct node *node)
         settings_text(node->shared.settings, SETTING_AVAILABILITY_ZONE);
 
     roster->count = 1;
+    roster->absences = node->shard_view->absences;
     if (node->ring != NULL) {
         list_members(node->ring, roster, zone);
     } else {
@@ -143,7 +187,7 @@ elected_master(const struct roster *roster, uint32_t slot)
     uint32_t number = sets_primary(roster->sets, slot);
 
     return roster->is_usable[number] &&
-                   !(ring_view_health(roster->view, number) & PEER_PASSIVE)
+                   !(health_of(roster, number) & PEER_PASSIVE)
                ? number
                : RING_NOBODY;
 }
@@ -156,7 +200,7 @@ likely_master(const struct roster *roster, const struct ring_list *list)
 
     for (uint32_t i = 0; i < list->count; i++) {
         uint32_t number = list->owners[i];
-        uint32_t health = ring_view_health(roster->view, number);
+        uint32_t health = health_of(roster, number);
         uint32_t rank = health & PEER_RETURNING   ? 3
                         : health & PEER_PROBATION ? 2
                                                   : (health & PEER_AWAY) != 0;
@@ -313,13 +357,15 @@ shard_view_tick(struct node *node, int64_t now_ms)
 {
     struct shard_view *view = node->shard_view;
     struct roster *roster;
+    bool has_returned;
     uint32_t epoch;
 
     if (view == NULL) return;
+    has_returned = follow_absences(view, now_ms);
     epoch = node->ring != NULL ? atomic_load(&node->ring->epoch) : 0;
     roster = roster_new(node);
     note_clients(view, roster, now_ms);
-    if (epoch != view->ring_epoch ||
+    if (has_returned || epoch != view->ring_epoch ||
         roster->count != view->shards.table.node_count ||
         memcmp(roster->nodes, view->shards.table.nodes,
                roster->count * sizeof(*roster->nodes)) != 0) {

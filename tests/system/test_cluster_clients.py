@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import subprocess
+import time
 from collections import namedtuple
 
 import pytest
@@ -468,6 +469,22 @@ def test_a_new_master_of_all_slots_makes_phpredis_reload(make_ring):
     # Lettuce would back off from a listed node, and stall on its return.
     call("CLIENT", "SETNAME", "lettuce#ClusterTopologyRefresh")
     assert address not in call("CLUSTER", "NODES")
+
+
+@pytest.mark.full
+def test_a_node_gets_no_slots_while_clients_back_off_from_it(make_ring):
+    ring = make_ring(3)
+    enable(*ring)
+    lost = first_listed(ring.start())
+    survivors = [node for node in ring if node is not lost]
+    lost.kill()
+    agree(survivors)
+    time.sleep(18)
+    ring.start()
+    ports = agree(survivors)
+    key = key_at(ports, survivors[0])
+    assert connect(survivors[0])("INCR", key) == 1
+    agree(ring)
 
 
 def test_clients_survive_a_crash_and_a_return(make_ring):

@@ -107,6 +107,7 @@ pipeline_take(struct coord *coord, struct cmd_call *call)
         .member = (uint8_t)(batch->count - 1),
     };
     op->open_items++;
+    coord->pacing.patient += call->client->ops == op;
     if (call->spec->flags & CMD_WRITE) {
         op->is_write = true;
         wait_track_note_slot(&call->client->wrote, slot);

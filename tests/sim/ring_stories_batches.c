@@ -4,6 +4,7 @@
 #include "sim/story.h"
 
 #include "base/memory.h"
+#include "coord/pacing.h"
 #include "replication/host/access.h"
 #include "store/state.h"
 
@@ -164,6 +165,69 @@ CASE(batches, equal_reads_share_a_lookup_unless_they_are_random)
     reports(outsider, "cmdstat_sismember:calls=6,");
     say_both(outsider, FOUR(FOUR("SRANDMEMBER a\r\n")), "PING\r\n");
     cr_expect(occurrences(sim_hear(sim, outsider, 0, 16), "x") % 16 != 0);
+    sim_free(sim);
+}
+
+enum { CROWD = 600, FEW = 24, DELAY_MS = 20 };
+
+static void
+say_increments(uint32_t which, uint32_t count)
+{
+    struct buf lines = {0};
+
+    for (uint32_t i = 0; i < count; i++)
+        buf_must_printf(&lines, "INCR {%u}%u\r\n", i % FEW, which);
+    buf_must_add(&lines, "", 1);
+    say_on(0, which, lines.data);
+    buf_deinit(&lines);
+}
+
+/* Send a few commands just behind many. Return true if they wait. */
+static bool
+trails_crowd(void)
+{
+    sim_send_together(sim, true);
+    say_increments(0, CROWD);
+    (void)sim_run_for(sim, 4);
+    say_increments(OTHER, FEW);
+    (void)sim_run_for(sim, 4);
+    sim_send_together(sim, false);
+    return sim_is_pacing(sim, 0);
+}
+
+static void
+hear_round(uint32_t round)
+{
+    char reply[16];
+
+    (void)snprintf(reply, sizeof(reply), ":%u\r\n", round);
+    cr_assert(occurrences(sim_hear(sim, 0, 0, CROWD), ":") == CROWD);
+    cr_assert(occurrences(sim_hear(sim, 0, OTHER, FEW), reply) == FEW);
+}
+
+CASE(batches, a_few_pipelines_wait_for_a_crowd_but_a_lone_command_does_not)
+{
+    uint32_t round = 0;
+
+    sim = ring_of(&STRICT, 5, SIM_FEW_SETS + 3450);
+    for (uint32_t node = 1; node < 5; node++)
+        sim_slow(sim, 0, node, DELAY_MS);
+    while (!trails_crowd()) {
+        hear_round(++round);
+        cr_assert(round < 50);
+    }
+    cr_assert(round > 0); /* the ring was not known to be slow */
+    sim_send_together(sim, true);
+    say_on(0, 2 * OTHER, "GET a\r\n");
+    (void)sim_run_for(sim, 3);
+    cr_assert(!sim_is_pacing(sim, 0));
+    hear_round(++round);
+
+    cr_assert(trails_crowd());
+    sim_crash(sim, 1, true);
+    (void)sim_run_for(sim, PACING_WAIT_MAX_US / 1000);
+    cr_assert(!sim_is_pacing(sim, 0));
+    hear_round(++round);
     sim_free(sim);
 }
 

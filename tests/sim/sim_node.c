@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "bus/busy.h"
+#include "coord/state.h"
 #include "node/inside.h"
 
 #include <stdio.h>
@@ -567,6 +568,12 @@ sim_sets(struct sim *sim, uint32_t index)
     struct node *node = sim->nodes[index].node;
 
     return node->ring != NULL ? node->ring->sets : NULL;
+}
+
+bool
+sim_is_pacing(struct sim *sim, uint32_t index)
+{
+    return sim->nodes[index].node->workers[0].coord->pacing.until_ms != 0;
 }
 
 struct members *

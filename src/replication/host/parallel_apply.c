@@ -5,9 +5,8 @@
 /* Small values of this size take about as long as a thread takes to wake. */
 enum { SHARE_BYTES = 32 * 1024 };
 
-/* Return the number of workers that have enough to do. */
-static uint32_t
-workers_for(const struct sets *sets, size_t bytes)
+uint32_t
+parallel_apply_workers(const struct sets *sets, size_t bytes)
 {
     return (uint32_t)min_u64(
         sets->config.workers,
@@ -19,7 +18,7 @@ parallel_apply_begin(struct sets *sets, uint32_t worker, size_t bytes)
 {
     ASSERT(sets->applying.local == NULL);
     sets->applying.worker = worker;
-    sets->applying.is_shared = workers_for(sets, bytes) > 1;
+    sets->applying.is_shared = parallel_apply_workers(sets, bytes) > 1;
 }
 
 /* A read that is executing could see a part of an entry. */
@@ -61,7 +60,7 @@ parallel_apply_finish(struct sets *sets)
 
     if (local == NULL) return;
     guard_close(sets);
-    workers = (uint32_t)min_u64(workers_for(sets, sets->lanes.bytes),
+    workers = (uint32_t)min_u64(parallel_apply_workers(sets, sets->lanes.bytes),
                                 lanes_open(&sets->lanes));
     for (uint32_t i = 1; i < workers; i++)
         links->wake(links->context, self, (self + i) % sets->config.workers);

@@ -227,29 +227,49 @@ sets_allow_leading(struct sets *sets, bool may_lead, bool is_at_home,
     guard_leave(sets);
 }
 
+/* `more` has further payloads, each with its length. */
+static bool
+receive_frames(struct sets *sets, uint32_t worker, uint32_t node,
+               struct bytes first, struct bytes more)
+{
+    struct wire_reader reader = wire_reader(more);
+    bool is_ok;
+
+    carrier_note_frame(directory_peer(sets, node), worker);
+    sets->has_bad_piece = false;
+    parallel_apply_begin(sets, worker, first.size + more.size);
+    for (struct bytes frame = first;; frame = wire_bytes(&reader)) {
+        is_ok =
+            rset_table_receive(sets->table, (uint16_t)node, frame) == ERR_OK &&
+            !sets->has_bad_piece;
+        if (!is_ok || wire_is_done(&reader)) break;
+    }
+    parallel_apply_finish(sets);
+    /* before a damaged copy acknowledges or serves anything */
+    (sets->is_calm ? check_changed : check_all)(sets);
+    return is_ok;
+}
+
 bool
 sets_receive(struct sets *sets, uint32_t worker, uint32_t node,
-             const struct frame *frame, struct sets_time time)
+             const struct frame *frame, struct bytes more,
+             struct sets_time time)
 {
     bool is_ok;
 
     guard_share(sets, time);
-    if (frame->type == FRAME_PRIMARIES) {
-        is_ok = directory_receive(sets, node, frame->payload);
-    } else {
-        carrier_note_frame(directory_peer(sets, node), worker);
-        sets->has_bad_piece = false;
-        parallel_apply_begin(sets, worker, frame->payload.size);
-        is_ok = rset_table_receive(sets->table, (uint16_t)node,
-                                   frame->payload) == ERR_OK &&
-                !sets->has_bad_piece;
-        parallel_apply_finish(sets);
-        /* before a damaged copy acknowledges or serves anything */
-        (sets->is_calm ? check_changed : check_all)(sets);
-    }
+    is_ok = frame->type == FRAME_PRIMARIES
+                ? directory_receive(sets, node, frame->payload)
+                : receive_frames(sets, worker, node, frame->payload, more);
     guard_note_progress(sets);
     guard_leave(sets);
     return is_ok;
+}
+
+bool
+sets_would_share(const struct sets *sets, size_t bytes)
+{
+    return parallel_apply_workers(sets, bytes) > 1;
 }
 
 bool

@@ -93,9 +93,13 @@ void sets_note_hindered(struct sets *sets, uint32_t node, bool is_hindered,
  * data centre also takes it from any node elsewhere. */
 void sets_allow_leading(struct sets *sets, bool may_lead, bool is_at_home,
                         struct sets_time time);
-/* Handle SETS or PRIMARIES. Return false if the link must be reset. */
+/* Handle SETS or PRIMARIES. `more` has the payloads of further SETS frames,
+ * each with its length. Return false if the link must be reset. */
 WARN_UNUSED bool sets_receive(struct sets *sets, uint32_t worker, uint32_t node,
-                              const struct frame *frame, struct sets_time time);
+                              const struct frame *frame, struct bytes more,
+                              struct sets_time time);
+/* Return true if workers would share entries of this size. Needs no lock. */
+bool sets_would_share(const struct sets *sets, size_t bytes);
 /* Handle CARRIER. Return true if the channel moves to the frame's link. */
 bool sets_move_channel(struct sets *sets, uint32_t worker, uint32_t node,
                        struct sets_time time);

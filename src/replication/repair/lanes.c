@@ -2,12 +2,12 @@
 
 #include "base/err.h"
 #include "base/lock_order.h"
-#include "store/state.h"
 #include "replication/repair/apply.h"
+#include "store/state.h"
 
 enum {
     BYTES_MAX = 1 << 20,
-    KEPT_BYTES = 16 * 1024, /* of an empty lane */
+    KEPT_BYTES = 32 * 1024, /* of an empty lane */
     NEIGHBOURS = 4,         /* slots that may share a cache line */
 };
 
@@ -23,14 +23,13 @@ static struct buf *
 take_item(struct lanes *lanes, struct bytes *rest, struct bytes *encoded)
 {
     struct wire_reader reader = wire_reader(*rest);
-    struct change_item item;
+    uint32_t slot;
 
-    if (rest->size == 0 || !changes_read(&reader, lanes->scope.store, &item) ||
-        item.kind == ITEM_COPY || !(item.is_of_key || item.kind == ITEM_STAMPS))
+    if (rest->size == 0 || !changes_skip(&reader, lanes->scope.store, &slot))
         return NULL;
     *encoded = bytes_of(rest->data, (size_t)(reader.at - rest->data));
     *rest = wire_rest(&reader);
-    return &lanes->all[item.key.slot / NEIGHBOURS % LANES].changes;
+    return &lanes->all[slot / NEIGHBOURS % LANES].changes;
 }
 
 bool

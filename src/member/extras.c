@@ -4,7 +4,13 @@
  */
 #include "member/inside.h"
 
-enum { IS_SPARE = 1, HAS_TLS_PORT = 2, HAS_CLUSTER_PORT = 4, HAS_ZONE = 8 };
+enum {
+    IS_SPARE = 1,
+    HAS_TLS_PORT = 2,
+    HAS_CLUSTER_PORT = 4,
+    HAS_ZONE = 8,
+    DECLINES_SLOTS = 16,
+};
 
 void
 members_set_profile(struct members *members, struct bytes name, bool is_spare,
@@ -32,6 +38,12 @@ members_set_zone(struct members *members, struct bytes zone)
 }
 
 void
+members_decline_slots(struct members *members, bool declines)
+{
+    members->self->extras.declines_slots = declines;
+}
+
+void
 members_set_gauges(struct members *members,
                    const uint64_t gauges[MEMBER_GAUGES])
 {
@@ -52,6 +64,7 @@ put_entry(struct buf *out, const struct member *member, uint64_t version)
     wire_put_bytes(out, bytes_str(member->extras.name));
     wire_put_u8(out,
                 (member->extras.is_spare ? IS_SPARE : 0) |
+                    (member->extras.declines_slots ? DECLINES_SLOTS : 0) |
                     (member->extras.tls_port != 0 ? HAS_TLS_PORT : 0) |
                     (member->extras.cluster_port != 0 ? HAS_CLUSTER_PORT : 0) |
                     (member->extras.zone[0] != '\0' ? HAS_ZONE : 0));
@@ -97,6 +110,7 @@ extras_take(struct members *members, struct bytes body)
         uint16_t tls_port = flags & HAS_TLS_PORT ? wire_u16(&reader) : 0;
         struct member_extras extras = {
             .is_spare = flags & IS_SPARE,
+            .declines_slots = flags & DECLINES_SLOTS,
             .tls_port = tls_port,
             .cluster_port = flags & HAS_CLUSTER_PORT ? wire_u16(&reader) : 0};
         struct bytes zone =

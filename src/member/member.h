@@ -76,6 +76,7 @@ struct member_extras {
     char name[MEMBER_NAME_MAX + 1]; /* node-name, or "" */
     char zone[MEMBER_NAME_MAX + 1]; /* availability-zone, or "" */
     bool is_spare;                  /* started with `ring-role spare` */
+    bool declines_slots;            /* see node/shard_view.c */
     uint16_t tls_port;              /* of clients; 0: none */
     uint16_t cluster_port;          /* cluster-client-port; 0: none */
     uint64_t gauges[MEMBER_GAUGES]; /* load figures, opaque to this module */
@@ -259,6 +260,7 @@ void members_set_profile(struct members *members, struct bytes name,
                          uint16_t cluster_port);
 /* A longer name than MEMBER_NAME_MAX is not announced. */
 void members_set_zone(struct members *members, struct bytes zone);
+void members_decline_slots(struct members *members, bool declines);
 void members_set_gauges(struct members *members,
                         const uint64_t gauges[MEMBER_GAUGES]);
 void members_set_endpoint(struct members *members,

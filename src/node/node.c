@@ -347,7 +347,7 @@ node_new(const struct node_config *config)
     }
     access_begin(node);
     pinned_start(node);
-    shard_view_start(node);
+    shard_view_start(node, config);
     failover_host_start(node);
     return node;
 }

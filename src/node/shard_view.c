@@ -3,9 +3,14 @@
  * the other, a client would use up its attempts within a millisecond. A node
  * therefore serves a slot itself for SHARD_SETTLE_MS after its master has
  * changed.
+ *
+ * Clients redial a dead node after pauses that double, and commands wait for
+ * that. So a node that has long been down declines slots for a while. It
+ * gossips that, because all nodes must choose the same masters.
  */
 #include "node/shard_view.h"
 
+#include "base/feature_level.h"
 #include "base/memory.h"
 #include "command/server/shards.h"
 #include "node/inside.h"
@@ -16,9 +21,8 @@
 enum {
     QUIET_MS = 2000, /* without a command, after which the clients have left */
     LEAVE_WAIT_MS = 60000,
-    /* Clients redial a node after pauses that double, up to 30 s in Lettuce. */
     LONG_ABSENCE_MS = 10000,
-    BACKOFF_MAX_MS = 30000,
+    BACKOFF_MAX_MS = 30000, /* Lettuce's */
 };
 
 struct shard_view {
@@ -26,23 +30,20 @@ struct shard_view {
     uint32_t ring_epoch;             /* as last seen */
     int64_t latest_ms;               /* of redirect_ms; 0: all have passed */
     int64_t quiet_ms;                /* when the clients count as gone */
+    int64_t decline_ms;              /* until then, it declines slots */
     int64_t redirect_ms[SLOT_COUNT]; /* from when clients are redirected */
     uint16_t masters[SLOT_COUNT];    /* the next table's */
-    struct absence {
-        int64_t since_ms; /* 0: it is reachable */
-        int64_t until_ms; /* clients may not have noticed its return */
-    } absences[RING_NUMBERS];
 };
 
 /* The nodes of one update. */
 struct roster {
     const struct ring_view *view;
     const struct sets *sets;
-    const struct absence *absences;
     uint32_t self;
     struct shard_node *nodes; /* owned, until it is published */
     uint32_t count;
-    bool is_usable[RING_NUMBERS];  /* listed and reachable */
+    bool is_usable[RING_NUMBERS]; /* listed and reachable */
+    bool declines[RING_NUMBERS];
     uint16_t active[RING_NUMBERS]; /* those of them that may be primaries */
     uint32_t active_count;
 };
@@ -64,35 +65,7 @@ static uint32_t
 health_of(const struct roster *roster, uint32_t number)
 {
     return ring_view_health(roster->view, number) |
-           (roster->absences[number].until_ms != 0 ? PEER_PROBATION : 0);
-}
-
-/* After a long absence, others serve a node's slots while clients may still be
- * backing off from it. Return true if that has ended for one. */
-static bool
-follow_absences(struct shard_view *view, int64_t now_ms)
-{
-    const struct shard_table *table = &view->shards.table;
-    bool has_ended = false;
-
-    for (uint32_t i = 1; i < table->node_count; i++) {
-        struct absence *absence = &view->absences[table->nodes[i].number];
-
-        if (table->nodes[i].is_reachable) {
-            absence->since_ms = 0;
-        } else if (absence->since_ms == 0) {
-            absence->since_ms = now_ms;
-        } else if (now_ms - absence->since_ms >= LONG_ABSENCE_MS) {
-            absence->until_ms =
-                now_ms +
-                (int64_t)min_u64((uint64_t)(now_ms - absence->since_ms),
-                                 BACKOFF_MAX_MS);
-        }
-        if (absence->until_ms == 0 || now_ms < absence->until_ms) continue;
-        absence->until_ms = 0;
-        has_ended = true;
-    }
-    return has_ended;
+           (roster->declines[number] ? PEER_PROBATION : 0);
 }
 
 static void
@@ -121,6 +94,8 @@ add_peer(struct roster *roster, const struct member_view *view)
     node->number = (uint16_t)view->number;
     node->port = view->extras->cluster_port;
     memcpy(node->zone, view->extras->zone, sizeof(node->zone));
+    roster->declines[view->number] = node->declines_slots =
+        view->extras->declines_slots;
     node->is_down = view->health == MEMBER_DOWN;
     node->is_reachable =
         (ring_view_health(roster->view, view->number) & PEER_REACHABLE) != 0;
@@ -131,16 +106,19 @@ static void
 list_members(struct ring *ring, struct roster *roster, const char *zone)
 {
     bool is_tls = ring_setting(ring, SETTING_TLS_PORT) != 0;
+    bool declines = ring->node->shard_view->decline_ms != 0;
     struct member_view view;
     uint32_t number, i;
 
     lock_take(&ring->lock);
     members_set_zone(ring->members, bytes_str(zone));
+    members_decline_slots(ring->members, declines);
     roster->view = ring->view;
     roster->sets = ring->sets;
     roster->self = members_self_number(ring->members);
     roster->nodes = mem_must_zero((members_count(ring->members) + 1) *
                                   sizeof(*roster->nodes));
+    roster->declines[roster->self] = roster->nodes[0].declines_slots = declines;
     for (i = 0; members_at(ring->members, i, &view); i++) {
         if (view.is_self) describe(&roster->nodes[0], &view);
     }
@@ -163,7 +141,6 @@ roster_new(struct node *node)
         settings_text(node->shared.settings, SETTING_AVAILABILITY_ZONE);
 
     roster->count = 1;
-    roster->absences = node->shard_view->absences;
     if (node->ring != NULL) {
         list_members(node->ring, roster, zone);
     } else {
@@ -336,6 +313,16 @@ note_clients(struct shard_view *view, const struct roster *roster,
     if (!has_successor) view->quiet_ms = 0;
 }
 
+/* Clients must know two nodes, and an older release ignores the gossip. */
+static bool
+may_decline(const struct node *node, const struct roster *roster)
+{
+    return node->shared.is_loading || ring_view_map(roster->view) == NULL ||
+           (ring_view_health(roster->view, roster->self) & PEER_PASSIVE) ||
+           (roster->active_count >= 2 &&
+            cmd_has_level(&node->shared, FEATURE_LEVEL_5));
+}
+
 bool
 shard_view_has_clients(const struct node *node, int64_t now_ms)
 {
@@ -357,15 +344,15 @@ shard_view_tick(struct node *node, int64_t now_ms)
 {
     struct shard_view *view = node->shard_view;
     struct roster *roster;
-    bool has_returned;
     uint32_t epoch;
 
     if (view == NULL) return;
-    has_returned = follow_absences(view, now_ms);
     epoch = node->ring != NULL ? atomic_load(&node->ring->epoch) : 0;
     roster = roster_new(node);
+    if (now_ms >= view->decline_ms || !may_decline(node, roster))
+        view->decline_ms = 0;
     note_clients(view, roster, now_ms);
-    if (has_returned || epoch != view->ring_epoch ||
+    if (epoch != view->ring_epoch ||
         roster->count != view->shards.table.node_count ||
         memcmp(roster->nodes, view->shards.table.nodes,
                roster->count * sizeof(*roster->nodes)) != 0) {
@@ -380,13 +367,24 @@ shard_view_tick(struct node *node, int64_t now_ms)
     mem_free(roster);
 }
 
+/* The ceiling tells roughly when the last run was active. */
+static bool
+was_long_absent(const struct node_config *config)
+{
+    return config->ring != NULL && config->ring->ceiling.bits != 0 &&
+           config->store.wall_ms - stamp_wall_ms(config->ring->ceiling) >=
+               LONG_ABSENCE_MS;
+}
+
 void
-shard_view_start(struct node *node)
+shard_view_start(struct node *node, const struct node_config *config)
 {
     if (settings_int(node->shared.settings, SETTING_CLUSTER_CLIENT_PORT) == 0)
         return;
     node->shard_view = mem_must_zero(sizeof(*node->shard_view));
     node->shared.shards = &node->shard_view->shards;
+    if (was_long_absent(config))
+        node->shard_view->decline_ms = config->ring->now_ms + BACKOFF_MAX_MS;
     shard_view_tick(node, 0);
 }
 

@@ -11,10 +11,11 @@
 #include "base/base.h"
 
 struct node;
+struct node_config;
 
 /* Does nothing unless cluster-client-port is set. Call it after ring_begin().
  */
-void shard_view_start(struct node *node);
+void shard_view_start(struct node *node, const struct node_config *config);
 void shard_view_end(struct node *node);
 /* Worker 0. */
 void shard_view_tick(struct node *node, int64_t now_ms);

@@ -482,6 +482,8 @@ def test_a_node_gets_no_slots_while_clients_back_off_from_it(make_ring):
     time.sleep(18)
     ring.start()
     ports = agree(survivors)
+    wait_for(lambda: masters(lost) == masters(survivors[0]), "agreement")
+    assert lost.cluster_port not in masters(lost)
     key = key_at(ports, survivors[0])
     assert connect(survivors[0])("INCR", key) == 1
     agree(ring)

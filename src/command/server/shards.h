@@ -25,7 +25,7 @@ enum {
 struct shard_node {
     uint16_t number;
     uint16_t port, bus_port;
-    bool is_reachable, is_down;
+    bool is_reachable, is_down, declines_slots;
     char id[SHARD_ID_BYTES + 1];       /* "": use the process's run id */
     char host[MEMBER_ADDRESS_MAX + 1]; /* may be "" */
     char zone[MEMBER_NAME_MAX + 1];    /* likewise */

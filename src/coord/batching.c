@@ -81,6 +81,7 @@ int64_t
 batching_deadline_ms(const struct coord *coord)
 {
     struct pacing_load load = {.unanswered = coord->admission.unanswered,
+                               .timeout_ms = coord->timeout_ms,
                                .has_replies = coord->due_count > 0};
 
     if (coord->ordered.unsent == NULL) return INT64_MAX;
@@ -100,6 +101,8 @@ batching_submit(struct coord *coord)
 
     coord->pacing.until_ms = batching_deadline_ms(coord);
     if (coord_now(coord) < coord->pacing.until_ms) return;
+    /* The majority may be stuck rather than queued. */
+    if (coord->pacing.until_ms != 0) coord->pacing.mean_us /= 2;
     coord->pacing.until_ms = coord->pacing.patient = 0;
     for (batch = batch_close_all(coord); batch != NULL; batch = next) {
         const struct op *first = batch->members->op;

@@ -31,7 +31,8 @@ struct pacing {
 struct pacing_load {
     uint32_t batches, unsent; /* and their commands */
     uint32_t unanswered;      /* commands, with those */
-    bool has_replies;         /* their clients may send in the next turn */
+    int64_t timeout_ms;
+    bool has_replies; /* their clients may send in the next turn */
 };
 
 /* One slow command does not look like a queue. */
@@ -57,7 +58,8 @@ pacing_until_ms(const struct pacing *pacing, struct pacing_load load,
         return is_minority || load.has_replies ? pacing->until_ms : 0;
     return is_minority && load.batches >= PACING_BATCHES_MIN &&
                    pacing->mean_us >= PACING_QUEUE_US
-               ? now_ms + 2 * pacing->mean_us / 1000
+               ? now_ms + (int64_t)min_u64(2 * pacing->mean_us / 1000,
+                                           (uint64_t)load.timeout_ms / 16)
                : 0;
 }
 

@@ -210,6 +210,8 @@ CASE(batches, a_few_pipelines_wait_for_a_crowd_but_a_lone_command_does_not)
     uint32_t round = 0;
 
     sim = ring_of(&STRICT, 5, SIM_FEW_SETS + 3450);
+    say_on(0, 2 * OTHER, "GET a\r\nGET b\r\n"); /* as in a handshake */
+    (void)sim_hear(sim, 0, 2 * OTHER, 2);
     for (uint32_t node = 1; node < 5; node++)
         sim_slow(sim, 0, node, DELAY_MS);
     while (!trails_crowd()) {

@@ -149,7 +149,7 @@ is_near(struct comparing *comparing, const struct tree *a, const struct tree *b)
         return differ(comparing, "different values");
     }
     if (llabs(one - two) >
-        tolerance + tolerance * comparing->rules->elapsed_s / 2) {
+        tolerance + tolerance * (comparing->rules->elapsed_s / 2)) {
         return differ(comparing, "too far apart");
     }
     return true;

@@ -398,6 +398,19 @@ CASE(threads, a_follower_shows_no_entry_before_all_of_its_lanes_are_applied)
     end();
 }
 
+/* Its table of replaced values has no lock of its own, and asserts that. */
+CASE(threads, a_prefix_with_fewer_copies_is_applied_under_the_lock)
+{
+    struct sim *sim = start(3, 2, NULL);
+
+    SAYS(sim, 0, "KULA.PREFIX SET p n 2", "+OK\r\n");
+    (void)sim_run_for(sim, 3000);
+    SAYS(sim, 0, "MSET p1 a p2 a", "+OK\r\n");
+    SAYS(sim, 0, "MSET p1 b p2 b", "+OK\r\n");
+    SAYS(sim, 1, "GET p1", "$1\r\nb\r\n");
+    end();
+}
+
 static size_t
 read_disk(void *self, uint64_t place, char *out, size_t size)
 {

@@ -100,7 +100,7 @@ on_expect(void *context, const struct bytes *changes, uint32_t count)
     if (found > 1) repair_prefetch(local->sets->config.store, items, found);
 }
 
-/* The store has logged the changes, in the same step. */
+/* The store logs the changes in the same step. */
 static void
 on_log(void *context, struct position position, struct bytes header,
        struct bytes changes)

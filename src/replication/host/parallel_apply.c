@@ -18,10 +18,13 @@ parallel_apply_begin(struct sets *sets, uint32_t worker, size_t bytes)
 {
     ASSERT(sets->applying.local == NULL);
     sets->applying.worker = worker;
-    sets->applying.is_shared = parallel_apply_workers(sets, bytes) > 1;
+    /* Prefixes with fewer copies retain replaced values under the lock. */
+    sets->applying.is_shared = sets->order.replacing == NULL &&
+                               parallel_apply_workers(sets, bytes) > 1;
 }
 
-/* A read that is executing could see a part of an entry. */
+/* A read that is executing could see a part of an entry. And lanes cannot be
+ * deferred, so they must not come to wait for a slow command. */
 static bool
 select_set(struct local_set *local)
 {
@@ -29,6 +32,7 @@ select_set(struct local_set *local)
 
     if (sets->applying.local == local) return true;
     parallel_apply_finish(sets);
+    if (execution_may_be_slow(sets, 0)) return false;
     if (execution_is_in(local) && !guard_try_exclude(sets)) return false;
     sets->applying.local = local;
     sets->lanes.scope = local_set_scope(local);

@@ -13,14 +13,16 @@
 
 enum { TEXT_BYTES = 256 };
 
-static const struct directive {
+struct directive {
     const char *name, *usual;
     const char *info_field; /* for services without CONFIG; or NULL */
     bool is_letters;        /* in any order */
-} directives[] = {
-    {"maxmemory-policy", "noeviction", "maxmemory_policy", false},
-    {"notify-keyspace-events", "", NULL, true},
 };
+
+static const struct directive POLICY = {"maxmemory-policy", "noeviction",
+                                        "maxmemory_policy", false};
+static const struct directive EVENTS = {"notify-keyspace-events", "", NULL,
+                                        true};
 
 /* ---- outcomes ---- */
 
@@ -131,6 +133,38 @@ carry_directive(struct carry_over *carry, const struct directive *directive)
               set_directive(carry->to, directive->name, theirs));
 }
 
+/* ---- eviction rules ---- */
+
+static bool
+lists_policy(struct pipeline *server, const char *command)
+{
+    redisReply *rules =
+        pipeline_try(server, PIPELINE_ANY_DB,
+                     PIPELINE_WORDS(bytes_str(command), BYTES_LIT("LIST")));
+    bool has_policy = false;
+
+    for (size_t i = 0; i < value_count(rules); i++)
+        has_policy |=
+            value_bytes(value_find(value_at(rules, i), "maxmemory-policy"))
+                .size > 0;
+    freeReplyObject(rules);
+    return has_policy;
+}
+
+/* Only Kula has them, and reports protected memory. */
+static bool
+has_eviction_rules(struct pipeline *server)
+{
+    redisReply *info =
+        pipeline_try(server, PIPELINE_ANY_DB,
+                     PIPELINE_WORDS(BYTES_LIT("INFO"), BYTES_LIT("memory")));
+    bool is_kula = value_info(info, "used_memory_protected").size > 0;
+
+    freeReplyObject(info);
+    return is_kula && (lists_policy(server, "KULA.PREFIX") ||
+                       lists_policy(server, "KULA.DATABASE"));
+}
+
 /* ---- users ---- */
 
 /* A line of ACL LIST is "user NAME RULES". Return the name. */
@@ -214,8 +248,14 @@ carry_over_run(struct carry_over *carry)
 {
     redisReply *theirs = list_users(carry->from), *ours = list_users(carry->to);
 
-    for (size_t i = 0; i < ARRAY_LEN(directives); i++)
-        carry_directive(carry, &directives[i]);
+    if (has_eviction_rules(carry->from)) {
+        leave(carry, POLICY.name, " and the eviction rules",
+              "one policy for all keys could evict a queue, so choose it "
+              "yourself");
+    } else {
+        carry_directive(carry, &POLICY);
+    }
+    carry_directive(carry, &EVENTS);
     if (value_count(theirs) == 0) note_unreadable(carry, "users");
     for (size_t i = 0; i < value_count(theirs); i++) {
         struct bytes rules, name = user_at(theirs, i, &rules);

@@ -459,8 +459,14 @@ def test_settings_are_named_or_copied(start_redis, start_ring):
     wait_for(lambda: report(ring[1], *command)["settings_left"] == names[3:])
     billing = ring[1].client(username="billing", password="pw")
     assert billing.set("b:1", 1) and billing.get("a:1") is None
+    ring[1].call("KULA.PREFIX", "SET", "page:", "r", 1)
     result = report(ring[1], "export", start_redis().url, "--settings")
     assert result["settings_copied"] == names[:3]
+    for rules, scope in ("KULA.PREFIX", "q:"), ("KULA.DATABASE", 1):
+        ring[1].call(rules, "SET", scope, "maxmemory-policy", "noeviction")
+        result = report(ring[1], "export", start_redis().url, "--settings")
+        assert result["settings_left"] == ["maxmemory-policy"]
+        ring[1].call(rules, "DEL", scope)
     source.call("ACL", "SETUSER", "default", "-acl", "-config")
     result = report(ring[0], *command, "--settings", "--yes", code=1)
     assert result["settings_left"] == ["notify-keyspace-events", "users"]

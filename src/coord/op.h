@@ -162,6 +162,15 @@ op_has(const struct op *op, enum op_history fact)
 }
 
 static inline bool
+op_has_key(const struct op *op, uint64_t hash)
+{
+    for (uint32_t i = 0; i < op->touched_count; i++) {
+        if (op->touched[i].hash == hash) return true;
+    }
+    return false;
+}
+
+static inline bool
 op_has_slot(const struct op *op, uint32_t slot)
 {
     uint32_t i;

@@ -519,6 +519,33 @@ CASE(threads, pipelined_reads_of_one_key_are_monotonic)
     end();
 }
 
+/* It has no map, and passes the reads to a peer that may reorder them. */
+CASE(threads, a_loading_node_sends_reads_of_one_key_one_by_one)
+{
+    static struct sim_log slow;
+    uint32_t primary, node;
+    struct sim *sim;
+
+    slow = QUICK;
+    slow.load_most_ms = 8000;
+    sim = start(3, 2, &slow);
+    primary = leader("a");
+    node = (primary + 1) % 3;
+    SAYS(sim, primary, "MSET a 1 {a}b 1", "+OK\r\n");
+    do {
+        sim_crash(sim, node, false);
+        sim_start(sim, node);
+        (void)sim_run_for(sim, 1500);
+    } while (!node_shared(sim_node(sim, node))->is_loading);
+    for (uint32_t i = 1; i < 3; i++)
+        sim_slow(sim, (node + i) % 3, node, 100);
+    sim_say(sim, node, 0, "GET a\r\nGET {a}b\r\nGET a\r\n");
+    (void)sim_run_for(sim, 40);
+    SAYS(sim, primary, "MSET a 2 {a}b 2", "+OK\r\n");
+    HEARS(node, 0, 3, "$1\r\n1\r\n$1\r\n1\r\n$1\r\n2\r\n");
+    end();
+}
+
 /* The script takes leases, and shares only the held key with the EXEC. */
 static void
 race_with_lease(const char *held, const char *other, const char *third,

@@ -31,15 +31,6 @@ request_of(const struct op *op, uint64_t set)
         op->set.id == set ? op->set.request.sequence : 0, true};
 }
 
-static bool
-has_key(const struct op *op, uint64_t hash)
-{
-    for (uint32_t i = 0; i < op->touched_count; i++) {
-        if (op->touched[i].hash == hash) return true;
-    }
-    return false;
-}
-
 /* Return true if two of the client's ops may have one key in different slots.
  */
 static bool
@@ -74,7 +65,7 @@ shares_a_slot(const struct op *op, const struct op *other, bool has_moved)
 {
     for (uint32_t i = 0; i < op->touched_count; i++) {
         if (op_has_slot(other, op->touched[i].slot) ||
-            (has_moved && has_key(other, op->touched[i].hash)))
+            (has_moved && op_has_key(other, op->touched[i].hash)))
             return true;
     }
     return false;

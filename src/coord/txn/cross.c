@@ -315,7 +315,12 @@ run_attempts(struct cross *cross)
     for (;;) {
         int64_t began_ms = coord_now(coord);
 
-        cross_placement_begin(cross);
+        /* A script would lease the new slot for a round trip per command. */
+        if (cross_placement_begin(cross) && (cross->flags & BRANCH_SCRIPT) &&
+            cross->killed.used == 0 && !op_has(cross->op, OP_OWNS_CLIENT)) {
+            cross->ending = CROSS_NEEDLESS;
+            return;
+        }
         begin_attempt(cross, proto);
         attempt(cross);
         cross_tell_sites(cross, false);
@@ -458,6 +463,11 @@ conclude(struct coord *coord, struct op *op)
 {
     struct cross *cross = op->cross;
 
+    if (cross->ending == CROSS_NEEDLESS) {
+        op->history &= (uint16_t)~OP_CROSS;
+        op->set.delayed_ms = coord_now(coord);
+        return outcome_wait(op, 0);
+    }
     if (cross->has_committed && !cross_is_running(cross))
         op_mark(op, OP_HAS_RUN);
     if (cross->ending == CROSS_ANSWERED && !cross->has_committed) {

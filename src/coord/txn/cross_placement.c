@@ -8,27 +8,34 @@
 
 /* Return true if one of the keys is held. */
 static bool
-refresh_slots(struct cross *cross)
+refresh_slots(struct cross *cross, bool *has_moved)
 {
     const struct store *store = cross->coord->store;
     bool is_held = false;
 
     for (uint32_t i = 0; i < cross->key_set.count; i++) {
         struct store_key *key = &cross->key_set.keys[i];
+        uint32_t slot = key->slot;
 
         *key = store_key(store, key->db, key->name);
+        *has_moved |= key->slot != slot;
         is_held |= store_key_is_held(store, key);
     }
     return is_held;
 }
 
-void
+bool
 cross_placement_begin(struct cross *cross)
 {
-    while (refresh_slots(cross) && !cross->is_cancelled &&
+    bool has_moved = false;
+
+    while (refresh_slots(cross, &has_moved) && !cross->is_cancelled &&
            coord_has_bus(cross->coord) &&
            waiting_is_disturbed(cross->coord, cross->op))
         cross_sleep(cross, RETRY_MS);
+    return has_moved && !cross->is_cancelled && !coord_is_alone(cross->coord) &&
+           route_has_one_set(cross->coord, cross->key_set.keys,
+                             cross->key_set.count);
 }
 
 void

@@ -4,11 +4,14 @@
 #ifndef COORD_TXN_CROSS_PLACEMENT_H
 #define COORD_TXN_CROSS_PLACEMENT_H
 
+#include "base/base.h"
+
 struct cross;
 
 /* Before an attempt, on the fiber: wait while known keys are being moved, and
- * then look up their slots again. */
-void cross_placement_begin(struct cross *cross);
+ * then look up their slots again.
+ * Return true if a move has brought all known keys into one set. */
+bool cross_placement_begin(struct cross *cross);
 /* After a transaction has committed: let the ring learn from it. */
 void cross_placement_learn(const struct cross *cross);
 

@@ -84,6 +84,7 @@ enum cross_ending {
     CROSS_RETRY,    /* shortly, unless it has failed for too long */
     CROSS_ANSWERED, /* nothing was written, and `verdict` is the reply */
     CROSS_FAILED,   /* NOQUORUM, or UNCERTAIN if has_committed */
+    CROSS_NEEDLESS, /* nothing was written, and one set can now run it */
 };
 
 struct cross {

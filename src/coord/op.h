@@ -68,6 +68,7 @@ enum op_history {
     OP_FINISHES = 1 << 10,    /* see txn/finishing.h */
     OP_MAY_PARK = 1 << 11,   /* a phase of a short commit that waits for keys */
     OP_WAS_BEHIND = 1 << 12, /* a transaction that waited for its client's */
+    OP_LEFT_COPY = 1 << 13,  /* a read that this node's copy could not serve */
 };
 
 #define WAITS_ANYWHERE UINT32_MAX

@@ -32,8 +32,8 @@ enum {
 };
 
 /* Each has found a bug. They are part of the default run. */
-static const uint64_t once_failed[] = {73,  89,  100,  110,
-                                       264, 345, 1255, 3085216183};
+static const uint64_t once_failed[] = {
+    73, 89, 100, 110, 264, 345, 1255, 3085216183, 3046875469, 3046875532};
 
 struct world {
     struct sim *sim;

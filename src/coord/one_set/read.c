@@ -16,6 +16,7 @@ struct read_plan {
     uint32_t copies;   /* members whose positions count, this one included */
     bool is_of_tenure; /* they are enough only while this node is the primary */
     bool is_local;     /* whatever this copy has will do */
+    bool may_be_stale; /* it overlaps no commit */
 };
 
 /* Count the members that this node reaches, but no more than `most`. */
@@ -48,6 +49,7 @@ plan_read(const struct coord *coord, const struct local_set *local,
 
     if (r < least) {
         plan.is_local = r == 1;
+        plan.may_be_stale = !is_primary;
     } else if (r == least && is_primary && set->quorum < overlap) {
         plan = (struct read_plan){.copies = set->quorum, .is_of_tenure = true};
     } else {
@@ -193,6 +195,25 @@ look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
     return is_local ? outcome_of(op, OUTCOME_DONE) : waiting_poll(coord, op);
 }
 
+/* Even a stale read must not go back behind one that another copy has answered.
+ * After WATCH, that would lose an update. */
+static bool
+can_serve(const struct coord *coord, const struct cmd_call *call,
+          const struct local_set *local, const struct rset_info *info,
+          struct read_plan plan)
+{
+    if (!info->is_whole || info->seal.index != 0 ||
+        (plan.may_be_stale && info->position.index < local->shown_index))
+        return false;
+    if (info->primary == RSET_NO_OWNER) return plan.is_local;
+    if (!info->holds_tenure &&
+        (info->may_lag ||
+         (!op_is_batch(coord->op) && !set_locks_allow(local, call))))
+        return false;
+    return plan.is_local ||
+           count_usable(coord, local->set, plan.copies) >= plan.copies;
+}
+
 static bool
 run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
 {
@@ -209,15 +230,10 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
     }
     info = rset_info(local->log);
     plan = plan_read(coord, local, info.holds_tenure);
-    if (!info.is_whole || info.seal.index != 0 ||
-        (!info.holds_tenure && info.primary != RSET_NO_OWNER &&
-         (info.may_lag ||
-          (!op_is_batch(coord->op) && !set_locks_allow(local, call)))))
+    if (!can_serve(coord, call, local, &info, plan)) {
+        op_mark(coord->op, OP_LEFT_COPY);
         return false;
-    if (!plan.is_local &&
-        (info.primary == RSET_NO_OWNER ||
-         count_usable(coord, local->set, plan.copies) < plan.copies))
-        return false;
+    }
     if (set->direct.set == set->id && info.is_established && plan.copies == 2) {
         plan.copies = 1; /* the asker has the second answer */
         set->direct.tenure = info.tenure;

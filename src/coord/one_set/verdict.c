@@ -78,11 +78,25 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
     return outcome_of(op, OUTCOME_RUN_AGAIN);
 }
 
+static NOINLINE void
+note_shown(const struct coord *coord, const struct op *op)
+{
+    struct local_set *local;
+
+    sets_enter(coord->ordered.sets,
+               (struct sets_time){coord_now(coord), coord_wall(coord)});
+    local = sets_find(coord->ordered.sets, op->set.id);
+    if (local != NULL && op->order.shown.tenure == ring_set_epoch(op->set.id))
+        local->shown_index = max_u64(local->shown_index, op->order.shown.index);
+    sets_leave(coord->ordered.sets);
+}
+
 enum verdict_of_set
 verdict_finish(struct coord *coord, struct op *op)
 {
     bool may_have_run = op_has(op, OP_HAS_RUN) || op->step == STEP_FORWARDED;
 
+    if (UNLIKELY(op_has(op, OP_LEFT_COPY))) note_shown(coord, op);
     if (UNLIKELY(op->set.shipment != NULL)) {
         sets_enter(coord->ordered.sets,
                    (struct sets_time){coord_now(coord), coord_wall(coord)});

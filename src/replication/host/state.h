@@ -56,10 +56,11 @@ struct local_set {
     uint32_t removed;       /* the members that `log` knows to be removed */
     uint32_t repairing;     /* the members that it may be repairing */
     bool is_damaged;        /* an entry did not apply, or a key is lost */
-    bool has_changed;    /* its keys are no longer those that it began with */
-    bool is_heir;        /* it took the place of this node's predecessors */
-    bool is_handed_over; /* its successors run here, and have the keys */
-    uint64_t calm_mark;  /* see calm.h */
+    bool has_changed;     /* its keys are no longer those that it began with */
+    bool is_heir;         /* it took the place of this node's predecessors */
+    bool is_handed_over;  /* its successors run here, and have the keys */
+    uint64_t calm_mark;   /* see calm.h */
+    uint64_t shown_index; /* the latest that other copies showed our readers */
     struct ledger ledger;
     struct comparison comparison;
     struct buf reads; /* a report that has not been sent; see reads.h */

@@ -122,7 +122,7 @@ remove_request(struct relay *relay, struct request *request, size_t index)
 {
     redisReply *reply = NULL;
 
-    if (value_count(request->answer) == 2) {
+    if (request->answer != NULL && value_count(request->answer) == 2) {
         reply = request->answer->element[1];
         request->answer->elements = 1;
     }

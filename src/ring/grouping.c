@@ -313,7 +313,7 @@ meet_quotas(struct attempt *attempt)
 
             ASSERT(group != NULL);
             if (sign < 0) slots = (uint32_t)min_u64(slots, group->set.size);
-            resize(attempt, group, sign * (int32_t)slots);
+            resize(attempt, group, sign > 0 ? (int32_t)slots : -(int32_t)slots);
             left -= slots;
         }
     }

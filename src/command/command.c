@@ -157,6 +157,13 @@ run_many(struct cmd_call *call, bool is_located)
 {
     struct cmd_env *env = call->env;
 
+    /* A held key can change its slot at any moment. Locating it again could
+     * give a slot outside the set that the command was routed to. */
+    if (call->guard != NULL && cmd_keys_are_moving(env->shared) &&
+        cmd_is_held(call)) {
+        call->is_refused = true;
+        return;
+    }
     if (!is_located && !key_locks_locate(call)) {
         reply_error(call->reply, GATES_OOM_TEXT);
         return;

@@ -424,6 +424,11 @@ main(int argc, char **argv)
         running = DATACENTERS_FROM + i;
         run_seed(&tally, running, options, &totals);
     }
+    if (argc == 1) {
+        running = 2046889426; /* a rule changes between routing and locking */
+        has_threads = true;
+        run_seed(&tally, running, options, &totals);
+    }
     printf("%llu jobs done, %llu refused or aborted, %llu of unknown outcome; "
            "%llu on a fork\n",
            (unsigned long long)totals.done, (unsigned long long)totals.refused,

@@ -141,7 +141,7 @@ lists_policy(struct pipeline *server, const char *command)
     redisReply *rules =
         pipeline_try(server, PIPELINE_ANY_DB,
                      PIPELINE_WORDS(bytes_str(command), BYTES_LIT("LIST")));
-    bool has_policy = false;
+    bool has_policy = value_is_error(rules, "NOPERM"); /* it may have */
 
     for (size_t i = 0; i < value_count(rules); i++)
         has_policy |=

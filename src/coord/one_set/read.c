@@ -232,6 +232,7 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
     plan = plan_read(coord, local, info.holds_tenure);
     if (!can_serve(coord, call, local, &info, plan)) {
         op_mark(coord->op, OP_LEFT_COPY);
+        coord->op->order.floor = local->shown_index;
         return false;
     }
     if (set->direct.set == set->id && info.is_established && plan.copies == 2) {

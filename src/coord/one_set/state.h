@@ -38,6 +38,7 @@ struct read_order {
     uint32_t span; /* a batch may show keys from so many entries earlier */
     uint64_t batch, least_batch; /* whose positions these are; 0: none */
     struct position least;       /* that an earlier read has shown */
+    uint64_t floor;              /* the copy's shown_index, with OP_LEFT_COPY */
     enum {
         READ_IN_ORDER,
         READ_EARLY,   /* an earlier read has no reply yet */

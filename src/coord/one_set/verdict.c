@@ -78,6 +78,7 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
     return outcome_of(op, OUTCOME_RUN_AGAIN);
 }
 
+/* A read that left after the last note may lower it: entries have been lost. */
 static NOINLINE void
 note_shown(const struct coord *coord, const struct op *op)
 {
@@ -86,8 +87,10 @@ note_shown(const struct coord *coord, const struct op *op)
     sets_enter(coord->ordered.sets,
                (struct sets_time){coord_now(coord), coord_wall(coord)});
     local = sets_find(coord->ordered.sets, op->set.id);
-    if (local != NULL && op->order.shown.tenure == ring_set_epoch(op->set.id))
-        local->shown_index = max_u64(local->shown_index, op->order.shown.index);
+    if (local != NULL && op->order.shown.tenure == ring_set_epoch(op->set.id) &&
+        (op->order.shown.index > local->shown_index ||
+         op->order.floor == local->shown_index))
+        local->shown_index = op->order.shown.index;
     sets_leave(coord->ordered.sets);
 }
 

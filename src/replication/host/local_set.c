@@ -166,7 +166,6 @@ on_piece(void *context, uint32_t from, struct bytes piece)
         local->repairing |= 1U << from;
     } else {
         local->has_changed = true;
-        local->shown_index = 0; /* the log may have begun again */
         local->sets->status.received_bytes += piece.size;
     }
     if (oneway_receive_piece(local->oneway, from, piece,

@@ -306,6 +306,22 @@ has_lost_increments(const struct look *look, const struct seen *before,
     return now->count < least && now->count < before->count;
 }
 
+/* A fork's write of a prepared key waits among the node's hints. */
+static bool
+is_kept_as_hint(const struct look *look, struct stamp version)
+{
+    struct store *hints = sim_hints(look->versions->sim, look->node);
+    struct store_key at;
+    bool is_kept;
+
+    if (hints == NULL) return false;
+    at = store_key(hints, 0, bytes_str(look->name));
+    store_lock(hints, at.slot);
+    is_kept = store_newest(hints, &at).bits >= version.bits;
+    store_unlock(hints, at.slot);
+    return is_kept;
+}
+
 static void
 look_at(const struct look *look, struct seen *before)
 {
@@ -326,6 +342,10 @@ look_at(const struct look *look, struct seen *before)
         case EXPIRING: is_fault = is_lost(look, before, &now); break;
         case FAMILIES: ASSERT(false);
         }
+    }
+    if (is_fault && is_kept_as_hint(look, before->newest)) {
+        forget(&now); /* the keys must have it again when the hint goes */
+        return;
     }
     if (is_fault) {
         verdict_add(look->verdict,

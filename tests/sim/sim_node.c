@@ -9,6 +9,7 @@
 #include "bus/busy.h"
 #include "coord/state.h"
 #include "node/inside.h"
+#include "replication/host/state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -568,6 +569,12 @@ sim_sets(struct sim *sim, uint32_t index)
     struct node *node = sim->nodes[index].node;
 
     return node->ring != NULL ? node->ring->sets : NULL;
+}
+
+struct store *
+sim_hints(struct sim *sim, uint32_t index)
+{
+    return sim_sets(sim, index)->sloppy.hint_store.store;
 }
 
 bool

@@ -113,7 +113,8 @@ conn_close(struct loop *loop, struct conn *conn)
     worker_close(loop->worker, conn->session);
     conn->session = NULL;
     if (conn->tls != NULL && conn->pending == NULL) tls_close(conn->tls);
-    (void)close(conn->source.fd); /* leaves the epoll set by itself */
+    loop_unwatch(loop, &conn->source);
+    (void)close(conn->source.fd);
     if (conn->prev != NULL) conn->prev->next = conn->next;
     if (conn->prev == NULL) loop->conns = conn->next;
     if (conn->next != NULL) conn->next->prev = conn->prev;
@@ -154,7 +155,7 @@ begin_lost(struct loop *loop, struct conn *conn)
         session->query.used == session->query_at)
         return false;
     /* epoll would report the failure in every turn. */
-    (void)epoll_ctl(loop->epoll_fd, EPOLL_CTL_DEL, conn->source.fd, NULL);
+    loop_unwatch(loop, &conn->source);
     conn->lost_ms = loop->now_ms;
     conn->is_ended = loop->has_lost_conns = true;
     conn->is_full = false;

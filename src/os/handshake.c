@@ -57,6 +57,7 @@ drop(struct loop *loop, struct handshake *handshake, const char *why)
 
     if (why != NULL) loop_report_tls(loop, is_bus, handshake->source.fd, why);
     tls_free(handshake->tls);
+    loop_unwatch(loop, &handshake->source);
     socket_close_gently(handshake->source.fd);
     atomic_fetch_sub(is_bus ? &loop->peer_count : &loop->conn_count, 1);
     retire(loop, handshake);
@@ -65,7 +66,7 @@ drop(struct loop *loop, struct handshake *handshake, const char *why)
 static void
 admit(struct loop *loop, struct handshake *handshake)
 {
-    (void)epoll_ctl(loop->epoll_fd, EPOLL_CTL_DEL, handshake->source.fd, NULL);
+    loop_unwatch(loop, &handshake->source);
     retire(loop, handshake);
     if (handshake->arrival.listener->is_bus)
         peer_accept(loop, &handshake->arrival, handshake->tls);

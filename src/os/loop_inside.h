@@ -22,6 +22,7 @@
 #include "os/yield.h"
 
 #include <pthread.h>
+#include <sys/epoll.h>
 
 enum {
     LOOP_EVENTS_MAX = 256,
@@ -206,6 +207,15 @@ void loop_report_tls(struct loop *loop, bool is_bus, int fd, const char *why);
 /* ---- turn.c ---- */
 /* Adds or removes the listeners. */
 void turn_listen(struct loop *loop, bool is_on);
+
+/* Call it before closing a socket. While a child process that is starting has
+ * the descriptor too, closing does not end its events. */
+static inline void
+loop_unwatch(const struct loop *loop, const struct source *source)
+{
+    (void)epoll_ctl(loop->epoll_fd, EPOLL_CTL_DEL, source->fd, NULL);
+}
+
 void turn_run(struct loop *loop);
 
 /* ---- handshake.c ---- */

@@ -73,13 +73,14 @@ watch(const struct loop *loop, struct peer *peer, int how, uint32_t interest)
 }
 
 static void
-close_socket(struct peer *peer)
+close_socket(const struct loop *loop, struct peer *peer)
 {
     if (peer->source.fd < 0) return;
     if (peer->tls != NULL) tls_close(peer->tls);
     tls_free(peer->tls);
     peer->tls = NULL;
-    socket_close_gently(peer->source.fd); /* leaves the epoll set by itself */
+    loop_unwatch(loop, &peer->source);
+    socket_close_gently(peer->source.fd);
     peer->source.fd = -1;
 }
 
@@ -95,7 +96,7 @@ peer_close(struct loop *loop, struct peer *peer)
     if (peer->prev == NULL) loop->peers = peer->next;
     if (peer->next != NULL) peer->next->prev = peer->prev;
     lock_drop(&loop->wire_lock);
-    close_socket(peer);
+    close_socket(loop, peer);
     buf_deinit(&peer->rest);
     peer->link = NULL;
     peer->next_dead = loop->dead_peers;
@@ -192,14 +193,14 @@ loops_connect(struct loops *all, const union socket_end *end)
 static void
 try_next(struct loop *loop, struct peer *peer)
 {
-    close_socket(peer);
+    close_socket(loop, peer);
     while (peer->end_at < peer->end_count) {
         peer->source.fd = loops_connect(loop->all, &peer->ends[peer->end_at++]);
         if (peer->source.fd < 0) continue;
         peer->state = PEER_CONNECTING;
         peer->late_ms = loop->now_ms + LOOP_CONNECT_MS;
         if (watch(loop, peer, EPOLL_CTL_ADD, EPOLLOUT)) return;
-        close_socket(peer);
+        close_socket(loop, peer);
     }
     fail(loop, peer);
 }

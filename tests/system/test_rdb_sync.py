@@ -1,5 +1,6 @@
 """SYNC and PSYNC for tools that fetch a snapshot, such as redis-cli --rdb."""
 
+import ctypes
 import glob
 import os
 import shutil
@@ -131,6 +132,30 @@ def test_transfers_that_do_not_finish(start_node):
         wait_for(lambda: children(node))
         node.stop()
     assert node.process.returncode == 0
+
+
+def test_a_closed_connection_that_a_child_still_holds(start_node):
+    """The test takes a copy of the socket, as a starting child has one."""
+    pidfd_getfd, node = 438, start_node()
+    folder = Path(f"/proc/{node.process.pid}")
+    with sending(node, "CLIENT INFO") as replies:
+        next_line(replies)
+        number = int(next_line(replies).split(" fd=")[1].split()[0])
+        with open(os.pidfd_open(node.process.pid)) as process:
+            copy = ctypes.CDLL(None).syscall(pidfd_getfd, process.fileno(),
+                                             number, 0)
+    if copy < 0:
+        pytest.skip("pidfd_getfd is not permitted")
+
+    def is_watched():
+        for path in folder.glob("fdinfo/*"):
+            with suppress(OSError):
+                if f" ino:{os.fstat(copy).st_ino:x} " in path.read_text():
+                    return True
+
+    with open(copy):
+        wait_for(lambda: not is_watched(), "the end of its events")
+        assert node.call("PING")
 
 
 @pytest.mark.full

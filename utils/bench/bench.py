@@ -317,7 +317,7 @@ def start_ring(stack, read, write, address_of=None, count=3, options=(),
         stack.callback(nodes[-1].__exit__)
     done = subprocess.run(
         [find_binary("KULA_CTL", "src/kula-ctl"), "-p", str(ports[0]), "status",
-         "--nodes", str(count), "--wait=30"], capture_output=True, text=True,
+         "--nodes", str(count), "--wait=120"], capture_output=True, text=True,
         check=False)
     if done.returncode != 0:
         raise Failure("the ring did not come up: " + done.stdout)

@@ -117,7 +117,7 @@ struct node_effects {
 struct node_ring {
     struct member_config member;
     struct link_ring link;
-    struct stamp ceiling;     /* NODE_FILE_CEILING of the last life */
+    struct stamp ceiling;     /* NODE_FILE_CEILING of the last run */
     struct bytes stopped;     /* NODE_FILE_STOPPED; may be empty */
     int64_t now_ms;           /* monotonic, when node_new is called */
     int64_t repair_ms;        /* between rounds of anti-entropy; 0: 2 s */

@@ -20,7 +20,7 @@ struct process_use {
  */
 WARN_UNUSED int process_init(void);
 
-/* Resident memory and CPU time so far. */
+/* Resident memory and CPU time so far. For one thread, after daemonizing. */
 void process_use(struct process_use *use);
 /* The smaller of RAM and this control group's limit. */
 uint64_t process_memory_limit(void);

@@ -211,4 +211,6 @@ src_libkula_a_SOURCES += \
 	src/command/txn/packed.c \
 	src/command/txn/packed.h \
 	src/command/txn/span.c \
-	src/command/txn/span.h
+	src/command/txn/span.h \
+	src/command/txn/trial.c \
+	src/command/txn/trial.h

@@ -129,6 +129,8 @@ src_libkula_a_SOURCES += \
 	src/coord/txn/cross.h \
 	src/coord/txn/cross_commit.c \
 	src/coord/txn/cross_commit.h \
+	src/coord/txn/cross_copies.c \
+	src/coord/txn/cross_copies.h \
 	src/coord/txn/cross_effects.c \
 	src/coord/txn/cross_effects.h \
 	src/coord/txn/cross_phases.c \

@@ -213,6 +213,16 @@ excerpt_put(struct store *store, const struct store_key *key,
                           wall_ms);
 }
 
+bool
+excerpt_has_expired(struct bytes excerpt, int64_t wall_ms)
+{
+    int64_t expire_ms = excerpt.size >= HEAD_BYTES
+                            ? (int64_t)bytes_little(excerpt.data + 2, 8)
+                            : 0;
+
+    return expire_ms > 0 && expire_ms <= wall_ms;
+}
+
 enum value_type
 excerpt_type(struct bytes excerpt)
 {

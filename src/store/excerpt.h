@@ -57,6 +57,8 @@ WARN_UNUSED bool excerpt_write(struct store *store, const struct store_key *key,
  * Return false without memory, or if the excerpt is malformed. */
 WARN_UNUSED bool excerpt_put(struct store *store, const struct store_key *key,
                              struct bytes excerpt, int64_t wall_ms);
+/* Return true if the key's expiry is not after `wall_ms`. */
+bool excerpt_has_expired(struct bytes excerpt, int64_t wall_ms);
 /* Return the type of an excerpt that is not empty. It is not validated. */
 enum value_type excerpt_type(struct bytes excerpt);
 /* Add its elements to a collection of that type. Fails as excerpt_put(). */

@@ -33,7 +33,8 @@ enum {
 
 /* Each has found a bug. They are part of the default run. */
 static const uint64_t once_failed[] = {
-    73, 89, 100, 110, 264, 345, 1255, 3085216183, 3046875469, 3046875532};
+    73,   89,         100,        110,        264,        345,
+    1255, 3085216183, 3046875469, 3046875532, 3046875438, 3046875189};
 
 struct world {
     struct sim *sim;

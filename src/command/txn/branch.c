@@ -22,6 +22,7 @@
 #include "command/txn/large_copy.h"
 #include "command/txn/nest.h"
 #include "command/txn/span.h"
+#include "command/txn/trial.h"
 #include "persist/journal.h"
 #include "store/backdate.h"
 #include "store/field_expiry.h"
@@ -527,6 +528,30 @@ export_keys(struct branch *branch)
 }
 
 static void
+copy_keys(const struct branch *branch)
+{
+    const struct cmd_call *call = branch->call;
+    struct wire_reader reader = branch->head.keys;
+    struct buf copy = {0};
+    struct branch_key key;
+
+    for (uint32_t i = 0; branch_read_key(&reader, &key); i++) {
+        bool has_copy;
+
+        if (!(key.flags & BRANCH_KEY_COPY)) continue;
+        copy.used = 0;
+        has_copy = !branch->has_failed &&
+                   trial_write_copy(call->store, &call->keys[i],
+                                    branch->head.wall_ms, &copy);
+        reply_number(call->reply, has_copy, 1);
+        if (!has_copy) continue;
+        reply_number(call->reply, copy.used, 4);
+        if (copy.used > 0) reply_raw(call->reply, buf_bytes(&copy));
+    }
+    buf_deinit(&copy);
+}
+
+static void
 stage(struct branch *branch)
 {
     describe_keys(branch);
@@ -534,6 +559,7 @@ stage(struct branch *branch)
     swap_in(branch);
     run_commands(branch);
     export_keys(branch);
+    copy_keys(branch);
     swap_out(branch);
     mute_all(branch->call, false);
 }

@@ -29,8 +29,10 @@
  *     each command that wants it       u8 1 if it lacks keys | block reply, or
  *                                      those keys' names | block outbox
  *     each key with BRANCH_KEY_EXPORT  block excerpt (store/excerpt.h)
+ *     each key with BRANCH_KEY_COPY    u8 0, or u8 1 | block copy (trial.h)
  *
  *     KULA.STAGE only                  u64 the node's fence
+ *     that of a script at level 5      u8 1 if there is memory for writes
  *     PREPARE at level 5               u64 its moment (store/backdate.h)
  *
  * The logged PREPARE and its FINISH have that moment in place of the fence.
@@ -73,6 +75,7 @@ enum branch_key_flag {
     BRANCH_KEY_WATCH = 1 << 1,
     BRANCH_KEY_WATCH_ABSENT = 1 << 2,
     BRANCH_KEY_EXPORT = 1 << 3,
+    BRANCH_KEY_COPY = 1 << 4, /* KULA.STAGE of a script; level 5 */
 };
 
 enum branch_result {

@@ -24,6 +24,7 @@
 #include "coord/quorum.h"
 #include "coord/route.h"
 #include "coord/txn/cross_commit.h"
+#include "coord/txn/cross_copies.h"
 #include "coord/txn/cross_effects.h"
 #include "coord/txn/cross_placement.h"
 #include "coord/txn/cross_plan.h"
@@ -80,9 +81,10 @@ script_run(struct nest *nest, struct cmd_call *call)
 
     give_way(cross, 1);
     cross_plan(cross, call);
-    cross_stage(cross, NULL, 0);
+    if (!cross_copies_answer(cross, call)) cross_stage(cross, NULL, 0);
     cross_reply(cross, call->reply);
     if (LIKELY(!cross_effects_are_due(cross))) return;
+    cross_stage(cross, NULL, 0);
     cross_snapshot(cross);
     cross_effects_compact(cross);
 }
@@ -384,6 +386,7 @@ cross_free(struct cross *cross)
         &cross->spare_head, &cross->spare_commands};
     uint32_t i;
 
+    cross_drop_copies(cross);
     for (i = 0; i < ARRAY_LEN(buffers); i++)
         buf_deinit(buffers[i]);
     give_fiber(cross->coord, cross->fiber);

@@ -128,7 +128,8 @@ drop_last_reads(struct cross *cross)
         cross->step_keys.used = last->first_key * sizeof(uint32_t);
         cross->steps.used -= sizeof(*last);
     }
-    cross->first_pending = cross_step_count(cross);
+    if (cross->first_pending > cross_step_count(cross))
+        cross->first_pending = cross_step_count(cross);
 }
 
 void

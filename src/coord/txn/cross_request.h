@@ -13,6 +13,7 @@ struct request {
     struct buf answered; /* uint32_t steps that want an answer */
     uint32_t mark;
     uint8_t flags;
+    bool is_stage; /* it may ask for copies */
 };
 
 /* Of `head`, only further flags, the phase and its fields are used. */

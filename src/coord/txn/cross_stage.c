@@ -3,6 +3,7 @@
 #include "base/number.h"
 #include "command/clock.h"
 #include "coord/coord_link.h"
+#include "coord/txn/cross_copies.h"
 #include "coord/txn/cross_request.h"
 #include "coord/txn/cross_short.h"
 
@@ -33,6 +34,7 @@ request_for(struct cross *cross, struct stage_round *round, uint32_t site)
 
     if (request->mark == 0)
         request_begin(cross, request, (struct branch_head){0});
+    request->is_stage = true;
     return request;
 }
 
@@ -141,6 +143,15 @@ note_fence(struct cross *cross, uint32_t number, uint64_t fence)
     }
 }
 
+/* A request for leases has the keys of all sites of one primary. */
+static void
+note_room(struct cross *cross, const uint32_t *keys, uint32_t count,
+          bool has_room)
+{
+    for (uint32_t i = 0; i < count; i++)
+        cross_sites(cross)[cross_keys(cross)[keys[i]].site].has_room = has_room;
+}
+
 static void
 read_reply(struct cross *cross, const struct stage_round *round, uint32_t site,
            struct bytes reply)
@@ -170,7 +181,11 @@ read_reply(struct cross *cross, const struct stage_round *round, uint32_t site,
         if (cross_keys(cross)[round->exports[i].key].site == site)
             round->exports[i].excerpt = branch_read_block(&rest);
     }
+    numbers = request_numbers(&request->keys, &count);
+    cross_copies_read(cross, numbers, count, &rest);
     note_fence(cross, cross_sites(cross)[site].number, wire_u64(&rest));
+    if (cross_uses_copies(cross))
+        note_room(cross, numbers, count, wire_u8(&rest) != 0);
     if (rest.is_bad) cross_abandon(cross, CROSS_FAILED);
 }
 

@@ -11,6 +11,8 @@
 /* Of any one buffer. A request must fit a frame. */
 #define BUFFER_BYTES_MAX ((size_t)1 << 30)
 
+enum { COPIES_MAX = 32 }; /* only a script's first keys have copies */
+
 void
 cross_abandon(struct cross *cross, enum cross_ending ending)
 {
@@ -111,9 +113,34 @@ cross_add_declared_keys(struct cross *cross)
         (void)cross_add_key(cross, &keys[i]);
 }
 
+bool
+cross_uses_copies(const struct cross *cross)
+{
+    return (cross->flags & BRANCH_SCRIPT) && cross->limits.has_level_5;
+}
+
+bool
+cross_wants_copy(const struct cross *cross, uint32_t key)
+{
+    uint32_t primary = cross_sites(cross)[cross_keys(cross)[key].site].number;
+
+    return cross_uses_copies(cross) && key < COPIES_MAX &&
+           primary != RING_NOBODY && primary != coord_self(cross->coord);
+}
+
+void
+cross_drop_copies(struct cross *cross)
+{
+    uint32_t count = CROSS_COUNT(cross_key, cross->keys);
+
+    for (uint32_t i = 0; i < count && i < COPIES_MAX; i++)
+        buf_deinit(&cross_keys(cross)[i].copy);
+}
+
 void
 cross_forget_keys(struct cross *cross)
 {
+    cross_drop_copies(cross);
     key_set_clear(&cross->key_set);
     cross->keys.used = 0;
     cross_add_declared_keys(cross);
@@ -273,6 +300,7 @@ cross_reset(struct cross *cross)
     cross->first_pending = 0;
     cross->compacted_bytes = cross->sifted_bytes = 0;
     cross->effects = (struct effects_meter){0};
+    cross_drop_copies(cross);
     for (i = 0; i < cross->key_set.count; i++)
         cross_keys(cross)[i] = (struct cross_key){.site = CROSS_NOWHERE};
 }

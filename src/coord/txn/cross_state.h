@@ -33,6 +33,7 @@ struct cross_site {
     uint64_t moment;   /* of its prepare */
     uint64_t set;      /* while it commits in two phases; 0: it takes no part */
     bool has_branch, writes, is_committed;
+    bool has_room;    /* for a script's writes, in its last reply */
     bool must_decide; /* it cannot prepare; see cross_preload.c */
     bool is_settled;  /* it has decided, and all others have finished */
 };
@@ -43,7 +44,8 @@ struct cross_key {
     uint64_t version, bytes;
     struct watch_token watch;
     size_t step_bytes; /* used by cross_snapshot.c alone */
-    bool is_leased;
+    struct buf copy;   /* owned; see cross_copies.h */
+    bool has_copy, is_leased;
     bool is_seen; /* the transaction depends on `version` */
     bool is_watched;
 };
@@ -193,6 +195,11 @@ struct extent cross_keep(struct cross *cross, struct buf *buf,
                          struct bytes bytes);
 /* Return the key's position, or KEY_SET_NONE if the attempt was abandoned. */
 uint32_t cross_add_key(struct cross *cross, const struct store_key *key);
+/* Return true if the present attempt is a script's, and may use copies. */
+bool cross_uses_copies(const struct cross *cross);
+/* Return true if KULA.STAGE asks for a copy of a key that has a site. */
+bool cross_wants_copy(const struct cross *cross, uint32_t key);
+void cross_drop_copies(struct cross *cross);
 /* Give the key a site, unless it has one. Return false if there is none. */
 bool cross_place_key(struct cross *cross, uint32_t key);
 void cross_set_branch(struct cross *cross, uint32_t number, bool has_branch);

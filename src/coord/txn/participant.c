@@ -1,5 +1,6 @@
 #include "coord/txn/participant.h"
 
+#include "command/gates.h"
 #include "command/txn/branch_format.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
@@ -200,6 +201,7 @@ participant_stage(struct coord *coord, struct cmd_call *call)
     struct outcome outcome;
     struct branch *branch;
     struct op *op;
+    bool offers_copies, has_room;
 
     if (!branch_read_head(call->args[1], &head) || call->key_count == 0)
         return execute_refuse(coord, call,
@@ -229,14 +231,19 @@ participant_stage(struct coord *coord, struct cmd_call *call)
         ((head.flags & BRANCH_NEEDS_ROOM) && !cmd_check_room(call)) ||
         ((head.flags & BRANCH_WRITES) && !cmd_check_log(call)))
         return execute_finish(coord, call, start);
+    offers_copies = (head.flags & BRANCH_SCRIPT) && head.limits.has_level_5;
+    has_room =
+        offers_copies && (head.flags & BRANCH_WRITES) && gates_has_room(call);
     /* From now on the leases keep the values here. */
     if (!set_stubs_stage(coord, call)) return outcome_wait(op, RETRY_MS);
     call->stage = &branch->staged;
     outcome = execute_local(coord, call);
-    if (outcome.kind == OUTCOME_DONE &&
-        branch_result_is(buf_bytes(&op->reply), BRANCH_OK))
-        wire_put_u64(&op->reply,
-                     coord_has_bus(coord) ? coord->ordered.sets->fence : 0);
+    if (outcome.kind != OUTCOME_DONE ||
+        !branch_result_is(buf_bytes(&op->reply), BRANCH_OK))
+        return outcome;
+    wire_put_u64(&op->reply,
+                 coord_has_bus(coord) ? coord->ordered.sets->fence : 0);
+    if (offers_copies) wire_put_u8(&op->reply, has_room);
     return outcome;
 }
 

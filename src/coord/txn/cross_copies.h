@@ -1,0 +1,20 @@
+/*
+ * cross_copies.h - a script's copies of small values at other primaries.
+ *
+ * Each KULA.STAGE renews or drops the copies of its keys, after it has run the
+ * site's pending steps. A step that a copy has answered stays pending. So a
+ * copy always equals the staged key with all pending steps applied.
+ */
+#ifndef COORD_TXN_CROSS_COPIES_H
+#define COORD_TXN_CROSS_COPIES_H
+
+#include "coord/txn/cross_state.h"
+
+/* Read the copies in a reply of KULA.STAGE, which listed these keys. */
+void cross_copies_read(struct cross *cross, const uint32_t *keys,
+                       uint32_t count, struct wire_reader *reply);
+/* Answer a script's command, which cross_plan() has just added. Return false if
+ * it must be staged. */
+bool cross_copies_answer(struct cross *cross, const struct cmd_call *call);
+
+#endif

@@ -94,6 +94,13 @@ data_read_quietly(struct cmd_call *call, const struct store_key *key)
 }
 
 int64_t
+data_setting(const struct cmd_call *call, enum setting setting)
+{
+    if (call->nest != NULL) call->nest->has_read_setting = true;
+    return settings_int(call->env->shared->settings, setting);
+}
+
+int64_t
 data_max_bytes(const struct cmd_call *call)
 {
     return (int64_t)min_u64(nest_limits_of(call).bulk_bytes, STORE_VALUE_MAX);

@@ -45,6 +45,9 @@ struct object *data_read_quietly(struct cmd_call *call,
 
 /* The longest value that a command may build. */
 int64_t data_max_bytes(const struct cmd_call *call);
+/* Return a setting that shapes a value. It can differ between nodes, so the
+ * command then cannot run on a copy of its key (txn/trial.h). */
+int64_t data_setting(const struct cmd_call *call, enum setting setting);
 /* False and an error if `size` bytes at `offset` would be longer. */
 bool data_fits(struct cmd_call *call, int64_t offset, size_t size);
 

@@ -199,7 +199,7 @@ store_changes(const struct store *store)
     uint32_t i;
 
     for (i = 0; i < store->slot_count; i++)
-        sum += metric_get(&store->changes[i]);
+        sum += metric_get(&store->changes[i]) & ~COUNTS_CHANGES_PAUSED;
     return sum;
 }
 

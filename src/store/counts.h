@@ -21,10 +21,21 @@ counts_add(const struct store *store, _Atomic int64_t *counter, int64_t delta)
     }
 }
 
+/* While a slot's counter has this bit, it does not advance. */
+#define COUNTS_CHANGES_PAUSED (UINT64_C(1) << 63)
+
+static inline _Atomic uint64_t *
+counts_changes(struct store *store, uint32_t slot)
+{
+    return &store->changes[store->is_single ? 0 : slot];
+}
+
 static inline void
 counts_add_change(struct store *store, uint32_t slot)
 {
-    metric_add(&store->changes[store->is_single ? 0 : slot], 1);
+    _Atomic uint64_t *changes = counts_changes(store, slot);
+
+    metric_add(changes, metric_get(changes) < COUNTS_CHANGES_PAUSED);
 }
 
 static inline void

@@ -2,7 +2,9 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "store/counts.h"
 #include "store/entry.h"
+#include "store/heat.h"
 #include "store/lookup.h"
 #include "types/type_ops.h"
 
@@ -93,6 +95,30 @@ entry_copy_put(struct entry_copy *copy, struct store *store,
         entry_drop(store, &found, place_object(found.place), key->hash, 0);
     found.slot->removed = copy->removed;
     entry_copy_drop(copy);
+}
+
+bool
+entry_copy_set_aside(struct entry_copy *copy, struct store *store,
+                     const struct store_key *key)
+{
+    struct place place = lookup_key(store, key).place;
+
+    if (!entry_copy_make(copy, store, key, COPY_TO_RESTORE)) return false;
+    if (place.bucket != NULL) copy->heat = (uint8_t)place_heat(place);
+    *counts_changes(store, key->slot) |= COUNTS_CHANGES_PAUSED;
+    return true;
+}
+
+void
+entry_copy_put_back(struct entry_copy *copy, struct store *store,
+                    const struct store_key *key)
+{
+    struct place place;
+
+    entry_copy_put(copy, store, key);
+    place = lookup_key(store, key).place;
+    if (place.bucket != NULL) heat_restore(store, place, copy->heat);
+    *counts_changes(store, key->slot) &= ~COUNTS_CHANGES_PAUSED;
 }
 
 static size_t

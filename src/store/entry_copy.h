@@ -24,6 +24,7 @@ struct entry_copy {
     struct buf *patches;          /* owned; see struct blob */
     struct stamp removed;         /* of the slot */
     size_t staged_bytes;          /* see saved_keys_stage() */
+    uint8_t heat;                 /* see entry_copy_set_aside() */
     bool is_indirect;
 };
 
@@ -34,6 +35,13 @@ WARN_UNUSED bool entry_copy_make(struct entry_copy *copy, struct store *store,
 /* Replace the key's entry by the copy, which is then empty. */
 void entry_copy_put(struct entry_copy *copy, struct store *store,
                     const struct store_key *key);
+/* These two enclose changes that must leave no trace in the key's heat or in
+ * store_changes(). Otherwise they are as above, with COPY_TO_RESTORE. */
+WARN_UNUSED bool entry_copy_set_aside(struct entry_copy *copy,
+                                      struct store *store,
+                                      const struct store_key *key);
+void entry_copy_put_back(struct entry_copy *copy, struct store *store,
+                         const struct store_key *key);
 /* Return the memory that the copy takes beside `base`, an earlier copy of the
  * same key. A collection is taken to share all of that one's elements. */
 size_t entry_copy_bytes(const struct entry_copy *copy,

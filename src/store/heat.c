@@ -91,6 +91,15 @@ heat_release(struct store *store, struct place place)
 }
 
 void
+heat_restore(struct store *store, struct place place, uint32_t heat)
+{
+    heat_release(store, place);
+    place_set_heat(place, heat);
+    if (heat_of(place) < HEAT_MAIN)
+        counts_add(store, &store->evictor.fresh_count, 1);
+}
+
+void
 heat_touch(struct store *store, struct place place)
 {
     uint32_t heat = place_heat(place);

@@ -49,6 +49,8 @@ void heat_init(struct store *store, struct place place, uint64_t hash);
 void heat_touch(struct store *store, struct place place);
 /* Stop counting an entry as fresh, because it is leaving memory. */
 void heat_release(struct store *store, struct place place);
+/* Give an entry a heat that place_heat() has returned for its key. */
+void heat_restore(struct store *store, struct place place, uint32_t heat);
 
 /* The ghost table is created by the first eviction, and never resized. */
 static inline bool

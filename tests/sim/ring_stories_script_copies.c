@@ -84,7 +84,7 @@ static const char *const COMMANDS[][8] = {
      "HPEXPIREAT K 9999999999999 FIELDS 1 a", "HPEXPIRETIME K FIELDS 2 a b",
      "HLEN K", "HSET K c x"},
     {"RPUSH K a b c", "LPOP K", "LMOVE K K LEFT RIGHT", "LRANGE K 0 -1",
-     "LSET K 4 z", "LTRIM K 1 -1", "SORT K ALPHA", "LLEN K"},
+     "LSET K 4 z", "LTRIM K 1 -1", "SORT K ALPHA", "BRPOP K 0"},
     {"SADD K a b", "SREM K a", "SPOP K 9", "SCARD K", "SISMEMBER K b",
      "SADD K c", "SMISMEMBER K a c", "SINTERCARD 1 K"},
     {"ZADD K 1 a 2 b", "ZINCRBY K 1.5 a", "ZPOPMIN K", "ZRANGE K 0 -1",
@@ -140,6 +140,43 @@ CASE(script_copies, replies_equal_those_within_one_set)
         is_equal(scene.sim, NODES);
         sim_free(scene.sim);
     }
+}
+
+CASE(script_copies, the_replica_of_the_coordinator_is_unchanged)
+{
+    struct scene scene = set_scene(1, false);
+    struct store *store = sim_store(scene.sim, scene.entry);
+    struct store_key key = store_key(store, 0, BYTES_LIT("k"));
+    uint64_t changes;
+    uint32_t heat;
+
+    SAYS(scene.sim, 0, "SET k v", "+OK\r\n");
+    becomes_quiet(scene.sim, NODES, QUIET_MS);
+    store_lock(store, key.slot);
+    for (uint32_t i = 0; i < 9; i++)
+        (void)store_get(store, &key, STORE_TOUCH, 1);
+    heat = store_heat(store, &key);
+    store_unlock(store, key.slot);
+    changes = store_changes(store);
+    cr_expect_str_eq(run(&scene, "\"STRLEN K\""), "*1\r\n:1\r\n");
+    cr_expect(eq(u64, store_changes(store), changes));
+    store_lock(store, key.slot);
+    cr_expect(eq(u32, store_heat(store, &key), heat));
+    store_unlock(store, key.slot);
+    sim_free(scene.sim);
+}
+
+CASE(script_copies, the_settings_of_the_primary_shape_a_value)
+{
+    struct scene scene = set_scene(1, true);
+
+    SAYS(scene.sim, scene.entry, "CONFIG SET stream-idmp-maxsize 1", "+OK\r\n");
+    cr_expect(strstr(run(&scene, "\"XADD K IDMP p a * f 1\" "
+                                 "\"XADD K IDMP p b * f 1\" "
+                                 "\"XADD K IDMP p a * f 1\" \"XLEN K\""),
+                     ":2\r\n") != NULL);
+    SAYS(scene.sim, 0, "XLEN k", ":2\r\n");
+    sim_free(scene.sim);
 }
 
 CASE(script_copies, a_full_primary_refuses_the_first_write)

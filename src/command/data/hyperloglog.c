@@ -86,8 +86,7 @@ copy_begin(struct cmd_call *call, struct bytes sketch)
 static enum hll_result
 copy_raise(struct cmd_call *call, struct hll_register to)
 {
-    int64_t sparse_max_bytes =
-        settings_int(call->env->shared->settings, SETTING_HLL_SPARSE_MAX_BYTES);
+    int64_t sparse_max_bytes = data_setting(call, SETTING_HLL_SPARSE_MAX_BYTES);
 
     return hll_raise(&call->env->scratch, to, (uint64_t)sparse_max_bytes);
 }

@@ -5,6 +5,7 @@
 #include "command/data/stream_idempotence.h"
 
 #include "base/hash.h"
+#include "command/data.h"
 #include "command/data/arguments.h"
 #include "command/data/stream_common.h"
 
@@ -12,12 +13,11 @@
 static struct stream_producers
 producers_of(const struct cmd_call *call, const struct stream *stream)
 {
-    const struct settings *settings = call->env->shared->settings;
     struct stream_producers producers = {
         .duration_s =
-            (uint32_t)settings_int(settings, SETTING_STREAM_IDMP_DURATION),
+            (uint32_t)data_setting(call, SETTING_STREAM_IDMP_DURATION),
         .max_messages =
-            (uint32_t)settings_int(settings, SETTING_STREAM_IDMP_MAXSIZE)};
+            (uint32_t)data_setting(call, SETTING_STREAM_IDMP_MAXSIZE)};
 
     (void)stream_producers_find(stream, &producers);
     return producers;

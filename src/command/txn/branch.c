@@ -532,23 +532,24 @@ copy_keys(const struct branch *branch)
 {
     const struct cmd_call *call = branch->call;
     struct wire_reader reader = branch->head.keys;
-    struct buf copy = {0};
+    struct reply *reply = call->reply;
     struct branch_key key;
 
-    for (uint32_t i = 0; branch_read_key(&reader, &key); i++) {
-        bool has_copy;
+    for (uint32_t i = 0; !branch->has_failed && branch_read_key(&reader, &key);
+         i++) {
+        size_t first = reply->out.used, start;
 
         if (!(key.flags & BRANCH_KEY_COPY)) continue;
-        copy.used = 0;
-        has_copy = !branch->has_failed &&
-                   trial_write_copy(call->store, &call->keys[i],
-                                    branch->head.wall_ms, &copy);
-        reply_number(call->reply, has_copy, 1);
-        if (!has_copy) continue;
-        reply_number(call->reply, copy.used, 4);
-        if (copy.used > 0) reply_raw(call->reply, buf_bytes(&copy));
+        reply_number(reply, 1, 1);
+        start = begin_block(reply);
+        if (trial_write_copy(call->store, &call->keys[i], branch->head.wall_ms,
+                             &reply->out)) {
+            end_block(reply, start);
+        } else {
+            reply->out.used = first;
+            reply_number(reply, 0, 1);
+        }
     }
-    buf_deinit(&copy);
 }
 
 static void

@@ -33,7 +33,8 @@ struct nest {
     /* If set, they replace this node's, so that a rerun has the same effect. */
     const struct nest_limits *limits;
     uint32_t refused_when_full; /* see nested_refuse_when_full() */
-    bool is_abandoned; /* nothing more is run, and the reply is dropped */
+    bool is_abandoned;     /* nothing more is run, and the reply is dropped */
+    bool has_read_setting; /* see data_setting() */
     bool is_decided; /* other sets commit, so the budget must refuse nothing */
 };
 

@@ -69,7 +69,9 @@ run_on_copy(struct cmd_call call, const struct store_key *key,
     call.all_held = true;
     cmd_run_located(&call);
     notify_sift(call.env, outbox, NULL);
-    if (call.reply->errors > 0 || call.reply->is_broken) return false;
+    if (call.reply->errors > 0 || call.reply->is_broken ||
+        nest.has_read_setting)
+        return false;
     if (!(call.spec->flags & CMD_WRITE)) return true;
     copy->used = 0;
     return trial_write_copy(call.store, key, call.wall_ms, copy);
@@ -91,10 +93,10 @@ trial_run(const struct cmd_call *call, const struct nest_limits *limits,
         excerpt_has_expired(buf_bytes(copy), call->wall_ms) ||
         store_external_count(store) > 0 || !store_try_lock(store, key->slot))
         return false;
-    if (entry_copy_make(&real, store, key, COPY_TO_RESTORE)) {
+    if (entry_copy_set_aside(&real, store, key)) {
         journal_mute(store, key->slot, true);
         is_done = run_on_copy(*call, key, *limits, copy);
-        entry_copy_put(&real, store, key);
+        entry_copy_put_back(&real, store, key);
         journal_mute(store, key->slot, false);
     }
     store_unlock(store, key->slot);

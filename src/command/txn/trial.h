@@ -6,7 +6,8 @@
  * those. That saves a round trip for each command. The primary runs the writes
  * again when they commit, and checks that the copies had the right versions.
  *
- * A copy is an excerpt of the whole value (store/excerpt.h).
+ * A copy is an excerpt of the whole value (store/excerpt.h). Its fields or
+ * members may be in another order than the primary's.
  */
 #ifndef COMMAND_TXN_TRIAL_H
 #define COMMAND_TXN_TRIAL_H
@@ -15,8 +16,9 @@
 
 enum { TRIAL_BYTES_MAX = 4096 }; /* of a copy, and of a command's arguments */
 
-/* Append a copy of the key, whose slot is locked. Return false, and append
- * nothing, if the value is too large or cannot be read. */
+/* Append a copy of the key, whose slot is locked. For eviction, that is the
+ * script's read of the key. Return false, and append nothing, if the value is
+ * too large or cannot be read. */
 bool trial_write_copy(struct store *store, const struct store_key *key,
                       int64_t wall_ms, struct buf *out);
 

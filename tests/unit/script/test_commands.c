@@ -134,6 +134,25 @@ CASE(scripts, numbers_reach_commands_in_their_shortest_form)
     talk_free(talk);
 }
 
+CASE(scripts, blocking_pops_run_and_do_not_block)
+{
+    struct talk *talk = talk_new(NULL);
+
+    ANSWERS(talk, "RPUSH list a", ":1\r\n");
+    cr_expect_str_eq(EVAL(talk,
+                          "return {redis.call('brpoplpush','list','to',0),"
+                          "redis.call('blpop','to',0)[2]}"),
+                     "*2\r\n$1\r\na\r\n$1\r\na\r\n");
+    cr_expect_str_eq(
+        EVAL(talk,
+             "return redis.call('blpop','to',0) or "
+             "redis.call('brpop','to',0) or "
+             "redis.call('blmove','to','list','left','left',0) or "
+             "redis.call('bzpopmin','z',0) or redis.call('bzpopmax','z',0)"),
+        "$-1\r\n");
+    talk_free(talk);
+}
+
 CASE(scripts, msgpack_round_trips_every_width)
 {
     struct talk *talk = talk_new(NULL);

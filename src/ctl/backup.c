@@ -368,6 +368,23 @@ write_users(struct backup_job *job, struct cut_node *node)
 }
 
 static bool
+write_rules(struct backup_job *job, struct cut_node *node)
+{
+    redisReply *rules;
+    bool is_ok;
+
+    if (!node->has_rules) return true; /* release 0.2 lacks the subcommand */
+    cut_send(node, "RULES");
+    rules = cut_receive(&job->cut, node, REDIS_REPLY_ARRAY);
+    is_ok = rules != NULL;
+    for (size_t i = 0; is_ok && i < value_count(rules); i++)
+        is_ok =
+            write_aux(job, BACKUP_AUX_RULE, value_bytes(value_at(rules, i)));
+    freeReplyObject(rules);
+    return is_ok;
+}
+
+static bool
 produce(void *context, rdb_visitor *write, void *writer)
 {
     struct backup_job *job = context;
@@ -382,7 +399,8 @@ produce(void *context, rdb_visitor *write, void *writer)
     job->time_ms = first->time_ms;
     return write_aux(job, BACKUP_AUX_TIME,
                      bytes_of(time, number_format_int(time, job->time_ms))) &&
-           write_users(job, first) && write_keys(job);
+           write_users(job, first) && write_rules(job, first) &&
+           write_keys(job);
 }
 
 static void

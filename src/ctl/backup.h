@@ -3,6 +3,8 @@
  *
  *     kula-backup   the Unix milliseconds of its moment
  *     kula-user     a user's name, a space and its rules; one for each user
+ *     kula-rule     "prefix POLICY NAME" or "database POLICY INDEX"; one for
+ *                   each eviction rule
  */
 #ifndef CTL_BACKUP_H
 #define CTL_BACKUP_H
@@ -10,5 +12,6 @@
 #define BACKUP_FILE "backup.rdb"
 #define BACKUP_AUX_TIME "kula-backup"
 #define BACKUP_AUX_USER "kula-user"
+#define BACKUP_AUX_RULE "kula-rule"
 
 #endif

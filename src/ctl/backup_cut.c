@@ -173,6 +173,7 @@ take_reply(struct cut *cut, struct cut_node *node, const redisReply *reply)
     node->is_drained = value_bool(reply, "is_drained");
     node->is_in_ring = value_bool(reply, "in_ring");
     node->has_stubs = value_bool(reply, "has_stubs");
+    node->has_rules = value_bool(reply, "has_rules");
     return is_same || hinder(cut, "a primary changed, or the pause timed out");
 }
 

@@ -83,6 +83,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/replay.c \
 	src/ctl/replay.h \
 	src/ctl/restore.c \
+	src/ctl/restore_rules.c \
+	src/ctl/restore_rules.h \
 	src/ctl/ring.c \
 	src/ctl/scan_import.c \
 	src/ctl/segment.c \

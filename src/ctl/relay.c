@@ -112,8 +112,8 @@ static bool
 may_repeat(const char *line)
 {
     return !strcmp(line, "BEGIN") || !strcmp(line, "FILES") ||
-           !strcmp(line, "USERS") || !strcmp(line, "END") ||
-           !strncmp(line, "READ ", 5);
+           !strcmp(line, "USERS") || !strcmp(line, "RULES") ||
+           !strcmp(line, "END") || !strncmp(line, "READ ", 5);
 }
 
 /* Return its reply, or NULL. */

@@ -1,27 +1,38 @@
 /*
- * The verb restore: an import of a backup's file into an empty ring, followed
- * by its users.
+ * The verb restore: an import of a backup's file into an empty ring. Its
+ * eviction rules come before the keys, and its users after them.
  */
 #include "ctl/backup.h"
 
 #include "bus/wire.h"
 #include "ctl/import.h"
+#include "ctl/restore_rules.h"
 #include "ctl/user_rules.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <sys/stat.h>
 
-enum { USERS_BYTES_MAX = 128 * 1024 * 1024 }; /* above any ring's catalog */
+enum { LINES_BYTES_MAX = 128 * 1024 * 1024 }; /* above any ring's catalog */
 
 struct restore {
     struct import import;
     bool is_backup;
-    struct buf users; /* their lines, each with its length */
+    struct buf users, rules; /* their lines, each with its length */
     uint64_t user_count;
 };
 
 /* ---- The file ---- */
+
+static bool
+keep_line(struct restore *restore, struct buf *lines, struct bytes line)
+{
+    if (lines->used + line.size > LINES_BYTES_MAX)
+        return failure_set(&restore->import.failure, CTL_DAMAGED,
+                           "the backup has too many users or rules");
+    wire_put_bytes(lines, line);
+    return true;
+}
 
 static bool
 note_item(void *context, const struct rdb_item *item)
@@ -31,14 +42,12 @@ note_item(void *context, const struct rdb_item *item)
     if (item->kind != RDB_AUX) return true;
     restore->is_backup |=
         bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_TIME));
+    if (bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_RULE)))
+        return keep_line(restore, &restore->rules, item->element.value);
     if (!bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_USER)))
         return true;
-    if (restore->users.used + item->element.value.size > USERS_BYTES_MAX)
-        return failure_set(&restore->import.failure, CTL_DAMAGED,
-                           "the backup has too many users");
-    wire_put_bytes(&restore->users, item->element.value);
     restore->user_count++;
-    return true;
+    return keep_line(restore, &restore->users, item->element.value);
 }
 
 static bool
@@ -127,6 +136,7 @@ load_backup(struct restore *restore, const char *path)
                            "the ring is not empty; run FLUSHALL first, or use "
                            "import to merge %s into it",
                            path);
+    if (!restore_rules(&import->ring, buf_bytes(&restore->rules))) return false;
     if (!load_keys(import, path, &evictions) || !set_users(restore)) {
         meter_note(
             "the ring now has a part of the backup; run FLUSHALL before you "
@@ -191,6 +201,7 @@ restore_run(struct ctl *ctl)
     if (is_ok) report(&restore);
     import_deinit(import);
     buf_deinit(&restore.users);
+    buf_deinit(&restore.rules);
     buf_deinit(&path);
     return is_ok ? CTL_OK
                  : ctl_fail(ctl, import->failure.code, "%s",

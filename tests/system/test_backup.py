@@ -170,6 +170,37 @@ def test_users_are_restored_although_keys_are_evicted(start_node, tmp_path):
     assert "app" in target.call("ACL", "USERS")
 
 
+@pytest.mark.sanitize
+@pytest.mark.parametrize("size", [1, pytest.param(5, marks=pytest.mark.full)])
+def test_eviction_rules_protect_restored_keys(start_node, start_ring, tmp_path,
+                                              size):
+    policy, value = "maxmemory-policy", os.urandom(20_000)
+    source = start_node()
+    ring = start_ring(size, "--maxmemory", "48mb", f"--{policy}", "allkeys-lru")
+    prefixes = "bull:", " a b ", "strict:", "own:"
+    for prefix in prefixes:
+        source.call("KULA.PREFIX", "SET", prefix, policy, "noeviction")
+    source.call("KULA.DATABASE", "SET", 1, policy, "noeviction")
+    ring[0].call("KULA.PREFIX", "SET", "strict:", "R", 1, "MODE", "strict")
+    ring[0].call("KULA.PREFIX", "SET", "own:", policy, "allkeys-lfu")
+    jobs = [f"{prefix}{n}" for prefix in prefixes[:3] for n in range(30)]
+    for db in 0, 1:
+        source.client(db=db).mset(dict.fromkeys(jobs, value))
+    cache = source.client()
+    for number in range(4000):
+        cache.set(f"page:{number}", value)
+    succeed(source, "backup", tmp_path / "backup")
+    fail(ring[0], 1, "evicted", "restore", tmp_path / "backup")
+    for db in 0, 1:
+        assert ring[-1].client(db=db).exists(*jobs) == len(jobs)
+    rules = {name: pairs(rule) for name, rule in
+             pairs(ring[-1].call("KULA.PREFIX", "LIST")).items()}
+    assert [rules[prefix][policy] for prefix in prefixes] == [
+        *3 * ["noeviction"], "allkeys-lfu"]
+    assert (rules["strict:"]["r"], rules["strict:"]["mode"]) == (1, "strict")
+    assert ring[-1].call("KULA.DATABASE", "GET", 1) == [policy, "noeviction"]
+
+
 def test_a_failed_backup_keeps_the_earlier_one(start_node, tmp_path):
     node, backup = start_node(), tmp_path / "backup"
     node.call("SET", "key", 1)

@@ -5,11 +5,13 @@
 #include "base/number.h"
 #include "command/acl/check.h"
 #include "command/server/save.h"
+#include "config/policy_name.h"
 #include "node/admin/control.h"
 #include "node/inside.h"
 #include "replication/host/access.h"
 #include "replication/host/pause.h"
 #include "store/moving.h"
+#include "store/policy.h"
 #include "store/replicate.h"
 
 #include <errno.h>
@@ -64,7 +66,7 @@ reply_slots(struct cmd_call *call, const struct sets *sets,
     if (sets != NULL &&
         (placement == NULL || placement->phase == PLACEMENT_STABLE))
         add(sets, slots);
-    reply_map(call->reply, 7);
+    reply_map(call->reply, 8);
     reply_bulk_str(call->reply, "slots");
     reply_bulk(call->reply, bytes_of(slots, sizeof(slots)));
     control_put_int(call->reply, "layout",
@@ -74,6 +76,8 @@ reply_slots(struct cmd_call *call, const struct sets *sets,
                     sets == NULL || sets_are_drained(sets));
     control_put_int(call->reply, "in_ring", sets != NULL);
     control_put_int(call->reply, "has_stubs", store_has_stubs(call->store));
+    control_put_int(call->reply, "has_rules",
+                    policy_rules(call->store) != NULL);
     control_put_int(call->reply, "time_ms", (uint64_t)call->env->wall_ms);
 }
 
@@ -342,6 +346,31 @@ run_users(struct cmd_call *call, struct backup *backup)
 }
 
 static void
+run_rules(struct cmd_call *call, struct backup *backup)
+{
+    const struct policy_rules *rules = policy_rules(call->store);
+    struct buf line = {0};
+
+    (void)backup;
+    reply_array(call->reply, rules != NULL ? rules->count : 0);
+    for (uint32_t i = 0; rules != NULL && i < rules->prefix_count; i++) {
+        const struct policy_prefix *prefix = &rules->prefixes[i];
+
+        line.used = 0;
+        buf_must_printf(&line, "prefix %s ",
+                        policy_name_of(prefix->rule.policy));
+        buf_must_add(&line, prefix->name, prefix->size);
+        reply_bulk(call->reply, buf_bytes(&line));
+    }
+    for (uint32_t db = 0; rules != NULL && db < STORE_DBS; db++) {
+        if (rules->databases[db].is_set)
+            reply_bulkf(call->reply, "database %s %u",
+                        policy_name_of(rules->databases[db].policy), db);
+    }
+    buf_deinit(&line);
+}
+
+static void
 run_end(struct cmd_call *call, struct backup *backup)
 {
     backup_forget(inside_worker(call), backup->owner);
@@ -355,7 +384,8 @@ static const struct subcommand {
 } subcommands[] = {
     {"begin", 2, run_begin}, {"drain", 2, run_drain},   {"pause", 2, run_pause},
     {"cut", 2, run_cut},     {"resume", 2, run_resume}, {"files", 2, run_files},
-    {"read", 4, run_read},   {"users", 2, run_users},   {"end", 2, run_end},
+    {"read", 4, run_read},   {"users", 2, run_users},   {"rules", 2, run_rules},
+    {"end", 2, run_end},
 };
 
 static bool

@@ -3,12 +3,14 @@
  *
  *     BEGIN           claim the node; without a log, write a temporary one
  *     DRAIN           hold split writes (replication/host/pause.h); repeated
- * until drained PAUSE           hold all writes; repeated until the sets are
- * quiet CUT             link the log into a snapshot that only the backup uses
+ *                     until drained
+ *     PAUSE           hold all writes; repeated until the sets are quiet
+ *     CUT             link the log into a snapshot that only the backup uses
  *     RESUME          end the pause
  *     FILES           list that snapshot: id and size of each segment
  *     READ id offset  a part of one
  *     USERS           name and rules of each user that has been defined
+ *     RULES           the eviction rules, as lines for ctl/backup.h
  *     END             remove the snapshot
  *
  * The first five reply with a map. Its `slots` is a bitmap of the slots that

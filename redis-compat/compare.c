@@ -560,24 +560,6 @@ find_entry(const struct tree *table, struct piece name)
 static bool is_same_table(struct comparing *comparing, const struct tree *a,
                           const struct tree *b);
 
-/* Since Redis 7.2, scripts may call blocking commands. */
-static bool
-lacks_only_noscript(const struct tree *reference, const struct tree *flags)
-{
-    bool is_blocking = false;
-    size_t at = 0;
-
-    for (size_t i = 0; i < reference->count; i++) {
-        struct piece flag = reference->kids[i].text;
-
-        is_blocking |= piece_is(flag, "blocking");
-        if (piece_is(flag, "noscript")) continue;
-        if (at == flags->count || !piece_equal(flag, flags->kids[at++].text))
-            return false;
-    }
-    return is_blocking && at == flags->count;
-}
-
 /* One row of COMMAND: name, arity, flags, first, last, step, acl, tips, keys,
  * subcommands. */
 static bool
@@ -601,10 +583,6 @@ is_same_entry(struct comparing *comparing, const struct tree *a,
         if (i == 1 && (piece_is(a->kids[0].text, "zrank") ||
                        piece_is(a->kids[0].text, "zrevrank"))) {
             if (!excuse(comparing, RULE_OPTIONS, "arity")) return false;
-            continue;
-        }
-        if (i == 2 && lacks_only_noscript(&a->kids[i], &b->kids[i])) {
-            if (!excuse(comparing, RULE_OPTIONS, "noscript")) return false;
             continue;
         }
         if (is_same_tree(comparing, &a->kids[i], &b->kids[i], false)) {

@@ -115,7 +115,8 @@ refusal(const struct run *run, struct bytes *args, uint32_t count)
         return "ERR Unknown Redis command called from script";
     if (LIKELY(!(run->flags & SCRIPT_NO_WRITES))) return NULL;
     spec = cmd_find(args, count);
-    if (spec == NULL || (spec->flags & CMD_NOSCRIPT) ||
+    if (spec == NULL ||
+        (spec->flags & (CMD_NOSCRIPT | CMD_BLOCKING)) == CMD_NOSCRIPT ||
         !(spec->flags & (CMD_WRITE | CMD_MAY_REPLICATE)))
         return NULL;
     return "ERR Write commands are not allowed from read-only scripts.";

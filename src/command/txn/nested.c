@@ -8,6 +8,14 @@
 #include "command/txn/nest.h"
 #include "persist/disk_tier.h"
 
+/* As in Redis 7.2, scripts may call BLPOP and the like, which do not block. */
+static bool
+is_allowed_pop(const struct cmd_call *call)
+{
+    return (call->spec->flags & CMD_BLOCKING) &&
+           cmd_has_level(call->env->shared, FEATURE_LEVEL_5);
+}
+
 static const char *
 refusal(const struct cmd_call *outer, const struct cmd_call *call)
 {
@@ -21,7 +29,8 @@ refusal(const struct cmd_call *outer, const struct cmd_call *call)
         return "ERR Wrong number of args calling Redis command from script";
     if (!cmd_has_level(call->env->shared, spec->level)) return CMD_LEVEL_ERROR;
     /* Some with CMD_NO_MULTI lock a slot, which the script may hold. */
-    if (spec->flags & (CMD_NOSCRIPT | CMD_NO_MULTI | CMD_NESTS))
+    if ((spec->flags & (CMD_NO_MULTI | CMD_NESTS)) ||
+        ((spec->flags & CMD_NOSCRIPT) && !is_allowed_pop(call)))
         return "ERR This Redis command is not allowed from script";
     if ((outer->spec->flags & CMD_READONLY) &&
         (spec->flags & (CMD_WRITE | CMD_MAY_REPLICATE)))

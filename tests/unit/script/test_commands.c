@@ -139,6 +139,8 @@ CASE(scripts, blocking_pops_run_and_do_not_block)
     struct talk *talk = talk_new(NULL);
 
     ANSWERS(talk, "RPUSH list a", ":1\r\n");
+    IS_ERROR(EVAL(talk, "#!lua flags=no-writes\nredis.call('blpop','list',0)"),
+             "ERR Write commands");
     cr_expect_str_eq(EVAL(talk,
                           "return {redis.call('brpoplpush','list','to',0),"
                           "redis.call('blpop','to',0)[2]}"),

@@ -19,7 +19,7 @@ struct restore {
     struct import import;
     bool is_backup;
     struct buf users, rules; /* their lines, each with its length */
-    uint64_t user_count;
+    uint64_t user_count, rule_count;
 };
 
 /* ---- The file ---- */
@@ -42,8 +42,10 @@ note_item(void *context, const struct rdb_item *item)
     if (item->kind != RDB_AUX) return true;
     restore->is_backup |=
         bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_TIME));
-    if (bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_RULE)))
+    if (bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_RULE))) {
+        restore->rule_count++;
         return keep_line(restore, &restore->rules, item->element.value);
+    }
     if (!bytes_equal(item->element.name, BYTES_LIT(BACKUP_AUX_USER)))
         return true;
     restore->user_count++;
@@ -128,6 +130,7 @@ load_backup(struct restore *restore, const char *path)
 {
     struct import *import = &restore->import;
     int64_t evictions;
+    uint64_t rules;
 
     /* The file first, so that nobody empties a ring for a bad one. */
     if (!check_backup(restore, path) || !import_open_ring(import)) return false;
@@ -136,13 +139,20 @@ load_backup(struct restore *restore, const char *path)
                            "the ring is not empty; run FLUSHALL first, or use "
                            "import to merge %s into it",
                            path);
-    if (!restore_rules(&import->ring, buf_bytes(&restore->rules))) return false;
+    if (!restore_rules(&import->ring, buf_bytes(&restore->rules), &rules))
+        return false;
     if (!load_keys(import, path, &evictions) || !set_users(restore)) {
         meter_note(
             "the ring now has a part of the backup; run FLUSHALL before you "
             "try again");
         return false;
     }
+    if (rules < restore->rule_count)
+        return failure_set(&import->failure, CTL_NEGATIVE,
+                           "the backup is restored, but without %" PRIu64
+                           " of its eviction rules%s",
+                           restore->rule_count - rules,
+                           evictions > 0 ? ", and the nodes evicted keys" : "");
     return evictions <= 0 ||
            failure_set(&import->failure, CTL_NEGATIVE,
                        "the backup is restored, but the nodes evicted keys; "

@@ -15,16 +15,6 @@ struct rule {
     struct bytes policy, name;
 };
 
-static struct rule
-read_rule(struct bytes line)
-{
-    bool is_prefix = bytes_equal(user_rules_next(&line), BYTES_LIT("prefix"));
-    struct bytes policy = user_rules_next(&line);
-
-    return (struct rule){is_prefix ? "KULA.PREFIX" : "KULA.DATABASE", policy,
-                         line};
-}
-
 /* A database's name, and some options, are integers. */
 static struct bytes
 text_of(const redisReply *reply, char digits[NUMBER_INT_ROOM])
@@ -61,25 +51,27 @@ add_policy(struct pipeline *ring, const struct rule *rule,
     return pipeline_try(ring, PIPELINE_ANY_DB, words, count);
 }
 
-/* Return true if the rule was set. */
+/* Return true if the ring now has a policy for the rule's name. */
 static bool
 set_rule(struct pipeline *ring, const struct rule *rule)
 {
-    redisReply *old = pipeline_try(
+    redisReply *reply = pipeline_try(
         ring, PIPELINE_ANY_DB,
         PIPELINE_WORDS(bytes_str(rule->command), BYTES_LIT("GET"), rule->name));
-    redisReply *reply = NULL;
-    const redisReply *last = old;
     bool is_set;
 
-    if (old != NULL && old->type != REDIS_REPLY_ERROR && !has_policy(old))
-        last = reply = add_policy(ring, rule, old);
-    if (last != NULL && last->type == REDIS_REPLY_ERROR)
-        meter_note("an eviction rule of the backup is not restored: %s: %s",
-                   rule->command, last->str);
+    if (reply != NULL && reply->type != REDIS_REPLY_ERROR &&
+        !has_policy(reply)) {
+        redisReply *options = reply;
+
+        reply = add_policy(ring, rule, options);
+        freeReplyObject(options);
+    }
+    if (reply != NULL && reply->type == REDIS_REPLY_ERROR)
+        meter_note("%s refused an eviction rule: %s", rule->command,
+                   reply->str);
     is_set = reply != NULL && reply->type != REDIS_REPLY_ERROR;
     freeReplyObject(reply);
-    freeReplyObject(old);
     return is_set;
 }
 
@@ -95,46 +87,61 @@ lists_rule(const redisReply *list, const struct rule *rule)
     return false;
 }
 
-/* A node that does not answer gets the rule when it returns. */
+/* A node that does not answer gets the rules when it returns. */
 static bool
-has_spread(const struct ctl *ctl, const struct rule *rule)
+have_spread(const struct ctl *ctl, const struct buf *rules)
 {
+    const struct rule *rule = (const void *)rules->data;
     const char *words[] = {rule->command, "LIST"};
     struct gather gather;
-    bool is_everywhere = gather_run(&gather, ctl, 2, words);
+    bool has_all = gather_run(&gather, ctl, 2, words);
 
-    for (uint32_t i = 0; i < gather.count && is_everywhere; i++) {
-        const redisReply *list = gather.nodes[i].answer;
+    for (uint32_t node = 0; node < gather.count; node++) {
+        const redisReply *list = gather.nodes[node].answer;
 
-        is_everywhere = list == NULL || list->type == REDIS_REPLY_ERROR ||
-                        lists_rule(list, rule);
+        if (list == NULL || list->type == REDIS_REPLY_ERROR) continue;
+        for (size_t i = 0; i < rules->used / sizeof(*rule); i++)
+            has_all = has_all && lists_rule(list, &rule[i]);
     }
     gather_deinit(&gather);
-    return is_everywhere;
+    return has_all;
 }
 
-bool
-restore_rules(struct pipeline *ring, struct bytes lines)
+/* Restore the rules whose lines begin with `kind`. Return how many the ring
+ * has. */
+static uint64_t
+restore_kind(struct pipeline *ring, struct bytes lines, const char *kind,
+             const char *command)
 {
     struct wire_reader reader = wire_reader(lines);
-    struct buf added = {0}; /* struct rule */
-    int64_t deadline_ms;
+    int64_t deadline_ms = pipeline_deadline_ms(ring->ctl);
+    struct buf rules = {0};
+    uint64_t count;
 
     while (!wire_is_done(&reader) && ring->failure->code == CTL_OK) {
-        struct rule rule = read_rule(wire_bytes(&reader));
+        struct rule rule = {.command = command, .name = wire_bytes(&reader)};
 
-        if (set_rule(ring, &rule)) buf_must_add(&added, &rule, sizeof(rule));
+        if (!bytes_equal(user_rules_next(&rule.name), bytes_str(kind)))
+            continue;
+        rule.policy = user_rules_next(&rule.name);
+        if (set_rule(ring, &rule)) buf_must_add(&rules, &rule, sizeof(rule));
     }
-    deadline_ms = pipeline_deadline_ms(ring->ctl);
-    for (size_t at = 0; at < added.used && ring->failure->code == CTL_OK;) {
-        if (has_spread(ring->ctl, (const void *)(added.data + at))) {
-            at += sizeof(struct rule);
-        } else if (!wait_pause(deadline_ms)) {
+    while (rules.used > 0 && ring->failure->code == CTL_OK &&
+           !have_spread(ring->ctl, &rules)) {
+        if (!wait_pause(deadline_ms))
             (void)failure_set(ring->failure, CTL_TIMED_OUT,
                               "the backup's eviction rules have not reached "
                               "every node; see kula-ctl status");
-        }
     }
-    buf_deinit(&added);
+    count = rules.used / sizeof(struct rule);
+    buf_deinit(&rules);
+    return count;
+}
+
+bool
+restore_rules(struct pipeline *ring, struct bytes lines, uint64_t *count)
+{
+    *count = restore_kind(ring, lines, "prefix", "KULA.PREFIX");
+    *count += restore_kind(ring, lines, "database", "KULA.DATABASE");
     return ring->failure->code == CTL_OK;
 }

@@ -6,10 +6,10 @@
 
 #include "ctl/pipeline.h"
 
-/* `lines` has the values of BACKUP_AUX_RULE, each with its length. Set those
- * rules for which the ring has no policy, and wait until its nodes have them. A
- * rule that the ring refuses gets a warning. Return false after setting the
- * failure. */
-bool restore_rules(struct pipeline *ring, struct bytes lines);
+/* `lines` has the values of BACKUP_AUX_RULE, each with its length. Set each
+ * rule unless the ring has a policy for its name, and wait until the nodes have
+ * them. *count leaves out those that were refused or are of an unknown kind.
+ * Return false after setting the failure. */
+bool restore_rules(struct pipeline *ring, struct bytes lines, uint64_t *count);
 
 #endif

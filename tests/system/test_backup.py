@@ -201,6 +201,15 @@ def test_eviction_rules_protect_restored_keys(start_node, start_ring, tmp_path,
     assert ring[-1].call("KULA.DATABASE", "GET", 1) == [policy, "noeviction"]
 
 
+def test_a_refused_eviction_rule_is_reported(start_node, tmp_path):
+    source, target = start_node(), start_node("--databases", 2)
+    source.call("KULA.DATABASE", "SET", 5, "maxmemory-policy", "noeviction")
+    source.call("SET", "key", "value")
+    succeed(source, "backup", tmp_path / "backup")
+    fail(target, 1, "without 1 of its eviction", "restore", tmp_path / "backup")
+    assert target.call("GET", "key") == "value"
+
+
 def test_a_failed_backup_keeps_the_earlier_one(start_node, tmp_path):
     node, backup = start_node(), tmp_path / "backup"
     node.call("SET", "key", 1)

@@ -562,6 +562,9 @@ def test_ring():
           "ring --key: one copy does not answer")
     check(nodes[0].client()("SET", "k", "v") == "+OK",
           "two nodes are enough for a write")
+    # On a busy machine, a node's own stalls extend a wait to 30 timeouts.
+    check(nodes[0].client()("CONFIG", "SET", "quorum-timeout-ms", 1000) ==
+          "+OK", "a shorter timeout")
     check(nodes[0].client()("SET", "session:k", "v").startswith("-NOQUORUM"),
           "but not where a prefix wants three")
     nodes[2] = Node(nodes[2].port, [node.port for node in nodes], "--rack",

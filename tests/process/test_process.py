@@ -13,6 +13,7 @@ import sys
 import tempfile
 import threading
 import time
+import traceback
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
@@ -838,8 +839,8 @@ def main():
             with reported(name, lambda: failed):
                 try:
                     test()
-                except Exception as problem:  # the others still mean something
-                    check(False, name, repr(problem))
+                except Exception:  # the others still mean something
+                    check(False, name, traceback.format_exc())
     finally:
         shutil.rmtree(root, ignore_errors=True)
     print(f"{passed} passed, {failed} failed")

@@ -170,7 +170,6 @@ def test_users_are_restored_although_keys_are_evicted(start_node, tmp_path):
     assert "app" in target.call("ACL", "USERS")
 
 
-@pytest.mark.sanitize
 @pytest.mark.parametrize("size", [1, pytest.param(5, marks=pytest.mark.full)])
 def test_eviction_rules_protect_restored_keys(start_node, start_ring, tmp_path,
                                               size):
@@ -201,13 +200,17 @@ def test_eviction_rules_protect_restored_keys(start_node, start_ring, tmp_path,
     assert ring[-1].call("KULA.DATABASE", "GET", 1) == [policy, "noeviction"]
 
 
+@pytest.mark.sanitize
 def test_a_refused_eviction_rule_is_reported(start_node, tmp_path):
     source, target = start_node(), start_node("--databases", 2)
     source.call("KULA.DATABASE", "SET", 5, "maxmemory-policy", "noeviction")
+    source.call("KULA.PREFIX", "SET", "q:", "maxmemory-policy", "noeviction")
+    target.call("KULA.PREFIX", "SET", "q:", "R", 1)
     source.call("SET", "key", "value")
     succeed(source, "backup", tmp_path / "backup")
     fail(target, 1, "without 1 of its eviction", "restore", tmp_path / "backup")
     assert target.call("GET", "key") == "value"
+    assert "noeviction" in target.call("KULA.PREFIX", "GET", "q:")
 
 
 def test_a_failed_backup_keeps_the_earlier_one(start_node, tmp_path):

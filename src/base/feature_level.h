@@ -9,7 +9,8 @@ enum {
     FEATURE_LEVEL_RELEASE_1 = 1, /* levels 1 to 3 are only read from files */
     FEATURE_LEVEL_ORDERED = 4,   /* release 0.2; never raised to */
     FEATURE_LEVEL_5 = 5,         /* release 0.3 */
-    FEATURE_LEVEL_MAX = FEATURE_LEVEL_5,
+    FEATURE_LEVEL_6 = 6,         /* release 0.4 */
+    FEATURE_LEVEL_MAX = FEATURE_LEVEL_6,
 };
 
 #endif

@@ -391,6 +391,7 @@ produce(void *context, rdb_visitor *write, void *writer)
     char time[NUMBER_INT_ROOM];
     struct cut_node *first;
 
+    if (job->cut.ctl->is_functions_only) return true;
     job->write = write;
     job->writer = writer;
     if (!cut_take(&job->cut)) return false;

@@ -9,8 +9,10 @@
 #ifndef CTL_BACKUP_H
 #define CTL_BACKUP_H
 
+#include "rdb/format.h"
+
 #define BACKUP_FILE "backup.rdb"
-#define BACKUP_AUX_TIME "kula-backup"
+#define BACKUP_AUX_TIME RDB_AUX_BACKUP
 #define BACKUP_AUX_USER "kula-user"
 #define BACKUP_AUX_RULE "kula-rule"
 

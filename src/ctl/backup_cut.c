@@ -13,7 +13,8 @@ enum {
     POLL_US = 500,     /* during a pause */
     BETWEEN_MS = 1000, /* two pauses, besides four times the last */
     PING_MS = 400,
-    FILES_MS = 60 * 1000, /* for a reply that needs the disk */
+    FILES_MS = 60 * 1000,  /* for a reply that needs the disk */
+    TURN_MS = 3600 * 1000, /* behind other backups, without --wait */
 };
 
 /* ---- One node ---- */
@@ -320,7 +321,7 @@ try_until_cut(struct cut *cut)
 /* ---- The whole ---- */
 
 static bool
-connect_all(struct cut *cut)
+list_nodes(struct cut *cut)
 {
     if (cut->relay != NULL) {
         cut->members.status = relay_ask(cut->relay, "STATUS", cut->failure);
@@ -331,19 +332,50 @@ connect_all(struct cut *cut)
                            cut->members.error);
     }
     cut->nodes = mem_must_zero((cut->members.count + 1) * sizeof(*cut->nodes));
-    for (uint32_t i = 0; i < cut->members.count; i++) {
-        struct cut_node *node = &cut->nodes[i];
-
-        node->member = &cut->members.nodes[i];
-        node->relay = cut->relay;
-        node->timeout_ms = cut->ctl->timeout_ms;
-        if (cut->relay != NULL ||
-            gather_open(&node->peer, cut->ctl, node->member))
-            continue;
-        if (node->peer.code == CTL_NO_AUTH) return fail_on(cut, node, NULL);
-        leave_out(cut, node, node->peer.error);
-    }
     return true;
+}
+
+/* Return false if the node is left out. It is tried only once. */
+static bool
+open_node(struct cut *cut, struct cut_node *node)
+{
+    if (node->member != NULL) return false;
+    node->member = &cut->members.nodes[node - cut->nodes];
+    node->relay = cut->relay;
+    node->timeout_ms = cut->ctl->timeout_ms;
+    if (cut->relay != NULL || gather_open(&node->peer, cut->ctl, node->member))
+        return true;
+    if (node->peer.code == CTL_NO_AUTH) return fail_on(cut, node, NULL);
+    leave_out(cut, node, node->peer.error);
+    return false;
+}
+
+/* Every backup claims the nodes in the order of their numbers, so no two wait
+ * for each other. Each round starts at the first, to keep its connection open.
+ */
+static bool
+claim_all(struct cut *cut)
+{
+    int64_t deadline_ms = cut->ctl->wait_ms >= 0 ? wait_deadline_ms(cut->ctl)
+                                                 : wait_now_ms() + TURN_MS;
+    uint32_t next = 0;
+
+    while (next < cut->members.count && cut->failure->code == CTL_OK) {
+        struct cut_node *node = &cut->nodes[next++];
+        redisReply *reply;
+
+        if (!cut_is_open(node) && !open_node(cut, node)) continue;
+        cut_send(node, "BEGIN");
+        reply = receive(node);
+        if (value_is_error(reply, "BUSY ") && wait_pause(deadline_ms)) {
+            meter_show(cut->meter, "waiting for another backup");
+            next = 0;
+        } else {
+            (void)take_reply(cut, node, reply);
+        }
+        freeReplyObject(reply);
+    }
+    return cut->failure->code == CTL_OK;
 }
 
 /* The links need a sync of the log's last segment. */
@@ -369,8 +401,9 @@ list_files(struct cut *cut, struct cut_node *node)
 bool
 cut_take(struct cut *cut)
 {
+    if (!list_nodes(cut) || !claim_all(cut)) return false;
     cut->obstacle = "the pause timed out";
-    if (!connect_all(cut) || !try_until_cut(cut)) return false;
+    if (!try_until_cut(cut)) return false;
     for (uint32_t i = 0; i < cut->members.count; i++) {
         struct cut_node *node = &cut->nodes[i];
 

@@ -64,6 +64,7 @@ struct ctl {
     bool is_source; /* the server of a verb's URL, not a node */
     bool is_following, is_for_valkey, copies_settings;
     bool is_relayed;        /* backup: see relay.h */
+    bool is_functions_only; /* of a relayed backup */
     enum ctl_method method; /* import */
     int64_t target_version; /* export: 100 * major + minor; 0: not given */
     bool is_json, has_color;

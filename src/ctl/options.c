@@ -292,6 +292,7 @@ enum option {
     OPTION_VALKEY,
     OPTION_TARGET,
     OPTION_RELAY,
+    OPTION_RELAY_FUNCTIONS,
     OPTION_HELP,
     OPTION_VERSION,
 };
@@ -343,6 +344,7 @@ static const struct {
     {"--valkey", OPTION_VALKEY, NOTHING},
     {"--target", OPTION_TARGET, VALUE},
     {"--relay", OPTION_RELAY, NOTHING},
+    {"--relay-functions", OPTION_RELAY_FUNCTIONS, NOTHING},
     {"--help", OPTION_HELP, NOTHING},
     {"--version", OPTION_VERSION, NOTHING},
 };
@@ -415,6 +417,9 @@ apply(struct parse *parse, enum option option, const char *value)
     case OPTION_VALKEY: ctl->is_for_valkey = true; return true;
     case OPTION_TARGET: return read_target(ctl, value);
     case OPTION_RELAY: ctl->is_relayed = true; return true;
+    case OPTION_RELAY_FUNCTIONS:
+        ctl->is_relayed = ctl->is_functions_only = true;
+        return true;
     case OPTION_HELP: parse->wants_help = true; return true;
     case OPTION_VERSION: parse->wants_version = true; return true;
     }

@@ -13,6 +13,7 @@ struct decoder {
     void *context;
     struct rdb_key key;
     struct buf key_room, name_room, value_room;
+    bool is_backup; /* it has read RDB_AUX_BACKUP */
 };
 
 /* Visit the item unless reading has failed. Return true to continue. */

@@ -77,6 +77,8 @@ read_aux(struct decoder *decoder)
     struct rdb_item item = {.kind = RDB_AUX};
 
     item.element.name = rdb_input_string(decoder->input, &decoder->name_room);
+    decoder->is_backup |=
+        bytes_equal(item.element.name, BYTES_LIT(RDB_AUX_BACKUP));
     item.element.value = rdb_input_string(decoder->input, &decoder->value_room);
     (void)decoder_emit(decoder, &item);
 }
@@ -136,8 +138,9 @@ read_record(struct decoder *decoder, uint32_t opcode)
     }
 }
 
-bool
-rdb_read_file(struct rdb_input *input, rdb_visitor *visit, void *context)
+/* Return true if it is a backup of Kula. The input holds any failure. */
+static bool
+read_file(struct rdb_input *input, rdb_visitor *visit, void *context)
 {
     struct decoder decoder = {
         .input = input, .visit = visit, .context = context};
@@ -151,6 +154,13 @@ rdb_read_file(struct rdb_input *input, rdb_visitor *visit, void *context)
     }
     read_checksum(input);
     decoder_deinit(&decoder);
+    return decoder.is_backup;
+}
+
+bool
+rdb_read_file(struct rdb_input *input, rdb_visitor *visit, void *context)
+{
+    (void)read_file(input, visit, context);
     return rdb_input_is_ok(input);
 }
 
@@ -172,9 +182,11 @@ skip_transfer_mark(struct rdb_input *input)
 bool
 rdb_read_whole_file(struct rdb_input *input, rdb_visitor *visit, void *context)
 {
-    if (!rdb_read_file(input, visit, context)) return false;
+    bool is_backup = read_file(input, visit, context);
+
+    if (!rdb_input_is_ok(input)) return false;
     skip_transfer_mark(input);
-    return rdb_input_is_at_end(input) ||
+    return is_backup || rdb_input_is_at_end(input) ||
            rdb_input_fail(
                input, RDB_CORRUPT,
                "more data follows the RDB data, as in an append-only file");

@@ -12,7 +12,9 @@
 
 /* Read up to and including the checksum. */
 bool rdb_read_file(struct rdb_input *input, rdb_visitor *visit, void *context);
-/* The same, but only the end mark of a diskless transfer may follow. */
+/* The same, but only the end mark of a diskless transfer may follow. Anything
+ * may follow a backup of Kula: with release 0.3, redis-cli left the end of an
+ * older, longer file there. */
 bool rdb_read_whole_file(struct rdb_input *input, rdb_visitor *visit,
                          void *context);
 

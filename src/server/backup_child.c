@@ -20,9 +20,12 @@ struct backup_child {
 };
 
 static int
-spawn(pid_t *pid, int dir_fd, const int fds[BACKUP_CHANNELS])
+spawn(pid_t *pid, int dir_fd, bool is_functions_only,
+      const int fds[BACKUP_CHANNELS])
 {
-    const char *args[] = {PROGRAM, "backup", ".", "--relay", NULL};
+    const char *args[] = {PROGRAM, "backup", ".",
+                          is_functions_only ? "--relay-functions" : "--relay",
+                          NULL};
     char path[PATH_MAX + sizeof(PROGRAM)] = "";
     posix_spawn_file_actions_t files;
     int error;
@@ -51,7 +54,8 @@ close_all(const int fds[BACKUP_CHANNELS])
 }
 
 int
-backup_child_start(void *setup, struct backup_child **out)
+backup_child_start(void *setup, bool is_functions_only,
+                   struct backup_child **out)
 {
     struct backup_child child = {0};
     int theirs[BACKUP_CHANNELS], error = 0;
@@ -67,7 +71,8 @@ backup_child_start(void *setup, struct backup_child **out)
         theirs[i] = pair[1];
     }
     if (error == 0)
-        error = spawn(&child.pid, ((struct log_setup *)setup)->dir_fd, theirs);
+        error = spawn(&child.pid, ((struct log_setup *)setup)->dir_fd,
+                      is_functions_only, theirs);
     close_all(theirs);
     if (error != 0) {
         close_all(child.fds);

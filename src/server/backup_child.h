@@ -9,7 +9,8 @@
 
 /* Run the kula-ctl beside this program, in the data directory of a struct
  * log_setup. Return 0 or an errno. */
-int backup_child_start(void *setup, struct backup_child **out);
+int backup_child_start(void *setup, bool is_functions_only,
+                       struct backup_child **out);
 /* Append what has arrived, up to the capacity. Return false at the end. */
 bool backup_child_read(struct backup_child *child, enum backup_channel channel,
                        struct buf *out);

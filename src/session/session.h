@@ -81,8 +81,7 @@ struct session {
     bool waits_for_save; /* SAVE: its reply comes when that has ended */
     bool waits_for_stop; /* SHUTDOWN: waits, but gets no reply */
     bool is_unsynced;    /* `out` has got replies that may have to wait */
-    bool wants_rdb_only; /* REPLCONF rdb-only 1 */
-    bool is_replica;     /* REPLCONF capa psync2 */
+    uint8_t replconf;    /* options for SYNC; see node/storage/rdb_sync.c */
     uint8_t hold;        /* enum session_hold */
     uint64_t held_until; /* log_synced() */
 

@@ -226,7 +226,7 @@ def test_a_failed_backup_keeps_the_earlier_one(start_node, tmp_path):
         "KULA.BACKUP", "BEGIN", NEVER_DECODE=True))[b"has_log"])
     other.execute_command("KULA.BACKUP", "CUT", NEVER_DECODE=True)
     wait_for(lambda: other.execute_command("KULA.BACKUP", "FILES"))
-    fail(node, 8, "another backup", "backup", backup)
+    fail(node, 8, "another backup", "backup", backup, "--wait=0.2")
     assert os.listdir(backup) == ["backup.rdb"]
     assert (backup / "backup.rdb").read_bytes() == earlier
     other.connection_pool.disconnect()

@@ -6,6 +6,7 @@ import os
 import shutil
 import signal
 import socket
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -88,6 +89,51 @@ def test_the_file_is_a_backup(start_node, tmp_path):
 
 
 @pytest.mark.sanitize
+def test_a_smaller_snapshot_over_an_older_one(start_node, tmp_path):
+    node, file = start_node(), tmp_path / "file"
+    node.client().mset({n: os.urandom(100) for n in range(100)})
+    older = save(node, file).read_bytes()
+    node.call("DEL", *range(10))
+    newer = save(node, file).read_bytes()
+    assert len(newer) < len(older)
+    for tail in b"", older[len(newer):]:  # as release 0.3 left it
+        file.write_bytes(newer + tail)
+        for verb in "restore", "import":
+            node.call("FLUSHALL")
+            assert succeed(node, verb, file, "--yes")["keys"] == 90
+    file.write_bytes(newer[:-20] + older[len(newer) - 20:])
+    assert node.ctl("restore", file, "--dry-run").returncode == 7
+
+
+def test_simultaneous_backups(start_ring, tmp_path):
+    ring = start_ring(3, "--threads", 2)
+    ring[0].client().mset({n: n for n in range(100)})
+
+    def back_up(number, node):
+        path = tmp_path / f"copy{number}"
+        if number < 2:
+            succeed(node, "backup", path)
+        else:
+            save(node, path)
+        return succeed(node, "restore", path, "--dry-run")["keys"]
+
+    nodes = [ring[n] for n in (0, 2, 0, 1, 1, 1)]
+    with ThreadPoolExecutor(len(nodes)) as pool:
+        assert set(pool.map(back_up, range(len(nodes)), nodes)) == {100}
+    wait_for(lambda: not leftovers(ring))
+
+
+@pytest.mark.sanitize
+def test_only_the_functions(start_node, start_redis):
+    node, copy = start_node(), start_redis(start=False)
+    fill(node, functions=True)
+    result = run("redis-cli", "-p", node.port, "--functions-rdb", copy.file)
+    assert result.returncode == 0, result.stderr
+    assert copy.start().call("FCALL", "answer", 0) == 42
+    assert copy.call("DBSIZE") == 0
+
+
+@pytest.mark.sanitize
 def test_refusals(start_node, tmp_path):
     node, file = start_node(), tmp_path / "file"
     with sending(node, "PSYNC ? -1", "REPLCONF capa", "REPLCONF x y",
@@ -101,8 +147,6 @@ def test_refusals(start_node, tmp_path):
             node.client(username="job", password="pw").execute_command("SYNC")
     node.call(*user.split(), "+replconf")
     save(node, file, "--user", "job", "--pass", "pw")
-    connect(node).execute_command("KULA.BACKUP", "BEGIN")
-    assert "another backup" in fetch(node, file).stderr
     alone = start_node(server=shutil.copy(SERVER, tmp_path))
     assert "cannot run the kula-ctl" in fetch(alone, file).stderr
     closed = start_node("--rename-command", "KULA.BACKUP", "")
@@ -123,7 +167,7 @@ def test_transfers_that_do_not_finish(start_node):
             size = int(next_line(replies)[1:])
             assert wait_for(buffered) <= 2 << 20
             with sending(node, "SYNC") as second:
-                assert next_line(second).startswith("-BUSY")
+                assert second.readline() == b"\n"
             if is_child_killed:
                 os.kill(children(node)[0], signal.SIGKILL)
                 assert len(replies.read()) < size

@@ -45,7 +45,8 @@ struct backup_files {
     int (*read)(void *self, uint64_t id, uint64_t offset, struct buf *out);
     char *(*describe)(int error);
     /* For rdb_sync.h, as in server/backup_child.h. */
-    int (*start_child)(void *self, struct backup_child **child);
+    int (*start_child)(void *self, bool is_functions_only,
+                       struct backup_child **child);
     bool (*read_child)(struct backup_child *child, enum backup_channel channel,
                        struct buf *out);
     size_t (*write_child)(struct backup_child *child, struct bytes data);

@@ -5,20 +5,32 @@
 #include "config/renames.h"
 #include "node/inside.h"
 #include "node/storage/backup_relay.h"
+#include "rdb/format.h"
 
 enum {
     CHUNK_BYTES = 256 * 1024,
     NEWLINE_MS = 1000,
     STALL_MS = 60 * 1000, /* for a client that does not read */
+    QUEUE_MAX = 64,       /* of one worker */
+};
+
+/* Bits of session.replconf. */
+enum {
+    REPLCONF_RDB_ONLY = 1,
+    REPLCONF_PSYNC2 = 2,
+    REPLCONF_EOF = 4,
+    REPLCONF_FUNCTIONS = 8,
 };
 
 struct rdb_sync {
+    struct rdb_sync *next;
     struct session *session;
-    struct backup_child *child;
+    struct backup_child *child; /* NULL: it waits for its turn */
+    struct buf chunk;
     bool is_psync;
     int64_t polled_ms, newline_ms;
-    uint64_t left; /* bytes of the child's output; 0: it has not started */
-    char chunk[CHUNK_BYTES];
+    uint64_t left;                 /* bytes of the file; 0: not started */
+    char mark[RDB_MARK_BYTES + 1]; /* follows the file; may be empty */
 };
 
 /* ---- The transfer ---- */
@@ -26,56 +38,88 @@ struct rdb_sync {
 void
 rdb_sync_forget(struct worker *worker, const struct session *session)
 {
-    if (worker->rdb_sync->session != session) return;
-    backup_relay_end(worker);
-    worker->node->effects.backup->stop_child(worker->rdb_sync->child);
-    mem_free(worker->rdb_sync);
-    worker->rdb_sync = NULL;
-    atomic_store(&worker->node->backup.has_child, false);
+    struct rdb_sync **link = &worker->rdb_sync, *sync;
+
+    while ((sync = *link) != NULL && sync->session != session)
+        link = &sync->next;
+    if (sync == NULL) return;
+    *link = sync->next;
+    if (sync->child != NULL) {
+        backup_relay_end(worker);
+        worker->node->effects.backup->stop_child(sync->child);
+        atomic_store(&worker->node->backup.has_child, false);
+    }
+    buf_deinit(&sync->chunk);
+    mem_free(sync);
 }
 
 static void
-push(struct worker *worker, struct bytes data)
+push_to(struct worker *worker, struct session *session, struct bytes data)
 {
-    struct session *session = worker->rdb_sync->session;
-
     session->out_largest = 2 * (size_t)CHUNK_BYTES;
     session->client.last_ms = worker->env->now_ms;
     session_push(session, worker->env, data);
     inside_wake(worker, session);
 }
 
+static void
+push(struct worker *worker, struct bytes data)
+{
+    push_to(worker, worker->rdb_sync->session, data);
+}
+
 /* Within the file, only the early end can tell the client of an error. */
 static void
-finish(struct worker *worker, struct bytes error)
+finish(struct worker *worker, struct bytes last)
 {
     struct session *session = worker->rdb_sync->session;
 
-    push(worker, worker->rdb_sync->left == 0 ? error : BYTES_LIT(""));
+    push(worker, worker->rdb_sync->left == 0 ? last : BYTES_LIT(""));
     session->client.flags |= CLIENT_CLOSE;
     session_finish(session, worker->env, BYTES_LIT(""));
     rdb_sync_forget(worker, session);
 }
 
-/* The child writes its first line at once. Return false if it is an error. */
-static bool
-begin_file(struct worker *worker, struct bytes output)
+/* The mark is random, so that no value can contain it. */
+static void
+announce_mark(struct worker *worker)
 {
-    const char *end = memchr(output.data, '\r', output.size);
+    const struct node_effects *effects = &worker->node->effects;
+    char *mark = worker->rdb_sync->mark;
+
+    effects->random(effects->self, mark, RDB_MARK_BYTES);
+    for (size_t i = 0; i < RDB_MARK_BYTES; i++)
+        mark[i] = "0123456789abcdef"[mark[i] & 15];
+    push(worker, BYTES_LIT("$EOF:"));
+    push(worker, bytes_str(mark));
+    push(worker, BYTES_LIT("\r\n"));
+}
+
+/* Consume the child's first line, which it writes at once. Return false if it
+ * is an error. */
+static bool
+begin_file(struct worker *worker, struct bytes *output)
+{
+    struct rdb_sync *sync = worker->rdb_sync;
+    const char *end = memchr(output->data, '\n', output->size);
+    size_t size = end != NULL ? (size_t)(end - output->data) + 1 : 0;
     int64_t length;
 
-    if (output.data[0] != '$' || end == NULL ||
-        !number_parse_int(
-            bytes_of(output.data + 1, (size_t)(end - output.data) - 1),
-            &length))
+    if (output->data[0] != '$' || size < 3 ||
+        !number_parse_int(bytes_of(output->data + 1, size - 3), &length))
         return false;
-    if (worker->rdb_sync->is_psync) {
+    if (sync->is_psync) {
         push(worker, BYTES_LIT("+FULLRESYNC "));
         push(worker, bytes_str(worker->node->shared.facts.run_id));
         push(worker, BYTES_LIT(" 0\r\n"));
     }
-    worker->rdb_sync->left =
-        (uint64_t)length + (uint64_t)(end - output.data) + 2;
+    if (sync->session->replconf & REPLCONF_EOF) {
+        announce_mark(worker);
+    } else {
+        push(worker, bytes_of(output->data, size));
+    }
+    sync->left = (uint64_t)length;
+    *output = bytes_of(output->data + size, output->size - size);
     return true;
 }
 
@@ -83,22 +127,59 @@ static void
 pass_output(struct worker *worker)
 {
     struct rdb_sync *sync = worker->rdb_sync;
-    struct buf chunk = {.data = sync->chunk, .room = CHUNK_BYTES};
+    struct bytes output;
 
+    sync->chunk.used = 0;
     if (!worker->node->effects.backup->read_child(sync->child, BACKUP_OUTPUT,
-                                                  &chunk)) {
+                                                  &sync->chunk)) {
         finish(worker,
                BYTES_LIT("-ERR no snapshot: kula-ctl ended unexpectedly\r\n"));
-    } else if (chunk.used == 0) {
-        if (sync->left > 0 || worker->env->now_ms < sync->newline_ms) return;
+        return;
+    }
+    output = buf_bytes(&sync->chunk);
+    if (output.size == 0) return;
+    if (sync->left == 0 && !begin_file(worker, &output)) {
+        finish(worker, output);
+        return;
+    }
+    push(worker, output);
+    sync->left -= min_u64(sync->left, output.size);
+    if (sync->left == 0) finish(worker, bytes_str(sync->mark));
+}
+
+static void
+try_start_child(struct worker *worker)
+{
+    const struct node_effects *effects = &worker->node->effects;
+    struct rdb_sync *sync = worker->rdb_sync;
+    int error;
+
+    if (atomic_exchange(&worker->node->backup.has_child, true)) return;
+    error = effects->backup->start_child(
+        effects->backup_self, sync->session->replconf & REPLCONF_FUNCTIONS,
+        &sync->child);
+    if (error == 0) {
+        buf_must_reserve(&sync->chunk, CHUNK_BYTES);
+        backup_relay_begin(worker, sync->child);
+        return;
+    }
+    atomic_store(&worker->node->backup.has_child, false);
+    buf_must_printf(&sync->chunk,
+                    "-ERR cannot run the kula-ctl beside kula-server: %s\r\n",
+                    effects->backup->describe(error));
+    finish(worker, buf_bytes(&sync->chunk));
+}
+
+static void
+send_newlines(struct worker *worker)
+{
+    for (struct rdb_sync *sync = worker->rdb_sync; sync != NULL;
+         sync = sync->next) {
+        if (sync->left > 0 || worker->env->now_ms < sync->newline_ms ||
+            sync->session->client.out_used > 0)
+            continue;
         sync->newline_ms = worker->env->now_ms + NEWLINE_MS;
-        push(worker, BYTES_LIT("\n"));
-    } else if (sync->left == 0 && !begin_file(worker, buf_bytes(&chunk))) {
-        finish(worker, buf_bytes(&chunk));
-    } else {
-        push(worker, buf_bytes(&chunk));
-        sync->left -= min_u64(sync->left, chunk.used);
-        if (sync->left == 0) finish(worker, BYTES_LIT(""));
+        push_to(worker, sync->session, BYTES_LIT("\n"));
     }
 }
 
@@ -110,47 +191,39 @@ rdb_sync_advance(struct worker *worker)
 
     if (sync->polled_ms == worker->env->now_ms) return;
     sync->polled_ms = worker->env->now_ms;
-    if (sync->left == 0) backup_relay_advance(worker);
+    if (sync->child != NULL && sync->left == 0) backup_relay_advance(worker);
     if (node_is_stopping(worker->node)) {
         finish(worker,
                BYTES_LIT("-ERR no snapshot: this node is stopping\r\n"));
+    } else if (sync->child == NULL) {
+        try_start_child(worker);
     } else if (client->out_used < CHUNK_BYTES) {
         pass_output(worker);
     } else if (worker->env->now_ms - client->last_ms > STALL_MS) {
         client->flags |= CLIENT_KILLED;
         inside_wake(worker, sync->session);
     }
+    send_newlines(worker);
 }
 
 /* ---- Commands ---- */
 
 static void
-start(struct cmd_call *call, bool is_psync)
+enqueue(struct cmd_call *call, bool is_psync)
 {
-    struct worker *worker = inside_worker(call);
-    const struct node_effects *effects = &worker->node->effects;
-    struct backup_child *child;
-    struct rdb_sync *sync;
-    int error;
+    struct rdb_sync **link = &inside_worker(call)->rdb_sync, *sync;
+    uint32_t count = 0;
 
-    if (atomic_exchange(&worker->node->backup.has_child, true)) {
+    for (; *link != NULL; link = &(*link)->next)
+        count++;
+    if (count == QUEUE_MAX) {
         reply_error(call->reply, BACKUP_BUSY);
         return;
     }
-    error = effects->backup->start_child(effects->backup_self, &child);
-    if (error != 0) {
-        atomic_store(&worker->node->backup.has_child, false);
-        reply_errorf(call->reply,
-                     "ERR cannot run the kula-ctl beside kula-server: %s",
-                     effects->backup->describe(error));
-        return;
-    }
-    worker->rdb_sync = sync = mem_must_zero(sizeof(*sync));
+    *link = sync = mem_must_zero(sizeof(*sync));
     sync->session = inside_session(call);
-    sync->child = child;
     sync->is_psync = is_psync;
     sync->newline_ms = call->env->now_ms + NEWLINE_MS;
-    backup_relay_begin(worker, child);
     /* Unread input, such as REPLCONF ACK, would make the close a reset. */
     sync->session->is_draining = true;
     call->client->flags |= CLIENT_WAITING;
@@ -163,7 +236,8 @@ run_sync(struct cmd_call *call, bool is_psync)
     const struct session *session = inside_session(call);
     struct bytes backup = BYTES_LIT("kula.backup");
 
-    if (session->is_replica || (is_psync && !session->wants_rdb_only)) {
+    if ((session->replconf & REPLCONF_PSYNC2) ||
+        (is_psync && !(session->replconf & REPLCONF_RDB_ONLY))) {
         reply_errorf(call->reply,
                      "ERR %s is not supported by this server, except to fetch "
                      "a snapshot as redis-cli --rdb does",
@@ -180,7 +254,7 @@ run_sync(struct cmd_call *call, bool is_psync)
         reply_error(call->reply,
                     "ERR no snapshot: KULA.BACKUP is renamed or disabled");
     } else if (backup_admit(call)) {
-        start(call, is_psync);
+        enqueue(call, is_psync);
     }
 }
 
@@ -195,9 +269,17 @@ run_replconf(struct cmd_call *call)
     }
     for (uint32_t at = 1; at < call->arg_count; at += 2) {
         if (cmd_arg_is(call, at, "rdb-only")) {
-            session->wants_rdb_only = cmd_arg_is(call, at + 1, "1");
+            session->replconf &= (uint8_t)~REPLCONF_RDB_ONLY;
+            if (cmd_arg_is(call, at + 1, "1"))
+                session->replconf |= REPLCONF_RDB_ONLY;
         } else if (cmd_arg_is(call, at, "capa")) {
-            session->is_replica |= cmd_arg_is(call, at + 1, "psync2");
+            if (cmd_arg_is(call, at + 1, "psync2"))
+                session->replconf |= REPLCONF_PSYNC2;
+            if (cmd_arg_is(call, at + 1, "eof"))
+                session->replconf |= REPLCONF_EOF;
+        } else if (cmd_arg_is(call, at, "rdb-filter-only") &&
+                   cmd_arg_is(call, at + 1, "functions")) {
+            session->replconf |= REPLCONF_FUNCTIONS;
         } else if (!cmd_arg_is(call, at, "listening-port") &&
                    !cmd_arg_is(call, at, "ip-address") &&
                    !cmd_arg_is(call, at, "version")) {

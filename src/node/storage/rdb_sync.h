@@ -9,6 +9,10 @@
  *
  * The output is "$LENGTH\r\n" and the file, or an error line. Until it starts,
  * the client gets a newline each second. Afterwards its connection closes.
+ * After REPLCONF capa eof, the client gets "$EOF:MARK\r\n", the file and MARK.
+ * Only then does redis-cli truncate a longer file that it overwrites.
+ *
+ * A node runs one child at a time. Other requests wait in their worker's queue.
  */
 #ifndef NODE_STORAGE_RDB_SYNC_H
 #define NODE_STORAGE_RDB_SYNC_H

@@ -6,6 +6,7 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "config/settings.h"
+#include "node/settings/eviction_rules.h"
 #include "os/process.h"
 #include "server/options.h"
 #include "server/preflight.h"
@@ -45,6 +46,7 @@ configure_and_serve(const struct options *options)
             start_errors_log_config(settings, buf_bytes(&problems));
         code = SERVER_BAD_CONFIG;
     } else if (options->task == OPTIONS_CHECK) {
+        eviction_rules_warn(settings);
         if (preflight_listeners(settings, &problems) == 0) {
             printf("the configuration is fine\n");
         } else {

@@ -2,6 +2,8 @@
 
 #include "config/table.h"
 
+#include <stdio.h>
+
 const char *
 policy_name_of(uint32_t policy)
 {
@@ -15,4 +17,21 @@ policy_name_find(struct bytes name)
         if (bytes_is_nocase(name, policy_name_of(i))) return (int)i;
     }
     return -1;
+}
+
+bool
+policy_name_warning(struct bytes prefix, char out[POLICY_NAME_WARNING_BYTES])
+{
+    char name[POLICY_NAME_PREFIX_MAX + 1] = "";
+
+    for (size_t i = 0; i < prefix.size && i < POLICY_NAME_PREFIX_MAX; i++) {
+        name[i] = prefix.data[i];
+        if (name[i] < ' ' || name[i] > '~') name[i] = '.';
+    }
+    (void)snprintf(
+        out, POLICY_NAME_WARNING_BYTES,
+        "The eviction rule '%s' matches only keys with a literal *. A "
+        "prefix is not a pattern; end it before the *.",
+        name);
+    return strchr(name, '*') != NULL;
 }

@@ -13,4 +13,11 @@ const char *policy_name_of(uint32_t policy);
 /* Return the policy, or -1. Ignores case. */
 int policy_name_find(struct bytes name);
 
+enum { POLICY_NAME_WARNING_BYTES = 256 };
+
+/* Return true, with a warning in printable ASCII, if a rule's prefix was
+ * probably meant as a pattern. */
+bool policy_name_warning(struct bytes prefix,
+                         char out[POLICY_NAME_WARNING_BYTES]);
+
 #endif

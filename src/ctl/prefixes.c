@@ -2,6 +2,7 @@
  * Prefixes of keys that have quorums of their own, as the asked node knows
  * them; and whether all others know the same.
  */
+#include "config/policy_name.h"
 #include "ctl/gather.h"
 #include "ctl/json.h"
 #include "ctl/table.h"
@@ -49,9 +50,18 @@ who_differs(const struct gather *gather, const redisReply *list)
     return NULL;
 }
 
+static bool
+has_warning(const redisReply *list, size_t at,
+            char text[POLICY_NAME_WARNING_BYTES])
+{
+    return !value_is(value_at(list, at + 1), "maxmemory-policy", "") &&
+           policy_name_warning(value_bytes(value_at(list, at)), text);
+}
+
 static void
 write_json(const redisReply *list, bool is_agreed, struct buf *out)
 {
+    char warning[POLICY_NAME_WARNING_BYTES];
     struct json json;
     size_t i;
 
@@ -75,6 +85,7 @@ write_json(const redisReply *list, bool is_agreed, struct buf *out)
         json_text(&json, "scope", value_text(rule, "scope"));
         json_text(&json, "maxmemory_policy",
                   value_text(rule, "maxmemory-policy"));
+        if (has_warning(list, i, warning)) json_text(&json, "warning", warning);
         json_close(&json, '}');
     }
     json_close(&json, ']');
@@ -115,6 +126,7 @@ write_table(const struct ctl *ctl, const redisReply *list, struct buf *out)
     static const char *const heads[] = {
         "PREFIX",   ">N",          ">R",          ">W",    "MODE",
         "CONFLICT", "COMPRESSION", "CONDITIONAL", "SCOPE", "EVICTION"};
+    char warning[POLICY_NAME_WARNING_BYTES];
     struct table table;
     size_t i;
 
@@ -135,6 +147,10 @@ write_table(const struct ctl *ctl, const redisReply *list, struct buf *out)
     }
     table_write(&table, out);
     table_discard(&table);
+    for (i = 0; i + 1 < value_count(list); i += 2) {
+        if (has_warning(list, i, warning))
+            buf_must_printf(out, "Warning: %s\n", warning);
+    }
 }
 
 int

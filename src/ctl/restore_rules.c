@@ -2,6 +2,7 @@
 
 #include "base/number.h"
 #include "bus/wire.h"
+#include "config/policy_name.h"
 #include "ctl/meter.h"
 #include "ctl/user_rules.h"
 #include "ctl/wait.h"
@@ -58,8 +59,10 @@ set_rule(struct pipeline *ring, const struct rule *rule)
     redisReply *reply = pipeline_try(
         ring, PIPELINE_ANY_DB,
         PIPELINE_WORDS(bytes_str(rule->command), BYTES_LIT("GET"), rule->name));
+    char warning[POLICY_NAME_WARNING_BYTES];
     bool is_set;
 
+    if (policy_name_warning(rule->name, warning)) meter_note("%s", warning);
     if (reply != NULL && reply->type != REDIS_REPLY_ERROR &&
         !has_policy(reply)) {
         redisReply *options = reply;

@@ -28,6 +28,7 @@ enum catalog_kind {
     CATALOG_NODE_PASSWORDS = 5, /* command/acl/requirepass.h */
     CATALOG_RING_PASSWORD = 6,
     CATALOG_SENTINEL_PASSWORD = 7, /* command/acl/sentinel_password.h */
+    CATALOG_EVICTION_RULES = 8,    /* node/settings/eviction_rules.h */
 };
 
 enum {

@@ -20,6 +20,7 @@
 #include "node/reports/datacenters.h"
 #include "node/settings/access.h"
 #include "node/settings/catalog_sync.h"
+#include "node/settings/eviction_rules.h"
 #include "node/settings/pinned.h"
 #include "node/storage/backup.h"
 #include "node/storage/save.h"
@@ -416,6 +417,7 @@ struct ring {
     bool is_agreed_new;     /* agreed_text has lines that are not applied yet */
     struct transfer_progress transfer; /* as of the last tick: jobs.c */
     struct ring_retired *old_prefixes;
+    struct file_rules file_rules;
     uint64_t logged[RING_LOGGED_MAX];
     uint32_t logged_at;
     /* atomics */

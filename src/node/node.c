@@ -337,12 +337,13 @@ node_new(const struct node_config *config)
         queries_init(worker);
     }
     messages_start(node, config);
+    eviction_rules_warn(node->shared.settings);
     if (config->ring != NULL) {
         node->ring = ring_new(node, config);
         ring_begin(node);
     } else {
         mem_free(policy_set_rules(node->shared.store,
-                                  eviction_rules_new(node->shared.settings)));
+                                  eviction_rules_new(node, false)));
         lone_begin(node);
     }
     access_begin(node);

@@ -269,6 +269,7 @@ upkeep_tick(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
 
+    eviction_rules_tick(worker);
     if (!atomic_load(&ring->node->shared.is_loading))
         upkeep_take_settings(worker);
     else

@@ -5,7 +5,9 @@
  * Patterns are compared with Lua's own matcher. MessagePack and JSON must
  * survive a round trip. The state is kept between inputs, as a worker keeps it.
  */
+#include "base/memory.h"
 #include "base/ticks.h"
+#include "node/settings/eviction_rules.h"
 #include "script/functions.h"
 #include "script/sandbox.h"
 #include "script/shebang.h"
@@ -163,7 +165,10 @@ check_catalog(struct bytes records)
     struct catalog *catalog = catalog_new(), *copy = catalog_new();
     struct function_index index = {0};
     struct buf encoded = {0};
+    struct policy_rules *rules = NULL;
 
+    eviction_rules_merge(&rules, records);
+    mem_free(rules);
     (void)catalog_merge(catalog, records);
     functions_build(&index, catalog);
     catalog_encode(catalog, &encoded);

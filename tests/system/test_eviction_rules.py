@@ -118,14 +118,56 @@ def test_bad_directives(tmp_path, line, error):
     assert result.returncode != 0 and error in result.stdout + result.stderr
 
 
+@pytest.mark.sanitize
+def test_a_pattern_draws_warnings(start_node):
+    directive = "--eviction-policy-prefix", "bull:*", "noeviction"
+    node = start_node(*directive, "--logfile", "server.log")
+    for name in "a*\x1b", "plain:":
+        assert node.call("KULA.PREFIX", "SET", name, POLICY,
+                         "noeviction") == "OK"
+    for text in ((node.dir / "server.log").read_text(),
+                 node.ctl("status").stdout, node.ctl("prefixes").stdout,
+                 node.ctl("prefixes", "--json").stdout,
+                 str(node.call("KULA.PREFIX", "LIST"))):
+        assert "rule 'bull:*' matches only" in text and "rule 'a*.'" in text
+        assert "rule 'plain:'" not in text
+    check = run(SERVER, *directive, "--check-config")
+    assert check.returncode == 0 and "'bull:*'" in check.stdout + check.stderr
+
+
+def await_policy(nodes, policy):
+    wait_for(lambda: all(
+        pairs(node.call("KULA.PREFIX", "GET", "bull:") or []).get(POLICY)
+        == policy for node in nodes), f"the policy {policy}", 2 * TIMEOUT)
+
+
+def test_one_file_protects_the_ring(make_ring):
+    ring = make_ring(3, *CACHE)
+    ring[2].options += ["--eviction-policy-prefix", "bull:", "noeviction"]
+    ring[1].options += ["--eviction-policy-database", 1, "noeviction",
+                        "--eviction-policy-prefix", "bull:", "allkeys-lfu"]
+    await_policy(ring.start(), "noeviction")
+    assert "different eviction rules" in ring[0].ctl("status").stdout
+    cache, queue = ring[0].client(), ring[0].client(db=1)
+    jobs, others = write(cache, "bull:", 100), write(queue, "job", 100)
+    ring[2].stop()
+    write(cache, "page:", 2 * FILLS)
+    assert cache.exists(*jobs) == queue.exists(*others) == 100
+    cache.flushall()
+    for node, policy in (ring[2], "allkeys-lfu"), (ring[1], None):
+        node.stop()
+        del node.options[-3:]
+        await_policy(ring.start(), policy)
+
+
 @pytest.mark.full
-def test_status_reports_a_node_without_the_rules(start_ring):
-    ring = start_ring(2)
-    ring[0].options += ["--eviction-policy-database", 1, "noeviction"]
-    ring[0].restart()
-    wait_for(lambda: "other eviction rules" in ring[0].ctl("status").stdout)
-    ring[1].call("KULA.DATABASE", "SET", 1, POLICY, "noeviction")
-    ring.wait_healthy()
+def test_the_rules_of_a_removed_node_end(make_ring):
+    ring = make_ring(4)
+    ring[3].options += ["--eviction-policy-prefix", "bull:", "noeviction"]
+    await_policy(ring.start(), "noeviction")
+    assert ring[0].ctl("remove", ring[3].id(), "--yes",
+                       "--wait").returncode == 0
+    await_policy(ring[:3], None)
 
 
 @pytest.mark.full

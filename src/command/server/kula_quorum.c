@@ -6,6 +6,7 @@
  */
 #include "command/server/admin.h"
 
+#include "base/log_line.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "config/policy_name.h"
@@ -131,17 +132,21 @@ put_policy(struct reply *reply, struct policy_rule rule)
 
 /* `options` is NULL if the prefix has only an eviction policy. */
 static void
-put_rule(struct reply *reply, const struct prefix_rule *options,
-         struct policy_rule eviction)
+put_rule(struct cmd_call *call, struct bytes name,
+         const struct prefix_rule *options, struct policy_rule eviction)
 {
     static const struct prefix_rule none = {0};
     const struct prefix_rule *rule = options != NULL ? options : &none;
     uint8_t mode = rule->quorum.mode, conflict = rule->conflict,
             compression = rule->compression, scope = rule->quorum.scope;
+    struct reply *reply = call->reply;
+    char warning[POLICY_NAME_WARNING_BYTES];
+    bool warns = eviction.is_set && policy_name_warning(name, warning) &&
+                 cmd_has_level(call->env->shared, FEATURE_LEVEL_6);
 
     /* Rules without the newer options keep their six fields, so
      * that kula-ctl sees equal rules during a rolling upgrade. */
-    reply_map(reply, 6u + eviction.is_set + (scope != SCOPE_UNSET) +
+    reply_map(reply, 6u + warns + eviction.is_set + (scope != SCOPE_UNSET) +
                          (rule->conditional != PREFIX_CONDITIONAL_UNSET));
     put_count(reply, "n", rule->copies);
     put_count(reply, "r", rule->quorum.r);
@@ -155,10 +160,11 @@ put_rule(struct reply *reply, const struct prefix_rule *options,
         put_word(reply, "scope", scope,
                  quorum_scope_name((enum quorum_scope)scope));
     if (eviction.is_set) put_policy(reply, eviction);
-    if (rule->conditional == PREFIX_CONDITIONAL_UNSET) return;
-    put_word(
-        reply, "conditional-writes", rule->conditional,
-        prefix_conditional_name((enum prefix_conditional)rule->conditional));
+    if (rule->conditional != PREFIX_CONDITIONAL_UNSET)
+        put_word(reply, "conditional-writes", rule->conditional,
+                 prefix_conditional_name(
+                     (enum prefix_conditional)rule->conditional));
+    if (warns) put_word(reply, "warning", true, warning);
 }
 
 static const struct prefixes *
@@ -172,9 +178,9 @@ present(const struct cmd_call *call)
 }
 
 /* List the prefixes that have only an eviction policy, and return their number.
- * `reply` may be NULL. */
+ * `call` may be NULL. */
 static uint32_t
-list_policies(struct reply *reply, const struct prefixes *prefixes,
+list_policies(struct cmd_call *call, const struct prefixes *prefixes,
               const struct policy_rules *rules)
 {
     uint32_t count = 0;
@@ -185,9 +191,9 @@ list_policies(struct reply *reply, const struct prefixes *prefixes,
 
         if (prefixes_get(prefixes, name) != NULL) continue;
         count++;
-        if (reply == NULL) continue;
-        reply_bulk(reply, name);
-        put_rule(reply, NULL, prefix->rule);
+        if (call == NULL) continue;
+        reply_bulk(call->reply, name);
+        put_rule(call, name, NULL, prefix->rule);
     }
     return count;
 }
@@ -206,9 +212,9 @@ list_prefixes(struct cmd_call *call)
         struct bytes name = bytes_of(rule->name, rule->size);
 
         reply_bulk(call->reply, name);
-        put_rule(call->reply, rule, policy_get_prefix(rules, name));
+        put_rule(call, name, rule, policy_get_prefix(rules, name));
     }
-    (void)list_policies(call->reply, prefixes, rules);
+    (void)list_policies(call, prefixes, rules);
 }
 
 static void
@@ -219,7 +225,7 @@ get_prefix(struct cmd_call *call)
         policy_get_prefix(policies(call), call->args[2]);
 
     if (rule != NULL || eviction.is_set) {
-        put_rule(call->reply, rule, eviction);
+        put_rule(call, call->args[2], rule, eviction);
     } else {
         reply_null(call->reply);
     }
@@ -230,11 +236,15 @@ change(struct cmd_call *call, const struct prefix_rule *rule)
 {
     const struct cmd_host *host = call->env->shared->host;
     const char *error = "this server is not part of a ring";
+    char warning[POLICY_NAME_WARNING_BYTES];
 
     if (host != NULL && host->prefix != NULL) error = host->prefix(call, rule);
     if (error != NULL) {
         reply_errorf(call->reply, "ERR %s", error);
     } else {
+        if (rule->has_policy &&
+            policy_name_warning(bytes_of(rule->name, rule->size), warning))
+            log_line(LOG_LEVEL_WARNING, "%s", warning);
         reply_ok(call->reply);
     }
 }
@@ -273,8 +283,9 @@ set_prefix(struct cmd_call *call)
 static void
 refuse_file_rule(struct cmd_call *call)
 {
-    reply_error(call->reply, "ERR this rule comes from the configuration file; "
-                             "remove it there, or override it with SET");
+    reply_error(call->reply,
+                "ERR this rule comes from a node's configuration file; "
+                "remove it there, or override it with SET");
 }
 
 static void
@@ -312,7 +323,7 @@ help(struct cmd_call *call)
         "    [CONFLICT lww|siblings] [COMPRESSION yes|no]",
         "    [CONDITIONAL-WRITES safe|available] [SCOPE all|local|each]",
         "    [MAXMEMORY-POLICY <policy>]",
-        "    Replace the rule of a prefix.",
+        "    Replace the rule of a prefix. It is literal text, not a pattern.",
         "GET <prefix>",
         "    Show the rule of a prefix.",
         "DEL <prefix>",

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "command/prefix.h"
+#include "config/policy_name.h"
 #include "diagnosis/diagnosis.h"
 #include "member/condition.h"
 #include "member/layout.h"
@@ -197,10 +198,32 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
     mem_free(members);
 }
 
+static void
+check_eviction_rules(const struct node *node, struct output *output)
+{
+    const struct policy_rules *rules = policy_rules(node->shared.store);
+    char text[POLICY_NAME_WARNING_BYTES];
+    struct finding finding = {.kind = "warning", .text = text, .command = ""};
+
+    for (uint32_t i = 0; rules != NULL && i < rules->prefix_count; i++) {
+        const struct policy_prefix *prefix = &rules->prefixes[i];
+
+        if (policy_name_warning(bytes_of(prefix->name, prefix->size), text))
+            put_finding(output, &finding);
+    }
+    if (node->ring == NULL || !atomic_load(&node->ring->file_rules.are_uneven))
+        return;
+    finding.text =
+        "The nodes' configuration files have different eviction rules. Each "
+        "applies to the whole ring, but only while a member's file has it.";
+    put_finding(output, &finding);
+}
+
 void
-findings_reply(struct ring *ring, const char *refuses_writes,
+findings_reply(const struct node *node, const char *refuses_writes,
                struct reply *reply)
 {
+    struct ring *ring = node->ring;
     struct diagnosis_input input = {.refuses_writes = refuses_writes};
     struct output output = {.reply = reply};
     size_t place = reply_defer(reply);
@@ -208,6 +231,7 @@ findings_reply(struct ring *ring, const char *refuses_writes,
     if (ring != NULL && !atomic_load(&ring->node->shared.is_loading))
         input.map = ring_view_map(ring->view);
     if (input.map != NULL) diagnose(ring, &input, &output);
+    check_eviction_rules(node, &output);
     reply_set_array(reply, place, output.count);
 }
 

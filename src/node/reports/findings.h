@@ -7,12 +7,13 @@
 #include "base/base.h"
 
 struct layout;
+struct node;
 struct reply;
 struct ring;
 
-/* Write the array `findings` of KULA.STATUS. `ring` may be NULL, and so may
- * `refuses_writes`. Takes the ring lock. */
-void findings_reply(struct ring *ring, const char *refuses_writes,
+/* Write the array `findings` of KULA.STATUS. `refuses_writes` may be NULL.
+ * Takes the ring lock. */
+void findings_reply(const struct node *node, const char *refuses_writes,
                     struct reply *reply);
 /* Write a string for each warning about the ring as a plan would leave it, and
  * return their number. The ring lock is held. */

@@ -701,7 +701,7 @@ put_status(struct report *report)
                 placement_host_is_rescuing(report->ring->node));
     datacenters_status(report->ring, report->reply);
     reply_bulk_str(report->reply, "findings");
-    findings_reply(report->ring, refuses, report->reply);
+    findings_reply(report->node, refuses, report->reply);
     reply_bulk_str(report->reply, "vitals");
     vitals_reply(report->node, report->reply);
 }

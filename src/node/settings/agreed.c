@@ -192,7 +192,7 @@ static void
 take_policies(struct ring *ring, const struct pairs *pairs)
 {
     struct cmd_shared *shared = &ring->node->shared;
-    struct policy_rules *rules = eviction_rules_new(shared->settings);
+    struct policy_rules *rules = eviction_rules_new(ring->node, true);
     struct prefix_rule rule;
 
     for (uint32_t i = 0; pairs != NULL && i < pairs->count; i++) {

@@ -106,7 +106,7 @@ def test_a_smaller_snapshot_over_an_older_one(start_node, tmp_path):
 
 
 def test_simultaneous_backups(start_ring, tmp_path):
-    ring = start_ring(3, "--threads", 2)
+    ring = start_ring(3, "--io-threads", 2)
     ring[0].client().mset({n: n for n in range(100)})
 
     def back_up(number, node):

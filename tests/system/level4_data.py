@@ -117,12 +117,13 @@ def check_keys(node, expected, db=0):
     assert [name for name in expected if found[name] != expected[name]] == []
 
 
-def make_ring_fixture(folder):
+def make_ring_fixture(folder, write_more, *options):
     # The disk limit makes the preallocated segments small.
     with lasting_ring(folder, 5, "--appendonly", "yes", "--appendfsync",
-                      "always", "--disk-max-bytes", "64mb") as ring:
+                      "always", "--disk-max-bytes", "64mb", *options) as ring:
         write_rules(ring.start()[0])
         write_keys(ring)
+        write_more(ring)
         (folder / "replies").mkdir()
         (folder / "replies/keys.json").write_text(
             json.dumps(read_keys(ring[0])))
@@ -136,13 +137,14 @@ def make_ring_fixture(folder):
             assert node.info()["hints_pending_count"] > 0
 
 
-def make_single_fixture(target, part, *options):
+def make_single_fixture(target, part, write_more, *options):
     scratch = target.with_name("scratch")
     scratch.mkdir(parents=True)
     with lasting_ring(scratch, 1, *options) as ring:
         node, = ring.start()
         write_rules(node)
         write_keys(ring)
+        write_more(ring)
         node.call("SAVE")
         node.client().shutdown(save=True)
         assert node.process.wait(TIMEOUT) == 0
@@ -150,9 +152,12 @@ def make_single_fixture(target, part, *options):
     shutil.rmtree(scratch)
 
 
+def make_fixtures(top, write_more, *options):
+    make_single_fixture(top / "saved", ".", write_more, *options)
+    make_single_fixture(top / "snapshot/appendonlydir", "snapshot", write_more,
+                        "--appendonly", "yes", *options)
+    make_ring_fixture(top, write_more, *options)
+
+
 if __name__ == "__main__":
-    top = Path(sys.argv[1]).resolve()
-    make_single_fixture(top / "saved", ".")
-    make_single_fixture(top / "snapshot/appendonlydir", "snapshot",
-                        "--appendonly", "yes")
-    make_ring_fixture(top)
+    make_fixtures(Path(sys.argv[1]).resolve(), lambda nodes: None)

@@ -19,8 +19,10 @@ from sample_data import FAR_MS, change, dump, fill
 
 FIRST, PREVIOUS = "1b8e980", "cb986b6"  # both are release 0.1
 LEVEL4 = "65fb382"  # release 0.2
+LEVEL5 = "cf24b13"  # release 0.3
+HIGHEST_LEVEL = 6
 VARIABLES = {FIRST: "KULA_RELEASED_SERVER", PREVIOUS: "KULA_PREVIOUS_SERVER",
-             LEVEL4: "KULA_LEVEL4_SERVER"}
+             LEVEL4: "KULA_LEVEL4_SERVER", LEVEL5: "KULA_LEVEL5_SERVER"}
 STRINGS = {f"key{i}": str(i) * (i % 20) for i in range(2000)}
 LIBRARY = """#!lua name=upgraded
 redis.register_function('answer', function() return 42 end)"""
@@ -66,12 +68,12 @@ def level(node):
     return pairs(node.call("KULA.FEATURE"))["level"]
 
 
-def finalize(nodes):
-    """Raise the feature level, which must still be that of release 0.2."""
-    assert {level(node) for node in nodes} == {4}
+def finalize(nodes, before=4):
+    """Raise the feature level, which must still be `before`."""
+    assert {level(node) for node in nodes} == {before}
     result = nodes[0].ctl("upgrade", "finalize", "--yes")
     assert result.returncode == 0, result.stdout + result.stderr
-    assert {level(node) for node in nodes} == {5}
+    assert {level(node) for node in nodes} == {HIGHEST_LEVEL}
 
 
 def restore(node, fixture, name="single"):

@@ -1,4 +1,4 @@
-"""Rings that mix this build with the binary of release 0.2."""
+"""Rings that mix this build with the binary of release 0.3."""
 
 import contextlib
 import random
@@ -12,7 +12,7 @@ import pytest
 from harness import SERVER, TIMEOUT, wait_for
 from level4_data import (check_keys, check_rules, check_users_and_functions,
                          read_keys, write_keys, write_rules)
-from releases import LEVEL4, finalize, level, old_server
+from releases import HIGHEST_LEVEL, LEVEL4, LEVEL5, finalize, level, old_server
 from test_applications import application, require
 
 pytestmark = pytest.mark.full
@@ -27,16 +27,21 @@ return redis.call('INCRBY', KEYS[2], ARGV[1])"""
 
 @pytest.fixture(scope="module")
 def old():
-    return old_server(LEVEL4)
+    return old_server(LEVEL5)
 
 
 @pytest.fixture
 def old_ring(make_ring, old):
-    def start(count, *options):
+    def start(count, *options, old_level=5):
         ring = make_ring(count, *options)
         for node in ring:
             node.server = old
-        return ring.start()
+        if old_level == 4:  # founded by release 0.2, and never finalized
+            ring[0].server = old_server(LEVEL4)
+            ring[0].start().call("SET", "founded", 1)
+            switch(ring.start(), ring[0], old)
+        assert {level(node) for node in ring.start()} == {old_level}
+        return ring
 
     return start
 
@@ -155,10 +160,12 @@ class Load(contextlib.ExitStack):
         print(totals["shared"], "rounds;", sum(self.jobs.values()), "jobs")
 
 
-@pytest.mark.parametrize("appendonly", ["no", "yes"])
-def test_forward_back_and_forward_under_load(old_ring, old, appendonly):
+@pytest.mark.parametrize("appendonly, old_level",
+                         [("no", 5), ("yes", 5), ("yes", 4)])
+def test_forward_back_and_forward_under_load(old_ring, old, appendonly,
+                                             old_level):
     require("npm")
-    ring = old_ring(5, "--appendonly", appendonly)
+    ring = old_ring(5, "--appendonly", appendonly, old_level=old_level)
     write_rules(ring[0])
     write_keys(ring)
     expected = read_keys(ring[0])
@@ -175,7 +182,7 @@ def test_forward_back_and_forward_under_load(old_ring, old, appendonly):
             load.switch(ring[:3], SERVER)
         with load.bullmq(ring[:2]):
             load.switch(ring[3:], SERVER)
-            finalize(ring)
+            finalize(ring, old_level)
             load.await_progress()
     load.check_totals()
     check_keys(ring[0], expected)
@@ -198,8 +205,9 @@ def wipe(node):
     node.dir.mkdir()
 
 
-def test_a_mixed_ring_flushes(old_ring):
-    ring = old_ring(4)
+@pytest.mark.parametrize("old_level", [4, 5])
+def test_a_mixed_ring_flushes(old_ring, old_level):
+    ring = old_ring(4, old_level=old_level)
     keys = [f"key{i}" for i in range(100)]
     for node in ring[:2]:
         switch(ring, node, SERVER)
@@ -220,7 +228,7 @@ def test_the_raise_needs_every_node_and_is_final(old_ring, old):
             assert (f":{ring[2].port}) runs an older release"
                     in result.stdout + result.stderr)
     switch(ring, ring[2], SERVER)
-    finalize(ring)
+    finalize(ring, 5)
 
     ring[2].stop()
     ring[2].server = old
@@ -235,7 +243,7 @@ def test_the_raise_needs_every_node_and_is_final(old_ring, old):
     wait_for(lambda: "needs a newer kula-server" in joiner.log(), "a refusal")
     assert all(len(node.call("KULA.NODES")) == 3 for node in ring[:3])
     switch(ring, joiner, SERVER)
-    assert level(joiner) == 5
+    assert level(joiner) == HIGHEST_LEVEL
 
 
 def test_an_old_member_that_missed_a_forced_raise_is_refused(old_ring):
@@ -250,7 +258,8 @@ def test_an_old_member_that_missed_a_forced_raise_is_refused(old_ring):
     wait_for(lambda: "needs a newer kula-server" in ring[2].log(), "a refusal")
     assert ring[0].call("INCR", "counter") == 1
     switch(ring, ring[2], SERVER)
-    assert level(ring[2]) == 5 and ring[2].call("GET", "counter") == "1"
+    assert level(ring[2]) == HIGHEST_LEVEL
+    assert ring[2].call("GET", "counter") == "1"
 
 
 @pytest.mark.parametrize("kind", ["added", "wiped", "only seed"])
@@ -265,15 +274,15 @@ def test_an_empty_node_keeps_the_level_of_the_ring(old_ring, old, kind):
         del node.options[node.options.index("--ring-seeds") + 2:]
         for other in ring[1:]:
             other.pause()
-        assert level(node.start()) == 5
+        assert level(node.start()) == HIGHEST_LEVEL
         for other in ring[1:]:
             other.resume()
     ring.start()
-    assert level(node) == 4
+    assert level(node) == 5
     switch(ring, node, old)
     assert node.call("GET", "key") == "value"
     for member in ring:
-        assert b"feature-level" not in (
+        assert b"feature-level 5 " in (
             member.dir / "kula.members").read_bytes()
 
 
@@ -281,5 +290,5 @@ def test_a_single_node_can_roll_back(start_node, old):
     node = start_node("--appendonly", "yes", server=old)
     for count, node.server in enumerate([SERVER, SERVER, old, SERVER], 1):
         assert node.restart().call("INCR", "starts") == count
-        assert level(node) == 4
-    finalize([node])
+        assert level(node) == 5
+    finalize([node], 5)

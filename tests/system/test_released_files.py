@@ -1,4 +1,5 @@
-"""The files of release 0.2 open whole. level4_data.py describes them."""
+"""The files of releases 0.2 and 0.3 open whole. level4_data.py and
+level5_data.py describe them."""
 
 import json
 import shutil
@@ -10,25 +11,32 @@ import redis
 from harness import TOP, wait_for
 from level4_data import (HINTED, check_keys, check_rules,
                          check_users_and_functions)
-from releases import finalize, level
+from level5_data import OPTIONS, TIER_OPTIONS, check_more, check_tier
+from releases import HIGHEST_LEVEL, finalize, level
 
 
-@pytest.fixture(scope="module")
-def files(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("level4")
-    with tarfile.open(TOP / "tests/golden/level4.tar.xz") as archive:
-        archive.extractall(folder)
+@pytest.fixture(scope="module", params=[4, 5])
+def files(request, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("level") / str(request.param)
+    with tarfile.open(TOP / f"tests/golden/level{folder.name}.tar.xz") as tar:
+        tar.extractall(folder)
     yield folder
     shutil.rmtree(folder)
 
 
-def check(node, files):
+def only_level(number):
+    return pytest.mark.parametrize("files", [number], indirect=True)
+
+
+def check(node, files, has_rules=True):
     check_keys(node, json.loads((files / "replies/keys.json").read_text()))
     check_users_and_functions(node)
+    if files.name == "5":
+        check_more(node, has_rules)
 
 
 def test_ring_with_undelivered_hints(make_ring, files):
-    ring = make_ring(5, "--appendonly", "yes")
+    ring = make_ring(5, "--appendonly", "yes", *OPTIONS)
     for node in ring:
         shutil.copytree(files / node.dir.name, node.dir, dirs_exist_ok=True)
     client = ring.start()[4].client()
@@ -38,35 +46,54 @@ def test_ring_with_undelivered_hints(make_ring, files):
         info = node.info()
         assert info["log_lost_segments"] == info["log_damaged_bytes"] == 0
     check(ring[2], files)
-    finalize(ring)
+    finalize(ring, int(files.name))
 
 
 def test_single_node_keeps_its_level_until_it_is_raised(make_node, files):
-    node = make_node()
+    node = make_node(*OPTIONS)
     shutil.copytree(files / "saved", node.dir, dirs_exist_ok=True)
     check_rules(node.start())
-    assert "\nversion 4\n" in (node.dir / "kula.node").read_text()
-    finalize([node.restart()])
+    assert f"\nversion {files.name}\n" in (node.dir / "kula.node").read_text()
+    finalize([node.restart()], int(files.name))
     node.kill()
-    assert "\nversion 5\n" in (node.dir / "kula.node").read_text()
-    assert level(node.start()) == 5
+    assert f"\nversion {HIGHEST_LEVEL}\n" in (node.dir / "kula.node").read_text()
+    assert level(node.start()) == HIGHEST_LEVEL
     check(node, files)
 
 
 @pytest.mark.sanitize
 def test_snapshot_of_a_log(make_node, files):
-    node = make_node("--appendonly", "yes")
+    node = make_node("--appendonly", "yes", *OPTIONS)
     shutil.copytree(files / "snapshot", node.dir, dirs_exist_ok=True)
-    check(node.start(), files)
+    check(node.start(), files, has_rules=False)
 
 
 def test_backup(start_node, files):
-    node = start_node()
+    node = start_node(*OPTIONS)
     result = node.ctl("restore", files / "backup")
     assert result.returncode == 0, result.stderr
     check(node, files)
 
 
+@only_level(5)
+def test_disk_tier(make_node, files):
+    node = make_node(*TIER_OPTIONS)
+    shutil.copytree(files / "tier", node.dir, dirs_exist_ok=True)
+    check_tier(node.start())
+    finalize([node], 5)
+    check_tier(node.restart())
+
+
+@only_level(5)
+def test_snapshot_with_the_tail_of_an_older_one(start_node, files):
+    node = start_node()
+    result = node.ctl("restore", files / "nightly/dump.rdb")
+    assert result.returncode == 0, result.stderr
+    assert node.call("MGET", *range(100)) == [
+        f"value{n}" if n < 50 else None for n in range(100)]
+
+
+@only_level(4)
 def test_snapshots_and_cbor_wait_for_the_raise(make_node, files):
     node = make_node()
     shutil.copytree(files / "saved", node.dir, dirs_exist_ok=True)

@@ -165,7 +165,7 @@ def test_the_rules_of_a_removed_node_end(make_ring):
     ring = make_ring(4)
     ring[3].options += ["--eviction-policy-prefix", "bull:", "noeviction"]
     await_policy(ring.start(), "noeviction")
-    assert ring[0].ctl("remove", ring[3].id(), "--yes",
+    assert ring[0].ctl("leave", ring[3].id(), "--yes",
                        "--wait").returncode == 0
     await_policy(ring[:3], None)
 

@@ -35,11 +35,10 @@ def old_ring(make_ring, old):
     def start(count, *options, old_level=5):
         ring = make_ring(count, *options)
         for node in ring:
-            node.server = old
-        if old_level == 4:  # founded by release 0.2, and never finalized
-            ring[0].server = old_server(LEVEL4)
-            ring[0].start().call("SET", "founded", 1)
-            switch(ring.start(), ring[0], old)
+            node.server = old if old_level == 5 else old_server(LEVEL4)
+        if old_level == 4:  # upgraded from release 0.2, and never finalized
+            for node in ring.start():
+                switch(ring, node, old)
         assert {level(node) for node in ring.start()} == {old_level}
         return ring
 

@@ -503,6 +503,7 @@ merge_under_lost(struct store *store, struct found *found,
     }
     if (record->has_expiry && record->expire_stamp.bits >= stamp.bits &&
         record->expire_stamp.bits > expiry.bits) {
+        store_learn(store, key->slot, record->expire_stamp);
         if (entry_put_expiry(store, found, key, record->expire_ms,
                              record->expire_stamp) != ERR_OK) {
             return STORE_FULL;

@@ -14,6 +14,11 @@
  * the deciding set releases itself, and the others ask it (txn/recovery.h). It
  * needs no fence, because it is held before any other can ask.
  *
+ * This node's view of the sets lags, as after a partition. So if a set seems to
+ * lack its quorum, a probe comes first: a RELEASE of nothing, which each set
+ * must commit. Only if that fails do the sets flush one by one. Such a flush is
+ * acknowledged only in sloppy mode, and only if a fork had W owners.
+ *
  * tests/model/flush.pml is the model.
  */
 #ifndef COORD_SCATTER_ATOMIC_FLUSH_H
@@ -21,16 +26,10 @@
 
 #include "coord/state.h"
 
-enum flush_start {
-    FLUSH_STARTED,         /* or it waits; *outcome is set */
-    FLUSH_MUST_MERGE,      /* a set runs as a fork */
-    FLUSH_CANNOT_COMPLETE, /* a set has neither a quorum nor W owners */
-};
-
-/* Start an attempt for coord->op, unless only a mergeable flush is possible. */
-enum flush_start atomic_flush_start(struct coord *coord,
-                                    const struct cmd_call *call, int64_t db,
-                                    struct outcome *outcome);
+/* Start an attempt for coord->op, or let it wait, and set *outcome. Return
+ * false if it must be a mergeable flush instead. */
+bool atomic_flush_start(struct coord *coord, const struct cmd_call *call,
+                        int64_t db, struct outcome *outcome);
 /* All parts of a round have finished. */
 WARN_UNUSED struct outcome atomic_flush_join(struct coord *coord,
                                              struct op *op);

@@ -231,6 +231,104 @@ FULL_CASE(ring_flush, is_one_moment_with_more_seeds)
         flush_under_fault(seed);
 }
 
+/* ---- While the coordinator's view of the sets is out of date ---- */
+
+static void
+ignore_reply(void *context, struct sim_conn *conn, struct bytes bytes)
+{
+    (void)context, (void)conn, (void)bytes;
+}
+
+/* Every two milliseconds, a client writes a pair of keys in a MULTI. */
+static void
+write_pairs(struct scene *scene, int64_t for_ms)
+{
+    char lines[96];
+
+    for (int64_t ms = 0; ms < for_ms; ms += 2) {
+        uint32_t n = scene->write_count++;
+
+        scene->writes[n].is_pair = true;
+        (void)snprintf(lines, sizeof(lines),
+                       "MULTI\r\nSETNX a%u 1\r\nSETNX b%u 1\r\nEXEC\r\n", n, n);
+        sim_send(scene->sim, scene->users[n % CLIENTS].conn, bytes_str(lines));
+        (void)sim_run_for(scene->sim, 2);
+    }
+}
+
+/* The coordinator reaches only one other node, and then all again. Slow links
+ * keep its view out of date. Return true if the flush was acknowledged. */
+static bool
+flush_as_a_partition_heals(const struct sim_ring *ring, uint32_t seed)
+{
+    struct sim *sim = ring_of(ring, NODES, seed);
+    struct scene scene = {.sim = sim, .seed = seed};
+    uint32_t coordinator = seed % NODES, bridge = (seed + 1) % NODES;
+    uint32_t others = ((1U << NODES) - 1) & ~(1U << coordinator);
+
+    set_keys(sim, 0, OLD_KEYS, "old");
+    for (uint32_t i = 0; i < CLIENTS; i++)
+        scene.users[i].conn =
+            sim_connect(sim, (bridge + i % (NODES - 1)) % NODES, 0, NULL, NULL,
+                        ignore_reply);
+    sim_partition(sim, 1U << coordinator, others & ~(1U << bridge));
+    (void)sim_run_for(sim, 1000 + (int64_t)rng_below(sim_rng(sim), 1000));
+    sim_say(sim, coordinator, 0, "FLUSHDB\r\n");
+    write_pairs(&scene, 20);
+    for (uint32_t i = 0; i < NODES; i++)
+        sim_slow(sim, coordinator, i, 10 + 5 * i);
+    sim_heal(sim);
+    write_pairs(&scene, 300);
+    scene.is_seen = sim_hear(sim, coordinator, 0, 1)[0] == '+';
+    recover(sim);
+    if (scene.is_seen) check_keys(&scene, bridge);
+    sim_free(sim);
+    return scene.is_seen;
+}
+
+static void
+flush_after_partitions(const struct sim_ring *ring, uint32_t first,
+                       uint32_t count)
+{
+    uint32_t acknowledged = 0;
+
+    for (uint32_t seed = first; seed < first + count; seed++)
+        acknowledged += flush_as_a_partition_heals(ring, seed);
+    cr_assert(acknowledged >= count / 2, "only %u", acknowledged);
+}
+
+CASE(ring_flush, divides_no_transaction_as_a_partition_heals)
+{
+    flush_after_partitions(&STRICT, 1, 10);
+}
+
+CASE(ring_flush, sloppy_mode_does_not_mistake_a_healed_set_for_a_fork)
+{
+    flush_after_partitions(&SLOPPY, 1, 10);
+}
+
+FULL_CASE(ring_flush, follows_a_partition_with_more_seeds)
+{
+    flush_after_partitions(&STRICT, 100, 100);
+}
+
+CASE(ring_flush, a_fork_takes_it_only_in_sloppy_mode)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 1);
+
+    set_keys(sim, 0, OLD_KEYS, "old");
+    sim_partition(sim, 1, 6);
+    (void)sim_run_for(sim, RECOVERY_MS);
+    sim_say(sim, 0, 0, "KULA.QUORUM W 1 MODE strict\r\nFLUSHDB\r\n");
+    cr_assert(strstr(sim_hear(sim, 0, 0, 2), "-NOQUORUM") != NULL);
+    sim_say(sim, 0, 1, "KULA.QUORUM W 1\r\nFLUSHDB\r\n");
+    cr_assert_str_eq(sim_hear(sim, 0, 1, 2), "+OK\r\n+OK\r\n");
+    sim_heal(sim);
+    is_equal(sim, 3);
+    SAYS(sim, 1, "DBSIZE", ":0\r\n");
+    sim_free(sim);
+}
+
 CASE(ring_flush, concurrent_flushes_all_succeed)
 {
     struct sim *sim = ring_of(&SLOPPY, NODES, 1);
@@ -252,7 +350,7 @@ lose_a_quorum(bool is_decided)
         struct sim *sim = ring_with_logs(&SLOPPY, NODES, 1, &QUICK);
 
         sim_say(sim, first, 0, "FLUSHALL\r\n");
-        for (uint32_t ms = 0; count_prepares(sim) < 20; ms++) {
+        for (uint32_t ms = 0; count_prepares(sim) < 2 * NODES; ms++) {
             cr_assert(ms < 1000);
             (void)sim_run_for(sim, 1);
         }

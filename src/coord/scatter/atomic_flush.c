@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "coord/coord_link.h"
+#include "coord/one_set/flush.h"
 #include "coord/one_set/flush_step.h"
 #include "coord/one_set/waiting.h"
 #include "coord/op_outbox.h"
@@ -17,6 +18,8 @@ struct flush_attempt {
     int64_t db;
     enum flush_phase phase;
     uint32_t from, until; /* the sets of this round */
+    bool is_probe;        /* this round only tests the quorums */
+    bool is_partial;      /* it flushes the sets that it reaches */
     bool has_failed;      /* a part got an error, not a refusal */
     char error[256];      /* for the client, after RELEASE */
     size_t error_size;
@@ -73,6 +76,12 @@ list_sets(const struct coord *coord, uint32_t w, struct flush_attempt *attempt)
     return best >= UNREACHABLE ? UNREACHABLE : worst;
 }
 
+static enum flush_phase
+first_phase(const struct flush_attempt *attempt)
+{
+    return attempt->count == 1 ? FLUSH_ALONE : FLUSH_HOLD;
+}
+
 /* The new parts own the attempt. */
 static struct outcome
 send_round(struct coord *coord, struct op *op, struct flush_attempt *attempt)
@@ -101,23 +110,64 @@ send_round(struct coord *coord, struct op *op, struct flush_attempt *attempt)
     return op_scatter(coord, op, parts);
 }
 
-enum flush_start
+/* The client's command has no write class, and would count as conditional. */
+static struct quorum
+quorum_of_steps(const struct coord *coord, struct cmd_call call)
+{
+    const struct bytes name = BYTES_LIT("kula.flush");
+
+    call.spec = cmd_find(&name, 1);
+    return quorum_of_call(coord, &call);
+}
+
+/* The probe may have used up the command's time. */
+static void
+renew_deadline(const struct coord *coord, struct op *op)
+{
+    if (op->asker.deadline_ms < coord_now(coord) + coord->timeout_ms)
+        op->asker.deadline_ms = coord_now(coord) + coord->timeout_ms;
+}
+
+/* Return true if a probe has failed, or sets are already flushing one by one.
+ */
+static bool
+has_missed_a_quorum(const struct op *op)
+{
+    return op->parts != NULL &&
+           (op->parts->flush == NULL || op->parts->flush->is_probe);
+}
+
+static struct outcome
+send_partial(struct coord *coord, const struct cmd_call *call,
+             struct flush_attempt *attempt)
+{
+    struct parts *parts =
+        set_flush_parts(coord, call, attempt->db, 0, coord->view->slot_count);
+
+    attempt->is_partial = true;
+    parts->flush = attempt;
+    op_outbox_flush(coord->op);
+    return op_scatter(coord, coord->op, parts);
+}
+
+bool
 atomic_flush_start(struct coord *coord, const struct cmd_call *call, int64_t db,
                    struct outcome *outcome)
 {
     struct flush_attempt *attempt = mem_must_zero(
         sizeof(*attempt) + coord->view->slot_count * sizeof(*attempt->sets));
-    uint32_t w = quorum_of_call(coord, call).w;
+    struct quorum quorum = quorum_of_steps(coord, *call);
+    bool takes_forks = quorum.mode != MODE_STRICT && quorum.scope != SCOPE_EACH;
+    bool has_missed = has_missed_a_quorum(coord->op);
     enum readiness readiness;
 
     waiting_lock(coord);
-    readiness = list_sets(coord, w, attempt);
+    readiness = list_sets(coord, quorum.w, attempt);
     sets_leave(coord->ordered.sets);
-    if (readiness != READY) {
+    if (readiness == UNREACHABLE || (readiness == FORKED && has_missed)) {
         mem_free(attempt);
         *outcome = outcome_wait(coord->op, RETRY_MS);
-        if (readiness == LOST) return FLUSH_CANNOT_COMPLETE;
-        return readiness == FORKED ? FLUSH_MUST_MERGE : FLUSH_STARTED;
+        return readiness == UNREACHABLE || !takes_forks;
     }
     attempt = mem_must_array(
         attempt, 1, sizeof(*attempt) + attempt->count * sizeof(*attempt->sets));
@@ -127,10 +177,15 @@ atomic_flush_start(struct coord *coord, const struct cmd_call *call, int64_t db,
                  (uint64_t)coord_self(coord) << 8 | coord->env->worker) |
         1;
     attempt->db = db;
-    attempt->phase = attempt->count == 1 ? FLUSH_ALONE : FLUSH_HOLD;
-    attempt->until = 1;
+    if (readiness == LOST && has_missed) {
+        *outcome = send_partial(coord, call, attempt);
+        return true;
+    }
+    attempt->is_probe = readiness != READY;
+    attempt->phase = attempt->is_probe ? FLUSH_RELEASE : first_phase(attempt);
+    attempt->until = attempt->is_probe ? attempt->count : 1;
     *outcome = send_round(coord, coord->op, attempt);
-    return FLUSH_STARTED;
+    return true;
 }
 
 static struct outcome
@@ -140,6 +195,7 @@ next_round(struct coord *coord, struct op *op, enum flush_phase phase,
     struct flush_attempt *attempt = op->parts->flush;
 
     op->parts->flush = NULL;
+    attempt->is_probe = false;
     attempt->phase = phase;
     attempt->from = from;
     attempt->until = until;
@@ -211,6 +267,16 @@ atomic_flush_join(struct coord *coord, struct op *op)
     const struct part *failed = reply_merge_failed_part(op->parts);
     enum flush_phase phase = attempt->phase;
 
+    if (attempt->is_partial) {
+        if (reply_merge_may_have_run(op->parts)) op_mark(op, OP_HAS_RUN);
+        return outcome_of(op, OUTCOME_FAILED);
+    }
+    if (attempt->is_probe) {
+        if (failed == NULL)
+            return next_round(coord, op, first_phase(attempt), 0, 1);
+        renew_deadline(coord, op);
+        return outcome_wait(op, 0);
+    }
     if (phase == FLUSH_RELEASE) return try_again(coord, op);
     if (!read_floors(op->parts, attempt)) {
         if (phase != FLUSH_FINISH && (phase == FLUSH_HOLD || failed == NULL ||

@@ -67,13 +67,9 @@ flush_all_run(struct coord *coord, struct cmd_call *call, int64_t db)
     (void)op_keep_call(coord, call);
     if (!split_writes_admit(coord, coord->op))
         return outcome_wait(coord->op, RETRY_MS);
-    if (cmd_has_level(coord->env->shared, FEATURE_LEVEL_5) && from == 0) {
-        enum flush_start start = atomic_flush_start(coord, call, db, &outcome);
-
-        if (start == FLUSH_STARTED) return outcome;
-        /* This round will fail, and no other will follow. */
-        if (start == FLUSH_CANNOT_COMPLETE) until = coord->view->slot_count;
-    }
+    if (cmd_has_level(coord->env->shared, FEATURE_LEVEL_5) && from == 0 &&
+        atomic_flush_start(coord, call, db, &outcome))
+        return outcome;
     parts = set_flush_parts(coord, call, db, from, until);
     op_outbox_flush(coord->op);
     return op_scatter(coord, coord->op, parts);

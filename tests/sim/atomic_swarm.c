@@ -38,7 +38,9 @@ enum {
 
 /* These run too, unless --seed is given. */
 static const uint64_t regression_seeds[] = {
-    241, 724, /* a write follows one that has ended as UNCERTAIN */
+    /* A write follows one that has ended as UNCERTAIN. */
+    SIM_TOKENS + 241,
+    SIM_TOKENS + 724,
 };
 
 enum disturbance {
@@ -474,14 +476,16 @@ plan(struct world *world, uint32_t nodes)
 static bool has_threads;
 
 static void
-run_seed(struct run *run, uint64_t seed)
+run_seed(struct run *run, uint64_t number)
 {
+    const uint64_t seed = number % SIM_TOKENS;
     struct world world = {
         .dice = {seed}, .config.seed = seed, .clients.is_noisy = run->is_noisy};
     const struct atomic_config *clients = &world.clients;
     uint64_t blocks = mem_live_count();
 
     plan(&world, run->nodes);
+    if (number >= SIM_TOKENS) world.ring.vnodes = SIM_VNODES;
     if (has_threads) world.config.workers = sim_threads_of_seed(seed);
     world.sim = sim_new(&world.config);
     if (has_threads) sim_interleave(world.sim, NULL, NULL);
@@ -495,7 +499,7 @@ run_seed(struct run *run, uint64_t seed)
     PLAIN_CHECK(
         &run->tally, world.verdict.count == 0,
         "--seed %llu%s (%u nodes, %u workers, %s%s, %s, %u KB, %s)\n%.*s",
-        (unsigned long long)seed, has_threads ? " --threads 1" : "",
+        (unsigned long long)number, has_threads ? " --threads 1" : "",
         clients->nodes, world.config.workers,
         world.ring.is_strict ? "strict" : "sloppy",
         world.config.log != NULL ? ", logs" : "",
@@ -507,7 +511,7 @@ run_seed(struct run *run, uint64_t seed)
     verdict_deinit(&world.verdict);
     if (mem_live_count() != blocks)
         PLAIN_CHECK(&run->tally, false, "--seed %llu leaks",
-                    (unsigned long long)seed);
+                    (unsigned long long)number);
 }
 
 /* The seed under way, for a run that ends by a signal. */
@@ -547,8 +551,10 @@ main(int argc, char **argv)
         run_seed(&run, running = regression_seeds[i]);
     if (argc == 1) {
         run.nodes = 5;
-        run_seed(&run, running = 246); /* a handover after a wait for a lease */
-        run_seed(&run, running = 795); /* a relay loses its coordinator */
+        /* A handover after a wait for a lease. */
+        run_seed(&run, running = SIM_TOKENS + 246);
+        /* A relay loses its coordinator. */
+        run_seed(&run, running = SIM_TOKENS + 795);
     }
     printf("%llu requests done, %llu refused, %llu of unknown outcome\n",
            (unsigned long long)run.totals.done,

@@ -33,8 +33,9 @@ enum {
 
 /* Each has found a bug. They are part of the default run. */
 static const uint64_t once_failed[] = {
-    73,   89,         100,        110,        264,        345,
-    1255, 3085216183, 3046875469, 3046875532, 3046875438, 3046875189};
+    SIM_TOKENS + 73,  SIM_TOKENS + 89,  SIM_TOKENS + 100,  SIM_TOKENS + 110,
+    SIM_TOKENS + 264, SIM_TOKENS + 345, SIM_TOKENS + 1255, 3085216183,
+    3046875469,       3046875532,       3046875438,        3046875189};
 
 struct world {
     struct sim *sim;
@@ -304,6 +305,7 @@ plan(struct world *world, struct sim_config *config, struct sim_ring *ring)
     config->ring = ring;
 }
 
+/* Seeds in odd billions have data centres. */
 enum { DATACENTERS_FROM = 1000 * 1000 * 1000, DATACENTER_SEEDS = 2 };
 
 static void
@@ -324,13 +326,15 @@ static char running_options[32];
 static bool has_threads;
 
 static void
-run_seed(struct plain *tally, uint64_t seed, struct bank_config options,
+run_seed(struct plain *tally, uint64_t number, struct bank_config options,
          struct bank_totals *totals)
 {
     static const struct sim_log log = {.policy = LOG_SYNC_ALWAYS,
                                        .segment_bytes = 128 * 1024,
                                        .task_most_ms = 1,
                                        .load_most_ms = 200};
+    const uint64_t seed = number % SIM_TOKENS;
+    const bool has_datacenters = seed / DATACENTERS_FROM % 2 == 1;
     struct world world = {
         .dice = {seed}, .rule_dice = {~seed}, .bank = options};
     struct sim_config config = {
@@ -343,20 +347,20 @@ run_seed(struct plain *tally, uint64_t seed, struct bank_config options,
                    has_threads ? " --threads 1" : "");
     plan(&world, &config, &ring);
     world.moves_slots = seed % 4 == 3;
-    if (seed % SIM_FEW_SETS >= DATACENTERS_FROM)
-        add_datacenters(&world, &config, &ring);
+    if (has_datacenters) add_datacenters(&world, &config, &ring);
+    if (number >= SIM_TOKENS) ring.vnodes = SIM_VNODES;
     if (world.has_logs) config.log = &log;
     if (has_threads) config.workers = sim_threads_of_seed(seed);
     world.sim = sim_new(&config);
     if (has_threads) sim_interleave(world.sim, NULL, NULL);
-    if (seed % SIM_FEW_SETS >= DATACENTERS_FROM) /* W is not a majority */
+    if (has_datacenters) /* W is not a majority */
         sim_set_setting(world.sim, SETTING_CONDITIONAL_WRITES, "safe");
     if (options.is_noisy) sim_be_noisy(world.sim);
     settle(&world, NULL);
     if (world.bank.db != 0 &&
         sim_call(world.sim, 0, "CONFIG SET pinned-databases 1")[0] != '+')
         verdict_add(&world.verdict, "the database was not pinned");
-    if (world.bank.nodes > 1 && seed % SIM_FEW_SETS < DATACENTERS_FROM)
+    if (world.bank.nodes > 1 && !has_datacenters)
         world.bank.availability =
             availability_new(world.sim, world.bank.nodes, &world.verdict);
     if (world.verdict.count == 0) work(&world, totals);
@@ -364,7 +368,7 @@ run_seed(struct plain *tally, uint64_t seed, struct bank_config options,
     sim_free(world.sim);
     PLAIN_CHECK(tally, world.verdict.count == 0,
                 "--seed %llu%s (%u nodes%s%s%s)\n%.*s",
-                (unsigned long long)seed, running_options, world.bank.nodes,
+                (unsigned long long)number, running_options, world.bank.nodes,
                 !world.bank.has_faults        ? ""
                 : world.bank.has_only_crashes ? ", crashes"
                                               : ", faults",
@@ -373,7 +377,7 @@ run_seed(struct plain *tally, uint64_t seed, struct bank_config options,
     verdict_deinit(&world.verdict);
     if (mem_live_count() != blocks)
         PLAIN_CHECK(tally, false, "--seed %llu leaks",
-                    (unsigned long long)seed);
+                    (unsigned long long)number);
 }
 
 static void
@@ -411,12 +415,12 @@ main(int argc, char **argv)
         run_seed(&tally, running, options, &totals);
     }
     for (i = 0; argc == 1 && i < COMMIT_SEEDS; i++) {
-        running = seed + i + i % 2 * SIM_FEW_SETS;
+        running = seed + i + (i % 4 == 2 ? SIM_TOKENS : 0);
         run_seed(&tally, running, (struct bank_config){.aims_at_commits = true},
                  &totals);
     }
     if (argc == 1) {
-        running = 7310013; /* all cells of a message meet locks */
+        running = SIM_TOKENS + 7310013; /* all cells of a message meet locks */
         run_seed(&tally, running,
                  (struct bank_config){.nodes = 5, .aims_at_commits = true},
                  &totals);

@@ -45,8 +45,7 @@ churn_propose(struct churn *churn, bool *may_lose)
     request.weight = 0.5 * (double)(1 + rng_below(churn->dice, 4));
     request.replicas.count =
         churn->lowers_replicas && rng_below(churn->dice, 2) == 0 ? 2 : 3;
-    if (churn->sim->config.seed >= SIM_FEW_SETS &&
-        rng_below(churn->dice, 6) == 0)
+    if (!churn->keeps_tokens && rng_below(churn->dice, 6) == 0)
         request.kind = TOPOLOGY_REBALANCE;
     else if (request.kind != TOPOLOGY_CANCEL &&
              request.kind != TOPOLOGY_REPLICAS)

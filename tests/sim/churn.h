@@ -8,7 +8,7 @@
 
 enum { CHURN_EPOCHS = 1024 };
 
-/* Zero it, then set the first six fields. */
+/* Zero it, then set the fields before `seen`. */
 struct churn {
     struct sim *sim;
     struct rng *dice;
@@ -16,6 +16,7 @@ struct churn {
     uint32_t nodes;
     bool is_noisy;
     bool has_cancelled;
+    bool keeps_tokens;    /* it never asks for a rebalance */
     bool lowers_replicas; /* then the ring may shrink to two, and bears no loss
                            */
     uint64_t seen[SIM_NODES_MAX];   /* each node's epoch at the last look */

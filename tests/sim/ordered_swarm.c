@@ -196,9 +196,10 @@ disturb(struct run *run)
 /* ---- A seed ---- */
 
 static void
-run_seed(struct plain *tally, uint64_t seed, bool has_log, bool has_threads,
+run_seed(struct plain *tally, uint64_t number, bool has_log, bool has_threads,
          bool is_noisy, struct ordered_world *totals)
 {
+    const uint64_t seed = number % SIM_TOKENS;
     struct run run = {.is_rough = seed % 2 == 1, .is_noisy = is_noisy};
     struct ordered_world *world = &run.world;
     uint32_t started = 3 + (uint32_t)(seed / 2 % 3);
@@ -208,7 +209,7 @@ run_seed(struct plain *tally, uint64_t seed, bool has_log, bool has_threads,
         .task_most_ms = 1 + (int64_t)(seed % 7),
         .load_most_ms = 200 * (int64_t)(seed / 4 % 2)};
 
-    running = seed;
+    running = number;
     world->has_threads = has_threads;
     world->log = has_log ? &log : NULL;
     world->nodes = started + 1;
@@ -218,6 +219,7 @@ run_seed(struct plain *tally, uint64_t seed, bool has_log, bool has_threads,
         .write_quorum = 2,
         /* With two owners away, a set forks and a sloppy read may be stale. */
         .is_strict = run.is_rough || has_log,
+        .vnodes = number >= SIM_TOKENS ? SIM_VNODES : 0,
         .net_delay_ms = 1 + (int64_t)(seed % 5),
         .clock_offset_ms = 100};
     run.members = (1U << started) - 1;
@@ -251,7 +253,7 @@ run_seed(struct plain *tally, uint64_t seed, bool has_log, bool has_threads,
     if (world->failure[0] == '\0') ordered_check_copies(world);
     PLAIN_CHECK(tally, world->failure[0] == '\0',
                 "%s\nreplay: tests/sim/ordered_swarm --seed %llu --count 1%s",
-                world->failure, (unsigned long long)seed, running_options);
+                world->failure, (unsigned long long)number, running_options);
     totals->replies += world->replies;
     totals->errors += world->errors;
     if (world->longest_ms > totals->longest_ms)
@@ -280,7 +282,7 @@ main(int argc, char **argv)
     (void)signal(SIGABRT, on_signal);
     (void)signal(SIGSEGV, on_signal);
     for (uint64_t i = 0; i < count && tally.failed < failures; i++)
-        run_seed(&tally, seed + i + (argc == 1 && i % 4 > 1 ? SIM_FEW_SETS : 0),
+        run_seed(&tally, seed + i + (argc == 1 && i % 5 == 4 ? SIM_TOKENS : 0),
                  has_log, has_threads, is_noisy, &totals);
     printf(
         "%llu replies, %llu of them errors; the longest undisturbed pipeline "

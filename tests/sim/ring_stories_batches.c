@@ -209,7 +209,7 @@ CASE(batches, a_few_pipelines_wait_for_a_crowd_but_a_lone_command_does_not)
 {
     uint32_t round = 0;
 
-    sim = ring_of(&STRICT, 5, SIM_FEW_SETS + 3450);
+    sim = ring_of(&STRICT, 5, 3450);
     say_on(0, 2 * OTHER, "GET a\r\nGET b\r\n"); /* as in a handshake */
     (void)sim_hear(sim, 0, 2 * OTHER, 2);
     for (uint32_t node = 1; node < 5; node++)
@@ -601,9 +601,9 @@ CASE(batches, a_pop_that_has_timed_out_does_not_try_its_keys_again)
     struct lease *lease;
 
     begin(&SLOPPY, 3434);
-    sim_slow(sim, owners[1], owners[0], 100);
     say(owners[1], "BLPOP q L 0.5\r\n");
     (void)sim_run_for(sim, 480);
+    sim_slow(sim, owners[1], owners[0], 100);
     lease = take_lease(0);
     SAYS(sim, owners[0], "RPUSH q 1", ":1\r\n");
     cr_expect_str_eq(sim_hear(sim, owners[1], 0, 1), "*-1\r\n");

@@ -22,23 +22,41 @@ mask_of(const uint32_t owners[3])
     return 1U << owners[0] | 1U << owners[1] | 1U << owners[2];
 }
 
+/* If the sets share a node, list it last in both. It must lead neither. */
+static bool
+are_apart(struct scene *scene)
+{
+    uint32_t shared = mask_of(scene->a) & mask_of(scene->b);
+    uint32_t *sets[] = {scene->a, scene->b};
+
+    for (uint32_t i = 0; i < 2; i++) {
+        uint32_t *owners = sets[i], second = owners[1];
+
+        if (shared >> second & 1) {
+            owners[1] = owners[2];
+            owners[2] = second;
+        }
+        if (shared & (1U << owners[0] | 1U << owners[1])) return false;
+    }
+    return true;
+}
+
 static struct scene
 scene_of(const struct sim_log *log)
 {
-    struct scene scene = {.sim = ring_with_logs(&SLOPPY, NODES, 1, log)};
-    uint32_t others;
+    for (uint64_t seed = 1;; seed++) {
+        struct scene scene = {.sim = ring_with_logs(&SLOPPY, NODES, seed, log)};
 
-    owners_of(scene.sim, NODES, "a", scene.a);
-    for (scene.tag = 'b';; scene.tag++) {
-        cr_assert(scene.tag <= 'z');
-        owners_of(scene.sim, NODES, (char[]){scene.tag, '\0'}, scene.b);
-        others = ~(mask_of(scene.a) | mask_of(scene.b)) & ((1U << NODES) - 1);
-        if (!(mask_of(scene.b) & (1U << scene.a[0] | 1U << scene.a[1])) &&
-            !(mask_of(scene.a) & (1U << scene.b[0] | 1U << scene.b[1])))
-            break;
+        owners_of(scene.sim, NODES, "a", scene.a);
+        for (scene.tag = 'b'; scene.tag <= 'z'; scene.tag++) {
+            owners_of(scene.sim, NODES, (char[]){scene.tag, '\0'}, scene.b);
+            scene.coordinator =
+                (uint32_t)__builtin_ctz(~(mask_of(scene.a) | mask_of(scene.b)));
+            if (are_apart(&scene)) return scene;
+        }
+        sim_free(scene.sim);
+        cr_assert(seed < 10, "no two sets are apart");
     }
-    scene.coordinator = (uint32_t)__builtin_ctz(others);
-    return scene;
 }
 
 /* Put the tag of {b} in place of each question mark. */

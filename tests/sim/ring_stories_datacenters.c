@@ -390,9 +390,12 @@ FULL_CASE(datacenters, primaries_follow_the_home)
     static const char *const homes[] = {"dc2", "none", "nowhere", "dc1"};
     static const uint32_t expected[] = {2, 3, 3, 1}; /* a bit per data centre */
     enum { SEVERAL_SETS = 8 };
-    struct sim *sim = ring_of(&LOCAL, SEVERAL_SETS, 409);
+    struct sim_ring ring = LOCAL;
+    struct sim *sim;
     uint32_t i, k;
 
+    ring.home = NULL; /* so that each node has a set to lead */
+    sim = ring_of(&ring, SEVERAL_SETS, 409);
     for (i = 0; i < ARRAY_LEN(homes); i++) {
         uint32_t used = 0;
         char text[64];

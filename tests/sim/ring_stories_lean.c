@@ -14,14 +14,15 @@ enum { THINNED_MS = 5000 };
 static void
 ranked_owners(struct sim *sim, const char *key, uint32_t out[3])
 {
-    const struct ring_list *list =
-        ring_map_list(ring_view_map(sim_ring_view(sim, 0)),
-                      store_key(sim_store(sim, 0), 0, bytes_str(key)).slot);
+    const struct ring_map *map = ring_view_map(sim_ring_view(sim, 0));
+    uint32_t slot = store_key(sim_store(sim, 0), 0, bytes_str(key)).slot;
+    struct ring_list list =
+        ring_map_holders(map, ring_map_list(map, slot), slot);
 
     for (uint32_t rank = 0; rank < 3; rank++) {
         out[rank] = 0;
         while (members_self_number(sim_members(sim, out[rank])) !=
-               list->owners[rank])
+               list.owners[rank])
             out[rank]++;
     }
 }

@@ -106,7 +106,7 @@ struct totals {
 
 /* Run one seed and add to `totals`. Return true if the oracles found nothing;
  * otherwise print what they found, unless `is_quiet`. */
-bool swarm_run_seed(uint64_t seed, const struct swarm_options *with,
+bool swarm_run_seed(uint64_t number, const struct swarm_options *with,
                     bool is_noisy, bool is_quiet, uint64_t *trace,
                     struct totals *totals);
 

@@ -361,9 +361,10 @@ set_lean(struct world *world)
 }
 
 bool
-swarm_run_seed(uint64_t seed, const struct swarm_options *with, bool is_noisy,
+swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
                bool is_quiet, uint64_t *trace, struct totals *totals)
 {
+    const uint64_t seed = number % SIM_TOKENS;
     struct world *world = mem_must_zero(sizeof(*world));
     struct rng *dice = &world->dice;
     struct sim_ring ring = {.replicas = 3, .read_quorum = 2, .write_quorum = 2};
@@ -375,8 +376,7 @@ swarm_run_seed(uint64_t seed, const struct swarm_options *with, bool is_noisy,
     world->with = *with;
     dice->state = seed ^ 0x7069656365736f66;
     world->plan = plan_of(dice);
-    if (seed % SIM_FEW_SETS >= PROBES_FROM && world->plan.nodes == 3 &&
-        seed % 3 != 0)
+    if (seed >= PROBES_FROM && world->plan.nodes == 3 && seed % 3 != 0)
         world->plan.nodes = 5;
     if (with->types && world->plan.nodes == 3 && seed % 3 == 1)
         world->plan.nodes = 5;
@@ -397,10 +397,11 @@ swarm_run_seed(uint64_t seed, const struct swarm_options *with, bool is_noisy,
                                 !world->plan.has_jumps;
     if (with->logs) config.log = &log;
     world->is_noisy = is_noisy;
-    world->several = seed % SIM_FEW_SETS >= SEVERAL_FROM ? 4 : 0;
+    world->several = seed >= SEVERAL_FROM ? 4 : 0;
     world->may_lose = !world->plan.writes_alone && !world->plan.heals_itself;
     if (world->plan.writes_alone) ring.read_quorum = ring.write_quorum = 1;
-    if (with->churn && seed % 3 == 0) ring.vnodes = 8; /* until a rebalance */
+    if (number >= SIM_TOKENS || (with->churn && seed % 3 == 0))
+        ring.vnodes = SIM_VNODES; /* the latter until a rebalance */
     ring.lean_least = with->lean ? 1 : 0;
     ring.is_strict = world->plan.is_strict;
     ring.keeps_siblings = world->plan.keeps_siblings;
@@ -429,6 +430,7 @@ swarm_run_seed(uint64_t seed, const struct swarm_options *with, bool is_noisy,
     world->sim = sim_new(&config);
     if (with->threads) sim_interleave(world->sim, NULL, NULL);
     world->churn = (struct churn){.sim = world->sim,
+                                  .keeps_tokens = number >= SIM_TOKENS,
                                   .dice = dice,
                                   .verdict = &world->verdict,
                                   .nodes = config.nodes,
@@ -452,7 +454,7 @@ swarm_run_seed(uint64_t seed, const struct swarm_options *with, bool is_noisy,
                 availability_new(world->sim, config.nodes, &world->verdict);
         start_clients(world, config.workers);
         if (with->types) start_types(world, seed, &ring);
-        if (seed % SIM_FEW_SETS >= PROBES_FROM || with->hints)
+        if (seed >= PROBES_FROM || with->hints)
             start_probes(world, seed, &ring);
         run_faults(world, totals);
         (void)sim_run_for(world->sim, 2000);
@@ -469,7 +471,7 @@ swarm_run_seed(uint64_t seed, const struct swarm_options *with, bool is_noisy,
     if (!is_ok && !is_quiet) {
         printf(
             "seed %llu (%u nodes, %u workers, %s%s%s%s): %u faults found\n%.*s",
-            (unsigned long long)seed, config.nodes, config.workers,
+            (unsigned long long)number, config.nodes, config.workers,
             ring.is_strict ? "strict" : "sloppy",
             world->plan.has_faults ? ", faults" : "",
             with->datacenters ? ", scope " : "",

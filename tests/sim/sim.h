@@ -31,16 +31,16 @@
 
 enum { SIM_NODES_MAX = 20, SIM_CONNS_MAX = 256 };
 
-/* A seed with this added selects the same features, in a ring of few replica
- * sets. Smaller seeds place by tokens, so that recorded ones still replay. */
-enum { SIM_FEW_SETS = 2000 * 1000 * 1000 };
+/* Add this to a swarm's seed for the same run with placement by tokens. */
+#define SIM_TOKENS UINT64_C(10000000000)
+enum { SIM_VNODES = 8 }; /* of such a run */
 
 /* A ring of all nodes; sim_config.ring == NULL: each node is alone. */
 struct sim_ring {
     uint32_t replicas, read_quorum, write_quorum;
     bool is_strict;
     bool keeps_siblings;     /* conflict-policy */
-    uint32_t vnodes;         /* 0: 8, or unset by SIM_FEW_SETS */
+    uint32_t vnodes;         /* tokens of a node; 0: the default placement */
     uint32_t seeds;          /* how many nodes, from 0 on, are seeds; 0: all */
     uint32_t started;        /* how many start with the world; 0: all */
     int64_t net_delay_ms;    /* at most, of a link one way; jitter on top */

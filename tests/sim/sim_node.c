@@ -290,8 +290,7 @@ ring_config(struct sim_node *node, struct node_ring *out)
     (void)snprintf(member->facts.version, sizeof(member->facts.version), "1");
     member->facts.weight = 1;
     member->facts.workers = sim->config.workers;
-    member->vnodes = sim->config.seed >= SIM_FEW_SETS ? RING_VNODES_UNSET : 8;
-    if (ring->vnodes > 0) member->vnodes = ring->vnodes;
+    member->vnodes = ring->vnodes;
     member->slot_count = sim->config.slots;
     set_datacenters(node, member);
     for (i = 0; i < seeds; i++) {

@@ -134,6 +134,17 @@ struct ring {
 /* Whether a slot has entries that are leaving it, or strays (moving.h). */
 enum slot_movers { MOVERS_NONE, MOVERS_UNKNOWN, MOVERS_SOME };
 
+enum { WATCH_MOVES = 32 };
+
+/* watch.h */
+struct watches {
+    struct removals *_Atomic own;     /* owned; NULL until it is needed */
+    struct removals *_Atomic summary; /* the same, of all nodes */
+    _Atomic bool has_summary;         /* it is complete up to the last move */
+    _Atomic uint64_t mint_above;
+    _Atomic uint64_t moves[WATCH_MOVES]; /* stamps, by placement.switches */
+};
+
 struct store {
     struct slot *slots;
     _Atomic uint32_t *expire_at; /* per slot: the tick of its first expiry */
@@ -169,6 +180,7 @@ struct store {
     const struct store_order *_Atomic order; /* NULL: none */
     struct store_rules rules;                /* `of` NULL: none */
     struct store_listener listener;          /* `changed` NULL: none */
+    struct watches watches;
     struct policies policies;
     struct hash_key hash_key;
     struct pool pool; /* memory of indirect collections */

@@ -11,6 +11,7 @@
 #include "store/heat.h"
 #include "store/lookup.h"
 #include "store/observer.h"
+#include "store/removals.h"
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"
@@ -599,6 +600,8 @@ entry_unlink(struct store *store, struct found *found, struct object *object,
 {
     struct slot *slot = found->slot;
     uint32_t db = object_db(object);
+    struct removals *removals = store->watches.own;
+    uint64_t newest = object_newest(object).bits;
     bool is_counted =
         LIKELY(store->flushed_count == 0) ||
         !databases_is_uncounted(store, slot_index(store, slot), db);
@@ -607,8 +610,9 @@ entry_unlink(struct store *store, struct found *found, struct object *object,
     listener_changed(store, hash);
     slot->digest ^= entry_digest(hash, object);
     slot->used--;
-    slot->removed.bits =
-        max_u64(slot->removed.bits, object_newest(object).bits);
+    slot->removed.bits = max_u64(slot->removed.bits, newest);
+    if (removals != NULL)
+        removals_add(removals, slot_index(store, slot), hash, newest);
     if (UNLIKELY(object->flags & OBJECT_TOMBSTONE)) {
         counts_add_tombstone(store, slot_index(store, slot), object, -1);
     } else {

@@ -2,6 +2,7 @@
 
 #include "store/observer.h"
 #include "store/pressure.h"
+#include "store/removals.h"
 #include "store/replicate.h"
 
 /* What is newer must stay. */
@@ -127,6 +128,7 @@ store_raise_evicted(struct store *store, uint32_t slot, struct stamp stamp)
 {
     if (horizon_raise_evicted(store, slot, stamp))
         observer_evicted_through(store, slot, stamp);
+    horizon_note_unseen(store, slot, store->slots[slot].removed);
 }
 
 void
@@ -174,16 +176,14 @@ horizon_try_shed(struct store *store, uint32_t slot,
 
 /* A WATCH token is the slot's clock, and must not be outdated from the start.
  */
-uint64_t
-horizon_removed(const struct store *store, uint32_t slot)
+void
+horizon_note_unseen(struct store *store, uint32_t slot, struct stamp seen)
 {
-    const struct slot *own = &store->slots[slot];
-    const struct ring_slot *ring;
-    uint64_t dropped;
+    const struct ring_slot *ring = &store->ring->slots[slot];
+    uint64_t dropped = max_u64(max_u64(ring->shed.bits, ring->purged.bits),
+                               store_evicted(store, slot).bits);
 
-    if (store->ring == NULL) return own->removed.bits;
-    ring = &store->ring->slots[slot];
-    dropped = max_u64(max_u64(ring->shed.bits, ring->purged.bits),
-                      store_evicted(store, slot).bits);
-    return max_u64(own->removed.bits, min_u64(dropped, own->clock.bits));
+    dropped = min_u64(dropped, store->slots[slot].clock.bits);
+    if (dropped > seen.bits && store->watches.own != NULL)
+        removals_add_unknown(store->watches.own, slot, dropped);
 }

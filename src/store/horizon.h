@@ -25,9 +25,9 @@ uint64_t horizon_shed_bound(const struct store *store);
 /* If the dead key may be shed, record that it was and return true. */
 bool horizon_try_shed(struct store *store, uint32_t slot,
                       const struct object *object);
-/* The newest stamp of any entry that has left the slot, also on the copy that
- * this one was repaired from. Needs no ring. */
-uint64_t horizon_removed(const struct store *store, uint32_t slot);
+/* If entries newer than `seen` were purged, shed or evicted, tell WATCH that
+ * their keys are unknown. */
+void horizon_note_unseen(struct store *store, uint32_t slot, struct stamp seen);
 /* An absent key may have had a version up to this stamp whose tombstone is
  * purged here but still present on other nodes. */
 struct stamp horizon_purged_through(const struct store *store, uint32_t slot,

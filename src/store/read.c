@@ -6,7 +6,6 @@
 #include "store/expire.h"
 #include "store/fetch.h"
 #include "store/heat.h"
-#include "store/horizon.h"
 #include "store/lookup.h"
 #include "store/order.h"
 #include "store/pressure.h"
@@ -79,45 +78,6 @@ store_watch(struct store *store, const struct store_key *key, int64_t wall_ms)
     if (version != 0) return version;
     if (store->ring != NULL) return watch_absent(store, key);
     return ~store->slots[key->slot].removed.bits;
-}
-
-/* A slot's clock says nothing about another slot, to which the key may move. So
- * a token has this mark in place of the clock's node number. */
-static uint64_t
-slot_mark(uint32_t slot)
-{
-    return (slot ^ slot >> STAMP_NODE_BITS) & STAMP_NODE_MAX;
-}
-
-struct watch_token
-store_watch_token(struct store *store, const struct store_key *key,
-                  int64_t wall_ms)
-{
-    uint64_t version = store_live_version(store, key, wall_ms);
-
-    if (version != 0) return (struct watch_token){version, false};
-    return (struct watch_token){
-        (store->slots[key->slot].clock.bits & ~(uint64_t)STAMP_NODE_MAX) |
-            slot_mark(key->slot),
-        true};
-}
-
-bool
-store_has_changed(struct store *store, const struct store_key *key,
-                  struct watch_token token, int64_t wall_ms)
-{
-    struct found found;
-
-    if (!token.is_absent)
-        return store_watch(store, key, wall_ms) != token.value;
-    if (store_live_version(store, key, wall_ms) != 0 ||
-        (token.value & STAMP_NODE_MAX) != slot_mark(key->slot))
-        return true;
-    token.value |= STAMP_NODE_MAX;
-    found = lookup_key(store, key);
-    if (found.place.bucket != NULL)
-        return object_newest(place_object(found.place)).bits > token.value;
-    return horizon_removed(store, key->slot) > token.value;
 }
 
 uint32_t

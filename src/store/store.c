@@ -13,6 +13,7 @@
 #include "store/replicate.h"
 #include "store/slot.h"
 #include "store/tier.h"
+#include "store/watch.h"
 #include "types/tree.h"
 
 #include <string.h>
@@ -73,6 +74,8 @@ store_free(struct store *store)
     if (store->observer != NULL) store->observer->free(store->observer);
     store->observer = NULL;
     preload_free_all(store);
+    mem_free(atomic_exchange(&store->watches.own, NULL));
+    mem_free(store->watches.summary);
     for (i = 0; i < store->slot_count; i++) {
         flush_entries(store, &store->slots[i], -1, STAMP_EPOCH_MS);
         slot_drop_directory(&store->slots[i]); /* if deletions emptied it */
@@ -130,6 +133,7 @@ store_join_ring(struct store *store, int64_t skew_ms)
     }
     store_lock_all(store); /* nobody is in the middle of something */
     store->ring = ring;
+    if (!store->is_held) watch_start(store);
     store_unlock_all(store);
 }
 

@@ -80,6 +80,8 @@ src_libkula_a_SOURCES += \
 	src/store/read.c \
 	src/store/reclaim.c \
 	src/store/reclaim.h \
+	src/store/removals.c \
+	src/store/removals.h \
 	src/store/replicate.h \
 	src/store/rules.c \
 	src/store/rules.h \
@@ -103,6 +105,8 @@ src_libkula_a_SOURCES += \
 	src/store/tombstone.h \
 	src/store/traces.c \
 	src/store/traces.h \
+	src/store/watch.c \
+	src/store/watch.h \
 	src/store/write.c \
 	src/store/write_context.c \
 	src/store/write_context.h

@@ -62,6 +62,22 @@ tests_fuzz_fuzz_glob_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_glob_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_watch
+tests_fuzz_replay_watch_SOURCES = \
+	tests/fuzz/fuzz_watch.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_watch_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_watch_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/watch
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_watch
+tests_fuzz_fuzz_watch_SOURCES = tests/fuzz/fuzz_watch.c
+tests_fuzz_fuzz_watch_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_watch_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_watch_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_json
 tests_fuzz_replay_json_SOURCES = \
 	tests/fuzz/fuzz_json.c \

@@ -83,6 +83,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_tracking.c \
 	tests/sim/ring_stories_types.c \
 	tests/sim/ring_stories_versions.c \
+	tests/sim/ring_stories_watch.c \
 	tests/sim/ring_stories_whole.c \
 	tests/sim/steady_load.c \
 	tests/sim/steady_load.h \

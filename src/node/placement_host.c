@@ -1,11 +1,13 @@
 #include "node/placement_host.h"
 
+#include "base/feature_level.h"
 #include "base/memory.h"
 #include "log/log.h"
 #include "node/inside.h"
 #include "replication/host/sets.h"
 #include "store/moving.h"
 #include "store/pinning.h"
+#include "store/watch.h"
 #include "topology/key_transfer.h"
 #include "topology/mover.h"
 #include "topology/topology.h"
@@ -103,6 +105,7 @@ placement_host_start(struct ring *ring)
         mem_must_zero(sizeof(*host));
     struct placement *placement = take_placement(ring);
 
+    topology_mover(ring->topology)->store = ring->node->shared.store;
     client_init(&host->client, 0, 0);
     host->client.quorum.mode = MODE_STRICT;
     reply_init(&host->reply);
@@ -438,7 +441,7 @@ ask_for_rescue(struct worker *worker)
 struct orders {
     uint64_t round, serial;
     enum mover_step step;
-    bool has_majority;
+    bool has_majority, gathers;
 };
 
 static uint32_t
@@ -465,13 +468,15 @@ run_mover(struct worker *worker)
     struct mover *mover = topology_mover(ring->topology);
     struct orders orders = {.has_majority = vote_has_majority(ring->members)};
 
-    topology_move(ring->topology,
-                  (struct mover_input){
-                      .now_ms = worker->env->now_ms,
-                      .wall_ms = worker->env->wall_ms,
-                      .pinned = store_pinned_dbs(worker->env->shared->store),
-                      .unreachable = find_unreachable(ring),
-                      .limits = placement_host_limits(ring)});
+    topology_move(
+        ring->topology,
+        (struct mover_input){
+            .now_ms = worker->env->now_ms,
+            .wall_ms = worker->env->wall_ms,
+            .pinned = store_pinned_dbs(worker->env->shared->store),
+            .unreachable = find_unreachable(ring),
+            .has_level_6 = cmd_has_level(worker->env->shared, FEATURE_LEVEL_6),
+            .limits = placement_host_limits(ring)});
     if (mover->request.change.verb == RULE_RESCUE &&
         mover->request.outcome == MOVER_DONE)
         host->needs_rescue = false;
@@ -480,6 +485,7 @@ run_mover(struct worker *worker)
     host->is_active = mover_is_active(mover) || host->needs_rescue;
     if (host->epoch != members_epoch(ring->members)) return orders;
     orders.round = mover_probe(mover);
+    orders.gathers = mover->probe.gathers;
     orders.step = mover_step(mover, &orders.serial);
     if (orders.step < MOVER_COPY || orders.step > MOVER_DROP)
         orders.step = MOVER_IDLE;
@@ -523,8 +529,10 @@ work(struct worker *worker)
     if (host->applied != NULL && host->applied->phase != PLACEMENT_STABLE &&
         !store_survey(store, &host->survey, SURVEY_ENTRIES))
         host->worked_ms = now_ms;
-    if (orders.round != 0 && is_ready(worker, orders.round))
+    if (orders.round != 0 && is_ready(worker, orders.round)) {
+        if (orders.gathers) watch_stamp_move(store);
         confirm(worker, orders.round);
+    }
     if (orders.step != MOVER_IDLE) host->worked_ms = now_ms;
     host->next_ms =
         now_ms + (now_ms - host->worked_ms < QUIET_MS ? POLL_MS : SLOW_POLL_MS);

@@ -30,6 +30,9 @@ marked(const struct store *store, const struct slot *slot)
 struct stamp
 clock_mint(struct store *store, struct slot *slot, int64_t wall_ms)
 {
+    slot->clock.bits = max_u64(
+        slot->clock.bits,
+        atomic_load_explicit(&store->watches.mint_above, memory_order_relaxed));
     slot->clock = stamp_next(slot->clock, wall_ms, store->node);
     if (store->ring != NULL) slot->clock = marked(store, slot);
     if (UNLIKELY(slot->clock.bits > atomic_load_explicit(&store->stamp_mark,

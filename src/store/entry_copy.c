@@ -6,6 +6,7 @@
 #include "store/entry.h"
 #include "store/heat.h"
 #include "store/lookup.h"
+#include "store/removals.h"
 #include "types/type_ops.h"
 
 enum { IMAGE_KEPT_BYTES = 8192 };
@@ -21,6 +22,18 @@ collection_at_place(const struct found *found)
                : NULL;
 }
 
+/* A key's entry is at least as new as its removals, which saves a lookup. */
+static uint64_t
+last_removal(struct store *store, const struct store_key *key,
+             const struct found *found)
+{
+    if (found->place.bucket != NULL)
+        return object_newest(place_object(found->place)).bits;
+    return store->watches.own != NULL
+               ? removals_last(store->watches.own, key->slot, key->hash)
+               : found->slot->removed.bits;
+}
+
 bool
 entry_copy_make(struct entry_copy *copy, struct store *store,
                 const struct store_key *key, enum copy_purpose purpose)
@@ -31,6 +44,7 @@ entry_copy_make(struct entry_copy *copy, struct store *store,
 
     entry_copy_drop(copy);
     copy->removed = found.slot->removed;
+    copy->last_removal = last_removal(store, key, &found);
     if (found.place.bucket == NULL) return true;
     object = place_object(found.place);
     if (buf_add(&copy->image, object, object_bytes(object)) != ERR_OK)
@@ -94,6 +108,9 @@ entry_copy_put(struct entry_copy *copy, struct store *store,
         found.place.bucket != NULL)
         entry_drop(store, &found, place_object(found.place), key->hash, 0);
     found.slot->removed = copy->removed;
+    if (store->watches.own != NULL)
+        removals_undo(store->watches.own, key->slot, key->hash,
+                      copy->last_removal);
     entry_copy_drop(copy);
 }
 

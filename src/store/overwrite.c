@@ -14,6 +14,7 @@
 #include "store/order.h"
 #include "store/preload.h"
 #include "store/stubs.h"
+#include "store/watch.h"
 #include "types/change_set.h"
 #include "types/image.h"
 
@@ -70,9 +71,9 @@ overwrite_slot_stamps(struct store *store, uint32_t slot,
     atomic_store(&ring->repaired, all[SLOT_STAMP_REPAIRED].bits);
     atomic_store(&ring->forgotten, all[SLOT_STAMP_FORGOTTEN].bits);
     store_log_forgotten(store, slot);
-    store_raise_evicted(store, slot, all[SLOT_STAMP_EVICTED]);
     ring->purged = all[SLOT_STAMP_PURGED];
     ring->shed = all[SLOT_STAMP_SHED];
+    store_raise_evicted(store, slot, all[SLOT_STAMP_EVICTED]);
 }
 
 /* If it shares a floor with the other high databases, each gets its own. */
@@ -98,6 +99,7 @@ overwrite_drop_floor(struct store *store, uint32_t slot, uint32_t db)
 static void
 admit(struct store *store, const struct store_key *key, struct stamp newest)
 {
+    if (UNLIKELY(store->is_moving)) watch_note_copy(store, key, newest);
     store_learn(store, key->slot, newest);
     if (newest.bits <= store_floor(store, key->slot, key->db).bits)
         overwrite_drop_floor(store, key->slot, key->db);

@@ -150,21 +150,19 @@ WARN_UNUSED int store_set_expiry(struct store *store,
 uint64_t store_live_version(struct store *store, const struct store_key *key,
                             int64_t wall_ms);
 
-/* What WATCH remembers. It is valid on every owner of the key. */
+/* What WATCH remembers. It is valid on every owner of the key; see watch.h. */
 struct watch_token {
-    uint64_t value; /* store_watch(); if is_absent, the slot and its clock */
+    uint64_t value; /* the version; if is_absent, the slot and its clock */
     bool is_absent;
 };
 struct watch_token store_watch_token(struct store *store,
                                      const struct store_key *key,
-                                     int64_t wall_ms);
-/* Return true if the key has changed since. An absent key also counts as
- * changed if another key of its slot was written since, and has left no entry.
- */
+                                     bool has_level_6, int64_t wall_ms);
+/* Return true if the key has changed since, or if that cannot be ruled out. */
 bool store_has_changed(struct store *store, const struct store_key *key,
                        struct watch_token token, int64_t wall_ms);
-/* A token's value without is_absent, which every write of the key changes. For
- * an absent key, a flush changes it too. */
+/* A value that every write of the key changes. For an absent key, a flush
+ * changes it too. */
 uint64_t store_watch(struct store *store, const struct store_key *key,
                      int64_t wall_ms);
 /* For OBJECT FREQ, heat from 0 (cold) to 255. For OBJECT IDLETIME, the seconds

@@ -1,14 +1,17 @@
 /*
  * Messages are delivered only between nodes with the same layout:
  *
- *     u8 11 ASK | u64 round
+ *     u8 11 ASK | u64 round | [u8 2 GATHER] or [u8 3 SHARE | summary]
  *     u8 12 READY | u64 round | varint keys | varint bytes |
- *           varint the largest key's bytes | u8 has strays
+ *           varint the largest key's bytes | u8 has strays | [report]
  *     u8 13 CHANGE | a rule_change (ring/placement.h), for the leader
+ *
+ * The parts in brackets need level 6. store/watch.c has their encoding.
  */
 #include "topology/mover.h"
 
 #include "base/memory.h"
+#include "store/watch.h"
 #include "topology/plan.h"
 #include "topology/vote.h"
 
@@ -17,6 +20,7 @@
 
 enum {
     RESEND_MS = 50,
+    RESEND_LARGE_MS = 1000,     /* in rounds with a report or a summary */
     RETRY_MS = 1000,            /* after a failure while CLEANING */
     SURVEY_MS = 10 * 60 * 1000, /* for the round of PENDING */
     HOLD_ROUND_MS = 5000,
@@ -25,8 +29,10 @@ enum {
 };
 
 static const uint8_t PENDING_STEPS[] = {MOVER_ROUND, MOVER_PROPOSE};
-static const uint8_t HOLDING_STEPS[] = {MOVER_ROUND, MOVER_COPY, MOVER_ROUND,
-                                        MOVER_PROPOSE};
+static const uint8_t HOLDING_STEPS[] = {MOVER_ROUND, MOVER_COPY, MOVER_GATHER,
+                                        MOVER_SHARE, MOVER_PROPOSE};
+static const uint8_t LEVEL_5_HOLDING_STEPS[] = {MOVER_ROUND, MOVER_COPY,
+                                                MOVER_ROUND, MOVER_PROPOSE};
 /* The first drop needs no absent member. The second follows any late copy. */
 static const uint8_t CLEANING_STEPS[] = {MOVER_DROP, MOVER_ROUND, MOVER_DROP,
                                          MOVER_ROUND, MOVER_PROPOSE};
@@ -34,6 +40,14 @@ static const uint8_t RESCUE_STEPS[] = {MOVER_ROUND, MOVER_RESCUE,
                                        MOVER_ROUND, MOVER_DROP,
                                        MOVER_ROUND, MOVER_PROPOSE};
 static const uint8_t GIVE_UP_STEPS[] = {MOVER_PROPOSE};
+
+#define LAST_STEP(steps) (&(steps)[sizeof(steps) - 1])
+
+static bool
+is_round(const uint8_t *step)
+{
+    return step != NULL && *step >= MOVER_ROUND && *step <= MOVER_SHARE;
+}
 
 static const struct placement *
 placement_of(const struct mover *mover)
@@ -83,10 +97,14 @@ take_ready(struct mover *mover, uint32_t from, struct wire_reader *reader)
     uint64_t bytes = wire_varint(reader), largest = wire_varint(reader);
     bool has_strays = wire_u8(reader) != 0;
 
-    if (!wire_is_done(reader)) return false;
-    if (mover->lead.step == NULL || *mover->lead.step != MOVER_ROUND ||
-        round != mover->lead.serial || mover->lead.has_answered[from])
+    if (reader->is_bad) return false;
+    if (!is_round(mover->lead.step) || round != mover->lead.serial ||
+        mover->lead.has_answered[from])
         return true;
+    if (*mover->lead.step == MOVER_GATHER
+            ? !watch_take_report(mover->store, wire_rest(reader))
+            : !wire_is_done(reader))
+        return false;
     mover->lead.has_answered[from] = true;
     mover->lead.census.keys += keys;
     mover->lead.census.bytes += bytes;
@@ -106,6 +124,7 @@ send_ready(struct mover *mover)
     wire_put_varint(&out, mover->probe.census.bytes);
     wire_put_varint(&out, mover->probe.census.largest);
     wire_put_u8(&out, mover->probe.census.has_strays);
+    if (mover->probe.gathers) watch_write_report(mover->store, &out);
     if (mover->probe.asker == members_self_number(mover->members)) {
         struct wire_reader reader = wire_reader(buf_rest(&out, 1));
 
@@ -116,13 +135,24 @@ send_ready(struct mover *mover)
     buf_deinit(&out);
 }
 
-static void
-take_ask(struct mover *mover, uint32_t from, uint64_t round)
+static bool
+take_ask(struct mover *mover, uint32_t from, struct wire_reader *reader)
 {
+    uint64_t round = wire_u64(reader);
+    uint8_t step = wire_is_done(reader) ? MOVER_ROUND : wire_u8(reader);
+
+    if (!is_round(&step) ||
+        (step == MOVER_SHARE
+             ? !watch_take_summary(mover->store, wire_rest(reader))
+             : !wire_is_done(reader)))
+        return false;
+    if (phase_of(mover) == PLACEMENT_STABLE) return true;
     if (round != mover->probe.round) mover->probe.is_answered = false;
     mover->probe.round = round;
     mover->probe.asker = from;
+    mover->probe.gathers = step == MOVER_GATHER;
     if (mover->probe.is_answered) send_ready(mover);
+    return true;
 }
 
 bool
@@ -131,7 +161,6 @@ mover_receive(struct mover *mover, uint32_t from, struct bytes message)
     struct wire_reader reader = wire_reader(message);
     uint8_t type = wire_u8(&reader);
     struct rule_change change;
-    uint64_t round;
 
     notice_layout(mover);
     if (type == MOVER_READY) return take_ready(mover, from, &reader);
@@ -143,22 +172,17 @@ mover_receive(struct mover *mover, uint32_t from, struct bytes message)
             mover->lead.wanted = change;
         return true;
     }
-    round = wire_u64(&reader);
-    if (type != MOVER_ASK || !wire_is_done(&reader)) return false;
-    if (phase_of(mover) != PLACEMENT_STABLE) take_ask(mover, from, round);
-    return true;
+    return type == MOVER_ASK && take_ask(mover, from, &reader);
 }
 
-/* Frees the message. */
 static void
-tell(struct mover *mover, uint32_t to, struct buf *message)
+tell(struct mover *mover, uint32_t to, const struct buf *message)
 {
     if (to == members_self_number(mover->members)) {
         (void)mover_receive(mover, to, buf_bytes(message));
     } else {
         members_tell(mover->members, to, buf_bytes(message));
     }
-    buf_deinit(message);
 }
 
 uint64_t
@@ -190,7 +214,7 @@ begin_step(struct mover *mover, const uint8_t *step)
     mover->lead.step = step;
     mover->lead.serial = rng_next(&mover->rng) | 1;
     mover->lead.began_ms = mover->lead.next_ms = mover->input.now_ms;
-    if (*step != MOVER_ROUND) return;
+    if (!is_round(step)) return;
     memset(mover->lead.has_answered, 0, sizeof(mover->lead.has_answered));
     mover->lead.census = (struct mover_census){0};
 }
@@ -226,7 +250,8 @@ begin_phase(struct mover *mover)
                               : CLEANING_STEPS);
     } else if (is_driver) {
         mover->driver_epoch = 0; /* it copies at most once */
-        begin_step(mover, HOLDING_STEPS);
+        begin_step(mover, mover->input.has_level_6 ? HOLDING_STEPS
+                                                   : LEVEL_5_HOLDING_STEPS);
     } else {
         give_up(mover, "the ring's leader or members changed meanwhile");
     }
@@ -269,19 +294,27 @@ ask_members(struct mover *mover)
     const struct layout *layout = members_layout(mover->members);
     bool is_due = mover->input.now_ms >= mover->lead.next_ms;
     uint32_t missing = RING_NOBODY;
+    uint8_t step = *mover->lead.step;
+    struct buf out = {0};
 
-    if (is_due) mover->lead.next_ms = mover->input.now_ms + RESEND_MS;
+    if (is_due) {
+        mover->lead.next_ms =
+            mover->input.now_ms +
+            (step == MOVER_ROUND ? RESEND_MS : RESEND_LARGE_MS);
+        wire_put_u8(&out, MOVER_ASK);
+        wire_put_u64(&out, mover->lead.serial);
+        if (step != MOVER_ROUND) wire_put_u8(&out, step);
+        if (step == MOVER_SHARE) watch_write_summary(mover->store, &out);
+    }
     for (uint32_t i = 0; i < layout->count; i++) {
         uint32_t number = layout->members[i].number;
-        struct buf out = {0};
 
         if (mover->lead.has_answered[number]) continue;
         missing = number;
-        if (!is_due || !plan_is_up(mover->members, number)) continue;
-        wire_put_u8(&out, MOVER_ASK);
-        wire_put_u64(&out, mover->lead.serial);
-        tell(mover, number, &out);
+        if (is_due && plan_is_up(mover->members, number))
+            tell(mover, number, &out);
     }
+    buf_deinit(&out);
     return missing;
 }
 
@@ -400,7 +433,8 @@ next_phase(struct mover *mover)
         leave_pending(mover, next);
     } else if (placement->phase == PLACEMENT_HOLDING) {
         ASSERT(placement->driver == mover->driver &&
-               mover->lead.step == &HOLDING_STEPS[sizeof(HOLDING_STEPS) - 1]);
+               (mover->lead.step == LAST_STEP(HOLDING_STEPS) ||
+                mover->lead.step == LAST_STEP(LEVEL_5_HOLDING_STEPS)));
         placement->rules = placement->next;
         placement->switches++;
         end_with(placement, PLACEMENT_CLEANING);
@@ -467,7 +501,7 @@ lead(struct mover *mover, bool may_propose)
     if (phase_of(mover) == PLACEMENT_STABLE)
         return may_propose ? first_phase(mover) : NULL;
     if (mover->lead.step == NULL) begin_phase(mover);
-    if (*mover->lead.step == MOVER_ROUND) run_round(mover);
+    if (is_round(mover->lead.step)) run_round(mover);
     return *mover->lead.step == MOVER_PROPOSE && may_propose ? next_phase(mover)
                                                              : NULL;
 }
@@ -507,6 +541,7 @@ send_request(struct mover *mover)
         wire_put_u8(&out, MOVER_CHANGE);
         rule_change_encode(&mover->request.change, &out);
         tell(mover, mover->input.leader, &out);
+        buf_deinit(&out);
     }
     mem_free(placement);
 }

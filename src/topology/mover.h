@@ -19,6 +19,9 @@
  * that are not in their key's slot. Any leader resumes it, and the next change
  *     begins only after it.
  *
+ * At level 6, the round after the copy gathers what WATCH needs of each member,
+ * and a third one shares it (store/watch.h).
+ *
  * Timers decide only when to give up. tests/model/placement.pml is the model.
  * Call it under the lock of the members.
  */
@@ -34,7 +37,10 @@ enum mover_message { MOVER_ASK = 11, MOVER_READY, MOVER_CHANGE };
 
 enum mover_step {
     MOVER_IDLE,
+    /* The three kinds of round. Messages have these numbers. */
     MOVER_ROUND,
+    MOVER_GATHER,
+    MOVER_SHARE,
     /* The host does these three, with key_transfer.h. */
     MOVER_COPY,
     MOVER_RESCUE,
@@ -55,6 +61,7 @@ struct mover_input {
     uint32_t leader;
     uint32_t unreachable; /* a member, or RING_NOBODY */
     bool is_busy;         /* the owners are changing */
+    bool has_level_6;
 };
 
 enum mover_outcome {
@@ -65,10 +72,11 @@ enum mover_outcome {
     MOVER_UNKNOWN, /* it may still take effect */
 };
 
-/* Zero it, and set the first two fields. */
+/* Zero it, and set the first three fields. */
 struct mover {
     struct members *members;
     struct rng rng;
+    struct store *store;
     struct mover_input input;
     uint64_t epoch; /* of the layout that the next two groups are for */
 
@@ -76,6 +84,7 @@ struct mover {
         uint64_t round;
         uint32_t asker;
         bool is_answered;
+        bool gathers; /* the host calls watch_stamp_move() before it confirms */
         struct mover_census census;
     } probe;
 

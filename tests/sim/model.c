@@ -497,17 +497,14 @@ static void
 run_exec(struct model *model, struct model_client *client, struct bytes actual,
          struct buf *out)
 {
-    bool is_null = bytes_equal(actual, BYTES_LIT("*-1\r\n"));
     bool is_dirty = false;
     uint32_t i;
 
     for (i = 0; i < client->watch_count; i++) {
         const struct model_watch *watch = &client->watches[i];
 
-        if (look(model, watch->db, watch->name)->changes != watch->changes ||
-            (watch->was_absent && is_null)) {
+        if (look(model, watch->db, watch->name)->changes != watch->changes)
             is_dirty = true;
-        }
     }
     if (is_dirty) {
         say(out, "*-1\r\n");
@@ -536,11 +533,8 @@ run_watch(struct model *model, struct model_client *client,
     struct model_entry *entry = look(model, client->db, c->a);
 
     ASSERT(client->watch_count < MODEL_WATCHES);
-    client->watches[client->watch_count++] =
-        (struct model_watch){.db = client->db,
-                             .name = c->a,
-                             .was_absent = !entry->is_there,
-                             .changes = entry->changes};
+    client->watches[client->watch_count++] = (struct model_watch){
+        .db = client->db, .name = c->a, .changes = entry->changes};
 }
 
 void

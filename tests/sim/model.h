@@ -90,7 +90,6 @@ struct model_client {
     uint32_t queued;
     struct model_watch {
         uint32_t db, name;
-        bool was_absent;
         uint64_t changes;
     } watches[MODEL_WATCHES];
     uint32_t watch_count;
@@ -101,8 +100,8 @@ void model_deinit(struct model *model);
 /*
  * Runs a command at model->wall_ms. `actual` is what the node said; `expected`
  * gets what it must say, byte for byte. Where the specification leaves a
- * choice (EXEC may refuse after a watched absent key's neighbour changed;
- * DBSIZE may count what has expired), `actual` decides between allowed ones.
+ * choice (DBSIZE may count what has expired), `actual` decides between allowed
+ * ones.
  */
 void model_run(struct model *model, struct model_client *client,
                const struct model_command *command, struct bytes actual,

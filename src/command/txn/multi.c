@@ -12,6 +12,7 @@
 #include "command/txn/multi.h"
 
 #include "base/err.h"
+#include "base/feature_level.h"
 #include "base/memory.h"
 #include "command/clock.h"
 #include "command/collections.h"
@@ -499,6 +500,14 @@ watch_one(struct client *client, const struct store_key *key,
     return true;
 }
 
+static struct watch_token
+token_of(const struct cmd_call *call, const struct store_key *key)
+{
+    return store_watch_token(call->store, key,
+                             cmd_has_level(call->env->shared, FEATURE_LEVEL_6),
+                             call->wall_ms);
+}
+
 void
 multi_watch_tokens(struct cmd_call *call, const struct watch_token *tokens)
 {
@@ -517,9 +526,7 @@ multi_watch_tokens(struct cmd_call *call, const struct watch_token *tokens)
             return;
         }
         if (!watch_one(client, &key,
-                       tokens != NULL ? tokens[i - 1]
-                                      : store_watch_token(call->store, &key,
-                                                          call->wall_ms))) {
+                       tokens != NULL ? tokens[i - 1] : token_of(call, &key))) {
             reply_error(call->reply, "ERR out of memory");
             return;
         }
@@ -546,8 +553,7 @@ read_tokens(struct cmd_call *call)
 
     reply_array(call->reply, call->key_count);
     for (i = 0; i < call->key_count; i++) {
-        struct watch_token token =
-            store_watch_token(call->store, &call->keys[i], call->wall_ms);
+        struct watch_token token = token_of(call, &call->keys[i]);
 
         bytes_put_little(bytes, token.value, 8);
         bytes[8] = (char)token.is_absent;

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "replication/repair/apply.h"
 #include "ring/slot.h"
+#include "store/watch.h"
 
 /* A request is sent only while no finer one waits. So a queue holds at most the
  * results of one window. */
@@ -143,6 +144,8 @@ advance(struct repair_sink *sink)
     if (sink->count == 0 && sink->has_differed) begin_pass(sink);
     if (sink->count > 0) return;
     sink->is_comparing = false;
+    for (uint32_t i = 0; i < sink->scope.slot_count; i++)
+        watch_note_repair(sink->scope.store, sink->scope.slots[i]);
     tell(sink, TELL_EQUAL);
 }
 

@@ -1,0 +1,120 @@
+/* WATCH of absent keys, and the table of removals behind it. */
+#include "base/memory.h"
+#include "base/rng.h"
+#include "ring.h"
+#include "store/entry_copy.h"
+#include "store/removals.h"
+#include "support/case.h"
+
+#include <stdio.h>
+
+static void
+create_and_delete(struct store *store, const char *name)
+{
+    struct store_key key = make_key(store, 0, name);
+
+    put_text(store, name, "v", WALL);
+    cr_assert(store_delete(store, &key, WALL));
+}
+
+static void
+overflow_the_table(struct store *store)
+{
+    char name[16];
+
+    for (uint32_t i = 0; i < 30000; i++) {
+        (void)snprintf(name, sizeof(name), "%u", i);
+        create_and_delete(store, name);
+    }
+}
+
+CASE(watch, only_the_watched_key_counts_however_many_others_go)
+{
+    for (int has_level_6 = 0; has_level_6 < 2; has_level_6++) {
+        struct store *store = make_store(1, true);
+        struct store_key key = make_key(store, 0, "k");
+        struct watch_token token =
+            store_watch_token(store, &key, has_level_6, WALL);
+
+        overflow_the_table(store);
+        cr_expect(!store_has_changed(store, &key, token, WALL));
+        create_and_delete(store, "k");
+        overflow_the_table(store);
+        (void)store_watch_token(store, &key, has_level_6, WALL);
+        cr_expect(store_has_changed(store, &key, token, WALL));
+        store_free(store);
+    }
+}
+
+CASE(watch, a_write_that_is_undone_is_no_change)
+{
+    struct store *store = make_store(1, true);
+    struct store_key key = make_key(store, 0, "k");
+    struct watch_token token = store_watch_token(store, &key, true, WALL);
+    struct entry_copy copy = {0};
+
+    for (int is_written = 0; is_written < 2; is_written++) {
+        create_and_delete(store, is_written ? "k" : "other");
+        cr_assert(entry_copy_make(&copy, store, &key, COPY_TO_UNDO));
+        create_and_delete(store, "k");
+        entry_copy_put(&copy, store, &key);
+        cr_expect(store_has_changed(store, &key, token, WALL) == is_written);
+    }
+    entry_copy_deinit(&copy);
+    store_free(store);
+}
+
+CASE(watch, a_token_works_in_any_year)
+{
+    const int64_t year_ms = INT64_C(365) * 86400 * 1000;
+    struct store *store = make_store(1, true);
+    struct store_key key = make_key(store, 0, "k");
+
+    for (int64_t wall = WALL; wall < WALL + 60 * year_ms; wall += year_ms) {
+        struct watch_token token = store_watch_token(store, &key, true, wall);
+
+        cr_assert(!store_has_changed(store, &key, token, wall));
+        put_text(store, "k", "v", wall);
+        cr_assert(store_delete(store, &key, wall));
+        cr_assert(store_has_changed(store, &key, token, wall));
+    }
+    store_free(store);
+}
+
+/* All keys share a bucket. */
+CASE(watch, no_answer_is_too_low_in_full_or_merged_tables)
+{
+    enum { TABLES = 2, SLOTS = 4, KEYS = 6 };
+    struct removals *tables[] = {removals_new(SLOTS), removals_new(SLOTS)};
+    struct removals *merged = removals_new(SLOTS);
+    uint64_t last[TABLES][SLOTS][KEYS] = {0};
+    struct buf bytes = {0};
+    struct rng rng = {1};
+
+    for (uint32_t step = 0; step < 3000; step++) {
+        uint32_t slot = (uint32_t)rng_below(&rng, SLOTS);
+        uint64_t key = rng_below(&rng, KEYS), hash = (key + 1) << 40;
+        uint64_t stamp = step + rng_below(&rng, 50);
+        uint64_t *known = &last[step % TABLES][slot][key];
+        struct removals *table = tables[step % TABLES];
+
+        cr_assert(removals_last(table, slot, hash) >= *known);
+        cr_assert(removals_last_merged(merged, slot, hash) >= *known);
+        cr_assert(removals_last_merged(merged, REMOVALS_ANY_SLOT, hash) >=
+                  *known);
+        if (rng_below(&rng, 3) == 0) {
+            removals_pin(table, slot, hash);
+        } else {
+            removals_add(table, slot, hash, stamp);
+            *known = max_u64(*known, stamp);
+        }
+        bytes.used = 0;
+        removals_encode(table, &bytes);
+        cr_assert(removals_merge(merged, buf_bytes(&bytes)));
+    }
+    cr_expect(!removals_merge(merged, bytes_of(bytes.data, bytes.used - 1)));
+    buf_deinit(&bytes);
+    mem_free(tables[0]);
+    mem_free(tables[1]);
+    mem_free(merged);
+}

@@ -35,7 +35,6 @@ src_libkula_a_SOURCES += \
 	src/coord/op_stats.c \
 	src/coord/op_stats.h \
 	src/coord/outcome.h \
-	src/coord/pacing.h \
 	src/coord/pipeline.c \
 	src/coord/pipeline.h \
 	src/coord/prefetch.c \

@@ -4,7 +4,6 @@
 #include "sim/story.h"
 
 #include "base/memory.h"
-#include "coord/pacing.h"
 #include "replication/host/access.h"
 #include "store/state.h"
 
@@ -182,54 +181,26 @@ say_increments(uint32_t which, uint32_t count)
     buf_deinit(&lines);
 }
 
-/* Send a few commands just behind many. Return true if they wait. */
-static bool
-trails_crowd(void)
+CASE(batches, a_pipeline_does_not_wait_for_other_clients)
 {
-    sim_send_together(sim, true);
-    say_increments(0, CROWD);
-    (void)sim_run_for(sim, 4);
-    say_increments(OTHER, FEW);
-    (void)sim_run_for(sim, 4);
-    sim_send_together(sim, false);
-    return sim_is_pacing(sim, 0);
-}
+    struct sim_ring ring = STRICT;
 
-static void
-hear_round(uint32_t round)
-{
-    char reply[16];
-
-    (void)snprintf(reply, sizeof(reply), ":%u\r\n", round);
-    cr_assert(occurrences(sim_hear(sim, 0, 0, CROWD), ":") == CROWD);
-    cr_assert(occurrences(sim_hear(sim, 0, OTHER, FEW), reply) == FEW);
-}
-
-CASE(batches, a_few_pipelines_wait_for_a_crowd_but_a_lone_command_does_not)
-{
-    uint32_t round = 0;
-
-    sim = ring_of(&STRICT, 5, SIM_FEW_SETS + 3450);
-    say_on(0, 2 * OTHER, "GET a\r\nGET b\r\n"); /* as in a handshake */
-    (void)sim_hear(sim, 0, 2 * OTHER, 2);
+    ring.vnodes = RING_VNODES_UNSET;
+    sim = ring_of(&ring, 5, 3450);
     for (uint32_t node = 1; node < 5; node++)
         sim_slow(sim, 0, node, DELAY_MS);
-    while (!trails_crowd()) {
-        hear_round(++round);
-        cr_assert(round < 50);
-    }
-    cr_assert(round > 0); /* the ring was not known to be slow */
     sim_send_together(sim, true);
-    say_on(0, 2 * OTHER, "GET a\r\n");
-    (void)sim_run_for(sim, 3);
-    cr_assert(!sim_is_pacing(sim, 0));
-    hear_round(++round);
+    for (uint32_t round = 0; round < 20; round++) {
+        int64_t from_ms;
 
-    cr_assert(trails_crowd());
-    sim_crash(sim, 1, true);
-    (void)sim_run_for(sim, PACING_WAIT_MAX_US / 1000);
-    cr_assert(!sim_is_pacing(sim, 0));
-    hear_round(++round);
+        say_increments(0, CROWD);
+        (void)sim_run_for(sim, 4);
+        from_ms = sim_now_ms(sim);
+        say_increments(OTHER, FEW);
+        cr_assert(occurrences(sim_hear(sim, 0, OTHER, FEW), ":") == FEW);
+        cr_expect(lt(i64, sim_now_ms(sim) - from_ms, 2 * DELAY_MS));
+        cr_assert(occurrences(sim_hear(sim, 0, 0, CROWD), ":") == CROWD);
+    }
     sim_free(sim);
 }
 

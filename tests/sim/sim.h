@@ -154,8 +154,6 @@ void sim_exit(struct sim *sim, uint32_t node);
 /* From now on, do that to every node that has finished its stop. */
 void sim_exit_when_stopped(struct sim *sim);
 struct store *sim_hints(struct sim *sim, uint32_t node); /* or NULL */
-/* Return true if batches of worker 0 wait (coord/pacing.h). */
-bool sim_is_pacing(struct sim *sim, uint32_t node);
 bool sim_is_up(const struct sim *sim, uint32_t node);
 uint64_t sim_life(const struct sim *sim, uint32_t node); /* counts starts */
 /* Forgets the node's files, too: it will be another node. While down. */

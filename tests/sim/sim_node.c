@@ -577,12 +577,6 @@ sim_hints(struct sim *sim, uint32_t index)
     return sim_sets(sim, index)->sloppy.hint_store.store;
 }
 
-bool
-sim_is_pacing(struct sim *sim, uint32_t index)
-{
-    return sim->nodes[index].node->workers[0].coord->pacing.until_ms != 0;
-}
-
 struct members *
 sim_members(struct sim *sim, uint32_t index)
 {

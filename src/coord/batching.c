@@ -77,33 +77,11 @@ unwrap(struct coord *coord, struct set_batch *batch)
     return op;
 }
 
-int64_t
-batching_deadline_ms(const struct coord *coord)
-{
-    struct pacing_load load = {.unanswered = coord->admission.unanswered,
-                               .timeout_ms = coord->timeout_ms,
-                               .has_replies = coord->due_count > 0};
-
-    if (coord->ordered.unsent == NULL) return INT64_MAX;
-    if (coord->pacing.patient == 0 || coord->pacing.has_wan) return 0;
-    for (const struct set_batch *batch = coord->ordered.unsent; batch != NULL;
-         batch = batch->next) {
-        load.batches++;
-        load.unsent += batch->count;
-    }
-    return pacing_until_ms(&coord->pacing, load, coord_now(coord));
-}
-
 void
 batching_submit(struct coord *coord)
 {
     struct set_batch *batch, *next;
 
-    coord->pacing.until_ms = batching_deadline_ms(coord);
-    if (coord_now(coord) < coord->pacing.until_ms) return;
-    /* The majority may be stuck rather than queued. */
-    if (coord->pacing.until_ms != 0) coord->pacing.mean_us /= 2;
-    coord->pacing.until_ms = coord->pacing.patient = 0;
     for (batch = batch_close_all(coord); batch != NULL; batch = next) {
         const struct op *first = batch->members->op;
         bool is_lone = batch->count == 1 && first->command_count == 1 &&

@@ -10,8 +10,6 @@
 
 #include "coord/state.h"
 
-/* Return when batching_submit() will send the unsent batches. */
-int64_t batching_deadline_ms(const struct coord *coord);
 void batching_submit(struct coord *coord);
 
 #endif

@@ -105,13 +105,10 @@ admission_timeout_ms(const struct coord *coord)
 static void
 advance_admission(struct coord *coord)
 {
-    int64_t farthest_ms;
-
     if (LIKELY(coord_now(coord) < coord->admission.period_end_ms)) return;
-    farthest_ms = coord_link_farthest_ms(coord);
-    coord->pacing.has_wan = farthest_ms > 0;
     admission_next_period(&coord->admission, coord_now(coord),
-                          admission_timeout_ms(coord), farthest_ms);
+                          admission_timeout_ms(coord),
+                          coord_link_farthest_ms(coord));
 }
 
 static uint64_t
@@ -395,17 +392,15 @@ coord_deadline_ms(const struct coord *coord)
 {
     int64_t at = coord->is_changed ? 0 : coord->retry_ms;
     int64_t await_ms = wait_replicas_deadline_ms(coord);
-    int64_t batches_ms = batching_deadline_ms(coord);
 
     /* since the turn's end */
     if (coord->due_count > 0 || coord->workers_to_wake != 0 ||
         lease_queue_has_ready(coord) || set_turn_is_due(coord) ||
-        set_locks_are_due(coord))
+        set_locks_are_due(coord) || coord->ordered.unsent != NULL)
         return 0;
     if (coord->deadline_ms < at) at = coord->deadline_ms;
     if (coord->oldest == NULL) at = INT64_MAX;
     if (coord->branches != NULL && coord->branches_ms < at)
         at = coord->branches_ms;
-    if (batches_ms < at) at = batches_ms;
     return await_ms < at ? await_ms : at;
 }

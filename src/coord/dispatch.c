@@ -41,9 +41,6 @@ finish_members(struct coord *coord, struct op *op)
     struct batch_end end;
 
     batch_op_open(op, &end);
-    pacing_note_batch(&coord->pacing,
-                      max_u64(coord->env->wall_us, op->began_us) -
-                          op->began_us);
     for (uint32_t i = 0; i < count; i++)
         dispatch(coord, batch_op_prepare(coord, &end, i));
     if (end.has_results) op_stats_count_items(coord, op, end.results);

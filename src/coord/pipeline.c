@@ -107,9 +107,6 @@ pipeline_take(struct coord *coord, struct cmd_call *call)
         .member = (uint8_t)(batch->count - 1),
     };
     op->open_items++;
-    /* The first command counts with the second, as it may be alone. */
-    if (call->client->ops == op && op->command_count > 1)
-        coord->pacing.patient += op->command_count == 2 ? 2 : 1;
     if (call->spec->flags & CMD_WRITE) {
         op->is_write = true;
         wait_track_note_slot(&call->client->wrote, slot);

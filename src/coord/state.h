@@ -12,7 +12,6 @@
 #include "coord/batch_state.h"
 #include "coord/coord.h"
 #include "coord/op.h"
-#include "coord/pacing.h"
 #include "coord/slot_waits.h"
 #include "pubsub/hash_index.h"
 #include "store/write_context.h"
@@ -46,7 +45,6 @@ struct coord {
     struct op *free, *oldest, *newest;
     uint32_t waiting_count; /* ops for which op_waits() is true */
     struct slot_waits waits;
-    struct pacing pacing;
     struct admission admission;
     struct bytes *args; /* owned; the result of op_decode_args() */
     uint32_t args_room;

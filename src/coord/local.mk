@@ -2,17 +2,12 @@ src_libkula_a_SOURCES += \
 	src/coord/admission.h \
 	src/coord/batch_op.c \
 	src/coord/batch_op.h \
-	src/coord/batch_pool.c \
-	src/coord/batch_pool.h \
-	src/coord/batch_state.h \
 	src/coord/batching.c \
 	src/coord/batching.h \
 	src/coord/capture.c \
 	src/coord/capture.h \
 	src/coord/client_queue.c \
 	src/coord/client_queue.h \
-	src/coord/client_slots.c \
-	src/coord/client_slots.h \
 	src/coord/coord.c \
 	src/coord/coord.h \
 	src/coord/coord_link.c \
@@ -35,8 +30,8 @@ src_libkula_a_SOURCES += \
 	src/coord/op_stats.c \
 	src/coord/op_stats.h \
 	src/coord/outcome.h \
-	src/coord/pipeline.c \
-	src/coord/pipeline.h \
+	src/coord/queue_item.c \
+	src/coord/queue_item.h \
 	src/coord/prefetch.c \
 	src/coord/prefetch.h \
 	src/coord/proxy.c \

@@ -18,7 +18,6 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
-#include "coord/one_set/client_order.h"
 #include "coord/one_set/waiting.h"
 #include "coord/op_outbox.h"
 #include "coord/quorum.h"
@@ -550,16 +549,6 @@ pass_on(struct coord *coord, struct cmd_call *call)
     return execute_refuse(coord, call, "LOADING this node is starting; retry");
 }
 
-/* Return true if no earlier command of the client on its slots is unanswered.
- */
-static bool
-is_first_in_line(struct coord *coord, struct op *op)
-{
-    struct predecessor after;
-
-    return client_order_allows(coord, op, 0, &after);
-}
-
 /* The session keeps waiting commands more cheaply. */
 static void
 stop_pipeline(const struct op *op)
@@ -581,8 +570,7 @@ cross_run(struct coord *coord, struct cmd_call *call)
         stop_pipeline(op);
         return pass_on(coord, call);
     }
-    if (coord->cross_count == CROSSES_MAX ||
-        (!coord_is_alone(coord) && !is_first_in_line(coord, op))) {
+    if (coord->cross_count == CROSSES_MAX) {
         stop_pipeline(op);
         op_mark(op, OP_WAS_BEHIND);
         op->set.delayed_ms = coord_now(coord);

@@ -10,6 +10,7 @@
 #include "config/settings.h"
 #include "coord/execute.h"
 #include "coord/keyed.h"
+#include "coord/one_set/client_order.h"
 #include "coord/op.h"
 #include "coord/route.h"
 #include "coord/scatter/parts.h"
@@ -117,7 +118,8 @@ run_spanning(struct coord *coord, struct cmd_call *call,
     call->is_taken = true;
     if (!is_mixed && !(packed->spec->flags & CMD_ANY_KEYS) &&
         cmd_has_level(coord->env->shared, FEATURE_LEVEL_5)) {
-        outcome = cross_run(coord, packed);
+        outcome = client_order_take(coord, packed) ? outcome_none()
+                                                   : cross_run(coord, packed);
         packed_leave(call);
         return outcome;
     }
@@ -151,7 +153,8 @@ run_packed(struct coord *coord, struct cmd_call *call, bool is_mixed)
                 !route_has_one_set(coord, packed.keys, packed.key_count))) {
         outcome = run_spanning(coord, call, &packed, is_mixed);
     } else {
-        outcome = keyed_run(coord, &packed);
+        outcome = client_order_take(coord, &packed) ? outcome_none()
+                                                    : keyed_run(coord, &packed);
         call->is_taken = packed.is_taken;
         if (packed.is_taken && (packed.spec->flags & CMD_NESTS))
             call->client->flags |= CLIENT_BARRIER;

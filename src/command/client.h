@@ -82,8 +82,8 @@ struct client_moves {
     int64_t told_ms;
 };
 
+struct client_queue;
 struct multi_state;
-struct op;
 struct sentinel_client;
 struct subscriber;
 struct user;
@@ -110,15 +110,13 @@ struct client {
     const struct multi_state *running;     /* EXEC's, while it runs */
     struct watched *watched;               /* owned array */
     uint32_t watched_count;
-    struct op *ops, *last_op; /* the router's: under way, oldest first */
-    uint32_t op_count;        /* the commands in those */
-    uint64_t last_batch;      /* the serial of its latest batch of writes */
-    struct client_slots *op_slots; /* the router's: of those; NULL: few */
-    size_t op_bytes;               /* of their arguments and replies */
-    size_t op_largest;             /* reply lately */
+    struct client_queue *ops; /* the router's; NULL: nothing is under way */
+    uint32_t op_count;        /* the commands in it */
+    bool may_send_more;       /* none of them counts against admission */
+    size_t op_bytes;          /* of their arguments and replies */
+    size_t op_largest;        /* reply lately */
     struct client_wrote wrote;
-    struct quorum quorum; /* KULA.QUORUM: what it says itself */
-    bool is_due;          /* the router will say so at the end of the turn */
+    struct quorum quorum;          /* KULA.QUORUM: what it says itself */
     struct subscriber *subscriber; /* subscriber.h; NULL: never needed */
     struct hub_client in_hub;
     /* kept up to date by the session, for CLIENT LIST and INFO */

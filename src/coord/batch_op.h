@@ -13,20 +13,15 @@
 #include "coord/state.h"
 
 struct batch_end {
-    const struct op *op; /* of the batch */
-    uint32_t
-        span; /* see read_order; it follows the reply of a batch of reads */
+    struct op *op; /* of the batch */
     bool has_results;
     struct cmd_batch_result results[CMD_BATCH_MAX];
 };
 
-void batch_op_open(const struct op *op, struct batch_end *end);
-/* Give member `at` an op if its result needs one, and return the outcome of
- * its pipeline. Call it for all members first. */
-WARN_UNUSED struct outcome
-batch_op_prepare(struct coord *coord, const struct batch_end *end, uint32_t at);
-/* Take member `at` out of the batch, and return its outcome. */
-WARN_UNUSED struct outcome
-batch_op_take(struct coord *coord, const struct batch_end *end, uint32_t at);
+void batch_op_open(struct op *op, struct batch_end *end);
+/* Take the members out of the batch until a part's parent has an outcome. After
+ * the last one, free the batch and clear op->batch. */
+WARN_UNUSED struct outcome batch_op_take(struct coord *coord,
+                                         const struct batch_end *end);
 
 #endif

@@ -1,95 +1,132 @@
 #include "coord/batching.h"
 
 #include "bus/wire.h"
-#include "coord/batch_pool.h"
+#include "command/notify.h"
+#include "config/events.h"
 #include "coord/dispatch.h"
 #include "coord/one_set/batch.h"
-#include "coord/pipeline.h"
+#include "coord/one_set/client_order.h"
+#include "coord/one_set/waiting.h"
 #include "coord/proxy.h"
-#include "coord/scatter/scatter_gather.h"
 
-static void
-put_index(struct op *op)
+enum { TWINS = 64 };
+
+/* Return the latest read in the item's slot if the two can share a reply. */
+static inline const struct queue_item *
+twin_of(const struct queue_item **latest, const struct queue_item *item)
 {
-    const struct set_batch *batch = op->batch;
-    uint32_t step = 1 + batch->kind.is_divisible, next = 0;
-    uint8_t index[1 + 2 * CMD_BATCH_MAX];
+    uint32_t slot = item->keys->slot;
+    const struct queue_item *twin = latest[slot % TWINS];
 
-    index[0] =
-        batch->class | (batch->kind.is_divisible ? CMD_BATCH_DIVISIBLE : 0);
+    if (item->spec->key_shape != CMD_KEYS_ONE)
+        memset(latest, 0, TWINS * sizeof(void *));
+    latest[slot % TWINS] = item;
+    return twin != NULL && twin->keys->slot == slot &&
+                   item->spec->is_repeatable &&
+                   bytes_equal(buf_bytes(&twin->data), buf_bytes(&item->data))
+               ? twin
+               : NULL;
+}
+
+/* Equal reads run once, unless each miss has to send an event. */
+static void
+put_commands(const struct coord *coord, struct op *op, struct set_batch *batch)
+{
+    bool may_share = !batch->kind.is_logged && batch->is_divisible &&
+                     !(notify_listening(coord->env) & EVENTS_MISS);
+    uint32_t step = 1 + batch->is_divisible, count = 0;
+    uint8_t index[1 + 2 * CMD_BATCH_MAX], class = WRITE_OVERWRITE;
+    const struct queue_item *latest[TWINS], *twin;
+
+    if (may_share) memset(latest, 0, sizeof(latest));
     op->arg_count = 2;
-    for (uint32_t i = 0; i < batch->count; i++) {
-        const struct batch_member *member = &batch->members[i];
-        uint8_t *item = &index[1 + step * member->command];
-
-        if (member->command < next) {
-            item[1]++;
+    for (struct queue_item *item = batch->first; item != NULL;
+         item = item->next_member) {
+        if (may_share && (twin = twin_of(latest, item)) != NULL) {
+            item->command = twin->command;
+            index[2 + step * item->command]++;
             continue;
         }
-        item[0] = member->arg_count;
-        item[1] = 0;
-        op->arg_count += member->arg_count;
-        next++;
+        index[1 + step * count] = (uint8_t)item->arg_count;
+        index[2 + step * count] = 0;
+        item->command = (uint8_t)count++;
+        if (item->class < class) class = item->class;
+        op->arg_count += item->arg_count;
+        buf_must_add(&op->args, item->data.data, item->data.used);
     }
-    wire_put_bytes(&op->args, bytes_of(index, 1 + step * next));
+    batch->command_count = count;
+    index[0] = class | (batch->is_divisible ? CMD_BATCH_DIVISIBLE : 0);
+    wire_put_bytes(&op->args, bytes_of(index, 1 + step * count));
 }
 
 static struct op *
 new_batch_op(struct coord *coord, struct set_batch *batch)
 {
-    struct bytes name = cmd_batch_name(batch->kind.is_write);
-    struct cmd_call call = {.client = &coord->proxy,
-                            .spec = cmd_find(&name, 1)};
-    struct op *op;
+    struct bytes name = cmd_batch_name(batch->kind.is_logged);
+    struct op *op = op_for_batch(coord, cmd_find(&name, 1), &batch->kind);
 
-    proxy_assume(coord, batch->members->op, batch->kind.db);
-    coord->asker =
-        (struct asker){.deadline_ms = coord_now(coord) + coord->timeout_ms};
-    coord->op = NULL;
-    op = batch->op = op_for_call(coord, &call);
-    op_set_commands(coord, op, 0);
+    batch->op = op;
     op->batch = batch;
-    batch_swap_args(batch);
-    op->set.id = batch->kind.set;
-    op->set.request = batch->number;
-    put_index(op);
+    if (batch->kind.is_logged) buf_must_reserve(&op->args, batch->bytes);
+    wire_put_bytes(&op->args, name);
+    put_commands(coord, op, batch);
     return op;
 }
 
-/* Free a batch of one, and return the op of its command. */
-static struct op *
-unwrap(struct coord *coord, struct set_batch *batch)
+/* A bare command may wait for a lock, so a pipeline prefers a batch of one. */
+static bool
+is_bare(const struct set_batch *batch)
 {
-    struct op *op = batch->members->op;
+    const struct queue_item *item = batch->first;
 
-    if (op->is_pipeline) {
-        pipeline_expand(coord, op);
-        dispatch(coord, outcome_of(op, OUTCOME_DONE));
-    } else if (batch_member_is_part(batch->members)) {
-        scatter_gather_expand(coord, batch, 0);
-    }
-    op = batch->members->op;
-    op_leave_batch(coord, op);
-    op_mark(op, OP_HAS_TRIED);
-    op->set.id = batch->kind.set;
+    return batch->room == 1 ||
+           (batch->count == 1 && item->is_write == batch->kind.is_logged &&
+            (item->queue == NULL || item->queue->first == item->queue->last));
+}
+
+/* Commands that fail one after another do not each get a timeout for ever. */
+static bool
+has_waited_in_vain(const struct coord *coord, const struct op *op)
+{
+    return op->asker.item != NULL && op->asker.item->queue->has_failed &&
+           coord_wall(coord) - (int64_t)(op->began_us / 1000) >
+               WAITING_TIMEOUTS_MAX * coord->timeout_ms;
+}
+
+static void
+send_batch(struct coord *coord, struct set_batch *batch)
+{
+    struct op *op = is_bare(batch) ? op_for_item(coord, batch->first)
+                                   : new_batch_op(coord, batch);
+
     op->set.request = batch->number;
-    batch_pool_give(coord, batch);
-    return op;
+    if (batch->number.sequence != 0) op->set.id = batch->kind.set;
+    if (batch->number.after != 0) op_mark(op, OP_FOLLOWS);
+    if (op->batch == NULL) mem_free(batch);
+    dispatch(coord, has_waited_in_vain(coord, op)
+                        ? outcome_of(op, OUTCOME_FAILED)
+                        : proxy_run_op(coord, op));
 }
 
 void
 batching_submit(struct coord *coord)
 {
-    struct set_batch *batch, *next;
+    struct set_batch **at = &coord->ordered.unsent, *batch, *kept = NULL;
 
-    for (batch = batch_close_all(coord); batch != NULL; batch = next) {
-        const struct op *first = batch->members->op;
-        bool is_lone = batch->count == 1 && first->command_count == 1 &&
-                       first->is_write == batch->kind.is_write;
-
-        next = batch->next;
-        dispatch(coord,
-                 proxy_run_op(coord, is_lone ? unwrap(coord, batch)
-                                             : new_batch_op(coord, batch)));
+    client_order_turn(coord);
+    /* Commands over several sets go first, so their parts join the others. */
+    while ((batch = *at) != NULL) {
+        if (batch->kind.set != 0) {
+            kept = batch;
+            at = &batch->next;
+            continue;
+        }
+        *at = batch->next;
+        if (*at == NULL) coord->ordered.last_unsent = kept;
+        send_batch(coord, batch);
+    }
+    for (batch = batch_close_all(coord); batch != NULL; batch = kept) {
+        kept = batch->next;
+        send_batch(coord, batch);
     }
 }

@@ -5,105 +5,153 @@
 #include "coord/client_queue.h"
 
 #include "config/choices.h"
-#include "coord/client_slots.h"
-#include "coord/op.h"
 #include "coord/op_outbox.h"
-#include "coord/pipeline.h"
 #include "resp/quorum_error.h"
 
-enum { SMALL_REPLY = 1024 }; /* bytes; takes less memory once collected */
+enum {
+    SMALL_REPLY = 1024, /* bytes; takes less memory once collected */
+    GROUP_MAX = 64,     /* replies that wait to share a packet */
+};
 
-static void
-note_due(struct coord *coord, struct client *client)
+/* Something has changed for the queue's later items, and for its client. */
+static inline void
+note_change(struct coord *coord, struct client_queue *queue)
 {
-    if (client->is_due) return;
-    client->is_due = true;
-    if (coord->due_count == coord->due_room) {
-        coord->due_room = coord->due_room > 0 ? 2 * coord->due_room : 64;
-        coord->due = mem_must_array(coord->due, coord->due_room,
-                                    sizeof(struct client *));
-    }
-    coord->due[coord->due_count++] = client;
+    struct queue_items *items = &coord->items;
+
+    if (queue->held != NULL) queue_item_wake(coord, queue->held);
+    if (queue->is_due) return;
+    queue->is_due = true;
+    queue->next_due = NULL;
+    *(items->due != NULL ? &items->last_due->next_due : &items->due) = queue;
+    items->last_due = queue;
 }
 
-static bool
-has_failed(const struct op *op)
+static inline bool
+is_failure(struct bytes reply)
 {
-    return reply_is_quorum_error(buf_bytes(&op->reply)) ||
-           reply_is_error_of(buf_bytes(&op->reply), "BUSY ");
-}
-
-void
-client_queue_note_done(struct coord *coord, struct op *op)
-{
-    struct client *client = op->asker.client;
-
-    op_weigh(op);
-    if (op->command_count > 0 &&
-        op->reply.used > client->op_largest * op->command_count)
-        client->op_largest = op->reply.used / op->command_count;
-    note_due(coord, client);
+    return reply.size > 0 && UNLIKELY(reply.data[0] == '-') &&
+           reply_is_quorum_error(reply);
 }
 
 void
-client_queue_extend_next(struct coord *coord, struct op *op)
+client_queue_answer(struct coord *coord, struct queue_item *item,
+                    struct bytes reply)
 {
-    if (op->next != NULL && UNLIKELY(op->next->step == STEP_RETRY) &&
-        !has_failed(op))
-        op_extend(coord, op->next);
+    struct client_queue *queue = item->queue;
+    struct client *client = queue->client;
+
+    ASSERT(item->state == QUEUE_SENT); /* invariant 1 */
+    item->state = QUEUE_ANSWERED;
+    queue->has_failed = is_failure(reply);
+    if (client != NULL && item->op == NULL) {
+        client->op_bytes += reply.size - item->data.used;
+        item->data.used = 0;
+        buf_must_add(&item->data, reply.data, reply.size);
+    } else if (client != NULL) {
+        op_weigh(item->op);
+        client->op_largest = max_u64(client->op_largest, reply.size);
+    }
+    queue_item_unlink(coord, item);
+    coord->items.unanswered--;
+    coord_admission_leave(coord, 1);
+    while (queue->open != NULL && queue->open->state == QUEUE_ANSWERED)
+        queue->open = queue->open->next;
+    note_change(coord, queue);
 }
 
 void
-client_queue_turn(struct coord *coord)
+client_queue_return(struct coord *coord, struct queue_item *item)
 {
-    uint32_t i;
+    struct client_queue *queue = item->queue;
 
-    for (i = 0; i < coord->due_count; i++) {
-        struct client *client = coord->due[i];
-
-        if (client == NULL) continue; /* disconnected */
-        client->is_due = false;
-        coord->effects.finished(coord->effects.self, client);
-    }
-    coord->due_count = 0;
-}
-
-static void
-leave_queue(struct coord *coord, struct client *client)
-{
-    struct op *op = client->ops;
-
-    if (UNLIKELY(op->outbox.used > 0) && op->step == STEP_DONE)
-        op_outbox_publish(coord, op);
-    client->ops = op->next;
-    if (op->next != NULL) op->next->previous = NULL;
-    client->op_count -= op->command_count;
-    client->op_bytes -= op->weight;
-    op->weight = 0;
-    client_slots_leave(client, op);
-    if (client->ops == NULL) {
-        admission_remove_client(&coord->admission);
-        client->last_op = NULL;
-        client->flags &=
-            ~(uint32_t)(CLIENT_BARRIER | CLIENT_ANY_KEYS | CLIENT_EVAL);
-        client->op_largest -= client->op_largest / 8;
-    }
+    ASSERT(item->state == QUEUE_SENT && item->op == NULL);
+    item->state = QUEUE_WAITING;
+    if (queue->held == NULL || item->serial < queue->held->serial)
+        queue->held = item;
+    note_change(coord, queue);
 }
 
 void
 client_queue_behind(void *self, struct client *client, struct bytes text)
 {
-    (void)self;
-    buf_must_add(&client->last_op->behind, text.data, text.size);
-    op_weigh(client->last_op);
+    struct client_queue *queue = client->ops;
+
+    if (queue->last->spec != NULL) {
+        queue->last = queue->last->next = queue_item_new(self);
+        queue->last->spec = NULL;
+        queue->last->state = QUEUE_ANSWERED;
+        queue->last->serial = queue->serial;
+    }
+    buf_must_add(&queue->last->data, text.data, text.size);
+    client->op_bytes += text.size;
+}
+
+static inline void
+drop_first(struct coord *coord, struct client_queue *queue)
+{
+    struct queue_item *item = queue->first;
+    struct op *op = item->op;
+
+    ASSERT(item->state == QUEUE_ANSWERED); /* invariant 2 */
+    if (op != NULL) {
+        if (UNLIKELY(op->outbox.used > 0)) op_outbox_publish(coord, op);
+        op->asker.item = NULL;
+        op_release(coord, op);
+    }
+    queue->first = item->next;
+    queue_item_free(coord, item);
+}
+
+static void
+detach(struct coord *coord, struct client *client)
+{
+    struct client_queue *queue = client->ops;
+
+    admission_remove_client(&coord->admission);
+    client->ops = NULL;
+    client->op_bytes = client->op_count = 0;
+    client->flags &=
+        ~(uint32_t)(CLIENT_BARRIER | CLIENT_ANY_KEYS | CLIENT_EVAL);
+    client->op_largest -= client->op_largest / 8;
+    queue->client = NULL;
+    if (queue->first == NULL && !queue->is_due) mem_free(queue);
+}
+
+/* Replies wait for those of batches that left with them, to share a packet. */
+static bool
+has_replies(const struct client_queue *queue)
+{
+    const struct queue_item *first = queue->first, *open = queue->open;
+
+    return first != open && (open == NULL || open->batch == NULL ||
+                             first->op != NULL || open->turn != first->turn ||
+                             open->serial - first->serial >= GROUP_MAX);
+}
+
+void
+client_queue_turn(struct coord *coord)
+{
+    struct client_queue *queue;
+
+    while ((queue = coord->items.due) != NULL) {
+        coord->items.due = queue->next_due;
+        queue->is_due = false;
+        if (queue->client == NULL) {
+            while (queue->first != queue->open)
+                drop_first(coord, queue);
+            if (queue->first == NULL) mem_free(queue);
+        } else if (has_replies(queue)) {
+            coord->effects.finished(coord->effects.self, queue->client);
+        }
+    }
 }
 
 /* node/blocked/blocked.c decides for the attempts of a blocking command. */
 static bool
-disconnects(const struct coord *coord, const struct op *op)
+disconnects(const struct coord *coord, const struct cmd_spec *spec)
 {
-    return UNLIKELY(reply_is_quorum_error(buf_bytes(&op->reply))) &&
-           !op->is_silent && !(op->spec->flags & CMD_ATTEMPT) &&
+    return spec != NULL && !(spec->flags & CMD_ATTEMPT) &&
            settings_int(coord->env->shared->settings,
                         SETTING_QUORUM_ERROR_DISCONNECT) == DISCONNECT_ALL;
 }
@@ -112,31 +160,38 @@ bool
 client_queue_collect(void *self, struct client *client, struct buf *out,
                      size_t most)
 {
-    struct coord *coord = self;
+    struct client_queue *queue = client->ops;
+    size_t bytes = 0, count = 0;
 
-    while (client->ops != NULL && client->ops->step == STEP_DONE &&
-           (out->used < most || client->ops->reply.used < SMALL_REPLY)) {
-        struct op *op = client->ops;
+    if (queue == NULL) return true;
+    while (queue->first != queue->open) {
+        const struct queue_item *item = queue->first;
+        const struct op *op = item->op;
+        struct bytes reply = buf_bytes(op != NULL ? &op->reply : &item->data);
 
-        if (op->next != NULL) op_prefetch(op->next);
-        if (disconnects(coord, op)) {
-            client->flags |= CLIENT_CLOSE;
-            client_queue_forget(coord, client);
-            break;
+        if (out->used >= most && reply.size >= SMALL_REPLY) break;
+        if (!(op != NULL ? op->is_silent : item->is_silent)) {
+            if (is_failure(reply) && disconnects(self, item->spec)) {
+                client->flags |= CLIENT_CLOSE;
+                client_queue_forget(self, client);
+                return true;
+            }
+            buf_must_add(out, reply.data, reply.size);
         }
-        if (op->is_pipeline) {
-            pipeline_collect(op, out);
-        } else if (!op->is_silent) {
-            buf_must_add(out, op->reply.data, op->reply.used);
+        client->op_bytes -= op != NULL ? op->weight : reply.size;
+        if (item->spec != NULL) {
+            bytes += reply.size;
+            count++;
         }
-        if (op->behind.used > 0)
-            buf_must_add(out, op->behind.data, op->behind.used);
-        leave_queue(coord, client);
-        op->asker.client = NULL;
-
-        op_release(coord, op);
+        drop_first(self, queue);
     }
-    return client->ops == NULL;
+    client->op_count -= (uint32_t)count;
+    if (count > 0 && bytes > client->op_largest * count)
+        client->op_largest = bytes / count;
+    if (queue->first != NULL) return false;
+    ASSERT(client->op_bytes == 0 && client->op_count == 0); /* invariant 7 */
+    detach(self, client);
+    return true;
 }
 
 /* A blocked client that has gone must not take an element. Its attempt times
@@ -152,26 +207,44 @@ abandon(struct coord *coord, struct op *op)
 void
 client_queue_forget(void *self, struct client *client)
 {
-    struct coord *coord = self;
-    struct op *last = NULL;
-    uint32_t i;
+    struct client_queue *queue = client->ops;
 
-    for (i = 0; client->is_due && i < coord->due_count; i++) {
-        if (coord->due[i] == client) coord->due[i] = NULL;
+    if (queue == NULL) return;
+    while (queue->first != queue->open)
+        drop_first(self, queue);
+    for (struct queue_item *item = queue->first; item != NULL;
+         item = item->next) {
+        if (item->op == NULL) continue;
+        abandon(self, item->op);
+        item->op->asker.client = NULL;
     }
-    client->is_due = false;
-    while (client->ops != NULL) {
-        struct op *op = client->ops;
+    detach(self, client);
+}
 
-        abandon(coord, op);
-        leave_queue(coord, client);
-        op->asker.client = NULL;
-        op->next = NULL;
-        if (op->is_write && op->step != STEP_DONE) { /* they keep their order */
-            op->previous = last;
-            if (last != NULL) last->next = op;
-            last = op;
-        }
-        op_release(coord, op);
+static void
+give_up(struct coord *coord, struct queue_item *item)
+{
+    if (item->op != NULL) item->op->asker.item = NULL;
+    item->op = NULL;
+    if (item->state == QUEUE_ANSWERED) return;
+    item->state = QUEUE_SENT;
+    client_queue_answer(coord, item, BYTES_LIT(""));
+}
+
+/* An unanswered item has an op or is in a chain. */
+void
+client_queue_free_all(struct coord *coord)
+{
+    struct queue_key **newest = coord->items.newest;
+
+    for (struct op *op = coord->oldest; op != NULL; op = op->newer) {
+        if (op->asker.item != NULL) give_up(coord, op->asker.item);
     }
+    for (uint32_t i = 0; coord->items.unanswered > 0; i++) {
+        while (newest[i] != NULL)
+            give_up(coord, newest[i]->item);
+    }
+    client_queue_turn(coord);
+    queue_item_free_spares(coord);
+    mem_free(newest);
 }

@@ -6,11 +6,13 @@
 
 #include "coord/state.h"
 
-/* An op of a client is done: have the client collect at the end of the turn. */
-void client_queue_note_done(struct coord *coord, struct op *op);
-/* An op is done. Waiting for earlier commands that succeed does not use up the
- * timeout, even if the client has left. */
-void client_queue_extend_next(struct coord *coord, struct op *op);
+/* A sent item has its reply, in its op or else in `reply`. */
+void client_queue_answer(struct coord *coord, struct queue_item *item,
+                         struct bytes reply);
+/* A sent item has had no effect, and waits again. */
+void client_queue_return(struct coord *coord, struct queue_item *item);
+/* Free the queues of the clients that have left, before their ops. */
+void client_queue_free_all(struct coord *coord);
 /* Call effects.finished for each client that has something to collect. */
 void client_queue_turn(struct coord *coord);
 

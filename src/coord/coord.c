@@ -5,20 +5,20 @@
 #include "coord/coord.h"
 
 #include "command/txn/packed.h"
-#include "coord/batch_pool.h"
 #include "coord/batching.h"
 #include "coord/client_queue.h"
 #include "coord/coord_link.h"
 #include "coord/dispatch.h"
 #include "coord/forward.h"
 #include "coord/learning.h"
+#include "coord/one_set/batch.h"
+#include "coord/one_set/client_order.h"
 #include "coord/one_set/direct_read.h"
 #include "coord/one_set/release.h"
 #include "coord/one_set/turn.h"
 #include "coord/op.h"
 #include "coord/op_outbox.h"
 #include "coord/outcome.h"
-#include "coord/pipeline.h"
 #include "coord/proxy.h"
 #include "coord/replies.h"
 #include "coord/scatter/wait_replicas.h"
@@ -76,12 +76,17 @@ router_run(void *self, struct cmd_call *call, bool has_key)
         reply_error(call->reply, "ERR out of memory");
         return;
     }
-    if (pipeline_take(coord, call)) return;
-    coord->asker = (struct asker){
-        .client = call->client,
-        .deadline_ms = coord_now(coord) + coord->timeout_ms + op_extra_ms(call),
-    };
     coord->op = NULL;
+    /* The others need their client, which has nothing else under way. */
+    if (call->spec->route != CMD_ROUTE_WATCH &&
+        !(call->spec->flags & CMD_INTERNAL) && client_order_take(coord, call))
+        return;
+    if (coord->op == NULL)
+        coord->asker = (struct asker){
+            .client = call->client,
+            .deadline_ms =
+                coord_now(coord) + coord->timeout_ms + op_extra_ms(call),
+        };
     dispatch(coord, start_command(coord, call));
     call->is_taken = call->is_taken && call->client->ops != NULL;
 }
@@ -117,7 +122,7 @@ router_allowance(void *self, const struct client *client)
     struct coord *coord = self;
 
     advance_admission(coord);
-    return coord->live_count < OPS_MAX
+    return coord->live_count < OPS_MAX && coord->items.unanswered < OPS_MAX
                ? admission_allowance(&coord->admission, client->op_count)
                : 0;
 }
@@ -203,15 +208,15 @@ coord_free(struct coord *coord)
     cross_free_all(coord);
     participant_link_lost(coord, NULL);
     replies_free(coord);
+    batch_free_all(coord);
+    client_queue_free_all(coord);
     op_free_pool(coord);
-    batch_pool_clear(coord);
     slot_waits_deinit(&coord->waits);
     write_context_deinit(&coord->exec.context);
     set_turn_deinit(coord);
     learning_free(coord->learning);
     mem_free(coord->short_history);
     buf_deinit(&coord->lock_waiters);
-    mem_free(coord->due);
     mem_free(coord->awaits);
     mem_free(coord->args);
     buf_deinit(&coord->scratch);
@@ -225,7 +230,7 @@ coord_set_active(struct coord *coord, bool is_active)
 {
     if (is_active) {
         coord->env->router = &coord->router;
-    } else if (coord->live_count == 0) {
+    } else if (coord->live_count == 0 && coord->items.unanswered == 0) {
         coord->env->router = NULL;
     }
 }
@@ -272,12 +277,15 @@ coord_is_idle(const struct coord *coord)
 
     for (op = coord->oldest; op != NULL; op = op->newer) {
         bool has_data =
-            op->is_write || op->is_pipeline || op->touched_count > 0;
+            op->is_write ||
+            (op->asker.item != NULL && op->asker.item->queue->held != NULL) ||
+            op->touched_count > 0;
 
         if (has_data && op->step != STEP_DONE && op->step != STEP_AWAIT)
             return false;
     }
-    return coord->parked == NULL && coord->branches == NULL;
+    return coord->parked == NULL && coord->branches == NULL &&
+           !batching_is_due(coord);
 }
 
 void
@@ -370,12 +378,13 @@ coord_turn(struct coord *coord)
         if (set_locks_are_due(coord)) set_locks_retry(coord);
     }
     if (coord->oldest != NULL) timers_turn(coord);
-    if (coord->ordered.unsent != NULL) batching_submit(coord);
+    if (batching_is_due(coord)) batching_submit(coord);
     op_outbox_turn(coord);
     if (UNLIKELY(coord->parked != NULL)) replies_turn(coord);
     if (coord->await_count > 0) timers_poll_awaits(coord);
-    if (coord->due_count > 0) client_queue_turn(coord);
-    if (coord_now(coord) > coord->spares_until_ms) batch_pool_clear(coord);
+    if (coord->items.due != NULL) client_queue_turn(coord);
+    if (coord_now(coord) > coord->items.spare_until_ms)
+        queue_item_free_spares(coord);
     /* It grows to the size of the largest value. */
     if (UNLIKELY(coord->scratch.room > BUFFERS_KEPT))
         buf_deinit(&coord->scratch);
@@ -394,9 +403,9 @@ coord_deadline_ms(const struct coord *coord)
     int64_t await_ms = wait_replicas_deadline_ms(coord);
 
     /* since the turn's end */
-    if (coord->due_count > 0 || coord->workers_to_wake != 0 ||
+    if (coord->items.due != NULL || coord->workers_to_wake != 0 ||
         lease_queue_has_ready(coord) || set_turn_is_due(coord) ||
-        set_locks_are_due(coord) || coord->ordered.unsent != NULL)
+        set_locks_are_due(coord) || batching_is_due(coord))
         return 0;
     if (coord->deadline_ms < at) at = coord->deadline_ms;
     if (coord->oldest == NULL) at = INT64_MAX;

@@ -7,7 +7,6 @@
 
 #include "bus/wire.h"
 #include "coord/batch_op.h"
-#include "coord/batch_pool.h"
 #include "coord/client_queue.h"
 #include "coord/coord_link.h"
 #include "coord/one_set/client_order.h"
@@ -37,18 +36,11 @@ add_shown(struct op *op)
 static NOINLINE void
 finish_members(struct coord *coord, struct op *op)
 {
-    uint32_t count = op->batch->count;
     struct batch_end end;
 
     batch_op_open(op, &end);
-    for (uint32_t i = 0; i < count; i++)
-        dispatch(coord, batch_op_prepare(coord, &end, i));
-    if (end.has_results) op_stats_count_items(coord, op, end.results);
-    for (uint32_t i = 0; i < count; i++)
-        dispatch(coord, batch_op_take(coord, &end, i));
-    batch_swap_args(op->batch);
-    batch_pool_give(coord, op->batch);
-    op->batch = NULL;
+    while (op->batch != NULL)
+        dispatch(coord, batch_op_take(coord, &end));
 }
 
 /* Deliver the reply. Return the outcome of the op's parent, if it has one. */
@@ -64,9 +56,8 @@ finish(struct coord *coord, struct op *op)
     if (UNLIKELY(op->outbox.used > 0)) op_outbox_finish(coord, op);
     if (op->batch != NULL) finish_members(coord, op);
     if (op->is_uncounted) op_stats_count(coord, op);
-    if (asker->link == NULL) client_queue_extend_next(coord, op);
-    if (asker->client != NULL) {
-        client_queue_note_done(coord, op);
+    if (asker->item != NULL) {
+        client_queue_answer(coord, asker->item, buf_bytes(&op->reply));
     } else if (asker->link != NULL) {
         coord_link_of(asker->link)->owed -= op->weight;
         op->weight = 0;
@@ -83,9 +74,24 @@ finish(struct coord *coord, struct op *op)
     return next;
 }
 
+/* End an op that has had no effect. Its item waits again. */
+static NOINLINE struct outcome
+return_item(struct coord *coord, struct op *op)
+{
+    stat_add(&coord->stats.retries);
+    op_outbox_void(op);
+    client_queue_return(coord, op_leave_item(op));
+    return outcome_of(op, OUTCOME_DONE);
+}
+
 static NOINLINE struct outcome
 run_again(struct coord *coord, struct op *op)
 {
+    /* Only its number has kept it behind its predecessor. That has run if the
+     * set has asked for a transaction. */
+    if (op->asker.item != NULL && op_has(op, OP_FOLLOWS) &&
+        op->set.request.sequence == 0 && !op_has(op, OP_CROSS))
+        return return_item(coord, op);
     if (op->step != STEP_RETRY) op_reset(coord, op);
     if (op->set.stage != STAGE_CONFIRMED) stat_add(&coord->stats.retries);
     op_renew_id(op);
@@ -114,8 +120,10 @@ dispatch_apply(struct coord *coord, struct outcome outcome)
         switch (outcome.kind) {
         case OUTCOME_NONE: return;
         case OUTCOME_DONE:
-            outcome = client_order_accepts(op) ? finish(coord, op)
-                                               : outcome_wait(op, 0);
+            outcome = op->is_write || op->asker.item == NULL ||
+                              client_order_accepts(op->asker.item, op)
+                          ? finish(coord, op)
+                          : return_item(coord, op);
             break;
         case OUTCOME_FAILED: outcome = op_fail(coord, op); break;
         case OUTCOME_WAIT:

@@ -126,7 +126,7 @@ is_clients_last(const struct op *op)
 {
     if (op_is_branch(op)) return true; /* nothing can overtake it */
     if (op->asker.parent != NULL) op = op->asker.parent;
-    return op->asker.client != NULL && op->next == NULL;
+    return op->asker.client != NULL && op->asker.item->next == NULL;
 }
 
 /* The peer has not run the command. Route it again, unless it is a part that

@@ -23,24 +23,6 @@ run_in_set(struct coord *coord, struct cmd_call *call)
     return multi_key_run(coord, call);
 }
 
-/* Without request numbers, only reads of different keys may overtake each
- * other. */
-static bool
-is_behind(const struct coord *coord, const struct store_key *key, bool is_write)
-{
-    const struct client *client = coord->asker.client;
-    const struct op *op = client != NULL ? client->ops : NULL;
-
-    if (client == NULL && coord->op != NULL) op = op_first_in_line(coord->op);
-    for (; op != NULL && op != coord->op; op = op->next) {
-        if (op->step != STEP_DONE &&
-            (is_write || op->is_write ? op_has_slot(op, key->slot)
-                                      : op_has_key(op, key->hash)))
-            return true;
-    }
-    return false;
-}
-
 /* A node that has no map yet leaves the routing to a peer. */
 static struct outcome
 run_at_any_peer(struct coord *coord, struct cmd_call *call)
@@ -48,10 +30,6 @@ run_at_any_peer(struct coord *coord, struct cmd_call *call)
     uint32_t count, number;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
-    for (uint32_t i = 0; i < count; i++) {
-        if (is_behind(coord, &keys[i], call->spec->flags & CMD_WRITE))
-            return route_wait(coord, call);
-    }
     number = coord_link_pick(coord, count > 0 ? keys[0].slot : 0);
     if (number != RING_NOBODY) return forward_call(coord, call, number);
     /* Loading takes longer than a client would wait. */

@@ -9,6 +9,7 @@
 #include "command/acl/user.h"
 #include "command/txn/packed.h"
 #include "coord/coord_link.h"
+#include "coord/one_set/batch.h"
 #include "coord/op_outbox.h"
 #include "coord/outcome.h"
 #include "coord/replies.h"
@@ -22,22 +23,14 @@
 enum { REPLY_TAIL_BYTES = 24 }; /* for the position that a peer is told */
 enum { EXTRA_BYTES_PER_MS = 16 * 1024 };
 
-static const char text_write[] =
-    "NOQUORUM too few owners of the key can be reached, nothing was written";
-static const char text_read[] =
-    "NOQUORUM too few owners of the key can be reached";
-static const char text_uncertain[] =
-    "UNCERTAIN the write may have happened, too few owners have confirmed it";
-
 /* ---- steps ---- */
 
 #define TO(step) (1u << STEP_##step)
 
 static const uint16_t transitions[] = {
     [STEP_FREE] = TO(RETRY),
-    [STEP_RETRY] = TO(RETRY) | TO(BATCHED) | TO(FORWARDED) | TO(PARTS) |
-                   TO(AWAIT) | TO(IN_SET) | TO(DONE),
-    [STEP_BATCHED] = TO(RETRY) | TO(DONE),
+    [STEP_RETRY] = TO(RETRY) | TO(FORWARDED) | TO(PARTS) | TO(AWAIT) |
+                   TO(IN_SET) | TO(DONE),
     [STEP_FORWARDED] = TO(RETRY) | TO(DONE),
     [STEP_PARTS] = TO(RETRY) | TO(DONE),
     [STEP_AWAIT] = TO(DONE),
@@ -49,15 +42,6 @@ bool
 op_may_change_step(enum op_step from, enum op_step to)
 {
     return (transitions[from] >> to & 1) != 0;
-}
-
-/* Return false if commands need only this data centre. An op's own scope is not
- * kept, so the ring's is assumed. */
-static bool
-may_cross_wan(const struct ring_view *view)
-{
-    return atomic_load(&view->scope) != SCOPE_LOCAL ||
-           (ring_view_health(view, view->self) & PEER_AWAY) != 0;
 }
 
 /* Inline, because most of it folds away when a step is known. clang rejects
@@ -80,10 +64,7 @@ op_set_step(struct coord *coord, struct op *op, enum op_step step)
     }
     if (UNLIKELY(op->waiter != NULL) && step != STEP_RETRY)
         lease_queue_leave(coord, &op->waiter);
-    if (step == STEP_DONE)
-        admission_leave(&coord->admission, op->command_count,
-                        UNLIKELY(coord->admission.more_eighths > 0) &&
-                            may_cross_wan(coord->view));
+    if (step == STEP_DONE) coord_admission_leave(coord, op->command_count);
     if (step == STEP_DONE && UNLIKELY(op_has(op, OP_IS_SPLIT)))
         sets_end_split(coord->ordered.sets);
     if (op->step == STEP_AWAIT) mem_free(op->await);
@@ -114,15 +95,6 @@ op_reset(struct coord *coord, struct op *op)
     op->reply.used = 0;
     op_outbox_void(op);
     op_weigh(op);
-}
-
-void
-op_leave_batch(struct coord *coord, struct op *op)
-{
-    op->batch = NULL;
-    op_set_step(coord, op, STEP_RETRY);
-    if (op->asker.deadline_ms < coord->deadline_ms)
-        coord->deadline_ms = op->asker.deadline_ms;
 }
 
 void
@@ -171,107 +143,102 @@ take_place(struct coord *coord)
     return op;
 }
 
-static void
-join_queue(struct op *op, struct client *client)
-{
-    if (client->last_op != NULL) {
-        client->last_op->next = op;
-    } else {
-        client->ops = op;
-    }
-    op->previous = client->last_op;
-    client->last_op = op;
-    client->op_count++;
-}
-
-/* The gates have checked the command itself, but not those that it runs. */
-static NOINLINE void
-keep_user(struct op *op, const struct client *client)
-{
-    if ((op->spec->flags & CMD_NESTS) || op->spec->run == packed_run)
-        op->user = user_retain(client->user);
-}
-
-/* Return an op in STEP_RETRY that is next in age after `older`. */
+/* Return an op in STEP_RETRY for coord->asker. */
 static struct op *
-blank_op(struct coord *coord, const struct cmd_spec *spec, struct op *older)
+blank_op(struct coord *coord, const struct cmd_spec *spec,
+         const struct batch_kind *kind)
 {
     struct op *op = take_place(coord);
 
     ASSERT_SLOW(op_may_change_step(op->step, STEP_RETRY));
     op_renew_id(op);
-    op->next = op->previous = NULL;
     op->step = STEP_RETRY;
     coord->waiting_count++; /* it names no slot yet */
     op->retry_ms = INT64_MAX;
-    op->spec = spec;
-    op->is_write = (spec->flags & CMD_WRITE) != 0;
-    op->command_count = 1;
-    memset(&op->history, 0,
-           offsetof(struct op, args) - offsetof(struct op, history));
-    op->touched = &op->one;
-    op->args.used = op->reply.used = op->behind.used = 0;
-    op->older = older;
-    op->newer = older != NULL ? older->newer : NULL;
-    *(older != NULL ? &older->newer : &coord->oldest) = op;
-    *(op->newer != NULL ? &op->newer->older : &coord->newest) = op;
-    coord->live_count++;
-    return op;
-}
-
-static struct op *
-new_op(struct coord *coord, const struct cmd_call *call)
-{
-    struct op *op = blank_op(coord, call->spec, coord->newest);
-    const uint32_t silent = CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP;
-
     op->asker = coord->asker;
     op->began_us = coord->env->wall_us;
     op->move_era = coord->env->shared->move_era;
-    op->flags = op_flags_of(coord->env, call->client);
-    if (UNLIKELY(op->spec->flags & CMD_NESTS) && cmd_is_monitored(call))
-        op->flags |= CLIENT_MONITORED;
-    /* so that transactions and scripts see the whole ring */
-    if (UNLIKELY(call->client->flags & CLIENT_CLUSTER) &&
-        (op->spec->route == CMD_ROUTE_READ_ALL ||
-         op->spec->route == CMD_ROUTE_SCAN))
-        op->flags |= CLIENT_CLUSTER;
-    op->own = call->client->quorum;
-    op->proto = call->client->proto;
-    op->db = (uint8_t)call->client->db;
-    op->is_silent = (call->client->flags & silent) != 0;
-    if (UNLIKELY(call->client->flags & CLIENT_RESTRICTED))
-        keep_user(op, call->client);
-    /* The gap is for op_insert(). */
-    op->serial = op->older != NULL ? op->older->serial + PIPELINE_MAX + 1 : 0;
+    op->spec = spec;
+    op->flags = kind->flags;
+    op->own = kind->own;
+    op->proto = kind->proto;
+    op->db = kind->db;
+    op->is_write = (spec->flags & CMD_WRITE) != 0;
+    op->command_count = 0;
+    memset(&op->history, 0,
+           offsetof(struct op, args) - offsetof(struct op, history));
+    op->touched = &op->one;
+    op->args.used = op->reply.used = 0;
+    op->older = coord->newest;
+    op->newer = NULL;
+    op->serial = op->older != NULL ? op->older->serial + 1 : 0;
+    *(op->older != NULL ? &op->older->newer : &coord->oldest) = op;
+    coord->newest = coord->op = op;
+    coord->live_count++;
     if (op->asker.deadline_ms < coord->deadline_ms)
         coord->deadline_ms = op->asker.deadline_ms;
-    admission_enter(&coord->admission, 1);
     return op;
 }
 
 struct op *
-op_insert(struct coord *coord, struct op *last, const struct cmd_spec *spec)
+op_for_batch(struct coord *coord, const struct cmd_spec *spec,
+             const struct batch_kind *kind)
 {
-    struct op *op = blank_op(coord, spec, last);
-    struct client *client = last->asker.client;
+    coord->asker =
+        (struct asker){.deadline_ms = coord_now(coord) + coord->timeout_ms};
+    return blank_op(coord, spec, kind);
+}
 
-    op->serial = last->serial + 1;
-    op->asker = last->asker;
-    op->began_us = last->began_us;
-    op->move_era = last->move_era;
-    op->flags = last->flags;
-    op->own = last->own;
-    op->proto = last->proto;
-    op->db = last->db;
-    op->is_silent = false;
-    op->is_uncounted = true;
-    op->previous = last;
-    op->next = last->next;
-    last->next = op;
-    if (op->next != NULL) op->next->previous = op;
-    if (client != NULL && client->last_op == last) client->last_op = op;
+static void
+swap_args(struct op *op, struct queue_item *item)
+{
+    struct buf args = op->args;
+
+    op->args = item->data;
+    item->data = args;
+}
+
+struct op *
+op_for_item(struct coord *coord, struct queue_item *item)
+{
+    struct op *op;
+
+    coord->asker = (struct asker){
+        .client = item->queue != NULL ? item->queue->client : NULL,
+        .item = item->queue != NULL ? item : NULL,
+        .parent = item->parent,
+        .part = (uint32_t)item->serial,
+        .deadline_ms = coord_now(coord) + coord->timeout_ms +
+                       op_transfer_ms(item->data.used),
+    };
+    op = item->op = blank_op(coord, item->spec, &item->kind);
+    item->batch = NULL;
+    item->state = QUEUE_SENT;
+    swap_args(op, item);
+    op->arg_count = item->arg_count;
+    op->weight = op->args.used;
+    op->began_us = item->began_us;
+    op->is_silent = item->is_silent;
+    op->is_uncounted = item->queue != NULL;
+    if (UNLIKELY(item->user != NULL)) op->user = user_retain(item->user);
+    if (item->was_held) op_mark(op, OP_WAS_BEHIND);
+    if (item->queue == NULL) queue_item_free(coord, item);
     return op;
+}
+
+struct queue_item *
+op_leave_item(struct op *op)
+{
+    struct queue_item *item = op->asker.item;
+
+    ASSERT(!op->is_write || !op_has(op, OP_HAS_RUN)); /* invariant 4 */
+    op->reply.used = 0;
+    op_weigh(op);
+    swap_args(op, item);
+    item->op = NULL;
+    op->asker = (struct asker){0};
+    op->is_uncounted = false;
+    return item;
 }
 
 void
@@ -282,20 +249,45 @@ op_set_commands(struct coord *coord, struct op *op, uint32_t count)
     op->command_count = (uint8_t)count;
 }
 
+/* A command that one_set/client_order.h has not queued may use any key. Later
+ * commands wait for it, except for a SCAN. */
+static void
+join_queue(struct coord *coord, struct op *op)
+{
+    struct queue_item *item = op->asker.item = queue_item_new(coord);
+
+    item->spec = op->spec;
+    item->op = op;
+    item->state = QUEUE_SENT;
+    queue_item_append(coord, item, op->asker.client);
+    if (op->spec->route != CMD_ROUTE_SCAN) item->queue->fence = item->serial;
+}
+
 struct op *
 op_for_call(struct coord *coord, struct cmd_call *call)
 {
+    const struct client *client = call->client;
     struct op *op = coord->op;
 
     if (op != NULL) return op;
-    op = coord->op = new_op(coord, call);
+    op = blank_op(coord, call->spec,
+                  &(struct batch_kind){.flags = op_flags_of(coord->env, call),
+                                       .own = client->quorum,
+                                       .proto = client->proto,
+                                       .db = (uint8_t)client->db});
+    /* so that transactions and scripts see the whole ring */
+    if (UNLIKELY(client->flags & CLIENT_CLUSTER) &&
+        (op->spec->route == CMD_ROUTE_READ_ALL ||
+         op->spec->route == CMD_ROUTE_SCAN))
+        op->flags |= CLIENT_CLUSTER;
+    op->is_silent = client->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP);
+    op->user = op_user_of(call);
     call->is_taken = true;
     if (op->asker.client != NULL) {
-        if (op->asker.client->ops == NULL)
-            admission_add_client(&coord->admission);
-        join_queue(op, op->asker.client);
-        stat_add(&coord->stats.ops_remote);
+        join_queue(coord, op);
         op->is_uncounted = !call->is_counted && !coord_is_alone(coord);
+    } else {
+        op_set_commands(coord, op, 1);
     }
     return op;
 }
@@ -326,12 +318,7 @@ op_transfer_ms(uint64_t bytes)
 int64_t
 op_extra_ms(const struct cmd_call *call)
 {
-    size_t bytes = 0;
-    uint32_t i;
-
-    for (i = 1; i < call->arg_count; i++)
-        bytes += call->args[i].size;
-    return op_transfer_ms(bytes);
+    return op_transfer_ms(op_args_bytes(call));
 }
 
 /* As in forward.c, each hop has an eighth less, so that it times out first. */
@@ -403,18 +390,17 @@ op_extend_now(struct coord *coord, struct op *op, uint32_t more_ms)
     for (; op->asker.parent != NULL; op = op->asker.parent)
         (void)give_time(coord, op, more_ms);
     if (!give_time(coord, op, more_ms)) return;
-    if (op_is_batch(op) && op->batch != NULL) {
-        for (uint32_t i = 0; i < op->batch->count; i++)
-            op_extend_now(coord, op->batch->members[i].op, more_ms);
+    if (op->batch != NULL) {
+        for (const struct queue_item *item = op->batch->first; item != NULL;
+             item = item->next_member) {
+            if (item->parent != NULL)
+                op_extend_now(coord, item->parent, more_ms);
+        }
     } else if (op->asker.link != NULL) {
         say_waiting(coord, op, more_ms);
         /* those behind an op with one leased slot are parked themselves */
         if (op->waiter == NULL || op->touched_count > 1)
             extend_followers(coord, op, more_ms);
-    } else {
-        for (op = op->next; op != NULL; op = op->next) {
-            if (op->step == STEP_RETRY && !give_time(coord, op, more_ms)) break;
-        }
     }
 }
 
@@ -446,34 +432,25 @@ op_weigh(struct op *op)
 
     if (asker->client != NULL) {
         sum = &asker->client->op_bytes;
-        now += op->args.used + op->behind.used;
+        now += op->args.used;
     } else if (asker->link != NULL) {
         sum = &coord_link_of(asker->link)->owed;
     } else {
         return;
     }
-    now = min_u64(now, UINT32_MAX);
     *sum += now - op->weight;
-    op->weight = (uint32_t)now;
+    op->weight = now;
 }
 
 bool
 op_keep_args(struct op *op, const struct cmd_call *call)
 {
-    size_t bytes = call->wire.size;
-    uint32_t i;
-
     op->args.used = 0;
     op->arg_count = 0;
-    if (bytes > 0) {
-        if (buf_add(&op->args, call->wire.data, bytes) != ERR_OK) return false;
-    } else {
-        for (i = 0; i < call->arg_count; i++)
-            bytes += call->args[i].size + 10;
-        if (buf_reserve(&op->args, bytes) != ERR_OK) return false;
-        for (i = 0; i < call->arg_count; i++)
-            wire_put_bytes(&op->args, call->args[i]);
-    }
+    if (call->wire.size > 0
+            ? buf_add(&op->args, call->wire.data, call->wire.size) != ERR_OK
+            : !op_encode_args(&op->args, call))
+        return false;
     op->arg_count = call->arg_count;
     op_weigh(op);
     return true;
@@ -508,30 +485,51 @@ op_set_reply(struct op *op, struct bytes reply)
     op_weigh(op);
 }
 
-struct outcome
-op_error(struct coord *coord, struct op *op, const char *text)
+static struct outcome
+end_with_error(struct coord *coord, struct op *op)
 {
-    op->reply.used = 0;
-    buf_must_printf(&op->reply, "-%s\r\n", text);
     op_outbox_void(op);
     if (op->asker.client != NULL && !op->is_uncounted &&
         !(op->spec->flags & CMD_ATTEMPT)) {
         metric_add(&coord->env->metrics.error_replies, 1);
-        error_stats_note(&coord->env->errors, bytes_str(text));
+        error_stats_note(&coord->env->errors,
+                         bytes_of(op->reply.data + 1, op->reply.used - 3));
     }
     return outcome_of(op, OUTCOME_DONE);
 }
 
 struct outcome
+op_error(struct coord *coord, struct op *op, const char *text)
+{
+    op->reply.used = 0;
+    buf_must_printf(&op->reply, "-%s\r\n", text);
+    return end_with_error(coord, op);
+}
+
+struct bytes
+op_quorum_error(struct coord *coord, bool is_write, bool may_have_run,
+                uint32_t count)
+{
+    if (is_write && may_have_run) {
+        metric_add(&coord->stats.uncertain, count);
+        return BYTES_LIT("-UNCERTAIN the write may have happened, too few "
+                         "owners have confirmed it\r\n");
+    }
+    metric_add(&coord->stats.noquorum, count);
+    if (is_write)
+        return BYTES_LIT("-NOQUORUM too few owners of the key can be reached, "
+                         "nothing was written\r\n");
+    return BYTES_LIT("-NOQUORUM too few owners of the key can be reached\r\n");
+}
+
+struct outcome
 op_fail(struct coord *coord, struct op *op)
 {
-    if (op->is_write &&
-        (op_has(op, OP_HAS_RUN) || op->step == STEP_FORWARDED)) {
-        metric_add(&coord->stats.uncertain, op->command_count);
-        return op_error(coord, op, text_uncertain);
-    }
-    metric_add(&coord->stats.noquorum, op->command_count);
-    return op_error(coord, op, op->is_write ? text_write : text_read);
+    bool may_have_run = op_has(op, OP_HAS_RUN) || op->step == STEP_FORWARDED;
+
+    op_set_reply(op, op_quorum_error(coord, op->is_write, may_have_run,
+                                     op_is_batch(op) ? op->command_count : 1));
+    return end_with_error(coord, op);
 }
 
 /* ---- slots ---- */
@@ -564,7 +562,6 @@ op_follow_slots(struct op *op, const struct cmd_call *call)
             keys[i].hash != op->touched[i].hash)
             continue;
         op_note_slots(op, call);
-        op_mark(op, OP_HAS_MOVED);
         op_set_restart(&op->set);
         return;
     }
@@ -572,36 +569,12 @@ op_follow_slots(struct op *op, const struct cmd_call *call)
 
 /* ---- the end ---- */
 
-static void
-wake(struct coord *coord, struct op *op)
-{
-    if (op->step == STEP_RETRY && op->retry_ms > coord_now(coord))
-        op_set_timer(coord, op, 0);
-}
-
-/* Wake what has waited behind an op of the same client or link. */
-static void
-wake_behind(struct coord *coord, const struct op *ended)
-{
-    const struct asker *asker = &ended->asker;
-    struct op *op = asker->client != NULL ? asker->client->ops : ended->next;
-
-    if (asker->link != NULL ||
-        (op != NULL && (ended->is_pipeline || op_has_fixed_slots(ended)))) {
-        slot_waits_wake(&coord->waits, ended);
-        coord->retry_ms = coord_now(coord);
-        return;
-    }
-    for (; op != NULL; op = op->next)
-        wake(coord, op);
-}
-
 void
-op_count_latency(struct coord *coord, const struct op *op, bool is_write,
+op_count_latency(struct coord *coord, uint64_t began_us, bool is_write,
                  uint32_t count)
 {
     struct coord_latency *latency = &coord->stats.latency[is_write];
-    uint64_t us = max_u64(coord->env->wall_us, op->began_us) - op->began_us;
+    uint64_t us = max_u64(coord->env->wall_us, began_us) - began_us;
     uint64_t units = us > 0 ? (us - 1) / COORD_FIRST_BUCKET_US : 0;
     uint64_t bucket = min_u64(63 - (uint64_t)__builtin_clzll(2 * units + 1),
                               COORD_BUCKETS - 1);
@@ -610,35 +583,21 @@ op_count_latency(struct coord *coord, const struct op *op, bool is_write,
     metric_add(&latency->counts[bucket], count);
 }
 
-static NOINLINE void
-count_exec_errors(struct coord *coord, const struct op *op)
-{
-    struct cmd_call call = {.env = coord->env, .arg_count = op->arg_count};
-
-    if (op->reply.used == 0 ||
-        memchr(op->reply.data, '-', op->reply.used) == NULL ||
-        !op_decode_args(coord, buf_bytes(&op->args), op->arg_count))
-        return;
-    call.args = coord->args;
-    packed_count_errors(&call, buf_bytes(&op->reply),
-                        op_has(op, OP_OWNS_CLIENT));
-}
-
 void
 op_end(struct coord *coord, struct op *op)
 {
-    if (op->asker.client != NULL) {
-        if (!op->is_pipeline) op_count_latency(coord, op, op->is_write, 1);
-        if (op->is_uncounted && op->spec->run == packed_run)
-            count_exec_errors(coord, op);
-    } else {
-        if (op->previous != NULL) op->previous->next = op->next;
-        if (op->next != NULL) op->next->previous = op->previous;
-    }
+    if (op->asker.client != NULL)
+        op_count_latency(coord, op->began_us, op->is_write, 1);
     op_set_step(coord, op, STEP_DONE);
     op->retry_ms = INT64_MAX;
     op->asked = NULL;
-    if (coord->waiting_count > 0) wake_behind(coord, op);
+    /* Later requests of the same link or client may wait in its slots. */
+    if (coord->waiting_count > 0 &&
+        (op->asker.link != NULL ||
+         (op->asker.item != NULL && op->asker.item->next != NULL))) {
+        slot_waits_wake(&coord->waits, op);
+        coord->retry_ms = coord_now(coord);
+    }
 }
 
 static void
@@ -660,7 +619,6 @@ free_op(struct coord *coord, struct op *op)
     }
     if (op->args.room > 4096) buf_deinit(&op->args);
     if (op->reply.room > 4096) buf_deinit(&op->reply);
-    if (op->behind.room > 0) buf_deinit(&op->behind);
     if (UNLIKELY(op->outbox.room > 4096)) buf_deinit(&op->outbox);
     op_set_step(coord, op, STEP_FREE);
     op->next = coord->free;
@@ -670,7 +628,7 @@ free_op(struct coord *coord, struct op *op)
 void
 op_release(struct coord *coord, struct op *op)
 {
-    if (op->step == STEP_DONE && op->asker.client == NULL) free_op(coord, op);
+    if (op->step == STEP_DONE && op->asker.item == NULL) free_op(coord, op);
 }
 
 void
@@ -683,13 +641,11 @@ op_free_pool(struct coord *coord)
 
         if (op->touched != &op->one) mem_free(op->touched);
         if (op->step == STEP_AWAIT) mem_free(op->await);
-        if (op_is_batch(op) && op->batch != NULL) batch_destroy(op->batch);
         user_release(op->user);
         lease_queue_leave(coord, &op->waiter);
         parts_free(op->parts);
         buf_deinit(&op->args);
         buf_deinit(&op->reply);
-        buf_deinit(&op->behind);
         buf_deinit(&op->outbox);
         mem_free(op);
     }

@@ -4,7 +4,7 @@
  * An op is routed and executed only in STEP_RETRY, so every other step is
  * entered from there:
  *
- *     FREE --> RETRY <--> BATCHED, FORWARDED, IN_SET, PARTS
+ *     FREE --> RETRY <--> FORWARDED, IN_SET, PARTS
  *               |  |         |
  *               |  v         |
  *               | AWAIT      |
@@ -16,18 +16,22 @@
 #ifndef COORD_OP_H
 #define COORD_OP_H
 
+#include "base/err.h"
 #include "bus/link.h"
+#include "bus/wire.h"
+#include "command/acl/user.h"
 #include "command/command.h"
+#include "command/txn/packed.h"
 #include "coord/one_set/state.h"
 #include "coord/outcome.h"
 #include "ring/map.h"
 
+struct batch_kind;
 struct coord;
 
 enum op_step {
     STEP_FREE,
     STEP_RETRY,     /* is being routed, or waits to be routed again */
-    STEP_BATCHED,   /* a batch has it: one_set/batch.h */
     STEP_FORWARDED, /* a peer runs it: forward.c */
     STEP_PARTS,     /* waits for its parts: scatter_gather.c */
     STEP_AWAIT,     /* waits for replicas to catch up: wait_replicas.c */
@@ -37,8 +41,9 @@ enum op_step {
 
 /* Who gets the reply. At most one of client, link and parent is set. */
 struct asker {
-    struct client *client; /* a client of this worker */
-    struct link *link;     /* a peer's REQUEST */
+    struct client *client;   /* a client of this worker */
+    struct queue_item *item; /* in its queue, even if it has left */
+    struct link *link;       /* a peer's REQUEST */
     uint64_t request_id;
     struct op *parent; /* the op that this one is a part of */
     uint32_t part;
@@ -55,17 +60,16 @@ struct touched {
 
 /* Facts about an op's past. They survive retries. */
 enum op_history {
-    OP_HAS_RUN = 1 << 0,      /* it changed something, or may have */
-    OP_CROSS = 1 << 1,        /* it must run as a cross-node transaction */
-    OP_OWNS_CLIENT = 1 << 2,  /* an EXEC that may change its connection */
-    OP_HAS_BRANCH = 1 << 3,   /* a KULA.STAGE that has found its branch */
-    OP_KEY_BY_KEY = 1 << 4,   /* a stand-in runs it, one key at a time */
-    OP_HAS_MOVED = 1 << 5,    /* one of its keys has changed its slot */
-    OP_IS_SPLIT = 1 << 6,     /* split_writes.h counts it */
-    OP_HAS_TRIED = 1 << 7,    /* it goes to its set without a batch */
-    OP_WAS_DIRECT = 1 << 8,   /* see one_set/direct_read.h */
-    OP_WAS_RETURNED = 1 << 9, /* by a batch that ran nothing */
-    OP_FINISHES = 1 << 10,    /* see txn/finishing.h */
+    OP_HAS_RUN = 1 << 0,     /* it changed something, or may have */
+    OP_CROSS = 1 << 1,       /* it must run as a cross-node transaction */
+    OP_OWNS_CLIENT = 1 << 2, /* an EXEC that may change its connection */
+    OP_HAS_BRANCH = 1 << 3,  /* a KULA.STAGE that has found its branch */
+    OP_KEY_BY_KEY = 1 << 4,  /* a stand-in runs it, one key at a time */
+    OP_FOLLOWS = 1 << 5,     /* its first request has a predecessor */
+    OP_IS_SPLIT = 1 << 6,    /* split_writes.h counts it */
+    OP_HAS_TRIED = 1 << 7,   /* it has been taken to its set */
+    OP_WAS_DIRECT = 1 << 8,  /* see one_set/direct_read.h */
+    OP_FINISHES = 1 << 10,   /* see txn/finishing.h */
     OP_MAY_PARK = 1 << 11,   /* a phase of a short commit that waits for keys */
     OP_WAS_BEHIND = 1 << 12, /* a transaction that waited for its client's */
     OP_LEFT_COPY = 1 << 13,  /* a read that this node's copy could not serve */
@@ -75,8 +79,7 @@ enum op_history {
 
 struct op {
     uint64_t id;              /* generation << 32 | position in the pool */
-    struct op *next;          /* in the client's queue or the free list */
-    struct op *previous;      /* a departed client keeps only its open writes */
+    struct op *next;          /* in the free list */
     struct op *older, *newer; /* all live ops, by age */
     uint64_t serial;          /* larger in younger ops */
     bool is_timed;            /* it is in coord->timed, even if it is free */
@@ -96,28 +99,25 @@ struct op {
     uint8_t proto, db;
     bool is_write;
     bool is_silent;        /* CLIENT REPLY OFF or SKIP */
-    uint8_t command_count; /* 1, except in a pipeline or a batch */
+    uint8_t command_count; /* for admission; items count themselves */
 
     /* State that outlives a step. All of it starts as zero. */
     uint16_t history;   /* enum op_history */
-    bool is_pipeline;   /* pipeline.h */
-    uint8_t open_items; /* those of its commands that lack a reply */
     bool is_uncounted;  /* a client's command: see op_stats.h */
     uint32_t spent;     /* executing it, in 100 ns */
     bool is_untracked;  /* it wrote before any client tracked keys */
     uint32_t arg_count; /* of args; 0: they were not kept */
-    uint32_t weight;    /* bytes charged to its client or link */
+    size_t weight;      /* bytes charged to its client or link */
     uint32_t touched_count;
-    struct set_batch
-        *batch;          /* that has it; owned if this is the op of the batch */
-    struct link *asked;  /* in STEP_FORWARDED, until it answers */
-    struct await *await; /* in STEP_AWAIT; owned, one allocation */
-    struct user *user;   /* a reference; NULL: nothing is left to check */
-    struct parts *parts; /* owned; of its last scatter */
-    struct cross *cross; /* owned; its transaction */
-    struct lease *waiter; /* owned; its place in the queues, in STEP_RETRY */
-    uint64_t ticket;      /* see lease_queue_ticket() */
-    int64_t parked_ms;    /* when it first waited for a lease */
+    struct set_batch *batch; /* owned; whose commands it runs */
+    struct link *asked;      /* in STEP_FORWARDED, until it answers */
+    struct await *await;     /* in STEP_AWAIT; owned, one allocation */
+    struct user *user;       /* a reference; NULL: nothing is left to check */
+    struct parts *parts;     /* owned; of its last scatter */
+    struct cross *cross;     /* owned; its transaction */
+    struct lease *waiter;    /* owned; its place in the queues, in STEP_RETRY */
+    uint64_t ticket;         /* see lease_queue_ticket() */
+    int64_t parked_ms;       /* when it first waited for a lease */
 
     struct touched *touched, one; /* &one, or an owned array */
 
@@ -127,7 +127,6 @@ struct op {
     /* Buffers. The pool reuses their memory. */
     struct buf args; /* in wire form */
     struct buf reply;
-    struct buf behind; /* immediate replies that must follow this one */
     struct buf outbox; /* op_outbox.h */
 };
 
@@ -147,7 +146,6 @@ op_waits(const struct op *op, enum op_step step)
     case STEP_FORWARDED: return op->is_write && op->asker.hops > 0;
     case STEP_PARTS:
         return (op->is_write || (op->history & OP_CROSS)) && op->asker.hops > 0;
-    case STEP_BATCHED:
     case STEP_AWAIT:
     case STEP_IN_SET:
     case STEP_DONE:
@@ -163,45 +161,9 @@ op_has(const struct op *op, enum op_history fact)
 }
 
 static inline bool
-op_has_key(const struct op *op, uint64_t hash)
-{
-    for (uint32_t i = 0; i < op->touched_count; i++) {
-        if (op->touched[i].hash == hash) return true;
-    }
-    return false;
-}
-
-static inline bool
-op_has_slot(const struct op *op, uint32_t slot)
-{
-    uint32_t i;
-
-    for (i = 0; i < op->touched_count; i++) {
-        if (op->touched[i].slot == slot) return true;
-    }
-    return false;
-}
-
-/* Return true for MGET and the like, once `touched` has their slots. */
-static inline bool
-op_is_split(const struct op *op)
-{
-    return op->spec->route == CMD_ROUTE_SPLIT && op->touched_count > 0;
-}
-
-static inline bool
 op_is_batch(const struct op *op)
 {
     return op->spec->route == CMD_ROUTE_BATCH;
-}
-
-/* Return true if the op will use only the slots in `touched`. */
-static inline bool
-op_has_fixed_slots(const struct op *op)
-{
-    return (op->spec->key_shape == CMD_KEYS_ONE && op->touched_count == 1) ||
-           (op->spec->batch_level != 0 && op->touched_count > 0) ||
-           op_is_split(op);
 }
 
 /* Return true for an EXEC that uses only the keys that it names. */
@@ -210,16 +172,6 @@ op_is_plain_exec(const struct op *op)
 {
     return op_has(op, OP_CROSS) && !op_has(op, OP_OWNS_CLIENT) &&
            (op->spec->flags & CMD_INTERNAL) && op->spec->batch_level != 0;
-}
-
-/* Return the first op of the same client, even if that has left. */
-static inline struct op *
-op_first_in_line(struct op *op)
-{
-    if (op->asker.client != NULL) return op->asker.client->ops;
-    while (op->previous != NULL)
-        op = op->previous;
-    return op;
 }
 
 static inline void
@@ -248,12 +200,50 @@ op_renew_id(struct op *op)
     op->id += (uint64_t)1 << 32;
 }
 
-/* Return the flags of a connection that every command depends on. */
+/* Return the flags of a connection that its command depends on. */
 static inline uint32_t
-op_flags_of(const struct cmd_env *env, const struct client *client)
+op_flags_of(const struct cmd_env *env, const struct cmd_call *call)
 {
-    return (client->flags & (CLIENT_NO_TOUCH | CLIENT_IMPORT_SOURCE)) |
-           (cmd_sees_lfu(env, client) ? CLIENT_LFU : 0);
+    return (call->client->flags & (CLIENT_NO_TOUCH | CLIENT_IMPORT_SOURCE)) |
+           (cmd_sees_lfu(env, call->client) ? CLIENT_LFU : 0) |
+           (UNLIKELY(call->spec->flags & CMD_NESTS) && cmd_is_monitored(call)
+                ? CLIENT_MONITORED
+                : 0);
+}
+
+/* Return a reference, or NULL. The gates have checked the command itself, but
+ * not those that it runs. */
+static inline struct user *
+op_user_of(const struct cmd_call *call)
+{
+    return UNLIKELY(call->client->flags & CLIENT_RESTRICTED) &&
+                   ((call->spec->flags & CMD_NESTS) ||
+                    call->spec->run == packed_run)
+               ? user_retain(call->client->user)
+               : NULL;
+}
+
+/* Return an upper bound for the size of the arguments in wire form. */
+static inline size_t
+op_args_bytes(const struct cmd_call *call)
+{
+    size_t bytes = 0;
+
+    for (uint32_t i = 0; i < call->arg_count; i++)
+        bytes += call->args[i].size + 10;
+    return bytes;
+}
+
+/* Write the arguments to an empty buffer. Return false if out of memory. */
+static inline bool
+op_encode_args(struct buf *out, const struct cmd_call *call)
+{
+    size_t bytes = op_args_bytes(call);
+
+    if (bytes > out->room && buf_reserve(out, bytes) != ERR_OK) return false;
+    for (uint32_t i = 0; i < call->arg_count; i++)
+        wire_put_bytes(out, call->args[i]);
+    return true;
 }
 
 static inline void
@@ -275,12 +265,16 @@ struct op *op_for_call(struct coord *coord, struct cmd_call *call);
 bool op_keep_call(struct coord *coord, struct cmd_call *call);
 /* Count the op of a batch as so many commands, for limits and statistics. */
 void op_set_commands(struct coord *coord, struct op *op, uint32_t count);
-/* Return an op for a command of a pipeline, in the queue right behind `last`,
- * and with its connection and age. The command is already admitted. */
-struct op *op_insert(struct coord *coord, struct op *last,
-                     const struct cmd_spec *spec);
-/* Count the time that commands of clients have waited with this op. */
-void op_count_latency(struct coord *coord, const struct op *op, bool is_write,
+/* Return an op without an asker or arguments. */
+struct op *op_for_batch(struct coord *coord, const struct cmd_spec *spec,
+                        const struct batch_kind *kind);
+/* Make coord->op one that runs the item's bare command. It replaces the item of
+ * a part. Its timeout counts from now. */
+struct op *op_for_item(struct coord *coord, struct queue_item *item);
+/* Give the arguments back to the op's item, and return that. */
+struct queue_item *op_leave_item(struct op *op);
+/* Count the time that commands of clients have waited. */
+void op_count_latency(struct coord *coord, uint64_t began_us, bool is_write,
                       uint32_t count);
 /* Copy the arguments into the op. Return false if out of memory. */
 bool op_keep_args(struct op *op, const struct cmd_call *call);
@@ -324,10 +318,11 @@ int64_t op_extra_ms(const struct cmd_call *call);
 /* Set the reply to UNCERTAIN if a write may have happened, else NOQUORUM, and
  * return OUTCOME_DONE. */
 WARN_UNUSED struct outcome op_fail(struct coord *coord, struct op *op);
+/* Return that reply for so many commands, and count them. */
+struct bytes op_quorum_error(struct coord *coord, bool is_write,
+                             bool may_have_run, uint32_t count);
 /* Return to STEP_RETRY and drop the reply. */
 void op_reset(struct coord *coord, struct op *op);
-/* Go from STEP_BATCHED to STEP_RETRY, where the op can time out again. */
-void op_leave_batch(struct coord *coord, struct op *op);
 /* As op_reset(), and run again after a delay or when one of its slots is free.
  */
 void op_wait(struct coord *coord, struct op *op, uint32_t delay_ms);

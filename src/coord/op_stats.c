@@ -40,84 +40,94 @@ ticks_of(uint32_t spent)
     return (uint64_t)(spent * ticks_per_us / CALL_STATS_UNITS_PER_US);
 }
 
-static struct cmd_call
-call_of(struct coord *coord, const struct op *op, struct reply *reply)
+void
+op_stats_begin(struct coord *coord, struct op_tally *tally)
 {
-    return (struct cmd_call){
-        .env = coord->env,
-        .client = op->asker.client != NULL ? op->asker.client : &coord->proxy,
-        .spec = op->spec,
-        .reply = reply,
-        .wall_ms = coord_wall(coord),
-    };
+    *tally = (struct op_tally){.coord = coord,
+                               .call = {.env = coord->env,
+                                        .client = &coord->proxy,
+                                        .reply = &tally->reply,
+                                        .wall_ms = coord_wall(coord)}};
+}
+
+/* Return false if the command's statistics need its arguments. */
+static inline bool
+count_plain(struct op_tally *tally, const struct cmd_spec *spec,
+            struct bytes reply, uint32_t spent)
+{
+    const struct cmd_limits *limits = &tally->call.env->limits;
+
+    tally->call.spec = spec;
+    if (UNLIKELY(spec->run == packed_run || reply.size >= limits->large_bytes ||
+                 reply.size == 0 || reply.data[0] == '-' ||
+                 spent / CALL_STATS_UNITS_PER_US + 1 >= limits->slow_us))
+        return false;
+    call_stats_add(&tally->call, ticks_of(spent));
+    return true;
+}
+
+static void
+count_in_full(const struct op_tally *tally, struct client *client,
+              struct bytes wire, uint32_t arg_count, struct bytes text,
+              uint32_t spent, bool is_mixed)
+{
+    struct reply reply = {.out = {(char *)(uintptr_t)text.data, text.size, 0},
+                          .errors = text.size > 0 && text.data[0] == '-'};
+    struct bytes *args = decode_args(wire, arg_count);
+    struct cmd_call call = tally->call;
+
+    call.client = client != NULL ? client : &tally->coord->proxy;
+    call.reply = &reply;
+    call.args = args;
+    call.arg_count = args != NULL ? arg_count : 0;
+    if (call.spec->run != packed_run) {
+        call_stats_add(&call, ticks_of(spent));
+        if (text.size >= call.env->limits.large_bytes)
+            call_stats_note_large(&call, 0, text.size);
+    } else if (reply.errors > 0) {
+        call_stats_note_errors(
+            &call, &call.env->stats[cmd_find_name(BYTES_LIT("exec"))->index]);
+    } else if (text.size > 1 && text.data[0] == '*' && text.data[1] != '-') {
+        if (memchr(text.data, '-', text.size) != NULL)
+            packed_count_errors(&call, text, is_mixed);
+        count_queued(&call, ticks_of(spent));
+    }
+    mem_free(args);
 }
 
 void
 op_stats_count(struct coord *coord, const struct op *op)
 {
-    struct cmd_env *env = coord->env;
-    uint64_t ticks = ticks_of(op->spent);
-    bool is_packed = op->spec->run == packed_run;
-    bool is_large = op->reply.used >= env->limits.large_bytes;
-    struct reply reply = {.out = op->reply,
-                          .errors =
-                              op->reply.used > 0 && op->reply.data[0] == '-'};
-    struct cmd_call call = call_of(coord, op, &reply);
-    struct bytes *args = NULL;
+    struct op_tally tally;
 
     if (op->spec->flags & CMD_ATTEMPT)
         return; /* node/blocked/blocked.c counts it */
-    if (UNLIKELY(is_packed || is_large ||
-                 op->spent / CALL_STATS_UNITS_PER_US >= env->limits.slow_us)) {
-        call.args = args = decode_args(buf_bytes(&op->args), op->arg_count);
-        call.arg_count = args != NULL ? op->arg_count : 0;
-    }
-    if (LIKELY(!is_packed)) {
-        call_stats_add(&call, ticks);
-        if (UNLIKELY(is_large)) call_stats_note_large(&call, 0, op->reply.used);
-    } else if (reply.errors > 0) {
-        call_stats_note_errors(
-            &call, &env->stats[cmd_find_name(BYTES_LIT("exec"))->index]);
-    } else if (op->reply.used > 1 && op->reply.data[0] == '*' &&
-               op->reply.data[1] != '-') {
-        count_queued(&call, ticks);
-    }
-    if (UNLIKELY(args != NULL)) mem_free(args);
+    op_stats_begin(coord, &tally);
+    if (!count_plain(&tally, op->spec, buf_bytes(&op->reply), op->spent))
+        count_in_full(&tally, op->asker.client, buf_bytes(&op->args),
+                      op->arg_count, buf_bytes(&op->reply), op->spent,
+                      op_has(op, OP_OWNS_CLIENT));
 }
 
 void
-op_stats_count_items(struct coord *coord, const struct op *op,
-                     const struct cmd_batch_result *results)
+op_stats_end(struct op_tally *tally)
 {
-    const struct set_batch *batch = op->batch;
-    const struct cmd_limits *limits = &coord->env->limits;
-    struct reply reply = {.out.data = op->reply.data};
-    struct cmd_call call = call_of(coord, op, &reply);
-    uint32_t counts[2] = {0};
-
-    for (uint32_t i = 0; i < batch->count; i++) {
-        const struct batch_member *member = &batch->members[i];
-        const struct cmd_batch_result *result = &results[member->command];
-        bool is_large = result->bytes >= limits->large_bytes;
-        struct bytes *args = NULL;
-
-        if (!member->op->is_pipeline) continue;
-        if (UNLIKELY(is_large || result->spent / CALL_STATS_UNITS_PER_US >=
-                                     limits->slow_us)) {
-            call = call_of(coord, member->op, &reply);
-            args = decode_args(batch_args_of(batch, member), member->arg_count);
-        }
-        call.spec = cmd_at(member->spec);
-        call.args = args;
-        call.arg_count = args != NULL ? member->arg_count : 0;
-        reply.last_error = result->at;
-        reply.out.used = result->at + result->bytes;
-        reply.errors = reply.out.data[result->at] == '-';
-        call_stats_add(&call, ticks_of(result->spent));
-        if (UNLIKELY(is_large)) call_stats_note_large(&call, 0, result->bytes);
-        if (UNLIKELY(args != NULL)) mem_free(args);
-        counts[(call.spec->flags & CMD_WRITE) != 0]++;
+    for (uint32_t i = 0; i < 2; i++) {
+        if (tally->counts[i] > 0)
+            op_count_latency(tally->coord, tally->began_us, i,
+                             tally->counts[i]);
+        tally->counts[i] = 0;
     }
-    op_count_latency(coord, op, false, counts[0]);
-    op_count_latency(coord, op, true, counts[1]);
+}
+
+void
+op_stats_count_item(struct op_tally *tally, const struct queue_item *item,
+                    struct bytes reply, uint32_t spent)
+{
+    if (!count_plain(tally, item->spec, reply, spent))
+        count_in_full(tally, item->queue->client, buf_bytes(&item->data),
+                      item->arg_count, reply, spent, false);
+    if (item->began_us != tally->began_us) op_stats_end(tally);
+    tally->began_us = item->began_us;
+    tally->counts[item->is_write]++;
 }

@@ -21,8 +21,19 @@ op_stats_spent(const struct cmd_call *call)
 /* Update commandstats, errorstats, the slow log and latency for a finished op.
  */
 void op_stats_count(struct coord *coord, const struct op *op);
-/* The same for the members of its batch that are items of pipelines. */
-void op_stats_count_items(struct coord *coord, const struct op *op,
-                          const struct cmd_batch_result *results);
+
+/* The same for members of a batch. Equal latencies are counted together. */
+struct op_tally {
+    struct coord *coord;
+    struct cmd_call call;
+    struct reply reply;
+    uint64_t began_us;
+    uint32_t counts[2]; /* reads, writes */
+};
+
+void op_stats_begin(struct coord *coord, struct op_tally *tally);
+void op_stats_count_item(struct op_tally *tally, const struct queue_item *item,
+                         struct bytes reply, uint32_t spent);
+void op_stats_end(struct op_tally *tally);
 
 #endif

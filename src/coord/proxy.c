@@ -49,10 +49,8 @@ proxy_assume(struct coord *coord, const struct op *op, uint32_t db)
         restrict_proxy(coord, user_retain(op->user));
 }
 
-/* Make a call of coord->args and locate its keys. Return false if it is not a
- * valid command. */
-static bool
-make_call(struct coord *coord, uint32_t arg_count, struct cmd_call *call)
+bool
+proxy_make_call(struct coord *coord, uint32_t arg_count, struct cmd_call *call)
 {
     bool has_key = false;
 
@@ -110,7 +108,7 @@ proxy_run_op(struct coord *coord, struct op *op)
     coord->op = op;
     proxy_assume(coord, op, op->db);
     if (!op_decode_args(coord, buf_bytes(&op->args), op->arg_count) ||
-        !make_call(coord, op->arg_count, &call)) {
+        !proxy_make_call(coord, op->arg_count, &call)) {
         return op_error(coord, op, "ERR out of memory");
     }
     if (UNLIKELY((op->move_era & 1) ||
@@ -248,7 +246,7 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     if (UNLIKELY(head.flags & REQUEST_USER))
         restrict_proxy(
             coord, users_with_rights(&coord->env->shared->users, name, rights));
-    if (!make_call(coord, count, &call) || !is_for_peers(call.spec) ||
+    if (!proxy_make_call(coord, count, &call) || !is_for_peers(call.spec) ||
         wraps_unknown(&call))
         return refuse_unknown(coord, link, frame, &set);
     if (call.spec->route == CMD_ROUTE_BATCH) {

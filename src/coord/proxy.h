@@ -9,6 +9,10 @@
 
 /* Make coord->proxy look like the op's connection, in database `db`. */
 void proxy_assume(struct coord *coord, const struct op *op, uint32_t db);
+/* Make a call of coord->args and locate its keys. Return false if it is not a
+ * valid command. */
+bool proxy_make_call(struct coord *coord, uint32_t arg_count,
+                     struct cmd_call *call);
 /* Start the op's command from its kept arguments. */
 WARN_UNUSED struct outcome proxy_run_op(struct coord *coord, struct op *op);
 /* Handle REQUEST. A malformed frame breaks the link. */

@@ -3,7 +3,6 @@
  */
 #include "coord/slot_waits.h"
 
-#include "coord/batch_state.h"
 #include "coord/state.h"
 
 void
@@ -58,11 +57,8 @@ slot_waits_has_others(const struct coord *coord, uint32_t slot)
 void
 slot_waits_wake(struct slot_waits *waits, const struct op *op)
 {
-    uint32_t count = op->is_pipeline ? op->command_count : op->touched_count;
-
-    for (uint32_t i = 0; i < count; i++) {
-        uint32_t slot =
-            op->is_pipeline ? pipeline_items(op)[i].slot : op->touched[i].slot;
+    for (uint32_t i = 0; i < op->touched_count; i++) {
+        uint32_t slot = op->touched[i].slot;
 
         waits->woken[slot / 64] |= UINT64_C(1) << slot % 64;
     }

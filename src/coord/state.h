@@ -9,9 +9,9 @@
 #include "command/cmd_batch.h"
 #include "command/reply_size.h"
 #include "coord/admission.h"
-#include "coord/batch_state.h"
 #include "coord/coord.h"
 #include "coord/op.h"
+#include "coord/queue_item.h"
 #include "coord/slot_waits.h"
 #include "pubsub/hash_index.h"
 #include "store/write_context.h"
@@ -55,11 +55,6 @@ struct coord {
         int64_t round_trip_ms; /* the shortest on any link so far */
     } distances[RING_DCS_MAX];
 
-    /* batch_pool.c */
-    struct set_batch *spare_batches; /* owned */
-    uint32_t spare_count;
-    int64_t spares_until_ms;
-
     /* timers.c */
     struct buf timed; /* struct op *; all that have a timer, and some others */
     int64_t retry_ms; /* no op's timer is earlier */
@@ -69,9 +64,7 @@ struct coord {
     /* coord_link.c */
     struct coord_link *links;
 
-    /* client_queue.c */
-    struct client **due; /* owned; clients with replies to collect */
-    uint32_t due_count, due_room;
+    struct queue_items items; /* queue_item.c and client_queue.c */
 
     /* op_outbox.c */
     bool is_tracking, has_untracked;
@@ -158,6 +151,18 @@ static inline size_t
 coord_reply_most(const struct coord *coord, bool is_write)
 {
     return min_u64(reply_size_limit(coord->env, is_write), REPLY_MOST);
+}
+
+/* A command's own scope is not kept, so the ring's is assumed. */
+static inline void
+coord_admission_leave(struct coord *coord, uint32_t count)
+{
+    const struct ring_view *view = coord->view;
+
+    admission_leave(&coord->admission, count,
+                    UNLIKELY(coord->admission.more_eighths > 0) &&
+                        (atomic_load(&view->scope) != SCOPE_LOCAL ||
+                         (ring_view_health(view, view->self) & PEER_AWAY)));
 }
 
 /* Increment a counter that only this worker writes. */

@@ -41,8 +41,7 @@ time_out(struct coord *coord, int64_t now_ms)
             op_extend_now(coord, op, 0);
         due_ms = op->asker.deadline_ms;
         next = op->newer;
-        /* A batch times out for its commands. */
-        if (op->step == STEP_DONE || op->step == STEP_BATCHED) continue;
+        if (op->step == STEP_DONE) continue;
         if (op->step == STEP_PARTS && due_ms <= now_ms) {
             due_ms = now_ms + RETRY_MS; /* its parts time out themselves */
         } else if (due_ms <= now_ms && coord_has_bus(coord) &&
@@ -82,7 +81,6 @@ fire(struct coord *coord, struct op *op)
         if (op_has(op, OP_FINISHES)) return outcome_of(op, OUTCOME_SCATTER);
         break;
     case STEP_FORWARDED: return direct_read_timer(coord, op);
-    case STEP_BATCHED:
     case STEP_FREE:
     case STEP_DONE:
     case STEP_IN_SET:

@@ -1,14 +1,8 @@
 #include "coord/one_set/batch.h"
 
-#include "base/feature_level.h"
-#include "bus/wire.h"
-#include "command/notify.h"
-#include "command/txn/branch_format.h"
-#include "config/events.h"
-#include "coord/batch_pool.h"
 #include "coord/one_set/sequences.h"
+#include "coord/quorum.h"
 #include "coord/scatter/wait_track.h"
-#include "pubsub/hub.h"
 #include "replication/host/sets.h"
 
 #include <string.h>
@@ -18,307 +12,216 @@ enum {
     COMMAND_BYTES_MAX = 16 * 1024, /* of arguments and the expected reply */
     WRITES_MAX = 128,              /* more would not stay in the CPU's cache */
     SEARCH_MAX = 16,               /* open batches that a command looks at */
+    LONG_PIPELINE = 64,
 };
 
-static bool
-is_write(const struct cmd_call *call)
-{
-    return (call->spec->flags & CMD_WRITE) != 0;
-}
-
-/* ---- Choosing ---- */
-
-/* A batch of writes takes the strictest mode of its commands. */
-static inline struct batch_kind
-kind_of(const struct coord *coord, const struct batch_request *request)
-{
-    const struct client *client = request->call->client;
-    struct quorum own = client->quorum, quorum = request->quorum;
-    bool is_logged = is_write(request->call) || request->after.sequence != 0;
-
-    return (struct batch_kind){
-        .set = request->set,
-        .quorums =
-            (uint64_t)(own.r | own.w << 8 | own.scope << 16 | own.mode << 24)
-                << 32 |
-            (uint64_t)(quorum.r | quorum.w << 8 | quorum.scope << 16 |
-                       (is_logged ? 0 : quorum.mode << 24)),
-        .flags = op_flags_of(coord->env, client),
-        .proto = client->proto,
-        .db = (uint8_t)client->db,
-        .phase = request->phase,
-        .is_write = is_logged,
-        .is_divisible = cmd_has_level(coord->env->shared, FEATURE_LEVEL_5),
-    };
-}
-
-/* With ==, gcc stores the small fields and stalls on loading them as one. */
 static inline bool
-is_same_kind(const struct batch_kind *a, const struct batch_kind *b)
+is_divisible(const struct coord *coord)
 {
-    return a->set == b->set && a->quorums == b->quorums &&
-           ((a->flags ^ b->flags) |
-            (uint32_t)((a->proto ^ b->proto) | (a->db ^ b->db) |
-                       (a->phase ^ b->phase) | (a->is_write ^ b->is_write) |
-                       (a->is_divisible ^ b->is_divisible))) == 0;
+    return cmd_has_level(coord->env->shared, FEATURE_LEVEL_5);
 }
 
-static struct set_batch **
+struct queue_item *
+batch_new_item(struct coord *coord, const struct cmd_call *call)
+{
+    const struct client *client = call->client;
+    struct queue_item *item = queue_item_new(coord);
+
+    if (!op_encode_args(&item->data, call)) {
+        queue_item_free(coord, item);
+        return NULL;
+    }
+    item->spec = call->spec;
+    item->arg_count = call->arg_count;
+    item->began_us = coord->env->wall_us;
+    item->user = op_user_of(call);
+    item->kind = (struct batch_kind){.own = client->quorum,
+                                     .quorum = quorum_of_call(coord, call),
+                                     .flags = op_flags_of(coord->env, call),
+                                     .proto = client->proto,
+                                     .db = (uint8_t)client->db};
+    item->is_write = (call->spec->flags & CMD_WRITE) != 0;
+    item->is_silent = client->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP);
+    item->is_alone = item->user != NULL ||
+                     item->data.used > COMMAND_BYTES_MAX ||
+                     !cmd_batch_takes(call, is_divisible(coord));
+    item->class =
+        item->is_write
+            ? (uint8_t)write_class_of(call->spec, call->args, call->arg_count)
+            : WRITE_OVERWRITE;
+    return item;
+}
+
+/* An item that looks for a batch. */
+struct search {
+    const struct queue_item *item;
+    const struct client *client; /* NULL: it has none, or has left */
+    struct batch_kind kind;
+    struct predecessor after;
+    uint64_t owner; /* for set_batch.client */
+};
+
+static inline struct set_batch **
 bucket_of(struct coord *coord, const struct batch_kind *kind)
 {
     return &coord->ordered
-                .open[(kind->set * 2 + kind->is_write) % BATCH_BUCKETS];
+                .open[(kind->set * 2 + kind->is_logged) % BATCH_BUCKETS];
 }
 
-/* Others must not wait for a client's locked key, and NOLOOP needs to know the
- * writer. */
-static bool
-is_private(const struct batch_request *request)
-{
-    return request->after.may_stall ||
-           ((request->client->flags & CLIENT_TRACKING) &&
-            is_write(request->call));
-}
-
-static bool
-takes(struct coord *coord, struct set_batch *batch,
-      const struct batch_request *request)
+static inline bool
+takes(struct coord *coord, struct set_batch *batch, const struct search *search)
 {
     return batch->count < batch->room && batch->bytes < BYTES_MAX &&
-           (request->only == NULL || request->only == batch) &&
-           (batch->client != 0 ? batch->client == request->client->id
-                               : !is_private(request)) &&
-           (request->after.sequence == 0 ||
+           memcmp(&batch->kind, &search->kind, sizeof(batch->kind)) == 0 &&
+           (search->after.only == NULL || search->after.only == batch) &&
+           (batch->client == search->owner ||
+            (search->client != NULL && batch->client == search->client->id)) &&
+           (search->after.sequence == 0 ||
             sequences_chain(coord, batch->kind.set, &batch->number,
-                            request->after.sequence));
-}
-
-/* Return true if the client's long pipeline has just overflowed the batch. */
-static bool
-has_overflowed(const struct set_batch *batch, const struct client *client)
-{
-    return client->op_count > PIPELINE_MAX && !batch->may_stall &&
-           batch->kind.phase == PHASE_NONE &&
-           wait_track_client(&batch->members[batch->count - 1].op->asker) ==
-               client;
+                            search->after.sequence));
 }
 
 /* Return NULL if a new batch is needed. A pipeline that overflows a batch goes
  * on behind it, so that one predecessor covers all of its earlier commands. */
 static struct set_batch *
-find(struct coord *coord, struct batch_request *request,
-     const struct batch_kind *kind)
+find(struct coord *coord, struct search *search)
 {
-    struct set_batch *batch = *bucket_of(coord, kind);
+    const struct client_queue *queue = search->item->queue;
+    struct set_batch *batch = *bucket_of(coord, &search->kind);
 
     for (uint32_t i = 0; batch != NULL && i < SEARCH_MAX;
          i++, batch = batch->older) {
-        if (is_same_kind(&batch->kind, kind) && takes(coord, batch, request))
-            return batch;
-        if (batch->kind.set != kind->set || !kind->is_write ||
-            batch->serial > request->client->last_batch)
+        if (takes(coord, batch, search)) return batch;
+        if (batch->kind.set != search->kind.set || !search->kind.is_logged ||
+            queue == NULL || batch->serial > queue->last_batch)
             continue;
-        if (request->after.sequence == 0 &&
-            has_overflowed(batch, request->client))
-            request->after.sequence = batch->number.sequence;
+        if (search->after.sequence == 0 && !batch->may_stall &&
+            batch->last->queue == queue &&
+            queue->serial - queue->open->serial >= LONG_PIPELINE)
+            search->after.sequence = batch->number.sequence;
         break;
     }
     return NULL;
 }
 
-/* Return NULL without a quorum, or if too many numbers are open. */
+/* Without a quorum or a free number, the batch is private and has no number. */
 static NOINLINE struct set_batch *
-open_batch(struct coord *coord, const struct batch_request *request,
-           uint32_t room)
+open_batch(struct coord *coord, const struct search *search, bool is_shared)
 {
+    const struct batch_kind *kind = &search->kind;
     struct ordered *ordered = &coord->ordered;
-    struct batch_kind kind = kind_of(coord, request);
-    struct set_batch **bucket = bucket_of(coord, &kind), *batch;
+    struct set_batch **bucket = bucket_of(coord, kind), *batch;
     struct rset_request number = {0};
 
-    if (kind.set == 0 ||
-        !sets_is_ordered(ordered->sets, request->call->key.slot) ||
-        (kind.is_write &&
-         !sequences_open(coord, kind.set, &number, request->after.sequence)))
-        return NULL;
-    batch = batch_pool_take(coord, room);
-    batch->older = *bucket;
-    batch->serial = ++ordered->last_batch;
-    batch->kind = kind;
-    batch->client = is_private(request) ? request->client->id : 0;
-    batch->class = WRITE_OVERWRITE;
-    batch->number = number;
-    wire_put_bytes(&batch->args, cmd_batch_name(kind.is_write));
-    if (ordered->unsent != NULL) ordered->last_unsent->next = batch;
-    if (ordered->unsent == NULL) ordered->unsent = batch;
-    ordered->last_unsent = *bucket = batch;
+    if (kind->set == 0 ||
+        !sets_is_ordered(ordered->sets, search->item->keys->slot) ||
+        (kind->is_logged &&
+         !sequences_open(coord, kind->set, &number, search->after.sequence))) {
+        if (search->after.sequence != 0) return NULL;
+        is_shared = false;
+    }
+    batch = mem_must(sizeof(*batch));
+    *batch = (struct set_batch){
+        .kind = *kind,
+        .client = search->owner,
+        .serial = ++ordered->last_batch,
+        .is_divisible = is_divisible(coord),
+        .may_stall = !is_shared,
+        .room = kind->is_logged ? WRITES_MAX : CMD_BATCH_MAX,
+        .number = number,
+        .older = *bucket,
+    };
+    if (!batch->is_divisible) batch->room = CMD_BATCH_MAX_LEVEL_4;
+    if (!is_shared) batch->room = 1;
+    if (is_shared || number.sequence != 0) *bucket = batch;
+    *(ordered->unsent != NULL ? &ordered->last_unsent->next
+                              : &ordered->unsent) = batch;
+    ordered->last_unsent = batch;
     return batch;
 }
 
 static bool
-may_share(const struct coord *coord, const struct batch_request *request,
-          const struct batch_kind *kind)
+may_share(const struct coord *coord, const struct search *search, size_t reply)
 {
-    const struct cmd_call *call = request->call;
+    const struct queue_item *item = search->item;
 
-    if (!cmd_batch_takes(call, kind->is_divisible)) return false;
-    if (is_write(call)) return true;
+    if (item->is_alone || item->kind.set == 0 ||
+        item->data.used + reply > COMMAND_BYTES_MAX)
+        return false;
+    if (item->is_write) return true;
     /* A logged read has only the quorum of a write. */
-    if (kind->is_write)
-        return kind->is_divisible && request->quorum.r <= request->quorum.w &&
-               request->client->op_largest <= CMD_BATCH_LOGGED_READ_MAX;
+    if (search->kind.is_logged)
+        return is_divisible(coord) && reply <= CMD_BATCH_LOGGED_READ_MAX &&
+               item->kind.quorum.r <= item->kind.quorum.w;
     /* Level 4 cannot forward a batch of reads. */
-    return kind->is_divisible ||
+    return is_divisible(coord) ||
            ring_list_owns(
-               ring_map_list(ring_view_map(coord->view), call->key.slot),
+               ring_map_list(ring_view_map(coord->view), item->keys->slot),
                coord_self(coord));
 }
 
-/* ---- Adding ---- */
-
-/* If the latest read in the slot equals the new member, let them share its
- * reply. Each miss may have to send an event, though. */
-static bool
-share_read(const struct coord *coord, struct set_batch *batch,
-           const struct cmd_call *call)
+bool
+batch_put(struct coord *coord, struct queue_item *item,
+          const struct predecessor *after)
 {
-    struct batch_member *member = &batch->members[batch->count - 1];
-    uint8_t *latest = &batch->latest[call->key.slot % sizeof(batch->latest)];
-    const struct batch_member *twin = batch->members + *latest;
+    const struct client *client = item->queue != NULL ? item->queue->client
+                                  : item->kind.phase == 0
+                                      ? item->parent->asker.client
+                                      : NULL;
+    struct search search = {item, client, item->kind, *after, 0};
+    size_t reply = client != NULL ? client->op_largest : 0;
+    struct set_batch *batch;
+    bool is_shared;
 
-    if (call->spec->key_shape != CMD_KEYS_ONE)
-        memset(batch->latest, 0, sizeof(batch->latest));
-    if (*latest > 0 && (--twin)->slot == member->slot &&
-        call->spec->is_repeatable && batch->kind.is_divisible &&
-        !(notify_listening(coord->env) & EVENTS_MISS) &&
-        bytes_equal(batch_args_of(batch, twin), batch_args_of(batch, member))) {
-        batch->args.used = member->args_at;
-        *member = *twin;
-        return true;
+    if (item->is_write || after->sequence != 0) {
+        search.kind.is_logged = true;
+        search.kind.quorum.mode = 0; /* the strictest command decides */
+        /* Others must not wait for a client's locked key, and NOLOOP needs to
+         * know the writer. */
+        if (after->may_stall ||
+            (client != NULL && (client->flags & CLIENT_TRACKING)))
+            search.owner = client != NULL ? client->id : UINT64_MAX;
     }
-    *latest = (uint8_t)batch->count;
-    return false;
-}
-
-static void
-put_member(const struct coord *coord, struct set_batch *batch,
-           const struct cmd_call *call)
-{
-    size_t start = batch->args.used;
-
-    for (uint32_t i = 0; i < call->arg_count; i++)
-        wire_put_bytes(&batch->args, call->args[i]);
-    batch->members[batch->count++] = (struct batch_member){
-        .spec = (uint16_t)call->spec->index,
-        .slot = (uint16_t)call->key.slot,
-        .args_at = (uint32_t)start,
-        .args_size = (uint32_t)(batch->args.used - start),
-        .arg_count = (uint8_t)call->arg_count,
-        .command = (uint8_t)batch->command_count,
-    };
-    if (is_write(call) && batch->class != WRITE_CONDITIONAL)
-        batch->class = (uint8_t)min_u64(
-            batch->class,
-            write_class_of(call->spec, call->args, call->arg_count));
-    if (batch->kind.is_write || !share_read(coord, batch, call))
-        batch->command_count++;
-}
-
-static uint32_t
-room_for(const struct batch_kind *kind)
-{
-    if (!kind->is_divisible) return CMD_BATCH_MAX_LEVEL_4;
-    return kind->is_write ? WRITES_MAX : CMD_BATCH_MAX;
-}
-
-struct set_batch *
-batch_put(struct coord *coord, struct batch_request *request)
-{
-    const struct cmd_call *call = request->call;
-    struct batch_kind kind = kind_of(coord, request);
-    struct client *client = request->client;
-    size_t bytes = client->op_largest;
-    struct set_batch *batch;
-
-    if (!may_share(coord, request, &kind)) return NULL;
-    for (uint32_t i = 1; i < call->arg_count; i++)
-        bytes += call->args[i].size;
-    if (bytes > COMMAND_BYTES_MAX) return NULL;
-    batch = find(coord, request, &kind);
-    if (batch == NULL && request->only == NULL)
-        batch = open_batch(coord, request, room_for(&kind));
-    if (batch == NULL) return NULL;
-    if (kind.is_write)
-        client->last_batch = max_u64(client->last_batch, batch->serial);
-    batch->may_stall |= request->after.may_stall;
-    batch->bytes += (uint32_t)bytes;
-    put_member(coord, batch, call);
-    return batch;
-}
-
-/* A write that shares no request still keeps its place among its client's. */
-static struct set_batch *
-add_alone(struct coord *coord, const struct batch_request *request)
-{
-    const struct set_batch *unsent = coord->ordered.unsent;
-    struct set_batch *batch;
-
-    if (unsent == NULL || request->client->last_batch < unsent->serial ||
-        (batch = open_batch(coord, request, 1)) == NULL)
-        return NULL;
-    request->client->last_batch = batch->serial;
-    batch->may_stall = true;
-    batch->count = 1;
-    return batch;
-}
-
-/* Return the client of a command, or of a part of MGET and the like. */
-static struct client *
-client_of(const struct op *op)
-{
-    const struct op *parent = op->asker.parent;
-
-    if (parent == NULL) return op->asker.client;
-    return parent->spec == op->spec ? parent->asker.client : NULL;
-}
-
-/* Prepares have batches of their own, because their locks take effect only
- * with the entry. Phases need no order, and NOLOOP needs to know the writer. */
-static struct client *
-client_of_phase(struct coord *coord, struct batch_request *request)
-{
-    const struct cmd_call *call = request->call;
-    enum branch_phase phase = branch_phase_of(call->args[1]);
-
-    if (phase == PHASE_NONE || !branch_is_short(call->args[1]) ||
-        call->key_count == 0 ||
-        sets_id(coord->ordered.sets, call->key.slot) != request->set ||
-        (notify_listening(coord->env) & HUB_TRACKING))
-        return NULL;
-    request->phase = phase == PHASE_PREPARE ? PHASE_PREPARE : PHASE_DECIDE;
-    coord->proxy.last_batch = 0;
-    return &coord->proxy;
+    is_shared = may_share(coord, &search, reply);
+    batch = is_shared ? find(coord, &search) : NULL;
+    if (batch == NULL && after->only == NULL &&
+        (is_shared || search.kind.is_logged == item->is_write))
+        batch = open_batch(coord, &search, is_shared);
+    if (batch == NULL) return false;
+    if (search.kind.is_logged && item->queue != NULL &&
+        batch->number.sequence != 0)
+        item->queue->last_batch =
+            max_u64(item->queue->last_batch, batch->serial);
+    *(batch->count++ > 0 ? &batch->last->next_member : &batch->first) = item;
+    batch->last = item;
+    batch->may_stall |= after->may_stall;
+    batch->bytes += (uint32_t)(item->data.used + reply);
+    item->next_member = NULL;
+    item->batch = batch;
+    item->state = QUEUE_SENT;
+    item->turn = coord->items.turn;
+    return true;
 }
 
 bool
-batch_join(struct coord *coord, struct batch_request *request)
+batch_put_part(struct coord *coord, const struct cmd_call *call,
+               struct op *parent, uint32_t at, uint8_t phase)
 {
-    struct op *op = coord->op;
-    struct set_batch *batch = NULL;
+    struct client *client = wait_track_client(&parent->asker);
+    struct queue_item *item;
 
-    request->client =
-        op_is_branch(op) ? client_of_phase(coord, request) : client_of(op);
-    if (request->client == NULL || op->touched_count == 0 ||
-        op->waiter != NULL || (op->spec->flags & CMD_ATTEMPT))
+    if (op_args_bytes(call) > COMMAND_BYTES_MAX ||
+        (item = batch_new_item(coord, call)) == NULL)
         return false;
-    if (!op_has(op, OP_HAS_TRIED) && op->user == NULL)
-        batch = batch_put(coord, request);
-    if (batch == NULL && op->is_write) batch = add_alone(coord, request);
-    if (batch == NULL) return false;
-    batch->members[batch->count - 1].op = op;
-    op->batch = batch;
-    op_set_step(coord, op, STEP_BATCHED);
-    return true;
+    for (uint32_t i = 0; item->is_write && client && i < call->key_count; i++)
+        wait_track_note_slot(&client->wrote, call->keys[i].slot);
+    item->parent = parent;
+    item->serial = at;
+    item->keys = &item->one;
+    item->one.slot = call->key.slot;
+    item->kind.set = sets_id(coord->ordered.sets, call->key.slot);
+    item->kind.phase = phase;
+    return batch_put(coord, item, &(struct predecessor){0});
 }
 
 struct set_batch *
@@ -333,13 +236,26 @@ batch_close_all(struct coord *coord)
     return first;
 }
 
+static void
+free_batch(struct coord *coord, struct set_batch *batch)
+{
+    for (struct queue_item *item = batch->first, *next; item; item = next) {
+        next = item->next_member;
+        if (item->queue == NULL) queue_item_free(coord, item);
+    }
+    mem_free(batch);
+}
+
 void
-batch_free_unsent(struct coord *coord)
+batch_free_all(struct coord *coord)
 {
     struct set_batch *batch = batch_close_all(coord), *next;
 
     for (; batch != NULL; batch = next) {
         next = batch->next;
-        batch_destroy(batch);
+        free_batch(coord, batch);
+    }
+    for (const struct op *op = coord->oldest; op != NULL; op = op->newer) {
+        if (op->batch != NULL) free_batch(coord, op->batch);
     }
 }

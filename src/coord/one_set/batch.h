@@ -1,37 +1,53 @@
 /*
- * batch.h - collect the commands of all of a worker's clients by replica set.
+ * batch.h - collect the items of all of a worker's clients by replica set.
  *
  * A batch is open until the end of the turn (coord/batching.h). A batch of
- * writes has its number from the start, so later commands can follow it. It
- * also takes the reads that must follow a write.
- *
- * A client's writes never join a batch older than its last one, so they are
- * sent to their set in order.
+ * writes has its number from the start, so later items can follow it. It also
+ * takes the reads that must follow a write. A client's writes never join a
+ * batch older than its last one, so they are sent to their set in order.
  */
 #ifndef COORD_ONE_SET_BATCH_H
 #define COORD_ONE_SET_BATCH_H
 
-#include "coord/one_set/client_order.h"
 #include "coord/state.h"
 
-/* A located command that looks for a batch. */
-struct batch_request {
-    const struct cmd_call *call;
-    struct client *client;
-    uint64_t set;
-    struct quorum quorum;
-    struct predecessor after;
-    uint8_t phase;                /* of struct batch_kind */
-    const struct set_batch *only; /* no other will do; NULL: any */
+struct set_batch {
+    struct batch_kind kind;
+    uint64_t client;   /* the id of the only one that may join it; 0: any */
+    uint64_t serial;   /* larger in younger batches */
+    bool is_divisible; /* see command/cmd_batch.h */
+    bool may_stall;    /* it may wait for a lock, or follows one that may */
+    uint32_t count, room, command_count; /* a private batch has room for one */
+    uint32_t bytes;                      /* of arguments and expected replies */
+    struct queue_item *first, *last;
+
+    struct op *op; /* once it is sent; that owns it, and has the number */
+    struct rset_request number;
+    struct set_batch *next;  /* in the queue of unsent ones */
+    struct set_batch *older; /* in its bucket of open ones */
 };
 
-/* Add the command to a batch as its last member, whose op the caller sets.
- * Return NULL if it cannot share a request. */
-struct set_batch *batch_put(struct coord *coord, struct batch_request *request);
-/* The same for coord->op. Return true if it has entered STEP_BATCHED. */
-bool batch_join(struct coord *coord, struct batch_request *request);
+/* Where an item must go to keep its place. All zero: anywhere. */
+struct predecessor {
+    uint64_t sequence; /* the request that it follows in its set's log */
+    bool may_stall;
+    const struct set_batch *only; /* no other will do */
+};
+
+/* Return an item for a located call, or NULL without memory. */
+struct queue_item *batch_new_item(struct coord *coord,
+                                  const struct cmd_call *call);
+/* Send a waiting item in a shared or private batch for item->kind.set. Return
+ * false if none can follow its predecessor. */
+bool batch_put(struct coord *coord, struct queue_item *item,
+               const struct predecessor *after);
+/* Send the located call as part `at` of an op. Return false if it cannot share
+ * a batch. `phase` is that of struct batch_kind. */
+bool batch_put_part(struct coord *coord, const struct cmd_call *call,
+                    struct op *parent, uint32_t at, uint8_t phase);
 /* Close the unsent batches, and return them as a list, oldest first. */
 struct set_batch *batch_close_all(struct coord *coord);
-void batch_free_unsent(struct coord *coord);
+/* Free all batches, sent or not, with the parts in them. */
+void batch_free_all(struct coord *coord);
 
 #endif

@@ -1,214 +1,264 @@
+/*
+ * An item looks only at the latest unanswered one on each of its slots. That
+ * one is in turn behind all earlier ones.
+ */
 #include "coord/one_set/client_order.h"
 
-#include "coord/client_slots.h"
+#include "coord/one_set/batch.h"
 #include "coord/one_set/sequences.h"
-#include "coord/scatter/parts.h"
+#include "replication/host/sets.h"
 
-/* Return true if the op may use slots that it does not name. */
-static bool
-has_any_slots(const struct op *op)
+/* Return 0 unless the item's keys are known to be in one set. */
+static inline uint64_t
+set_of(const struct coord *coord, const struct queue_item *item)
 {
-    if (op->step == STEP_PARTS)
-        return !parts_is_scan(op) && !op_is_split(op) && !op_is_plain_exec(op);
-    return op->touched_count == 0 && op->parts != NULL &&
-           (op->spec->flags & CMD_WHOLE) != 0;
+    const struct sets *sets = coord->ordered.sets;
+    uint64_t set = sets_id(sets, item->keys->slot);
+
+    for (uint32_t i = 1; i < item->key_count; i++) {
+        if (sets_id(sets, item->keys[i].slot) != set) return 0;
+    }
+    return ring_view_map(coord->view) != NULL ? set : 0;
 }
 
-static bool
-is_simple_read(const struct op *op)
-{
-    return !op->is_write && op->asker.parent == NULL &&
-           op->touched_count == 1 && op->spec->key_shape == CMD_KEYS_ONE &&
-           !(op->spec->flags & (CMD_NESTS | CMD_ANY_KEYS | CMD_ATTEMPT));
-}
-
-/* Return the request in which the op goes to the set's log, if any. */
+/* Return the request in which an item goes to the set's log, if any. */
 static struct predecessor
-request_of(const struct op *op, uint64_t set)
+request_of(const struct queue_item *item, uint64_t set)
 {
-    if (op->step == STEP_BATCHED) return client_order_after(op->batch, set);
-    return (struct predecessor){
-        op->set.id == set ? op->set.request.sequence : 0, true};
-}
+    const struct set_batch *batch = item->batch;
+    const struct op *op = batch != NULL ? batch->op : item->op;
+    struct predecessor request = {.may_stall = !batch || batch->may_stall};
 
-/* Return true if two of the client's ops may have one key in different slots.
- */
-static bool
-may_have_moved(const struct op *op, const struct op *first)
-{
-    return UNLIKELY((op->move_era & 1) || op->move_era != first->move_era ||
-                    op_has(op, OP_HAS_MOVED));
-}
-
-static bool
-may_pass_read(const struct op *op, const struct op *earlier)
-{
-    return is_simple_read(op) && is_simple_read(earlier) &&
-           op->order.state != READ_PATIENT &&
-           !(earlier->step == STEP_BATCHED && earlier->batch->kind.is_write);
-}
-
-/* Return true if `earlier` is already ordered after all that `op` must follow.
- */
-static bool
-covers(const struct op *earlier, const struct op *op)
-{
-    if (earlier->step != STEP_BATCHED) return false;
-    for (uint32_t i = 0; i < op->touched_count; i++) {
-        if (!op_has_slot(earlier, op->touched[i].slot)) return false;
+    if (op != NULL && op->set.id == set) {
+        request.sequence = op->set.request.sequence;
+    } else if (op == NULL && batch != NULL && batch->kind.set == set) {
+        request.sequence = batch->number.sequence;
     }
-    return true;
+    return request;
+}
+
+/* Add a request to those that `after` stands for. Naming the later of two
+ * covers the earlier only if it follows that. */
+static bool
+follow(struct coord *coord, uint64_t set, struct predecessor *after,
+       struct predecessor request)
+{
+    uint64_t earlier = min_u64(after->sequence, request.sequence);
+
+    after->sequence = max_u64(after->sequence, request.sequence);
+    after->may_stall |= request.may_stall;
+    return request.sequence != 0 &&
+           (earlier == 0 ||
+            sequences_follows(coord, set, after->sequence, earlier));
 }
 
 static bool
-shares_a_slot(const struct op *op, const struct op *other, bool has_moved)
+is_simple_read(const struct queue_item *item)
 {
-    for (uint32_t i = 0; i < op->touched_count; i++) {
-        if (op_has_slot(other, op->touched[i].slot) ||
-            (has_moved && op_has_key(other, op->touched[i].hash)))
-            return true;
-    }
-    return false;
+    return !item->is_write && item->key_count == 1 &&
+           !(item->spec->flags & CMD_ANY_KEYS);
 }
 
+/* A sloppy read has no position to compare. */
 static bool
-may_share_a_slot(struct client *client, const struct op *op,
-                 const struct op *own)
+may_pass(const struct coord *coord, const struct queue_item *item,
+         const struct queue_item *earlier)
 {
-    if (op->touched_count == 0) return true;
-    for (uint32_t i = 0; i < op->touched_count; i++) {
-        if (client_slots_may_have(client, op->touched[i].slot, own))
-            return true;
-    }
-    return false;
+    return earlier->state == QUEUE_SENT && is_simple_read(item) &&
+           is_simple_read(earlier) &&
+           (earlier->batch != NULL ? !earlier->batch->kind.is_logged
+                                   : !item->is_patient) &&
+           (item->kind.set == 0 ||
+            sets_is_ordered(coord->ordered.sets, item->keys->slot));
 }
 
-/* A walk over a client's earlier commands, from the latest. */
-struct walk {
-    struct coord *coord;
-    uint64_t set;
-    struct predecessor after; /* the latest request that the op follows */
-    uint64_t oldest;          /* the oldest so far */
-    struct op *read;          /* the latest read that it passes */
-    bool has_moved;
-};
-
-/* Naming the latest request covers an older one only if it follows that. */
-static bool
-follows(struct walk *walk, struct predecessor request)
+/* Return true if the waiting item may leave, provided that it goes `after`. */
+static inline bool
+may_leave(struct coord *coord, struct queue_item *item,
+          struct predecessor *after)
 {
-    if (request.sequence == 0 || walk->read != NULL ||
-        (walk->oldest != 0 &&
-         !sequences_follows(walk->coord, walk->set, walk->oldest,
-                            request.sequence)))
-        return false;
-    if (walk->oldest == 0) walk->after = request;
-    walk->oldest = request.sequence;
-    return true;
-}
+    uint64_t set = item->kind.set;
 
-static bool
-follows_items(struct walk *walk, const struct op *op, const struct op *pipeline)
-{
-    for (uint32_t i = pipeline->command_count; i-- > 0;) {
-        const struct pipeline_item *item = &pipeline_items(pipeline)[i];
+    item->has_passed = false;
+    if (item->queue->open->serial <= item->fence) return false;
+    for (uint32_t i = 0; i < item->key_count; i++) {
+        const struct queue_key *key =
+            queue_key_neighbour(&item->keys[i], false);
 
-        if (!item->has_reply && op_has_slot(op, item->slot) &&
-            !follows(walk, client_order_after(item->batch, walk->set)))
-            return false;
-    }
-    return !walk->has_moved; /* an item does not know its key */
-}
-
-static bool
-passes_earlier(struct walk *walk, const struct op *op, struct op *earlier)
-{
-    for (; earlier != NULL; earlier = earlier->previous) {
-        if (earlier->step == STEP_DONE) continue;
-        if (has_any_slots(earlier) ||
-            (earlier->is_pipeline && !follows_items(walk, op, earlier)))
-            return false;
-        if (!shares_a_slot(op, earlier, walk->has_moved)) continue;
-        if (may_pass_read(op, earlier) && !walk->has_moved &&
-            walk->oldest == 0) {
-            if (walk->read == NULL) walk->read = earlier;
-        } else if (!follows(walk, request_of(earlier, walk->set))) {
+        if (LIKELY(key == NULL)) continue;
+        if (may_pass(coord, item, key->item)) {
+            item->has_passed = true;
+            item->least = (struct position){0};
+            if (item->is_patient) after->only = key->item->batch;
+        } else if (!follow(coord, set, after, request_of(key->item, set))) {
             return false;
         }
-        if (!walk->has_moved && covers(earlier, op)) break;
     }
+    return true;
+}
+
+/* Invariant 3, for an item that has just joined a batch. */
+static bool
+is_in_order(const struct queue_item *item)
+{
+    for (uint32_t i = 0; i < item->key_count; i++) {
+        const struct queue_key *key =
+            queue_key_neighbour(&item->keys[i], false);
+
+        if (key != NULL &&
+            (key->item->state != QUEUE_SENT ||
+             (!item->has_passed && key->item->batch != item->batch &&
+              item->batch->number.after <
+                  max_u64(1, request_of(key->item, item->kind.set).sequence))))
+            return false;
+    }
+    return true;
+}
+
+/* Invariant 5. */
+static bool
+is_consistent(const struct client_queue *queue)
+{
+    for (const struct queue_item *item = queue->open; item; item = item->next) {
+        int carriers = (item->batch != NULL) + (item->op != NULL);
+
+        if (item->state == QUEUE_SENT && carriers != 1) return false;
+        if (item->state == QUEUE_WAITING &&
+            (carriers != 0 || item->serial < queue->held->serial))
+            return false;
+    }
+    return true;
+}
+
+static void
+send_from_cursor(struct coord *coord, struct client_queue *queue)
+{
+    if (queue->held == queue->cursor) queue->held = NULL;
+    for (struct queue_item *item = queue->cursor; item; item = item->next) {
+        struct predecessor after = {0};
+
+        if (item->state != QUEUE_WAITING) continue;
+        item->kind.set = set_of(coord, item);
+        if (may_leave(coord, item, &after) && batch_put(coord, item, &after)) {
+            ASSERT(is_in_order(item));
+            continue;
+        }
+        item->was_held = true;
+        if (queue->held == NULL) queue->held = item;
+    }
+    queue->cursor = NULL;
+    ASSERT(queue->open->state == QUEUE_SENT); /* invariant 6 */
+    ASSERT(is_consistent(queue));
+}
+
+void
+client_order_turn(struct coord *coord)
+{
+    struct queue_items *items = &coord->items;
+
+    items->turn++;
+    for (; items->ready != NULL; items->ready = items->ready->next_ready)
+        send_from_cursor(coord, items->ready);
+}
+
+static bool
+has_key_elsewhere(const struct queue_item *item, const struct queue_key *key)
+{
+    for (uint32_t i = 0; i < item->key_count; i++) {
+        if (item->keys[i].hash == key->hash && item->keys[i].slot != key->slot)
+            return true;
+    }
+    return false;
+}
+
+/* A co-location rule may have given a key another slot than it has in earlier
+ * items. Then the queue goes on only once those are answered. */
+static NOINLINE void
+fence_moved_keys(struct queue_item *item, uint32_t era)
+{
+    struct client_queue *queue = item->queue;
+
+    if ((era & 1) || era != queue->move_era) queue->may_move = item->serial;
+    queue->move_era = era;
+    for (const struct queue_item *old = queue->open;
+         old != item && old->serial <= queue->may_move; old = old->next) {
+        for (uint32_t i = 0; i < item->key_count && old->serial > item->fence;
+             i++) {
+            if (has_key_elsewhere(old, &item->keys[i]))
+                item->fence = queue->fence = old->serial;
+        }
+    }
+}
+
+/* An item that needs an op to itself saves locating its keys again if it leaves
+ * at once. Return true if it has. */
+static NOINLINE bool
+start_at_once(struct coord *coord, struct queue_item *item)
+{
+    struct predecessor after = {0};
+
+    if (set_of(coord, item) != 0) {
+        if (!item->is_alone) return false;
+    } else if (item->key_count > 1 && item->spec->route != CMD_ROUTE_SPLIT &&
+               !(item->spec->flags & CMD_INTERNAL)) {
+        item->queue->client->flags |= CLIENT_BARRIER; /* as txn/cross.c will */
+    }
+    /* Without a set, it follows no request. */
+    if (item->queue->cursor != NULL || !may_leave(coord, item, &after) ||
+        item->has_passed)
+        return false;
+    (void)op_for_item(coord, item);
     return true;
 }
 
 bool
-client_order_allows(struct coord *coord, struct op *op, uint64_t set,
-                    struct predecessor *after)
+client_order_take(struct coord *coord, struct cmd_call *call)
 {
-    struct op *own = op;
-    struct walk walk = {.coord = coord, .set = set};
-    struct client *client;
+    uint32_t count, era = coord->env->shared->move_era;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+    const struct client_queue *queue;
+    struct queue_item *item;
 
-    while (own->asker.parent != NULL) /* a part splits again with its set */
-        own = own->asker.parent;
-    client = own->asker.client;
-    *after = (struct predecessor){0};
-    op->order.shown = op->order.least = (struct position){0};
-    op->order.batch = op->order.span = 0;
-    if (op->order.state == READ_EARLY) op->order.state = READ_IN_ORDER;
-    if (own->previous == NULL || op_is_branch(op)) return true;
-    walk.has_moved = may_have_moved(op, op_first_in_line(own));
-    if (client != NULL && !walk.has_moved && !may_share_a_slot(client, op, own))
+    if (count == 0 || coord_is_alone(coord)) return false;
+    if ((item = batch_new_item(coord, call)) == NULL) {
+        reply_error(call->reply, "ERR out of memory");
         return true;
-    if (!passes_earlier(&walk, op, own->previous)) return false;
-    if (walk.read != NULL) {
-        op->order.state = READ_EARLY;
-        walk.read->order.is_passed = true;
     }
-    *after = walk.after;
+    call->is_taken = true;
+    queue_item_append(coord, item, call->client);
+    queue_item_link(coord, item, keys, count);
+    queue = item->queue;
+    if (UNLIKELY((era & 1) || era != queue->move_era ||
+                 queue->open->serial <= queue->may_move))
+        fence_moved_keys(item, era);
+    if ((item->is_alone || count > 1) && start_at_once(coord, item))
+        return false;
+    if (queue->cursor == NULL) queue_item_wake(coord, item);
     return true;
-}
-
-/* The next command in the slot is the one that has passed this read. */
-static void
-tell_next(const struct op *op)
-{
-    struct op *next = op->next;
-
-    while (next != NULL &&
-           (next->step == STEP_DONE || !op_has_slot(next, op->touched->slot)))
-        next = next->next;
-    if (next == NULL || next->order.state != READ_EARLY) return;
-    next->order.state = READ_IN_ORDER;
-    next->order.least_batch = op->order.batch;
-    next->order.least = op->order.shown.index != 0
-                            ? op->order.shown
-                            : (struct position){UINT64_MAX, UINT64_MAX};
 }
 
 /* The reads of one batch run in their order. */
-static bool
-may_show_less(const struct read_order *order)
-{
-    struct position earliest = order->shown;
-
-    if (order->batch == 0 || order->batch != order->least_batch)
-        earliest.index -= min_u64(order->span, earliest.index);
-    return position_less(earliest, order->least);
-}
-
 bool
-client_order_accepts(struct op *op)
+client_order_accepts(struct queue_item *item, const struct op *op)
 {
-    struct read_order *order = &op->order;
+    struct position shown = op->order.shown;
+    const struct queue_key *next;
 
-    if (op->asker.client == NULL) return true;
-    if (order->state == READ_EARLY || may_show_less(order)) {
-        order->state = READ_PATIENT;
-        order->least = (struct position){0};
-        op_set_restart(&op->set);
-        op->outbox.used = 0;
-        return false;
+    if (item->key_count != 1) return true;
+    if (item->has_passed) {
+        struct position earliest = shown;
+
+        earliest.index -= min_u64(op->order.span, earliest.index);
+        if (queue_key_neighbour(item->keys, false) != NULL ||
+            position_less(earliest, item->least)) {
+            item->is_patient = true;
+            return false;
+        }
     }
-    if (order->is_passed) tell_next(op);
+    next = queue_key_neighbour(item->keys, true);
+    if (next != NULL && (op->batch == NULL || next->item->batch != op->batch))
+        next->item->least = shown.index != 0
+                                ? shown
+                                : (struct position){UINT64_MAX, UINT64_MAX};
     return true;
 }

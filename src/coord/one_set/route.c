@@ -4,7 +4,6 @@
 #include "coord/execute.h"
 #include "coord/forward.h"
 #include "coord/one_set/batch.h"
-#include "coord/one_set/client_order.h"
 #include "coord/one_set/direct_read.h"
 #include "coord/one_set/flush.h"
 #include "coord/one_set/flush_step.h"
@@ -150,7 +149,7 @@ run_read(struct coord *coord, struct cmd_call *call)
     struct set_route route;
 
     if (set_read_run(coord, call, &outcome)) return outcome;
-    if (coord->op->batch != NULL && !coord->op->batch->kind.is_divisible)
+    if (coord->op->batch != NULL && !coord->op->batch->is_divisible)
         return dissolve(coord, coord->op);
     op_set_restart(&coord->op->set);
     coord->op->order.shown = (struct position){0};
@@ -161,12 +160,9 @@ run_read(struct coord *coord, struct cmd_call *call)
     return pass_on(coord, call, &route);
 }
 
-/* Return true if the command goes on without a quorum. It then waits for its
- * connection's earlier writes, since it has no number that could follow them.
- */
+/* Return true if the command goes on without a quorum. */
 static bool
-try_sloppy(struct coord *coord, struct cmd_call *call, bool is_behind,
-           struct outcome *outcome)
+try_sloppy(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
 {
     struct op *op = coord->op;
     struct set_route route;
@@ -177,10 +173,9 @@ try_sloppy(struct coord *coord, struct cmd_call *call, bool is_behind,
     if (executor == RING_NOBODY || op_is_batch(op)) return false;
     op_set_restart(&op->set);
     op->order.shown = (struct position){0};
-    if (is_behind) op->set.delayed_ms = coord_now(coord);
-    if (!is_behind && executor == coord_self(coord)) {
+    if (executor == coord_self(coord)) {
         *outcome = sloppy_run(coord, call, &route);
-    } else if (is_behind || op->asker.hops >= HOPS_MAX ||
+    } else if (op->asker.hops >= HOPS_MAX ||
                !coord_link_is_usable(coord, executor) ||
                coord_link_is_backlogged(coord_link_to(coord, executor))) {
         *outcome = outcome_wait(op, RETRY_MS);
@@ -197,31 +192,21 @@ set_route_is_bound(const struct coord *coord)
     return coord->op != NULL && coord->op->set.request.sequence != 0;
 }
 
+/* The op has no number, so it follows no other request. */
 static struct outcome
-await_earlier(struct coord *coord, struct op *op)
-{
-    op->set.delayed_ms = coord_now(coord);
-    return outcome_wait(op, RETRY_MS);
-}
-
-/* Take the op to its set in a request of its own. */
-static struct outcome
-run_alone(struct coord *coord, struct cmd_call *call, uint64_t id,
-          uint64_t after)
+run_unbound(struct coord *coord, struct cmd_call *call, uint64_t id)
 {
     struct op *op = coord->op;
     struct outcome outcome;
 
-    if (!op->is_write && after != 0) return await_earlier(coord, op);
     op->set.id = id;
     op_mark(op, OP_HAS_TRIED);
     if (UNLIKELY(op->touched_count == 0 ||
                  !sets_is_ordered(coord->ordered.sets, op->touched->slot)) &&
-        try_sloppy(coord, call, after != 0 || op->order.state == READ_EARLY,
-                   &outcome))
+        try_sloppy(coord, call, &outcome))
         return outcome;
     if (!op->is_write) return run_read(coord, call);
-    return sequences_open(coord, id, &op->set.request, after)
+    return sequences_open(coord, id, &op->set.request, 0)
                ? run_write(coord, call)
                : outcome_wait(op, RETRY_MS);
 }
@@ -231,8 +216,6 @@ set_route_run(struct coord *coord, struct cmd_call *call, uint64_t id)
 {
     bool is_bound = set_route_is_bound(coord);
     struct op *op = op_for_call(coord, call);
-    struct predecessor after;
-    struct quorum quorum;
 
     if (op->arg_count == 0 && !op_keep_args(op, call))
         return op_error(coord, op, "ERR out of memory");
@@ -240,21 +223,15 @@ set_route_run(struct coord *coord, struct cmd_call *call, uint64_t id)
     if (is_bound) return run_write(coord, call);
     if (op_has(op, OP_HAS_TRIED)) {
         if (op->set.stage == STAGE_CONFIRMED && op->set.id == id)
-            return run_alone(coord, call, id, 0);
+            return run_unbound(coord, call, id);
         op_set_restart(&op->set);
         op->set.id = id;
     }
     if (id == 0) return outcome_wait(op, RETRY_MS);
-    quorum = quorum_of_call(coord, call);
-    if (set_scope_is_lost(coord, quorum)) return outcome_of(op, OUTCOME_FAILED);
-    if (!client_order_allows(coord, op, id, &after))
-        return await_earlier(coord, op);
-    return batch_join(coord, &(struct batch_request){.call = call,
-                                                     .set = id,
-                                                     .quorum = quorum,
-                                                     .after = after})
-               ? outcome_none()
-               : run_alone(coord, call, id, after.sequence);
+    if (set_scope_is_lost(coord, quorum_of_call(coord, call)))
+        return outcome_of(op, OUTCOME_FAILED);
+    op->order.shown = (struct position){0};
+    return run_unbound(coord, call, id);
 }
 
 struct outcome

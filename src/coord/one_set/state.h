@@ -35,16 +35,8 @@ struct direct_read {
 /* Of a read; see client_order.h. */
 struct read_order {
     struct position shown; /* its generation and index; zero: unknown */
-    uint32_t span; /* a batch may show keys from so many entries earlier */
-    uint64_t batch, least_batch; /* whose positions these are; 0: none */
-    struct position least;       /* that an earlier read has shown */
-    uint64_t floor;              /* the copy's shown_index, with OP_LEFT_COPY */
-    enum {
-        READ_IN_ORDER,
-        READ_EARLY,   /* an earlier read has no reply yet */
-        READ_PATIENT, /* it has been too early once, and passes none now */
-    } state;
-    bool is_passed; /* a later read has not waited for this one */
+    uint32_t span;  /* a batch may show keys from so many entries earlier */
+    uint64_t floor; /* the copy's shown_index, with OP_LEFT_COPY */
 };
 
 /* How far an attempt has come on this node's copy. Any stage can end in

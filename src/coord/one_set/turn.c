@@ -1,5 +1,4 @@
 #include "coord/one_set/turn.h"
-#include "coord/one_set/batch.h"
 #include "coord/one_set/release.h"
 
 #include "coord/coord_link.h"
@@ -168,7 +167,6 @@ set_turn_extends(struct coord *coord, struct op *op)
 void
 set_turn_deinit(struct coord *coord)
 {
-    batch_free_unsent(coord);
     sequences_free(coord);
     buf_deinit(&coord->ordered.waiting);
     buf_deinit(&coord->ordered.written);

@@ -148,7 +148,8 @@ static bool
 has_asker(const struct op *op)
 {
     return op->asker.client != NULL || op->asker.link != NULL ||
-           op->asker.parent != NULL || op->batch != NULL;
+           op->asker.parent != NULL || op->batch != NULL ||
+           (op->asker.item != NULL && !(op->spec->flags & CMD_ATTEMPT));
 }
 
 int64_t

@@ -1,5 +1,5 @@
 /*
- * A part joins a batch at once if it can, and then needs no op. Other parts are
+ * A small part is an item, and joins a batch at once. Other parts are
  * ordinary commands, and are routed again when they start.
  */
 #include "coord/scatter/multi_key.h"
@@ -12,7 +12,6 @@
 #include "coord/quorum.h"
 #include "coord/scatter/parts.h"
 #include "coord/scatter/split_writes.h"
-#include "coord/scatter/wait_track.h"
 #include "coord/txn/cross.h"
 #include "replication/host/sets.h"
 
@@ -68,17 +67,6 @@ split(struct coord *coord, const struct cmd_call *call)
     return parts;
 }
 
-/* Return true if no earlier command of the client concerns the op's keys. */
-static bool
-may_batch_parts(struct coord *coord, struct op *op)
-{
-    struct predecessor after;
-
-    return op->asker.client != NULL && !op_has(op, OP_KEY_BY_KEY) &&
-           !(coord->env->shared->move_era & 1) &&
-           client_order_allows(coord, op, 0, &after) && after.sequence == 0;
-}
-
 /* Return false if part `at` of coord->op cannot join a batch. */
 static bool
 batch_part(struct coord *coord, const struct cmd_call *call,
@@ -88,12 +76,7 @@ batch_part(struct coord *coord, const struct cmd_call *call,
     struct store_key keys[UINT8_MAX];
     struct bytes args[UINT8_MAX];
     struct cmd_call one = *call;
-    struct batch_request request = {.call = &one,
-                                    .client = coord->op->asker.client,
-                                    .set = parts->part[at].set};
-    struct set_batch *batch;
 
-    if (at > UINT8_MAX) return false;
     args[0] = call->args[0];
     one.args = args;
     one.keys = keys;
@@ -107,12 +90,7 @@ batch_part(struct coord *coord, const struct cmd_call *call,
         for (uint32_t k = 0; k < step; k++)
             args[one.arg_count++] = call->args[call->key_args[i] + k];
     }
-    request.quorum = quorum_of_call(coord, &one);
-    batch = batch_put(coord, &request);
-    if (batch == NULL) return false;
-    batch->members[batch->count - 1].op = coord->op;
-    batch->members[batch->count - 1].item = (uint8_t)at;
-    return true;
+    return batch_put_part(coord, &one, coord->op, at, 0);
 }
 
 /* Start the first parts in batches, and give the others their arguments. */
@@ -120,12 +98,11 @@ static void
 fill_parts(struct coord *coord, const struct cmd_call *call,
            struct parts *parts)
 {
-    if (may_batch_parts(coord, coord->op)) {
+    if (coord->op->asker.item != NULL && !op_has(coord->op, OP_KEY_BY_KEY)) {
         while (parts->next < parts->count &&
                batch_part(coord, call, parts, parts->next))
             parts->next++;
     }
-    if (parts->next > 0 && coord->op->is_write) wait_track_note(coord->op);
     for (uint32_t i = 0; i < call->key_count; i++) {
         struct part *part = &parts->part[parts->part_of[i]];
 

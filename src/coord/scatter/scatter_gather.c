@@ -5,8 +5,11 @@
 #include "coord/scatter/scatter_gather.h"
 
 #include "base/hash.h"
+#include "command/notify.h"
+#include "command/txn/branch_format.h"
 #include "coord/coord_link.h"
 #include "coord/forward.h"
+#include "coord/one_set/batch.h"
 #include "coord/op.h"
 #include "coord/outcome.h"
 #include "coord/proxy.h"
@@ -20,6 +23,8 @@
 #include "coord/txn/finishing.h"
 #include "coord/txn/recovery.h"
 #include "coord/txn/transaction.h"
+#include "pubsub/hub.h"
+#include "replication/host/sets.h"
 #include "store/moving.h"
 
 enum {
@@ -78,8 +83,6 @@ new_part(struct coord *coord, struct op *parent, uint32_t at,
     const struct cmd_spec *spec = NULL;
     struct op *op;
 
-    proxy_assume(coord, parent, part->db);
-    if (parent->cross != NULL) coord->proxy.proto = parent->parts->proto;
     if (op_decode_args(coord, buf_bytes(&part->args), part->arg_count))
         spec = cmd_find(coord->args, part->arg_count);
     *call = (struct cmd_call){
@@ -109,13 +112,44 @@ new_part(struct coord *coord, struct op *parent, uint32_t at,
     return op;
 }
 
+/* Return true if the part is a phase of a short commit, and has joined a batch.
+ * Prepares have batches of their own, because their locks take effect only with
+ * the entry. NOLOOP needs to know the writer. */
+static bool
+batch_phase(struct coord *coord, struct op *op, uint32_t at)
+{
+    const struct part *part = &op->parts->part[at];
+    const struct sets *sets = coord->ordered.sets;
+    struct branch_head head;
+    struct cmd_call call;
+
+    if (op->parts->join != JOIN_TRANSACTION || coord_is_alone(coord) ||
+        parts_is_remote(op->parts, at, coord_self(coord)) ||
+        (notify_listening(coord->env) & HUB_TRACKING) || part->arg_count < 2 ||
+        !op_decode_args(coord, buf_bytes(&part->args), part->arg_count) ||
+        !branch_is_short(coord->args[1]) ||
+        !branch_read_head(coord->args[1], &head) || head.phase == PHASE_NONE)
+        return false;
+    return proxy_make_call(coord, part->arg_count, &call) &&
+           call.spec->route == CMD_ROUTE_COMMIT && call.key_count > 0 &&
+           sets_id(sets, call.key.slot) == head.set &&
+           ring_set_epoch(head.set) == sets_status(sets)->epoch &&
+           batch_put_part(coord, &call, op, at,
+                          head.phase == PHASE_PREPARE ? PHASE_PREPARE
+                                                      : PHASE_DECIDE);
+}
+
 struct outcome
 scatter_gather_start_next(struct coord *coord, struct op *op)
 {
     uint32_t at = op->parts->next++, number = op->parts->part[at].number;
     struct cmd_call call;
-    struct op *part = new_part(coord, op, at, &call);
+    struct op *part;
 
+    proxy_assume(coord, op, op->parts->part[at].db);
+    if (op->cross != NULL) coord->proxy.proto = op->parts->proto;
+    if (batch_phase(coord, op, at)) return outcome_none();
+    part = new_part(coord, op, at, &call);
     if (!parts_is_remote(op->parts, at, coord_self(coord)))
         return proxy_run_op(coord, part);
     if (coord_link_is_usable(coord, number))
@@ -123,21 +157,6 @@ scatter_gather_start_next(struct coord *coord, struct op *op)
     if (part->is_write) return outcome_of(part, OUTCOME_FAILED);
     op_set_reply(part, PARTS_UNANSWERED);
     return outcome_of(part, OUTCOME_DONE);
-}
-
-void
-scatter_gather_expand(struct coord *coord, struct set_batch *batch, uint32_t at)
-{
-    struct batch_member *member = &batch->members[at];
-    struct part *part = &member->op->parts->part[member->item];
-    struct bytes args = batch_args_of(batch, member);
-    struct cmd_call call;
-
-    buf_must_add(&part->args, args.data, args.size);
-    part->arg_count = member->arg_count;
-    member->op = new_part(coord, member->op, member->item, &call);
-    member->op->batch = batch;
-    op_set_step(coord, member->op, STEP_BATCHED);
 }
 
 /* ---- gathering ---- */

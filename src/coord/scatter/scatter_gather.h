@@ -14,9 +14,6 @@ bool scatter_gather_has_next(struct coord *coord, struct op *op);
 /* Start that part. The outcome is the part's. */
 WARN_UNUSED struct outcome scatter_gather_start_next(struct coord *coord,
                                                      struct op *op);
-/* Give a part in a batch an op of its own, which becomes member `at`. */
-void scatter_gather_expand(struct coord *coord, struct set_batch *batch,
-                           uint32_t at);
 /* Hand a finished part's reply to its parent. The outcome is the parent's. */
 WARN_UNUSED struct outcome scatter_gather_collect(struct op *parent,
                                                   uint32_t at,

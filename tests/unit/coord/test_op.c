@@ -1,6 +1,5 @@
 /* Transitions, the pool, and the counts of waiting operations. */
 #include "bed.h"
-#include "coord/client_slots.h"
 #include "coord/dispatch.h"
 
 static struct client client;
@@ -138,28 +137,32 @@ CASE(op, an_op_that_ends_wakes_only_its_own_slot)
     bed_end();
 }
 
-static void
-queue_op(uint32_t slot)
+static struct queue_item *
+queue_on(struct client *owner, uint32_t slot)
 {
-    struct cmd_call call = {.client = &client,
-                            .spec = cmd_find_name(BYTES_LIT("get")),
-                            .key = {.slot = slot}};
+    struct store_key keys[] = {{.slot = slot}, {.slot = slot}};
+    struct queue_item *item = queue_item_new(coord);
 
-    coord->asker = (struct asker){.client = &client, .deadline_ms = INT64_MAX};
-    op_note_slots(op_for_call(coord, &call), &call);
-    coord->op = NULL;
+    queue_item_append(coord, item, owner);
+    queue_item_link(coord, item, keys, ARRAY_LEN(keys));
+    return item;
 }
 
-CASE(op, the_slot_filter_misses_no_slot_of_a_long_pipeline)
+CASE(op, an_item_finds_only_its_own_clients_items_on_its_slot)
 {
+    struct queue_item *first, *last;
+    struct client other = {0};
+
     coord = bed_begin();
-    for (uint32_t i = 0; i < 40; i++)
-        queue_op(7);
-    cr_expect(client_slots_may_have(&client, 7, NULL));
-    cr_expect(not(client_slots_may_have(&client, 8, NULL)));
-    queue_op(8);
-    cr_expect(client_slots_may_have(&client, 8, NULL));
+    first = queue_on(&client, 7);
+    cr_expect(queue_key_neighbour(queue_on(&client, 8)->keys, false) == NULL);
+    cr_expect(queue_key_neighbour(queue_on(&other, 7)->keys, false) == NULL);
+    last = queue_on(&client, 7);
+    cr_expect(queue_key_neighbour(last->keys, false)->item == first);
+    cr_expect(queue_key_neighbour(first->keys, true)->item == last);
+    cr_expect(queue_key_neighbour(&last->keys[1], false) == NULL);
     coord->router.forget(coord, &client);
+    coord->router.forget(coord, &other);
     bed_end();
 }
 

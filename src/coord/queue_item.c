@@ -1,0 +1,138 @@
+/*
+ * Within one queue, each slot has a chain to itself.
+ */
+#include "coord/queue_item.h"
+
+#include "command/acl/user.h"
+#include "coord/state.h"
+
+enum { SPARE_BYTES_MAX = 4 << 20, SPARE_MS = 100, BUFFER_KEPT = 4096 };
+
+struct queue_item *
+queue_item_new(struct coord *coord)
+{
+    struct queue_item *item = coord->items.spare;
+
+    if (UNLIKELY(item == NULL)) return mem_must_zero(sizeof(*item));
+    coord->items.spare = item->next;
+    coord->items.spare_bytes -= sizeof(*item) + item->data.room;
+    memset(&item->next, 0, sizeof(*item) - offsetof(struct queue_item, next));
+    item->data.used = 0;
+    return item;
+}
+
+void
+queue_item_free(struct coord *coord, struct queue_item *item)
+{
+    struct queue_items *items = &coord->items;
+
+    if (UNLIKELY(item->user != NULL)) user_release(item->user);
+    if (item->data.room > BUFFER_KEPT || items->spare_bytes > SPARE_BYTES_MAX) {
+        buf_deinit(&item->data);
+        mem_free(item);
+        return;
+    }
+    item->next = items->spare;
+    items->spare = item;
+    items->spare_bytes += sizeof(*item) + item->data.room;
+    items->spare_until_ms = coord_now(coord) + SPARE_MS;
+}
+
+void
+queue_item_free_spares(struct coord *coord)
+{
+    while (coord->items.spare != NULL) {
+        struct queue_item *item = queue_item_new(coord);
+
+        buf_deinit(&item->data);
+        mem_free(item);
+    }
+}
+
+void
+queue_item_append(struct coord *coord, struct queue_item *item,
+                  struct client *client)
+{
+    struct client_queue *queue = client->ops;
+
+    if (queue == NULL) {
+        queue = client->ops = mem_must(sizeof(*queue));
+        *queue = (struct client_queue){.client = client,
+                                       .first = item,
+                                       .move_era = coord->env->shared->move_era,
+                                       .salt = (uint32_t)client->id};
+        admission_add_client(&coord->admission);
+    } else {
+        queue->last->next = item;
+    }
+    queue->last = item;
+    if (queue->open == NULL) queue->open = item;
+    item->queue = queue;
+    item->serial = ++queue->serial;
+    item->fence = queue->fence;
+    client->op_count++;
+    client->op_bytes += item->data.used;
+    coord->items.unanswered++;
+    admission_enter(&coord->admission, 1);
+    stat_add(&coord->stats.ops_remote);
+}
+
+static inline struct queue_key **
+chain_of(struct coord *coord, const struct queue_item *item, uint32_t slot)
+{
+    return &coord->items.newest[(slot + item->queue->salt) % SLOT_COUNT];
+}
+
+void
+queue_item_link(struct coord *coord, struct queue_item *item,
+                const struct store_key *keys, uint32_t count)
+{
+    if (UNLIKELY(coord->items.newest == NULL))
+        coord->items.newest = mem_must_zero(SLOT_COUNT * sizeof(void *));
+    item->keys = count > 1 ? mem_must_array(NULL, count, sizeof(*item->keys))
+                           : &item->one;
+    item->key_count = count;
+    for (struct queue_key *key = item->keys; count-- > 0; key++, keys++) {
+        struct queue_key **newest = chain_of(coord, item, keys->slot);
+
+        *key = (struct queue_key){.hash = keys->hash, .slot = keys->slot};
+        if (*newest != NULL) {
+            if ((*newest)->item == item) continue;
+            key->older = *newest;
+            key->older->newer = key;
+        }
+        key->item = item;
+        *newest = key;
+    }
+}
+
+void
+queue_item_unlink(struct coord *coord, struct queue_item *item)
+{
+    const struct queue_key *key = item->keys;
+
+    for (uint32_t left = item->key_count; left > 0; left--, key++) {
+        if (key->item == NULL) continue;
+        if (key->older != NULL) key->older->newer = key->newer;
+        *(key->newer != NULL ? &key->newer->older
+                             : chain_of(coord, item, key->slot)) = key->older;
+    }
+    if (item->key_count > 1) mem_free(item->keys);
+    item->key_count = 0;
+}
+
+void
+queue_item_wake(struct coord *coord, struct queue_item *item)
+{
+    struct queue_items *items = &coord->items;
+    struct client_queue *queue = item->queue;
+
+    if (queue->cursor == NULL) {
+        *(items->ready != NULL ? &items->last_ready->next_ready
+                               : &items->ready) = queue;
+        items->last_ready = queue;
+        queue->next_ready = NULL;
+    }
+    if (queue->cursor == NULL || item->serial < queue->cursor->serial)
+        queue->cursor = item;
+}

@@ -1,0 +1,118 @@
+/*
+ * queue_item.h - a connection's queue of commands, and the items in it.
+ *
+ *     WAITING <--> SENT --> ANSWERED
+ *
+ * A sent item is a member of a batch, or has an op to itself. The parts of MGET
+ * and of short commits are items too, but are in no queue.
+ */
+#ifndef COORD_QUEUE_ITEM_H
+#define COORD_QUEUE_ITEM_H
+
+#include "coord/op.h"
+
+enum queue_state { QUEUE_WAITING, QUEUE_SENT, QUEUE_ANSWERED };
+
+/* What the commands of a batch have in common. It has no padding. */
+struct batch_kind {
+    uint64_t set;              /* 0: several, or not known */
+    struct quorum own, quorum; /* the connection's overrides, and the result */
+    uint32_t flags;            /* of struct op */
+    uint8_t proto, db;
+    uint8_t phase; /* enum branch_phase; PHASE_DECIDE includes FINISH */
+    bool is_logged;
+};
+
+/* The keys of unanswered items are chained by queue and slot. */
+struct queue_key {
+    struct queue_key *older, *newer;
+    struct queue_item *item; /* NULL: an earlier key of the item has the slot */
+    uint64_t hash;
+    uint32_t slot;
+};
+
+struct queue_item {
+    struct buf data; /* the arguments in wire form, and later the reply */
+    const struct cmd_spec *spec; /* NULL: only holds replies made at once */
+    struct batch_kind kind;
+    uint32_t arg_count, key_count;
+    struct queue_key *keys, one; /* &one, or an owned array */
+    uint64_t began_us;
+    uint64_t serial; /* in its queue, or its place among the parts */
+    uint64_t fence;  /* all items up to this serial must be answered first */
+    struct position least; /* of a read: what the one before it has shown */
+    struct queue_item *next_member;
+
+    /* The rest starts as zero. */
+    struct queue_item *next;
+    struct client_queue *queue;
+    struct op *parent; /* of a part */
+    struct set_batch *batch;
+    struct op *op;     /* has the arguments, and keeps the reply */
+    struct user *user; /* as in struct op */
+    uint8_t state;     /* enum queue_state */
+    uint8_t class;     /* enum write_class */
+    uint8_t command;   /* its place in the request; equal reads share one */
+    uint8_t turn;      /* in which it was sent, modulo 256 */
+    bool is_write, is_silent;
+    bool is_alone;     /* it needs a private batch */
+    bool was_held;     /* behind an earlier item */
+    bool was_returned; /* by a batch that ran nothing */
+    bool has_passed;   /* a read that left before an earlier one's reply */
+    bool is_patient;   /* it has been too early once, and passes none now */
+};
+
+struct client_queue {
+    struct client *client; /* NULL: it has left, and its items go on */
+    struct queue_item *first, *last;
+    struct queue_item *open;   /* the first that is not answered */
+    struct queue_item *held;   /* the first that has had to wait */
+    struct queue_item *cursor; /* the first that may be able to leave now */
+    struct client_queue *next_ready, *next_due;
+    uint64_t serial, fence; /* of the last item */
+    uint64_t last_batch;    /* the serial of its latest batch of writes */
+    uint64_t may_move;      /* items up to this serial may have old slots */
+    uint32_t move_era;
+    uint32_t salt;   /* spreads the chains of different queues */
+    bool is_due;     /* it is in the list of client_queue.c */
+    bool has_failed; /* its latest reply was a quorum error */
+};
+
+struct queue_items {
+    struct queue_key **newest; /* owned; of each chain */
+    struct queue_item *spare;  /* owned */
+    size_t spare_bytes;
+    int64_t spare_until_ms;
+    uint32_t unanswered; /* in all queues */
+    uint8_t turn;
+    struct client_queue *ready, *last_ready; /* those with a cursor */
+    struct client_queue *due, *last_due;
+};
+
+/* Return a waiting item without a command. */
+struct queue_item *queue_item_new(struct coord *coord);
+void queue_item_free(struct coord *coord, struct queue_item *item);
+void queue_item_free_spares(struct coord *coord);
+/* Add a command's item to its client's queue, which is created if need be. */
+void queue_item_append(struct coord *coord, struct queue_item *item,
+                       struct client *client);
+/* Chain the keys of a queue's last item. */
+void queue_item_link(struct coord *coord, struct queue_item *item,
+                     const struct store_key *keys, uint32_t count);
+void queue_item_unlink(struct coord *coord, struct queue_item *item);
+/* Have this turn check if the waiting item, or any later one, may leave. */
+void queue_item_wake(struct coord *coord, struct queue_item *item);
+
+/* Return the key of the previous or next unanswered item of the same queue on
+ * the same slot, or NULL. */
+static inline struct queue_key *
+queue_key_neighbour(const struct queue_key *key, bool is_next)
+{
+    struct queue_key *other = is_next ? key->newer : key->older;
+
+    while (other != NULL && other->item->queue != key->item->queue)
+        other = is_next ? other->newer : other->older;
+    return other;
+}
+
+#endif

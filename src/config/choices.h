@@ -43,7 +43,7 @@
     X(PLANNED_MOVES, "auto", "yes", "no")                                      \
     X(AUTOSCALE, "no", "yes", "dry-run")                                       \
     X(DISCONNECT, "none", "blocking", "all")                                   \
-    X(ORDER, "loose", "strict")
+    X(ORDER, "loose", "strict", "none")
 
 enum supervised_mode {
     SUPERVISED_UPSTART,
@@ -107,7 +107,7 @@ enum conditional_choice {
 enum spanning_choice { SPANNING_RUN, SPANNING_REFUSE };
 
 /* pipeline-order: of one client's commands on different keys */
-enum order_choice { ORDER_LOOSE, ORDER_STRICT };
+enum order_choice { ORDER_LOOSE, ORDER_STRICT, ORDER_NONE };
 
 /* quorum-error-disconnect: the commands whose quorum error closes a connection
  */

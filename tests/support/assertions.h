@@ -16,7 +16,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { ORDER_LESS = 1, ORDER_EQUAL = 2, ORDER_GREATER = 4, ORDER_NONE = 8 };
+enum { ORDER_LESS = 1, ORDER_EQUAL = 2, ORDER_GREATER = 4, ORDER_NAN = 8 };
 
 /* The operands of the last false comparison, until an assertion ends. */
 static _Thread_local char assertion_values[1024];
@@ -27,7 +27,7 @@ assertion_numbers(long double a, long double b, int wanted)
     if (wanted & (a < b    ? ORDER_LESS
                   : a == b ? ORDER_EQUAL
                   : a > b  ? ORDER_GREATER
-                           : ORDER_NONE))
+                           : ORDER_NAN))
         return true;
     (void)snprintf(assertion_values, sizeof(assertion_values),
                    " with %.20Lg and %.20Lg", a, b);

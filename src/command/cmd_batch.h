@@ -80,6 +80,9 @@ void cmd_batch_focus(struct cmd_call *one, const struct cmd_call *call,
 bool cmd_batch_screen(struct cmd_call *call,
                       bool (*allows)(void *self, const struct cmd_call *one),
                       void *self);
+/* The handlers of KULA.BATCH and KULA.BATCH_RO. */
+void cmd_batch_run_writes(struct cmd_call *call);
+void cmd_batch_run_reads(struct cmd_call *call);
 
 struct cmd_batch_result {
     uint32_t at, bytes;

@@ -10,6 +10,8 @@ src_libkula_a_SOURCES += \
 	src/command/clock.h \
 	src/command/cmd_batch.c \
 	src/command/cmd_batch.h \
+	src/command/cmd_batch_rules.c \
+	src/command/cmd_batch_run.c \
 	src/command/collections.c \
 	src/command/collections.h \
 	src/command/command.c \

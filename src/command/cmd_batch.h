@@ -14,6 +14,9 @@
  * cmd_batch_fate in place of the time. So are all later commands
  * on its slots. If nothing can run, call->is_spanning is set instead.
  *
+ * From feature level 6, KULA.BATCH has an enum cmd_batch_order in place of the
+ * further askers.
+ *
  * Feature level 4 has no CMD_BATCH_DIVISIBLE. Its index has only the argument
  * counts, and its batches run whole or not at all.
  */
@@ -30,6 +33,11 @@ enum {
     CMD_BATCH_PARTIAL = 1,
 };
 
+enum cmd_batch_order {
+    CMD_BATCH_NEW_CLIENT = 1, /* the previous command is another client's */
+    CMD_BATCH_DEPENDS = 2,    /* skip it if an earlier one of its client is */
+};
+
 enum cmd_batch_fate {
     CMD_BATCH_RUN = 0,
     CMD_BATCH_ALONE = 1, /* it needs a request of its own */
@@ -43,7 +51,11 @@ struct cmd_batch {
     struct cmd_batch_command {
         const struct cmd_spec *spec;
         uint16_t first_arg, first_key;
-        uint8_t arg_count, key_count, repeats;
+        uint8_t arg_count, key_count;
+        union {
+            uint8_t repeats; /* in KULA.BATCH_RO */
+            uint8_t order;   /* in KULA.BATCH */
+        };
         uint8_t fate; /* enum cmd_batch_fate */
     } commands[CMD_BATCH_MAX];
 };

@@ -80,11 +80,16 @@ cmd_batch_screen(struct cmd_call *call,
     uint64_t skipped[SLOT_COUNT / 64] = {0};
     struct cmd_call one = *call;
     uint16_t kept = 0;
+    bool has_gap = false; /* in the commands of the current client */
 
     for (uint32_t i = 0; i < batch->count; i++) {
         struct cmd_batch_command *command = &batch->commands[i];
         uint32_t first = command->first_key, end = first + command->key_count;
+        uint8_t order = call->spec->flags & CMD_WRITE ? command->order : 0;
 
+        if (order & CMD_BATCH_NEW_CLIENT) has_gap = false;
+        if (has_gap && (order & CMD_BATCH_DEPENDS))
+            command->fate = CMD_BATCH_LATER;
         for (uint32_t k = first; k < end; k++) {
             uint32_t slot = list->keys[k].slot;
 
@@ -96,6 +101,7 @@ cmd_batch_screen(struct cmd_call *call,
             if (!batch->is_divisible) return false;
             command->fate = CMD_BATCH_ALONE;
         }
+        has_gap |= command->fate != CMD_BATCH_RUN;
         command->first_key = kept;
         for (uint32_t k = first; k < end; k++) {
             uint32_t slot = list->keys[k].slot;

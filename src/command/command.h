@@ -132,6 +132,7 @@ struct cmd_spec {
     uint8_t
         batch_level;    /* from which cmd_batch.h takes it, or 0; set by init */
     bool is_repeatable; /* equal calls may share a reply; set by init */
+    uint8_t rank;       /* enum rank (command/rank.h); set by init */
 };
 
 enum cmd_key_shape { CMD_KEYS_NONE, CMD_KEYS_ONE, CMD_KEYS_MANY };
@@ -461,8 +462,8 @@ struct cmd_limits {
     double us_per_tick;
     uint64_t clock_ticks; /* between readings of clock.h */
     bool tracks_latency;
-    bool is_pipeline_strict; /* pipeline-order strict */
-    bool ranks_by_writes;    /* an LRM policy: reads do not warm a key */
+    uint8_t pipeline_order; /* enum order_choice */
+    bool ranks_by_writes;   /* an LRM policy: reads do not warm a key */
     /* That or import-mode has been on. Any thread may set it. */
     _Atomic bool has_read_rules;
 };

@@ -185,8 +185,8 @@ cmd_env_refresh(struct cmd_env *env)
     env->limits.clock_ticks = (uint64_t)(ticks_per_us * CLOCK_US);
     env->limits.tracks_latency =
         settings_int(settings, SETTING_LATENCY_TRACKING) != 0;
-    env->limits.is_pipeline_strict =
-        settings_int(settings, SETTING_PIPELINE_ORDER) == ORDER_STRICT;
+    env->limits.pipeline_order =
+        (uint8_t)settings_int(settings, SETTING_PIPELINE_ORDER);
     refresh_buffer_limits(env);
     keys_trim(env);
     refresh_recent(env);

@@ -46,6 +46,8 @@ src_libkula_a_SOURCES += \
 	src/command/pubsub.c \
 	src/command/pubsub.h \
 	src/command/quorum.h \
+	src/command/rank.c \
+	src/command/rank.h \
 	src/command/routing.h \
 	src/command/saved_call.c \
 	src/command/saved_call.h \

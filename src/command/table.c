@@ -14,6 +14,7 @@
  */
 #include "command/cmd_batch.h"
 #include "command/families.h"
+#include "command/rank.h"
 
 enum { NAMES_BITS = 11, NAMES_SIZE = 1 << NAMES_BITS };
 
@@ -237,6 +238,7 @@ cmd_table_init(void)
             copy->key_shape = key_shape(row);
             copy->batch_level = cmd_batch_level_of(copy);
             copy->is_repeatable = cmd_batch_is_repeatable(copy);
+            copy->rank = (uint8_t)rank_of_row(copy);
             copy->parent = NULL;
             if ((row->flags & (CMD_NESTS | CMD_READONLY)) == CMD_NESTS)
                 copy->flags |= CMD_WRITE;

@@ -28,6 +28,15 @@ twin_of(const struct queue_item **latest, const struct queue_item *item)
                : NULL;
 }
 
+/* The items of one queue are adjacent in a batch. */
+static uint8_t
+order_of(const struct queue_item *item, const struct client_queue **previous)
+{
+    if (item->queue == *previous) return item->rides ? CMD_BATCH_DEPENDS : 0;
+    *previous = item->queue;
+    return CMD_BATCH_NEW_CLIENT;
+}
+
 /* Equal reads run once, unless each miss has to send an event. */
 static void
 put_commands(const struct coord *coord, struct op *op, struct set_batch *batch)
@@ -37,6 +46,7 @@ put_commands(const struct coord *coord, struct op *op, struct set_batch *batch)
     uint32_t step = 1 + batch->is_divisible, count = 0;
     uint8_t index[1 + 2 * CMD_BATCH_MAX], class = WRITE_OVERWRITE;
     const struct queue_item *latest[TWINS], *twin;
+    const struct client_queue *queue = NULL;
 
     if (may_share) memset(latest, 0, sizeof(latest));
     op->arg_count = 2;
@@ -48,7 +58,8 @@ put_commands(const struct coord *coord, struct op *op, struct set_batch *batch)
             continue;
         }
         index[1 + step * count] = (uint8_t)item->arg_count;
-        index[2 + step * count] = 0;
+        index[2 + step * count] =
+            batch->has_riders ? order_of(item, &queue) : 0;
         item->command = (uint8_t)count++;
         if (item->class < class) class = item->class;
         op->arg_count += item->arg_count;

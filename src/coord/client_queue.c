@@ -5,6 +5,7 @@
 #include "coord/client_queue.h"
 
 #include "config/choices.h"
+#include "coord/one_set/ranking.h"
 #include "coord/op_outbox.h"
 #include "resp/quorum_error.h"
 
@@ -54,7 +55,7 @@ client_queue_answer(struct coord *coord, struct queue_item *item,
     }
     queue_item_unlink(coord, item);
     coord->items.unanswered--;
-    coord_admission_leave(coord, 1);
+    ranking_leave(coord, item);
     while (queue->open != NULL && queue->open->state == QUEUE_ANSWERED)
         queue->open = queue->open->next;
     note_change(coord, queue);
@@ -129,6 +130,17 @@ has_replies(const struct client_queue *queue)
                              open->serial - first->serial >= GROUP_MAX);
 }
 
+/* A paused pipeline goes on while its later waves are still under way. */
+static bool
+ends_throttling(struct client_queue *queue)
+{
+    if (!queue->is_throttled || queue->released != queue->admitted)
+        return false;
+    queue->is_throttled = false;
+    queue->client->may_send_more = true;
+    return true;
+}
+
 void
 client_queue_turn(struct coord *coord)
 {
@@ -141,7 +153,7 @@ client_queue_turn(struct coord *coord)
             while (queue->first != queue->open)
                 drop_first(coord, queue);
             if (queue->first == NULL) mem_free(queue);
-        } else if (has_replies(queue)) {
+        } else if (ends_throttling(queue) || has_replies(queue)) {
             coord->effects.finished(coord->effects.self, queue->client);
         }
     }

@@ -133,6 +133,7 @@ router_is_full(void *self, const struct client *client)
     struct coord *coord = self;
 
     if (LIKELY(router_allowance(coord, client) > 0)) return false;
+    if (client->ops != NULL) client->ops->is_throttled = true;
     stat_add(&coord->stats.throttled);
     return true;
 }

@@ -71,6 +71,8 @@ src_libkula_a_SOURCES += \
 	src/coord/one_set/move.h \
 	src/coord/one_set/parallel.c \
 	src/coord/one_set/parallel.h \
+	src/coord/one_set/ranking.c \
+	src/coord/one_set/ranking.h \
 	src/coord/one_set/read.c \
 	src/coord/one_set/read.h \
 	src/coord/one_set/release.c \

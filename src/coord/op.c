@@ -10,6 +10,7 @@
 #include "command/txn/packed.h"
 #include "coord/coord_link.h"
 #include "coord/one_set/batch.h"
+#include "coord/one_set/ranking.h"
 #include "coord/op_outbox.h"
 #include "coord/outcome.h"
 #include "coord/replies.h"
@@ -260,6 +261,7 @@ join_queue(struct coord *coord, struct op *op)
     item->op = op;
     item->state = QUEUE_SENT;
     queue_item_append(coord, item, op->asker.client);
+    ranking_count(coord, item);
     if (op->spec->route != CMD_ROUTE_SCAN) item->queue->fence = item->serial;
 }
 

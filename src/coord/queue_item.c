@@ -73,7 +73,6 @@ queue_item_append(struct coord *coord, struct queue_item *item,
     client->op_count++;
     client->op_bytes += item->data.used;
     coord->items.unanswered++;
-    admission_enter(&coord->admission, 1);
     stat_add(&coord->stats.ops_remote);
 }
 

@@ -9,6 +9,7 @@
 #ifndef COORD_QUEUE_ITEM_H
 #define COORD_QUEUE_ITEM_H
 
+#include "command/rank.h"
 #include "coord/op.h"
 
 enum queue_state { QUEUE_WAITING, QUEUE_SENT, QUEUE_ANSWERED };
@@ -29,6 +30,7 @@ struct queue_key {
     struct queue_item *item; /* NULL: an earlier key of the item has the slot */
     uint64_t hash;
     uint32_t slot;
+    bool is_rewritten; /* a DEL's key that a later item stores again */
 };
 
 struct queue_item {
@@ -54,6 +56,10 @@ struct queue_item {
     uint8_t class;     /* enum write_class */
     uint8_t command;   /* its place in the request; equal reads share one */
     uint8_t turn;      /* in which it was sent, modulo 256 */
+    uint8_t rank;      /* enum rank */
+    uint8_t follows;   /* a bit for each rank that it must not overtake */
+    bool rides; /* it left before the replies of those, behind their request */
+    bool is_extra; /* admission.h does not count it: one_set/ranking.h */
     bool is_write, is_silent;
     bool is_alone;     /* it needs a private batch */
     bool was_held;     /* behind an earlier item */
@@ -72,6 +78,11 @@ struct client_queue {
     uint64_t serial, fence; /* of the last item */
     uint64_t last_batch;    /* the serial of its latest batch of writes */
     uint64_t may_move;      /* items up to this serial may have old slots */
+    uint64_t admitted, released;  /* items that admission.h has counted */
+    uint64_t matched[RANK_COUNT]; /* how many of those each rank has used */
+    uint16_t ranked[RANK_COUNT];  /* unanswered items */
+    uint8_t ranks;                /* a bit for each of those that is not 0 */
+    bool is_throttled;
     uint32_t move_era;
     uint32_t salt;   /* spreads the chains of different queues */
     bool is_due;     /* it is in the list of client_queue.c */

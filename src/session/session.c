@@ -401,7 +401,7 @@ waits_behind(struct session *session, const struct cmd_env *env,
                   env->router == NULL ||
                   has_any_keys(env, &session->client, spec) !=
                       ((session->client.flags & CLIENT_ANY_KEYS) != 0);
-    if (!is_barrier && !env->limits.is_pipeline_strict &&
+    if (!is_barrier && env->limits.pipeline_order != ORDER_STRICT &&
         !has_enough_under_way(&session->client) &&
         !router->is_full(router->self, &session->client)) {
         return false;
@@ -929,8 +929,9 @@ session_resume(struct session *session, struct cmd_env *env)
     session->pushed_behind = min_u64(session->pushed_behind, client->op_bytes);
     check_out_limits(session, env);
     account_buffers(session, env);
-    if (!is_idle) return;
-    if (client->flags & CLIENT_CLOSE) session->is_closing = true;
+    if (!is_idle && !client->may_send_more) return;
+    client->may_send_more = false;
+    if (is_idle && (client->flags & CLIENT_CLOSE)) session->is_closing = true;
     session->is_behind = false;
     session->wants_more = session->is_stalled && may_run(session);
 }

@@ -98,6 +98,8 @@ CASE(ring_pipelines, split_commands_wait_only_for_their_own_slots)
     struct buf requests = {0}, expected = {0};
     uint32_t i;
 
+    /* By default, each DEL would wait for the EXISTS of the round before. */
+    SAYS(sim, 0, "CONFIG SET pipeline-order none", "+OK\r\n");
     for (i = 0; i < 25; i++)
         if (i / 5 != i % 5) sim_slow(sim, i / 5, i % 5, DELAY_MS);
     for (i = 0; i < ROUNDS; i++) {

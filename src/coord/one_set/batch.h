@@ -16,6 +16,7 @@ struct set_batch {
     uint64_t client;   /* the id of the only one that may join it; 0: any */
     uint64_t serial;   /* larger in younger batches */
     bool is_divisible; /* see command/cmd_batch.h */
+    bool has_riders;   /* see queue_item.rides */
     bool may_stall;    /* it may wait for a lock, or follows one that may */
     uint32_t count, room, command_count; /* a private batch has room for one */
     uint32_t bytes;                      /* of arguments and expected replies */

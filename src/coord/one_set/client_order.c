@@ -1,10 +1,12 @@
 /*
  * An item looks only at the latest unanswered one on each of its slots. That
- * one is in turn behind all earlier ones.
+ * one is in turn behind all earlier ones. For the ranks, one walk of the queue
+ * in a turn sums up the items so far. It goes only as far as some item needs.
  */
 #include "coord/one_set/client_order.h"
 
 #include "coord/one_set/batch.h"
+#include "coord/one_set/ranking.h"
 #include "coord/one_set/sequences.h"
 #include "replication/host/sets.h"
 
@@ -72,21 +74,94 @@ may_pass(const struct coord *coord, const struct queue_item *item,
             sets_is_ordered(coord->ordered.sets, item->keys->slot));
 }
 
+/* The unanswered items of a queue before `next`, by rank. */
+struct front {
+    const struct queue_item *next;
+    /* A bit for each rank that has items, has them on several slots, or has no
+     * single request that they all precede. */
+    uint32_t seen, spread, unchained;
+    struct front_rank {
+        uint32_t slot;
+        uint64_t set;
+        struct predecessor last;
+    } ranks[RANK_COUNT];
+};
+
+static inline void
+front_begin(struct front *front, const struct client_queue *queue)
+{
+    front->next = queue->open;
+    front->seen = front->spread = front->unchained = 0;
+}
+
+/* Behind a request that waits for a lock, a batch would hold up other keys. */
+static void
+front_add(struct coord *coord, struct front *front,
+          const struct queue_item *item)
+{
+    struct front_rank *rank = &front->ranks[item->rank];
+    uint32_t bit = 1U << item->rank;
+
+    if (item->key_count == 0) { /* a SCAN */
+        front->spread |= bit;
+        front->unchained |= bit;
+    }
+    if (front->spread & front->unchained & bit) return;
+    if (!(front->seen & bit))
+        *rank = (struct front_rank){item->keys->slot, item->kind.set, {0}};
+    front->seen |= bit;
+    if (item->keys->slot != rank->slot) front->spread |= bit;
+    if (!(front->unchained & bit) &&
+        (!follow(coord, rank->set, &rank->last, request_of(item, rank->set)) ||
+         rank->last.may_stall))
+        front->unchained |= bit;
+}
+
+/* Return true if the earlier items of the ranks that this one follows are
+ * answered, are on its own slot, or precede `after` in its set's log. */
+static NOINLINE bool
+follows_ranks(struct coord *coord, struct front *front, struct queue_item *item,
+              struct predecessor *after)
+{
+    item->rides = false;
+    for (;; front->next = front->next->next) {
+        if (item->follows & front->spread & front->unchained) return false;
+        if (front->next == item) break;
+        if (front->next->state != QUEUE_ANSWERED)
+            front_add(coord, front, front->next);
+    }
+    for (uint32_t left = item->follows & front->seen; left; left &= left - 1) {
+        int at = __builtin_ctz(left);
+        const struct front_rank *rank = &front->ranks[at];
+
+        if (!(front->spread >> at & 1) && rank->slot == item->keys->slot)
+            continue;
+        if ((front->unchained >> at & 1) || rank->set != item->kind.set ||
+            !cmd_has_level(coord->env->shared, FEATURE_LEVEL_6) ||
+            !follow(coord, rank->set, after, rank->last))
+            return false;
+        item->rides = true;
+    }
+    return true;
+}
+
 /* Return true if the waiting item may leave, provided that it goes `after`. */
 static inline bool
-may_leave(struct coord *coord, struct queue_item *item,
+may_leave(struct coord *coord, struct front *front, struct queue_item *item,
           struct predecessor *after)
 {
     uint64_t set = item->kind.set;
 
     item->has_passed = false;
     if (item->queue->open->serial <= item->fence) return false;
+    if (item->follows != 0 && !follows_ranks(coord, front, item, after))
+        return false;
     for (uint32_t i = 0; i < item->key_count; i++) {
         const struct queue_key *key =
             queue_key_neighbour(&item->keys[i], false);
 
         if (LIKELY(key == NULL)) continue;
-        if (may_pass(coord, item, key->item)) {
+        if (after->sequence == 0 && may_pass(coord, item, key->item)) {
             item->has_passed = true;
             item->least = (struct position){0};
             if (item->is_patient) after->only = key->item->batch;
@@ -97,19 +172,32 @@ may_leave(struct coord *coord, struct queue_item *item,
     return true;
 }
 
-/* Invariant 3, for an item that has just joined a batch. */
+/* Return true if the item's new batch has, or comes after, an earlier item. */
+static bool
+is_chained(const struct queue_item *item, const struct queue_item *earlier)
+{
+    uint64_t sequence = request_of(earlier, item->kind.set).sequence;
+
+    return sequence != 0 && (earlier->batch == item->batch ||
+                             sequence <= item->batch->number.after);
+}
+
+/* Invariants 3 and 8, for an item that has just joined a batch. */
 static bool
 is_in_order(const struct queue_item *item)
 {
-    for (uint32_t i = 0; i < item->key_count; i++) {
+    for (uint32_t i = 0; i < item->key_count && !item->has_passed; i++) {
         const struct queue_key *key =
             queue_key_neighbour(&item->keys[i], false);
 
-        if (key != NULL &&
-            (key->item->state != QUEUE_SENT ||
-             (!item->has_passed && key->item->batch != item->batch &&
-              item->batch->number.after <
-                  max_u64(1, request_of(key->item, item->kind.set).sequence))))
+        if (key != NULL && !is_chained(item, key->item)) return false;
+    }
+    for (const struct queue_item *other = item->queue->open;
+         item->follows != 0 && other != item; other = other->next) {
+        if (other->state != QUEUE_ANSWERED &&
+            (item->follows >> other->rank & 1) &&
+            !(item->rides && is_chained(item, other)) &&
+            !(other->key_count > 0 && other->keys->slot == item->keys->slot))
             return false;
     }
     return true;
@@ -133,13 +221,18 @@ is_consistent(const struct client_queue *queue)
 static void
 send_from_cursor(struct coord *coord, struct client_queue *queue)
 {
+    struct front front;
+
+    front_begin(&front, queue);
     if (queue->held == queue->cursor) queue->held = NULL;
     for (struct queue_item *item = queue->cursor; item; item = item->next) {
         struct predecessor after = {0};
 
         if (item->state != QUEUE_WAITING) continue;
         item->kind.set = set_of(coord, item);
-        if (may_leave(coord, item, &after) && batch_put(coord, item, &after)) {
+        if (may_leave(coord, &front, item, &after) &&
+            batch_put(coord, item, &after)) {
+            item->batch->has_riders |= item->rides;
             ASSERT(is_in_order(item));
             continue;
         }
@@ -204,8 +297,8 @@ start_at_once(struct coord *coord, struct queue_item *item)
         item->queue->client->flags |= CLIENT_BARRIER; /* as txn/cross.c will */
     }
     /* Without a set, it follows no request. */
-    if (item->queue->cursor != NULL || !may_leave(coord, item, &after) ||
-        item->has_passed)
+    if (item->queue->cursor != NULL || item->follows != 0 ||
+        !may_leave(coord, NULL, item, &after) || item->has_passed)
         return false;
     (void)op_for_item(coord, item);
     return true;
@@ -227,6 +320,7 @@ client_order_take(struct coord *coord, struct cmd_call *call)
     call->is_taken = true;
     queue_item_append(coord, item, call->client);
     queue_item_link(coord, item, keys, count);
+    ranking_enter(coord, item, call);
     queue = item->queue;
     if (UNLIKELY((era & 1) || era != queue->move_era ||
                  queue->open->serial <= queue->may_move))

@@ -9,6 +9,10 @@
  * Reads of one key are pipelined too. Each notes how far the log that it shows
  * went. One that shows less than its predecessor, or ends before it, runs
  * again.
+ *
+ * Across slots, a command waits for the replies of the ranks that it follows
+ * (ranking.h). From feature level 6, it rides behind them instead if all are in
+ * one chain of batches to its own set.
  */
 #ifndef COORD_ONE_SET_CLIENT_ORDER_H
 #define COORD_ONE_SET_CLIENT_ORDER_H

@@ -130,11 +130,13 @@ has_replies(const struct client_queue *queue)
                              open->serial - first->serial >= GROUP_MAX);
 }
 
-/* A paused pipeline goes on while its later waves are still under way. */
+/* A paused pipeline goes on while its later waves are still under way. A few
+ * items of the first one may be among those, behind another on their slot. */
 static bool
 ends_throttling(struct client_queue *queue)
 {
-    if (!queue->is_throttled || queue->released != queue->admitted)
+    if (!queue->is_throttled ||
+        queue->admitted - queue->released > queue->extras / 8U)
         return false;
     queue->is_throttled = false;
     queue->client->may_send_more = true;

@@ -81,6 +81,7 @@ struct client_queue {
     uint64_t admitted, released;  /* items that admission.h has counted */
     uint64_t matched[RANK_COUNT]; /* how many of those each rank has used */
     uint16_t ranked[RANK_COUNT];  /* unanswered items */
+    uint16_t extras;              /* those that admission.h does not count */
     uint8_t ranks;                /* a bit for each of those that is not 0 */
     bool is_throttled;
     uint32_t move_era;

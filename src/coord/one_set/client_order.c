@@ -61,7 +61,8 @@ is_simple_read(const struct queue_item *item)
            !(item->spec->flags & CMD_ANY_KEYS);
 }
 
-/* A sloppy read has no position to compare. */
+/* A sloppy read has no position to compare. A node without a map cannot tell
+ * whether a read is sloppy. */
 static bool
 may_pass(const struct coord *coord, const struct queue_item *item,
          const struct queue_item *earlier)
@@ -70,8 +71,9 @@ may_pass(const struct coord *coord, const struct queue_item *item,
            is_simple_read(earlier) &&
            (earlier->batch != NULL ? !earlier->batch->kind.is_logged
                                    : !item->is_patient) &&
-           (item->kind.set == 0 ||
-            sets_is_ordered(coord->ordered.sets, item->keys->slot));
+           (item->kind.set != 0
+                ? sets_is_ordered(coord->ordered.sets, item->keys->slot)
+                : item->keys->hash != earlier->keys->hash);
 }
 
 /* The unanswered items of a queue before `next`, by rank. */
@@ -233,7 +235,7 @@ send_from_cursor(struct coord *coord, struct client_queue *queue)
         if (may_leave(coord, &front, item, &after) &&
             batch_put(coord, item, &after)) {
             item->batch->has_riders |= item->rides;
-            ASSERT(is_in_order(item));
+            ASSERT_SLOW(is_in_order(item));
             continue;
         }
         item->was_held = true;
@@ -241,7 +243,7 @@ send_from_cursor(struct coord *coord, struct client_queue *queue)
     }
     queue->cursor = NULL;
     ASSERT(queue->open->state == QUEUE_SENT); /* invariant 6 */
-    ASSERT(is_consistent(queue));
+    ASSERT_SLOW(is_consistent(queue));
 }
 
 void

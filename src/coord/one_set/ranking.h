@@ -24,7 +24,10 @@ ranking_count(struct coord *coord, struct queue_item *item)
 
     queue->ranked[item->rank]++;
     queue->ranks |= (uint8_t)(1 << item->rank);
-    if (item->is_extra) return;
+    if (item->is_extra) {
+        queue->extras++;
+        return;
+    }
     queue->admitted++;
     admission_enter(&coord->admission, 1);
 }
@@ -61,6 +64,7 @@ ranking_leave(struct coord *coord, const struct queue_item *item)
     if (--queue->ranked[item->rank] == 0)
         queue->ranks &= (uint8_t) ~(1 << item->rank);
     if (item->is_extra) {
+        queue->extras--;
         admission_enter(&coord->admission, 1); /* it still earns its window */
     } else {
         queue->released++;

@@ -36,6 +36,7 @@ EXTRA_DIST += \
 	utils/bench/mixed \
 	utils/bench/overload \
 	utils/bench/packed \
+	utils/bench/pipelines \
 	utils/bench/production.py \
 	utils/bench/resize \
 	utils/bench/restart \

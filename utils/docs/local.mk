@@ -21,6 +21,7 @@ dist_doc_DATA += \
 	utils/docs/monitoring.md \
 	utils/docs/operations.md \
 	utils/docs/persistence.md \
+	utils/docs/pipelines.md \
 	utils/docs/pubsub.md \
 	utils/docs/redis-compatibility.md \
 	utils/docs/release-notes.md \

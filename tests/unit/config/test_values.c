@@ -207,7 +207,7 @@ static const struct {
     {"exec-spanning", "no",
      "argument(s) must be one of the following: run, refuse"},
     {"pipeline-order", "no",
-     "argument(s) must be one of the following: loose, strict"},
+     "argument(s) must be one of the following: loose, strict, none"},
 };
 
 CASE(values, bad_ones_are_refused_in_redis_words_and_change_nothing)

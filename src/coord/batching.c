@@ -110,9 +110,7 @@ send_batch(struct coord *coord, struct set_batch *batch)
     struct op *op = is_bare(batch) ? op_for_item(coord, batch->first)
                                    : new_batch_op(coord, batch);
 
-    op->set.request = batch->number;
-    if (batch->number.sequence != 0) op->set.id = batch->kind.set;
-    if (batch->number.after != 0) op_mark(op, OP_FOLLOWS);
+    op_take_number(op, batch->kind.set, &batch->number);
     if (op->batch == NULL) mem_free(batch);
     dispatch(coord, has_waited_in_vain(coord, op)
                         ? outcome_of(op, OUTCOME_FAILED)

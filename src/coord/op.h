@@ -180,6 +180,16 @@ op_mark(struct op *op, enum op_history fact)
     op->history |= (uint16_t)fact;
 }
 
+/* Bind a new op to a request that is open in `set`, if there is one. */
+static inline void
+op_take_number(struct op *op, uint64_t set, const struct rset_request *number)
+{
+    if (number->sequence == 0) return;
+    op->set.id = set;
+    op->set.request = *number;
+    if (number->after != 0) op_mark(op, OP_FOLLOWS);
+}
+
 /* Return true for a request of a cross-node transaction. */
 static inline bool
 op_is_branch(const struct op *op)

@@ -285,24 +285,28 @@ fence_moved_keys(struct queue_item *item, uint32_t era)
     }
 }
 
-/* An item that needs an op to itself saves locating its keys again if it leaves
- * at once. Return true if it has. */
+/* An item that needs an op to itself leaves at once if it can. Its keys are not
+ * located again, and its time counts towards its client's turn. */
 static NOINLINE bool
 start_at_once(struct coord *coord, struct queue_item *item)
 {
+    uint64_t set = item->kind.set = set_of(coord, item);
     struct predecessor after = {0};
+    struct rset_request number = {0};
 
-    if (set_of(coord, item) != 0) {
-        if (!item->is_alone) return false;
-    } else if (item->key_count > 1 && item->spec->route != CMD_ROUTE_SPLIT &&
-               !(item->spec->flags & CMD_INTERNAL)) {
+    if (set == 0 && item->key_count > 1 &&
+        item->spec->route != CMD_ROUTE_SPLIT &&
+        !(item->spec->flags & CMD_INTERNAL))
         item->queue->client->flags |= CLIENT_BARRIER; /* as txn/cross.c will */
-    }
-    /* Without a set, it follows no request. */
-    if (item->queue->cursor != NULL || item->follows != 0 ||
-        !may_leave(coord, NULL, item, &after) || item->has_passed)
+    if ((set != 0 && !item->is_alone) || item->queue->cursor != NULL ||
+        item->follows != 0 || !may_leave(coord, NULL, item, &after) ||
+        item->has_passed)
         return false;
-    (void)op_for_item(coord, item);
+    if (after.sequence != 0 &&
+        (!item->is_write ||
+         !sequences_open(coord, set, &number, after.sequence)))
+        return false;
+    op_take_number(op_for_item(coord, item), set, &number);
     return true;
 }
 

@@ -9,7 +9,7 @@
 #include "coord/one_set/waiting.h"
 #include "coord/proxy.h"
 
-enum { TWINS = 64 };
+enum { TWINS = 64, READS_BYTES = 2048 };
 
 /* Return the latest read in the item's slot if the two can share a reply. */
 static inline const struct queue_item *
@@ -78,7 +78,9 @@ new_batch_op(struct coord *coord, struct set_batch *batch)
 
     batch->op = op;
     op->batch = batch;
-    if (batch->kind.is_logged) buf_must_reserve(&op->args, batch->bytes);
+    buf_must_reserve(&op->args, batch->kind.is_logged
+                                    ? batch->bytes + 2 * batch->count + 16
+                                    : READS_BYTES);
     wire_put_bytes(&op->args, name);
     put_commands(coord, op, batch);
     return op;

@@ -11,6 +11,7 @@
 
 enum {
     SMALL_REPLY = 1024, /* bytes; takes less memory once collected */
+    SPARE_MS = 1000,    /* without replies; then spare items are freed */
     GROUP_MAX = 64,     /* replies that wait to share a packet */
 };
 
@@ -148,6 +149,7 @@ client_queue_turn(struct coord *coord)
 {
     struct client_queue *queue;
 
+    coord->items.spare_until_ms = coord_now(coord) + SPARE_MS;
     while ((queue = coord->items.due) != NULL) {
         coord->items.due = queue->next_due;
         queue->is_due = false;

@@ -248,11 +248,14 @@ op_args_bytes(const struct cmd_call *call)
 static inline bool
 op_encode_args(struct buf *out, const struct cmd_call *call)
 {
-    size_t bytes = op_args_bytes(call);
+    const struct bytes *arg = call->args, *end = arg + call->arg_count;
 
-    if (bytes > out->room && buf_reserve(out, bytes) != ERR_OK) return false;
-    for (uint32_t i = 0; i < call->arg_count; i++)
-        wire_put_bytes(out, call->args[i]);
+    for (; arg < end; arg++) {
+        if (UNLIKELY(arg->size + 10 > out->room - out->used) &&
+            buf_reserve(out, op_args_bytes(call) - out->used) != ERR_OK)
+            return false;
+        wire_put_bytes(out, *arg);
+    }
     return true;
 }
 

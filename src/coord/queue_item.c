@@ -6,7 +6,7 @@
 #include "command/acl/user.h"
 #include "coord/state.h"
 
-enum { SPARE_BYTES_MAX = 4 << 20, SPARE_MS = 100, BUFFER_KEPT = 4096 };
+enum { SPARE_BYTES_MAX = 4 << 20, BUFFER_KEPT = 4096 };
 
 struct queue_item *
 queue_item_new(struct coord *coord)
@@ -35,7 +35,6 @@ queue_item_free(struct coord *coord, struct queue_item *item)
     item->next = items->spare;
     items->spare = item;
     items->spare_bytes += sizeof(*item) + item->data.room;
-    items->spare_until_ms = coord_now(coord) + SPARE_MS;
 }
 
 void
@@ -62,6 +61,8 @@ queue_item_append(struct coord *coord, struct queue_item *item,
                                        .move_era = coord->env->shared->move_era,
                                        .salt = (uint32_t)client->id};
         admission_add_client(&coord->admission);
+        if (UNLIKELY(coord->items.newest == NULL))
+            coord->items.newest = mem_must_zero(SLOT_COUNT * sizeof(void *));
     } else {
         queue->last->next = item;
     }
@@ -82,26 +83,42 @@ chain_of(struct coord *coord, const struct queue_item *item, uint32_t slot)
     return &coord->items.newest[(slot + item->queue->salt) % SLOT_COUNT];
 }
 
+static inline void
+link_key(struct coord *coord, struct queue_item *item, struct queue_key *key,
+         const struct store_key *from)
+{
+    struct queue_key **newest = chain_of(coord, item, from->slot);
+    struct queue_key *older = *newest;
+
+    *key = (struct queue_key){.hash = from->hash, .slot = from->slot};
+    if (older != NULL) {
+        if (older->item == item) return;
+        key->older = older;
+        older->newer = key;
+    }
+    key->item = item;
+    *newest = key;
+}
+
+static NOINLINE void
+link_many(struct coord *coord, struct queue_item *item,
+          const struct store_key *keys)
+{
+    item->keys = mem_must_array(NULL, item->key_count, sizeof(*item->keys));
+    for (uint32_t i = 0; i < item->key_count; i++)
+        link_key(coord, item, &item->keys[i], &keys[i]);
+}
+
 void
 queue_item_link(struct coord *coord, struct queue_item *item,
                 const struct store_key *keys, uint32_t count)
 {
-    if (UNLIKELY(coord->items.newest == NULL))
-        coord->items.newest = mem_must_zero(SLOT_COUNT * sizeof(void *));
-    item->keys = count > 1 ? mem_must_array(NULL, count, sizeof(*item->keys))
-                           : &item->one;
     item->key_count = count;
-    for (struct queue_key *key = item->keys; count-- > 0; key++, keys++) {
-        struct queue_key **newest = chain_of(coord, item, keys->slot);
-
-        *key = (struct queue_key){.hash = keys->hash, .slot = keys->slot};
-        if (*newest != NULL) {
-            if ((*newest)->item == item) continue;
-            key->older = *newest;
-            key->older->newer = key;
-        }
-        key->item = item;
-        *newest = key;
+    item->keys = &item->one;
+    if (count == 1) {
+        link_key(coord, item, &item->one, keys);
+    } else {
+        link_many(coord, item, keys);
     }
 }
 

@@ -371,7 +371,7 @@ CASE(batches, a_deep_pipeline_of_large_reads_needs_few_ops)
         eq(u32,
            occurrences(replies_to(owners[1], lines.data, READS), "$1501\r\nv"),
            READS));
-    (void)sim_run_for(sim, 300); /* spare items are freed */
+    (void)sim_run_for(sim, 1500); /* spare items are freed */
     cr_expect(lt(u64, mem_live_count(), blocks + READS / 4));
     buf_deinit(&lines);
     end();

@@ -69,10 +69,21 @@ bucket_of(struct coord *coord, const struct batch_kind *kind)
 }
 
 static inline bool
+is_same_kind(const struct batch_kind *left, const struct batch_kind *right)
+{
+    uint64_t a[3], b[3];
+
+    _Static_assert(sizeof(a) == sizeof(*left), "three words, without padding");
+    memcpy(a, left, sizeof(a));
+    memcpy(b, right, sizeof(b));
+    return a[0] == b[0] && a[1] == b[1] && a[2] == b[2];
+}
+
+static inline bool
 takes(struct coord *coord, struct set_batch *batch, const struct search *search)
 {
     return batch->count < batch->room && batch->bytes < BYTES_MAX &&
-           memcmp(&batch->kind, &search->kind, sizeof(batch->kind)) == 0 &&
+           is_same_kind(&batch->kind, &search->kind) &&
            (search->after.only == NULL || search->after.only == batch) &&
            (batch->client == search->owner ||
             (search->client != NULL && batch->client == search->client->id)) &&

@@ -7,7 +7,7 @@
  *     1  phases      one phase of a transaction executes at a time
  *     2  gate        keeps new commands out while a thread needs exclusive use
  *     3  execution   each worker's own, held while its command executes
- *     4  slots       in ascending order, after the store's `whole` and a lane
+ *     4  slots       in ascending order
  *     5  sets        admission, positions and statuses of all replica sets
  *     6  evictor     its holder takes slots only with store_visit_slot()
  *     7  leaves      the commit log, leases, the heap and the like
@@ -26,12 +26,10 @@
  *     NONE --> SHARED --> EXCLUSIVE --> NONE
  *              SHARED --> NONE
  *              SHARED --> EXECUTING <--> RETURNED --> NONE
- *     NONE <--> APPLYING
  */
 enum sets_hold {
     SETS_HOLD_NONE,
     SETS_HOLD_EXECUTING, /* runs an admitted command, without the sets' lock */
-    SETS_HOLD_APPLYING,  /* applies a lane of entries, also without it */
     SETS_HOLD_EXCLUSIVE, /* has the lock, and no command executes */
     SETS_HOLD_SHARED,    /* has the lock, and commands may be executing */
     SETS_HOLD_RETURNED,  /* has it again for its command, past the gate */

@@ -338,8 +338,6 @@ struct bus {
     struct bus_link *links;
     uint32_t greeting_count; /* of those, is_greeting */
     struct buf scratch;
-    struct buf gathered; /* SETS frames of one read; see sets_host.h */
-    bool is_gathering;
     int64_t checked_ms, wake_ms;
     uint32_t roster, epoch; /* of the ring, as last seen */
     uint32_t aborts;        /* stop_state.aborts likewise */

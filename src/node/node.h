@@ -117,12 +117,11 @@ struct node_effects {
 struct node_ring {
     struct member_config member;
     struct link_ring link;
-    struct stamp ceiling;     /* NODE_FILE_CEILING of the last run */
-    struct bytes stopped;     /* NODE_FILE_STOPPED; may be empty */
-    int64_t now_ms;           /* monotonic, when node_new is called */
-    int64_t repair_ms;        /* between rounds of anti-entropy; 0: 2 s */
-    bool shares_small_frames; /* see replication/host/sets.h */
-    bool joins_copies;        /* see sets_config */
+    struct stamp ceiling; /* NODE_FILE_CEILING of the last run */
+    struct bytes stopped; /* NODE_FILE_STOPPED; may be empty */
+    int64_t now_ms;       /* monotonic, when node_new is called */
+    int64_t repair_ms;    /* between rounds of anti-entropy; 0: 2 s */
+    bool joins_copies;    /* see sets_config */
 };
 
 enum { NODE_NAME_BYTES = 16 };

@@ -31,7 +31,7 @@ ring_tick(struct worker *worker)
     coord_set_timeout(worker->coord,
                       ring_setting(ring, SETTING_QUORUM_TIMEOUT_MS));
     datacenters_tick(worker);
-    sets_host_worker_tick(worker);
+    sets_host_note_busy_peers(worker);
     rule_review_tick(worker);
     if (worker->index != 0) return;
     restart_tick(worker);

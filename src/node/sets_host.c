@@ -15,7 +15,6 @@ enum {
     BACKLOG_MAX = 64 << 20,
     PRESSURE_WAIT_MS = 2 * 60 * 1000, /* in place of forget-after */
     FORKS_LINGER_MS = 30 * 1000,
-    GATHERED_MAX = 400 * 1024,
     CEILING_BYTES = 8, /* at the start of NODE_FILE_STOPPED */
 };
 
@@ -108,66 +107,28 @@ send_to(void *context, struct sets_link which, uint16_t node, uint8_t type,
 }
 
 static void
-wake_worker(void *context, uint32_t worker, uint32_t other)
-{
-    ring_rouse(worker_of(context, worker), other);
-}
-
-static void
 log_text(void *context, const char *line)
 {
     ring_log(context, line);
-}
-
-static bool
-takes_frames(const struct worker *worker, const struct bus_link *link)
-{
-    return link->number != 0 && !inside_is_reading(worker);
-}
-
-/* The sender must learn if a frame was not taken. */
-static void
-receive(struct worker *worker, struct bus_link *link, const struct frame *frame,
-        struct bytes more)
-{
-    if (!takes_frames(worker, link) ||
-        !sets_receive(worker->node->ring->sets, worker->index, link->number,
-                      frame, more, time_of(worker)))
-        link_break(&link->link, "a frame of the replica sets was not taken");
-}
-
-void
-sets_host_deliver(struct worker *worker, struct bus_link *link)
-{
-    struct wire_reader reader = wire_reader(buf_bytes(&worker->bus->gathered));
-    struct frame frame = {.type = FRAME_SETS};
-
-    if (wire_is_done(&reader)) return;
-    frame.payload = wire_bytes(&reader);
-    receive(worker, link, &frame, wire_rest(&reader));
-    worker->bus->gathered.used = 0;
 }
 
 void
 sets_host_frame(struct worker *worker, struct bus_link *link,
                 const struct frame *frame)
 {
-    struct bus *bus = worker->bus;
+    struct sets *sets = worker->node->ring->sets;
+    bool is_ready = link->number != 0 && !inside_is_reading(worker);
 
-    if (frame->type == FRAME_SETS && bus->is_gathering &&
-        bus->gathered.used + frame->payload.size <= GATHERED_MAX) {
-        wire_put_bytes(&bus->gathered, frame->payload);
+    if (frame->type == FRAME_CARRIER) {
+        if (is_ready && sets_move_channel(sets, worker->index, link->number,
+                                          time_of(worker)))
+            link->peer->moved_link = link;
         return;
     }
-    sets_host_deliver(worker, link);
-    if (link->link.state == LINK_BROKEN) return;
-    if (frame->type != FRAME_CARRIER) {
-        receive(worker, link, frame, bytes_of(NULL, 0));
-    } else if (takes_frames(worker, link) &&
-               sets_move_channel(worker->node->ring->sets, worker->index,
-                                 link->number, time_of(worker))) {
-        link->peer->moved_link = link;
-    }
+    /* The sender must learn that the frame was not taken. */
+    if (!is_ready || !sets_receive(sets, worker->index, link->number, frame,
+                                   time_of(worker)))
+        link_break(&link->link, "a frame of the replica sets was not taken");
 }
 
 /* ---- Starting and stopping ---- */
@@ -210,7 +171,7 @@ sets_host_start(struct ring *ring, const struct node_config *config)
         .workers = config->worker_count,
         .view = ring->view,
         .links = {renew_home, confirm_home, choose_link, unsent_to, send_to,
-                  wake_worker, ring},
+                  ring},
         .log = log_text,
         .save_run = save_run,
         .log_context = ring,
@@ -221,7 +182,6 @@ sets_host_start(struct ring *ring, const struct node_config *config)
         .wall_ms = config->store.wall_ms,
         .repair_ms = config->ring->repair_ms,
         .joins_copies = config->ring->joins_copies,
-        .shares_small_frames = config->ring->shares_small_frames,
     });
 }
 
@@ -350,11 +310,10 @@ sets_host_turn_end(struct worker *worker)
 }
 
 void
-sets_host_worker_tick(struct worker *worker)
+sets_host_note_busy_peers(struct worker *worker)
 {
     int64_t now_ms = worker->env->now_ms;
 
-    buf_deinit(&worker->bus->gathered);
     for (const struct bus_link *link = worker->bus->links; link != NULL;
          link = link->next) {
         if (link->link.busy_ms != 0 &&

@@ -13,11 +13,8 @@ void sets_host_start(struct ring *ring, const struct node_config *config);
 /* Any worker. */
 void sets_host_frame(struct worker *worker, struct bus_link *link,
                      const struct frame *frame);
-/* While bus->is_gathering, SETS frames wait for this call, so that several
- * workers can apply them together. */
-void sets_host_deliver(struct worker *worker, struct bus_link *link);
 void sets_host_turn_end(struct worker *worker);
-void sets_host_worker_tick(struct worker *worker); /* on each tick */
+void sets_host_note_busy_peers(struct worker *worker); /* on each tick */
 
 /* The others are for worker 0. */
 

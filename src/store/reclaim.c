@@ -120,10 +120,8 @@ store_lock_all(struct store *store)
 {
     uint32_t i;
 
-    lock_take(&store->whole);
     for (i = 0; i < store->slot_count; i++)
         store_lock(store, i);
-    lock_drop(&store->whole);
 }
 
 /* ---- in the background ---- */

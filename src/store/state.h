@@ -205,7 +205,6 @@ struct store {
     _Atomic int64_t held_after_ms, held_through_ms; /* store_hold_expired() */
     _Atomic uint32_t expire_now; /* the tick of the last store_expire() */
     struct hand compress_hand;
-    struct lock whole; /* keeps store_lock_all() out of half-applied entries */
     struct lock preload_lock;
     struct preload *preloads; /* owned; see preload.h */
     _Atomic uint32_t preload_count;

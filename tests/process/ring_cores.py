@@ -325,42 +325,6 @@ def test_history_through_flushes_a_join_and_kills():
         check_history(ring, load)
 
 
-def test_followers_apply_large_frames_in_parallel():
-    """Each transaction appends to the same lists, so their order shows."""
-    keys, numbers = [f"list{i}" for i in range(40)], itertools.count()
-
-    def write(conn):
-        for _ in range(10):
-            value = b"%2000d" % next(numbers)
-            conn.many([("MULTI",), *(("RPUSH", key, value) for key in keys),
-                       *(("LTRIM", key, -3, -1) for key in keys), ("EXEC",)])
-
-    def read(node):
-        with contextlib.closing(node.client()) as conn:
-            for _ in range(10):
-                lists = conn.many([
-                    ("MULTI",), *(("LINDEX", key, 0) for key in keys),
-                    ("EXEC",)])[-1]
-                check(len(set(lists)) == 1, "a transaction is whole")
-
-    with ring_of_three("--appendonly", "yes") as ring, \
-            contextlib.closing(ring.nodes[0].client()) as writer:
-        def have_helped():
-            with concurrent.futures.ThreadPoolExecutor(3) as pool:
-                reads = pool.map(read, ring.nodes)
-                write(writer)
-                list(reads)
-            return total(ring, "replica_set_helped_lanes") >= 100 * SCALE
-
-        wait(have_helped, "lanes that other workers applied")
-        ring.check_copies(keys, "before the crash")
-        kill_all(ring)
-        restart_all(ring)
-        ring.check_copies(keys, "after the crash")
-        last = ring.nodes[1].ask("LINDEX", keys[-1], -1)
-        check(int(last) == next(numbers) - 1, "the last write is recovered")
-
-
 def test_logs_recover_to_a_prefix():
     """A node that starts alone shows the keys as they were at some moment."""
     full_only()

@@ -365,52 +365,6 @@ CASE(threads, a_write_follows_the_entry_that_drops_its_key)
     end();
 }
 
-/* The receiver stops in its first lane, and a helper for longer in another. */
-static int64_t
-stop_in_lanes(void *context, uint32_t node, uint32_t worker)
-{
-    uint32_t *stopped = context;
-
-    if (node != hold.node || lock_order.sets != SETS_HOLD_APPLYING ||
-        (*stopped >> worker & 1) || __builtin_popcount(*stopped) == 2)
-        return SIM_GO_ON;
-    *stopped |= 1U << worker;
-    return worker == sim_sets(world.sim, node)->applying.worker ? 20 : 80;
-}
-
-CASE(threads, a_follower_shows_no_entry_before_all_of_its_lanes_are_applied)
-{
-    struct sim *sim = start(3, 4, &QUICK);
-    uint32_t stopped = 0, primary = leader("a");
-    const struct sets_status *status;
-
-    hold.node = (primary + 1) % 3;
-    status = sets_status(sim_sets(sim, hold.node));
-    sim_interleave(sim, stop_in_lanes, &stopped);
-    SAYS(sim, primary, "MSET a 1 b 1 c 1 d 1 e 1 f 1", "+OK\r\n");
-    (void)sim_run_for(sim, 10);
-    cr_assert(__builtin_popcount(stopped) == 2 && status->helped_lanes > 0);
-    for (uint32_t i = 0; i < 4; i++)
-        sim_say(sim, hold.node, i, "EXISTS a b c d e f\r\n");
-    for (uint32_t i = 0; i < 4; i++)
-        HEARS(hold.node, i, 1, ":6\r\n");
-    cr_assert(status->diverged == 0);
-    end();
-}
-
-/* Its table of replaced values has no lock of its own, and asserts that. */
-CASE(threads, a_prefix_with_fewer_copies_is_applied_under_the_lock)
-{
-    struct sim *sim = start(3, 2, NULL);
-
-    SAYS(sim, 0, "KULA.PREFIX SET p n 2", "+OK\r\n");
-    (void)sim_run_for(sim, 3000);
-    SAYS(sim, 0, "MSET p1 a p2 a", "+OK\r\n");
-    SAYS(sim, 0, "MSET p1 b p2 b", "+OK\r\n");
-    SAYS(sim, 1, "GET p1", "$1\r\nb\r\n");
-    end();
-}
-
 static size_t
 read_disk(void *self, uint64_t place, char *out, size_t size)
 {

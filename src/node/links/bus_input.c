@@ -128,12 +128,6 @@ on_frame(void *self, struct link *base, const struct frame *frame)
         link->is_tentative = false;
         if (link->peer != NULL) link->peer->answered = link;
     }
-    /* Requests and replies have no order with entries: links may differ. */
-    if (UNLIKELY(worker->bus->gathered.used > 0) && frame->type != FRAME_SETS &&
-        (frame->type < 16 || frame->type >= 32)) {
-        sets_host_deliver(worker, link);
-        if (base->state == LINK_BROKEN) return;
-    }
     if (UNLIKELY(frame->type == FRAME_FEATURES)) {
         access_take_features(worker, link, frame);
         return;
@@ -283,10 +277,7 @@ worker_bus_input(struct worker *worker, struct link *link, struct bytes bytes)
     int64_t heard_ms = link->heard_ms;
 
     sickness_host_note_bytes(worker->node->ring, bytes.size);
-    worker->bus->is_gathering =
-        sets_would_share(worker->node->ring->sets, bytes.size);
     link_input(link, &events, bytes, env->now_ms, env->wall_ms);
-    sets_host_deliver(worker, of_link(link));
     if (link->in.used > 0 && link->state == LINK_OPEN)
         note_progress(worker, link, heard_ms);
     if (UNLIKELY(link->ponged_id != ponged_id))

@@ -462,7 +462,6 @@ bus_free(struct worker *worker)
     mem_free(bus->seeds);
     mem_free(bus->due);
     buf_deinit(&bus->scratch);
-    buf_deinit(&bus->gathered);
     mem_free(bus);
     worker->bus = NULL;
 }

@@ -825,7 +825,7 @@ info_sets(struct report *report)
     line(report, "replica_set_locked_usec",
          (uint64_t)((double)status->locked_ticks / ticks_per_us));
     line(report, "replica_set_takeovers", status->takeovers);
-    line(report, "replica_set_helped_lanes", status->helped_lanes);
+    line(report, "replica_set_helped_lanes", 0); /* for old dashboards */
     line(report, "replica_set_repairs", status->repairs);
     line(report, "replica_set_backlog_bytes", status->backlog_bytes);
     line(report, "transactions_prepared", report->totals.prepares.count);

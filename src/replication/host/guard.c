@@ -52,7 +52,6 @@ guard_share(struct sets *sets, struct sets_time time)
                                                   : SETS_HOLD_EXCLUSIVE);
         if (LIKELY(!sets->is_closed)) break;
         guard_drop(sets, SETS_HOLD_NONE);
-        guard_help(sets);
         lock_take(&sets->gate);
         lock_drop(&sets->gate);
     }
@@ -61,28 +60,14 @@ guard_share(struct sets *sets, struct sets_time time)
 }
 
 /* An open gate's lock is only ever held in passing, so it can be taken here. */
-void
-guard_close(struct sets *sets)
-{
-    lock_take(&sets->gate);
-    sets->is_closed = true;
-    guard_drop(sets, SETS_HOLD_NONE);
-}
-
-void
-guard_reopen(struct sets *sets, enum sets_hold hold)
-{
-    guard_take(sets, hold);
-    sets->is_closed = false;
-    lock_drop(&sets->gate);
-}
-
 static NOINLINE void
 await_executions(struct sets *sets, bool must)
 {
     uint64_t left = sets->executing;
 
-    guard_close(sets);
+    lock_take(&sets->gate);
+    sets->is_closed = true;
+    guard_drop(sets, SETS_HOLD_NONE);
     for (; left != 0; left &= left - 1) {
         struct set_execution *execution =
             &sets->executions[__builtin_ctzll(left)];
@@ -95,7 +80,9 @@ await_executions(struct sets *sets, bool must)
         }
         lock_drop(&execution->lock);
     }
-    guard_reopen(sets, SETS_HOLD_SHARED);
+    guard_take(sets, SETS_HOLD_SHARED);
+    sets->is_closed = false;
+    lock_drop(&sets->gate);
 }
 
 void

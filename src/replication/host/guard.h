@@ -23,18 +23,6 @@ void guard_enter(struct sets *sets, struct sets_time time);
 void guard_commit(struct sets *sets);
 void guard_leave(struct sets *sets);
 
-/* Drop the lock, and take it again. Only executing commands get it between. */
-void guard_close(struct sets *sets);
-void guard_reopen(struct sets *sets, enum sets_hold hold);
-
-/* Without the lock: take a part of the work of parallel_apply.h. */
-static inline void
-guard_help(struct sets *sets)
-{
-    if (UNLIKELY(sets->lanes.open != 0))
-        sets->status.helped_lanes += lanes_help(&sets->lanes);
-}
-
 /* For execution.h: these ignore the gate, and leave the step open. */
 void guard_take(struct sets *sets, enum sets_hold hold);
 void guard_drop(struct sets *sets, enum sets_hold hold);

@@ -5,7 +5,6 @@
 #include "replication/host/anti_entropy.h"
 #include "replication/host/durable.h"
 #include "replication/host/guard.h"
-#include "replication/host/parallel_apply.h"
 #include "replication/host/reads.h"
 #include "replication/repair/apply.h"
 #include "store/reclaim.h"
@@ -32,7 +31,6 @@ raise_horizon(const struct local_set *local, struct stamp horizon)
 {
     struct store *store = local->sets->config.store;
 
-    parallel_apply_finish(local->sets);
     for (uint32_t i = 0; i < local->set->slot_count; i++) {
         if (!store_visit_lazily(store, local->slots[i])) continue;
         store_set_repaired(store, local->slots[i], horizon, horizon);
@@ -61,15 +59,14 @@ on_apply(void *context, struct bytes changes)
     struct stamp horizon = {flags & LOCAL_SET_HORIZON ? wire_u64(&reader) : 0};
     uint64_t expired = flags & LOCAL_SET_DROPS ? wire_varint(&reader) : 0;
     uint64_t evicted = flags & LOCAL_SET_DROPS ? wire_varint(&reader) : 0;
-    int error = reader.is_bad ? ERR_SYNTAX : ERR_OK;
-    struct bytes items = wire_rest(&reader);
+    int error = ERR_SYNTAX;
 
     if (local->is_handed_over || local->is_damaged) return;
     durable_begin(local->sets);
     local->has_changed = true;
     if (horizon.bits != 0) raise_horizon(local, horizon);
-    if (error == ERR_OK && !parallel_apply_add(local, items))
-        error = oneway_apply(local->oneway, items, time.wall_ms);
+    if (!reader.is_bad)
+        error = oneway_apply(local->oneway, wire_rest(&reader), time.wall_ms);
     if (error == ERR_LIMIT) {
         rset_defer(local->log);
         local->sets->has_deferred = true;
@@ -92,7 +89,6 @@ on_expect(void *context, const struct bytes *changes, uint32_t count)
     struct bytes items[RSET_EXPECT_MAX];
     uint32_t found = 0;
 
-    if (local->sets->applying.is_shared) return;
     for (uint32_t i = 0; i < count; i++) {
         if (changes[i].size > 1 && changes[i].data[0] == 0)
             items[found++] = bytes_of(changes[i].data + 1, changes[i].size - 1);
@@ -100,7 +96,7 @@ on_expect(void *context, const struct bytes *changes, uint32_t count)
     if (found > 1) repair_prefetch(local->sets->config.store, items, found);
 }
 
-/* The store logs the changes in the same step. */
+/* The store has logged the changes, in the same step. */
 static void
 on_log(void *context, struct position position, struct bytes header,
        struct bytes changes)
@@ -148,7 +144,6 @@ on_begin_repair(void *context, uint32_t follower)
     struct local_set *local = context;
 
     if (local->oneway == NULL) return;
-    parallel_apply_finish(local->sets);
     local->repairing |= 1U << follower;
     local->sets->status.repairs++;
     oneway_begin_repair(local->oneway, follower);
@@ -161,7 +156,6 @@ on_piece(void *context, uint32_t from, struct bytes piece)
     bool is_source = rset_info(local->log).holds_tenure;
 
     if (local->oneway == NULL || (local->is_handed_over && !is_source)) return;
-    parallel_apply_finish(local->sets);
     if (is_source) {
         local->repairing |= 1U << from;
     } else {
@@ -181,7 +175,6 @@ on_check(void *context, uint32_t from, struct bytes check)
     uint8_t kind = wire_u8(&reader);
     struct bytes message = wire_rest(&reader);
 
-    parallel_apply_finish(local->sets);
     if (reader.is_bad || kind > CHECK_READS ||
         !(kind == CHECK_DIGEST ? anti_entropy_receive(local, from, message)
                                : reads_receive(local, message)))
@@ -193,7 +186,6 @@ on_has_all_keys(void *context)
 {
     struct local_set *local = context;
 
-    parallel_apply_finish(local->sets);
     return !local->is_handed_over && !local->is_damaged &&
            oneway_has_all_keys(local->oneway);
 }
@@ -247,7 +239,8 @@ start_log(struct local_set *local, struct local_start start)
 {
     struct sets *sets = local->sets;
     const struct ring_set *set = local->set;
-    const struct repair_scope scope = local_set_scope(local);
+    const struct repair_scope scope = {sets->config.store, local->slots,
+                                       set->slot_count, &sets->status.repair};
     const struct rset_options options = {
         .host = &host,
         .context = local,

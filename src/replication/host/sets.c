@@ -20,7 +20,6 @@
 #include "replication/host/lean/lean_exchange.h"
 #include "replication/host/lean/lean_message.h"
 #include "replication/host/local_set.h"
-#include "replication/host/parallel_apply.h"
 #include "replication/host/reads.h"
 #include "replication/host/scrub.h"
 #include "replication/host/sending.h"
@@ -46,7 +45,6 @@ receive_message(void *context, uint16_t node, struct bytes message)
 {
     struct sets *sets = context;
 
-    parallel_apply_finish(sets);
     guard_exclude(sets);
     carrier_recall(sets, directory_peer(sets, node));
     if (lean_message_is_one(message))
@@ -114,7 +112,6 @@ sets_free(struct sets *sets)
         buf_deinit(&sets->executions[i].reads);
     mem_free(sets->executions);
     sending_deinit(sets);
-    lanes_deinit(&sets->lanes);
     lean_free(sets->lean);
     summary_free(sets->summary);
     mem_free(sets->ledgers.locks);
@@ -227,49 +224,27 @@ sets_allow_leading(struct sets *sets, bool may_lead, bool is_at_home,
     guard_leave(sets);
 }
 
-/* `more` has further payloads, each with its length. */
-static bool
-receive_frames(struct sets *sets, uint32_t worker, uint32_t node,
-               struct bytes first, struct bytes more)
-{
-    struct wire_reader reader = wire_reader(more);
-    bool is_ok;
-
-    carrier_note_frame(directory_peer(sets, node), worker);
-    sets->has_bad_piece = false;
-    parallel_apply_begin(sets, worker, first.size + more.size);
-    for (struct bytes frame = first;; frame = wire_bytes(&reader)) {
-        is_ok =
-            rset_table_receive(sets->table, (uint16_t)node, frame) == ERR_OK &&
-            !sets->has_bad_piece;
-        if (!is_ok || wire_is_done(&reader)) break;
-    }
-    parallel_apply_finish(sets);
-    /* before a damaged copy acknowledges or serves anything */
-    (sets->is_calm ? check_changed : check_all)(sets);
-    return is_ok;
-}
-
 bool
 sets_receive(struct sets *sets, uint32_t worker, uint32_t node,
-             const struct frame *frame, struct bytes more,
-             struct sets_time time)
+             const struct frame *frame, struct sets_time time)
 {
     bool is_ok;
 
     guard_share(sets, time);
-    is_ok = frame->type == FRAME_PRIMARIES
-                ? directory_receive(sets, node, frame->payload)
-                : receive_frames(sets, worker, node, frame->payload, more);
+    if (frame->type == FRAME_PRIMARIES) {
+        is_ok = directory_receive(sets, node, frame->payload);
+    } else {
+        carrier_note_frame(directory_peer(sets, node), worker);
+        sets->has_bad_piece = false;
+        is_ok = rset_table_receive(sets->table, (uint16_t)node,
+                                   frame->payload) == ERR_OK &&
+                !sets->has_bad_piece;
+        /* before a damaged copy acknowledges or serves anything */
+        (sets->is_calm ? check_changed : check_all)(sets);
+    }
     guard_note_progress(sets);
     guard_leave(sets);
     return is_ok;
-}
-
-bool
-sets_would_share(const struct sets *sets, size_t bytes)
-{
-    return parallel_apply_workers(sets, bytes) > 1;
 }
 
 bool
@@ -375,7 +350,6 @@ sets_turn(struct sets *sets, uint32_t worker, struct sets_time time)
     bool has_changed;
     int64_t deadline_ms;
 
-    guard_help(sets);
     if (!has_news && !(sets->due_carriers & bit) && !is_watching(sets, worker))
         return false;
     guard_share(sets, time);

@@ -34,8 +34,6 @@ struct sets_links {
     size_t (*unsent)(void *context, struct sets_link link, uint16_t node);
     void (*send)(void *context, struct sets_link link, uint16_t node,
                  uint8_t type, struct bytes payload);
-    /* From sets_receive(): give another worker a turn at once. */
-    void (*wake)(void *context, uint32_t worker, uint32_t other);
     void *context;
 };
 
@@ -61,7 +59,6 @@ struct sets_config {
     /* The keys are from a release without a log. Deliver them to the primaries
      * as provisional writes, until has_undelivered is false. */
     bool joins_copies;
-    bool shares_small_frames; /* for tests of parallel_apply.h */
 };
 
 struct sets_time {
@@ -93,13 +90,9 @@ void sets_note_hindered(struct sets *sets, uint32_t node, bool is_hindered,
  * data centre also takes it from any node elsewhere. */
 void sets_allow_leading(struct sets *sets, bool may_lead, bool is_at_home,
                         struct sets_time time);
-/* Handle SETS or PRIMARIES. `more` has the payloads of further SETS frames,
- * each with its length. Return false if the link must be reset. */
+/* Handle SETS or PRIMARIES. Return false if the link must be reset. */
 WARN_UNUSED bool sets_receive(struct sets *sets, uint32_t worker, uint32_t node,
-                              const struct frame *frame, struct bytes more,
-                              struct sets_time time);
-/* Return true if workers would share entries of this size. Needs no lock. */
-bool sets_would_share(const struct sets *sets, size_t bytes);
+                              const struct frame *frame, struct sets_time time);
 /* Handle CARRIER. Return true if the channel moves to the frame's link. */
 bool sets_move_channel(struct sets *sets, uint32_t worker, uint32_t node,
                        struct sets_time time);
@@ -190,7 +183,6 @@ struct sets_status {
     _Atomic uint64_t hint_count, hint_bytes, hints_taken, hints_delivered;
     _Atomic uint64_t elections, repairs, backlog_bytes;
     _Atomic uint64_t locked_ticks; /* counted only with several workers */
-    _Atomic uint64_t helped_lanes; /* applied by others than the receiver */
     _Atomic uint64_t takeovers;    /* of channels from busy workers */
     _Atomic uint64_t damaged;      /* copies that were found damaged */
     /* Entries that did not apply, and copies that anti-entropy found wrong. */

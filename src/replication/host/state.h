@@ -12,7 +12,6 @@
 #include "replication/host/sets.h"
 #include "replication/log/channel.h"
 #include "replication/log/table.h"
-#include "replication/repair/lanes.h"
 #include "replication/repair/oneway.h"
 #include "txn/ledger.h"
 
@@ -221,7 +220,7 @@ struct parcels {
 
 struct sets {
     struct lock lock;
-    bool is_closed;            /* see guard_close() */
+    bool is_closed;            /* a thread with the gate waits for commands */
     bool has_delayed_election; /* see rset_end_write() */
     bool has_deferred;         /* see rset_defer() */
     uint64_t executing;        /* a bitmap of workers */
@@ -261,14 +260,6 @@ struct sets {
 
     struct sloppy sloppy;
     struct lean *lean; /* owned */
-
-    /* parallel_apply.c */
-    struct {
-        struct local_set *local; /* whose changes are in the lanes */
-        uint32_t worker;         /* that has received the frame */
-        bool is_shared;
-    } applying;
-    struct lanes lanes;
 
     /* directory.c */
     struct buf announcement;
@@ -311,14 +302,6 @@ struct sets {
     _Atomic uint64_t due_carriers; /* workers that have something to send */
     struct sets_status status;
 };
-
-static inline struct repair_scope
-local_set_scope(const struct local_set *local)
-{
-    return (struct repair_scope){local->sets->config.store, local->slots,
-                                 local->set->slot_count,
-                                 &local->sets->status.repair};
-}
 
 /* Have sets_turn() run by this time. */
 static inline void

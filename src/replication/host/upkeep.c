@@ -173,8 +173,7 @@ note_read(void *context, uint32_t slot, uint64_t hash)
 
     if (lock_order.sets == SETS_HOLD_EXECUTING) {
         reads_keep(&sets->executions[lock_order.worker], slot, hash);
-    } else if (lock_order.sets >= SETS_HOLD_EXCLUSIVE &&
-               !lock_order.is_dropping &&
+    } else if (lock_order.sets != SETS_HOLD_NONE && !lock_order.is_dropping &&
                (local = local_of_slot(sets, slot)) != NULL) {
         reads_note(local, slot, hash);
     }

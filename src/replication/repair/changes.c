@@ -161,25 +161,6 @@ changes_read(struct wire_reader *reader, const struct store *store,
 }
 
 bool
-changes_skip(struct wire_reader *reader, const struct store *store,
-             uint32_t *slot)
-{
-    struct wire_reader ahead = *reader;
-    struct change_item item;
-
-    /* The commonest item needs no hash of its key here. */
-    if (wire_u8(&ahead) == RECORD_VALUE) {
-        if (!record_read(reader, &item.record)) return false;
-        *slot = plain_slot(store, item.record.key);
-        return true;
-    }
-    if (!changes_read(reader, store, &item)) return false;
-    *slot = item.key.slot;
-    return item.kind == ITEM_STAMPS ||
-           (item.is_of_key && item.kind != ITEM_COPY);
-}
-
-bool
 changes_apply(struct store *store, const struct change_item *item,
               int64_t wall_ms)
 {

@@ -60,10 +60,6 @@ struct change_item {
  * the slot. */
 bool changes_read(struct wire_reader *reader, const struct store *store,
                   struct change_item *out);
-/* Pass one item and give its slot. Return false if it is malformed, or if its
- * order among other slots' items matters. */
-bool changes_skip(struct wire_reader *reader, const struct store *store,
-                  uint32_t *slot);
 /* The slot must be locked. Return false as overwrite_key() does. */
 WARN_UNUSED bool changes_apply(struct store *store,
                                const struct change_item *item, int64_t wall_ms);

@@ -162,7 +162,6 @@ sweep(struct lean *lean)
 static void
 retain_replaced(void *context, const struct store_key *key)
 {
-    ASSERT(lock_order.sets != SETS_HOLD_APPLYING);
     lean_retain(((struct sets *)context)->lean, key);
 }
 

@@ -308,7 +308,6 @@ ring_config(struct sim_node *node, struct node_ring *out)
     out->link.secret_bytes = 6;
     out->link.self = node->id;
     out->repair_ms = ring->repair_ms;
-    out->shares_small_frames = sim->config.seed % 2 == 1;
     out->now_ms = sim->now_ms;
     out->stopped = buf_bytes(&node->files[NODE_FILE_STOPPED]);
     if (node->files[NODE_FILE_CEILING].used == sizeof(out->ceiling.bits)) {

@@ -30,8 +30,6 @@ src_libkula_a_SOURCES += \
 	src/replication/host/lag.h \
 	src/replication/host/local_set.c \
 	src/replication/host/local_set.h \
-	src/replication/host/parallel_apply.c \
-	src/replication/host/parallel_apply.h \
 	src/replication/host/pause.c \
 	src/replication/host/pause.h \
 	src/replication/host/reads.c \
@@ -104,8 +102,6 @@ src_libkula_a_SOURCES += \
 	src/replication/repair/copied.c \
 	src/replication/repair/copied.h \
 	src/replication/repair/counts.h \
-	src/replication/repair/lanes.c \
-	src/replication/repair/lanes.h \
 	src/replication/repair/oneway.c \
 	src/replication/repair/oneway.h \
 	src/replication/repair/protocol.c \

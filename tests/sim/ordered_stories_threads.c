@@ -365,22 +365,10 @@ CASE(threads, a_write_follows_the_entry_that_drops_its_key)
     end();
 }
 
-static size_t
-read_disk(void *self, uint64_t place, char *out, size_t size)
-{
-    const struct disk_file *file = ((struct disk *)self)->files;
-
-    while (file->id != place >> 32)
-        file++;
-    size = min_u64(size, file->bytes - (uint32_t)place);
-    memcpy(out, file->memory + (uint32_t)place, size);
-    return size;
-}
-
 static bool
 read_cached(void *self, uint64_t place, char *out, size_t size)
 {
-    return read_disk(self, place, out, size) == size;
+    return disk_read_place(self, place, out, size) == size;
 }
 
 /* The hashes are logged as they leave memory, but not as part of the write. */
@@ -394,7 +382,7 @@ CASE(threads, a_write_moves_collections_to_disk_to_load_its_value)
     struct found found;
 
     disk_tier_attach(store,
-                     &(struct disk_tier_io){.read = read_disk,
+                     &(struct disk_tier_io){.read = disk_read_place,
                                             .read_cached = read_cached,
                                             .self = sim_disk(sim, primary)});
     SAYS(sim, primary, "SETRANGE a 99 x", ":100\r\n");

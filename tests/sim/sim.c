@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/ticks.h"
+#include "store/state.h"
 
 /* ---- events ---- */
 
@@ -538,6 +539,15 @@ output(struct sim *sim, struct sim_conn *conn, const struct event *event)
         conn->on_bytes(conn->context, conn, buf_bytes(&event->bytes));
 }
 
+static size_t
+read_value(struct sim *sim, const struct event *event)
+{
+    struct store *store = sim_store(sim, event->node);
+    const struct value_read *read = event->context;
+
+    return store->tier->read(store, read->place, read->out, read->bytes);
+}
+
 static void
 carry_out(struct sim *sim, struct event *event)
 {
@@ -565,7 +575,7 @@ carry_out(struct sim *sim, struct event *event)
     case EVENT_WATCHDOG: threads_event(sim, event); break;
     case EVENT_FETCHED:
         worker_fetched(inside_turn(sim, event->node, event->worker),
-                       event->context, 0);
+                       event->context, read_value(sim, event));
         inside_turn_end(sim, event->node, event->worker);
         break;
     case EVENT_SAVE:

@@ -369,3 +369,19 @@ disk_read(const struct disk *disk, struct disk_found *found, disk_frame *fn,
     for (i = 0; i < disk->count; i++)
         read_file(&disk->files[i], found, fn, self);
 }
+
+size_t
+disk_read_place(void *self, uint64_t place, char *out, size_t size)
+{
+    const struct disk *disk = self;
+
+    for (uint32_t i = 0; i < disk->count; i++) {
+        const struct disk_file *file = &disk->files[i];
+
+        if (file->id != place >> 32) continue;
+        size = min_u64(size, file->bytes - (uint32_t)place);
+        memcpy(out, file->memory + (uint32_t)place, size);
+        return size;
+    }
+    return 0;
+}

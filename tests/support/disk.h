@@ -66,5 +66,7 @@ typedef void disk_frame(void *self, const struct log_reader *reader,
                         const struct log_frame *frame);
 void disk_read(const struct disk *disk, struct disk_found *found,
                disk_frame *fn, void *self);
+/* Read bytes of the log, as disk_tier_io.read does. */
+size_t disk_read_place(void *self, uint64_t place, char *out, size_t size);
 
 #endif

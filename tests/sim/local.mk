@@ -61,6 +61,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_evict_missed.c \
 	tests/sim/ring_stories_evict_queue.c \
 	tests/sim/ring_stories_flush.c \
+	tests/sim/ring_stories_flush_cost.c \
 	tests/sim/ring_stories_forget.c \
 	tests/sim/ring_stories_keys.c \
 	tests/sim/ring_stories_lean.c \
@@ -109,6 +110,12 @@ tests_sim_atomic_swarm_SOURCES = tests/sim/atomic_swarm.c tests/sim/atomic.h \
 	tests/sim/check_atomic.c
 tests_sim_atomic_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_atomic_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+
+check_PROGRAMS += tests/sim/idiom_swarm
+tests_sim_idiom_swarm_SOURCES = tests/sim/idiom_swarm.c tests/sim/idioms.c \
+	tests/sim/idioms.h
+tests_sim_idiom_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_idiom_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 # One replica set of src/replication/log, without nodes.
 set_world_sources = tests/sim/set_world.c tests/sim/set_world.h \
@@ -181,7 +188,7 @@ tests_sim_autoscale_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_autoscale_LDADD = $(TEST_LDADD)
 
 unsanitized_programs += tests/sim/atomic_swarm tests/sim/autoscale \
-	tests/sim/bank_swarm tests/sim/gossip \
+	tests/sim/bank_swarm tests/sim/gossip tests/sim/idiom_swarm \
 	tests/sim/log_swarm tests/sim/ordered_stories tests/sim/ring_stories
 
 # Whole nodes with ordered replication.

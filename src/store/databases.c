@@ -3,12 +3,19 @@
 #include "base/memory.h"
 #include "store/reclaim.h"
 
+static uint32_t
+word_count(const struct store *store)
+{
+    return (store->slot_count + 63) / 64;
+}
+
 void
 databases_init(struct store *store)
 {
     store->dbs = mem_must_zero(store->slot_count * sizeof(struct slot_dbs));
     store->db_marks[0] =
         mem_must_zero(store->slot_count * sizeof(struct db_marks));
+    store->db_slots[0] = mem_must_zero(word_count(store) * sizeof(uint64_t));
     store->db_end = 1;
 }
 
@@ -18,30 +25,57 @@ databases_deinit(struct store *store)
     mem_free(store->dbs);
     for (uint32_t i = 0; i < ARRAY_LEN(store->db_marks); i++)
         mem_free(store->db_marks[i]);
-    for (uint32_t i = 0; i < STORE_DBS; i++)
+    for (uint32_t i = 0; i < STORE_DBS; i++) {
         mem_free(store->db_keys[i]);
+        mem_free(store->db_slots[i]);
+    }
 }
 
-/* `db_keys` is set last, because other threads test it without the lock. */
-static NOINLINE void
+static void
 add_database(struct store *store, uint32_t db)
 {
-    lock_take(&store->db_lock);
     if (db >= store->db_end) store->db_end = db + 1;
     if (store->db_marks[db / STORE_LOW_DBS] == NULL)
         store->db_marks[db / STORE_LOW_DBS] =
             mem_must_zero(store->slot_count * sizeof(struct db_marks));
-    if (store->db_keys[db] == NULL)
-        store->db_keys[db] =
-            mem_must_zero(store->slot_count * sizeof(uint32_t));
+    store->db_keys[db] = mem_must_zero(store->slot_count * sizeof(uint32_t));
+    store->db_slots[db] = mem_must_zero(word_count(store) * sizeof(uint64_t));
+}
+
+/* The lock also orders this against store_begin_flush(). */
+void
+databases_occupy(struct store *store, uint32_t slot, uint32_t db)
+{
+    lock_take(&store->db_lock);
+    if (store->db_slots[db] == NULL) add_database(store, db);
+    store->db_slots[db][slot / 64] |= UINT64_C(1) << slot % 64;
     lock_drop(&store->db_lock);
 }
 
-void
-databases_note_entry(struct store *store, uint32_t slot, uint32_t db)
+bool
+store_add_occupied(const struct store *store, int32_t db,
+                   struct slot_bitmap *slots)
 {
-    if (UNLIKELY(store->db_keys[db] == NULL)) add_database(store, db);
-    store->db_marks[db / STORE_LOW_DBS][slot].used |= databases_bit(db);
+    uint64_t added = 0;
+
+    for (uint32_t i = 0; i < store->db_end; i++) {
+        const _Atomic uint64_t *words = store->db_slots[i];
+
+        if (words == NULL || !databases_include(db, i)) continue;
+        for (uint32_t at = 0; at < word_count(store); at++) {
+            uint64_t word = words[at];
+
+            added |= word & ~slots->words[at];
+            slots->words[at] |= word;
+        }
+    }
+    return added != 0;
+}
+
+bool
+store_is_occupied(const struct store *store, uint32_t slot, uint32_t db)
+{
+    return databases_occupies(store, slot, db);
 }
 
 uint32_t
@@ -53,12 +87,13 @@ store_db_end(const struct store *store)
 bool
 databases_may_be_in(const struct store *store, uint32_t slot, int32_t which)
 {
-    const struct db_marks *marks;
-
-    if (store->slots[slot].used == 0) return false;
-    if (which <= 0 || which == STORE_ALL_HIGH_DBS) return true;
-    marks = databases_marks(store, slot, (uint32_t)which);
-    return marks != NULL && (marks->used & databases_bit((uint32_t)which));
+    if (which >= 0 && which < STORE_DBS)
+        return databases_occupies(store, slot, (uint32_t)which);
+    for (uint32_t db = which < 0 ? 0 : STORE_LOW_DBS; db < store->db_end;
+         db++) {
+        if (databases_occupies(store, slot, db)) return true;
+    }
+    return false;
 }
 
 /* ---- flushed databases ---- */
@@ -107,7 +142,12 @@ databases_unmark(struct store *store, uint32_t slot)
         struct db_marks *marks = databases_marks(store, slot, db);
 
         if (marks == NULL || marks->flushed == 0) continue;
-        marks->used &= (uint16_t)~marks->flushed;
+        for (uint32_t left = marks->flushed; left != 0; left &= left - 1) {
+            _Atomic uint64_t *words =
+                store->db_slots[db + (uint32_t)__builtin_ctz(left)];
+
+            if (words != NULL) words[slot / 64] &= ~(UINT64_C(1) << slot % 64);
+        }
         marks->uncounted = 0;
         marks->flushed = 0;
     }

@@ -1,9 +1,10 @@
 /*
  * databases.h - which databases a slot has, and how many keys of each.
  *
- * A database's arrays are allocated with its first entry. Writes to database 0
- * touch none of this: it has the keys that the others do not have. The slot
- * must be locked, except to read an atomic.
+ * A database's arrays are allocated with its first entry. Database 0 has the
+ * keys that the others do not have. A database occupies a slot from its first
+ * entry there until a flush has been reclaimed. The slot must be locked, except
+ * to read an atomic.
  */
 #ifndef STORE_DATABASES_H
 #define STORE_DATABASES_H
@@ -18,7 +19,6 @@ struct slot_dbs {
 
 /* One slot's bitmaps for a group of STORE_LOW_DBS consecutive databases. */
 struct db_marks {
-    uint16_t used;            /* may have entries; not kept for database 0 */
     _Atomic uint16_t flushed; /* its entries wait for reclaim.h */
     uint16_t uncounted;       /* and are no longer in `keys` and `expires` */
 };
@@ -48,8 +48,7 @@ databases_include(int32_t which, uint32_t db)
 
 void databases_init(struct store *store);
 void databases_deinit(struct store *store);
-/* Call for each new entry outside database 0, before it is counted. */
-void databases_note_entry(struct store *store, uint32_t slot, uint32_t db);
+void databases_occupy(struct store *store, uint32_t slot, uint32_t db);
 /* Return false if the slot certainly has no entry of these databases. */
 bool databases_may_be_in(const struct store *store, uint32_t slot,
                          int32_t which);
@@ -60,6 +59,22 @@ void databases_mark(struct store *store, uint32_t slot, int32_t which,
                     bool is_uncounted);
 /* The slot's marked entries have been freed. */
 void databases_unmark(struct store *store, uint32_t slot);
+
+static inline bool
+databases_occupies(const struct store *store, uint32_t slot, uint32_t db)
+{
+    const _Atomic uint64_t *words = store->db_slots[db];
+
+    return words != NULL && (words[slot / 64] >> slot % 64 & 1);
+}
+
+/* Call for each new entry, before it is counted. */
+static inline void
+databases_note_entry(struct store *store, uint32_t slot, uint32_t db)
+{
+    if (UNLIKELY(!databases_occupies(store, slot, db)))
+        databases_occupy(store, slot, db);
+}
 
 static inline void
 databases_count_key(struct store *store, uint32_t slot, uint32_t db,

@@ -189,6 +189,30 @@ replace(struct ring_slot *ring, const struct stamp low[STORE_LOW_DBS],
     ring->floors = floors;
 }
 
+/* Return false if the database has no floor of its own to overwrite. */
+static bool
+raise_in_place(struct store *store, uint32_t slot, struct db_floor raised)
+{
+    struct floors *floors = store->ring->slots[slot].floors;
+    struct db_floor old = {raised.db, slot_floor(store, slot, raised.db)};
+
+    if (floors == NULL || raised.db == STORE_ALL_HIGH_DBS) return false;
+    if (raised.db >= STORE_LOW_DBS) {
+        char *list = (char *)&floors->of[floors->last + 1];
+        size_t at = seek(floors_high(store, slot), raised.db);
+
+        if (at == floors->high_bytes || (uint8_t)list[at] != raised.db)
+            return false;
+        bytes_put_little(list + at + 1, raised.stamp.bits, 8);
+    } else if (raised.db < floors->last || floors->last == STORE_LOW_DBS - 1) {
+        floors->of[raised.db] = raised.stamp;
+    } else {
+        return false;
+    }
+    store->slots[slot].digest ^= digest_of(old) ^ digest_of(raised);
+    return true;
+}
+
 bool
 floors_raise(struct store *store, uint32_t slot, int32_t db, struct stamp stamp)
 {
@@ -202,6 +226,9 @@ floors_raise(struct store *store, uint32_t slot, int32_t db, struct stamp stamp)
     ASSERT(db <= STORE_ALL_HIGH_DBS);
     if (db >= 0 && stamp.bits <= slot_floor(store, slot, (uint32_t)db).bits)
         return false;
+    if (db >= 0 &&
+        raise_in_place(store, slot, (struct db_floor){(uint32_t)db, stamp}))
+        return true;
     if (db >= STORE_LOW_DBS) {
         *digest ^=
             raise_high(high, (struct db_floor){(uint32_t)db, stamp}, &raised);

@@ -62,6 +62,16 @@ cut_table(struct store *store, struct slot *slot, struct table *table,
     if (has_gone) slot_shrink_table(store, table);
 }
 
+static void
+note_flush(struct store *store, struct stamp floor)
+{
+    uint64_t known = store->last_flush;
+
+    while (known < floor.bits && !atomic_compare_exchange_weak(
+                                     &store->last_flush, &known, floor.bits)) {
+    }
+}
+
 /* Return true if the slot may have cells below a floor now. */
 static bool
 set_floors(struct store *store, uint32_t slot_at, int32_t db,
@@ -69,6 +79,7 @@ set_floors(struct store *store, uint32_t slot_at, int32_t db,
 {
     store_learn(store, slot_at, stamp);
     if (!floors_raise(store, slot_at, db, stamp)) return false;
+    if (!stamp_is_provisional(stamp)) note_flush(store, stamp);
     observer_floor(store, slot_at, db, stamp);
     return databases_may_be_in(store, slot_at, db);
 }
@@ -150,16 +161,74 @@ flush_slot(struct store *store, uint32_t at, int32_t db, int64_t wall_ms)
     databases_mark(store, at, db, true);
 }
 
+static void
+reset_counts(struct store *store, int32_t db)
+{
+    for (uint32_t i = 0; i < store->db_end; i++) {
+        if (!databases_include(db, i)) continue;
+        store->keys[i] = 0;
+        store->expires[i] = 0;
+    }
+}
+
+static uint32_t
+lock_slots(struct store *store, const struct slot_bitmap *wanted,
+           uint16_t *slots)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < ARRAY_LEN(wanted->words); i++) {
+        for (uint64_t left = wanted->words[i]; left != 0; left &= left - 1) {
+            uint32_t slot = 64 * i + (uint32_t)__builtin_ctzll(left);
+
+            if (slot >= store->slot_count) return count;
+            store_lock_lazily(store, slot);
+            slots[count++] = (uint16_t)slot;
+        }
+    }
+    return count;
+}
+
+/* The flush takes effect under db_lock: a write that occupies another slot
+ * comes after it. If one came just before, the second attempt takes all slots.
+ * Slot 0 keeps out whatever holds all locks, such as store_join_ring(). */
+uint32_t
+store_begin_flush(struct store *store, int32_t db, uint16_t *slots)
+{
+    struct slot_bitmap wanted = {{1}};
+
+    (void)store_add_occupied(store, db, &wanted);
+    for (;;) {
+        uint32_t count = lock_slots(store, &wanted, slots);
+        bool is_complete;
+
+        lock_take(&store->db_lock);
+        is_complete =
+            count == store->slot_count ||
+            (store->ring == NULL && !store_add_occupied(store, db, &wanted));
+        if (is_complete) reset_counts(store, db);
+        lock_drop(&store->db_lock);
+        if (is_complete) return count;
+        for (uint32_t i = 0; i < count; i++)
+            store_unlock(store, slots[i]);
+        memset(&wanted, 0xff, sizeof(wanted));
+    }
+}
+
+void
+store_finish_flush(struct store *store, int32_t db, const uint16_t *slots,
+                   uint32_t count, int64_t wall_ms)
+{
+    for (uint32_t i = 0; i < count; i++)
+        flush_slot(store, slots[i], db, wall_ms);
+}
+
 void
 store_flush_lazily(struct store *store, int32_t db, int64_t wall_ms)
 {
     for (uint32_t at = 0; at < store->slot_count; at++)
         flush_slot(store, at, db, wall_ms);
-    for (uint32_t i = 0; i < STORE_DBS; i++) {
-        if (db >= 0 && i != (uint32_t)db) continue;
-        store->keys[i] = 0;
-        store->expires[i] = 0;
-    }
+    reset_counts(store, db);
 }
 
 void

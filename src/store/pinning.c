@@ -40,6 +40,16 @@ visit_table(struct visit *visit, uint32_t slot, const struct buf *hashes)
     return true;
 }
 
+static uint32_t
+occupying_dbs(const struct store *store, uint32_t slot)
+{
+    uint32_t dbs = db_bit(0);
+
+    for (uint32_t db = 1; db < STORE_LOW_DBS; db++)
+        dbs |= databases_occupies(store, slot, db) ? db_bit(db) : 0;
+    return dbs;
+}
+
 static bool
 visit_all(struct visit *visit)
 {
@@ -52,8 +62,8 @@ visit_all(struct visit *visit)
 
     for (uint32_t slot = 0; slot < store->slot_count && goes_on;
          slot += from == 0) {
-        if (!(visit->dbs & (store->db_marks[0][slot].used | db_bit(0) |
-                            db_bit(STORE_LOW_DBS))))
+        if (!(visit->dbs &
+              (occupying_dbs(store, slot) | db_bit(STORE_LOW_DBS))))
             continue;
         (void)store_list_movers(store, slot, &from, which, &hashes);
         goes_on = visit_table(visit, slot, &hashes);

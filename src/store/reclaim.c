@@ -165,11 +165,13 @@ store_reclaim_from(struct store *store, uint32_t *at)
 {
     uint32_t budget = STEP_ENTRIES;
 
+    if (!store_is_reclaiming(store)) return true;
     for (; *at < store->slot_count; ++*at) {
         if (!store->dbs[*at].has_flushed || !store_visit_lazily(store, *at))
             continue;
         budget = free_marked(store, *at, budget);
         store_unlock(store, *at);
+        if (!store_is_reclaiming(store)) return true;
         if (budget == 0) break;
     }
     return *at == store->slot_count;

@@ -143,6 +143,7 @@ struct store {
     _Atomic uint32_t db_end;        /* see store_db_end() */
     _Atomic uint32_t flushed_count; /* of slots with flushed entries */
     _Atomic uint32_t reclaim_hand;
+    _Atomic uint64_t last_flush; /* the newest ordered floor of any slot */
     struct heap *heap;
     struct mapped_heap *heads; /* owned; headers of values on disk, or NULL */
     uint32_t slot_count;
@@ -184,7 +185,8 @@ struct store {
     /* databases.h: owned arrays by slot, NULL until they are needed. */
     struct db_marks *_Atomic db_marks[STORE_DBS / STORE_LOW_DBS];
     uint32_t *_Atomic db_keys[STORE_DBS];
-    struct lock db_lock; /* for adding one; taken last */
+    _Atomic uint64_t *_Atomic db_slots[STORE_DBS]; /* bitmaps */
+    struct lock db_lock; /* for adding an array or a bit; taken last */
     _Alignas(64) _Atomic int64_t keys[STORE_DBS];
     _Atomic int64_t expires[STORE_DBS];
     _Alignas(64) _Atomic int64_t table_bytes;

@@ -98,7 +98,7 @@ raise_floor(struct coord *coord, uint32_t slot, uint32_t db, struct stamp floor)
     record_write(&coord->ordered.changes, &record);
 }
 
-/* Databases without any key need no floor. */
+/* FLUSHALL gives no floor to the databases that this node does not use. */
 static void
 flush_slot(struct coord *coord, uint32_t slot, int64_t db, struct stamp floor,
            bool is_lazy)
@@ -106,7 +106,8 @@ flush_slot(struct coord *coord, uint32_t slot, int64_t db, struct stamp floor,
     store_lock_lazily(coord->store, slot);
     raise_floor(coord, slot, db < 0 ? 0 : (uint32_t)db, floor);
     for (uint32_t i = 1; db < 0 && i < STORE_LOW_DBS; i++) {
-        if (store_count(coord->store, i) > 0)
+        if (store_count(coord->store, i) > 0 ||
+            store_is_occupied(coord->store, slot, i))
             raise_floor(coord, slot, i, floor);
     }
     if (db < 0 && store_db_end(coord->store) > STORE_LOW_DBS)
@@ -123,15 +124,40 @@ begin_changes(struct coord *coord, bool is_provisional)
     wire_put_u8(&coord->ordered.changes, 0);
 }
 
+/* An empty slot needs a floor only against provisional writes that arrive
+ * later. Unless some are expected, the floor of the set's first slot stands in
+ * for it (replication/host/forks/flushed_cells.h). */
+static void
+choose_slots(const struct coord *coord, const struct local_set *local,
+             int64_t db, struct slot_bitmap *out)
+{
+    bool needs_all = !cmd_has_level(coord->env->shared, FEATURE_LEVEL_6) ||
+                     sets_status(local->sets)->may_have_forks;
+
+    memset(out, needs_all ? 0xff : 0, sizeof(*out));
+    out->words[local->slots[0] / 64] |= UINT64_C(1) << local->slots[0] % 64;
+    (void)store_add_occupied(coord->store, (int32_t)db, out);
+}
+
+static bool
+is_chosen(const struct slot_bitmap *chosen, uint32_t slot)
+{
+    return chosen->words[slot / 64] >> slot % 64 & 1;
+}
+
 struct stamp
-set_flush_floor(struct coord *coord, const struct local_set *local)
+set_flush_floor(struct coord *coord, const struct local_set *local, int64_t db)
 {
     struct stamp floor = STAMP_NEVER;
+    struct slot_bitmap chosen;
 
+    choose_slots(coord, local, db, &chosen);
     coord->exec.context.is_provisional = false;
-    for (uint32_t i = 0; i < local->set->slot_count; i++)
-        floor.bits =
-            max_u64(floor.bits, mint_floor(coord, local->slots[i]).bits);
+    for (uint32_t i = 0; i < local->set->slot_count; i++) {
+        if (is_chosen(&chosen, local->slots[i]))
+            floor.bits =
+                max_u64(floor.bits, mint_floor(coord, local->slots[i]).bits);
+    }
     return floor;
 }
 
@@ -139,9 +165,14 @@ void
 set_flush_whole(struct coord *coord, const struct local_set *local, int64_t db,
                 struct stamp floor)
 {
+    struct slot_bitmap chosen;
+
+    choose_slots(coord, local, db, &chosen);
     begin_changes(coord, false);
-    for (uint32_t i = 0; i < local->set->slot_count; i++)
-        flush_slot(coord, local->slots[i], db, floor, true);
+    for (uint32_t i = 0; i < local->set->slot_count; i++) {
+        if (is_chosen(&chosen, local->slots[i]))
+            flush_slot(coord, local->slots[i], db, floor, true);
+    }
 }
 
 void

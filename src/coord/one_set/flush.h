@@ -22,9 +22,9 @@ uint64_t set_flush_target(const struct coord *coord,
 /* Run it, reply, and fill coord->ordered.changes. The lock must be held. */
 void set_flush_execute(struct coord *coord, struct cmd_call *call,
                        const struct local_set *local, bool is_provisional);
-/* Return a stamp above all of the set's writes. */
-struct stamp set_flush_floor(struct coord *coord,
-                             const struct local_set *local);
+/* Return a stamp above all of the set's writes to the database. */
+struct stamp set_flush_floor(struct coord *coord, const struct local_set *local,
+                             int64_t db);
 /* Flush all of the set's slots up to `floor`, and fill coord->ordered.changes.
  * Keys are freed later. */
 void set_flush_whole(struct coord *coord, const struct local_set *local,

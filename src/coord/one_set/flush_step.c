@@ -57,6 +57,24 @@ flush_step_ends_hold(const struct cmd_call *call)
            step.phase > FLUSH_HOLD;
 }
 
+/* No transaction may prepare in a held set, whatever its database. */
+bool
+flush_hold_delays(const struct ledger_record *hold, const struct cmd_call *call)
+{
+    struct flush_step step;
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    if (count == 0 || call->lease_owner != 0 ||
+        call->spec->route == CMD_ROUTE_COMMIT ||
+        !flush_step_read(hold->note.commands, &step) || step.db < 0)
+        return true;
+    for (uint32_t i = 0; i < count; i++) {
+        if (keys[i].db == step.db) return true;
+    }
+    return false;
+}
+
 /* Return the floor of the last flush of the database in this set. */
 static int64_t
 floor_of(const struct coord *coord, int64_t db)
@@ -117,7 +135,8 @@ run(struct coord *coord, struct bytes encoded, struct flush_step *step,
                floor_of(coord, step->db) == step->floor;
     if (step->phase <= FLUSH_HOLD)
         step->floor =
-            (int64_t)set_flush_floor(coord, coord->ordered.local).bits;
+            (int64_t)set_flush_floor(coord, coord->ordered.local, step->db)
+                .bits;
     if (step->phase != FLUSH_HOLD && step->phase != FLUSH_RELEASE)
         set_flush_whole(coord, coord->ordered.local, step->db,
                         (struct stamp){(uint64_t)step->floor});

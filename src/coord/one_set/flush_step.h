@@ -7,7 +7,7 @@
  *            u64 floor | bytes others
  *
  * The reply is FLUSH_REFUSED, or the flush's floor as an integer. A hold is a
- * prepare in the set's ledger that locks all keys. Its command is the step.
+ * prepare in the set's ledger that locks the database. Its command is the step.
  *
  * HOLD chooses the floor. So if the set loses its quorum and flushes much
  * later, it keeps the sloppy writes that it has accepted meanwhile.
@@ -68,6 +68,11 @@ flush_live_hold_of(const struct local_set *local)
                ? hold
                : NULL;
 }
+
+/* Return false if the call may run despite the hold: it uses other databases.
+ */
+bool flush_hold_delays(const struct ledger_record *hold,
+                       const struct cmd_call *call);
 
 /* Run a step in coord->ordered.local and reply. Fill coord->ordered.changes and
  * the ledger's notes. */

@@ -9,10 +9,11 @@
  *     3. DECIDE: if the deciding set is still held, it flushes and goes on.
  *     4. FINISH: so do the others.
  *
- * No set shows the flush before all are held, and a held set serves no command.
- * A refusal leads to RELEASE and a new attempt. If the coordinator is silent,
- * the deciding set releases itself, and the others ask it (txn/recovery.h). It
- * needs no fence, because it is held before any other can ask.
+ * No set shows the flush before all are held, and a held set serves no command
+ * on the database. A refusal leads to RELEASE and a new attempt. If the
+ * coordinator is silent, the deciding set releases itself, and the others ask
+ * it (txn/recovery.h). It needs no fence, because it is held before any other
+ * can ask.
  *
  * tests/model/flush.pml is the model.
  */

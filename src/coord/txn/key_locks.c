@@ -28,6 +28,7 @@ set_locks_holder(const struct local_set *local, const struct cmd_call *call)
 
     if (local == NULL || call->lease_owner == LEASE_OVERRIDE) return NULL;
     oldest = flush_hold_of(local); /* excludes all other prepares */
+    if (oldest != NULL && !flush_hold_delays(oldest, call)) return NULL;
     for (uint32_t i = 0; i < count; i++)
         oldest = older(oldest, ledger_holder(&local->ledger, keys[i].hash));
     return oldest;

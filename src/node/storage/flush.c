@@ -30,11 +30,10 @@ flush_now(struct cmd_call *call, int32_t db)
 {
     struct cmd_env *env = call->env;
 
-    cmd_slots_name_all(env);
-    for (uint32_t slot = 0; slot < env->slot_count; slot++)
-        store_lock_lazily(call->store, slot);
+    env->slot_count = store_begin_flush(call->store, db, env->slots);
     journal_group_begin(call->store, env->slots, env->slot_count);
-    store_flush_lazily(call->store, db, call->wall_ms);
+    store_finish_flush(call->store, db, env->slots, env->slot_count,
+                       call->wall_ms);
     cmd_slots_unlock(call);
     notify_flush(call);
 }

@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "base/rng.h"
 #include "make.h"
+#include "store/reclaim.h"
 #include "store/replicate.h"
 #include "store/state.h"
 #include "support/plain.h"
@@ -267,6 +268,49 @@ run(struct plain *tally, uint64_t max_bytes, enum store_policy policy,
     store_free(store);
 }
 
+/* Writes keep occupying slots that a flush has not locked. */
+static void *
+write_and_flush(void *context)
+{
+    struct store *store = context;
+    uint16_t slots[SLOT_COUNT];
+
+    for (uint32_t i = 0; i < STEPS; i++) {
+        struct store_key key = store_key(store, i % 2, bytes_of(&i, sizeof(i)));
+        uint32_t count;
+
+        store_lock(store, key.slot);
+        ASSERT(store_put_plain(store, &key, BYTES_LIT("v"), WALL) == ERR_OK);
+        store_unlock(store, key.slot);
+        if (i % 7 != 0) continue;
+        count = store_begin_flush(store, (int32_t)(i % 3) - 1, slots);
+        store_finish_flush(store, (int32_t)(i % 3) - 1, slots, count, WALL);
+        while (count > 0)
+            store_unlock(store, slots[--count]);
+        (void)store_reclaim(store);
+        store_lock_all(store);
+        for (uint32_t slot = 0; slot < store->slot_count; slot++)
+            count += store_slot_entries(store, slot);
+        ASSERT(count == store->keys[0] + store->keys[1]);
+        store_unlock_all(store);
+    }
+    return NULL;
+}
+
+static void
+flushes_keep_exact_counts(struct plain *tally)
+{
+    struct store *store = make_store(32, false);
+    pthread_t threads[THREADS];
+
+    for (uint32_t i = 0; i < THREADS; i++)
+        ASSERT(pthread_create(&threads[i], NULL, write_and_flush, store) == 0);
+    for (uint32_t i = 0; i < THREADS; i++)
+        (void)pthread_join(threads[i], NULL);
+    PLAIN_CHECK(tally, store_ok(store), "the structure");
+    store_free(store);
+}
+
 int
 main(void)
 {
@@ -277,5 +321,6 @@ main(void)
     PLAIN_CASE(&tally, run(&tally, 20 * UNIT, POLICY_VOLATILE_LRU, false));
     PLAIN_CASE(&tally, run(&tally, 16 * UNIT, POLICY_ALLKEYS_LRU, true));
     PLAIN_CASE(&tally, run(&tally, 20 * UNIT, POLICY_VOLATILE_LRU, true));
+    PLAIN_CASE(&tally, flushes_keep_exact_counts(&tally));
     return plain_end(&tally);
 }

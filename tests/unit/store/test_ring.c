@@ -741,3 +741,29 @@ CASE(ring, a_large_slot_is_not_searched_for_each_tombstone)
     cr_expect(eq(u32, store_slot_tombstones(store, 0), 0));
     store_free(store);
 }
+
+CASE(flush, locks_only_the_slots_of_its_database)
+{
+    static const uint32_t dbs[] = {0, 2, 200};
+    struct store *store = make_store(64, true);
+    uint16_t slots[64];
+
+    for (uint32_t i = 0; i < 1000; i++) {
+        struct store_key key = store_key(store, 1, bytes_of(&i, 4));
+
+        cr_assert(store_put_plain(store, &key, bytes_str("v"), WALL) == ERR_OK);
+    }
+    for (uint32_t i = 1; i <= 9; i++) {
+        struct store_key key = store_key(store, dbs[i % 3], bytes_of(&i, 4));
+        uint32_t count;
+
+        cr_assert(store_put_plain(store, &key, bytes_str("v"), WALL) == ERR_OK);
+        count = store_begin_flush(store, (int32_t)key.db, slots);
+        cr_assert(count <= 2 && slots[count - 1] == key.slot);
+        store_finish_flush(store, (int32_t)key.db, slots, count, WALL);
+        cr_assert(store_reclaim(store) && store_ok(store));
+        cr_assert(store_count(store, key.db) == 0 &&
+                  store_count(store, 1) == 1000);
+    }
+    store_free(store);
+}

@@ -218,7 +218,7 @@ add_object(struct store *store, struct found *found,
     if (object == NULL) return NULL;
     found->place = table_add(found->table, found->tag, object);
     found->slot->used++;
-    if (UNLIKELY(key->db != 0)) databases_note_entry(store, key->slot, key->db);
+    databases_note_entry(store, key->slot, key->db);
     if (UNLIKELY(is_tombstone)) {
         place_set_heat(found->place, HEAT_TOMBSTONE);
         return object;

@@ -33,6 +33,8 @@ static const struct effect DATA[] = {
     {"HSET data# a _", "HSET data# b new", "HGET data# b", "new"},
     {"HSET data# a _", "DEL data#\nHSET data# b new\nEXPIRE data# 900",
      "HGETALL data#", "new"},
+    {"", "EVAL \"redis.call('SET', KEYS[1], 'new')\" 1 data#", "GET data#",
+     "new"},
     {"", "JSON.SET data# $ 77", "JSON.GET data#", "77"},
     {"SET data# _", "MULTI\nAPPEND data# new\nEXEC", "GET data#", "new"},
     {"", "MULTI\nSET more# 1\nHSET data# b new\nEXEC",
@@ -332,6 +334,10 @@ begin(struct idioms *all, struct task *task)
     } else {
         task->first = any;
         task->second = PICK(all, RELEASES);
+        /* Two scripts with different keys have no order. */
+        if (strstr(first_command(task), "EVAL") != NULL &&
+            strstr(second_command(task), "EVAL") != NULL)
+            task->second = &RELEASES[0];
     }
     queue(&task->witness, &task->look, task->first->setup, task->trial);
     queue(&task->witness, &task->look, task->second->setup, task->trial);

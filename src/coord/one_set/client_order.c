@@ -61,6 +61,17 @@ is_simple_read(const struct queue_item *item)
            !(item->spec->flags & CMD_ANY_KEYS);
 }
 
+static bool
+is_first_on_key(const struct queue_item *item)
+{
+    const struct queue_key *key = item->keys;
+
+    while ((key = queue_key_neighbour(key, false)) != NULL) {
+        if (key->hash == item->keys->hash) return false;
+    }
+    return true;
+}
+
 /* A sloppy read has no position to compare. A node without a map cannot tell
  * whether a read is sloppy. */
 static bool
@@ -73,7 +84,7 @@ may_pass(const struct coord *coord, const struct queue_item *item,
                                    : !item->is_patient) &&
            (item->kind.set != 0
                 ? sets_is_ordered(coord->ordered.sets, item->keys->slot)
-                : item->keys->hash != earlier->keys->hash);
+                : is_first_on_key(item));
 }
 
 /* The unanswered items of a queue before `next`, by rank. */

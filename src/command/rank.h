@@ -14,7 +14,8 @@ enum rank {
     RANK_EXEC,
     RANK_INDEX,
     RANK_PUSH,
-    RANK_UNLOCK,
+    RANK_UNLOCK,  /* a deletion or script, which may release a lock */
+    RANK_RELEASE, /* the same on a known lock: coord/one_set/ranking.c */
     RANK_COUNT,
 };
 
@@ -42,7 +43,8 @@ rank_follows(enum rank rank)
         [RANK_EXEC] = (1 << RANK_EXEC) - (1 << RANK_LOCK),
         [RANK_INDEX] = (1 << RANK_INDEX) - (1 << RANK_LOCK),
         [RANK_PUSH] = (1 << RANK_PUSH) - (1 << RANK_LOCK),
-        [RANK_UNLOCK] = RANK_ALL - (1 << RANK_UNLOCK),
+        [RANK_UNLOCK] = (1 << RANK_UNLOCK) - 1,
+        [RANK_RELEASE] = (1 << RANK_RELEASE) - 1,
     };
 
     return masks[rank];

@@ -263,4 +263,5 @@ client_queue_free_all(struct coord *coord)
     client_queue_turn(coord);
     queue_item_free_spares(coord);
     mem_free(newest);
+    mem_free(coord->items.locks);
 }

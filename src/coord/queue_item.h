@@ -74,6 +74,8 @@ struct client_queue {
     struct queue_item *open;   /* the first that is not answered */
     struct queue_item *held;   /* the first that has had to wait */
     struct queue_item *cursor; /* the first that may be able to leave now */
+    struct queue_item *last_unlock; /* unanswered; see one_set/ranking.c */
+    uint64_t last_script;           /* a hash of its name */
     struct client_queue *next_ready, *next_due;
     uint64_t serial, fence; /* of the last item */
     uint64_t last_batch;    /* the serial of its latest batch of writes */
@@ -93,6 +95,7 @@ struct client_queue {
 struct queue_items {
     struct queue_key **newest; /* owned; of each chain */
     struct queue_item *spare;  /* owned */
+    uint32_t *locks;           /* owned; one_set/ranking.c; NULL until needed */
     size_t spare_bytes;
     int64_t spare_until_ms;
     uint32_t unanswered; /* in all queues */

@@ -67,6 +67,8 @@ static const struct effect RELEASES[] = {
     {"SET lock# #", UNLOCK "lock# #", "SET lock# 0 NX", "OK"},
 };
 
+static const struct effect DELETION = {"SET data# _", "DEL data#",
+                                       "EXISTS data#", ":0"};
 static const struct effect MUTEX = {"", "SET mutex@ # NX", "", "OK"};
 static const struct effect GUARDED = {"", "APPEND count@ x", "STRLEN count@",
                                       ""};
@@ -312,6 +314,16 @@ judge(struct idioms *all, const struct task *task, bool is_ok)
                 task->client->node, first_command(task), second_command(task));
 }
 
+/* Among many deletions or scripts, only the SET NX shows which is an unlock. */
+static bool
+needs_own_lock(const struct task *task)
+{
+    return task->idiom == WRITE_RELEASE &&
+           (strstr(task->second->write, "EVAL") != NULL
+                ? strstr(task->first->write, "EVAL") != NULL
+                : task->first == &DELETION);
+}
+
 static void
 begin(struct idioms *all, struct task *task)
 {
@@ -332,15 +344,15 @@ begin(struct idioms *all, struct task *task)
         task->first = PICK(all, LOCKS);
         task->second = any;
     } else {
-        task->first = any;
+        task->first = roll(all, 8) == 0 ? &DELETION : any;
         task->second = PICK(all, RELEASES);
-        /* Two scripts with different keys have no order. */
-        if (strstr(first_command(task), "EVAL") != NULL &&
-            strstr(second_command(task), "EVAL") != NULL)
-            task->second = &RELEASES[0];
     }
     queue(&task->witness, &task->look, task->first->setup, task->trial);
-    queue(&task->witness, &task->look, task->second->setup, task->trial);
+    if (needs_own_lock(task)) {
+        queue(task->client, &task->look, PICK(all, LOCKS)->write, task->trial);
+    } else {
+        queue(&task->witness, &task->look, task->second->setup, task->trial);
+    }
 }
 
 static enum stage

@@ -5,6 +5,8 @@
 
 #include "base/memory.h"
 
+#define CALL(command) "EVAL redis.call([[" command "]],KEYS[1]) 1 "
+
 enum { DELAY_MS = 8, ROUND_TRIP_MS = DELAY_MS * 5 / 2, OTHER = 2 };
 
 static struct sim *sim;
@@ -98,7 +100,13 @@ check_order(uint32_t nodes)
     cr_expect(!overtakes("DEL L;SETNX L 1;INCR k;", false));
     sender = owners[0]; /* where reads meet the lease too */
     cr_expect(!overtakes("GET L;DEL k;", true));
-    cr_expect(!overtakes("SORT L;EVAL redis.call([[del]],KEYS[1]) 1 k;", true));
+    cr_expect(!overtakes("SORT L;" CALL("del") "k;", true));
+    cr_expect(!overtakes("DEL c;DEL L;DEL k;", true));
+    cr_expect(!overtakes(CALL("incr") "L;" CALL("del") "k;", true));
+    (void)sim_call_on(sim, sender, 0, "SETNX k 1"); /* now a known lock */
+    cr_expect(!overtakes("DEL {L}1;DEL k;DEL c;", true));
+    cr_expect(!overtakes(
+        CALL("incr") "{L}1;" CALL("del") "k;" CALL("incr") "c;", true));
     cr_expect(!overtakes("INCR L;DEL k c;SET c 1;", true));
     cr_expect(!overtakes("INCR L;DEL k;SET k 1 NX;INCR k;", false));
     cr_expect(!overtakes("INCR L;DEL k;MULTI;SETNX k 1;EXEC;", false));
@@ -162,6 +170,10 @@ CASE(ranks, groups_take_a_few_waves_over_several_sets)
     takes_at_most(8, "DEL h#;HSET h# f 1;EXPIRE h# 100;SADD s #;", 50);
     takes_at_most(8, "DEL h# s#;HSET h# f 1;SADD s# 1;", 50);
     takes_at_most(8, "DEL h#;MULTI;HSET h# f 1;EXEC;LPUSH q #;", 50);
+    takes_at_most(32, "DEL a#;", 1000); /* in eight admission windows */
+    takes_at_most(8, "SET l# 1 NX;DEL a#;DEL l#;", 100);
+    takes_at_most(2, CALL("incr") "a#;", 100);
+    takes_at_most(6, CALL("incr") "a#;" CALL("del") "l#;", 50);
     takes_at_most(2, "SET a# 1;GET b#;", 50);
     sim_free(sim);
 }

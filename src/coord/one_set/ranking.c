@@ -2,9 +2,17 @@
  * A DEL may release a lock, so it follows everything else. If its key is stored
  * again, it only replaces data. Its rank is then lowered, or a pipeline of such
  * pairs would run one at a time. A rank is never raised.
+ *
+ * Deletions and scripts cannot all follow each other, for the same reason. Two
+ * kinds do. One names a key that this worker has seen in a SET NX, as on a
+ * shared connection. The other is its queue's latest, as in a pipeline whose
+ * lock was taken elsewhere.
  */
 #include "coord/one_set/ranking.h"
 
+#include "base/hash.h"
+
+enum { LOCK_ROWS = 4096, LOCK_WAYS = 16 };
 enum { SEARCH_MAX = 16 }; /* items and keys; in doubt, a DEL is an unlock */
 
 static bool
@@ -18,8 +26,8 @@ lower_rank(struct queue_item *del)
 {
     struct client_queue *queue = del->queue;
 
-    if (--queue->ranked[RANK_UNLOCK] == 0)
-        queue->ranks &= (uint8_t) ~(1 << RANK_UNLOCK);
+    if (--queue->ranked[del->rank] == 0)
+        queue->ranks &= (uint8_t) ~(1 << del->rank);
     queue->ranked[RANK_DATA]++;
     queue->ranks |= 1 << RANK_DATA;
     del->rank = RANK_DATA;
@@ -38,7 +46,7 @@ mark_rewritten(struct queue_item *item, uint64_t hash)
             has_key = item->keys[i].is_rewritten = true;
         has_all &= item->keys[i].is_rewritten;
     }
-    if (has_all && item->rank == RANK_UNLOCK &&
+    if (has_all && item->rank >= RANK_UNLOCK &&
         !(item->spec->flags & CMD_NESTS))
         lower_rank(item);
     return has_key;
@@ -94,6 +102,68 @@ ranking_note_rewrites(struct queue_item *item, const struct cmd_call *call)
         for (uint32_t i = 0; i < min_u64(count, UINT8_MAX); i++)
             note_rewrite(item, &keys[i]);
     }
+}
+
+static uint32_t *
+row_of(const struct coord *coord, uint64_t hash)
+{
+    return &coord->items.locks[hash % LOCK_ROWS * LOCK_WAYS];
+}
+
+/* Return LOCK_WAYS if the key is not a known lock. */
+static uint32_t
+find_lock(const struct coord *coord, uint64_t hash)
+{
+    const uint32_t *row = row_of(coord, hash);
+    uint32_t at = 0;
+
+    while (at < LOCK_WAYS && row[at] != hash >> 32)
+        at++;
+    return at;
+}
+
+/* A row drops the lock that was taken least recently. */
+void
+ranking_note_lock(struct coord *coord, const struct queue_item *item)
+{
+    uint64_t hash = item->keys->hash;
+    uint32_t *row;
+
+    if (coord->items.locks == NULL)
+        coord->items.locks =
+            mem_must_zero(sizeof(*row) * LOCK_ROWS * LOCK_WAYS);
+    row = row_of(coord, hash);
+    memmove(row + 1, row,
+            sizeof(*row) * min_u64(find_lock(coord, hash), LOCK_WAYS - 1));
+    row[0] = (uint32_t)(hash >> 32);
+}
+
+uint8_t
+ranking_place_unlock(struct coord *coord, struct queue_item *item,
+                     const struct cmd_call *call)
+{
+    struct client_queue *queue = item->queue;
+    struct queue_item *previous = queue->last_unlock;
+
+    for (uint32_t i = 0; coord->items.locks && i < item->key_count; i++) {
+        if (find_lock(coord, item->keys[i].hash) < LOCK_WAYS)
+            item->rank = RANK_RELEASE;
+    }
+    /* Calls of one script in a row, as of a rate limiter, overlap. */
+    if (item->spec->flags & CMD_NESTS) {
+        uint64_t script = hash_plain(call->args[1]);
+
+        if (script == queue->last_script && item->rank != RANK_RELEASE)
+            return rank_follows(RANK_UNLOCK);
+        queue->last_script = script;
+    }
+    if (previous != NULL) {
+        previous->follows &= rank_follows(previous->rank);
+        if (previous->state == QUEUE_WAITING && queue->held != NULL)
+            queue_item_wake(coord, queue->held);
+    }
+    queue->last_unlock = item;
+    return RANK_ALL;
 }
 
 bool

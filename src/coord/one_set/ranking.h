@@ -14,6 +14,10 @@
 /* The slow paths of ranking_enter(). */
 void ranking_note_rewrites(struct queue_item *item,
                            const struct cmd_call *call);
+void ranking_note_lock(struct coord *coord, const struct queue_item *item);
+/* Settle the rank of a deletion or script, and return those that it follows. */
+uint8_t ranking_place_unlock(struct coord *coord, struct queue_item *item,
+                             const struct cmd_call *call);
 bool ranking_claim_extra(const struct queue_item *item);
 
 /* Count a queue's last item, whose rank is set. */
@@ -42,8 +46,10 @@ ranking_enter(struct coord *coord, struct queue_item *item,
     uint8_t follows = rank_follows(rank);
 
     item->rank = (uint8_t)rank;
-    if (UNLIKELY(queue->ranked[RANK_UNLOCK] > 0))
+    if (UNLIKELY(queue->ranks >= 1 << RANK_UNLOCK))
         ranking_note_rewrites(item, call);
+    if (rank == RANK_LOCK) ranking_note_lock(coord, item);
+    if (rank == RANK_UNLOCK) follows = ranking_place_unlock(coord, item, call);
     /* One group costs few waves even in full order. */
     if (rank >= RANK_EXEC && rank <= RANK_PUSH && queue->ranked[rank] == 0)
         follows = RANK_ALL;
@@ -61,6 +67,7 @@ ranking_leave(struct coord *coord, const struct queue_item *item)
 {
     struct client_queue *queue = item->queue;
 
+    if (queue->last_unlock == item) queue->last_unlock = NULL;
     if (--queue->ranked[item->rank] == 0)
         queue->ranks &= (uint8_t) ~(1 << item->rank);
     if (item->is_extra) {

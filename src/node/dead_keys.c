@@ -5,12 +5,17 @@
 #include "command/prefix.h"
 #include "node/inside.h"
 #include "replication/hints/confirmation.h"
+#include "replication/host/lag.h"
 #include "replication/host/sets.h"
-#include "store/pressure.h"
+#include "store/shed.h"
 
 enum {
-    TOMBSTONES_SHARE = 20, /* of maxmemory */
-    URGENT_SHARE = 4, /* above this, they are not kept for fewer than W nodes */
+    /* Parts of maxmemory. Deletions count among the tombstones. */
+    TOMBSTONES_SHARE = 20,
+    DELETIONS_SHARE = 25,
+    SHIELDS_SHARE = 25,
+    URGENT_SHARE = 4,
+    SPARED_PART = 16, /* of the tombstones; fewer are no cause of urgency */
     STEPS = 8,        /* a tick asks for at least this part of their age */
     KEPT_MS =
         1000, /* shedding aborts older WATCHes of absent keys in the slot */
@@ -19,21 +24,15 @@ enum {
 };
 
 struct dead_keys {
-    struct lock lock; /* of `peers` */
-    struct confirmation peers[RING_NUMBERS];
-    struct confirmation own;        /* for the next frame */
-    uint64_t wanted_ms, allowed_ms; /* wall times */
-    uint64_t settled_ms; /* no cell that was sent before then is under way */
+    struct lock lock;          /* of `heard` */
+    struct confirmation heard; /* the peers' requests since the last tick */
+    struct confirmation own;   /* for the next frame */
+    uint64_t wanted_ms, deleted_ms;     /* the latest that any node asked for */
     uint64_t committed_through, writes; /* the sets' status a tick ago */
-    int64_t asked_until_ms, urgent_until_ms, send_ms; /* monotonic */
-    _Atomic uint32_t silent;                          /* members */
-    struct shed_filter filter;
-};
-
-/* The peers' last frames together. */
-struct survey {
-    uint64_t confirmed_ms, drained_ms, heard_ms; /* the least */
-    uint64_t held_ms;                            /* the latest */
+    /* Monotonic times. */
+    int64_t asked_until_ms, urgent_until_ms, unshielded_until_ms, send_ms;
+    _Atomic uint32_t spared_w; /* prefixes with at most this W are spared */
+    struct shed_hooks hooks;
 };
 
 struct dead_keys *
@@ -42,214 +41,220 @@ dead_keys_new(void)
     return mem_must_zero(sizeof(struct dead_keys));
 }
 
-/*
- * Copies of a committed write may still be under way, and their receivers pass
- * them on. None is left once all nodes have drained their links, and have heard
- * that from all others, since any of them last held a write. Without an answer
- * from every member, wait until committed-through has passed the write. That
- * stamp moves only while this node holds none and all its sets have a primary.
- */
-static bool
-is_settled(struct dead_keys *dead, const struct sets_status *status,
-           const struct survey *peers, uint64_t wall_ms)
+/* ---- Requests ---- */
+
+static void
+add_request(struct confirmation *all, const struct confirmation *request)
+{
+    all->wanted_ms = max_u64(all->wanted_ms, request->wanted_ms);
+    all->deleted_ms = max_u64(all->deleted_ms, request->deleted_ms);
+    all->is_urgent |= request->is_urgent && request->wanted_ms != 0;
+    all->stops_shields |= request->stops_shields;
+}
+
+/* Ask for as large a part of the tombstones' age as is over the budget. */
+static uint64_t
+next_bound(const struct worker *worker, uint64_t last_ms, uint64_t bytes,
+           uint64_t budget)
+{
+    struct stamp horizon = worker->node->ring->sets_committed_through;
+    uint64_t from_ms = max_u64(last_ms, (uint64_t)stamp_wall_ms(horizon));
+    uint64_t wall_ms = (uint64_t)worker->env->wall_ms;
+    uint64_t age_ms = wall_ms - min_u64(from_ms, wall_ms);
+
+    if (bytes <= budget) return 0;
+    return wall_ms -
+           max_u64(age_ms * (budget * STEPS / bytes) / STEPS, KEPT_MS);
+}
+
+static struct confirmation
+check_budget(const struct worker *worker, const struct shed_stats *stats)
+{
+    const struct ring *ring = worker->node->ring;
+    const struct dead_keys *dead = ring->dead_keys;
+    uint64_t max_bytes = (uint64_t)ring_setting(ring, SETTING_MAXMEMORY);
+    struct confirmation request = {0};
+
+    if (max_bytes == 0) return request;
+    request.stops_shields = stats->shield_bytes > max_bytes / SHIELDS_SHARE;
+    request.wanted_ms = next_bound(worker, dead->wanted_ms, stats->dead_bytes,
+                                   max_bytes / TOMBSTONES_SHARE);
+    if (request.wanted_ms == 0) return request;
+    request.deleted_ms =
+        next_bound(worker, dead->deleted_ms, stats->deleted_bytes,
+                   max_bytes / DELETIONS_SHARE);
+    request.wanted_ms = max_u64(request.wanted_ms, request.deleted_ms);
+    request.is_urgent =
+        stats->dead_bytes + stats->receipt_bytes > max_bytes / URGENT_SHARE;
+    return request;
+}
+
+static void
+take_requests(struct dead_keys *dead, struct confirmation all, int64_t now_ms)
+{
+    lock_take(&dead->lock);
+    add_request(&all, &dead->heard);
+    dead->heard = (struct confirmation){0};
+    lock_drop(&dead->lock);
+    if (all.wanted_ms != 0) dead->asked_until_ms = now_ms + ASKED_MS;
+    if (all.is_urgent) dead->urgent_until_ms = now_ms + ASKED_MS;
+    if (all.stops_shields) dead->unshielded_until_ms = now_ms + ASKED_MS;
+    dead->wanted_ms = max_u64(dead->wanted_ms, all.wanted_ms);
+    dead->deleted_ms = max_u64(dead->deleted_ms, all.deleted_ms);
+}
+
+/* Committed-through moves only while this node holds no provisional write, and
+ * all its sets have a primary. */
+static void
+confirm(struct dead_keys *dead, const struct sets_status *status,
+        uint64_t wall_ms, uint64_t replicated_ms)
 {
     struct confirmation *own = &dead->own;
     struct stamp through = {status->committed_through};
     uint64_t writes =
         status->provisional_writes + status->cells_sent + status->hints_taken;
-    bool has_moved = through.bits > dead->committed_through;
 
     if (writes != dead->writes || status->has_undelivered ||
-        status->hint_count > 0 || own->held_ms > wall_ms) {
+        status->hint_count > 0 || own->held_ms > wall_ms)
         own->held_ms = wall_ms;
-        dead->settled_ms = 0;
-    }
+    if (through.bits > dead->committed_through &&
+        (uint64_t)stamp_wall_ms(through) > own->held_ms)
+        own->confirmed_ms = replicated_ms;
     dead->writes = writes;
     dead->committed_through = through.bits;
-    own->drained_ms = status->is_sending_cells ? 0 : wall_ms;
-    own->heard_ms = min_u64(peers->drained_ms, own->drained_ms);
-    if (min_u64(own->heard_ms, peers->heard_ms) >
-        max_u64(own->held_ms, peers->held_ms))
-        dead->settled_ms = wall_ms;
-    return has_moved && max_u64((uint64_t)stamp_wall_ms(through),
-                                dead->settled_ms) > own->held_ms;
 }
 
 static void
-take_request(struct dead_keys *dead, const struct confirmation *request,
-             int64_t now_ms)
+tell_peers(struct worker *worker)
 {
-    if (request->wanted_ms == 0) return;
-    dead->asked_until_ms = now_ms + ASKED_MS;
-    if (request->is_urgent) dead->urgent_until_ms = now_ms + ASKED_MS;
-    dead->wanted_ms = max_u64(dead->wanted_ms, request->wanted_ms);
-}
+    struct dead_keys *dead = worker->node->ring->dead_keys;
+    struct confirmation *own = &dead->own;
+    struct frame frame = {.type = FRAME_DEAD_KEYS};
+    int64_t now_ms = worker->env->now_ms;
+    struct buf payload = {0};
 
-/* Ask for as large a part of the tombstones' age as is over the budget. */
-static void
-check_budget(struct worker *worker)
-{
-    struct ring *ring = worker->node->ring;
-    struct dead_keys *dead = ring->dead_keys;
-    int64_t max_bytes =
-        settings_int(ring->node->shared.settings, SETTING_MAXMEMORY);
-    uint64_t budget = (uint64_t)max_bytes / TOMBSTONES_SHARE;
-    uint64_t wall_ms = (uint64_t)worker->env->wall_ms, from_ms, kept;
-    struct store_ring_stats stats;
-    bool has_pressure;
-
-    store_ring_stats(ring->node->shared.store, &stats);
-    has_pressure = max_bytes > 0 && stats.tombstone_bytes > budget;
-    atomic_store(&ring->view->has_pressure, has_pressure);
-    if (!has_pressure) return;
-    from_ms = max_u64(dead->wanted_ms,
-                      (uint64_t)stamp_wall_ms(ring->sets_committed_through));
-    kept = budget * STEPS / stats.tombstone_bytes;
-    dead->wanted_ms =
-        wall_ms -
-        max_u64((wall_ms - min_u64(from_ms, wall_ms)) * kept / STEPS, KEPT_MS);
-    dead->own.wanted_ms = dead->wanted_ms;
-    dead->own.is_urgent =
-        stats.tombstone_bytes > (uint64_t)max_bytes / URGENT_SHARE;
-    take_request(dead, &dead->own, worker->env->now_ms);
-}
-
-/* Take the peers' requests too. Fewer than W silent members cannot acknowledge
- * a write, so their confirmations are not waited for. */
-static struct survey
-survey_peers(struct worker *worker)
-{
-    const struct ring *ring = worker->node->ring;
-    struct dead_keys *dead = ring->dead_keys;
-    struct survey all = {UINT64_MAX, UINT64_MAX, UINT64_MAX, 0};
-    uint64_t reachable_ms = UINT64_MAX;
-    uint32_t silent = 0;
-
-    lock_take(&dead->lock);
+    own->has_level_6 = cmd_has_level(worker->env->shared, FEATURE_LEVEL_6);
+    if (now_ms < dead->send_ms ||
+        (own->has_level_6 ? own->wanted_ms == 0 && !own->stops_shields
+                          : now_ms >= dead->asked_until_ms))
+        return;
+    confirmation_write(own, &payload);
+    frame.payload = buf_bytes(&payload);
     for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
-        uint32_t number = worker->bus->peers[i]->number;
-        struct confirmation *peer = &dead->peers[number];
+        const struct link *link =
+            bus_link_to(worker, worker->bus->peers[i]->number);
 
-        if (number == 0) continue;
-        take_request(dead, peer, worker->env->now_ms);
-        peer->wanted_ms = 0;
-        all.confirmed_ms = min_u64(all.confirmed_ms, peer->confirmed_ms);
-        all.drained_ms = min_u64(all.drained_ms, peer->drained_ms);
-        all.heard_ms = min_u64(all.heard_ms, peer->heard_ms);
-        all.held_ms = max_u64(all.held_ms, peer->held_ms);
-        if (ring_view_health(ring->view, number) & PEER_REACHABLE) {
-            reachable_ms = min_u64(reachable_ms, peer->confirmed_ms);
-        } else {
-            silent++;
-        }
+        if (link != NULL) bus_write(worker, link->owner, &frame, false);
     }
-    lock_drop(&dead->lock);
-    dead->silent = silent;
-    if (silent < min_u64(atomic_load(&ring->view->write_quorum),
-                         ring_replicas_total(&ring->replicas)))
-        all.confirmed_ms = reachable_ms;
-    return all;
+    buf_deinit(&payload);
+    *own = (struct confirmation){.confirmed_ms = own->confirmed_ms,
+                                 .held_ms = own->held_ms};
+    dead->send_ms = now_ms + SEND_MS;
 }
 
-/* Return true if the silent members are enough for the W of the key's prefix.
- */
+bool
+dead_keys_frame(struct worker *worker, struct bytes payload)
+{
+    struct dead_keys *dead = worker->node->ring->dead_keys;
+    struct confirmation message;
+
+    if (!confirmation_read(payload, (uint64_t)worker->env->wall_ms, &message))
+        return false;
+    lock_take(&dead->lock);
+    add_request(&dead->heard, &message);
+    lock_drop(&dead->lock);
+    return true;
+}
+
+/* ---- The store's plan ---- */
+
+static struct stamp
+stamp_of(uint64_t wall_ms)
+{
+    return wall_ms != 0 ? stamp_next(STAMP_NEVER, (int64_t)wall_ms, 0)
+                        : STAMP_NEVER;
+}
+
+static struct stamp
+committed_in(const void *context, uint32_t slot)
+{
+    const struct ring *ring = context;
+
+    return stamp_of((uint64_t)sets_lag_committed_ms(ring->sets, slot));
+}
+
 static bool
 spares_key(const void *context, struct bytes key)
 {
     const struct ring *ring = context;
     const struct prefixes *prefixes = atomic_load(&ring->node->shared.prefixes);
+    uint32_t w = ring->dead_keys->spared_w;
     const struct prefix_rule *rule =
-        prefixes != NULL ? prefixes_find(prefixes, key) : NULL;
+        w > 0 && prefixes != NULL ? prefixes_find(prefixes, key) : NULL;
 
-    return rule != NULL && rule->quorum.w != 0 &&
-           rule->quorum.w <= ring->dead_keys->silent;
+    return rule != NULL && rule->quorum.w != 0 && rule->quorum.w <= w;
 }
 
-/* The frame follows the cells on the link of the replica sets. */
-static void
-tell_peers(struct worker *worker)
+/* Return the largest W below the ring's that the silent members can meet. */
+static uint32_t
+find_spared_w(const struct worker *worker)
 {
-    struct dead_keys *dead = worker->node->ring->dead_keys;
-    struct frame frame = {.type = FRAME_DEAD_KEYS};
-    struct buf payload = {0};
+    const struct ring_view *view = worker->node->ring->view;
+    uint32_t silent = 0;
 
     for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
-        const struct bus_peer *peer = worker->bus->peers[i];
-        const struct link *link = bus_link_to(worker, peer->number);
-        struct confirmation own = dead->own;
+        uint32_t number = worker->bus->peers[i]->number;
 
-        if (link == NULL) continue;
-        if (link->owner != peer->sets_link) own.drained_ms = 0;
-        payload.used = 0;
-        confirmation_write(&own, &payload);
-        frame.payload = buf_bytes(&payload);
-        bus_write(worker, link->owner, &frame, false);
+        silent +=
+            number != 0 && !(ring_view_health(view, number) & PEER_REACHABLE);
     }
-    buf_deinit(&payload);
-    dead->own.wanted_ms = 0;
-    dead->send_ms = worker->env->now_ms + SEND_MS;
+    return (uint32_t)min_u64(silent, atomic_load(&view->write_quorum) - 1);
 }
 
 /* A follower that lacks a deletion could fork and write the old key again. So
- * a primary confirms only what its followers have. */
+ * a primary sheds only what its reachable followers have, unless it is urgent.
+ */
+static void
+plan_shedding(struct worker *worker, const struct shed_stats *stats)
+{
+    const struct ring *ring = worker->node->ring;
+    const struct sets_status *status = sets_status(ring->sets);
+    const struct cmd_env *env = worker->env;
+    struct dead_keys *dead = ring->dead_keys;
+    bool is_urgent = env->now_ms < dead->urgent_until_ms;
+    uint64_t replicated_ms =
+        (uint64_t)(env->wall_ms - 1 - (is_urgent ? 0 : status->lag_ms));
+    struct shed_plan plan = {
+        .hooks = &dead->hooks,
+        .spares_nothing =
+            is_urgent && stats->spared_bytes > stats->dead_bytes / SPARED_PART,
+        .stops_shields = env->now_ms < dead->unshielded_until_ms,
+    };
+
+    if (dead->hooks.context == NULL)
+        dead->hooks = (struct shed_hooks){committed_in, spares_key, ring};
+    if (env->now_ms < dead->asked_until_ms) {
+        dead->spared_w = find_spared_w(worker);
+        plan.expired = stamp_of(min_u64(dead->wanted_ms, replicated_ms));
+        plan.deleted = stamp_of(min_u64(dead->deleted_ms, replicated_ms));
+    }
+    shed_set_plan(env->shared->store, &plan, env->wall_ms);
+    confirm(dead, status, (uint64_t)env->wall_ms, replicated_ms);
+}
+
 void
 dead_keys_tick(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
-    struct dead_keys *dead = ring->dead_keys;
-    const struct cmd_env *env = worker->env;
-    const struct sets_status *status = sets_status(ring->sets);
-    struct survey peers = survey_peers(worker); /* before the status is read */
-    bool is_confirmed =
-        is_settled(dead, status, &peers, (uint64_t)env->wall_ms);
-    bool is_urgent = env->now_ms < dead->urgent_until_ms;
-    uint64_t allowed_ms, shed_ms = 0;
+    struct shed_stats stats = shed_stats(ring->node->shared.store);
+    struct confirmation request = check_budget(worker, &stats);
 
-    if (is_confirmed)
-        dead->own.confirmed_ms =
-            (uint64_t)(env->wall_ms - 1 - (is_urgent ? 0 : status->lag_ms));
-    check_budget(worker);
-    if (!ring->is_joined || !cmd_has_level(env->shared, FEATURE_LEVEL_5))
+    atomic_store(&ring->view->has_pressure, request.wanted_ms != 0);
+    if (!ring->is_joined ||
+        !cmd_has_level(&ring->node->shared, FEATURE_LEVEL_5))
         return;
-    if (dead->allowed_ms == 0) {
-        dead->allowed_ms = (uint64_t)env->wall_ms;
-        dead->filter = (struct shed_filter){spares_key, ring};
-    }
-    store_set_shed_filter(env->shared->store, dead->silent > 0 && !is_urgent
-                                                  ? &dead->filter
-                                                  : NULL);
-    allowed_ms = min_u64(peers.confirmed_ms, dead->own.confirmed_ms);
-    if (env->now_ms < dead->asked_until_ms) {
-        if (env->now_ms >= dead->send_ms) tell_peers(worker);
-        if (is_confirmed) shed_ms = min_u64(allowed_ms, dead->wanted_ms);
-    } else if (!status->may_have_forks) {
-        allowed_ms = (uint64_t)env->wall_ms; /* nothing is waited for */
-    }
-    dead->allowed_ms = max_u64(dead->allowed_ms, allowed_ms);
-    store_set_shed_bound(env->shared->store,
-                         shed_ms != 0
-                             ? stamp_next(STAMP_NEVER, (int64_t)shed_ms, 0)
-                             : STAMP_NEVER);
-}
-
-bool
-dead_keys_frame(struct worker *worker, uint32_t from, struct bytes payload)
-{
-    struct dead_keys *dead = worker->node->ring->dead_keys;
-    struct confirmation message;
-
-    if (!confirmation_read(payload, (uint64_t)worker->env->wall_ms, &message) ||
-        from >= ARRAY_LEN(dead->peers))
-        return false;
-    lock_take(&dead->lock);
-    message.wanted_ms = max_u64(message.wanted_ms, dead->peers[from].wanted_ms);
-    dead->peers[from] = message;
-    lock_drop(&dead->lock);
-    return true;
-}
-
-int64_t
-dead_keys_stalled_ms(const struct ring *ring, int64_t wall_ms)
-{
-    return wall_ms - (int64_t)ring->dead_keys->allowed_ms;
+    add_request(&ring->dead_keys->own, &request);
+    take_requests(ring->dead_keys, request, worker->env->now_ms);
+    plan_shedding(worker, &stats);
+    tell_peers(worker);
 }

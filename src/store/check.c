@@ -46,7 +46,7 @@ tombstone_ok(const struct store *store, uint32_t slot, struct place place,
     if (place_has_expiry(place)) return false;
     if (newest < atomic_load(&store->ring->slots[slot].least)) return false;
     tally->tombstones++;
-    tally->tombstone_bytes += object_bytes(object);
+    tally->tombstone_bytes += object_total_bytes(object);
     return true;
 }
 

@@ -30,7 +30,7 @@ context_of(const struct store *store, uint32_t slot)
 }
 
 static enum change_mode
-mode_of(const struct write_context *context,
+mode_of(const struct store *store, const struct write_context *context,
         const struct collection *collection)
 {
     const struct overlay *overlay = collection->overlay;
@@ -39,7 +39,9 @@ mode_of(const struct write_context *context,
         !type_is_map(collection->type)) {
         return CHANGE_FENCED;
     }
-    if (context->mode != CHANGE_UNFENCED && overlay != NULL &&
+    if (context->mode == CHANGE_UNFENCED) return CHANGE_UNFENCED;
+    if (store->ring->shedding.stops_shields) return CHANGE_UNSHIELDED;
+    if (overlay != NULL &&
         overlay->marks.bytes >
             max_u64(SHIELD_BYTES_MIN, 2 * collection->elements.bytes))
         return CHANGE_UNSHIELDED;
@@ -51,7 +53,8 @@ static void
 separate_from_past(struct collection *collection, struct store *store,
                    const struct store_key *key, const struct object *dead)
 {
-    enum change_mode mode = mode_of(context_of(store, key->slot), collection);
+    enum change_mode mode =
+        mode_of(store, context_of(store, key->slot), collection);
     uint64_t past = dead != NULL ? object_newest(dead).bits : 0;
 
     /* another owner may get the map before it gets the flush */
@@ -133,7 +136,7 @@ collection_edit_begin(struct collection_edit *edit, struct store *store,
     if (edit->has_undo) layout_share(&edit->undo, collection);
     edit->operations.used = 0;
     edit->change = (struct change){
-        .mode = mode_of(context, collection),
+        .mode = mode_of(store, context, collection),
         .stamp = clock_mint(store, &store->slots[key->slot], wall_ms),
     };
     if (edit->kind == EDIT_CHANGE &&

@@ -35,6 +35,25 @@ store_inline(struct store *store, struct found *found,
     layout_deinit(&copy);
 }
 
+/* An overlay that is part of the version stays until the map's next write. Its
+ * obsolete shields must not use up the budget of the next outage. */
+static void
+tidy_overlay(struct store *store, uint32_t slot, struct collection *collection,
+             int64_t wall_ms)
+{
+    bool may_fold = overlay_version(collection) == 0;
+
+    if (!may_fold && collection->overlay->shield_bytes == 0) return;
+    if (!overlay_is_obsolete(collection,
+                             collection_entry_repaired(store, slot, wall_ms))) {
+        store->needs_tidying[slot] = true;
+    } else if (may_fold) {
+        overlay_fold(collection);
+    } else {
+        layout_discount_shields(collection);
+    }
+}
+
 /* Return the cost. */
 static uint32_t
 tidy_entry(struct store *store, struct found *found, int64_t wall_ms)
@@ -47,13 +66,8 @@ tidy_entry(struct store *store, struct found *found, int64_t wall_ms)
     if (!object_is_indirect(object) || (object->flags & OBJECT_TOMBSTONE))
         return 1;
     collection = object_indirect(object).collection;
-    if (collection->overlay != NULL && overlay_version(collection) == 0 &&
-        collection->elements.count > 0) {
-        if (overlay_is_obsolete(
-                collection, collection_entry_repaired(store, slot, wall_ms)))
-            overlay_fold(collection);
-        if (collection->overlay != NULL) store->needs_tidying[slot] = true;
-    }
+    if (collection->overlay != NULL && collection->elements.count > 0)
+        tidy_overlay(store, slot, collection, wall_ms);
     if (image_fits_inline(collection) && idle_ms > IDLE_MS) {
         store_inline(store, found, collection);
         return INLINE_COST;

@@ -1,5 +1,6 @@
 #include "store/counts.h"
 
+#include "store/receipts.h"
 #include "store/replicate.h"
 #include "store/slot.h"
 #include "store/store.h"
@@ -58,15 +59,21 @@ counts_add_tombstone(struct store *store, uint32_t slot,
                      const struct object *object, int32_t delta)
 {
     struct ring *ring = store->ring;
+    int64_t bytes = delta * (int64_t)object_total_bytes(object);
 
     ring->slots[slot].tombstones += (uint32_t)delta;
     ring->slots[slot].tombstone_sum +=
         (uint64_t)delta * hash_mix(object->stamp.bits, 0);
     if (delta > 0) note_least(&ring->slots[slot], object_newest(object).bits);
     atomic_fetch_add_explicit(&ring->tombstones, delta, memory_order_relaxed);
-    atomic_fetch_add_explicit(&ring->tombstone_bytes,
-                              delta * (int64_t)object_bytes(object),
+    atomic_fetch_add_explicit(&ring->tombstone_bytes, bytes,
                               memory_order_relaxed);
+    if (UNLIKELY(receipts_is_one(object))) {
+        ring->slots[slot].receipts += (uint32_t)delta;
+        counts_add(store, &ring->shedding.receipt_bytes, bytes);
+    } else if (object_expiry_ms(object) == 0) {
+        counts_add(store, &ring->shedding.deleted_bytes, bytes);
+    }
 }
 
 uint32_t

@@ -14,6 +14,7 @@
 #include "store/observer.h"
 #include "store/order.h"
 #include "store/reclaim.h"
+#include "store/shed.h"
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"
@@ -57,7 +58,7 @@ end_expired(struct store *store, struct found *found, struct object *object,
     if (store->ring == NULL ||
         horizon_try_purge(store, key.slot, object_newest(object),
                           added_until_ms, wall_ms) ||
-        horizon_try_shed(store, key.slot, object) ||
+        shed_judge(store, key.slot, object) == SHED_DROP ||
         buf_add(&copy, name.data, name.size) != ERR_OK) {
         entry_unlink(store, found, object, hash, wall_ms);
         return;

@@ -1,7 +1,6 @@
 #include "store/horizon.h"
 
 #include "store/observer.h"
-#include "store/pressure.h"
 #include "store/replicate.h"
 
 /* What is newer must stay. */
@@ -134,42 +133,6 @@ store_set_purge_bound(struct store *store, struct stamp stamp)
 {
     atomic_store_explicit(&store->ring->purge_bound, stamp.bits,
                           memory_order_relaxed);
-}
-
-void
-store_set_shed_bound(struct store *store, struct stamp stamp)
-{
-    atomic_store_explicit(&store->ring->shed_bound, stamp.bits,
-                          memory_order_relaxed);
-}
-
-uint64_t
-horizon_shed_bound(const struct store *store)
-{
-    return atomic_load_explicit(&store->ring->shed_bound, memory_order_relaxed);
-}
-
-void
-store_set_shed_filter(struct store *store, const struct shed_filter *filter)
-{
-    atomic_store(&store->ring->shed_filter, filter);
-}
-
-/* It does not count as purged. A new counter starts above that stamp, and would
- * discard a silent member's increments. */
-bool
-horizon_try_shed(struct store *store, uint32_t slot,
-                 const struct object *object)
-{
-    const struct shed_filter *filter = atomic_load(&store->ring->shed_filter);
-    struct stamp *shed = &store->ring->slots[slot].shed;
-    uint64_t newest = object_newest(object).bits;
-
-    if (newest > horizon_shed_bound(store) ||
-        (filter != NULL && filter->spares(filter->context, object_key(object))))
-        return false;
-    shed->bits = max_u64(shed->bits, newest);
-    return true;
 }
 
 /* A WATCH token is the slot's clock, and must not be outdated from the start.

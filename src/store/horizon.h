@@ -20,11 +20,6 @@ void horizon_note_purged(struct ring_slot *ring, uint64_t newest,
 /* If the tombstone may be purged, record that it was and return true. */
 bool horizon_try_purge(struct store *store, uint32_t slot, struct stamp newest,
                        int64_t expire_ms, int64_t wall_ms);
-/* See store_set_shed_bound(). */
-uint64_t horizon_shed_bound(const struct store *store);
-/* If the dead key may be shed, record that it was and return true. */
-bool horizon_try_shed(struct store *store, uint32_t slot,
-                      const struct object *object);
 /* The newest stamp of any entry that has left the slot, also on the copy that
  * this one was repaired from. Needs no ring. */
 uint64_t horizon_removed(const struct store *store, uint32_t slot);

@@ -1,5 +1,6 @@
 #include "store/provisional.h"
 
+#include "object/siblings.h"
 #include "store/floors.h"
 #include "store/moving.h"
 #include "store/overwrite.h"
@@ -210,22 +211,12 @@ cell_join(struct store *store, const struct cell *cell, struct stamp since,
            outcome == STORE_BEATEN;
 }
 
-bool
-cell_join_at_primary(struct store *store, const struct cell *cell,
-                     struct stamp since, int64_t wall_ms)
+struct stamp
+cell_newest(const struct cell *cell)
 {
-    struct cell lasting = *cell;
-    struct record *record = &lasting.record, own;
+    const struct record *record = &cell->record;
 
-    if (since.bits != SINCE_EVER.bits && record_is_counter(record) &&
-        record->has_expiry && !stamp_is_provisional(record->expire_stamp) &&
-        store_head_of(store, cell->key.slot, cell->key.hash, 0, &own) &&
-        record_is_counter(&own) && !own.lacks_value && !own.has_expiry &&
-        record->expire_stamp.bits >= counter_base_stamp(own.value).bits) {
-        if (record->expire_ms != 0 && record->expire_ms < wall_ms) return true;
-        record->has_expiry = false;
-        record->expire_ms = 0;
-        record->expire_stamp = STAMP_NEVER;
-    }
-    return cell_join(store, &lasting, since, wall_ms);
+    return (struct stamp){
+        max_u64(max_u64(record->stamp.bits, record->expire_stamp.bits),
+                siblings_newest(record->siblings).bits)};
 }

@@ -33,15 +33,16 @@ void cell_write(struct buf *out, struct stamp oldest,
 /* Borrows from the reader. Return false if it is malformed. */
 WARN_UNUSED bool cell_read(struct wire_reader *reader,
                            const struct store *store, struct cell *out);
+struct stamp cell_newest(const struct cell *cell);
 
 /* Merge a cell whose sender had nothing undelivered up to `since`. It is
  * ignored if its key is absent and may have been evicted or purged later.
  * Return false if a change set lacks its base, or memory runs out. */
 WARN_UNUSED bool cell_join(struct store *store, const struct cell *cell,
                            struct stamp since, int64_t wall_ms);
-/* The same at a primary, which has every ordered write. An ordered expiry that
- * its counter lacks belongs to an earlier key whose tombstone was shed, and
- * must not end the present one. */
+/* The same at a primary. If the cell may be older than a write whose trace was
+ * shed, its key is evicted where the policy allows that. Otherwise the cell is
+ * kept. shed_stats() counts both. */
 WARN_UNUSED bool cell_join_at_primary(struct store *store,
                                       const struct cell *cell,
                                       struct stamp since, int64_t wall_ms);

@@ -6,6 +6,8 @@
 #include "store/lookup.h"
 #include "store/observer.h"
 #include "store/order.h"
+#include "store/receipts.h"
+#include "store/shed.h"
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"
@@ -38,7 +40,27 @@ enum {
     PURGE_COST = 80,  /* forgetting one takes as long as passing so many */
     SHED_TIMES = 8,   /* the budget, while tombstones take too much memory */
     LAP_ENTRIES = 64, /* that a lap passes for each tombstone, on average */
+    IDLE_LAPS = 256,  /* between visits of a slot with nothing new to shed */
 };
+
+/* Return true if the tombstone is shed. Otherwise record why it stays. */
+static bool
+try_shed(struct store *store, uint32_t slot, const struct object *object)
+{
+    struct kept_tombstones *kept = &store->ring->slots[slot].kept;
+    enum shed_verdict verdict = shed_judge(store, slot, object);
+
+    if (verdict == SHED_SPARED) {
+        kept->count++;
+        if (!receipts_is_one(object))
+            kept->spared_bytes += object_total_bytes(object);
+    } else if (verdict == SHED_NOT_YET && object_expiry_ms(object) == 0) {
+        kept->count++;
+        kept->oldest_deletion =
+            min_u64(kept->oldest_deletion, object_newest(object).bits);
+    }
+    return verdict == SHED_DROP;
+}
 
 /* Returns how many went. */
 static uint32_t
@@ -62,14 +84,16 @@ purge_table(struct store *store, struct slot *slot, struct table *table,
             if (newest <= limit) {
                 horizon_note_purged(ring, newest, object_expiry_ms(object),
                                     wall_ms);
-            } else if (!horizon_try_shed(store, slot_index(store, slot),
-                                         object)) {
+            } else if (!try_shed(store, slot_index(store, slot), object)) {
                 if (newest < ring->walk_least) ring->walk_least = newest;
                 continue;
             }
             hash = lookup_object_hash(store, object);
             order_note_dropped(store, slot_index(store, slot), hash,
                                DROP_PURGED);
+            /* The horizon replaces a receipt, so it must survive a restart. */
+            if (receipts_is_one(object))
+                store_log_forgotten(store, slot_index(store, slot));
             entry_unlink(store, &found, object, hash, wall_ms);
             gone++;
         }
@@ -79,13 +103,19 @@ purge_table(struct store *store, struct slot *slot, struct table *table,
 }
 
 /* A slot with few tombstones among many keys is visited in few laps, so that
- * the work for each tombstone does not grow with the keys. */
+ * the work for each tombstone does not grow with the keys. Those that would be
+ * kept again count as keys. */
 static bool
-is_its_lap(const struct store *store, uint32_t at)
+is_its_lap(const struct store *store, uint32_t at, uint64_t limit)
 {
-    uint64_t tombstones = store->ring->slots[at].tombstones;
-    uint64_t laps = store->slots[at].used / (tombstones * LAP_ENTRIES) + 1;
+    const struct shedding *shedding = &store->ring->shedding;
+    const struct ring_slot *own = &store->ring->slots[at];
+    uint64_t due = own->tombstones, laps = IDLE_LAPS;
 
+    if (own->least > limit && own->kept.oldest_deletion > shedding->deleted &&
+        !shedding->spares_nothing)
+        due -= min_u64(due, own->kept.count);
+    if (due > 0) laps = store->slots[at].used / (due * LAP_ENTRIES) + 1;
     return (store->ring->purge_lap + at) % laps == 0;
 }
 
@@ -99,8 +129,9 @@ purge_slot(struct store *store, uint32_t at, uint32_t *budget, int64_t wall_ms)
     uint64_t limit = horizon_purge_limit(store, at, wall_ms);
 
     if (ring->purge_table == 0) {
-        if (own->tombstones > 0 && !is_its_lap(store, at)) return true;
+        if (own->tombstones > 0 && !is_its_lap(store, at, limit)) return true;
         own->walk_least = LEAST_NONE;
+        own->kept = (struct kept_tombstones){.oldest_deletion = LEAST_NONE};
     }
     while (own->tombstones > 0 && ring->purge_table < slot_table_count(slot)) {
         struct table *table = slot_table(slot, ring->purge_table);
@@ -120,7 +151,7 @@ void
 tombstone_purge(struct store *store, uint32_t budget, int64_t wall_ms)
 {
     struct ring *ring = store->ring;
-    uint64_t shed = horizon_shed_bound(store);
+    uint64_t shed = ring->shedding.expired;
     uint32_t i;
 
     if (atomic_load_explicit(&ring->tombstones, memory_order_relaxed) == 0)
@@ -136,12 +167,18 @@ tombstone_purge(struct store *store, uint32_t budget, int64_t wall_ms)
             order_may_drop(store, at) && store_visit_slot(store, at)) {
             is_done = order_may_drop(store, at) &&
                       purge_slot(store, at, &budget, wall_ms);
+            if (is_done)
+                ring->shedding.lap_spared_bytes +=
+                    ring->slots[at].kept.spared_bytes;
             order_unlock(store, at);
         } else {
             ring->purge_table = 0;
         }
         if (!is_done) return;
         ring->purge_slot = (at + 1) & (store->slot_count - 1);
-        ring->purge_lap += ring->purge_slot == 0;
+        if (ring->purge_slot != 0) continue;
+        ring->purge_lap++;
+        ring->shedding.spared_bytes = ring->shedding.lap_spared_bytes;
+        ring->shedding.lap_spared_bytes = 0;
     }
 }

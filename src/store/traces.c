@@ -5,6 +5,8 @@
 #include "store/lookup.h"
 #include "store/overwrite.h"
 #include "store/policy.h"
+#include "store/receipts.h"
+#include "store/shed.h"
 #include "types/overlay.h"
 #include "version/counter.h"
 
@@ -122,29 +124,14 @@ traces_find_floor(struct store *store, const struct store *keys, uint32_t slot,
     return true;
 }
 
-/* The last two bytes put the name into the slot: CRC16 is run backwards. */
-static struct bytes
-name_marker(uint32_t slot, char name[MARKER_BYTES])
-{
-    uint32_t crc = slot;
-
-    for (uint32_t i = 0; i < 16; i++)
-        crc = (crc & 1 ? crc ^ 0x11021 : crc) >> 1;
-    crc ^= slot_crc16(BYTES_LIT(MARKER_PREFIX));
-    memcpy(name, MARKER_PREFIX, sizeof(MARKER_PREFIX));
-    name[MARKER_BYTES - 2] = (char)(crc >> 8);
-    name[MARKER_BYTES - 1] = (char)crc;
-    return bytes_of(name, MARKER_BYTES);
-}
-
 void
 traces_put_marker(struct store *store, const struct store *keys,
                   const struct record *floor, struct stamp since,
                   int64_t wall_ms, struct buf *changed)
 {
-    char name[MARKER_BYTES];
-    const struct store_key key =
-        store_key(store, floor->db, name_marker(floor->slot, name));
+    char name[MARKER_BYTES] = MARKER_PREFIX;
+    const struct store_key key = store_key(
+        store, floor->db, receipts_place_name(name, sizeof(name), floor->slot));
     struct store_entry entries[LISTED];
     struct record record;
     uint64_t next = 0;
@@ -242,13 +229,15 @@ bool
 traces_are_too_many(const struct store *store, uint64_t *kept)
 {
     uint64_t max_bytes = atomic_load(&store->evictor.max_bytes);
+    uint64_t receipt_bytes = shed_stats(store).receipt_bytes;
     struct store_ring_stats dead;
     struct store_stats all;
 
     store_stats(store, &all);
     store_ring_stats(store, &dead);
+    all.object_bytes -= min_u64(all.object_bytes, receipt_bytes);
     if (max_bytes == 0 || all.used_bytes < max_bytes - max_bytes / 8 ||
-        dead.tombstone_bytes <= all.object_bytes / 4)
+        dead.tombstone_bytes <= receipt_bytes + all.object_bytes / 4)
         return false;
     *kept = all.object_bytes / 4 / store_slot_count(store) * dead.tombstones /
             dead.tombstone_bytes;

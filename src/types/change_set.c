@@ -52,8 +52,9 @@ advance(struct collection *collection, const struct change *change, bool folds,
         struct stamp through)
 {
     bool is_unshielded = change->mode == CHANGE_UNSHIELDED;
-    struct overlay *overlay =
-        is_unshielded ? overlay_ensure(collection) : collection->overlay;
+    struct overlay *overlay = is_unshielded && collection->elements.count == 0
+                                  ? overlay_ensure(collection)
+                                  : collection->overlay;
 
     collection->stamp.bits =
         max_u64(collection->stamp.bits, change->stamp.bits);

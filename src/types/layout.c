@@ -33,10 +33,26 @@ layout_init(struct collection *collection, struct pool *pool,
     };
 }
 
+static void
+set_shield_bytes(struct collection *collection, int64_t bytes)
+{
+    atomic_fetch_add_explicit(&collection->pool->shield_bytes,
+                              bytes - collection->overlay->shield_bytes,
+                              memory_order_relaxed);
+    collection->overlay->shield_bytes = bytes;
+}
+
+void
+layout_discount_shields(struct collection *collection)
+{
+    set_shield_bytes(collection, 0);
+}
+
 void
 layout_drop_overlay(struct collection *collection)
 {
     if (collection->overlay == NULL) return;
+    layout_discount_shields(collection);
     tree_clear(&collection->overlay->marks, collection->pool);
     pool_give(collection->pool, collection->overlay, sizeof(struct overlay));
     collection->overlay = NULL;
@@ -82,6 +98,7 @@ layout_share(struct collection *to, const struct collection *from)
     if (from->overlay == NULL) return;
     to->overlay = pool_take(from->pool, sizeof(*to->overlay));
     *to->overlay = *from->overlay;
+    to->pool->shield_bytes += to->overlay->shield_bytes;
     to->overlay->marks = tree_share(&from->overlay->marks, from->pool);
 }
 
@@ -177,6 +194,19 @@ tree_memory(const struct tree *tree)
     uint64_t bytes = tree->bytes + 2 * (uint64_t)tree->count;
 
     return tree->count == 0 ? 0 : sizeof(struct leaf) + bytes + bytes / 6;
+}
+
+/* An overlay also keeps a small map from being stored inline. */
+void
+layout_count_shields(struct collection *collection)
+{
+    const struct overlay *overlay = collection->overlay;
+    uint64_t count = overlay->marks.count;
+    uint64_t bytes = sizeof(*collection) + sizeof(struct leaf) +
+                     sizeof(*overlay) + tree_memory(&overlay->marks);
+
+    set_shield_bytes(collection, (int64_t)(bytes / max_u64(count, 1) *
+                                           (count - overlay->unfenced_count)));
 }
 
 uint64_t

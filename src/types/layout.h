@@ -28,6 +28,7 @@ struct overlay {
     struct stamp floor;    /* a concurrent deletion of the key */
     struct stamp newest;   /* of all marks and the floor */
     uint64_t digest;       /* of the unfenced marks */
+    int64_t shield_bytes;  /* its part of the pool's */
     uint32_t unfenced_count;
     uint32_t hand; /* rank at which expired shields are sought */
 };
@@ -127,6 +128,12 @@ struct layout_position {
  * does. *collection and its blob may get new addresses. */
 bool layout_evacuate(struct collection **collection,
                      struct layout_position *position, int64_t *budget);
+
+/* Update the pool's estimate of the memory that shields cost, after a change to
+ * the overlay's marks. */
+void layout_count_shields(struct collection *collection);
+/* Take the overlay out of that estimate until the next change. */
+void layout_discount_shields(struct collection *collection);
 
 void layout_drop_overlay(struct collection *collection);
 void layout_drop_logged(struct collection *collection);

@@ -110,6 +110,7 @@ overlay_put(struct collection *collection, const struct mark *mark)
         return;
     }
     count_mark(overlay, mark, 1);
+    layout_count_shields(collection);
     overlay->newest.bits = max_u64(overlay->newest.bits, mark->stamp.bits);
 }
 
@@ -195,6 +196,7 @@ overlay_sweep(struct collection *collection, struct stamp through,
         collection->horizon.bits =
             max_u64(collection->horizon.bits, mark.stamp.bits);
         tree_remove(&overlay->marks, collection->pool, &cursor, 1);
+        layout_count_shields(collection);
     }
 }
 

@@ -113,6 +113,13 @@ counter_base_stamp(struct bytes value)
 }
 
 struct stamp
+counter_first_birth(struct bytes value)
+{
+    return (struct stamp){share_count(value) > 0 ? share_get(value, 0).birth
+                                                 : 0};
+}
+
+struct stamp
 counter_newest(struct bytes value)
 {
     struct stamp newest = counter_base_stamp(value);

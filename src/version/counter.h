@@ -35,6 +35,8 @@ void counter_begin(uint8_t *out, int64_t base, struct stamp base_stamp);
 
 int64_t counter_base(struct bytes value);
 struct stamp counter_base_stamp(struct bytes value);
+/* The birth of its oldest share, or STAMP_NEVER. */
+struct stamp counter_first_birth(struct bytes value);
 /* The newest stamp in it. */
 struct stamp counter_newest(struct bytes value);
 /* What somebody has seen who has seen the counter. */

@@ -1,6 +1,7 @@
 #include "replication/host/lag.h"
 
 #include "replication/host/directory.h"
+#include "replication/host/local_set.h"
 
 enum { SAMPLE_MS = 5 };
 
@@ -44,6 +45,33 @@ sample(struct local_set *local, int64_t now_ms)
     }
 }
 
+static void
+sample_commit(struct local_set *local)
+{
+    struct rset_info info = rset_info(local->log);
+
+    if (!info.is_established || info.tenure != local->commit_probe.tenure) {
+        local->commit_probe.committed_ms = 0;
+    } else if (info.commit >= local->commit_probe.index) {
+        local->commit_probe.committed_ms = local->commit_probe.wall_ms - 1;
+    } else {
+        return;
+    }
+    local->commit_probe.tenure = info.is_established ? info.tenure : 0;
+    local->commit_probe.index = info.position.index;
+    local->commit_probe.wall_ms = local->sets->time.wall_ms;
+}
+
+int64_t
+sets_lag_committed_ms(const struct sets *sets, uint32_t slot)
+{
+    const struct generation *present = &sets->present;
+    const struct local_set *local =
+        present->views[present->table->of_slot[slot]].local;
+
+    return local_set_may_write(local) ? local->commit_probe.committed_ms : 0;
+}
+
 static bool
 is_behind(const struct local_set *local, uint32_t member)
 {
@@ -76,6 +104,7 @@ sets_lag_sample(struct sets *sets)
     sets->lag_ms = sets->time.now_ms + SAMPLE_MS;
     for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
         sample(local, sets->time.now_ms);
+        sample_commit(local);
         ms = slowest_ms(local, sets->time.now_ms, ms);
     }
     sets->status.lag_ms = ms;

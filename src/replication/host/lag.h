@@ -20,5 +20,9 @@ bool sets_lag_is_dirty(const struct local_set *local, uint32_t member);
 /* Return about the age of the oldest entry that a node lacks, in the sets that
  * this node leads or acts for. Takes the lock. */
 int64_t sets_lag_ms(struct sets *sets, uint32_t node);
+/* Return a wall time up to which the slot's writes have committed, or 0 unless
+ * this node leads its set with a quorum. Call it only while the store may drop
+ * the slot's keys. */
+int64_t sets_lag_committed_ms(const struct sets *sets, uint32_t slot);
 
 #endif

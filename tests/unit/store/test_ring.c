@@ -5,6 +5,7 @@
 #include "ring.h"
 #include "store/overwrite.h"
 #include "store/reclaim.h"
+#include "store/shed.h"
 #include "support/case.h"
 #include "version/counter.h"
 
@@ -717,8 +718,24 @@ CASE(ring, a_number_learnt_late_is_in_every_stamp_from_then_on)
     store_free(store);
 }
 
+static struct stamp
+all_committed(const void *context, uint32_t slot)
+{
+    (void)context, (void)slot;
+    return (struct stamp){UINT64_MAX};
+}
+
+static bool
+spares_none(const void *context, struct bytes key)
+{
+    (void)context, (void)key;
+    return false;
+}
+
 CASE(ring, a_large_slot_is_not_searched_for_each_tombstone)
 {
+    const struct shed_hooks hooks = {all_committed, spares_none, NULL};
+    const struct stamp bound = stamp_next(STAMP_NEVER, WALL + 1000, 0);
     struct store *store = ring_store(1, 1);
     uint32_t searches = 0;
     char name[16];
@@ -727,7 +744,10 @@ CASE(ring, a_large_slot_is_not_searched_for_each_tombstone)
         (void)snprintf(name, sizeof(name), "%u", i);
         put_text(store, name, "v", WALL);
     }
-    store_set_shed_bound(store, stamp_next(STAMP_NEVER, WALL + 1000, 0));
+    shed_set_plan(store,
+                  &(struct shed_plan){
+                      .hooks = &hooks, .expired = bound, .deleted = bound},
+                  WALL);
     for (uint32_t i = 0; i < 300; i++) {
         uint32_t before;
 

@@ -10,6 +10,7 @@
 #include "replication/repair/changes.h"
 #include "store/moving.h"
 #include "store/policy.h"
+#include "store/receipts.h"
 #include "store/traces.h"
 
 enum { ANSWER_MS = 3000 }; /* then the sender has started again */
@@ -188,7 +189,7 @@ join_cell(struct local_set *local, const struct cell *cell, struct stamp since,
     uint32_t slot = cell->key.slot;
     bool is_floor = cell->record.kind == RECORD_FLOOR, is_joined;
     bool has_changed;
-    uint64_t digest, tombstones;
+    uint64_t digest, tombstones, receipt;
 
     store_lock(store, slot);
     digest = store_digest(store, slot);
@@ -208,6 +209,10 @@ join_cell(struct local_set *local, const struct cell *cell, struct stamp since,
             local->is_damaged = true;
         }
     }
+    if (!is_floor && since.bits != SINCE_EVER.bits &&
+        receipts_add(store, &cell->key, cell_newest(cell), &receipt) &&
+        entry != NULL)
+        local->is_damaged |= !changes_put_key(entry, store, slot, receipt);
     store_unlock(store, slot);
     return is_joined;
 }

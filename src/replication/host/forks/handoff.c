@@ -194,21 +194,6 @@ is_in_order(const struct sets *sets)
            sets->sloppy.hints.unclean_count == 0;
 }
 
-static bool
-is_sending_cells(struct sets *sets)
-{
-    bool is_sending = sets->sloppy.shipments.count > 0;
-
-    for (uint32_t i = 0; i < sets->peer_count; i++) {
-        struct sets_peer *peer = &sets->peers[i];
-
-        peer->has_unsent_cells &=
-            rset_table_unsent(sets->table, peer->node) > 0;
-        is_sending |= peer->has_unsent_cells;
-    }
-    return is_sending;
-}
-
 void
 sets_handoff_tick(struct sets *sets)
 {
@@ -221,7 +206,6 @@ sets_handoff_tick(struct sets *sets)
         sloppy->since =
             stamp_next(STAMP_NEVER, sets->time.wall_ms - IN_FLIGHT_MS, 0);
     sets->status.committed_through = sloppy->since.bits;
-    sets->status.is_sending_cells = is_sending_cells(sets);
     forks_fold_tombstones(sets);
     if (hints == NULL) return;
     store_follow_settings(hints, sets->config.store);

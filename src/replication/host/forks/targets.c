@@ -26,7 +26,6 @@ send_cells(void *context, uint16_t node, const struct cells_message *message)
         wire_put_bytes(&sets->sloppy.to_self, buf_bytes(&bytes));
     } else {
         carrier_send(sets, node, buf_bytes(&bytes));
-        directory_peer(sets, node)->has_unsent_cells |= message->cells.size > 0;
     }
     buf_deinit(&bytes);
     guard_note_due(sets);

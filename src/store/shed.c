@@ -1,0 +1,67 @@
+#include "store/shed.h"
+
+#include "store/receipts.h"
+#include "store/state.h"
+
+void
+shed_set_plan(struct store *store, const struct shed_plan *plan,
+              int64_t wall_ms)
+{
+    struct shedding *shedding = &store->ring->shedding;
+
+    ASSERT(plan->hooks != NULL && plan->deleted.bits <= plan->expired.bits);
+    if (plan->stops_shields || shedding->stops_shields)
+        shedding->unshielded = stamp_next(STAMP_NEVER, wall_ms + 1, 0).bits;
+    shedding->hooks = plan->hooks;
+    shedding->spares_nothing = plan->spares_nothing;
+    shedding->stops_shields = plan->stops_shields;
+    shedding->expired = plan->expired.bits;
+    shedding->deleted = plan->deleted.bits;
+}
+
+struct shed_stats
+shed_stats(const struct store *store)
+{
+    const struct ring *ring = store->ring;
+    uint64_t all, receipts;
+
+    if (ring == NULL) return (struct shed_stats){0};
+    all = (uint64_t)ring->tombstone_bytes;
+    receipts = (uint64_t)ring->shedding.receipt_bytes;
+    return (struct shed_stats){
+        .dead_bytes = all - min_u64(all, receipts),
+        .deleted_bytes = (uint64_t)ring->shedding.deleted_bytes,
+        .spared_bytes = ring->shedding.spared_bytes,
+        .receipt_bytes = receipts,
+        .shield_bytes = (uint64_t)store->pool.shield_bytes,
+        .shed_count = ring->shedding.shed_count,
+        .late_evicted = ring->shedding.late_evicted,
+        .late_kept = ring->shedding.late_kept,
+    };
+}
+
+/* A shed key does not count as purged. A new counter starts above that stamp,
+ * and would discard a silent member's increments. */
+enum shed_verdict
+shed_judge(struct store *store, uint32_t slot, const struct object *object)
+{
+    struct shedding *shedding = &store->ring->shedding;
+    struct stamp *shed = &store->ring->slots[slot].shed;
+    uint64_t newest = object_newest(object).bits;
+    const struct shed_hooks *hooks;
+
+    if (receipts_is_one(object)) return SHED_SPARED;
+    if (newest >
+        (object_expiry_ms(object) != 0 ? shedding->expired : shedding->deleted))
+        return SHED_NOT_YET;
+    hooks = shedding->hooks;
+    if (newest > hooks->committed(hooks->context, slot).bits)
+        return SHED_NOT_YET;
+    if (!shedding->spares_nothing &&
+        (receipts_cover(store, slot, object) ||
+         hooks->spares(hooks->context, object_key(object))))
+        return SHED_SPARED;
+    shed->bits = max_u64(shed->bits, newest);
+    atomic_fetch_add_explicit(&shedding->shed_count, 1, memory_order_relaxed);
+    return SHED_DROP;
+}

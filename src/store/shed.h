@@ -1,0 +1,53 @@
+/*
+ * shed.h - purge tombstones ahead of the horizon, to bound their memory.
+ *
+ * Shedding moves no horizon, so it discards no provisional write. It spares the
+ * keys that have a receipt (receipts.h). replication/hints/README has the
+ * rules.
+ */
+#ifndef STORE_SHED_H
+#define STORE_SHED_H
+
+#include "store/store.h"
+
+/* Called on any worker, while the store drops keys (order.h). */
+struct shed_hooks {
+    /* The slot's writes up to this stamp have committed. */
+    struct stamp (*committed)(const void *context, uint32_t slot);
+    /* Return true to spare a key that has no receipt. */
+    bool (*spares)(const void *context, struct bytes key);
+    const void *context;
+};
+
+struct shed_plan {
+    const struct shed_hooks *hooks; /* borrowed */
+    struct stamp expired, deleted;  /* shed such keys up to these stamps */
+    bool spares_nothing;
+    bool stops_shields; /* ordered writes stamp no elements (types/overlay.h) */
+};
+
+/* The store must be in a ring. Before the first plan, it sheds nothing and
+ * writes no receipts. Thread-safe. */
+void shed_set_plan(struct store *store, const struct shed_plan *plan,
+                   int64_t wall_ms);
+
+struct shed_stats {
+    uint64_t dead_bytes;    /* all tombstones except receipts */
+    uint64_t deleted_bytes; /* those without an expiry */
+    uint64_t spared_bytes;  /* those that this node spared in its last lap */
+    uint64_t receipt_bytes, shield_bytes;
+    uint64_t shed_count;
+    uint64_t late_evicted, late_kept; /* see cell_join_at_primary() */
+};
+
+/* All zero outside a ring. Thread-safe. */
+struct shed_stats shed_stats(const struct store *store);
+
+enum shed_verdict { SHED_DROP, SHED_NOT_YET, SHED_SPARED };
+
+/* Judge a tombstone or an expired value. SHED_DROP records it as shed, and the
+ * caller must remove it. The slot must be locked. */
+enum shed_verdict shed_judge(struct store *store, uint32_t slot,
+                             const struct object *object);
+
+#endif

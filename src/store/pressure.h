@@ -40,14 +40,4 @@ uint32_t store_slot_candidates(const struct store *store, uint32_t slot);
  * outlasts a failover. The slot must be locked. */
 void store_warm_copy(struct store *store, uint32_t slot, uint64_t hash);
 
-/* Keys whose tombstones are not shed. Called on any worker. */
-struct shed_filter {
-    bool (*spares)(const void *context, struct bytes key);
-    const void *context;
-};
-
-/* The filter is borrowed. NULL spares nothing. */
-void store_set_shed_filter(struct store *store,
-                           const struct shed_filter *filter);
-
 #endif

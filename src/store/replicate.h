@@ -145,9 +145,6 @@ struct stamp store_forgotten(const struct store *store, uint32_t slot);
 /* Record that no non-owner in the ring holds a copy older than this. Unlocked.
  */
 void store_set_purge_bound(struct store *store, struct stamp stamp);
-/* Also purge the tombstones up to this stamp, but move no horizon for them: an
- * older write that arrives later is accepted. Thread-safe. */
-void store_set_shed_bound(struct store *store, struct stamp stamp);
 /* Record a time that another node's clock has reached. Hash fields are freed
  * only up to it, because repair cannot restore them. Unlocked. */
 void store_confirm_time(struct store *store, int64_t wall_ms);

@@ -56,6 +56,7 @@ src_libkula_a_SOURCES += \
 	src/store/horizon.h \
 	src/store/join.c \
 	src/store/join.h \
+	src/store/late_writes.c \
 	src/store/lookup.c \
 	src/store/lookup.h \
 	src/store/maxmemory.c \
@@ -78,6 +79,8 @@ src_libkula_a_SOURCES += \
 	src/store/provisional.h \
 	src/store/ranges.c \
 	src/store/read.c \
+	src/store/receipts.c \
+	src/store/receipts.h \
 	src/store/reclaim.c \
 	src/store/reclaim.h \
 	src/store/replicate.h \
@@ -85,6 +88,8 @@ src_libkula_a_SOURCES += \
 	src/store/rules.h \
 	src/store/scan.c \
 	src/store/scrub.c \
+	src/store/shed.c \
+	src/store/shed.h \
 	src/store/sibling_set.c \
 	src/store/sibling_set.h \
 	src/store/slot.c \

@@ -77,6 +77,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_script_copies.c \
 	tests/sim/ring_stories_scripts.c \
 	tests/sim/ring_stories_users.c \
+	tests/sim/ring_stories_shed.c \
 	tests/sim/ring_stories_sick.c \
 	tests/sim/ring_stories_stop.c \
 	tests/sim/ring_stories_topology.c \
@@ -108,6 +109,12 @@ tests_sim_atomic_swarm_SOURCES = tests/sim/atomic_swarm.c tests/sim/atomic.h \
 	tests/sim/check_atomic.c
 tests_sim_atomic_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_atomic_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+
+check_PROGRAMS += tests/sim/shed_swarm
+unsanitized_programs += tests/sim/shed_swarm
+tests_sim_shed_swarm_SOURCES = tests/sim/shed_swarm.c
+tests_sim_shed_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_shed_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 # One replica set of src/replication/log, without nodes.
 set_world_sources = tests/sim/set_world.c tests/sim/set_world.h \

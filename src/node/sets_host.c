@@ -3,7 +3,6 @@
 #include "base/feature_level.h"
 #include "coord/coord.h"
 #include "member/layout.h"
-#include "node/dead_keys.h"
 #include "node/sickness_host.h"
 #include "node/storage/log.h"
 #include "replication/host/storage.h"
@@ -13,7 +12,7 @@ enum {
     BACKLOG_SHARE = 32, /* of maxmemory */
     BACKLOG_MIN = 1 << 20,
     BACKLOG_MAX = 64 << 20,
-    PRESSURE_WAIT_MS = 2 * 60 * 1000, /* in place of forget-after */
+    PRESSURE_WAIT_MS = 2 * 60 * 1000, /* forget-after, below level 5 */
     FORKS_LINGER_MS = 30 * 1000,
     GATHERED_MAX = 400 * 1024,
     CEILING_BYTES = 8, /* at the start of NODE_FILE_STOPPED */
@@ -406,7 +405,7 @@ horizon_of(const struct ring *ring, int64_t wall_ms)
     int64_t wait_ms = atomic_load(&ring->view->forget_ms);
 
     if (atomic_load(&ring->view->has_pressure) && wait_ms > PRESSURE_WAIT_MS &&
-        dead_keys_stalled_ms(ring, wall_ms) > PRESSURE_WAIT_MS)
+        !cmd_has_level(&ring->node->shared, FEATURE_LEVEL_5))
         wait_ms = PRESSURE_WAIT_MS;
     return (struct stamp){
         max_u64(ring->sets_committed_through.bits,

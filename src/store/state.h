@@ -99,6 +99,13 @@ struct candidates {
 
 #define LEAST_NONE UINT64_MAX
 
+/* What a purge has left in a slot, apart from recently expired keys. */
+struct kept_tombstones {
+    uint64_t spared_bytes;
+    uint64_t oldest_deletion; /* that was not spared, or LEAST_NONE */
+    uint32_t count;
+};
+
 /* A slot's state in a ring. Guarded by the slot's lock, except that the atomics
  * may be read without it. */
 struct ring_slot {
@@ -116,6 +123,19 @@ struct ring_slot {
     uint64_t tombstone_sum;   /* see store_tombstone_digest() */
     uint32_t tombstones;
     uint32_t stubs;
+    uint32_t receipts; /* among the tombstones */
+    struct kept_tombstones kept;
+};
+
+/* See struct shed_plan and struct shed_stats in shed.h. */
+struct shedding {
+    const struct shed_hooks *_Atomic hooks;
+    _Atomic uint64_t expired, deleted;
+    _Atomic bool spares_nothing, stops_shields;
+    _Atomic uint64_t unshielded; /* when shields were last stopped */
+    _Atomic int64_t deleted_bytes, receipt_bytes;
+    _Atomic uint64_t spared_bytes, shed_count, late_evicted, late_kept;
+    uint64_t lap_spared_bytes; /* the next spared_bytes */
 };
 
 struct ring {
@@ -126,8 +146,7 @@ struct ring {
     _Atomic int64_t confirmed_ms; /* see store_confirm_time() */
     _Atomic int64_t tombstones, tombstone_bytes;
     _Atomic uint64_t equal_stamps, conflicts, siblings_lost, damaged;
-    _Atomic uint64_t shed_bound;
-    const struct shed_filter *_Atomic shed_filter; /* pressure.h; may be NULL */
+    struct shedding shedding;
     uint32_t purge_lap;
 };
 

@@ -21,6 +21,7 @@
 #include "node/reports/vitals.h"
 #include "replication/host/summary.h"
 #include "store/policy.h"
+#include "store/shed.h"
 
 static const char *const phases[] = {
     [MEMBER_FRESH] = "fresh",         [MEMBER_JOINING] = "joining",
@@ -846,6 +847,18 @@ info_sets(struct report *report)
 }
 
 static void
+info_tombstones(struct report *report)
+{
+    struct shed_stats stats = shed_stats(report->call->store);
+
+    line(report, "tombstone_bytes", stats.dead_bytes + stats.receipt_bytes);
+    line(report, "element_stamp_bytes", stats.shield_bytes);
+    line(report, "tombstones_shed", stats.shed_count);
+    line(report, "late_writes_evicted", stats.late_evicted);
+    line(report, "late_writes_kept", stats.late_kept);
+}
+
+static void
 info_replica(struct report *report)
 {
     const struct ring_view *view = report->view;
@@ -869,6 +882,7 @@ info_replica(struct report *report)
          view != NULL ? load_32(&view->write_quorum) : 1);
     line(report, "conflicts", stats.conflicts);
     line(report, "siblings_lost", stats.siblings_lost);
+    info_tombstones(report);
     line(report, "conditional_writes_safe",
          view != NULL && atomic_load(&view->is_conditional_safe));
 }

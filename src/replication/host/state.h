@@ -80,7 +80,11 @@ struct local_set {
     int64_t flush_ms;       /* until then, a flush waits for the prepares */
     uint64_t quiet_tenure, quiet_index; /* of the last entry of pause.h */
     uint64_t horizon_index; /* the position of the last new horizon */
-    struct buf idle;        /* struct rset_request: sessions a while ago */
+    struct {
+        uint64_t tenure, index; /* the log's end at `wall_ms` */
+        int64_t wall_ms, committed_ms;
+    } commit_probe;  /* lag.c */
+    struct buf idle; /* struct rset_request: sessions a while ago */
 };
 
 /* A fork costs a repair and can be stale, so a short outage is waited out. */
@@ -140,7 +144,6 @@ struct sets_peer {
     uint16_t node;
     bool is_reachable;
     bool is_mute;
-    bool has_unsent_cells;
     bool is_hindered;        /* it should not lead, as when its disk is full */
     int64_t full_ms;         /* when it last refused a hint; 0: never */
     uint32_t next_repair;    /* for sets_next_local(); see repairs.c */

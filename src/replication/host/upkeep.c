@@ -221,7 +221,7 @@ raise_horizon(struct local_set *local)
     } else if (!limits->has_pressure || !policy_evicts_all(store)) {
         return;
     } else if (limits->leaves_traces) {
-        horizon.bits = min_u64(horizon.bits, sets->sloppy.since.bits);
+        horizon.bits = min_u64(limits->horizon.bits, sets->sloppy.since.bits);
     }
     if (rset_info(local->log).position.index != local->horizon_index ||
         limits->has_pressure) {

@@ -10,6 +10,7 @@
 #include "replication/repair/changes.h"
 #include "replication/repair/copied.h"
 #include "store/policy.h"
+#include "store/receipts.h"
 #include "types/image.h"
 
 #include <stdlib.h>
@@ -168,6 +169,18 @@ put_key(struct coord *coord, const struct store_key *key,
     return true;
 }
 
+static NOINLINE bool
+put_receipt(struct ordered *ordered, const struct store_key *key,
+            const struct written_key *before)
+{
+    struct store *store = ordered->store;
+    uint64_t hash;
+
+    return store_version(store, key) == before->version ||
+           !receipts_add(store, key, store_newest(store, key), &hash) ||
+           changes_put_key(&ordered->changes, store, key->slot, hash);
+}
+
 struct written_keys {
     struct written_key *all;
     size_t count;
@@ -209,8 +222,10 @@ write_changes_end(struct coord *coord, const struct cmd_call *call)
         const struct store_key *key = &keys[written[i].at];
 
         store_set_write_context(coord->ordered.store, key->slot, NULL);
-        if (!is_repeated(written, i, count, keys, seen))
-            is_complete &= put_key(coord, key, &written[i]);
+        if (is_repeated(written, i, count, keys, seen)) continue;
+        is_complete &= put_key(coord, key, &written[i]);
+        if (UNLIKELY(coord->exec.context.is_provisional))
+            is_complete &= put_receipt(&coord->ordered, key, &written[i]);
     }
     if (coord->ordered.changes.used == 1) coord->ordered.changes.used = 0;
     return is_complete;

@@ -3,6 +3,8 @@
  * may be absent afterwards, but must not have the other side's older values.
  */
 #include "sim/story.h"
+#include "store/receipts.h"
+#include "store/shed.h"
 
 #include <stdio.h>
 
@@ -115,6 +117,17 @@ evict_at_owner(const struct sim_ring *ring, uint32_t owner,
     sim_free(sim);
 }
 
+/* Receipts have a budget of their own. */
+static uint64_t
+dead_keys(const struct store *store)
+{
+    struct store_ring_stats stats;
+
+    store_ring_stats(store, &stats);
+    return stats.tombstones - shed_stats(store).receipt_bytes /
+                                  (sizeof(struct object) + RECEIPT_BYTES);
+}
+
 CASE(evict_forks, an_evicted_write_removes_only_its_older_value)
 {
     struct sim_ring siblings = SLOPPY;
@@ -132,7 +145,6 @@ CASE(evict_forks, a_full_fork_replaces_its_tombstones_by_a_floor)
         uint32_t fork = scene.owners[owner];
         struct sim *sim = scene.sim;
         struct store *store = sim_store(sim, fork);
-        struct store_ring_stats dead;
 
         write_all(sim, 0, "old", 1);
         cut_off(&scene, fork, "12000");
@@ -141,8 +153,7 @@ CASE(evict_forks, a_full_fork_replaces_its_tombstones_by_a_floor)
         SAYS(sim, scene.owners[1], "SET {k}later v", OK);
         store_limit(store, 1024, POLICY_ALLKEYS_RANDOM);
         (void)sim_run_for(sim, 2000);
-        store_ring_stats(store, &dead);
-        cr_assert(lt(u64, dead.tombstones, KEYS / 2));
+        cr_assert(lt(u64, dead_keys(store), KEYS / 2));
         store_limit(store, 0, POLICY_ALLKEYS_RANDOM);
         heal(sim);
         none_is_old(sim);
@@ -261,7 +272,6 @@ CASE(evict_forks, a_protected_database_leaves_floors_to_the_others)
     struct scene scene = scene_of(&SLOPPY, NULL);
     uint32_t fork = scene.owners[2];
     struct sim *sim = scene.sim;
-    struct store_ring_stats dead;
 
     SAYS(sim, fork, "KULA.DATABASE SET 1 maxmemory-policy noeviction", OK);
     write_all(sim, 0, "old", 1);
@@ -271,8 +281,7 @@ CASE(evict_forks, a_protected_database_leaves_floors_to_the_others)
     SAYS(sim, fork, "DEL {k}done", ":1\r\n");
     SAYS(sim, fork, "SELECT 0", OK);
     fold_at(sim, fork);
-    store_ring_stats(sim_store(sim, fork), &dead);
-    cr_assert(lt(u64, dead.tombstones, KEYS / 2));
+    cr_assert(lt(u64, dead_keys(sim_store(sim, fork)), KEYS / 2));
     heal(sim);
     none_is_old(sim);
     SAYS(sim, fork, "SELECT 1", OK);
@@ -315,7 +324,6 @@ CASE(evict_forks, a_fork_with_a_protected_prefix_frees_its_tombstones)
         uint32_t fork = scene.owners[owner];
         struct sim *sim = scene.sim;
         struct store *store = sim_store(sim, fork);
-        struct store_ring_stats dead;
 
         cut_off(&scene, fork, "12000");
         SAYS(sim, fork, "KULA.QUORUM W 1", OK);
@@ -326,8 +334,7 @@ CASE(evict_forks, a_fork_with_a_protected_prefix_frees_its_tombstones)
                                         sim_wall_ms(sim, fork)) > 0);
         store_limit(store, 1024, POLICY_ALLKEYS_RANDOM);
         (void)sim_run_for(sim, 2000);
-        store_ring_stats(store, &dead);
-        cr_assert(lt(u64, dead.tombstones, KEYS / 2));
+        cr_assert(lt(u64, dead_keys(store), KEYS / 2));
         SAYS(sim, scene.owners[1], "INCR {k}n", ":6\r\n");
         sim_crash(sim, fork, false);
         sim_start(sim, fork);

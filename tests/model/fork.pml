@@ -5,6 +5,10 @@
  * fork starts from a copy of it. Its delivery may be delayed and repeated, and
  * the primary that has taken it may be replaced before the join commits.
  * Stamps come from one clock, so there is no skew.
+ *
+ * The fork stands for W or more nodes, which may be silent for any time. The
+ * tombstones may exceed their budget at any step. With CACHE, the policy may
+ * evict the key when a late write arrives.
  */
 #define WRITES 4
 
@@ -18,7 +22,8 @@ byte clock;
 
 /* The ordered side. */
 Cell ordered;
-byte floor, evicted_through, purged_through;
+byte floor, evicted_through, purged_through, shed_through;
+byte receipt; /* the newest provisional write that the key has met */
 byte delivered_through; /* the fork has nothing older that is not joined */
 byte base, joined_share; /* the counter is their sum */
 
@@ -36,12 +41,15 @@ bool is_sent, is_joining, has_failed_over;
 Cell latest;          /* the last write on either side */
 byte latest_ordered;  /* the stamp of the last one that the ordered side had */
 bool may_be_evicted;
-bool may_revive; /* a tombstone was shed while the fork was silent */
+bool may_revive; /* a tombstone was shed before an older write arrived */
+bool has_passed_quarter;
+byte joined_through; /* a cell up to here is a redelivery */
 byte increments;
 bool has_tail; /* an increment that only the future fork has applied */
 byte lost_stamp; /* of a write in that tail which nobody resends */
 
 #define COPY(to, from) to.kind = from.kind; to.stamp = from.stamp
+#define RAISE(stamp, to) stamp = (to > stamp -> to : stamp)
 #define CLEAR(cell) cell.kind = ABSENT; cell.stamp = 0
 
 inline write(cell, what)
@@ -70,16 +78,42 @@ inline write(cell, what)
 #define IS_FLUSHED(cell) (cell.stamp <= floor)
 #endif
 
+/* A provisional tombstone may have arrived after a later one was shed. */
+#ifdef TRUST_LATE_TOMBSTONE
+#define PROVES_NOTHING (ordered.kind == ABSENT)
+#else
+#define PROVES_NOTHING (ordered.kind == ABSENT || \
+                        (ordered.kind == TOMBSTONE && ordered.stamp == joined_through))
+#endif
+
+#if defined(CACHE) && !defined(KEEP_LATE_WRITES)
+#define EVICTS_LATE(cell) (cell.kind == VALUE && cell.stamp > ordered.stamp && \
+                           cell.stamp <= shed_through && PROVES_NOTHING)
+#else
+#define EVICTS_LATE(cell) false
+#endif
+
 inline commit_join()
 {
     if
+    :: EVICTS_LATE(joining) ->
+        may_be_evicted = true;
+        ordered.stamp = (ordered.kind == ABSENT -> 0 : joining.stamp)
     :: joining.stamp > ordered.stamp && !IS_FLUSHED(joining) &&
-       !IS_EVICTED(joining) && !IS_TOO_OLD(joining) ->
+       !IS_EVICTED(joining) && !IS_TOO_OLD(joining) && !EVICTS_LATE(joining) ->
+        /* A redelivery undoes nothing. */
+        assert(joining.stamp > joined_through || has_passed_quarter);
         COPY(ordered, joining);
-        latest_ordered =
-            (joining.stamp > latest_ordered -> joining.stamp : latest_ordered)
+        RAISE(latest_ordered, joining.stamp)
     :: else
     fi;
+    RAISE(joined_through, joining.stamp);
+#ifndef NO_RECEIPTS
+    if
+    :: ordered.kind != ABSENT -> RAISE(receipt, joining.stamp)
+    :: else
+    fi;
+#endif
     joined_share =
         (joining_share > joined_share -> joining_share : joined_share)
 }
@@ -115,7 +149,7 @@ inline check()
         assert(base + joined_share + has_tail == increments);
         assert((latest.kind == VALUE -> ordered.stamp == latest.stamp :
                                         ordered.kind != VALUE || may_revive) ||
-               (may_be_evicted && ordered.kind == ABSENT) || has_been_forgotten)
+               (may_be_evicted && ordered.kind != VALUE) || has_been_forgotten)
 #ifdef REACH_END
         ; assert(!(clock == WRITES && has_failed_over && purged_through > 0 &&
                    joined_share > 0 && base > 0 && ordered.kind == VALUE &&
@@ -128,6 +162,12 @@ inline check()
 #define STEP(guard) :: d_step { guard ->
 #define DONE ; check(); skip }
 #define MAY_WRITE (clock < WRITES)
+
+#ifdef CACHE
+#define MAY_COUNT false /* the policy does not affect this counter */
+#else
+#define MAY_COUNT true
+#endif
 
 #ifdef JOIN_ORDERED_CELLS
 #define HAS_CELL true
@@ -147,11 +187,25 @@ inline check()
 #define MAY_PURGE (ordered.stamp <= delivered_through)
 #endif
 
-#ifdef CONFIRM_IN_TRANSIT
-#define IS_CONFIRMED (!is_provisional)
+#ifdef WAIT_FOR_SILENT
+#define MAY_SHED (receipt == 0 && !is_provisional)
 #else
-#define IS_CONFIRMED (!is_provisional && !is_sent && !is_joining)
+#define MAY_SHED (receipt == 0)
 #endif
+
+inline shed()
+{
+#ifdef CACHE
+    RAISE(shed_through, ordered.stamp);
+#else
+    may_revive = may_revive || has_passed_quarter ||
+                 (is_provisional && forked.stamp > joined_through);
+#endif
+#ifdef SHED_MOVES_HORIZON
+    purged_through = clock; /* for another key of the slot */
+#endif
+    CLEAR(ordered)
+}
 
 init
 {
@@ -169,17 +223,24 @@ init
         CLEAR(ordered) DONE
     STEP(ordered.kind == TOMBSTONE && MAY_PURGE)
 #ifndef PURGE_AT_ONCE
-        purged_through = ordered.stamp;
+        RAISE(purged_through, ordered.stamp);
 #endif
         CLEAR(ordered) DONE
-    /* Shedding moves no horizon. A confirmation covers copies in transit. */
-    STEP(ordered.kind == TOMBSTONE && IS_CONFIRMED) CLEAR(ordered) DONE
-    STEP(ordered.kind == TOMBSTONE && is_provisional) /* the fork is silent */
-        may_revive = true;
-#ifdef SHED_MOVES_HORIZON
-        purged_through = clock; /* for another key of the slot */
+    STEP(ordered.kind == TOMBSTONE) /* over the budget */
+        if
+        :: MAY_SHED -> shed()
+        :: else
+        fi;
+        /* Only keys that took a provisional write use more memory. */
+        assert(ordered.kind == ABSENT || joined_through > 0) DONE
+    STEP(ordered.kind == TOMBSTONE && receipt > 0)
+        has_passed_quarter = true;
+        shed() DONE
+    STEP(receipt > 0 && receipt <= delivered_through)
+#ifndef RECEIPT_ENDS_EARLY
+        RAISE(purged_through, receipt);
 #endif
-        CLEAR(ordered) DONE
+        receipt = 0 DONE
     STEP(!is_provisional && is_sent) /* the last copy in transit is gone */
         is_sent = false;
         CLEAR(sent);
@@ -198,7 +259,7 @@ init
         forked.kind = VALUE;
         forked.stamp = clock;
         lost_stamp = clock DONE
-    STEP(!is_forked && increments == 0)
+    STEP(MAY_COUNT && !is_forked && increments == 0)
         increments++;
         forked_base++;
         has_tail = true DONE
@@ -208,7 +269,7 @@ init
     STEP(is_forked && MAY_WRITE)
         write(forked, TOMBSTONE);
         is_provisional = true DONE
-    STEP(is_forked && share == 0) share++; increments++ DONE
+    STEP(MAY_COUNT && is_forked && share == 0) share++; increments++ DONE
 
     STEP(is_forked)
         is_sent = true;

@@ -20,7 +20,7 @@ from harness import SERVER, run, wait_for
 from ports import free_port
 
 PROGRAMS = ("helm", "kubectl", "etcd", "kube-apiserver",
-            "kube-controller-manager")
+            "kube-controller-manager", "kube-scheduler")
 PACKAGES = ("kubernetes-helm", "kubernetes-client", "kubernetes-server", "etcd")
 
 
@@ -89,6 +89,7 @@ class ControlPlane:
                     "--bind-address=127.0.0.1", f"--secure-port={self.port}",
                     "--advertise-address=127.0.0.1",
                     "--endpoint-reconciler-type=none",
+                    "--disable-admission-plugins=TaintNodesByCondition",
                     "--service-cluster-ip-range=10.0.0.0/24",
                     f"--tls-cert-file={self.authority.node.cert}",
                     f"--tls-private-key-file={self.authority.node.key}",
@@ -101,6 +102,11 @@ class ControlPlane:
                     "--secure-port=0", "--leader-elect=false",
                     f"--root-ca-file={self.authority.cert}",
                     "--controllers=statefulset,root-ca-cert-publisher")
+
+    def start_scheduler(self):
+        """Do not use it with kubelet.py, which binds pods to hosts itself."""
+        self._spawn("kube-scheduler", "--kubeconfig=kubeconfig",
+                    "--secure-port=0", "--leader-elect=false")
 
     def _is_ready(self):
         assert all(process.poll() is None for process in self.processes), \

@@ -4,6 +4,7 @@ The real StatefulSet controller creates and deletes the pods. kubelet.py runs
 their command lines, probes and hooks as plain processes.
 """
 
+import contextlib
 import json
 import os
 import re
@@ -166,6 +167,48 @@ def test_lint_and_the_api_server_accept_it(plane, name, values, kinds):
 def test_bad_values_are_refused(plane, setting, message):
     result = plane.attempt("helm", "template", CHART, "--set", setting)
     assert result.returncode != 0 and message in result.stderr
+
+
+def test_the_scheduler_spreads_pods_with_and_without_zones(tmp_path):
+    def place(name, zones):
+        """Return the hosts of three pods. The first hosts are the emptiest."""
+        for i, zone in enumerate(zones):
+            labels = {"kubernetes.io/hostname": f"{name}{i}", "pool": name}
+            if zone:
+                labels["topology.kubernetes.io/zone"] = zone
+            size = 256 // 4 ** i
+            plane.api("POST", "/api/v1/nodes", {
+                "metadata": {"name": f"{name}{i}", "labels": labels},
+                "status": {"allocatable": {
+                    "cpu": str(size), "memory": f"{size}Gi", "pods": "100"}}})
+        plane.create_namespace(name)
+        plane.run("helm", "install", "kula", CHART, "-n", name, "--set",
+                  f"persistence.enabled=false,nodeSelector.pool={name}")
+
+        def hosts():
+            pods = plane.api("GET", f"/api/v1/namespaces/{name}/pods")["items"]
+            bound = [pod["spec"].get("nodeName") for pod in pods]
+            return len(bound) == 3 and all(bound) and sorted(bound)
+
+        return wait_for(hosts, "the scheduler")
+
+    with contextlib.closing(ControlPlane(tmp_path)) as plane:
+        plane.start()
+        plane.start_scheduler()
+        assert place("bare", [None] * 3) == ["bare0", "bare1", "bare2"]
+        assert place("zoned", "aabc")[1:] == ["zoned2", "zoned3"]
+
+
+def test_the_users_affinity_is_kept(plane):
+    field = "preferredDuringSchedulingIgnoredDuringExecution"
+    own = {"nodeAffinity": {field: []}, "podAntiAffinity": {field: [
+        {"weight": 1, "podAffinityTerm": {"topologyKey": "shelf"}}]}}
+    rendered = plane.run("helm", "template", CHART, "-f", "-", "-s",
+                         "templates/statefulset.yaml",
+                         input=json.dumps({"affinity": own}))
+    merged = json.loads(re.search(r" affinity: (.*)", rendered)[1])
+    added = merged["podAntiAffinity"][field].pop()["podAffinityTerm"]
+    assert merged == own and added["topologyKey"] == "kubernetes.io/hostname"
 
 
 def test_aliases_get_their_own_names_and_keep_an_earlier_one(plane, tmp_path):

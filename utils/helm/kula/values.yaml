@@ -153,5 +153,6 @@ podSecurityContext:
   seccompProfile: {type: RuntimeDefault}
 nodeSelector: {}
 tolerations: []
+# The chart adds a preferred podAntiAffinity term that keeps its pods apart.
 affinity: {}
 priorityClassName: ""

@@ -41,6 +41,21 @@ app.kubernetes.io/name: {{ include "kula.app" . }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
+{{/*
+The user's affinity, plus a preference for hosts with fewer of the ring's pods.
+The soft spread constraints are not enough: the scheduler applies none of them to
+a host without a zone label.
+*/}}
+{{- define "kula.affinity" -}}
+{{- $affinity := deepCopy (.Values.affinity | default dict) }}
+{{- $anti := $affinity.podAntiAffinity | default dict }}
+{{- $field := "preferredDuringSchedulingIgnoredDuringExecution" }}
+{{- $pods := dict "matchLabels" (include "kula.selector" . | fromYaml) }}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $pods }}
+{{- $terms := append (get $anti $field | default list) (dict "weight" 100 "podAffinityTerm" $term) }}
+{{- set $affinity "podAntiAffinity" (set $anti $field $terms) | toJson }}
+{{- end }}
+
 {{- define "kula.labels" -}}
 {{- $chart := printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" -}}
 {{- $own := dict "app.kubernetes.io/managed-by" .Release.Service "helm.sh/chart" $chart -}}

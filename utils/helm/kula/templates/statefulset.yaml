@@ -29,9 +29,7 @@ spec:
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . }}
       {{- end }}
-      {{- with .Values.affinity }}
-      affinity: {{ toJson . }}
-      {{- end }}
+      affinity: {{ include "kula.affinity" . }}
       topologySpreadConstraints:
         {{- range $key, $policy := dict "kubernetes.io/hostname" .Values.spread.hosts "topology.kubernetes.io/zone" .Values.spread.zones }}
         - maxSkew: 1

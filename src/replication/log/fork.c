@@ -1,5 +1,6 @@
 /*
- * fork.c - whether the set lacks a quorum, and which owner then acts for it.
+ * fork.c - whether the set lacks a quorum, which owner then acts for it, and
+ * which copies can still be filled.
  *
  * Owners may disagree about this. Provisional writes merge, so that is safe.
  */
@@ -79,4 +80,50 @@ rset_outage(const struct rset *set)
     }
     outage.has_keys |= losses >= max_u64(set->options.quorum, 2);
     return outage;
+}
+
+/* Only a primary fills copies, but it needs no commit quorum for that. */
+static bool
+can_fill(struct rset_outage outage)
+{
+    return outage.holder != RSET_NO_OWNER || outage.acting == RSET_NO_OWNER ||
+           outage.awaits_owner;
+}
+
+bool
+rset_awaits_copy(const struct rset *set)
+{
+    const struct set_status *own = set->own;
+    struct rset_outage outage = rset_outage(set);
+
+    if (own->role == SET_PRIMARY || own->disk != RSET_DISK_FREE) return false;
+    if (outage.holder == RSET_NO_OWNER) return can_fill(outage);
+    return own->is_repairing || set->recovery_end.tenure == 0 ||
+           position_less(own->position, set->recovery_end);
+}
+
+bool
+rset_is_last_holder(const struct rset *set, uint32_t silent)
+{
+    bool has_heir = false;
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_owner *owner = &set->owners[i];
+        const struct set_status *status = &owner->status;
+
+        if (i == set->options.self || status->is_stopping) continue;
+        if (!owner->is_reachable) {
+            /* The transfer itself can make its answers late. */
+            has_heir |=
+                owner->is_heard && !has_keys(status) && !(silent >> i & 1);
+        } else if (status->is_repairing ||
+                   position_less(status->position, set->own->position)) {
+            /* Without a primary, an absent owner may still return in time. */
+            has_heir |= (!has_keys(status) && silent == 0) ||
+                        can_fill(rset_outage(set));
+        } else {
+            return false;
+        }
+    }
+    return has_heir && has_keys(set->own);
 }

@@ -299,6 +299,12 @@ struct rset_outage {
 };
 
 struct rset_outage rset_outage(const struct rset *set);
+/* Return true if this copy may lack entries from before it met its primary, and
+ * the reachable owners can supply them. */
+bool rset_awaits_copy(const struct rset *set);
+/* Return true if no reachable owner that stays has all our entries, and one
+ * can still get them. `silent` has a bit for each that is suspected or down. */
+bool rset_is_last_holder(const struct rset *set, uint32_t silent);
 /* Say whether the keys have provisional writes that may not have committed, and
  * which tenure's primary has them all. No other primary may repair this copy.
  */

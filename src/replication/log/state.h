@@ -69,8 +69,7 @@ struct rset {
     /* A repair is under way, and has applied entries through `cursor`. */
     bool is_receiving;
     struct position cursor;
-    /* If entries may be lost: the primary's log end as it learned of our run.
-     */
+    /* The primary's log end as it learned of our run. */
     struct position recovery_end;
 
     struct set_owner owners[];

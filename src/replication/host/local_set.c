@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "bus/wire.h"
+#include "member/ring_view.h"
 #include "replication/host/anti_entropy.h"
 #include "replication/host/durable.h"
 #include "replication/host/guard.h"
@@ -437,6 +438,19 @@ local_set_is_settled(const struct local_set *local)
 
     return info.is_whole && info.primary != RSET_NO_OWNER && info.commit != 0 &&
            info.commit != local->base_index;
+}
+
+uint32_t
+local_set_silent(const struct local_set *local)
+{
+    uint32_t silent = 0;
+
+    for (uint32_t i = 0; i < local->set->member_count; i++) {
+        if (ring_view_health(local->sets->config.view, local->set->members[i]) &
+            PEER_SILENT)
+            silent |= 1U << i;
+    }
+    return silent;
 }
 
 /* ---- Writes ---- */

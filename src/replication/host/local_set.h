@@ -41,6 +41,8 @@ void local_set_refresh(struct local_set *local);
 void local_set_check(struct local_set *local);
 /* Return true if the copy is whole, and its set is running. */
 bool local_set_is_settled(const struct local_set *local);
+/* Return a bit for each member that is SUSPECT, DOWN or REMOVED. */
+uint32_t local_set_silent(const struct local_set *local);
 
 /* Return true at a primary that may execute a write now. */
 bool local_set_may_write(const struct local_set *local);

@@ -560,6 +560,20 @@ sets_may_stop(struct sets *sets,
     return may_stop;
 }
 
+bool
+sets_is_last_holder(struct sets *sets)
+{
+    const struct local_set *local;
+    bool is_last = false;
+
+    lock_take(&sets->lock);
+    for (uint32_t at = 0; !is_last && (local = sets_next_local(sets, &at));)
+        is_last = !local->is_handed_over &&
+                  rset_is_last_holder(local->log, local_set_silent(local));
+    lock_drop(&sets->lock);
+    return is_last;
+}
+
 /* For each set: u64 id | bytes checkpoint. */
 void
 sets_write_stopped(struct sets *sets, struct buf *out)

@@ -146,6 +146,8 @@ void sets_stop(struct sets *sets, bool is_stopping, struct sets_time time);
 bool sets_may_stop(struct sets *sets,
                    bool (*stays)(const void *context, uint32_t node),
                    const void *context);
+/* Return true if some set has yet to fill a member that stays. */
+bool sets_is_last_holder(struct sets *sets);
 /* Append what lets the next run vote without its keys. This must be the run's
  * last use of the sets. */
 void sets_write_stopped(struct sets *sets, struct buf *out);

@@ -10,6 +10,7 @@
  * primary nor stand-in". It brings another member of each set up to date, hands
  * its tenures over and delivers its hints. Clients are still served, and
  * cluster clients are redirected. This may take half of shutdown-timeout.
+ * The last holder of a set has nine tenths of it to fill another owner.
  * CLOSING   No further client command starts, and all workers finish theirs.
  *           Then each link carries CLOSING. The peer stops using the link, and
  *           answers CLOSED once all writes that it sent there have their
@@ -268,7 +269,6 @@ pending_handover(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
 
-    if (atomic_load(&ring->stop.is_removed)) return NULL;
     if (ring->is_stale || !sets_host_may_stop(ring)) return "primaries";
     if (shard_view_has_clients(worker->node, worker->env->now_ms))
         return "cluster clients";
@@ -301,6 +301,24 @@ log_timeout(struct ring *ring, const char *what)
     ring_log(ring, line);
 }
 
+/* Return true if the handover is complete or out of time. */
+static bool
+ends_handover(struct worker *worker, int64_t elapsed_ms, int64_t limit_ms)
+{
+    struct ring *ring = worker->node->ring;
+    const char *pending;
+
+    if (atomic_load(&ring->stop.is_removed)) return true;
+    if (sets_is_last_holder(ring->sets)) {
+        if (elapsed_ms < limit_ms - limit_ms / 10) return false;
+        log_timeout(ring, "another owner to copy keys that only this node has");
+    } else if ((pending = pending_handover(worker)) != NULL) {
+        if (elapsed_ms < limit_ms / 2) return false;
+        log_timeout(ring, pending);
+    }
+    return true;
+}
+
 static void
 advance(struct worker *worker)
 {
@@ -308,7 +326,6 @@ advance(struct worker *worker)
     struct ring *ring = node->ring;
     int64_t limit_ms = ring_setting(ring, SETTING_SHUTDOWN_TIMEOUT) * 1000;
     int64_t elapsed_ms = worker->env->now_ms - ring->stop.began_ms;
-    const char *pending;
 
     if (worker->env->now_ms < ring->stop.next_ms) return;
     ring->stop.next_ms = worker->env->now_ms + POLL_MS;
@@ -316,10 +333,8 @@ advance(struct worker *worker)
     case STOP_ABORTED: undo_handover(worker); break;
     case STOP_REQUESTED: begin_handover(worker); break;
     case STOP_HANDOVER:
-        pending = pending_handover(worker);
-        if (pending != NULL && elapsed_ms < limit_ms / 2) break;
-        if (pending != NULL) log_timeout(ring, pending);
-        (void)move(worker, STOP_HANDOVER, STOP_CLOSING);
+        if (ends_handover(worker, elapsed_ms, limit_ms))
+            (void)move(worker, STOP_HANDOVER, STOP_CLOSING);
         break;
     case STOP_CLOSING:
         if (atomic_load(&ring->stop.idle_workers) != all_workers(node) &&

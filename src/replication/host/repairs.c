@@ -6,7 +6,8 @@ enum {
     POLL_MS = 1,
 };
 
-/* A set that needs the follower for a commit is repaired at full speed. */
+/* A set that needs the follower for a commit, or to succeed a stopping primary,
+ * is repaired at full speed. */
 static bool
 is_urgent(const struct local_set *local, uint32_t follower)
 {
@@ -19,7 +20,7 @@ is_urgent(const struct local_set *local, uint32_t follower)
         others += member >= 0 && (uint32_t)member != follower &&
                   sets->peers[i].is_reachable;
     }
-    return others < local->set->quorum ||
+    return others < local->set->quorum || sets->is_stopping ||
            rset_outage(local->log).acting == local->self;
 }
 

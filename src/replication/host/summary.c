@@ -64,6 +64,21 @@ add_ledgers(const struct sets *sets, struct summary_prepares *prepares)
     }
 }
 
+/* Return true if a member is unreachable, but not yet SUSPECT. */
+static bool
+expects_member(const struct local_set *local)
+{
+    const struct sets *sets = local->sets;
+    uint32_t known = local_set_silent(local) | 1U << local->self;
+
+    for (uint32_t i = 0; i < sets->peer_count; i++) {
+        int member = ring_set_member_index(local->set, sets->peers[i].node);
+
+        if (member >= 0 && sets->peers[i].is_reachable) known |= 1U << member;
+    }
+    return known != (1U << local->set->member_count) - 1;
+}
+
 static void
 add_set(struct summary *summary, const struct local_set *local)
 {
@@ -87,6 +102,11 @@ add_set(struct summary *summary, const struct local_set *local)
     }
     if (info.primary == RSET_NO_OWNER)
         summary->totals.leaderless += set->slot_count;
+    if (rset_awaits_copy(local->log))
+        summary->totals.awaits_copy = true;
+    else if (!row.is_settled && !expects_member(local) &&
+             (info.primary == RSET_NO_OWNER || local_set_lacks_space(local)))
+        summary->totals.stranded += set->slot_count;
     summary->totals.is_repairing |= info.is_repairing || local->repairing != 0;
     buf_must_add(&summary->sets, &row, sizeof(row));
 }

@@ -50,9 +50,11 @@ struct summary_prepares {
 
 struct summary_totals {
     struct summary_prepares prepares;
-    uint32_t dirty_slots;     /* the sum over all peers */
-    uint32_t leaderless;      /* slots of this node's sets without a primary */
-    bool is_repairing;        /* at either end */
+    uint32_t dirty_slots; /* the sum over all peers */
+    uint32_t leaderless;  /* slots of this node's sets without a primary */
+    uint32_t stranded;    /* unsettled slots that need absent owners or space */
+    bool awaits_copy;     /* see rset_awaits_copy() */
+    bool is_repairing;    /* at either end */
     int64_t oldest_hint_ms;   /* wall time; 0: there is no hint */
     uint64_t entries_sent;    /* counted once for each follower */
     uint64_t entries_applied; /* as a follower */

@@ -1,0 +1,136 @@
+/*
+ * A node can serve keys long before it holds any, because it forwards commands.
+ * But an orchestrator stops the next node as soon as this one is ready. So a
+ * node that the ring counts on for copies must first catch up:
+ *
+ *   restarted   until its copies are in sync, except those that no reachable
+ *               owner can supply
+ *   replacing   until the change that gives it its predecessor's slots has
+ * ended additional  not at all, since the old owners keep their copies
+ * meanwhile
+ *
+ * This happens once in a run. Later repairs can affect all nodes at once, and
+ * must not take them out of service.
+ */
+#include "node/readiness.h"
+
+#include "member/layout.h"
+#include "node/inside.h"
+#include "replication/host/storage.h"
+#include "replication/host/summary.h"
+
+enum progress {
+    CATCHING_UP,
+    STRANDED, /* it goes on when absent owners return */
+    DONE,
+};
+
+/* Counts of the layout's other members. */
+struct peer_survey {
+    uint32_t unreachable;
+    uint32_t serving; /* not known to be silent, catching up or stopping */
+};
+
+static struct peer_survey
+survey(const struct ring_view *view, const struct layout *layout)
+{
+    struct peer_survey peers = {0};
+
+    for (uint32_t i = 0; i < layout->count; i++) {
+        uint32_t number = layout->members[i].number;
+        uint32_t health = ring_view_health(view, number);
+
+        if (number == view->self) continue;
+        if (health & PEER_REACHABLE) {
+            peers.serving += !(health & PEER_RETURNING);
+        } else {
+            peers.unreachable++;
+            peers.serving += !(health & PEER_SILENT);
+        }
+    }
+    return peers;
+}
+
+static const char *
+service_obstacle(const struct node *node)
+{
+    if (node_is_stopping(node)) return "stopping";
+    if (atomic_load(&node->shared.is_loading)) return "loading";
+    if (node_awaits_calls(node)) return "waiting for peers";
+    if (atomic_load(&node->shared.is_unavailable)) return "no quorum";
+    return NULL;
+}
+
+/* A dead member's name may not have reached this node yet. So while a member is
+ * unreachable, only the layout shows whether this node replaces it. */
+static bool
+is_additional(struct ring *ring, const struct layout *layout,
+              const struct member_view *self)
+{
+    const struct layout_member *placed = layout_find(layout, self->number);
+    struct member_view old;
+
+    if (placed == NULL && members_predecessor(ring->members, self, &old))
+        ring->readiness.has_predecessor = true;
+    if (ring->readiness.has_predecessor) return false;
+    if (placed == NULL) return survey(ring->view, layout).unreachable == 0;
+    return placed->prior.token_count == 0 &&
+           ring_map_owned(ring_view_map(ring->view), self->number) == 0;
+}
+
+static enum progress
+progress_of_copies(const struct ring *ring, const struct layout *layout)
+{
+    struct peer_survey peers = survey(ring->view, layout);
+    struct summary_totals totals = summary_totals(ring->sets);
+    uint32_t unsettled = atomic_load(&ring->view->unsettled);
+
+    /* When a whole ring starts from its logs, every node may need a repair, and
+     * none would take clients. Another restart loses nothing then. */
+    if (peers.serving == 0 && sets_have_log(ring->sets) &&
+        service_obstacle(ring->node) == NULL)
+        return DONE;
+    if (totals.awaits_copy || unsettled > totals.stranded) return CATCHING_UP;
+    return unsettled == 0 ? DONE : STRANDED;
+}
+
+static enum progress
+progress_of(struct ring *ring)
+{
+    const struct layout *layout = members_layout(ring->members);
+    struct member_view self;
+
+    if (layout == NULL) return DONE; /* the ring is still forming */
+    if (!members_find(ring->members, &ring->link.self, &self))
+        return CATCHING_UP;
+    if (self.facts->phase == MEMBER_JOINING)
+        return is_additional(ring, layout, &self) ? DONE : CATCHING_UP;
+    return progress_of_copies(ring, layout);
+}
+
+void
+readiness_update(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    enum progress progress;
+
+    if (ring->readiness.done_number == ring->view->self ||
+        ring_view_map(ring->view) == NULL)
+        return;
+    lock_take(&ring->lock);
+    progress = progress_of(ring);
+    lock_drop(&ring->lock);
+    if (progress == DONE) ring->readiness.done_number = ring->view->self;
+    atomic_store(&ring->readiness.is_catching_up, progress == CATCHING_UP);
+}
+
+const char *
+readiness_obstacle(const struct node *node)
+{
+    const char *obstacle = service_obstacle(node);
+
+    if (obstacle == NULL && node->ring != NULL &&
+        atomic_load(&node->ring->readiness.is_catching_up))
+        return "catching up";
+    return obstacle;
+}

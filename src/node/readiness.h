@@ -1,0 +1,25 @@
+/*
+ * readiness.h - whether an orchestrator may send clients to this node, and go
+ * on to restart the next one.
+ */
+#ifndef NODE_READINESS_H
+#define NODE_READINESS_H
+
+#include "node/node.h"
+
+/* Worker 0 writes it. Other threads read only `is_catching_up`. */
+struct readiness {
+    _Atomic bool is_catching_up;
+    bool has_predecessor;
+    /* The node's number when its wait ended for good; 0 until then. A ring of
+     * one that joins another gets a new number, and waits again. */
+    uint32_t done_number;
+};
+
+/* Worker 0 of a ring, after the sets' tick and before loading ends. */
+void readiness_update(struct worker *worker);
+/* Return why the node is not ready, in the words of /readyz, or NULL if it is.
+ * Any thread. */
+const char *readiness_obstacle(const struct node *node);
+
+#endif

@@ -17,6 +17,7 @@
 #include "node/messages/messages.h"
 #include "node/messages/queries.h"
 #include "node/node.h"
+#include "node/readiness.h"
 #include "node/reports/datacenters.h"
 #include "node/settings/access.h"
 #include "node/settings/catalog_sync.h"
@@ -442,6 +443,7 @@ struct ring {
         _Atomic int32_t us, clock_offset_ms;
     } round_trips[RING_NUMBERS];
     struct stop_state stop;
+    struct readiness readiness;
     struct feature_state feature;
     struct lag_state lag;
     _Atomic uint64_t home_dc; /* hash of the home's name; 0: none in effect */

@@ -41,6 +41,7 @@ ring_tick(struct worker *worker)
     sets_host_tick(worker);
     upkeep_tick(worker);
     topology_host_tick(worker);
+    readiness_update(worker);
 }
 
 /* What others have raised since the last turn. */

@@ -879,6 +879,7 @@ put_info(struct report *report)
     buf_must_printf(&report->call->env->scratch, "ring_name:%s\r\n",
                     ring_name(report));
     line(report, "ring_enabled", report->ring != NULL);
+    line(report, "ring_ready", readiness_obstacle(report->node) == NULL);
     info_members(report);
     info_gossip(report);
     info_replica(report);

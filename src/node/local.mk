@@ -14,6 +14,8 @@ src_libkula_a_SOURCES += \
 	src/node/overfull.h \
 	src/node/placement_host.c \
 	src/node/placement_host.h \
+	src/node/readiness.c \
+	src/node/readiness.h \
 	src/node/restart.c \
 	src/node/retired.c \
 	src/node/ring.c \

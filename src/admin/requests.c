@@ -13,6 +13,7 @@
 #include "admin/routes.h"
 #include "base/memory.h"
 #include "base/ticks.h"
+#include "node/readiness.h"
 #include "os/clock.h"
 
 #include <stdio.h>
@@ -234,18 +235,13 @@ identify(struct job *job, const struct socket_listener *listener)
 static void
 send_readiness(struct evhttp_request *request, struct node *node)
 {
-    const struct cmd_shared *shared = node_shared(node);
+    const char *obstacle = readiness_obstacle(node);
+    char text[32];
 
-    if (node_is_stopping(node))
-        response_text(request, STATUS_UNAVAILABLE, "stopping\n");
-    else if (atomic_load(&shared->is_loading))
-        response_text(request, STATUS_UNAVAILABLE, "loading\n");
-    else if (node_awaits_calls(node))
-        response_text(request, STATUS_UNAVAILABLE, "waiting for peers\n");
-    else if (atomic_load(&shared->is_unavailable))
-        response_text(request, STATUS_UNAVAILABLE, "no quorum\n");
-    else
-        response_text(request, STATUS_OK, "ready\n");
+    (void)snprintf(text, sizeof(text), "%s\n",
+                   obstacle != NULL ? obstacle : "ready");
+    response_text(request, obstacle != NULL ? STATUS_UNAVAILABLE : STATUS_OK,
+                  text);
 }
 
 static void

@@ -18,7 +18,7 @@ check_node(const struct ctl *ctl, char why[CTL_ERROR_MAX])
     int code = CTL_NEGATIVE;
 
     if (peer_open_first(&peer, ctl))
-        info = peer_call(&peer, 1, (const char *[]){"INFO"});
+        info = peer_call(&peer, 3, (const char *[]){"INFO", "default", "ring"});
     if (info == NULL) {
         problem = peer.error;
         code = peer.code;
@@ -27,6 +27,9 @@ check_node(const struct ctl *ctl, char why[CTL_ERROR_MAX])
     } else if (!bytes_equal(value_info(info, "role"), BYTES_LIT("master"))) {
         problem =
             "the node reaches no quorum, or its peers cannot connect to it";
+    } else if (bytes_equal(value_info(info, "ring_ready"), BYTES_LIT("0"))) {
+        /* Releases before 0.4 lack the field. */
+        problem = "the node is catching up after its start, or is stopping";
     } else {
         code = CTL_OK;
     }

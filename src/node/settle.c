@@ -320,6 +320,7 @@ settle(struct worker *worker)
         is_there = take_map(worker, &now);
     }
     set_health(worker);
+    readiness_update(worker);
     /* until then others may go on running what its clients want */
     if (is_there || now.standing == MEMBERS_TWIN ||
         !atomic_load(&ring->node->shared.passes_on)) {

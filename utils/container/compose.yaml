@@ -20,7 +20,7 @@ x-node: &node
   healthcheck:
     test: [CMD, kula-ctl, -p, "6379", ready]
     interval: 5s
-    start_period: 1m
+    start_period: 10m # a node loads its log and catches up before it is ready
   mem_limit: 1g # maxmemory is 80 % of this
   restart: unless-stopped
   stop_grace_period: 1m

@@ -22,13 +22,17 @@ collection_at_place(const struct found *found)
                : NULL;
 }
 
-/* A key's entry is at least as new as its removals, which saves a lookup. */
+/* A key's entry is at least as new as its removals, which saves a lookup. A
+ * provisional write can arrive after them. */
 static uint64_t
 last_removal(struct store *store, const struct store_key *key,
              const struct found *found)
 {
-    if (found->place.bucket != NULL)
-        return object_newest(place_object(found->place)).bits;
+    if (found->place.bucket != NULL) {
+        struct stamp newest = object_newest(place_object(found->place));
+
+        if (!stamp_is_provisional(newest)) return newest.bits;
+    }
     return store->watches.own != NULL
                ? removals_last(store->watches.own, key->slot, key->hash)
                : found->slot->removed.bits;

@@ -11,6 +11,7 @@
 #include "store/watch.h"
 
 #include "base/memory.h"
+#include "store/floors.h"
 #include "store/horizon.h"
 #include "store/lookup.h"
 #include "store/moving.h"
@@ -43,8 +44,14 @@ watch_start(struct store *store)
 void
 watch_note_repair(struct store *store, uint32_t slot)
 {
+    struct db_floor floors[FLOORS_MAX];
+
     store_lock(store, slot);
     horizon_note_unseen(store, slot, STAMP_NEVER);
+    for (uint32_t i = floors_list(store, slot, floors); i-- > 0;)
+        removals_add_unknown(
+            ensure_table(store, &store->watches.own), slot,
+            min_u64(floors[i].stamp.bits, store->slots[slot].clock.bits));
     store_unlock(store, slot);
 }
 
@@ -148,8 +155,11 @@ store_has_changed(struct store *store, const struct store_key *key,
     }
     found = lookup_key(store, key);
     if (found.place.bucket != NULL) {
-        if (object_newest(place_object(found.place)).bits > since) return true;
-        if (origin == key->slot) return false;
+        struct stamp newest = object_newest(place_object(found.place));
+
+        if (newest.bits > since) return true;
+        /* A provisional write can arrive after a newer tombstone was shed. */
+        if (origin == key->slot && !stamp_is_provisional(newest)) return false;
     }
     return was_removed(store, key, origin, since);
 }

@@ -283,9 +283,8 @@ set_prefix(struct cmd_call *call)
 static void
 refuse_file_rule(struct cmd_call *call)
 {
-    reply_error(call->reply,
-                "ERR this rule comes from a node's configuration file; "
-                "remove it there, or override it with SET");
+    reply_error(call->reply, "ERR this rule comes from the configuration file; "
+                             "remove it there, or override it with SET");
 }
 
 static void

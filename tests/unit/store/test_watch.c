@@ -2,8 +2,11 @@
 #include "base/memory.h"
 #include "base/rng.h"
 #include "ring.h"
+#include "store/entry.h"
 #include "store/entry_copy.h"
+#include "store/lookup.h"
 #include "store/removals.h"
+#include "store/watch.h"
 #include "support/case.h"
 
 #include <stdio.h>
@@ -117,4 +120,45 @@ CASE(watch, no_answer_is_too_low_in_full_or_merged_tables)
     mem_free(tables[0]);
     mem_free(tables[1]);
     mem_free(merged);
+}
+
+CASE(watch, a_late_tombstone_does_not_hide_a_write)
+{
+    struct store *store = ring_store(1, 1);
+    struct store_key key = make_key(store, 0, "k");
+    struct draft late = {
+        .is_tombstone = true,
+        .stamp = stamp_marked(stamp_next(STAMP_NEVER, WALL - 10, 2), true)};
+    struct entry_copy copy = {0};
+    struct watch_token token;
+    struct found found;
+
+    put_text(store, "other", "v", WALL);
+    token = store_watch_token(store, &key, true, WALL);
+    create_and_delete(store, "k");
+    found = lookup_key(store, &key);
+    entry_drop(store, &found, place_object(found.place), key.hash, WALL);
+    found = lookup_key(store, &key);
+    entry_seal(store, &found, &key, entry_put(store, &found, &key, &late));
+    cr_expect(store_has_changed(store, &key, token, WALL));
+    cr_assert(entry_copy_make(&copy, store, &key, COPY_TO_UNDO));
+    create_and_delete(store, "k");
+    entry_copy_put(&copy, store, &key);
+    cr_expect(store_has_changed(store, &key, token, WALL));
+    entry_copy_deinit(&copy);
+    store_free(store);
+}
+
+CASE(watch, a_repair_may_skip_a_write_that_was_flushed)
+{
+    struct store *store = ring_store(1, 1);
+    struct store_key key = make_key(store, 0, "k");
+    struct watch_token token = store_watch_token(store, &key, true, WALL);
+
+    store_raise_floor(store, 0, 0, stamp_next(STAMP_NEVER, WALL + 1, 2), WALL);
+    watch_note_repair(store, 0);
+    cr_expect(store_has_changed(store, &key, token, WALL));
+    token = store_watch_token(store, &key, true, WALL);
+    cr_expect(!store_has_changed(store, &key, token, WALL));
+    store_free(store);
 }

@@ -103,6 +103,8 @@ src_libkula_a_SOURCES += \
 	src/coord/scatter/broadcast.h \
 	src/coord/scatter/flush_all.c \
 	src/coord/scatter/flush_all.h \
+	src/coord/scatter/flush_survey.c \
+	src/coord/scatter/flush_survey.h \
 	src/coord/scatter/keyspace.c \
 	src/coord/scatter/keyspace.h \
 	src/coord/scatter/multi_key.c \

@@ -10,6 +10,7 @@
 #include "coord/route.h"
 #include "coord/scatter/atomic_flush.h"
 #include "coord/scatter/flush_all.h"
+#include "coord/scatter/flush_survey.h"
 #include "coord/scatter/keyspace.h"
 #include "coord/scatter/wait_replicas.h"
 #include "coord/scatter/wait_synced.h"
@@ -68,7 +69,9 @@ start_keyless(struct coord *coord, struct cmd_call *call)
         return wait_synced_is_for(call->spec) ? wait_synced_run(coord, call)
                                               : wait_replicas_run(coord, call);
     case CMD_ROUTE_PEER_READ: return keyspace_serve(coord, call);
-    case CMD_ROUTE_PEER_FLUSH: return set_route_flush(coord, call);
+    case CMD_ROUTE_PEER_FLUSH:
+        return call->spec->flags & CMD_WRITE ? set_route_flush(coord, call)
+                                             : flush_survey_serve(coord, call);
     case CMD_ROUTE_PEER_WAIT:
         return wait_synced_is_for(call->spec)
                    ? wait_synced_serve(coord, call)

@@ -53,8 +53,6 @@ src_libkula_a_SOURCES += \
 	src/replication/host/transactions.h \
 	src/replication/host/upkeep.c \
 	src/replication/host/upkeep.h \
-	src/replication/host/forks/flushed_cells.c \
-	src/replication/host/forks/flushed_cells.h \
 	src/replication/host/forks/forks.c \
 	src/replication/host/forks/forks.h \
 	src/replication/host/forks/handoff.c \

@@ -15,24 +15,16 @@ clock_marks_stamps(const struct store *store, uint32_t slot)
            (context != NULL && context->is_provisional);
 }
 
-/* A flush outdates provisional writes even in slots that it has not visited, so
- * their clocks may be behind it. */
 static struct stamp
 marked(const struct store *store, const struct slot *slot)
 {
     uint32_t at = (uint32_t)(slot - store->slots);
     const struct write_context *context = store->ring->slots[at].context;
 
-    if (UNLIKELY(context != NULL && context->is_provisional)) {
-        struct stamp flush = {store->origin->last_flush};
-
-        return stamp_marked(slot->clock.bits > flush.bits
-                                ? slot->clock
-                                : stamp_next(flush, 0, store->node),
-                            true);
-    }
-    return clock_marks_stamps(store, at) ? stamp_marked(slot->clock, false)
-                                         : slot->clock;
+    return clock_marks_stamps(store, at)
+               ? stamp_marked(slot->clock,
+                              context != NULL && context->is_provisional)
+               : slot->clock;
 }
 
 struct stamp

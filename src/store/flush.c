@@ -62,16 +62,6 @@ cut_table(struct store *store, struct slot *slot, struct table *table,
     if (has_gone) slot_shrink_table(store, table);
 }
 
-static void
-note_flush(struct store *store, struct stamp floor)
-{
-    uint64_t known = store->last_flush;
-
-    while (known < floor.bits && !atomic_compare_exchange_weak(
-                                     &store->last_flush, &known, floor.bits)) {
-    }
-}
-
 /* Return true if the slot may have cells below a floor now. */
 static bool
 set_floors(struct store *store, uint32_t slot_at, int32_t db,
@@ -79,7 +69,6 @@ set_floors(struct store *store, uint32_t slot_at, int32_t db,
 {
     store_learn(store, slot_at, stamp);
     if (!floors_raise(store, slot_at, db, stamp)) return false;
-    if (!stamp_is_provisional(stamp)) note_flush(store, stamp);
     observer_floor(store, slot_at, db, stamp);
     return databases_may_be_in(store, slot_at, db);
 }

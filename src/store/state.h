@@ -173,7 +173,6 @@ struct store {
     _Atomic uint32_t db_end;        /* see store_db_end() */
     _Atomic uint32_t flushed_count; /* of slots with flushed entries */
     _Atomic uint32_t reclaim_hand;
-    _Atomic uint64_t last_flush; /* the newest ordered floor of any slot */
     struct heap *heap;
     struct mapped_heap *heads; /* owned; headers of values on disk, or NULL */
     uint32_t slot_count;

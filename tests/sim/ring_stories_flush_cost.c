@@ -53,6 +53,9 @@ CASE(ring_flush, holds_only_its_own_database)
     sim_say(sim, owners[0], 1,
             "SELECT 1\r\nEVAL \"redis.call('SELECT', 0) return "
             "redis.call('EXISTS', KEYS[1])\" 1 {06S}\r\n");
+    sim_say(sim, owners[1], 1, "SELECT 3\r\nSET {06S}a 1\r\nMOVE {06S}a 0\r\n");
+    sim_say(sim, owners[2], 1,
+            "SELECT 3\r\nMULTI\r\nSELECT 0\r\nSET {06S}b 1\r\nEXEC\r\n");
     sim_say(sim, owners[0], 2, "EXISTS {06S}\r\n");
     for (uint32_t i = 0; i < 3; i++) {
         SAYS(sim, owners[i], "SELECT 2", "+OK\r\n");
@@ -60,6 +63,7 @@ CASE(ring_flush, holds_only_its_own_database)
         SAYS(sim, owners[i], "GET {06S}", "$3\r\nnew\r\n");
     }
     cr_assert(sim_is_paused(sim, outsider));
+    cr_assert(store_count(sim_store(sim, owners[0]), 0) == 1);
     cr_assert(strcmp(sim_hear(sim, outsider, 0, 1), "+OK\r\n") == 0);
     cr_assert(strcmp(sim_hear(sim, owners[0], 1, 2), "+OK\r\n:0\r\n") == 0);
     cr_assert(strcmp(sim_hear(sim, owners[0], 2, 1), ":0\r\n") == 0);
@@ -86,7 +90,6 @@ CASE(ring_flush, outdates_earlier_sloppy_writes_to_empty_slots)
     SAYS(sim, 2, "HSET hash old 1", ":1\r\n");
     SAYS(sim, 2, "INCR counter", ":1\r\n");
     SAYS(sim, 0, "FLUSHDB", "+OK\r\n");
-    cr_assert(eq(u32, count_floors(sim, 0), 1));
     SAYS(sim, 0, "HSET hash new 1", ":1\r\n");
     SAYS(sim, 0, "INCR counter", ":1\r\n");
     SAYS(sim, 2, "SET later 1", "+OK\r\n");
@@ -100,6 +103,53 @@ CASE(ring_flush, outdates_earlier_sloppy_writes_to_empty_slots)
     SAYS(sim, 1, "DBSIZE", ":3\r\n");
     SAYS(sim, 1, "HKEYS hash", "*1\r\n$3\r\nnew\r\n");
     SAYS(sim, 1, "MGET counter later", "*2\r\n$1\r\n1\r\n$1\r\n1\r\n");
+    sim_free(sim);
+}
+
+CASE(ring_flush, outdates_the_earlier_fields_of_a_sloppy_hash)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, SEED);
+
+    isolate_with_w_1(sim, 2);
+    SAYS(sim, 2, "HSET hash old 1", ":1\r\n");
+    SAYS(sim, 0, "FLUSHDB", "+OK\r\n");
+    SAYS(sim, 2, "HSET hash new 1", ":1\r\n");
+    sim_heal(sim);
+    is_equal(sim, 3);
+    SAYS(sim, 0, "HKEYS hash", "*1\r\n$3\r\nnew\r\n");
+    sim_free(sim);
+}
+
+/* All nodes answer, but the writer cannot reach the primary yet. */
+CASE(ring_flush, outdates_sloppy_writes_on_their_way)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, SEED);
+    uint32_t owners[3];
+
+    owners_of(sim, 3, "any", owners);
+    isolate_with_w_1(sim, owners[2]);
+    set_keys(sim, owners[2], KEYS, "old");
+    sim_heal(sim);
+    sim_partition(sim, 1U << owners[2], 1U << owners[0]);
+    (void)sim_run_for(sim, 2000);
+    cr_assert(sets_status(sim_sets(sim, owners[2]))->has_undelivered);
+    SAYS(sim, owners[1], "FLUSHDB", "+OK\r\n");
+    sim_heal(sim);
+    is_equal(sim, 3);
+    SAYS(sim, 0, "DBSIZE", ":0\r\n");
+    sim_free(sim);
+}
+
+CASE(ring_flush, visits_all_slots_if_a_node_has_just_fallen_silent)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, SEED);
+    uint32_t owners[3];
+
+    owners_of(sim, 3, "any", owners);
+    sim_partition(sim, 1U << owners[2], 7 ^ 1U << owners[2]);
+    SAYS(sim, owners[0], "FLUSHDB", "+OK\r\n");
+    cr_assert(eq(u32, count_floors(sim, owners[0]),
+                 store_slot_count(sim_store(sim, 0))));
     sim_free(sim);
 }
 

@@ -124,17 +124,12 @@ begin_changes(struct coord *coord, bool is_provisional)
     wire_put_u8(&coord->ordered.changes, 0);
 }
 
-/* An empty slot needs a floor only against provisional writes that arrive
- * later. Unless some are expected, the floor of the set's first slot stands in
- * for it (replication/host/forks/flushed_cells.h). */
+/* The first slot's floor shows whether the set has flushed. */
 static void
 choose_slots(const struct coord *coord, const struct local_set *local,
-             int64_t db, struct slot_bitmap *out)
+             int64_t db, bool is_sparse, struct slot_bitmap *out)
 {
-    bool needs_all = !cmd_has_level(coord->env->shared, FEATURE_LEVEL_6) ||
-                     sets_status(local->sets)->may_have_forks;
-
-    memset(out, needs_all ? 0xff : 0, sizeof(*out));
+    memset(out, is_sparse ? 0 : 0xff, sizeof(*out));
     out->words[local->slots[0] / 64] |= UINT64_C(1) << local->slots[0] % 64;
     (void)store_add_occupied(coord->store, (int32_t)db, out);
 }
@@ -146,12 +141,13 @@ is_chosen(const struct slot_bitmap *chosen, uint32_t slot)
 }
 
 struct stamp
-set_flush_floor(struct coord *coord, const struct local_set *local, int64_t db)
+set_flush_floor(struct coord *coord, const struct local_set *local, int64_t db,
+                bool is_sparse)
 {
     struct stamp floor = STAMP_NEVER;
     struct slot_bitmap chosen;
 
-    choose_slots(coord, local, db, &chosen);
+    choose_slots(coord, local, db, is_sparse, &chosen);
     coord->exec.context.is_provisional = false;
     for (uint32_t i = 0; i < local->set->slot_count; i++) {
         if (is_chosen(&chosen, local->slots[i]))
@@ -163,11 +159,11 @@ set_flush_floor(struct coord *coord, const struct local_set *local, int64_t db)
 
 void
 set_flush_whole(struct coord *coord, const struct local_set *local, int64_t db,
-                struct stamp floor)
+                bool is_sparse, struct stamp floor)
 {
     struct slot_bitmap chosen;
 
-    choose_slots(coord, local, db, &chosen);
+    choose_slots(coord, local, db, is_sparse, &chosen);
     begin_changes(coord, false);
     for (uint32_t i = 0; i < local->set->slot_count; i++) {
         if (is_chosen(&chosen, local->slots[i]))

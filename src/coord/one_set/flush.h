@@ -24,10 +24,10 @@ void set_flush_execute(struct coord *coord, struct cmd_call *call,
                        const struct local_set *local, bool is_provisional);
 /* Return a stamp above all of the set's writes to the database. */
 struct stamp set_flush_floor(struct coord *coord, const struct local_set *local,
-                             int64_t db);
-/* Flush all of the set's slots up to `floor`, and fill coord->ordered.changes.
- * Keys are freed later. */
+                             int64_t db, bool is_sparse);
+/* Flush the set up to `floor`, and fill coord->ordered.changes.
+ * Keys are freed later. A sparse flush skips empty slots. */
 void set_flush_whole(struct coord *coord, const struct local_set *local,
-                     int64_t db, struct stamp floor);
+                     int64_t db, bool is_sparse, struct stamp floor);
 
 #endif

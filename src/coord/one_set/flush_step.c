@@ -16,6 +16,7 @@ write_step(struct buf *out, const struct flush_step *step)
     wire_put_u64(out, step->set);
     wire_put_u64(out, (uint64_t)step->floor);
     wire_put_bytes(out, step->others);
+    if (step->is_sparse) wire_put_u8(out, 1);
 }
 
 void
@@ -44,6 +45,8 @@ flush_step_read(struct bytes encoded, struct flush_step *step)
     step->set = wire_u64(&in);
     step->floor = (int64_t)wire_u64(&in);
     step->others = wire_bytes(&in);
+    step->is_sparse = !wire_is_done(&in);
+    if (step->is_sparse && wire_u8(&in) != 1) return false;
     return wire_is_done(&in) && step->set != 0 && step->others.size > 0 &&
            step->others.size % LEDGER_SET_BYTES == 0;
 }
@@ -134,11 +137,11 @@ run(struct coord *coord, struct bytes encoded, struct flush_step *step,
         return step->phase == FLUSH_FINISH &&
                floor_of(coord, step->db) == step->floor;
     if (step->phase <= FLUSH_HOLD)
-        step->floor =
-            (int64_t)set_flush_floor(coord, coord->ordered.local, step->db)
-                .bits;
+        step->floor = (int64_t)set_flush_floor(coord, coord->ordered.local,
+                                               step->db, step->is_sparse)
+                          .bits;
     if (step->phase != FLUSH_HOLD && step->phase != FLUSH_RELEASE)
-        set_flush_whole(coord, coord->ordered.local, step->db,
+        set_flush_whole(coord, coord->ordered.local, step->db, step->is_sparse,
                         (struct stamp){(uint64_t)step->floor});
     if (step->phase != FLUSH_ALONE) write_note(coord, step, notes);
     return true;

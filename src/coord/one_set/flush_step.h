@@ -4,7 +4,7 @@
  *     kula.flush step
  *
  *     step   u8 enum flush_phase | varint database + 1 | u64 flush | u64 set |
- *            u64 floor | bytes others
+ *            u64 floor | bytes others | [u8 1: sparse, from level 6]
  *
  * The reply is FLUSH_REFUSED, or the flush's floor as an integer. A hold is a
  * prepare in the set's ledger that locks the database. Its command is the step.
@@ -35,6 +35,7 @@ struct flush_step {
     uint64_t id, set;
     int64_t floor; /* a stamp's bits, from the reply to HOLD */
     struct bytes others;
+    bool is_sparse; /* empty slots need no floor: scatter/flush_survey.h */
 };
 
 static inline bool

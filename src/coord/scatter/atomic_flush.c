@@ -9,6 +9,7 @@
 #include "coord/one_set/waiting.h"
 #include "coord/op_outbox.h"
 #include "coord/quorum.h"
+#include "coord/scatter/flush_survey.h"
 #include "coord/scatter/reply_merge.h"
 
 enum { AGAIN_MS = 100 }; /* each attempt delays all commands */
@@ -18,10 +19,12 @@ struct flush_attempt {
     int64_t db;
     enum flush_phase phase;
     uint32_t from, until; /* the sets of this round */
-    bool is_probe;        /* this round only tests the quorums */
-    bool is_partial;      /* it flushes the sets that it reaches */
-    bool has_failed;      /* a part got an error, not a refusal */
-    char error[256];      /* for the client, after RELEASE */
+    bool is_survey;       /* this round decides is_sparse */
+    bool is_sparse;
+    bool is_probe;   /* this round only tests the quorums */
+    bool is_partial; /* it flushes the sets that it reaches */
+    bool has_failed; /* a part got an error, not a refusal */
+    char error[256]; /* for the client, after RELEASE */
     size_t error_size;
     uint32_t count;
     struct {
@@ -103,6 +106,7 @@ send_round(struct coord *coord, struct op *op, struct flush_attempt *attempt)
                                   .set = attempt->sets[i].id,
                                   .floor = attempt->sets[i].floor,
                                   .others = buf_bytes(&others),
+                                  .is_sparse = attempt->is_sparse,
                               });
     buf_deinit(&others);
     parts->flush = attempt;
@@ -120,7 +124,7 @@ quorum_of_steps(const struct coord *coord, struct cmd_call call)
     return quorum_of_call(coord, &call);
 }
 
-/* The probe may have used up the command's time. */
+/* A probe or survey may have used up the command's time. */
 static void
 renew_deadline(const struct coord *coord, struct op *op)
 {
@@ -148,6 +152,24 @@ send_partial(struct coord *coord, const struct cmd_call *call,
     parts->flush = attempt;
     op_outbox_flush(coord->op);
     return op_scatter(coord, coord->op, parts);
+}
+
+/* A survey's result also holds for the command's later attempts. */
+static struct outcome
+send_first(struct coord *coord, struct op *op, struct flush_attempt *attempt)
+{
+    struct parts *survey = NULL;
+
+    if (op->parts != NULL) {
+        attempt->is_sparse =
+            op->parts->flush != NULL && op->parts->flush->is_sparse;
+    } else if (!attempt->is_probe) {
+        survey = flush_survey_parts(coord);
+    }
+    if (survey == NULL) return send_round(coord, op, attempt);
+    attempt->is_survey = true;
+    survey->flush = attempt;
+    return op_scatter(coord, op, survey);
 }
 
 bool
@@ -184,7 +206,7 @@ atomic_flush_start(struct coord *coord, const struct cmd_call *call, int64_t db,
     attempt->is_probe = readiness != READY;
     attempt->phase = attempt->is_probe ? FLUSH_RELEASE : first_phase(attempt);
     attempt->until = attempt->is_probe ? attempt->count : 1;
-    *outcome = send_round(coord, coord->op, attempt);
+    *outcome = send_first(coord, coord->op, attempt);
     return true;
 }
 
@@ -195,7 +217,7 @@ next_round(struct coord *coord, struct op *op, enum flush_phase phase,
     struct flush_attempt *attempt = op->parts->flush;
 
     op->parts->flush = NULL;
-    attempt->is_probe = false;
+    attempt->is_probe = attempt->is_survey = false;
     attempt->phase = phase;
     attempt->from = from;
     attempt->until = until;
@@ -270,6 +292,11 @@ atomic_flush_join(struct coord *coord, struct op *op)
     if (attempt->is_partial) {
         if (reply_merge_may_have_run(op->parts)) op_mark(op, OP_HAS_RUN);
         return outcome_of(op, OUTCOME_FAILED);
+    }
+    if (attempt->is_survey) {
+        attempt->is_sparse = flush_survey_is_clear(op->parts);
+        renew_deadline(coord, op);
+        return next_round(coord, op, phase, 0, 1);
     }
     if (attempt->is_probe) {
         if (failed == NULL)

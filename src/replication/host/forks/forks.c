@@ -2,7 +2,6 @@
 
 #include "replication/host/directory.h"
 #include "replication/host/durable.h"
-#include "replication/host/forks/flushed_cells.h"
 #include "replication/host/forks/hint_log.h"
 #include "replication/host/forks/locked_cells.h"
 #include "replication/host/guard.h"
@@ -283,8 +282,6 @@ join_into_keys(struct local_set *local, const struct cells_message *message,
     while (!wire_is_done(&reader) &&
            cell_read(&reader, sets->config.store, &cell)) {
         forks_note(sets, cell.key.slot, term); /* its delivery ends the fork */
-        if (flushed_cells_include(sets->config.store, local->slots[0], &cell))
-            continue;
         if (locked_cells_refuse(local, &cell, message->since)) {
             cell_write(locked, cell.oldest, &cell.record);
             continue;

@@ -179,6 +179,14 @@ sets_handoff_turn(struct sets *sets)
     return sloppy->to_self.used > 0 ? now_ms : next_ms;
 }
 
+bool
+sets_handoff_is_done(const struct sets *sets)
+{
+    return sets->present.table != NULL &&
+           sets->sloppy.keys.unclean_count == 0 &&
+           sets->sloppy.hints.unclean_count == 0;
+}
+
 /* A copy without a primary may miss deletions, and may fork later. */
 static bool
 is_in_order(const struct sets *sets)

@@ -14,5 +14,7 @@ void sets_handoff_recover(struct sets *sets);
 /* Return when to be called again at the latest. */
 int64_t sets_handoff_turn(struct sets *sets);
 void sets_handoff_tick(struct sets *sets);
+/* Return true if every provisional write and hint here has committed. */
+bool sets_handoff_is_done(const struct sets *sets);
 
 #endif

@@ -313,21 +313,44 @@ bit_of(struct probes probes, const struct bloom_layer *layer, uint32_t index)
     return (probes.first + index * probes.stride) % layer->bits;
 }
 
-/* `start` is the offset of the layer's bytes. */
-static bool
+_Static_assert((int)BLOOM_BATCH <= (int)TREE_PROBES_MAX, "a probe for each");
+
+/* Return those of the `wanted` items that the layer has; both are bit masks.
+ * `start` is the offset of its bytes. The rounds take ever more probes of each
+ * item, because the first ones rule out most absent items. */
+static uint64_t
 layer_contains(const struct collection *filter, const struct bloom_layer *layer,
-               uint64_t start, struct probes probes)
+               uint64_t start, const struct probes *items, uint64_t wanted)
 {
-    struct block block;
-    uint32_t i;
+    struct tree_probe reads[TREE_PROBES_MAX];
+    uint8_t item_of[TREE_PROBES_MAX], shifts[TREE_PROBES_MAX];
 
-    for (i = 0; i < layer->probes; i++) {
-        uint64_t bit = bit_of(probes, layer, i), offset = start + bit / 8;
+    for (uint32_t from = 0, to; from < layer->probes && wanted != 0;
+         from = to) {
+        uint32_t fit = TREE_PROBES_MAX / (uint32_t)__builtin_popcountll(wanted);
+        uint32_t count = 0, i;
 
-        find_block(filter, offset, &block);
-        if (!(byte_in(&block, offset) >> bit % 8 & 1)) return false;
+        to =
+            (uint32_t)min_u64(from + min_u64(2 * from + 1, fit), layer->probes);
+        for (uint64_t left = wanted; left != 0; left &= left - 1) {
+            uint8_t item = (uint8_t)__builtin_ctzll(left);
+
+            for (i = from; i < to; i++, count++) {
+                uint64_t bit = bit_of(items[item], layer, i);
+                uint64_t offset = start + bit / 8;
+
+                reads[count].number = (uint32_t)(offset / BLOCK_BYTES);
+                reads[count].offset = offset % BLOCK_BYTES;
+                shifts[count] = bit % 8;
+                item_of[count] = item;
+            }
+        }
+        tree_probe(&filter->elements, reads, count);
+        for (i = 0; i < count; i++)
+            wanted &=
+                ~((uint64_t)(~reads[i].byte >> shifts[i] & 1) << item_of[i]);
     }
-    return true;
+    return wanted;
 }
 
 static void
@@ -350,29 +373,35 @@ layer_add(struct collection *filter, const struct bloom_layer *layer,
     }
 }
 
-static bool
+static uint64_t
 contains(const struct collection *filter, struct bytes header,
-         const struct bloom_totals *totals, struct probes probes)
+         const struct bloom_totals *totals, const struct probes *items,
+         uint32_t count)
 {
-    uint64_t start = totals->bytes;
+    uint64_t start = totals->bytes, all = UINT64_MAX >> (64 - count), found = 0;
     uint32_t i;
 
-    for (i = totals->layer_count; i > 0; i--) {
+    for (i = totals->layer_count; i > 0 && found != all; i--) {
         struct bloom_layer layer = bloom_layer_of(header, i - 1);
 
         start -= layer.bytes;
-        if (layer_contains(filter, &layer, start, probes)) return true;
+        found |= layer_contains(filter, &layer, start, items, all & ~found);
     }
-    return false;
+    return found;
 }
 
-bool
-bloom_contains(const struct collection *filter, struct bytes item)
+uint64_t
+bloom_contains(const struct collection *filter, const struct bytes *items,
+               uint32_t count)
 {
+    struct probes probes[BLOOM_BATCH];
     struct bloom_totals totals;
     struct bytes header = open_header(filter, &totals);
 
-    return contains(filter, header, &totals, probes_of(item));
+    ASSERT(count > 0 && count <= BLOOM_BATCH);
+    for (uint32_t i = 0; i < count; i++)
+        probes[i] = probes_of(items[i]);
+    return contains(filter, header, &totals, probes, count);
 }
 
 /*
@@ -473,7 +502,7 @@ bloom_add(struct collection *filter, struct bytes item, uint64_t bytes_max)
     struct bloom_layer last;
 
     if (totals.layer_count == 0) return BLOOM_FULL;
-    if (contains(filter, header, &totals, probes)) return BLOOM_PRESENT;
+    if (contains(filter, header, &totals, &probes, 1)) return BLOOM_PRESENT;
     last = bloom_layer_of(header, totals.layer_count - 1);
     if (last.items >= last.capacity) {
         if (totals.expansion == 0) return BLOOM_FULL;

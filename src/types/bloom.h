@@ -26,6 +26,7 @@ enum {
     BLOOM_BYTES_MAX = 511 * 1024 * 1024,
     BLOOM_LEVEL_4_BYTES_MAX = 256 * 1024 * 1024,
     BLOOM_LAYERS_MAX = 1000,
+    BLOOM_BATCH = 64,
 };
 
 struct bloom_header {
@@ -82,8 +83,10 @@ enum bloom_outcome { BLOOM_PRESENT, BLOOM_ADDED, BLOOM_FULL, BLOOM_TOO_LARGE };
 /* Return false if the filter would be too large. */
 bool bloom_create(struct collection *filter,
                   const struct bloom_options *options, uint64_t bytes_max);
-/* An empty collection contains nothing, and its totals are 0. */
-bool bloom_contains(const struct collection *filter, struct bytes item);
+/* Look up 1 to BLOOM_BATCH items, and return a bit for each, from the lowest.
+ * An empty collection contains nothing, and its totals are 0. */
+uint64_t bloom_contains(const struct collection *filter,
+                        const struct bytes *items, uint32_t count);
 struct bloom_totals bloom_totals(const struct collection *filter);
 /* Reserve space in the change set. Return true if adding `count` items then
  * cannot run out of memory, and so needs no snapshot to roll back to. */

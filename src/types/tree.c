@@ -309,6 +309,98 @@ tree_find(const struct tree *tree, const struct tree_key *key,
     return node != NULL && find_entry(tree, key, prefix, cursor);
 }
 
+enum { NUMBERED_HEAD = 5 }; /* a pair's lead and its u32 key */
+
+/* A node, which has `count` of the numbers from `first` to below `end`. */
+struct span {
+    struct tree_node *node;
+    uint32_t first, end, count;
+};
+
+static inline void
+narrow_span(struct span *span, uint32_t number)
+{
+    const struct branch *branch = (const struct branch *)span->node;
+    uint64_t prefix = (uint64_t)number << 32;
+    size_t last = branch->node.count - 1u, at = 0;
+
+    _Static_assert(TREE_FANOUT <= 32, "five steps reach every child");
+#pragma GCC unroll 5
+    for (size_t step = 16; step > 0; step /= 2) {
+        size_t next = min_u64(at + step, last);
+
+        at = branch->prefixes[next] <= prefix ? next : at;
+    }
+    span->node = branch->children[at];
+    span->count = branch->counts[at];
+    span->first = (uint32_t)(branch->prefixes[at] >> 32);
+    if (at < last) span->end = (uint32_t)(branch->prefixes[at + 1] >> 32);
+}
+
+/* Without gaps, a number gives its index. The empty key also looks like 0. */
+static inline bool
+is_gapless(const struct span *span, uint32_t number)
+{
+    return span->first > 0 && span->end - span->first == span->count &&
+           number - span->first < span->count;
+}
+
+static NOINLINE struct bytes
+find_numbered(const struct tree *tree, struct leaf *leaf, uint32_t number)
+{
+    struct tree_cursor cursor;
+    char name[4];
+
+    cursor.leaf = leaf;
+    bytes_put_little(name, __builtin_bswap32(number), 4);
+    return find_entry(tree, &(struct tree_key){.name = bytes_of(name, 4)},
+                      (uint64_t)number << 32, &cursor)
+               ? tree_entry(&cursor)
+               : BYTES_LIT("");
+}
+
+void
+tree_probe(const struct tree *tree, struct tree_probe *probes, uint32_t count)
+{
+    struct span spans[TREE_PROBES_MAX];
+    uint64_t size;
+    uint32_t i;
+
+    ASSERT(tree->count > 0 && count <= TREE_PROBES_MAX);
+    size = (tree->bytes + tree->count - 1) / tree->count;
+    for (i = 0; i < count; i++)
+        spans[i] = (struct span){.node = tree->root};
+    for (uint32_t height = tree->root->height; height > 0; height--) {
+        for (i = 0; i < count; i++) {
+            narrow_span(&spans[i], probes[i].number);
+            if (height == 2)
+                prefetch_span(spans[i].node, 0, sizeof(struct branch));
+        }
+    }
+    for (i = 0; i < count; i++) {
+        const struct span *span = &spans[i];
+        size_t starts = sizeof(struct leaf) + 2 * (size_t)span->count;
+        size_t at = starts + NUMBERED_HEAD +
+                    (probes[i].number - span->first) * size + probes[i].offset;
+
+        PREFETCH(span->node);
+        PREFETCH((const void *)((uintptr_t)span->node + starts));
+        PREFETCH((const void *)((uintptr_t)span->node + at));
+        if (!is_gapless(span, probes[i].number))
+            prefetch_entries(tree, span->node, span->count, 0, span->count);
+    }
+    for (i = 0; i < count; i++) {
+        struct leaf *leaf = (struct leaf *)spans[i].node;
+        uint32_t number = probes[i].number;
+        size_t at = (size_t)probes[i].offset + NUMBERED_HEAD;
+        struct bytes entry = is_gapless(&spans[i], number)
+                                 ? leaf_entry(leaf, number - spans[i].first)
+                                 : find_numbered(tree, leaf, number);
+
+        probes[i].byte = at < entry.size ? (uint8_t)entry.data[at] : 0;
+    }
+}
+
 uint64_t
 tree_rank(const struct tree_cursor *cursor)
 {

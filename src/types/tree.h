@@ -116,6 +116,18 @@ tree_entry(const struct tree_cursor *cursor)
     return leaf_entry(cursor->leaf, cursor->index);
 }
 
+/* One byte of the value whose key is a big-endian u32. */
+struct tree_probe {
+    uint32_t number, offset;
+    uint8_t byte; /* the result; 0 if the entry is absent or shorter */
+};
+
+enum { TREE_PROBES_MAX = 64 };
+/* Read the bytes together, so that their cache misses overlap. All keys must be
+ * such numbers, except that one may be empty. */
+void tree_probe(const struct tree *tree, struct tree_probe *probes,
+                uint32_t count);
+
 /* Insert the concatenation of `parts` before the cursor. Return false without
  * memory, which only happens to entries above POOL_MUST_BYTES / 2. The entries
  * are then unchanged. */

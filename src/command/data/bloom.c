@@ -204,8 +204,13 @@ test_items(struct cmd_call *call, bool is_array)
 
     if (filter == NULL) return;
     if (is_array) reply_array(call->reply, call->arg_count - 2);
-    for (at = 2; at < call->arg_count; at++)
-        reply_bool(call->reply, bloom_contains(filter, call->args[at]));
+    for (at = 2; at < call->arg_count; at += BLOOM_BATCH) {
+        uint32_t count = (uint32_t)min_u64(call->arg_count - at, BLOOM_BATCH);
+        uint64_t found = bloom_contains(filter, &call->args[at], count);
+
+        for (uint32_t i = 0; i < count; i++)
+            reply_bool(call->reply, found >> i & 1);
+    }
 }
 
 static void

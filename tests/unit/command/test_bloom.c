@@ -98,7 +98,9 @@ measure(struct bloom_options options, int count, int trials)
             cr_assert(bloom_add(&filter, bytes_str(item), UINT64_MAX) <=
                       BLOOM_ADDED);
         } else {
-            wrong += bloom_contains(&filter, bytes_str(item));
+            struct bytes name = bytes_str(item);
+
+            wrong += bloom_contains(&filter, &name, 1) != 0;
         }
     }
     cr_log_info("rate %g: measured %g", options.error, (double)wrong / trials);
@@ -106,6 +108,47 @@ measure(struct bloom_options options, int count, int trials)
     layout_deinit(&filter);
     (void)tree_sweep(&pool, UINT32_MAX);
     pool_deinit(&pool);
+}
+
+/* Every third number is added. The error rate leaves no false positive. */
+static void
+expect_exact_batches(uint64_t capacity, uint32_t count)
+{
+    struct bloom_options options = {1e-9, capacity, 2};
+    struct bytes items[BLOOM_BATCH];
+    uint32_t numbers[BLOOM_BATCH], n, size = 0;
+    struct collection filter;
+    struct pool pool;
+
+    pool_init(&pool, NULL);
+    layout_init(&filter, &pool, TYPE_BLOOM);
+    cr_assert(bloom_create(&filter, &options, UINT64_MAX));
+    for (n = 0; n < count; n += 3)
+        cr_assert(bloom_add(&filter, bytes_of(&n, 4), UINT64_MAX) ==
+                  BLOOM_ADDED);
+    for (n = 0; n < count;) {
+        uint64_t expected = 0;
+
+        size = size % BLOOM_BATCH + 1;
+        for (uint32_t i = 0; i < size; i++, n++) {
+            numbers[i] = n;
+            items[i] = bytes_of(&numbers[i], 4);
+            expected |= (uint64_t)(n % 3 == 0 && n < count) << i;
+        }
+        cr_assert(bloom_contains(&filter, items, size) == expected);
+    }
+    layout_deinit(&filter);
+    (void)tree_sweep(&pool, UINT32_MAX);
+    pool_deinit(&pool);
+}
+
+CASE(bloom, batches_find_their_items_whichever_blocks_exist)
+{
+    expect_exact_batches(100, 3);
+    expect_exact_batches(100, 3000);     /* several layers */
+    expect_exact_batches(100000, 3000);  /* all blocks */
+    expect_exact_batches(1000000, 3000); /* some gaps */
+    expect_exact_batches(1000000, 90);   /* mostly gaps */
 }
 
 CASE(bloom, false_positives_stay_within_the_rate)

@@ -40,6 +40,16 @@ uint32_t store_slot_candidates(const struct store *store, uint32_t slot);
  * outlasts a failover. The slot must be locked. */
 void store_warm_copy(struct store *store, uint32_t slot, uint64_t hash);
 
+/* Added to the slot in store_order.read if the key was absent. */
+enum { STORE_READ_MISSED = 1 << 14 };
+
+/* A client's read has not found the key. If another node evicts from the slot,
+ * it is told only if `may_report`, and calls store_note_miss(). The slot must
+ * be locked for both. */
+void store_miss(struct store *store, const struct store_key *key,
+                bool may_report);
+void store_note_miss(struct store *store, uint32_t slot, uint64_t hash);
+
 /* Keys whose tombstones are not shed. Called on any worker. */
 struct shed_filter {
     bool (*spares)(const void *context, struct bytes key);

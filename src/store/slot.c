@@ -146,9 +146,7 @@ move_entries(struct store *store, struct table *from, struct table *halves[2])
             hash = lookup_object_hash(store, object);
             half = halves[hash >> (63 - from->depth) & 1];
             to = table_add(half, hash_tag(hash, half->depth), object);
-            place_set_heat(to, place_heat(place));
-            place_set_expiry(to, place_has_expiry(place));
-            place_set_candidate(to, place_is_candidate(place));
+            place_copy_meta(to, place);
         }
     }
 }

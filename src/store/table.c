@@ -96,9 +96,7 @@ resize(struct table *table, uint32_t buckets)
 
             if (from.bucket->entry[i] == 0) continue;
             to = put_entry(&larger, from.bucket->entry[i]);
-            place_set_heat(to, place_heat(from));
-            place_set_expiry(to, place_has_expiry(from));
-            place_set_candidate(to, place_is_candidate(from));
+            place_copy_meta(to, from);
         }
     }
     mem_free(table->buckets);

@@ -5,9 +5,9 @@
  *   | meta | tag:addr | tag:addr | ... 7 entries |
  *
  *   entry   16 bits of hash above a 48-bit address; 0: free
- *   meta    per entry 4 bits of heat, one "has an expiry" and the mark of
- *           candidates.h; and how many entries passed over this bucket because
- *           it was full
+ *   meta    per entry 4 bits of heat, 2 of age, one "has an expiry" and the
+ *           mark of candidates.h; and how many entries passed over this bucket
+ *           because it was full
  *
  * The home bucket of an entry is tag * buckets / 65536, so the order of homes
  * is the order of tags at every size: a table is made larger or smaller
@@ -28,6 +28,7 @@ enum {
     BUCKET_ENTRIES = 7,
     TABLE_BUCKETS_MAX = 256,
     HEAT_MAX = 15,
+    PLACE_AGE_MAX = 3,
 };
 
 struct bucket {
@@ -83,10 +84,14 @@ place_object(struct place place)
 enum {
     META_HEAT_BITS = 4,
     META_EXPIRY_SHIFT = BUCKET_ENTRIES * META_HEAT_BITS, /* 28 */
-    META_PASSED_SHIFT = 40,
+    META_CANDIDATE_SHIFT = META_EXPIRY_SHIFT + BUCKET_ENTRIES,
+    META_AGE_BITS = 2,
+    META_AGE_SHIFT = META_CANDIDATE_SHIFT + BUCKET_ENTRIES,
+    META_PASSED_SHIFT = META_AGE_SHIFT + BUCKET_ENTRIES * META_AGE_BITS,
     META_PASSED_MAX = 255, /* stays there: the count is lost */
-    META_CANDIDATE_SHIFT = 48,
 };
+
+_Static_assert(META_PASSED_SHIFT + 8 <= 64, "the fields fit the word");
 
 static inline uint32_t
 place_heat(struct place place)
@@ -101,6 +106,30 @@ place_set_heat(struct place place, uint32_t heat)
 
     place.bucket->meta = (place.bucket->meta & ~(UINT64_C(15) << shift)) |
                          (uint64_t)heat << shift;
+}
+
+static inline uint32_t
+place_age(struct place place)
+{
+    uint32_t shift = META_AGE_SHIFT + place.at * META_AGE_BITS;
+
+    return (uint32_t)(place.bucket->meta >> shift) & PLACE_AGE_MAX;
+}
+
+static inline void
+place_set_age(struct place place, uint32_t age)
+{
+    place.bucket->meta ^= (uint64_t)(place_age(place) ^ age)
+                          << (META_AGE_SHIFT + place.at * META_AGE_BITS);
+}
+
+/* Add one to each age that is below the maximum. */
+static inline void
+bucket_age(struct bucket *bucket)
+{
+    const uint64_t ones = UINT64_C(0x1555) << META_AGE_SHIFT;
+
+    bucket->meta += ~(bucket->meta & bucket->meta >> 1) & ones;
 }
 
 static inline bool
@@ -129,6 +158,15 @@ place_set_candidate(struct place place, bool is_candidate)
 {
     place.bucket->meta ^= (uint64_t)(place_is_candidate(place) != is_candidate)
                           << (META_CANDIDATE_SHIFT + place.at);
+}
+
+static inline void
+place_copy_meta(struct place to, struct place from)
+{
+    place_set_heat(to, place_heat(from));
+    place_set_age(to, place_age(from));
+    place_set_expiry(to, place_has_expiry(from));
+    place_set_candidate(to, place_is_candidate(from));
 }
 
 static inline uint32_t

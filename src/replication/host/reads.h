@@ -3,13 +3,15 @@
  *
  * Followers report to the primary, which alone evicts. It passes those reads
  * and its own on to the followers, because one of them evicts after a failover.
- * A report is a sequence of: varint slot | u64 key hash. Reports are not
- * repeated if they are lost. The lock must be held.
+ * A report is a sequence of: varint slot | u64 key hash. From feature level 6,
+ * followers also report misses, with STORE_READ_MISSED added to the slot.
+ * Reports are not repeated if they are lost. The lock must be held.
  */
 #ifndef REPLICATION_HOST_READS_H
 #define REPLICATION_HOST_READS_H
 
 #include "replication/host/state.h"
+#include "store/pressure.h"
 
 /* A client has read a key of this copy. */
 void reads_note(struct local_set *local, uint32_t slot, uint64_t hash);

@@ -31,6 +31,8 @@ src_libkula_a_SOURCES += \
 	src/store/counts.h \
 	src/store/databases.c \
 	src/store/databases.h \
+	src/store/demand.c \
+	src/store/demand.h \
 	src/store/entry.c \
 	src/store/entry.h \
 	src/store/entry_copy.c \

@@ -15,6 +15,7 @@
 #include "base/rng.h"
 #include "object/heap.h"
 #include "object/mapped_heap.h"
+#include "store/demand.h"
 #include "store/replicate.h"
 #include "store/table.h"
 #include "store/tier.h"
@@ -53,7 +54,7 @@ struct defrag {
 
 struct evictor {
     struct lock lock; /* one worker evicts at a time */
-    struct hand fresh, main, drain;
+    struct hand fresh, main, lru, copies;
     struct rng rng;
     _Atomic uint64_t max_bytes;    /* maxmemory; 0: none */
     _Atomic uint64_t goal_bytes;   /* maxmemory, to which max_bytes descends */
@@ -71,6 +72,12 @@ struct evictor {
     uint32_t sampled, sampled_fresh;
     _Atomic uint64_t pressure_bytes; /* see pressure.h */
     _Atomic bool is_deferred;
+    uint64_t lap_candidates; /* that the LRU hand has met in this lap */
+    uint64_t aged_bytes, aged_evicted; /* that evict_age() has accounted for */
+    double aging_due[2];      /* entries and slots to pass: `copies`, `lru` */
+    uint32_t sampled_written; /* as sampled_fresh */
+    struct demand demand;
+    _Atomic uint16_t missed[8192]; /* fingerprints of keys that await a write */
 };
 
 /* policy.h */

@@ -175,7 +175,7 @@ note_read(void *context, uint32_t slot, uint64_t hash)
         reads_keep(&sets->executions[lock_order.worker], slot, hash);
     } else if (lock_order.sets >= SETS_HOLD_EXCLUSIVE &&
                !lock_order.is_dropping &&
-               (local = local_of_slot(sets, slot)) != NULL) {
+               (local = local_of_slot(sets, slot % STORE_READ_MISSED))) {
         reads_note(local, slot, hash);
     }
 }

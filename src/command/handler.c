@@ -7,6 +7,7 @@
 #include "command/notify.h"
 #include "config/settings.h"
 #include "store/policy.h"
+#include "store/pressure.h"
 #include "store/replicate.h"
 
 bool
@@ -59,6 +60,11 @@ cmd_read(struct cmd_call *call, const struct store_key *key)
         return object;
     }
     metric_add(&metrics->keyspace_misses, 1);
+    if (!(call->spec->flags & CMD_WRITE) &&
+        !(call->client->flags & CLIENT_NO_TOUCH) &&
+        !call->env->limits.ranks_by_writes)
+        store_miss(call->store, key,
+                   cmd_has_level(call->env->shared, FEATURE_LEVEL_6));
     if (UNLIKELY(notify_listening(call->env) & EVENTS_MISS))
         notify_miss(call, key);
     return NULL;

@@ -143,6 +143,10 @@ has_stayed_cold(struct place place)
 {
     uint32_t heat = place_heat(place);
 
+    if (heat == HEAT_WRITTEN) {
+        place_set_heat(place, HEAT_MAIN);
+        return false;
+    }
     if (heat == HEAT_FRESH || (heat > HEAT_MAIN && heat <= HEAT_TOP)) {
         place_set_heat(place, heat == HEAT_FRESH ? HEAT_AGED : heat - 1);
         return false;

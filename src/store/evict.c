@@ -1,5 +1,5 @@
 /*
- * Choose the entries to evict or move to disk. heat.h describes the two hands;
+ * Choose the entries to evict or move to disk. heat.h describes the hands;
  * maxmemory.c decides when and how much to evict.
  */
 #include "store/evict.h"
@@ -33,11 +33,17 @@ enum {
     FRESH_SHARE = 10,   /* one in so many entries may be FRESH or AGED */
     SAMPLE_LEAST = 32,  /* candidates from which that share is estimated */
     SAMPLE_MOST = 4096,
+    WRITTEN_SHARE = 7,  /* one in so many WRITTEN entries are many */
     SAMPLE_SHARE = 16,  /* between those bounds, this part of all keys */
     SPARSE_SHARE = 128, /* of a lap without a victim: both hands move */
     LAPS_SWITCH = 2,    /* laps without a victim until the hands alternate */
     REST_MS = 100,  /* of the main hand, after a gentle search has given up */
     LAPS_MOST = 16, /* enough for alternating hands to cool any entry */
+    LAPS_UNREAD = PLACE_AGE_MAX + 2, /* of the LRU hand, to evict a new key */
+    VICTIMS_MOST = 16,               /* from one sample */
+    TTL_SAMPLES = 16,                /* candidates for each victim */
+    RANDOM_SAMPLES = 4,
+    SAMPLE_SWEEPS = 4096, /* for one sample, at most */
 };
 
 /* A few large values may be all that is wanted. */
@@ -105,7 +111,11 @@ evict(struct store *store, struct found *found, struct search *search)
     }
     if (has_copies)
         (void)horizon_raise_evicted(store, slot, object_newest(object));
-    if (heat_of(found->place) < HEAT_MAIN) heat_add_ghost(store, hash);
+    if (heat_of(found->place) < HEAT_MAIN) {
+        heat_add_ghost(store, hash);
+        if (search->is_by_age)
+            demand_note_entry(&store->evictor.demand, DEMAND_GHOST);
+    }
     observer_remove(store, slot, object, has_copies);
     entry_unlink(store, found, object, hash, search->wall_ms);
     atomic_fetch_add_explicit(&store->evicted, 1, memory_order_relaxed);
@@ -120,8 +130,7 @@ may_evict(const struct store *store, const struct search *search, uint32_t slot)
     if (store_is_leased(store, slot) || !order_may_drop(store, slot))
         return false;
     if (search->may != NULL && !search->may(search->self, slot)) return false;
-    return store->hooks.may_evict == NULL ||
-           store->hooks.may_evict(store->hooks.self, slot);
+    return heat_is_decided_here(store, slot);
 }
 
 bool
@@ -163,10 +172,62 @@ spares_stub(const struct store *store, const struct search *search,
                           lookup_object_hash(store, place_object(place))));
 }
 
-/* Judges one entry; true if it has to go. */
+/* What the modes of an LRU policy do; see heat.h. */
+static const struct {
+    uint32_t fresh_percent; /* above which the fresh hand moves */
+    uint32_t fresh_step;    /* that it adds to an age; 2 halves its laps */
+    uint32_t spared_heat;   /* the least that buys more laps */
+} MODES[] = {
+    [DEMAND_RECENCY] = {100, 1, HEAT_TOP + 1},
+    [DEMAND_FREQUENCY] = {100 / FRESH_SHARE, 2, HEAT_MAIN + 2},
+    [DEMAND_SCAN] = {80, 1, HEAT_TOP},
+};
+
+/* Return true if an entry of the greatest age gets more laps. */
 static bool
-judge(const struct store *store, const struct search *search,
-      struct place place, bool is_fresh_hand)
+extend_life(const struct evictor *evictor, const struct search *search,
+            struct place place)
+{
+    enum demand_mode mode = evictor->demand.mode;
+    uint32_t heat = place_heat(place);
+
+    if (heat == HEAT_FRESH || heat == HEAT_WRITTEN) {
+        place_set_heat(place, heat == HEAT_FRESH ? HEAT_AGED : HEAT_MAIN);
+        return true;
+    }
+    if (evictor->sampled_written * WRITTEN_SHARE > evictor->sampled)
+        mode = DEMAND_RECENCY;
+    /* Laps within one search give no key a chance to be read. */
+    if (search->laps > 1) mode = DEMAND_FREQUENCY;
+    if (heat < MODES[mode].spared_heat || heat > HEAT_TOP) return false;
+    place_set_heat(place, heat - 1);
+    place_set_age(place, 1);
+    return true;
+}
+
+/* Return true if the entry is old enough to go, and otherwise age it. */
+static bool
+judge_by_age(struct evictor *evictor, const struct search *search,
+             struct place place, bool is_fresh_hand)
+{
+    uint32_t hurry = hurry_of(search), age = place_age(place);
+
+    demand_note_entry(&evictor->demand, heat_class(place));
+    evictor->lap_candidates += !is_fresh_hand;
+    if (hurry == HEAT_TOP) return true;
+    if (is_fresh_hand && heat_of(place) >= HEAT_MAIN) return false;
+    age += is_fresh_hand ? MODES[evictor->demand.mode].fresh_step : 1;
+    if (age + hurry / 2 <= PLACE_AGE_MAX) {
+        place_set_age(place, age);
+        return false;
+    }
+    return is_fresh_hand || hurry > 0 || !extend_life(evictor, search, place);
+}
+
+/* Return true if the entry is cold enough to go, and otherwise cool it. */
+static bool
+judge_by_heat(const struct store *store, const struct search *search,
+              struct place place, bool is_fresh_hand)
 {
     uint32_t heat = heat_of(place);
     uint32_t hurry = hurry_of(search);
@@ -190,6 +251,18 @@ judge(const struct store *store, const struct search *search,
         }
     }
     return true;
+}
+
+static bool
+judge(struct store *store, const struct search *search, struct place place,
+      bool is_fresh_hand)
+{
+    store->evictor.sampled++;
+    store->evictor.sampled_fresh += heat_of(place) < HEAT_MAIN;
+    store->evictor.sampled_written += place_heat(place) == HEAT_WRITTEN;
+    return search->is_by_age
+               ? judge_by_age(&store->evictor, search, place, is_fresh_hand)
+               : judge_by_heat(store, search, place, is_fresh_hand);
 }
 
 /* For volatile policies: on to a slot, and there to a table, that may hold
@@ -278,8 +351,7 @@ table_to_judge(struct store *store, struct hand *hand, struct search *search)
     return slot_hand_table(slot, hand);
 }
 
-_Static_assert(HEAT_RETURNED < 12 && HEAT_EXTERNAL >= 12 &&
-                   HEAT_TOMBSTONE >= 12,
+_Static_assert(HEAT_WRITTEN < 12 && HEAT_EXTERNAL >= 12 && HEAT_TOMBSTONE >= 12,
                "the upper two bits tell what is in memory");
 
 /* Most entries may be away, and the hand is to pass them quickly. True: it is
@@ -311,15 +383,20 @@ expect_next(const struct table *table, const struct hand *hand)
 
 /* Start loading the objects that a sweep from this position will evict. */
 static void
-prefetch_victims(struct table *table, uint32_t from, uint32_t heat)
+prefetch_victims(struct table *table, uint32_t from, bool is_by_age,
+                 bool is_fresh_hand)
 {
-    uint32_t b, i;
+    uint32_t heat = is_fresh_hand ? HEAT_AGED : HEAT_MAIN, b, i;
 
     for (b = from; b < from + HAND_BUCKETS && b < table->bucket_count; b++) {
         for (i = 0; i < BUCKET_ENTRIES; i++) {
             struct place place = {&table->buckets[b], i};
 
-            if (place_heat(place) == heat) PREFETCH(place_object(place));
+            if (!is_by_age ? place_heat(place) == heat
+                : is_fresh_hand
+                    ? place_heat(place) < HEAT_MAIN && place_age(place) > 1
+                    : place_age(place) == PLACE_AGE_MAX)
+                PREFETCH(place_object(place));
         }
     }
 }
@@ -351,10 +428,16 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
     at = hand->slot;
     slot = &store->slots[at];
     table = table_to_judge(store, hand, search);
-    if (table != NULL && !search->is_to_disk)
-        prefetch_victims(table, hand->bucket,
-                         is_fresh_hand ? HEAT_AGED : HEAT_MAIN);
-    for (looked = 0; table != NULL && looked < HAND_BUCKETS; looked++) {
+    if (table == NULL) {
+        slot_hand_next(store, hand);
+        search->passed++;
+        search->barren++;
+        order_unlock(store, at);
+        return;
+    }
+    if (!search->is_to_disk)
+        prefetch_victims(table, hand->bucket, search->is_by_age, is_fresh_hand);
+    for (looked = 0; looked < HAND_BUCKETS; looked++) {
         struct bucket *bucket = &table->buckets[hand->bucket];
         uint64_t meta = bucket->meta;
 
@@ -369,8 +452,6 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
                 continue;
             search->seen++;
             if (is_volatile && !place_has_expiry(found.place)) continue;
-            store->evictor.sampled++;
-            store->evictor.sampled_fresh += heat_of(found.place) < HEAT_MAIN;
             if (!judge(store, search, found.place, is_fresh_hand)) continue;
             if (!search->is_to_disk) {
                 if (!candidates_update(store, at, found.place)) continue;
@@ -384,8 +465,8 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
     }
     if (search->evicted > before && !search->is_to_disk)
         slot_shrink_table(store, table);
-    if (table != NULL && search->is_to_disk) expect_next(table, hand);
-    if (table == NULL || slot_hand_table(slot, hand) == NULL) {
+    if (search->is_to_disk) expect_next(table, hand);
+    if (slot_hand_table(slot, hand) == NULL) {
         slot_hand_next(store, hand);
         search->passed++;
     }
@@ -393,26 +474,50 @@ sweep(struct store *store, struct hand *hand, bool is_fresh_hand,
     order_unlock(store, at);
 }
 
-/* Evicts the entry that expires first, or any for a random policy, of some
- * buckets at the hand. */
+/* The candidates with the lowest ranks among those met, in ascending order. */
+struct sample {
+    struct victim {
+        int64_t rank; /* the expiry, or a random number */
+        uint64_t hash;
+        uint32_t slot;
+    } best[VICTIMS_MOST + 1];
+    uint32_t count;
+    uint64_t met;
+};
+
 static void
-sweep_for_one(struct store *store, struct hand *hand, struct search *search)
+add_to_sample(struct store *store, struct sample *sample, uint32_t slot,
+              const struct object *object, bool is_by_expiry)
+{
+    int64_t rank = is_by_expiry ? object_expiry_ms(object)
+                                : (int64_t)(rng_next(&store->evictor.rng) >> 1);
+    uint32_t at = sample->count;
+
+    sample->met++;
+    for (; at > 0 && sample->best[at - 1].rank > rank; at--)
+        sample->best[at] = sample->best[at - 1];
+    if (at == VICTIMS_MOST) return;
+    sample->best[at] =
+        (struct victim){rank, lookup_object_hash(store, object), slot};
+    sample->count += sample->count < VICTIMS_MOST;
+}
+
+/* Add the candidates of some buckets at the main hand. */
+static void
+extend_sample(struct store *store, struct search *search, struct sample *sample)
 {
     bool is_volatile = policy_is_volatile(search->policy);
-    struct found best = {NULL, NULL, {NULL, 0}, 0, false};
-    int64_t best_at = INT64_MAX;
+    struct hand *hand = &store->evictor.main;
+    uint64_t before = sample->met;
     struct table *table;
-    struct slot *slot;
     uint32_t at, i;
 
     if (!lock_next_slot(store, hand, search)) return;
     at = hand->slot;
-    slot = &store->slots[at];
     table = table_to_judge(store, hand, search);
     for (i = 0; table != NULL && i < HAND_BUCKETS * BUCKET_ENTRIES; i++) {
         uint32_t b = hand->bucket + i / BUCKET_ENTRIES;
         struct place place;
-        int64_t expiry;
 
         if (b >= table->bucket_count) break;
         place = (struct place){&table->buckets[b], i % BUCKET_ENTRIES};
@@ -420,25 +525,58 @@ sweep_for_one(struct store *store, struct hand *hand, struct search *search)
         if (heat_of(place) == HEAT_TOMBSTONE) continue;
         if (is_volatile && !place_has_expiry(place)) continue;
         if (search->is_by_marks && !place_is_candidate(place)) continue;
-        expiry = search->policy == POLICY_VOLATILE_TTL
-                     ? object_expiry_ms(place_object(place))
-                     : (int64_t)(rng_next(&store->evictor.rng) >> 1);
-        if (expiry > best_at) continue;
-        best_at = expiry;
-        best.place = place;
+        add_to_sample(store, sample, at, place_object(place),
+                      search->policy == POLICY_VOLATILE_TTL);
     }
-    if (best.place.bucket != NULL && candidates_update(store, at, best.place)) {
-        best.slot = slot;
-        best.table = table;
-        evict(store, &best, search);
-        search->evicted++;
-        slot_shrink_table(store, table);
-    }
-    search->barren = best.place.bucket != NULL ? 0 : search->barren + 1;
+    search->barren = sample->met > before ? 0 : search->barren + 1;
     hand->bucket += HAND_BUCKETS;
-    if (table == NULL || slot_hand_table(slot, hand) == NULL)
+    if (table == NULL || slot_hand_table(&store->slots[at], hand) == NULL)
         slot_hand_next(store, hand);
     order_unlock(store, at);
+}
+
+/* The slot was unlocked meanwhile, so the key may have changed or gone. */
+static void
+evict_victim(struct store *store, struct search *search,
+             const struct victim *victim)
+{
+    struct found found;
+
+    if (!store_visit_slot(store, victim->slot)) return;
+    found = lookup_by_hash(store, victim->slot, victim->hash);
+    if (found.place.bucket != NULL && may_evict(store, search, victim->slot) &&
+        candidates_update(store, victim->slot, found.place)) {
+        evict(store, &found, search);
+        search->evicted++;
+        slot_shrink_table(store, found.table);
+    }
+    order_unlock(store, victim->slot);
+}
+
+/* For volatile-ttl and the random policies. A slot often has only one key, so a
+ * sample spans slots, for one lap at most. */
+static void
+evict_from_sample(struct store *store, struct search *search, uint64_t wanted)
+{
+    uint64_t each =
+        search->policy == POLICY_VOLATILE_TTL ? TTL_SAMPLES : RANDOM_SAMPLES;
+    const struct hand *hand = &store->evictor.main;
+    struct sample sample;
+    uint32_t moved = 0, sweeps = 0;
+
+    sample.met = sample.count = 0;
+    wanted = min_u64(wanted, VICTIMS_MOST);
+    do {
+        uint32_t from = hand->slot;
+
+        extend_sample(store, search, &sample);
+        if (hand->slot != from || (hand->table == 0 && hand->bucket == 0))
+            moved += ((hand->slot - from - 1) & (store->slot_count - 1)) + 1;
+    } while (sample.met > 0 && sample.met < wanted * each &&
+             moved < store->slot_count && ++sweeps < SAMPLE_SWEEPS);
+    wanted = min_u64(wanted, (sample.met + each - 1) / each);
+    for (uint32_t i = 0; i < wanted && !has_enough(search); i++)
+        evict_victim(store, search, &sample.best[i]);
 }
 
 /* True if nothing is there that the policy lets go. */
@@ -497,7 +635,12 @@ is_fresh_turn(struct store *store, const struct search *search, uint64_t total)
         min_u64(SAMPLE_LEAST + total / SAMPLE_SHARE, SAMPLE_MOST)) {
         evictor->sampled /= 2;
         evictor->sampled_fresh /= 2;
+        evictor->sampled_written /= 2;
     }
+    if (search->is_by_age)
+        return search->passed <= store->slot_count &&
+               evictor->sampled_fresh * 100 >
+                   evictor->sampled * MODES[evictor->demand.mode].fresh_percent;
     /* A tenth of few entries is very few, and the main hand would never move */
     if (search->is_sparse && search->passed > store->slot_count / SPARSE_SHARE)
         return search->sweeps % 2 != 0;
@@ -531,10 +674,95 @@ is_resting(const struct store *store, const struct search *search)
 static bool
 gives_up(struct store *store, const struct search *search)
 {
-    if (search->passed <= (uint64_t)store->slot_count * LAPS_SWITCH)
-        return false;
+    uint64_t laps = search->is_by_age && !is_resting(store, search)
+                        ? LAPS_UNREAD
+                        : LAPS_SWITCH;
+
+    if (search->passed <= store->slot_count * laps) return false;
     if (!is_resting(store, search)) store->evictor.gave_up_ms = search->wall_ms;
     return true;
+}
+
+/* Call it after the LRU hand has moved from this slot. */
+static void
+count_lap(struct evictor *evictor, uint32_t from)
+{
+    if (evictor->lru.slot >= from) return;
+    evictor->demand.candidates = evictor->lap_candidates;
+    evictor->lap_candidates = 0;
+}
+
+/* Move one hand of an LRU policy, and keep the time of demand.h. */
+static void
+sweep_by_age(struct store *store, bool is_fresh_hand, struct search *search)
+{
+    struct evictor *evictor = &store->evictor;
+    uint32_t from = evictor->lru.slot;
+    uint64_t before = search->evicted;
+
+    sweep(store, is_fresh_hand ? &evictor->fresh : &evictor->lru, is_fresh_hand,
+          search);
+    search->laps += evictor->lru.slot < from;
+    count_lap(evictor, from);
+    if (search->evicted > before)
+        demand_advance(&evictor->demand, search->evicted - before);
+}
+
+/* Age the entries of the slots that this node leads, or of the others, for this
+ * part of a turnover. */
+static void
+age_slots(struct store *store, bool is_led, double turnover)
+{
+    enum { TABLES_MOST = 16384, WORK_MOST = 1 << 20 };
+    struct evictor *evictor = &store->evictor;
+    struct hand *hand = is_led ? &evictor->lru : &evictor->copies;
+    double *work = &evictor->aging_due[is_led];
+
+    *work += (PLACE_AGE_MAX + 0.5) * turnover *
+             (double)(counts_all_keys(store) + store->slot_count);
+    if (*work > WORK_MOST) *work = WORK_MOST;
+    for (uint32_t i = 0; i<TABLES_MOST && * work> 0; i++) {
+        uint32_t at = hand->slot;
+        struct slot *slot = &store->slots[at];
+        struct table *table;
+
+        if (!store_visit_slot(store, at)) return;
+        table = slot_hand_table(slot, hand);
+        *work -= 1 + (table != NULL ? table->used : 0);
+        if (table != NULL && heat_is_decided_here(store, at) == is_led) {
+            while (hand->bucket < table->bucket_count)
+                bucket_age(&table->buckets[hand->bucket++]);
+            if (is_led) evictor->lap_candidates += table->used;
+        }
+        hand->bucket = TABLE_BUCKETS_MAX;
+        if (slot_hand_table(slot, hand) == NULL) slot_hand_next(store, hand);
+        store_unlock(store, at);
+        if (is_led) count_lap(evictor, at);
+    }
+}
+
+void
+evict_age(struct store *store, uint64_t data_bytes)
+{
+    enum { SHRUNK_SHARE = 8 }; /* of the capacity; less is no new filling */
+    struct evictor *evictor = &store->evictor;
+    int64_t capacity = (int64_t)evictor->max_bytes - evictor->other_bytes;
+    uint64_t bytes = data_bytes - min_u64(data_bytes, evictor->aged_bytes);
+    uint64_t total = store->evicted;
+    uint64_t evicted = total - min_u64(total, evictor->aged_evicted);
+    double grown;
+
+    evictor->aged_evicted = total;
+    if (bytes > 0 ||
+        data_bytes + evictor->max_bytes / SHRUNK_SHARE < evictor->aged_bytes)
+        evictor->aged_bytes = data_bytes;
+    if (capacity <= 0 || !heat_ranks_by_age(store)) return;
+    grown = (double)bytes / (double)capacity;
+    age_slots(store, true, evicted == 0 ? grown : 0);
+    if (store->hooks.may_evict != NULL)
+        age_slots(store, false,
+                  grown +
+                      (double)evicted / (double)(counts_all_keys(store) + 1));
 }
 
 uint32_t
@@ -550,6 +778,7 @@ evict_batch(struct store *store, struct search *search, uint32_t wanted)
         policy >= POLICY_ALLKEYS_LRM;
 
     search->spares_stubs = store->tier == NULL;
+    search->is_by_age = heat_ranks_by_age(store);
     if (!may_continue(store, search)) return 0;
     if (!heat_has_ghosts(store)) heat_make_ghosts(store);
     if (search->is_to_disk)
@@ -571,11 +800,15 @@ evict_batch(struct store *store, struct search *search, uint32_t wanted)
         if (left % LOOK_AGAIN == 0 && !may_continue(store, search)) break;
         if (search->barren > barren_most(store, search)) break;
         if (!is_heat) {
-            sweep_for_one(store, &evictor->main, search);
+            evict_from_sample(store, search, goal - search->evicted);
             continue;
         }
         if (search->is_gentle && gives_up(store, search)) break;
         if (search->is_gentle && is_resting(store, search)) is_fresh = true;
+        if (search->is_by_age) {
+            sweep_by_age(store, is_fresh, search);
+            continue;
+        }
         /* volatile entries may all be on the other side */
         if (policy_is_volatile(policy) && !is_restricted(store, search) &&
             (left & 64))

@@ -38,14 +38,14 @@ store_get(struct store *store, const struct store_key *key,
     if (!(touch & STORE_NO_TOUCH)) order_note_read(store, key);
     if (!object_is_readable(object)) {
         if (!(touch & STORE_NO_TOUCH) && !object_is_external(object))
-            heat_touch(store, found.place);
+            heat_touch(store, &found);
         if (touch & STORE_HEAD) return object;
         object = fetch_object(store, &found);
         if (object != NULL) return object;
         object = place_object(found.place);
         return object_is_stub(object) ? NULL : object; /* it is lost */
     }
-    if (!(touch & STORE_NO_TOUCH)) heat_touch(store, found.place);
+    if (!(touch & STORE_NO_TOUCH)) heat_touch(store, &found);
     return object;
 }
 
@@ -126,8 +126,8 @@ store_heat(struct store *store, const struct store_key *key)
     struct found found = lookup_key(store, key);
 
     if (found.place.bucket == NULL) return 0;
-    if (heat_of(found.place) > HEAT_TOP) return 0;   /* none, or away */
-    if (heat_of(found.place) == HEAT_AGED) return 0; /* older, but unread */
+    if (heat_of(found.place) > HEAT_TOP) return 0; /* none, or away */
+    if (heat_is_unread(found.place)) return 0;
     return heat_of(found.place) * 255 / HEAT_TOP;
 }
 
@@ -160,10 +160,31 @@ store_note_read(struct store *store, uint32_t slot, uint64_t hash)
 
     if (found.place.bucket == NULL) return;
     if (heat_of(found.place) <= HEAT_TOP) {
-        heat_touch(store, found.place);
+        heat_touch(store, &found);
     } else if (store->tier == NULL && heat_of(found.place) == HEAT_EXTERNAL) {
         heat_add_ghost(store, hash); /* see spares_stub() */
+        place_set_age(found.place, 0);
     }
+}
+
+void
+store_miss(struct store *store, const struct store_key *key, bool may_report)
+{
+    const struct store_order *order;
+
+    if (store->evictor.max_bytes == 0 || !heat_ranks_by_age(store)) return;
+    if (heat_is_decided_here(store, key->slot)) {
+        heat_note_miss(store, (struct place){NULL, 0}, key->hash);
+    } else if (may_report && (order = order_of_store(store)) != NULL) {
+        order->read(order->self, key->slot | STORE_READ_MISSED, key->hash);
+    }
+}
+
+void
+store_note_miss(struct store *store, uint32_t slot, uint64_t hash)
+{
+    if (heat_ranks_by_age(store))
+        heat_note_miss(store, lookup_by_hash(store, slot, hash).place, hash);
 }
 
 void
@@ -176,8 +197,9 @@ store_warm_copy(struct store *store, uint32_t slot, uint64_t hash)
     found = lookup_by_hash(store, slot, hash);
     if (found.place.bucket == NULL) return;
     heat = heat_of(found.place);
+    place_set_age(found.place, 0);
     if (heat >= HEAT_TOP) return;
-    heat_touch(store, found.place);
+    heat_touch(store, &found);
     /* Under a rule for fewer copies, more heat would keep the value here. */
     if (rules_for_key(store, object_key(place_object(found.place))) >>
             STORE_RULE_COPIES_SHIFT !=

@@ -43,7 +43,7 @@ find_live(struct store *store, const struct store_key *key, int64_t wall_ms)
             atomic_fetch_add_explicit(&store->expired, 1, memory_order_relaxed);
             found.place.bucket = NULL;
         } else {
-            heat_touch(store, found.place);
+            heat_touch(store, &found);
         }
     }
     return found;

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "store/pressure.h"
 #include "store/replicate.h"
+#include "store/state.h"
 #include "support/scaled.h"
 
 #include <stdio.h>
@@ -200,6 +201,7 @@ CASE(ring_evict, hot_keys_survive_a_failover)
     char line[32];
 
     cr_assert(ne(u32, primary, 0)); /* node 0 takes the writes */
+    set_limit(&cache, LIMIT, POLICY_ALLKEYS_LFU);
     SAYS(cache.sim, 0, "MSET read:0 a read:1 a read:2 a", "+OK\r\n");
     for (uint32_t i = 0; i < 9; i++) {
         set_keys(cache.sim, 0, KEPT_KEYS, "hot");
@@ -213,6 +215,43 @@ CASE(ring_evict, hot_keys_survive_a_failover)
     has_keys(cache.sim, 0, KEPT_KEYS, "hot");
     SAYS(cache.sim, 0, "EXISTS read:0 read:1 read:2", ":3\r\n");
     sim_free(cache.sim);
+}
+
+CASE(ring_evict, recent_keys_survive_a_failover)
+{
+    struct cache cache = cache_of(3, POLICY_ALLKEYS_LRU);
+    uint32_t primary = primary_of(cache.sim, 0, 3, "key:0");
+
+    cr_assert(ne(u32, primary, 0));
+    for (uint32_t i = 0; i < 16; i++) {
+        accepts(&cache, 4000, LIMIT / 8);
+        (void)sim_run_for(cache.sim, 100);
+    }
+    set_keys(cache.sim, 0, KEPT_KEYS, "recent");
+    sim_crash(cache.sim, primary, false);
+    (void)sim_run_for(cache.sim, 5000);
+    accepts(&cache, 4000, LIMIT / 3);
+    has_keys(cache.sim, 0, KEPT_KEYS, "recent");
+    sim_free(cache.sim);
+}
+
+/* Only a key that fills a miss counts as fresh. */
+CASE(ring_evict, followers_report_misses_from_level_6)
+{
+    for (uint32_t level = FEATURE_LEVEL_5; level <= FEATURE_LEVEL_6; level++) {
+        struct cache cache = cache_of(3, POLICY_ALLKEYS_LRU);
+        uint32_t primary = primary_of(cache.sim, 0, 3, "k");
+        uint32_t follower = (primary + 1) % 3;
+
+        node_shared(sim_node(cache.sim, follower))->feature_level = level;
+        SAYS(cache.sim, follower, "GET k", "$-1\r\n");
+        SAYS(cache.sim, follower, "MSET k v {k}other v", "+OK\r\n");
+        (void)sim_run_for(cache.sim, 100);
+        cr_expect(sim_store(cache.sim, primary)->evictor.fresh_count ==
+                      (level == FEATURE_LEVEL_6),
+                  "level %u", level);
+        sim_free(cache.sim);
+    }
 }
 
 /* While owners change, a primary may be asked for more than it leads. */

@@ -1,7 +1,6 @@
 #include "replication/host/reads.h"
 
 #include "replication/host/guard.h"
-#include "store/pressure.h"
 
 enum {
     REPORT_MS = 10,
@@ -92,10 +91,14 @@ reads_receive(struct local_set *local, struct bytes report)
 
     while (!wire_is_done(&reader)) {
         uint64_t slot = wire_varint(&reader), hash = wire_u64(&reader);
+        bool is_miss = slot & STORE_READ_MISSED;
 
+        slot &= ~(uint64_t)STORE_READ_MISSED;
         if (reader.is_bad || slot >= store_slot_count(store)) return false;
         if (!store_try_lock(store, (uint32_t)slot)) continue;
-        if (is_primary) {
+        if (is_miss) {
+            if (is_primary) store_note_miss(store, (uint32_t)slot, hash);
+        } else if (is_primary) {
             store_note_read(store, (uint32_t)slot, hash);
             reads_note(local, (uint32_t)slot, hash);
         } else {

@@ -127,12 +127,12 @@ CASE(memory, keys_without_expiry_are_not_evicted_by_volatile_policies)
     store_free(store);
 }
 
-CASE(memory, a_scan_of_new_keys_leaves_the_hot_ones)
+CASE(memory, under_lfu_a_scan_of_new_keys_leaves_the_hot_ones)
 {
     struct store *store = make_store(256, true);
     uint32_t i, round, kept = 0;
 
-    store_limit(store, LIMIT, POLICY_ALLKEYS_LRU);
+    store_limit(store, LIMIT, POLICY_ALLKEYS_LFU);
     for (i = 0; i < 5000; i++) {
         cr_assert(put_sized(store, i, 1000, 0) == ERR_OK);
     }

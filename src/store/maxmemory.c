@@ -749,6 +749,7 @@ store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
     collection_tidy(store, wall_ms);
     lock_take(&store->evictor.lock);
     candidates_tick(store);
+    evict_age(store, (uint64_t)data_bytes(store));
     collection_defrag_tick(store, (uint64_t)data_bytes(store));
     lock_drop(&store->evictor.lock);
     give_back(store, rss_bytes, max_bytes);

@@ -10,6 +10,7 @@ tests_unit_store_test_store_SOURCES = \
 	tests/unit/store/ring.h \
 	tests/unit/store/test_collections.c \
 	tests/unit/store/test_defrag.c \
+	tests/unit/store/test_eviction.c \
 	tests/unit/store/test_fault.c \
 	tests/unit/store/test_field_expiry.c \
 	tests/unit/store/test_memory.c \

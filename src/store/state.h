@@ -131,8 +131,7 @@ struct ring_slot {
 struct shedding {
     const struct shed_hooks *_Atomic hooks;
     _Atomic uint64_t expired, deleted;
-    _Atomic bool spares_nothing, stops_shields;
-    _Atomic uint64_t unshielded; /* when shields were last stopped */
+    _Atomic bool writes_receipts, is_urgent, spares_nothing, stops_shields;
     _Atomic int64_t deleted_bytes, receipt_bytes;
     _Atomic uint64_t spared_bytes, shed_count, late_evicted, late_kept;
     uint64_t lap_spared_bytes; /* the next spared_bytes */

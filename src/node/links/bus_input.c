@@ -176,7 +176,7 @@ on_frame(void *self, struct link *base, const struct frame *frame)
                !evict_frame(worker->node->ring, link->number, frame->payload)) {
         link_break(base, "malformed EVICT frame");
     } else if (frame->type == FRAME_DEAD_KEYS &&
-               !dead_keys_frame(worker, frame->payload)) {
+               !dead_keys_frame(worker, link->number, frame->payload)) {
         link_break(base, "malformed DEAD_KEYS frame");
     }
 }

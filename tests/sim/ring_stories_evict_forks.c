@@ -3,8 +3,7 @@
  * may be absent afterwards, but must not have the other side's older values.
  */
 #include "sim/story.h"
-#include "store/receipts.h"
-#include "store/shed.h"
+#include "store/state.h"
 
 #include <stdio.h>
 
@@ -121,11 +120,12 @@ evict_at_owner(const struct sim_ring *ring, uint32_t owner,
 static uint64_t
 dead_keys(const struct store *store)
 {
-    struct store_ring_stats stats;
+    uint64_t count = 0;
 
-    store_ring_stats(store, &stats);
-    return stats.tombstones - shed_stats(store).receipt_bytes /
-                                  (sizeof(struct object) + RECEIPT_BYTES);
+    for (uint32_t i = 0; i < store->slot_count; i++)
+        count +=
+            store_slot_tombstones(store, i) - store->ring->slots[i].receipts;
+    return count;
 }
 
 CASE(evict_forks, an_evicted_write_removes_only_its_older_value)

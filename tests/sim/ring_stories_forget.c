@@ -568,6 +568,29 @@ CASE(ring_forget, the_expiry_of_a_shed_counter_does_not_end_its_successor)
     sim_free(sim);
 }
 
+CASE(ring_forget, a_cache_evicts_a_write_older_than_a_shed_deletion)
+{
+    struct sim *sim = small_ring(4, 322);
+    uint32_t owners[3], two;
+
+    owners_of(sim, 4, "{k}", owners);
+    two = 1u << owners[0] | 1u << owners[1];
+    SAYS(sim, 0, "SET {k} v", "+OK\r\n");
+    for (uint32_t i = 0; i < 4; i++)
+        store_limit(sim_store(sim, i), 0, POLICY_ALLKEYS_LRU);
+    sim_partition(sim, two, 15u & ~two);
+    (void)sim_run_for(sim, 5000);
+    SAYS_SOON(sim, owners[2], "SET {k} older", "+OK\r\n");
+    (void)sim_run_for(sim, 1000);
+    SAYS_SOON(sim, owners[0], "DEL {k}", ":1\r\n");
+    churn(sim, owners[0]);
+    cr_expect(tombstone_bytes(sim, owners[0]) <= BUDGET_BYTES);
+    sim_heal(sim);
+    is_equal(sim, 4);
+    SAYS(sim, 0, "GET {k}", "$-1\r\n");
+    sim_free(sim);
+}
+
 CASE(ring_forget, shedding_spares_a_prefix_that_a_silent_node_can_write)
 {
     struct sim *sim = small_ring(3, 324);

@@ -33,6 +33,7 @@ struct dead_keys {
     int64_t asked_until_ms, urgent_until_ms, unshielded_until_ms, send_ms;
     _Atomic uint32_t spared_w; /* prefixes with at most this W are spared */
     struct shed_hooks hooks;
+    _Atomic uint64_t confirmed_ms[RING_NUMBERS]; /* by each peer */
 };
 
 struct dead_keys *
@@ -153,14 +154,16 @@ tell_peers(struct worker *worker)
 }
 
 bool
-dead_keys_frame(struct worker *worker, struct bytes payload)
+dead_keys_frame(struct worker *worker, uint32_t from, struct bytes payload)
 {
     struct dead_keys *dead = worker->node->ring->dead_keys;
     struct confirmation message;
 
-    if (!confirmation_read(payload, (uint64_t)worker->env->wall_ms, &message))
+    if (!confirmation_read(payload, (uint64_t)worker->env->wall_ms, &message) ||
+        from >= RING_NUMBERS)
         return false;
     lock_take(&dead->lock);
+    dead->confirmed_ms[from] = message.confirmed_ms;
     add_request(&dead->heard, &message);
     lock_drop(&dead->lock);
     return true;
@@ -211,6 +214,23 @@ find_spared_w(const struct worker *worker)
     return (uint32_t)min_u64(silent, atomic_load(&view->write_quorum) - 1);
 }
 
+/* Without receipts, any key may have taken a provisional write. Return the time
+ * before which no member holds one. */
+static uint64_t
+confirmed_by_all(const struct worker *worker)
+{
+    const struct dead_keys *dead = worker->node->ring->dead_keys;
+    uint64_t least_ms = dead->own.confirmed_ms;
+
+    for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
+        uint32_t number = worker->bus->peers[i]->number;
+
+        if (number != 0)
+            least_ms = min_u64(least_ms, dead->confirmed_ms[number]);
+    }
+    return least_ms;
+}
+
 /* A follower that lacks a deletion could fork and write the old key again. So
  * a primary sheds only what its reachable followers have, unless it is urgent.
  */
@@ -226,6 +246,8 @@ plan_shedding(struct worker *worker, const struct shed_stats *stats)
         (uint64_t)(env->wall_ms - 1 - (is_urgent ? 0 : status->lag_ms));
     struct shed_plan plan = {
         .hooks = &dead->hooks,
+        .writes_receipts = cmd_has_level(env->shared, FEATURE_LEVEL_6),
+        .is_urgent = is_urgent,
         .spares_nothing =
             is_urgent && stats->spared_bytes > stats->dead_bytes / SPARED_PART,
         .stops_shields = env->now_ms < dead->unshielded_until_ms,
@@ -234,11 +256,15 @@ plan_shedding(struct worker *worker, const struct shed_stats *stats)
     if (dead->hooks.context == NULL)
         dead->hooks = (struct shed_hooks){committed_in, spares_key, ring};
     if (env->now_ms < dead->asked_until_ms) {
+        uint64_t allowed_ms = plan.writes_receipts || is_urgent
+                                  ? replicated_ms
+                                  : confirmed_by_all(worker);
+
         dead->spared_w = find_spared_w(worker);
-        plan.expired = stamp_of(min_u64(dead->wanted_ms, replicated_ms));
-        plan.deleted = stamp_of(min_u64(dead->deleted_ms, replicated_ms));
+        plan.expired = stamp_of(min_u64(dead->wanted_ms, allowed_ms));
+        plan.deleted = stamp_of(min_u64(dead->deleted_ms, allowed_ms));
     }
-    shed_set_plan(env->shared->store, &plan, env->wall_ms);
+    shed_set_plan(env->shared->store, &plan);
     confirm(dead, status, (uint64_t)env->wall_ms, replicated_ms);
 }
 

@@ -18,6 +18,7 @@ struct dead_keys *dead_keys_new(void);
 /* On worker 0, after the sets' tick. */
 void dead_keys_tick(struct worker *worker);
 /* On any worker. Return false if the frame is malformed. */
-bool dead_keys_frame(struct worker *worker, struct bytes payload);
+bool dead_keys_frame(struct worker *worker, uint32_t from,
+                     struct bytes payload);
 
 #endif

@@ -78,12 +78,11 @@ unmarked_at(const struct object *map)
     return overlay != NULL ? overlay->unmarked.bits : map->stamp.bits;
 }
 
-/* Return true if the cell is late, given the stamps up to which tombstones and
- * element stamps may be missing. A map whose writes all have stamps may still
+/* Return true if the cell is late, given the stamp up to which tombstones
+ * may be missing. A map whose writes all have stamps may still
  * be the successor of a deleted one. */
 static bool
-is_late(const struct cell *cell, const struct object *own, uint64_t shed,
-        uint64_t unshielded)
+is_late(const struct cell *cell, const struct object *own, uint64_t shed)
 {
     uint64_t oldest = cell->oldest.bits;
 
@@ -93,7 +92,7 @@ is_late(const struct cell *cell, const struct object *own, uint64_t shed,
         return oldest <= shed && oldest < created_at(own);
     if (unmarked_at(own) == 0)
         return oldest <= shed && oldest < own->stamp.bits;
-    return oldest <= max_u64(shed, unshielded) && oldest < unmarked_at(own);
+    return oldest < unmarked_at(own);
 }
 
 /* Return true if the record deletes or replaces a map that can no longer tell
@@ -108,7 +107,7 @@ is_late_deletion(struct store *store, const struct record *record,
 
     if (own == NULL || (own->flags & OBJECT_TOMBSTONE) ||
         !type_is_map(object_stored_type(own)) || record_is_collection(record) ||
-        stamp > min_u64(store->ring->shedding.unshielded, unmarked_at(own)))
+        stamp > unmarked_at(own))
         return false;
     if (!object_is_readable(own)) return true;
     summary = overlay_summary(collection_view_open(&view, store, own));
@@ -195,13 +194,16 @@ cell_join_at_primary(struct store *store, const struct cell *cell,
     own = object_of(store, &cell->key);
     if (!separate_counters(&lasting.record, own, shed, wall_ms) ||
         (is_below_horizon(store, cell, since) &&
-         is_late(cell, own, UINT64_MAX, UINT64_MAX)))
+         is_late(cell, own, UINT64_MAX)))
         return true;
-    if (is_late_deletion(store, &cell->record, own) && may_evict(store, own)) {
-        evict_key(store, &cell->key);
-        return true;
+    if (is_late_deletion(store, &cell->record, own)) {
+        if (may_evict(store, own)) {
+            evict_key(store, &cell->key);
+            return true;
+        }
+        store->ring->conflicts++;
     }
-    return is_late(cell, own, shed.bits, store->ring->shedding.unshielded)
+    return is_late(cell, own, shed.bits)
                ? join_late(store, &lasting, since, wall_ms)
                : cell_join(store, &lasting, since, wall_ms);
 }

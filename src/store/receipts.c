@@ -7,8 +7,6 @@
 
 enum { RECEIPTS_SHARE = 64 }; /* of maxmemory */
 
-enum coverage { ONE_KEY, WHOLE_SLOT };
-
 /* CRC16 is run backwards. */
 struct bytes
 receipts_place_name(char *name, size_t size, uint32_t slot)
@@ -25,10 +23,10 @@ receipts_place_name(char *name, size_t size, uint32_t slot)
 
 static struct store_key
 receipt_of(const struct store *store, const struct store_key *key,
-           enum coverage coverage, char name[RECEIPT_BYTES])
+           enum receipt_scope scope, char name[RECEIPT_BYTES])
 {
     uint64_t id =
-        coverage == ONE_KEY ? key->hash | UINT64_C(0x80808080808080) : 0;
+        scope == RECEIPT_OF_KEY ? key->hash | UINT64_C(0x80808080808080) : 0;
 
     memcpy(name, RECEIPT_PREFIX, sizeof(RECEIPT_PREFIX));
     bytes_put_little(name + RECEIPT_HASH_AT, id, RECEIPT_HASH_BYTES);
@@ -38,24 +36,25 @@ receipt_of(const struct store *store, const struct store_key *key,
 
 static bool
 has_receipt(struct store *store, const struct store_key *key,
-            enum coverage coverage)
+            enum receipt_scope scope)
 {
     char name[RECEIPT_BYTES];
-    const struct store_key receipt = receipt_of(store, key, coverage, name);
+    const struct store_key receipt = receipt_of(store, key, scope, name);
 
     return receipt.slot == key->slot &&
            lookup_key(store, &receipt).place.bucket != NULL;
 }
 
-static enum coverage
-choose_coverage(struct store *store, const struct store_key *key)
+static enum receipt_scope
+choose_scope(struct store *store, const struct store_key *key)
 {
     uint64_t budget = store->evictor.max_bytes / RECEIPTS_SHARE;
     uint64_t used = (uint64_t)store->ring->shedding.receipt_bytes;
 
-    return budget == 0 || used < budget || has_receipt(store, key, ONE_KEY)
-               ? ONE_KEY
-               : WHOLE_SLOT;
+    return budget == 0 || used < budget ||
+                   has_receipt(store, key, RECEIPT_OF_KEY)
+               ? RECEIPT_OF_KEY
+               : RECEIPT_OF_SLOT;
 }
 
 bool
@@ -70,12 +69,12 @@ receipts_add(struct store *store, const struct store_key *key,
     struct object *object;
     struct found found;
 
-    if (store->ring->shedding.hooks == NULL ||
+    if (!store->ring->shedding.writes_receipts ||
         stamp.bits <= store_forgotten(store, key->slot).bits ||
         stamp.bits <= slot_floor(store, key->slot, key->db).bits ||
         lookup_key(store, key).place.bucket == NULL)
         return false;
-    receipt = receipt_of(store, key, choose_coverage(store, key), name);
+    receipt = receipt_of(store, key, choose_scope(store, key), name);
     if (receipt.slot != key->slot) return false; /* a co-location rule has it */
     found = lookup_key(store, &receipt);
     if (found.place.bucket != NULL) {
@@ -92,12 +91,12 @@ receipts_add(struct store *store, const struct store_key *key,
 }
 
 bool
-receipts_cover(struct store *store, uint32_t slot, const struct object *object)
+receipts_cover(struct store *store, uint32_t slot, const struct object *object,
+               enum receipt_scope scope)
 {
     struct store_key key;
 
     if (store->ring->slots[slot].receipts == 0) return false;
     key = lookup_key_of(store, slot, object);
-    return has_receipt(store, &key, ONE_KEY) ||
-           has_receipt(store, &key, WHOLE_SLOT);
+    return has_receipt(store, &key, scope);
 }

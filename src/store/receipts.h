@@ -7,7 +7,7 @@
  * A receipt is the tombstone of a reserved name in the key's slot and database.
  * So it outlasts the key's overwrites, is replicated, repaired and logged like
  * any entry, and is purged when the horizon passes the write. Its stamp is not
- * provisional, and has node number 0. The name is a format:
+ * provisional, and has node number 0. The name is a format of feature level 6:
  *
  *     RECEIPT_PREFIX | 7 bytes of the key's hash | 2 bytes that select the slot
  *
@@ -30,6 +30,8 @@ enum {
     RECEIPT_BYTES = RECEIPT_HASH_AT + RECEIPT_HASH_BYTES + 2,
 };
 
+enum receipt_scope { RECEIPT_OF_KEY, RECEIPT_OF_SLOT };
+
 static inline bool
 receipts_is_one(const struct object *object)
 {
@@ -44,9 +46,9 @@ receipts_is_one(const struct object *object)
  * Return true if that changed a receipt, and set *hash to its key hash. */
 bool receipts_add(struct store *store, const struct store_key *key,
                   struct stamp stamp, uint64_t *hash);
-/* Return true if the object's key may have taken a provisional write. */
+/* Return true if the object's key has such a receipt. */
 bool receipts_cover(struct store *store, uint32_t slot,
-                    const struct object *object);
+                    const struct object *object, enum receipt_scope scope);
 /* Set the last two bytes of a reserved name so that it hashes to the slot. */
 struct bytes receipts_place_name(char *name, size_t size, uint32_t slot);
 

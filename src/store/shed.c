@@ -4,14 +4,13 @@
 #include "store/state.h"
 
 void
-shed_set_plan(struct store *store, const struct shed_plan *plan,
-              int64_t wall_ms)
+shed_set_plan(struct store *store, const struct shed_plan *plan)
 {
     struct shedding *shedding = &store->ring->shedding;
 
     ASSERT(plan->hooks != NULL && plan->deleted.bits <= plan->expired.bits);
-    if (plan->stops_shields || shedding->stops_shields)
-        shedding->unshielded = stamp_next(STAMP_NEVER, wall_ms + 1, 0).bits;
+    shedding->writes_receipts = plan->writes_receipts;
+    shedding->is_urgent = plan->is_urgent;
     shedding->hooks = plan->hooks;
     shedding->spares_nothing = plan->spares_nothing;
     shedding->stops_shields = plan->stops_shields;
@@ -50,7 +49,7 @@ shed_judge(struct store *store, uint32_t slot, const struct object *object)
     uint64_t newest = object_newest(object).bits;
     const struct shed_hooks *hooks;
 
-    if (receipts_is_one(object)) return SHED_SPARED;
+    if (receipts_is_one(object)) return SHED_HELD;
     if (newest >
         (object_expiry_ms(object) != 0 ? shedding->expired : shedding->deleted))
         return SHED_NOT_YET;
@@ -58,9 +57,12 @@ shed_judge(struct store *store, uint32_t slot, const struct object *object)
     if (newest > hooks->committed(hooks->context, slot).bits)
         return SHED_NOT_YET;
     if (!shedding->spares_nothing &&
-        (receipts_cover(store, slot, object) ||
+        (receipts_cover(store, slot, object, RECEIPT_OF_KEY) ||
          hooks->spares(hooks->context, object_key(object))))
         return SHED_SPARED;
+    if (!shedding->is_urgent &&
+        receipts_cover(store, slot, object, RECEIPT_OF_SLOT))
+        return SHED_HELD;
     shed->bits = max_u64(shed->bits, newest);
     atomic_fetch_add_explicit(&shedding->shed_count, 1, memory_order_relaxed);
     return SHED_DROP;

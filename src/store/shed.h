@@ -22,14 +22,15 @@ struct shed_hooks {
 struct shed_plan {
     const struct shed_hooks *hooks; /* borrowed */
     struct stamp expired, deleted;  /* shed such keys up to these stamps */
+    bool writes_receipts;
+    bool is_urgent; /* the receipt of a whole slot spares no key */
     bool spares_nothing;
     bool stops_shields; /* ordered writes stamp no elements (types/overlay.h) */
 };
 
 /* The store must be in a ring. Before the first plan, it sheds nothing and
  * writes no receipts. Thread-safe. */
-void shed_set_plan(struct store *store, const struct shed_plan *plan,
-                   int64_t wall_ms);
+void shed_set_plan(struct store *store, const struct shed_plan *plan);
 
 struct shed_stats {
     uint64_t dead_bytes;    /* all tombstones except receipts */
@@ -43,7 +44,12 @@ struct shed_stats {
 /* All zero outside a ring. Thread-safe. */
 struct shed_stats shed_stats(const struct store *store);
 
-enum shed_verdict { SHED_DROP, SHED_NOT_YET, SHED_SPARED };
+enum shed_verdict {
+    SHED_DROP,
+    SHED_NOT_YET,
+    SHED_SPARED, /* counts in spared_bytes */
+    SHED_HELD,   /* a receipt, or a key that only its slot's receipt covers */
+};
 
 /* Judge a tombstone or an expired value. SHED_DROP records it as shed, and the
  * caller must remove it. The slot must be locked. */

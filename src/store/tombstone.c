@@ -50,9 +50,9 @@ try_shed(struct store *store, uint32_t slot, const struct object *object)
     struct kept_tombstones *kept = &store->ring->slots[slot].kept;
     enum shed_verdict verdict = shed_judge(store, slot, object);
 
-    if (verdict == SHED_SPARED) {
+    if (verdict == SHED_SPARED || verdict == SHED_HELD) {
         kept->count++;
-        if (!receipts_is_one(object))
+        if (verdict == SHED_SPARED)
             kept->spared_bytes += object_total_bytes(object);
     } else if (verdict == SHED_NOT_YET && object_expiry_ms(object) == 0) {
         kept->count++;
@@ -113,7 +113,7 @@ is_its_lap(const struct store *store, uint32_t at, uint64_t limit)
     uint64_t due = own->tombstones, laps = IDLE_LAPS;
 
     if (own->least > limit && own->kept.oldest_deletion > shedding->deleted &&
-        !shedding->spares_nothing)
+        !shedding->is_urgent)
         due -= min_u64(due, own->kept.count);
     if (due > 0) laps = store->slots[at].used / (due * LAP_ENTRIES) + 1;
     return (store->ring->purge_lap + at) % laps == 0;

@@ -4,8 +4,8 @@
  *     u64 confirmed | u64 wanted | u64 held | 16 unused bytes | u8 urgent
  *     from feature level 6:  | u64 deleted | u8 stops shields
  *
- * Times are wall times in milliseconds. node/dead_keys.c uses the frame. Only
- * release 0.3 reads `confirmed` and `held`: it sheds nothing without them.
+ * Times are wall times in milliseconds. node/dead_keys.c uses the frame.
+ * `confirmed` matters only at level 5, and only release 0.3 reads `held`.
  */
 #ifndef REPLICATION_HINTS_CONFIRMATION_H
 #define REPLICATION_HINTS_CONFIRMATION_H

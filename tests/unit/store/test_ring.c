@@ -744,10 +744,9 @@ CASE(ring, a_large_slot_is_not_searched_for_each_tombstone)
         (void)snprintf(name, sizeof(name), "%u", i);
         put_text(store, name, "v", WALL);
     }
-    shed_set_plan(store,
-                  &(struct shed_plan){
-                      .hooks = &hooks, .expired = bound, .deleted = bound},
-                  WALL);
+    shed_set_plan(store, &(struct shed_plan){.hooks = &hooks,
+                                             .expired = bound,
+                                             .deleted = bound});
     for (uint32_t i = 0; i < 300; i++) {
         uint32_t before;
 

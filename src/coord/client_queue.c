@@ -137,7 +137,8 @@ static bool
 ends_throttling(struct client_queue *queue)
 {
     if (!queue->is_throttled ||
-        queue->admitted - queue->released > queue->extras / 8U)
+        queue->admitted - queue->released >
+            min_u64(queue->stragglers, queue->extras / 8U))
         return false;
     queue->is_throttled = false;
     queue->client->may_send_more = true;

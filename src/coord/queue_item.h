@@ -71,11 +71,11 @@ struct queue_item {
 struct client_queue {
     struct client *client; /* NULL: it has left, and its items go on */
     struct queue_item *first, *last;
-    struct queue_item *open;   /* the first that is not answered */
-    struct queue_item *held;   /* the first that has had to wait */
-    struct queue_item *cursor; /* the first that may be able to leave now */
-    struct queue_item *last_unlock; /* unanswered; see one_set/ranking.c */
-    uint64_t last_script;           /* a hash of its name */
+    struct queue_item *open;       /* the first that is not answered */
+    struct queue_item *held;       /* the first that has had to wait */
+    struct queue_item *cursor;     /* the first that may be able to leave now */
+    struct queue_item *unlocks[2]; /* latest first; one_set/ranking.c */
+    uint64_t last_script;          /* a hash of its name */
     struct client_queue *next_ready, *next_due;
     uint64_t serial, fence; /* of the last item */
     uint64_t last_batch;    /* the serial of its latest batch of writes */
@@ -84,6 +84,7 @@ struct client_queue {
     uint64_t matched[RANK_COUNT]; /* how many of those each rank has used */
     uint16_t ranked[RANK_COUNT];  /* unanswered items */
     uint16_t extras;              /* those that admission.h does not count */
+    uint16_t stragglers;          /* those that it counts, and that were held */
     uint8_t ranks;                /* a bit for each of those that is not 0 */
     bool is_throttled;
     uint32_t move_era;

@@ -97,14 +97,19 @@ check_order(uint32_t nodes)
         !overtakes("SADD s 1;MULTI;SET L 1;SET c 1;EXEC;SADD k 1;", false));
     cr_expect(!overtakes("RPUSH L 1;SADD k 1;", false));
     cr_expect(!overtakes("SET L 1 PX 9000 nx;SET k 1;", false));
-    cr_expect(!overtakes("DEL L;SETNX L 1;INCR k;", false));
     sender = owners[0]; /* where reads meet the lease too */
     cr_expect(!overtakes("GET L;DEL k;", true));
     cr_expect(!overtakes("SORT L;" CALL("del") "k;", true));
     cr_expect(!overtakes("DEL c;DEL L;DEL k;", true));
     cr_expect(!overtakes(CALL("incr") "L;" CALL("del") "k;", true));
+    cr_expect(!overtakes("DEL L;DEL k;DEL c;", true));
+    cr_expect(!overtakes("SET L 1;DEL k;SET k 2 XX;", true));
+    cr_expect(overtakes("SET L 1;DEL k;HSET k f 1;", false));
+    cr_expect(!overtakes("DEL L;SETNX L 1;INCR k;", false));
     (void)sim_call_on(sim, sender, 0, "SETNX k 1"); /* now a known lock */
-    cr_expect(!overtakes("DEL {L}1;DEL k;DEL c;", true));
+    cr_expect(!overtakes("MULTI;SET L 1;EXEC;MULTI;DEL k;EXEC;", true));
+    cr_expect(!overtakes("DEL {L}1;DEL k;DEL c;DEL d;", true));
+    cr_expect(!overtakes("SET L 1;DEL k;SET k 1;", false));
     cr_expect(!overtakes(
         CALL("incr") "{L}1;" CALL("del") "k;" CALL("incr") "c;", true));
     cr_expect(!overtakes("INCR L;DEL k c;SET c 1;", true));
@@ -113,7 +118,6 @@ check_order(uint32_t nodes)
 
     cr_expect(overtakes("SET L 1;SET k 1;", false));
     cr_expect(overtakes("SET L 1 IFEQ nx;SET k 1;", false));
-    cr_expect(overtakes("SET L 1;DEL k;HSET k f 1;", false));
     SAYS(sim, sender, "CONFIG SET pipeline-order none", "+OK\r\n");
     cr_expect(overtakes("SET L 1;LPUSH k 1;", false));
     sim_free(sim);

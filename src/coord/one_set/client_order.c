@@ -249,6 +249,7 @@ send_from_cursor(struct coord *coord, struct client_queue *queue)
             ASSERT_SLOW(is_in_order(item));
             continue;
         }
+        if (!item->was_held && !item->is_extra) queue->stragglers++;
         item->was_held = true;
         if (queue->held == NULL) queue->held = item;
     }

@@ -6,7 +6,7 @@
  * Deletions and scripts cannot all follow each other, for the same reason. Two
  * kinds do. One names a key that this worker has seen in a SET NX, as on a
  * shared connection. The other is its queue's latest, as in a pipeline whose
- * lock was taken elsewhere.
+ * lock was taken elsewhere. Up to three also keep their full order.
  */
 #include "coord/one_set/ranking.h"
 
@@ -15,10 +15,17 @@
 enum { LOCK_ROWS = 4096, LOCK_WAYS = 16 };
 enum { SEARCH_MAX = 16 }; /* items and keys; in doubt, a DEL is an unlock */
 
+/* SET with XX and the like may renew a lock. */
 static bool
-stores_data(enum rank rank)
+stores_data(const struct cmd_spec *spec, const struct bytes *args,
+            uint32_t count)
 {
-    return rank >= RANK_DATA && rank <= RANK_PUSH;
+    enum rank rank = rank_of(spec, args, count);
+
+    return rank >= RANK_DATA && rank <= RANK_PUSH &&
+           (write_class_of(spec, args, count) != WRITE_CONDITIONAL ||
+            (strcmp(spec->group, "string") != 0 &&
+             strcmp(spec->name, "hsetnx") != 0));
 }
 
 static void
@@ -46,7 +53,7 @@ mark_rewritten(struct queue_item *item, uint64_t hash)
             has_key = item->keys[i].is_rewritten = true;
         has_all &= item->keys[i].is_rewritten;
     }
-    if (has_all && item->rank >= RANK_UNLOCK &&
+    if (has_all && item->rank == RANK_UNLOCK &&
         !(item->spec->flags & CMD_NESTS))
         lower_rank(item);
     return has_key;
@@ -79,8 +86,7 @@ note_transaction(const struct queue_item *item, const struct cmd_call *call)
     if (!packed_open(&reader, call)) return;
     while (packed_next_command(&reader, &command)) {
         if (command.spec->key_shape != CMD_KEYS_ONE ||
-            !stores_data(
-                rank_of(command.spec, command.args, command.arg_count)))
+            !stores_data(command.spec, command.args, command.arg_count))
             continue;
         key = store_key(call->store, command.db,
                         command.args[command.spec->key_first]);
@@ -95,9 +101,9 @@ ranking_note_rewrites(struct queue_item *item, const struct cmd_call *call)
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
-    if (item->rank == RANK_EXEC) {
+    if (call->spec->rank == RANK_EXEC) {
         note_transaction(item, call);
-    } else if (stores_data(item->rank) &&
+    } else if (stores_data(call->spec, call->args, call->arg_count) &&
                (count == 1 || item->spec->route == CMD_ROUTE_SPLIT)) {
         for (uint32_t i = 0; i < min_u64(count, UINT8_MAX); i++)
             note_rewrite(item, &keys[i]);
@@ -138,12 +144,32 @@ ranking_note_lock(struct coord *coord, const struct queue_item *item)
     row[0] = (uint32_t)(hash >> 32);
 }
 
+/* Return true if the transaction only deletes, and names a known lock. */
+bool
+ranking_is_release(const struct coord *coord, const struct cmd_call *exec)
+{
+    struct named_command command;
+    struct packed_reader reader;
+    bool has_lock = false;
+
+    for (uint32_t i = 0; coord->items.locks && i < exec->key_count; i++)
+        has_lock |= find_lock(coord, exec->keys[i].hash) < LOCK_WAYS;
+    if (!has_lock || !packed_open(&reader, exec)) return false;
+    while (packed_next_command(&reader, &command)) {
+        if (command.spec->rank != RANK_UNLOCK ||
+            (command.spec->flags & CMD_NESTS))
+            return false;
+    }
+    return true;
+}
+
 uint8_t
 ranking_place_unlock(struct coord *coord, struct queue_item *item,
                      const struct cmd_call *call)
 {
     struct client_queue *queue = item->queue;
-    struct queue_item *previous = queue->last_unlock;
+    bool are_many =
+        queue->ranked[RANK_UNLOCK] + queue->ranked[RANK_RELEASE] > 2;
 
     for (uint32_t i = 0; coord->items.locks && i < item->key_count; i++) {
         if (find_lock(coord, item->keys[i].hash) < LOCK_WAYS)
@@ -157,12 +183,16 @@ ranking_place_unlock(struct coord *coord, struct queue_item *item,
             return rank_follows(RANK_UNLOCK);
         queue->last_script = script;
     }
-    if (previous != NULL) {
+    for (size_t i = 0; are_many && i < ARRAY_LEN(queue->unlocks); i++) {
+        struct queue_item *previous = queue->unlocks[i];
+
+        if (previous == NULL) continue;
         previous->follows &= rank_follows(previous->rank);
         if (previous->state == QUEUE_WAITING && queue->held != NULL)
             queue_item_wake(coord, queue->held);
     }
-    queue->last_unlock = item;
+    queue->unlocks[1] = queue->unlocks[0];
+    queue->unlocks[0] = item;
     return RANK_ALL;
 }
 

@@ -14,6 +14,7 @@
 /* The slow paths of ranking_enter(). */
 void ranking_note_rewrites(struct queue_item *item,
                            const struct cmd_call *call);
+bool ranking_is_release(const struct coord *coord, const struct cmd_call *exec);
 void ranking_note_lock(struct coord *coord, const struct queue_item *item);
 /* Settle the rank of a deletion or script, and return those that it follows. */
 uint8_t ranking_place_unlock(struct coord *coord, struct queue_item *item,
@@ -45,6 +46,8 @@ ranking_enter(struct coord *coord, struct queue_item *item,
     enum rank rank = rank_of(call->spec, call->args, call->arg_count);
     uint8_t follows = rank_follows(rank);
 
+    if (rank == RANK_EXEC && ranking_is_release(coord, call))
+        rank = RANK_UNLOCK;
     item->rank = (uint8_t)rank;
     if (UNLIKELY(queue->ranks >= 1 << RANK_UNLOCK))
         ranking_note_rewrites(item, call);
@@ -67,7 +70,8 @@ ranking_leave(struct coord *coord, const struct queue_item *item)
 {
     struct client_queue *queue = item->queue;
 
-    if (queue->last_unlock == item) queue->last_unlock = NULL;
+    if (queue->unlocks[0] == item) queue->unlocks[0] = NULL;
+    if (queue->unlocks[1] == item) queue->unlocks[1] = NULL;
     if (--queue->ranked[item->rank] == 0)
         queue->ranks &= (uint8_t) ~(1 << item->rank);
     if (item->is_extra) {
@@ -75,6 +79,7 @@ ranking_leave(struct coord *coord, const struct queue_item *item)
         admission_enter(&coord->admission, 1); /* it still earns its window */
     } else {
         queue->released++;
+        if (item->was_held) queue->stragglers--;
     }
     coord_admission_leave(coord, 1);
 }

@@ -12,6 +12,8 @@ src_libkula_a_SOURCES += \
 	src/base/glob.h \
 	src/base/hash.c \
 	src/base/hash.h \
+	src/base/hash_avx2.c \
+	src/base/hash_avx2.h \
 	src/base/histogram.c \
 	src/base/histogram.h \
 	src/base/lock.c \

@@ -3,6 +3,7 @@ src_libkula_a_SOURCES += \
 	src/command/attempt.h \
 	src/command/blocking.c \
 	src/command/blocking.h \
+	src/command/buffer_budget.h \
 	src/command/call_stats.c \
 	src/command/call_stats.h \
 	src/command/client.c \
@@ -50,6 +51,8 @@ src_libkula_a_SOURCES += \
 	src/command/script_table.c \
 	src/command/reply_size.h \
 	src/command/scripting.h \
+	src/command/splices.c \
+	src/command/splices.h \
 	src/command/subscriber.c \
 	src/command/subscriber.h \
 	src/command/supply.c \

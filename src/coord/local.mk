@@ -73,6 +73,8 @@ src_libkula_a_SOURCES += \
 	src/coord/one_set/flush.h \
 	src/coord/one_set/flush_step.c \
 	src/coord/one_set/flush_step.h \
+	src/coord/one_set/large_reads.c \
+	src/coord/one_set/large_reads.h \
 	src/coord/one_set/move.c \
 	src/coord/one_set/move.h \
 	src/coord/one_set/parallel.c \

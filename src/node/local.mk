@@ -1,9 +1,13 @@
 src_libkula_a_SOURCES += \
 	src/node/dead_keys.c \
 	src/node/dead_keys.h \
+	src/node/direct_set.c \
+	src/node/direct_set.h \
 	src/node/evict.c \
 	src/node/inside.c \
 	src/node/inside.h \
+	src/node/intake.c \
+	src/node/intake.h \
 	src/node/load_meter.c \
 	src/node/load_meter.h \
 	src/node/lone.c \

@@ -11,6 +11,8 @@ src_libkula_a_SOURCES += \
 	src/object/mapped_heap.h \
 	src/object/object.c \
 	src/object/object.h \
+	src/object/pins.c \
+	src/object/pins.h \
 	src/object/record.c \
 	src/object/record.h \
 	src/object/siblings.c \

@@ -56,6 +56,8 @@ src_libkula_a_SOURCES += \
 	src/store/horizon.h \
 	src/store/join.c \
 	src/store/join.h \
+	src/store/large_values.c \
+	src/store/large_values.h \
 	src/store/lookup.c \
 	src/store/lookup.h \
 	src/store/maxmemory.c \
@@ -63,6 +65,8 @@ src_libkula_a_SOURCES += \
 	src/store/merge.h \
 	src/store/observer.h \
 	src/store/order.h \
+	src/store/overhead.c \
+	src/store/overhead.h \
 	src/store/overwrite.c \
 	src/store/overwrite.h \
 	src/store/moving.c \

@@ -29,6 +29,7 @@ EXTRA_DIST += \
 	utils/bench/documents \
 	utils/bench/transactions \
 	utils/bench/jobs \
+	utils/bench/large \
 	utils/bench/latency \
 	utils/bench/limit \
 	utils/bench/memory \

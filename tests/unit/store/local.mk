@@ -15,6 +15,7 @@ tests_unit_store_test_store_SOURCES = \
 	tests/unit/store/test_memory.c \
 	tests/unit/store/test_merge.c \
 	tests/unit/store/test_model.c \
+	tests/unit/store/test_overhead.c \
 	tests/unit/store/test_policy.c \
 	tests/unit/store/test_ranges.c \
 	tests/unit/store/test_ring.c \

@@ -1,5 +1,7 @@
 #include "base/hash.h"
 
+#include "base/hash_avx2.h"
+
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -33,5 +35,11 @@ hash_bytes(const struct hash_key *key, struct bytes data)
 uint64_t
 hash_plain(struct bytes data)
 {
+#ifdef __x86_64__
+    enum { VECTOR_FROM = 1024 };
+
+    if (data.size >= VECTOR_FROM && __builtin_cpu_supports("avx2"))
+        return hash_avx2(data);
+#endif
     return XXH3_64bits(data.data, data.size);
 }

@@ -4,6 +4,9 @@
 
 #include <string.h>
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 static void
 key_of(struct hash_key *key, uint8_t first)
 {
@@ -87,4 +90,15 @@ CASE(hash, mixing_depends_on_both_words_and_their_order)
     cr_expect(ne(u64, hash_mix(1, 2), hash_mix(2, 1)));
     cr_expect(ne(u64, hash_mix(1, 2), hash_mix(1, 3)));
     cr_expect(ne(u64, hash_mix(1, 2), hash_mix(3, 2)));
+}
+
+CASE(hash, the_instruction_set_does_not_change_a_checksum)
+{
+    char data[5000];
+
+    for (size_t i = 0; i < sizeof(data); i++)
+        data[i] = (char)hash_mix(i, 1);
+    for (size_t at = 0; at < sizeof(data); at += 7)
+        cr_assert(hash_plain(bytes_of(data + at, sizeof(data) - at)) ==
+                  XXH3_64bits(data + at, sizeof(data) - at));
 }

@@ -12,6 +12,7 @@
 #include "member/ring_view.h"
 #include "node/admin/jobs.h"
 #include "node/blocked/blocked.h"
+#include "node/intake.h"
 #include "node/links/round_trips.h"
 #include "node/messages/mail.h"
 #include "node/messages/messages.h"
@@ -112,6 +113,7 @@ struct worker {
     bool has_lost_log;               /* log_has_lost() as this turn began */
     bool has_ended_turn;             /* the log's thread was asked to look */
     struct blocked_clients blocked;
+    struct intake intake;
     struct mailbag mailbag;
     struct queries queries;
     struct messages messages;

@@ -15,6 +15,7 @@
 #include "base/rng.h"
 #include "object/heap.h"
 #include "object/mapped_heap.h"
+#include "store/overhead.h"
 #include "store/replicate.h"
 #include "store/table.h"
 #include "store/tier.h"
@@ -71,6 +72,7 @@ struct evictor {
     uint32_t sampled, sampled_fresh;
     _Atomic uint64_t pressure_bytes; /* see pressure.h */
     _Atomic bool is_deferred;
+    struct overhead overhead; /* the tick's; it decides other_bytes */
 };
 
 /* policy.h */
@@ -164,7 +166,7 @@ struct store {
     struct store_observer *observer; /* observer.h */
     struct store_tier *tier;         /* tier.h */
     bool is_filling;                 /* recovery is running */
-    bool keeps_places;               /* new objects get OBJECT_PLACED */
+    _Atomic bool keeps_places;       /* new objects get OBJECT_PLACED */
     struct store_evict_hooks hooks;
     const struct store_order *_Atomic order; /* NULL: none */
     struct store_rules rules;                /* `of` NULL: none */

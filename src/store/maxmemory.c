@@ -1,7 +1,7 @@
 /*
  * Enforce maxmemory: account for memory, empty sparse slabs, and call evict.c.
  *
- * used     = other (resident, neither heap nor tables; learnt with each tick)
+ * used     = other (resident, neither heap nor tables; see overhead.h)
  *            + heap slabs, large objects and large blocks + tables
  * resident = used + idle slabs; grows by whole chunks (huge pages)
  *            + large objects released, as long as the allocator keeps pages
@@ -208,12 +208,15 @@ growth(const struct store *store, int64_t headroom)
 /*
  * Large values are evicted slightly early, so that new ones reuse their pages.
  * Otherwise every page would be returned to the kernel and faulted in again.
- * `free_bytes` includes the released pages.
+ * A few of them are not worth that space. `free_bytes` includes the released
+ * pages.
  */
 static bool
-has_reusable(uint64_t max_bytes, int64_t free_bytes, size_t bytes)
+has_reusable(const struct store *store, uint64_t max_bytes, int64_t free_bytes,
+             size_t bytes)
 {
     return max_bytes < REUSE_FROM ||
+           heap_large_bytes(store->heap) < REUSE_FROM / 4 ||
            free_bytes >=
                HEAP_CHUNK_BYTES + reserve_bytes(max_bytes) + (int64_t)bytes;
 }
@@ -235,7 +238,8 @@ look_at_room(const struct store *store, uint64_t max_bytes, size_t bytes)
     room.has_slabs = slack >= reserve / 2 && !room.must_trim &&
                      (!is_large || headroom >= (int64_t)bytes);
     room.can_purge = !room.has_slabs && released >= reserve / 2 && released > 0;
-    if (is_large && !has_reusable(max_bytes, headroom + idle + released, bytes))
+    if (is_large &&
+        !has_reusable(store, max_bytes, headroom + idle + released, bytes))
         room.has_slabs = false;
     room.is_enough =
         room.has_slabs && slack + cells + released >= reserve + (int64_t)bytes;
@@ -707,6 +711,12 @@ give_back(struct store *store, uint64_t rss_bytes, uint64_t max_bytes)
 }
 
 void
+store_set_host_memory(struct store *store, uint64_t bytes)
+{
+    store->evictor.overhead.host_bytes = bytes;
+}
+
+void
 store_measure(struct store *store, uint64_t rss_bytes)
 {
     int64_t known =
@@ -718,6 +728,12 @@ store_measure(struct store *store, uint64_t rss_bytes)
     int64_t before =
         atomic_load_explicit(&store->evictor.other_bytes, memory_order_relaxed);
 
+    /* With a disk tier, making space costs no key. */
+    if (store->tier == NULL && other > 0)
+        other =
+            (int64_t)overhead_charge(&store->evictor.overhead, (uint64_t)other,
+                                     (uint64_t)data_bytes(store),
+                                     atomic_load(&store->evictor.max_bytes));
     /* clients' buffers come and go within a tick: a peak is remembered */
     if (other < before - before / 16) other = before - before / 16;
     if (other < 0 || rss_bytes == 0) other = 0;

@@ -1,0 +1,43 @@
+#include "store/overhead.h"
+
+enum {
+    DATA_SHARE = 64,
+    ALLOWANCE_LEAST = 256 << 20,
+    ALLOWANCE_SHARE = 4, /* of maxmemory, if that is more */
+    EMPTY_BYTES = 1 << 20,
+};
+
+/* Half of the host's spare memory is left for growth between two samples. */
+static uint64_t
+allowance(const struct overhead *overhead, uint64_t max_bytes)
+{
+    if (max_bytes == 0 || overhead->host_bytes <= max_bytes) return 0;
+    return min_u64((overhead->host_bytes - max_bytes) / 2,
+                   max_u64(ALLOWANCE_LEAST, max_bytes / ALLOWANCE_SHARE));
+}
+
+uint64_t
+overhead_charge(struct overhead *overhead, uint64_t bytes, uint64_t data_bytes,
+                uint64_t max_bytes)
+{
+    /* What a starting node allocates will stay. */
+    bool is_starting = overhead->samples == 0;
+    uint64_t lasting = bytes, burst;
+
+    for (uint32_t i = 0; i < OVERHEAD_SECONDS; i++) {
+        if (is_starting &&
+            (data_bytes < EMPTY_BYTES || overhead->peaks[i] == 0))
+            overhead->peaks[i] = bytes;
+        lasting = min_u64(lasting, overhead->peaks[i]);
+    }
+    if (is_starting && data_bytes < EMPTY_BYTES) return bytes;
+    overhead->peak = max_u64(overhead->peak, bytes);
+    if (++overhead->samples % OVERHEAD_SAMPLES_PER_SECOND == 0) {
+        overhead->peaks[overhead->samples / OVERHEAD_SAMPLES_PER_SECOND %
+                        OVERHEAD_SECONDS] = overhead->peak;
+        overhead->peak = 0;
+    }
+    burst = bytes - lasting;
+    burst -= min_u64(burst, data_bytes / DATA_SHARE);
+    return bytes - min_u64(burst, allowance(overhead, max_bytes));
+}

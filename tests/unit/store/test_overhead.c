@@ -1,0 +1,48 @@
+#include "store/overhead.h"
+#include "support/case.h"
+
+#define MB(count) ((uint64_t)(count) << 20)
+
+/* Hold the overhead of a node with 64 MB of data, and return the last charge.
+ */
+static uint64_t
+hold(struct overhead *overhead, uint64_t bytes, uint32_t seconds)
+{
+    uint64_t charge = 0;
+
+    for (uint32_t i = 0; i < seconds * OVERHEAD_SAMPLES_PER_SECOND; i++)
+        charge = overhead_charge(overhead, bytes, MB(64), MB(100));
+    return charge;
+}
+
+CASE(overhead, counts_in_full_only_once_it_lasts)
+{
+    struct overhead overhead = {.host_bytes = MB(1000)};
+
+    cr_expect(hold(&overhead, MB(20), 1) == MB(20));
+    for (uint32_t burst = 0; burst < 3; burst++) {
+        cr_expect(hold(&overhead, MB(70), OVERHEAD_SECONDS - 1) == MB(21));
+        cr_expect(hold(&overhead, MB(20), 1) == MB(20));
+    }
+    cr_expect(hold(&overhead, MB(70), OVERHEAD_SECONDS + 1) == MB(70));
+    cr_expect(hold(&overhead, MB(10), 1) == MB(10));
+}
+
+CASE(overhead, a_burst_stays_within_the_memory_of_the_host)
+{
+    struct overhead overhead = {.host_bytes = MB(120)};
+
+    (void)hold(&overhead, MB(20), 1);
+    cr_expect(hold(&overhead, MB(70), 1) == MB(60));
+    overhead.host_bytes = MB(90);
+    cr_expect(hold(&overhead, MB(70), 1) == MB(70));
+}
+
+CASE(overhead, growth_before_the_first_keys_is_lasting)
+{
+    struct overhead overhead = {.host_bytes = MB(1000)};
+
+    (void)overhead_charge(&overhead, MB(5), 0, MB(100));
+    (void)overhead_charge(&overhead, MB(20), 0, MB(100));
+    cr_expect(hold(&overhead, MB(20), 1) == MB(20));
+}

@@ -2,23 +2,26 @@
 
 #include "base/hash.h"
 
+enum { BLOCK = 4096 };
+
+uint32_t
+checksum_of_range(struct bytes value, size_t from, size_t to)
+{
+    size_t end = to == value.size ? to : to - to % BLOCK;
+    uint64_t check = 0;
+
+    for (size_t at = from - from % BLOCK; at < end; at += BLOCK) {
+        uint64_t block =
+            hash_plain(bytes_of(value.data + at, min_u64(BLOCK, end - at)));
+
+        check ^= at > 0 ? hash_mix(block, at / BLOCK) : block;
+    }
+    return (uint32_t)check;
+}
+
 uint32_t
 checksum_of(struct bytes value)
 {
-    enum { BLOCK = 4096 };
-    uint64_t check = 0, index = 0;
-
-    while (value.size > BLOCK) {
-        uint64_t block = hash_plain(bytes_of(value.data, BLOCK));
-
-        check ^= index > 0 ? hash_mix(block, index) : block;
-        value = bytes_of(value.data + BLOCK, value.size - BLOCK);
-        index++;
-    }
-    {
-        uint64_t block = hash_plain(value);
-
-        check ^= index > 0 ? hash_mix(block, index) : block;
-    }
-    return (uint32_t)check;
+    if (LIKELY(value.size <= BLOCK)) return (uint32_t)hash_plain(value);
+    return checksum_of_range(value, 0, value.size);
 }

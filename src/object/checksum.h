@@ -11,5 +11,8 @@
 #include "base/bytes.h"
 
 uint32_t checksum_of(struct bytes value);
+/* The checksum is the XOR of this over adjacent, non-empty ranges that cover
+ * the value. It reads nothing from `to` on. */
+uint32_t checksum_of_range(struct bytes value, size_t from, size_t to);
 
 #endif

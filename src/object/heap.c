@@ -433,6 +433,7 @@ count_large(struct heap *heap, uint64_t bytes, bool is_taken)
     *released += delta;
     tally(heap, &heap->released_bytes, delta);
     tally(heap, &heap->taken_bytes, is_taken ? bytes : -bytes);
+    tally(heap, &heap->large_bytes, is_taken ? bytes : -bytes);
     leave(heap, &heap->lock);
 }
 
@@ -470,6 +471,33 @@ heap_take(struct heap *heap, size_t size, uint32_t slot)
     return class_take(heap, class_at, slot, false);
 }
 
+struct pins *
+heap_pins(struct heap *heap)
+{
+    return &heap->pins;
+}
+
+void
+heap_accept(struct heap *heap, void *block)
+{
+    pins_accept(&heap->pins, block);
+    count_large(heap, mem_room(block), true);
+}
+
+static NOINLINE void
+give_large(struct heap *heap, void *cell)
+{
+    uint64_t bytes = mem_room(cell);
+
+    if (pins_adopt(&heap->pins, cell)) {
+        tally(heap, &heap->taken_bytes, -bytes);
+        tally(heap, &heap->large_bytes, -bytes);
+        return;
+    }
+    count_large(heap, bytes, false);
+    mem_free(cell);
+}
+
 void
 heap_give(struct heap *heap, void *cell, size_t size)
 {
@@ -479,8 +507,7 @@ heap_give(struct heap *heap, void *cell, size_t size)
     bool is_idle = false;
 
     if (UNLIKELY(size > HEAP_CELL_MAX)) {
-        count_large(heap, mem_room(cell), false);
-        mem_free(cell);
+        give_large(heap, cell);
         return;
     }
     slab = slab_of(cell);
@@ -544,6 +571,12 @@ uint64_t
 heap_taken_bytes(const struct heap *heap)
 {
     return atomic_load_explicit(&heap->taken_bytes, memory_order_relaxed);
+}
+
+uint64_t
+heap_large_bytes(const struct heap *heap)
+{
+    return atomic_load_explicit(&heap->large_bytes, memory_order_relaxed);
 }
 
 uint64_t

@@ -57,12 +57,20 @@ bool heap_fits(const void *cell, size_t had, size_t size);
  */
 size_t heap_cell_bytes(size_t size);
 
+/* The pins of large objects (pins.h). heap_give() stops counting a pinned one,
+ * but leaves its memory to the pin. */
+struct pins *heap_pins(struct heap *heap);
+/* Take a block that is offered there, as if heap_take() had returned it. */
+void heap_accept(struct heap *heap, void *block);
+
 /* Set the expected maximum size (0: none). A small heap uses fewer size
  * classes. This function and the byte counts below are thread-safe. */
 void heap_set_limit(struct heap *heap, uint64_t bytes);
 
 /* Slabs in use, plus large objects and blocks. */
 uint64_t heap_taken_bytes(const struct heap *heap);
+/* The large objects and blocks alone. */
+uint64_t heap_large_bytes(const struct heap *heap);
 /* The free cells within those slabs. */
 uint64_t heap_free_cell_bytes(const struct heap *heap);
 /* Unused slabs that are resident. */

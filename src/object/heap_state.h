@@ -6,6 +6,7 @@
 
 #include "base/lock.h"
 #include "object/heap.h"
+#include "object/pins.h"
 
 enum {
     SLAB_HEADER = 64,
@@ -77,11 +78,13 @@ struct heap {
     _Atomic uint64_t taken_bytes, idle_bytes, away_bytes, free_cell_bytes;
     _Atomic uint64_t released_bytes;    /* the sum of `released` */
     uint64_t released[LARGE_CLASSES];   /* bytes; under the chunk lock */
-    _Atomic uint64_t large_block_bytes; /* part of taken_bytes */
+    _Atomic uint64_t large_bytes;       /* part of taken_bytes */
+    _Atomic uint64_t large_block_bytes; /* part of large_bytes */
     _Atomic uint32_t coarse; /* class indices are taken with these bits set */
     bool is_shared;
     struct stock *stocks; /* owned; NULL: nobody fills it */
     uint32_t stock_count;
+    struct pins pins;
 };
 
 #endif

@@ -5,6 +5,7 @@
 #include "store/entry.h"
 
 #include "base/err.h"
+#include "object/pins.h"
 #include "store/candidates.h"
 #include "store/clock.h"
 #include "store/counts.h"
@@ -40,8 +41,12 @@ has_enough_heads(const struct store *store, size_t bytes)
 
 static void *
 allocate_object(struct store *store, size_t bytes, uint32_t slot,
-                bool is_external)
+                bool is_external, void *offered)
 {
+    if (UNLIKELY(offered != NULL)) {
+        heap_accept(store->heap, offered);
+        return offered;
+    }
     if (is_external && store->heads != NULL && has_enough_heads(store, bytes)) {
         void *cell = mapped_heap_take(store->heads, bytes);
 
@@ -63,6 +68,15 @@ free_object(struct store *store, void *cell, size_t bytes)
     }
     mapped_heap_give(store->heads, cell, bytes);
     atomic_fetch_sub_explicit(&store->paged_count, 1, memory_order_relaxed);
+}
+
+/* Return true if a version of `bytes` may overwrite the object in its cell. */
+static bool
+may_reuse(const struct store *store, const struct object *object, size_t had,
+          size_t bytes)
+{
+    return heap_fits(object, had, bytes) &&
+           (had <= HEAP_CELL_MAX || !pins_has(heap_pins(store->heap), object));
 }
 
 /* ---- writing ---- */
@@ -154,7 +168,8 @@ fill_value(struct object *object, const struct draft *draft)
     for (i = 0; i < draft->part_count; i++) {
         size_t size = draft->parts[i].size < left ? draft->parts[i].size : left;
 
-        if (size > 0) memmove(at, draft->parts[i].data, size);
+        if (size > 0 && at != draft->parts[i].data)
+            memmove(at, draft->parts[i].data, size);
         at += size;
         left -= size;
     }
@@ -206,7 +221,7 @@ is_borrowed(const struct draft *draft, const struct store_key *key,
 static struct object *
 add_object(struct store *store, struct found *found,
            const struct store_key *key, size_t bytes, bool is_tombstone,
-           bool is_external)
+           bool is_external, void *offered)
 {
     struct object *object;
 
@@ -214,7 +229,7 @@ add_object(struct store *store, struct found *found,
         lookup_is_mover(store, key->slot, key->db, key->name))
         store->movers[key->slot] = MOVERS_SOME;
     if (slot_reserve(store, found, key) != ERR_OK) return NULL;
-    object = allocate_object(store, bytes, key->slot, is_external);
+    object = allocate_object(store, bytes, key->slot, is_external, offered);
     if (object == NULL) return NULL;
     found->place = table_add(found->table, found->tag, object);
     found->slot->used++;
@@ -273,6 +288,7 @@ struct replaced {
     uint32_t external_bytes; /* 0: its value was in memory */
     bool was_stub;
     struct collection *collection; /* if it was indirect */
+    uint32_t offered_check; /* of the new value, if it was offered; else 0 */
 };
 
 static inline struct collection *
@@ -281,6 +297,18 @@ collection_of(const struct object *object)
     return UNLIKELY(object_is_indirect(object))
                ? object_indirect(object).collection
                : NULL;
+}
+
+/* Return the block of large_values_offer() that has the value in its place. */
+static NOINLINE void *
+find_offer(const struct store *store, const struct draft *draft, size_t bytes)
+{
+    if (draft == NULL || draft->part_count != 1 || draft->tail != NULL ||
+        draft->parts->size != draft->value_bytes)
+        return NULL;
+    return pins_find_offer(
+        heap_pins(store->heap),
+        (uintptr_t)draft->parts->data + draft->value_bytes - bytes, bytes);
 }
 
 /*
@@ -293,21 +321,26 @@ take_cell(struct store *store, struct found *found, const struct store_key *key,
           size_t bytes, bool is_tombstone, const struct draft *draft,
           bool is_external, struct replaced *old)
 {
+    struct object *offered = UNLIKELY(bytes > HEAP_CELL_MAX)
+                                 ? find_offer(store, draft, bytes)
+                                 : NULL;
     struct object *object;
 
-    *old = (struct replaced){NULL, 0, 0, false, NULL};
+    *old = (struct replaced){NULL, 0, 0, false, NULL, 0};
+    if (UNLIKELY(offered != NULL)) old->offered_check = offered->check;
     if (found->place.bucket == NULL)
-        return add_object(store, found, key, bytes, is_tombstone, is_external);
+        return add_object(store, found, key, bytes, is_tombstone, is_external,
+                          offered);
     old->object = object = place_object(found->place);
     old->bytes = object_bytes(object);
     old->external_bytes = object_external_bytes(object);
     old->was_stub = object_is_stub(object);
     old->collection = collection_of(object);
     if ((UNLIKELY(old->bytes != bytes || bytes > HEAP_CELL_MAX) &&
-         !heap_fits(object, old->bytes, bytes)) ||
+         (offered != NULL || !may_reuse(store, object, old->bytes, bytes))) ||
         UNLIKELY(is_external != (old->external_bytes > 0)) ||
         (draft != NULL && is_borrowed(draft, key, object, old->bytes))) {
-        object = allocate_object(store, bytes, key->slot, is_external);
+        object = allocate_object(store, bytes, key->slot, is_external, offered);
         if (object == NULL) return NULL;
     }
     found->slot->digest ^= entry_digest(key->hash, old->object);
@@ -374,6 +407,7 @@ entry_put(struct store *store, struct found *found, const struct store_key *key,
 
     if (object == NULL) return NULL;
     fill_head(object, draft, flags, key);
+    object->check = old.offered_check;
     fill_value(object, draft);
     if (UNLIKELY(draft->tail != NULL)) fill_tail(object, draft->tail);
     let_go(store, found, key, object, &old);
@@ -417,7 +451,9 @@ void
 entry_seal(struct store *store, struct found *found,
            const struct store_key *key, struct object *object)
 {
-    object->check = object_checksum(object);
+    /* Writing a string's head clears it, unless the string was offered. */
+    if (LIKELY(object->check == 0) || !object_is_plain_string(object))
+        object->check = object_checksum(object);
     found->slot->digest ^= entry_digest(key->hash, object);
     observer_write(store, key->slot, object);
     counts_add_change(store, key->slot);
@@ -434,7 +470,7 @@ can_edit_in_place(const struct store *store, const struct object *old,
 
     if (!object_is_plain_string(old)) return false;
     if (object_lead(flags) != object_lead(old->flags)) return false;
-    return heap_fits(old, object_bytes(old), bytes);
+    return may_reuse(store, old, object_bytes(old), bytes);
 }
 
 static char *
@@ -532,7 +568,7 @@ entry_put_expiry(struct store *store, struct found *found,
     draft.expire_stamp = stamp;
     flags = draft_flags(store, &draft, key);
     bytes = old_bytes + object_lead(flags) - object_lead(object->flags);
-    if (heap_fits(object, old_bytes, bytes)) {
+    if (may_reuse(store, object, old_bytes, bytes)) {
         found->slot->digest ^= entry_digest(key->hash, object);
         rewrite_head(object, &draft, flags, key);
         settle_expiry(store, found, key, expire_ms);

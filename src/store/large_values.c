@@ -1,0 +1,73 @@
+#include "store/large_values.h"
+
+#include "base/memory.h"
+#include "object/checksum.h"
+#include "object/pins.h"
+#include "store/lookup.h"
+#include "store/reclaim.h"
+#include "store/state.h"
+
+_Static_assert((int)LARGE_VALUE_BYTES > (int)HEAP_CELL_MAX,
+               "objects in slabs move, so they cannot be pinned");
+
+void
+large_values_pin(struct store *store, const struct object *object)
+{
+    ASSERT(object_is_plain_string(object) &&
+           object_value(object).size >= LARGE_VALUE_BYTES);
+    pins_add(heap_pins(store->heap), object);
+}
+
+void
+large_values_unpin(struct store *store, const struct object *object)
+{
+    pins_remove(heap_pins(store->heap), object);
+}
+
+bool
+large_values_offer(struct store *store, size_t key_size, size_t size,
+                   bool has_expiry, struct large_offer *offer)
+{
+    size_t at = sizeof(struct object) + key_size +
+                object_lead(OBJECT_WIDE | (has_expiry ? OBJECT_EXPIRY : 0) |
+                            (store->keeps_places ? OBJECT_PLACED : 0));
+    void *block = mem_try(at + size);
+
+    ASSERT(size >= LARGE_VALUE_BYTES);
+    if (block == NULL) return false;
+    pins_offer(heap_pins(store->heap), block, at + size);
+    *offer = (struct large_offer){.object = block,
+                                  .value = (char *)block + at,
+                                  .size = size,
+                                  .room = mem_room(block) - at};
+    offer->object->check = 0;
+    return true;
+}
+
+/* The checksum is cheapest now, while the bytes are in the CPU's cache. */
+void
+large_values_receive(struct large_offer *offer, struct bytes part)
+{
+    size_t from = offer->received;
+
+    ASSERT(part.size <= offer->size - from && from < offer->size);
+    if (part.data != offer->value + from)
+        memcpy(offer->value + from, part.data, part.size);
+    offer->received += part.size;
+    offer->object->check ^= checksum_of_range(
+        bytes_of(offer->value, offer->size), from, offer->received);
+}
+
+size_t
+large_values_peek(struct store *store, const struct store_key *key)
+{
+    struct place place;
+    size_t size = 0;
+
+    if (!store_try_lock_lazily(store, key->slot)) return 0;
+    place = lookup_key(store, key).place;
+    if (place.bucket != NULL && object_type(place_object(place)) == TYPE_STRING)
+        size = object_total_bytes(place_object(place));
+    store_unlock(store, key->slot);
+    return size;
+}

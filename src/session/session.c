@@ -89,7 +89,8 @@ account_buffers(struct session *session, struct cmd_env *env)
 
     client->query_used = session->query.used - session->query_at;
     client->query_room = session->query.room;
-    client->out_used = session->out.used - session->out_at;
+    client->out_used =
+        session->out.used - session->out_at + session->splices.bytes;
     client->out_room = session->out.room;
     metric_add(&env->metrics.client_buffers_bytes,
                client->query_room + client->out_room - before);
@@ -104,7 +105,7 @@ account_buffers(struct session *session, struct cmd_env *env)
 static size_t
 unsent(const struct session *session)
 {
-    return session->out.used - session->out_at;
+    return session->out.used - session->out_at + session->splices.bytes;
 }
 
 static void
@@ -131,6 +132,7 @@ bool
 session_may_read(const struct session *session)
 {
     if (UNLIKELY(session->is_draining)) return true;
+    if (UNLIKELY(session->is_queued)) return false;
     if (UNLIKELY(unsent(session) >= SESSION_OUT_PAUSE)) {
         return session->may_read_ahead && !session->is_closing &&
                !(session->client.flags & (CLIENT_KILLED | CLIENT_CLOSE));
@@ -560,7 +562,7 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
     env->ticks = ticks_now();
     for (i = 0; i < batch->count; i++) {
         const struct parsed *next = &batch->commands[i];
-        size_t start = reply->out.used;
+        size_t start = reply->out.used, size;
 
         call.spec = next->spec;
         call.args = next->args;
@@ -590,10 +592,10 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
             return STOPPED;
         }
         if (UNLIKELY(session->fetch_tries > 0)) session->fetch_tries = 0;
-        if (UNLIKELY(next->end - *at + reply->out.used - start >=
-                     env->limits.large_bytes))
-            call_stats_note_large(&call, next->end - *at,
-                                  reply->out.used - start);
+        size = next->end - *at + session->supplied_bytes;
+        session->supplied_bytes = 0;
+        if (UNLIKELY(size + reply->out.used - start >= env->limits.large_bytes))
+            call_stats_note_large(&call, size, reply->out.used - start);
         *at = next->end;
         if (UNLIKELY(reply->is_broken))
             refuse_reply(next->spec, env, reply, start);
@@ -862,7 +864,8 @@ void
 session_sent(struct session *session, struct cmd_env *env, struct buf *fresh,
              size_t sent)
 {
-    size_t kept = unsent(session), size = fresh != NULL ? fresh->used : 0;
+    size_t kept = session->out.used - session->out_at;
+    size_t size = fresh != NULL ? fresh->used : 0;
 
     session->client.net_out += sent;
     if (LIKELY(kept == 0 && sent == size)) return;
@@ -876,7 +879,7 @@ session_sent(struct session *session, struct cmd_env *env, struct buf *fresh,
         session->out.used = session->out_at = 0;
         if (session->out.room > SESSION_OUT_KEEP) buf_deinit(&session->out);
     }
-    if (session->out_at > unsent(session)) {
+    if (session->out_at > session->out.used / 2) {
         session->out.used -= session->out_at;
         memmove(session->out.data, session->out.data + session->out_at,
                 session->out.used);

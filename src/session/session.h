@@ -21,6 +21,7 @@
 #define SESSION_SESSION_H
 
 #include "command/command.h"
+#include "command/splices.h"
 #include "resp/parse.h"
 
 enum {
@@ -85,6 +86,13 @@ struct session {
     bool is_replica;     /* REPLCONF capa psync2 */
     uint8_t hold;        /* enum session_hold */
     uint64_t held_until; /* log_synced() */
+
+    struct splices splices; /* values that are sent between the bytes of out */
+    struct upload *upload;  /* node/intake.c owns it; may be NULL */
+    bool is_queued;         /* its large request waits there to be read */
+    bool was_direct;        /* the last input ended a direct_set */
+    struct direct_set *direct_set; /* node/direct_set.c owns it; may be NULL */
+    size_t supplied_bytes; /* of the next command, that are not in `query` */
 
     uint64_t sync_position; /* that WAITAOF waits for */
     int64_t sync_until_ms;  /* its deadline; 0: it does not wait */

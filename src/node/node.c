@@ -19,6 +19,7 @@
 #include "command/txn/multi.h"
 #include "coord/coord.h"
 #include "node/admin/control.h"
+#include "node/direct_set.h"
 #include "node/lone.h"
 #include "node/placement_host.h"
 #include "node/reports/observe.h"
@@ -34,12 +35,14 @@
 #include "pubsub/waiters.h"
 #include "script/scripts.h"
 #include "sentinel/sentinel.h"
+#include "store/overhead.h"
 #include "store/reclaim.h"
 
 #include <limits.h>
 
 enum {
     REPLY_ROOM_KEEP = 4 * 1024 * 1024, /* a larger reply buffer is freed */
+    REPLY_ROOM_IDLE = 256 * 1024,      /* the same at a tick */
     CARE_LEAST = 16, /* sessions looked after in a tick, at least */
     CARE_SHARE = 10, /* else a tenth: everybody once a second */
     IDLE_REST_MS = 2000,
@@ -355,6 +358,7 @@ node_new(const struct node_config *config)
 static void
 worker_deinit(struct worker *worker)
 {
+    worker->intake.queued = NULL; /* its loop can wake nobody any more */
     while (worker->first != NULL)
         worker_close(worker, worker->first);
     backup_relay_drop_guest(worker);
@@ -565,6 +569,9 @@ worker_close(struct worker *worker, struct session *session)
     backup_forget(worker, session);
     if (UNLIKELY(worker->rdb_sync != NULL)) rdb_sync_forget(worker, session);
     hold_forget(worker, session);
+    intake_forget(worker, session);
+    direct_set_end(session, worker->env);
+    splices_deinit(&session->splices, worker->env->shared->store);
     if (UNLIKELY(session->fetches > 0)) fetch_forget(worker, session);
     backlog_remove(worker, session);
     if (worker->current == session) {
@@ -631,12 +638,22 @@ worker_input(struct worker *worker, struct session *session, const char *data,
         metric_add(&env->metrics.reads_processed, 1);
         metric_add(&env->metrics.net_input_bytes, size);
     }
-    session_input(session, env, &worker->reply, data, size);
+    worker->reply.splices = &session->splices;
+    if (LIKELY(session->direct_set == NULL)) {
+        session->was_direct = false;
+        session_input(session, env, &worker->reply, data, size);
+    } else {
+        direct_set_input(session, env, &worker->reply, data, size);
+    }
     if (UNLIKELY(was_blocked) && size == 0) {
         blocked_continue(worker, session);
         messages_after_command(env, &session->client);
     }
     worker->running = NULL;
+    if (UNLIKELY(session->splices.holes > 0) &&
+        !(session->client.flags & CLIENT_KILLED))
+        splices_cut(&session->splices, &worker->reply.out,
+                    session->out.used - session->out_at);
     if (UNLIKELY(session->is_postponed && !was_postponed))
         worker->postponed_count++;
     if (UNLIKELY(session->is_monitor &&
@@ -649,7 +666,7 @@ worker_input(struct worker *worker, struct session *session, const char *data,
 char *
 worker_room(struct worker *worker, struct session *session, size_t *room)
 {
-    return session_room(session, worker->env, room);
+    return direct_set_room(session, worker->env, room);
 }
 
 /* Return true if the fresh replies end just before that of an EXEC, which is
@@ -687,6 +704,17 @@ worker_output(struct worker *worker, struct session *session,
     return count;
 }
 
+/* Return how many of the bytes came from the buffers. */
+static NOINLINE size_t
+note_spliced(struct cmd_env *env, struct session *session, size_t sent)
+{
+    size_t buffered = splices_sent(&session->splices, env->shared->store, sent);
+
+    session->client.net_out += sent - buffered;
+    if (sent > 0) session->client.last_ms = env->now_ms;
+    return buffered;
+}
+
 void
 worker_sent(struct worker *worker, struct session *session, size_t sent)
 {
@@ -699,7 +727,11 @@ worker_sent(struct worker *worker, struct session *session, size_t sent)
     }
     if (!(session->client.flags & CLIENT_KILLED)) {
         hold_sent(session);
+        if (UNLIKELY(session->splices.count > 0))
+            sent = note_spliced(env, session, sent);
         session_sent(session, env, fresh, sent);
+        if (UNLIKELY(session->query.used > 0 || session->upload != NULL))
+            intake_update(worker, session);
         if (UNLIKELY(session->wants_more)) {
             backlog_add(worker, session);
         } else if (UNLIKELY(session->is_in_backlog)) {
@@ -870,6 +902,9 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     cmd_env_refresh(env);
     access_tick(worker);
     look_after_some(worker);
+    intake_tick(worker);
+    if (worker->reply.out.room > REPLY_ROOM_IDLE && worker->current == NULL)
+        buf_deinit(&worker->reply.out);
     blocked_tick(worker);
     scripts_tick(env);
     queries_tick(worker);
@@ -885,6 +920,8 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     shard_view_tick(worker->node, env->now_ms);
     vitals_tick(worker);
     mem_decay();
+    store_set_host_memory(env->shared->store,
+                          env->shared->facts.memory_limit_bytes);
     store_pause_expiry(env->shared->store,
                        atomic_load(&env->shared->pause_until_ms) > env->now_ms);
     if (inside_is_reading(worker)) {

@@ -178,7 +178,9 @@ take_output(struct loop *loop, struct batch *batch, struct job *job)
     struct bytes pieces[2];
     uint32_t count;
 
-    if (job->conn->is_full || job->conn->lost_ms != 0) return false;
+    if (job->conn->is_full || job->conn->lost_ms != 0 ||
+        job->conn->session->splices.count > 0)
+        return false;
     count = worker_output(loop->worker, job->conn->session, pieces);
     if (count != 1 || pieces[0].size > SLICE_BYTES) return false;
     if (LIKELY(job->conn->tls == NULL)) {

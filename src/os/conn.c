@@ -100,6 +100,8 @@ conn_open(struct loop *loop, const struct arrival *arrival, struct tls *tls)
     if (conn->next != NULL) conn->next->prev = conn;
     loop->conns = conn;
     session->loop_data = conn;
+    /* TLS would spend a record and a system call on each small piece. */
+    session->splices.is_enabled = tls == NULL;
     event.data.ptr = conn;
     if (epoll_ctl(loop->epoll_fd, EPOLL_CTL_ADD, arrival->fd, &event) < 0) {
         conn_close(loop, conn);
@@ -197,14 +199,12 @@ send_pieces(int fd, const struct bytes *pieces, uint32_t count)
     if (count == 1) {
         sent = send(fd, pieces[0].data, pieces[0].size, MSG_NOSIGNAL);
     } else {
-        union {
-            const char *in;
-            void *out;
-        } data[2] = {{.in = pieces[0].data}, {.in = pieces[1].data}};
-        struct iovec parts[2] = {{data[0].out, pieces[0].size},
-                                 {data[1].out, pieces[1].size}};
-        struct msghdr message = {.msg_iov = parts, .msg_iovlen = 2};
+        struct iovec parts[SPLICES_PIECES_MAX];
+        struct msghdr message = {.msg_iov = parts, .msg_iovlen = count};
 
+        for (uint32_t i = 0; i < count; i++)
+            parts[i] = (struct iovec){(void *)(uintptr_t)pieces[i].data,
+                                      pieces[i].size};
         sent = sendmsg(fd, &message, MSG_NOSIGNAL);
     }
     if (sent >= 0) return sent;
@@ -241,13 +241,15 @@ conn_keep(struct conn *conn, struct bytes rest)
 bool
 conn_flush(struct loop *loop, struct conn *conn)
 {
-    struct bytes pieces[2];
+    struct bytes pieces[SPLICES_PIECES_MAX];
     uint32_t count = worker_output(loop->worker, conn->session, pieces);
     bool is_gone = conn->lost_ms != 0;
     size_t all = 0;
     ssize_t sent = 0;
     uint32_t i;
 
+    if (UNLIKELY(conn->session->splices.count > 0))
+        count = splices_weave(&conn->session->splices, pieces, count);
     for (i = 0; i < count; i++)
         all += pieces[i].size;
     if (all > LOOP_BULK_BYTES) conn->is_bulky = true;

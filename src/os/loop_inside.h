@@ -28,7 +28,7 @@ enum {
     LOOP_EVENTS_MAX = 256,
     LOOP_INPUT_BYTES = 64 * 1024, /* one receive; the buffer is shared */
     LOOP_BULK_BYTES = 8 * 1024,
-    LOOP_ROUNDS_MAX = 4,           /* receives of one large value in a turn */
+    LOOP_ROUNDS_MAX = 5,           /* receives of one large value in a turn */
     LOOP_ACCEPTS_MAX = 64,         /* connections accepted in a row */
     LOOP_PEER_BYTES = 256 * 1024,  /* one receive from another node */
     LOOP_ENDS_MAX = 4,             /* addresses tried for one node */

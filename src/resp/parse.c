@@ -59,6 +59,7 @@ resp_parser_rest(struct resp_parser *parser)
 void
 resp_parser_restart(struct resp_parser *parser)
 {
+    parser->supplied.size = 0;
     parser->args_left = parser->bulk_left = -1;
     parser->at = parser->scanned = 0;
 }
@@ -263,6 +264,8 @@ rebase(struct resp_parser *parser, const char *data)
 
     for (i = 0; i < parser->arg_count; i++)
         parser->args[i].data = data + (uintptr_t)parser->args[i].data;
+    if (parser->supplied.size > 0)
+        parser->args[parser->supplied_arg] = parser->supplied;
 }
 
 static enum resp_result
@@ -377,6 +380,24 @@ resp_parser_wants(const struct resp_parser *parser)
 {
     if (parser->bulk_left < 0) return 0;
     return parser->at + (size_t)parser->bulk_left + 2;
+}
+
+struct bytes
+resp_parser_partial_arg(const struct resp_parser *parser, const char *data,
+                        uint32_t index)
+{
+    ASSERT(parser->args_left > 0 && index < parser->arg_count);
+    return bytes_of(data + (uintptr_t)parser->args[index].data,
+                    parser->args[index].size);
+}
+
+void
+resp_parser_supply(struct resp_parser *parser, const char *value)
+{
+    ASSERT(parser->bulk_left > 0 && parser->supplied.size == 0);
+    parser->supplied = bytes_of(value, (size_t)parser->bulk_left);
+    parser->supplied_arg = parser->arg_count;
+    parser->bulk_left = 0;
 }
 
 /* ---- peek ---- */

@@ -24,18 +24,20 @@ enum resp_result {
 };
 
 struct resp_parser {
-    struct bytes *args;   /* owned; into the buffer of the last call */
-    uint32_t arg_count;   /* valid entries of args when RESP_COMPLETE */
-    uint32_t arg_room;    /* entries allocated */
-    int64_t args_left;    /* still to come; -1: before the '*' line */
-    int64_t bulk_left;    /* length of the bulk being read; -1: none yet */
-    size_t at;            /* bytes of the present command digested */
-    size_t scanned;       /* bytes of the present line searched for '\n' */
-    int64_t bulk_max;     /* proto-max-bulk-len */
-    bool is_trusted;      /* false before AUTH: 10 args, 16 KiB bulks */
-    bool is_inline_split; /* args point into unquoted, owned copies */
-    char *unquoted;       /* owned; inline arguments after unquoting */
-    char error[128];      /* "ERR Protocol error: ..." when RESP_BAD */
+    struct bytes *args;    /* owned; into the buffer of the last call */
+    uint32_t arg_count;    /* valid entries of args when RESP_COMPLETE */
+    uint32_t arg_room;     /* entries allocated */
+    int64_t args_left;     /* still to come; -1: before the '*' line */
+    int64_t bulk_left;     /* length of the bulk being read; -1: none yet */
+    size_t at;             /* bytes of the present command digested */
+    size_t scanned;        /* bytes of the present line searched for '\n' */
+    int64_t bulk_max;      /* proto-max-bulk-len */
+    bool is_trusted;       /* false before AUTH: 10 args, 16 KiB bulks */
+    bool is_inline_split;  /* args point into unquoted, owned copies */
+    char *unquoted;        /* owned; inline arguments after unquoting */
+    char error[128];       /* "ERR Protocol error: ..." when RESP_BAD */
+    struct bytes supplied; /* see resp_parser_supply(); size 0: none */
+    uint32_t supplied_arg;
 };
 
 void resp_parser_init(struct resp_parser *parser, int64_t bulk_max);
@@ -59,6 +61,12 @@ void resp_parser_rest(struct resp_parser *parser);
 /* A hint: the least bytes of buffer that the present command needs in all
  * (0: unknown). Never more than bulk_max + 64 KiB beyond what has arrived. */
 size_t resp_parser_wants(const struct resp_parser *parser);
+/* Return one of the arg_count arguments of an unfinished request at `data`. */
+struct bytes resp_parser_partial_arg(const struct resp_parser *parser,
+                                     const char *data, uint32_t index);
+/* The bulk string that the parser waits for is at `value`, and the request
+ * continues with its CRLF. Once for each request; a restart forgets it. */
+void resp_parser_supply(struct resp_parser *parser, const char *value);
 
 /*
  * A guess, for prefetching: the second argument of the RESP array that data

@@ -218,6 +218,16 @@ reply_bulk(struct reply *reply, struct bytes data)
     reply_end_at(reply, put_end(at + data.size));
 }
 
+bool
+reply_bulk_hole(struct reply *reply, size_t size, size_t *at)
+{
+    if (!reply_room(reply, size + HEADER_ROOM + 2)) return false;
+    put_header(reply, '$', (int64_t)size);
+    *at = reply->out.used;
+    reply_end_at(reply, put_end(reply_end(reply) + size));
+    return true;
+}
+
 void
 reply_bulk_str(struct reply *reply, const char *text)
 {

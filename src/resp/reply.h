@@ -18,6 +18,8 @@ struct reply {
     bool is_broken;    /* memory ran out, or `most` was passed */
     uint32_t errors;   /* error replies written so far; the caller resets */
     size_t last_error; /* offset in out of the last error's '-' */
+    /* command/splices.h; NULL unless the replies go to a client */
+    struct splices *splices;
 };
 
 void reply_init(struct reply *reply);
@@ -43,6 +45,9 @@ void reply_errorf(struct reply *reply, const char *format, ...)
     PRINTF_LIKE(2, 3);
 void reply_int(struct reply *reply, int64_t value);
 void reply_bulk(struct reply *reply, struct bytes data);
+/* Write a bulk string but for its `size` bytes, whose offset goes to *at.
+ * Return false if the reply is broken. */
+bool reply_bulk_hole(struct reply *reply, size_t size, size_t *at);
 void reply_bulk_str(struct reply *reply, const char *text);
 void reply_bulk_int(struct reply *reply, int64_t value); /* "$2\r\n42\r\n" */
 void reply_bulkf(struct reply *reply, const char *format, ...)

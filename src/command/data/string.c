@@ -10,6 +10,8 @@
 #include "command/data.h"
 #include "command/data/arguments.h"
 #include "command/data/string_inside.h"
+#include "command/splices.h"
+#include "store/large_values.h"
 
 /* The last time option of SET or GETEX; those exclude each other. */
 enum expiry_option {
@@ -337,16 +339,26 @@ run_setnx(struct cmd_call *call)
 
 /* ---- GET and its kin ---- */
 
+/* Taking this reply back needs splices_cancel(). */
+static inline void
+reply_stored(struct cmd_call *call, const struct object *object)
+{
+    char scratch[OBJECT_TEXT_ROOM];
+    struct bytes text = object_text(object, scratch);
+
+    if (LIKELY(text.size < LARGE_VALUE_BYTES) || !splices_reply(call, object))
+        reply_bulk(call->reply, text);
+}
+
 static void
 run_get(struct cmd_call *call)
 {
     struct object *object = cmd_read(call, &call->key);
-    char scratch[OBJECT_TEXT_ROOM];
 
     if (object == NULL) {
         reply_null(call->reply);
     } else if (LIKELY(data_is_text(call, object))) {
-        reply_bulk(call->reply, object_text(object, scratch));
+        reply_stored(call, object);
     }
 }
 
@@ -418,13 +430,17 @@ run_mget(struct cmd_call *call)
         struct object *object = cmd_read(call, &key);
 
         end = call->reply->out.used;
-        if (object != NULL && object_type(object) != TYPE_STRING) object = NULL;
-        if (object != NULL && !data_is_whole(call, object)) {
+        if (object == NULL || object_type(object) != TYPE_STRING) {
+            reply_null(call->reply);
+        } else if (data_is_whole(call, object)) {
+            reply_stored(call, object);
+        } else {
+            splices_cancel(call, start);
             string_drop_reply(call->reply, start, end);
             return;
         }
-        string_reply(call, object);
     }
+    if (UNLIKELY(call->reply->is_broken)) splices_cancel(call, start);
 }
 
 /* Key and value in turns; false and an error if one is left over. */

@@ -323,7 +323,7 @@ CASE(session, a_large_bulk_is_received_where_it_stays)
     talk_start(&talk, 1);
     peer = talk_open(&talk, 0);
     cr_expect(worker_room(peer->worker, peer->session, &room) == NULL);
-    talk_bytes(peer, "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1000000\r\n", 30);
+    talk_bytes(peer, "*3\r\n$4\r\nMSET\r\n$1\r\na\r\n$1000000\r\n", 31);
     /* a declared length alone gets no memory */
     cr_expect(worker_room(peer->worker, peer->session, &room) == NULL);
     talk_bytes(peer, text, size);

@@ -1,0 +1,24 @@
+/*
+ * buffer_budget.h - how many bytes of large values a worker has in flight.
+ */
+#ifndef COMMAND_BUFFER_BUDGET_H
+#define COMMAND_BUFFER_BUDGET_H
+
+#include "command/command.h"
+
+enum { BUFFER_BUDGET_FROM = 64 * 1024 }; /* smaller ones never wait for it */
+
+/* Requests and replies each have a budget of this size. */
+static inline uint64_t
+buffer_budget_bytes(const struct cmd_env *env)
+{
+    enum { SHARE = 64, LEAST = 1 << 20, MOST = 32 << 20 };
+    uint64_t memory =
+        (uint64_t)settings_int(env->shared->settings, SETTING_MAXMEMORY);
+    uint64_t workers = max_u64(env->shared->worker_count, 1);
+
+    if (memory == 0) return MOST;
+    return min_u64(max_u64(memory / SHARE / workers, LEAST), MOST);
+}
+
+#endif

@@ -1,0 +1,86 @@
+#include "coord/one_set/large_reads.h"
+
+#include "command/buffer_budget.h"
+#include "coord/op.h"
+#include "coord/state.h"
+#include "store/large_values.h"
+
+enum {
+    UNSENT_MAX = 1 << 20,
+    OVERDUE_MS = 250, /* a set in trouble must not hold up the others */
+    HELD_MS = 2 * LARGE_READS_RETRY_MS,
+};
+
+struct large_reply {
+    uint64_t op_id;
+    int64_t made_ms;
+};
+
+void
+large_reads_note(struct coord *coord, const struct op *op)
+{
+    struct large_reply reply = {op->id, coord_now(coord)};
+
+    if (UNLIKELY(op->reply.used >= BUFFER_BUDGET_FROM))
+        buf_must_add(&coord->ordered.large_reads.replies, &reply,
+                     sizeof(reply));
+}
+
+/* Drop the replies that have left, or that wait only for their client. */
+static uint64_t
+count_replies(struct coord *coord, struct buf *list)
+{
+    struct large_reply *replies = (void *)list->data;
+    uint64_t bytes = 0;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < list->used / sizeof(*replies); i++) {
+        const struct op *op = op_find(coord, replies[i].op_id);
+
+        if (op == NULL || coord_now(coord) - replies[i].made_ms >
+                              (op->step == STEP_DONE ? 0 : OVERDUE_MS))
+            continue;
+        bytes += op->reply.used;
+        replies[kept++] = replies[i];
+    }
+    list->used = kept * sizeof(*replies);
+    return bytes;
+}
+
+static bool
+is_large(const struct coord *coord, const struct cmd_call *call)
+{
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+    size_t bytes = 0;
+
+    if (call->spec->flags & (CMD_HEAD | CMD_INTERNAL)) return false;
+    for (uint32_t i = 0; i < count && bytes < BUFFER_BUDGET_FROM; i++)
+        bytes += large_values_peek(coord->store, &keys[i]);
+    return bytes >= BUFFER_BUDGET_FROM;
+}
+
+bool
+large_reads_must_wait(struct coord *coord, const struct cmd_call *call)
+{
+    struct large_reads *reads = &coord->ordered.large_reads;
+    struct op *op = coord->op;
+    bool is_link_full =
+        op->asker.link != NULL && link_unsent(op->asker.link) > UNSENT_MAX;
+    bool is_spent =
+        reads->replies.used > 0 && count_replies(coord, &reads->replies) >=
+                                       buffer_budget_bytes(coord->env);
+    bool is_behind = coord_now(coord) < reads->held_until_ms &&
+                     op->serial > reads->held_serial;
+
+    if (op->serial == reads->held_serial) reads->held_until_ms = 0;
+    if (LIKELY(!is_link_full && !is_spent && !is_behind) ||
+        !is_large(coord, call))
+        return false;
+    if (!is_link_full && !is_behind) {
+        reads->held_serial = op->serial;
+        reads->held_until_ms = coord_now(coord) + HELD_MS;
+    }
+    op->set.delayed_ms = coord_now(coord);
+    return true;
+}

@@ -1,0 +1,33 @@
+/*
+ * large_reads.h - let reads of large strings take turns.
+ *
+ * A reply is a copy of its value, which waits for the read's confirmation and
+ * then for its link. So such a read looks its key up only while the worker's
+ * large replies fit its budget (command/buffer_budget.h), and while its link
+ * has little to send.
+ */
+#ifndef COORD_ONE_SET_LARGE_READS_H
+#define COORD_ONE_SET_LARGE_READS_H
+
+#include "base/buf.h"
+
+enum { LARGE_READS_RETRY_MS = 1 };
+
+struct cmd_call;
+struct coord;
+struct op;
+
+struct large_reads {
+    struct buf replies; /* struct large_reply */
+    /* The age of the oldest op that waits for the budget, which no younger one
+     * passes until `held_until_ms`. */
+    uint64_t held_serial;
+    int64_t held_until_ms;
+};
+
+/* Return true if the current op must try again later. Its timeout stops. */
+bool large_reads_must_wait(struct coord *coord, const struct cmd_call *call);
+/* Call it when a read has got its reply. */
+void large_reads_note(struct coord *coord, const struct op *op);
+
+#endif

@@ -74,8 +74,10 @@ fire(struct coord *coord, struct op *op)
     switch (op->step) {
     case STEP_RETRY:
         if (is_abandoned_attempt(op)) return outcome_of(op, OUTCOME_FAILED);
-        if (coord_link_is_backlogged(op->asker.link))
+        if (coord_link_is_backlogged(op->asker.link)) {
+            op->set.delayed_ms = coord_now(coord);
             return outcome_wait(op, RETRY_MS);
+        }
         return outcome_of(op, OUTCOME_RUN_AGAIN);
     case STEP_PARTS:
         if (op->cross != NULL) return cross_timer(coord, op);

@@ -186,6 +186,7 @@ look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
         return outcome_wait(op,
                             RETRY_MS); /* a lease, a lock, or a value on disk */
     execute_take_reply(op, call, start);
+    large_reads_note(coord, op);
     if (op_is_batch(op)) wire_put_u32(&op->reply, op->order.span);
     op->set.verdict = SET_DONE;
     op->set.awaits_value = false;
@@ -271,6 +272,10 @@ set_read_run(struct coord *coord, struct cmd_call *call,
 {
     bool is_served;
 
+    if (large_reads_must_wait(coord, call)) {
+        *outcome = outcome_wait(coord->op, LARGE_READS_RETRY_MS);
+        return true;
+    }
     coord->exec.quorum = quorum_of_call(coord, call);
     waiting_lock(coord);
     is_served = run_locked(coord, call, outcome);

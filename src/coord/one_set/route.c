@@ -75,9 +75,11 @@ pass_on(struct coord *coord, struct cmd_call *call,
         return verdict_apply(coord, op, SET_AGAIN);
     if (route->primary == RING_NOBODY && is_hopeless(coord, call, route))
         return outcome_of(op, OUTCOME_FAILED);
-    if (target == RING_NOBODY ||
-        coord_link_is_backlogged(coord_link_to(coord, target)))
+    if (target == RING_NOBODY) return outcome_wait(op, RETRY_MS);
+    if (coord_link_is_backlogged(coord_link_to(coord, target))) {
+        op->set.delayed_ms = coord_now(coord);
         return outcome_wait(op, RETRY_MS);
+    }
     /* The peer gets what remains of the deadline, and cannot know of delays. */
     until_ms = waiting_disturbed_until_ms(coord, op);
     if (op->asker.deadline_ms < until_ms) op->asker.deadline_ms = until_ms;

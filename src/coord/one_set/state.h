@@ -4,6 +4,7 @@
 #ifndef COORD_ONE_SET_STATE_H
 #define COORD_ONE_SET_STATE_H
 
+#include "coord/one_set/large_reads.h"
 #include "pubsub/hash_index.h"
 #include "replication/hints/copies.h"
 #include "replication/log/set.h"
@@ -142,6 +143,8 @@ struct ordered {
     /* sequences.c */
     struct hash_index sequences_by_set;
     struct sequences *sequences; /* owned */
+
+    struct large_reads large_reads;
 
     /* waiting.c */
     struct buf waiting; /* uint64_t ids of the ops in STEP_IN_SET */

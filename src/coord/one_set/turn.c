@@ -108,6 +108,17 @@ poll_waiting(struct coord *coord)
     memmove(waiting->data, waiting->data + end, waiting->used);
 }
 
+/* What one large value has made large would take the place of keys for ever. */
+static void
+free_buffers(struct coord *coord)
+{
+    enum { IDLE_KEPT = 64 * 1024 };
+
+    if (coord->reply.out.room > IDLE_KEPT) buf_deinit(&coord->reply.out);
+    if (coord->ordered.changes.room > IDLE_KEPT)
+        buf_deinit(&coord->ordered.changes);
+}
+
 void
 set_turn_run(struct coord *coord)
 {
@@ -117,6 +128,7 @@ set_turn_run(struct coord *coord)
 
     if (coord_now(coord) - ordered->turn_ms > STALL_MS)
         ordered->stalled_ms = coord_now(coord);
+    if (coord_now(coord) / 1000 != ordered->turn_ms / 1000) free_buffers(coord);
     ordered->turn_ms = coord_now(coord);
     if (coord->is_changed) leave_silent_peers(coord);
     if (ordered->waiting.used > 0 && progress != ordered->progress) {
@@ -172,5 +184,6 @@ set_turn_deinit(struct coord *coord)
     sequences_free(coord);
     buf_deinit(&coord->ordered.waiting);
     buf_deinit(&coord->ordered.written);
+    buf_deinit(&coord->ordered.large_reads.replies);
     buf_deinit(&coord->ordered.changes);
 }

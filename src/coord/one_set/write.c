@@ -372,6 +372,17 @@ set_branch_reply(struct op *op, enum branch_result result)
     op_set_reply(op, bytes_of(reply, sizeof(reply)));
 }
 
+/* Return true if the set has its quorum, but no space for further entries. */
+static bool
+is_congested(const struct local_set *local)
+{
+    struct rset_info info = rset_info(local->log);
+
+    return info.backlog_bytes > local->sets->config.backlog_max &&
+           info.is_established &&
+           rset_outage(local->log).acting == RSET_NO_OWNER;
+}
+
 static struct outcome
 run_locked(struct coord *coord, struct cmd_call *call, bool is_refused)
 {
@@ -413,7 +424,10 @@ run_locked(struct coord *coord, struct cmd_call *call, bool is_refused)
     case RSET_EARLY:
         if (may_be_behind(coord, op)) break;
         return verdict_apply(coord, op, SET_AGAIN);
-    case RSET_REFUSED: break;
+    case RSET_REFUSED:
+        if (!is_congested(local)) break;
+        op->set.delayed_ms = coord_now(coord);
+        return outcome_wait(op, HOLD_MS);
     }
     /* Only its own node can send it again with a later `answered`. */
     if (op->set.holds == HOLDS_MAX) return verdict_apply(coord, op, SET_AGAIN);

@@ -1,0 +1,102 @@
+"""Large values and backups beside the small keys of a full cache."""
+
+import os
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import redis
+
+from harness import wait_for
+
+CACHE = "--maxmemory", "48mb", "--maxmemory-policy", "allkeys-lru"
+VALUE = os.urandom(1_000_000)
+
+
+def fill(node):
+    """Write pages until some are evicted, and return how many there are."""
+    if node.info("memory")["mem_allocator"] == "libc":
+        pytest.skip("resident memory needs jemalloc")
+    client, first = node.client(), 0
+    client.set("large", VALUE)
+    while not client.info("stats")["evicted_keys"]:
+        for first in range(first + 10, first + 110, 10):
+            client.mset({f"page:{first + i}": VALUE[:8000] for i in range(10)})
+        client.touch("large")
+    client.set("large", VALUE)
+    return client.dbsize()
+
+
+def all_at_once(nodes, work, count=100):
+    clients = [nodes[i % len(nodes)].client(decode_responses=False)
+               for i in range(count)]
+    with ThreadPoolExecutor(count) as pool:
+        return all(pool.map(work, clients))
+
+
+@pytest.mark.parametrize("count", [1, 5])
+def test_readers_and_writers_leave_the_cache(start_node, start_ring, count):
+    nodes = start_ring(count, *CACHE) if count > 1 else [start_node(*CACHE)]
+    before = fill(nodes[0])
+    assert all_at_once(nodes, lambda client: client.get("large") == VALUE and
+                       client.set("visit", 1))
+    assert nodes[0].call("DBSIZE") >= 0.95 * before
+    assert all_at_once(nodes, lambda client: client.set("large", VALUE))
+    # A write also makes space for its own value, on top of the buffers.
+    assert nodes[0].call("DBSIZE") >= 0.95 * before - len(VALUE) // 8000
+
+
+def test_backup_and_restore_leave_the_cache(start_ring, tmp_path):
+    node = start_ring(3, *CACHE)[0]
+    before = fill(node)
+    assert node.ctl("backup", tmp_path / "backup").returncode == 0
+    assert node.call("DBSIZE") >= 0.95 * before
+    before = node.call("DBSIZE")
+    node.call("FLUSHALL")
+    node.ctl("restore", tmp_path / "backup")
+    assert node.call("DBSIZE") >= 0.95 * before - len(VALUE) // 8000
+
+
+@pytest.mark.full
+def test_writers_outlast_the_quorum_timeout(make_ring):
+    """Distance fills the backlog, as a busy machine does."""
+    ring = make_ring(3, "--maxmemory", "64mb", "--quorum-timeout-ms", 300,
+                     relay=True)
+    ring.start()
+    ring.delay([ring[0]], [ring[1], ring[2]], 0.03)
+    ring.delay([ring[1]], [ring[2]], 0.03)
+    assert all_at_once(ring, lambda client: client.set("large", VALUE))
+
+
+@pytest.mark.sanitize
+def test_slow_readers_share_a_value_that_is_replaced(start_node):
+    node, value = start_node(), 8 * VALUE
+    node.call("SET", "large", value)
+    before = node.info("memory")["used_memory"]
+    readers = [node.client(decode_responses=False).connection
+               for _ in range(10)]
+    for reader in readers:
+        reader.send_command("GET", "large")
+    wait_for(lambda: node.info("stats")["keyspace_hits"] == len(readers))
+    assert node.info("memory")["used_memory"] < before + len(value)
+    node.call("MSET", "large", bytes(len(value)))
+    node.call("FLUSHALL")
+    readers.pop().disconnect()
+    assert all(reader.read_response() == value for reader in readers)
+    wait_for(lambda: node.info("memory")["used_memory"] < before - len(VALUE))
+
+
+@pytest.mark.sanitize
+def test_limits_and_logs_see_values_that_are_not_copied(start_node):
+    node = start_node("--client-output-buffer-limit", "normal 4mb 0 0",
+                      "--appendonly", "yes", "--appendfsync", "always")
+    client = node.client(decode_responses=False)
+    client.set("large", 2 * VALUE, ex=1000)
+    assert client.get("large") == 2 * VALUE
+    for log in "large-request", "large-reply":
+        assert client.execute_command("COMMANDLOG", "LEN", log) == 1
+    with pytest.raises(redis.ResponseError, match="limit"):
+        client.mget(["large"] * 20)
+    assert client.get("large") == 2 * VALUE
+    node.restart()
+    client = node.client(decode_responses=False)
+    assert wait_for(lambda: client.get("large")) == 2 * VALUE

@@ -1,11 +1,23 @@
 #include "store/overhead.h"
 
 enum {
-    DATA_SHARE = 64,
+    DATA_SHARE = 24,
+    SMALL_DATA_SHARE = 64,
+    STEP_BYTES = 1 << 20,
     ALLOWANCE_LEAST = 256 << 20,
     ALLOWANCE_SHARE = 4, /* of maxmemory, if that is more */
     EMPTY_BYTES = 1 << 20,
 };
+
+/* Eviction can go a step too far, which matters in a small cache. */
+static uint64_t
+share(uint64_t data_bytes)
+{
+    uint64_t most = data_bytes / DATA_SHARE;
+
+    return max_u64(data_bytes / SMALL_DATA_SHARE,
+                   most - min_u64(most, STEP_BYTES));
+}
 
 /* Half of the host's spare memory is left for growth between two samples. */
 static uint64_t
@@ -38,6 +50,6 @@ overhead_charge(struct overhead *overhead, uint64_t bytes, uint64_t data_bytes,
         overhead->peak = 0;
     }
     burst = bytes - lasting;
-    burst -= min_u64(burst, data_bytes / DATA_SHARE);
+    burst -= min_u64(burst, share(data_bytes));
     return bytes - min_u64(burst, allowance(overhead, max_bytes));
 }

@@ -3,7 +3,7 @@
 
 #define MB(count) ((uint64_t)(count) << 20)
 
-/* Hold the overhead of a node with 64 MB of data, and return the last charge.
+/* Hold the overhead of a node with 48 MB of data, and return the last charge.
  */
 static uint64_t
 hold(struct overhead *overhead, uint64_t bytes, uint32_t seconds)
@@ -11,7 +11,7 @@ hold(struct overhead *overhead, uint64_t bytes, uint32_t seconds)
     uint64_t charge = 0;
 
     for (uint32_t i = 0; i < seconds * OVERHEAD_SAMPLES_PER_SECOND; i++)
-        charge = overhead_charge(overhead, bytes, MB(64), MB(100));
+        charge = overhead_charge(overhead, bytes, MB(48), MB(100));
     return charge;
 }
 

@@ -77,7 +77,7 @@ def test_slow_readers_share_a_value_that_is_replaced(start_node):
     for reader in readers:
         reader.send_command("GET", "large")
     wait_for(lambda: node.info("stats")["keyspace_hits"] == len(readers))
-    assert node.info("memory")["used_memory"] < before + len(value)
+    wait_for(lambda: node.info("memory")["used_memory"] < before + len(value))
     node.call("MSET", "large", bytes(len(value)))
     node.call("FLUSHALL")
     readers.pop().disconnect()

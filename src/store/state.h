@@ -16,6 +16,7 @@
 #include "object/heap.h"
 #include "object/mapped_heap.h"
 #include "store/demand.h"
+#include "store/overhead.h"
 #include "store/replicate.h"
 #include "store/table.h"
 #include "store/tier.h"
@@ -78,6 +79,7 @@ struct evictor {
     uint32_t sampled_written; /* as sampled_fresh */
     struct demand demand;
     _Atomic uint16_t missed[8192]; /* fingerprints of keys that await a write */
+    struct overhead overhead; /* the tick's; it decides other_bytes */
 };
 
 /* policy.h */
@@ -200,7 +202,7 @@ struct store {
     struct store_observer *observer; /* observer.h */
     struct store_tier *tier;         /* tier.h */
     bool is_filling;                 /* recovery is running */
-    bool keeps_places;               /* new objects get OBJECT_PLACED */
+    _Atomic bool keeps_places;       /* new objects get OBJECT_PLACED */
     struct store_evict_hooks hooks;
     const struct store_order *_Atomic order; /* NULL: none */
     struct store_rules rules;                /* `of` NULL: none */

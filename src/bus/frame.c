@@ -231,6 +231,7 @@ frame_is_known(uint8_t type)
     case FRAME_LEASE:
     case FRAME_MONITOR:
     case FRAME_EVICT:
+    case FRAME_EVICT_KEYS:
     case FRAME_DEAD_KEYS:
     case FRAME_SETS:
     case FRAME_CARRIER:

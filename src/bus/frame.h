@@ -57,10 +57,11 @@ enum frame_type {
     FRAME_REPLY = 17,      /* what it replied */
     FRAME_ASK_TENURE = 18, /* coord/one_set/direct_read.h */
     FRAME_TENURE = 19,
-    FRAME_RELEASE = 26, /* coord/one_set/release.h */
-    FRAME_LEASE = 27,   /* renews or ends a transaction's leases */
-    FRAME_MONITOR = 31, /* coord/script_monitor.h */
-    FRAME_EVICT = 39,   /* node/evict.c */
+    FRAME_RELEASE = 26,     /* coord/one_set/release.h */
+    FRAME_LEASE = 27,       /* renews or ends a transaction's leases */
+    FRAME_MONITOR = 31,     /* coord/script_monitor.h */
+    FRAME_EVICT = 39,       /* node/evict.c */
+    FRAME_EVICT_KEYS = 104, /* persist/nominees.h */
     /* replication/host/ */
     FRAME_CARRIER = 45,   /* replication/host/carrier.h */
     FRAME_SETS = 46,      /* replication/log/channel.h */

@@ -10,11 +10,13 @@
  *
  * EVICT payload: varint bytes | varint slots that they are spread over
  */
-#include "node/inside.h"
+#include "node/evict.h"
 
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "bus/wire.h"
+#include "node/inside.h"
+#include "persist/nominees.h"
 #include "replication/host/sets.h"
 #include "store/pressure.h"
 #include "store/reclaim.h"
@@ -164,13 +166,14 @@ credit_others(struct ring *ring, uint32_t number, uint64_t bytes)
 }
 
 static void
-send_request(struct worker *worker, uint32_t number, struct bytes payload)
+send_request(struct worker *worker, uint32_t number, uint8_t type,
+             struct bytes payload)
 {
     struct link *link = bus_link_to(worker, number);
 
     if (link == NULL || link_unsent(link) > UNSENT_MOST) return;
     bus_write(worker, link->owner,
-              &(struct frame){.type = FRAME_EVICT, .payload = payload}, false);
+              &(struct frame){.type = type, .payload = payload}, false);
 }
 
 /* Ask each other primary to evict `bytes` for every `keys` that it leads. */
@@ -188,7 +191,7 @@ ask_others(struct worker *worker, uint64_t bytes, uint64_t keys)
         out->used = 0;
         wire_put_varint(out, scaled(bytes, fellow->keys, keys));
         wire_put_varint(out, fellow->led);
-        send_request(worker, i, buf_bytes(out));
+        send_request(worker, i, FRAME_EVICT, buf_bytes(out));
     }
 }
 
@@ -317,13 +320,44 @@ void
 evict_second(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
-    struct store *store = ring->view->store;
+
+    if (ring->is_joined && ring_view_map(ring->view) != NULL)
+        take_census(worker);
+}
+
+void
+evict_ask_for_keys(struct worker *worker, struct bytes nominees)
+{
+    struct ring *ring = worker->node->ring;
+    struct buf *out = &worker->bus->scratch;
 
     if (!ring->is_joined || ring_view_map(ring->view) == NULL) return;
     take_census(worker);
-    /* Disk space only returns with compaction, so it is requested slowly. */
-    if (store_is_disk_full(store))
-        ask_others(worker, store_short_bytes(store), ring->evictions->keys);
+    for (uint32_t i = 1; i < ring->evictions->fellow_end; i++) {
+        struct wire_reader reader = wire_reader(nominees);
+        struct store_key key;
+
+        if (ring->evictions->fellows[i].led == 0 || i == ring->view->self)
+            continue;
+        out->used = 0;
+        while (nominees_next(&reader, &key)) {
+            if (ring_primary(ring, key.slot) == i) nominees_put(out, &key);
+        }
+        if (out->used > 0)
+            send_request(worker, i, FRAME_EVICT_KEYS, buf_bytes(out));
+    }
+}
+
+bool
+evict_ask_for_bytes(struct worker *worker, uint64_t bytes)
+{
+    struct ring *ring = worker->node->ring;
+    const struct evictions *evictions = ring->evictions;
+
+    if (!ring->is_joined || ring_view_map(ring->view) == NULL) return false;
+    take_census(worker);
+    ask_others(worker, bytes, evictions->keys);
+    return evictions->keys > evictions->fellows[ring->view->self].keys;
 }
 
 static void

@@ -9,7 +9,9 @@
 #include "persist/disk_tier.h"
 #include "persist/journal.h"
 #include "persist/journal_format.h"
+#include "persist/nominees.h"
 #include "persist/relog.h"
+#include "store/candidates.h"
 #include "store/entry.h"
 #include "store/evict.h"
 #include "store/lookup.h"
@@ -31,6 +33,24 @@ is_at(const struct object *object, uint64_t place,
     return object->stamp.bits == image->stamp.bits;
 }
 
+/* Return false if the entry must be copied. */
+static bool
+evict_entry(struct store *store, struct compaction *compaction,
+            struct found *found, uint32_t slot)
+{
+    if (evict_external(store, found, compaction->wall_ms)) return true;
+    if (!candidates_update(store, slot, found->place)) return false;
+    if (compaction->is_surveying) {
+        struct store_key key =
+            lookup_key_of(store, slot, place_object(found->place));
+
+        nominees_put(compaction->nominees, &key);
+        return true;
+    }
+    compaction->is_blocked = compaction->awaits_nominees;
+    return compaction->is_blocked;
+}
+
 /* Appends the entry's object again; returns how many bytes that were. */
 static uint64_t
 keep_entry(struct store *store, struct compaction *compaction,
@@ -41,8 +61,9 @@ keep_entry(struct store *store, struct compaction *compaction,
     uint64_t bytes;
 
     if (is_external && compaction->evicts_disk_values &&
-        evict_external(store, found, compaction->wall_ms))
+        evict_entry(store, compaction, found, frame->slot))
         return 0;
+    if (compaction->is_surveying) return 0;
     if (!journal_has_room(store, object)) {
         compaction->lacks_room = true;
         return 0;
@@ -172,6 +193,9 @@ keep(struct store *store, struct compaction *compaction,
         if (compaction->is_blocked) return 0;
         store_unlock(store, frame->slot);
     }
+    if (compaction->is_surveying && frame->kind != JOURNAL_OBJECT &&
+        frame->kind != JOURNAL_PIECE)
+        return 0;
     switch (frame->kind) {
     case JOURNAL_OBJECT: return keep_object(store, compaction, frame, place);
     case JOURNAL_PIECE: return keep_collection(store, compaction, frame, place);
@@ -273,5 +297,8 @@ compaction_step(struct store *store, struct compaction *compaction,
     order_exclude(store);
     is_over = step(store, compaction, segment, bytes);
     order_end(order);
-    return is_over;
+    if (!is_over || !compaction->is_surveying) return is_over;
+    compaction->is_surveying = compaction->has_begun = false;
+    compaction->reader.at = 0;
+    return false;
 }

@@ -5,6 +5,7 @@
 #ifndef PERSIST_COMPACTION_H
 #define PERSIST_COMPACTION_H
 
+#include "base/buf.h"
 #include "log/log.h"
 #include "store/store.h"
 
@@ -15,8 +16,14 @@ struct compaction {
     int64_t wall_ms;         /* for those evictions */
     bool must_end; /* from log_clean_bytes(): an END frame is required */
     bool has_begun;
+    /* A first pass that copies nothing. compaction_step() clears it. */
+    bool is_surveying;
+    /* A survey adds the keys that only another node may evict; borrowed. */
+    struct buf *nominees;
+    bool awaits_nominees; /* pause at such a key instead of copying it */
+    int64_t nominated_ms; /* for the caller */
     bool lacks_room;   /* the log cannot take a large value yet: retry later */
-    bool is_blocked;   /* a slow command has the next slot */
+    bool is_blocked;   /* by a slow command, or by a nominee */
     bool is_relogging; /* a large collection is being written (relog.h) */
     bool
         is_damaged; /* something could not be read or copied: rewrite the log */

@@ -14,6 +14,7 @@
 #include "object/checksum.h"
 #include "persist/disk_tier.h"
 #include "persist/journal_format.h"
+#include "persist/nominees.h"
 #include "persist/recovery.h"
 #include "persist/set_recovery.h"
 #include "store/replicate.h"
@@ -255,6 +256,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         load_sets(segment, data[0] & 32);
         load(store, segment);
     }
+    (void)nominees_evict(store, segment, WALL_MS);
     check(store_ok(store));
     check(mem_live_bytes() < before + 8 * 1024 * 1024 + 16 * size);
     store_tick(store, 0, 1000, WALL_MS + 1000);

@@ -13,9 +13,13 @@
  * there is nothing that may go there (all fits into memory, others decide), the
  * coldest go wherever they lie. If nothing may go at all, writes are refused as
  * if memory were full.
+ *
+ * In a ring, compaction names such keys to their primaries
+ * (persist/nominees.h).
  */
 #include "node/storage/disk_limit.h"
 
+#include "node/evict.h"
 #include "node/inside.h"
 #include "store/reclaim.h"
 #include "store/tier.h"
@@ -27,7 +31,9 @@ enum {
     SEGMENTS_MORE = 2,             /* above `waits` */
     EVICT_STEP = 16 * 1024 * 1024, /* each tick */
     PATIENCE_TICKS = 10,
-    UNSYNCED_SHARE = 8, /* of maxmemory */
+    RING_PATIENCE_TICKS = 50, /* for other primaries to evict */
+    HEADER_BYTES = 48,        /* the least memory that evicting a key frees */
+    UNSYNCED_SHARE = 8,       /* of maxmemory */
     UNSYNCED_MIN = 8 * 1024 * 1024,
 };
 
@@ -79,15 +85,39 @@ node_size_log(const struct settings *settings, struct log_config *config)
     config->wait_bytes = below_most(settings, SEGMENTS_MORE);
 }
 
-/* So much too much lives: is there nothing left that may go? */
+/* Other primaries count memory, and a cold key frees very little. So the
+ * request assumes that all victims are cold, and doubles while it has no
+ * effect. */
+static bool
+ask_primaries(struct worker *worker, uint64_t bytes)
+{
+    const struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    const struct store *store = worker->env->shared->store;
+    uint64_t keys = bytes * store_external_count(store) / upkeep->was_live + 1;
+    uint64_t doublings = min_u64(upkeep->in_vain / 2, 24);
+
+    if (store_external_count(store) == 0) keys = bytes;
+    return worker->bus != NULL &&
+           evict_ask_for_bytes(
+               worker, min_u64(bytes, keys * HEADER_BYTES << doublings));
+}
+
+/* Live data exceeds the capacity by `over`. Return true if none can be evicted.
+ */
 static bool
 is_full(struct worker *worker, uint64_t over)
 {
+    const struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    uint64_t step = min_u64(over, EVICT_STEP);
+    bool has_help;
+
     if (!cmd_may_evict(&worker->node->shared)) return true;
-    return worker->node->log_upkeep.is_stuck &&
-           store_evict_from_disk(worker->env->shared->store,
-                                 min_u64(over, EVICT_STEP),
-                                 worker->env->wall_ms) == 0;
+    if (!upkeep->is_stuck) return false;
+    has_help =
+        ask_primaries(worker, step) && upkeep->in_vain < RING_PATIENCE_TICKS;
+    return store_evict_from_disk(worker->env->shared->store, step,
+                                 worker->env->wall_ms) == 0 &&
+           !has_help;
 }
 
 void
@@ -117,7 +147,10 @@ disk_limit_tick(struct worker *worker, const struct log_stats *stats,
          (may_drop && !store_is_disk_full(worker->env->shared->store)));
     if (!upkeep->evicts_disk_values || live_bytes < upkeep->was_live)
         upkeep->in_vain = 0;
-    if (++upkeep->in_vain > PATIENCE_TICKS) upkeep->is_stuck = true;
+    if (++upkeep->in_vain > PATIENCE_TICKS && !upkeep->is_stuck) {
+        upkeep->is_stuck = true;
+        upkeep->in_vain = 0;
+    }
     if (live_bytes <= lives) upkeep->is_stuck = false;
     upkeep->was_live = live_bytes;
     store_set_disk_full(worker->env->shared->store,

@@ -18,10 +18,12 @@
 #include "node/storage/log.h"
 
 #include "base/err.h"
+#include "base/feature_level.h"
 #include "base/memory.h"
 #include "command/server/info.h"
 #include "command/server/save.h"
 #include "coord/coord.h"
+#include "node/evict.h"
 #include "node/inside.h"
 #include "node/placement_host.h"
 #include "node/storage/disk_limit.h"
@@ -41,6 +43,8 @@ enum {
     UNREAD_MS = 1000, /* until values that could not be read are tried again */
     UNSYNCED_MOST = 64 * 1024 * 1024, /* a rewrite waits for the disk */
     MISSED_A_TICK = 64,
+    NOMINEES_MS = 100, /* compaction waits so long for other nodes to evict */
+    NOMINEES_LATE_MS = 20, /* if writers wait */
     SEARCH_EVERY_MS = 10 * 60 * 1000,
 };
 
@@ -384,6 +388,30 @@ slice_bytes(const struct log *log)
     return (log_is_behind(log) ? SLICES_LATE : 1) * SLICE_BYTES;
 }
 
+/* Return true at the end of the segment. */
+static bool
+clean_slice(struct worker *worker, struct log *log, struct bytes segment)
+{
+    struct compaction *clean = &worker->node->log_upkeep.clean;
+    int64_t now_ms = worker->env->now_ms;
+    struct buf nominees = {0};
+    bool is_over;
+
+    clean->nominees = &nominees;
+    clean->awaits_nominees =
+        now_ms - clean->nominated_ms <
+        (log_is_behind(log) ? NOMINEES_LATE_MS : NOMINEES_MS);
+    is_over = compaction_step(worker->env->shared->store, clean, segment,
+                              slice_bytes(log));
+    clean->nominees = NULL;
+    if (nominees.used > 0) {
+        evict_ask_for_keys(worker, buf_bytes(&nominees));
+        clean->nominated_ms = now_ms;
+    }
+    buf_deinit(&nominees);
+    return is_over;
+}
+
 static void
 clean_on(struct worker *worker, struct log *log)
 {
@@ -397,8 +425,7 @@ clean_on(struct worker *worker, struct log *log)
         upkeep->next_ms += SLICE_EVERY_MS; /* the disk reads it */
         return;
     }
-    is_over = compaction_step(worker->env->shared->store, &upkeep->clean,
-                              segment, slice_bytes(log));
+    is_over = clean_slice(worker, log, segment);
     if (is_over && is_open(worker, log)) {
         finish_cleaning(worker, log);
     } else {
@@ -414,7 +441,9 @@ begin(struct worker *worker, enum log_state state)
 
     upkeep->state = state;
     upkeep->next_ms = worker->env->now_ms;
-    upkeep->clean = (struct compaction){0};
+    upkeep->clean = (struct compaction){
+        .is_surveying = upkeep->evicts_disk_values && worker->bus != NULL &&
+                        cmd_has_level(&worker->node->shared, FEATURE_LEVEL_6)};
     upkeep->rewrite = (struct log_rewrite){0};
 }
 

@@ -1,0 +1,18 @@
+/*
+ * evict.h - a full disk's requests to the other primaries. For worker 0 of a
+ * node with a bus.
+ */
+#ifndef NODE_EVICT_H
+#define NODE_EVICT_H
+
+#include "base/bytes.h"
+
+struct worker;
+
+/* Send each key of the list (persist/nominees.h) to its primary. */
+void evict_ask_for_keys(struct worker *worker, struct bytes nominees);
+/* Ask for their shares of `bytes` of memory. Return false if no other node
+ * leads a key that could be evicted here. */
+bool evict_ask_for_bytes(struct worker *worker, uint64_t bytes);
+
+#endif

@@ -1,0 +1,23 @@
+/*
+ * nominees.h - keys that a follower with a full disk asks its primary to evict.
+ *
+ *     EVICT_KEYS payload:  (u16 slot | u64 key hash)*
+ *
+ * Unlike a number of bytes, a key is evicted once however many owners name it.
+ */
+#ifndef PERSIST_NOMINEES_H
+#define PERSIST_NOMINEES_H
+
+#include "bus/wire.h"
+#include "store/store.h"
+
+enum { NOMINEE_BYTES = 10 };
+
+void nominees_put(struct buf *out, const struct store_key *key);
+/* Read a key without a name. Return false at the end. */
+bool nominees_next(struct wire_reader *reader, struct store_key *key);
+/* Evict those that this node leads, unless they are protected or were read
+ * recently. Return false if the list is malformed. No lock may be held. */
+bool nominees_evict(struct store *store, struct bytes list, int64_t wall_ms);
+
+#endif

@@ -127,7 +127,7 @@ may_evict(const struct store *store, const struct search *search, uint32_t slot)
 bool
 evict_external(struct store *store, struct found *found, int64_t wall_ms)
 {
-    struct search search = {.wall_ms = wall_ms};
+    struct search search = {.wall_ms = wall_ms, .is_requested = true};
     uint32_t slot = slot_index(store, found->slot);
 
     if (!candidates_update(store, slot, found->place) ||

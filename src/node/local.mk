@@ -1,6 +1,7 @@
 src_libkula_a_SOURCES += \
 	src/node/dead_keys.c \
 	src/node/dead_keys.h \
+	src/node/evict.h \
 	src/node/evict.c \
 	src/node/inside.c \
 	src/node/inside.h \

@@ -17,6 +17,8 @@ src_libkula_a_SOURCES += \
 	src/persist/journal.h \
 	src/persist/journal_format.c \
 	src/persist/journal_format.h \
+	src/persist/nominees.c \
+	src/persist/nominees.h \
 	src/persist/recovery.c \
 	src/persist/recovery.h \
 	src/persist/relog.c \

@@ -12,6 +12,7 @@
 #include "node/links/busy.h"
 #include "node/sets_host.h"
 #include "node/sickness_host.h"
+#include "persist/nominees.h"
 
 static struct bus_link *
 of_link(struct link *link)
@@ -175,6 +176,10 @@ on_frame(void *self, struct link *base, const struct frame *frame)
     } else if (frame->type == FRAME_EVICT &&
                !evict_frame(worker->node->ring, link->number, frame->payload)) {
         link_break(base, "malformed EVICT frame");
+    } else if (frame->type == FRAME_EVICT_KEYS &&
+               !nominees_evict(worker->env->shared->store, frame->payload,
+                               worker->env->wall_ms)) {
+        link_break(base, "malformed EVICT_KEYS frame");
     } else if (frame->type == FRAME_DEAD_KEYS &&
                !dead_keys_frame(worker, link->number, frame->payload)) {
         link_break(base, "malformed DEAD_KEYS frame");

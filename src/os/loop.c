@@ -166,7 +166,7 @@ loops_api(const struct loops *all)
 static void
 open_reads(struct loop *loop)
 {
-    if (!is_plain()) loop->reads = value_reads_new();
+    loop->reads = value_reads_new(!is_plain());
     if (loop->reads == NULL) return;
     loop->reads_source =
         (struct source){SOURCE_READS, value_reads_descriptor(loop->reads)};

@@ -2,27 +2,57 @@
 
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "os/read_threads.h"
 
 #include <errno.h>
 #include <string.h>
-
-#ifdef KULA_LIBURING
-
-#include <liburing.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-enum { DEPTH = 256 }; /* under way at once; the others wait their turn */
+#ifdef KULA_LIBURING
+#include <liburing.h>
+#endif
+
+enum { DEPTH = READ_THREADS_QUEUE }; /* under way at once; the others wait */
 
 struct value_reads {
-    struct io_uring ring;
     int event_fd;
-    uint32_t under_way;
     struct value_read *first, *last; /* not yet submitted */
-    struct value_read *lost;         /* their segments are gone */
-    /* After io_uring_enter has failed, plain reads serve the queue. */
-    struct log_reads *fallback;
+    uint32_t under_way, in_threads;  /* in io_uring, and outside it */
+    struct read_threads *threads;    /* owned; NULL until needed */
+    bool has_ring, uses_ring;        /* they differ once io_uring has failed */
+#ifdef KULA_LIBURING
+    struct io_uring ring;
+    struct value_read *lost; /* their segments are gone */
+#endif
 };
+
+void
+value_reads_add(struct value_reads *reads, struct value_read *read)
+{
+    read->next = NULL;
+    if (reads->last != NULL) reads->last->next = read;
+    if (reads->last == NULL) reads->first = read;
+    reads->last = read;
+}
+
+bool
+value_reads_may_submit(const struct value_reads *reads)
+{
+    return reads->first != NULL && reads->under_way + reads->in_threads < DEPTH;
+}
+
+static struct value_read *
+take_first(struct value_reads *reads)
+{
+    struct value_read *read = reads->first;
+
+    reads->first = read->next;
+    if (reads->first == NULL) reads->last = NULL;
+    return read;
+}
+
+#ifdef KULA_LIBURING
 
 /* Not before Linux 5.6. */
 static bool
@@ -36,35 +66,20 @@ can_read(struct io_uring *ring)
     return can;
 }
 
-struct value_reads *
-value_reads_new(void)
+static bool
+open_ring(struct value_reads *reads)
 {
-    struct value_reads *reads = mem_must_zero(sizeof(*reads));
-
-    if (io_uring_queue_init(DEPTH, &reads->ring, 0) != 0) {
-        mem_free(reads);
-        return NULL;
-    }
-    if (!can_read(&reads->ring)) {
-        io_uring_queue_exit(&reads->ring);
-        mem_free(reads);
-        return NULL;
-    }
-    reads->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (reads->event_fd < 0 ||
-        io_uring_register_eventfd(&reads->ring, reads->event_fd) != 0) {
-        if (reads->event_fd >= 0) (void)close(reads->event_fd);
-        io_uring_queue_exit(&reads->ring);
-        mem_free(reads);
-        return NULL;
-    }
-    return reads;
+    if (io_uring_queue_init(DEPTH, &reads->ring, 0) != 0) return false;
+    if (can_read(&reads->ring) &&
+        io_uring_register_eventfd(&reads->ring, reads->event_fd) == 0)
+        return true;
+    io_uring_queue_exit(&reads->ring);
+    return false;
 }
 
-void
-value_reads_free(struct value_reads *reads)
+static void
+close_ring(struct value_reads *reads)
 {
-    if (reads == NULL) return;
     while (reads->under_way > 0) {
         struct io_uring_cqe *cqe;
 
@@ -72,24 +87,7 @@ value_reads_free(struct value_reads *reads)
         io_uring_cqe_seen(&reads->ring, cqe);
         reads->under_way--;
     }
-    (void)close(reads->event_fd);
     io_uring_queue_exit(&reads->ring);
-    mem_free(reads);
-}
-
-int
-value_reads_descriptor(const struct value_reads *reads)
-{
-    return reads->event_fd;
-}
-
-void
-value_reads_add(struct value_reads *reads, struct value_read *read)
-{
-    read->next = NULL;
-    if (reads->last != NULL) reads->last->next = read;
-    if (reads->last == NULL) reads->first = read;
-    reads->last = read;
 }
 
 /* The kernel may take a part of them only, and their files are closed next. */
@@ -103,7 +101,7 @@ submit_all(struct io_uring *ring)
             continue;
         log_line(LOG_LEVEL_WARNING,
                  "io_uring failed (%s); this worker now reads values from "
-                 "disk with blocking calls",
+                 "disk on other threads",
                  strerror(-code));
         return false;
     }
@@ -134,24 +132,21 @@ prepare(struct value_reads *reads, struct log_reads *files,
     return file;
 }
 
-void
-value_reads_submit(struct value_reads *reads, struct log_reads *files)
+static void
+submit_to_ring(struct value_reads *reads, struct log_reads *files)
 {
     struct log_file *used[DEPTH];
     struct value_read *prepared[DEPTH];
     uint32_t count = 0, i;
 
-    if (reads->fallback != NULL) return;
-    while (reads->first != NULL && reads->under_way < DEPTH) {
-        struct value_read *read = reads->first;
+    while (value_reads_may_submit(reads)) {
+        struct value_read *read = take_first(reads);
 
-        reads->first = read->next;
-        if (reads->first == NULL) reads->last = NULL;
         used[count] = prepare(reads, files, read);
         if (used[count] != NULL) prepared[count++] = read;
     }
     if (!submit_all(&reads->ring)) {
-        reads->fallback = files;
+        reads->uses_ring = false;
         for (i = count - io_uring_sq_ready(&reads->ring); i < count; i++) {
             value_reads_add(reads, prepared[i]);
             reads->under_way--;
@@ -161,14 +156,8 @@ value_reads_submit(struct value_reads *reads, struct log_reads *files)
         log_reads_give(files, used[i]);
 }
 
-bool
-value_reads_may_submit(const struct value_reads *reads)
-{
-    return reads->first != NULL && reads->under_way < DEPTH;
-}
-
-struct value_read *
-value_reads_next(struct value_reads *reads, size_t *got)
+static struct value_read *
+next_of_ring(struct value_reads *reads, size_t *got)
 {
     struct value_read *read = reads->lost;
     struct io_uring_cqe *cqe;
@@ -176,14 +165,6 @@ value_reads_next(struct value_reads *reads, size_t *got)
     if (read != NULL) {
         reads->lost = read->next;
         *got = 0;
-        return read;
-    }
-    if (reads->fallback != NULL && reads->first != NULL) {
-        read = reads->first;
-        reads->first = read->next;
-        if (reads->first == NULL) reads->last = NULL;
-        *got =
-            log_reads_now(reads->fallback, read->place, read->out, read->bytes);
         return read;
     }
     if (reads->under_way == 0 || io_uring_peek_cqe(&reads->ring, &cqe) != 0)
@@ -195,54 +176,66 @@ value_reads_next(struct value_reads *reads, size_t *got)
     return read;
 }
 
-#else
+#endif
 
 struct value_reads *
-value_reads_new(void)
+value_reads_new(bool may_use_uring)
 {
-    return NULL;
+    int event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    struct value_reads *reads;
+
+    if (event_fd < 0) return NULL;
+    reads = mem_must_zero(sizeof(*reads));
+    reads->event_fd = event_fd;
+#ifdef KULA_LIBURING
+    reads->has_ring = reads->uses_ring = may_use_uring && open_ring(reads);
+#else
+    (void)may_use_uring;
+#endif
+    return reads;
 }
 
 void
 value_reads_free(struct value_reads *reads)
 {
-    ASSERT(reads == NULL);
+    if (reads == NULL) return;
+#ifdef KULA_LIBURING
+    if (reads->has_ring) close_ring(reads);
+#endif
+    read_threads_free(reads->threads);
+    (void)close(reads->event_fd);
+    mem_free(reads);
 }
 
 int
 value_reads_descriptor(const struct value_reads *reads)
 {
-    (void)reads;
-    return -1;
-}
-
-void
-value_reads_add(struct value_reads *reads, struct value_read *read)
-{
-    (void)read;
-    ASSERT(reads != NULL);
+    return reads->event_fd;
 }
 
 void
 value_reads_submit(struct value_reads *reads, struct log_reads *files)
 {
-    (void)files;
-    ASSERT(reads != NULL);
-}
-
-bool
-value_reads_may_submit(const struct value_reads *reads)
-{
-    ASSERT(reads != NULL);
-    return false;
+#ifdef KULA_LIBURING
+    if (reads->uses_ring) submit_to_ring(reads, files);
+#endif
+    while (!reads->uses_ring && value_reads_may_submit(reads)) {
+        if (reads->threads == NULL)
+            reads->threads = read_threads_new(files, reads->event_fd);
+        read_threads_add(reads->threads, take_first(reads));
+        reads->in_threads++;
+    }
 }
 
 struct value_read *
 value_reads_next(struct value_reads *reads, size_t *got)
 {
-    (void)got;
-    ASSERT(reads != NULL);
-    return NULL;
-}
+    struct value_read *read =
+        reads->in_threads > 0 ? read_threads_next(reads->threads, got) : NULL;
 
+    if (read != NULL) reads->in_threads--;
+#ifdef KULA_LIBURING
+    if (read == NULL) read = next_of_ring(reads, got);
 #endif
+    return read;
+}

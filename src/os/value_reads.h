@@ -11,8 +11,8 @@
 
 struct value_reads;
 
-/* NULL: the kernel has no io_uring, or no descriptor is left. */
-struct value_reads *value_reads_new(void);
+/* Without io_uring, threads do the reads. NULL: no descriptor is left. */
+struct value_reads *value_reads_new(bool may_use_uring);
 /* Waits for those under way. */
 void value_reads_free(struct value_reads *reads); /* NULL is fine */
 /* Readable when a read has ended. */

@@ -317,6 +317,19 @@ is_version_of(const struct object *object, const struct journal_image *image)
                 : checksum_of(image->value) == object->check);
 }
 
+bool
+disk_tier_plain_value(const struct object *object, struct bytes read,
+                      struct bytes *value)
+{
+    struct journal_image image;
+
+    if (!journal_image(read, &image) || image.is_compressed ||
+        !is_version_of(object, &image))
+        return false;
+    *value = image.value;
+    return true;
+}
+
 static struct object *
 bring_back(struct store *store, struct found *found, struct bytes bytes)
 {
@@ -613,6 +626,7 @@ read_log(struct store *store, uint64_t place, char *out, size_t size)
 static void
 free_tier(struct store_tier *hooks)
 {
+    mem_free(hooks->reads);
     mem_free(hooks);
 }
 

@@ -59,6 +59,11 @@ bool disk_tier_finish_fetch(struct store *store, const struct store_key *key,
                             const struct disk_extent *extent,
                             struct bytes bytes);
 
+/* Find the object's value in what was read at its place. Return false if it is
+ * damaged, compressed or of another version. */
+bool disk_tier_plain_value(const struct object *object, struct bytes read,
+                           struct bytes *value);
+
 /* Start reading a collection in pieces. Return false if it is no longer cold.
  * These two take the slot's lock themselves; finishing returns like
  * cold_load_finish. */

@@ -8,6 +8,7 @@
 
 #include "store/store.h"
 
+struct cold_reads;
 struct found;
 
 /* Callbacks from the store into the disk tier. */
@@ -24,6 +25,7 @@ struct store_tier {
     /* Read up to `size` bytes of the log. Return the number read. */
     size_t (*read)(struct store *store, uint64_t place, char *out, size_t size);
     void (*free)(struct store_tier *tier);
+    struct cold_reads *_Atomic reads; /* persist/cold_reads.h; owned */
 };
 
 /* Move values to disk until memory is within its limit or no more can move.

@@ -79,7 +79,7 @@ def test_disk_tier_reads_without_io_uring(start_traced):
             os.fsync(segment)
             os.posix_fadvise(segment.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
     assert all(client.get(key) == value for key, value in enumerate(values))
-    if "blocking calls" not in node.log():
+    if "on other threads" not in node.log():
         pytest.skip("the file system kept every value in memory")
 
 

@@ -18,6 +18,8 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "coord/coord.h"
+#include "persist/cold_reads.h"
+#include "replication/host/storage.h"
 #include "store/cold_collection.h"
 
 enum {
@@ -40,7 +42,9 @@ struct fetch {
     struct fetch *next;     /* in its chain */
     struct store_key key;   /* its name is owned */
     struct disk_extent away;
-    struct waiter *waiters; /* owned */
+    struct waiter *waiters;       /* owned */
+    struct cold_read *background; /* a list of those that wait too */
+    bool is_for_store;            /* false: only private reads want it */
     /* For a collection: */
     struct fetch *next_load;
     struct cold_load *load; /* owned; NULL until its turn has come */
@@ -165,6 +169,7 @@ host_fetch(struct cmd_call *call, const struct store_key *key,
         return false; /* the command reads by itself, and may fail */
     fetch = begin_fetch(worker, key, away);
     if (fetch == NULL) return false;
+    fetch->is_for_store = true;
     if (session != NULL) wait_for(fetch, session);
     return true;
 }
@@ -179,6 +184,18 @@ tell_waiters(struct worker *worker, struct fetch *fetch)
         if (waiter->session != NULL && session_fetched(waiter->session))
             inside_wake(worker, waiter->session);
         mem_free(waiter);
+    }
+}
+
+static void
+tell_background(struct worker *worker, struct fetch *fetch, size_t got)
+{
+    while (fetch->background != NULL) {
+        struct cold_read *read = fetch->background;
+
+        fetch->background = read->next;
+        cold_reads_finish(worker->node->shared.store, read,
+                          bytes_of(fetch->read.out, got));
     }
 }
 
@@ -198,7 +215,7 @@ fetch_free(struct fetch *fetch)
 }
 
 static void
-end_fetch(struct worker *worker, struct fetch *fetch, bool is_back)
+end_fetch(struct worker *worker, struct fetch *fetch, bool is_back, size_t got)
 {
     struct fetch **at = chain_of(worker, fetch->away.place);
 
@@ -214,7 +231,13 @@ end_fetch(struct worker *worker, struct fetch *fetch, bool is_back)
     worker->fetch_bytes -= charge_of(&fetch->away);
     if (!is_back) note_in_vain(worker, fetch->away.place);
     tell_waiters(worker, fetch);
-    if (worker->coord != NULL) coord_changed(worker->coord);
+    if (fetch->background != NULL) {
+        tell_background(worker, fetch, got);
+        if (worker->node->ring != NULL)
+            sets_note_value_read(worker->node->ring->sets);
+    }
+    if (worker->coord != NULL && fetch->is_for_store)
+        coord_changed(worker->coord);
     fetch_free(fetch);
 }
 
@@ -231,7 +254,7 @@ take_piece(struct worker *worker, struct fetch *fetch, struct bytes data)
     store_tier_room(store, worker->env->wall_ms);
     if (cold_load_next(fetch->load, &next)) return;
     end_fetch(worker, fetch,
-              disk_tier_finish_load(store, &fetch->key, fetch->load));
+              disk_tier_finish_load(store, &fetch->key, fetch->load), 0);
 }
 
 void
@@ -244,10 +267,13 @@ worker_fetched(struct worker *worker, struct value_read *read, size_t got)
         take_piece(worker, fetch, bytes_of(read->out, got));
         return;
     }
-    end_fetch(worker, fetch,
-              store_make_room(store, got, worker->env->wall_ms) == ERR_OK &&
-                  disk_tier_finish_fetch(store, &fetch->key, &fetch->away,
-                                         bytes_of(read->out, got)));
+    end_fetch(
+        worker, fetch,
+        !fetch->is_for_store ||
+            (store_make_room(store, got, worker->env->wall_ms) == ERR_OK &&
+             disk_tier_finish_fetch(store, &fetch->key, &fetch->away,
+                                    bytes_of(read->out, got))),
+        got);
 }
 
 /* Ask for a collection's next piece, unless one is being read. */
@@ -262,7 +288,7 @@ read_next_piece(struct worker *worker, struct fetch *fetch)
     if (fetch->load == NULL) {
         if (!disk_tier_begin_load(worker->env->shared->store, &fetch->key,
                                   &load)) {
-            end_fetch(worker, fetch, true);
+            end_fetch(worker, fetch, true, 0);
             return;
         }
         fetch->load = mem_must(sizeof(load));
@@ -272,7 +298,7 @@ read_next_piece(struct worker *worker, struct fetch *fetch)
         prepare_read(fetch, piece.place, piece.bytes)) {
         effects->read(effects->self, worker->index, &fetch->read);
     } else {
-        end_fetch(worker, fetch, false);
+        end_fetch(worker, fetch, false, 0);
     }
 }
 
@@ -314,9 +340,29 @@ advance_loads(struct worker *worker)
     return is_waiting;
 }
 
+static void
+start_background(struct worker *worker)
+{
+    struct store *store = worker->node->shared.store;
+    struct cold_read *read;
+
+    while ((read = cold_reads_next(store)) != NULL) {
+        struct fetch *fetch = begin_fetch(worker, &read->key, &read->extent);
+
+        if (fetch == NULL) {
+            cold_reads_finish(store, read, bytes_of(NULL, 0));
+            continue;
+        }
+        fetch->is_for_store |= !read->is_private;
+        read->next = fetch->background;
+        fetch->background = read;
+    }
+}
+
 void
 fetch_turn_end(struct worker *worker)
 {
+    if (worker->node->effects.read != NULL) start_background(worker);
     /* until a read is under way, whose end brings another turn */
     while (UNLIKELY(worker->loads != NULL)) {
         if (advance_loads(worker)) break;
@@ -344,6 +390,8 @@ fetch_forget(struct worker *worker, const struct session *session)
 void
 fetch_end(struct worker *worker)
 {
+    struct store *store = worker->node->shared.store;
+    struct cold_read *read;
     uint32_t i;
 
     worker->loads = NULL;
@@ -358,7 +406,10 @@ fetch_end(struct worker *worker)
                 mem_free(fetch->waiters);
                 fetch->waiters = next;
             }
+            tell_background(worker, fetch, 0);
             fetch_free(fetch);
         }
     }
+    while ((read = cold_reads_next(store)) != NULL)
+        cold_reads_finish(store, read, bytes_of(NULL, 0));
 }

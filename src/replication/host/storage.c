@@ -141,3 +141,9 @@ sets_release_log(struct sets *sets)
 {
     guard_leave(sets);
 }
+
+void
+sets_note_value_read(struct sets *sets)
+{
+    atomic_store_explicit(&sets->is_due, true, memory_order_relaxed);
+}

@@ -45,4 +45,7 @@ void sets_note_lost_values(struct sets *sets, struct sets_time time);
 bool sets_hold_log(struct sets *sets, uint64_t below_id, struct sets_time time);
 void sets_release_log(struct sets *sets);
 
+/* A background read has ended (persist/cold_reads.h). Takes no lock. */
+void sets_note_value_read(struct sets *sets);
+
 #endif

@@ -254,6 +254,19 @@ rset_table_link_reset(struct rset_table *table, uint16_t node)
 
 /* A message for an unknown set is dropped. If that set is added later, it has a
  * new run, and its other owners start again when they hear of that. */
+bool
+rset_table_deliver(struct rset_table *table, uint16_t node, uint64_t id,
+                   struct bytes message)
+{
+    const struct row *row = find_row(table, id);
+    uint32_t owner = owner_of(row, node);
+
+    if (id == 0 && row == NULL && table->options.receive != NULL)
+        return table->options.receive(table->options.context, node, message);
+    return row == NULL || owner == RSET_NO_OWNER ||
+           rset_receive(row->set, owner, message) == ERR_OK;
+}
+
 int
 rset_table_receive(struct rset_table *table, uint16_t node, struct bytes frame)
 {
@@ -265,14 +278,12 @@ rset_table_receive(struct rset_table *table, uint16_t node, struct bytes frame)
     while ((taken = channel_take(channel, table->options.message_max, &id,
                                  &message)) > 0) {
         const struct row *row = find_row(table, id);
-        uint32_t owner = owner_of(row, node);
 
-        if (id == 0 && row == NULL && table->options.receive != NULL &&
-            !table->options.receive(table->options.context, node, message))
-            error = ERR_SYNTAX;
-        if (row != NULL && owner != RSET_NO_OWNER &&
-            rset_receive(row->set, owner, message) != ERR_OK)
-            error = ERR_SYNTAX;
+        if (table->options.hold != NULL &&
+            table->options.hold(table->options.context, node, id,
+                                row != NULL ? row->owners : 0, message))
+            continue;
+        if (!rset_table_deliver(table, node, id, message)) error = ERR_SYNTAX;
     }
     return taken < 0 ? taken : error;
 }

@@ -19,6 +19,10 @@ struct rset_table_options {
     void (*send)(void *context, uint16_t node, struct bytes frame);
     /* Optional. Take a message of rset_table_send(); false: it is malformed. */
     bool (*receive)(void *context, uint16_t node, struct bytes message);
+    /* Optional. Return true to keep a message, and every later one of that
+     * node, for rset_table_deliver(). The host's own messages have `id` 0. */
+    bool (*hold)(void *context, uint16_t node, uint64_t id, uint32_t owners,
+                 struct bytes message);
     void *context;
     uint64_t run;       /* greater than in any earlier table of this node */
     size_t frame_max;   /* bytes, besides a header of at most 30 */
@@ -50,6 +54,9 @@ void rset_table_link_reset(struct rset_table *table, uint16_t node);
 /* After an error, the link should be reset. */
 WARN_UNUSED int rset_table_receive(struct rset_table *table, uint16_t node,
                                    struct bytes frame);
+/* Return false if the message is malformed. */
+bool rset_table_deliver(struct rset_table *table, uint16_t node, uint64_t id,
+                        struct bytes message);
 /* Add a message of the host to the stream. */
 void rset_table_send(struct rset_table *table, uint16_t node,
                      struct bytes message);

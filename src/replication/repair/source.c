@@ -1,6 +1,7 @@
 #include "replication/repair/source.h"
 
 #include "base/memory.h"
+#include "persist/cold_reads.h"
 #include "replication/repair/changes.h"
 #include "types/image.h"
 
@@ -12,6 +13,9 @@ struct request {
     uint32_t key_count, keys_sent;
     uint32_t slots[FANOUT];
     uint64_t hashes[FANOUT];
+    bool is_listed; /* for ASK_VALUES: the keys that it is expected to cover */
+    uint32_t keys_located;           /* so many have an element in `reads` */
+    struct cold_read *reads[FANOUT]; /* owned; NULL: none is needed */
 };
 
 /* How far the current key has been sent. */
@@ -65,7 +69,11 @@ repair_source_start(struct repair_source *source)
 static void
 finish_request(struct repair_source *source)
 {
-    mem_free(source->requests[source->first]);
+    struct request *request = source->requests[source->first];
+
+    for (uint32_t i = 0; i < request->keys_located; i++)
+        cold_reads_end(source->scope.store, request->reads[i]);
+    mem_free(request);
     source->first = (source->first + 1) % WINDOW_MAX;
     source->count--;
 }
@@ -122,7 +130,8 @@ repair_source_receive(struct repair_source *source, struct bytes piece)
     if (source->count == WINDOW_MAX) return false;
     request = mem_must(sizeof(*request));
     request->kind = kind;
-    request->key_count = request->keys_sent = 0;
+    request->key_count = request->keys_sent = request->keys_located = 0;
+    request->is_listed = kind != ASK_VALUES;
     if (!read_request(&source->scope, &reader, request)) {
         mem_free(request);
         return false;
@@ -211,31 +220,116 @@ is_large(const struct record *record)
                                   : record->value.size > CHUNK_BYTES;
 }
 
-/* Return false unless the range begins with entries that fit one piece. Beside
- * larger ones, listing them first costs little. The slot must be locked. */
+/* List the first entries of the range, and shorten it to them. Return false
+ * unless they fit one piece. Beside larger ones, sending the list first costs
+ * little. The slot must be locked. */
 static bool
-put_values(struct repair_source *source, uint32_t slot, struct hash_range range)
+list_values(struct repair_source *source, uint32_t slot,
+            struct hash_range *range, uint32_t *count)
+{
+    uint64_t next, bytes = 0;
+
+    *count = store_entries(source->scope.store, slot, range->first, FANOUT,
+                           source->entries, &next);
+    while (*count > 0 && source->entries[*count - 1].hash > range->last)
+        --*count;
+    for (uint32_t i = 0; i < *count; i++)
+        bytes += source->entries[i].bytes;
+    range->last = min_u64(next - 1, range->last);
+    return bytes <= CHUNK_BYTES;
+}
+
+static void
+list_request(struct repair_source *source, struct request *request)
+{
+    struct hash_range range = request->range;
+    uint32_t slot = source->scope.slots[range.index];
+
+    store_lock(source->scope.store, slot);
+    if (!list_values(source, slot, &range, &request->key_count))
+        request->key_count = 0;
+    store_unlock(source->scope.store, slot);
+    for (uint32_t i = 0; i < request->key_count; i++) {
+        request->slots[i] = slot;
+        request->hashes[i] = source->entries[i].hash;
+    }
+    request->is_listed = true;
+}
+
+/* The slot must be locked. */
+static void
+begin_read(struct store *store, struct request *request, uint32_t at)
+{
+    request->reads[at] = cold_reads_begin(store, request->slots[at],
+                                          request->hashes[at], CHUNK_BYTES);
+}
+
+/* Start reading the values of the waiting requests, as far as memory allows. */
+static void
+read_ahead(struct repair_source *source)
+{
+    struct store *store = source->scope.store;
+
+    for (uint32_t i = 0; i < source->count; i++) {
+        struct request *request =
+            source->requests[(source->first + i) % WINDOW_MAX];
+
+        if (!request->is_listed) list_request(source, request);
+        for (; request->keys_located < request->key_count;
+             request->keys_located++) {
+            uint32_t at = request->keys_located;
+            bool is_next = i == 0 && request->kind == ASK_VALUES;
+
+            if (!is_next && cold_reads_are_many(store)) return;
+            store_lock(store, request->slots[at]);
+            begin_read(store, request, at);
+            store_unlock(store, request->slots[at]);
+        }
+    }
+}
+
+static bool
+has_pending_reads(const struct request *request)
+{
+    for (uint32_t i = 0; i < request->keys_located; i++) {
+        if (cold_reads_is_pending(request->reads[i])) return true;
+    }
+    return false;
+}
+
+/* The slot must be locked. */
+static bool
+export_value(struct store *store, const struct request *request, uint32_t slot,
+             uint64_t hash, struct record *record)
+{
+    for (uint32_t i = 0; i < request->keys_located; i++) {
+        if (request->hashes[i] == hash && request->slots[i] == slot &&
+            cold_reads_export(store, request->reads[i], record))
+            return true;
+    }
+    return overwrite_export(store, slot, hash, record);
+}
+
+/* Return false unless the values fit one piece. The slot must be locked. */
+static bool
+put_values(struct repair_source *source, uint32_t slot,
+           const struct request *request)
 {
     const struct store_entry *entries = source->entries;
     struct store *store = source->scope.store;
+    struct hash_range range = request->range;
     struct buf *piece = &source->piece;
-    uint64_t next, bytes = 0;
-    uint32_t count =
-        store_entries(store, slot, range.first, FANOUT, source->entries, &next);
+    uint32_t count;
 
-    while (count > 0 && entries[count - 1].hash > range.last)
-        count--;
-    for (uint32_t i = 0; i < count; i++)
-        bytes += entries[i].bytes;
-    if (bytes > CHUNK_BYTES) return false;
+    if (!list_values(source, slot, &range, &count)) return false;
     wire_put_u8(piece, PIECE_VALUES);
-    wire_put_u64(piece, min_u64(next - 1, range.last));
+    wire_put_u64(piece, range.last);
     wire_put_u8(piece, (uint8_t)count);
     for (uint32_t i = 0; i < count; i++) {
         struct record record;
 
         if (piece->used > CHUNK_BYTES ||
-            !overwrite_export(store, slot, entries[i].hash, &record) ||
+            !export_value(store, request, slot, entries[i].hash, &record) ||
             is_large(&record))
             return false;
         changes_put_record(piece, store, slot, &record);
@@ -252,7 +346,7 @@ answer_values(struct repair_source *source, const struct request *request)
     bool fits;
 
     store_lock(source->scope.store, slot);
-    fits = put_values(source, slot, request->range);
+    fits = put_values(source, slot, request);
     store_unlock(source->scope.store, slot);
     if (!fits) source->piece.used = 0;
     return fits;
@@ -318,6 +412,34 @@ put_image_chunk(struct repair_source *source)
     return progress != IMAGE_NO_MEMORY;
 }
 
+/* Add the request's next key, or begin the transfer of a large value. Return
+ * false if it must wait for another piece. The slot must be locked. */
+static bool
+put_next_key(struct repair_source *source, struct request *request)
+{
+    uint32_t at = request->keys_sent, slot = request->slots[at];
+    struct store *store = source->scope.store;
+    uint64_t hash = request->hashes[at];
+    struct record record;
+
+    if (at == request->keys_located)
+        request->reads[request->keys_located++] = NULL;
+    if (request->reads[at] == NULL) begin_read(store, request, at);
+    if (cold_reads_is_pending(request->reads[at])) return false;
+    if (!export_value(store, request, slot, hash, &record)) {
+        if (!changes_put_key(&source->piece, store, slot, hash)) return false;
+    } else if (!is_large(&record)) {
+        changes_put_record(&source->piece, store, slot, &record);
+    } else if (source->piece.used == 1) {
+        begin_transfer(source, slot, &record);
+    } else {
+        return false;
+    }
+    cold_reads_end(store, request->reads[at]);
+    request->reads[request->keys_sent++] = NULL;
+    return true;
+}
+
 /* Fill a piece with small values, or begin the transfer of a large one. */
 static bool
 put_keys(struct repair_source *source, struct request *request)
@@ -328,24 +450,14 @@ put_keys(struct repair_source *source, struct request *request)
     wire_put_u8(piece, PIECE_KEYS);
     while (request->keys_sent < request->key_count) {
         uint32_t slot = request->slots[request->keys_sent];
-        uint64_t hash = request->hashes[request->keys_sent];
-        struct record record;
         bool is_sent;
 
         if (piece->used >= CHUNK_BYTES) return true;
         store_lock(store, slot);
-        if (overwrite_export(store, slot, hash, &record) && is_large(&record)) {
-            if (piece->used == 1) {
-                begin_transfer(source, slot, &record);
-                request->keys_sent++;
-            }
-            store_unlock(store, slot);
-            return true;
-        }
-        is_sent = changes_put_key(piece, store, slot, hash);
+        is_sent = put_next_key(source, request);
         store_unlock(store, slot);
-        if (!is_sent) return false;
-        request->keys_sent++;
+        if (source->transfer != TRANSFER_NONE) return true;
+        if (!is_sent) return piece->used > 1;
     }
     piece->data[0] = PIECE_KEYS_END;
     source->scope.counts->keys_sent += request->key_count;
@@ -383,6 +495,9 @@ repair_source_step(struct repair_source *source)
 
     if (source->count == 0 || source->transfer == TRANSFER_WAITING)
         return REPAIR_IDLE;
+    if (store_disk_bytes(source->scope.store) > 0) read_ahead(source);
+    if (request->kind == ASK_VALUES && has_pending_reads(request))
+        return REPAIR_NO_VALUE;
     source->piece.used = 0;
     if (request->kind == ASK_KEYS) {
         if (!answer_keys(source, request)) return REPAIR_NO_VALUE;

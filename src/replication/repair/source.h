@@ -13,7 +13,7 @@ enum repair_step {
     REPAIR_IDLE,      /* nothing to do until a piece arrives */
     REPAIR_WORKED,    /* call again */
     REPAIR_ABANDONED, /* the link refused a piece */
-    REPAIR_NO_VALUE,  /* a value could not be loaded or encoded */
+    REPAIR_NO_VALUE,  /* a value is being read, or cannot be encoded */
 };
 
 struct repair_source *repair_source_new(const struct repair_scope *scope,

@@ -92,7 +92,8 @@ order_note_read(const struct store *store, const struct store_key *key)
 {
     const struct store_order *order = order_of_store(store);
 
-    if (order != NULL && store->evictor.policy != POLICY_NOEVICTION &&
+    if (order != NULL &&
+        (store->evictor.policy != POLICY_NOEVICTION || store->tier != NULL) &&
         store->evictor.max_bytes != 0)
         order->read(order->self, key->slot, key->hash);
 }

@@ -172,7 +172,9 @@ store_warm_copy(struct store *store, uint32_t slot, uint64_t hash)
     struct found found;
     uint32_t heat;
 
-    if (atomic_load(&store->evictor.policy) == POLICY_NOEVICTION) return;
+    if (atomic_load(&store->evictor.policy) == POLICY_NOEVICTION &&
+        store->tier == NULL)
+        return;
     found = lookup_by_hash(store, slot, hash);
     if (found.place.bucket == NULL) return;
     heat = heat_of(found.place);

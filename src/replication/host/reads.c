@@ -1,5 +1,6 @@
 #include "replication/host/reads.h"
 
+#include "persist/cold_reads.h"
 #include "replication/host/guard.h"
 #include "store/pressure.h"
 
@@ -101,6 +102,7 @@ reads_receive(struct local_set *local, struct bytes report)
         } else {
             store_warm_copy(store, (uint32_t)slot, hash);
         }
+        cold_reads_warm(store, (uint32_t)slot, hash);
         store_unlock(store, (uint32_t)slot);
     }
     return true;

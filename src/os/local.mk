@@ -43,6 +43,8 @@ src_libkulaos_a_SOURCES += \
 	src/os/process.h \
 	src/os/rdb_file.c \
 	src/os/rdb_file.h \
+	src/os/read_threads.c \
+	src/os/read_threads.h \
 	src/os/resolver.c \
 	src/os/resolver.h \
 	src/os/signals.c \

@@ -1,6 +1,8 @@
 src_libkula_a_SOURCES += \
 	src/persist/coalesce.c \
 	src/persist/coalesce.h \
+	src/persist/cold_reads.c \
+	src/persist/cold_reads.h \
 	src/persist/collection_recovery.c \
 	src/persist/collection_recovery.h \
 	src/persist/compaction.c \

@@ -16,6 +16,8 @@ src_libkula_a_SOURCES += \
 	src/replication/host/calm.h \
 	src/replication/host/carrier.c \
 	src/replication/host/carrier.h \
+	src/replication/host/cold_bases.c \
+	src/replication/host/cold_bases.h \
 	src/replication/host/directory.c \
 	src/replication/host/directory.h \
 	src/replication/host/durable.c \

@@ -44,6 +44,7 @@ EXTRA_DIST += \
 	utils/bench/scripts \
 	utils/bench/shift \
 	utils/bench/sick \
+	utils/bench/slow_reads.c \
 	utils/bench/stall_disk.c \
 	utils/bench/tier \
 	utils/bench/tier-ring \

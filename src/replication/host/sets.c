@@ -9,6 +9,7 @@
 #include "replication/host/anti_entropy.h"
 #include "replication/host/calm.h"
 #include "replication/host/carrier.h"
+#include "replication/host/cold_bases.h"
 #include "replication/host/directory.h"
 #include "replication/host/durable.h"
 #include "replication/host/execution.h"
@@ -78,6 +79,7 @@ sets_new(const struct sets_config *config)
     sets->table = rset_table_new(&(struct rset_table_options){
         .send = send_frame,
         .receive = receive_message,
+        .hold = cold_bases_hold,
         .context = sets,
         .run = sets->status.run,
         .frame_max = SENDING_FRAME_BYTES,
@@ -101,6 +103,7 @@ sets_free(struct sets *sets)
     handover_end(sets);
     guard_leave(sets);
     sets_handoff_deinit(sets);
+    cold_bases_free(sets);
     rset_table_free(sets->table);
     for (uint32_t i = 0; i < sets->peer_count; i++)
         buf_deinit(&sets->peers[i].announcement);
@@ -344,12 +347,17 @@ advance(struct sets *sets)
     bool has_changed;
 
     follow_log(sets);
+    if (cold_bases_release(sets)) {
+        (sets->is_calm ? check_changed : check_all)(sets);
+        guard_note_progress(sets);
+    }
     if (UNLIKELY(sets->has_deferred)) catch_up(sets);
     calm_review(sets);
     directory_read(sets);
     sets->deadline_ms = handover_advance(sets);
     sets_call_again(sets, sets_handoff_turn(sets));
     sets_call_again(sets, reads_report(sets));
+    sets_call_again(sets, cold_bases_deadline_ms(sets));
     sets_call_again(sets, lean_turn(sets->lean));
     guard_commit(sets);
     has_changed = !sets->is_calm && directory_publish(sets);

@@ -252,12 +252,13 @@ struct sets {
     bool may_lead, is_at_home, is_stopping;
     _Atomic enum rset_disk disk, needed_disk; /* see storage.h */
     bool has_bad_piece;
-    bool is_calm;       /* see calm.h */
-    bool was_calm;      /* at the end of the last turn */
-    bool is_mute;       /* it has long been waiting for its disk */
-    bool has_saved_run; /* see sets_config */
-    struct buf stopped; /* until the first table has been followed */
-    struct buf changes; /* scratch for an entry */
+    struct cold_bases *cold_bases; /* owned; NULL until needed */
+    bool is_calm;                  /* see calm.h */
+    bool was_calm;                 /* at the end of the last turn */
+    bool is_mute;                  /* it has long been waiting for its disk */
+    bool has_saved_run;            /* see sets_config */
+    struct buf stopped;            /* until the first table has been followed */
+    struct buf changes;            /* scratch for an entry */
 
     struct sloppy sloppy;
     struct lean *lean; /* owned */

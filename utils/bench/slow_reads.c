@@ -40,7 +40,11 @@ preadv2(int fd, const struct iovec *parts, int count, off_t at, int flags)
 ssize_t
 pread(int fd, void *out, size_t size, off_t at)
 {
-    int notes = is_worker ? open("slow", O_WRONLY | O_APPEND | O_CLOEXEC) : -1;
+    int notes;
+
+    /* No value is at offset 0, where the server reads /proc. */
+    if (at == 0) return syscall(SYS_pread64, fd, out, size, at);
+    notes = is_worker ? open("slow", O_WRONLY | O_APPEND | O_CLOEXEC) : -1;
 
     if (notes >= 0) {
         (void)syscall(SYS_write, notes, ".", 1L);

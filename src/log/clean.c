@@ -83,6 +83,32 @@ log_clean_end(struct log *log, bool is_whole)
     atomic_store(&log->wants_thread, true);
 }
 
+static void
+forget(struct cleaning *clean)
+{
+    buf_deinit(&clean->remnant);
+    *clean = (struct cleaning){0};
+}
+
+/* A snapshot that is being linked may lack the frames that replace the file's.
+ */
+static bool
+next_replace(struct log *log, struct log_task *task)
+{
+    struct cleaning *clean = &log->clean;
+
+    if (!clean->is_thinned || log->is_closing) forget(clean);
+    if (clean->id == 0 || log->link_below != 0 ||
+        log_synced(log) < clean->replace_when)
+        return false;
+    task->kind = LOG_TASK_REPLACE;
+    task->id = clean->id;
+    task->memory = clean->remnant.data;
+    task->bytes = clean->remnant.used;
+    task->to = clean->size;
+    return true;
+}
+
 bool
 log_next_clean(struct log *log, struct log_task *task)
 {
@@ -90,13 +116,10 @@ log_next_clean(struct log *log, struct log_task *task)
 
     if (clean->id == 0) return false;
     if (log->is_closing && !clean->is_in_use) clean->is_over = true;
+    if (clean->is_over && clean->memory == NULL) return next_replace(log, task);
     task->id = clean->id;
     task->memory = clean->memory;
     task->bytes = clean->size;
-    if (clean->is_over && clean->memory == NULL) {
-        *clean = (struct cleaning){0};
-        return false;
-    }
     if (clean->is_over) {
         task->kind = LOG_TASK_FORGET;
         return true;
@@ -130,8 +153,11 @@ log_done_clean(struct log *log, const struct log_task *task, int error)
 {
     struct cleaning *clean = &log->clean;
 
-    if (task->kind == LOG_TASK_FORGET) {
-        *clean = (struct cleaning){0};
+    if (task->kind == LOG_TASK_FORGET && clean->is_thinned) {
+        clean->memory = NULL;
+    } else if (task->kind == LOG_TASK_FORGET ||
+               task->kind == LOG_TASK_REPLACE) {
+        forget(clean);
     } else if (task->kind == LOG_TASK_OPEN) {
         opened(clean, task->memory, error);
     } else {

@@ -14,6 +14,7 @@
 #ifndef LOG_INSIDE_H
 #define LOG_INSIDE_H
 
+#include "base/buf.h"
 #include "base/lock.h"
 #include "base/rng.h"
 #include "log/log.h"
@@ -53,9 +54,10 @@ struct segment {
     char *memory;  /* NULL: not mapped */
     uint64_t size; /* of the file */
     /* bytes of the file, from its beginning: */
-    uint64_t used;    /* are taken */
-    uint64_t synced;  /* have been saved, or lost: see lost_hold */
-    uint64_t touched; /* were made ready */
+    uint64_t used;      /* are taken */
+    uint64_t synced;    /* have been saved, or lost: see lost_hold */
+    uint64_t touched;   /* were made ready */
+    uint64_t thin_from; /* it is not thinned while next_id is lower */
     enum segment_state state;
     bool has_end; /* or had one when it was read */
 };
@@ -66,7 +68,7 @@ struct hold {
     uint64_t from, until;
 };
 
-/* The oldest segment, on its way out. */
+/* The segment that is being cleaned or thinned. */
 struct cleaning {
     uint64_t id; /* 0: none */
     char *memory;
@@ -76,6 +78,9 @@ struct cleaning {
     bool is_in_use;       /* somebody looks at the memory */
     bool lacks_room;      /* for a large value, which it waits for */
     bool is_over;
+    bool is_thinned; /* the remnant is complete */
+    struct buf remnant;
+    uint64_t replace_when; /* synced up to there */
 };
 
 /* The state of order.h. All zero in a log that is not ordered. */

@@ -56,6 +56,7 @@ log_free(struct log *log)
     if (log == NULL) return;
     for (i = 0; i < log->count; i++)
         mem_free(log->segments[i]);
+    buf_deinit(&log->clean.remnant);
     mem_free(log->segments);
     mem_free(log);
 }

@@ -249,6 +249,8 @@ enum log_task_kind {
     LOG_TASK_LINK,    /* into the snapshot that is being made; `from` is the
                        * first in it */
     LOG_TASK_PUBLISH, /* the snapshot is whole */
+    LOG_TASK_REPLACE, /* the closed file by `bytes` at `memory`, atomically and
+                       * durably. task->to is its size, also after an error */
     LOG_TASK_DONE,    /* after log_close: there is nothing left to do */
 };
 
@@ -279,7 +281,7 @@ struct log_stats {
     uint64_t cleaned;  /* segments */
     uint32_t segments;
     uint64_t first_id; /* of the oldest */
-    bool is_rewriting, is_cleaning, is_snapshotting;
+    bool is_rewriting, is_cleaning, is_snapshotting, is_removing;
     bool lacks_room;              /* all that is left is for cleaning */
     uint64_t rewrites, snapshots; /* that came to their end */
     int snapshot_error;           /* of the last one, an errno */

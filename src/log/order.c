@@ -16,6 +16,12 @@ log_keep_order(struct log *log, const struct log_prefix *prefix)
                       .base = prefix->base,
                       .loss = prefix->loss},
             .unordered_id = log->current != NULL ? log->current->id : 0};
+        /* A cut is an offset, and thinning moves frames. */
+        for (uint32_t i = 0; i < log->count; i++) {
+            if (log->segments[i]->state == OLD &&
+                !log_prefix_keeps_segment(prefix, log->segments[i]->id))
+                log->segments[i]->thin_from = UINT64_MAX;
+        }
         if (log->current == NULL) {
             log->remove_below = prefix->base;
             log->remove_when = UINT64_MAX; /* set with the first mark */

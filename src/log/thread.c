@@ -635,6 +635,12 @@ log_done(struct log *log, const struct log_task *task, int error,
         segment->size = task->to;
         break;
     case LOG_TASK_REMOVE: removed(log, at, error, now_ms); break;
+    case LOG_TASK_REPLACE:
+        ASSERT(segment != NULL);
+        free_some(log, segment->size - min_u64(task->to, segment->size));
+        segment->size = segment->used = segment->synced = task->to;
+        log_done_clean(log, task, error);
+        break;
     case LOG_TASK_OPEN:
     case LOG_TASK_READ:
     case LOG_TASK_FORGET: log_done_clean(log, task, error); break;
@@ -908,6 +914,7 @@ log_stats(struct log *log, struct log_stats *stats)
     stats->appended = log->position - log->began_at;
     stats->unsynced = log->position - reached(log);
     stats->is_cleaning = log->clean.id != 0 && !log->clean.is_over;
+    stats->is_removing = stats->first_id < log->remove_below;
     stats->is_snapshotting = log->link_below != 0;
     lock_drop(&log->lock);
 }

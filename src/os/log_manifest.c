@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -122,9 +123,11 @@ log_manifest_check(int dir_fd, struct manifest *manifest)
     (void)load(dir_fd, &latest);
     for (i = manifest->count; i > 0; i--) {
         struct manifest_entry entry = manifest->entries[i - 1];
+        const struct manifest_entry *now = manifest_find(&latest, entry.id);
 
-        if (entry.state == MANIFEST_MISSING &&
-            manifest_find(&latest, entry.id) == NULL)
+        if (now == NULL
+                ? entry.state == MANIFEST_MISSING
+                : entry.state == MANIFEST_TRUNCATED && now->bytes < entry.bytes)
             manifest_remove(manifest, entry.id, entry.id);
     }
     manifest_deinit(&latest);
@@ -162,4 +165,31 @@ log_manifest_save(int dir_fd, const struct manifest *manifest)
     if (unlinkat(dir_fd, LOG_MANIFEST_FILE, 0) < 0 && errno != ENOENT)
         return errno;
     return fsync(dir_fd) < 0 ? errno : 0;
+}
+
+/* While either file may be there, the manifest vouches only for the header. */
+int
+log_manifest_replace(int dir_fd, struct manifest *manifest, uint64_t id,
+                     struct bytes remnant, uint64_t *size)
+{
+    static const char temporary[] = "kula.remnant";
+    char name[LOG_DISK_NAME_ROOM], why[SMALL_FILE_WHY];
+    struct manifest_entry *entry = manifest_find(manifest, id);
+    int error;
+
+    if (small_file_save(dir_fd, temporary, remnant, why) != ERR_OK)
+        return errno;
+    if (entry != NULL) {
+        entry->bytes = LOG_HEAD_BYTES;
+        entry->has_end = false;
+    }
+    error = log_manifest_save(dir_fd, manifest);
+    if (error != 0) return error;
+    log_disk_name(id, name);
+    if (renameat(dir_fd, temporary, dir_fd, name) < 0) return errno;
+    *size = remnant.size;
+    if (fsync(dir_fd) < 0) return errno;
+    /* The next change of the manifest saves this too. */
+    log_manifest_add(dir_fd, manifest, id, remnant.size, true);
+    return 0;
 }

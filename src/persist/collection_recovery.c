@@ -227,9 +227,49 @@ collection_recovery_piece(struct store *store, struct assembly **list,
     return err;
 }
 
+/* Return the key's indirect collection, if it has this stamp. */
+static struct collection *
+load_version(struct store *store, const struct store_key *key,
+             struct stamp stamp)
+{
+    struct found found = lookup_key(store, key);
+    const struct object *object =
+        found.place.bucket != NULL ? place_object(found.place) : NULL;
+
+    if (object == NULL || object->stamp.bits != stamp.bits) return NULL;
+    if (object_is_cold_collection(object)) object = cold_fetch(store, &found);
+    return object != NULL && object_is_indirect(object)
+               ? object_indirect(object).collection
+               : NULL;
+}
+
+/* Recovery cannot write, so the collection needs its pieces to leave memory. */
+static int
+apply_logged(struct store *store, const struct store_key *key,
+             const struct change_set *set, uint64_t place, int64_t wall_ms)
+{
+    struct collection *collection =
+        store->tier != NULL ? load_version(store, key, set->base) : NULL;
+    enum store_outcome outcome;
+    struct buf pieces = {0};
+
+    if (collection != NULL && collection->logged != NULL)
+        buf_must_add(&pieces, collection->logged->pieces,
+                     collection->logged->size);
+    outcome = collection_changes_apply(store, key, set->whole, wall_ms);
+    if (outcome == STORE_STORED && pieces.used > 0 &&
+        load_version(store, key, set->stamp) == collection) {
+        cold_note_image(collection, buf_bytes(&pieces));
+        cold_note_change(collection, place, set->whole);
+    }
+    buf_deinit(&pieces);
+    return outcome == STORE_FULL ? ERR_MEMORY : ERR_OK;
+}
+
 int
 collection_recovery_change(struct store *store, struct assembly **list,
-                           const struct log_frame *frame, int64_t wall_ms)
+                           const struct log_frame *frame,
+                           uint64_t payload_place, int64_t wall_ms)
 {
     struct journal_collection change;
     struct wire_reader reader;
@@ -249,8 +289,7 @@ collection_recovery_change(struct store *store, struct assembly **list,
             return ERR_MEMORY;
         }
     }
-    return collection_changes_apply(store, &key, change.data, wall_ms) ==
-                   STORE_FULL
-               ? ERR_MEMORY
-               : ERR_OK;
+    if (payload_place != 0)
+        payload_place += frame->payload.size - change.data.size;
+    return apply_logged(store, &key, &set, payload_place, wall_ms);
 }

@@ -20,7 +20,8 @@ int collection_recovery_piece(struct store *store, struct assembly **list,
                               const struct log_frame *frame, uint64_t place,
                               uint64_t payload_place, int64_t wall_ms);
 int collection_recovery_change(struct store *store, struct assembly **list,
-                               const struct log_frame *frame, int64_t wall_ms);
+                               const struct log_frame *frame,
+                               uint64_t payload_place, int64_t wall_ms);
 void collection_recovery_end(struct assembly **list);
 
 #endif

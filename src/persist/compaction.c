@@ -6,12 +6,14 @@
 #include "persist/compaction.h"
 
 #include "base/err.h"
+#include "persist/cold_reads.h"
 #include "persist/disk_tier.h"
 #include "persist/journal.h"
 #include "persist/journal_format.h"
 #include "persist/nominees.h"
 #include "persist/relog.h"
 #include "store/candidates.h"
+#include "store/cold_collection.h"
 #include "store/entry.h"
 #include "store/evict.h"
 #include "store/lookup.h"
@@ -51,10 +53,29 @@ evict_entry(struct store *store, struct compaction *compaction,
     return compaction->is_blocked;
 }
 
-/* Appends the entry's object again; returns how many bytes that were. */
-static uint64_t
-keep_entry(struct store *store, struct compaction *compaction,
-           struct found *found, const struct log_frame *frame)
+/* A collection's change sets are in other segments, and may need the disk. */
+static bool
+awaits_load(struct store *store, struct compaction *compaction, uint32_t slot,
+            const struct object *object)
+{
+    enum { STEPS_MAX = 100 };
+
+    if (!cold_has_changes(object)) return false;
+    if (compaction->loading_place != object_place(object)) {
+        struct cold_read *read =
+            cold_reads_begin(store, slot, lookup_object_hash(store, object), 0);
+
+        compaction->loading_place = object_place(object);
+        compaction->loading_steps = read != NULL ? 0 : STEPS_MAX;
+        cold_reads_end(store, read);
+    }
+    compaction->is_blocked = compaction->loading_steps++ < STEPS_MAX;
+    return compaction->is_blocked;
+}
+
+uint64_t
+compaction_keep_entry(struct store *store, struct compaction *compaction,
+                      struct found *found, const struct log_frame *frame)
 {
     struct object *object = place_object(found->place);
     bool is_external = object_location(object) == LOCATION_DISK;
@@ -63,7 +84,9 @@ keep_entry(struct store *store, struct compaction *compaction,
     if (is_external && compaction->evicts_disk_values &&
         evict_entry(store, compaction, found, frame->slot))
         return 0;
-    if (compaction->is_surveying) return 0;
+    if (compaction->is_surveying ||
+        awaits_load(store, compaction, frame->slot, object))
+        return 0;
     if (!journal_has_room(store, object)) {
         compaction->lacks_room = true;
         return 0;
@@ -98,7 +121,7 @@ keep_object(struct store *store, struct compaction *compaction,
     /* the log may have been closed since the step began */
     if (found.place.bucket != NULL && journal_log(store) != NULL &&
         is_at(place_object(found.place), place, &image)) {
-        bytes = keep_entry(store, compaction, &found, frame);
+        bytes = compaction_keep_entry(store, compaction, &found, frame);
     }
     store_unlock(store, key.slot);
     return bytes;
@@ -130,7 +153,7 @@ keep_collection(struct store *store, struct compaction *compaction,
             (void)entry_add_place(store, key.slot, object);
         found = lookup_key(store, &key);
         if (object_place(place_object(found.place)) <= place)
-            bytes = keep_entry(store, compaction, &found, frame);
+            bytes = compaction_keep_entry(store, compaction, &found, frame);
     }
     store_unlock(store, key.slot);
     return bytes;
@@ -184,9 +207,9 @@ keep_forgotten(struct store *store, const struct log_frame *frame)
     store_unlock(store, frame->slot);
 }
 
-static uint64_t
-keep(struct store *store, struct compaction *compaction,
-     const struct log_frame *frame, uint64_t place)
+uint64_t
+compaction_keep(struct store *store, struct compaction *compaction,
+                const struct log_frame *frame, uint64_t place)
 {
     if (frame->slot < store->slot_count) {
         compaction->is_blocked = !store_visit_slot(store, frame->slot);
@@ -210,13 +233,6 @@ keep(struct store *store, struct compaction *compaction,
     return 0;
 }
 
-static bool
-must_pause(const struct compaction *compaction)
-{
-    return compaction->lacks_room || compaction->is_relogging ||
-           compaction->is_blocked;
-}
-
 static uint64_t
 keep_all(struct store *store, struct compaction *compaction,
          const struct log_frame *frame)
@@ -227,13 +243,15 @@ keep_all(struct store *store, struct compaction *compaction,
     uint64_t bytes = 0;
 
     if (frame->kind != JOURNAL_GROUP) {
-        return keep(store, compaction, frame,
-                    log_place(reader->id, reader->frame_at + LOG_FRAME_BYTES));
+        return compaction_keep(
+            store, compaction, frame,
+            log_place(reader->id, reader->frame_at + LOG_FRAME_BYTES));
     }
-    while (!must_pause(compaction) && journal_next(&group, &inner)) {
+    while (!compaction_must_pause(compaction) && journal_next(&group, &inner)) {
         uint64_t at = (uint64_t)(inner.payload.data - reader->bytes.data);
 
-        bytes += keep(store, compaction, &inner, log_place(reader->id, at));
+        bytes += compaction_keep(store, compaction, &inner,
+                                 log_place(reader->id, at));
     }
     return bytes;
 }
@@ -269,7 +287,7 @@ step(struct store *store, struct compaction *compaction, struct bytes segment,
             } else {
                 log_reader_damaged(reader);
             }
-            if (must_pause(compaction)) {
+            if (compaction_must_pause(compaction)) {
                 /* this frame is read again later */
                 *reader = before;
                 return false;

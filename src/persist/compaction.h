@@ -9,6 +9,10 @@
 #include "log/log.h"
 #include "store/store.h"
 
+struct found;
+
+enum { COMPACTION_SEEN = 4096 };
+
 struct compaction {
     struct log_reader reader;
     bool evicts_disk_values; /* evict keys whose value is only in this segment,
@@ -28,11 +32,37 @@ struct compaction {
     bool
         is_damaged; /* something could not be read or copied: rewrite the log */
     uint64_t bytes; /* appended so far */
+    uint64_t loading_place; /* of the collection that is being read for it */
+    uint32_t loading_steps; /* that have waited for it */
+    /* For thinning.h: */
+    uint64_t thinned_id; /* 0: it is the oldest segment */
+    uint64_t cost;       /* bytes that the survey expects to append */
+    bool is_declined;    /* the segment must stay as it is */
+    struct log_frame last_mark, last_step_mark;
+    uint64_t seen[COMPACTION_SEEN]; /* some keys that are counted or deleted */
 };
+
+static inline bool
+compaction_must_pause(const struct compaction *compaction)
+{
+    return compaction->lacks_room || compaction->is_relogging ||
+           compaction->is_blocked;
+}
 
 /* Process about `bytes` more of the segment. Return true at its end. No slot
  * lock may be held. */
 bool compaction_step(struct store *store, struct compaction *compaction,
                      struct bytes segment, uint64_t bytes);
+
+/* For thinning.h. Both return the bytes appended. */
+/* Append the entry again. The frame's payload is its object, or empty. The slot
+ * must be locked. */
+uint64_t compaction_keep_entry(struct store *store,
+                               struct compaction *compaction,
+                               struct found *found,
+                               const struct log_frame *frame);
+/* Append what is live of a frame. No slot lock may be held. */
+uint64_t compaction_keep(struct store *store, struct compaction *compaction,
+                         const struct log_frame *frame, uint64_t place);
 
 #endif

@@ -367,6 +367,20 @@ read_back(struct store *store, struct found *found)
     return object;
 }
 
+/* A copy of the old image would undo the changes until they are copied too. */
+static uint64_t
+relog_changed(struct store *store, uint32_t slot, struct found *found)
+{
+    uint64_t size =
+        LOG_FRAME_BYTES + object_external_bytes(place_object(found->place));
+    struct object *object = cold_fetch(store, found);
+
+    if (object == NULL) return 0;
+    observer_write(store, slot, object);
+    (void)cold_leave(store, found);
+    return size;
+}
+
 uint64_t
 disk_tier_relog(struct store *store, uint32_t slot, struct object *object,
                 struct bytes bytes)
@@ -376,6 +390,7 @@ disk_tier_relog(struct store *store, uint32_t slot, struct object *object,
     uint64_t size;
 
     ASSERT(found.place.bucket != NULL);
+    if (cold_has_changes(object)) return relog_changed(store, slot, &found);
     if (object_is_cold_collection(object))
         return relog_cold(store, &key, object);
     object = bytes.size > 0 ? bring_back(store, &found, bytes)
@@ -655,4 +670,10 @@ disk_tier_attach(struct store *store, const struct disk_tier_io *io)
     if (store->heads == NULL && io->heads.grow != NULL)
         store->heads = mapped_heap_new(&io->heads);
     store_unlock_all(store);
+}
+
+void
+disk_tier_allow_changes(struct store *store, bool is_allowed)
+{
+    if (store->tier != NULL) store->tier->logs_whole_collections = !is_allowed;
 }

@@ -416,12 +416,17 @@ on_change(struct store *store, uint32_t slot, const struct object *object,
     size_t size = name.size + change_set.size + 16;
     char small[KEY_SMALL];
     struct buf payload = {small, 0, sizeof(small)};
+    uint64_t place;
 
     if (size > sizeof(small)) payload = (struct buf){mem_must(size), 0, size};
     put_key(&payload, object_db(object), name);
     wire_put_raw(&payload, change_set);
     frame.payload = buf_bytes(&payload);
-    (void)journal_append(store, &frame);
+    place = journal_append(store, &frame);
+    if (store->tier == NULL || store->tier->logs_whole_collections) place = 0;
+    cold_note_change(object_indirect(object).collection,
+                     place != 0 ? place + payload.used - change_set.size : 0,
+                     change_set);
     if (size > sizeof(small)) buf_deinit(&payload);
 }
 
@@ -543,6 +548,7 @@ journal_is_long_copy(const struct object *object)
     enum { AT_ONCE = 256 * 1024 };
 
     return object_external_bytes(object) > AT_ONCE &&
+           !cold_has_changes(object) &&
            cold_pieces_count(cold_pieces(object)) > 1;
 }
 

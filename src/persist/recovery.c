@@ -510,8 +510,10 @@ load_one(struct store *store, struct recovery *recovery,
     case JOURNAL_FORGOTTEN: return load_forgotten(store, slot, &reader);
     case JOURNAL_TENURE: return skip_tenure(&reader);
     case JOURNAL_CHANGE:
+        if (place == 0 && recovery->footer != NULL)
+            place = place_of(recovery->footer, frame);
         return collection_recovery_change(store, &recovery->assemblies, frame,
-                                          wall_ms);
+                                          place, wall_ms);
     case JOURNAL_PIECE:
         return load_piece(store, recovery, frame, place, wall_ms);
     default: return ERR_SYNTAX;

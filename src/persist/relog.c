@@ -9,6 +9,7 @@
 #include "persist/journal.h"
 #include "store/cold_collection.h"
 #include "store/lookup.h"
+#include "store/tier.h"
 #include "types/image.h"
 
 static void
@@ -23,6 +24,16 @@ begin(struct relog *relog, struct store *store, uint32_t slot,
     buf_must_add(&relog->name, name.data, name.size);
     relog->key =
         store_key_in(store, slot, object_db(object), buf_bytes(&relog->name));
+}
+
+static void
+move_to(struct store *store, struct object *object, uint64_t place)
+{
+    int64_t bytes = object_external_bytes(object);
+
+    tier_count_value(store->tier, object_place(object), -bytes);
+    tier_count_value(store->tier, place, bytes);
+    memcpy(object_place_at(object), &place, 8);
 }
 
 /* Copy the next of a cold collection's pieces. Return false if it is unreadable
@@ -61,7 +72,7 @@ relog_cold(struct store *store, const struct store_key *key,
         is_copied = copy_piece(store, key, object, from, &to, 0);
     if (is_copied) {
         cold_move(object, buf_bytes(&list));
-        memcpy(object_place_at(object), &to.first_place, 8);
+        move_to(store, object, to.first_place);
     }
     buf_deinit(&list);
     return is_copied ? LOG_FRAME_BYTES + object_external_bytes(object) : 0;
@@ -135,6 +146,7 @@ find_source(struct store *store, const struct relog *relog)
         found.place.bucket != NULL ? place_object(found.place) : NULL;
 
     if (object == NULL || object_place(object) != relog->old_place) return NULL;
+    if (cold_has_changes(object)) return NULL;
     if (relog->cold.used > 0) {
         return object_is_indirect(object) || object_is_cold_collection(object)
                    ? object
@@ -148,14 +160,15 @@ find_source(struct store *store, const struct relog *relog)
 
 /* The last piece has been written. The old ones may go with their segment. */
 static void
-adopt_pieces(const struct relog *relog, struct object *object)
+adopt_pieces(struct store *store, const struct relog *relog,
+             struct object *object)
 {
     bool is_current =
         object->stamp.bits == relog->snapshot.stamp.bits &&
         (relog->cold.used > 0 || cold_is_possible(&relog->snapshot));
 
     if (object->flags & OBJECT_PLACED)
-        memcpy(object_place_at(object), &relog->pieces.first_place, 8);
+        move_to(store, object, relog->pieces.first_place);
     if (object_is_cold_collection(object)) {
         cold_move(object, buf_bytes(&relog->list));
     } else {
@@ -179,7 +192,7 @@ write_cold_piece(struct store *store, struct relog *relog)
         !copy_piece(store, &relog->key, object, from, &relog->pieces, 0)) {
         journal_end_relog(relog);
     } else if (relog->pieces.count == cold_pieces_count(from)) {
-        adopt_pieces(relog, object);
+        adopt_pieces(store, relog, object);
         journal_end_relog(relog);
     }
     return size;
@@ -209,7 +222,8 @@ write_piece(struct store *store, struct relog *relog)
                               progress == IMAGE_DONE ? JOURNAL_IS_LAST : 0);
     }
     buf_deinit(&piece);
-    if (place != 0 && progress == IMAGE_DONE) adopt_pieces(relog, object);
+    if (place != 0 && progress == IMAGE_DONE)
+        adopt_pieces(store, relog, object);
     if (place == 0 || progress == IMAGE_DONE) journal_end_relog(relog);
     return size;
 }

@@ -27,8 +27,9 @@ _Static_assert(offsetof(struct cold_head, type) == OBJECT_COLD_TYPE_AT &&
 void
 cold_pieces_add(struct buf *pieces, uint64_t place, struct bytes data)
 {
-    const struct cold_piece piece = {place, (uint32_t)data.size,
-                                     checksum_of(data)};
+    const struct cold_piece piece = {.place = place,
+                                     .bytes = data.size & INT32_MAX,
+                                     .check = checksum_of(data)};
 
     if (data.size > 0) buf_must_add(pieces, &piece, sizeof(piece));
 }
@@ -99,6 +100,52 @@ cold_note_image(struct collection *collection, struct bytes pieces)
     memcpy(collection->logged->pieces, pieces.data, pieces.size);
 }
 
+/* Each change set costs a read. A small image is cheaper to write again, and a
+ * large one must be copied without loading it. */
+static bool
+has_space_for_change(struct bytes pieces, size_t size)
+{
+    enum { CHANGES_MAX = 16, BYTES_EACH = 8 * 1024, BYTES_MAX = 1024 * 1024 };
+    uint64_t image = 0, changed = size, count = 1;
+
+    for (size_t i = 0; i < cold_pieces_count(pieces) && image <= BYTES_MAX;
+         i++) {
+        struct cold_piece piece = cold_pieces_at(pieces, i);
+
+        *(piece.is_change ? &changed : &image) += piece.bytes;
+        count += piece.is_change;
+    }
+    return count <= min_u64(CHANGES_MAX, image / BYTES_EACH) &&
+           changed <= image / 4 && image <= BYTES_MAX;
+}
+
+void
+cold_note_change(struct collection *collection, uint64_t place,
+                 struct bytes change_set)
+{
+    const struct logged_image *logged = collection->logged;
+    struct wire_reader reader = wire_reader(change_set);
+    struct change_set set;
+    struct buf pieces = {0};
+
+    if (LIKELY(logged == NULL)) return;
+    /* The other modes depend on the time at which they apply. */
+    if (place != 0 && change_set_read(&reader, &set) && wire_is_done(&reader) &&
+        set.mode == CHANGE_FENCED &&
+        has_space_for_change(bytes_of(logged->pieces, logged->size),
+                             change_set.size)) {
+        const struct cold_piece piece = {.place = place,
+                                         .bytes = change_set.size & INT32_MAX,
+                                         .is_change = true,
+                                         .check = checksum_of(change_set)};
+
+        buf_must_add(&pieces, logged->pieces, logged->size);
+        buf_must_add(&pieces, &piece, sizeof(piece));
+    }
+    cold_note_image(collection, buf_bytes(&pieces));
+    buf_deinit(&pieces);
+}
+
 static struct cold_head
 head_of(const struct collection *collection, struct bytes pieces)
 {
@@ -167,6 +214,15 @@ cold_pieces(const struct object *object)
     return layout_after(object_value(object), sizeof(struct cold_head));
 }
 
+bool
+cold_has_changes(const struct object *object)
+{
+    return object_is_cold_collection(object) &&
+           cold_pieces_at(cold_pieces(object),
+                          cold_pieces_count(cold_pieces(object)) - 1)
+               .is_change;
+}
+
 struct summary
 cold_summary(struct store *store, const struct object *object)
 {
@@ -224,7 +280,7 @@ cold_load_begin(struct cold_load *load, struct store *store,
     atomic_fetch_add(&store->loading_bytes, load->bytes);
     buf_must_add(&load->pieces, pieces.data, pieces.size);
     layout_init(&load->collection, &store->pool, object_stored_type(object));
-    load->collection.stamp = object->stamp;
+    load->stamp = object->stamp;
 }
 
 bool
@@ -242,7 +298,17 @@ static void
 decode(struct cold_load *load, struct store *store, struct bytes data)
 {
     struct wire_reader reader = wire_reader(data);
+    struct change_set set;
 
+    if (cold_pieces_at(buf_bytes(&load->pieces), load->done).is_change) {
+        load->has_failed =
+            !change_set_read(&reader, &set) ||
+            !change_set_fits(&set, &load->collection) ||
+            !change_set_apply(&set, &load->collection, STAMP_NEVER);
+        load->summary = overlay_summary(&load->collection);
+        load->done++;
+        return;
+    }
     load->has_failed =
         (load->done == 0 &&
          !image_read_header(&reader, &store->pool, &load->collection,
@@ -266,11 +332,11 @@ cold_load_finish(struct cold_load *load, struct store *store,
     struct bytes pieces = buf_bytes(&load->pieces);
     struct object *object = cold_object(found);
 
-    if (object == NULL || object->stamp.bits != load->collection.stamp.bits ||
+    if (object == NULL || object->stamp.bits != load->stamp.bits ||
         !is_same_image(pieces, cold_pieces(object)))
         return true;
     if (load->collection.has_failed) return false;
-    if (load->has_failed ||
+    if (load->has_failed || load->collection.stamp.bits != load->stamp.bits ||
         !image_is_complete(&load->collection, &load->summary)) {
         if (!bytes_equal(pieces, cold_pieces(object)))
             return true; /* compaction has moved them */

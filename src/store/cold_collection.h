@@ -2,8 +2,9 @@
  * cold_collection.h - indirect collections that are only in the commit log.
  *
  * The log holds a collection's image (types/image.h) in pieces. While that
- * image is current, the collection keeps a list of them, and can leave memory
- * without a write. Its object then holds a cold_head and that list.
+ * image and a few change sets are current, the collection keeps a list of them,
+ * and can leave memory without a write. Its object then holds a cold_head and
+ * that list.
  *
  * A function that takes an object or an entry requires the slot's lock.
  */
@@ -17,7 +18,9 @@ struct found;
 
 struct cold_piece {
     uint64_t place; /* of the image's bytes, not of their frame */
-    uint32_t bytes, check;
+    uint32_t bytes : 31;
+    uint32_t is_change : 1; /* a change set; they follow the image */
+    uint32_t check;
 };
 
 /* The start of a cold object's value. object.h reads the first two members. */
@@ -51,6 +54,11 @@ bool cold_pieces_read(struct store *store, struct bytes pieces, size_t index,
 bool cold_is_possible(const struct collection *collection);
 /* The collection's present image is in these pieces; none: it is unknown. */
 void cold_note_image(struct collection *collection, struct bytes pieces);
+/* The collection has taken a change set, which is at `place`. Add it to the
+ * pieces, or forget those if `place` is 0 or they would take too long to read.
+ */
+void cold_note_change(struct collection *collection, uint64_t place,
+                      struct bytes change_set);
 /* Free the entry's collection. Return false if the log lacks its present image,
  * or memory runs out. */
 bool cold_leave(struct store *store, struct found *found);
@@ -58,6 +66,8 @@ bool cold_leave(struct store *store, struct found *found);
 /* ---- cold objects ---- */
 
 struct cold_head cold_head(const struct object *object);
+/* Return true for a cold collection with change sets. Accepts any object. */
+bool cold_has_changes(const struct object *object);
 struct bytes cold_header(const struct object *object);
 struct bytes cold_pieces(const struct object *object);
 struct summary cold_summary(struct store *store, const struct object *object);
@@ -70,7 +80,8 @@ void cold_note_damage(struct store *store, struct object *object);
 /* A collection that is being rebuilt. Only begin and finish need a lock. */
 struct cold_load {
     struct store *store;
-    uint32_t bytes; /* of all pieces */
+    uint32_t bytes;     /* of all pieces */
+    struct stamp stamp; /* of the object */
     struct buf pieces;
     size_t done; /* pieces */
     bool has_failed;

@@ -188,7 +188,8 @@ collection_entry_update(struct store *store, struct found *found,
     struct object *object = place_object(found->place);
     struct collection *collection = object_indirect(object).collection;
 
-    layout_drop_logged(collection);
+    /* Otherwise the observer updates it. */
+    if (store->observer == NULL) layout_drop_logged(collection);
     if (is_deleted(collection)) {
         delete_entry(store, found, key, collection->stamp);
         return;

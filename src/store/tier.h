@@ -8,8 +8,12 @@
 
 #include "store/store.h"
 
+#include <stdatomic.h>
+
 struct cold_reads;
 struct found;
+
+enum { TIER_SEGMENTS = 32 * 1024 };
 
 /* Callbacks from the store into the disk tier. */
 struct store_tier {
@@ -25,8 +29,22 @@ struct store_tier {
     /* Read up to `size` bytes of the log. Return the number read. */
     size_t (*read)(struct store *store, uint64_t place, char *out, size_t size);
     void (*free)(struct store_tier *tier);
-    struct cold_reads *_Atomic reads; /* persist/cold_reads.h; owned */
+    struct cold_reads *_Atomic reads;    /* persist/cold_reads.h; owned */
+    _Atomic bool logs_whole_collections; /* see cold_note_change() */
+    /* The bytes of values on disk, by segment number modulo the array's length.
+     * A collection counts where it starts. They only guide compaction. */
+    _Atomic uint32_t segment_bytes[TIER_SEGMENTS];
 };
+
+/* `tier` may be NULL. */
+static inline void
+tier_count_value(struct store_tier *tier, uint64_t place, int64_t bytes)
+{
+    if (tier == NULL || bytes == 0) return;
+    atomic_fetch_add_explicit(
+        &tier->segment_bytes[(place >> 32) % TIER_SEGMENTS], (uint32_t)bytes,
+        memory_order_relaxed);
+}
 
 /* Move values to disk until memory is within its limit or no more can move.
  * Never evicts a key. */

@@ -15,6 +15,7 @@
 #include "persist/compaction.h"
 #include "persist/journal.h"
 #include "persist/rewrite.h"
+#include "persist/thinning.h"
 #include "support/plain.h"
 #include "support/scaled.h"
 #include "support/set_bed.h"
@@ -53,7 +54,7 @@ struct set {
 
 struct totals {
     uint64_t entries, restarts, cuts, lost_steps, compactions, rewrites, missed,
-        failed_syncs, killed_copies;
+        failed_syncs, killed_copies, remnants;
 };
 
 struct world {
@@ -62,7 +63,7 @@ struct world {
     struct set sets[SETS_MAX];
     uint32_t set_count, disk_pace;
     uint64_t key_hashes[KEYS];
-    bool has_trouble, has_large;
+    bool has_trouble, has_large, thins;
     struct totals *totals;
     const char *failure;
 
@@ -161,6 +162,8 @@ change_key(struct world *world, const struct set *set)
     bool is_large = world->has_large && n < 2;
 
     if (!owns(world, set, key.slot)) return;
+    /* Some keys must stay unchanged in old segments. */
+    if (world->thins && n % 3 == 0 && roll(world, 8) > 0) return;
     if (roll(world, is_large ? 40 : 8) == 0) {
         (void)store_delete(store, &key, WALL);
     } else if (n < KEYS / 4) {
@@ -410,6 +413,7 @@ trouble_disk(struct world *world)
         errors[LOG_TASK_MAKE] = roll(world, 3) == 0 ? ENOSPC : 0;
     if (roll(world, 20) == 0)
         errors[LOG_TASK_SYNC] = roll(world, 25) == 0 ? EIO : 0;
+    if (world->thins) errors[LOG_TASK_REPLACE] = roll(world, 10) == 0 ? EIO : 0;
     if (roll(world, 50) == 0)
         errors[LOG_TASK_REMOVE] = roll(world, 4) == 0 ? EIO : 0;
 }
@@ -446,6 +450,14 @@ begin_upkeep(struct world *world)
             .is_all = true, .since = log_place(run->below_id, 0)};
         run->wants_rewrite = run->below_id == 0;
         if (run->below_id != 0) run->upkeep = REWRITING;
+    } else if (world->thins && roll(world, 10) > 0) {
+        uint64_t id = (log_here(log) >> 32) - roll(world, 12);
+
+        if (log_thin_begin(log, id) != ERR_OK) return;
+        run->below_id = id + 1;
+        run->compaction = (struct compaction){
+            .thinned_id = id, .is_surveying = roll(world, 4) == 0};
+        run->upkeep = COMPACTING;
     } else if (roll(world, 15) == 0 && log_clean_begin(log) == ERR_OK) {
         run->below_id = (log_first(log) >> 32) + 1;
         run->compaction = (struct compaction){0};
@@ -462,9 +474,17 @@ compact(struct world *world)
 
     if (!log_clean_bytes(world->bed.log, &segment, &run->compaction.must_end))
         return false;
-    is_over =
-        compaction_step(world->bed.store, &run->compaction, segment, 20000);
+    is_over = run->compaction.thinned_id != 0
+                  ? thinning_step(world->bed.store, &run->compaction, segment,
+                                  log_thin_remnant(world->bed.log), 20000)
+                  : compaction_step(world->bed.store, &run->compaction, segment,
+                                    20000);
     log_clean_pause(world->bed.log, 0, false);
+    if (run->compaction.is_declined) {
+        log_clean_end(world->bed.log, false);
+        run->upkeep = IDLE;
+        return false;
+    }
     if (!is_over || !run->compaction.is_damaged) return is_over;
     run->rewrite = (struct log_rewrite){.since = log_place(run->below_id, 0)};
     run->upkeep = RESCUING;
@@ -492,6 +512,8 @@ keep_up(struct world *world)
         if (run->upkeep == REWRITING) {
             log_rewrite_end(log);
             world->totals->rewrites++;
+        } else if (run->compaction.thinned_id != 0) {
+            log_thin_end(log);
         } else {
             log_clean_end(log, true);
             world->totals->compactions++;
@@ -683,7 +705,7 @@ live(struct world *world)
 
 /* Return what has failed, or NULL. */
 static const char *
-run_seed(uint64_t seed, enum bug bug, struct totals *totals)
+run_seed(uint64_t seed, bool thins, enum bug bug, struct totals *totals)
 {
     uint64_t live_count = mem_live_count();
     struct world *world = mem_must_zero(sizeof(*world));
@@ -697,6 +719,7 @@ run_seed(uint64_t seed, enum bug bug, struct totals *totals)
     world->disk_pace = 2 + roll(world, 5);
     world->has_trouble = roll(world, 2) == 0;
     world->has_large = roll(world, 4) == 0;
+    world->thins = thins;
     bed->disk = disk_new(seed);
     bed->segment_bytes = (world->has_large ? 64u : 32u) * 1024
                          << roll(world, 3);
@@ -717,6 +740,7 @@ run_seed(uint64_t seed, enum bug bug, struct totals *totals)
         restart(world);
     }
     failure = world->failure;
+    totals->remnants += bed->disk->done[LOG_TASK_REPLACE];
     set_bed_end(bed);
     disk_free(bed->disk);
     mem_free(world);
@@ -729,7 +753,7 @@ find_bug(struct plain *tally, enum bug bug)
     struct totals totals = {0};
     uint64_t seed = 1;
 
-    while (seed < 100 && run_seed(seed, bug, &totals) != wrong_store)
+    while (seed < 100 && run_seed(seed, false, bug, &totals) != wrong_store)
         seed++;
     PLAIN_CHECK(tally, seed < 100, "bug %d is not found", (int)bug);
 }
@@ -746,13 +770,15 @@ main(int argc, char **argv)
 
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     for (seed = first; seed < first + count; seed++) {
-        const char *failure = run_seed(seed, bug, &totals);
+        const char *failure = run_seed(seed, false, bug, &totals);
 
+        if (failure == NULL) failure = run_seed(seed, true, bug, &totals);
         PLAIN_CHECK(&tally, failure == NULL,
                     "%s; replay: --seed %llu --count 1", failure,
                     (unsigned long long)seed);
     }
     if (plain_option(argc, argv, "--seed", 0) == 0) {
+        PLAIN_CHECK(&tally, totals.remnants > 0, "no segment was thinned");
         find_bug(&tally, BUG_IGNORES_CUT);
         find_bug(&tally, BUG_FORGETS_CUT);
     }
@@ -760,9 +786,9 @@ main(int argc, char **argv)
            " cuts, %" PRIu64 " unsynced records lost, %" PRIu64
            " compactions, %" PRIu64 " rewrites, %" PRIu64
            " missed frames, %" PRIu64 " failed syncs, %" PRIu64
-           " crashes during a copy\n",
+           " crashes during a copy, %" PRIu64 " remnants\n",
            totals.entries, totals.restarts, totals.cuts, totals.lost_steps,
            totals.compactions, totals.rewrites, totals.missed,
-           totals.failed_syncs, totals.killed_copies);
+           totals.failed_syncs, totals.killed_copies, totals.remnants);
     return plain_end(&tally);
 }

@@ -2,6 +2,8 @@
 
 import os
 import random
+import re
+from pathlib import Path
 
 import pytest
 from harness import TOP, run, wait_for
@@ -114,3 +116,84 @@ def test_hot_values_are_in_memory_after_a_failover(start_ring):
     before = sum(count_reads())
     assert send(connect(others[0]), reads) == list(map(value, range(100)))
     assert sum(count_reads()) - before < 50
+
+
+def log_bytes(node):
+    return node.info("persistence")["aof_current_size"]
+
+
+def segments(node):
+    return sorted(node.dir.glob("appendonlydir/*.log"))
+
+
+@pytest.mark.parametrize("count, kills", [
+    (1, 1), pytest.param(1, 8, marks=pytest.mark.full),
+    pytest.param(3, 4, marks=pytest.mark.full)])
+def test_cold_data_stays_in_place(start_ring, tmp_path, count, kills):
+    ring = start_ring(count, *tier(96))
+    client = connect(ring[0])
+    fill(client, range(7000))
+    cold, expected = segments(ring[0])[8], {key: key for key in range(7000)}
+    for turn in range(kills * 60):
+        busy = {f"busy{key}": turn for key in range(100)}
+        body = value(turn)
+        send(client, [("DEL", turn), ("SET", turn + 1000, "x", "PX", 1),
+                      *(("SET", key, body) for key in busy)])
+        expected |= busy | {turn: None, turn + 1000: None}
+        if turn % 60 == 59:
+            for node in ring:
+                node.kill()
+            client = connect(ring.start()[0])
+            assert turn > 60 or cold.exists()
+    for node in ring:
+        assert not re.search("truncated|are damaged|is missing", node.log())
+
+    def check():
+        got = send(client, (("GET", key) for key in expected))
+        assert [key for (key, seed), reply in zip(expected.items(), got)
+                if reply != (None if seed is None else value(seed))] == []
+
+    check()
+    if kills > 1:
+        assert ring[0].ctl("backup", tmp_path / "backup").returncode == 0
+        client.flushall()
+        wait_for(lambda: all(log_bytes(node) < 70e6 for node in ring))
+        assert ring[0].ctl("restore", tmp_path / "backup").returncode == 0
+        check()
+
+
+def test_a_flushed_log_is_removed_unread(start_node):
+    node = start_node(*tier(96), "--auto-aof-rewrite-min-size", "8mb")
+    client = connect(node)
+    fill(client, range(7000))
+    client.execute_command("WAITAOF", 1, 0, 0)
+    for path in segments(node):
+        with path.open("rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+    def read_bytes():
+        counts = Path(f"/proc/{node.process.pid}/io").read_text("ascii")
+        return int(re.findall(r"read_bytes: (\d+)", counts)[0])
+
+    before = read_bytes()
+    client.flushall()
+    wait_for(lambda: log_bytes(node) < 9e6)
+    assert read_bytes() - before < 20e6
+
+
+@pytest.mark.full
+def test_a_small_change_does_not_rewrite_a_cold_hash(start_ring):
+    ring = start_ring(3, *tier(1000))
+    client = connect(ring[0])
+    fields = {b"%d" % field: value(field, 500) for field in range(200)}
+    for key in range(500):
+        client.hset(key, mapping=fields)
+    before = [log_bytes(node) for node in ring]
+    send(client, (("HSET", n % 500, n // 500, "new") for n in range(1500)))
+    for node, size in zip(ring, before):
+        assert (log_bytes(node) - size) / 1500 < 15_000
+    for node in ring:
+        node.kill()
+    client = connect(ring.start()[0])
+    fields |= dict.fromkeys((b"0", b"1", b"2"), b"new")
+    assert all(client.hgetall(key) == fields for key in range(0, 500, 5))

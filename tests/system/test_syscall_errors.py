@@ -1,11 +1,14 @@
 """The event loop under system call errors, which strace injects."""
 
 import os
+import re
 import shlex
 import shutil
 import socket
+from contextlib import suppress
 
 import pytest
+import redis
 
 from harness import SERVER, TIMEOUT, run, wait_for
 
@@ -16,11 +19,11 @@ def start_traced(start_node, tmp_path):
     if not shutil.which("strace") or run("strace", "true").returncode != 0:
         pytest.skip("strace is not usable")
 
-    def start(syscall, fault, *options):
+    def start(syscall, fault, *options, path=None):
         trace, script = tmp_path / "trace", tmp_path / "traced"
         command = ["strace", "-D", "-f", f"-o{trace}", f"-etrace={syscall}",
                    *([f"-einject={syscall}:{fault}"] if fault else []),
-                   str(SERVER)]
+                   *(["-P", path] if path else []), str(SERVER)]
         script.write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
         script.chmod(0o700)
         node = start_node("--io-threads", 1, *options, server=script)
@@ -98,3 +101,30 @@ def test_workers_do_not_yield_under_light_load(start_traced):
     for _ in range(100):
         client.get("key")
     assert node.trace.read_text().count("sched_yield(") < 10
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("fault", ["signal=KILL:when=3", "signal=KILL:when=4",
+                                   "error=EIO:when=1+3"])
+def test_thinning_survives_an_interrupted_rename(start_traced, fault):
+    node = start_traced("/^renameat", fault, "--maxmemory", "32mb",
+                        "--disk-max-bytes", "96mb", "--appendonly", "yes",
+                        path="kula.remnant")
+    if node.info()["mem_allocator"] == "libc":
+        pytest.skip("a sanitizer's memory is not what the server asks for")
+    client, body, deleted = node.client(), "v" * 30_000, 0
+    for key in range(1900):
+        client.set(key, body)
+    with suppress(redis.ConnectionError):
+        for deleted in range(200):
+            client.delete(deleted)
+            for _ in range(10):
+                client.set("busy", body)
+    wait_for(lambda: re.search("INJECTED|SIGKILL", node.trace.read_text()))
+    node.kill()
+    node.server = SERVER
+    client = node.start().client()
+    wait_for(client.dbsize)
+    assert client.exists(*range(deleted)) == 0
+    assert all(client.get(key) == body for key in range(deleted + 1, 1900))
+    assert not re.search("truncated|are damaged|is missing", node.log())

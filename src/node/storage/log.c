@@ -28,8 +28,10 @@
 #include "node/placement_host.h"
 #include "node/storage/disk_limit.h"
 #include "persist/journal.h"
+#include "persist/thinning.h"
 #include "replication/host/storage.h"
 #include "store/moving.h"
+#include "store/reclaim.h"
 #include "store/tier.h"
 
 #include <inttypes.h>
@@ -91,17 +93,19 @@ give_up_segments(struct worker *worker, struct log *log)
 {
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
     bool is_all = upkeep->state == LOG_REWRITING, is_free;
+    uint64_t id = max_u64(upkeep->clean.thinned_id, log_first(log) >> 32);
 
     if (upkeep->rewrite.lost > 0 && sets_of(worker->node) != NULL)
         sets_note_lost_values(sets_of(worker->node), time_of(worker));
     if (is_all && sets_of(worker->node) != NULL)
         sets_note_log_filled(sets_of(worker->node), log, time_of(worker));
-    is_free = hold_sets(worker, is_all ? upkeep->rewrite.since >> 32
-                                       : (log_first(log) >> 32) + 1);
+    is_free = hold_sets(worker, is_all ? upkeep->rewrite.since >> 32 : id + 1);
     if (!is_free) {
         upkeep->next_ms += ROOM_EVERY_MS;
     } else if (is_all) {
         log_rewrite_end(log);
+    } else if (upkeep->clean.thinned_id != 0) {
+        log_thin_end(log);
     } else {
         log_clean_end(log, true);
     }
@@ -336,6 +340,11 @@ finish_cleaning(struct worker *worker, struct log *log)
 
     log_count_rewritten(log, upkeep->clean.bytes);
     upkeep->clean.bytes = 0;
+    if (upkeep->clean.is_declined) {
+        log_clean_end(log, false);
+        upkeep->state = LOG_IDLE;
+        return;
+    }
     if (upkeep->clean.is_damaged) {
         log_stats(log, &stats);
         upkeep->rewrite =
@@ -397,6 +406,11 @@ clean_slice(struct worker *worker, struct log *log, struct bytes segment)
     struct buf nominees = {0};
     bool is_over;
 
+    if (clean->thinned_id != 0) {
+        return thinning_step(worker->env->shared->store, clean, segment,
+                             log_thin_remnant(log), slice_bytes(log));
+    }
+    clean->evicts_disk_values = worker->node->log_upkeep.evicts_disk_values;
     clean->nominees = &nominees;
     clean->awaits_nominees =
         now_ms - clean->nominated_ms <
@@ -419,7 +433,6 @@ clean_on(struct worker *worker, struct log *log)
     struct bytes segment;
     bool is_over;
 
-    upkeep->clean.evicts_disk_values = upkeep->evicts_disk_values;
     upkeep->clean.wall_ms = worker->env->wall_ms;
     if (!log_clean_bytes(log, &segment, &upkeep->clean.must_end)) {
         upkeep->next_ms += SLICE_EVERY_MS; /* the disk reads it */
@@ -447,6 +460,23 @@ begin(struct worker *worker, enum log_state state)
     upkeep->rewrite = (struct log_rewrite){0};
 }
 
+/* Eviction and BGREWRITEAOF take the oldest. */
+static void
+begin_segment(struct worker *worker, struct log *log)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    uint64_t id = 0;
+
+    if (!upkeep->evicts_disk_values &&
+        log_first(log) >> 32 >= upkeep->clean_below)
+        id = thinning_choose(worker->env->shared->store, log);
+    if ((id != 0 ? log_thin_begin(log, id) : log_clean_begin(log)) != ERR_OK)
+        return;
+    begin(worker, LOG_CLEANING);
+    upkeep->clean.thinned_id = id;
+    upkeep->clean.is_surveying |= id != 0;
+}
+
 /* Something is being written again, or would have to be: writers wait. */
 static bool
 has_upkeep(const struct worker *worker, const struct log *log)
@@ -469,7 +499,7 @@ go_on(struct worker *worker, struct log *log)
     if (env->now_ms < upkeep->next_ms) return;
     upkeep->next_ms = env->now_ms + SLICE_EVERY_MS;
     if (upkeep->state == LOG_IDLE) {
-        if (log_clean_begin(log) == ERR_OK) begin(worker, LOG_CLEANING);
+        begin_segment(worker, log);
         return;
     }
     if (log_is_congested(log)) return;
@@ -625,6 +655,9 @@ is_worth_cleaning(const struct worker *worker, const struct log_stats *stats)
     uint64_t live;
 
     if (upkeep->is_short) return true;
+    if (store_is_reclaiming(worker->env->shared->store) &&
+        store_disk_bytes(worker->env->shared->store) > 0)
+        return false; /* see is_mostly_dead() */
     live = live_bytes(worker);
     /* the disk is full, and some of it is ours for nothing */
     if (log_error(log_of(worker)) != 0 && stats->bytes > live + live / 8)
@@ -689,7 +722,22 @@ begin_cleaning(struct worker *worker, struct log *log,
     /* on a full disk the present segment may be all there is */
     if (log_error(log) != 0 && log_here(log) >> 32 == stats->first_id)
         (void)log_switch_segment(log);
-    if (log_clean_begin(log) == ERR_OK) begin(worker, LOG_CLEANING);
+    begin_segment(worker, log);
+}
+
+/* After a flush, writing what is left costs less than reading the segments. */
+static bool
+is_mostly_dead(const struct worker *worker, const struct log_stats *stats)
+{
+    enum { SEGMENTS_MIN = 16, LIVE_SHARE = 16 };
+    const struct store *store = worker->env->shared->store;
+
+    return disk_limit_capacity(worker->node->shared.settings) > 0 &&
+           stats->segments >= SEGMENTS_MIN && !stats->is_removing &&
+           !stats->is_snapshotting && log_error(log_of(worker)) == 0 &&
+           store_disk_bytes(store) < SLICE_BYTES &&
+           live_bytes(worker) < stats->bytes / LIVE_SHARE &&
+           is_worth_cleaning(worker, stats);
 }
 
 /* Unless that has been asked for all of it at once. */
@@ -698,7 +746,8 @@ choose(struct worker *worker, struct log *log, const struct log_stats *stats)
 {
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
     struct log_facts *facts = &worker->node->shared.log_facts;
-    bool wants_all = atomic_load(&facts->wants_all) || log_needs_rewrite(log);
+    bool wants_all = atomic_load(&facts->wants_all) || log_needs_rewrite(log) ||
+                     is_mostly_dead(worker, stats);
     uint64_t id;
 
     if (atomic_load(&facts->wants_rewrite)) begin_asked(worker, log);
@@ -798,6 +847,9 @@ look_after_log(struct worker *worker, struct log *log)
     log_stats(log, &stats);
     look_at_save(worker, log, state, &stats);
     log_limit_unsynced(log, disk_limit_unsynced(worker->node->shared.settings));
+    disk_tier_allow_changes(
+        worker->env->shared->store,
+        cmd_has_level(&worker->node->shared, FEATURE_LEVEL_6));
     disk_limit_tick(worker, &stats, live_bytes(worker));
     write_missed(worker, log);
     /* the disk lost a part of what a rewrite has written: begin again */

@@ -277,11 +277,40 @@ write_anew(struct world *world)
     world->rewritten++;
 }
 
+/* Return false if it is the oldest segment's turn. */
+static bool
+thin(struct world *world)
+{
+    struct compaction *clean = &world->clean;
+    struct bytes segment;
+
+    if (!world->is_cleaning) {
+        *clean = (struct compaction){
+            .thinned_id = (log_here(world->log) >> 32) - world_roll(world, 6)};
+        world->is_cleaning =
+            log_thin_begin(world->log, clean->thinned_id) == ERR_OK;
+        return world->is_cleaning || world_roll(world, 50) > 0;
+    }
+    if (clean->thinned_id == 0) return false;
+    if (!log_clean_bytes(world->log, &segment, &clean->must_end) ||
+        !thinning_step(world->store, clean, segment,
+                       log_thin_remnant(world->log), 20000))
+        return true;
+    if (clean->is_declined) {
+        log_clean_end(world->log, false);
+    } else {
+        log_thin_end(world->log);
+    }
+    world->is_cleaning = false;
+    return true;
+}
+
 void
 world_clean(struct world *world)
 {
     struct bytes segment;
 
+    if ((world->kind & THINS) && thin(world)) return;
     if (!world->is_cleaning) {
         if (log_clean_begin(world->log) != ERR_OK) return;
         world->is_cleaning = true;
@@ -327,7 +356,9 @@ world_look_after(struct world *world)
     if ((world->kind & NO_TROUBLE) || world_roll(world, 3) == 0)
         (void)disk_work(world->disk, world->log, world->now_ms);
     if (world->is_cleaning || world_roll(world, 20) == 0) world_clean(world);
-    if (!world->is_cleaning && world_roll(world, 500) == 0) write_anew(world);
+    if (!world->is_cleaning &&
+        world_roll(world, world->kind & THINS ? 5000 : 500) == 0)
+        write_anew(world);
 }
 
 /* ---- reading back ---- */

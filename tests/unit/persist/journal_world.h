@@ -16,6 +16,7 @@
 #include "persist/journal.h"
 #include "persist/recovery.h"
 #include "persist/rewrite.h"
+#include "persist/thinning.h"
 #include "ring/slot.h"
 #include "store/lookup.h"
 #include "store/observer.h"
@@ -47,6 +48,7 @@ enum kind {
     NO_TROUBLE = 8, /* the disk has room, and nothing expires */
     TIER = 16,      /* values leave memory for the disk */
     COLLECTIONS = 32,
+    THINS = 64,
 };
 
 struct world {

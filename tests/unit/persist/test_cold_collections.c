@@ -311,6 +311,33 @@ CASE(cold_collections, unchanged_ones_leave_without_a_write)
     bed_end(&bed);
 }
 
+CASE(cold_collections, small_changes_need_no_new_image)
+{
+    struct store *store = make_store(SLOTS, true),
+                 *plain = make_store(SLOTS, true);
+    struct bed bed;
+
+    bed_begin(&bed, store);
+    for (uint32_t round = 0; round < 20; round++) {
+        const struct store_key key = key_at(store, round % 5);
+        uint64_t position;
+
+        grow(store, &bed, round % 5, round < 5 ? 14 : 1, WALL);
+        grow(plain, NULL, round % 5, round < 5 ? 14 : 1, WALL);
+        position = log_position(bed.log);
+        make_cold(&bed, &key);
+        cr_expect(round < 5 || log_position(bed.log) == position);
+    }
+    while (bed.cleaned < 8) {
+        cr_assert(expect_recovery(&bed, plain, WALL) == 5);
+        bed_work(&bed);
+    }
+    expect_equal(store, plain, WALL);
+    store_free(store);
+    store_free(plain);
+    bed_end(&bed);
+}
+
 CASE(cold_collections, are_read_from_a_footer_after_recovery)
 {
     static const char text[3000];

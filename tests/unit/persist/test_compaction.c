@@ -58,3 +58,26 @@ CASE(journal, a_value_larger_than_a_segment_is_cleaned_without_missing_it)
     mem_free(value);
     world_end(&world);
 }
+
+CASE(journal, a_thinned_log_is_read_back_as_it_was)
+{
+    static const uint32_t kinds[] = {ALONE, RING, ALONE | COLLECTIONS,
+                                     RING | COLLECTIONS};
+
+    for (uint32_t kind = 0; kind < ARRAY_LEN(kinds); kind++) {
+        struct world world;
+        uint64_t bytes = 0;
+
+        world_begin(&world, kinds[kind] | TIER | THINS);
+        for (uint32_t i = 1; i <= STEPS / 2 + 200; i++) {
+            world_change(&world);
+            world_look_after(&world);
+            if (i % 500 == 0) world_read_back(&world);
+        }
+        cr_expect(world.disk->done[LOG_TASK_REPLACE] > STEPS / 3000);
+        for (uint32_t i = 0; i < TIER_SEGMENTS; i++)
+            bytes += world.store->tier->segment_bytes[i];
+        cr_expect(eq(u64, bytes, store_disk_bytes(world.store)));
+        world_end(&world);
+    }
+}

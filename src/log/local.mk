@@ -16,4 +16,6 @@ src_libkula_a_SOURCES += \
 	src/log/room.c \
 	src/log/summary.c \
 	src/log/summary.h \
+	src/log/thin.c \
+	src/log/thin.h \
 	src/log/thread.c

@@ -27,6 +27,8 @@ src_libkula_a_SOURCES += \
 	src/persist/relog.h \
 	src/persist/rewrite.c \
 	src/persist/rewrite.h \
+	src/persist/thinning.c \
+	src/persist/thinning.h \
 	src/persist/set_format.c \
 	src/persist/set_format.h \
 	src/persist/set_log.c \

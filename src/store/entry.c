@@ -14,6 +14,7 @@
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"
+#include "store/tier.h"
 #include "types/layout.h"
 
 #include <string.h>
@@ -273,6 +274,7 @@ struct replaced {
     uint32_t external_bytes; /* 0: its value was in memory */
     bool was_stub;
     struct collection *collection; /* if it was indirect */
+    uint64_t place;                /* if it was external */
 };
 
 static inline struct collection *
@@ -295,12 +297,13 @@ take_cell(struct store *store, struct found *found, const struct store_key *key,
 {
     struct object *object;
 
-    *old = (struct replaced){NULL, 0, 0, false, NULL};
+    *old = (struct replaced){0};
     if (found->place.bucket == NULL)
         return add_object(store, found, key, bytes, is_tombstone, is_external);
     old->object = object = place_object(found->place);
     old->bytes = object_bytes(object);
     old->external_bytes = object_external_bytes(object);
+    if (UNLIKELY(old->external_bytes > 0)) old->place = object_place(object);
     old->was_stub = object_is_stub(object);
     old->collection = collection_of(object);
     if ((UNLIKELY(old->bytes != bytes || bytes > HEAP_CELL_MAX) &&
@@ -335,6 +338,10 @@ note_location(struct store *store, struct found *found,
         counts_add_external(store, found->slot, bytes, object_is_stub(object),
                             1);
     }
+    if (!old->was_stub)
+        tier_count_value(store->tier, old->place, -(int64_t)bytes_before);
+    if (!object_is_stub(object))
+        tier_count_value(store->tier, object_place(object), bytes);
     if ((bytes > 0) == (bytes_before > 0)) return;
     if (object->flags & OBJECT_TOMBSTONE) return; /* its heat says so */
     if (bytes > 0) {
@@ -621,6 +628,9 @@ entry_unlink(struct store *store, struct found *found, struct object *object,
     if (UNLIKELY(object_is_external(object)))
         counts_add_external(store, slot, object_external_bytes(object),
                             object_is_stub(object), -1);
+    if (UNLIKELY(object_location(object) == LOCATION_DISK))
+        tier_count_value(store->tier, object_place(object),
+                         -(int64_t)object_external_bytes(object));
     heat_release(store, found->place);
     if (UNLIKELY(place_is_candidate(found->place)))
         candidates_mark(store, slot_index(store, slot), found->place, false);

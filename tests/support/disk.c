@@ -180,6 +180,11 @@ disk_carry_out(struct disk *disk, struct log_task *task)
     case LOG_TASK_OPEN: task->memory = find_file(disk, task->id)->memory; break;
     case LOG_TASK_CLOSE: close_file(disk, task); break;
     case LOG_TASK_REMOVE: remove_file(disk, task->id); break;
+    case LOG_TASK_REPLACE:
+        memcpy(find_file(disk, task->id)->memory, task->memory, task->bytes);
+        task->to = task->bytes;
+        cut_file(find_file(disk, task->id), task->to);
+        break;
     case LOG_TASK_LINK: link_file(disk, task); break;
     case LOG_TASK_PUBLISH:
         disk_free(disk->snapshot);

@@ -2,7 +2,7 @@
  *   | run of 24 B cells | run of 48 B cells | run of 48 B cells | not used yet
  *
  * One run of each size is being filled. Free cells are remembered beside, in
- * memory, as their distance from the first byte.
+ * memory.
  */
 #include "object/mapped_heap.h"
 
@@ -21,8 +21,8 @@ _Static_assert(MAPPED_HEAP_GROWTH % RUN_BYTES == 0,
 
 struct size {
     char *at, *end; /* what is left of its run */
-    uint32_t *free; /* owned; units from the first byte on */
-    uint32_t free_count, free_room;
+    char **free;    /* owned */
+    size_t free_count, free_room;
 };
 
 struct mapped_heap {
@@ -83,8 +83,7 @@ mapped_heap_take(struct mapped_heap *heap, size_t bytes)
     size = &heap->sizes[units];
     lock_take(&heap->lock);
     if (size->free_count > 0) {
-        cell =
-            heap->memory.first + (size_t)size->free[--size->free_count] * UNIT;
+        cell = size->free[--size->free_count];
     } else if ((size_t)(size->end - size->at) >= units * UNIT ||
                begin_run(heap, size)) {
         cell = size->at;
@@ -98,8 +97,8 @@ mapped_heap_take(struct mapped_heap *heap, size_t bytes)
 static bool
 has_room(struct size *size)
 {
-    uint32_t room = size->free_room * 2 + 64;
-    uint32_t *more;
+    size_t room = size->free_room * 2 + 64;
+    char **more;
 
     if (size->free_count < size->free_room) return true;
     more = mem_try_resize(size->free, room * sizeof(*more));
@@ -113,11 +112,10 @@ void
 mapped_heap_give(struct mapped_heap *heap, void *cell, size_t bytes)
 {
     struct size *size = &heap->sizes[(bytes + UNIT - 1) / UNIT];
-    size_t from = (size_t)((char *)cell - heap->memory.first);
 
     lock_take(&heap->lock);
     if (has_room(size)) /* else it is not used again */
-        size->free[size->free_count++] = (uint32_t)(from / UNIT);
+        size->free[size->free_count++] = cell;
     lock_drop(&heap->lock);
 }
 

@@ -20,7 +20,7 @@ enum {
     MAPPED_HEAP_GROWTH = 2 * 1024 * 1024,
 };
 
-#define MAPPED_HEAP_MAX ((uint64_t)UINT32_MAX * 8) /* usable bytes */
+#define MAPPED_HEAP_MAX (UINT64_C(1) << 40) /* usable bytes */
 
 struct mapped_heap_memory {
     char *first; /* start of the mapping */

@@ -1,7 +1,7 @@
 /*
  * Find and drop damaged entries, and inject damage for tests.
  */
-#include "store/state.h"
+#include "store/scrub.h"
 
 #include "store/entry.h"
 #include "store/flush.h"
@@ -52,9 +52,15 @@ is_lost(const struct object *object, uint64_t first)
            object_place(object) < first;
 }
 
+struct scrub {
+    const struct mapped_heap *spared; /* may be NULL */
+    bool has_skipped;
+    uint64_t bytes;
+};
+
 static bool
 scrub_table(struct store *store, struct slot *slot, struct table *table,
-            uint64_t *bytes)
+            struct scrub *scrub)
 {
     uint64_t first = observer_first_place(store);
     bool has_gone = false;
@@ -69,7 +75,12 @@ scrub_table(struct store *store, struct slot *slot, struct table *table,
 
             if (found.place.bucket->entry[i] == 0) continue;
             object = place_object(found.place);
-            *bytes += object_bytes(object);
+            if (mapped_heap_has(scrub->spared, object)) {
+                scrub->has_skipped = true;
+                scrub->bytes += sizeof(*object);
+                continue;
+            }
+            scrub->bytes += object_bytes(object);
             if (object->check == object_checksum(object) &&
                 !is_lost(object, first)) {
                 continue;
@@ -86,11 +97,12 @@ scrub_table(struct store *store, struct slot *slot, struct table *table,
     return has_gone;
 }
 
-bool
-store_scrub_slot(struct store *store, uint32_t slot_at, uint64_t *bytes_read)
+static bool
+scrub_slot(struct store *store, uint32_t slot_at, struct scrub scrub,
+           uint64_t *bytes_read)
 {
     struct slot *slot = &store->slots[slot_at];
-    uint64_t digest = 0, bytes = 0;
+    uint64_t digest;
     bool is_wrong = false;
     uint32_t i;
 
@@ -98,13 +110,27 @@ store_scrub_slot(struct store *store, uint32_t slot_at, uint64_t *bytes_read)
     for (i = 0; slot->used > 0 && i < slot_table_count(slot);) {
         struct table *table = slot_table(slot, i);
 
-        if (scrub_table(store, slot, table, &bytes)) is_wrong = true;
+        if (scrub_table(store, slot, table, &scrub)) is_wrong = true;
         i += 1u << (dir_bits(slot) - table->depth);
     }
+    if (bytes_read != NULL) *bytes_read += scrub.bytes;
+    if (scrub.has_skipped && !is_wrong) return false;
     digest = store_range_digest(store, slot_at, 0, 0, NULL);
     digest ^= floors_digest(store, slot_at);
     if (digest != slot->digest) is_wrong = true;
     slot->digest = digest;
-    if (bytes_read != NULL) *bytes_read += bytes;
     return is_wrong;
+}
+
+bool
+store_scrub_slot(struct store *store, uint32_t slot, uint64_t *bytes_read)
+{
+    return scrub_slot(store, slot, (struct scrub){0}, bytes_read);
+}
+
+bool
+scrub_resident(struct store *store, uint32_t slot, uint64_t *bytes_read)
+{
+    return scrub_slot(store, slot, (struct scrub){.spared = store->heads},
+                      bytes_read);
 }

@@ -3,6 +3,7 @@
 #include "replication/host/durable.h"
 #include "replication/host/guard.h"
 #include "store/overwrite.h"
+#include "store/scrub.h"
 #include "store/tier.h"
 
 #include <stdio.h>
@@ -84,6 +85,24 @@ drop_unreadable(struct sets *sets, struct store_key key)
     store_unlock(store, key.slot);
 }
 
+/* A wrong digest keeps a repair from ending. Only their headers show which
+ * values compaction has lost. */
+static bool
+is_suspect(const struct local_set *local)
+{
+    struct rset_info info = rset_info(local->log);
+    const struct sets *sets = local->sets;
+
+    for (uint32_t i = 0; info.holds_tenure && i < sets->peer_count; i++) {
+        int member = ring_set_member_index(local->set, sets->peers[i].node);
+
+        if (member >= 0 && sets->peers[i].is_reachable &&
+            !rset_follower(local->log, (uint32_t)member).keeps_up)
+            return true;
+    }
+    return info.is_repairing || store_unreadable(local->sets->config.store) > 0;
+}
+
 static void
 scrub_slots(struct sets *sets)
 {
@@ -97,7 +116,8 @@ scrub_slots(struct sets *sets)
         struct local_set *local = repairable(sets, slot);
 
         if (local == NULL || !store_visit_slot(store, slot)) continue;
-        if (store_scrub_slot(store, slot, &bytes))
+        if ((is_suspect(local) ? store_scrub_slot : scrub_resident)(store, slot,
+                                                                    &bytes))
             note_damage(local, slot, "corrupt");
         store_unlock(store, slot);
     }

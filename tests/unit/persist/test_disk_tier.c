@@ -5,6 +5,7 @@
  */
 #include "base/buf.h"
 #include "persist/recovery.h"
+#include "store/scrub.h"
 #include "support/case.h"
 #include "support/fault.h"
 #include "support/scaled.h"
@@ -1207,4 +1208,48 @@ CASE(disk_tier, what_takes_no_memory_is_not_evicted_for_it)
     cr_expect(store_count(store, 0) < KEYS && store_ok(store));
     store_free(store);
     bed_end(&bed);
+}
+
+CASE(disk_tier, the_routine_scrub_reads_no_paged_header)
+{
+    static const char text[500];
+    struct store *store = make_store(1, true);
+    const struct store_key key = make_key(store, 0, "key");
+    struct bed bed;
+
+    store_join_ring(store, 500);
+    bed_begin(&bed, store);
+    cr_assert(store_put_plain(store, &key, bytes_of(text, sizeof(text)),
+                              WALL) == ERR_OK);
+    cr_assert(bed_send_away(&bed, &key) && store_paged_count(store) == 1);
+    place_object(lookup_key(store, &key).place)->check ^= 1;
+    cr_expect(scrub_resident(store, 0, NULL) == false);
+    cr_expect(store_scrub_slot(store, 0, NULL));
+    store_free(store);
+    bed_end(&bed);
+}
+
+static bool
+grow_always(void *self)
+{
+    (void)self;
+    return true;
+}
+
+/* The heap never touches its cells, so they need no memory. */
+FULL_CASE(disk_tier, the_file_of_headers_grows_past_32_gib)
+{
+    const uintptr_t first = (uintptr_t)1 << 40;
+    struct mapped_heap *heap;
+    void *cell;
+
+    heap = mapped_heap_new(
+        &(struct mapped_heap_memory){(char *)first, grow_always, NULL});
+    do {
+        cell = mapped_heap_take(heap, MAPPED_HEAP_CELL_MAX);
+    } while (cell != NULL && (uintptr_t)cell - first <= UINT64_C(32) << 30);
+    cr_assert(cell != NULL);
+    mapped_heap_give(heap, cell, MAPPED_HEAP_CELL_MAX);
+    cr_expect(mapped_heap_take(heap, MAPPED_HEAP_CELL_MAX) == cell);
+    mapped_heap_free(heap);
 }

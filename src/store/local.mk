@@ -85,6 +85,7 @@ src_libkula_a_SOURCES += \
 	src/store/rules.h \
 	src/store/scan.c \
 	src/store/scrub.c \
+	src/store/scrub.h \
 	src/store/sibling_set.c \
 	src/store/sibling_set.h \
 	src/store/slot.c \

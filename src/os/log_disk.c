@@ -669,17 +669,6 @@ remove_segment(const struct log_disk *disk, const struct log_task *task)
 }
 
 static int
-replace_segment(const struct log_disk *disk, struct log_task *task)
-{
-    int error =
-        log_manifest_replace(disk->dir_fd, disk->manifest, task->id,
-                             bytes_of(task->memory, task->bytes), &task->to);
-
-    log_reads_forget(disk->reads, task->id);
-    return error;
-}
-
-static int
 open_again(const struct log_disk *disk, struct log_task *task)
 {
     const struct log_disk_file file = {.id = task->id, .bytes = task->bytes};
@@ -834,7 +823,9 @@ carry_out(struct log_disk *disk, struct log_task *task)
     case LOG_TASK_SYNC: return sync_part(disk, task);
     case LOG_TASK_CLOSE: return close_segment(disk, task);
     case LOG_TASK_REMOVE: return remove_segment(disk, task);
-    case LOG_TASK_REPLACE: return replace_segment(disk, task);
+    case LOG_TASK_REPLACE:
+        return log_manifest_replace(disk->dir_fd, disk->manifest, disk->reads,
+                                    task);
     case LOG_TASK_OPEN: return open_again(disk, task);
     case LOG_TASK_READ: return read_part(disk, task);
     case LOG_TASK_FORGET:

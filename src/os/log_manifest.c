@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "os/log_disk.h"
+#include "os/log_reads.h"
 #include "os/small_file.h"
 
 #include <errno.h>
@@ -169,10 +170,12 @@ log_manifest_save(int dir_fd, const struct manifest *manifest)
 
 /* While either file may be there, the manifest vouches only for the header. */
 int
-log_manifest_replace(int dir_fd, struct manifest *manifest, uint64_t id,
-                     struct bytes remnant, uint64_t *size)
+log_manifest_replace(int dir_fd, struct manifest *manifest,
+                     struct log_reads *reads, struct log_task *task)
 {
     static const char temporary[] = "kula.remnant";
+    const struct bytes remnant = bytes_of(task->memory, task->bytes);
+    const uint64_t id = task->id;
     char name[LOG_DISK_NAME_ROOM], why[SMALL_FILE_WHY];
     struct manifest_entry *entry = manifest_find(manifest, id);
     int error;
@@ -187,7 +190,8 @@ log_manifest_replace(int dir_fd, struct manifest *manifest, uint64_t id,
     if (error != 0) return error;
     log_disk_name(id, name);
     if (renameat(dir_fd, temporary, dir_fd, name) < 0) return errno;
-    *size = remnant.size;
+    task->to = remnant.size;
+    log_reads_forget(reads, id);
     if (fsync(dir_fd) < 0) return errno;
     /* The next change of the manifest saves this too. */
     log_manifest_add(dir_fd, manifest, id, remnant.size, true);

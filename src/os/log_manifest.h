@@ -26,9 +26,11 @@ void log_manifest_add(int dir_fd, struct manifest *manifest, uint64_t id,
  * still be compacted. Return an errno if the old file may remain, else 0. */
 int log_manifest_save(int dir_fd, const struct manifest *manifest);
 
-/* Replace a closed segment by a shorter one with the same header. *size becomes
- * its new size if the file has changed. Return an errno, or 0. */
-int log_manifest_replace(int dir_fd, struct manifest *manifest, uint64_t id,
-                         struct bytes remnant, uint64_t *size);
+struct log_reads;
+struct log_task;
+
+/* Carry out LOG_TASK_REPLACE. Return an errno, or 0. */
+int log_manifest_replace(int dir_fd, struct manifest *manifest,
+                         struct log_reads *reads, struct log_task *task);
 
 #endif

@@ -176,8 +176,9 @@ begin(uint64_t seed)
 {
     rng.state = seed;
     for (uint32_t i = 0; i < NODES; i++) {
-        struct rset_table_options options = {
-            on_frame, NULL, &hosts[i], 1, FRAME_MAX, MESSAGE_MAX, BACKLOG_MAX};
+        struct rset_table_options options = {on_frame,    NULL,       NULL,
+                                             &hosts[i],   1,          FRAME_MAX,
+                                             MESSAGE_MAX, BACKLOG_MAX};
 
         hosts[i] = (struct host){.table = rset_table_new(&options)};
     }

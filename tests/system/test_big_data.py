@@ -3,6 +3,7 @@
 import os
 import random
 import re
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -66,15 +67,21 @@ def test_a_full_disk_evicts_as_much_as_it_takes_in(make_ring, disks):
     assert all(node.info()["evicted_keys"] > 0 for node in ring)
 
 
-def test_no_worker_waits_for_the_disk(make_ring, start_node, tmp_path):
+@pytest.fixture
+def slow_reads(start_node, tmp_path):
+    """The environment for servers whose disk can be made slow."""
     connect(start_node())
     shim = tmp_path / "slow_reads.so"
     built = run("cc", "-shared", "-fPIC", "-o", shim,
                 TOP / "utils/bench/slow_reads.c")
     assert built.returncode == 0, built.stderr
+    return dict(os.environ, LD_PRELOAD=str(shim))
+
+
+def test_no_worker_waits_for_the_disk(make_ring, slow_reads):
     ring = make_ring(2, *tier(), "--io-threads", 2)
     for node in ring:
-        node.start(wait=False, env=dict(os.environ, LD_PRELOAD=str(shim)))
+        node.start(wait=False, env=slow_reads)
     client = connect(ring.start()[0])
     sizes = dict(enumerate([300, 3000, 9000] * 200 + [50_000] * 20))
     for key, size in sizes.items():
@@ -101,6 +108,34 @@ def test_no_worker_waits_for_the_disk(make_ring, start_node, tmp_path):
         assert copy.get(f"s{key}") == value(key, size)
         assert copy.hmget(f"h{key}", "body", "seen") == [
             value(key, size), b"1" if key < 300 else None]
+
+
+@pytest.mark.full
+def test_delayed_entries_apply_once_across_a_failover(make_ring, slow_reads):
+    ring = make_ring(3, *tier(), "--io-threads", 3, "--maxmemory", "48mb")
+    for node in ring:
+        node.start(wait=False, env=slow_reads)
+    primary, *others = by_role(ring.start())
+    client, keys = connect(others[0]), range(2000)
+    send(client, (("HSET", key, "body", value(key, 30_000)) for key in keys))
+    for node in ring:
+        (node.dir / "slow").touch()
+
+    def count_up(node):
+        for turn in range(1, 5):
+            assert send(connect(node), (("HINCRBY", key, node.port, 1)
+                                        for key in keys)) == [turn] * len(keys)
+
+    with ThreadPoolExecutor() as pool:
+        runs = pool.map(count_up, others)
+        wait_for(lambda: client.hlen(1000) > 1)
+        primary.kill()
+        list(runs)
+    for node in ring.start():
+        copy = connect(node)
+        copy.execute_command("KULA.QUORUM", "R", 1)
+        assert set(send(copy, (("HGET", key, other.port) for key in keys
+                               for other in others))) == {b"4"}
 
 
 def test_hot_values_are_in_memory_after_a_failover(start_ring):

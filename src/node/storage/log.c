@@ -746,12 +746,11 @@ choose(struct worker *worker, struct log *log, const struct log_stats *stats)
 {
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
     struct log_facts *facts = &worker->node->shared.log_facts;
-    bool wants_all = atomic_load(&facts->wants_all) || log_needs_rewrite(log) ||
-                     is_mostly_dead(worker, stats);
     uint64_t id;
 
+    if (is_mostly_dead(worker, stats)) atomic_store(&facts->wants_all, true);
     if (atomic_load(&facts->wants_rewrite)) begin_asked(worker, log);
-    if (wants_all) {
+    if (atomic_load(&facts->wants_all) || log_needs_rewrite(log)) {
         id = log_rewrite_begin(log);
         if (id == 0) return; /* the next tick */
         atomic_store(&facts->wants_all, false);

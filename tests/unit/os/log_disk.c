@@ -464,7 +464,7 @@ static void
 a_removed_segment_holds_up_no_other_read(void)
 {
     enum { READS = 5, GONE = 2 };
-    struct value_reads *reads = value_reads_new();
+    struct value_reads *reads = value_reads_new(true);
     struct value_read asked[READS], *read;
     char out[READS] = {0};
     uint32_t ended = 0, i;

@@ -248,6 +248,7 @@ receive_frames(struct sets *sets, uint32_t worker, uint32_t node,
         if (!is_ok || wire_is_done(&reader)) break;
     }
     parallel_apply_finish(sets);
+    sets->applying.is_shared = false;
     /* before a damaged copy acknowledges or serves anything */
     (sets->is_calm ? check_changed : check_all)(sets);
     return is_ok;

@@ -9,6 +9,7 @@
 #include "store/counts.h"
 #include "store/heat.h"
 #include "store/lookup.h"
+#include "store/slot.h"
 
 #include <string.h>
 
@@ -135,15 +136,13 @@ cold_reads_are_many(const struct store *store)
 
 /* There are about as many marks as values in memory. So reads that are spread
  * over all keys rarely find theirs. */
-void
-cold_reads_warm(struct store *store, uint32_t slot, uint64_t hash)
+static void
+note_report(struct store *store, uint32_t slot, uint64_t hash)
 {
     uint32_t bits = MARK_BITS_MIN;
     uint8_t mark = (uint8_t)(hash % UINT8_MAX + 1);
     uint64_t keys;
 
-    if (cold_reads_are_many(store) || find_external(store, slot, hash) == NULL)
-        return;
     keys = counts_all_keys(store);
     keys -= min_u64(keys, store_external_count(store));
     while (bits < MARK_BITS && keys >> bits > 1)
@@ -153,6 +152,36 @@ cold_reads_warm(struct store *store, uint32_t slot, uint64_t hash)
         return;
     heat_add_ghost(store, hash); /* so that it stays */
     cold_reads_end(store, cold_reads_begin(store, slot, hash, 0));
+}
+
+struct look {
+    const struct mapped_heap *heads;
+    bool is_paged;
+};
+
+static void
+look_at_address(void *context, struct object *object)
+{
+    struct look *look = context;
+
+    look->is_paged |= mapped_heap_has(look->heads, object);
+}
+
+bool
+cold_reads_warm(struct store *store, uint32_t slot, uint64_t hash)
+{
+    struct look look = {store->heads, false};
+    const struct table *table;
+    uint32_t tag;
+
+    if (store->tier == NULL || store->slots[slot].used == 0) return false;
+    table = slot_table_of(&store->slots[slot], hash);
+    tag = hash_tag(hash, table->depth);
+    table_visit_tags(table, tag, tag + 1, look_at_address, &look);
+    if (!cold_reads_are_many(store) &&
+        (look.is_paged || find_external(store, slot, hash) != NULL))
+        note_report(store, slot, hash);
+    return look.is_paged;
 }
 
 static void

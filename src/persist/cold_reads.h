@@ -44,8 +44,10 @@ bool cold_reads_export(struct store *store, const struct cold_read *read,
 void cold_reads_end(struct store *store, struct cold_read *read);
 /* Return true if reads that are not needed yet should wait. */
 bool cold_reads_are_many(const struct store *store);
-/* Another owner has read the key. Load its value if that happens again soon. */
-void cold_reads_warm(struct store *store, uint32_t slot, uint64_t hash);
+/* Another owner has read the key. Load its value if that happens again soon.
+ * Return true if its header is paged, so that a lookup may wait for the disk.
+ */
+bool cold_reads_warm(struct store *store, uint32_t slot, uint64_t hash);
 
 /* ---- for workers ---- */
 

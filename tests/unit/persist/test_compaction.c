@@ -81,3 +81,53 @@ CASE(journal, a_thinned_log_is_read_back_as_it_was)
         world_end(&world);
     }
 }
+
+/* Thin the second segment, whose only live key is appended again. */
+static void
+thin_second_segment(struct world *world, bool takes_snapshot)
+{
+    static const char text[3000];
+    struct compaction clean = {.thinned_id = 2};
+    struct store_key key;
+    struct bytes segment;
+
+    world_begin(world, ALONE | TIER);
+    key = make_key(world->store, 0, "key");
+    for (uint32_t i = 0; i < 2; i++) {
+        cr_assert(store_put_plain(world->store, &key,
+                                  bytes_of(text, sizeof(text)),
+                                  WALL) == ERR_OK);
+        cr_assert(log_switch_segment(world->log) != 0);
+        (void)disk_work(world->disk, world->log, world->now_ms);
+    }
+    cr_assert(log_thin_begin(world->log, 2) == ERR_OK);
+    (void)disk_work(world->disk, world->log, world->now_ms);
+    cr_assert(!takes_snapshot || log_snapshot(world->log) == ERR_OK);
+    cr_assert(log_clean_bytes(world->log, &segment, &clean.must_end));
+    cr_assert(thinning_step(world->store, &clean, segment,
+                            log_thin_remnant(world->log), SEGMENT));
+    cr_assert(!clean.is_declined && clean.bytes > sizeof(text));
+    log_thin_end(world->log);
+}
+
+CASE(journal, a_remnant_waits_until_the_copies_are_synced)
+{
+    struct world world;
+
+    thin_second_segment(&world, false);
+    world.disk->errors[LOG_TASK_SYNC] = EIO;
+    (void)disk_work(world.disk, world.log, world.now_ms);
+    cr_expect(world.disk->done[LOG_TASK_REPLACE] == 0);
+    world_end(&world);
+}
+
+CASE(journal, a_snapshot_without_the_copies_gets_the_whole_segment)
+{
+    struct world world;
+
+    thin_second_segment(&world, true);
+    (void)disk_work(world.disk, world.log, world.now_ms);
+    cr_expect(world.disk->files[1].bytes < 3000);
+    cr_expect(world.disk->snapshot->files[1].bytes > 3000);
+    world_end(&world);
+}

@@ -97,12 +97,12 @@ reads_receive(struct local_set *local, struct bytes report)
         if (reader.is_bad || slot >= store_slot_count(store)) return false;
         if (!store_try_lock(store, (uint32_t)slot)) continue;
         if (is_primary) {
-            store_note_read(store, (uint32_t)slot, hash);
+            if (!cold_reads_warm(store, (uint32_t)slot, hash))
+                store_note_read(store, (uint32_t)slot, hash);
             reads_note(local, (uint32_t)slot, hash);
-        } else {
+        } else if (!cold_reads_warm(store, (uint32_t)slot, hash)) {
             store_warm_copy(store, (uint32_t)slot, hash);
         }
-        cold_reads_warm(store, (uint32_t)slot, hash);
         store_unlock(store, (uint32_t)slot);
     }
     return true;

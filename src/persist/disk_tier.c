@@ -675,5 +675,5 @@ disk_tier_attach(struct store *store, const struct disk_tier_io *io)
 void
 disk_tier_allow_changes(struct store *store, bool is_allowed)
 {
-    if (store->tier != NULL) store->tier->logs_whole_collections = !is_allowed;
+    if (store->tier != NULL) store->tier->allows_changes = is_allowed;
 }

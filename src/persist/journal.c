@@ -423,7 +423,7 @@ on_change(struct store *store, uint32_t slot, const struct object *object,
     wire_put_raw(&payload, change_set);
     frame.payload = buf_bytes(&payload);
     place = journal_append(store, &frame);
-    if (store->tier == NULL || store->tier->logs_whole_collections) place = 0;
+    if (store->tier == NULL || !store->tier->allows_changes) place = 0;
     cold_note_change(object_indirect(object).collection,
                      place != 0 ? place + payload.used - change_set.size : 0,
                      change_set);

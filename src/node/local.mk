@@ -3,6 +3,7 @@ src_libkula_a_SOURCES += \
 	src/node/dead_keys.h \
 	src/node/direct_set.c \
 	src/node/direct_set.h \
+	src/node/evict.h \
 	src/node/evict.c \
 	src/node/inside.c \
 	src/node/inside.h \

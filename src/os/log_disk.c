@@ -823,6 +823,9 @@ carry_out(struct log_disk *disk, struct log_task *task)
     case LOG_TASK_SYNC: return sync_part(disk, task);
     case LOG_TASK_CLOSE: return close_segment(disk, task);
     case LOG_TASK_REMOVE: return remove_segment(disk, task);
+    case LOG_TASK_REPLACE:
+        return log_manifest_replace(disk->dir_fd, disk->manifest, disk->reads,
+                                    task);
     case LOG_TASK_OPEN: return open_again(disk, task);
     case LOG_TASK_READ: return read_part(disk, task);
     case LOG_TASK_FORGET:

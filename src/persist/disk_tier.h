@@ -30,6 +30,10 @@ struct disk_tier_io {
 /* Enable the disk tier, or replace its callbacks. No slot lock may be held. */
 void disk_tier_attach(struct store *store, const struct disk_tier_io *io);
 
+/* Let changed collections leave memory without a new image. A release below
+ * feature level 6 would recover all of those into memory. */
+void disk_tier_allow_changes(struct store *store, bool is_allowed);
+
 /* ---- reading ahead of a command ---- */
 
 struct disk_extent {
@@ -58,6 +62,11 @@ bool disk_tier_fetch_cached(struct store *store, const struct store_key *key,
 bool disk_tier_finish_fetch(struct store *store, const struct store_key *key,
                             const struct disk_extent *extent,
                             struct bytes bytes);
+
+/* Find the object's value in what was read at its place. Return false if it is
+ * damaged, compressed or of another version. */
+bool disk_tier_plain_value(const struct object *object, struct bytes read,
+                           struct bytes *value);
 
 /* Start reading a collection in pieces. Return false if it is no longer cold.
  * These two take the slot's lock themselves; finishing returns like

@@ -1,6 +1,8 @@
 src_libkula_a_SOURCES += \
 	src/persist/coalesce.c \
 	src/persist/coalesce.h \
+	src/persist/cold_reads.c \
+	src/persist/cold_reads.h \
 	src/persist/collection_recovery.c \
 	src/persist/collection_recovery.h \
 	src/persist/compaction.c \
@@ -17,12 +19,16 @@ src_libkula_a_SOURCES += \
 	src/persist/journal.h \
 	src/persist/journal_format.c \
 	src/persist/journal_format.h \
+	src/persist/nominees.c \
+	src/persist/nominees.h \
 	src/persist/recovery.c \
 	src/persist/recovery.h \
 	src/persist/relog.c \
 	src/persist/relog.h \
 	src/persist/rewrite.c \
 	src/persist/rewrite.h \
+	src/persist/thinning.c \
+	src/persist/thinning.h \
 	src/persist/set_format.c \
 	src/persist/set_format.h \
 	src/persist/set_log.c \

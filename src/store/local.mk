@@ -98,6 +98,7 @@ src_libkula_a_SOURCES += \
 	src/store/scrub.c \
 	src/store/shed.c \
 	src/store/shed.h \
+	src/store/scrub.h \
 	src/store/sibling_set.c \
 	src/store/sibling_set.h \
 	src/store/slot.c \

@@ -18,16 +18,20 @@
 #include "node/storage/log.h"
 
 #include "base/err.h"
+#include "base/feature_level.h"
 #include "base/memory.h"
 #include "command/server/info.h"
 #include "command/server/save.h"
 #include "coord/coord.h"
+#include "node/evict.h"
 #include "node/inside.h"
 #include "node/placement_host.h"
 #include "node/storage/disk_limit.h"
 #include "persist/journal.h"
+#include "persist/thinning.h"
 #include "replication/host/storage.h"
 #include "store/moving.h"
+#include "store/reclaim.h"
 #include "store/tier.h"
 
 #include <inttypes.h>
@@ -41,6 +45,8 @@ enum {
     UNREAD_MS = 1000, /* until values that could not be read are tried again */
     UNSYNCED_MOST = 64 * 1024 * 1024, /* a rewrite waits for the disk */
     MISSED_A_TICK = 64,
+    NOMINEES_MS = 100, /* compaction waits so long for other nodes to evict */
+    NOMINEES_LATE_MS = 20, /* if writers wait */
     SEARCH_EVERY_MS = 10 * 60 * 1000,
 };
 
@@ -87,17 +93,19 @@ give_up_segments(struct worker *worker, struct log *log)
 {
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
     bool is_all = upkeep->state == LOG_REWRITING, is_free;
+    uint64_t id = max_u64(upkeep->clean.thinned_id, log_first(log) >> 32);
 
     if (upkeep->rewrite.lost > 0 && sets_of(worker->node) != NULL)
         sets_note_lost_values(sets_of(worker->node), time_of(worker));
     if (is_all && sets_of(worker->node) != NULL)
         sets_note_log_filled(sets_of(worker->node), log, time_of(worker));
-    is_free = hold_sets(worker, is_all ? upkeep->rewrite.since >> 32
-                                       : (log_first(log) >> 32) + 1);
+    is_free = hold_sets(worker, is_all ? upkeep->rewrite.since >> 32 : id + 1);
     if (!is_free) {
         upkeep->next_ms += ROOM_EVERY_MS;
     } else if (is_all) {
         log_rewrite_end(log);
+    } else if (upkeep->clean.thinned_id != 0) {
+        log_thin_end(log);
     } else {
         log_clean_end(log, true);
     }
@@ -332,6 +340,11 @@ finish_cleaning(struct worker *worker, struct log *log)
 
     log_count_rewritten(log, upkeep->clean.bytes);
     upkeep->clean.bytes = 0;
+    if (upkeep->clean.is_declined) {
+        log_clean_end(log, false);
+        upkeep->state = LOG_IDLE;
+        return;
+    }
     if (upkeep->clean.is_damaged) {
         log_stats(log, &stats);
         upkeep->rewrite =
@@ -384,6 +397,35 @@ slice_bytes(const struct log *log)
     return (log_is_behind(log) ? SLICES_LATE : 1) * SLICE_BYTES;
 }
 
+/* Return true at the end of the segment. */
+static bool
+clean_slice(struct worker *worker, struct log *log, struct bytes segment)
+{
+    struct compaction *clean = &worker->node->log_upkeep.clean;
+    int64_t now_ms = worker->env->now_ms;
+    struct buf nominees = {0};
+    bool is_over;
+
+    if (clean->thinned_id != 0) {
+        return thinning_step(worker->env->shared->store, clean, segment,
+                             log_thin_remnant(log), slice_bytes(log));
+    }
+    clean->evicts_disk_values = worker->node->log_upkeep.evicts_disk_values;
+    clean->nominees = &nominees;
+    clean->awaits_nominees =
+        now_ms - clean->nominated_ms <
+        (log_is_behind(log) ? NOMINEES_LATE_MS : NOMINEES_MS);
+    is_over = compaction_step(worker->env->shared->store, clean, segment,
+                              slice_bytes(log));
+    clean->nominees = NULL;
+    if (nominees.used > 0) {
+        evict_ask_for_keys(worker, buf_bytes(&nominees));
+        clean->nominated_ms = now_ms;
+    }
+    buf_deinit(&nominees);
+    return is_over;
+}
+
 static void
 clean_on(struct worker *worker, struct log *log)
 {
@@ -391,14 +433,12 @@ clean_on(struct worker *worker, struct log *log)
     struct bytes segment;
     bool is_over;
 
-    upkeep->clean.evicts_disk_values = upkeep->evicts_disk_values;
     upkeep->clean.wall_ms = worker->env->wall_ms;
     if (!log_clean_bytes(log, &segment, &upkeep->clean.must_end)) {
         upkeep->next_ms += SLICE_EVERY_MS; /* the disk reads it */
         return;
     }
-    is_over = compaction_step(worker->env->shared->store, &upkeep->clean,
-                              segment, slice_bytes(log));
+    is_over = clean_slice(worker, log, segment);
     if (is_over && is_open(worker, log)) {
         finish_cleaning(worker, log);
     } else {
@@ -414,8 +454,27 @@ begin(struct worker *worker, enum log_state state)
 
     upkeep->state = state;
     upkeep->next_ms = worker->env->now_ms;
-    upkeep->clean = (struct compaction){0};
+    upkeep->clean = (struct compaction){
+        .is_surveying = upkeep->evicts_disk_values && worker->bus != NULL &&
+                        cmd_has_level(&worker->node->shared, FEATURE_LEVEL_6)};
     upkeep->rewrite = (struct log_rewrite){0};
+}
+
+/* Eviction and BGREWRITEAOF take the oldest. */
+static void
+begin_segment(struct worker *worker, struct log *log)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    uint64_t id = 0;
+
+    if (!upkeep->evicts_disk_values &&
+        log_first(log) >> 32 >= upkeep->clean_below)
+        id = thinning_choose(worker->env->shared->store, log);
+    if ((id != 0 ? log_thin_begin(log, id) : log_clean_begin(log)) != ERR_OK)
+        return;
+    begin(worker, LOG_CLEANING);
+    upkeep->clean.thinned_id = id;
+    upkeep->clean.is_surveying |= id != 0;
 }
 
 /* Something is being written again, or would have to be: writers wait. */
@@ -440,7 +499,7 @@ go_on(struct worker *worker, struct log *log)
     if (env->now_ms < upkeep->next_ms) return;
     upkeep->next_ms = env->now_ms + SLICE_EVERY_MS;
     if (upkeep->state == LOG_IDLE) {
-        if (log_clean_begin(log) == ERR_OK) begin(worker, LOG_CLEANING);
+        begin_segment(worker, log);
         return;
     }
     if (log_is_congested(log)) return;
@@ -596,6 +655,9 @@ is_worth_cleaning(const struct worker *worker, const struct log_stats *stats)
     uint64_t live;
 
     if (upkeep->is_short) return true;
+    if (store_is_reclaiming(worker->env->shared->store) &&
+        store_disk_bytes(worker->env->shared->store) > 0)
+        return false; /* see is_mostly_dead() */
     live = live_bytes(worker);
     /* the disk is full, and some of it is ours for nothing */
     if (log_error(log_of(worker)) != 0 && stats->bytes > live + live / 8)
@@ -660,7 +722,22 @@ begin_cleaning(struct worker *worker, struct log *log,
     /* on a full disk the present segment may be all there is */
     if (log_error(log) != 0 && log_here(log) >> 32 == stats->first_id)
         (void)log_switch_segment(log);
-    if (log_clean_begin(log) == ERR_OK) begin(worker, LOG_CLEANING);
+    begin_segment(worker, log);
+}
+
+/* After a flush, writing what is left costs less than reading the segments. */
+static bool
+is_mostly_dead(const struct worker *worker, const struct log_stats *stats)
+{
+    enum { SEGMENTS_MIN = 16, LIVE_SHARE = 16 };
+    const struct store *store = worker->env->shared->store;
+
+    return disk_limit_capacity(worker->node->shared.settings) > 0 &&
+           stats->segments >= SEGMENTS_MIN && !stats->is_removing &&
+           !stats->is_snapshotting && log_error(log_of(worker)) == 0 &&
+           store_disk_bytes(store) < SLICE_BYTES &&
+           live_bytes(worker) < stats->bytes / LIVE_SHARE &&
+           is_worth_cleaning(worker, stats);
 }
 
 /* Unless that has been asked for all of it at once. */
@@ -669,11 +746,11 @@ choose(struct worker *worker, struct log *log, const struct log_stats *stats)
 {
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
     struct log_facts *facts = &worker->node->shared.log_facts;
-    bool wants_all = atomic_load(&facts->wants_all) || log_needs_rewrite(log);
     uint64_t id;
 
+    if (is_mostly_dead(worker, stats)) atomic_store(&facts->wants_all, true);
     if (atomic_load(&facts->wants_rewrite)) begin_asked(worker, log);
-    if (wants_all) {
+    if (atomic_load(&facts->wants_all) || log_needs_rewrite(log)) {
         id = log_rewrite_begin(log);
         if (id == 0) return; /* the next tick */
         atomic_store(&facts->wants_all, false);
@@ -769,6 +846,9 @@ look_after_log(struct worker *worker, struct log *log)
     log_stats(log, &stats);
     look_at_save(worker, log, state, &stats);
     log_limit_unsynced(log, disk_limit_unsynced(worker->node->shared.settings));
+    disk_tier_allow_changes(
+        worker->env->shared->store,
+        cmd_has_level(&worker->node->shared, FEATURE_LEVEL_6));
     disk_limit_tick(worker, &stats, live_bytes(worker));
     write_missed(worker, log);
     /* the disk lost a part of what a rewrite has written: begin again */

@@ -1,5 +1,6 @@
 #include "replication/host/reads.h"
 
+#include "persist/cold_reads.h"
 #include "replication/host/guard.h"
 
 enum {
@@ -99,9 +100,10 @@ reads_receive(struct local_set *local, struct bytes report)
         if (is_miss) {
             if (is_primary) store_note_miss(store, (uint32_t)slot, hash);
         } else if (is_primary) {
-            store_note_read(store, (uint32_t)slot, hash);
+            if (!cold_reads_warm(store, (uint32_t)slot, hash))
+                store_note_read(store, (uint32_t)slot, hash);
             reads_note(local, (uint32_t)slot, hash);
-        } else {
+        } else if (!cold_reads_warm(store, (uint32_t)slot, hash)) {
             store_warm_copy(store, (uint32_t)slot, hash);
         }
         store_unlock(store, (uint32_t)slot);

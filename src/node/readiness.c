@@ -5,19 +5,22 @@
  *
  *   restarted   until its copies are in sync, except those that no reachable
  *               owner can supply
- *   replacing   until the change that gives it its predecessor's slots has
- * ended additional  not at all, since the old owners keep their copies
- * meanwhile
+ *   replacing   until the change that gives it its predecessor's slots ends
+ *   founding    until the members of an earlier ring have had time to dial it
+ *   additional  not at all, since the old owners keep their copies meanwhile
  *
  * This happens once in a run. Later repairs can affect all nodes at once, and
  * must not take them out of service.
  */
 #include "node/readiness.h"
 
+#include "base/memory.h"
 #include "member/layout.h"
 #include "node/inside.h"
 #include "replication/host/storage.h"
 #include "replication/host/summary.h"
+
+enum { FOUNDER_WAIT_MS = 3 * BUS_BACKOFF_MAX_MS };
 
 enum progress {
     CATCHING_UP,
@@ -94,13 +97,44 @@ progress_of_copies(const struct ring *ring, const struct layout *layout)
     return unsettled == 0 ? DONE : STRANDED;
 }
 
+static bool
+expects_peers(const struct settings *settings)
+{
+    static const enum setting signs[] = {SETTING_RING_SEEDS, SETTING_NODE_NAME,
+                                         SETTING_RING_SECRET,
+                                         SETTING_RING_SECRET_FILE};
+    bool expects = false;
+
+    for (size_t i = 0; i < ARRAY_LEN(signs); i++) {
+        char *text = settings_text(settings, signs[i]);
+
+        expects |= text[0] != '\0';
+        mem_free(text);
+    }
+    return expects;
+}
+
+/* A ring's only seed that has lost its directory founds a ring of one. It gives
+ * that up as soon as an old member dials it. */
 static enum progress
-progress_of(struct ring *ring)
+progress_without_layout(struct ring *ring, int64_t now_ms)
+{
+    struct readiness *state = &ring->readiness;
+
+    if (state->founder_until_ms == 0 && ring->is_first_run &&
+        members_is_alone(ring->members) &&
+        expects_peers(ring->node->shared.settings))
+        state->founder_until_ms = now_ms + FOUNDER_WAIT_MS;
+    return now_ms < state->founder_until_ms ? CATCHING_UP : DONE;
+}
+
+static enum progress
+progress_of(struct ring *ring, int64_t now_ms)
 {
     const struct layout *layout = members_layout(ring->members);
     struct member_view self;
 
-    if (layout == NULL) return DONE; /* the ring is still forming */
+    if (layout == NULL) return progress_without_layout(ring, now_ms);
     if (!members_find(ring->members, &ring->link.self, &self))
         return CATCHING_UP;
     if (self.facts->phase == MEMBER_JOINING)
@@ -118,7 +152,7 @@ readiness_update(struct worker *worker)
         ring_view_map(ring->view) == NULL)
         return;
     lock_take(&ring->lock);
-    progress = progress_of(ring);
+    progress = progress_of(ring, worker->env->now_ms);
     lock_drop(&ring->lock);
     if (progress == DONE) ring->readiness.done_number = ring->view->self;
     atomic_store(&ring->readiness.is_catching_up, progress == CATCHING_UP);

@@ -11,6 +11,7 @@
 struct readiness {
     _Atomic bool is_catching_up;
     bool has_predecessor;
+    int64_t founder_until_ms;
     /* The node's number when its wait ended for good; 0 until then. A ring of
      * one that joins another gets a new number, and waits again. */
     uint32_t done_number;

@@ -71,3 +71,20 @@ def test_nodes_restart_in_turn(make_ring, count, has_volumes, upgrades):
         wait_ready(node)
     assert has_all_keys(ring[0])
     ring.wait_healthy()
+
+
+@pytest.mark.full
+def test_the_only_seed_restarts_without_its_directory(make_ring):
+    ring = make_ring(3)
+    for node in ring:
+        del node.options[node.options.index("--ring-seeds") + 2:]
+    seed = ring.start()[0]
+    seed.client().mset(KEYS)
+    seed.kill()
+    shutil.rmtree(seed.dir)
+    seed.dir.mkdir()
+    wait_for(lambda: "DOWN" in ring[1].ctl("status").stdout)
+    seed.start()
+    wait_for(lambda: seed.info("ring")["ring_ready"])
+    ring[1].kill()
+    assert has_all_keys(seed)

@@ -10,7 +10,7 @@ import time
 import pytest
 
 from admin_port import start_with_admin
-from harness import wait_for
+from harness import pairs, wait_for
 
 ROUND_S = 0.1
 OUTAGE_ROUNDS = 6000 if os.environ.get("KULA_LONG") else 300
@@ -92,7 +92,7 @@ class Application:
 
 @pytest.mark.full
 def test_a_zone_fails_and_returns_and_all_nodes_restart(make_ring):
-    # At this transfer-rate, filling a node takes longer than restarting three.
+    # A low transfer-rate stands for a large data set.
     ring = make_ring(6, "--io-threads", 1, "--transfer-rate", "30mb",
                      "--maxmemory", "128mb",
                      "--maxmemory-policy", "allkeys-lru",
@@ -117,6 +117,9 @@ def test_a_zone_fails_and_returns_and_all_nodes_restart(make_ring):
 
     def await_ready(admin):
         app.run_until(lambda: admin.status("/readyz") == 200, "readiness")
+        members = map(pairs, admin.node.call("KULA.NODES"))
+        held = next(member["keys"] for member in members if member["self"])
+        assert held >= 0.75 * full / 2, "ready without its half of the cache"
 
     for node in ring[4:]:
         node.kill()

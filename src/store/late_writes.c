@@ -4,12 +4,15 @@
  * that was never written. provisional.h has the interface.
  */
 #include "store/collection_view.h"
+#include "store/join.h"
 #include "store/lookup.h"
 #include "store/observer.h"
 #include "store/policy.h"
 #include "store/provisional.h"
+#include "store/sibling_set.h"
 #include "store/tombstone.h"
-#include "types/overlay.h"
+#include "types/change_set.h"
+#include "types/image.h"
 #include "version/counter.h"
 
 static const struct object *
@@ -181,17 +184,14 @@ is_below_horizon(const struct store *store, const struct cell *cell,
     return since.bits == 0 && cell_newest(cell).bits <= horizon;
 }
 
-bool
-cell_join_at_primary(struct store *store, const struct cell *cell,
-                     struct stamp since, int64_t wall_ms)
+static bool
+join_writes(struct store *store, const struct cell *cell, struct stamp since,
+            int64_t wall_ms)
 {
     struct stamp shed = store->ring->slots[cell->key.slot].shed;
+    const struct object *own = object_of(store, &cell->key);
     struct cell lasting = *cell;
-    const struct object *own;
 
-    if (since.bits == SINCE_EVER.bits || cell->record.kind == RECORD_FLOOR)
-        return cell_join(store, cell, since, wall_ms);
-    own = object_of(store, &cell->key);
     if (!separate_counters(&lasting.record, own, shed, wall_ms) ||
         (is_below_horizon(store, cell, since) &&
          is_late(cell, own, UINT64_MAX)))
@@ -206,4 +206,153 @@ cell_join_at_primary(struct store *store, const struct cell *cell,
     return is_late(cell, own, shed.bits)
                ? join_late(store, &lasting, since, wall_ms)
                : cell_join(store, &lasting, since, wall_ms);
+}
+
+/* ---- Committed values that travel with a provisional write ---- */
+
+/* Return true if the primary must have had this write, and may have shed the
+ * tombstone that ended it. */
+static bool
+may_be_superseded(const struct store *store, uint32_t slot, struct stamp stamp)
+{
+    return stamp.bits <= store->ring->slots[slot].shed.bits &&
+           (!stamp_is_provisional(stamp) ||
+            stamp.bits <= store_forgotten(store, slot).bits);
+}
+
+static bool
+has_write(const struct object *own, struct stamp stamp)
+{
+    struct sibling_set set = {.count = 0};
+
+    if (own == NULL) return false;
+    sibling_set_add_encoded(&set, object_siblings(own));
+    for (uint32_t i = 0; i < set.count; i++) {
+        if (set.all[i].stamp.bits == stamp.bits) return true;
+    }
+    return own->stamp.bits == stamp.bits;
+}
+
+/* Remove the superseded values of a string. Return false if none is left. */
+static bool
+strip_string(const struct store *store, struct cell *cell,
+             const struct object *own, struct buf *siblings)
+{
+    struct record *record = &cell->record;
+    struct sibling_set set = {.all = {cells_of_record(record, NULL)},
+                              .count = 1};
+    const struct cells *first = &set.all[0];
+    uint32_t kept = 0;
+
+    sibling_set_add_encoded(&set, record->siblings);
+    for (uint32_t i = 0; i < set.count; i++) {
+        if (!may_be_superseded(store, cell->key.slot, set.all[i].stamp) ||
+            has_write(own, set.all[i].stamp))
+            set.all[kept++] = set.all[i];
+    }
+    if (kept == 0 || kept == set.count) return kept > 0;
+    set.count = kept;
+    sibling_set_encode(&set, siblings);
+    *record = (struct record){
+        .kind = first->kind == CELLS_NOTHING ? RECORD_TOMBSTONE : RECORD_VALUE,
+        .form = FORM_PLAIN,
+        .db = record->db,
+        .key = record->key,
+        .stamp = first->stamp,
+        .is_raw = first->is_raw,
+        .is_text = first->is_text,
+        .has_expiry = first->has_expiry,
+        .expire_ms = first->expire_ms,
+        .expire_stamp = first->expire_stamp,
+        .vector = first->vector,
+        .siblings = buf_bytes(siblings),
+        .value = first->value,
+    };
+    cell->oldest = record->stamp;
+    return true;
+}
+
+static bool
+write_marked(const struct collection *whole, struct record *record,
+             struct buf *image)
+{
+    struct collection marked;
+    uint64_t position = 0;
+    enum image_progress progress = IMAGE_MORE;
+
+    layout_init(&marked, whole->pool, whole->type);
+    (void)overlay_absorb(&marked, whole);
+    marked.expire_ms = whole->expire_ms;
+    image_write_header(&marked, image);
+    while (progress == IMAGE_MORE && !marked.has_failed)
+        progress = image_write(&marked, &position, record->value.size, image);
+    record->stamp = marked.stamp;
+    record->value = buf_bytes(image);
+    layout_deinit(&marked);
+    return progress == IMAGE_DONE;
+}
+
+/* Reduce a map to its provisional writes, unless a string or a plain tombstone
+ * decides about its base. Return false if it is malformed, or memory runs out.
+ */
+static bool
+strip_map(struct store *store, struct cell *cell, const struct object *own,
+          struct buf *image)
+{
+    struct wire_reader reader = wire_reader(cell->record.value);
+    struct collection whole;
+    struct summary summary;
+    bool is_ok = image_read_header(&reader, &store->pool, &whole, &summary);
+
+    if (is_ok && type_is_map(summary.type) && summary.digest != 0 &&
+        summary.base.bits > summary.floor.bits &&
+        may_be_superseded(store, cell->key.slot, summary.base) &&
+        (own == NULL || object_is_collection(own) ||
+         own->stamp.bits < summary.base.bits))
+        is_ok = change_set_run(&whole, wire_rest(&reader)) &&
+                image_is_complete(&whole, &summary) &&
+                write_marked(&whole, &cell->record, image);
+    layout_deinit(&whole);
+    return is_ok;
+}
+
+/* A new expiry brings the key's value along, and a sibling brings the others.
+ * A primary has every committed write, so one that it lacks has been replaced,
+ * deleted or has expired. */
+static bool
+join_stripped(struct store *store, struct cell cell, struct stamp since,
+              int64_t wall_ms)
+{
+    const struct object *own = object_of(store, &cell.key);
+    const struct record *record = &cell.record;
+    struct buf rest = {0};
+    bool is_ok = true;
+
+    if (record->form == FORM_INDIRECT) {
+        is_ok = strip_map(store, &cell, own, &rest);
+    } else if (!record_is_collection(record) && !record_is_counter(record) &&
+               (own == NULL || is_late(&cell, own, UINT64_MAX) ||
+                (store_keeps_siblings(store, &cell.key) &&
+                 !object_is_counter(own))) &&
+               !strip_string(store, &cell, own, &rest)) {
+        store->ring->conflicts++;
+        return true;
+    }
+    is_ok = is_ok && join_writes(store, &cell, since, wall_ms);
+    buf_deinit(&rest);
+    return is_ok;
+}
+
+bool
+cell_join_at_primary(struct store *store, const struct cell *cell,
+                     struct stamp since, int64_t wall_ms)
+{
+    uint32_t slot = cell->key.slot;
+
+    if (since.bits == SINCE_EVER.bits || cell->record.kind == RECORD_FLOOR)
+        return cell_join(store, cell, since, wall_ms);
+    if (cell->record.kind == RECORD_VALUE &&
+        store->ring->slots[slot].shed.bits > store_forgotten(store, slot).bits)
+        return join_stripped(store, *cell, since, wall_ms);
+    return join_writes(store, cell, since, wall_ms);
 }

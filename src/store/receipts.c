@@ -3,9 +3,12 @@
 #include "ring/slot.h"
 #include "store/entry.h"
 #include "store/lookup.h"
+#include "store/policy.h"
 #include "store/slot.h"
 
-enum { RECEIPTS_SHARE = 64 }; /* of maxmemory */
+/* Parts of maxmemory. A fifth and the tombstones' twentieth make the quarter
+ * above which nothing is spared anyway. */
+enum { PROTECTED_SHARE = 5, EVICTABLE_SHARE = 64 };
 
 /* CRC16 is run backwards. */
 struct bytes
@@ -21,40 +24,38 @@ receipts_place_name(char *name, size_t size, uint32_t slot)
     return bytes_of(name, size);
 }
 
-static struct store_key
-receipt_of(const struct store *store, const struct store_key *key,
-           enum receipt_scope scope, char name[RECEIPT_BYTES])
+static struct bytes
+name_in(uint32_t slot, uint64_t key_hash, char name[RECEIPT_BYTES])
 {
-    uint64_t id =
-        scope == RECEIPT_OF_KEY ? key->hash | UINT64_C(0x80808080808080) : 0;
-
     memcpy(name, RECEIPT_PREFIX, sizeof(RECEIPT_PREFIX));
-    bytes_put_little(name + RECEIPT_HASH_AT, id, RECEIPT_HASH_BYTES);
-    return store_key(store, key->db,
-                     receipts_place_name(name, RECEIPT_BYTES, key->slot));
+    bytes_put_little(name + RECEIPT_HASH_AT,
+                     key_hash | UINT64_C(0x80808080808080), RECEIPT_HASH_BYTES);
+    return receipts_place_name(name, RECEIPT_BYTES, slot);
 }
 
-static bool
-has_receipt(struct store *store, const struct store_key *key,
-            enum receipt_scope scope)
+static const struct object *
+find_receipt(struct store *store, const struct store_key *key)
 {
     char name[RECEIPT_BYTES];
-    const struct store_key receipt = receipt_of(store, key, scope, name);
+    const struct store_key receipt = store_key_in(
+        store, key->slot, key->db, name_in(key->slot, key->hash, name));
+    struct place place = lookup_key(store, &receipt).place;
 
-    return receipt.slot == key->slot &&
-           lookup_key(store, &receipt).place.bucket != NULL;
+    return place.bucket != NULL ? place_object(place) : NULL;
 }
 
-static enum receipt_scope
-choose_scope(struct store *store, const struct store_key *key)
+/* Without a receipt, a second delivery is a late write. For a key that is
+ * always evictable, that costs at most a miss. */
+static bool
+has_room(const struct store *store, const struct store_key *key)
 {
-    uint64_t budget = store->evictor.max_bytes / RECEIPTS_SHARE;
-    uint64_t used = (uint64_t)store->ring->shedding.receipt_bytes;
+    uint64_t budget =
+        store->evictor.max_bytes /
+        (policy_may_evict(store, key->db, key->name, false) ? EVICTABLE_SHARE
+                                                            : PROTECTED_SHARE);
 
-    return budget == 0 || used < budget ||
-                   has_receipt(store, key, RECEIPT_OF_KEY)
-               ? RECEIPT_OF_KEY
-               : RECEIPT_OF_SLOT;
+    return budget == 0 ||
+           (uint64_t)store->ring->shedding.receipt_bytes < budget;
 }
 
 bool
@@ -74,13 +75,15 @@ receipts_add(struct store *store, const struct store_key *key,
         stamp.bits <= slot_floor(store, key->slot, key->db).bits ||
         lookup_key(store, key).place.bucket == NULL)
         return false;
-    receipt = receipt_of(store, key, choose_scope(store, key), name);
+    receipt = store_key(store, key->db, name_in(key->slot, key->hash, name));
     if (receipt.slot != key->slot) return false; /* a co-location rule has it */
     found = lookup_key(store, &receipt);
     if (found.place.bucket != NULL) {
         object = place_object(found.place);
         if (!receipts_is_one(object) || object->stamp.bits >= draft.stamp.bits)
             return false;
+    } else if (!has_room(store, key)) {
+        return false;
     }
     store_learn(store, key->slot, draft.stamp);
     object = entry_put(store, &found, &receipt, &draft);
@@ -91,12 +94,11 @@ receipts_add(struct store *store, const struct store_key *key,
 }
 
 bool
-receipts_cover(struct store *store, uint32_t slot, const struct object *object,
-               enum receipt_scope scope)
+receipts_cover(struct store *store, uint32_t slot, const struct object *object)
 {
     struct store_key key;
 
     if (store->ring->slots[slot].receipts == 0) return false;
     key = lookup_key_of(store, slot, object);
-    return has_receipt(store, &key, scope);
+    return find_receipt(store, &key) != NULL;
 }

@@ -11,9 +11,7 @@
  *
  *     RECEIPT_PREFIX | 7 bytes of the key's hash | 2 bytes that select the slot
  *
- * Each byte of the hash has its top bit set, so the name has no hash tag. Once
- * receipts take a 64th of maxmemory, one with seven zero bytes covers all keys
- * of its slot and database instead.
+ * Each byte of the hash has its top bit set, so the name has no hash tag.
  *
  * The store must be in a ring, and the slot locked.
  */
@@ -30,8 +28,6 @@ enum {
     RECEIPT_BYTES = RECEIPT_HASH_AT + RECEIPT_HASH_BYTES + 2,
 };
 
-enum receipt_scope { RECEIPT_OF_KEY, RECEIPT_OF_SLOT };
-
 static inline bool
 receipts_is_one(const struct object *object)
 {
@@ -42,13 +38,14 @@ receipts_is_one(const struct object *object)
                0;
 }
 
-/* Record that the key's entry has met a provisional write with this stamp.
+/* Record that the key's entry has met a provisional write with this stamp,
+ * if the budget for receipts allows it.
  * Return true if that changed a receipt, and set *hash to its key hash. */
 bool receipts_add(struct store *store, const struct store_key *key,
                   struct stamp stamp, uint64_t *hash);
-/* Return true if the object's key has such a receipt. */
+/* Return true if the object's key has a receipt. */
 bool receipts_cover(struct store *store, uint32_t slot,
-                    const struct object *object, enum receipt_scope scope);
+                    const struct object *object);
 /* Set the last two bytes of a reserved name so that it hashes to the slot. */
 struct bytes receipts_place_name(char *name, size_t size, uint32_t slot);
 

@@ -57,12 +57,9 @@ shed_judge(struct store *store, uint32_t slot, const struct object *object)
     if (newest > hooks->committed(hooks->context, slot).bits)
         return SHED_NOT_YET;
     if (!shedding->spares_nothing &&
-        (receipts_cover(store, slot, object, RECEIPT_OF_KEY) ||
+        (receipts_cover(store, slot, object) ||
          hooks->spares(hooks->context, object_key(object))))
         return SHED_SPARED;
-    if (!shedding->is_urgent &&
-        receipts_cover(store, slot, object, RECEIPT_OF_SLOT))
-        return SHED_HELD;
     shed->bits = max_u64(shed->bits, newest);
     atomic_fetch_add_explicit(&shedding->shed_count, 1, memory_order_relaxed);
     return SHED_DROP;

@@ -23,7 +23,7 @@ struct shed_plan {
     const struct shed_hooks *hooks; /* borrowed */
     struct stamp expired, deleted;  /* shed such keys up to these stamps */
     bool writes_receipts;
-    bool is_urgent; /* the receipt of a whole slot spares no key */
+    bool is_urgent; /* look at the spared tombstones in every lap */
     bool spares_nothing;
     bool stops_shields; /* ordered writes stamp no elements (types/overlay.h) */
 };
@@ -48,7 +48,7 @@ enum shed_verdict {
     SHED_DROP,
     SHED_NOT_YET,
     SHED_SPARED, /* counts in spared_bytes */
-    SHED_HELD,   /* a receipt, or a key that only its slot's receipt covers */
+    SHED_HELD,   /* a receipt */
 };
 
 /* Judge a tombstone or an expired value. SHED_DROP records it as shed, and the

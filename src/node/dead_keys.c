@@ -34,6 +34,7 @@ struct dead_keys {
     _Atomic uint32_t spared_w; /* prefixes with at most this W are spared */
     struct shed_hooks hooks;
     _Atomic uint64_t confirmed_ms[RING_NUMBERS]; /* by each peer */
+    _Atomic uint64_t held_ms; /* when any peer last held a provisional write */
 };
 
 struct dead_keys *
@@ -163,6 +164,9 @@ dead_keys_frame(struct worker *worker, uint32_t from, struct bytes payload)
         from >= RING_NUMBERS)
         return false;
     lock_take(&dead->lock);
+    dead->held_ms =
+        max_u64(dead->held_ms,
+                min_u64(message.held_ms, (uint64_t)worker->env->wall_ms));
     dead->confirmed_ms[from] = message.confirmed_ms;
     add_request(&dead->heard, &message);
     lock_drop(&dead->lock);
@@ -214,21 +218,37 @@ find_spared_w(const struct worker *worker)
     return (uint32_t)min_u64(silent, atomic_load(&view->write_quorum) - 1);
 }
 
-/* Without receipts, any key may have taken a provisional write. Return the time
- * before which no member holds one. */
+/*
+ * Without receipts, any key may have taken a provisional write. Return the time
+ * before which no member holds one. Fewer than W silent members cannot
+ * acknowledge a write by themselves. They are waited for only if another member
+ * has held one since the horizon, because they may have a copy.
+ */
 static uint64_t
-confirmed_by_all(const struct worker *worker)
+find_confirmed_ms(const struct worker *worker)
 {
-    const struct dead_keys *dead = worker->node->ring->dead_keys;
-    uint64_t least_ms = dead->own.confirmed_ms;
+    const struct ring *ring = worker->node->ring;
+    const struct dead_keys *dead = ring->dead_keys;
+    uint64_t reachable_ms = dead->own.confirmed_ms, silent_ms = UINT64_MAX;
+    uint32_t silent = 0;
 
     for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
         uint32_t number = worker->bus->peers[i]->number;
 
-        if (number != 0)
-            least_ms = min_u64(least_ms, dead->confirmed_ms[number]);
+        if (number == 0) continue;
+        if (ring_view_health(ring->view, number) & PEER_REACHABLE) {
+            reachable_ms = min_u64(reachable_ms, dead->confirmed_ms[number]);
+        } else {
+            silent_ms = min_u64(silent_ms, dead->confirmed_ms[number]);
+            silent++;
+        }
     }
-    return least_ms;
+    if (silent < min_u64(atomic_load(&ring->view->write_quorum),
+                         ring_replicas_total(&ring->replicas)) &&
+        max_u64(dead->held_ms, dead->own.held_ms) <=
+            (uint64_t)stamp_wall_ms(ring->sets_committed_through))
+        return reachable_ms;
+    return min_u64(reachable_ms, silent_ms);
 }
 
 /* A follower that lacks a deletion could fork and write the old key again. So
@@ -258,7 +278,7 @@ plan_shedding(struct worker *worker, const struct shed_stats *stats)
     if (env->now_ms < dead->asked_until_ms) {
         uint64_t allowed_ms = plan.writes_receipts || is_urgent
                                   ? replicated_ms
-                                  : confirmed_by_all(worker);
+                                  : find_confirmed_ms(worker);
 
         dead->spared_w = find_spared_w(worker);
         plan.expired = stamp_of(min_u64(dead->wanted_ms, allowed_ms));

@@ -5,7 +5,7 @@
  *     from feature level 6:  | u64 deleted | u8 stops shields
  *
  * Times are wall times in milliseconds. node/dead_keys.c uses the frame.
- * `confirmed` matters only at level 5, and only release 0.3 reads `held`.
+ * `confirmed` and `held` matter only at level 5.
  */
 #ifndef REPLICATION_HINTS_CONFIRMATION_H
 #define REPLICATION_HINTS_CONFIRMATION_H

@@ -1,5 +1,6 @@
 #include "store/shed.h"
 
+#include "store/observer.h"
 #include "store/receipts.h"
 #include "store/state.h"
 
@@ -39,13 +40,38 @@ shed_stats(const struct store *store)
     };
 }
 
+void
+shed_set_through(struct store *store, uint32_t slot, struct stamp stamp)
+{
+    struct ring_slot *own = &store->ring->slots[slot];
+
+    own->shed = stamp;
+    if (shed_to_log(store, slot).bits != 0)
+        observer_forgotten_through(store, slot, (struct stamp){own->logged});
+}
+
+struct stamp
+shed_to_log(const struct store *store, uint32_t slot)
+{
+    return store->ring->shedding.writes_receipts ? store->ring->slots[slot].shed
+                                                 : STAMP_NEVER;
+}
+
+/* A log that has the stamp was written at level 6. Compaction must keep it,
+ * even before the first plan. */
+void
+shed_load_through(struct store *store, uint32_t slot, struct stamp stamp)
+{
+    store->ring->slots[slot].shed = stamp;
+    store->ring->shedding.writes_receipts = true;
+}
+
 /* A shed key does not count as purged. A new counter starts above that stamp,
  * and would discard a silent member's increments. */
 enum shed_verdict
 shed_judge(struct store *store, uint32_t slot, const struct object *object)
 {
     struct shedding *shedding = &store->ring->shedding;
-    struct stamp *shed = &store->ring->slots[slot].shed;
     uint64_t newest = object_newest(object).bits;
     const struct shed_hooks *hooks;
 
@@ -60,7 +86,8 @@ shed_judge(struct store *store, uint32_t slot, const struct object *object)
         (receipts_cover(store, slot, object) ||
          hooks->spares(hooks->context, object_key(object))))
         return SHED_SPARED;
-    shed->bits = max_u64(shed->bits, newest);
+    if (newest > store->ring->slots[slot].shed.bits)
+        shed_set_through(store, slot, (struct stamp){newest});
     atomic_fetch_add_explicit(&shedding->shed_count, 1, memory_order_relaxed);
     return SHED_DROP;
 }

@@ -22,8 +22,8 @@ struct shed_hooks {
 struct shed_plan {
     const struct shed_hooks *hooks; /* borrowed */
     struct stamp expired, deleted;  /* shed such keys up to these stamps */
-    bool writes_receipts;
-    bool is_urgent; /* look at the spared tombstones in every lap */
+    bool writes_receipts; /* and logs shed-through; both need level 6 */
+    bool is_urgent;       /* look at the spared tombstones in every lap */
     bool spares_nothing;
     bool stops_shields; /* ordered writes stamp no elements (types/overlay.h) */
 };
@@ -43,6 +43,13 @@ struct shed_stats {
 
 /* All zero outside a ring. Thread-safe. */
 struct shed_stats shed_stats(const struct store *store);
+
+/* Shed-through is the newest stamp that a slot has shed. The commit log keeps
+ * it with forgotten-through. The slot must be locked. */
+void shed_set_through(struct store *store, uint32_t slot, struct stamp stamp);
+void shed_load_through(struct store *store, uint32_t slot, struct stamp stamp);
+/* Return STAMP_NEVER below feature level 6. */
+struct stamp shed_to_log(const struct store *store, uint32_t slot);
 
 enum shed_verdict {
     SHED_DROP,

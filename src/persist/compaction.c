@@ -20,6 +20,7 @@
 #include "store/observer.h"
 #include "store/order.h"
 #include "store/preload.h"
+#include "store/shed.h"
 #include "store/slot.h"
 
 /* An object may not know its place: one that is older than the log, or was read
@@ -199,10 +200,13 @@ keep_forgotten(struct store *store, const struct log_frame *frame)
 {
     struct wire_reader reader = wire_reader(frame->payload);
     struct stamp stamp = {wire_u64(&reader)};
+    uint64_t shed = wire_is_done(&reader) ? 0 : wire_u64(&reader), now;
 
     if (store->ring == NULL || frame->slot >= store->slot_count) return;
     store_lock(store, frame->slot);
-    if (store->ring->slots[frame->slot].logged == stamp.bits)
+    now = shed_to_log(store, frame->slot).bits;
+    if (store->ring->slots[frame->slot].logged == stamp.bits &&
+        (shed != 0 && now != 0 ? shed == now : stamp.bits != 0))
         observer_forgotten_through(store, frame->slot, stamp);
     store_unlock(store, frame->slot);
 }

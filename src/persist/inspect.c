@@ -89,6 +89,8 @@ read_one(const struct log_frame *frame, struct frame_summary *summary)
         return size == 9 || size == 10;
     case JOURNAL_TENURE: summary->stamp = stamp_at(frame, 0); return size == 9;
     case JOURNAL_FORGOTTEN:
+        summary->stamp = stamp_at(frame, 0);
+        return size == 8 || size == 16;
     case JOURNAL_EVICTED: summary->stamp = stamp_at(frame, 0); return size == 8;
     case JOURNAL_CHANGE:
     case JOURNAL_PIECE: return read_collection(frame, summary);

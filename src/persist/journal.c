@@ -13,6 +13,7 @@
 #include "store/observer.h"
 #include "store/order.h"
 #include "store/preload.h"
+#include "store/shed.h"
 #include "store/tier.h"
 #include "types/image.h"
 
@@ -527,7 +528,15 @@ on_evicted_through(struct store *store, uint32_t slot, struct stamp stamp)
 static void
 on_forgotten_through(struct store *store, uint32_t slot, struct stamp stamp)
 {
-    append_stamp(store, slot, JOURNAL_FORGOTTEN, stamp, -1);
+    struct stamp shed = shed_to_log(store, slot);
+    struct log_frame frame = {.slot = (uint16_t)slot,
+                              .kind = JOURNAL_FORGOTTEN};
+    char out[16];
+
+    bytes_put_little(out, stamp.bits, 8);
+    bytes_put_little(out + 8, shed.bits, 8);
+    frame.payload = bytes_of(out, shed.bits != 0 ? 16 : 8);
+    (void)journal_append(store, &frame);
 }
 
 static void

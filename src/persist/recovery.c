@@ -16,6 +16,7 @@
 #include "store/lookup.h"
 #include "store/observer.h"
 #include "store/pinning.h"
+#include "store/shed.h"
 #include "store/slot.h"
 #include "types/image.h"
 #include "version/counter.h"
@@ -445,9 +446,12 @@ static int
 load_forgotten(struct store *store, uint32_t slot, struct wire_reader *reader)
 {
     struct stamp stamp = {wire_u64(reader)};
+    struct stamp shed = {wire_is_done(reader) ? 0 : wire_u64(reader)};
 
-    if (!wire_is_done(reader) || !is_stamp(stamp.bits)) return ERR_SYNTAX;
+    if (!wire_is_done(reader) || !is_stamp(max_u64(stamp.bits, shed.bits)))
+        return ERR_SYNTAX;
     if (store->ring == NULL) return ERR_OK;
+    if (shed.bits != 0) shed_load_through(store, slot, shed);
     store_set_repaired(store, slot, stamp, stamp);
     store->ring->slots[slot].logged = stamp.bits;
     return ERR_OK;

@@ -13,6 +13,7 @@
 #include "store/observer.h"
 #include "store/order.h"
 #include "store/preload.h"
+#include "store/shed.h"
 #include "store/stubs.h"
 #include "store/watch.h"
 #include "types/change_set.h"
@@ -70,9 +71,10 @@ overwrite_slot_stamps(struct store *store, uint32_t slot,
         store_raise_floor(store, slot, floor.db, floor.stamp, 0);
     atomic_store(&ring->repaired, all[SLOT_STAMP_REPAIRED].bits);
     atomic_store(&ring->forgotten, all[SLOT_STAMP_FORGOTTEN].bits);
+    if (falls || ring->shed.bits != all[SLOT_STAMP_SHED].bits)
+        shed_set_through(store, slot, all[SLOT_STAMP_SHED]);
     store_log_forgotten(store, slot);
     ring->purged = all[SLOT_STAMP_PURGED];
-    ring->shed = all[SLOT_STAMP_SHED];
     store_raise_evicted(store, slot, all[SLOT_STAMP_EVICTED]);
 }
 

@@ -116,6 +116,7 @@ flush_reset_floors(struct store *store, uint32_t slot_at)
     ring = &store->ring->slots[slot_at];
     floors_clear(store, slot_at);
     ring->logged = 0;
+    ring->shed = STAMP_NEVER;
     atomic_store_explicit(&ring->evicted, 0, memory_order_relaxed);
     atomic_store_explicit(&ring->forgotten, 0, memory_order_relaxed);
 }

@@ -102,3 +102,15 @@ receipts_cover(struct store *store, uint32_t slot, const struct object *object)
     key = lookup_key_of(store, slot, object);
     return find_receipt(store, &key) != NULL;
 }
+
+bool
+receipts_export(struct store *store, const struct store_key *key,
+                uint32_t target, char name[RECEIPT_BYTES], struct record *out)
+{
+    const struct object *receipt = find_receipt(store, key);
+
+    if (receipt == NULL || !receipts_is_one(receipt)) return false;
+    record_begin(out, RECORD_TOMBSTONE, key->db,
+                 name_in(target, key->hash, name), receipt->stamp);
+    return true;
+}

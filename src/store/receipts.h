@@ -18,6 +18,7 @@
 #ifndef STORE_RECEIPTS_H
 #define STORE_RECEIPTS_H
 
+#include "object/record.h"
 #include "store/store.h"
 
 #define RECEIPT_PREFIX "\377kula.r"
@@ -46,6 +47,11 @@ bool receipts_add(struct store *store, const struct store_key *key,
 /* Return true if the object's key has a receipt. */
 bool receipts_cover(struct store *store, uint32_t slot,
                     const struct object *object);
+/* Give the key's receipt as the slot `target` would store it. The record
+ * borrows `name`. Return false if there is none. */
+bool receipts_export(struct store *store, const struct store_key *key,
+                     uint32_t target, char name[RECEIPT_BYTES],
+                     struct record *out);
 /* Set the last two bytes of a reserved name so that it hashes to the slot. */
 struct bytes receipts_place_name(char *name, size_t size, uint32_t slot);
 

@@ -1,6 +1,6 @@
 /*
- * Keys keep their stamps, and tombstones move too. So WATCH sees no change, and
- * a provisional write that is delivered twice still merges to nothing.
+ * Keys keep their stamps, and tombstones and receipts move too. So WATCH sees
+ * no change, and a provisional write that is delivered twice merges to nothing.
  */
 #include "coord/one_set/move.h"
 
@@ -9,6 +9,7 @@
 #include "replication/host/access.h"
 #include "replication/repair/changes.h"
 #include "store/moving.h"
+#include "store/receipts.h"
 #include "topology/move_format.h"
 
 /* One command stays near a millisecond. */
@@ -34,26 +35,47 @@ set_move_target(const struct cmd_call *call)
 
 /* ---- At a source ---- */
 
-static enum move_status
-read_key(struct move *move, uint32_t slot, uint64_t hash)
+static uint32_t
+target_of(const struct move *move, const struct record *record)
 {
     const struct key_rules *rules = move->head.verb == MOVE_READ_LEAVING
                                         ? &move->placement->next
                                         : &move->placement->rules;
-    struct record record;
+
+    return key_rules_slot(rules, record->db, record->key) %
+           store_slot_count(move->store);
+}
+
+static void
+put_record(struct move *move, uint32_t target, const struct record *record)
+{
     size_t start;
+
+    wire_put_u16(&move->keys, (uint16_t)target);
+    wire_put_u32(&move->keys, 0);
+    start = move->keys.used;
+    record_write(&move->keys, record);
+    bytes_put_little(move->keys.data + start - 4, move->keys.used - start, 4);
+}
+
+static enum move_status
+read_key(struct move *move, uint32_t slot, uint64_t hash)
+{
+    struct record record, receipt;
+    char name[RECEIPT_BYTES];
+    struct store_key key;
+    uint32_t target;
 
     if (!overwrite_export(move->store, slot, hash, &record))
         return MOVE_UNREADABLE;
     if (record_is_stub(&record))
         return move->head.verb == MOVE_READ_LEAVING ? MOVE_STUB : MOVE_DONE;
-    wire_put_u16(&move->keys,
-                 (uint16_t)(key_rules_slot(rules, record.db, record.key) %
-                            store_slot_count(move->store)));
-    wire_put_u32(&move->keys, 0);
-    start = move->keys.used;
-    record_write(&move->keys, &record);
-    bytes_put_little(move->keys.data + start - 4, move->keys.used - start, 4);
+    key = store_key_in(move->store, slot, record.db, record.key);
+    target = target_of(move, &record);
+    if (receipts_export(move->store, &key, target, name, &receipt) &&
+        target_of(move, &receipt) == target)
+        put_record(move, target, &receipt);
+    put_record(move, target, &record);
     return MOVE_DONE;
 }
 

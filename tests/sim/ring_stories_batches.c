@@ -537,6 +537,7 @@ CASE(batches, a_departed_clients_waiting_writes_all_run)
     sim_send(sim, conn, buf_bytes(&commands));
     (void)sim_run_for(sim, 10);
     sim_disconnect(sim, conn);
+    (void)sim_run_for(sim, 5000); /* each command takes two round trips */
     SAYS_SOON(sim, 1, "GET a", "$3\r\n49.\r\n");
     buf_deinit(&commands);
     sim_free(sim);

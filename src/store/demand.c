@@ -7,10 +7,12 @@
 #include "store/demand.h"
 
 enum { STEPS = 64, STEP_LEAST = 16, LONG_STEPS = 32, SHORT_STEPS = 2 };
+enum { RETURN_STEPS = 8 };
 
 #define NEGLIGIBLE 0.01  /* as hits per eviction, or as a share */
 #define IDLE_BELOW 0.4   /* of MAIN's usual hits */
 #define FRESH_WEIGHT 0.8 /* a tie favours the entries that were read */
+#define LOOP_RETURNS 0.5 /* keys that return only once stay below it */
 
 static void
 blend(double *average, double value, uint32_t steps)
@@ -41,6 +43,8 @@ measure(struct demand *demand)
               steps);
         demand->new_entries[kind] = 0;
     }
+    blend(&demand->returns, atomic_exchange(&demand->new_returns, 0) / evicted,
+          RETURN_STEPS);
     blend(&demand->recent_main_hits,
           (hits[DEMAND_MIDDLE] + hits[DEMAND_OLDEST]) / span, SHORT_STEPS);
     blend(&demand->recent_fresh_hits,
@@ -57,6 +61,17 @@ density(const struct demand *demand, enum demand_class kind)
     return demand->hits[kind] / (demand->shares[kind] + NEGLIGIBLE);
 }
 
+/* A loop shows when most victims return, and ghosts get more hits than the next
+ * victims do. The mode itself raises the latter, so only the returns end it. */
+static bool
+is_looping(const struct demand *demand)
+{
+    return demand->returns > LOOP_RETURNS &&
+           (demand->mode == DEMAND_LOOP ||
+            demand->hits[DEMAND_GHOST] >
+                demand->hits[DEMAND_FRESH] + demand->hits[DEMAND_OLDEST]);
+}
+
 static enum demand_mode
 choose_mode(const struct demand *demand)
 {
@@ -65,6 +80,7 @@ choose_mode(const struct demand *demand)
      * and the longer the decision can wait. */
     double patience = demand->shares[DEMAND_FRESH] * STEPS / 4;
 
+    if (is_looping(demand)) return DEMAND_LOOP;
     if (oldest < NEGLIGIBLE ||
         (double)(demand->steps - demand->busy_step) > patience)
         return demand->recent_fresh_hits < NEGLIGIBLE ? DEMAND_SCAN

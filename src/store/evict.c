@@ -43,6 +43,7 @@ enum {
     VICTIMS_MOST = 16,               /* from one sample */
     TTL_SAMPLES = 16,                /* candidates for each victim */
     RANDOM_SAMPLES = 4,
+    LOOP_ODDS = 2,        /* in a loop, one in so many visits evicts */
     SAMPLE_SWEEPS = 4096, /* for one sample, at most */
 };
 
@@ -111,7 +112,8 @@ evict(struct store *store, struct found *found, struct search *search)
     }
     if (has_copies)
         (void)horizon_raise_evicted(store, slot, object_newest(object));
-    if (heat_of(found->place) < HEAT_MAIN) {
+    if (heat_of(found->place) < HEAT_MAIN ||
+        (search->is_by_age && store->evictor.demand.mode == DEMAND_LOOP)) {
         heat_add_ghost(store, hash);
         if (search->is_by_age)
             demand_note_entry(&store->evictor.demand, DEMAND_GHOST);
@@ -181,6 +183,7 @@ static const struct {
     [DEMAND_RECENCY] = {100, 1, HEAT_TOP + 1},
     [DEMAND_FREQUENCY] = {100 / FRESH_SHARE, 2, HEAT_MAIN + 2},
     [DEMAND_SCAN] = {80, 1, HEAT_TOP},
+    [DEMAND_LOOP] = {100, 1, HEAT_TOP},
 };
 
 /* Return true if an entry of the greatest age gets more laps. */
@@ -216,6 +219,9 @@ judge_by_age(struct evictor *evictor, const struct search *search,
     evictor->lap_candidates += !is_fresh_hand;
     if (hurry == HEAT_TOP) return true;
     if (is_fresh_hand && heat_of(place) >= HEAT_MAIN) return false;
+    if (evictor->demand.mode == DEMAND_LOOP && place_heat(place) < HEAT_TOP &&
+        rng_below(&evictor->rng, LOOP_ODDS) == 0)
+        return true;
     age += is_fresh_hand ? MODES[evictor->demand.mode].fresh_step : 1;
     if (age + hurry / 2 <= PLACE_AGE_MAX) {
         place_set_age(place, age);

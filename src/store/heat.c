@@ -116,9 +116,11 @@ swap_missed(struct store *store, uint64_t hash, bool is_missed)
 
 /* The heat of a key that fills a miss. */
 static uint32_t
-heat_after_miss(const struct store *store, uint64_t hash)
+heat_after_miss(struct store *store, uint64_t hash)
 {
-    return ghost_age(store, hash) <= ADMITTING_EPOCHS ? HEAT_MAIN : HEAT_FRESH;
+    if (ghost_age(store, hash) > ADMITTING_EPOCHS) return HEAT_FRESH;
+    demand_note_return(&store->evictor.demand);
+    return HEAT_MAIN;
 }
 
 void

@@ -23,6 +23,8 @@
  *      FREQUENCY  The fresh hand limits FRESH entries to a tenth. An entry that
  *                 was read repeatedly pays one heat for three more laps.
  *      SCAN       The limit is four fifths, and only HEAT_TOP buys laps.
+ *      LOOP       The LRU hand also evicts at random below HEAT_TOP, so that
+ *                 part of a loop stays. Every victim leaves a ghost.
  *
  * Heat buys nothing while many entries are WRITTEN.
  */

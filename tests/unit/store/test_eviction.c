@@ -189,6 +189,28 @@ CASE(eviction, the_hottest_keys_outlast_a_scan_as_large_as_the_cache)
     free_cache(store);
 }
 
+/* Return the hit ratio of the fourth lap, in percent. */
+static uint32_t
+run_loop(struct store *store, uint32_t first, uint32_t count)
+{
+    uint32_t hits = 0;
+
+    for (uint32_t i = 0; i < 4 * count; i++)
+        hits += get_or_fill(store, first + i % count) && i >= 3 * count;
+    return hits * 100 / count;
+}
+
+CASE(eviction, part_of_a_large_loop_stays_and_then_lru_resumes)
+{
+    struct store *store = make_cache(1024, POLICY_ALLKEYS_LRU);
+
+    cr_expect(run_loop(store, 0, KEYS * 13 / 10) >= 40);
+    for (uint32_t i = NEW; i < NEW + KEYS / 2; i++)
+        put(store, i, DAY_MS);
+    cr_expect(percent_left(store, NEW, KEYS / 2) >= 90);
+    free_cache(store);
+}
+
 CASE(eviction, near_expiries_go_first_however_few_keys_share_a_slot)
 {
     for (uint32_t slots = 1; slots <= 16384; slots *= 128) {

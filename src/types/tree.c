@@ -317,24 +317,42 @@ struct span {
     uint32_t first, end, count;
 };
 
-static inline void
+static inline size_t
+step_over(const struct branch *branch, size_t at, size_t step, uint64_t prefix)
+{
+    size_t next = at + step;
+
+    return prefix < branch->prefixes[next] ? at : next;
+}
+
+/* The masks avoid jumps that would often be mispredicted. */
+static ALWAYS_INLINE void
 narrow_span(struct span *span, uint32_t number)
 {
     const struct branch *branch = (const struct branch *)span->node;
     uint64_t prefix = (uint64_t)number << 32;
-    size_t last = branch->node.count - 1u, at = 0;
+    size_t count = branch->node.count, at = 0;
+    uint32_t has_next, end;
 
-    _Static_assert(TREE_FANOUT <= 32, "five steps reach every child");
-#pragma GCC unroll 5
-    for (size_t step = 16; step > 0; step /= 2) {
-        size_t next = min_u64(at + step, last);
+    _Static_assert(TREE_FANOUT < 32, "two steps leave eight children");
+    if (LIKELY(count >= 8)) {
+        size_t half = count / 2 & -(count / 16);
 
-        at = branch->prefixes[next] <= prefix ? next : at;
+        at = step_over(branch, at, half, prefix);
+        at = step_over(branch, at, count - half - 8, prefix);
+        at = step_over(branch, at, 4, prefix);
+        at = step_over(branch, at, 2, prefix);
+        at = step_over(branch, at, 1, prefix);
+    } else {
+        for (size_t i = 1; i < count; i++)
+            at += branch->prefixes[i] <= prefix;
     }
     span->node = branch->children[at];
     span->count = branch->counts[at];
     span->first = (uint32_t)(branch->prefixes[at] >> 32);
-    if (at < last) span->end = (uint32_t)(branch->prefixes[at + 1] >> 32);
+    has_next = at + 1 < count;
+    end = (uint32_t)(branch->prefixes[at + has_next] >> 32);
+    span->end ^= (span->end ^ end) & -has_next;
 }
 
 /* Without gaps, a number gives its index. The empty key also looks like 0. */
@@ -370,22 +388,24 @@ tree_probe(const struct tree *tree, struct tree_probe *probes, uint32_t count)
     size = (tree->bytes + tree->count - 1) / tree->count;
     for (i = 0; i < count; i++)
         spans[i] = (struct span){.node = tree->root};
-    for (uint32_t height = tree->root->height; height > 0; height--) {
+    for (uint32_t height = tree->root->height; height > 1; height--) {
         for (i = 0; i < count; i++) {
             narrow_span(&spans[i], probes[i].number);
-            if (height == 2)
-                prefetch_span(spans[i].node, 0, sizeof(struct branch));
+            PREFETCH(spans[i].node);
+            PREFETCH((const char *)spans[i].node + 64);
+            PREFETCH((const char *)spans[i].node + 128);
         }
     }
     for (i = 0; i < count; i++) {
-        const struct span *span = &spans[i];
-        size_t starts = sizeof(struct leaf) + 2 * (size_t)span->count;
-        size_t at = starts + NUMBERED_HEAD +
-                    (probes[i].number - span->first) * size + probes[i].offset;
+        struct span *span = &spans[i];
+        size_t at;
 
-        PREFETCH(span->node);
-        PREFETCH((const void *)((uintptr_t)span->node + starts));
-        PREFETCH((const void *)((uintptr_t)span->node + at));
+        if (tree->root->height > 0) narrow_span(span, probes[i].number);
+        at = sizeof(struct leaf) + 2 * (size_t)span->count + NUMBERED_HEAD +
+             (probes[i].number - span->first) * size + probes[i].offset;
+        /* Only into L2: aligned leaves compete for a few sets of L1. */
+        __builtin_prefetch(span->node, 0, 2);
+        __builtin_prefetch((const void *)((uintptr_t)span->node + at), 0, 2);
         if (!is_gapless(span, probes[i].number))
             prefetch_entries(tree, span->node, span->count, 0, span->count);
     }

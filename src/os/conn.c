@@ -100,8 +100,7 @@ conn_open(struct loop *loop, const struct arrival *arrival, struct tls *tls)
     if (conn->next != NULL) conn->next->prev = conn;
     loop->conns = conn;
     session->loop_data = conn;
-    /* TLS would spend a record and a system call on each small piece. */
-    session->splices.is_enabled = tls == NULL;
+    session->splices.is_enabled = true;
     event.data.ptr = conn;
     if (epoll_ctl(loop->epoll_fd, EPOLL_CTL_ADD, arrival->fd, &event) < 0) {
         conn_close(loop, conn);

@@ -329,22 +329,26 @@ ssize_t
 tls_send(struct tls *tls, const struct bytes *pieces, uint32_t count)
 {
     size_t taken = 0;
+    size_t sealed = 0; /* since the last flush; small pieces share one */
     uint32_t i;
 
     if (!flush(tls)) return -1;
     for (i = 0; i < count; i++) {
         size_t at = 0;
 
-        while (at < pieces[i].size && !tls_has_unsent(tls)) {
-            size_t size = min_u64(pieces[i].size - at, SEND_BYTES);
+        while (at < pieces[i].size && (sealed > 0 || !tls_has_unsent(tls))) {
+            size_t size = min_u64(pieces[i].size - at, SEND_BYTES - sealed);
 
             if (buf_reserve(&tls->out, size + TLS_OVERHEAD_BYTES) != 0 ||
-                !seal(tls, pieces[i].data + at, size) || !flush(tls))
+                !seal(tls, pieces[i].data + at, size))
                 return -1;
             at += size;
+            sealed = (sealed + size) % SEND_BYTES;
+            if (sealed == 0 && !flush(tls)) return -1;
         }
         taken += at;
     }
+    if (sealed > 0 && !flush(tls)) return -1;
     trim(tls);
     return (ssize_t)taken;
 }

@@ -21,4 +21,15 @@ buffer_budget_bytes(const struct cmd_env *env)
     return min_u64(max_u64(memory / SHARE / workers, LEAST), MOST);
 }
 
+/* Return the size of the client buffers of all workers. */
+static inline uint64_t
+buffer_budget_held(const struct cmd_shared *shared)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < shared->worker_count; i++)
+        bytes += metric_get(&shared->envs[i].metrics.client_buffers_bytes);
+    return bytes;
+}
+
 #endif

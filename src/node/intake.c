@@ -4,7 +4,8 @@
 #include "command/buffer_budget.h"
 #include "node/inside.h"
 
-enum { RECEIVING_MS = 100, RUNNING_MS = 1000 }; /* until it is overdue */
+/* The times until an upload is overdue. */
+enum { SILENT_MS = 3, RECEIVING_MS = 100, RUNNING_MS = 1000 };
 
 /* The large requests of one client. */
 struct upload {
@@ -140,9 +141,27 @@ is_late(const struct intake *intake, const struct upload *upload,
 {
     int64_t age_ms = now_ms - upload->admitted_ms;
 
+    if (upload->is_overdue) return true;
     if (upload->op_bytes == 0) return age_ms >= RECEIVING_MS;
-    return upload->is_overdue ||
-           (age_ms >= RUNNING_MS && now_ms - intake->answered_ms >= RUNNING_MS);
+    return age_ms >= RUNNING_MS && now_ms - intake->answered_ms >= RUNNING_MS;
+}
+
+/* A client that has been read from since its admission, but not lately, has
+ * an empty socket. Waiting for it would leave the worker idle. */
+void
+intake_turn_end(struct worker *worker)
+{
+    struct intake *intake = &worker->intake;
+
+    for (struct upload *at = intake->first; at != intake->queued;
+         at = at->next) {
+        int64_t last_ms = at->session->client.last_ms;
+
+        if (at->op_bytes == 0 && last_ms >= at->admitted_ms &&
+            worker->env->now_ms - last_ms >= SILENT_MS)
+            count(intake, at, at->bytes, true);
+    }
+    admit(worker, NULL);
 }
 
 void

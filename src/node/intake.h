@@ -30,6 +30,8 @@ struct intake {
 /* Call it after a turn of a session that has buffered input or an upload. */
 void intake_update(struct worker *worker, struct session *session);
 void intake_forget(struct worker *worker, struct session *session);
+/* While clients are queued, turns must end every millisecond. */
+void intake_turn_end(struct worker *worker);
 void intake_tick(struct worker *worker);
 
 #endif

@@ -13,6 +13,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "command/acl/login.h"
+#include "command/buffer_budget.h"
 #include "command/server/info.h"
 #include "command/server/latency.h"
 #include "command/server/slowlog.h"
@@ -846,21 +847,37 @@ look_after(struct worker *worker, struct session *session, int64_t timeout_ms)
         inside_wake(worker, session);
 }
 
+/* Estimate the memory for a client's current or recent large replies. */
+static uint64_t
+transfer_bytes(const struct session *session, int64_t now_ms)
+{
+    const struct client *client = &session->client;
+    uint64_t largest = max_u64(session->out_largest, client->op_largest);
+
+    if (largest < BUFFER_BUDGET_FROM ||
+        (session->out.used == 0 && now_ms - client->last_ms >= IDLE_REST_MS))
+        return 0;
+    return max_u64(largest, session->out.room) + client->op_bytes;
+}
+
 static void
 look_after_some(struct worker *worker)
 {
     int64_t timeout_ms =
         1000 * settings_int(worker->env->shared->settings, SETTING_TIMEOUT);
-    uint32_t left = worker->session_count / CARE_SHARE + CARE_LEAST;
+    uint64_t all = worker->session_count, bytes = 0;
+    uint64_t count = min_u64(all / CARE_SHARE + CARE_LEAST, all);
 
-    if (left > worker->session_count) left = worker->session_count;
-    for (; left > 0; left--) {
+    for (uint64_t i = 0; i < count; i++) {
         struct session *session =
             worker->cursor != NULL ? worker->cursor : worker->first;
 
         worker->cursor = session->next;
+        bytes += transfer_bytes(session, worker->env->now_ms) * all / count;
         look_after(worker, session, timeout_ms);
     }
+    if (bytes > 0 || atomic_load(&worker->node->backup.worker) != NULL)
+        store_note_transfer(worker->env->shared->store, bytes);
 }
 
 static void
@@ -887,6 +904,7 @@ worker_turn_end(struct worker *worker)
     if (worker->strict_log != NULL)
         worker->synced_seen = log_synced(worker->strict_log);
     if (UNLIKELY(worker->rdb_sync != NULL)) rdb_sync_advance(worker);
+    if (UNLIKELY(worker->intake.queued != NULL)) intake_turn_end(worker);
     blocked_turn_end(worker);
     if (UNLIKELY(worker->queries.has_unsent)) queries_advance(worker);
     (worker->bus != NULL ? ring_turn_end : lone_turn_end)(worker);
@@ -921,8 +939,10 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     shard_view_tick(worker->node, env->now_ms);
     vitals_tick(worker);
     mem_decay();
-    store_set_host_memory(env->shared->store,
-                          env->shared->facts.memory_limit_bytes);
+    /* A ring's buffers are not measured, so they may explain any growth. */
+    store_note_memory(env->shared->store, env->shared->facts.memory_limit_bytes,
+                      env->router != NULL ? rss_bytes
+                                          : buffer_budget_held(env->shared));
     store_pause_expiry(env->shared->store,
                        atomic_load(&env->shared->pause_until_ms) > env->now_ms);
     if (inside_is_reading(worker)) {
@@ -943,7 +963,8 @@ worker_deadline_ms(const struct worker *worker)
 
     if (messages_deadline_ms(worker) < deadline)
         deadline = messages_deadline_ms(worker);
-    if ((worker->outbox != NULL || worker->rdb_sync != NULL) &&
+    if ((worker->outbox != NULL || worker->rdb_sync != NULL ||
+         worker->intake.queued != NULL) &&
         deadline > worker->env->now_ms)
         deadline = worker->env->now_ms + 1;
     if (worker->postponed_count > 0) {

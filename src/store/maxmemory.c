@@ -711,9 +711,20 @@ give_back(struct store *store, uint64_t rss_bytes, uint64_t max_bytes)
 }
 
 void
-store_set_host_memory(struct store *store, uint64_t bytes)
+store_note_memory(struct store *store, uint64_t host_bytes,
+                  uint64_t buffer_bytes)
 {
-    store->evictor.overhead.host_bytes = bytes;
+    struct overhead *overhead = &store->evictor.overhead;
+
+    overhead->host_bytes = host_bytes;
+    overhead->buffer_bytes = max_u64(overhead->buffer_bytes, buffer_bytes);
+}
+
+void
+store_note_transfer(struct store *store, uint64_t bytes)
+{
+    atomic_fetch_add(&store->evictor.overhead.transfer_bytes,
+                     max_u64(bytes, 1));
 }
 
 void

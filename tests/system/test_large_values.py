@@ -1,6 +1,7 @@
 """Large values and backups beside the small keys of a full cache."""
 
 import os
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -45,6 +46,54 @@ def test_readers_and_writers_leave_the_cache(start_node, start_ring, count):
     assert nodes[0].call("DBSIZE") >= 0.95 * before - len(VALUE) // 8000
 
 
+def outlast_a_burst(step):
+    """Other buffers count in full after 30 s."""
+    end = time.monotonic() + 40
+    while time.monotonic() < end:
+        step()
+        time.sleep(1)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("count", [1, 5])
+def test_slow_readers_leave_the_cache(start_node, start_ring, count):
+    nodes = start_ring(count, *CACHE) if count > 1 else [start_node(*CACHE)]
+    fill(nodes[0])
+    nodes[0].call("HSET", "hash", "field", VALUE)
+    before = nodes[0].call("DBSIZE")
+    ways = ([("GETEX", "large")], [("HGET", "hash", "field")],
+            [("MULTI",), ("GET", "large"), ("EXEC",)],
+            [("EVAL", "return redis.call('GET', KEYS[1])", 1, "large")])
+    readers = [(nodes[i % count].client(decode_responses=False).connection,
+                ways[i % len(ways)]) for i in range(100)]
+
+    def ask(reader, commands):
+        reader.send_packed_command(reader.pack_commands(commands))
+
+    def read_and_ask_again():
+        for reader, way in readers:
+            replies = [reader.read_response() for _ in way]
+            assert replies[-1] in (VALUE, [VALUE])
+            ask(reader, way)
+        nodes[0].call("SET", "visit", 1)
+
+    # A single node buffers only what the socket does not take.
+    for reader, way in readers:
+        ask(reader, way * (6 if count == 1 else 1))
+    outlast_a_burst(read_and_ask_again)
+    assert nodes[0].call("DBSIZE") >= 0.95 * before
+
+
+@pytest.mark.full
+def test_a_slow_backup_leaves_the_cache(start_ring):
+    node = start_ring(3, *CACHE)[0]
+    before, client = fill(node), node.client(decode_responses=False)
+    outlast_a_burst(lambda: client.execute_command("KULA.BACKUP", "BEGIN") and
+                    client.mset({f"page:{i}": VALUE[:8000]
+                                 for i in range(100)}))
+    assert node.call("DBSIZE") >= 0.95 * before
+
+
 def test_backup_and_restore_leave_the_cache(start_ring, tmp_path):
     node = start_ring(3, *CACHE)[0]
     before = fill(node)
@@ -68,8 +117,12 @@ def test_writers_outlast_the_quorum_timeout(make_ring):
 
 
 @pytest.mark.sanitize
-def test_slow_readers_share_a_value_that_is_replaced(start_node):
-    node, value = start_node(), 8 * VALUE
+@pytest.mark.parametrize("tls", [False, True])
+def test_slow_readers_share_a_value_that_is_replaced(make_node, authority,
+                                                     monkeypatch, tls):
+    monkeypatch.setenv("SSL_CERT_FILE", os.devnull)
+    node = (authority.secure(make_node()) if tls else make_node()).start()
+    value = 8 * VALUE
     node.call("SET", "large", value)
     before = node.info("memory")["used_memory"]
     readers = [node.client(decode_responses=False).connection

@@ -4,6 +4,7 @@
 #include "command/server/admin.h"
 
 #include "base/memory.h"
+#include "command/buffer_budget.h"
 #include "command/scripting.h"
 #include "command/server/info.h"
 
@@ -49,10 +50,7 @@ info_memory(const struct cmd_shared *shared, struct info_memory *memory)
         .active_bytes = facts.active_bytes,
         .resident_bytes = facts.resident_bytes,
     };
-    for (i = 0; i < shared->worker_count; i++) {
-        memory->clients_bytes +=
-            metric_get(&shared->envs[i].metrics.client_buffers_bytes);
-    }
+    memory->clients_bytes = buffer_budget_held(shared);
     for (i = 0; i < STORE_DBS; i++) {
         memory->keys += store_count(shared->store, i);
     }

@@ -4,6 +4,7 @@
 #include "coord/op.h"
 #include "coord/state.h"
 #include "store/large_values.h"
+#include "store/overhead.h"
 
 enum {
     UNSENT_MAX = 1 << 20,
@@ -21,9 +22,9 @@ large_reads_note(struct coord *coord, const struct op *op)
 {
     struct large_reply reply = {op->id, coord_now(coord)};
 
-    if (UNLIKELY(op->reply.used >= BUFFER_BUDGET_FROM))
-        buf_must_add(&coord->ordered.large_reads.replies, &reply,
-                     sizeof(reply));
+    if (LIKELY(op->reply.used < BUFFER_BUDGET_FROM)) return;
+    store_note_transfer(coord->store, 0);
+    buf_must_add(&coord->ordered.large_reads.replies, &reply, sizeof(reply));
 }
 
 /* Drop the replies that have left, or that wait only for their client. */

@@ -26,6 +26,7 @@
 #include "replication/host/sending.h"
 #include "replication/host/summary.h"
 #include "replication/host/upkeep.h"
+#include "store/overhead.h"
 
 enum {
     WATCH_MS = 3,   /* a waiting worker checks whether a channel is held up */
@@ -415,6 +416,7 @@ update_status(struct sets *sets, const struct ring_map *map)
 {
     const struct generation *present = &sets->present;
     uint32_t led = 0, unsettled = 0, slots = 0, unfilled = 0, doubted = 0;
+    enum { LARGE_REPLIES_BYTES = 512 * 1024 }; /* remembered by one set */
     uint64_t backlog_bytes = 0;
 
     for (uint32_t i = 0; i < present->own_count; i++) {
@@ -430,6 +432,9 @@ update_status(struct sets *sets, const struct ring_map *map)
         info = rset_info(view->local->log);
         led += info.is_established;
         backlog_bytes += info.backlog_bytes;
+        if (info.reply_bytes >= LARGE_REPLIES_BYTES)
+            store_note_transfer(sets->config.store,
+                                info.reply_bytes + info.backlog_bytes);
         if (info.is_repairing && view->local->oneway != NULL)
             unfilled += oneway_slots_left(view->local->oneway);
         if (info.may_have_lost && info.primary == RSET_NO_OWNER)

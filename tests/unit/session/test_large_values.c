@@ -205,3 +205,26 @@ CASE(large_values, writers_take_turns_and_pass_those_that_stall)
     buf_deinit(&input);
     talk_end(&talk);
 }
+
+CASE(large_values, a_writer_with_an_empty_socket_lets_the_next_one_in)
+{
+    struct talk_peer *peers[2];
+    struct buf input = {0};
+    struct talk talk;
+
+    talk_start(&talk, 1);
+    talk_set(&talk, SETTING_MAXMEMORY, "64mb");
+    add_set(&input, SET_A, 1 << 20, "");
+    for (uint32_t i = 0; i < ARRAY_LEN(peers); i++) {
+        peers[i] = talk_open(&talk, 0);
+        talk_bytes(peers[i], input.data, 8000);
+    }
+    for (uint32_t turn = 0; turn < 2; turn++) {
+        talk_time(&talk, peers[0]->worker->env->now_ms + 4);
+        if (turn == 0) talk_bytes(peers[0], input.data + 8000, 8000);
+        worker_turn_end(peers[0]->worker);
+        cr_expect(session_may_read(peers[1]->session) == (turn == 1));
+    }
+    buf_deinit(&input);
+    talk_end(&talk);
+}

@@ -30,6 +30,7 @@ enum {
     DEBT_SHARE = 8,   /* at most this part of the data is owed to one member */
     DEFER_SHARE = 16, /* a node that leads less of its keys defers eviction */
     CENSUS_MS = 250,
+    ANSWER_MS = 2000, /* until an EVICT_KEYS frame counts as lost */
 };
 
 /* A member that owns slots together with this node, or this node itself. */
@@ -46,11 +47,13 @@ struct evictions {
      */
     _Atomic uint64_t asked_each[RING_NUMBERS];
     _Atomic bool has_debt;
+    _Atomic uint64_t lists_answered; /* EVICT_KEYS frames */
     /* worker 0 */
     struct fellow fellows[RING_NUMBERS]; /* by member number */
     uint32_t fellow_end;                 /* above the highest number in use */
     uint64_t keys;                       /* the sum over all fellows */
-    int64_t census_due_ms, ask_due_ms;
+    int64_t census_due_ms, ask_due_ms, answer_due_ms;
+    uint64_t lists_sent;
     uint64_t unmatched_bytes; /* evicted here since the others were asked */
     uint64_t short_bytes;     /* the shortage that they were asked to cover */
     int64_t warned_limit;     /* the last maxmemory that was too low */
@@ -165,15 +168,16 @@ credit_others(struct ring *ring, uint32_t number, uint64_t bytes)
     }
 }
 
-static void
+static bool
 send_request(struct worker *worker, uint32_t number, uint8_t type,
              struct bytes payload)
 {
     struct link *link = bus_link_to(worker, number);
 
-    if (link == NULL || link_unsent(link) > UNSENT_MOST) return;
+    if (link == NULL || link_unsent(link) > UNSENT_MOST) return false;
     bus_write(worker, link->owner,
               &(struct frame){.type = type, .payload = payload}, false);
+    return true;
 }
 
 /* Ask each other primary to evict `bytes` for every `keys` that it leads. */
@@ -191,7 +195,7 @@ ask_others(struct worker *worker, uint64_t bytes, uint64_t keys)
         out->used = 0;
         wire_put_varint(out, scaled(bytes, fellow->keys, keys));
         wire_put_varint(out, fellow->led);
-        send_request(worker, i, FRAME_EVICT, buf_bytes(out));
+        (void)send_request(worker, i, FRAME_EVICT, buf_bytes(out));
     }
 }
 
@@ -325,6 +329,33 @@ evict_second(struct worker *worker)
         take_census(worker);
 }
 
+bool
+evict_keys_frame(struct worker *worker, struct bus_link *link,
+                 struct bytes payload)
+{
+    struct frame answer = {.type = FRAME_EVICT_KEYS,
+                           .payload = bytes_of("", 0)};
+
+    if (payload.size == 0) {
+        atomic_fetch_add(&worker->node->ring->evictions->lists_answered, 1);
+        return true;
+    }
+    if (!nominees_evict(worker->env->shared->store, payload,
+                        worker->env->wall_ms))
+        return false;
+    bus_write(worker, link, &answer, false);
+    return true;
+}
+
+bool
+evict_awaits_answer(struct worker *worker)
+{
+    const struct evictions *evictions = worker->node->ring->evictions;
+
+    return worker->env->now_ms < evictions->answer_due_ms &&
+           atomic_load(&evictions->lists_answered) < evictions->lists_sent;
+}
+
 void
 evict_ask_for_keys(struct worker *worker, struct bytes nominees)
 {
@@ -333,6 +364,9 @@ evict_ask_for_keys(struct worker *worker, struct bytes nominees)
 
     if (!ring->is_joined || ring_view_map(ring->view) == NULL) return;
     take_census(worker);
+    if (!evict_awaits_answer(worker)) /* discount lost and late answers */
+        ring->evictions->lists_sent = ring->evictions->lists_answered;
+    ring->evictions->answer_due_ms = worker->env->now_ms + ANSWER_MS;
     for (uint32_t i = 1; i < ring->evictions->fellow_end; i++) {
         struct wire_reader reader = wire_reader(nominees);
         struct store_key key;
@@ -343,8 +377,9 @@ evict_ask_for_keys(struct worker *worker, struct bytes nominees)
         while (nominees_next(&reader, &key)) {
             if (ring_primary(ring, key.slot) == i) nominees_put(out, &key);
         }
-        if (out->used > 0)
-            send_request(worker, i, FRAME_EVICT_KEYS, buf_bytes(out));
+        if (out->used > 0 &&
+            send_request(worker, i, FRAME_EVICT_KEYS, buf_bytes(out)))
+            ring->evictions->lists_sent++;
     }
 }
 

@@ -7,10 +7,16 @@
 
 #include "base/bytes.h"
 
+struct bus_link;
 struct worker;
 
 /* Send each key of the list (persist/nominees.h) to its primary. */
 void evict_ask_for_keys(struct worker *worker, struct bytes nominees);
+/* Return true while a primary has yet to answer that, for a limited time. */
+bool evict_awaits_answer(struct worker *worker);
+/* Handle EVICT_KEYS, on any worker. Return false if it is malformed. */
+bool evict_keys_frame(struct worker *worker, struct bus_link *link,
+                      struct bytes payload);
 /* Ask for their shares of `bytes` of memory. Return false if no other node
  * leads a key that could be evicted here. */
 bool evict_ask_for_bytes(struct worker *worker, uint64_t bytes);

@@ -4,6 +4,7 @@
  *     EVICT_KEYS payload:  (u16 slot | u64 key hash)*
  *
  * Unlike a number of bytes, a key is evicted once however many owners name it.
+ * The primary answers each list with an empty one.
  */
 #ifndef PERSIST_NOMINEES_H
 #define PERSIST_NOMINEES_H

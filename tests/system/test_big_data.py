@@ -3,6 +3,7 @@
 import os
 import random
 import re
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -65,6 +66,33 @@ def test_a_full_disk_evicts_as_much_as_it_takes_in(make_ring, disks):
         peak = max(peak, client.dbsize())
         assert client.dbsize() > 0.9 * peak
     assert all(node.info()["evicted_keys"] > 0 for node in ring)
+
+
+def test_a_slow_primary_costs_a_full_follower_no_extra_keys(make_ring):
+    ring = make_ring(2, *tier(), "--maxmemory-policy", "allkeys-lru",
+                     "--ring-weight", 1)
+    primary, follower = by_role(ring.start())
+    follower.stop()
+    follower.options += tier(60)
+    follower.start()
+    client, written = connect(primary), 0
+
+    def settle():
+        wait_for(lambda: follower.info(
+            "persistence")["aof_current_size"] <= 55 << 20)
+
+    while primary.info()["evicted_keys"] == 0:
+        fill(client, range(written, written + 100))
+        written += 100
+        settle()
+    peak = client.dbsize()
+    for first in (written, written + 300):
+        fill(client, range(first, first + 300))
+        primary.pause()
+        time.sleep(1.5)
+        primary.resume()
+        settle()
+        assert client.dbsize() > 0.9 * peak
 
 
 @pytest.fixture

@@ -5,6 +5,7 @@
  *                32 .. 47   the replica sets, and eviction
  *                48 .. 63   members, under the ring's lock
  */
+#include "node/evict.h"
 #include "node/inside.h"
 
 #include "coord/coord.h"
@@ -12,7 +13,6 @@
 #include "node/links/busy.h"
 #include "node/sets_host.h"
 #include "node/sickness_host.h"
-#include "persist/nominees.h"
 
 static struct bus_link *
 of_link(struct link *link)
@@ -171,8 +171,7 @@ on_frame(void *self, struct link *base, const struct frame *frame)
                !evict_frame(worker->node->ring, link->number, frame->payload)) {
         link_break(base, "malformed EVICT frame");
     } else if (frame->type == FRAME_EVICT_KEYS &&
-               !nominees_evict(worker->env->shared->store, frame->payload,
-                               worker->env->wall_ms)) {
+               !evict_keys_frame(worker, link, frame->payload)) {
         link_break(base, "malformed EVICT_KEYS frame");
     } else if (frame->type == FRAME_DEAD_KEYS &&
                !dead_keys_frame(worker, link->number, frame->payload)) {

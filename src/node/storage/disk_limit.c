@@ -30,7 +30,7 @@ enum {
     SEGMENTS_SPARE = 5,            /* above `cleaned` */
     SEGMENTS_MORE = 2,             /* above `waits` */
     EVICT_STEP = 16 * 1024 * 1024, /* each tick */
-    PATIENCE_TICKS = 10,
+    PATIENCE_SEGMENTS = 10,
     RING_PATIENCE_TICKS = 50, /* for other primaries to evict */
     HEADER_BYTES = 48,        /* the least memory that evicting a key frees */
     UNSYNCED_SHARE = 8,       /* of maxmemory */
@@ -120,6 +120,19 @@ is_full(struct worker *worker, uint64_t over)
            !has_help;
 }
 
+/* Being stuck costs up to a fifth of the keys, so slow compaction is no reason
+ * for it. Until then, `in_vain` counts segments that were mostly copied. */
+void
+disk_limit_note_compacted(struct upkeep_log *upkeep)
+{
+    if (upkeep->clean.bytes < upkeep->clean.reader.at / 2) {
+        upkeep->is_stuck = false;
+        upkeep->in_vain = 0;
+    } else if (!upkeep->is_stuck) {
+        upkeep->in_vain++;
+    }
+}
+
 void
 disk_limit_tick(struct worker *worker, const struct log_stats *stats,
                 uint64_t live_bytes)
@@ -147,7 +160,9 @@ disk_limit_tick(struct worker *worker, const struct log_stats *stats,
          (may_drop && !store_is_disk_full(worker->env->shared->store)));
     if (!upkeep->evicts_disk_values || live_bytes < upkeep->was_live)
         upkeep->in_vain = 0;
-    if (++upkeep->in_vain > PATIENCE_TICKS && !upkeep->is_stuck) {
+    if (upkeep->is_stuck || upkeep->clean.lacks_room || stats->lacks_room)
+        upkeep->in_vain++;
+    if (upkeep->in_vain >= PATIENCE_SEGMENTS && !upkeep->is_stuck) {
         upkeep->is_stuck = true;
         upkeep->in_vain = 0;
     }

@@ -45,7 +45,7 @@ enum {
     UNREAD_MS = 1000, /* until values that could not be read are tried again */
     UNSYNCED_MOST = 64 * 1024 * 1024, /* a rewrite waits for the disk */
     MISSED_A_TICK = 64,
-    NOMINEES_MS = 100, /* compaction waits so long for other nodes to evict */
+    NOMINEES_MS = 100,     /* for evictions to arrive after the last answer */
     NOMINEES_LATE_MS = 20, /* if writers wait */
     SEARCH_EVERY_MS = 10 * 60 * 1000,
 };
@@ -338,27 +338,24 @@ finish_cleaning(struct worker *worker, struct log *log)
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
     struct log_stats stats;
 
-    log_count_rewritten(log, upkeep->clean.bytes);
-    upkeep->clean.bytes = 0;
     if (upkeep->clean.is_declined) {
         log_clean_end(log, false);
         upkeep->state = LOG_IDLE;
-        return;
-    }
-    if (upkeep->clean.is_damaged) {
+    } else if (upkeep->clean.is_damaged) {
         log_stats(log, &stats);
         upkeep->rewrite =
             (struct log_rewrite){.since = log_place(stats.first_id + 1, 0)};
         upkeep->state = LOG_RESCUING;
         atomic_store(&worker->node->shared.log_facts.is_partial, true);
         log_clean_pause(log, 0, upkeep->clean.lacks_room);
-        return;
-    }
-    if (give_up_segments(worker, log)) {
+    } else if (give_up_segments(worker, log)) {
+        disk_limit_note_compacted(upkeep);
         upkeep->state = LOG_IDLE;
     } else {
         log_clean_pause(log, upkeep->clean.reader.at, false);
+        return;
     }
+    log_count_rewritten(log, upkeep->clean.bytes);
 }
 
 /* Unless all is still to be written. */
@@ -412,6 +409,9 @@ clean_slice(struct worker *worker, struct log *log, struct bytes segment)
     }
     clean->evicts_disk_values = worker->node->log_upkeep.evicts_disk_values;
     clean->nominees = &nominees;
+    /* Running ahead of a slow primary would nominate segment after segment. */
+    if (clean->nominated_ms != 0 && evict_awaits_answer(worker))
+        clean->nominated_ms = now_ms;
     clean->awaits_nominees =
         now_ms - clean->nominated_ms <
         (log_is_behind(log) ? NOMINEES_LATE_MS : NOMINEES_MS);

@@ -5,7 +5,7 @@
 #include "ring/sets.h"
 
 enum { OPEN_MAX = 1 << 20, FIRST_ROOM = 16, ROOM_KEPT = 4096 };
-enum { CHAIN_MAX = 32, IDLE_BYTES_MAX = 16 * 1024 };
+enum { CHAIN_MAX = 32, IDLE_BYTES_MAX = 16 * 1024, LARGE_BYTES = 1 << 20 };
 
 struct open_request {
     uint32_t users : 31; /* the request itself, and those that follow it */
@@ -20,6 +20,7 @@ struct sequences {
     uint64_t answered, last;
     uint64_t idle_at;          /* `last`, at sequences_release_idle() */
     size_t reply_bytes;        /* since the last release */
+    int64_t large_ms;          /* when those last grew by LARGE_BYTES */
     struct open_request *open; /* owned; a ring for (answered, last] */
     uint32_t room;
 };
@@ -134,6 +135,11 @@ sequences_close(struct coord *coord, struct op *op, bool is_void)
     request_at(sequences, request->sequence)->is_void = is_void;
     if (request->after != 0) request_at(sequences, request->after)->users--;
     sequences->reply_bytes += op->reply.used;
+    if (sequences->reply_bytes % LARGE_BYTES < op->reply.used)
+        sequences->large_ms = coord_now(coord);
+    /* The log refuses requests while it keeps too many bytes of replies. */
+    if (is_void && op->set.delayed_ms < sequences->large_ms)
+        op->set.delayed_ms = sequences->large_ms;
     while (sequences->answered < sequences->last &&
            request_at(sequences, sequences->answered + 1)->users == 0)
         sequences->answered++;

@@ -171,7 +171,8 @@ set_sessions_admit(const struct set_sessions *sessions,
     if (session->replies.bytes > replies_max && !request->is_urgent &&
         request->after != request->answered + 1 &&
         request->answered < session->highest &&
-        request->sequence > session->highest)
+        /* If it was passed, only a first attempt can take a new number. */
+        (request->sequence > session->highest || request->since == UINT64_MAX))
         return RSET_REFUSED;
     return RSET_EXECUTE;
 }

@@ -77,9 +77,9 @@ def test_slow_readers_leave_the_cache(start_node, start_ring, count):
             ask(reader, way)
         nodes[0].call("SET", "visit", 1)
 
-    # A single node buffers only what the socket does not take.
+    # A pipeline has more replies than its socket takes.
     for reader, way in readers:
-        ask(reader, way * (6 if count == 1 else 1))
+        ask(reader, way * 6)
     outlast_a_burst(read_and_ask_again)
     assert nodes[0].call("DBSIZE") >= 0.95 * before
 

@@ -12,7 +12,7 @@
 
 #include <stdio.h>
 
-enum { REPLIES_MAX = 16 << 20 };
+enum { REPLIES_MIN = 2 << 20, REPLIES_MAX = 16 << 20 };
 
 static void
 log_event(const struct local_set *local, const char *what)
@@ -250,7 +250,8 @@ start_log(struct local_set *local, struct local_start start)
         .self = local->self,
         .run = guard_mint(sets, local->run),
         .backlog_max = sets->config.backlog_max,
-        .replies_max = REPLIES_MAX,
+        .replies_max = min_u64(
+            max_u64(sets->config.backlog_max / 2, REPLIES_MIN), REPLIES_MAX),
         .waits_for_sync = local->stored != NULL,
     };
 

@@ -153,7 +153,7 @@ struct upkeep_log {
     bool
         evicts_disk_values; /* and what is on disk alone is not worth keeping */
     bool is_stuck;          /* that did not help */
-    uint32_t in_vain;       /* ticks in a row in which no less lived */
+    uint32_t in_vain;       /* ticks or segments without progress */
     uint64_t was_live;      /* at the last tick */
 };
 

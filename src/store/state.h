@@ -79,7 +79,7 @@ struct evictor {
     uint32_t sampled_written; /* as sampled_fresh */
     struct demand demand;
     _Atomic uint16_t missed[8192]; /* fingerprints of keys that await a write */
-    struct overhead overhead; /* the tick's; it decides other_bytes */
+    struct overhead overhead;      /* the tick's; it decides other_bytes */
 };
 
 /* policy.h */

@@ -56,7 +56,8 @@ def test_single_node_keeps_its_level_until_it_is_raised(make_node, files):
     assert f"\nversion {files.name}\n" in (node.dir / "kula.node").read_text()
     finalize([node.restart()], int(files.name))
     node.kill()
-    assert f"\nversion {HIGHEST_LEVEL}\n" in (node.dir / "kula.node").read_text()
+    assert f"\nversion {HIGHEST_LEVEL}\n" in (
+        node.dir / "kula.node").read_text()
     assert level(node.start()) == HIGHEST_LEVEL
     check(node, files)
 

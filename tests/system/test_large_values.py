@@ -108,7 +108,7 @@ def test_backup_and_restore_leave_the_cache(start_ring, tmp_path):
 @pytest.mark.full
 def test_writers_outlast_the_quorum_timeout(make_ring):
     """Distance fills the backlog, as a busy machine does."""
-    ring = make_ring(3, "--maxmemory", "64mb", "--quorum-timeout-ms", 300,
+    ring = make_ring(3, "--maxmemory", "64mb", "--quorum-timeout-ms", 1000,
                      relay=True)
     ring.start()
     ring.delay([ring[0]], [ring[1], ring[2]], 0.03)

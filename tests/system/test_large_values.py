@@ -34,7 +34,7 @@ def all_at_once(nodes, work, count=100):
         return all(pool.map(work, clients))
 
 
-@pytest.mark.parametrize("count", [1, 5])
+@pytest.mark.parametrize("count", [1, pytest.param(5, marks=pytest.mark.full)])
 def test_readers_and_writers_leave_the_cache(start_node, start_ring, count):
     nodes = start_ring(count, *CACHE) if count > 1 else [start_node(*CACHE)]
     before = fill(nodes[0])

@@ -94,11 +94,18 @@ def test_collections_larger_than_memory_survive_a_kill(start_node):
     client = node.start().client()
     wait_for(client.dbsize)
     assert peak_bytes(node) < 88 * MIB
-    push_out([node])
-    reads = node.info()["disk_reads"]
-    assert [client.type(f"{kind}:300") for kind in KINDS] == list(KINDS)
-    assert 4000 < client.ttl("hash:300") <= 5000
-    assert node.info()["disk_reads"] == reads
+
+    def inspect_without_loading():
+        push_out([node])
+        before = node.info()["disk_reads"]
+        assert [client.type(f"{kind}:300") for kind in KINDS] == list(KINDS)
+        assert 4000 < client.ttl("hash:300") <= 5000
+        info = node.info()
+        return (info["disk_reads"] == before and
+                info["disk_only_keys"] == len(sizes) and info)
+
+    # Compaction may load a changed collection once, at any moment.
+    reads = wait_for(inspect_without_loading)["disk_reads"]
     check(client, {key: size for key, size in sizes.items() if size < 1000})
     assert node.info()["disk_reads"] >= reads + len(KINDS)
     assert client.xpending("stream:300", "group")["pending"] == 7

@@ -147,6 +147,8 @@ take_census(struct worker *worker)
             may_wait = false; /* a slow command may have many slots */
         }
     }
+    store_share_eviction(view->store,
+                         evictions->fellows[view->self].keys < evictions->keys);
     store_defer_eviction(view->store,
                          evictions->fellows[view->self].keys * DEFER_SHARE <
                              evictions->keys);

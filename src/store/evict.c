@@ -109,6 +109,7 @@ evict(struct store *store, struct found *found, struct search *search)
         atomic_fetch_add_explicit(&store->evictor.pressure_bytes,
                                   object_total_bytes(object),
                                   memory_order_relaxed);
+        store->evictor.ahead_bytes += object_total_bytes(object);
     }
     if (has_copies)
         (void)horizon_raise_evicted(store, slot, object_newest(object));
@@ -853,6 +854,7 @@ store_count_drops(struct store *store, uint64_t expired, uint64_t evicted)
 {
     atomic_fetch_add(&store->expired, expired);
     atomic_fetch_add(&store->evicted, evicted);
+    if (evicted > 0) store->evictor.ahead_bytes = 0;
 }
 
 void

@@ -67,6 +67,7 @@ enum {
         8, /* above the limit, a write frees this multiple of itself */
     DESCENT_SHARE = 16, /* of the distance to a lower limit, in one step */
     DESCENT_LEAST_SHARE = 256,          /* of the limit */
+    SHARED_STEP_SHARE = 256,            /* of maxmemory: see awaits_peers */
     REUSE_FROM = 16 * HEAP_CHUNK_BYTES, /* least maxmemory: see has_reusable */
 };
 
@@ -365,6 +366,22 @@ has_repaid(const struct store *store, const struct search *search,
            used_bytes(store) > aim_bytes(max_bytes);
 }
 
+static uint64_t
+shared_step_bytes(uint64_t max_bytes)
+{
+    return min_u64(max_bytes / SHARED_STEP_SHARE + 1, STEP_BYTES);
+}
+
+/* The other primaries match each step. A node that covered a large value's
+ * shortage alone would therefore lose keys for several such values. */
+static bool
+awaits_peers(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    return store->evictor.is_shared &&
+           store->evictor.ahead_bytes >= shared_step_bytes(max_bytes) &&
+           (uint64_t)used_bytes(store) + bytes <= max_bytes;
+}
+
 static NOINLINE int
 find_room(struct store *store, uint64_t max_bytes, size_t bytes,
           int64_t wall_ms)
@@ -409,13 +426,16 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
         }
         if (!room.has_slabs && defragment(store, &steps)) continue;
         to_disk.enough = to_disk.bytes + bytes + BATCH_BYTES;
-        search.enough = search.bytes + bytes + BATCH_BYTES;
+        search.enough = search.bytes + (store->evictor.is_shared
+                                            ? shared_step_bytes(max_bytes)
+                                            : bytes + BATCH_BYTES);
         if (send_batch(store, &to_disk, batch)) continue;
         /* the flag alone, because the collection may have left just now */
         if (atomic_load(&store->is_tier_behind)) return ERR_OK;
         if (has_tier && store->tier->page_out(store, wall_ms)) continue;
         if (is_data_minor(store) || fits_after_loads(store, max_bytes, bytes) ||
             may_overshoot(store, max_bytes, bytes, policy) ||
+            awaits_peers(store, max_bytes, bytes) ||
             has_repaid(store, &search, max_bytes, bytes))
             return ERR_OK;
         /* while owners change, this node may lead only a few keys */
@@ -638,6 +658,12 @@ store_defer_eviction(struct store *store, bool is_deferred)
     atomic_store(&store->evictor.is_deferred, is_deferred);
 }
 
+void
+store_share_eviction(struct store *store, bool is_shared)
+{
+    store->evictor.is_shared = is_shared;
+}
+
 static void
 set_limits(struct store *store, uint64_t max_bytes, uint64_t goal_bytes,
            enum store_policy policy)
@@ -762,6 +788,7 @@ store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
     uint32_t i;
 
     store_measure(store, rss_bytes);
+    store->evictor.ahead_bytes = 0; /* the peers may owe nothing */
     heap_age_released(store->heap);
     /* The walks below would reclaim every slot that they lock. */
     if (store_reclaim(store)) return false;

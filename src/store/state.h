@@ -72,7 +72,8 @@ struct evictor {
     /* Candidates that the hands saw recently, and the FRESH or AGED of them. */
     uint32_t sampled, sampled_fresh;
     _Atomic uint64_t pressure_bytes; /* see pressure.h */
-    _Atomic bool is_deferred;
+    _Atomic uint64_t ahead_bytes;    /* of those, since a peer last evicted */
+    _Atomic bool is_deferred, is_shared;
     uint64_t lap_candidates; /* that the LRU hand has met in this lap */
     uint64_t aged_bytes, aged_evicted; /* that evict_age() has accounted for */
     double aging_due[2];      /* entries and slots to pass: `copies`, `lru` */

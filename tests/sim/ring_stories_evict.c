@@ -413,3 +413,24 @@ CASE(ring_evict, a_pending_owner_drops_evicted_keys)
     cr_assert(eq(u32, entries_of(sim, 3), 0));
     sim_free(sim);
 }
+
+CASE(ring_evict, a_large_value_displaces_about_its_own_size)
+{
+    enum { VALUE_BYTES = 800000 };
+    struct cache cache = cache_of(5, POLICY_ALLKEYS_LRU);
+
+    set_limit(&cache, UINT64_C(4) * LIMIT, POLICY_ALLKEYS_LRU);
+    accepts(&cache, 8000, 9 * LIMIT);
+    (void)sim_run_for(cache.sim, 500);
+    for (uint32_t i = 0; i < 8; i++) {
+        uint64_t before = stats_of(&cache, 0).evicted;
+        uint32_t lost;
+
+        cr_assert(before > 0);
+        cr_assert(write_batch(&cache, VALUE_BYTES) == NULL);
+        (void)sim_run_for(cache.sim, 500);
+        lost = (uint32_t)(stats_of(&cache, 0).evicted - before);
+        cr_expect(lost <= 2 * VALUE_BYTES / 8000, "%u keys evicted", lost);
+    }
+    sim_free(cache.sim);
+}

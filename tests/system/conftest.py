@@ -1,13 +1,17 @@
 """Fixtures that start servers and remove them after each test."""
 
 import shutil
+import sys
 
 import pytest
 
-from cases import FULL
-from certificates import Authority
-from harness import CRASH, SERVER, Node, Ring, lasting_ring
-from redis_peer import REDIS, Redis
+# redis-py uses this parser if it is installed, and then refuses some replies.
+sys.modules["hiredis"] = None
+
+from cases import FULL  # noqa: E402
+from certificates import Authority  # noqa: E402
+from harness import CRASH, SERVER, Node, Ring, lasting_ring  # noqa: E402
+from redis_peer import REDIS, Redis  # noqa: E402
 
 
 def pytest_addoption(parser):

@@ -176,7 +176,30 @@ function test_queue(Application $app)
     check($squares, array_map(fn ($n) => $n ** 2, range(0, 59)));
 }
 
-if ($argc > 1) {
+// Until the key "stop" exists, run a job and update a tagged page under a lock.
+function steady(Application $app, Application $other, int $pause_ms)
+{
+    require __DIR__ . '/steady.php';
+    repeat('laravel', $pause_ms, function (int $number) use ($app, $other) {
+        $app['queue']->push(new Square($number));
+        while ($app['queue']->size() > 0) {
+            $other['queue.worker']->runNextJob('redis', 'default', new WorkerOptions(sleep: 0.05));
+        }
+        check($app['redis']->lpop('squares'), (string) ($number ** 2));
+        $pages = fn ($side) => $side['cache']->tags(['pages', 'shop' . $number % 3]);
+        if ($number % 20 == 0) {
+            $other['cache']->tags('pages')->flush();
+        }
+        $page = $app['cache']->lock('render', 600)->block(
+            600, fn () => $pages($app)->rememberForever('home', fn () => "page $number"));
+        check($pages($other)->get('home'), $page);
+        return $page;
+    });
+}
+
+if ($argc > 1 && $argv[1] == 'steady') {
+    steady(application(0), application(1), $argv[2]);
+} elseif ($argc > 1) {
     ['compete' => 'compete', 'work' => 'work'][$argv[1]](application($argv[2]));
 } else {
     $other = application(4);

@@ -1,6 +1,6 @@
 """RQ or Celery: produce jobs until the key "stop" exists.
 
-Usage: steady_python.py rq|celery
+Usage: steady_python.py rq|celery [PAUSE_MS]
 
 Each job must run once, and the worker must stay up. The producer uses the first
 node, and the worker the second. It adds BURST jobs at a time (default: 1).
@@ -42,7 +42,7 @@ def run(key: str, command: list[str], submit: Callable[[int], object]) -> None:
             for _ in range(BURST):
                 submit(total)
                 total += 1
-        time.sleep(0.02)
+        time.sleep(float(sys.argv[2]) / 1000 if sys.argv[2:] else 0.02)
     wait_for(lambda: redis.hlen(key) == total or worker.poll() is not None)
     assert worker.poll() is None, "the worker has exited"
     assert set(redis.hvals(key)) == {b"1"}

@@ -1,0 +1,51 @@
+"""utils/trial: its plan, a few trials, and that it notices a fault."""
+
+import itertools
+import os
+
+import pytest
+
+from harness import SERVER, TIMEOUT, TOP, run
+from test_applications import require
+
+
+def trial(words, *more, server=SERVER):
+    return run(TOP / "utils/trial", *words.split(), *more, timeout=15 * TIMEOUT,
+               env={**os.environ, "KULA_SERVER": str(server)})
+
+
+def test_a_seed_covers_all_pairs():
+    plan = trial("--seed 1 --count 130 --list").stdout
+    rows = [line.split() for line in plan.splitlines()]
+    assert len(rows) == 130
+    for one, other in itertools.combinations(zip(*rows), 2):
+        assert set(zip(one, other)) == set(itertools.product(one, other))
+    again = trial("--seed 1 --count 3 --list").stdout
+    assert again.splitlines() == plan.splitlines()[:3]
+
+
+@pytest.mark.full
+def test_a_few_trials_pass(tmp_path):
+    for package in "haproxy", "ruby-sidekiq", "python3-django-redis":
+        require(package)
+    done = trial("--seed 1 --count 2 --jobs 2 program=sidekiq,django nodes=3 "
+                 "memory=roomy event=restart,join then=backup --dir", tmp_path)
+    assert done.stdout.endswith("\n2 passed, 0 failed\n"), \
+        done.stdout + done.stderr
+
+
+@pytest.mark.full
+def test_a_ring_that_loses_keys_fails(tmp_path):
+    for package in "haproxy", "python3-django-redis":
+        require(package)
+    server = tmp_path / "kula-server"
+    server.write_text(f'#!/bin/sh\nexec "{SERVER}" "$@" --maxmemory 32mb '
+                      "--eviction-policy-database 1 allkeys-lru\n")
+    server.chmod(0o755)
+    server.with_name("kula-ctl").symlink_to(SERVER.with_name("kula-ctl"))
+    done = trial("program=django nodes=3 storage=memory memory=noeviction "
+                 "tls=no entry=address event=flushes then=flushes --dir",
+                 tmp_path, server=server)
+    assert done.returncode == 1
+    assert "of the keys were kept" in done.stdout, done.stdout + done.stderr
+    assert "evicted_keys" in next(tmp_path.glob("*/node0.state")).read_text()

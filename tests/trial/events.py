@@ -1,0 +1,150 @@
+"""What happens to a ring during a trial. Each function takes the Trial."""
+
+import contextlib
+import time
+
+from harness import SERVER, TIMEOUT, Node, run, wait_for
+from trial.deployment import CACHE_DB, JOBS_DB, OTHER_DB
+from trial.tenants import NOISE, session
+
+
+def await_ready(trial, node):
+    wait_for(lambda: time.sleep(0.1) or node.admin.status("/readyz") == 200,
+             f"{node.dir.name} to be ready")
+    trial.sidecar.admit(node)
+
+
+def restart_node(trial, node):
+    trial.sidecar.drain(node)
+    node.restart(wait=False)
+    await_ready(trial, node)
+
+
+def restart(trial):
+    for node in trial.site.ring:
+        restart_node(trial, node)
+
+
+def upgrade(trial):
+    for node in trial.site.ring:
+        trial.site.ctl("safe-to-stop", node.dir.name, "--reserve",
+                       f"--wait={TIMEOUT}")
+        node.server = SERVER
+        restart_node(trial, node)
+        trial.site.ctl("status", f"--wait={TIMEOUT}")
+    trial.site.ctl("upgrade", "finalize", "--yes")
+
+
+def lose_zone(trial):
+    """While the zone is down, a rate limiter writes short-lived keys."""
+    zone = trial.dice.choice(trial.site.ring).zone
+    lost = [node for node in trial.site.ring if node.zone == zone]
+    for node in lost:
+        trial.sidecar.drain(node)
+    for node in lost:
+        node.kill()
+    trial.advance()
+    pipeline = trial.site.running()[0].client(db=OTHER_DB).pipeline(False)
+    for turn in range(300):
+        for number in range(100):
+            pipeline.set(f"{turn}:{number}:{NOISE[:700].hex()}", 1, px=100)
+        pipeline.execute()
+        time.sleep(0.1)
+    trial.check_cache()
+    for node in lost:
+        node.start(wait=False)
+    for node in lost:
+        await_ready(trial, node)
+
+
+def slow_node(trial):
+    """A node runs half of the time, as under a CPU quota."""
+    node = trial.dice.choice(trial.site.ring)
+    for _ in range(40):
+        node.pause()
+        time.sleep(0.2)
+        node.resume()
+        time.sleep(0.2)
+
+
+def join(trial):
+    node = trial.site.newcomers.pop(0)
+    trial.site.ring.nodes.append(node.start())
+    await_ready(trial, node)
+
+
+def leave(trial):
+    ring = trial.site.ring
+    node = ring[-1]
+    trial.sidecar.drain(node)
+    trial.site.ctl("leave", node.dir.name, "--yes", f"--wait={TIMEOUT}")
+    ring.nodes.remove(node)
+    wait_for(lambda: not node.is_running(), "the node that left to exit")
+    trial.least_kept *= len(ring) / (len(ring) + 1)
+
+
+def backup(trial):
+    """Back up twice to one file, with less data the second time. Restore it."""
+    node = trial.dice.choice(trial.site.ring)
+    file, client = trial.folder / "nightly.rdb", node.client(db=JOBS_DB)
+    reports = [f"report{number}" for number in range(100)]
+
+    def fetch():
+        done = run("redis-cli", "-p", node.port, *node.ctl_options,
+                   "--rdb", file)
+        assert done.returncode == 0, f"the backup failed: {done.stderr}"
+
+    for key in reports:
+        client.set(key, NOISE[:20000])
+    fetch()
+    client.delete(*reports)
+    results, cached = trial.program.results(), trial.sessions.census()[0]
+    fetch()
+    cached &= trial.sessions.census()[0]
+    with contextlib.closing(
+            Node(trial.folder / f"restored{time.time_ns()}", [])) as copy:
+        done = copy.start().ctl("restore", file, "--yes", "--timeout", TIMEOUT)
+        assert done.returncode == 0, f"the restore failed: {done.stderr}"
+        assert copy.call("HMGET", trial.program.key, *results) == \
+            list(map(str, results.values())), "the backup lacks results"
+        assert not copy.client(db=JOBS_DB).exists(*reports), \
+            "the backup has deleted keys"
+        keys, values = zip(*map(session, cached))
+        assert copy.client(db=CACHE_DB, decode_responses=False).mget(keys) == \
+            list(values), "the backup lacks sessions"
+
+
+def flushes(trial):
+    clients = [node.client(db=OTHER_DB) for node in trial.site.ring]
+    for _ in range(60):
+        writer, flusher, reader = trial.dice.sample(clients, 3)
+        writer.set("page", 1)
+        flusher.flushdb()
+        assert not reader.exists("page"), "a key survived FLUSHDB"
+        time.sleep(0.2)
+
+
+def large_values(trial):
+    """A hundred clients read a value of 1 MB at once."""
+    ring = trial.site.ring
+    clients = [ring[number % len(ring)].client(db=JOBS_DB,
+                                               decode_responses=False)
+               for number in range(100)]
+    for turn in range(2):
+        value = NOISE[turn:]
+        clients[turn].set("options", value)
+        for client in clients:
+            client.connection.send_command("GET", "options")
+        for client in clients:
+            assert client.connection.read_response() == value, \
+                "a large value is wrong"
+            time.sleep(0.02)
+        trial.advance()
+    clients[0].delete("options")
+    for client in clients:
+        client.connection_pool.disconnect()
+
+
+EVENTS = {"restart": restart, "upgrade": upgrade, "zone": lose_zone,
+          "slow": slow_node, "join": join, "leave": leave, "backup": backup,
+          "flushes": flushes, "large": large_values}

@@ -1,0 +1,173 @@
+"""One trial: run it, check it, and compare it with Redis."""
+
+import contextlib
+import os
+import random
+import time
+import traceback
+
+from harness import CRASH, pairs
+from redis_peer import Redis
+from trial.deployment import MB, Deployment
+from trial.events import EVENTS
+from trial.programs import Program
+from trial.sidecar import Sidecar
+from trial.tenants import Jobs, Loop, Sessions
+
+PAUSE_MS = 250
+LEAST_KEPT, LEAST_RECENT = 0.75, 0.9
+RECENCY_POLICIES = ("allkeys-lru", "volatile-lru", "volatile-ttl")
+# Buffers that may exceed maxmemory; see utils/docs/operations.md.
+BUFFER_BYTES = 34 * MB
+
+
+class Trial:
+    def __init__(self, choice, folder, tools):
+        self.choice, self.folder, self.tools = choice, folder, tools
+        self.dice = random.Random(str(choice))
+        self.phase, self.faults, self.figures = "start", {}, []
+        self.site = Deployment(choice, folder)
+        self.sidecar = Sidecar(self.site.locate, self.site.tls)
+        self.cleanup = contextlib.ExitStack()
+        self.loops, self.kept = [], 1
+
+    def fault(self, kind, text):
+        """Record the first fault of each kind. The trial goes on."""
+        self.faults.setdefault(
+            kind, f"{time.strftime('%T')} {self.phase}: {kind}: {text}")
+
+    def _own(self, resource):
+        self.cleanup.callback(resource.close)
+        return resource
+
+    def _start_program(self, label, pause_ms, sidecar, call):
+        return self._own(Program(self.choice["program"], pause_ms, sidecar.port,
+                                 call, self.folder / label, self.tools))
+
+    def advance(self):
+        """Wait until every client has made progress."""
+        for client in self.program, *self.loops:
+            client.advance()
+
+    def check_cache(self):
+        found, written = self.sessions.census()
+        if self.sessions.may_evict:
+            share, least = len(found) / self.cached, self.least_kept
+        else:
+            share, least = len(found.intersection(written)) / len(written), 1
+        self.kept = min(self.kept, share)
+        if share < least:
+            self.fault("cache", f"{share:.2%} of the keys were kept")
+
+    def _check_recency(self):
+        found, written = self.sessions.census()
+        newest = written[-len(found) // 4:]
+        share = len(found.intersection(newest)) / len(newest)
+        if share < LEAST_RECENT:
+            self.fault("eviction", f"{share:.0%} of the newest keys were kept")
+
+    def _count_round_trips(self):
+        """The program must be the ring's only client."""
+        def counters():
+            infos = [node.info("ring") for node in self.site.ring]
+            return (self.program.count(), self.sidecar.round_trips,
+                    sum(info["coordinator_remote"] for info in infos),
+                    sum(info["transaction_restarts"] for info in infos))
+
+        before = counters()
+        time.sleep(2)
+        self.program.advance(1)
+        done, *counts = (b - a for a, b in zip(before, counters()))
+        self.figures.append(
+            "per operation: {:.1f} client round trips, {:.1f} forwarded "
+            "requests, {:.1f} restarts".format(*(n / done for n in counts)))
+
+    def _run_on_ring(self):
+        site, choice = self._own(self.site), self.choice
+        site.start()
+        self._own(Loop(site.sample_memory, 0.2, self.fault))
+        self.program = self._start_program("program", PAUSE_MS, self.sidecar,
+                                           site.call)
+        self.sessions = Sessions(site)
+        self.sessions.fill()
+        # Before an upgrade, it is the previous release that evicts.
+        if (choice["memory"] in RECENCY_POLICIES
+                and choice["event"] != "upgrade"):
+            self._check_recency()
+        self.program.advance(1)
+        self._count_round_trips()
+        self.loops.append(self._own(Loop(self.sessions.step, 0.2, self.fault)))
+        for self.phase in choice["event"], choice["then"]:
+            # That release does not keep a pipeline's order either.
+            if self.phase != "upgrade" and len(self.loops) == 1:
+                self.loops += [self._own(Loop(Jobs(site).step, 0.3, self.fault))
+                               for _ in range(3)]
+            self.cached = max(1, len(self.sessions.census()[0]))
+            self.least_kept = LEAST_KEPT
+            EVENTS[self.phase](self)
+            site.ring.wait_healthy()
+            self.advance()
+            self.check_cache()
+        self.phase = "end"
+        results = self.program.finish()
+        for loop in self.loops:
+            loop.close()
+        for loop in self.loops:
+            loop.join()
+        return results
+
+    def _compare_with_redis(self, results):
+        self.phase = "comparison"
+        peer = self._own(Redis(self.folder / "redis")).start()
+        peer.clients[0].set_response_callback("HGETALL", pairs)
+        sidecar = Sidecar(lambda: peer.port)
+        program = self._start_program("reference", PAUSE_MS // 10, sidecar,
+                                      peer.call)
+        program.advance(len(results))
+        expected = program.finish()
+        for number, result in sorted(results.items()):
+            if result != expected.get(number):
+                self.fault("result", f"operation {number} gave {result}, "
+                           f"but {expected.get(number)} on Redis")
+        self.figures.append(
+            "{} operations; longest wait {:.2f} s ({}), {:.2f} s on Redis, "
+            "{:.2f} s for other tenants".format(
+                len(results), *self.sidecar.longest, sidecar.longest[0],
+                max(loop.longest for loop in self.loops)))
+        return sidecar.errors
+
+    def _check_servers(self, expected_errors):
+        for (command, code), text in list(self.sidecar.errors.items()):
+            # A restarted Redis has no scripts either.
+            if (command, code) not in expected_errors and code != "NOSCRIPT":
+                self.fault(f"{command} {code}", text)
+        site = self.site
+        memory = f"{site.peak_memory // MB} of {site.maxmemory // MB} MB"
+        if site.peak_memory > site.maxmemory * 9 // 8 + BUFFER_BYTES:
+            self.fault("memory", f"a node used {memory}")
+        for node in site.nodes:
+            if CRASH.search(node.log()):
+                self.fault("crash", node.log_path)
+        self.figures.append(f"cache kept {self.kept:.0%}; peak memory {memory}")
+
+    def run(self):
+        """Return the faults, and fill in `figures`."""
+        began, expected_errors, is_aborted = time.monotonic(), {}, False
+        with self.cleanup:
+            try:
+                expected_errors = self._compare_with_redis(self._run_on_ring())
+            except Exception as error:
+                is_aborted = True
+                text = str(error)
+                self.fault(type(error).__name__, text if len(text) < 800
+                           else f"{text[:400]} ... {text[-300:]}")
+                (self.folder / "trial.state").write_text(
+                    traceback.format_exc() + self.sidecar.describe())
+            self.phase = "whole trial"
+            self._check_servers(expected_errors)
+            faults = list(self.faults.values())
+            if faults:
+                self.site.save_state(with_stacks=is_aborted)
+        self.figures.append(f"{time.monotonic() - began:.0f} s, "
+                            f"{sum(os.times()[:4]):.0f} s of CPU")
+        return faults

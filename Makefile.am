@@ -161,7 +161,7 @@ RUN_TESTS = KULA_TOP_SRCDIR='$(abs_top_srcdir)' \
 
 # $(call full_only,TESTS): what to leave out unless KULA_FULL=1.
 full_only = $(if $(filter 1,$(KULA_FULL)),,$(1))
-scripts = $(filter-out $(call full_only,tests/sim/%_short), \
+scripts = $(filter-out $(call full_only,tests/sim/ordered_log_short), \
 	$(check_scripts))
 # By default, utils/test builds each program only once. The exception is
 # ring_swarm, which runs few seeds under a sanitizer.

@@ -271,6 +271,24 @@ def test_pages_are_listed_installed_and_linked():
             assert anchor in ["", *anchors], f"broken link in {page.name}"
 
 
+def test_reference_has_every_kula_command(start_node):
+    client = start_node().client()
+    client.response_callbacks.clear()
+    page = (DOCS / "commands.md").read_text()
+    names = {name.upper() for name in client.execute_command("COMMAND", "LIST")
+             if name.startswith("kula.")}
+    assert names == set(re.findall(r"^\| `(KULA\.\w+)", page, re.M))
+    # Subcommands and options are those that a usage message names.
+    usage = [line for name in ("KULA.PREFIX", "KULA.DATABASE")
+             for line in client.execute_command(name, "HELP")]
+    for source in (TOP / "src").rglob("*.c"):
+        usage += re.findall(
+            r'"ERR ((?:usage: |syntax: )?KULA\.(?:[^"]|"\s+")*)"',
+            source.read_text())
+    words = re.compile(r"\b[A-Z][A-Z-]+\b").findall
+    assert set(words(" ".join(usage))) - set(words(page)) == set()
+
+
 def test_man_page_names_every_working_directive():
     names = re.findall(r'^X\(\w+, "([^"]+)", \w+, WORKS,(?!.*F_HIDDEN)',
                        (TOP / "src/config/directives.h").read_text(), re.M)

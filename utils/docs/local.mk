@@ -3,11 +3,14 @@ dist_doc_DATA += \
 	utils/docs/architecture.md \
 	utils/docs/autoscaling.md \
 	utils/docs/benchmarks.md \
+	utils/docs/capacity.md \
 	utils/docs/cluster-clients.md \
 	utils/docs/colocation.md \
+	utils/docs/commands.md \
 	utils/docs/connecting.md \
 	utils/docs/consistency.md \
 	utils/docs/console.png \
+	utils/docs/contributing.md \
 	utils/docs/data-centres.md \
 	utils/docs/deployment.md \
 	utils/docs/documents.md \

@@ -58,13 +58,17 @@ def lose_zone(trial):
 
 
 def slow_node(trial):
-    """A node runs half of the time, as under a CPU quota."""
+    """A node runs half of the time, as under a CPU quota, in a busy hour."""
     node = trial.dice.choice(trial.site.ring)
+    for loop in trial.loops:
+        loop.pause /= 10
     for _ in range(40):
         node.pause()
         time.sleep(0.2)
         node.resume()
         time.sleep(0.2)
+    for loop in trial.loops:
+        loop.pause *= 10
 
 
 def join(trial):

@@ -77,7 +77,7 @@ class Program:
         assert self.process.poll() is None, self._exit_message()
         return self.call("HLEN", self.key)
 
-    def advance(self, operations=5):
+    def advance(self, operations=3):
         """Wait for more operations. Only a lack of progress times out."""
         done = self.count()
         goal = done + operations

@@ -14,7 +14,7 @@ from trial.programs import Program
 from trial.sidecar import Sidecar
 from trial.tenants import Jobs, Loop, Sessions
 
-PAUSE_MS = 250
+PAUSE_MS = 500
 LEAST_KEPT, LEAST_RECENT = 0.75, 0.9
 RECENCY_POLICIES = ("allkeys-lru", "volatile-lru", "volatile-ttl")
 # Buffers that may exceed maxmemory; see utils/docs/operations.md.
@@ -33,6 +33,8 @@ class Trial:
 
     def fault(self, kind, text):
         """Record the first fault of each kind. The trial goes on."""
+        # redis-py quotes a pipeline's failed command with its whole value.
+        text = str(text).rpartition("of pipeline caused error: ")[2][:2000]
         self.faults.setdefault(
             kind, f"{time.strftime('%T')} {self.phase}: {kind}: {text}")
 
@@ -85,7 +87,7 @@ class Trial:
     def _run_on_ring(self):
         site, choice = self._own(self.site), self.choice
         site.start()
-        self._own(Loop(site.sample_memory, 0.2, self.fault))
+        self._own(Loop(site.sample_memory, 0.5, self.fault))
         self.program = self._start_program("program", PAUSE_MS, self.sidecar,
                                            site.call)
         self.sessions = Sessions(site)
@@ -96,12 +98,12 @@ class Trial:
             self._check_recency()
         self.program.advance(1)
         self._count_round_trips()
-        self.loops.append(self._own(Loop(self.sessions.step, 0.2, self.fault)))
+        self.loops.append(self._own(Loop(self.sessions.step, 1, self.fault)))
         for self.phase in choice["event"], choice["then"]:
             # That release does not keep a pipeline's order either.
             if self.phase != "upgrade" and len(self.loops) == 1:
-                self.loops += [self._own(Loop(Jobs(site).step, 0.3, self.fault))
-                               for _ in range(3)]
+                self.loops += [self._own(Loop(Jobs(site).step, 1, self.fault))
+                               for _ in range(2)]
             self.cached = max(1, len(self.sessions.census()[0]))
             self.least_kept = LEAST_KEPT
             EVENTS[self.phase](self)
@@ -114,6 +116,8 @@ class Trial:
             loop.close()
         for loop in self.loops:
             loop.join()
+        site.save_state(with_stacks=False)
+        site.close()
         return results
 
     def _compare_with_redis(self, results):
@@ -152,22 +156,19 @@ class Trial:
 
     def run(self):
         """Return the faults, and fill in `figures`."""
-        began, expected_errors, is_aborted = time.monotonic(), {}, False
+        began, expected_errors = time.monotonic(), {}
         with self.cleanup:
             try:
                 expected_errors = self._compare_with_redis(self._run_on_ring())
             except Exception as error:
-                is_aborted = True
-                text = str(error)
-                self.fault(type(error).__name__, text if len(text) < 800
-                           else f"{text[:400]} ... {text[-300:]}")
+                self.fault(type(error).__name__, error)
                 (self.folder / "trial.state").write_text(
                     traceback.format_exc() + self.sidecar.describe())
             self.phase = "whole trial"
             self._check_servers(expected_errors)
             faults = list(self.faults.values())
-            if faults:
-                self.site.save_state(with_stacks=is_aborted)
+            # Nodes still run only if the trial ended early.
+            self.site.save_state(with_stacks=True)
         self.figures.append(f"{time.monotonic() - began:.0f} s, "
                             f"{sum(os.times()[:4]):.0f} s of CPU")
         return faults

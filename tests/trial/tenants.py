@@ -35,7 +35,7 @@ class Loop(threading.Thread):
             except redis.ConnectionError:
                 continue
             except Exception as error:
-                self.fault(self.name, repr(error)[-300:])
+                self.fault(self.name, error)
             self.longest = max(self.longest, time.monotonic() - began)
             self.steps, began = self.steps + 1, None
 
@@ -81,8 +81,9 @@ class Sessions:
         while 3 * self.end * SESSION_BYTES < total:
             self._write(client, 25)
             # Users come back once, a little after their login.
-            client.touch(*(f"session:{self.end - 300 - n}" for n in range(25)))
-            time.sleep(0.02)
+            earlier = self.end - 300 * site.size
+            client.touch(*(f"session:{earlier - n}" for n in range(25)))
+            time.sleep(0.05)
 
     def step(self):
         with self.lock:

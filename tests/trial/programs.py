@@ -23,6 +23,8 @@ PROGRAMS = {
     "channels": ("steady_channels.py", "python3-channels-redis"),
     "messenger": ("steady-messenger.php", "php-symfony-redis-messenger"),
     "chi": ("steady-chi.pl", "libchi-driver-redis-perl")}
+# Programs with several callers, each of which pauses.
+CALLERS = {"bottleneck": 8}
 
 
 def search_path(tools):
@@ -56,6 +58,7 @@ class Program:
         self.name, self.key, self.call = name, f"runs:{name}", call
         self.log = folder.with_suffix(".log")
         folder.mkdir()
+        pause_ms *= CALLERS.get(name, 1)
         environment = {
             **os.environ, "PATH": search_path(tools),
             "NODE_PATH": f"{tools}/npm/node_modules",

@@ -17,6 +17,8 @@ from trial.tenants import Jobs, Loop, Sessions
 PAUSE_MS = 500
 LEAST_KEPT, LEAST_RECENT = 0.75, 0.9
 RECENCY_POLICIES = ("allkeys-lru", "volatile-lru", "volatile-ttl")
+# Redis gives these too: after a restart, and when Bottleneck is a second late.
+RETRIED = ("NOSCRIPT", "UNKNOWN_CLIENT")
 # Buffers that may exceed maxmemory; see utils/docs/operations.md.
 BUFFER_BYTES = 34 * MB
 
@@ -133,17 +135,13 @@ class Trial:
             if result != expected.get(number):
                 self.fault("result", f"operation {number} gave {result}, "
                            f"but {expected.get(number)} on Redis")
-        self.figures.append(
-            "{} operations; longest wait {:.2f} s ({}), {:.2f} s on Redis, "
-            "{:.2f} s for other tenants".format(
-                len(results), *self.sidecar.longest, sidecar.longest[0],
-                max(loop.longest for loop in self.loops)))
+        self.figures.append(f"{len(results)} results compared; longest wait on "
+                            f"Redis {sidecar.longest[0]:.2f} s")
         return sidecar.errors
 
     def _check_servers(self, expected_errors):
         for (command, code), text in list(self.sidecar.errors.items()):
-            # A restarted Redis has no scripts either.
-            if (command, code) not in expected_errors and code != "NOSCRIPT":
+            if (command, code) not in expected_errors and code not in RETRIED:
                 self.fault(f"{command} {code}", text)
         site = self.site
         memory = f"{site.peak_memory // MB} of {site.maxmemory // MB} MB"
@@ -152,6 +150,10 @@ class Trial:
         for node in site.nodes:
             if CRASH.search(node.log()):
                 self.fault("crash", node.log_path)
+        self.figures.append(
+            "longest wait {:.2f} s ({}), {:.2f} s for other tenants".format(
+                *self.sidecar.longest,
+                max((loop.longest for loop in self.loops), default=0)))
         self.figures.append(f"cache kept {self.kept:.0%}; peak memory {memory}")
 
     def run(self):

@@ -151,7 +151,8 @@ class Session:
                     wait = time.monotonic() - max(sent, self.last_reply)
                     sidecar.longest = max(sidecar.longest, (wait, name))
             for error in errors:
-                sidecar.errors[name, error.split()[0]] = error
+                code = error.removeprefix("ERR ").partition(" ")[0]
+                sidecar.errors[name, code] = error
             self.client.write(reply)
 
 

@@ -60,6 +60,9 @@ def lose_zone(trial):
 def slow_node(trial):
     """A node runs half of the time, as under a CPU quota, in a busy hour."""
     node = trial.dice.choice(trial.site.ring)
+    if trial.choice["entry"] == "sentinel":
+        # A sick node moves Sentinel clients by closing their connections.
+        trial.sidecar.drain(node)
     for loop in trial.loops:
         loop.pause /= 10
     for _ in range(40):
@@ -69,6 +72,7 @@ def slow_node(trial):
         time.sleep(0.2)
     for loop in trial.loops:
         loop.pause *= 10
+    trial.sidecar.admit(node)
 
 
 def join(trial):

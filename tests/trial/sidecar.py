@@ -138,7 +138,7 @@ class Session:
             except BROKEN:
                 if name != "QUIT":
                     sidecar.errors["connection", "closed"] = \
-                        f"closed by the server on port {self.port}"
+                        f"by port {self.port} at {time.strftime('%T')}"
                 return self.client.close()
             if self.pending and not (reply[:1] == b">" or self.has_subscribed
                                      and PUSH.match(reply)):

@@ -44,7 +44,9 @@ class Wire:
         self.file.close()
         self.socket.close()
 
-    __del__ = close
+    def __del__(self):
+        if hasattr(self, "file"):  # not if connecting failed
+            self.close()
 
 
 def enable_sentinel(*nodes):

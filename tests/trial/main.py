@@ -75,6 +75,8 @@ def words_of(choice):
 def run_trial(choice, top):
     """The body of a trial's process. Only its parent interrupts it."""
     os.setpgrp()
+    # redis-py would parse all the system's CAs for each TLS connection.
+    os.environ["SSL_CERT_FILE"] = os.devnull
     folder = Path(tempfile.mkdtemp(prefix=choice["program"] + "-", dir=top))
     trial = Trial(choice, folder, top)
     faults = trial.run()

@@ -119,6 +119,9 @@ class Trial:
         for loop in self.loops:
             loop.join()
         site.save_state(with_stacks=False)
+        # Stopping the ring under the program's workers would count as an error.
+        self.program.close()
+        self.sidecar.close()
         site.close()
         return results
 

@@ -165,7 +165,9 @@ class Sidecar:
         self.errors = {}  # (command, error code): the last such error
         self.round_trips, self.longest = 0, (0, "")
         self.loop = asyncio.new_event_loop()
-        threading.Thread(target=self.loop.run_forever, daemon=True).start()
+        self.thread = threading.Thread(target=self.loop.run_forever,
+                                       daemon=True)
+        self.thread.start()
         self._run(asyncio.start_server(self._serve, "127.0.0.1", self.port))
 
     def _run(self, task):
@@ -204,6 +206,10 @@ class Sidecar:
 
     def admit(self, node):
         self.drained.discard(node.port)
+
+    def close(self):
+        self.loop.call_soon_threadsafe(self.loop.stop)
+        self.thread.join()
 
     def describe(self):
         now = time.monotonic()

@@ -128,12 +128,23 @@ attempt_is_grouped(const struct cmd_call *call)
 
     if (!(call->spec->flags & CMD_ATTEMPT)) return false;
     spec = unwrap(call->args, call->arg_count, &attempt);
-    if (spec == NULL || attempt_is_move(spec) || attempt_is_gathering(spec))
-        return false;
+    if (spec == NULL || attempt_is_move(spec)) return false;
     for (uint32_t i = 1; i < call->key_count; i++) {
         if (call->keys[i].slot != call->keys[0].slot) return true;
     }
     return false;
+}
+
+bool
+attempt_prefers_primary(const struct cmd_call *call)
+{
+    struct attempt attempt;
+
+    if (unwrap(call->args, call->arg_count, &attempt) == NULL) return false;
+    for (uint32_t at = ATTEMPT_PREFIX_ARGS; at < call->arg_count; at++) {
+        if (bytes_equal(call->args[at], BYTES_LIT("$"))) return true;
+    }
+    return (attempt.flags & ATTEMPT_PROBE) != 0;
 }
 
 static int32_t

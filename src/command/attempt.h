@@ -33,8 +33,8 @@ enum attempt_flag {
 
 enum { ATTEMPT_HEADER_BYTES = 21, ATTEMPT_PREFIX_ARGS = 2 };
 
-/* The error of a pop whose keys are no longer in one replica set, or must not
- * all wait for one that is locked. */
+/* The error of an attempt whose keys are no longer in one replica set, or must
+ * not all wait for one that is locked. */
 #define ATTEMPT_REGROUP "REGROUP"
 
 /* What an attempt that found nothing tells the client's node. */
@@ -70,8 +70,11 @@ bool attempt_is_needed(const struct cmd_spec *spec, const struct bytes *args,
 bool attempt_is_move(const struct cmd_spec *spec);
 /* Return true for commands that reply with every key that has something. */
 bool attempt_is_gathering(const struct cmd_spec *spec);
-/* Return true for a located attempt of any other command, on several slots. */
+/* Return true for a located attempt on several slots, except of a move. */
 bool attempt_is_grouped(const struct cmd_call *call);
+/* Return true if an attempt of XREAD is best run at the primary: it fixes `$`
+ * there before later writes arrive, or registers an idle client. */
+bool attempt_prefers_primary(const struct cmd_call *call);
 
 /* Fill in the first ATTEMPT_PREFIX_ARGS arguments, and return the row. */
 const struct cmd_spec *attempt_wrap(const struct attempt *attempt,

@@ -267,7 +267,7 @@ struct cmd_router {
      * at once waits behind them. */
     void (*behind)(void *self, struct client *client, struct bytes text);
     /* Moves replies that are due to `out`, until it has `most` bytes; true:
-     * nothing is under way. */
+     * nothing is under way. If `most` is 0, it moves at most one. */
     bool (*collect)(void *self, struct client *client, struct buf *out,
                     size_t most);
     /* The client goes away; what is under way goes on without it. */

@@ -24,6 +24,7 @@ saved_call_init(struct saved_call *saved, const struct cmd_call *call)
         .arg_count = count,
         .first_key = call->key_args[0],
         .key_count = attempt_is_move(call->spec) ? 1 : call->key_count,
+        .has_ids = attempt_is_gathering(call->spec),
     };
     if (saved->args == NULL) return false;
     saved->attempt_args = saved->args + count;
@@ -51,55 +52,40 @@ saved_call_deinit(struct saved_call *saved)
 }
 
 static uint32_t
-part_arg_count(const struct saved_call *saved, uint32_t part)
+part_arg_count(const struct saved_call *saved, uint32_t count)
 {
-    if (part == SAVED_CALL_WHOLE) return saved->arg_count;
-    return attempt_is_gathering(saved->spec)
-               ? saved->first_key + 2
-               : saved->arg_count - saved->key_count + 1;
+    if (count == 0) return saved->arg_count;
+    return saved->arg_count -
+           (saved->key_count - count) * (saved->has_ids ? 2 : 1);
 }
 
 /* Map an argument of a part to the argument of the whole command. */
 static uint32_t
-whole_index(const struct saved_call *saved, uint32_t part, uint32_t at)
+whole_index(const struct saved_call *saved, const uint32_t *keys,
+            uint32_t count, uint32_t at)
 {
-    if (part == SAVED_CALL_WHOLE || at < saved->first_key) return at;
-    if (at == saved->first_key) return at + part;
-    return at + saved->key_count - 1 +
-           (attempt_is_gathering(saved->spec) ? part : 0);
+    if (count == 0 || at < saved->first_key) return at;
+    at -= saved->first_key;
+    if (at < count) return saved->first_key + keys[at];
+    at -= count;
+    return saved->first_key + saved->key_count +
+           (saved->has_ids ? keys[at] : at);
 }
 
 uint32_t
-saved_call_select(struct saved_call *saved, uint32_t part)
+saved_call_select(struct saved_call *saved, const uint32_t *keys, uint8_t count)
 {
     struct bytes *args = saved->attempt_args + ATTEMPT_PREFIX_ARGS;
-    uint32_t count = part_arg_count(saved, part), at;
+    uint32_t arg_count = part_arg_count(saved, count);
 
-    for (at = 0; at < count; at++)
-        args[at] = saved->args[whole_index(saved, part, at)];
-    if (part != SAVED_CALL_WHOLE && saved->spec->find_keys != NULL &&
-        !attempt_is_gathering(saved->spec))
-        args[saved->first_key - 1] = BYTES_LIT("1");
-    return ATTEMPT_PREFIX_ARGS + count;
-}
-
-uint32_t
-saved_call_select_keys(struct saved_call *saved, const uint32_t *keys,
-                       uint8_t count)
-{
-    uint32_t first = ATTEMPT_PREFIX_ARGS + saved->first_key;
-    uint32_t after = saved_call_select(saved, keys[0]) - first - 1;
-    struct bytes *names = saved->attempt_args + first;
-
-    memmove(names + count, names + 1, after * sizeof(*names));
-    for (uint32_t i = 1; i < count; i++)
-        names[i] = saved->args[saved->first_key + keys[i]];
-    if (count > 1 && saved->spec->find_keys != NULL) {
+    for (uint32_t at = 0; at < arg_count; at++)
+        args[at] = saved->args[whole_index(saved, keys, count, at)];
+    if (count > 0 && saved->spec->find_keys != NULL && !saved->has_ids) {
         (void)snprintf(saved->count_text, sizeof(saved->count_text), "%u",
                        count);
-        names[-1] = bytes_str(saved->count_text);
+        args[saved->first_key - 1] = bytes_str(saved->count_text);
     }
-    return first + count + after;
+    return ATTEMPT_PREFIX_ARGS + arg_count;
 }
 
 static bool
@@ -123,16 +109,16 @@ rewrite(struct saved_call *saved, uint32_t at, struct bytes value)
 }
 
 bool
-saved_call_rewrite(struct saved_call *saved, uint32_t part,
-                   struct bytes rewrites)
+saved_call_rewrite(struct saved_call *saved, const uint32_t *keys,
+                   uint8_t count, struct bytes rewrites)
 {
     struct wire_reader reader = wire_reader(rewrites);
     struct bytes value;
     uint32_t at;
 
     while (attempt_next_rewrite(&reader, &at, &value)) {
-        if (at < part_arg_count(saved, part) &&
-            !rewrite(saved, whole_index(saved, part, at), value))
+        if (at < part_arg_count(saved, count) &&
+            !rewrite(saved, whole_index(saved, keys, count, at), value))
             return false;
     }
     return true;

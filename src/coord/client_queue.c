@@ -186,7 +186,7 @@ client_queue_collect(void *self, struct client *client, struct buf *out,
         const struct op *op = item->op;
         struct bytes reply = buf_bytes(op != NULL ? &op->reply : &item->data);
 
-        if (out->used >= most && reply.size >= SMALL_REPLY) break;
+        if (out->used >= most && reply.size >= SMALL_REPLY && most > 0) break;
         if (!(op != NULL ? op->is_silent : item->is_silent)) {
             if (is_failure(reply) && disconnects(self, item->spec)) {
                 client->flags |= CLIENT_CLOSE;
@@ -201,6 +201,7 @@ client_queue_collect(void *self, struct client *client, struct buf *out,
             count++;
         }
         drop_first(self, queue);
+        if (most == 0) break;
     }
     client->op_count -= (uint32_t)count;
     if (count > 0 && bytes > client->op_largest * count)

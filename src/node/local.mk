@@ -62,6 +62,10 @@ src_libkula_a_SOURCES += \
 	src/node/blocked/blocked.h \
 	src/node/blocked/listings.c \
 	src/node/blocked/listings.h \
+	src/node/blocked/renewals.c \
+	src/node/blocked/renewals.h \
+	src/node/blocked/stream_replies.c \
+	src/node/blocked/stream_replies.h \
 	src/node/blocked/wakeups.c \
 	src/node/blocked/wakeups.h \
 	src/node/links/bus.c \

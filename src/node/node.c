@@ -378,6 +378,7 @@ worker_deinit(struct worker *worker)
     }
     queries_deinit(worker);
     timer_heap_deinit(&worker->blocked.timers);
+    mem_free(worker->blocked.renewals);
     mailbag_deinit(&worker->mailbag);
     buf_deinit(&worker->messages.items);
     mem_free(worker->monitors);

@@ -17,7 +17,7 @@
 #include "pubsub/chain.h"
 #include "pubsub/hash_index.h"
 
-enum { FILTER_SIZE = 4096 };
+enum { FILTER_SIZE = 4096, RECHECK_MS = 1000 };
 
 struct watched_key {
     struct hash_link by_hash;
@@ -39,8 +39,17 @@ struct waiter {
     struct queue *queue;
     struct waiter_id id;
     uint64_t ticket;
-    int64_t expires_ms;
+    int64_t added_ms, expires_ms;
     bool is_woken;
+};
+
+/* A worker that renews its waiters together. */
+struct renewer {
+    struct hash_link by_hash;
+    struct chain in_renewers; /* by expiry */
+    struct waiter_id oldest;
+    uint64_t token;
+    int64_t expires_ms;
 };
 
 struct waiters {
@@ -48,8 +57,9 @@ struct waiters {
     _Atomic bool has_touched;
     _Atomic uint32_t filter[FILTER_SIZE];
     struct lock lock; /* of what follows */
-    struct hash_index keys, queues, waiters;
-    struct chain touched, waiting, woken;
+    struct hash_index keys, queues, waiters, renewers;
+    struct chain touched, waiting, woken, renewing;
+    int64_t recheck_ms;
     uint64_t last_ticket;
 };
 
@@ -135,6 +145,35 @@ static struct waiter *
 waiter_at(struct chain *link)
 {
     return CONTAINER_OF(link, struct waiter, in_queue);
+}
+
+static uint64_t
+renewer_hash(struct waiter_id id)
+{
+    return hash_mix((uint64_t)id.node << 8 | id.worker, 1);
+}
+
+static struct renewer *
+find_renewer(const struct waiters *all, struct waiter_id id)
+{
+    struct hash_link *link = hash_index_first(&all->renewers, renewer_hash(id));
+
+    for (; link != NULL; link = hash_index_next(link)) {
+        struct renewer *renewer = CONTAINER_OF(link, struct renewer, by_hash);
+
+        if (renewer->oldest.node == id.node &&
+            renewer->oldest.worker == id.worker)
+            return renewer;
+    }
+    return NULL;
+}
+
+static void
+note_loss(struct waiters *all, struct waiter_id id)
+{
+    struct renewer *renewer = find_renewer(all, id);
+
+    if (renewer != NULL) renewer->token = ++all->last_ticket;
 }
 
 /* ---- changed keys ---- */
@@ -309,8 +348,35 @@ waiters_add(struct waiters *all, const struct wait_request *request,
         /* It lost its turn, perhaps to a waiter that must now be woken. */
         if (waiter->is_woken && !is_woken) touch(all, waiter->queue->key);
         lease(all, waiter, is_woken, now_ms);
+        waiter->added_ms = now_ms;
+    } else {
+        note_loss(all, request->id);
     }
     lock_drop(&all->lock);
+}
+
+uint64_t
+waiters_renew(struct waiters *all, struct waiter_id oldest, uint64_t wall_us,
+              int64_t now_ms)
+{
+    uint64_t token = waiters_new_ticket(all, wall_us);
+    struct renewer *renewer;
+
+    lock_take(&all->lock);
+    renewer = find_renewer(all, oldest);
+    if (renewer == NULL) {
+        renewer = mem_must_zero(sizeof(*renewer));
+        renewer->token = token;
+        hash_index_add(&all->renewers, &renewer->by_hash, renewer_hash(oldest));
+    } else {
+        chain_remove(&renewer->in_renewers);
+    }
+    chain_append(&all->renewing, &renewer->in_renewers);
+    renewer->oldest = oldest;
+    renewer->expires_ms = now_ms + WAITERS_LEASE_MS;
+    token = renewer->token;
+    lock_drop(&all->lock);
+    return token;
 }
 
 uint64_t
@@ -383,6 +449,16 @@ waiters_remove(struct waiters *all, const struct store_key *key,
     lock_drop(&all->lock);
 }
 
+static bool
+is_renewed(const struct waiters *all, const struct waiter *waiter,
+           int64_t now_ms)
+{
+    const struct renewer *renewer = find_renewer(all, waiter->id);
+
+    return renewer != NULL && waiter->id.serial >= renewer->oldest.serial &&
+           now_ms < waiter->added_ms + WAITERS_LIFE_MS;
+}
+
 static void
 expire_list(struct waiters *all, struct chain *list, int64_t now_ms)
 {
@@ -393,17 +469,52 @@ expire_list(struct waiters *all, struct chain *list, int64_t now_ms)
 
         if (waiter->expires_ms > now_ms) return;
         next = link->next;
-        drop(all, waiter);
+        if (list == &all->waiting && is_renewed(all, waiter, now_ms)) {
+            lease(all, waiter, false, now_ms);
+        } else {
+            note_loss(all, waiter->id);
+            drop(all, waiter);
+        }
     }
+}
+
+static void
+expire_renewers(struct waiters *all, int64_t now_ms)
+{
+    struct chain *link, *next;
+
+    for (link = all->renewing.next; link != &all->renewing; link = next) {
+        struct renewer *renewer =
+            CONTAINER_OF(link, struct renewer, in_renewers);
+
+        if (renewer->expires_ms > now_ms) return;
+        next = link->next;
+        chain_remove(link);
+        hash_index_remove(&all->renewers, &renewer->by_hash);
+        mem_free(renewer);
+    }
+}
+
+/* A flush or a key's expiry ends a consumer group without a write to its key.
+ * Clients that do not probe rely on this check. */
+static void
+recheck_keys(struct waiters *all, int64_t now_ms)
+{
+    if (all->renewers.count == 0 || now_ms < all->recheck_ms) return;
+    all->recheck_ms = now_ms + RECHECK_MS;
+    for (struct chain *link = all->waiting.next; link != &all->waiting;
+         link = link->next)
+        touch(all, CONTAINER_OF(link, struct waiter, in_leases)->queue->key);
 }
 
 void
 waiters_expire(struct waiters *all, int64_t now_ms)
 {
-    if (waiters_key_count(all) == 0) return;
     lock_take(&all->lock);
+    expire_renewers(all, now_ms);
     expire_list(all, &all->woken, now_ms);
     expire_list(all, &all->waiting, now_ms);
+    recheck_keys(all, now_ms);
     lock_drop(&all->lock);
 }
 
@@ -462,6 +573,7 @@ waiters_new(void)
     chain_init(&all->touched);
     chain_init(&all->waiting);
     chain_init(&all->woken);
+    chain_init(&all->renewing);
     return all;
 }
 

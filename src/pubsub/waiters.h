@@ -17,6 +17,7 @@
 enum {
     WAITERS_LEASE_MS = 3500, /* a waiter must register again within this time */
     WAITERS_TURN_MS = 500,   /* or within this time after it was woken */
+    WAITERS_LIFE_MS = 600000, /* the limit of waiters_renew() */
     WAITERS_MAX = 1 << 22,
 };
 
@@ -66,6 +67,12 @@ void waiters_remove(struct waiters *all, const struct store_key *key,
  * queue. Locked. */
 uint64_t waiters_rivals(struct waiters *all,
                         const struct wait_request *request);
+/* Extend the leases of one worker's waiters from `oldest` on, except woken
+ * ones. Return a token that changes whenever one of its waiters is dropped or
+ * not added, other than by waiters_remove(). Callers limit the node's number.
+ */
+uint64_t waiters_renew(struct waiters *all, struct waiter_id oldest,
+                       uint64_t wall_us, int64_t now_ms);
 /* Drop the waiters whose time is up. */
 void waiters_expire(struct waiters *all, int64_t now_ms);
 

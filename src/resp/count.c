@@ -37,21 +37,25 @@ take_value(struct bytes *text)
     return 0;
 }
 
+bool
+resp_skip(struct bytes *text)
+{
+    for (int64_t missing = 1; missing > 0; missing--) {
+        int64_t inner = text->size > 0 ? take_value(text) : -1;
+
+        if (inner < 0) return false;
+        missing += inner;
+    }
+    return true;
+}
+
 int64_t
 resp_count(struct bytes text)
 {
-    int64_t count = 0, missing = 0;
+    int64_t count = 0;
 
-    while (text.size > 0) {
-        int64_t inner = take_value(&text);
-
-        if (inner < 0) return -1;
-        if (missing == 0) {
-            count++;
-        } else {
-            missing--;
-        }
-        missing += inner;
+    for (; text.size > 0; count++) {
+        if (!resp_skip(&text)) return -1;
     }
-    return missing == 0 ? count : -1;
+    return count;
 }

@@ -9,5 +9,7 @@
 /* Return the number of top-level values, or -1 if one is malformed or
  * incomplete. */
 int64_t resp_count(struct bytes text);
+/* Remove the first value. Return false if it is malformed or incomplete. */
+bool resp_skip(struct bytes *text);
 
 #endif

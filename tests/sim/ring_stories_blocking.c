@@ -401,6 +401,63 @@ CASE(blocking, a_client_stays_blocked_while_a_single_node_becomes_a_ring)
     sim_free(sim);
 }
 
+static uint64_t
+commands_routed(struct sim *sim, uint32_t node)
+{
+    static const char name[] = "coordinator_remote:";
+
+    return strtoull(strstr(sim_call(sim, node, "INFO ring"), name) +
+                        strlen(name),
+                    NULL, 10);
+}
+
+CASE(blocking, idle_clients_do_not_probe_and_miss_nothing)
+{
+    struct sim *sim = five_nodes(430);
+    struct waiting *pop, *read, *group;
+    uint64_t before;
+
+    SAYS(sim, 0, "XGROUP CREATE jobs g $ MKSTREAM", "+OK\r\n");
+    pop = send_from(sim, 0, 0, "BLPOP " QUEUES " 0");
+    read = send_from(sim, 0, 1, "XREAD BLOCK 0 STREAMS s t u v $ $ $ $");
+    group = send_from(sim, 0, 1, "XREADGROUP GROUP g c BLOCK 0 STREAMS jobs >");
+    STAYS_BLOCKED(pop, WAITERS_LEASE_MS);
+    before = commands_routed(sim, 0);
+    STAYS_BLOCKED(pop, RECOVERY_MS);
+    cr_expect(eq(u64, commands_routed(sim, 0), before));
+    SAYS(sim, 1, "XADD u 1 f v", "$3\r\n1-0\r\n");
+    GETS(read, DRAIN_MS, "*1 *2 $1 u *1 *2 $3 1-0 *2 $1 f $1 v");
+    SAYS(sim, 1, "FLUSHALL", "+OK\r\n");
+    cr_expect(is_answered_within(group, WAITERS_LEASE_MS));
+    hang_up(group);
+    for (uint32_t node = 0; node < NODES; node++)
+        waiters_expire(node_shared(sim_node(sim, node))->waiters, INT64_MAX);
+    SAYS(sim, 1, "RPUSH h job", ":1\r\n");
+    GETS(pop, WAITERS_LEASE_MS, "*2 $1 h $3 job");
+    sim_free(sim);
+}
+
+CASE(blocking, xread_sees_an_entry_that_follows_it_through_the_same_node)
+{
+    struct sim *sim = five_nodes(431);
+
+    for (uint32_t from = 0; from < NODES; from++) {
+        for (uint32_t to = 0; to < NODES; to++)
+            sim_slow(sim, from, to, 30);
+    }
+    for (uint32_t node = 0; node < NODES; node++) {
+        struct waiting *reader = send_inline(
+            sim, node, 0,
+            "XREAD BLOCK 0 STREAMS a b c d e f g h $ $ $ $ $ $ $ $");
+
+        (void)sim_run_for(sim, 15);
+        SAYS(sim, node, "XADD h 1 f v", "$3\r\n1-0\r\n");
+        GETS(reader, RECOVERY_MS, "*1 *2 $1 h *1 *2 $3 1-0 *2 $1 f $1 v");
+        SAYS(sim, node, "DEL h", ":1\r\n");
+    }
+    sim_free(sim);
+}
+
 /* Send a BLPOP whose attempt has to wait for the new primary's tenure. */
 static void
 pop_during_failover(bool hangs_up)

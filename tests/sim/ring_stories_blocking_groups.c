@@ -1,5 +1,5 @@
 /*
- * Blocking pops on many keys, which share an attempt for each replica set.
+ * Pops and stream reads on many keys share an attempt for each replica set.
  */
 #include "sim/story.h"
 
@@ -45,6 +45,68 @@ CASE(blocking_groups, keys_keep_their_priority_and_later_errors_stay_hidden)
              line);
     }
     REFUSES(sim, 0, "BLPOP " QUEUES " 0", "-WRONGTYPE");
+    sim_free(sim);
+}
+
+enum { STREAMS = 26 };
+
+#define READ_GROUPS                                                            \
+    "XREADGROUP GROUP g c COUNT 1 STREAMS " QUEUES                             \
+    " > > > > > > > > > > > > > > > > > > > > > > > > > >"
+
+static void
+fill_streams(struct sim *sim, uint32_t entries)
+{
+    char line[160];
+
+    for (int key = 'a'; key <= 'z'; key++) {
+        (void)snprintf(
+            line, sizeof(line),
+            "EVAL \"for i = 1000, %u do "
+            "redis.call('XADD', KEYS[1], i, 'f', 'v') end return 1\" 1 %c",
+            999 + entries, key);
+        sim_say(sim, 0, 0, line);
+        (void)snprintf(line, sizeof(line), "\r\nXGROUP CREATE %c g 0\r\n", key);
+        sim_say(sim, 0, 0, line);
+        cr_assert_str_eq(sim_hear(sim, 0, 0, 2), ":1\r\n+OK\r\n");
+    }
+}
+
+static void
+delivers_from_each_stream(struct sim *sim, uint32_t node, uint32_t entry)
+{
+    struct buf expected = {0};
+
+    buf_must_printf(&expected, "*%d\r\n", STREAMS);
+    for (int key = 'a'; key <= 'z'; key++) {
+        buf_must_printf(&expected,
+                        "*2\r\n$1\r\n%c\r\n*1\r\n*2\r\n$6\r\n%u-0\r\n"
+                        "*2\r\n$1\r\nf\r\n$1\r\nv\r\n",
+                        key, 1000 + entry);
+    }
+    buf_must_add(&expected, "", 1);
+    SAYS(sim, node, READ_GROUPS, expected.data);
+    buf_deinit(&expected);
+}
+
+CASE(blocking_groups, streams_deliver_once_and_in_order_while_their_set_splits)
+{
+    enum { ENTRIES = 600 };
+    struct sim *sim = ring_with_spares(NODES, 3, 3424);
+    uint64_t sent = 0;
+
+    fill_streams(sim, ENTRIES);
+    for (uint32_t i = 0; i < 3; i++)
+        sent -= sim_sets(sim, i)->entries_sent;
+    delivers_from_each_stream(sim, 0, 0);
+    for (uint32_t i = 0; i < 3; i++)
+        sent += sim_sets(sim, i)->entries_sent;
+    cr_expect(lt(u64, sent, STREAMS));
+    sim_start(sim, 3);
+    sim_start(sim, 4);
+    for (uint32_t entry = 1; entry < ENTRIES; entry++)
+        delivers_from_each_stream(sim, entry % 3, entry);
+    cr_expect(gt(u32, sets_status(sim_sets(sim, 0))->total, 1));
     sim_free(sim);
 }
 

@@ -1,5 +1,6 @@
 #include "coord/one_set/route.h"
 
+#include "command/attempt.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
@@ -194,12 +195,27 @@ set_route_is_bound(const struct coord *coord)
     return coord->op != NULL && coord->op->set.request.sequence != 0;
 }
 
+/* Return true, with the route, if a blocking read passes over nearer owners. */
+static NOINLINE bool
+goes_to_primary(const struct coord *coord, const struct cmd_call *call,
+                struct set_route *route)
+{
+    return !is_guest(coord->op) && attempt_prefers_primary(call) &&
+           quorum_of_call(coord, call).r > 1 &&
+           find_route(coord, coord->op->set.id, route) &&
+           is_other_and_usable(coord, route->primary) &&
+           ring_view_dc(coord->view, route->primary) ==
+               ring_view_dc(coord->view, coord_self(coord));
+}
+
 /* The op has no number, so it follows no other request. */
 static struct outcome
 run_unbound(struct coord *coord, struct cmd_call *call, uint64_t id)
 {
     struct op *op = coord->op;
+    bool is_first = !op_has(op, OP_HAS_TRIED);
     struct outcome outcome;
+    struct set_route route;
 
     op->set.id = id;
     op_mark(op, OP_HAS_TRIED);
@@ -207,6 +223,9 @@ run_unbound(struct coord *coord, struct cmd_call *call, uint64_t id)
                  !sets_is_ordered(coord->ordered.sets, op->touched->slot)) &&
         try_sloppy(coord, call, &outcome))
         return outcome;
+    if (UNLIKELY(call->spec->flags & CMD_ATTEMPT) && is_first &&
+        !op->is_write && goes_to_primary(coord, call, &route))
+        return pass_on(coord, call, &route);
     if (!op->is_write) return run_read(coord, call);
     return sequences_open(coord, id, &op->set.request, 0)
                ? run_write(coord, call)

@@ -1,6 +1,7 @@
 /*
  * A blocked command is a series of passes over its keys. A pass is one attempt,
- * or in a ring several, if the keys are in several slots (listings.h).
+ * or in a ring several, if the keys are in several slots (listings.h). Those of
+ * a stream command are under way together, in waves.
  *
  *     start --> TAKING ---- a reply or an error ----> the client is answered
  *                |  ^ ^                                    ^
@@ -25,7 +26,8 @@
 #include "command/gates.h"
 #include "command/saved_call.h"
 #include "config/choices.h"
-#include "node/blocked/listings.h"
+#include "node/blocked/renewals.h"
+#include "node/blocked/stream_replies.h"
 #include "node/blocked/wakeups.h"
 #include "node/inside.h"
 #include "node/storage/backup_relay.h"
@@ -34,20 +36,22 @@
 #include "resp/quorum_error.h"
 #include "resp/reply_limit.h"
 
-enum { PROBE_MS = 1000, SOON_MS = 100 };
+enum { PROBE_MS = 1000, SOON_MS = 100, WAVE_MAX = 256 };
 
 enum step { PARKED, PROBING, TAKING };
 enum ending { END_NONE, END_TIMEOUT, END_ERROR };
 
 struct pass {
     enum step step;
-    uint32_t part; /* the attempt's first key, or SAVED_CALL_WHOLE */
+    bool is_split;            /* else one attempt has all keys */
+    uint32_t untried, oldest; /* no earlier key is untried, or asked */
+    uint32_t sent; /* attempts whose replies come through the router */
     bool is_watching, has_more; /* see listings.h */
-    bool is_sent;  /* the attempt's reply comes through the router */
-    bool is_ready; /* a taking pass is to follow */
-    bool has_failed;
-    uint32_t gathered_count; /* streams in `gathered` */
-    int64_t rest_ms;         /* until the next probe, if it finds nothing */
+    bool is_ready;              /* a taking pass is to follow */
+    bool has_failed, must_regroup;
+    bool must_probe; /* renewing its registrations is not enough */
+    int64_t began_ms;
+    int64_t rest_ms; /* until the next probe, if it finds nothing */
 };
 
 struct blocked {
@@ -58,7 +62,9 @@ struct blocked {
     uint64_t serial;
     struct saved_call command;
     struct pass pass;
-    struct buf gathered;
+    struct stream_replies gathered;
+    struct buf verdict;  /* a reply that ends the command with this wave */
+    bool is_too_large;   /* likewise */
     int64_t deadline_ms; /* 0: the command has not asked to block */
     enum ending ending;
     bool is_due, is_woken;
@@ -105,12 +111,15 @@ blocked_new(struct cmd_call *call, uint64_t serial)
     }
     for (uint32_t i = 0; i < call->key_count; i++)
         blocked->listings[i].slot = (uint16_t)call->keys[i].slot;
-    blocked->is_key_by_key = attempt_is_gathering(call->spec);
+    blocked->is_key_by_key = blocked->command.has_ids &&
+                             !cmd_has_level(call->env->shared, FEATURE_LEVEL_6);
     blocked->worker = inside_worker(call);
     blocked->session = inside_session(call);
     blocked->serial = serial;
     blocked->session->blocked = blocked;
     call->client->flags |= CLIENT_WAITING;
+    if (blocked->worker->blocked.by_serial.count == 0)
+        blocked->worker->blocked.oldest_serial = serial;
     hash_index_add(&blocked->worker->blocked.by_serial, &blocked->by_serial,
                    hash_mix(serial, 0));
     return blocked;
@@ -144,7 +153,8 @@ blocked_free(struct blocked *blocked)
     timer_heap_cancel(&worker->blocked.timers, &blocked->timer);
     hash_index_remove(&worker->blocked.by_serial, &blocked->by_serial);
     saved_call_deinit(&blocked->command);
-    buf_deinit(&blocked->gathered);
+    stream_replies_deinit(&blocked->gathered);
+    buf_deinit(&blocked->verdict);
     mem_free(blocked);
 }
 
@@ -258,11 +268,41 @@ begin_pass(struct blocked *blocked, enum step step)
                     blocked->command.key_count > 1;
 
     blocked->pass = (struct pass){.step = step,
-                                  .part = is_split ? 0 : SAVED_CALL_WHOLE,
+                                  .is_split = is_split,
+                                  .began_ms = blocked->worker->env->now_ms,
                                   .rest_ms = PROBE_MS};
     blocked->is_woken = false;
     for (uint32_t i = 0; i < blocked->command.key_count; i++)
-        blocked->listings[i].state = is_split ? KEY_UNTRIED : KEY_ASKED;
+        blocked->listings[i].state = KEY_UNTRIED;
+}
+
+static bool
+needs_several_attempts(const struct blocked *blocked)
+{
+    const struct sets *sets = blocked->worker->node->ring->sets;
+    uint64_t set = sets_id(sets, blocked->listings[0].slot);
+
+    if (blocked->is_key_by_key || set == 0 ||
+        blocked->command.key_count > LISTINGS_GROUP_MAX)
+        return true;
+    for (uint32_t i = 1; i < blocked->command.key_count; i++) {
+        if (sets_id(sets, blocked->listings[i].slot) != set) return true;
+    }
+    return false;
+}
+
+static void
+begin_first_pass(struct blocked *blocked)
+{
+    /* A move must queue at its source before it takes anything. */
+    begin_pass(blocked, is_spanning_move(blocked) ? PROBING : TAKING);
+    if (blocked->pass.is_split && blocked->command.has_ids &&
+        (blocked->command.spec->flags & CMD_WRITE) &&
+        needs_several_attempts(blocked)) {
+        /* Check every group before anything is delivered. */
+        blocked->pass.step = PROBING;
+        blocked->pass.is_ready = true;
+    }
 }
 
 static void
@@ -293,9 +333,7 @@ finish_gathered(struct blocked *blocked, struct reply *reply)
 {
     size_t start = reply->out.used;
 
-    (reply->proto == 2 ? reply_array : reply_map)(reply,
-                                                  blocked->pass.gathered_count);
-    reply_raw(reply, buf_bytes(&blocked->gathered));
+    stream_replies_join(&blocked->gathered, reply);
     finish(blocked, reply, start);
 }
 
@@ -306,7 +344,7 @@ end_pass(struct blocked *blocked, struct reply *reply)
     const struct pass *pass = &blocked->pass;
     bool is_probe = pass->step == PROBING;
 
-    if (pass->gathered_count > 0) {
+    if (blocked->gathered.count > 0) {
         finish_gathered(blocked, reply);
     } else if (is_over(blocked) || (!is_probe && blocked->deadline_ms == 0)) {
         finish_empty(blocked, reply);
@@ -325,34 +363,20 @@ end_pass(struct blocked *blocked, struct reply *reply)
 
 /* ---- attempts ---- */
 
-static uint32_t
-first_listing(const struct blocked *blocked)
-{
-    return blocked->pass.part == SAVED_CALL_WHOLE ? 0 : blocked->pass.part;
-}
-
-/* The current attempt has no key from here on. */
-static uint32_t
-end_listing(const struct blocked *blocked)
-{
-    return (uint32_t)min_u64(
-        (uint64_t)blocked->pass.part +
-            (blocked->is_key_by_key ? 1 : LISTINGS_GROUP_MAX),
-        blocked->command.key_count);
-}
-
 static bool
 is_unlisted(const struct blocked *blocked)
 {
     return blocked->pass.step == TAKING && is_spanning_move(blocked);
 }
 
-/* Return false without memory. */
+/* An empty group stands for all keys. Return false without memory. */
 static bool
-take_notice(struct blocked *blocked, const struct notice *notice)
+take_notice(struct blocked *blocked, const struct listing_group *group,
+            const struct notice *notice)
 {
     int64_t now_ms = blocked->worker->env->now_ms;
-    uint32_t first = first_listing(blocked), end = end_listing(blocked), i;
+    uint32_t count =
+        group->count > 0 ? group->count : blocked->command.key_count;
 
     if (blocked->deadline_ms == 0) {
         /* The clock is rounded down, and a timeout must not come early. */
@@ -365,16 +389,25 @@ take_notice(struct blocked *blocked, const struct notice *notice)
     blocked->pass.is_ready |= notice->is_ready && !blocked->pass.is_watching;
     if (notice->retry_ms != 0 && notice->retry_ms < blocked->pass.rest_ms)
         blocked->pass.rest_ms = notice->retry_ms;
-    for (i = first; i < end && !is_unlisted(blocked); i++) {
-        struct listing *listing = &blocked->listings[i];
+    /* A key that seemed to have something to take is not registered. */
+    blocked->pass.must_probe |=
+        notice->retry_ms != 0 || is_unlisted(blocked) ||
+        (blocked->pass.step == TAKING &&
+         (is_retry(blocked) || blocked->command.has_ids));
+    renewals_want(blocked->worker, notice->node);
+    for (uint32_t i = 0; i < count && !is_unlisted(blocked); i++) {
+        uint32_t key = group->count > 0 ? group->keys[i] : i;
+        struct listing *listing = &blocked->listings[key];
 
-        if (listing->state < KEY_ASKED) continue;
-        if (listing->node != notice->node) unlist(blocked, i);
+        if (listing->is_listed && listing->node != notice->node) {
+            unlist(blocked, key);
+            blocked->pass.must_probe = true; /* a CANCEL may be on its way */
+        }
         listing->ticket = notice->ticket;
         listing->node = notice->node;
         listing->is_listed = true;
     }
-    return saved_call_rewrite(&blocked->command, blocked->pass.part,
+    return saved_call_rewrite(&blocked->command, group->keys, group->count,
                               notice->rewrites);
 }
 
@@ -389,10 +422,6 @@ starts_with(struct bytes text, const char *prefix)
 static bool
 is_passing_error(const struct blocked *blocked, struct bytes text)
 {
-    bool is_write = (blocked->command.spec->flags & CMD_WRITE) != 0;
-
-    /* Entries that were delivered from other streams must reach the client. */
-    if (is_write && blocked->pass.gathered_count > 0) return true;
     if (!is_retry(blocked)) return false;
     if (starts_with(text, "-NOQUORUM") || starts_with(text, "-LOADING") ||
         starts_with(text, "-BUSY "))
@@ -401,65 +430,77 @@ is_passing_error(const struct blocked *blocked, struct bytes text)
            (starts_with(text, "-UNCERTAIN") || starts_with(text, "-MISCONF"));
 }
 
-/* Keep one stream's reply. Return false without memory. */
+/* Keep the wave's first error. */
 static bool
-gather(struct blocked *blocked, struct bytes text)
+take_error(struct blocked *blocked, struct bytes text)
 {
-    const size_t head = sizeof("*1\r\n") - 1;
-
-    if (!starts_with(text, "*1\r\n") && !starts_with(text, "%1\r\n"))
-        return true; /* a null */
-    blocked->pass.gathered_count++;
-    return buf_add(&blocked->gathered, text.data + head, text.size - head) ==
-           ERR_OK;
+    blocked->pass.has_failed = true;
+    return is_passing_error(blocked, text) || blocked->verdict.used > 0 ||
+           buf_add(&blocked->verdict, text.data, text.size) == ERR_OK;
 }
 
-/* Return false if the attempt's reply is the client's. */
+/* Take an attempt's reply out of `reply`. Return false if it is the client's.
+ */
 static bool
-absorb(struct blocked *blocked, struct reply *reply, size_t start)
+absorb(struct blocked *blocked, const struct listing_group *group,
+       struct reply *reply, size_t start)
 {
-    const struct cmd_spec *spec = blocked->command.spec;
     struct bytes text = buf_rest(&reply->out, start);
+    enum listing_state next = KEY_TRIED;
     struct notice notice;
-    bool fits = !reply->is_broken && text.size > 0;
+    bool fits = true;
 
-    if (fits && attempt_read_notice(text, &notice)) {
-        fits = take_notice(blocked, &notice);
-    } else if (fits && text.data[0] == '-') {
-        if (!is_passing_error(blocked, text)) return false;
-        blocked->pass.has_failed = true;
-    } else if (fits) {
-        if (blocked->pass.part == SAVED_CALL_WHOLE ||
-            !attempt_is_gathering(spec))
-            return false;
-        fits = gather(blocked, text) && blocked->gathered.used <= reply->most;
+    blocked->session->fetch_tries = 0;
+    if (reply->is_broken || text.size == 0 || blocked->is_too_large) {
+        fits = false;
+    } else if (attempt_read_notice(text, &notice)) {
+        fits = take_notice(blocked, group, &notice);
+    } else if (starts_with(text, "-" ATTEMPT_REGROUP)) {
+        blocked->pass.must_regroup = true;
+        next = KEY_UNTRIED;
+    } else if (text.data[0] == '-') {
+        fits = take_error(blocked, text);
+    } else if (group->count > 0 && blocked->command.has_ids) {
+        fits = stream_replies_add(&blocked->gathered, &blocked->command, group,
+                                  text) &&
+               blocked->gathered.text.used <= reply->most;
+    } else {
+        return false;
     }
+    listings_settle(blocked->listings, group, next,
+                    blocked->pass.has_more ? KEY_UNTRIED : next);
+    blocked->is_too_large = !fits;
     reply->out.used = start;
     reply->is_broken = false;
-    if (!fits) reply_error(reply, reply_limit_error(spec->flags & CMD_WRITE));
-    return fits;
+    return true;
 }
 
-/* Fill in the arguments of the next attempt, and return their number. */
-static uint32_t
-select_keys(struct blocked *blocked, struct attempt *attempt)
+/* Choose the keys of the next attempt, and return its `takes`. */
+static uint8_t
+choose_keys(struct blocked *blocked, struct listing_group *group)
 {
     struct pass *pass = &blocked->pass;
-    struct listing_group group;
+    uint32_t most = blocked->is_key_by_key ? 1 : LISTINGS_GROUP_MAX;
+    uint8_t takes;
 
-    if (pass->part == SAVED_CALL_WHOLE)
-        return saved_call_select(&blocked->command, SAVED_CALL_WHOLE);
-    listings_choose(blocked->listings, pass->part, end_listing(blocked),
-                    blocked->worker->node->ring->sets, &group);
-    pass->is_watching = pass->step == TAKING && group.takes < group.count;
+    group->count = 0;
+    if (!pass->is_split) return 0;
+    takes = listings_choose(
+        blocked->listings, pass->untried,
+        (uint32_t)min_u64(pass->untried + most, blocked->command.key_count),
+        blocked->worker->node->ring->sets,
+        pass->step == TAKING && !blocked->command.has_ids);
+    listings_group(blocked->listings, pass->untried, group);
+    pass->is_watching = takes > 0;
     pass->has_more = false;
-    if (pass->is_watching) attempt->takes = group.takes;
-    return saved_call_select_keys(&blocked->command, group.keys, group.count);
+    return takes;
 }
 
-/* Return false if the reply is not there yet. */
-static bool
-send_attempt(struct blocked *blocked, struct reply *reply)
+enum sending { ANSWERED, SENT, FETCHING };
+
+static enum sending
+send_attempt(struct blocked *blocked, struct listing_group *group,
+             struct reply *reply)
 {
     const uint32_t silent = CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP;
     struct cmd_env *env = blocked->worker->env;
@@ -470,10 +511,11 @@ send_attempt(struct blocked *blocked, struct reply *reply)
                            (blocked->pass.step == PROBING ? ATTEMPT_PROBE : 0) |
                            (is_unlisted(blocked) ? ATTEMPT_UNLISTED : 0)),
         .id = id_of(blocked->worker, blocked->serial),
-        .ticket = blocked->listings[first_listing(blocked)].ticket,
+        .ticket = blocked->listings[blocked->pass.untried].ticket,
+        .takes = choose_keys(blocked, group),
     };
     struct saved_call *command = &blocked->command;
-    uint32_t arg_count = select_keys(blocked, &attempt);
+    uint32_t arg_count = saved_call_select(command, group->keys, group->count);
     char header[ATTEMPT_HEADER_BYTES];
     struct cmd_call call = {
         .env = env,
@@ -487,38 +529,117 @@ send_attempt(struct blocked *blocked, struct reply *reply)
         .wall_ms = env->wall_ms,
     };
 
-    if (blocked->pass.step == TAKING && !cmd_check_log(&call)) return true;
-    if (env->router == NULL && cmd_execute(&call, false)) return true;
-    if (call.is_fetching) return false;
+    if (blocked->pass.step == TAKING && !cmd_check_log(&call)) return ANSWERED;
+    if (env->router == NULL && cmd_execute(&call, false)) return ANSWERED;
+    if (call.is_fetching) return FETCHING;
     client->flags &= ~silent; /* or the router would drop the reply */
     env->coordinator->run(env->coordinator->self, &call, false);
     client->flags |= was_silent;
-    blocked->pass.is_sent = client->ops != NULL;
-    return !blocked->pass.is_sent;
+    return client->op_count > blocked->pass.sent ? SENT : ANSWERED;
 }
 
 static bool
-collect_attempt(struct blocked *blocked, struct reply *reply)
-{
-    const struct cmd_router *router = blocked->worker->env->coordinator;
-
-    blocked->pass.is_sent = !router->collect(
-        router->self, &blocked->session->client, &reply->out, SIZE_MAX);
-    return !blocked->pass.is_sent;
-}
-
-/* Return false at the end of the pass. */
-static bool
-next_part(struct blocked *blocked)
+has_untried(struct blocked *blocked)
 {
     struct pass *pass = &blocked->pass;
+    uint32_t count = blocked->command.key_count;
 
-    if (pass->part == SAVED_CALL_WHOLE || is_over(blocked)) return false;
-    listings_settle(blocked->listings, pass->part, end_listing(blocked),
-                    pass->has_more);
-    while (++pass->part < blocked->command.key_count) {
-        if (blocked->listings[pass->part].state == KEY_UNTRIED) return true;
+    pass->untried =
+        listings_find(blocked->listings, pass->untried, count, KEY_UNTRIED);
+    return pass->is_split && pass->untried < count;
+}
+
+/* The three steps of a wave return false if the client must wait, or has been
+ * answered and `blocked` is freed. */
+static bool
+send_wave(struct blocked *blocked, struct reply *reply)
+{
+    struct pass *pass = &blocked->pass;
+    size_t start = reply->out.used;
+    struct listing_group group;
+
+    pass->oldest = pass->untried;
+    do {
+        enum sending result = send_attempt(blocked, &group, reply);
+
+        if (result == FETCHING) {
+            listings_settle(blocked->listings, &group, KEY_UNTRIED,
+                            KEY_UNTRIED);
+            return false;
+        }
+        if (result == SENT) {
+            pass->sent++;
+        } else if (!absorb(blocked, &group, reply, start)) {
+            finish(blocked, reply, start);
+            return false;
+        }
+    } while (blocked->command.has_ids && pass->sent < WAVE_MAX &&
+             !pass->must_regroup && has_untried(blocked));
+    return true;
+}
+
+static bool
+collect_wave(struct blocked *blocked, struct reply *reply)
+{
+    const struct cmd_router *router = blocked->worker->env->coordinator;
+    struct client *client = &blocked->session->client;
+    struct pass *pass = &blocked->pass;
+    size_t start = reply->out.used;
+    struct listing_group group;
+
+    for (; pass->sent > 0; pass->sent--) {
+        (void)router->collect(router->self, client, &reply->out, 0);
+        if (client->op_count == pass->sent) return false;
+        group.count = 0;
+        if (pass->is_split) {
+            pass->oldest = listings_find(blocked->listings, pass->oldest,
+                                         blocked->command.key_count, KEY_ASKED);
+            ASSERT(pass->oldest < blocked->command.key_count);
+            listings_group(blocked->listings, pass->oldest, &group);
+        }
+        if (!absorb(blocked, &group, reply, start)) {
+            finish(blocked, reply, start);
+            return false;
+        }
     }
+    return true;
+}
+
+/* Go on key by key. Streams that have given entries are not read again. */
+static void
+regroup(struct blocked *blocked)
+{
+    blocked->is_key_by_key = blocked->command.spans_slots = true;
+    if (blocked->gathered.count > 0) {
+        blocked->pass.must_regroup = false;
+        blocked->pass.untried = 0;
+    } else if (is_retry(blocked)) {
+        begin_pass(blocked, blocked->pass.step);
+    } else {
+        begin_first_pass(blocked);
+    }
+}
+
+static bool
+end_wave(struct blocked *blocked, struct reply *reply)
+{
+    bool is_write = (blocked->command.spec->flags & CMD_WRITE) != 0;
+    size_t start = reply->out.used;
+
+    /* Entries that were delivered from other streams must reach the client. */
+    if (is_write && blocked->gathered.count > 0) blocked->verdict.used = 0;
+    if (blocked->is_too_large) {
+        reply_error(reply, reply_limit_error(is_write));
+    } else if (blocked->verdict.used > 0) {
+        reply_raw(reply, buf_bytes(&blocked->verdict));
+    } else if (blocked->pass.must_regroup && !is_over(blocked)) {
+        regroup(blocked);
+        return !blocked->pass.is_split || has_untried(blocked);
+    } else {
+        return (!is_over(blocked) && has_untried(blocked)) ||
+               end_pass(blocked, reply);
+    }
+    finish(blocked, reply, start);
     return false;
 }
 
@@ -527,27 +648,9 @@ next_part(struct blocked *blocked)
 static void
 run_pass(struct blocked *blocked, struct reply *reply)
 {
-    size_t start = reply->out.used;
-
-    while (blocked->pass.is_sent ? collect_attempt(blocked, reply)
-                                 : send_attempt(blocked, reply)) {
-        blocked->session->fetch_tries = 0;
-        if (starts_with(buf_rest(&reply->out, start), "-" ATTEMPT_REGROUP)) {
-            reply->out.used = start;
-            if (is_over(blocked)) {
-                finish_empty(blocked, reply);
-                return;
-            }
-            blocked->is_key_by_key = blocked->command.spans_slots = true;
-            begin_pass(blocked, blocked->pass.step);
-            continue;
-        }
-        if (!absorb(blocked, reply, start)) {
-            finish(blocked, reply, start);
-            return;
-        }
-        if (!next_part(blocked) && !end_pass(blocked, reply)) return;
-    }
+    do {
+        if (blocked->pass.sent == 0 && !send_wave(blocked, reply)) return;
+    } while (collect_wave(blocked, reply) && end_wave(blocked, reply));
 }
 
 /* ---- starting ---- */
@@ -557,6 +660,7 @@ run_pass(struct blocked *blocked, struct reply *reply)
 static void
 start_alone(struct cmd_call *call, bool has_key)
 {
+    static const struct listing_group all_keys;
     struct worker *worker = inside_worker(call);
     struct attempt attempt = {.id = id_of(worker, next_serial(worker))};
     struct reply *reply = call->reply;
@@ -576,7 +680,7 @@ start_alone(struct cmd_call *call, bool has_key)
     }
     if (blocked != NULL) {
         begin_pass(blocked, TAKING);
-        if (take_notice(blocked, &attempt.notice)) {
+        if (take_notice(blocked, &all_keys, &attempt.notice)) {
             park(blocked, blocked->pass.rest_ms);
         } else {
             data_no_memory(call);
@@ -595,14 +699,7 @@ start_in_ring(struct cmd_call *call)
     call_stats_note(call);
     blocked = blocked_new(call, next_serial(inside_worker(call)));
     if (blocked == NULL) return;
-    /* A move must queue at its source before it takes anything. */
-    begin_pass(blocked, is_spanning_move(blocked) ? PROBING : TAKING);
-    if (blocked->pass.part != SAVED_CALL_WHOLE &&
-        attempt_is_gathering(call->spec) && cmd_may_write(call)) {
-        /* Check every group before anything is delivered. */
-        blocked->pass.step = PROBING;
-        blocked->pass.is_ready = true;
-    }
+    begin_first_pass(blocked);
     run_pass(blocked, call->reply);
 }
 
@@ -639,6 +736,36 @@ is_still_permitted(struct blocked *blocked, struct reply *reply)
     return false;
 }
 
+/* Return true if every key's primary still has the client's registration. */
+static bool
+can_skip_probe(const struct blocked *blocked)
+{
+    const struct saved_call *command = &blocked->command;
+    const struct pass *pass = &blocked->pass;
+    struct worker *worker = blocked->worker;
+    const struct cmd_env *env = worker->env;
+
+    if (env->router == NULL || atomic_load(&env->shared->is_loading) ||
+        blocked->is_woken || pass->must_probe || pass->has_failed ||
+        pass->is_ready || env->now_ms - pass->began_ms >= WAITERS_LIFE_MS / 2)
+        return false;
+    for (uint32_t i = 0; i < command->key_count; i++) {
+        const struct sets *sets = worker->node->ring->sets;
+        const struct listing *listing = &blocked->listings[i];
+        uint32_t slot =
+            store_key(env->shared->store, blocked->session->client.db,
+                      command->args[command->first_key + i])
+                .slot;
+
+        if (!listing->is_listed || !sets_is_ordered(sets, slot) ||
+            sets_primary(sets, slot) != listing->node ||
+            !renewals_cover(worker, listing->node, pass->began_ms))
+            return false;
+        renewals_want(worker, listing->node);
+    }
+    return true;
+}
+
 void
 blocked_continue(struct worker *worker, struct session *session)
 {
@@ -651,8 +778,8 @@ blocked_continue(struct worker *worker, struct session *session)
     blocked->is_due = false;
     /* An attempt that may take an element decides the outcome itself. */
     if (is_over(blocked) &&
-        !(blocked->pass.is_sent && blocked->pass.step == TAKING)) {
-        if (blocked->pass.is_sent)
+        !(blocked->pass.sent > 0 && blocked->pass.step == TAKING)) {
+        if (blocked->pass.sent > 0)
             router->forget(router->self, &session->client);
         finish_empty(blocked, &worker->reply);
         return;
@@ -661,6 +788,10 @@ blocked_continue(struct worker *worker, struct session *session)
         if (!is_due || !is_still_permitted(blocked, &worker->reply)) return;
         if (!may_attempt(worker)) {
             park(blocked, SOON_MS);
+            return;
+        }
+        if (can_skip_probe(blocked)) {
+            park(blocked, PROBE_MS);
             return;
         }
         begin_pass(blocked,
@@ -747,6 +878,10 @@ blocked_read_mail(struct worker *worker, struct bytes letters)
             backup_relay_on_letter(worker, &letter);
             continue;
         }
+        if (letter.kind == MAIL_RENEW || letter.kind == MAIL_RENEWED) {
+            renewals_on_letter(worker, &letter);
+            continue;
+        }
         if (!wakeups_decode(letter.payload, &wakeup)) continue;
         if (letter.kind == MAIL_WAKE) on_wake(worker, &wakeup);
         if (letter.kind == MAIL_CANCEL) wakeups_on_cancel(worker, &wakeup);
@@ -812,10 +947,13 @@ blocked_tick(struct worker *worker)
         waiters_expire(worker->env->shared->waiters, worker->env->now_ms);
     if (worker->blocked.by_serial.count == 0 || worker->env->router == NULL)
         return;
+    renewals_tick(worker);
     view = view_ring(worker);
     if (view == worker->blocked.ring_view) return;
     worker->blocked.ring_view = view;
     for (session = worker->first; session != NULL; session = session->next) {
-        if (session->blocked != NULL) make_due(session->blocked);
+        if (session->blocked == NULL) continue;
+        session->blocked->pass.must_probe = true;
+        make_due(session->blocked);
     }
 }

@@ -16,7 +16,9 @@ struct blocked_clients {
     struct hash_index by_serial;
     struct timer_heap timers;
     uint64_t last_serial;
-    uint64_t ring_view; /* a hash of the map and of who is reachable */
+    uint64_t oldest_serial;   /* no client has an earlier one */
+    struct renewal *renewals; /* owned, by node number; or NULL */
+    uint64_t ring_view;       /* a hash of the map and of who is reachable */
 };
 
 /* cmd_host.block */

@@ -18,6 +18,8 @@ struct worker;
 enum mail_kind {
     MAIL_WAKE = 1,      /* wakeups.h */
     MAIL_CANCEL = 2,    /* wakeups.h */
+    MAIL_RENEW = 3,     /* renewals.h */
+    MAIL_RENEWED = 4,   /* renewals.h */
     MAIL_QUESTION = 80, /* queries.h */
     MAIL_ANSWER = 81,
     MAIL_BACKUP_STEP = 90, /* storage/backup_relay.h */

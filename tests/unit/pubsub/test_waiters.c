@@ -165,6 +165,40 @@ CASE(waiters, a_lease_lasts_only_while_it_is_renewed)
     waiters_free(all);
 }
 
+/* Renew from that waiter on for so long, and return the last token. */
+static uint64_t
+renew_for(char oldest, int64_t ms)
+{
+    struct waiter_id id = {.serial = (uint64_t)oldest};
+
+    for (; ms > 0; ms -= WAITERS_TURN_MS) {
+        (void)waiters_renew(all, id, 0, now_ms);
+        waiters_expire(all, now_ms += WAITERS_TURN_MS);
+    }
+    return waiters_renew(all, id, 0, now_ms);
+}
+
+CASE(waiters, a_worker_renews_all_its_waiters_and_hears_of_losses)
+{
+    const int64_t long_ms = INT64_C(3) * WAITERS_LEASE_MS;
+    uint64_t token;
+
+    all = waiters_new();
+    add('a', 1);
+    add('b', 2);
+    add('c', 3);
+    token = renew_for('a', 0);
+    cr_expect(eq(u64, renew_for('a', long_ms), token));
+    cr_expect(eq(u64, rivals('z', 0), 3));
+    token = renew_for('b', long_ms);
+    cr_expect(eq(str, written(), "b"));
+    cr_expect(ne(u64, renew_for('b', WAITERS_TURN_MS), token));
+    cr_expect(eq(u64, rivals('z', 0), 1));
+    (void)renew_for('b', WAITERS_LIFE_MS);
+    cr_expect(eq(u64, waiters_key_count(all), 0));
+    waiters_free(all);
+}
+
 CASE(waiters, keys_with_one_hash_stay_apart)
 {
     struct wait_request other = request('b', WAIT_LIST, "", 2);

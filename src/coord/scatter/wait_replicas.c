@@ -163,9 +163,18 @@ wait_replicas_deadline_ms(const struct coord *coord)
 
 /* ---- at the client's worker ---- */
 
+static bool
+is_online(const struct coord *coord, uint32_t number)
+{
+    return number == coord_self(coord) ||
+           (ring_view_health(coord->view, number) &
+            (PEER_REACHABLE | PEER_PASSIVE)) == PEER_REACHABLE;
+}
+
 /* Return the largest possible answer for what was written. */
 static uint32_t
-most_of(const struct coord *coord, const struct client_wrote *wrote)
+most_of(const struct coord *coord, const struct client_wrote *wrote,
+        bool only_online)
 {
     const struct ring_map *map = ring_view_map(coord->view);
     bool is_all = wrote->is_more_slots || wrote->slot_count == 0;
@@ -175,10 +184,32 @@ most_of(const struct coord *coord, const struct client_wrote *wrote)
     for (i = 0; i < count; i++) {
         const struct ring_list *list =
             ring_map_list(map, is_all ? i : wrote->slots[i]);
+        uint32_t owners = list->count;
 
-        if (list->count <= most) most = list->count > 0 ? list->count - 1 : 0;
+        for (uint32_t at = 0; only_online && at < list->count; at++)
+            owners -= !is_online(coord, list->owners[at]);
+        if (owners <= most) most = owners > 0 ? owners - 1 : 0;
     }
     return most;
+}
+
+/* role-port lists every online node as a replica, and lock libraries wait for
+ * that many. They mean the copies that are online. Return how many to wait for.
+ */
+static int64_t
+copies_meant(const struct coord *coord, const struct client *client,
+             int64_t wanted, int64_t timeout_ms)
+{
+    int64_t listed = -1;
+    uint32_t most;
+
+    if (!client->sees_roles || timeout_ms == 0) return wanted;
+    most = most_of(coord, &client->wrote, true);
+    if (most == 0 || wanted <= most) return wanted;
+    for (uint32_t number = 1; number < RING_NUMBERS && listed < wanted;
+         number++)
+        listed += is_online(coord, number);
+    return wanted <= listed ? most : wanted;
 }
 
 /* Arguments of kula.wait. */
@@ -271,11 +302,12 @@ wait_replicas_run(struct coord *coord, struct cmd_call *call)
         !number_parse_int(call->args[2], &timeout_ms) || timeout_ms < 0) {
         return execute_local(coord, call); /* for its error */
     }
-    most = most_of(coord, &client->wrote);
+    most = most_of(coord, &client->wrote, false);
     if (client->wrote.slot_count == 0 && !client->wrote.is_more_slots) {
         reply_int(call->reply, most);
         return execute_finish(coord, call, start);
     }
+    wanted = copies_meant(coord, client, wanted, timeout_ms);
     if (timeout_ms == 0 || timeout_ms > FOR_EVER_MS) timeout_ms = FOR_EVER_MS;
     if (coord->asker.parent != NULL || wanted <= 0) timeout_ms = 0;
     if (wanted > most) wanted = most;
@@ -293,17 +325,19 @@ wait_replicas_is_answered(struct coord *coord, struct op *op, uint32_t least)
 {
     struct client *client = wait_track_client(&op->asker);
     struct wire_reader reader = wire_reader(buf_bytes(&op->args));
-    int64_t wanted = 0;
+    int64_t wanted = 0, timeout_ms = 0;
     uint32_t most;
 
     if (client == NULL) return true; /* nobody waits any more */
-    most = most_of(coord, &client->wrote);
+    most = most_of(coord, &client->wrote, false);
     (void)wire_bytes(&reader);
     (void)number_parse_int(wire_bytes(&reader), &wanted);
+    (void)number_parse_int(wire_bytes(&reader), &timeout_ms);
     if (least >= most) {
         client->wrote = (struct client_wrote){0};
         return true;
     }
-    return (int64_t)least >= wanted || op->asker.parent != NULL ||
+    return (int64_t)least >= copies_meant(coord, client, wanted, timeout_ms) ||
+           op->asker.parent != NULL ||
            coord_now(coord) >= op->asker.deadline_ms - SPARE_MS;
 }

@@ -274,9 +274,10 @@ struct bus_dial {
 /* A member as one worker sees it. */
 struct bus_peer {
     struct node_id id;
-    uint32_t number;   /* 0: none yet */
-    bool is_gone;      /* REMOVED */
-    bool is_lesser;    /* its id is less than this node's */
+    uint32_t number; /* 0: none yet */
+    bool is_gone;    /* REMOVED */
+    bool is_lesser;  /* its id is less than this node's */
+    bool is_in_other_rack;
     bool is_forgotten; /* members do not know it any more */
     bool has_links;    /* of free_forgotten() */
     bool is_wanted;    /* somebody asked for a link, in a large ring */
@@ -349,6 +350,7 @@ struct bus {
     bool owes_closed;       /* some peer_close is pending */
     struct session **due;   /* owned array: session_resume is due */
     uint32_t due_count, due_room;
+    _Atomic uint64_t received_bytes, cross_rack_bytes; /* counters for INFO */
 };
 
 /* A message of members on its way to worker 0's links. */

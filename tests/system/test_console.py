@@ -124,7 +124,8 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
     assert page.texts("#nodes .badge") == ["up"] * 5
     for chart, value in (("traffic", "^[1-9]"), ("latency", r"^\d.* [µm]s"),
                          ("hits", r"^7\d"), ("memory", r"^\d.* MiB"),
-                         ("cpu", r"^\d.*%"), ("evictions", "^0 0$")):
+                         ("cpu", r"^\d.*%"), ("evictions", "^0 0$"),
+                         ("leases", r"^\d"), ("bus", "^[1-9]")):
         page.wait_text(f"#{chart} strong", value)
     page.wait_text("#vitals tbody tr:nth-child(2)", r"%\d.* [µm]s")
     wait_for(lambda: len(page.texts("#links tbody tr")) == 10)

@@ -28,6 +28,13 @@ const charts = [
         point => [point.resident_bytes, point.dataset_bytes]],
     [new Chart(byId("evictions"), ["Evicted", "Expired"], format.count),
         point => [point.evicted_per_s, point.expired_per_s]],
+    [new Chart(byId("local-reads"), ["Local"], format.percent),
+        ({local_reads_per_s: local = NaN, owner_reads_per_s: all = NaN}) =>
+            [Math.min(local, all) / all]],
+    [new Chart(byId("leases"), ["Refused"], format.count),
+        point => [point.refused_leases_per_s]],
+    [new Chart(byId("bus"), ["All", "Between racks"], format.bytes, 1024),
+        point => [point.bus_bytes_per_s, point.cross_rack_bytes_per_s]],
 ];
 const range = /** @type {HTMLSelectElement} */ (byId("range"));
 

@@ -15,6 +15,11 @@ import {labelOf} from "./names.js";
  * @property {number} misses
  * @property {number} evicted
  * @property {number} expired
+ * @property {number} ownerReads
+ * @property {number} localReads
+ * @property {number} refusedLeases
+ * @property {number} busBytes
+ * @property {number} crossRackBytes
  * @property {number} cpu In cores; NaN for an older node.
  * @property {string[]} refusals Error prefixes that indicate a fault.
  * @property {Map<number, number>} latency Counts by upper bound, in us.
@@ -80,6 +85,9 @@ function activityOf(now, before, ofQuorums) {
         (a.server.server_time_usec - b.server.server_time_usec) / 1e6;
     /** @param {string} name */
     const rate = name => (a.stats[name] - b.stats[name]) / seconds;
+    /** @param {string} name An older node lacks some. */
+    const ringRate = name =>
+        (Number(a.ring[name]) - Number(b.ring[name])) / seconds || 0;
     /** @type {(info: typeof a, prefix: string) => number} */
     const errors = (info, prefix) =>
         (info.errorstats[`errorstat_${prefix}`] || {count: 0}).count;
@@ -101,6 +109,11 @@ function activityOf(now, before, ofQuorums) {
         misses: rate("keyspace_misses"),
         evicted: rate("evicted_keys"),
         expired: rate("expired_keys"),
+        ownerReads: ringRate("owner_reads"),
+        localReads: ringRate("local_reads"),
+        refusedLeases: ringRate("read_leases_refused"),
+        busBytes: ringRate("bus_input_bytes"),
+        crossRackBytes: ringRate("cross_rack_input_bytes"),
         cpu: (cpu(a) - cpu(b)) / seconds,
         refusals: FAULTS.filter(name => errors(a, name) > errors(b, name)),
         latency,
@@ -225,6 +238,11 @@ export function figuresOf(overview, nodes) {
         misses_per_s: totalRate(nodes, "misses"),
         evicted_per_s: totalRate(nodes, "evicted"),
         expired_per_s: totalRate(nodes, "expired"),
+        owner_reads_per_s: totalRate(nodes, "ownerReads"),
+        local_reads_per_s: totalRate(nodes, "localReads"),
+        refused_leases_per_s: totalRate(nodes, "refusedLeases"),
+        bus_bytes_per_s: totalRate(nodes, "busBytes"),
+        cross_rack_bytes_per_s: totalRate(nodes, "crossRackBytes"),
         cpu_mean: cpus.reduce((a, b) => a + b, 0) / cpus.length,
         cpu_busiest: cpus.length > 0 ? Math.max(...cpus) : NaN,
         resident_bytes: totalMemory(nodes, "used_memory_rss"),

@@ -272,6 +272,14 @@ note_progress(struct worker *worker, struct link *link, int64_t before_ms)
     link_end(link, place, false, now_ms);
 }
 
+static void
+count_input(struct bus *bus, const struct bus_peer *peer, size_t bytes)
+{
+    metric_add(&bus->received_bytes, bytes);
+    if (peer != NULL && peer->is_in_other_rack)
+        metric_add(&bus->cross_rack_bytes, bytes);
+}
+
 void
 worker_bus_input(struct worker *worker, struct link *link, struct bytes bytes)
 {
@@ -281,6 +289,7 @@ worker_bus_input(struct worker *worker, struct link *link, struct bytes bytes)
     int64_t heard_ms = link->heard_ms;
 
     sickness_host_note_bytes(worker->node->ring, bytes.size);
+    count_input(worker->bus, of_link(link)->peer, bytes.size);
     link_input(link, &events, bytes, env->now_ms, env->wall_ms);
     if (link->in.used > 0 && link->state == LINK_OPEN)
         note_progress(worker, link, heard_ms);

@@ -202,7 +202,7 @@ bus_announce_all(struct worker *worker)
 struct news {
     struct node_id id;
     uint32_t number;
-    bool is_gone;
+    bool is_gone, is_in_other_rack;
 };
 
 static void
@@ -234,6 +234,13 @@ free_forgotten(struct bus *bus)
     bus->peer_count = kept;
 }
 
+static bool
+is_other_rack(const struct member_facts *a, const struct member_facts *b)
+{
+    return a != NULL && b != NULL &&
+           (strcmp(a->rack, b->rack) != 0 || strcmp(a->dc, b->dc) != 0);
+}
+
 void
 bus_refresh(struct worker *worker)
 {
@@ -241,16 +248,19 @@ bus_refresh(struct worker *worker)
     const struct members *members = worker->node->ring->members;
     const struct node_id *self = &worker->node->ring->link.self;
     struct member_view view;
+    const struct member_facts *own;
     struct news *news;
     uint32_t count, size = 0, i;
 
     ring_enter(worker, NULL);
+    own = members_find(members, self, &view) ? view.facts : NULL;
     count = members_count(members);
     news = mem_must((count + (size_t)1) * sizeof(*news));
     for (i = 0; i < count; i++) {
         if (!members_at(members, i, &view) || view.is_self) continue;
         news[size++] =
-            (struct news){view.id, view.number, view.health == MEMBER_REMOVED};
+            (struct news){view.id, view.number, view.health == MEMBER_REMOVED,
+                          is_other_rack(own, view.facts)};
     }
     ring_leave(worker);
     memset(bus->by_number, 0, sizeof(bus->by_number));
@@ -264,6 +274,7 @@ bus_refresh(struct worker *worker)
         peer->is_forgotten = false;
         peer->number = news[i].number < RING_NUMBERS ? news[i].number : 0;
         peer->is_gone = news[i].is_gone;
+        peer->is_in_other_rack = news[i].is_in_other_rack;
         peer->is_lesser = node_id_compare(&peer->id, self) < 0;
         /* of two with one number the first has it, as in the map */
         if (peer->number != 0 && !peer->is_gone &&

@@ -811,6 +811,30 @@ info_coord(struct report *report)
 }
 
 static void
+info_locality(struct report *report)
+{
+    uint64_t reads = 0, local = 0, bytes = 0, cross_rack = 0;
+
+    for (uint32_t i = 0; i < report->node->worker_count; i++) {
+        const struct worker *worker = &report->node->workers[i];
+
+        if (worker->coord == NULL || worker->bus == NULL) continue;
+        local += coord_stats(worker->coord)->local_reads;
+        reads += coord_stats(worker->coord)->reads;
+        cross_rack += worker->bus->cross_rack_bytes;
+        bytes += worker->bus->received_bytes;
+    }
+    line(report, "owner_reads", reads);
+    line(report, "local_reads", local);
+    line(report, "local_reads_percent",
+         100 * min_u64(local, reads) / max_u64(reads, 1));
+    line(report, "read_leases_refused", report->status->refused_leases);
+    line(report, "read_lease_held_commits", report->status->held_commits);
+    line(report, "bus_input_bytes", bytes);
+    line(report, "cross_rack_input_bytes", cross_rack);
+}
+
+static void
 info_sets(struct report *report)
 {
     /* Of mechanisms that earlier releases had. */
@@ -898,6 +922,7 @@ put_info(struct report *report)
     info_gossip(report);
     info_replica(report);
     info_sets(report);
+    info_locality(report);
     datacenters_info(report->ring, &report->call->env->scratch);
     info_coord(report);
     timing_info(inside_worker(report->call), &report->call->env->scratch);

@@ -199,6 +199,15 @@ def test_the_scheduler_spreads_pods_with_and_without_zones(tmp_path):
         assert place("zoned", "aabc")[1:] == ["zoned2", "zoned3"]
 
 
+@pytest.mark.parametrize("version, wanted, values", [
+    ("1.30.0", "true", []), ("1.31.0", "true", ["PreferClose"]),
+    ("1.34.0", "true", ["PreferSameZone"]), ("1.34.0", "false", [])])
+def test_the_service_prefers_the_clients_zone(plane, version, wanted, values):
+    rendered = plane.run("helm", "template", CHART, "--kube-version", version,
+                         "--set", f"service.preferSameZone={wanted}")
+    assert re.findall(r"trafficDistribution: (\w+)", rendered) == values
+
+
 def test_the_users_affinity_is_kept(plane):
     field = "preferredDuringSchedulingIgnoredDuringExecution"
     own = {"nodeAffinity": {field: []}, "podAntiAffinity": {field: [

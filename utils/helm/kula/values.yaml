@@ -84,6 +84,8 @@ spread:
 
 service:
   type: ClusterIP
+  # Send clients to ready pods in their zone, if any. Needs Kubernetes 1.31.
+  preferSameZone: true
   annotations: {}
 clusterDomain: cluster.local
 

@@ -6,6 +6,13 @@ kind: Service
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
+  {{- if ne (toString .Values.service.preferSameZone) "false" }}
+  {{- if semverCompare ">=1.34.0-0" .Capabilities.KubeVersion.Version }}
+  trafficDistribution: PreferSameZone
+  {{- else if semverCompare ">=1.31.0-0" .Capabilities.KubeVersion.Version }}
+  trafficDistribution: PreferClose
+  {{- end }}
+  {{- end }}
   selector:
     {{- include "kula.selector" . | nindent 4 }}
   ports:

@@ -286,10 +286,12 @@ class Relay:
 
 
 def start_ring(stack, read, write, address_of=None, count=3, options=(),
-               cores=(0,), has_cluster_port=False, datacenters=1, program=None):
+               cores=(0,), has_cluster_port=False, datacenters=1, program=None,
+               options_of=lambda number: ()):
     """`count` nodes, healthy, that end with the stack. address_of gives
     each, by its number and bus port, an address that others know it by.
-    Node i is in data centre i % datacenters, and each has three copies."""
+    Node i is in data centre i % datacenters, and each has three copies.
+    options_of adds to one node's options. A `read` of None is the default."""
     ports = free_pairs(count * (2 if has_cluster_port else 1))
     ports, cluster_ports = ports[:count], ports[count:]
     hosts = [address_of(number, port + BUS_ABOVE) if address_of
@@ -307,8 +309,9 @@ def start_ring(stack, read, write, address_of=None, count=3, options=(),
                    "--dir", folder, "--io-threads", "1", "--maxmemory", "2gb",
                    "--ring-seeds", *seeds, "--replicas", *replicas,
                    "--datacenter", f"dc{len(nodes) % datacenters + 1}",
-                   "--read-quorum", str(read), "--write-quorum", str(write),
-                   *options]
+                   *(["--read-quorum", str(read)] if read else []),
+                   "--write-quorum", str(write),
+                   *options, *options_of(len(nodes))]
         cluster_port = cluster_ports.pop() if has_cluster_port else None
         if has_cluster_port:
             command += ["--cluster-client-port", str(cluster_port)]

@@ -3,6 +3,7 @@
  *
  * It listens on HOST:PORT and connects to the same port of 127.0.0.1. Each
  * direction of a connection has a process, which ends with the first one.
+ * Connections from the address NEAR pass without delay.
  */
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
@@ -83,15 +84,19 @@ main(int argc, char **argv)
 {
     struct sockaddr_in address = {.sin_family = AF_INET};
     const struct sockaddr *generic = (const struct sockaddr *)&address;
+    struct sockaddr_in from = {0};
+    socklen_t size = sizeof(from);
+    struct in_addr near = {0};
     int listener, client;
     long port, delay_us;
 
-    if (argc != 4 || inet_pton(AF_INET, argv[1], &address.sin_addr) != 1 ||
+    if ((argc != 4 && (argc != 5 || inet_pton(AF_INET, argv[4], &near) != 1)) ||
+        inet_pton(AF_INET, argv[1], &address.sin_addr) != 1 ||
         address.sin_addr.s_addr == htonl(INADDR_LOOPBACK) ||
         address.sin_addr.s_addr == htonl(INADDR_ANY) ||
         !parse(argv[2], UINT16_MAX, &port) ||
         !parse(argv[3], 1000000, &delay_us)) {
-        (void)fputs("usage: kula-delay HOST PORT MICROSECONDS\n"
+        (void)fputs("usage: kula-delay HOST PORT MICROSECONDS [NEAR]\n"
                     "HOST is a local IPv4 address other than 127.0.0.1.\n",
                     stderr);
         return 2;
@@ -104,12 +109,15 @@ main(int argc, char **argv)
     if (bind(listener, generic, sizeof(address)) == 0 &&
         listen(listener, 64) == 0) {
         address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-        while ((client = accept(listener, NULL, NULL)) >= 0) {
+        while ((client = accept(listener, (struct sockaddr *)&from, &size)) >=
+               0) {
+            int64_t delay_ns =
+                from.sin_addr.s_addr == near.s_addr ? 0 : delay_us * 1000;
             int server = socket(AF_INET, SOCK_STREAM, 0);
 
             if (connect(server, generic, sizeof(address)) == 0) {
-                start_carrying(client, server, delay_us * 1000);
-                start_carrying(server, client, delay_us * 1000);
+                start_carrying(client, server, delay_ns);
+                start_carrying(server, client, delay_ns);
             }
             (void)close(client);
             (void)close(server);

@@ -31,6 +31,7 @@ EXTRA_DIST += \
 	utils/bench/jobs \
 	utils/bench/large \
 	utils/bench/latency \
+	utils/bench/zone_latency.py \
 	utils/bench/limit \
 	utils/bench/memory \
 	utils/bench/node \

@@ -71,6 +71,7 @@ struct client_redirects {
     uint16_t slot;              /* of the last MOVED */
     uint8_t repeats;            /* MOVED in a row for that slot */
     bool is_info, follows_info; /* this command is INFO; the last one was */
+    bool is_at_replica;         /* see cluster_compat_adopt() */
 };
 
 enum moves_mode { MOVES_OFF, MOVES_ENDPOINT, MOVES_NO_ENDPOINT };

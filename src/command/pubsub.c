@@ -213,6 +213,14 @@ run_channels(struct cmd_call *call)
     reply_set_array(call->reply, place, listing.count);
 }
 
+/* A client that also knows this node as a replica must count it once. */
+static void
+reply_share(struct cmd_call *call, uint64_t count)
+{
+    reply_int(call->reply,
+              call->client->redirects.is_at_replica ? 0 : (int64_t)count);
+}
+
 static void
 run_numsub(struct cmd_call *call)
 {
@@ -222,18 +230,17 @@ run_numsub(struct cmd_call *call)
     reply_array(call->reply, 2 * ((int64_t)call->arg_count - 2));
     for (at = 2; at < call->arg_count; at++) {
         reply_bulk(call->reply, call->args[at]);
-        reply_int(call->reply, (int64_t)hub_subscribers(
-                                   call->env->shared->hub, kind, call->args[at],
-                                   cluster_is_client(call)));
+        reply_share(call,
+                    hub_subscribers(call->env->shared->hub, kind,
+                                    call->args[at], cluster_is_client(call)));
     }
 }
 
 static void
 run_numpat(struct cmd_call *call)
 {
-    reply_int(call->reply,
-              (int64_t)hub_list(call->env->shared->hub, TOPIC_PATTERN,
-                                cluster_is_client(call), NULL, NULL));
+    reply_share(call, hub_list(call->env->shared->hub, TOPIC_PATTERN,
+                               cluster_is_client(call), NULL, NULL));
 }
 
 enum {

@@ -13,5 +13,7 @@ bool settings_is_derived(const struct settings *settings, enum setting id);
  * and CONFIG REWRITE omits it. A concurrent CONFIG SET wins. */
 void settings_derive(struct settings *settings, enum setting id,
                      int64_t number);
+/* Return availability-zone, or else the rack. The caller frees it. */
+char *settings_zone(const struct settings *settings);
 
 #endif

@@ -261,6 +261,7 @@ X(SCALE_COMMAND_TIMEOUT, "scale-command-timeout", INT, WORKS, F_FIXED, "300", 1,
 #define DIRECTIVES_FAILOVER(X) \
 X(SENTINEL_PORT, "sentinel-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
 X(SENTINEL_MASTER_NAMES, "sentinel-master-names", OTHER, WORKS, 0, "mymaster", 0, 0, NONE, NONE) \
+X(RACK_SUBNETS, "rack-subnets", SUBNETS, WORKS, 0, "", 0, 256, NONE, NONE) \
 X(SENTINEL_REQUIREPASS, "sentinel-requirepass", TEXT, WORKS, 0, "", 0, 0, NONE, NONE) \
 X(SENTINEL_ANNOUNCE_PORT, "sentinel-announce-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
 X(ROLE_PORT, "role-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
@@ -273,6 +274,7 @@ X(PLANNED_MOVES, "planned-moves", ENUM, WORKS, F_FIXED, "auto", 0, 0, PLANNED_MO
 X(CLUSTER_CLIENT_PORT, "cluster-client-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
 X(CLUSTER_REDIRECTS, "cluster-redirects", BOOL, WORKS, 0, "yes", 0, 1, NONE, NONE) \
 X(CLUSTER_ALIASES, "cluster-aliases", BOOL, WORKS, 0, "no", 0, 1, NONE, NONE) \
+X(CLUSTER_ZONE_REPLICAS, "cluster-zone-replicas", BOOL, WORKS, 0, "yes", 0, 1, NONE, NONE) \
 X(CLUSTER_ENABLED, "cluster-enabled", BOOL, REFUSED, F_FIXED, "no", 0, 1, NONE, CLUSTER_PORT) \
 X(CLUSTER_CONFIG_FILE, "cluster-config-file", TEXT, KEPT, F_FIXED, "nodes.conf", 0, 0, NONE, NO_CLUSTER) \
 X(CLUSTER_ANNOUNCE_HOSTNAME, "cluster-announce-hostname", HOST_NAME, KEPT, 0, "", 0, 0, NONE, NO_CLUSTER) \

@@ -18,6 +18,8 @@ src_libkula_a_SOURCES += \
 	src/config/rewrite.c \
 	src/config/settings.c \
 	src/config/settings.h \
+	src/config/subnet.c \
+	src/config/subnet.h \
 	src/config/table.c \
 	src/config/table.h \
 	src/config/text_file.c \

@@ -512,3 +512,13 @@ settings_forget(struct settings_backup *backup)
         value_deinit(&backup->saved[i].value);
     mem_free(backup);
 }
+
+char *
+settings_zone(const struct settings *settings)
+{
+    char *zone = settings_text(settings, SETTING_AVAILABILITY_ZONE);
+
+    if (zone[0] != '\0') return zone;
+    mem_free(zone);
+    return settings_text(settings, SETTING_RACK);
+}

@@ -30,6 +30,7 @@ enum setting_kind {
     KIND_REPLICAS,
     KIND_SAVE,
     KIND_POLICY_RULES, /* pairs of a prefix or database and a policy */
+    KIND_SUBNETS,      /* pairs of a rack and a subnet */
     KIND_HOST_PORT,
     KIND_OOM_VALUES,
     KIND_PERCENTILES,

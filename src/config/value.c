@@ -13,6 +13,7 @@
 #include "config/events.h"
 #include "config/line.h"
 #include "config/policy_name.h"
+#include "config/subnet.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -439,6 +440,32 @@ read_policy_rules(struct reading *in)
 }
 
 static int
+read_subnets(struct reading *in)
+{
+    if (in->count % 2 != 0)
+        return bad(in, ERR_SYNTAX, "expected pairs of a rack and a subnet");
+    if (in->count > (uint64_t)in->row->most) {
+        return bad(in, ERR_RANGE, "too many subnets: at most %lld",
+                   (long long)in->row->most / 2);
+    }
+    for (uint32_t i = 0; i < in->count; i += 2) {
+        int err = check_name(in->args[i], in->why);
+        struct subnet subnet;
+        uint32_t earlier = 0;
+
+        if (err != ERR_OK) return err;
+        if (!subnet_parse(in->args[i + 1], &subnet))
+            return bad(in, ERR_SYNTAX, "expected a subnet such as 10.0.1.0/24");
+        for (uint32_t j = 0; j < i; j += 2)
+            earlier += bytes_equal(in->args[j], in->args[i]);
+        if (earlier == SUBNETS_MAX)
+            return bad(in, ERR_RANGE, "a rack has at most %d subnets",
+                       SUBNETS_MAX);
+    }
+    return keep_words(in);
+}
+
+static int
 read_host_port(struct reading *in)
 {
     int64_t port;
@@ -566,6 +593,7 @@ read_kind(struct reading *in)
     case KIND_SEEDS: return read_seeds(in);
     case KIND_REPLICAS: return read_replicas(in);
     case KIND_SAVE: return read_save(in);
+    case KIND_SUBNETS: return read_subnets(in);
     case KIND_POLICY_RULES: return read_policy_rules(in);
     case KIND_HOST_PORT: return read_host_port(in);
     case KIND_OOM_VALUES: return read_oom_values(in);

@@ -27,8 +27,36 @@ endpoints_of(const struct member *member)
                : NULL;
 }
 
+/* Later releases' fields, each for a section of its own. */
+struct additions {
+    struct buf role_ports, subnets;
+};
+
 static void
-put_entry(struct buf *out, struct buf *role_ports, const struct member *member,
+put_subnets(struct buf *out, const struct subnets *subnets)
+{
+    wire_put_bytes(out, bytes_of((const char *)subnets->list,
+                                 subnets->count * sizeof(*subnets->list)));
+}
+
+static bool
+read_subnets(struct bytes list, struct subnets *subnets)
+{
+    size_t count = list.size / sizeof(*subnets->list);
+
+    if (count == 0 || count > SUBNETS_MAX ||
+        list.size % sizeof(*subnets->list) != 0)
+        return false;
+    *subnets = (struct subnets){.count = (uint8_t)count};
+    memcpy(subnets->list, list.data, list.size);
+    for (size_t i = 0; i < count; i++) {
+        if (subnets->list[i].bits > SUBNET_BITS) return false;
+    }
+    return true;
+}
+
+static void
+put_entry(struct buf *out, struct additions *more, const struct member *member,
           uint64_t version)
 {
     const struct member_endpoint *endpoint = endpoints_of(member);
@@ -41,33 +69,47 @@ put_entry(struct buf *out, struct buf *role_ports, const struct member *member,
     wire_put_u16(out, endpoint->tls_port);
     wire_put_u16(out, endpoint->sentinel_port);
     wire_put_u8(out, endpoint->state);
-    if (endpoint->role_port == 0) return;
-    wire_put_varint(role_ports, member->number);
-    wire_put_varint(role_ports, version);
-    wire_put_u16(role_ports, endpoint->role_port);
+    if (endpoint->role_port != 0) {
+        wire_put_varint(&more->role_ports, member->number);
+        wire_put_varint(&more->role_ports, version);
+        wire_put_u16(&more->role_ports, endpoint->role_port);
+    }
+    if (endpoint->subnets.count > 0) {
+        wire_put_varint(&more->subnets, member->number);
+        wire_put_varint(&more->subnets, version);
+        put_subnets(&more->subnets, &endpoint->subnets);
+    }
+}
+
+static void
+put_addition(struct buf *out, uint8_t tag, struct buf *body)
+{
+    size_t place = codec_section(out, tag);
+
+    wire_put_raw(out, buf_bytes(body));
+    codec_section_end(out, place);
+    buf_deinit(body);
 }
 
 void
 endpoints_put(const struct members *members, struct buf *out, uint32_t others)
 {
     size_t place = codec_section(out, SECTION_ENDPOINTS);
-    struct buf role_ports = {0};
+    struct additions more = {0};
     uint32_t i;
 
-    put_entry(out, &role_ports, members->self, members->self->pulse->heartbeat);
+    put_entry(out, &more, members->self, members->self->pulse->heartbeat);
     for (i = 0; i < members->count && others > 0; i++) {
         const struct member *row =
             members->rows[(members->extras_at + i) % members->count];
 
         if (row == members->self || !rows_is_live(row)) continue;
-        put_entry(out, &role_ports, row, row->endpoint_version);
+        put_entry(out, &more, row, row->endpoint_version);
         others--;
     }
     codec_section_end(out, place);
-    place = codec_section(out, SECTION_ROLE_PORTS);
-    wire_put_raw(out, buf_bytes(&role_ports));
-    codec_section_end(out, place);
-    buf_deinit(&role_ports);
+    put_addition(out, SECTION_ROLE_PORTS, &more.role_ports);
+    put_addition(out, SECTION_SUBNETS, &more.subnets);
 }
 
 bool
@@ -100,23 +142,49 @@ endpoints_take(struct members *members, uint32_t sender, struct bytes body)
     return true;
 }
 
-/* Each entry completes the endpoint of the same version. */
+/* An addition completes the endpoint of the same version. Return that, or NULL.
+ */
+static struct member_endpoint *
+read_subject(struct members *members, struct wire_reader *reader)
+{
+    uint64_t number = wire_varint(reader), version = wire_varint(reader);
+    struct member *member;
+
+    reader->is_bad |= number >= RING_NUMBERS;
+    member = reader->is_bad ? NULL : members->by_number[number];
+    return member != NULL && member != members->self &&
+                   version == member->endpoint_version
+               ? &member->endpoint
+               : NULL;
+}
+
 bool
 endpoints_take_role_ports(struct members *members, struct bytes body)
 {
     struct wire_reader reader = wire_reader(body);
 
     while (!wire_is_done(&reader)) {
-        uint64_t number = wire_varint(&reader);
-        uint64_t version = wire_varint(&reader);
+        struct member_endpoint *endpoint = read_subject(members, &reader);
         uint16_t port = wire_u16(&reader);
-        struct member *member;
 
-        if (reader.is_bad || number >= RING_NUMBERS) return false;
-        member = members->by_number[number];
-        if (member != NULL && member != members->self &&
-            version == member->endpoint_version)
-            member->endpoint.role_port = port;
+        if (reader.is_bad) return false;
+        if (endpoint != NULL) endpoint->role_port = port;
+    }
+    return true;
+}
+
+bool
+endpoints_take_subnets(struct members *members, struct bytes body)
+{
+    struct wire_reader reader = wire_reader(body);
+
+    while (!wire_is_done(&reader)) {
+        struct member_endpoint *endpoint = read_subject(members, &reader);
+        struct subnets subnets;
+
+        if (!read_subnets(wire_bytes(&reader), &subnets) || reader.is_bad)
+            return false;
+        if (endpoint != NULL) endpoint->subnets = subnets;
     }
     return true;
 }

@@ -349,6 +349,7 @@ enum section {
     SECTION_ENDPOINTS = 15,
     SECTION_ROLE_PORTS = 16,
     SECTION_CONDITION = 17,
+    SECTION_SUBNETS = 20,
 };
 enum news_kind { NEWS_SUSPECT = 1, NEWS_DOWN = 2 };
 struct head {
@@ -391,12 +392,14 @@ void extras_put(struct members *members, struct buf *out, uint32_t others);
 bool extras_take(struct members *members, struct bytes body);
 
 /* ---- endpoints.c ---- */
-/* Append ENDPOINTS and ROLE_PORTS for the rows that extras_put() takes next. */
+/* Append ENDPOINTS and its additions for the rows that extras_put() takes next.
+ */
 void endpoints_put(const struct members *members, struct buf *out,
                    uint32_t others);
 bool endpoints_take(struct members *members, uint32_t sender,
                     struct bytes body);
 bool endpoints_take_role_ports(struct members *members, struct bytes body);
+bool endpoints_take_subnets(struct members *members, struct bytes body);
 const struct member_endpoint *endpoints_of(const struct member *member);
 
 /* ---- condition.c ---- */

@@ -27,6 +27,7 @@
 #include "base/node_id.h"
 #include "base/rng.h"
 #include "bus/frame.h"
+#include "config/subnet.h"
 #include "ring/map.h"
 
 enum {
@@ -92,7 +93,8 @@ enum endpoint_state {
 struct member_endpoint {
     char host[MEMBER_ADDRESS_MAX + 1]; /* "": that of its facts */
     uint16_t port, tls_port, sentinel_port, role_port;
-    uint8_t state; /* enum endpoint_state */
+    uint8_t state;          /* enum endpoint_state */
+    struct subnets subnets; /* of the clients in its rack */
 };
 
 /* A member as others see it. Borrowed until the next step. */

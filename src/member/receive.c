@@ -181,6 +181,7 @@ take_section(struct members *members, const struct node_id *from,
         return endpoints_take(members, (uint32_t)head->number, body);
     if (tag == SECTION_ROLE_PORTS)
         return endpoints_take_role_ports(members, body);
+    if (tag == SECTION_SUBNETS) return endpoints_take_subnets(members, body);
     if (tag == SECTION_CONDITION) return condition_take(members, from, body);
     if (tag == SECTION_MESSAGE)
         return layout_gossip_deliver(members, from, head, body);

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "command/server/maintenance.h"
+#include "config/derived.h"
 #include "member/condition.h"
 #include "member/layout.h"
 #include "node/inside.h"
@@ -165,6 +166,8 @@ is_same(const struct roster *a, const struct roster *b)
             x->endpoint.port != y->endpoint.port ||
             x->endpoint.tls_port != y->endpoint.tls_port ||
             x->endpoint.role_port != y->endpoint.role_port ||
+            memcmp(&x->endpoint.subnets, &y->endpoint.subnets,
+                   sizeof(struct subnets)) != 0 ||
             strcmp(x->endpoint.host, y->endpoint.host) != 0)
             return false;
     }
@@ -226,6 +229,22 @@ should_shed_clients(struct ring *ring, const struct roster *roster)
     return is_sick;
 }
 
+/* Each node announces the subnets of its own rack. So all Sentinels agree even
+ * if their settings differ. */
+static void
+read_subnets(const struct settings *settings, struct subnets *subnets)
+{
+    char *pairs = settings_text(settings, SETTING_RACK_SUBNETS);
+    char *rack = settings_text(settings, SETTING_RACK);
+    char *zone = settings_zone(settings);
+
+    subnet_of_rack(pairs, rack, subnets);
+    if (subnets->count == 0) subnet_of_rack(pairs, zone, subnets);
+    mem_free(zone);
+    mem_free(rack);
+    mem_free(pairs);
+}
+
 static void
 update(struct worker *worker)
 {
@@ -241,6 +260,8 @@ update(struct worker *worker)
                                               : ENDPOINT_SERVING;
     failover->endpoint.role_port =
         cmd_has_level(&node->shared, FEATURE_LEVEL_5) ? failover->role_port : 0;
+    if (cmd_has_level(&node->shared, FEATURE_LEVEL_6))
+        read_subnets(node->shared.settings, &failover->endpoint.subnets);
     if (node->ring != NULL)
         leaves = list_members(worker, &fresh);
     else

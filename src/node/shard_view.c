@@ -13,6 +13,7 @@
 #include "base/feature_level.h"
 #include "base/memory.h"
 #include "command/server/shards.h"
+#include "config/derived.h"
 #include "node/inside.h"
 #include "replication/host/sets.h"
 
@@ -59,6 +60,9 @@ describe(struct shard_node *to, const struct member_view *view)
     (void)snprintf(to->id, sizeof(to->id), "%s00000000", id);
     (void)snprintf(to->host, sizeof(to->host), "%s", view->facts->host);
     to->bus_port = view->facts->bus_port;
+    to->ordinary_port = view->extras != NULL && view->extras->tls_port != 0
+                            ? view->extras->tls_port
+                            : view->facts->port;
 }
 
 static uint32_t
@@ -137,8 +141,7 @@ static struct roster *
 roster_new(struct node *node)
 {
     struct roster *roster = mem_must_zero(sizeof(*roster));
-    char *zone =
-        settings_text(node->shared.settings, SETTING_AVAILABILITY_ZONE);
+    char *zone = settings_zone(node->shared.settings);
 
     roster->count = 1;
     if (node->ring != NULL) {
@@ -234,6 +237,40 @@ lend_slots(uint16_t *masters, const struct roster *roster,
 }
 
 static void
+add_replica(struct shard_node *master, uint16_t number)
+{
+    if (number == master->number || master->replica_count == SHARD_REPLICAS_MAX)
+        return;
+    for (uint32_t i = 0; i < master->replica_count; i++) {
+        if (master->replicas[i] == number) return;
+    }
+    master->replicas[master->replica_count++] = number;
+}
+
+static void
+find_replicas(const uint16_t *masters, const struct roster *roster,
+              const struct ring_map *map)
+{
+    uint16_t index_of[RING_NUMBERS] = {0};
+
+    for (uint32_t i = 0; i < roster->count; i++)
+        index_of[roster->nodes[i].number] = (uint16_t)i;
+    for (uint32_t slot = 0; slot < ring_map_slot_count(map); slot++) {
+        const struct ring_list *list = ring_map_list(map, slot);
+
+        for (uint32_t i = 0; i < list->count; i++) {
+            uint16_t number = list->owners[i];
+
+            if (!roster->is_usable[number] ||
+                (health_of(roster, number) & PEER_PASSIVE))
+                continue;
+            add_replica(&roster->nodes[index_of[masters[slot]]],
+                        number == roster->self ? SHARD_SELF : number);
+        }
+    }
+}
+
+static void
 assign_slots(struct shard_view *view, const struct roster *roster,
              int64_t now_ms)
 {
@@ -246,7 +283,10 @@ assign_slots(struct shard_view *view, const struct roster *roster,
     for (slot = 0; slot < count; slot++)
         view->masters[slot] =
             choose_master(roster, slot, ring_map_list(map, slot));
-    if (count > 0) lend_slots(view->masters, roster, map);
+    if (count > 0) {
+        lend_slots(view->masters, roster, map);
+        find_replicas(view->masters, roster, map);
+    }
     for (slot = 0; slot < count; slot++) {
         const struct ring_list *list = ring_map_list(map, slot);
 
@@ -339,6 +379,18 @@ shard_view_delays_leave(const struct node *node, int64_t now_ms)
             now_ms < atomic_load(&view->shards.changed_ms) + LEAVE_WAIT_MS);
 }
 
+static bool
+has_same_nodes(const struct shard_table *table, const struct roster *roster)
+{
+    bool is_same = roster->count == table->node_count;
+
+    for (uint32_t i = 0; is_same && i < roster->count; i++) {
+        is_same = memcmp(&roster->nodes[i], &table->nodes[i],
+                         offsetof(struct shard_node, replica_count)) == 0;
+    }
+    return is_same;
+}
+
 void
 shard_view_tick(struct node *node, int64_t now_ms)
 {
@@ -353,9 +405,7 @@ shard_view_tick(struct node *node, int64_t now_ms)
         view->decline_ms = 0;
     note_clients(view, roster, now_ms);
     if (epoch != view->ring_epoch ||
-        roster->count != view->shards.table.node_count ||
-        memcmp(roster->nodes, view->shards.table.nodes,
-               roster->count * sizeof(*roster->nodes)) != 0) {
+        !has_same_nodes(&view->shards.table, roster)) {
         view->ring_epoch = epoch;
         assign_slots(view, roster, now_ms);
         publish_bitmaps(view, now_ms);

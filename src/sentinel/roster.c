@@ -26,18 +26,25 @@ roster_choose_at(const struct roster *roster, const struct client *client,
 {
     uint64_t seed = hash_plain(client_host(client->address)), best_score = 0;
     const struct roster_node *best = NULL;
+    struct subnet host;
+    bool has_ip = subnet_parse(client_host(client->address), &host);
+    int best_rank = 0;
     uint32_t i;
 
     for (i = 0; i < roster->count; i++) {
         const struct roster_node *node = &roster->nodes[i];
         uint64_t score = hash_mix(hash_mix(seed, node->number), seed);
+        /* By tier, and then by the longest prefix. */
+        int rank = node->tier * 2 * SUBNET_BITS -
+                   (has_ip ? subnet_match(&node->endpoint.subnets, &host) : 0);
 
         if (port_of(node, is_tls) == 0 ||
             (port != 0 && port_of(node, is_tls) != port))
             continue;
-        if (best == NULL || node->tier < best->tier ||
-            (node->tier == best->tier && score > best_score)) {
+        if (best == NULL || rank < best_rank ||
+            (rank == best_rank && score > best_score)) {
             best = node;
+            best_rank = rank;
             best_score = score;
         }
     }

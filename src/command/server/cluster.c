@@ -33,14 +33,20 @@ compare_number(const void *number, const void *node)
 }
 
 static const struct shard_node *
-master_of(const struct shard_table *table, uint32_t slot)
+node_of(const struct shard_table *table, uint16_t number)
 {
     const struct shard_node *node =
-        bsearch(&table->masters[slot], table->nodes, table->node_count,
-                sizeof(*table->nodes), compare_number);
+        bsearch(&number, table->nodes, table->node_count, sizeof(*table->nodes),
+                compare_number);
 
     ASSERT(node != NULL);
     return node;
+}
+
+static const struct shard_node *
+master_of(const struct shard_table *table, uint32_t slot)
+{
+    return node_of(table, table->masters[slot]);
 }
 
 struct host {
@@ -139,6 +145,10 @@ cluster_redirects(struct cmd_call *call, char error[CLUSTER_MOVED_ROOM])
     if (slot == NO_SLOT ||
         !settings_int(call->env->shared->settings, SETTING_CLUSTER_REDIRECTS))
         return false;
+    /* It takes the owners of any of a master's slots for replicas of all. */
+    if (call->client->redirects.is_at_replica &&
+        !(call->spec->flags & CMD_WRITE))
+        return false;
     if ((flags & CLIENT_READONLY) && (call->spec->flags & CMD_READONLY) &&
         shards_has(shards->owned, slot))
         return false;
@@ -166,6 +176,7 @@ cluster_asking(struct cmd_call *call)
 void
 cluster_readonly(struct cmd_call *call)
 {
+    cluster_compat_adopt(call);
     set_flags(call, CLIENT_READONLY, 0);
 }
 
@@ -300,6 +311,25 @@ put_range(struct cmd_call *call, const struct range *range,
     reply_set_array(call->reply, place, size);
 }
 
+static void
+put_replicated_range(struct cmd_call *call, const struct range *range,
+                     const struct shard_table *table)
+{
+    const struct shard_node *master = range->master;
+
+    reply_array(call->reply, 4 + master->replica_count);
+    reply_int(call->reply, range->first);
+    reply_int(call->reply, range->last);
+    put_endpoint(call, master, false);
+    put_endpoint(call, master, false);
+    for (uint32_t i = 0; i < master->replica_count; i++) {
+        struct shard_node replica = *node_of(table, master->replicas[i]);
+
+        replica.port = replica.ordinary_port;
+        put_endpoint(call, &replica, false);
+    }
+}
+
 /* Find the first masters of the reply. Return how many there are. */
 static uint32_t
 find_fallbacks(const struct topology_view *view,
@@ -326,6 +356,7 @@ write_slots(struct cmd_call *call, struct topology_view *view)
 {
     const struct shard_node *fallbacks[FALLBACK_NODES] = {NULL};
     bool *is_listed = mem_must_zero(view->table.node_count * sizeof(bool));
+    bool has_replicas = cluster_compat_lists_replicas(call, &view->table);
     uint32_t count = 0, i;
 
     if (cluster_compat_lists_aliases(call))
@@ -335,7 +366,10 @@ write_slots(struct cmd_call *call, struct topology_view *view)
         const struct range *range = &view->ranges[i];
         ptrdiff_t master = range->master - view->table.nodes;
 
-        put_range(call, range, fallbacks, is_listed[master] ? 0 : count);
+        if (has_replicas)
+            put_replicated_range(call, range, &view->table);
+        else
+            put_range(call, range, fallbacks, is_listed[master] ? 0 : count);
         is_listed[master] = true;
     }
     mem_free(is_listed);
@@ -487,6 +521,7 @@ write_replicas(struct cmd_call *call, struct topology_view *view)
 void
 cluster_slots(struct cmd_call *call)
 {
+    cluster_compat_adopt(call);
     reply_with_view(call, write_slots);
 }
 

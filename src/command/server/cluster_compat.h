@@ -8,6 +8,7 @@
 #define COMMAND_SERVER_CLUSTER_COMPAT_H
 
 #include "command/command.h"
+#include "command/server/shards.h"
 #include "member/member.h"
 
 /* Call this for every command of a cluster client. */
@@ -25,5 +26,14 @@ bool cluster_compat_lists_aliases(const struct cmd_call *call);
 /* Replace the host with another spelling of it. Return false, and leave it
  * unchanged, if there is none. */
 bool cluster_compat_alias(char host[MEMBER_ADDRESS_MAX + 1]);
+
+/* valkey-glide gives an address one role, and every cluster port is a master.
+ * So its replicas are at their ordinary ports. Return true if CLUSTER SLOTS
+ * should list them. */
+bool cluster_compat_lists_replicas(const struct cmd_call *call,
+                                   const struct shard_table *table);
+/* A cluster command has come over another port. If it is from valkey-glide,
+ * make the connection a cluster client of a replica. */
+void cluster_compat_adopt(const struct cmd_call *call);
 
 #endif

@@ -15,6 +15,7 @@
 #include "command/server/role.h"
 #include "command/subscriber.h"
 #include "command/txn/multi.h"
+#include "config/derived.h"
 
 void
 admin_syntax_error(struct cmd_call *call)
@@ -83,8 +84,7 @@ hello_facts(struct cmd_call *call)
 {
     struct reply *reply = call->reply;
     bool is_sentinel = call->client->flags & CLIENT_SENTINEL;
-    char *zone =
-        settings_text(call->env->shared->settings, SETTING_AVAILABILITY_ZONE);
+    char *zone = settings_zone(call->env->shared->settings);
 
     reply_map(reply, (is_sentinel ? 6 : 7) + (zone[0] != '\0'));
     reply_bulk_str(reply, "server");

@@ -12,6 +12,7 @@
 #include "command/server/info_stats.h"
 #include "command/server/role.h"
 #include "command/server/save.h"
+#include "config/derived.h"
 #include "config/policy_name.h"
 #include "pubsub/hub.h"
 #include "pubsub/waiters.h"
@@ -144,8 +145,7 @@ info_clients(const struct cmd_shared *shared)
 static void
 put_zone(struct info *info)
 {
-    char *zone =
-        settings_text(info->shared->settings, SETTING_AVAILABILITY_ZONE);
+    char *zone = settings_zone(info->shared->settings);
 
     zone[strcspn(zone, "\r\n")] = '\0';
     put(info, "availability_zone", zone);

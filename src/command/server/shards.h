@@ -1,7 +1,7 @@
 /*
  * shards.h - the ring as cluster clients see it.
  *
- * Every node with a cluster-client-port is a master without replicas. Its shard
+ * Every node with a cluster-client-port is a master. Its shard
  * is the slots that clients should send to it. The table only steers clients:
  * any node can run any command, so a stale entry costs a hop and nothing else.
  *
@@ -17,6 +17,7 @@
 
 enum {
     SHARD_ID_BYTES = 40,
+    SHARD_REPLICAS_MAX = 16,
     SHARD_SELF = 0, /* stands for this node's number */
     /* All nodes are assumed to know of a change after this time. */
     SHARD_SETTLE_MS = 2000,
@@ -25,10 +26,13 @@ enum {
 struct shard_node {
     uint16_t number;
     uint16_t port, bus_port;
+    uint16_t ordinary_port; /* port or tls-port */
     bool is_reachable, is_down, declines_slots;
     char id[SHARD_ID_BYTES + 1];       /* "": use the process's run id */
     char host[MEMBER_ADDRESS_MAX + 1]; /* may be "" */
     char zone[MEMBER_NAME_MAX + 1];    /* likewise */
+    /* Derived from the map: the other active owners of its slots, by number. */
+    uint16_t replica_count, replicas[SHARD_REPLICAS_MAX];
 };
 
 struct shard_table {

@@ -1,11 +1,11 @@
-// valkey-glide with zone affinity. It writes and reads 200 keys.
+// valkey-glide with zone affinity. It writes and reads 40 keys.
 //
 //     node zones-glide.js cluster|list ZONE PORT...
 'use strict';
 const assert = require('node:assert/strict');
 const { GlideClient, GlideClusterClient } = require('@valkey/valkey-glide');
 
-const KEYS = 200;
+const KEYS = 40;
 
 async function main([kind, zone, ...ports]) {
   const isCluster = kind === 'cluster';

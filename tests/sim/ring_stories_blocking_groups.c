@@ -110,6 +110,25 @@ CASE(blocking_groups, streams_deliver_once_and_in_order_while_their_set_splits)
     sim_free(sim);
 }
 
+CASE(blocking_groups, repeated_and_missing_streams_keep_their_order)
+{
+    struct sim *sim = ring_of(&SLOPPY, NODES, 3425);
+    char line[64], start[32];
+
+    fill_streams(sim, 1);
+    for (int key = 'b'; key <= 'z'; key++) {
+        (void)snprintf(line, sizeof(line), "XREAD STREAMS a %c a $ 0 0", key);
+        (void)snprintf(start, sizeof(start), "*2\r\n*2\r\n$1\r\n%c", key);
+        REFUSES(sim, 0, line, start);
+        (void)snprintf(line, sizeof(line),
+                       "XREADGROUP GROUP g c STREAMS %c none {%c} > > >", key,
+                       key);
+        REFUSES(sim, 0, line, "-NOGROUP No such key 'none'");
+    }
+    delivers_from_each_stream(sim, 0, 0);
+    sim_free(sim);
+}
+
 CASE(blocking_groups, a_pop_goes_on_while_its_set_splits)
 {
     struct sim *sim = ring_with_spares(NODES, 3, 3423);

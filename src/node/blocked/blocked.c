@@ -96,6 +96,18 @@ next_serial(struct worker *worker)
 
 /* ---- creation and end ---- */
 
+/* The reply of one attempt would not tell which mention an entry is for. */
+static bool
+repeats_key(const struct cmd_call *call)
+{
+    for (uint32_t i = 1; i < call->key_count; i++) {
+        for (uint32_t gap = 1; gap <= i && gap < LISTINGS_GROUP_MAX; gap++) {
+            if (call->keys[i - gap].hash == call->keys[i].hash) return true;
+        }
+    }
+    return false;
+}
+
 static struct blocked *
 blocked_new(struct cmd_call *call, uint64_t serial)
 {
@@ -111,8 +123,10 @@ blocked_new(struct cmd_call *call, uint64_t serial)
     }
     for (uint32_t i = 0; i < call->key_count; i++)
         blocked->listings[i].slot = (uint16_t)call->keys[i].slot;
-    blocked->is_key_by_key = blocked->command.has_ids &&
-                             !cmd_has_level(call->env->shared, FEATURE_LEVEL_6);
+    blocked->is_key_by_key =
+        blocked->command.has_ids && call->env->router != NULL &&
+        (!cmd_has_level(call->env->shared, FEATURE_LEVEL_6) ||
+         repeats_key(call));
     blocked->worker = inside_worker(call);
     blocked->session = inside_session(call);
     blocked->serial = serial;
@@ -435,6 +449,13 @@ static bool
 take_error(struct blocked *blocked, struct bytes text)
 {
     blocked->pass.has_failed = true;
+    /* The client must get the error of the first stream that has one. */
+    if (blocked->command.has_ids && !blocked->is_key_by_key &&
+        blocked->pass.step == PROBING && !is_retry(blocked) &&
+        (starts_with(text, "-NOGROUP") || starts_with(text, "-WRONGTYPE"))) {
+        blocked->pass.must_regroup = true;
+        return true;
+    }
     return is_passing_error(blocked, text) || blocked->verdict.used > 0 ||
            buf_add(&blocked->verdict, text.data, text.size) == ERR_OK;
 }

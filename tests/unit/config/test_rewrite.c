@@ -143,6 +143,7 @@ change(struct settings *settings, enum setting id)
         "cn",
         "AnKE",
         "1 noeviction",
+        "r1 10.0.0.0/8",
         "all",
     };
     char why[SETTING_WHY_BYTES];

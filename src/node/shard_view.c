@@ -13,7 +13,6 @@
 #include "base/feature_level.h"
 #include "base/memory.h"
 #include "command/server/shards.h"
-#include "config/derived.h"
 #include "node/inside.h"
 #include "replication/host/sets.h"
 
@@ -141,7 +140,9 @@ static struct roster *
 roster_new(struct node *node)
 {
     struct roster *roster = mem_must_zero(sizeof(*roster));
-    char *zone = settings_zone(node->shared.settings);
+    /* Not the rack: go-redis rejects a zone in CLUSTER SHARDS. */
+    char *zone =
+        settings_text(node->shared.settings, SETTING_AVAILABILITY_ZONE);
 
     roster->count = 1;
     if (node->ring != NULL) {

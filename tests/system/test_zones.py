@@ -51,10 +51,22 @@ def glide_wire(port):
     return wire
 
 
-def lists_all_zones(node):
-    return all({pairs(replica[3]).get("availability-zone")
-                for replica in entry[3:]} == {*NETWORKS} for entry
+def lists_all_zones(ring, node):
+    zones = {each.port: each.zone for each in ring}
+    zones.update({each.cluster_port: each.zone for each in ring})
+    return all({zones[replica[1]] for replica in entry[3:]} == {*NETWORKS}
+               for entry
                in glide_wire(node.cluster_port).call("CLUSTER", "SLOTS"))
+
+
+@pytest.fixture
+def replicas(ring):
+    for node in ring:
+        node.call("CONFIG", "SET", "cluster-zone-replicas", "yes")
+    wait_for(lambda: all(lists_all_zones(ring, node) for node in ring))
+    yield
+    for node in ring:
+        node.call("CONFIG", "SET", "cluster-zone-replicas", "no")
 
 
 def test_sentinels_agree_on_a_master_in_the_clients_rack(ring):
@@ -73,10 +85,19 @@ def test_bad_subnets_are_refused(ring):
             ring[0].call("CONFIG", "SET", "rack-subnets", value)
 
 
-def test_only_glide_gets_replicas(ring):
+def test_racks_alone_change_nothing_for_cluster_clients(ring):
+    wire = glide_wire(ring[0].cluster_port)
+    for entry in wire.call("CLUSTER", "SLOTS"):
+        assert entry[3:] == [entry[2]]
+    assert "availability-zone" not in str(wire.call("CLUSTER", "SHARDS"))
+    standalone = glide_wire(ring[0].port)
+    assert standalone.call("READONLY").startswith("-ERR")
+    assert standalone.call("CLUSTER", "SLOTS").startswith("-ERR")
+
+
+def test_only_glide_gets_replicas(ring, replicas):
     assert ring[1].info("server")["availability_zone"] == "z1"
     assert pairs(ring[1].call("HELLO"))["availability_zone"] == "z1"
-    wait_for(lambda: lists_all_zones(ring[0]))
     for entry in Wire(ring[0].cluster_port).call("CLUSTER", "SLOTS"):
         assert entry[3:] == [entry[2]]
     assert Wire(ring[0].port).call("READONLY").startswith("-ERR")
@@ -88,21 +109,21 @@ def test_only_glide_gets_replicas(ring):
 def test_bytes_between_racks_are_counted(ring):
     shared, lone = ring[0].info("ring"), ring[2].info("ring")
     assert 0 < shared["cross_rack_input_bytes"] < shared["bus_input_bytes"]
-    ring[0].call("SET", "key:0", "x" * 100_000)
+    wire = Wire(ring[0].port)
+    wait_for(lambda: wire.call("SET", "key:0", "x" * 100_000) == "OK")
     wait_for(lambda: ring[2].info("ring")["cross_rack_input_bytes"]
              > lone["cross_rack_input_bytes"] + 100_000)
 
 
 @pytest.mark.full
 @pytest.mark.parametrize("kind", ["cluster", "list"])
-def test_glide_reads_in_its_zone(ring, kind):
+def test_glide_reads_in_its_zone(ring, replicas, kind):
     def gets(node):
         return node.info("commandstats").get("cmdstat_get", {}).get("calls", 0)
 
     require("npm")
     subscriber = Wire(ring[0].port)
     subscriber.call("SUBSCRIBE", "news")
-    wait_for(lambda: all(map(lists_all_zones, ring)))
     for zone in NETWORKS:
         before = [*map(gets, ring)]
         done = run("node", APPS / "zones-glide.js", kind, zone,

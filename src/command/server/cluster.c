@@ -356,7 +356,7 @@ write_slots(struct cmd_call *call, struct topology_view *view)
 {
     const struct shard_node *fallbacks[FALLBACK_NODES] = {NULL};
     bool *is_listed = mem_must_zero(view->table.node_count * sizeof(bool));
-    bool has_replicas = cluster_compat_lists_replicas(call, &view->table);
+    bool has_replicas = cluster_compat_lists_replicas(call);
     uint32_t count = 0, i;
 
     if (cluster_compat_lists_aliases(call))

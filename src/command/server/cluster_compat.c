@@ -16,6 +16,8 @@
  */
 #include "command/server/cluster_compat.h"
 
+#include "command/server/shards.h"
+
 /* After so many MOVED in a row for one slot, the client evidently cannot reach
  * the master. */
 enum { FUTILE_REDIRECTS = 16 };
@@ -97,28 +99,15 @@ cluster_compat_lists_aliases(const struct cmd_call *call)
            !call->client->redirects.follows_info;
 }
 
-static bool
-is_glide(const struct cmd_call *call)
-{
-    const char *name = call->client->lib_name;
-
-    return name != NULL && strncmp(name, "Glide", 5) == 0;
-}
-
 bool
-cluster_compat_lists_replicas(const struct cmd_call *call,
-                              const struct shard_table *table)
+cluster_compat_lists_replicas(const struct cmd_call *call)
 {
     const struct cmd_shared *shared = call->env->shared;
+    const char *name = call->client->lib_name;
 
-    if (!is_glide(call) || !cmd_has_level(shared, FEATURE_LEVEL_6) ||
-        !settings_int(shared->settings, SETTING_CLUSTER_ZONE_REPLICAS))
-        return false;
-    for (uint32_t i = 1; i < table->node_count; i++) {
-        if (strcmp(table->nodes[i].zone, table->nodes[0].zone) != 0)
-            return true;
-    }
-    return false;
+    return name != NULL && strncmp(name, "Glide", 5) == 0 &&
+           cmd_has_level(shared, FEATURE_LEVEL_6) &&
+           settings_int(shared->settings, SETTING_CLUSTER_ZONE_REPLICAS);
 }
 
 void
@@ -127,7 +116,8 @@ cluster_compat_adopt(const struct cmd_call *call)
     struct client *client = call->client;
 
     if ((client->flags & CLIENT_CLUSTER) || client->sees_roles ||
-        call->env->shared->shards == NULL || !is_glide(call))
+        call->env->shared->shards == NULL ||
+        !cluster_compat_lists_replicas(call))
         return;
     client->flags |= CLIENT_CLUSTER;
     client->redirects.is_at_replica = true;

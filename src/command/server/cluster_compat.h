@@ -8,7 +8,6 @@
 #define COMMAND_SERVER_CLUSTER_COMPAT_H
 
 #include "command/command.h"
-#include "command/server/shards.h"
 #include "member/member.h"
 
 /* Call this for every command of a cluster client. */
@@ -30,9 +29,8 @@ bool cluster_compat_alias(char host[MEMBER_ADDRESS_MAX + 1]);
 /* valkey-glide gives an address one role, and every cluster port is a master.
  * So its replicas are at their ordinary ports. Return true if CLUSTER SLOTS
  * should list them. */
-bool cluster_compat_lists_replicas(const struct cmd_call *call,
-                                   const struct shard_table *table);
-/* A cluster command has come over another port. If it is from valkey-glide,
+bool cluster_compat_lists_replicas(const struct cmd_call *call);
+/* A cluster command has come over another port. If its client gets replicas,
  * make the connection a cluster client of a replica. */
 void cluster_compat_adopt(const struct cmd_call *call);
 

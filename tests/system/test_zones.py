@@ -135,6 +135,7 @@ def test_glide_reads_in_its_zone(ring, replicas, kind):
                 if gets(node) > count} == {zone}
 
 
+@pytest.mark.full
 def test_clients_of_a_dead_zone_move_and_do_not_wait_for_it(ring):
     ring[2].kill()
     others = [node for node in ring if node is not ring[2]]

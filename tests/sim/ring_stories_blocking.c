@@ -439,22 +439,30 @@ CASE(blocking, idle_clients_do_not_probe_and_miss_nothing)
 
 CASE(blocking, xread_sees_an_entry_that_follows_it_through_the_same_node)
 {
+    enum { STREAMS = 300 }; /* more than one wave, if read one by one */
     struct sim *sim = five_nodes(431);
+    struct buf line = {0};
 
+    buf_must_printf(&line, "XREAD BLOCK 0 STREAMS twice twice");
+    for (uint32_t i = 0; i < STREAMS; i++)
+        buf_must_printf(&line, " s%u", i);
+    buf_must_printf(&line, " h $ $ $");
+    for (uint32_t i = 0; i < STREAMS; i++)
+        buf_must_printf(&line, " $");
+    buf_must_add(&line, "", 1);
     for (uint32_t from = 0; from < NODES; from++) {
         for (uint32_t to = 0; to < NODES; to++)
             sim_slow(sim, from, to, 30);
     }
     for (uint32_t node = 0; node < NODES; node++) {
-        struct waiting *reader = send_inline(
-            sim, node, 0,
-            "XREAD BLOCK 0 STREAMS a b c d e f g h $ $ $ $ $ $ $ $");
+        struct waiting *reader = send_inline(sim, node, 0, line.data);
 
         (void)sim_run_for(sim, 15);
         SAYS(sim, node, "XADD h 1 f v", "$3\r\n1-0\r\n");
         GETS(reader, RECOVERY_MS, "*1 *2 $1 h *1 *2 $3 1-0 *2 $1 f $1 v");
         SAYS(sim, node, "DEL h", ":1\r\n");
     }
+    buf_deinit(&line);
     sim_free(sim);
 }
 

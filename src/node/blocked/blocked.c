@@ -98,12 +98,10 @@ next_serial(struct worker *worker)
 
 /* The reply of one attempt would not tell which mention an entry is for. */
 static bool
-repeats_key(const struct cmd_call *call)
+is_repeated(const struct cmd_call *call, uint32_t key)
 {
-    for (uint32_t i = 1; i < call->key_count; i++) {
-        for (uint32_t gap = 1; gap <= i && gap < LISTINGS_GROUP_MAX; gap++) {
-            if (call->keys[i - gap].hash == call->keys[i].hash) return true;
-        }
+    for (uint32_t gap = 1; gap <= key && gap < LISTINGS_GROUP_MAX; gap++) {
+        if (call->keys[key - gap].hash == call->keys[key].hash) return true;
     }
     return false;
 }
@@ -121,12 +119,15 @@ blocked_new(struct cmd_call *call, uint64_t serial)
         data_no_memory(call);
         return NULL;
     }
-    for (uint32_t i = 0; i < call->key_count; i++)
+    for (uint32_t i = 0; i < call->key_count; i++) {
         blocked->listings[i].slot = (uint16_t)call->keys[i].slot;
-    blocked->is_key_by_key =
-        blocked->command.has_ids && call->env->router != NULL &&
-        (!cmd_has_level(call->env->shared, FEATURE_LEVEL_6) ||
-         repeats_key(call));
+        blocked->listings[i].starts_attempt = blocked->command.has_ids &&
+                                              call->env->router != NULL &&
+                                              is_repeated(call, i);
+    }
+    blocked->is_key_by_key = blocked->command.has_ids &&
+                             call->env->router != NULL &&
+                             !cmd_has_level(call->env->shared, FEATURE_LEVEL_6);
     blocked->worker = inside_worker(call);
     blocked->session = inside_session(call);
     blocked->serial = serial;
@@ -300,7 +301,9 @@ needs_several_attempts(const struct blocked *blocked)
         blocked->command.key_count > LISTINGS_GROUP_MAX)
         return true;
     for (uint32_t i = 1; i < blocked->command.key_count; i++) {
-        if (sets_id(sets, blocked->listings[i].slot) != set) return true;
+        if (blocked->listings[i].starts_attempt ||
+            sets_id(sets, blocked->listings[i].slot) != set)
+            return true;
     }
     return false;
 }

@@ -12,7 +12,8 @@ listings_choose(struct listing *listings, uint32_t first, uint32_t end,
     ASSERT(end - first <= LISTINGS_GROUP_MAX);
     for (uint32_t i = first; i < end; i++) {
         if (listings[i].state != KEY_UNTRIED) continue;
-        if (i > first && (set == 0 || sets_id(sets, listings[i].slot) != set)) {
+        if (i > first && (set == 0 || listings[i].starts_attempt ||
+                          sets_id(sets, listings[i].slot) != set)) {
             has_skipped = has_priority;
             continue;
         }

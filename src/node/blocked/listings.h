@@ -25,6 +25,7 @@ struct listing {
     uint8_t state; /* enum listing_state, in the current pass */
     uint8_t next;  /* distance to the next key of its attempt; 0: none */
     bool is_listed;
+    bool starts_attempt; /* it shares none with an earlier key */
 };
 
 struct listing_group {

@@ -99,6 +99,30 @@ cluster_compat_lists_aliases(const struct cmd_call *call)
            !call->client->redirects.follows_info;
 }
 
+bool
+cluster_compat_lists_replicas(const struct cmd_call *call)
+{
+    const struct cmd_shared *shared = call->env->shared;
+    const char *name = call->client->lib_name;
+
+    return name != NULL && strncmp(name, "Glide", 5) == 0 &&
+           cmd_has_level(shared, FEATURE_LEVEL_6) &&
+           settings_int(shared->settings, SETTING_CLUSTER_ZONE_REPLICAS);
+}
+
+void
+cluster_compat_adopt(const struct cmd_call *call)
+{
+    struct client *client = call->client;
+
+    if ((client->flags & CLIENT_CLUSTER) || client->sees_roles ||
+        call->env->shared->shards == NULL ||
+        !cluster_compat_lists_replicas(call))
+        return;
+    client->flags |= CLIENT_CLUSTER;
+    client->redirects.is_at_replica = true;
+}
+
 /* Names and IPv6 addresses ignore case. An IPv4 address is mapped to IPv6,
  * which still connects over IPv4. */
 bool

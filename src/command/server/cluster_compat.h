@@ -26,4 +26,12 @@ bool cluster_compat_lists_aliases(const struct cmd_call *call);
  * unchanged, if there is none. */
 bool cluster_compat_alias(char host[MEMBER_ADDRESS_MAX + 1]);
 
+/* valkey-glide gives an address one role, and every cluster port is a master.
+ * So its replicas are at their ordinary ports. Return true if CLUSTER SLOTS
+ * should list them. */
+bool cluster_compat_lists_replicas(const struct cmd_call *call);
+/* A cluster command has come over another port. If its client gets replicas,
+ * make the connection a cluster client of a replica. */
+void cluster_compat_adopt(const struct cmd_call *call);
+
 #endif

@@ -40,6 +40,9 @@ limit_cores(struct cgroup_limits *limits, uint64_t quota, uint64_t period)
 {
     if (quota == UNLIMITED || period == UNLIMITED) return;
     limits->cores = min_u64(limits->cores, (quota + period - 1) / period);
+    if (quota < UNLIMITED / 1000)
+        limits->millicores =
+            min_u64(limits->millicores, max_u64(quota * 1000 / period, 1));
 }
 
 static void
@@ -85,7 +88,7 @@ read_hierarchy(struct cgroup_limits *limits, const char *mount, char *line)
 struct cgroup_limits
 cgroup_read(const char *membership, const char *mount)
 {
-    struct cgroup_limits limits = {UNLIMITED, UNLIMITED};
+    struct cgroup_limits limits = {UNLIMITED, UNLIMITED, UNLIMITED};
     FILE *file = fopen(membership, "re");
     char line[PATH_MAX];
 

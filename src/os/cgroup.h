@@ -9,7 +9,8 @@
 /* UINT64_MAX means no limit. */
 struct cgroup_limits {
     uint64_t memory_bytes;
-    uint64_t cores; /* the CPU quota, rounded up */
+    uint64_t cores;      /* the CPU quota, rounded up */
+    uint64_t millicores; /* the same in thousandths */
 };
 
 /*

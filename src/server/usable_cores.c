@@ -4,6 +4,7 @@
  */
 #include "server/usable_cores.h"
 
+#include "os/cgroup.h"
 #include "os/clock.h"
 #include "os/process.h"
 
@@ -63,11 +64,15 @@ usable_cores_get(struct usable_cores *usable, uint32_t workers)
 {
     int64_t now_ms = clock_mono_ms();
 
-    if (workers == 1) return 1;
     if (now_ms >= usable->due_ms) {
+        uint64_t quota =
+            cgroup_read("/proc/self/cgroup", "/sys/fs/cgroup").millicores;
+        uint64_t threads =
+            workers > 1 ? min_u64(workers, process_core_count()) : 1;
+        double limit = (double)min_u64(threads * 1000, quota) / 1000;
+
         usable->due_ms = now_ms + PERIOD_MS;
-        usable->cores =
-            measure(usable, (double)min_u64(workers, process_core_count()));
+        usable->cores = limit > 1 ? measure(usable, limit) : limit;
     }
     return usable->cores;
 }

@@ -18,7 +18,8 @@ struct usable_cores {
     } threads[USABLE_CORES_THREADS];
 };
 
-/* Return a figure from 1 to `workers`. It is measured once a second. */
+/* Return at most `workers` and the CPU quota, which may be a fraction.
+ * It is measured once a second. */
 double usable_cores_get(struct usable_cores *usable, uint32_t workers);
 
 #endif

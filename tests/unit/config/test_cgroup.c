@@ -22,7 +22,7 @@ remove_entry(const char *path, const struct stat *status, int type,
 }
 
 /* "self" stands for /proc/self/cgroup; the rest is below the mount point. */
-static void
+static struct cgroup_limits
 expect_limits(const struct mock_file *files, size_t count,
               uint64_t memory_bytes, uint64_t cores)
 {
@@ -48,6 +48,7 @@ expect_limits(const struct mock_file *files, size_t count,
     cr_expect(eq(u64, limits.memory_bytes, memory_bytes));
     cr_expect(eq(u64, limits.cores, cores));
     cr_expect(nftw(root, remove_entry, 8, FTW_DEPTH | FTW_PHYS) == 0);
+    return limits;
 }
 
 CASE(cgroup, memory_high_and_a_fractional_quota_count)
@@ -59,7 +60,8 @@ CASE(cgroup, memory_high_and_a_fractional_quota_count)
         {"cpu.max", "150000 100000\n"},
     };
 
-    expect_limits(files, ARRAY_LEN(files), 7000, 2);
+    cr_expect(expect_limits(files, ARRAY_LEN(files), 7000, 2).millicores ==
+              1500);
 }
 
 CASE(cgroup, the_lowest_ancestor_wins)

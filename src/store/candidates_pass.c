@@ -5,6 +5,7 @@
 #include "store/candidates.h"
 
 #include "store/heat.h"
+#include "store/policy.h"
 #include "store/pressure.h"
 #include "store/slot.h"
 
@@ -49,9 +50,10 @@ static uint32_t
 visit_table(struct store *store, uint32_t slot, struct table *table)
 {
     bool is_stale = candidates_are_stale(store);
+    bool is_marked = candidates_are_marked(store);
     uint32_t work = table->bucket_count;
 
-    if (!is_stale &&
+    if (is_marked && !is_stale &&
         store_slot_candidates(store, slot) == slot_keys(store, slot))
         return 0;
     for (uint32_t b = 0; b < table->bucket_count; b++) {
@@ -61,8 +63,9 @@ visit_table(struct store *store, uint32_t slot, struct table *table)
 
             if (place.bucket->entry[i] == 0) continue;
             if (is_stale) (void)candidates_update(store, slot, place);
-            is_protected =
-                !place_is_candidate(place) && heat_of(place) != HEAT_TOMBSTONE;
+            is_protected = !(is_marked ? place_is_candidate(place)
+                                       : place_has_expiry(place)) &&
+                           heat_of(place) != HEAT_TOMBSTONE;
             if (is_protected) measure(store, place_object(place));
             work += is_stale || is_protected;
         }
@@ -102,10 +105,67 @@ candidates_step(struct store *store)
 void
 candidates_tick(struct store *store)
 {
-    if (!candidates_are_marked(store)) return;
+    if (!policy_is_selective(store)) return;
     if (store->candidates.pass.rest_ticks > 0 && !candidates_are_stale(store)) {
         store->candidates.pass.rest_ticks--;
     } else {
         (void)candidates_step(store);
     }
+}
+
+/* ---- the results ---- */
+
+bool
+policy_is_selective(const struct store *store)
+{
+    return candidates_are_marked(store) ||
+           policy_is_volatile(store->policies.fallback);
+}
+
+uint64_t
+policy_protected_bytes(const struct store *store)
+{
+    uint64_t keys = 0, evictable = 0;
+    struct store_stats stats;
+
+    if (!policy_is_selective(store)) return 0;
+    for (uint32_t db = 0; db < STORE_DBS; db++) {
+        keys += store_count(store, db);
+        evictable += store_count_expires(store, db);
+    }
+    if (candidates_are_marked(store)) {
+        int64_t marked = store->candidates.count;
+
+        evictable = marked > 0 ? (uint64_t)marked : 0;
+    }
+    if (evictable >= keys) return 0;
+    store_stats(store, &stats);
+    /* A pass can take minutes. A node that has evicted all it can needs none.
+     */
+    if (evictable > 0 || candidates_are_stale(store))
+        stats.object_bytes =
+            min_u64(stats.object_bytes, store->candidates.protected_bytes);
+    return stats.object_bytes +
+           (uint64_t)store->table_bytes / keys * (keys - evictable);
+}
+
+uint64_t
+policy_protected_disk_bytes(const struct store *store)
+{
+    return policy_is_selective(store) ? store->candidates.protected_disk_bytes
+                                      : 0;
+}
+
+uint64_t
+policy_unevictable_bytes(const struct store *store)
+{
+    struct store_stats stats;
+    uint64_t kept;
+
+    store_stats(store, &stats);
+    kept = policy_evicts_some(store) ? policy_protected_bytes(store)
+                                     : stats.object_bytes + stats.table_bytes;
+    if (kept == 0) return 0;
+    return kept + stats.used_bytes -
+           min_u64(stats.used_bytes, stats.heap_bytes + stats.table_bytes);
 }

@@ -285,16 +285,3 @@ policy_evicted_through(const struct store *store, const struct store_key *key)
         return STAMP_NEVER;
     return store_evicted(store, key->slot);
 }
-
-uint64_t
-policy_protected_bytes(const struct store *store)
-{
-    return policy_rules(store) != NULL ? store->candidates.protected_bytes : 0;
-}
-
-uint64_t
-policy_protected_disk_bytes(const struct store *store)
-{
-    return policy_rules(store) != NULL ? store->candidates.protected_disk_bytes
-                                       : 0;
-}

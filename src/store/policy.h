@@ -78,9 +78,15 @@ bool policy_has_lrm_rule(const struct store *store);
 struct stamp policy_evicted_through(const struct store *store,
                                     const struct store_key *key);
 
-/* The size of the keys that cannot be evicted, as last measured: in memory, and
- * of their values on disk. Both are 0 without rules. */
+/* The size of the keys that rules or a volatile policy protect, as last
+ * measured: in memory with their share of the index, and of their values on
+ * disk. Both are 0 unless policy_is_selective(). */
 uint64_t policy_protected_bytes(const struct store *store);
 uint64_t policy_protected_disk_bytes(const struct store *store);
+/* Return true if there are rules, or the default policy is a volatile one. */
+bool policy_is_selective(const struct store *store);
+/* The part of maxmemory that eviction cannot free: the keys that must stay,
+ * and the server's own memory. It is 0 if every key can be evicted. */
+uint64_t policy_unevictable_bytes(const struct store *store);
 
 #endif

@@ -64,11 +64,7 @@ groups:
       # Full memory is normal with eviction or a disk tier.
       - alert: KulaMemoryNearLimit
         expr: >
-          redis_memory_used_rss_bytes > 0.9 * (redis_memory_max_bytes > 0)
-          and kula_disk_max_bytes == 0
-          and on (job, instance) redis_instance_info{maxmemory_policy="noeviction"}
-          unless kula_eviction_rules > 0
-          or kula_memory_protected_bytes > 0.8 * (redis_memory_max_bytes > 0)
+          kula_memory_unevictable_bytes > 0.8 * (redis_memory_max_bytes > 0)
           and kula_disk_max_bytes == 0
         for: 10m
         labels: {severity: warning}

@@ -289,6 +289,7 @@ info_eviction(struct info *info)
     }
     put_int(info, "maxmemory_policy_rules", rules != NULL ? rules->count : 0);
     put_size(info, "used_memory_protected", policy_protected_bytes(store));
+    put_size(info, "used_memory_unevictable", policy_unevictable_bytes(store));
 }
 
 static void

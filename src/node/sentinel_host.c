@@ -107,6 +107,25 @@ describe(struct roster_node *node, const struct member_view *view)
     }
 }
 
+/* A member that is down keeps its place, since clients still list it. */
+static void
+mark_seniors(const struct members *members, const struct member_view *self,
+             struct roster *roster)
+{
+    uint32_t left = ROSTER_SENIORS;
+    struct member_view view;
+
+    for (uint32_t number = 1; number < RING_NUMBERS && left > 0; number++) {
+        if (!members_by_number(members, number, &view) ||
+            view.health == MEMBER_REMOVED || view.extras->is_spare ||
+            strcmp(view.facts->dc, self->facts->dc) != 0)
+            continue;
+        left--;
+        for (uint32_t i = 0; i < roster->count; i++)
+            roster->nodes[i].is_senior |= roster->nodes[i].number == number;
+    }
+}
+
 /* Return true if this node is leaving. */
 static bool
 list_members(struct worker *worker, struct roster *roster)
@@ -135,6 +154,8 @@ list_members(struct worker *worker, struct roster *roster)
             roster->nodes[roster->count++].tier =
                 tier_of(ring->members, &view, &self);
         }
+        if (cmd_has_level(&worker->node->shared, FEATURE_LEVEL_6))
+            mark_seniors(ring->members, &self, roster);
     }
     lock_drop(&ring->lock);
     return leaves;

@@ -21,6 +21,7 @@ struct view {
     const struct cmd_call *call;
     const struct roster *roster;
     const struct roster_node *master; /* NULL: none */
+    const struct roster_node *listed; /* the master on role-port */
     struct node_address address;      /* the master's */
     struct bytes names;               /* the configured ones */
     bool is_tls;
@@ -171,15 +172,19 @@ open_view(struct view *view, const struct cmd_call *call,
                           .is_tls = sentinel_is_tls(settings)};
     lock_take(&directory->lock);
     view->master = roster_choose(view->roster, call->client, view->is_tls);
+    view->listed =
+        roster_choose_listed(view->roster, call->client, view->is_tls);
     if (view->master != NULL)
         view->address =
             roster_address(view->master, call->client, view->is_tls);
 }
 
+/* Clients check that a replica's role-port does not claim to be the master. */
 static bool
 is_replica(const struct view *view, const struct roster_node *node)
 {
-    return node != view->master && node->tier == view->master->tier &&
+    return node != view->master && node != view->listed &&
+           node->tier == view->master->tier &&
            (view->is_tls ? node->endpoint.tls_port : node->endpoint.port) != 0;
 }
 
@@ -239,6 +244,7 @@ sentinel_role(const struct cmd_call *call, struct directory *directory,
     struct view view;
 
     open_view(&view, call, directory, &names);
+    view.master = view.listed;
     role->is_replica = view.master == NULL || !view.master->is_self;
     role->master =
         view.master != NULL ? role_address(&view, view.master) : view.address;

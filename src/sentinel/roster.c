@@ -44,6 +44,29 @@ roster_choose_at(const struct roster *roster, const struct client *client,
     return best;
 }
 
+const struct roster_node *
+roster_choose_listed(const struct roster *roster, const struct client *client,
+                     bool is_tls)
+{
+    const struct roster_node *originals[ROSTER_SENIORS] = {0}, *choice;
+    struct roster_node nodes[ROSTER_SENIORS];
+    struct roster seniors = {nodes, 0};
+
+    for (uint32_t i = 0; i < roster->count; i++) {
+        const struct roster_node *node = &roster->nodes[i];
+
+        if (!node->is_senior || node->tier >= TIER_REMOTE ||
+            node->endpoint.role_port == 0)
+            continue;
+        ASSERT(seniors.count < ROSTER_SENIORS);
+        originals[seniors.count] = node;
+        nodes[seniors.count++] = *node;
+    }
+    choice = roster_choose(&seniors, client, is_tls);
+    return choice != NULL ? originals[choice - nodes]
+                          : roster_choose(roster, client, is_tls);
+}
+
 uint16_t
 roster_own_port(const struct roster *roster, bool is_tls)
 {

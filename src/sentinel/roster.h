@@ -13,6 +13,7 @@ enum {
     ROSTER_ID_BYTES = 40,
     ROSTER_NAMES_MAX = 16,
     ROSTER_NAME_BYTES = 128,
+    ROSTER_SENIORS = 3,
 };
 
 /* Lower is better; see README. */
@@ -28,6 +29,7 @@ struct roster_node {
     char id[ROSTER_ID_BYTES + 1];
     bool is_self;
     bool is_announced; /* the host is client-announce-address: use it as is */
+    bool is_senior;    /* among the oldest members of this data centre */
     uint8_t tier;
     uint32_t number;
 };
@@ -62,6 +64,11 @@ const struct roster_node *roster_choose(const struct roster *roster,
 const struct roster_node *roster_choose_at(const struct roster *roster,
                                            const struct client *client,
                                            bool is_tls, uint16_t port);
+/* The master on role-port. Its clients have a fixed list, which lacks the nodes
+ * that joined later, so it is a senior node while one serves. */
+const struct roster_node *roster_choose_listed(const struct roster *roster,
+                                               const struct client *client,
+                                               bool is_tls);
 /* Return this node's port, or 0 if it is not listed. */
 uint16_t roster_own_port(const struct roster *roster, bool is_tls);
 /* The port is 0 if the node has none of that kind. */

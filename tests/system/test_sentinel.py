@@ -98,6 +98,27 @@ def test_role_port_agrees_with_sentinel(ring):
             assert Wire(node.port, source).call("ROLE") == ["master", 0, []]
 
 
+@pytest.mark.full
+def test_a_list_keeps_its_master_after_a_join(make_ring):
+    def has_one_master(nodes, source):
+        return [Wire(node.role_port, source).call("ROLE")[0]
+                for node in nodes].count("master") == 1
+
+    ring = make_ring(3)
+    enable_roles(*enable_sentinel(*ring))
+    enable_roles(*enable_sentinel(*ring.start().add()))
+    ring.start()
+    wait_for(lambda: all(len(sources(node)) == 4 for node in ring))
+    wait_for(lambda: all(has_one_master(nodes, source) for source in SOURCES
+                         for nodes in (ring[:3], ring)))
+    source = sources(ring[0])[ring[3].port]
+    wait_for(lambda: ["slave"] * 2 == [
+        Wire(int(pairs(entry)["port"]), source).call("ROLE")[0] for entry in
+        Wire(ring[0].sentinel_port, source).call("SENTINEL", "REPLICAS", "x")])
+    ring[0].kill()
+    wait_for(lambda: all(has_one_master(ring[1:3], each) for each in SOURCES))
+
+
 def test_events_reach_a_late_subscriber_at_another_node(ring):
     watcher, victim = ring[0], ring[1]
     source = sources(watcher)

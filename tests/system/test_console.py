@@ -119,8 +119,13 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
     traffic(ring[1])
     page.driver.get(f"http://{admin.address}/")
     page.wait_text("#verdict", "Healthy")
-    assert page.texts("#nodes .node") == [f"cache-{i}" for i in range(5)]
-    assert page.texts("#ring .member text") == list("01234")
+    names = {node["number"]: node["name"]
+             for node in admin.api("status")["status"]["nodes"]}
+    numbers = sorted(names)
+    assert page.texts("#nodes .node") == [names[each] for each in numbers]
+    for place in "#ring .member text", "#nodes td:first-child":
+        assert page.texts(place) == list(map(str, numbers))
+    assert page.texts('#traffic span[style*="--bad"]') == ["Errors"]
     assert page.texts("#nodes .badge") == ["up"] * 5
     for chart, value in (("traffic", "^[1-9]"), ("latency", r"^\d.* [µm]s"),
                          ("hits", r"^7\d"), ("memory", r"^\d.* MiB"),
@@ -140,7 +145,8 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
 
     ring[4].kill()
     page.wait_text(f'#ring [data-node="{number}"] .state', "^down$")
-    assert page.texts("#nodes .badge")[4] == "down"
+    assert page.texts("#nodes .badge")[numbers.index(number)] == "down"
+    wait_for(lambda: page.texts('#ring .arc.bad[d=""]'), "new primaries")
     assert page.text("#verdict") == "Degraded"
     assert "cache-4 is down." in page.texts("#problems li")
     assert page.text("#findings").startswith("No command fails")

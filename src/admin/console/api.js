@@ -81,9 +81,9 @@
  * @property {{description: string, nodes: {number: number, role: string}[]}}
  *     [topology]
  *
- * @typedef {[number, number, number[], number]} Range
- *     First slot, last slot, owners, future owner.
- * @typedef {{map_hash: string, slots: number, ranges: Range[]}} RingMap
+ * @typedef {[number, number, number]} Range
+ *     First slot, last slot, primary.
+ * @typedef {{map_hash: string, slots: number, primaries: Range[]}} RingMap
  *
  * @typedef {object} SlowEntry
  * @property {number} id

@@ -95,7 +95,7 @@ export class Chart {
      * @param {(value: number) => number} y
      */
     lines(series, x, y) {
-        return coloured(svg("g", {}, ...this.runs(series).flatMap(run => {
+        return this.paint(svg("g", {}, ...this.runs(series).flatMap(run => {
             const steps = run.map(p => `${x(p)} ${y(p.values[series])}`);
             const path = `M${steps.join("L")}`;
             const line = svg("path", {class: "line", d: path});
@@ -106,14 +106,27 @@ export class Chart {
 
             return series > 0 ? [line, dot]
                 : [svg("path", {class: "area", d: outline}), line, dot];
-        })), series + 1);
+        })), series);
+    }
+
+    /**
+     * @template {HTMLElement | SVGElement} T
+     * @param {T} element
+     * @param {number} series
+     */
+    paint(element, series) {
+        if (this.names[series] !== "Errors") {
+            return coloured(element, series + 1);
+        }
+        element.style.setProperty("--colour", "var(--bad)");
+        return element;
     }
 
     /** @param {Point} point */
     showValues(point) {
         fill(this.legend, ...this.names.map((name, series) => html("div", "",
             html("strong", "", this.format(point.values[series])),
-            coloured(html("span", "", name), series + 1))));
+            this.paint(html("span", "", name), series))));
     }
 
     draw() {

@@ -18,7 +18,7 @@ const PROBLEMS_SHOWN = 6;
 /** @type {model.RingNode[]} */
 let nodes = [];
 /** @type {import("./api.js").RingMap} */
-const map = {map_hash: "", slots: 1, ranges: []};
+const map = {map_hash: "", slots: 1, primaries: []};
 /** @type {import("./api.js").KeyReport["placement"] | undefined} */
 let placement;
 /** @type {string | undefined} The key that was last looked up. */
@@ -106,15 +106,31 @@ function showConnection(error) {
     "Retrying. Other nodes may be working; each one has its own console.");
 }
 
+/**
+ * Primaries move without a change of the map's hash.
+ *
+ * @param {Overview} overview
+ */
+function isMapStale({status, nodes: reports}) {
+    /** @param {number} number */
+    const drawn = number => map.primaries.filter(run => run[2] === number)
+        .reduce((sum, [first, last]) => sum + last - first + 1, 0);
+
+    return status.map_hash !== map.map_hash ||
+        performance.now() - historyAt > HISTORY_MS ||
+        reports.some(({number, info: {ring: {vitals}}}) =>
+            vitals && vitals.primary_slots !== drawn(number));
+}
+
 async function updateOverview() {
     /** @type {Overview} */
     const overview = await get("overview");
     const {status} = overview;
 
-    if (status.map_hash !== map.map_hash) {
+    if (isMapStale(overview)) {
         const {ring} = await get("ring");
 
-        if (!status.enabled) ring.ranges = [[0, ring.slots - 1, [0], 0]];
+        if (!status.enabled) ring.primaries = [[0, ring.slots - 1, 0]];
         Object.assign(map, ring);
     }
     if (performance.now() - historyAt > HISTORY_MS) {
@@ -127,7 +143,7 @@ async function updateOverview() {
     showHeader(overview);
     showHealth(overview);
     showCharts(overview);
-    drawRing(nodes, map.ranges, map.slots, placement);
+    drawRing(nodes, map.primaries, map.slots, placement);
     panels.showNodes(status, nodes);
     panels.showVitals(status, nodes);
     panels.showLinks(nodes);
@@ -175,7 +191,7 @@ async function updateKey() {
         if (!(error instanceof ApiError)) throw error;
         if (key === watchedKey) showKeyError(error);
     }
-    drawRing(nodes, map.ranges, map.slots, placement);
+    drawRing(nodes, map.primaries, map.slots, placement);
 }
 
 async function poll() {

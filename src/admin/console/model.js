@@ -133,8 +133,8 @@ function toneOf(state) {
  * @param {import("./api.js").Member} a
  * @param {import("./api.js").Member} b
  */
-function byLabel(a, b) {
-    return labelOf(a).localeCompare(labelOf(b), "en", {numeric: true});
+function byNumber(a, b) {
+    return a.number - b.number;
 }
 
 /**
@@ -147,7 +147,7 @@ export function nodesOf(overview, previous) {
     const members = overview.status.nodes.filter(
         member => member.health !== "removed");
 
-    return members.sort(byLabel).map(member => {
+    return members.sort(byNumber).map(member => {
         /** @param {{number: number}} other */
         const isSame = other => other.number === member.number;
         const report = overview.nodes.find(isSame);

@@ -102,6 +102,7 @@ export function showNodes(status, nodes) {
         `read quorum ${status.read_quorum}, ` +
         `write quorum ${status.write_quorum}, ${status.quorum_mode}`);
     fill(byId("nodes"), table([
+        ["#", "", node => `${node.number}`],
         ["Node", "", node => [nodeName(node.number, labelOf(node)),
             html("small", "", address(node))]],
         ["State", "", node => badge(node.tone, node.state)],

@@ -1,7 +1,7 @@
 /** The picture of the ring: slots on the inner circle, nodes around it. */
 
 import {byId, coloured, fill, svg} from "./dom.js";
-import {labelOf, shortLabelOf} from "./names.js";
+import {labelOf} from "./names.js";
 
 /**
  * @typedef {import("./model.js").RingNode} RingNode
@@ -43,10 +43,10 @@ function slotsOf(node, ranges, slots) {
     /** @type {number[][]} */
     const spans = [];
 
-    for (const [first, last, owners] of ranges) {
+    for (const [first, last, primary] of ranges) {
         const previous = spans[spans.length - 1];
 
-        if (owners[0] !== node.number) continue;
+        if (primary !== node.number) continue;
         if (previous && previous[1] === first) previous[1] = last + 1;
         else spans.push([first, last + 1]);
     }
@@ -71,7 +71,7 @@ function marker(node, turn, size) {
     svg("circle", {r: size}));
 
     if (size >= 8) {
-        const label = shortLabelOf(node);
+        const label = `${node.number}`;
 
         group.append(svg("text",
             {"font-size": size * (label.length > 2 ? 0.65 : 0.9)}, label));

@@ -432,6 +432,31 @@ put_ranges(struct report *report)
     reply_set_array(report->reply, place, count);
 }
 
+/* [from, to, number] for each run of slots with one primary; 0: unknown. */
+static void
+put_primaries(struct report *report)
+{
+    uint32_t slots = report->ring != NULL && report->map != NULL
+                         ? ring_map_slot_count(report->map)
+                         : 0;
+    size_t place = reply_defer(report->reply);
+    uint32_t count = 0;
+
+    for (uint32_t slot = 0; slot < slots; count++) {
+        uint32_t from = slot++;
+        uint32_t primary = sets_primary(report->ring->sets, from);
+
+        while (slot < slots &&
+               sets_primary(report->ring->sets, slot) == primary)
+            slot++;
+        reply_array(report->reply, 3);
+        reply_int(report->reply, from);
+        reply_int(report->reply, slot - 1);
+        reply_int(report->reply, primary);
+    }
+    reply_set_array(report->reply, place, count);
+}
+
 static uint32_t
 member_count(const struct report *report)
 {
@@ -450,11 +475,13 @@ member_count(const struct report *report)
 static void
 put_map(struct report *report)
 {
-    reply_map(report->reply, FACT_PAIRS + 2);
+    reply_map(report->reply, FACT_PAIRS + 3);
     put_facts(report);
     put_int(report, "members", member_count(report));
     reply_bulk_str(report->reply, "ranges");
     put_ranges(report);
+    reply_bulk_str(report->reply, "primaries");
+    put_primaries(report);
 }
 
 /* ---- one slot ---- */

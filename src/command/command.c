@@ -269,7 +269,10 @@ cmd_run(struct cmd_call *call, bool has_key)
     if (LIKELY(gates_pass(call))) {
         const struct cmd_router *router = call->env->router;
 
-        if (UNLIKELY(call->env->hot_sampler.skip-- == 0)) hot_keys_sample(call);
+        if (UNLIKELY(call->env->hot_sampler.skip-- == 0)) {
+            request_mix_sample(call, 1U << call->env->hot_sampler.shift);
+            hot_keys_sample(call);
+        }
         if (UNLIKELY((client->flags & CLIENT_MULTI) &&
                      !(call->spec->flags & CMD_IN_MULTI))) {
             multi_queue(call);

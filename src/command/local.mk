@@ -186,6 +186,8 @@ src_libkula_a_SOURCES += \
 	src/command/server/prefix_memory.h \
 	src/command/server/rates.c \
 	src/command/server/rates.h \
+	src/command/server/request_mix.c \
+	src/command/server/request_mix.h \
 	src/command/server/role.c \
 	src/command/server/role.h \
 	src/command/server/save.c \

@@ -156,6 +156,9 @@ write_state(const redisReply *state, struct buf *out)
     }
     table_write(&table, out);
     table_discard(&table);
+    if (value_text(state, "advice")[0] != '\0')
+        buf_must_printf(out, "\nBefore you add a node: %s.\n",
+                        value_text(state, "advice"));
 }
 
 static void

@@ -11,6 +11,8 @@
 #include "store/tier.h"
 #include "topology/gauges.h"
 
+#include <math.h>
+
 enum {
     USABLE_PERCENT = 90, /* of a node's capacity, for planning */
     HOT_STALE_S = 10,    /* without a sample, after which no key is hot */
@@ -78,6 +80,32 @@ find_hot_slot(struct cmd_shared *shared, int64_t now_ms)
                                   .hot_slot = slot};
 }
 
+/* Older samples fade, but the proportions outlast a pause in the traffic. */
+static struct scale_mix
+take_mix(struct hot_keys *hot)
+{
+    uint8_t shares[REQUEST_KINDS] = {0}, slots[REQUEST_KINDS] = {0};
+    struct request_mix *mix = &hot->mix;
+    double all = 0;
+
+    lock_take(&hot->lock);
+    for (uint32_t i = 0; i < REQUEST_KINDS; i++)
+        all += mix->requests[i];
+    for (uint32_t i = 0; all >= 1 && i < REQUEST_KINDS; i++) {
+        shares[i] = (uint8_t)round(SCALE_MIX_WHOLE * mix->requests[i] / all);
+        slots[i] = shares[i] > 0
+                       ? (uint8_t)round(mix->slots[i] / mix->requests[i])
+                       : 1;
+        mix->requests[i] *= 0.75;
+        mix->slots[i] *= 0.75;
+    }
+    lock_drop(&hot->lock);
+    return (struct scale_mix){shares[REQUEST_WRITE], shares[REQUEST_GATHER],
+                              shares[REQUEST_TRANSACTION],
+                              slots[REQUEST_GATHER],
+                              slots[REQUEST_TRANSACTION]};
+}
+
 static void
 measure_work(struct load_meter *meter, const struct worker *worker,
              uint64_t *gauges)
@@ -95,6 +123,8 @@ measure_work(struct load_meter *meter, const struct worker *worker,
                         worker->env->limits.us_per_tick;
 
     meter->sampled_ms = now_ms;
+    if (cmd_has_level(&node->shared, FEATURE_LEVEL_6))
+        traffic.mix = take_mix(&node->shared.hot_keys);
     traffic.execution =
         (uint8_t)min_u64(UINT8_MAX, (uint64_t)(command_us / us_per_percent));
     gauges[SCALE_CPU] = min_u64(100, (uint64_t)(cpu_us / us_per_percent));
@@ -112,50 +142,42 @@ count_space(uint64_t *gauges, uint64_t used, uint64_t capacity)
     if (capacity == 0) return;
     gauges[GAUGE_FREE] =
         min_u64(gauges[GAUGE_FREE], usable - min_u64(usable, used));
-    if (gauges[GAUGE_FLAGS] & FLAG_NO_EVICTION)
-        gauges[SCALE_MEMORY] =
-            max_u64(gauges[SCALE_MEMORY], min_u64(100, used * 100 / capacity));
+    gauges[SCALE_MEMORY] =
+        max_u64(gauges[SCALE_MEMORY], min_u64(100, used * 100 / capacity));
 }
 
 /*
  * Memory pressure is how close the node is to refusing writes. A node that
  * evicts, or can move values to disk, fills any amount of memory by design, so
- * its memory is no reason to grow. Where rules protect only some keys, the node
- * counts as one that does not evict and holds just those.
+ * only what it cannot free counts. A pure cache has space for any slots.
  */
 static void
 measure_storage(const struct cmd_shared *shared, uint64_t *gauges)
 {
     const struct store *store = shared->store;
-    bool is_mixed = policy_rules(store) != NULL && policy_evicts_some(store) &&
-                    !policy_evicts_all(store);
-    bool evicts = cmd_may_evict(shared) && !is_mixed;
-    uint64_t protected_bytes = policy_protected_bytes(store);
-    uint64_t disk = disk_limit_capacity(shared->settings), used;
+    bool evicts = policy_evicts_some(store);
+    bool has_log = atomic_load(&shared->log) != NULL;
+    uint64_t disk = disk_limit_capacity(shared->settings), on_disk;
     struct store_stats stats;
 
-    if (!evicts) gauges[GAUGE_FLAGS] |= FLAG_NO_EVICTION;
     if (store_is_overfull(store)) gauges[GAUGE_FLAGS] |= FLAG_OVERFULL;
     store_stats(store, &stats);
-    used = stats.used_bytes -
-           min_u64(stats.used_bytes, stats.heap_bytes - stats.object_bytes);
     gauges[GAUGE_DATA] = stats.object_bytes + stats.table_bytes;
-    gauges[GAUGE_PAYLOAD] = stats.object_bytes;
+    gauges[GAUGE_PAYLOAD] =
+        has_log ? info_live_bytes(store) : stats.object_bytes;
     gauges[GAUGE_FREE] = UINT64_MAX;
-    if (is_mixed) {
-        used = used - min_u64(used, gauges[GAUGE_DATA]) + protected_bytes;
-        gauges[GAUGE_DATA] = protected_bytes;
-    }
-    if (disk == 0 || evicts || store_tier_is_exhausted(store))
+    if (evicts && policy_evicts_all(store)) return;
+    gauges[GAUGE_FLAGS] |= FLAG_NO_EVICTION;
+    if (evicts) gauges[GAUGE_DATA] = policy_protected_bytes(store);
+    if (disk == 0 || store_tier_is_exhausted(store))
         count_space(
-            gauges, used,
+            gauges, policy_unevictable_bytes(store),
             (uint64_t)settings_int(shared->settings, SETTING_MAXMEMORY));
-    if (atomic_load(&shared->log) == NULL) return;
-    used = gauges[GAUGE_PAYLOAD] = info_live_bytes(store);
-    if (disk == 0) return;
-    if (is_mixed) used = protected_bytes + policy_protected_disk_bytes(store);
-    gauges[GAUGE_DATA] = max_u64(gauges[GAUGE_DATA], used);
-    count_space(gauges, used, disk);
+    if (disk == 0 || !has_log) return;
+    on_disk = evicts ? gauges[GAUGE_DATA] + policy_protected_disk_bytes(store)
+                     : gauges[GAUGE_PAYLOAD];
+    gauges[GAUGE_DATA] = max_u64(gauges[GAUGE_DATA], on_disk);
+    count_space(gauges, on_disk, disk);
 }
 
 void

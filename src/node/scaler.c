@@ -63,6 +63,7 @@ read_config(const struct ring *ring)
     struct scale_config config = {
         .is_enabled = mode != AUTOSCALE_NO,
         .is_dry_run = mode == AUTOSCALE_DRY_RUN,
+        .has_trials = cmd_has_level(&ring->node->shared, FEATURE_LEVEL_6),
         .min_nodes = (uint32_t)max_u64(
             (uint64_t)ring_setting(ring, SETTING_SCALE_MIN_NODES),
             ring_replicas_total(&ring->replicas)),
@@ -170,8 +171,8 @@ is_draining(const struct ring *ring, uint32_t number)
 }
 
 static const char *
-on_propose(void *self, enum autoscale_change change, uint32_t number,
-           const char *reason)
+on_propose(void *self, enum autoscale_change change, const uint32_t *numbers,
+           uint32_t count, const char *reason)
 {
     static const enum topology_kind kinds[] = {
         [AUTOSCALE_PROMOTE] = TOPOLOGY_PROMOTE,
@@ -181,14 +182,13 @@ on_propose(void *self, enum autoscale_change change, uint32_t number,
     };
     struct ring *ring = ((struct worker *)self)->node->ring;
     struct topology_request request = {.kind = kinds[change],
-                                       .source = TOPOLOGY_AUTOSCALE,
-                                       .nodes = {(uint16_t)number},
-                                       .node_count =
-                                           change != AUTOSCALE_CANCEL};
+                                       .source = TOPOLOGY_AUTOSCALE};
     char *refusal = ring->scaler->refusal;
 
-    if (change == AUTOSCALE_CANCEL && !is_draining(ring, number))
+    if (change == AUTOSCALE_CANCEL && !is_draining(ring, numbers[0]))
         return "the node is not draining";
+    for (uint32_t i = 0; change != AUTOSCALE_CANCEL && i < count; i++)
+        request.nodes[request.node_count++] = (uint16_t)numbers[i];
     (void)snprintf(request.reason, sizeof(request.reason), "%s", reason);
     return topology_propose(ring->topology, &request, refusal) ? NULL : refusal;
 }
@@ -256,6 +256,22 @@ scaler_poll_hook(struct worker *worker)
     ring_leave(worker);
 }
 
+bool
+scaler_warns(const struct ring *ring, uint32_t owners,
+             char advice[SCALE_ADVICE_BYTES])
+{
+    const struct scale_policy *policy;
+
+    if (ring->scaler == NULL) return false;
+    policy = &ring->scaler->machine.policy;
+    if (owners <=
+            max_u64(policy->owners, ring_replicas_total(&ring->replicas)) ||
+        !scale_forecast_hurts(policy, owners - policy->owners))
+        return false;
+    scale_forecast_advise(policy, owners - policy->owners, advice);
+    return true;
+}
+
 /* ---- KULA.SCALE ---- */
 
 void
@@ -267,13 +283,15 @@ control_scale(struct cmd_call *call)
     struct autoscale machine = {.state = "starting"};
     struct reply *reply = call->reply;
     struct scale_config config;
+    char advice[SCALE_ADVICE_BYTES] = "";
     enum scale_signal signal;
 
     ring_enter(worker, NULL);
     config = read_config(ring);
     if (ring->scaler != NULL) machine = ring->scaler->machine;
+    (void)scaler_warns(ring, machine.policy.owners + 1, advice);
     ring_leave(worker);
-    reply_map(reply, 8);
+    reply_map(reply, 9);
     control_put_text(reply, "mode",
                      modes[ring_setting(ring, SETTING_AUTOSCALE)]);
     control_put_text(reply, "state", machine.state);
@@ -296,4 +314,5 @@ control_scale(struct cmd_call *call)
         control_put_int(reply, "peak", (uint64_t)reading->peak);
         control_put_int(reply, "node", reading->busiest);
     }
+    control_put_text(reply, "advice", advice);
 }

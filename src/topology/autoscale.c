@@ -9,11 +9,20 @@
  * before it runs it, and only a reported failure frees the claim. So a change
  * of leader never repeats the hook. All timers are local and start when this
  * node sees a transition, so clock skew has no effect.
+ *
+ * Growth for the sake of CPU is a trial, which is replicated with the task:
+ *
+ *   GROWING --all nodes added--> CHECKING --no harm after two windows--> NONE
+ *                                CHECKING --harm--> UNDOING --> REJECTED
+ *
+ * While REJECTED holds, only a step of at least twice the size is tried.
  */
 #include "topology/autoscale.h"
 
 #include "base/hash.h"
+#include "topology/scale_forecast.h"
 
+#include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -21,7 +30,10 @@ enum {
     RETRY_MS = 5000, /* least base of the backoff after failures */
     DOUBLINGS_MAX = 6,
     STOP_ATTEMPTS = 3,
-    AGREEMENT_MS = 15000, /* until a proposed drain must be visible here */
+    AGREEMENT_MS = 15000,  /* until a proposed drain must be visible here */
+    HARM_PERCENT = 105,    /* of the cost before a trial */
+    CHANGE_PERCENT = 150,  /* of a cost, from which the traffic is another */
+    REJECTED_PERIODS = 60, /* of a window and a cool-down */
 };
 
 static void set_state(struct autoscale *scaler, const char *format, ...)
@@ -50,17 +62,25 @@ is_leader(const struct autoscale *scaler, const struct scale_view *view)
     return scaler->policy.leader == view->self;
 }
 
-/* For outcomes that recur at every step and would flood the history. */
+/* For outcomes that recur at every step and would flood the history.
+ * Those with the same `key` count as one. */
 static void
-report_once(struct autoscale *scaler, const struct scale_view *view,
-            const char *action, const char *outcome)
+report_once_as(struct autoscale *scaler, const struct scale_view *view,
+               const char *action, const char *outcome, const char *key)
 {
-    uint64_t hash = hash_plain(bytes_str(outcome));
+    uint64_t hash = hash_plain(bytes_str(key));
 
     set_state(scaler, "%s; %s", scaler->policy.reason, outcome);
     if (!is_leader(scaler, view) || scaler->reported == hash) return;
     scaler->reported = hash;
     report(scaler, action);
+}
+
+static void
+report_once(struct autoscale *scaler, const struct scale_view *view,
+            const char *action, const char *outcome)
+{
+    report_once_as(scaler, view, action, outcome, outcome);
 }
 
 static void
@@ -72,6 +92,8 @@ adopt_task(struct autoscale *scaler, const struct scale_task *task)
         task->runner != old->runner || task->node.number != old->node.number)
         scaler->task_since_ms = scaler->policy.changed_ms =
             scaler->policy.observed_ms;
+    if (task->trial.phase != old->trial.phase)
+        scaler->trial_since_ms = scaler->policy.observed_ms;
     scaler->task = *task;
 }
 
@@ -89,7 +111,7 @@ save_task(struct autoscale *scaler, const struct scale_task *task)
 static void
 finish_task(struct autoscale *scaler)
 {
-    save_task(scaler, &(struct scale_task){.kind = SCALE_TASK_NONE});
+    save_task(scaler, &(struct scale_task){.trial = scaler->task.trial});
 }
 
 static void
@@ -103,7 +125,7 @@ fail_task(struct autoscale *scaler)
     if (task.kind == SCALE_TASK_LAUNCH) {
         task.kind = SCALE_TASK_NONE;
     } else if (task.failures >= STOP_ATTEMPTS) {
-        task = (struct scale_task){.kind = SCALE_TASK_NONE};
+        task = (struct scale_task){.trial = task.trial};
     }
     save_task(scaler, &task);
 }
@@ -225,7 +247,7 @@ follow_drain(struct autoscale *scaler, const struct scale_view *view)
     if (view->is_changing) {
         if (role == SCALE_OWNER && !scale_policy_fits(view, number, 1))
             (void)scaler->effects.propose(
-                scaler->effects.self, AUTOSCALE_CANCEL, number,
+                scaler->effects.self, AUTOSCALE_CANCEL, &number, 1,
                 "the remaining nodes are almost full");
     } else if (role != SCALE_REMOVED) {
         if (role == SCALE_SPARE || waited_ms > AGREEMENT_MS)
@@ -257,53 +279,63 @@ may_act(struct autoscale *scaler, const struct scale_view *view,
     return is_leader(scaler, view);
 }
 
-static void
+/* This and the next two return true if this node has started the change. */
+static bool
 propose(struct autoscale *scaler, const struct scale_view *view,
-        enum autoscale_change change, const struct scale_node *node)
+        enum autoscale_change change, const uint32_t *numbers, uint32_t count)
 {
     static const char *const verbs[] = {"promote spare", "retire",
                                         "drain and release"};
-    char step[64];
+    char step[64], more[24] = "";
     const char *refusal;
 
-    (void)snprintf(step, sizeof(step), "%s node %u", verbs[change],
-                   node->identity.number);
-    if (!may_act(scaler, view, step)) return;
-    refusal =
-        scaler->effects.propose(scaler->effects.self, change,
-                                node->identity.number, scaler->policy.reason);
+    if (count > 1)
+        (void)snprintf(more, sizeof(more), " and %u more", count - 1);
+    (void)snprintf(step, sizeof(step), "%s node %u%s", verbs[change],
+                   numbers[0], more);
+    if (!may_act(scaler, view, step)) return false;
+    refusal = scaler->effects.propose(scaler->effects.self, change, numbers,
+                                      count, scaler->policy.reason);
     /* Planning is costly, so even a refusal waits for another window. */
     scaler->policy.trend_since_ms = view->now_ms;
     if (refusal != NULL) {
         report_once(scaler, view, "blocked", refusal);
-        return;
+        return false;
     }
     scaler->policy.changed_ms = view->now_ms;
     report(scaler, change == AUTOSCALE_PROMOTE ? "scale-out" : "scale-in");
-    if (change != AUTOSCALE_PROMOTE)
-        save_task(scaler, &(struct scale_task){.kind = SCALE_TASK_DRAIN,
-                                               .node = node->identity});
+    if (change != AUTOSCALE_PROMOTE) {
+        struct scale_task task = {
+            .kind = SCALE_TASK_DRAIN,
+            .node = scale_policy_node(view, numbers[0])->identity,
+            .trial = scaler->task.trial};
+
+        save_task(scaler, &task);
+    }
+    return true;
 }
 
-static void
-scale_out(struct autoscale *scaler, const struct scale_view *view)
+/* Spares change together. A hook starts or stops one node at a time. */
+static bool
+add_nodes(struct autoscale *scaler, const struct scale_view *view,
+          uint32_t most)
 {
     const struct scale_policy *policy = &scaler->policy;
-    const struct scale_node *spare = scale_policy_spare(view);
+    uint32_t spares[SCALE_STEP_MAX];
+    uint32_t count = scale_policy_spares(view, SCALE_SPARE, most, spares);
     struct scale_task task = {.kind = SCALE_TASK_LAUNCH,
                               .failures = scaler->task.failures,
-                              .node.number = policy->newest};
+                              .node.number = policy->newest,
+                              .trial = scaler->task.trial};
     uint64_t backoff_ms = max_u64((uint64_t)view->config.cooldown_ms, RETRY_MS)
                           << min_u64(task.failures, DOUBLINGS_MAX);
     int64_t left_ms =
         scaler->task_since_ms + (int64_t)backoff_ms / 2 - view->now_ms;
 
-    if (policy->obstacle != NULL) {
-        report_once(scaler, view, "blocked", policy->obstacle);
-    } else if (policy->owners >= view->config.max_nodes) {
+    if (policy->owners + most > view->config.max_nodes) {
         report_once(scaler, view, "blocked", "scale-max-nodes is reached");
-    } else if (spare != NULL) {
-        propose(scaler, view, AUTOSCALE_PROMOTE, spare);
+    } else if (count > 0) {
+        return propose(scaler, view, AUTOSCALE_PROMOTE, spares, count);
     } else if (!scale_policy_node(view, policy->leader)->load.has_out_hook) {
         report_once(scaler, view, "blocked",
                     "no spare is up and scale-out-command is not set");
@@ -314,26 +346,210 @@ scale_out(struct autoscale *scaler, const struct scale_view *view)
         report(scaler, "scale-out");
         save_task(scaler, &task);
         run_hook(scaler, view, SCALE_OUT, policy->reason);
+        return true;
     }
+    return false;
 }
 
-static void
-scale_in(struct autoscale *scaler, const struct scale_view *view)
+static bool
+drain_nodes(struct autoscale *scaler, const struct scale_view *view,
+            uint32_t most)
 {
     const char *refusal = "a node is down or not in sync";
     const struct scale_node *node = NULL;
+    uint32_t spares[SCALE_STEP_MAX];
+    uint32_t count = scale_policy_spares(view, SCALE_OWNER, most, spares);
 
     if (scaler->policy.is_healthy)
         node = scale_policy_surplus(view, scaler->policy.leader, &refusal);
     if (node == NULL) {
         report_once(scaler, view, "blocked", refusal);
+        return false;
+    }
+    if (count > 1)
+        return propose(scaler, view, AUTOSCALE_RETIRE, spares, count);
+    return propose(scaler, view,
+                   node->load.started_as_spare ? AUTOSCALE_RETIRE
+                                               : AUTOSCALE_LEAVE,
+                   &node->identity.number, 1);
+}
+
+/* ---- trials ---- */
+
+/* As scale_trial.cost. It also rises if a saturated node serves less. */
+static double
+present_cost(const struct scale_policy *policy)
+{
+    if (policy->commands < 1) return 0;
+    return fmin(UINT32_MAX,
+                policy->readings[SCALE_CPU].peak * 1e7 / policy->commands);
+}
+
+static void
+set_phase(struct autoscale *scaler, enum scale_phase phase)
+{
+    struct scale_task task = scaler->task;
+
+    task.trial.phase = phase;
+    save_task(scaler, &task);
+}
+
+static bool
+is_rejected(const struct autoscale *scaler, const struct scale_view *view)
+{
+    const struct scale_trial *trial = &scaler->task.trial;
+    double cost = present_cost(&scaler->policy);
+    int64_t period_ms = view->config.window_ms + view->config.cooldown_ms;
+
+    return trial->phase == TRIAL_REJECTED &&
+           trial->from == scaler->policy.owners &&
+           view->now_ms - scaler->trial_since_ms <
+               REJECTED_PERIODS * period_ms &&
+           fmax(cost, trial->cost) * 100 <
+               fmin(cost, trial->cost) * CHANGE_PERCENT;
+}
+
+static void
+begin_trial(struct autoscale *scaler, const struct scale_view *view)
+{
+    const struct scale_policy *policy = &scaler->policy;
+    struct scale_trial *trial = &scaler->task.trial;
+    uint32_t least =
+        is_rejected(scaler, view) ? 2 * (trial->to - trial->from) : 1;
+    uint32_t step = scale_forecast_step(policy, least);
+    bool is_possible =
+        step != 0 && policy->owners + step <= view->config.max_nodes &&
+        (step <= policy->spares ||
+         scale_policy_node(view, policy->leader)->load.has_out_hook);
+    char advice[SCALE_ADVICE_BYTES];
+
+    if (is_possible || step == 1) {
+        if (!add_nodes(scaler, view, step)) return;
+        trial->from = policy->owners;
+        trial->to = policy->owners + step;
+        trial->cost = (uint32_t)present_cost(policy);
+        set_phase(scaler, TRIAL_GROWING);
+    } else if (least > 1) {
+        (void)snprintf(
+            advice, sizeof(advice),
+            "growing to %u nodes made it worse; give the nodes more cores",
+            trial->to);
+        report_once(scaler, view, "blocked", advice);
     } else {
-        propose(scaler, view,
-                node->load.started_as_spare ? AUTOSCALE_RETIRE
-                                            : AUTOSCALE_LEAVE,
-                node);
+        scale_forecast_advise(policy, 1, advice);
+        report_once_as(scaler, view, "blocked", advice, "forecast");
     }
 }
+
+/* A command costs more at a lower load, so only a busy node is evidence. */
+static void
+judge_trial(struct autoscale *scaler, const struct scale_view *view)
+{
+    const struct scale_policy *policy = &scaler->policy;
+    const struct scale_trial *trial = &scaler->task.trial;
+    double percent = 100 * present_cost(policy) / trial->cost;
+    bool has_hurt =
+        percent > HARM_PERCENT &&
+        policy->readings[SCALE_CPU].peak > (double)view->config.high[SCALE_CPU];
+
+    set_state(scaler,
+              "the busiest of %u nodes needs %.0f%% of the CPU per command of "
+              "the busiest of %u; the step %s",
+              policy->owners, percent, trial->from,
+              has_hurt ? "has hurt" : "is kept");
+    report(scaler, "checked");
+    set_phase(scaler, has_hurt ? TRIAL_UNDOING : TRIAL_NONE);
+}
+
+static bool
+undo_trial(struct autoscale *scaler, const struct scale_view *view)
+{
+    struct scale_policy *policy = &scaler->policy;
+    uint32_t from = scaler->task.trial.from;
+    double high = (double)view->config.high[SCALE_MEMORY];
+
+    (void)snprintf(policy->reason, sizeof(policy->reason),
+                   "growing from %u nodes made the busiest one busier", from);
+    if (from >= view->config.min_nodes &&
+        (high == 0 ||
+         policy->readings[SCALE_MEMORY].peak * policy->owners <= high * from))
+        return drain_nodes(scaler, view, policy->owners - from);
+    report_once(scaler, view, "blocked",
+                "memory or scale-min-nodes now needs the new nodes");
+    return false;
+}
+
+/* The leader's part, at a size above `from` and up to `to`. */
+static void
+advance_trial(struct autoscale *scaler, const struct scale_view *view)
+{
+    struct scale_policy *policy = &scaler->policy;
+    struct scale_trial *trial = &scaler->task.trial;
+
+    if (trial->phase == TRIAL_GROWING) {
+        (void)snprintf(policy->reason, sizeof(policy->reason),
+                       "the load needs %u nodes", trial->to);
+        if (policy->owners < trial->to && scaler->task.failures == 0 &&
+            add_nodes(scaler, view, trial->to - policy->owners))
+            return;
+        trial->to = policy->owners;
+        set_phase(scaler, trial->cost > 0 ? TRIAL_CHECKING : TRIAL_NONE);
+    } else if (trial->phase == TRIAL_UNDOING) {
+        if (!undo_trial(scaler, view)) set_phase(scaler, TRIAL_NONE);
+    } else if (view->now_ms - policy->changed_ms >=
+               2 * view->config.window_ms) {
+        judge_trial(scaler, view);
+    }
+}
+
+/* Return true if a trial postpones other decisions. */
+static bool
+follow_trial(struct autoscale *scaler, const struct scale_view *view)
+{
+    const struct scale_policy *policy = &scaler->policy;
+    const struct scale_trial *trial = &scaler->task.trial;
+    int64_t calm_ms = view->now_ms - policy->changed_ms;
+
+    if (trial->phase == TRIAL_NONE || trial->phase == TRIAL_REJECTED ||
+        view->is_changing || policy->leader == 0)
+        return false;
+    /* An outage distorts the check, and may itself call for more nodes. */
+    if (!policy->is_healthy &&
+        calm_ms > 2 * view->config.window_ms + AGREEMENT_MS)
+        return false;
+    set_state(scaler, "waiting to %s the step from %u to %u nodes",
+              trial->phase == TRIAL_UNDOING ? "undo" : "check", trial->from,
+              trial->to);
+    if (!is_leader(scaler, view) || calm_ms < RETRY_MS) return true;
+    if (!view->config.is_enabled || view->config.is_dry_run ||
+        policy->owners > trial->to) {
+        set_phase(scaler, TRIAL_NONE);
+    } else if (policy->owners <= trial->from) {
+        set_phase(scaler,
+                  trial->phase == TRIAL_UNDOING ? TRIAL_REJECTED : TRIAL_NONE);
+    } else if (policy->is_healthy) {
+        advance_trial(scaler, view);
+    }
+    return true;
+}
+
+/* A node that an operator starts joins without a plan that could warn. */
+static void
+warn_of_growth(struct autoscale *scaler, const struct scale_view *view,
+               const struct scale_policy *before)
+{
+    uint32_t owners = scaler->policy.owners;
+
+    if (!is_leader(scaler, view) || owners <= before->owners ||
+        owners <= view->config.copies ||
+        scaler->task.trial.phase == TRIAL_GROWING ||
+        !scale_forecast_hurts(before, owners - before->owners))
+        return;
+    scale_forecast_advise(before, owners - before->owners, scaler->state);
+    report(scaler, "warning");
+}
+
+/* ---- deciding ---- */
 
 static void
 decide(struct autoscale *scaler, const struct scale_view *view)
@@ -359,10 +575,14 @@ decide(struct autoscale *scaler, const struct scale_view *view)
                   is_window ? "scale-window" : "scale-cooldown",
                   (long long)((is_window ? window_ms : cooldown_ms) + 999) /
                       1000);
-    } else if (policy->trend == SCALE_OUT) {
-        scale_out(scaler, view);
+    } else if (policy->trend == SCALE_IN) {
+        (void)drain_nodes(scaler, view, 1);
+    } else if (policy->obstacle != NULL) {
+        report_once(scaler, view, "blocked", policy->obstacle);
+    } else if (policy->is_for_cpu && view->config.has_trials) {
+        begin_trial(scaler, view);
     } else {
-        scale_in(scaler, view);
+        (void)add_nodes(scaler, view, 1);
     }
 }
 
@@ -371,9 +591,11 @@ autoscale_step(struct autoscale *scaler, const struct scale_view *view,
                struct bytes task)
 {
     struct scale_task shared = scale_task_parse(task);
+    struct scale_policy before = scaler->policy;
 
     scale_policy_observe(&scaler->policy, view);
     adopt_task(scaler, &shared);
+    warn_of_growth(scaler, view, &before);
     if (scaler->policy.trend == SCALE_HOLD) scaler->reported = 0;
     if (scaler->running_hook != SCALE_HOLD) {
         set_state(scaler, "running scale-%s-command",
@@ -384,7 +606,7 @@ autoscale_step(struct autoscale *scaler, const struct scale_view *view,
         follow_release(scaler, view);
     } else if (shared.kind == SCALE_TASK_DRAIN) {
         follow_drain(scaler, view);
-    } else {
+    } else if (!follow_trial(scaler, view)) {
         decide(scaler, view);
     }
 }

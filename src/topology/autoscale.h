@@ -19,7 +19,8 @@ enum autoscale_change {
 struct autoscale_effects {
     /* Propose a change to the ring. Return NULL, or why it is refused. */
     const char *(*propose)(void *self, enum autoscale_change change,
-                           uint32_t number, const char *reason);
+                           const uint32_t *numbers, uint32_t count,
+                           const char *reason);
     /* Start a hook. autoscale_hook_ended must follow, after this step. */
     void (*run_hook)(void *self, enum scale_direction direction,
                      struct bytes input);
@@ -34,7 +35,7 @@ struct autoscale {
     struct autoscale_effects effects;
     struct scale_policy policy;
     struct scale_task task;
-    int64_t task_since_ms;
+    int64_t task_since_ms, trial_since_ms;
     enum scale_direction running_hook; /* SCALE_HOLD: none on this node */
     bool
         has_claimed; /* this run has claimed the scale-in hook and not run it */

@@ -29,14 +29,23 @@ static inline uint64_t
 gauges_pack_traffic(struct scale_traffic traffic)
 {
     return traffic.execution | (uint64_t)traffic.hot_percent << 8 |
-           (uint64_t)traffic.hot_slot << 16;
+           (uint64_t)traffic.hot_slot << 16 |
+           (uint64_t)traffic.mix.writes << 32 |
+           (uint64_t)traffic.mix.gathers << 38 |
+           (uint64_t)traffic.mix.transactions << 44 |
+           (uint64_t)traffic.mix.gather_slots << 50 |
+           (uint64_t)traffic.mix.transaction_slots << 57;
 }
 
 static inline struct scale_traffic
 gauges_unpack_traffic(uint64_t gauge)
 {
+    struct scale_mix mix = {gauge >> 32 & 63, gauge >> 38 & 63,
+                            gauge >> 44 & 63, gauge >> 50 & 127,
+                            (uint8_t)(gauge >> 57)};
+
     return (struct scale_traffic){(uint8_t)gauge, (uint8_t)(gauge >> 8),
-                                  (uint16_t)(gauge >> 16)};
+                                  (uint16_t)(gauge >> 16), mix};
 }
 
 #endif

@@ -5,6 +5,7 @@
  */
 #include "topology/scale_policy.h"
 
+#include "topology/scale_forecast.h"
 #include "topology/scale_obstacle.h"
 
 #include <stdio.h>
@@ -183,6 +184,17 @@ is_low(struct scale_policy *policy, const struct scale_config *config)
     return has_signal;
 }
 
+static bool
+needs_more(const struct scale_policy *policy, const struct scale_config *config,
+           enum scale_signal signal)
+{
+    const struct scale_reading *reading = &policy->readings[signal];
+
+    return config->high[signal] != 0 &&
+           reading->peak > (double)config->high[signal] &&
+           reading->stuck * 2 <= reading->peak;
+}
+
 static enum scale_direction
 find_trend(struct scale_policy *policy, const struct scale_config *config)
 {
@@ -217,6 +229,10 @@ scale_policy_observe(struct scale_policy *policy, const struct scale_view *view)
         policy->changed_ms = view->now_ms;
     for (signal = 0; signal < SCALE_SIGNALS; signal++)
         smooth(&policy->readings[signal], sample(view, signal), weight);
+    scale_forecast_update(policy, view, weight);
+    policy->is_for_cpu = policy->owners >= view->config.min_nodes &&
+                         needs_more(policy, &view->config, SCALE_CPU) &&
+                         !needs_more(policy, &view->config, SCALE_MEMORY);
     policy->obstacle = NULL;
     /* Moving data is load too, and must not count towards the next change. */
     if (view->config.is_enabled && !view->is_changing)
@@ -231,19 +247,31 @@ scale_policy_observe(struct scale_policy *policy, const struct scale_view *view)
     policy->observed_ms = view->now_ms;
 }
 
-const struct scale_node *
-scale_policy_spare(const struct scale_view *view)
+uint32_t
+scale_policy_spares(const struct scale_view *view, enum scale_role role,
+                    uint32_t most, uint32_t *numbers)
 {
-    const struct scale_node *best = NULL;
-    uint32_t i;
+    const struct scale_node *last = NULL;
+    bool promotes = role == SCALE_SPARE;
+    uint32_t count = 0;
 
-    for (i = 0; i < view->node_count; i++) {
-        const struct scale_node *node = &view->nodes[i];
+    while (count < most) {
+        const struct scale_node *best = NULL;
 
-        if (node->role != SCALE_SPARE || !node->is_up) continue;
-        if (best == NULL || is_senior(node, best)) best = node;
+        for (uint32_t i = 0; i < view->node_count; i++) {
+            const struct scale_node *node = &view->nodes[i];
+
+            if (node->role != role || !node->is_up || node == last ||
+                !(promotes || node->load.started_as_spare) ||
+                (last != NULL && is_senior(last, node) != promotes))
+                continue;
+            if (best == NULL || is_senior(node, best) == promotes) best = node;
+        }
+        if (best == NULL) break;
+        numbers[count++] = best->identity.number;
+        last = best;
     }
-    return best;
+    return count;
 }
 
 bool

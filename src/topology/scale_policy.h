@@ -16,11 +16,21 @@ enum scale_direction { SCALE_HOLD, SCALE_OUT, SCALE_IN };
 
 enum scale_role { SCALE_OWNER, SCALE_SPARE, SCALE_REMOVED };
 
+enum { SCALE_STEP_MAX = 16 /* nodes */, SCALE_MIX_WHOLE = 63 };
+
+/* The kinds of command/server/request_mix.h. All zero: the mix is unknown. */
+struct scale_mix {
+    /* Shares of SCALE_MIX_WHOLE. The other requests read one slot. */
+    uint8_t writes, gathers, transactions;
+    uint8_t gather_slots, transaction_slots; /* means, from 1 to 127 */
+};
+
 /* The commands of one node's clients, wherever they run. */
 struct scale_traffic {
     uint8_t execution;   /* their run time, on the scale of SCALE_CPU */
     uint8_t hot_percent; /* of the keys used that are in hot_slot */
     uint16_t hot_slot;
+    struct scale_mix mix;
 };
 
 /* What each node gossips about itself. */
@@ -49,6 +59,7 @@ struct scale_node {
 
 struct scale_config {
     bool is_enabled, is_dry_run;
+    bool has_trials; /* the feature level allows struct scale_trial */
     uint32_t min_nodes, max_nodes, copies;
     uint64_t high[SCALE_SIGNALS]; /* 0: the signal is ignored */
     uint64_t low[SCALE_SIGNALS];
@@ -77,6 +88,10 @@ struct scale_reading {
 /* All zero is the initial state. */
 struct scale_policy {
     struct scale_reading readings[SCALE_SIGNALS];
+    /* The busiest owner's CPU with so many more owners, smoothed. */
+    double forecast[SCALE_STEP_MAX + 1];
+    double commands; /* per second at all nodes, smoothed */
+    bool is_for_cpu; /* SCALE_OUT is worth it only if it relieves the CPU */
     uint32_t owners, spares;    /* spares: only the live ones */
     uint32_t leader;            /* the node that acts; 0: no majority */
     uint32_t newest;            /* the highest node number */
@@ -97,8 +112,11 @@ scale_policy_is_live_owner(const struct scale_node *node)
 /* Update the figures and the trend. Call about once a second. */
 void scale_policy_observe(struct scale_policy *policy,
                           const struct scale_view *view);
-/* Return the live spare to promote, or NULL. */
-const struct scale_node *scale_policy_spare(const struct scale_view *view);
+/* List up to `most` live nodes to promote (SCALE_SPARE) or to retire
+ * (SCALE_OWNER), the best first. Return their count. */
+uint32_t scale_policy_spares(const struct scale_view *view,
+                             enum scale_role role, uint32_t most,
+                             uint32_t *numbers);
 /* Return the owner to drain, or NULL and a static reason in *refusal. */
 const struct scale_node *scale_policy_surplus(const struct scale_view *view,
                                               uint32_t leader,

@@ -27,6 +27,9 @@ scale_task_print(const struct scale_task *task, struct buf *out)
     put_name(out, task->node.host);
     buf_must_add(out, ",", 1);
     put_name(out, task->node.name);
+    if (task->trial.phase != TRIAL_NONE)
+        buf_must_printf(out, ",%d,%u,%u,%u", (int)task->trial.phase,
+                        task->trial.from, task->trial.to, task->trial.cost);
 }
 
 /* Consume one field and its comma. */
@@ -48,17 +51,38 @@ take_text(struct bytes *text, char *out, size_t room)
 }
 
 static bool
-take_number(struct bytes *text, uint32_t *out)
+take_up_to(struct bytes *text, uint32_t most, uint32_t *out)
 {
     char digits[NUMBER_INT_ROOM];
     int64_t value;
 
     if (!take_text(text, digits, sizeof(digits)) ||
         !number_parse_int(bytes_str(digits), &value) || value < 0 ||
-        value > UINT16_MAX)
+        value > most)
         return false;
     *out = (uint32_t)value;
     return true;
+}
+
+static bool
+take_number(struct bytes *text, uint32_t *out)
+{
+    return take_up_to(text, UINT16_MAX, out);
+}
+
+static struct scale_trial
+parse_trial(struct bytes text)
+{
+    struct scale_trial trial;
+    uint32_t phase;
+
+    if (!take_up_to(&text, TRIAL_REJECTED, &phase) ||
+        !take_number(&text, &trial.from) ||
+        !take_up_to(&text, trial.from + SCALE_STEP_MAX, &trial.to) ||
+        trial.to <= trial.from || !take_up_to(&text, UINT32_MAX, &trial.cost))
+        return (struct scale_trial){0};
+    trial.phase = (enum scale_phase)phase;
+    return trial;
 }
 
 struct scale_task
@@ -78,6 +102,7 @@ scale_task_parse(struct bytes text)
         !take_text(&text, node->name, sizeof(node->name)))
         return (struct scale_task){0};
     task.kind = (enum scale_task_kind)kind;
+    task.trial = parse_trial(text);
     return task;
 }
 

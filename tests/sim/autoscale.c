@@ -7,6 +7,7 @@
 
 #include "base/rng.h"
 #include "support/case.h"
+#include "topology/gauges.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -29,7 +30,8 @@ static struct world {
     void (*shape)(struct scale_load *load, uint32_t i); /* makes it uneven */
     bool has_hooks, never_boots, hook_hangs;
     const char *hook_error;
-    uint32_t changing, change_left_s, boot_left_s;
+    uint32_t changing; /* a bit for each node */
+    uint32_t change_left_s, boot_left_s;
     enum scale_role final_role;
     uint32_t launches, releases, changes, reversals;
     bool was_shrinking;
@@ -49,7 +51,7 @@ static void
 begin_change(uint32_t number, enum scale_role role)
 {
     cr_assert(world.change_left_s == 0, "two changes at once");
-    world.changing = number - 1;
+    world.changing = 1U << (number - 1);
     world.final_role = role;
     world.change_left_s = CHANGE_S;
     world.changes++;
@@ -58,8 +60,8 @@ begin_change(uint32_t number, enum scale_role role)
 }
 
 static const char *
-on_propose(void *self, enum autoscale_change change, uint32_t number,
-           const char *reason)
+on_propose(void *self, enum autoscale_change change, const uint32_t *numbers,
+           uint32_t count, const char *reason)
 {
     static const enum scale_role roles[] = {SCALE_OWNER, SCALE_SPARE,
                                             SCALE_REMOVED};
@@ -69,7 +71,9 @@ on_propose(void *self, enum autoscale_change change, uint32_t number,
     if (change == AUTOSCALE_CANCEL) {
         world.change_left_s = 0;
     } else {
-        begin_change(number, roles[change]);
+        begin_change(numbers[0], roles[change]);
+        for (uint32_t i = 1; i < count; i++)
+            world.changing |= 1U << (numbers[i] - 1);
     }
     return NULL;
 }
@@ -152,6 +156,7 @@ start(uint32_t members, uint32_t spares, double demand)
                            .hook_error = "",
                            .view = {.nodes = world.nodes, .ring_name = "kula"}};
     world.view.config = (struct scale_config){.is_enabled = true,
+                                              .has_trials = true,
                                               .min_nodes = 3,
                                               .max_nodes = 16,
                                               .copies = 3,
@@ -172,8 +177,11 @@ run_second(void)
     uint32_t i;
 
     world.view.now_ms += 1000;
-    if (world.change_left_s > 0 && --world.change_left_s == 0)
-        world.nodes[world.changing].role = world.final_role;
+    if (world.change_left_s > 0 && --world.change_left_s == 0) {
+        for (i = 0; i < NODES_MAX; i++) {
+            if (world.changing >> i & 1) world.nodes[i].role = world.final_role;
+        }
+    }
     if (world.boot_left_s > 0 && --world.boot_left_s == 0)
         begin_change(add_node(SCALE_OWNER), SCALE_OWNER);
     world.view.is_changing = world.change_left_s > 0;
@@ -494,4 +502,97 @@ CASE(autoscale, the_scarcest_resource_that_a_node_adds_decides)
 {
     settles(one_small_node, 4, "memory 99% on node 3");
     settles(a_small_node_and_a_hot_key, 4, "memory 99% on node 3");
+}
+
+/* ---- forecasts and trials ---- */
+
+static void
+serve(struct scale_load *load, uint32_t i, uint64_t cpu, struct scale_mix mix)
+{
+    load->signals[SCALE_CPU] = cpu;
+    load->signals[SCALE_OPS] =
+        world.nodes[i].role == SCALE_OWNER ? 90000 / owners() : 0;
+    load->traffic = gauges_unpack_traffic(
+        gauges_pack_traffic((struct scale_traffic){.mix = mix}));
+}
+
+static void
+transactions(struct scale_load *load, uint32_t i)
+{
+    serve(load, i, 80, (struct scale_mix){0, 0, SCALE_MIX_WHOLE, 1, 5});
+}
+
+static void
+transactions_and_full_memory(struct scale_load *load, uint32_t i)
+{
+    transactions(load, i);
+    load->signals[SCALE_MEMORY] = 270 / owners();
+    if (owners() > 3) load->signals[SCALE_OPS] /= 2;
+    world.view.config.max_nodes = 4;
+}
+
+CASE(autoscale, transactions_need_cores_unless_memory_is_full)
+{
+    settles(transactions, 3, "more cores");
+    settles(transactions_and_full_memory, 4, "scale-out");
+}
+
+CASE(autoscale, an_operator_who_adds_a_node_is_warned)
+{
+    start(3, 0, 0);
+    world.view.config.is_enabled = false;
+    world.shape = transactions;
+    run(60);
+    begin_change(add_node(SCALE_OWNER), SCALE_OWNER);
+    run(HOUR_S);
+    cr_expect(owners() == 4 && events_with("warning: with this traffic") == 1);
+}
+
+/* Once the ring has grown, the CPU is world.demand. */
+static void
+some_transactions(struct scale_load *load, uint32_t i)
+{
+    serve(load, i, owners() > 3 ? (uint64_t)world.demand : 80,
+          (struct scale_mix){42, 0, 21, 1, 5});
+}
+
+CASE(autoscale, several_nodes_come_and_go_as_one_step)
+{
+    for (uint32_t i = 0; i < 4; i++) {
+        bool has_spares = i & 1, hurts = i & 2;
+
+        start(3, has_spares ? 5 : 0, hurts ? 99 : 60);
+        world.view.config.max_nodes = 8;
+        world.shape = some_transactions;
+        run(2 * HOUR_S);
+        cr_expect(owners() == (hurts ? 3 : 7) && events_with("checked") == 1,
+                  "%s", world.events);
+        cr_expect(world.changes == (has_spares ? 1U : 4U) * (1 + hurts));
+    }
+}
+
+/* The CPU is saturated at any size, and four nodes serve the least. */
+static void
+worse_than_forecast(struct scale_load *load, uint32_t i)
+{
+    serve(load, i, 100, (struct scale_mix){0, 0, 0, 1, 1});
+    if (owners() == 4) load->signals[SCALE_OPS] /= 2;
+}
+
+CASE(autoscale, a_step_that_hurt_is_undone_across_restarts_and_not_repeated)
+{
+    start(3, 1, 0);
+    world.shape = worse_than_forecast;
+    run(310 + CHANGE_S);
+    cr_assert(owners() == 4);
+    for (uint32_t i = 0; i < 4; i++)
+        world.scalers[i] =
+            (struct autoscale){.effects = world.scalers[i].effects};
+    run(5 * HOUR_S);
+    cr_expect(owners() == 3 && world.changes == 2 &&
+                  events_with("made it worse") == 1,
+              "%s", world.events);
+    add_node(SCALE_SPARE);
+    run(HOUR_S);
+    cr_expect(owners() == 5 && world.changes == 3, "%s", world.events);
 }

@@ -203,7 +203,7 @@ def test_example_hook_starts_and_stops_a_node(start_ring, tmp_path):
 
 
 @pytest.mark.full
-def test_full_cache_neither_grows_nor_shrinks(start_ring):
+def test_full_cache_shrinks_and_does_not_grow(start_ring):
     ring = with_spares(start_ring(
         3, *QUICK, "--scale-min-nodes", 4, "--maxmemory", "48mb",
         "--maxmemory-policy", "allkeys-lru"), 2)
@@ -211,11 +211,41 @@ def test_full_cache_neither_grows_nor_shrinks(start_ring):
     write(ring[0], {f"big:{i}": os.urandom(8000) for i in range(12000)})
     assert sum(node.info("stats")["evicted_keys"] for node in ring) > 0
     ring[0].call("CONFIG", "SET", "scale-window", 5, "scale-min-nodes", 3)
-    wait_event(ring[0], "blocked", "lack the free space")
-    assert len(events(ring[0], "scale-out")) == 1
-    assert events(ring[0], "scale-in") == []
-    ring[0].call("FLUSHALL")
     wait_size(ring[0], 3)
+    assert len(events(ring[0], "scale-out")) == 1
+
+
+def test_keys_without_a_ttl_are_pressure(start_ring):
+    [node] = start_ring(1, *QUICK, *ONE_COPY, "--maxmemory", "64mb",
+                        "--io-threads", 1, "--scale-memory-high", 60,
+                        "--maxmemory-policy", "volatile-lru")
+    client = node.client()
+    for i in range(100):
+        client.set(f"page:{i}", os.urandom(20000), ex=9000)
+    assert node.info()["used_memory_unevictable"] == 0
+    write(node, {f"job:{i}": os.urandom(20000) for i in range(50)})
+    wait_for(lambda: 1e6 <= node.info()["used_memory_protected"] < 2e6)
+    with pytest.raises(redis.ResponseError, match="maxmemory"):
+        for i in range(10000):
+            client.set(i, os.urandom(20000))
+    wait_event(node, "blocked", "above scale-memory-high")
+
+
+@pytest.mark.full
+def test_operator_is_warned_of_a_node_that_would_hurt(start_ring):
+    ring = with_spares(start_ring(3, "--scale-window", 4, "--io-threads", 1), 1)
+    pipelines = [node.client().pipeline() for node in ring[:3]]
+
+    def is_warned():
+        for i in range(900):
+            for k in range(5):
+                pipelines[i % 3].set(5 * i + k, "value")
+            pipelines[i % 3].execute()
+        return ("more cores" in report(ring[0], "autoscale")["advice"]
+                and "more cores" in ring[0].ctl("promote", ring[3].id(),
+                                                "--dry-run").stdout)
+
+    wait_for(is_warned)
 
 
 @pytest.mark.full

@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/lock.h"
 #include "base/rng.h"
+#include "command/server/request_mix.h"
 
 enum { HOT_KEYS = 256, HOT_KEY_NAME_BYTES = 128 };
 
@@ -35,6 +36,7 @@ struct hot_keys {
     struct lock lock;
     int64_t second; /* monotonic; of the last decay */
     struct hot_key keys[HOT_KEYS];
+    struct request_mix mix; /* of the same samples */
 };
 
 /* One per worker. */

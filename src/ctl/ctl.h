@@ -121,6 +121,8 @@ struct ctl {
       "Give spares a share of the keys.")                                      \
     X(RETIRE, "retire", "NODE ..." CTL_CHANGE_OPTIONS, change_run,             \
       "Move the data off nodes and keep them as spares.")                      \
+    X(PRIMARIES, "primaries", "off|on NODE [--wait[=SECONDS]]", primaries_run, \
+      "Move the primaries off a node, or allow them again.")                   \
     X(JOBS, "jobs",                                                            \
       "[throttle RATE|off | cancel [--yes] [--dry-run]] [--wait[=SECONDS]]",   \
       jobs_run, "Show, throttle or cancel data transfers.")                    \

@@ -1,5 +1,5 @@
 /*
- * The verbs for rolling restarts: safe-to-stop and upgrade.
+ * The verbs for maintenance: primaries, safe-to-stop and upgrade.
  */
 #include "base/feature_level.h"
 #include "ctl/gather.h"
@@ -7,6 +7,80 @@
 #include "ctl/wait.h"
 
 #include <stdio.h>
+
+static bool
+may_lead(const struct ctl *ctl, struct gathered *node)
+{
+    const redisReply *runs;
+
+    gather_ask(node, ctl, 1, (const char *[]){"KULA.RING"});
+    runs = value_find(node->answer, "primaries");
+    for (size_t i = 0; i < value_count(runs); i++) {
+        const redisReply *run = value_at(runs, i);
+
+        if (value_count(run) > 2 && value_at(run, 2)->integer == node->number)
+            return true;
+    }
+    return runs == NULL;
+}
+
+static int
+set_primaries(const struct ctl *ctl, struct gathered *node, bool is_off)
+{
+    const char *words[] = {"KULA.TOPOLOGY", "PRIMARIES", ctl->words[0],
+                           value_text(node->row, "id")};
+    int64_t deadline_ms = wait_now_ms() + ctl->wait_ms;
+    long long number = (long long)node->number;
+    int code = peer_request(ctl, 4, words, NULL);
+    struct buf out = {0};
+    struct json json;
+
+    if (code != CTL_OK) return code;
+    while (is_off && ctl->wait_ms >= 0 && may_lead(ctl, node)) {
+        if (!wait_pause(deadline_ms))
+            return ctl_fail(ctl, CTL_TIMED_OUT,
+                            "node %lld is still a primary or does not answer; "
+                            "see 'kula-ctl status'",
+                            number);
+    }
+    if (ctl->is_json) {
+        json_begin(&json, &out, "primaries");
+        json_bool(&json, "ok", true);
+        json_int(&json, "number", number);
+        json_text(&json, "primaries", ctl->words[0]);
+        json_finish(&json);
+    } else if (is_off) {
+        buf_must_printf(&out,
+                        "Node %lld gives up its primaries until 'kula-ctl "
+                        "primaries on %lld'.\n",
+                        number, number);
+    } else {
+        buf_must_printf(&out, "Node %lld can be a primary again.\n", number);
+    }
+    ctl_print(&out);
+    return CTL_OK;
+}
+
+int
+primaries_run(struct ctl *ctl)
+{
+    const char *action = ctl->word_count == 2 ? ctl->words[0] : "";
+    bool is_off = strcmp(action, "off") == 0;
+    struct gather gather;
+    int code;
+
+    if (ctl->is_dry_run || (!is_off && strcmp(action, "on") != 0))
+        return ctl_usage(ctl);
+    if (gather_run(&gather, ctl, 0, NULL)) {
+        struct gathered *node = gather_find(&gather, ctl, ctl->words[1]);
+
+        code = node != NULL ? set_primaries(ctl, node, is_off) : CTL_USAGE;
+    } else {
+        code = ctl_fail(ctl, gather.code, "%s", gather.error);
+    }
+    gather_deinit(&gather);
+    return code;
+}
 
 static int
 print_safety(const struct ctl *ctl, const struct gathered *node)

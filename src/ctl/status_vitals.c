@@ -162,8 +162,10 @@ check_node(struct survey *survey, const struct gathered *node)
     }
     buf_must_printf(&sentence,
                     "Slow node: %s takes %s or more to answer its peers. Check "
-                    "its CPU quota, slow commands and network.",
-                    LABEL(node), table_micros(least_us).text);
+                    "its CPU quota, slow commands and network. Meanwhile, run "
+                    "'kula-ctl primaries off %lld'.",
+                    LABEL(node), table_micros(least_us).text,
+                    (long long)node->number);
     put_suspect(survey, "node", node, &sentence);
 }
 

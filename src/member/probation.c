@@ -203,9 +203,21 @@ watch_links(struct members *members)
                     number);
         set_probation(members, true);
         members->probation.is_for_link = true;
+    } else if (members->probation.is_yielding) {
+        if (members->self->facts.is_on_probation) return;
+        members_log(members, "members: on probation, not a primary until "
+                             "'kula-ctl primaries on'");
+        set_probation(members, true);
+        members->probation.is_for_link = true;
     } else if (number == 0 && members->probation.is_for_link) {
         set_probation(members, false);
     }
+}
+
+void
+members_yield(struct members *members, bool is_yielding)
+{
+    members->probation.is_yielding = is_yielding;
 }
 
 void
@@ -231,6 +243,7 @@ probation_tick(struct members *members)
     watch_links(members);
     if (!serves_term(members)) return;
     if (members->now_ms - probation->steady_ms < term_ms(probation)) return;
+    if (probation->is_yielding) return;
     members_log(
         members,
         "members: this node has been stable for %lld s: no longer on probation",

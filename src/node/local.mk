@@ -112,6 +112,8 @@ src_libkula_a_SOURCES += \
 	src/node/settings/pairs.h \
 	src/node/settings/pinned.c \
 	src/node/settings/pinned.h \
+	src/node/settings/primaries.c \
+	src/node/settings/primaries.h \
 	src/node/settings/quorums.c \
 	src/node/settings/quorums.h \
 	src/node/settings/ring_config.c \

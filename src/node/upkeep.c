@@ -17,6 +17,7 @@
 #include "node/dead_keys.h"
 #include "node/overfull.h"
 #include "node/scaler.h"
+#include "node/settings/primaries.h"
 #include "node/settings/quorums.h"
 #include "replication/host/sets.h"
 #include "replication/host/summary.h"
@@ -184,6 +185,7 @@ publish_load(struct worker *worker)
     ring->load_ms = worker->env->now_ms;
     ring_enter(worker, NULL);
     members_set_load(ring->members, &load);
+    primaries_apply(ring);
     ring_leave(worker);
     set_purge_bound(worker);
     timing_confirm_time(worker, since_ms);

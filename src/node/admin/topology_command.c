@@ -1,5 +1,6 @@
 /*
  * KULA.TOPOLOGY STATUS
+ * KULA.TOPOLOGY PRIMARIES ON|OFF node
  * KULA.TOPOLOGY PLAN|APPLY [FORCE] change [argument ...]
  *
  * APPLY replies with the plan as soon as the vote has started. STATUS on the
@@ -11,6 +12,8 @@
 #include "node/admin/control.h"
 #include "node/inside.h"
 #include "node/reports/findings.h"
+#include "node/scaler.h"
+#include "node/settings/primaries.h"
 #include "node/settings/quorums.h"
 #include "topology/gauges.h"
 #include "topology/topology.h"
@@ -20,7 +23,8 @@
 enum { QUOTED_MAX = 128 };
 
 static const char usage[] =
-    "ERR syntax: KULA.TOPOLOGY STATUS, or PLAN|APPLY [FORCE] followed by "
+    "ERR syntax: KULA.TOPOLOGY STATUS, PRIMARIES ON|OFF node, or "
+    "PLAN|APPLY [FORCE] followed by "
     "LEAVE|REMOVE|PROMOTE|RETIRE node [node ...], REPLACE old new, WEIGHT node "
     "weight, REPLICAS count, REBALANCE, or CANCEL";
 
@@ -254,11 +258,11 @@ run_status(struct reply *reply, const struct ring *ring)
     put_nodes(reply, ring, &movement, NULL);
 }
 
-/* Say what the ring gives up when W stops being a majority of N, or when the
- * racks become uneven. */
+/* Say what the ring gives up when W stops being a majority of N, when the
+ * racks become uneven, or when more nodes mean more work. */
 static void
 put_warnings(struct reply *reply, const struct ring *ring,
-             const struct layout *plan)
+             const struct layout *plan, const struct movement *movement)
 {
     uint32_t before = ring_replicas_total(&ring->replicas);
     uint32_t after = ring_replicas_total(&plan->replicas);
@@ -268,7 +272,8 @@ put_warnings(struct reply *reply, const struct ring *ring,
     bool loses_locks = !is_safe && quorums_are_safe(ring, before);
     bool needs_more =
         (is_safe || is_strict) && after > before && 2 * w <= after;
-    uint32_t count = (uint32_t)loses_locks + needs_more;
+    uint32_t count = (uint32_t)loses_locks + needs_more, owners = 0;
+    char advice[SCALE_ADVICE_BYTES];
     size_t place;
 
     reply_bulk_str(reply, "warnings");
@@ -287,6 +292,12 @@ put_warnings(struct reply *reply, const struct ring *ring,
         members_shape(ring->members).vnodes != RING_VNODES_UNSET) {
         reply_bulk_str(
             reply, "vnodes is set, but does not apply to a rebalanced ring");
+        count++;
+    }
+    for (uint32_t number = 1; number < RING_NUMBERS; number++)
+        owners += movement->target[number] > 0;
+    if (scaler_warns(ring, owners, advice)) {
+        reply_bulk_str(reply, advice);
         count++;
     }
     count += findings_reply_for_plan(ring, plan, reply);
@@ -332,7 +343,7 @@ put_plan(struct reply *reply, const struct ring *ring,
     control_put_int(reply, "slots_to_move", movement.copies);
     control_put_int(reply, "bytes_to_move",
                     estimate_bytes(ring->members, &movement));
-    put_warnings(reply, ring, plan);
+    put_warnings(reply, ring, plan, &movement);
     put_nodes(reply, ring, &movement, plan);
     control_put_int(reply, "sets_before",
                     count_sets(members_layout(ring->members)));
@@ -366,6 +377,22 @@ run_change(struct cmd_call *call, struct ring *ring, bool is_applied)
     layout_free(plan);
 }
 
+static void
+run_primaries(struct cmd_call *call, const struct ring *ring)
+{
+    bool is_off = bytes_is_nocase(call->args[2], "off");
+    const char *error = usage;
+    uint16_t number = 0;
+
+    if (!parse_node(call->reply, ring->members, call->args[3], &number)) return;
+    if (is_off || bytes_is_nocase(call->args[2], "on"))
+        error = primaries_set(inside_worker(call), number, is_off);
+    if (error != NULL)
+        reply_error(call->reply, error);
+    else
+        reply_status(call->reply, "OK");
+}
+
 void
 control_topology(struct cmd_call *call)
 {
@@ -379,6 +406,9 @@ control_topology(struct cmd_call *call)
         run_change(call, ring, false);
     else if (call->arg_count > 2 && bytes_is_nocase(call->args[1], "apply"))
         run_change(call, ring, true);
+    else if (call->arg_count == 4 &&
+             bytes_is_nocase(call->args[1], "primaries"))
+        run_primaries(call, ring);
     else
         reply_error(call->reply, usage);
     ring_leave(worker);

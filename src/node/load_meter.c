@@ -127,7 +127,7 @@ measure_work(struct load_meter *meter, const struct worker *worker,
         traffic.mix = take_mix(&node->shared.hot_keys);
     traffic.execution =
         (uint8_t)min_u64(UINT8_MAX, (uint64_t)(command_us / us_per_percent));
-    gauges[SCALE_CPU] = min_u64(100, (uint64_t)(cpu_us / us_per_percent));
+    gauges[SCALE_CPU] = min_u64(100, (uint64_t)round(cpu_us / us_per_percent));
     gauges[GAUGE_TRAFFIC] = gauges_pack_traffic(traffic);
 }
 

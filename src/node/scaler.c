@@ -15,6 +15,7 @@
 #include "topology/gauges.h"
 #include "topology/topology.h"
 
+#include <math.h>
 #include <stdio.h>
 
 static const struct bytes task_name = {"scale-task", 10};
@@ -308,10 +309,10 @@ control_scale(struct cmd_call *call)
         reply_map(reply, 7);
         control_put_text(reply, "name", scale_policy_signal_name(signal));
         control_put_text(reply, "unit", scale_policy_signal_unit(signal));
-        control_put_int(reply, "mean", (uint64_t)reading->mean);
+        control_put_int(reply, "mean", (uint64_t)round(reading->mean));
         control_put_int(reply, "low", config.low[signal]);
         control_put_int(reply, "high", config.high[signal]);
-        control_put_int(reply, "peak", (uint64_t)reading->peak);
+        control_put_int(reply, "peak", (uint64_t)round(reading->peak));
         control_put_int(reply, "node", reading->busiest);
     }
     control_put_text(reply, "advice", advice);

@@ -78,6 +78,7 @@ src_libkula_a_SOURCES += \
 	src/store/pinning.h \
 	src/store/policy.c \
 	src/store/policy.h \
+	src/store/policy_memory.c \
 	src/store/preload.c \
 	src/store/preload.h \
 	src/store/pressure.h \

@@ -285,3 +285,10 @@ policy_evicted_through(const struct store *store, const struct store_key *key)
         return STAMP_NEVER;
     return store_evicted(store, key->slot);
 }
+
+bool
+policy_is_selective(const struct store *store)
+{
+    return policy_rules(store) != NULL ||
+           policy_is_volatile(store->policies.fallback);
+}

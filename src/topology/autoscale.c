@@ -34,6 +34,7 @@ enum {
     HARM_PERCENT = 105,    /* of the cost before a trial */
     CHANGE_PERCENT = 150,  /* of a cost, from which the traffic is another */
     REJECTED_PERIODS = 60, /* of a window and a cool-down */
+    DOUBTED_PERIODS = 6,   /* likewise, if the load may just have fallen */
 };
 
 static void set_state(struct autoscale *scaler, const char *format, ...)
@@ -399,12 +400,13 @@ is_rejected(const struct autoscale *scaler, const struct scale_view *view)
 {
     const struct scale_trial *trial = &scaler->task.trial;
     double cost = present_cost(&scaler->policy);
+    int64_t age_ms = view->now_ms - scaler->trial_since_ms;
     int64_t period_ms = view->config.window_ms + view->config.cooldown_ms;
 
-    return trial->phase == TRIAL_REJECTED &&
-           trial->from == scaler->policy.owners &&
-           view->now_ms - scaler->trial_since_ms <
-               REJECTED_PERIODS * period_ms &&
+    if (trial->phase != TRIAL_REJECTED || trial->from != scaler->policy.owners)
+        return false;
+    if (trial->cost == 0) return age_ms < DOUBTED_PERIODS * period_ms;
+    return age_ms < REJECTED_PERIODS * period_ms &&
            fmax(cost, trial->cost) * 100 <
                fmin(cost, trial->cost) * CHANGE_PERCENT;
 }
@@ -441,16 +443,13 @@ begin_trial(struct autoscale *scaler, const struct scale_view *view)
     }
 }
 
-/* A command costs more at a lower load, so only a busy node is evidence. */
 static void
 judge_trial(struct autoscale *scaler, const struct scale_view *view)
 {
     const struct scale_policy *policy = &scaler->policy;
-    const struct scale_trial *trial = &scaler->task.trial;
+    struct scale_trial *trial = &scaler->task.trial;
     double percent = 100 * present_cost(policy) / trial->cost;
-    bool has_hurt =
-        percent > HARM_PERCENT &&
-        policy->readings[SCALE_CPU].peak > (double)view->config.high[SCALE_CPU];
+    bool has_hurt = percent > HARM_PERCENT;
 
     set_state(scaler,
               "the busiest of %u nodes needs %.0f%% of the CPU per command of "
@@ -458,6 +457,11 @@ judge_trial(struct autoscale *scaler, const struct scale_view *view)
               policy->owners, percent, trial->from,
               has_hurt ? "has hurt" : "is kept");
     report(scaler, "checked");
+    /* A command also costs more at a lower load. The old size then suffices,
+     * but the comparison says little about the next peak. */
+    if (policy->readings[SCALE_CPU].peak <=
+        (double)view->config.high[SCALE_CPU])
+        trial->cost = 0;
     set_phase(scaler, has_hurt ? TRIAL_UNDOING : TRIAL_NONE);
 }
 

@@ -2,7 +2,8 @@
  * A larger ring divides the work, but also has more of it: fewer keys are
  * local, and a request's slots fall into more replica sets. The forecast counts
  * the messages that the sampled requests need at each size, and scales the
- * measured CPU by their ratio. The measured run time of commands only divides.
+ * measured CPU by their ratio. The measured run time of one-slot requests only
+ * divides.
  *
  * Batching and value sizes are ignored, so autoscale.c checks each step.
  */
@@ -68,7 +69,7 @@ burden_at(const struct scale_view *view, double nodes)
         double gathers = (double)mix.gathers / SCALE_MIX_WHOLE;
         double transactions = (double)mix.transactions / SCALE_MIX_WHOLE;
         double reads = fmax(0, 1 - writes - gathers - transactions);
-        double undivided = nodes <= copies ? fmin(1, writes + transactions) : 0;
+        double undivided = nodes <= copies ? writes : 0;
         double work = 1 / nodes;
 
         if (!view->nodes[i].is_up) continue;
@@ -79,8 +80,10 @@ burden_at(const struct scale_view *view, double nodes)
                 gathers * read_work(mix.gather_slots, nodes, copies) +
                 transactions * write_work(mix.transaction_slots, nodes, copies);
         sum.work += work * (double)load->signals[SCALE_OPS];
-        sum.execution +=
-            load->traffic.execution * (undivided + (1 - undivided) / nodes);
+        /* Run time includes pauses, such as a CPU quota's. It must not hide
+         * the cost of splitting a request. */
+        sum.execution += load->traffic.execution *
+                         (undivided + (reads + writes - undivided) / nodes);
     }
     return sum;
 }

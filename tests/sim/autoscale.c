@@ -520,6 +520,7 @@ static void
 transactions(struct scale_load *load, uint32_t i)
 {
     serve(load, i, 80, (struct scale_mix){0, 0, SCALE_MIX_WHOLE, 1, 5});
+    load->traffic.execution = 50; /* inflated by throttling */
 }
 
 static void
@@ -595,4 +596,19 @@ CASE(autoscale, a_step_that_hurt_is_undone_across_restarts_and_not_repeated)
     add_node(SCALE_SPARE);
     run(HOUR_S);
     cr_expect(owners() == 5 && world.changes == 3, "%s", world.events);
+}
+
+static void
+clients_that_wait_longer(struct scale_load *load, uint32_t i)
+{
+    worse_than_forecast(load, i);
+    if (owners() == 4) load->signals[SCALE_CPU] = 65;
+}
+
+CASE(autoscale, a_step_that_lowers_only_the_throughput_is_undone)
+{
+    start(3, 1, 0);
+    world.shape = clients_that_wait_longer;
+    run(HOUR_S / 2);
+    cr_expect(owners() == 3 && world.changes == 2, "%s", world.events);
 }

@@ -5,6 +5,7 @@
 #include "store/candidates.h"
 
 #include "store/heat.h"
+#include "store/policy.h"
 #include "store/pressure.h"
 #include "store/slot.h"
 
@@ -49,9 +50,10 @@ static uint32_t
 visit_table(struct store *store, uint32_t slot, struct table *table)
 {
     bool is_stale = candidates_are_stale(store);
+    bool is_marked = candidates_are_marked(store);
     uint32_t work = table->bucket_count;
 
-    if (!is_stale &&
+    if (is_marked && !is_stale &&
         store_slot_candidates(store, slot) == slot_keys(store, slot))
         return 0;
     for (uint32_t b = 0; b < table->bucket_count; b++) {
@@ -61,8 +63,9 @@ visit_table(struct store *store, uint32_t slot, struct table *table)
 
             if (place.bucket->entry[i] == 0) continue;
             if (is_stale) (void)candidates_update(store, slot, place);
-            is_protected =
-                !place_is_candidate(place) && heat_of(place) != HEAT_TOMBSTONE;
+            is_protected = !(is_marked ? place_is_candidate(place)
+                                       : place_has_expiry(place)) &&
+                           heat_of(place) != HEAT_TOMBSTONE;
             if (is_protected) measure(store, place_object(place));
             work += is_stale || is_protected;
         }
@@ -102,7 +105,7 @@ candidates_step(struct store *store)
 void
 candidates_tick(struct store *store)
 {
-    if (!candidates_are_marked(store)) return;
+    if (!policy_is_selective(store)) return;
     if (store->candidates.pass.rest_ticks > 0 && !candidates_are_stale(store)) {
         store->candidates.pass.rest_ticks--;
     } else {

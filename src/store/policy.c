@@ -286,15 +286,9 @@ policy_evicted_through(const struct store *store, const struct store_key *key)
     return store_evicted(store, key->slot);
 }
 
-uint64_t
-policy_protected_bytes(const struct store *store)
+bool
+policy_is_selective(const struct store *store)
 {
-    return policy_rules(store) != NULL ? store->candidates.protected_bytes : 0;
-}
-
-uint64_t
-policy_protected_disk_bytes(const struct store *store)
-{
-    return policy_rules(store) != NULL ? store->candidates.protected_disk_bytes
-                                       : 0;
+    return policy_rules(store) != NULL ||
+           policy_is_volatile(store->policies.fallback);
 }

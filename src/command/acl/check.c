@@ -188,10 +188,21 @@ names_database(const struct request *request, uint32_t at)
     const struct cmd_spec *spec = request->spec;
 
     if (spec->route == CMD_ROUTE_SELECT) return at == 1;
+    if (at == 2 && strcmp(spec->name, "kula.database") == 0) return true;
     if (!(spec->flags & CMD_OTHER_DB)) return false;
     return strcmp(spec->name, "move") == 0
                ? at == 2
                : at > 3 && bytes_is_nocase(request->args[at - 1], "db");
+}
+
+/* A prefix's rule applies in every database, and overrides the database's. */
+static bool
+changes_all_databases(const struct request *request)
+{
+    return request->spec->route == CMD_ROUTE_FLUSH_ALL ||
+           (strcmp(request->spec->name, "kula.prefix") == 0 &&
+            (bytes_is_nocase(request->args[1], "set") ||
+             bytes_is_nocase(request->args[1], "del")));
 }
 
 /* If a database is refused, *at is the argument that names it, or else 0. */
@@ -208,7 +219,7 @@ allows_databases(const struct selector *selector, const struct request *request,
             return false;
     }
     *at = 0;
-    return request->spec->route != CMD_ROUTE_FLUSH_ALL &&
+    return !changes_all_databases(request) &&
            (!uses_selected_database(request) ||
             allows_database(selector, request->db));
 }
@@ -274,6 +285,24 @@ check_command(const struct user *user, uint32_t db, const struct cmd_spec *spec,
     verdict = ask_selectors(user, &request);
     if (keys != few) mem_free(keys);
     return verdict;
+}
+
+bool
+check_whole_read(const struct user *user, const struct bytes *args,
+                 uint32_t arg_count)
+{
+    struct request request = {.spec = cmd_find(args, arg_count),
+                              .args = args,
+                              .arg_count = arg_count};
+
+    for (uint32_t i = 0; i < user->selector_count; i++) {
+        const struct selector *selector = &user->selectors[i];
+
+        if (reads_all_keys(selector) && !selector->limits_databases &&
+            (i == 0 || allows_command(selector, &request)))
+            return true;
+    }
+    return false;
 }
 
 struct bytes

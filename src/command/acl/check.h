@@ -33,6 +33,10 @@ struct verdict check_command(const struct user *user, uint32_t db,
 /* Return true if any selector allows a channel, or a pattern of PSUBSCRIBE. */
 bool check_subscription(const struct user *user, struct bytes name,
                         bool is_pattern);
+/* Return true if the root permissions, or a selector that allows the command,
+ * can read every key of every database. */
+bool check_whole_read(const struct user *user, const struct bytes *args,
+                      uint32_t arg_count);
 /* Return the name of what was refused. */
 struct bytes check_object(struct verdict verdict, const struct cmd_spec *spec,
                           const struct bytes *args);

@@ -401,11 +401,10 @@ may_run(const struct client *client, const char *name, const char *subcommand)
 static bool
 may_see_all(const struct client *client)
 {
-    const struct user *user = client->user;
+    const struct bytes words[] = {BYTES_LIT("kula.backup"), BYTES_LIT("begin")};
 
     return !(client->flags & CLIENT_RESTRICTED) ||
-           (user->selectors[0].has_all_keys &&
-            !user->selectors[0].limits_databases &&
+           (check_whole_read(client->user, words, 2) &&
             may_run(client, "acl", "list") &&
             may_run(client, "kula.backup", "begin"));
 }

@@ -166,7 +166,7 @@ X(REPL_DISKLESS_SYNC_DELAY, "repl-diskless-sync-delay", INT, KEPT, 0, "5", 0, IN
 X(REPL_DISKLESS_SYNC_MAX_REPLICAS, "repl-diskless-sync-max-replicas", INT, KEPT, 0, "0", 0, INT_TOP, NONE, NO_REPLICAS) \
 X(REPL_PING_REPLICA_PERIOD, "repl-ping-replica-period", INT, KEPT, 0, "10", 1, INT_TOP, NONE, NO_REPLICAS) \
 X(REPL_TIMEOUT, "repl-timeout", INT, KEPT, 0, "60", 1, INT_TOP, NONE, NO_REPLICAS) \
-X(MIN_REPLICAS_TO_WRITE, "min-replicas-to-write", INT, LATER, 0, "0", 0, INT_TOP, NONE, NOT_YET) \
+X(MIN_REPLICAS_TO_WRITE, "min-replicas-to-write", INT, KEPT, 0, "0", 0, INT_TOP, NONE, BY_QUORUM) \
 X(MIN_REPLICAS_MAX_LAG, "min-replicas-max-lag", INT, KEPT, 0, "10", 0, INT_TOP, NONE, NO_REPLICAS) \
 X(PROPAGATION_ERROR_BEHAVIOR, "propagation-error-behavior", ENUM, KEPT, 0, "ignore", 0, 0, PROPAGATION, NO_REPLICAS)
 

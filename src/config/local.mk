@@ -10,6 +10,8 @@ src_libkula_a_SOURCES += \
 	src/config/line.c \
 	src/config/line.h \
 	src/config/load.c \
+	src/config/min_replicas.c \
+	src/config/min_replicas.h \
 	src/config/names.c \
 	src/config/policy_name.c \
 	src/config/policy_name.h \

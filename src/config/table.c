@@ -21,6 +21,7 @@ SETTING_CHOICES(CHOICES_ARRAY)
 #define REASON_OWN_FILES "the commit log has its own format and compaction"
 #define REASON_OWN_CHECKS "RDB data is always checked in full, whatever its version"
 #define REASON_NO_REPLICAS "there are no masters and replicas here"
+#define REASON_BY_QUORUM "write-quorum decides how many copies a write needs"
 #define REASON_NO_REPLICAOF "replication from a master is not supported: remove the " \
     "line, and let clients write to Kula"
 #define REASON_NO_CLUSTER "the ring has its own membership and failover"

@@ -3,6 +3,7 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "command/command.h"
+#include "config/min_replicas.h"
 #include "config/renames.h"
 #include "os/socket.h"
 #include "server/acl_file.h"
@@ -321,6 +322,22 @@ check_renames(struct preflight *check, const struct renames *all)
     }
 }
 
+static void
+check_min_replicas(struct preflight *check)
+{
+    const char *problem = min_replicas_check(check->settings);
+
+    if (problem != NULL) {
+        report(check, SETTING_MIN_REPLICAS_TO_WRITE, problem);
+    } else if (settings_int(check->settings, SETTING_MIN_REPLICAS_TO_WRITE) >
+                   0 &&
+               is_empty(check, SETTING_RING_SEEDS)) {
+        log_line(LOG_LEVEL_WARNING,
+                 "min-replicas-to-write holds only in a ring; this node has no "
+                 "ring-seeds, and accepts writes while it is alone");
+    }
+}
+
 uint32_t
 preflight_config(const struct settings *settings, struct buf *problems)
 {
@@ -339,6 +356,7 @@ preflight_config(const struct settings *settings, struct buf *problems)
         report(&check, SETTING_BIND,
                "give at least one address, or set port 0");
     if (has_bus(settings)) check_bus(&check);
+    check_min_replicas(&check);
     check_extra_port(&check, SETTING_CLUSTER_CLIENT_PORT);
     check_extra_port(&check, SETTING_SENTINEL_PORT);
     check_extra_port(&check, SETTING_ROLE_PORT);

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "command/acl/changes.h"
 #include "command/acl/sentinel_password.h"
+#include "config/min_replicas.h"
 
 enum {
     GET_MAX = 512, /* names and patterns in one CONFIG GET: each is compared
@@ -245,6 +246,9 @@ set_all(struct cmd_call *call, const enum setting *ids, uint32_t count,
                 ? NULL
                 : shared->host->config_refused(call, ids[*failed]);
 
+        if (error == NULL && (ids[*failed] == SETTING_WRITE_QUORUM ||
+                              ids[*failed] == SETTING_MIN_REPLICAS_TO_WRITE))
+            error = min_replicas_check(shared->settings);
         if (error != NULL) return error;
     }
     return NULL;

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "command/server/admin.h"
+#include "config/min_replicas.h"
 #include "node/admin/control.h"
 #include "node/inside.h"
 #include "node/settings/agreed.h"
@@ -82,6 +83,7 @@ normalize(const struct settings *current, enum setting id, struct bytes value,
 {
     struct settings *trial;
     struct buf shown = {0};
+    const char *conflict = NULL;
     struct bytes before;
     int err;
 
@@ -101,10 +103,12 @@ normalize(const struct settings *current, enum setting id, struct bytes value,
                        "it must be 0 or at least 1mb; is the unit missing?");
         err = ERR_RANGE;
     }
+    if (id == SETTING_WRITE_QUORUM)
+        conflict = min_replicas_check_quorum(current, settings_int(trial, id));
     settings_show(trial, id, out);
     settings_free(trial);
     buf_deinit(&shown);
-    return err == ERR_OK ? NULL : why;
+    return err == ERR_OK ? conflict : why;
 }
 
 /* Make the line for one setting; a NULL value unsets it. Returns NULL or the

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "config/settings.h"
 #include "node/settings/eviction_rules.h"
+#include "os/arguments.h"
 #include "os/process.h"
 #include "server/options.h"
 #include "server/preflight.h"
@@ -65,6 +66,7 @@ int
 main(int argc, char **argv)
 {
     struct options options;
+    char **arguments;
     int code = SERVER_OK;
 
     if (process_init() != ERR_OK) {
@@ -72,7 +74,9 @@ main(int argc, char **argv)
         return SERVER_FAILED;
     }
     log_set_sink(log_to_stderr);
-    options_parse(&options, argc, argv);
+    arguments = arguments_copy(argc, argv);
+    options_hide_secrets(argc, argv);
+    options_parse(&options, argc, arguments);
     switch (options.task) {
     case OPTIONS_VERSION: print_version(); break;
     case OPTIONS_HELP: printf("%s", options_help()); break;
@@ -80,5 +84,6 @@ main(int argc, char **argv)
     case OPTIONS_SERVE: code = configure_and_serve(&options); break;
     }
     options_deinit(&options);
+    arguments_free(arguments);
     return code;
 }

@@ -1,4 +1,6 @@
 src_libkulaos_a_SOURCES += \
+	src/os/arguments.c \
+	src/os/arguments.h \
 	src/os/batch.c \
 	src/os/batch.h \
 	src/os/cgroup.c \

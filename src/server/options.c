@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "config/settings.h"
+#include "os/arguments.h"
 
 #include <string.h>
 
@@ -69,6 +70,44 @@ options_deinit(struct options *options)
 {
     mem_free(options->files);
     mem_free(options->directives);
+}
+
+/* Parts of names also cover aliases, and directives that are ignored. */
+static bool
+names_secret(const char *name, size_t size)
+{
+    static const char *const parts[] = {"pass", "auth", "secret", "user",
+                                        "rename-command"};
+
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        const char *found = strcasestr(name, parts[i]);
+
+        if (found != NULL && found < name + size) return true;
+    }
+    return false;
+}
+
+/* config/arguments.c lists the forms that a directive can have. */
+void
+options_hide_secrets(int argc, char **argv)
+{
+    bool is_secret = false, needs_value = false;
+
+    for (int i = 1; i < argc; i++) {
+        char *value = argv[i];
+
+        if (!needs_value && !strncmp(value, "--", 2) && value[2] != '\0') {
+            char *name = value + strspn(value, "- \t");
+            size_t size = strcspn(name, " \t\r\n=");
+
+            is_secret = names_secret(name, size);
+            value = name + size + strspn(name + size, " \t\r\n=");
+            needs_value = is_secret && *value == '\0';
+        } else {
+            needs_value = false;
+        }
+        if (is_secret) arguments_hide(value, strlen(value));
+    }
 }
 
 const char *

@@ -25,6 +25,8 @@ struct options {
 /* Tells apart; does not judge the directives. */
 void options_parse(struct options *options, int argc, char **argv);
 void options_deinit(struct options *options);
+/* Erase the values of directives that other users must not see. */
+void options_hide_secrets(int argc, char **argv);
 const char *options_help(void);
 
 #endif

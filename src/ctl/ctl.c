@@ -7,6 +7,7 @@
 #include "ctl/json.h"
 #include "ctl/peer.h"
 #include "ctl/value.h"
+#include "os/arguments.h"
 
 #include <signal.h>
 #include <stdarg.h>
@@ -205,13 +206,16 @@ on_interrupt(int number)
 int
 main(int argc, char **argv)
 {
+    char **arguments = arguments_copy(argc, argv);
     struct ctl ctl;
     int code;
 
+    options_hide_passwords(argc, argv);
     (void)signal(SIGPIPE, SIG_IGN);
     (void)signal(SIGINT, on_interrupt); /* demo has its own */
-    code = options_read(&ctl, argc, argv);
+    code = options_read(&ctl, argc, arguments);
     if (code == CTL_OK && ctl.verb != NULL) code = ctl.verb->run(&ctl);
     options_deinit(&ctl);
+    arguments_free(arguments);
     return code;
 }

@@ -62,7 +62,7 @@ struct ctl {
     bool is_wait_plain; /* --wait had no value */
     bool is_confirmed, is_dry_run, is_forced, is_autoscale, is_release;
     bool is_source; /* the server of a verb's URL, not a node */
-    bool is_following, is_for_valkey, copies_settings;
+    bool is_following, is_for_valkey, copies_settings, prunes;
     bool is_relayed;        /* backup: see relay.h */
     bool is_functions_only; /* of a relayed backup */
     enum ctl_method method; /* import */
@@ -149,7 +149,8 @@ struct ctl {
       import_run, "Load an RDB file, or copy a running Redis.")                \
     X(EXPORT, "export",                                                        \
       "FILE [--target redis-X.Y|valkey-X.Y | --valkey] | "                     \
-      "URL [--follow [--force]] [--settings] [--yes] [--wait[=SECONDS]]",      \
+      "URL [--follow [--force] [--prune]] [--settings] [--yes] "               \
+      "[--wait[=SECONDS]]",                                                    \
       export_run, "Write all keys to an RDB file or a running Redis.")         \
     X(COMPARE, "compare", "URL [--wait[=SECONDS]]", compare_run,               \
       "Check that a Redis server has the same keys as the ring.")              \
@@ -188,6 +189,8 @@ void ctl_print(struct buf *text);
 /* options.c: from the command line and the environment. CTL_OK (verb NULL: all
  * was said already), or CTL_USAGE and the reason is told. */
 int options_read(struct ctl *ctl, int argc, char **argv);
+/* Erase the passwords from the arguments that other users can see. */
+void options_hide_passwords(int argc, char **argv);
 /* The options for the Redis server at `url`, with its own credentials. Returns
  * false if the URL is invalid. options_deinit follows in any case. */
 bool options_of_source(struct ctl *source, const struct ctl *ctl,

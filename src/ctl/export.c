@@ -515,7 +515,8 @@ export_run(struct ctl *ctl)
     bool is_ok;
     int code;
 
-    if (ctl->word_count != 1) return ctl_usage(ctl);
+    if (ctl->word_count != 1 || (ctl->prunes && !ctl->is_following))
+        return ctl_usage(ctl);
     export.path = ctl->words[0];
     if (!fetch_check_databases(ctl, &failure))
         return ctl_fail(ctl, failure.code, "%s", failure.text);

@@ -53,8 +53,9 @@ open_ring(struct import *import)
     if (!import_open_ring(import) || import->was_empty)
         return import->failure.code;
     meter_note("the %s is not empty: %sed keys replace those with the "
-               "same names, and other keys stay",
-               import->ring.name, import->ctl->verb->name);
+               "same names, and other keys %s",
+               import->ring.name, import->ctl->verb->name,
+               import->ctl->prunes ? "are deleted" : "stay");
     return ctl_confirm(import->ctl, import->target != NULL ? "Export anyway?"
                                                            : "Import anyway?");
 }
@@ -218,6 +219,8 @@ write_json(const struct import *import, int code, int64_t evictions,
               : import->uses_scan                   ? "scan"
                                                     : "psync");
     if (import->ctl->is_following) {
+        if (import->target != NULL)
+            key_report_json(&import->extra, &json, "extra");
         json_int(&json, "passes", (int64_t)import->passes);
         json_int(&json, "repaired", (int64_t)import->repaired);
         json_int(&json, "offset", import->offset);
@@ -230,13 +233,26 @@ write_json(const struct import *import, int code, int64_t evictions,
     json_finish(&json);
 }
 
+static const char *
+advise(const struct import *import)
+{
+    if (import->is_link_down)
+        return "check the source's primary before clients switch";
+    if (import->extra.total > 0)
+        return "the target has keys that the ring lacks. Delete them, or "
+               "export again with --prune, before clients switch";
+    if (import->skipped.total + import->loader.other_problems > 0)
+        return "check what was skipped before clients switch";
+    if (import->target == NULL && !import->was_empty)
+        return "the ring had keys before. Look for stale ones with 'kula-ctl "
+               "compare' before clients switch";
+    return "clients can switch now";
+}
+
 static void
 write_text(const struct import *import, struct buf *out)
 {
-    const char *advice =
-        import->is_link_down
-            ? "check the source's primary before clients switch"
-            : "clients can switch now";
+    const char *advice = advise(import);
 
     buf_must_printf(out, import->target != NULL    ? "Exported "
                          : import->ctl->is_dry_run ? "Would import "
@@ -270,8 +286,9 @@ report(const struct import *import, int64_t evictions)
     int code = import->failure.code;
     struct buf out = {0};
 
-    if (code == CTL_OK &&
-        import->skipped.total + import->loader.other_problems > 0)
+    if (code == CTL_OK && import->extra.total + import->skipped.total +
+                                  import->loader.other_problems >
+                              0)
         code = CTL_NEGATIVE;
     meter_clear();
     if (evictions > 0)
@@ -338,6 +355,7 @@ import_deinit(struct import *import)
     carry_over_deinit(&import->settings);
     loader_deinit(&import->loader);
     key_report_deinit(&import->skipped);
+    key_report_deinit(&import->extra);
 }
 
 int
@@ -348,7 +366,7 @@ import_run(struct ctl *ctl)
     struct source source;
     int code;
 
-    if (ctl->word_count != 1) return ctl_usage(ctl);
+    if (ctl->word_count != 1 || ctl->prunes) return ctl_usage(ctl);
     if (ctl->is_following && (ctl->is_dry_run || !source_is_url(ctl->words[0])))
         return ctl_fail(ctl, CTL_USAGE,
                         "--follow needs a redis:// URL, and has no --dry-run");

@@ -22,6 +22,7 @@ struct import {
     bool owns_ring; /* all its keys come from the source */
     bool uses_scan;
     struct key_report skipped;
+    struct key_report extra; /* keys that only an export's target has */
     struct loader loader;
     struct carry_over settings;
     /* of --follow */

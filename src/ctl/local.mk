@@ -28,6 +28,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/digest.c \
 	src/ctl/digest.h \
 	src/ctl/disk.c \
+	src/ctl/edit.c \
+	src/ctl/edit.h \
 	src/ctl/events.c \
 	src/ctl/events.h \
 	src/ctl/export.c \
@@ -51,6 +53,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/latency.c \
 	src/ctl/libraries.c \
 	src/ctl/libraries.h \
+	src/ctl/list_diff.c \
+	src/ctl/list_diff.h \
 	src/ctl/loader.c \
 	src/ctl/loader.h \
 	src/ctl/log_check.c \
@@ -64,6 +68,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/notify_setting.c \
 	src/ctl/notify_setting.h \
 	src/ctl/options.c \
+	src/ctl/patch.c \
+	src/ctl/patch.h \
 	src/ctl/peer.c \
 	src/ctl/peer.h \
 	src/ctl/pipeline.c \
@@ -89,6 +95,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/scan_import.c \
 	src/ctl/segment.c \
 	src/ctl/segment.h \
+	src/ctl/shadow.c \
+	src/ctl/shadow.h \
 	src/ctl/slowlog.c \
 	src/ctl/source.c \
 	src/ctl/source.h \

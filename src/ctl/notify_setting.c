@@ -141,7 +141,7 @@ restore(void *context)
     (void)pthread_mutex_lock(&setting->mutex);
     setting->is_restored = true;
     is_done = setting->changes == 0;
-    for (attempt = 0; attempt <= pipeline->members.count && !is_done;
+    for (attempt = 0; attempt < pipeline_contacts(pipeline) && !is_done;
          attempt++) {
         struct peer peer;
 

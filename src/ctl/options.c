@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "object/limits.h"
+#include "os/arguments.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -288,6 +289,7 @@ enum option {
     OPTION_AUTOSCALE,
     OPTION_FOLLOW,
     OPTION_SETTINGS,
+    OPTION_PRUNE,
     OPTION_METHOD,
     OPTION_VALKEY,
     OPTION_TARGET,
@@ -339,6 +341,7 @@ static const struct {
     {"--force", OPTION_FORCE, NOTHING},
     {"--autoscale", OPTION_AUTOSCALE, NOTHING},
     {"--follow", OPTION_FOLLOW, NOTHING},
+    {"--prune", OPTION_PRUNE, NOTHING},
     {"--settings", OPTION_SETTINGS, NOTHING},
     {"--method", OPTION_METHOD, VALUE},
     {"--valkey", OPTION_VALKEY, NOTHING},
@@ -412,6 +415,7 @@ apply(struct parse *parse, enum option option, const char *value)
     case OPTION_FORCE: ctl->is_forced = true; return true;
     case OPTION_AUTOSCALE: ctl->is_autoscale = true; return true;
     case OPTION_FOLLOW: ctl->is_following = true; return true;
+    case OPTION_PRUNE: ctl->prunes = true; return true;
     case OPTION_SETTINGS: ctl->copies_settings = true; return true;
     case OPTION_METHOD: return read_method(ctl, value);
     case OPTION_VALKEY: ctl->is_for_valkey = true; return true;
@@ -615,6 +619,22 @@ options_read(struct ctl *ctl, int argc, char **argv)
     if (code == CTL_OK && !ctl->tls.cert_file != !ctl->tls.key_file)
         code = usage(ctl, "set both or neither", "KULA_CERT, KULA_KEY");
     return code == CTL_OK ? find_verb(&parse) : code;
+}
+
+void
+options_hide_passwords(int argc, char **argv)
+{
+    for (int i = argc - 1; i > 0; i--) {
+        char *login = strstr(argv[i], "://"), *end = strrchr(argv[i], '@');
+
+        if (!strcmp(argv[i - 1], "-a") || !strcmp(argv[i - 1], "--pass")) {
+            arguments_hide(argv[i], strlen(argv[i]));
+        } else if (!strncmp(argv[i], "--pass=", 7)) {
+            arguments_hide(argv[i] + 7, strlen(argv[i] + 7));
+        } else if (login != NULL && end != NULL && end > login) {
+            arguments_hide(login + 3, (size_t)(end - login - 3));
+        }
+    }
 }
 
 bool

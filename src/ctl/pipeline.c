@@ -179,15 +179,46 @@ attempt(struct pipeline *pipeline, struct run *run)
 
 /* ---- retries ---- */
 
+/* Other threads dial while a pipeline's own thread replaces its members. */
+static pthread_mutex_t members_mutex = PTHREAD_MUTEX_INITIALIZER;
+
+uint32_t
+pipeline_contacts(const struct pipeline *pipeline)
+{
+    uint32_t count;
+
+    (void)pthread_mutex_lock(&members_mutex);
+    count = pipeline->members.count + 1;
+    (void)pthread_mutex_unlock(&members_mutex);
+    return count;
+}
+
+void
+pipeline_set_members(struct pipeline *pipeline, redisReply *status)
+{
+    struct gather members = {.status = status};
+
+    gather_list_nodes(&members, pipeline->ctl);
+    for (uint32_t i = 0; i < members.count; i++)
+        members.nodes[i].is_first &= pipeline->contact == 0;
+    (void)pthread_mutex_lock(&members_mutex);
+    gather_deinit(&pipeline->members);
+    pipeline->members = members;
+    (void)pthread_mutex_unlock(&members_mutex);
+}
+
 bool
 pipeline_dial(const struct pipeline *pipeline, uint32_t attempt,
               struct peer *peer)
 {
-    uint32_t index = attempt % (pipeline->members.count + 1);
     struct ctl contact = *pipeline->ctl;
+    uint32_t index;
 
+    (void)pthread_mutex_lock(&members_mutex);
+    index = attempt % (pipeline->members.count + 1);
     if (index > 0)
         gather_contact(&contact, &pipeline->members.nodes[index - 1]);
+    (void)pthread_mutex_unlock(&members_mutex);
     contact.db = 0;
     if (peer_open_first(peer, &contact)) return true;
     peer_close(peer);

@@ -66,6 +66,11 @@ void pipeline_close(struct pipeline *pipeline);
 bool pipeline_dial(const struct pipeline *pipeline, uint32_t attempt,
                    struct peer *peer);
 
+/* The number of attempts that reach every node. Any thread may call this. */
+uint32_t pipeline_contacts(const struct pipeline *pipeline);
+/* Take over a reply to KULA.STATUS from the present connection. */
+void pipeline_set_members(struct pipeline *pipeline, redisReply *status);
+
 /* The server must have the database `db`. */
 void pipeline_add(struct pipeline *pipeline, uint32_t db, uint32_t tag,
                   const struct bytes *words, uint32_t count);

@@ -6,8 +6,9 @@
  *                        gap v  | +------- a write --------+
  *                            pass
  *
- * A notification only names a key. The key is then copied whole, so the order
- * and number of notifications do not matter.
+ * A notification only names a key. The key is then read again, so the order and
+ * number of notifications do not matter. Of a large collection, only the
+ * difference is sent on (patch.h).
  *
  * Notifications can be lost, and FLUSHDB, SWAPDB, XACK and others send none. So
  * the result rests on the final pass. It compares every key of the source, then
@@ -17,6 +18,7 @@
  * skipped.
  *
  * Others may write to the ring, so only keys in the name log can be deleted.
+ * An export reports the target's other keys, or deletes them with --prune.
  */
 #include "ctl/import.h"
 
@@ -26,6 +28,7 @@
 #include "ctl/libraries.h"
 #include "ctl/name_log.h"
 #include "ctl/notify_setting.h"
+#include "ctl/patch.h"
 #include "ctl/subscription.h"
 #include "ctl/wait.h"
 
@@ -38,6 +41,7 @@ enum {
     EXPIRY_TOLERANCE_MS = 2000, /* between the source's clock and the ring's */
     REST_MAX_MS = 5000,
     WAITING_MAX = 4096, /* more changed keys do not wait for the rest to end */
+    SAMPLE_KEYS = 4096,
     SUSPECT_BYTES_MAX = 16 * 1024 * 1024,
 };
 
@@ -49,12 +53,14 @@ struct scan_import {
     struct libraries libraries;
     struct name_log names; /* of the keys that were copied */
     struct loader loader;  /* for all but the first copy of a key */
-    int64_t due_ms;        /* of the next copy of changed keys */
-    int64_t applied_ms;    /* the ring has the changes announced until then */
+    struct patcher patcher;
+    int64_t due_ms;     /* of the next copy of changed keys */
+    int64_t applied_ms; /* the ring has the changes announced until then */
     int64_t heard_ms, deadline_ms;
     int64_t checked_ms;    /* of the last periodic check of the source */
     int64_t quiet_from_ms; /* a silent write was found then */
     uint64_t gaps;         /* that a pass has covered */
+    uint64_t upheavals;    /* of the source, that count among the gaps */
 
     /* the pass */
     struct differ differ;
@@ -82,11 +88,16 @@ copy_keys(struct scan_import *scan, struct loader *loader,
     const struct import *import = scan->import;
     struct copier copier = {.source = scan->source,
                             .loader = loader,
-                            .deletes = loader == &scan->loader};
+                            .deletes = loader == &scan->loader,
+                            .context = scan->patcher.shadows};
 
-    return (!import->ctl->is_following ||
-            name_log_add(&scan->names, keys, count)) &&
-           copier_run(&copier, keys, count, NULL) &&
+    if (import->ctl->is_following) {
+        if (!name_log_add(&scan->names, keys, count)) return false;
+        copier.observe = shadows_observe;
+        for (uint32_t i = 0; i < count; i++)
+            shadows_forget(scan->patcher.shadows, keys[i]);
+    }
+    return copier_run(&copier, keys, count, NULL) &&
            source_check_history(scan->source) && loader_flush(loader);
 }
 
@@ -96,6 +107,18 @@ copy_again(void *context, const struct key_name *keys, uint32_t count)
     struct scan_import *scan = context;
 
     return copy_keys(scan, &scan->loader, keys, count);
+}
+
+static bool
+patch_or_copy(void *context, const struct key_name *keys, uint32_t count)
+{
+    struct scan_import *scan = context;
+    struct key_list rest = {0};
+    bool is_ok = patch_keys(&scan->patcher, keys, count, &rest) &&
+                 fetch_each(&rest, copy_again, scan);
+
+    key_list_deinit(&rest);
+    return is_ok;
 }
 
 static bool
@@ -129,7 +152,18 @@ copy_changed(void *context, const struct key_name *keys, uint32_t count)
                          PIPELINE_WORDS(BYTES_LIT("PTTL"), keys[i].name));
     }
     return pipeline_run(ring, RETRY_REST, note_lifetime, scan) &&
-           copy_again(scan, keys, count);
+           patch_or_copy(scan, keys, count);
+}
+
+/* Frees the list. */
+static void
+copy_list(struct scan_import *scan, struct key_list *list, bool reads_ends)
+{
+    scan->patcher.reads_ends = reads_ends;
+    (void)fetch_each(list, copy_changed, scan);
+    scan->patcher.reads_ends = false;
+    scan->import->recopied += list->count;
+    key_list_deinit(list);
 }
 
 /* Afterwards the source rests for as long as this took. Meanwhile the changes
@@ -138,17 +172,16 @@ static bool
 copy_changes(struct scan_import *scan)
 {
     int64_t heard_ms = subscription_state(&scan->subscription).heard_ms;
-    struct key_list changed = subscription_take(&scan->subscription);
+    struct changed_keys changed = subscription_take(&scan->subscription);
     int64_t start_ms = wait_now_ms();
-    bool is_ok = fetch_each(&changed, copy_changed, scan);
 
-    scan->import->recopied += changed.count;
-    key_list_deinit(&changed);
+    copy_list(scan, &changed.others, false);
+    copy_list(scan, &changed.at_ends, scan->source->is_kula);
     scan->applied_ms = heard_ms;
     scan->due_ms =
         wait_now_ms() +
         (int64_t)min_u64((uint64_t)(wait_now_ms() - start_ms), REST_MAX_MS);
-    return is_ok;
+    return !has_failed(scan);
 }
 
 static bool
@@ -167,6 +200,45 @@ copy_listed(void *context, const struct key_name *keys, uint32_t count)
                tally_keys(&import->loader.tally));
     return copy_keys(scan, &import->loader, keys, count) &&
            (!import->ctl->is_following || copy_due_changes(scan));
+}
+
+/* ---- a ring whose nodes have all restarted ---- */
+
+struct sample {
+    const struct scan_import *scan;
+    uint32_t copied, kept;
+};
+
+static bool
+sample_keys(void *context, const struct key_name *keys, uint32_t count)
+{
+    enum source_place copies[FETCH_KEYS_MAX], originals[FETCH_KEYS_MAX];
+    struct sample *sample = context;
+
+    if (!source_locate(sample->scan->import->target, keys, count, copies) ||
+        !source_locate(sample->scan->source, keys, count, originals))
+        return false;
+    for (uint32_t i = 0; i < count; i++) {
+        if (copies[i] != SOURCE_PRESENT) continue;
+        sample->copied++;
+        sample->kept += originals[i] == SOURCE_PRESENT;
+    }
+    return sample->copied < SAMPLE_KEYS;
+}
+
+/* If the ring has come back without its data, the target has the only copy. */
+static bool
+has_kept_keys(void *context)
+{
+    struct scan_import *scan = context;
+    struct sample sample = {.scan = scan};
+
+    (void)name_log_each(&scan->names, sample_keys, &sample);
+    if (has_failed(scan)) return false;
+    meter_note("all nodes have restarted; the ring still has %u of %u sampled "
+               "keys",
+               sample.kept, sample.copied);
+    return sample.copied == 0 || 2 * sample.kept > sample.copied;
 }
 
 /* ---- waiting ---- */
@@ -199,6 +271,7 @@ check_target(const struct scan_import *scan)
     if (target != NULL)
         freeReplyObject(pipeline_try(&target->pipeline, PIPELINE_ANY_DB,
                                      PIPELINE_WORDS(BYTES_LIT("PING"))));
+    if (target != NULL && target->is_kula) return source_check_history(target);
     return !has_failed(scan);
 }
 
@@ -212,6 +285,9 @@ watch_source(struct scan_import *scan)
     if (!source_check_history(scan->source) || !check_target(scan))
         return false;
     scan->subscription.is_replica = scan->source->is_replica;
+    if (scan->upheavals != scan->source->upheavals)
+        subscription_note_gap(&scan->subscription);
+    scan->upheavals = scan->source->upheavals;
     return true;
 }
 
@@ -307,10 +383,12 @@ recheck(struct scan_import *scan)
     return is_ok;
 }
 
+/* Under writes, every busy key differs. The final pass trusts no shadow. */
 static bool
 repair(struct scan_import *scan, uint32_t compared)
 {
-    bool is_ok = fetch_each(&scan->differing, copy_again, scan);
+    bool is_ok = fetch_each(&scan->differing,
+                            scan->is_final ? copy_again : patch_or_copy, scan);
 
     scan->import->repaired += scan->differing.count;
     key_list_clear(&scan->differing);
@@ -347,6 +425,40 @@ repair_extra_keys(void *context, const struct key_name *keys, uint32_t count)
     return repair(scan, count);
 }
 
+static bool
+report_extra_keys(void *context, const struct key_name *keys, uint32_t count)
+{
+    enum source_place places[FETCH_KEYS_MAX], copies[FETCH_KEYS_MAX];
+    struct scan_import *scan = context;
+
+    /* The target is asked last, because a key may expire meanwhile. */
+    if (!source_locate(scan->source, keys, count, places) ||
+        !source_locate(scan->import->target, keys, count, copies))
+        return false;
+    for (uint32_t i = 0; i < count; i++) {
+        if (places[i] == SOURCE_ABSENT && copies[i] == SOURCE_PRESENT)
+            (void)key_report_add(&scan->import->extra, "kept", keys[i],
+                                 "only the target has it");
+    }
+    return is_pass_valid(scan);
+}
+
+/* An earlier export may have left keys that the ring has since deleted. */
+static bool
+check_extra_keys(struct scan_import *scan)
+{
+    enum { PRINTED_MAX = 20 };
+    struct import *import = scan->import;
+
+    if (import->target == NULL || import->was_empty) return true;
+    if (import->ctl->prunes)
+        return source_scan(import->target, repair_extra_keys, scan);
+    key_report_deinit(&import->extra);
+    import->extra = (struct key_report){.printed_max = PRINTED_MAX};
+    return !scan->is_final ||
+           source_scan(import->target, report_extra_keys, scan);
+}
+
 /* `state` must have been read before the call. */
 static bool
 run_pass(struct scan_import *scan, struct subscription_state state,
@@ -364,7 +476,8 @@ run_pass(struct scan_import *scan, struct subscription_state state,
     return source_check_history(scan->source) &&
            source_scan(scan->source, repair_values, scan) &&
            name_log_each(&scan->names, repair_extra_keys, scan) &&
-           recheck(scan) && source_check_history(scan->source) &&
+           check_extra_keys(scan) && recheck(scan) &&
+           source_check_history(scan->source) &&
            libraries_copy(&scan->libraries, scan->source, &import->loader);
 }
 
@@ -418,6 +531,7 @@ follow(struct scan_import *scan)
 {
     struct import *import = scan->import;
 
+    if (!check_extra_keys(scan)) return;
     cut_over_offer(&import->meter, tally_keys(&import->loader.tally));
     while (!has_failed(scan) && pause_briefly(scan) && watch_source(scan)) {
         int64_t requested_ms = cut_over_requested_ms();
@@ -470,6 +584,8 @@ prepare_following(struct scan_import *scan)
     struct import *import = scan->import;
 
     scan->applied_ms = wait_now_ms();
+    scan->source->context = scan;
+    if (import->target != NULL) scan->source->has_kept_keys = has_kept_keys;
     return name_log_open(&scan->names, &import->failure) &&
            subscription_start(&scan->subscription, &scan->source->pipeline) &&
            notify_setting_enable(&scan->setting, scan->source,
@@ -486,6 +602,9 @@ scan_import_run(struct import *import, struct source *source)
         .loader = {.ring = &import->ring,
                    .skipped = &import->skipped,
                    .target = import->target},
+        .patcher = {.source = source,
+                    .ring = &import->ring,
+                    .shadows = shadows_new()},
         .differ = {.ring = &import->ring,
                    .source = source,
                    .target = import->target,
@@ -508,6 +627,9 @@ scan_import_run(struct import *import, struct source *source)
     }
     subscription_stop(&scan.subscription);
     cut_over_clean_up();
+    source->has_kept_keys = NULL;
+    source->context = NULL;
+    shadows_free(scan.patcher.shadows);
     name_log_close(&scan.names);
     libraries_deinit(&scan.libraries);
     loader_deinit(&scan.loader);

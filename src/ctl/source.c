@@ -5,9 +5,10 @@
 #include "ctl/meter.h"
 #include "ctl/wait.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
-enum { COMMANDS_MAX = 1024, NAME_BYTES = 32 };
+enum { COMMANDS_MAX = 1024, NAME_BYTES = 32, RING_CHECK_MS = 1000 };
 
 /* Where a command has its keys, as COMMAND INFO says. */
 struct key_positions {
@@ -32,47 +33,183 @@ process_of(const redisReply *info)
                     hash_plain(value_info(info, "process_id")));
 }
 
-/* Add the process to `found`. Return true if it ran when the source was pinned.
- * In containers only the uptime can tell, because process IDs repeat. */
 static bool
-note_process(const struct source *source, const redisReply *info,
-             struct buf *found)
+was_pinned(const struct source *source, const redisReply *info)
 {
     const uint64_t *known = (void *)source->processes.data;
-    size_t count = source->processes.used / sizeof(*known), i;
     uint64_t process = process_of(info);
 
     if (info == NULL) return false;
-    buf_must_add(found, &process, sizeof(process));
+    /* In containers only the uptime can tell, because process IDs repeat. */
     if (source->is_kula && value_info_int(info, "uptime_in_seconds") + 2 <
                                (wait_now_ms() - source->pinned_ms) / 1000)
         return false;
-    for (i = 0; i < count; i++) {
+    for (size_t i = 0; i < source->processes.used / sizeof(*known); i++) {
         if (known[i] == process) return true;
     }
     return false;
 }
 
-/* Pin the processes that run now. Return true if one was pinned before. */
+/* Return true if the process was pinned. A new one is added to `found` only if
+ * it has the data. */
 static bool
-pin_processes(struct source *source, const redisReply *info)
+note_process(const struct source *source, const redisReply *info, bool has_data,
+             struct buf *found)
+{
+    bool is_known = was_pinned(source, info);
+
+    if (is_known || (info != NULL && has_data))
+        buf_must_add(found, &(uint64_t){process_of(info)}, sizeof(uint64_t));
+    return is_known;
+}
+
+static bool
+is_in_sync(const redisReply *row)
+{
+    return value_is(row, "phase", "normal") && value_int(row, "owns") > 0 &&
+           value_int(row, "unsettled") == 0;
+}
+
+/* Pin the processes that run now, if `is_first` or one of them was pinned
+ * before. Otherwise return false. `info` is the contacted one's. */
+static bool
+pin_processes(struct source *source, const redisReply *info, bool is_first)
 {
     struct gather *members = &source->pipeline.members;
     struct buf found = {0};
-    bool has_survivor = note_process(source, info, &found);
-    uint32_t i;
+    bool has_survivor = note_process(source, info, is_first, &found);
 
-    for (i = 0; i < members->count; i++) {
-        gather_ask(&members->nodes[i], &source->ctl, 2,
-                   (const char *[]){"INFO", "server"});
-        if (note_process(source, members->nodes[i].answer, &found))
-            has_survivor = true;
+    for (uint32_t i = 0; i < members->count; i++) {
+        struct gathered *node = &members->nodes[i];
+
+        if (has_survivor && !value_bool(node->row, "reachable")) continue;
+        gather_ask(node, &source->ctl, 2, (const char *[]){"INFO", "server"});
+        has_survivor |= note_process(source, node->answer,
+                                     is_first || is_in_sync(node->row), &found);
+    }
+    if (!has_survivor && !is_first) {
+        buf_deinit(&found);
+        return false;
     }
     buf_deinit(&source->processes);
     source->processes = found;
     source->pinned_ms = wait_now_ms();
-    return has_survivor;
+    return true;
 }
+
+static bool
+fail_on_restart(struct source *source)
+{
+    return failure_set(source->pipeline.failure, CTL_REFUSED,
+                       "the %s has restarted or failed over; "
+                       "the copy was left as it is",
+                       source->pipeline.name);
+}
+
+/* ---- the members of a ring ---- */
+
+/* Return what the last KULA.STATUS said about a node, or NULL. */
+static const redisReply *
+earlier_row(const struct source *source, const redisReply *row)
+{
+    const struct gathered *node =
+        gather_by_number(&source->pipeline.members, value_int(row, "number"));
+
+    return node != NULL && value_is(node->row, "id", value_text(row, "id"))
+               ? node->row
+               : NULL;
+}
+
+/* A member's address can pass to a node that is not in the ring, or not yet. */
+static bool
+is_stranger(const struct source *source, const redisReply *status)
+{
+    const redisReply *rows = value_find(status, "nodes");
+
+    for (size_t i = 0; i < value_count(rows); i++) {
+        if (earlier_row(source, value_at(rows, i)) != NULL) return false;
+    }
+    return rows != NULL;
+}
+
+/* Return true if a member has come, gone, restarted or caught up. */
+static bool
+note_state(struct source *source, const redisReply *status,
+           const redisReply *info)
+{
+    const redisReply *rows = value_find(status, "nodes");
+    uint64_t before = source->state;
+    bool has_restarted = false;
+
+    source->state = hash_plain(value_info(info, "pubsub_feeds_lost"));
+    for (size_t i = 0; i < value_count(rows); i++) {
+        const redisReply *row = value_at(rows, i);
+
+        if (!value_bool(row, "reachable")) continue;
+        source->state += hash_mix(hash_plain(bytes_str(value_text(row, "id"))),
+                                  1 + (uint64_t)is_in_sync(row));
+        has_restarted |= value_int(row, "age_s") <
+                         value_int(earlier_row(source, row), "age_s");
+    }
+    return before != 0 && (has_restarted || source->state != before);
+}
+
+/* KULA.STATUS is optional: the user may lack the permission. */
+static void
+watch_ring(struct source *source)
+{
+    struct pipeline *pipeline = &source->pipeline;
+    redisReply *info =
+        pipeline_try(pipeline, PIPELINE_ANY_DB,
+                     PIPELINE_WORDS(BYTES_LIT("INFO"), BYTES_LIT("server"),
+                                    BYTES_LIT("stats")));
+    redisReply *status =
+        pipeline->members.count == 0
+            ? NULL
+            : pipeline_try(pipeline, PIPELINE_ANY_DB,
+                           PIPELINE_WORDS(BYTES_LIT("KULA.STATUS")));
+    bool has_changed = note_state(source, status, info);
+
+    if (value_count(value_find(status, "nodes")) > 0) {
+        pipeline_set_members(pipeline, status);
+    } else {
+        freeReplyObject(status);
+    }
+    if (has_changed && !pin_processes(source, info, false))
+        source->is_doubted = true;
+    source->upheavals += has_changed;
+    source->checked_ms = wait_now_ms();
+    freeReplyObject(info);
+}
+
+static bool
+pin_anew(struct source *source)
+{
+    redisReply *info = ask_info(source, "server");
+    bool is_ok = info != NULL && pin_processes(source, info, true);
+
+    freeReplyObject(info);
+    return is_ok;
+}
+
+/* Pin before looking at the keys, so that a further restart is noticed. */
+static bool
+check_ring(struct source *source)
+{
+    if (source->is_doubted ||
+        wait_now_ms() - source->checked_ms >= RING_CHECK_MS)
+        watch_ring(source);
+    while (source->is_doubted && pin_anew(source)) {
+        source->is_doubted = false;
+        source->upheavals++;
+        if (source->has_kept_keys == NULL ||
+            !source->has_kept_keys(source->context))
+            return fail_on_restart(source);
+    }
+    return source->pipeline.failure->code == CTL_OK;
+}
+
+/* ---- replication ---- */
 
 static bool
 continues_history(const struct source *source, const redisReply *info)
@@ -117,21 +254,30 @@ pin_history(struct source *source, bool must_continue)
 bool
 source_check_history(struct source *source)
 {
-    return pin_history(source, true);
+    return source->is_kula ? check_ring(source) : pin_history(source, true);
 }
 
 bool
 source_pin(struct source *source)
 {
-    redisReply *info = ask_info(source, "server");
-
-    if (info == NULL) return false;
-    (void)pin_processes(source, info);
-    freeReplyObject(info);
-    return pin_history(source, false);
+    if (source->is_kula) watch_ring(source);
+    return pin_anew(source) && pin_history(source, false);
 }
 
 /* ---- connections ---- */
+
+static bool
+finds_survivor(struct source *source, const redisReply *info)
+{
+    struct gather *members = &source->pipeline.members;
+
+    for (uint32_t i = 0; i < members->count && !was_pinned(source, info); i++) {
+        gather_ask(&members->nodes[i], &source->ctl, 2,
+                   (const char *[]){"INFO", "server"});
+        info = members->nodes[i].answer;
+    }
+    return was_pinned(source, info);
+}
 
 /* Without READONLY, a replica in a cluster redirects every read. */
 static bool
@@ -139,8 +285,8 @@ prepare_connection(void *context)
 {
     struct source *source = context;
     struct peer *peer = &source->pipeline.peer;
-    redisReply *info;
-    bool is_same;
+    redisReply *info, *status = NULL;
+    bool is_same, is_outside;
 
     if (source->is_cluster)
         freeReplyObject(peer_call(peer, 1, (const char *[]){"READONLY"}));
@@ -150,12 +296,22 @@ prepare_connection(void *context)
         peer_close(peer);
         return false;
     }
-    is_same = pin_processes(source, info);
+    if (source->pipeline.members.count > 0)
+        status = peer_call(peer, 1, (const char *[]){"KULA.STATUS"});
+    is_outside = is_stranger(source, status);
+    is_same = finds_survivor(source, info);
+    freeReplyObject(status);
     freeReplyObject(info);
-    return is_same || failure_set(source->pipeline.failure, CTL_REFUSED,
-                                  "the %s has restarted or failed over; "
-                                  "the copy was left as it is",
-                                  source->pipeline.name);
+    if (is_same && is_outside) {
+        peer->code = CTL_NO_CONNECTION;
+        (void)snprintf(peer->error, sizeof(peer->error),
+                       "the contacted node is no longer a member");
+        peer_close(peer);
+    }
+    source->is_doubted |= !is_same;
+    if (!is_same && source->has_kept_keys == NULL)
+        return fail_on_restart(source);
+    return peer->context != NULL;
 }
 
 static int64_t

@@ -20,7 +20,15 @@ struct source {
     int64_t pinned_ms;
     uint64_t history; /* after source_pin(): the hash of master_replid */
     bool is_replica, is_link_down; /* at the last pin or check */
-    uint32_t batch_keys;           /* for source_read.c */
+    /* Of a pinned ring. */
+    uint64_t state; /* a hash of how its members were at checked_ms */
+    int64_t checked_ms;
+    uint64_t upheavals; /* changes of that, which can lose notifications */
+    bool is_doubted;    /* no pinned process is left */
+    /* Optional. Return true if such a ring has kept its keys all the same. */
+    bool (*has_kept_keys)(void *context);
+    void *context;
+    uint32_t batch_keys; /* for source_read.c */
 };
 
 static inline bool
@@ -49,11 +57,11 @@ bool source_is_saving(struct source *source, bool *is_saving);
 bool source_is_link_down(struct source *source, bool *is_down);
 /* From now on, fail if a reconnection finds that the source has restarted or
  * failed over: it may have lost its keys, and SCAN cursors are invalid. A ring
- * has restarted if all its nodes have. */
+ * has restarted if all its nodes have, before any was back in sync. */
 bool source_pin(struct source *source);
 /* Fail if replication has replaced the data of a pinned source, as when its
  * primary restarts empty. That breaks no connection. Success vouches for the
- * reads before the call. */
+ * reads before the call. For a ring, this keeps track of its members. */
 bool source_check_history(struct source *source);
 /* Add the keys that a command names. */
 bool source_find_keys(struct source *source, uint64_t db,

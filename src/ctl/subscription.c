@@ -69,6 +69,24 @@ is_write(struct subscription *subscription, struct key_name key,
            !bytes_is_nocase(event, "evicted");
 }
 
+static bool
+keeps_middle(struct bytes event)
+{
+    static const char *const events[] = {"lpush", "rpush",  "lpop",   "rpop",
+                                         "ltrim", "expire", "persist"};
+
+    for (size_t i = 0; i < ARRAY_LEN(events); i++) {
+        if (bytes_is_nocase(event, events[i])) return true;
+    }
+    return false;
+}
+
+static bool
+is_at(const struct key_list *list, uint32_t position, struct key_name key)
+{
+    return position < list->count && key_name_equal(list->keys[position], key);
+}
+
 /* The next two functions need the mutex. */
 
 static void
@@ -79,18 +97,18 @@ note_write(struct subscription *subscription)
 }
 
 static void
-note_key(struct subscription *subscription, struct key_name key)
+note_key(struct subscription *subscription, struct key_name key, bool is_at_end)
 {
     uint32_t *position =
         &subscription->positions[key_name_hash(key) % POSITIONS];
-    struct key_list *changed = &subscription->changed;
+    struct changed_keys *changed = &subscription->changed;
+    struct key_list *list = is_at_end ? &changed->at_ends : &changed->others;
 
-    if (*position < changed->count &&
-        key_name_equal(changed->keys[*position], key))
+    if (is_at(&changed->others, *position, key) || is_at(list, *position, key))
         return;
-    if (changed->bytes < CHANGED_BYTES_MAX) {
-        *position = changed->count;
-        key_list_add(changed, key);
+    if (changed->at_ends.bytes + changed->others.bytes < CHANGED_BYTES_MAX) {
+        *position = list->count;
+        key_list_add(list, key);
     } else {
         subscription->is_overflowing = true;
     }
@@ -107,7 +125,7 @@ take_message(struct subscription *subscription, const redisReply *message)
         return;
     (void)pthread_mutex_lock(&subscription->mutex);
     if (is_write(subscription, key, event)) note_write(subscription);
-    note_key(subscription, key);
+    note_key(subscription, key, keeps_middle(event));
     (void)pthread_mutex_unlock(&subscription->mutex);
 }
 
@@ -230,7 +248,8 @@ subscription_stop(struct subscription *subscription)
     if (subscription->is_running)
         (void)pthread_join(subscription->thread, NULL);
     peer_close(&subscription->peer);
-    key_list_deinit(&subscription->changed);
+    key_list_deinit(&subscription->changed.at_ends);
+    key_list_deinit(&subscription->changed.others);
     mem_free(subscription->positions);
 }
 
@@ -241,23 +260,32 @@ subscription_state(struct subscription *subscription)
 
     (void)pthread_mutex_lock(&subscription->mutex);
     state = subscription->state;
-    state.waiting = subscription->changed.count;
+    state.waiting = subscription->changed.at_ends.count +
+                    subscription->changed.others.count;
     (void)pthread_mutex_unlock(&subscription->mutex);
     return state;
 }
 
 /* An overflow is counted when it ends, so that a comparison that starts later
  * covers all the names that were dropped. */
-struct key_list
+struct changed_keys
 subscription_take(struct subscription *subscription)
 {
-    struct key_list changed;
+    struct changed_keys changed;
 
     (void)pthread_mutex_lock(&subscription->mutex);
     changed = subscription->changed;
-    subscription->changed = (struct key_list){0};
+    subscription->changed = (struct changed_keys){0};
     subscription->state.gaps += subscription->is_overflowing;
     subscription->is_overflowing = false;
     (void)pthread_mutex_unlock(&subscription->mutex);
     return changed;
+}
+
+void
+subscription_note_gap(struct subscription *subscription)
+{
+    (void)pthread_mutex_lock(&subscription->mutex);
+    subscription->state.gaps++;
+    (void)pthread_mutex_unlock(&subscription->mutex);
 }

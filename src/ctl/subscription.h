@@ -24,6 +24,12 @@ struct subscription_state {
     bool is_connected;
 };
 
+/* A name can repeat, and can be in both lists. */
+struct changed_keys {
+    struct key_list at_ends; /* pushed to, popped, trimmed or given a TTL */
+    struct key_list others;
+};
+
 /* Zero it before subscription_start(). */
 struct subscription {
     const struct pipeline *source;
@@ -39,7 +45,7 @@ struct subscription {
 
     pthread_mutex_t mutex; /* for the rest */
     struct subscription_state state;
-    struct key_list changed;
+    struct changed_keys changed;
     uint32_t *positions; /* in `changed`, by hash; may be out of date */
     bool is_overflowing;
 };
@@ -50,8 +56,10 @@ bool subscription_start(struct subscription *subscription,
                         const struct pipeline *source);
 void subscription_stop(struct subscription *subscription);
 struct subscription_state subscription_state(struct subscription *subscription);
-/* Move the names to the caller, who frees them. A name can repeat. */
-struct key_list subscription_take(struct subscription *subscription);
+/* Move the names to the caller, who frees them. */
+struct changed_keys subscription_take(struct subscription *subscription);
+/* The source may have lost notifications. */
+void subscription_note_gap(struct subscription *subscription);
 
 /* Subscribe on a connection of the caller's, who must close it. Returns false
  * after setting the failure. */

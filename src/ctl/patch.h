@@ -1,0 +1,22 @@
+/*
+ * patch.h - update the copies of large collections by sending what has changed.
+ */
+#ifndef CTL_PATCH_H
+#define CTL_PATCH_H
+
+#include "ctl/shadow.h"
+#include "ctl/source_read.h"
+
+struct patcher {
+    struct source *source;
+    struct pipeline *ring; /* must be empty */
+    struct shadows *shadows;
+    bool reads_ends; /* the keys were only pushed to, popped or trimmed */
+};
+
+/* Patch at most FETCH_KEYS_MAX keys. Add those that have to be copied whole to
+ * `rest`. Returns false after setting the failure. */
+bool patch_keys(const struct patcher *patcher, const struct key_name *keys,
+                uint32_t count, struct key_list *rest);
+
+#endif

@@ -1,0 +1,172 @@
+"""kula-ctl export --follow as a standby that runs for a long time."""
+
+import random
+import shutil
+
+import pytest
+
+from harness import TIMEOUT, wait_for
+from redis_peer import FAR_MS, connect, contents
+from test_follow import follow  # noqa: F401
+
+
+@pytest.fixture
+def target(start_redis):
+    return start_redis()
+
+
+@pytest.fixture
+def export(request, target):
+    start = request.getfixturevalue("follow")
+    return lambda node, *options: start(node, target, *options, verb="export")
+
+
+def sync(node, target):
+    """Wait for the earlier writes. The second mark is in a later batch."""
+    for _ in range(2):
+        mark = random.randbytes(8)
+        wait_for(lambda: node.call("SET", "mark", mark))
+        wait_for(lambda: target.call("GET", "mark") == mark)
+
+
+def calls(server, command):
+    client = connect(server)
+    text = client.execute_command("INFO", "commandstats").decode()
+    return int(text.partition(f"cmdstat_{command}:calls=")[2]
+               .partition(",")[0] or 0)
+
+
+def assert_follows(node, target):
+    sync(node, target)
+    wait_for(lambda: contents(target, False) == contents(node, False))
+
+
+def long_names(count):
+    return [f"{n:0100}" for n in range(count)]
+
+
+# Each line is followed by a comparison.
+CHANGES = f"""
+    RPUSH l a b; LPUSH l c d; LPOP l 5; SADD s a; HSET h a 1; ZADD z -inf a
+    RPOP l 70; LTRIM l 3 -4; PEXPIREAT l {FAR_MS}; HSET h a 2; ZADD z 0.1 a
+    LSET l 100 x; LSET l 200 y; LSET l 300 x; SREM s a; HDEL h a; ZPOPMIN z 3
+    LREM l 0 x; LINSERT l AFTER y v; LINSERT l AFTER y w; PERSIST l
+    LMOVE l l LEFT RIGHT; LPUSH same job; RPOP same 3; LPUSH same other
+    XADD x MAXLEN 295 * a 1; XGROUP CREATE x g 0; XGROUP CREATE x old 0
+    XREADGROUP GROUP g ann COUNT 4 STREAMS x >; XGROUP CREATECONSUMER x old c
+    XACK x g 7-0; XCLAIM x g bob 0 8-0; XDEL x 9-0 50-0
+    XGROUP DELCONSUMER x g ann; XGROUP DESTROY x old
+""".strip().splitlines()
+
+
+@pytest.mark.sanitize
+def test_large_collections_are_patched(export, target, start_node):
+    node, names = start_node(), long_names(300)
+    node.call("RPUSH", "l", *long_names(1200))
+    node.call("RPUSH", "same", *["job"] * 5000)
+    node.call("SADD", "s", *names)
+    client = connect(node)
+    for index, name in enumerate(names):
+        client.hset("h", name, index)
+        client.zadd("z", {name: index})
+        client.xadd("x", {"f": name}, id=f"{index + 1}-0")
+    follower = export(node)
+    assert calls(target, "restore") == 6
+    for line in CHANGES:
+        pipe = client.pipeline()
+        for command in line.split(";"):
+            pipe.execute_command(*command.split())
+        pipe.execute()
+        assert_follows(node, target)
+    with follower.paused():
+        node.call("CLIENT", "KILL", "TYPE", "pubsub")
+        node.call("RPUSH", "l", "unannounced")
+    assert_follows(node, target)
+    assert calls(target, "restore") == 6
+
+    target.call("DEL", "l")  # as by eviction
+    node.call("RPUSH", "l", "last")
+    node.call("RENAME", "s", "h")
+    assert_follows(node, target)
+    follower.cut_over()
+
+
+def test_a_push_reads_only_the_ends(export, target, start_node):
+    node = start_node()
+    node.call("RPUSH", "queue", *long_names(2000))
+    export(node)
+    dumps = calls(node, "kula.dump")
+    for count in 1, 100:
+        length = node.call("LPUSH", "queue", *range(count))
+        wait_for(lambda: target.call("LLEN", "queue") == length)
+    assert calls(node, "kula.dump") == dumps > 0
+    assert contents(target) == contents(node)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("kinds", [2, 1000])
+def test_random_list_edits(export, target, start_node, kinds):
+    node, dice, names = start_node(), random.Random(kinds), long_names(kinds)
+    node.call("RPUSH", "l", *dice.choices(names, k=1000))
+    export(node)
+    pipe = connect(node).pipeline()
+    for _ in range(60):
+        for _ in range(dice.randrange(1, 6)):
+            some = dice.choices(names, k=dice.randrange(1, 30))
+            verb, *arguments = dice.choice([
+                ("LPUSH", *some), ("RPUSH", *some), ("LPOP", len(some)),
+                ("RPOP", len(some)), ("LSET", dice.randrange(-99, 99), ""),
+                ("LREM", dice.choice((-3, 3)), some[0]),
+                ("LINSERT", "AFTER", some[0], some[-1])])
+            pipe.execute_command(verb, "l", *arguments)
+        wanted = pipe.lrange("l", 0, -1).execute()[-1]
+        wait_for(lambda: target.call("LRANGE", "l", 0, -1) == wanted)
+    assert calls(target, "restore") < 10
+
+
+def test_a_rerun_finds_deleted_keys(export, target, start_node):
+    node = start_node()
+    node.call("MSET", "stays", 1, "goes", 1)
+    assert node.ctl("export", target.url).returncode == 0
+    node.call("DEL", "goes")
+    result = export(node, "--yes").cut_over(code=1)
+    assert [row["key"] for row in result["extra_keys"]] == ["goes"]
+    assert target.call("DBSIZE") == 2
+    follower = export(node, "--yes", "--prune")
+    assert target.call("KEYS", "*") == [b"stays"]
+    assert follower.cut_over()["extra"] == 0
+
+
+@pytest.mark.full
+def test_a_restart_is_followed_only_with_the_data(export, target, start_node):
+    node = start_node("--appendonly", "yes")
+    node.call("MSET", "a", 1, "b", 2)
+    follower = export(node)
+    node.restart()
+    assert_follows(node, target)
+    node.stop()
+    shutil.rmtree(node.dir)
+    node.dir.mkdir()
+    node.start()
+    assert "restarted" in follower.result(8)["error"]
+    assert target.call("DBSIZE") == 3
+
+
+@pytest.mark.full
+def test_all_nodes_restart_and_are_replaced(export, target, start_ring):
+    ring = start_ring(3)
+    ring[0].call("MSET", *range(200))
+    follower = export(ring[0])
+    for node in ring[::-1]:
+        node.restart()
+        ring.wait_healthy()
+    assert_follows(ring[0], target)
+    old, new = ring[:], ring.add(3)
+    ring.start()
+    left = new[0].ctl("leave", *(node.id() for node in old), "--yes",
+                      f"--wait={TIMEOUT}")
+    assert left.returncode == 0, left.stdout + left.stderr
+    new[0].call("DEL", 0)
+    assert_follows(new[0], target)
+    follower.cut_over()
+    assert target.call("DBSIZE") == 100

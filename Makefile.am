@@ -10,8 +10,10 @@
 #   make check-threads   for a build with ThreadSanitizer
 #   make check-bugs   the simulator must find planted bugs
 #   make check-debian the installation instructions on a minimal Debian 12
+#   make check-emulated  for a cross build: unit tests and a mixed ring
 #   make check-long   long versions: more seeds, longer streams
 #   make deb          the Debian package, in the build folder
+#   make archive      the programs with their libraries, for any Linux
 #   make lint         layers, symbols, cycles, format, static analysis, scripts
 #
 # What a fragment may add to:
@@ -212,6 +214,21 @@ check-bugs: check-programs
 check-threads: thread-programs
 	@$(RUN_TESTS) $(thread_tests)
 
+# For a cross build. KULA_EMULATOR is the path of its qemu-user, and KULA_SERVER
+# a server for this machine.
+unit_programs = $(filter tests/unit/%,$(check_PROGRAMS))
+CLEANFILES += emulated_exec.so
+
+emulated_exec.so: $(top_srcdir)/tests/support/emulated_exec.c
+	$(AM_V_CC)$(CC) $(KULA_DEFINES) $(WARN_TEST) -shared -fPIC -o $@ $<
+
+emulated-programs: $(bin_PROGRAMS) $(unit_programs) emulated_exec.so
+
+check-emulated: emulated-programs
+	@KULA_FULL=0 KULA_TEST_TIMEOUT=3600 \
+	QEMU_SET_ENV='LD_PRELOAD=$(abs_top_builddir)/emulated_exec.so' \
+	$(RUN_TESTS) $(unit_programs) $(emulated_tests)
+
 check-long: src/kula-server check-programs
 	@KULA_TEST_TIMEOUT=7200 $(RUN_TESTS) --serial $(check_long_scripts)
 
@@ -224,7 +241,8 @@ clean-local:
 
 .PHONY: check-programs thread-programs check-core check-sanitize \
 	server-programs unsanitized-programs check-servers check-unsanitized \
-	sanitize-programs check-bugs check-threads check-long lint
+	sanitize-programs check-bugs check-threads check-long lint \
+	emulated-programs check-emulated
 
 # ---- by profile ----------------------------------------------------------
 
@@ -247,6 +265,15 @@ profiled:
 	@$(MAKE) CFLAGS='$(CFLAGS) $(COUNTED)' all
 
 .PHONY: profiled
+
+# ---- archive -------------------------------------------------------------
+
+archive: all
+	@CC='$(CC)' $(top_srcdir)/utils/archive/build $(PACKAGE_VERSION) .
+
+CLEANFILES += kula-*-linux-*.tar.gz
+
+.PHONY: archive
 
 # ---- tarball -------------------------------------------------------------
 

@@ -148,6 +148,8 @@ class Runner:
         is_pytest = schedule.is_pytest(test)
         command = self.pytest_command(job.tests, junit) if is_pytest else [path]
         command += job.options
+        if "KULA_EMULATOR" in ENVIRONMENT and not is_pytest:
+            command.insert(0, ENVIRONMENT["KULA_EMULATOR"])
         environment = {**ENVIRONMENT, "CRITERION_OUTPUTS": f"xml:{junit}"}
         if test in self.short:
             environment["KULA_FULL"] = "0"

@@ -1,6 +1,7 @@
 debian_tests = tests/system/test_package.py
-check_scripts += $(filter-out $(debian_tests),$(patsubst $(top_srcdir)/%,%, \
-	$(wildcard $(top_srcdir)/tests/system/test_*.py)))
+emulated_tests = tests/system/test_architectures.py
+check_scripts += $(filter-out $(debian_tests) $(emulated_tests), \
+	$(patsubst $(top_srcdir)/%,%,$(wildcard $(top_srcdir)/tests/system/test_*.py)))
 
 # These tests make their own builds, and outlast the usual time limit.
 check-debian:

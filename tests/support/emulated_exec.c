@@ -12,6 +12,15 @@
 
 enum { ARGUMENTS_MAX = 64 };
 
+/* Native children cannot load this library. QEMU_SET_ENV gives it to the
+ * others.
+ */
+__attribute__((constructor)) static void
+forget_preload(void)
+{
+    (void)unsetenv("LD_PRELOAD");
+}
+
 int
 execve(const char *path, char *const argv[], char *const envp[])
 {

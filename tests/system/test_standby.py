@@ -91,6 +91,7 @@ def test_large_collections_are_patched(export, target, start_node):
     follower.cut_over()
 
 
+@pytest.mark.full
 def test_a_push_reads_only_the_ends(export, target, start_node):
     node = start_node()
     node.call("RPUSH", "queue", *long_names(2000))
@@ -170,3 +171,19 @@ def test_all_nodes_restart_and_are_replaced(export, target, start_ring):
     assert_follows(new[0], target)
     follower.cut_over()
     assert target.call("DBSIZE") == 100
+
+
+@pytest.mark.full
+def test_busy_queues_converge(export, target, start_ring):
+    ring = start_ring(3)
+    pipe = connect(ring[1]).pipeline(transaction=False)
+    for turn, name in enumerate(long_names(4000)):
+        pipe.lpush("l", name).zadd("z", {name: turn / 7})
+        pipe.xadd("x", {"f": name}, maxlen=2000)
+        if turn > 2000:
+            pipe.rpop("l").zpopmin("z")
+        if turn % 10 == 0:
+            pipe.execute()
+        if turn == 2000:
+            export(ring[0])
+    assert_follows(ring[0], target)

@@ -107,6 +107,9 @@ struct coord_stats {
     _Atomic uint64_t cross_transactions, transaction_restarts;
     _Atomic uint64_t transactions_recovered;
     _Atomic uint64_t hedged_reads;
+    /* Read commands that ran on this node's copies, and those among them that
+     * waited for no other node. */
+    _Atomic uint64_t reads, local_reads;
     /* No request to a replica set before this generation is open. */
     _Atomic uint64_t finished_epoch;
 };

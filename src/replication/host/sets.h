@@ -192,6 +192,9 @@ struct sets_status {
     _Atomic int64_t last_round_ms; /* monotonic */
     _Atomic int64_t confirmed_ms;  /* wall time; it has all earlier entries */
     struct repair_counts repair;
+    /* As a primary: how often it has barred a slow follower from read leases,
+     * and the entries that had their quorum but waited for a holder. */
+    _Atomic uint64_t refused_leases, held_commits;
     /* When a peer last failed or was busy, or a generation began; monotonic. */
     _Atomic int64_t disturbed_ms;
     _Atomic int64_t busy_ms; /* the same for a slow command on any node */

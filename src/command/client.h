@@ -16,6 +16,7 @@ enum client_flag {
     CLIENT_CLOSE = 1 << 2,      /* close after what is written is sent */
     CLIENT_MONITOR = 1 << 3,
     CLIENT_NO_EVICT = 1 << 4,
+    CLIENT_WATCHING = CLIENT_NO_EVICT, /* of a proxy: a read after WATCH */
     CLIENT_NO_TOUCH = 1 << 5,
     CLIENT_REPLY_OFF = 1 << 6,
     CLIENT_REPLY_SKIP = 1 << 7,      /* this reply is not sent */

@@ -14,6 +14,7 @@
 #include "coord/one_set/batch.h"
 #include "coord/one_set/client_order.h"
 #include "coord/one_set/direct_read.h"
+#include "coord/one_set/leased_read.h"
 #include "coord/one_set/release.h"
 #include "coord/one_set/turn.h"
 #include "coord/op.h"
@@ -32,7 +33,7 @@
 #include "coord/txn/lease_queue.h"
 #include "coord/txn/participant.h"
 #include "coord/txn/recovery.h"
-#include "replication/host/sets.h"
+#include "replication/host/read_leases.h"
 
 enum {
     TIMEOUT_MS = 1000,
@@ -76,6 +77,7 @@ router_run(void *self, struct cmd_call *call, bool has_key)
         reply_error(call->reply, "ERR out of memory");
         return;
     }
+    if (leased_read_may_apply(call) && leased_read_run(coord, call)) return;
     coord->op = NULL;
     /* The others need their client, which has nothing else under way. */
     if (call->spec->route != CMD_ROUTE_WATCH &&
@@ -144,12 +146,13 @@ router_reaches_any(void *self)
     return coord_link_pick(self, 0) != RING_NOBODY;
 }
 
-static void
+static bool
 router_expect(void *self, uint32_t slot)
 {
     const struct coord *coord = self;
 
     sets_prefetch(coord->ordered.sets, slot);
+    return read_leases_may_cover(coord->ordered.sets, slot);
 }
 
 void

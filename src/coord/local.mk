@@ -69,6 +69,8 @@ src_libkula_a_SOURCES += \
 	src/coord/one_set/flush_step.h \
 	src/coord/one_set/large_reads.c \
 	src/coord/one_set/large_reads.h \
+	src/coord/one_set/leased_read.c \
+	src/coord/one_set/leased_read.h \
 	src/coord/one_set/move.c \
 	src/coord/one_set/move.h \
 	src/coord/one_set/parallel.c \

@@ -92,6 +92,7 @@ op_reset(struct coord *coord, struct op *op)
 {
     op_set_step(coord, op, STEP_RETRY);
     op->asked = NULL;
+    op->set.direct.is_nearby = false;
     op->set.direct.follower = RING_NOBODY;
     op->reply.used = 0;
     op_outbox_void(op);

@@ -69,6 +69,7 @@ enum op_history {
     OP_IS_SPLIT = 1 << 6,    /* split_writes.h counts it */
     OP_HAS_TRIED = 1 << 7,   /* it has been taken to its set */
     OP_WAS_DIRECT = 1 << 8,  /* see one_set/direct_read.h */
+    OP_WAS_NEARBY = 1 << 9,  /* a read has tried a follower in this rack */
     OP_FINISHES = 1 << 10,   /* see txn/finishing.h */
     OP_MAY_PARK = 1 << 11,   /* a phase of a short commit that waits for keys */
     OP_WAS_BEHIND = 1 << 12, /* a transaction that waited for its client's */
@@ -210,11 +211,23 @@ op_renew_id(struct op *op)
     op->id += (uint64_t)1 << 32;
 }
 
+/* Return true for a read whose result may go into an EXEC after WATCH. */
+static inline bool
+op_is_watching(const struct cmd_call *call)
+{
+    const uint32_t proxy = CLIENT_PROXY | CLIENT_WATCHING;
+
+    return !(call->spec->flags & CMD_WRITE) &&
+           (call->client->watched_count > 0 ||
+            (call->client->flags & proxy) == proxy);
+}
+
 /* Return the flags of a connection that its command depends on. */
 static inline uint32_t
 op_flags_of(const struct cmd_env *env, const struct cmd_call *call)
 {
     return (call->client->flags & (CLIENT_NO_TOUCH | CLIENT_IMPORT_SOURCE)) |
+           (op_is_watching(call) ? CLIENT_WATCHING : 0) |
            (cmd_sees_lfu(env, call->client) ? CLIENT_LFU : 0) |
            (UNLIKELY(call->spec->flags & CMD_NESTS) && cmd_is_monitored(call)
                 ? CLIENT_MONITORED

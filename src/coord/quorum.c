@@ -98,6 +98,50 @@ quorum_of_call(const struct coord *coord, const struct cmd_call *call)
     return quorum;
 }
 
+static inline bool
+is_leasable(const struct cmd_call *call, struct quorum inherited)
+{
+    struct quorum quorum = quorum_over(call->client->quorum, inherited);
+
+    return quorum.r == 0 && quorum.mode != MODE_STRICT &&
+           quorum.scope != SCOPE_EACH;
+}
+
+static NOINLINE bool
+prefixes_allow_lease(const struct prefixes *prefixes,
+                     const struct cmd_call *call, struct quorum ring)
+{
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct prefix_rule *rule = prefixes_find(prefixes, keys[i].name);
+
+        if (!is_leasable(call,
+                         rule != NULL ? quorum_over(rule->quorum, ring) : ring))
+            return false;
+    }
+    return true;
+}
+
+bool
+quorum_allows_lease(const struct coord *coord, const struct cmd_call *call)
+{
+    const struct prefixes *prefixes = coord->env->shared->prefixes;
+    const struct ring_view *view = coord->view;
+    const struct quorum ring = {.mode =
+                                    view->is_strict ? MODE_STRICT : MODE_SLOPPY,
+                                .scope = view->scope};
+
+    if (view->lease_ms == 0 || call->client->watched_count > 0 ||
+        ((call->spec->flags & CMD_INTERNAL) &&
+         call->spec->route != CMD_ROUTE_BATCH))
+        return false;
+    return LIKELY(prefixes == NULL)
+               ? is_leasable(call, ring)
+               : prefixes_allow_lease(prefixes, call, ring);
+}
+
 bool
 quorum_needs_no_copy(const struct cmd_call *call)
 {

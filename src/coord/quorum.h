@@ -30,4 +30,9 @@ uint32_t quorum_survivors(const struct coord *coord, const uint16_t *numbers,
  * that waiting is pointless. */
 bool quorum_is_lost(const struct coord *coord, const struct cmd_call *call);
 
+/* Return true if a lease may replace the round of a located read. It may not in
+ * strict mode, with an explicit R or scope each, or for a transaction. */
+bool quorum_allows_lease(const struct coord *coord,
+                         const struct cmd_call *call);
+
 #endif

@@ -40,6 +40,8 @@ struct ring_view {
 
     /* Settings, as in effect. */
     _Atomic uint32_t read_quorum, write_quorum;
+    /* read-lease-ms, or 0 below level 6 or with an explicit read-quorum */
+    _Atomic uint32_t lease_ms;
     _Atomic bool is_strict;           /* quorum-mode strict */
     _Atomic uint8_t scope;            /* enum quorum_scope */
     _Atomic bool is_conditional_safe; /* conditional-writes */

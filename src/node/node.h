@@ -80,6 +80,8 @@ struct node_effects {
     void (*save_soon)(void *self);
     /* member_effects.save_later, for NODE_FILE_MEMBERS; may be NULL */
     void (*save_members_later)(void *self, struct bytes bytes);
+    /* Any thread: read a positive clock that also runs during a suspend. */
+    int64_t (*lease_clock_ms)(void *self);
     void (*random)(void *self, void *out, size_t size); /* for nonces */
     void (*log)(void *self, const char *line);
     /* later worker_fetched, never during this call; NULL: values are read by

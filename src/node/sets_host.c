@@ -3,6 +3,7 @@
 #include "base/feature_level.h"
 #include "coord/coord.h"
 #include "member/layout.h"
+#include "node/settings/quorums.h"
 #include "node/sickness_host.h"
 #include "node/storage/log.h"
 #include "replication/host/storage.h"
@@ -174,6 +175,9 @@ sets_host_start(struct ring *ring, const struct node_config *config)
         .log = log_text,
         .save_run = save_run,
         .log_context = ring,
+        .lease_clock_ms = config->effects.lease_clock_ms,
+        .clock_context = config->effects.self,
+        .feature_level = &ring->node->shared.feature_level,
         .last_run = last_run >> 63 == 0 ? last_run : 0,
         .ceiling = ring->past,
         .backlog_max = backlog_bytes(ring),
@@ -420,6 +424,7 @@ sets_host_tick(struct worker *worker)
     struct member_view self;
 
     pass_on_limits(worker);
+    quorums_apply_lease(ring);
     if (ring->sets_epoch != 0)
         sets_tick(ring->sets, ring_view_map(ring->view),
                   (uint64_t)ring_setting(ring, SETTING_TRANSFER_RATE),

@@ -34,6 +34,8 @@ src_libkula_a_SOURCES += \
 	src/replication/host/local_set.h \
 	src/replication/host/pause.c \
 	src/replication/host/pause.h \
+	src/replication/host/read_leases.c \
+	src/replication/host/read_leases.h \
 	src/replication/host/reads.c \
 	src/replication/host/reads.h \
 	src/replication/host/recovered.c \
@@ -85,6 +87,7 @@ src_libkula_a_SOURCES += \
 	src/replication/log/election.c \
 	src/replication/log/follow.c \
 	src/replication/log/fork.c \
+	src/replication/log/lease.c \
 	src/replication/log/message.c \
 	src/replication/log/message.h \
 	src/replication/log/peers.c \

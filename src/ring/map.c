@@ -313,6 +313,16 @@ ring_map_has_member(const struct ring_map *map, uint32_t number)
     return circle_find(&map->circle, number) != CIRCLE_NONE;
 }
 
+bool
+ring_map_share_rack(const struct ring_map *map, uint32_t a, uint32_t b)
+{
+    uint16_t one = circle_find(&map->circle, a),
+             other = circle_find(&map->circle, b);
+
+    return one != CIRCLE_NONE && other != CIRCLE_NONE &&
+           map->circle.members[one].rack == map->circle.members[other].rack;
+}
+
 uint64_t
 ring_map_dc(const struct ring_map *map, uint32_t number)
 {

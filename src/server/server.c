@@ -143,6 +143,13 @@ on_shutdown(void *self)
     loops_stop(server->loops);
 }
 
+static int64_t
+on_lease_clock(void *self)
+{
+    (void)self;
+    return clock_boot_ms();
+}
+
 static const char *
 on_config_rewrite(void *self)
 {
@@ -637,6 +644,7 @@ make_node(struct server *server)
         .effects = {.post = on_post,
                     .wake = on_wake,
                     .shutdown = on_shutdown,
+                    .lease_clock_ms = on_lease_clock,
                     .config_rewrite = on_config_rewrite,
                     .read_acl_file = on_read_acl_file,
                     .write_acl_file = on_write_acl_file,

@@ -252,14 +252,16 @@ parse_batch(struct session *session, struct cmd_env *env, struct batch *batch,
     } while (batch->count < limit && !is_last(parser, batch));
 }
 
-/* In a ring the commands run later, or elsewhere. */
-static void
+/* In a ring only leased reads run at once. Return true if all may be such. */
+static bool
 announce_batch(const struct cmd_router *router, const struct batch *batch)
 {
-    for (uint32_t i = 0; i < batch->count; i++) {
-        if (batch->commands[i].has_key)
-            router->expect(router->self, batch->commands[i].key.slot);
-    }
+    bool is_local = true;
+
+    for (uint32_t i = 0; i < batch->count; i++)
+        is_local &= batch->commands[i].has_key &&
+                    router->expect(router->self, batch->commands[i].key.slot);
+    return is_local;
 }
 
 static inline void
@@ -666,8 +668,8 @@ run_bytes(struct session *session, struct cmd_env *env, struct reply *reply,
         parse_batch(session, env, &batch, data + done, size - done);
         if (batch.count > 1) {
             client->flags |= CLIENT_PIPELINED;
-            if (router != NULL) announce_batch(router, &batch);
-            if (router == NULL) prefetch_batch(env, &batch);
+            if (router == NULL || announce_batch(router, &batch))
+                prefetch_batch(env, &batch);
         }
         outcome = run_batch(session, env, reply, &batch, &at);
         if (outcome == STOPPED) {

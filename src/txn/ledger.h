@@ -29,6 +29,7 @@ enum ledger_kind {
 };
 
 enum { LEDGER_SET_BYTES = 8, LEDGER_KEY_BYTES = 10 };
+enum { FLUSH_LOCK_HASH = 0 }; /* the key of a prepare that holds for a flush */
 
 struct ledger_note {
     enum ledger_kind kind;

@@ -99,6 +99,10 @@ struct sim_node {
     uint64_t life; /* counts starts */
     int64_t offset_ms, drift_ppm;
     int64_t paused_until_ms;
+    struct {
+        int64_t us, from_ms; /* it shows `us` until then, and runs afterwards */
+        int64_t drift_ppm;
+    } lease_clock;
     bool is_busy; /* the pause is one of sim_busy */
     struct busy_turn busy;
     int64_t watchdog_ms; /* its next round */

@@ -65,6 +65,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_forget.c \
 	tests/sim/ring_stories_keys.c \
 	tests/sim/ring_stories_lean.c \
+	tests/sim/ring_stories_leases.c \
 	tests/sim/ring_stories_lives.c \
 	tests/sim/ring_stories_load.c \
 	tests/sim/ring_stories_nodes.c \
@@ -208,6 +209,12 @@ tests_sim_ordered_swarm_SOURCES = tests/sim/ordered_swarm.c \
 	$(ordered_world_sources)
 tests_sim_ordered_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ordered_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+check_PROGRAMS += tests/sim/lease_swarm
+tests_sim_lease_swarm_SOURCES = tests/sim/lease_swarm.c \
+	tests/sim/lease_clients.c tests/sim/lease_clients.h \
+	tests/sim/ordered_world.c tests/sim/ordered_world.h
+tests_sim_lease_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_lease_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/ordered_stories
 tests_sim_ordered_stories_SOURCES = tests/sim/ordered_stories.c \
 	tests/sim/ordered_stories_datacenters.c \

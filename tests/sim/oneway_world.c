@@ -253,8 +253,10 @@ start_node(struct node *node, enum rset_start how)
     };
     struct world *world = node->world;
     static struct repair_counts counts;
-    const struct repair_scope scope = {node->store, world->slots,
-                                       world->slot_count, &counts};
+    const struct repair_scope scope = {.store = node->store,
+                                       .slots = world->slots,
+                                       .slot_count = world->slot_count,
+                                       .counts = &counts};
     struct buf checkpoint = {0};
 
     if (node->set != NULL) rset_checkpoint(node->set, &checkpoint);

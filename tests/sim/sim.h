@@ -52,7 +52,8 @@ struct sim_ring {
     /* Node i is in data centre i % datacenters: dc1, dc2 and so on. Each has
      * `replicas` copies. 0: all are in dc1. */
     uint32_t datacenters;
-    int64_t wan_delay_ms;     /* between data centres, one way; jitter on top */
+    uint32_t racks;       /* node i is in rack i % racks; 0: each in its own */
+    int64_t wan_delay_ms; /* between data centres, one way; jitter on top */
     const char *scope, *home; /* NULL: the default */
 };
 
@@ -168,6 +169,11 @@ void sim_pause(struct sim *sim, uint32_t node, int64_t until_ms);
 void sim_busy(struct sim *sim, uint32_t node, int64_t until_ms);
 bool sim_is_paused(const struct sim *sim, uint32_t node);
 void sim_clock_jump(struct sim *sim, uint32_t node, int64_t by_ms);
+/* The clock of read leases stands still until `from_ms`, as in a pause that a
+ * hypervisor hides, and then runs at another rate. It runs during sim_pause().
+ */
+void sim_lease_clock(struct sim *sim, uint32_t node, int64_t from_ms,
+                     int64_t drift_ppm);
 /* Bytes from one node to another stall, or go on again. */
 void sim_cut(struct sim *sim, uint32_t from, uint32_t to, bool is_cut);
 bool sim_is_cut(const struct sim *sim, uint32_t from, uint32_t to);

@@ -162,6 +162,35 @@ effect_log_kick(void *self)
     if (!node->is_crashing) log_node_kick(node->sim, node->index);
 }
 
+static int64_t
+lease_clock_us(const struct sim_node *node)
+{
+    int64_t ms = node->sim->now_ms - node->lease_clock.from_ms;
+
+    return node->lease_clock.us +
+           (ms > 0 ? ms * (1000000 + node->lease_clock.drift_ppm) / 1000 : 0);
+}
+
+/* No two nodes' clocks have the same origin. */
+static int64_t
+effect_lease_clock(void *self)
+{
+    const struct sim_node *node = self;
+
+    return (node->index + 1) * INT64_C(100000) + lease_clock_us(node) / 1000;
+}
+
+void
+sim_lease_clock(struct sim *sim, uint32_t index, int64_t from_ms,
+                int64_t drift_ppm)
+{
+    struct sim_node *node = &sim->nodes[index];
+
+    node->lease_clock.us = lease_clock_us(node);
+    node->lease_clock.from_ms = from_ms;
+    node->lease_clock.drift_ppm = drift_ppm;
+}
+
 /* ---- settings ---- */
 
 static void
@@ -201,7 +230,10 @@ ring_settings(struct sim_node *node, const struct sim_ring *ring)
     (void)snprintf(text, sizeof(text), "%u", ring->replicas);
     set_named(node->settings, "replicas", text);
     (void)snprintf(text, sizeof(text), "%u", ring->read_quorum);
-    if (ring->read_quorum != 0) set_named(node->settings, "read-quorum", text);
+    /* Naming the default would turn read leases off. */
+    if (ring->read_quorum != 0 &&
+        (ring->read_quorum != 2 || ring->replicas != 3 || ring->is_strict))
+        set_named(node->settings, "read-quorum", text);
     (void)snprintf(text, sizeof(text), "%u", ring->write_quorum);
     if (ring->write_quorum != 0)
         set_named(node->settings, "write-quorum", text);
@@ -286,7 +318,7 @@ ring_config(struct sim_node *node, struct node_ring *out)
     member->facts.bus_port = BUS_PORT;
     (void)snprintf(member->facts.dc, sizeof(member->facts.dc), "dc1");
     (void)snprintf(member->facts.rack, sizeof(member->facts.rack), "rack%u",
-                   node->index);
+                   ring->racks != 0 ? node->index % ring->racks : node->index);
     (void)snprintf(member->facts.version, sizeof(member->facts.version), "1");
     member->facts.weight = 1;
     member->facts.workers = sim->config.workers;
@@ -338,6 +370,7 @@ sim_start(struct sim *sim, uint32_t index)
                     .save = effect_save,
                     .save_soon = effect_save_soon,
                     .random = effect_random,
+                    .lease_clock_ms = effect_lease_clock,
                     .log = effect_log,
                     .read = effect_read,
                     .log_kick = effect_log_kick,

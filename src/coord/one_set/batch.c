@@ -21,6 +21,19 @@ is_divisible(const struct coord *coord)
     return cmd_has_level(coord->env->shared, FEATURE_LEVEL_5);
 }
 
+/* An owner sees no WATCH, and plans a batch by its first key. So such a read
+ * keeps its round by naming R, as a connection would. */
+static bool
+must_name_r(const struct coord *coord, const struct cmd_call *call,
+            const struct queue_item *item)
+{
+    if (item->kind.flags & CLIENT_WATCHING) return true;
+    return ((call->spec->flags & CMD_INTERNAL) ||
+            coord->env->shared->prefixes != NULL) &&
+           !item->is_alone && !(call->spec->flags & CMD_ANY_KEYS) &&
+           coord->view->lease_ms != 0 && !quorum_allows_lease(coord, call);
+}
+
 struct queue_item *
 batch_new_item(struct coord *coord, const struct cmd_call *call)
 {
@@ -49,6 +62,8 @@ batch_new_item(struct coord *coord, const struct cmd_call *call)
         item->is_write
             ? (uint8_t)write_class_of(call->spec, call->args, call->arg_count)
             : WRITE_OVERWRITE;
+    if (!item->is_write && must_name_r(coord, call, item))
+        item->kind.own.r = item->kind.quorum.r;
     return item;
 }
 

@@ -2,12 +2,14 @@
 
 #include "bus/wire.h"
 #include "coord/coord_link.h"
+#include "coord/one_set/scope.h"
 #include "coord/one_set/verdict.h"
 #include "coord/one_set/waiting.h"
 
 enum {
     OVERDUE_MS = 50,   /* after the primary's reply */
     AVOIDED_MS = 2000, /* a follower that was of no use */
+    QUIET_MS = 500, /* a primary that gets so few requests may have no lease */
 };
 
 /* Return the link to a follower that is no farther away than the primary.
@@ -54,17 +56,25 @@ is_plain_read(const struct coord *coord, const struct op *op)
 
 /* An op tries once, so an answer cannot belong to an earlier attempt. */
 void
-direct_read_begin(struct coord *coord, const struct set_route *route,
-                  uint32_t target)
+direct_read_begin(struct coord *coord, const struct cmd_call *call,
+                  const struct set_route *route, uint32_t target)
 {
     struct op *op = coord->op;
     struct frame frame = {.type = FRAME_ASK_TENURE, .request_id = op->id};
     struct link *link;
     size_t place;
 
+    if (op->set.direct.is_nearby) {
+        op_set_timer(coord, op, OVERDUE_MS);
+        return;
+    }
     if (op_has(op, OP_WAS_DIRECT) || !is_plain_read(coord, op) ||
         target != route->primary ||
         route->set.member_count > route->set.quorum + 1 ||
+        (coord_now(coord) -
+                 coord_link_of(coord_link_to(coord, target))->asked_ms <
+             QUIET_MS &&
+         set_scope_expects_lease(coord, call, &route->set, target)) ||
         (link = pick_follower(coord, route)) == NULL)
         return;
     op_mark(op, OP_WAS_DIRECT);
@@ -79,7 +89,9 @@ direct_read_begin(struct coord *coord, const struct set_route *route,
 static struct outcome
 give_up(struct coord *coord, struct op *op)
 {
-    struct link *link = coord_link_to(coord, op->set.direct.follower);
+    struct link *link = op->set.direct.is_nearby
+                            ? op->asked
+                            : coord_link_to(coord, op->set.direct.follower);
 
     if (link != NULL)
         coord_link_of(link)->avoided_until_ms = coord_now(coord) + AVOIDED_MS;
@@ -134,7 +146,8 @@ direct_read_take_tenure(struct coord *coord, struct link *link,
 struct outcome
 direct_read_timer(struct coord *coord, struct op *op)
 {
-    if (op->set.direct.follower == RING_NOBODY) return outcome_none();
+    if (op->set.direct.follower == RING_NOBODY && !op->set.direct.is_nearby)
+        return outcome_none();
     stat_add(&coord->stats.hedged_reads);
     return give_up(coord, op);
 }

@@ -24,9 +24,10 @@ struct set_route;
 
 /* ---- The client's node ---- */
 
-/* Call just before coord->op is forwarded to `target`. */
-void direct_read_begin(struct coord *coord, const struct set_route *route,
-                       uint32_t target);
+/* Call just before coord->op is forwarded to `target`. A read that goes to a
+ * follower in this rack only gets a timer, so that it can leave a slow one. */
+void direct_read_begin(struct coord *coord, const struct cmd_call *call,
+                       const struct set_route *route, uint32_t target);
 /* The op has the reply of the primary of `tenure`, which has asked nobody. */
 WARN_UNUSED struct outcome
 direct_read_take_reply(struct coord *coord, struct op *op, uint64_t tenure);

@@ -27,7 +27,7 @@ enum flush_phase {
     FLUSH_RELEASE, /* only end the hold */
 };
 
-enum { FLUSH_REFUSED = -1, FLUSH_LOCK_HASH = 0 };
+enum { FLUSH_REFUSED = -1 };
 
 struct flush_step {
     enum flush_phase phase;

@@ -4,6 +4,7 @@
 #include "command/outbox.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
+#include "coord/one_set/batch.h"
 #include "coord/one_set/parallel.h"
 #include "coord/one_set/scope.h"
 #include "coord/one_set/sloppy.h"
@@ -11,6 +12,7 @@
 #include "coord/one_set/waiting.h"
 #include "coord/quorum.h"
 #include "coord/txn/key_locks.h"
+#include "replication/host/read_leases.h"
 
 struct read_plan {
     uint32_t copies;   /* members whose positions count, this one included */
@@ -67,13 +69,31 @@ plan_read(const struct coord *coord, const struct local_set *local,
     return plan;
 }
 
+/* The slots are locked. A transaction's reads wait for the whole log, because
+ * they also depend on its ledger. */
+static bool
+note_slots(struct coord *coord, const struct cmd_call *call)
+{
+    struct ordered *ordered = &coord->ordered;
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    for (uint32_t i = 0; i < count; i++)
+        ordered->last_entry =
+            max_u64(ordered->last_entry,
+                    ordered->sets->leases.last_entries[keys[i].slot]);
+    if (call->spec->flags & CMD_INTERNAL) ordered->last_entry = UINT64_MAX;
+    return !ordered->is_leased || quorum_allows_lease(coord, call);
+}
+
 static bool
 enter(void *self, struct cmd_call *call)
 {
     const struct coord *coord = self;
 
     lock_yield();
-    return parallel_is_unlocked(coord, call) && set_stubs_enter(self, call);
+    return parallel_is_unlocked(coord, call) && set_stubs_enter(self, call) &&
+           note_slots(self, call);
 }
 
 /* With its slots locked, a lone read gets its exact position. */
@@ -99,7 +119,8 @@ extend(void *self, struct cmd_call *call)
     one.key_count = 1;
     return sets_has_slot(coord->ordered.local, one.keys->slot) &&
            parallel_is_unlocked(coord, &one) && set_stubs_extend(call) &&
-           quorum_of_call(coord, &one).r <= coord->exec.quorum.r;
+           quorum_of_call(coord, &one).r <= coord->exec.quorum.r &&
+           note_slots(self, &one);
 }
 
 static enum cmd_lost
@@ -140,18 +161,30 @@ execute(struct coord *coord, struct cmd_call *call)
     return has_run;
 }
 
-/* The read may have seen any entry so far, and must wait for its commit. Return
- * false if the copy has left the log meanwhile. */
+/* The read waits for the last entry of its slots. It shows them as of that one,
+ * or of the commit: later entries may yet be replaced. Return false if the copy
+ * has left the log meanwhile. */
 static bool
-note_position(struct op *op, const struct local_set *local, uint64_t repairs)
+note_position(struct op *op, const struct local_set *local, uint64_t repairs,
+              uint64_t last_entry)
 {
     struct rset_info info = rset_info(local->log);
+    uint64_t least = max_u64(info.commit, rset_lease(local->log).floor);
+    uint64_t index = min_u64(max_u64(last_entry, least), info.position.index);
 
     if (op_is_batch(op))
         op->order.span =
-            (uint32_t)(info.position.index - op->order.shown.index);
-    op->set.ticket.index = op->order.shown.index = info.position.index;
+            (uint32_t)(index - min_u64(op->order.shown.index, index));
+    op->set.ticket.index = op->order.shown.index = index;
     return info.repairs == repairs && !local->is_damaged;
+}
+
+static uint32_t
+count_commands(const struct op *op, const struct cmd_call *call)
+{
+    if (op->batch != NULL) return op->batch->count;
+    return op_is_batch(op) ? cmd_batch_count(call->args[call->arg_count - 1])
+                           : 1;
 }
 
 static struct outcome
@@ -161,15 +194,19 @@ look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
     uint64_t repairs = rset_info(local->log).repairs;
     size_t start = call->reply->out.used, events = outbox_mark(call->env);
     struct op *op = coord->op;
+    uint32_t count = count_commands(op, call);
+    struct outcome outcome;
     bool has_run;
 
     coord->ordered.local = local;
+    coord->ordered.last_entry = is_local ? UINT64_MAX : 0;
     op->set.awaits_value = false;
     if (parallel_is_ruled_out(local)) guard_exclude(local->sets);
     parallel_begin(coord);
     has_run = execute(coord, call);
     execution_end(local->sets);
-    if (!note_position(op, local, repairs) || (!has_run && op_is_batch(op))) {
+    if (!note_position(op, local, repairs, coord->ordered.last_entry) ||
+        (!has_run && op_is_batch(op))) {
         call->reply->out.used = start;
         call->reply->is_broken = false;
         outbox_discard(call->env, events);
@@ -193,7 +230,11 @@ look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
     op_set_advance(&op->set, op->set.stage == STAGE_IN_ROUND
                                  ? STAGE_LOOKED
                                  : STAGE_COMMITTING);
-    return is_local ? outcome_of(op, OUTCOME_DONE) : waiting_poll(coord, op);
+    outcome = is_local ? outcome_of(op, OUTCOME_DONE) : waiting_poll(coord, op);
+    metric_add(&coord->stats.reads, count);
+    if (is_local || (coord->ordered.is_leased && outcome.kind == OUTCOME_DONE))
+        metric_add(&coord->stats.local_reads, count);
+    return outcome;
 }
 
 /* Even a stale read must not go back behind one that another copy has answered.
@@ -213,6 +254,20 @@ can_serve(const struct coord *coord, const struct cmd_call *call,
         return false;
     return plan.is_local ||
            count_usable(coord, local->set, plan.copies) >= plan.copies;
+}
+
+/* A lease must overlap commits even at the primary: it delays no election. */
+static bool
+has_lease(const struct coord *coord, const struct cmd_call *call,
+          struct local_set *local, struct read_plan plan)
+{
+    const struct ring_set *set = local->set;
+
+    if (plan.is_of_tenure)
+        plan.copies = ring_view_overlap(set->member_count, set->quorum);
+    return plan.copies > 1 && coord->op->set.stage != STAGE_CONFIRMED &&
+           quorum_allows_lease(coord, call) &&
+           read_leases_use(local, plan.copies, count_commands(coord->op, call));
 }
 
 static bool
@@ -236,6 +291,8 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
         coord->op->order.floor = local->shown_index;
         return false;
     }
+    coord->ordered.is_leased = has_lease(coord, call, local, plan);
+    if (coord->ordered.is_leased) plan.copies = 1;
     if (set->direct.set == set->id && info.is_established && plan.copies == 2) {
         plan.copies = 1; /* the asker has the second answer */
         set->direct.tenure = info.tenure;
@@ -246,7 +303,7 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
         set->tenure =
             plan.is_of_tenure || info.is_established ? info.tenure : 0;
         set->read = rset_begin_read(local->log, plan.copies);
-        set_scope_begin_read(coord, local);
+        if (!coord->ordered.is_leased) set_scope_begin_read(coord, local);
         op_set_restart(set);
     }
     if (!plan.is_local &&

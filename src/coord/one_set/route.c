@@ -83,7 +83,7 @@ pass_on(struct coord *coord, struct cmd_call *call,
     until_ms = waiting_disturbed_until_ms(coord, op);
     if (op->asker.deadline_ms < until_ms) op->asker.deadline_ms = until_ms;
     op->set.asked_tenure = route->tenure;
-    direct_read_begin(coord, route, target);
+    direct_read_begin(coord, call, route, target);
     return forward_call(coord, call, target);
 }
 

@@ -100,18 +100,80 @@ scope_in(const struct coord *coord, const struct local_set *local,
     return (struct rset_scope){0};
 }
 
+bool
+set_scope_expects_lease(const struct coord *coord, const struct cmd_call *call,
+                        const struct ring_set *set, uint32_t reader)
+{
+    uint64_t dc = ring_view_dc(coord->view, reader);
+    uint32_t near = 0;
+
+    for (uint32_t i = 0; i < set->member_count; i++)
+        near += ring_view_dc(coord->view, set->members[i]) == dc;
+    return set->quorum > 1 && near >= coord->exec.quorum.r &&
+           quorum_allows_lease(coord, call);
+}
+
+/* Return true if a follower is likely to answer alone, and no less up to date
+ * than the read requires. A transaction must not go back behind its WATCH. */
+static bool
+suits_follower(const struct coord *coord, const struct cmd_call *call,
+               const struct set_route *route)
+{
+    const struct ring_list *list = owners_of(coord, coord->op->touched->slot);
+    const struct ring_view *view = coord->view;
+    struct quorum quorum = coord->exec.quorum;
+
+    if (quorum.r == 1)
+        return quorum.scope != SCOPE_EACH && !op_is_watching(call) &&
+               (op_is_batch(coord->op) || !(call->spec->flags & CMD_INTERNAL));
+    return (quorum.scope == SCOPE_LOCAL ||
+            quorum.r >=
+                ring_view_overlap(list->count, ring_view_w(view, list))) &&
+           set_scope_expects_lease(coord, call, &route->set, view->self);
+}
+
+static uint32_t
+follower_in_rack(const struct coord *coord, const struct set_route *route)
+{
+    const struct ring_list *list = owners_of(coord, coord->op->touched->slot);
+    const struct ring_map *map = ring_view_map(coord->view);
+    uint32_t self = coord_self(coord);
+
+    if (ring_map_share_rack(map, self, route->primary)) return RING_NOBODY;
+    for (uint32_t i = 0; i < list->count; i++) {
+        uint32_t number = list->owners[(self + i) % list->count];
+
+        if (number != self && ring_map_share_rack(map, self, number) &&
+            !(ring_view_health(coord->view, number) & PEER_PASSIVE) &&
+            coord_link_is_usable(coord, number) &&
+            coord_link_of(coord_link_to(coord, number))->avoided_until_ms <=
+                coord_now(coord))
+            return number;
+    }
+    return RING_NOBODY;
+}
+
 uint32_t
-set_scope_reader(const struct coord *coord, const struct cmd_call *call,
+set_scope_reader(struct coord *coord, const struct cmd_call *call,
                  const struct set_route *route)
 {
     const struct ring_set *set = &route->set;
     uint32_t self = coord_self(coord);
     uint64_t dc = ring_view_dc(coord->view, self);
+    struct op *op = coord->op;
+    uint32_t nearby;
 
-    if (quorum_of_call(coord, call).scope != SCOPE_LOCAL ||
-        route->primary == RING_NOBODY ||
-        ring_view_dc(coord->view, route->primary) == dc ||
-        ring_set_member_index(set, self) >= 0)
+    if (route->primary == RING_NOBODY || ring_set_member_index(set, self) >= 0)
+        return route->primary;
+    if (!op_has(op, OP_WAS_NEARBY) && op->touched_count > 0 &&
+        (nearby = follower_in_rack(coord, route)) != RING_NOBODY &&
+        suits_follower(coord, call, route)) {
+        op_mark(op, OP_WAS_NEARBY);
+        op->set.direct.is_nearby = true;
+        return nearby;
+    }
+    if (coord->exec.quorum.scope != SCOPE_LOCAL ||
+        ring_view_dc(coord->view, route->primary) == dc)
         return route->primary;
     for (uint32_t i = 0; i < set->member_count; i++) {
         uint32_t number = set->members[(self + i) % set->member_count];

@@ -31,6 +31,7 @@ struct direct_read {
     uint64_t promise;
     uint16_t follower; /* RING_NOBODY: this attempt is not direct */
     bool has_promise;
+    bool is_nearby; /* it went to a follower instead: set_scope_reader() */
 };
 
 /* Of a read; see client_order.h. */
@@ -142,6 +143,10 @@ struct ordered {
     struct buf waiting; /* uint64_t ids of the ops in STEP_IN_SET */
     uint64_t progress;  /* of the sets, when those were last polled */
     int64_t turn_ms, stalled_ms;
+
+    /* read.c, for the read that is executing */
+    bool is_leased;
+    uint64_t last_entry; /* that has changed one of its slots */
 
     /* write.c and changes.c */
     struct local_set *local; /* that is executing */

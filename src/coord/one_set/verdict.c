@@ -7,6 +7,7 @@
 #include "coord/state.h"
 #include "replication/host/access.h"
 #include "replication/host/forks/sloppy.h"
+#include "replication/host/read_leases.h"
 
 enum { AGAIN_MS = 2 };
 
@@ -89,8 +90,10 @@ note_shown(const struct coord *coord, const struct op *op)
     local = sets_find(coord->ordered.sets, op->set.id);
     if (local != NULL && op->order.shown.tenure == ring_set_epoch(op->set.id) &&
         (op->order.shown.index > local->shown_index ||
-         op->order.floor == local->shown_index))
+         op->order.floor == local->shown_index)) {
         local->shown_index = op->order.shown.index;
+        read_leases_publish(local);
+    }
     sets_leave(coord->ordered.sets);
 }
 

@@ -26,6 +26,7 @@
 #include "coord/txn/phases.h"
 #include "replication/host/forks/sloppy.h"
 #include "replication/host/pause.h"
+#include "replication/host/read_leases.h"
 
 enum { HOLD_MS = 1, HOLDS_MAX = 20 };
 
@@ -105,6 +106,8 @@ leave(void *self, struct cmd_call *call)
     bool is_complete = write_changes_end(coord, call);
     bool is_undone = call->wants_slots || call->is_spanning || call->is_refused;
     struct local_set *local = coord->ordered.local;
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
     bool was_taken;
 
     if (is_complete && is_undone) return;
@@ -113,6 +116,8 @@ leave(void *self, struct cmd_call *call)
         sets_note_damage(local);
     if (is_undone) execution_unlock(local->sets, was_taken);
     if (is_undone || local->is_damaged) return;
+    if (!is_complete || coord->ordered.changes.used > 0)
+        read_leases_note_keys(local, keys, count);
     if (is_complete) {
         append_reply(coord, call, buf_bytes(&coord->ordered.changes));
     } else {
@@ -134,6 +139,8 @@ execute_flush(struct coord *coord, struct cmd_call *call)
     } else {
         set_flush_execute(coord, call, coord->ordered.local, false);
     }
+    read_leases_note_changes(coord->ordered.local,
+                             buf_bytes(&coord->ordered.changes));
     append(coord, buf_rest(&call->reply->out, coord->ordered.reply_start),
            buf_bytes(&coord->ordered.changes), buf_bytes(&notes));
     buf_deinit(&notes);
@@ -212,6 +219,8 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
     if (!is_refused && call->spec->route == CMD_ROUTE_PEER_MOVE) {
         if (flush_hold_of(coord->ordered.local) != NULL) return;
         set_move_execute(coord, call, coord->ordered.local);
+        read_leases_note_changes(coord->ordered.local,
+                                 buf_bytes(&coord->ordered.changes));
         append_reply(coord, call, buf_bytes(&coord->ordered.changes));
         return;
     }

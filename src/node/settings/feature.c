@@ -62,6 +62,8 @@ feature_update(struct ring *ring)
     /* The level falls only if an empty one-node ring yields to an older one. */
     if (effects->require_level != NULL && (has_ring || before != 0))
         effects->require_level(effects->self, level);
+    /* After a restart, the level says whether leases may have been granted. */
+    if (has_ring && before != 0) members_flush(ring->members);
     atomic_store(&ring->node->shared.feature_level, level);
 }
 

@@ -42,10 +42,23 @@ resolve(struct ring *ring, enum setting id)
 }
 
 void
+quorums_apply_lease(struct ring *ring)
+{
+    const struct cmd_shared *shared = &ring->node->shared;
+    bool is_on = shared->feature_level >= FEATURE_LEVEL_6 &&
+                 settings_is_derived(shared->settings, SETTING_READ_QUORUM);
+
+    atomic_store(&ring->view->lease_ms,
+                 is_on ? (uint32_t)ring_setting(ring, SETTING_READ_LEASE_MS)
+                       : 0);
+}
+
+void
 quorums_apply(struct ring *ring)
 {
     struct ring_view *view = ring->view;
 
+    quorums_apply_lease(ring);
     atomic_store(&view->read_quorum, resolve(ring, SETTING_READ_QUORUM));
     atomic_store(&view->write_quorum, resolve(ring, SETTING_WRITE_QUORUM));
     atomic_store(&view->is_conditional_safe,

@@ -27,5 +27,7 @@ uint32_t quorums_w_with(const struct ring *ring,
 bool quorums_are_safe(const struct ring *ring, uint32_t copies);
 /* Put the settings and ring->majority in force. Call on worker 0. */
 void quorums_apply(struct ring *ring);
+/* Only read-lease-ms, which also depends on the feature level. */
+void quorums_apply_lease(struct ring *ring);
 
 #endif

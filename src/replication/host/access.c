@@ -2,6 +2,7 @@
 
 #include "replication/host/durable.h"
 #include "replication/host/guard.h"
+#include "replication/host/read_leases.h"
 
 void
 sets_enter(struct sets *sets, struct sets_time time)
@@ -70,6 +71,7 @@ void
 sets_note_damage(struct local_set *local)
 {
     local->is_damaged = true;
+    read_leases_publish(local);
     durable_save(local);
     guard_commit(local->sets);
 }

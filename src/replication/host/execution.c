@@ -38,7 +38,7 @@ execution_end(struct sets *sets)
     execution = &sets->executions[lock_order.worker];
     if (execution->request != NULL)
         sets->has_delayed_election |= rset_end_write(execution->local->log);
-    if (execution->reads.used > 0) reads_collect(execution);
+    if (execution->reads.used > 0) reads_collect(sets, execution);
     sets->executing &= ~(UINT64_C(1) << lock_order.worker);
     if (sets->has_deferred) guard_note_due(sets);
     lock_order.is_writing = false;

@@ -33,6 +33,21 @@ execution_unlock(struct sets *sets, bool was_taken)
     if (was_taken) guard_drop(sets, SETS_HOLD_EXECUTING);
 }
 
+/* Around a brief read under a lease. It is not admitted, so exclusive use does
+ * not wait for it, and it must not call execution_lock(). */
+static inline void
+execution_begin_leased(uint32_t worker)
+{
+    lock_order.sets = SETS_HOLD_EXECUTING;
+    lock_order.worker = (uint8_t)worker;
+}
+
+static inline void
+execution_end_leased(void)
+{
+    lock_order.sets = SETS_HOLD_NONE;
+}
+
 /* ---- With the lock ---- */
 
 /* Return true if a command is executing in the set. */

@@ -17,6 +17,8 @@ void
 guard_drop(struct sets *sets, enum sets_hold hold)
 {
     if (sets->config.workers > 1) {
+        if (lock_order.sets == SETS_HOLD_EXCLUSIVE)
+            sets->leases.is_suspended = false;
         sets->locked_ticks += ticks_now();
         atomic_store_explicit(&sets->status.locked_ticks, sets->locked_ticks,
                               memory_order_relaxed);
@@ -85,6 +87,13 @@ await_executions(struct sets *sets, bool must)
     lock_drop(&sets->gate);
 }
 
+static void
+become_exclusive(struct sets *sets)
+{
+    sets->leases.is_suspended = true;
+    lock_order.sets = SETS_HOLD_EXCLUSIVE;
+}
+
 void
 guard_exclude(struct sets *sets)
 {
@@ -92,7 +101,7 @@ guard_exclude(struct sets *sets)
     ASSERT(lock_order.sets == SETS_HOLD_SHARED);
     if (sets->executing != 0) await_executions(sets, true);
     ASSERT(sets->executing == 0);
-    lock_order.sets = SETS_HOLD_EXCLUSIVE;
+    become_exclusive(sets);
 }
 
 bool
@@ -104,7 +113,7 @@ guard_try_exclude(struct sets *sets)
         if (sets->executions[__builtin_ctzll(left)].is_overdue) return false;
     }
     if (sets->executing != 0) await_executions(sets, false);
-    if (sets->executing == 0) lock_order.sets = SETS_HOLD_EXCLUSIVE;
+    if (sets->executing == 0) become_exclusive(sets);
     return sets->executing == 0;
 }
 

@@ -6,6 +6,7 @@
 #include "replication/host/anti_entropy.h"
 #include "replication/host/durable.h"
 #include "replication/host/guard.h"
+#include "replication/host/read_leases.h"
 #include "replication/host/reads.h"
 #include "replication/repair/apply.h"
 #include "store/reclaim.h"
@@ -203,6 +204,18 @@ on_mixed_copy(void *context, struct position start)
                   "no member has a whole copy; continuing from this one");
 }
 
+static int64_t
+on_lease_clock(void *context)
+{
+    return read_leases_now_ms(((struct local_set *)context)->sets);
+}
+
+static void
+on_lease_change(void *context)
+{
+    read_leases_publish(context);
+}
+
 static const struct rset_host host = {
     .new_tenure = on_new_tenure,
     .apply = on_apply,
@@ -216,6 +229,8 @@ static const struct rset_host host = {
     .receive_check = on_check,
     .take_notes = on_take_notes,
     .write_notes = on_write_notes,
+    .lease_clock_ms = on_lease_clock,
+    .lease_changed = on_lease_change,
 };
 
 /* ---- Starting and ending ---- */
@@ -240,8 +255,12 @@ start_log(struct local_set *local, struct local_start start)
 {
     struct sets *sets = local->sets;
     const struct ring_set *set = local->set;
-    const struct repair_scope scope = {sets->config.store, local->slots,
-                                       set->slot_count, &sets->status.repair};
+    const struct repair_scope scope = {.store = sets->config.store,
+                                       .slots = local->slots,
+                                       .slot_count = set->slot_count,
+                                       .counts = &sets->status.repair,
+                                       .last_entries =
+                                           sets->leases.last_entries};
     const struct rset_options options = {
         .host = &host,
         .context = local,
@@ -279,6 +298,7 @@ start_log(struct local_set *local, struct local_start start)
     local->acting_term = 0;
     local->has_provisional =
         !delivery_is_done(&sets->sloppy.keys, local->slots, set->slot_count, 0);
+    read_leases_begin(local);
     rset_withhold(local->log, local->has_provisional, 0);
     rset_start(local->log, is_old_copy ? RSET_INTACT : start.how);
     if (is_old_copy && !rset_info(local->log).holds_tenure)
@@ -294,6 +314,7 @@ end_log(struct local_set *local)
     if (local->ledger.prepares > 0)
         log_event(local, "this copy ends with prepared transactions; they are "
                          "dropped unless another member has them");
+    read_leases_end(local);
     ledger_clear(&local->ledger);
     oneway_free(local->oneway);
     rset_table_remove(local->sets->table, local->set->id);
@@ -387,6 +408,7 @@ local_set_refresh(struct local_set *local)
         local->removed |= 1U << i;
         rset_remove(local->log, i);
     }
+    read_leases_allow(local);
     rset_note_disk(local->log, sets->disk);
     rset_avoid(local->log, hindered_members(local));
     rset_prefer(local->log, rank_in(local));
@@ -477,6 +499,7 @@ struct rset_ticket
 local_set_append(struct local_set *local, const struct rset_request *request,
                  struct bytes reply, struct bytes changes)
 {
+    read_leases_note_changes(local, changes);
     return local_set_append_notes(local, request, reply, changes,
                                   bytes_of(NULL, 0));
 }

@@ -55,7 +55,8 @@ bool local_set_drops_alone(const struct local_set *local);
 struct rset_ticket local_set_append(struct local_set *local,
                                     const struct rset_request *request,
                                     struct bytes reply, struct bytes changes);
-/* The same, with notes for the ledger. */
+/* The same, with notes for the ledger. The caller has noted the changed slots
+ * (read_leases.h). */
 struct rset_ticket local_set_append_notes(struct local_set *local,
                                           const struct rset_request *request,
                                           struct bytes reply,

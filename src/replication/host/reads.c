@@ -43,15 +43,26 @@ reads_note(struct local_set *local, uint32_t slot, uint64_t hash)
 void
 reads_keep(struct set_execution *execution, uint32_t slot, uint64_t hash)
 {
-    if (execution->reads.used < SAMPLE_BYTES)
+    if (execution->reads.used < REPORT_BYTES)
         put_read(&execution->reads, slot, hash);
 }
 
 void
-reads_collect(struct set_execution *execution)
+reads_collect(struct sets *sets, struct set_execution *execution)
 {
-    if (open_report(execution->local))
-        wire_put_raw(&execution->local->reads, buf_bytes(&execution->reads));
+    struct wire_reader reader = wire_reader(buf_bytes(&execution->reads));
+    const struct generation *present = &sets->present;
+
+    while (!wire_is_done(&reader)) {
+        uint32_t slot = (uint32_t)wire_varint(&reader);
+        uint64_t hash = wire_u64(&reader);
+        struct local_set *local =
+            present->views[present->table->of_slot[slot % STORE_READ_MISSED]]
+                .local;
+
+        if (local != NULL) reads_note(local, slot, hash);
+    }
+    execution->collect_ms = sets->time.now_ms + REPORT_MS;
     execution->reads.used = 0;
 }
 

@@ -22,6 +22,6 @@ WARN_UNUSED bool reads_receive(struct local_set *local, struct bytes report);
 
 /* reads_note() in two steps, for a command that executes without the lock. */
 void reads_keep(struct set_execution *execution, uint32_t slot, uint64_t hash);
-void reads_collect(struct set_execution *execution);
+void reads_collect(struct sets *sets, struct set_execution *execution);
 
 #endif

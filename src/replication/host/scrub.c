@@ -2,6 +2,7 @@
 
 #include "replication/host/durable.h"
 #include "replication/host/guard.h"
+#include "replication/host/read_leases.h"
 #include "store/overwrite.h"
 #include "store/scrub.h"
 #include "store/tier.h"
@@ -33,6 +34,7 @@ note_damage(struct local_set *local, uint32_t slot, const char *what)
 
     if (local->is_damaged) return;
     local->is_damaged = true;
+    read_leases_publish(local);
     (void)snprintf(
         line, sizeof(line),
         "replica: slot %u had %s values; repairing from other owners", slot,

@@ -21,6 +21,7 @@
 #include "replication/host/lean/lean_exchange.h"
 #include "replication/host/lean/lean_message.h"
 #include "replication/host/local_set.h"
+#include "replication/host/read_leases.h"
 #include "replication/host/reads.h"
 #include "replication/host/scrub.h"
 #include "replication/host/sending.h"
@@ -85,6 +86,7 @@ sets_new(const struct sets_config *config)
         .message_max = SIZE_MAX / 2,
         .backlog_max = config->backlog_max,
     });
+    read_leases_init(sets);
     sets_handoff_init(sets);
     sets->lean = lean_new(sets, config->view);
     sets->summary = summary_new();
@@ -116,6 +118,7 @@ sets_free(struct sets *sets)
         buf_deinit(&sets->executions[i].reads);
     mem_free(sets->executions);
     sending_deinit(sets);
+    read_leases_deinit(sets);
     lean_free(sets->lean);
     summary_free(sets->summary);
     mem_free(sets->ledgers.locks);
@@ -328,6 +331,7 @@ advance(struct sets *sets)
         guard_note_progress(sets);
     }
     if (UNLIKELY(sets->has_deferred)) catch_up(sets);
+    read_leases_turn(sets);
     calm_review(sets);
     directory_read(sets);
     sets->deadline_ms = handover_advance(sets);
@@ -340,6 +344,7 @@ advance(struct sets *sets)
     if (!sets->is_calm) calm_begin(sets);
     sets->was_calm = sets->is_calm;
     sets_lag_sample(sets);
+    sets_call_again(sets, sets->leases.turn_ms);
     atomic_store_explicit(&sets->is_due, false, memory_order_relaxed);
     return has_changed;
 }
@@ -350,19 +355,30 @@ is_watching(const struct sets *sets, uint32_t worker)
     return sets->config.workers > 1 && (sets->waiting_workers >> worker & 1);
 }
 
+static int64_t
+collect_reads_ms(const struct sets *sets, uint32_t worker)
+{
+    const struct set_execution *execution = &sets->executions[worker];
+
+    return execution->reads.used > 0 ? execution->collect_ms : INT64_MAX;
+}
+
 /* Worker 0 keeps the deadline. */
 bool
 sets_turn(struct sets *sets, uint32_t worker, struct sets_time time)
 {
     uint64_t bit = UINT64_C(1) << worker;
     bool has_news = sets_are_due(sets) || time.now_ms >= sets->deadline_ms;
+    bool has_reads = time.now_ms >= collect_reads_ms(sets, worker);
     bool has_changed;
     int64_t deadline_ms;
 
-    if (!has_news && !(sets->due_carriers & bit) && !is_watching(sets, worker))
+    if (!has_news && !has_reads && !(sets->due_carriers & bit) &&
+        !is_watching(sets, worker))
         return false;
     guard_share(sets, time);
     deadline_ms = sets->deadline_ms;
+    if (has_reads) reads_collect(sets, &sets->executions[worker]);
     has_news |= sets_are_due(sets);
     has_changed = has_news && advance(sets);
     sending_begin(sets, worker, has_news);
@@ -383,6 +399,8 @@ sets_deadline_ms(const struct sets *sets, uint32_t worker, int64_t now_ms)
 
     /* A carrier may have taken its own wake-up after its turn. */
     if (sets_are_due(sets) || (sets->due_carriers >> worker & 1)) return 0;
+    if (collect_reads_ms(sets, worker) < at_ms)
+        at_ms = collect_reads_ms(sets, worker);
     return is_watching(sets, worker) && now_ms + WATCH_MS < at_ms
                ? now_ms + WATCH_MS
                : at_ms;

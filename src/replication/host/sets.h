@@ -49,7 +49,11 @@ struct sets_config {
      * commit log is out of date.
      */
     void (*save_run)(void *context, uint64_t run);
-    void *log_context;    /* for both */
+    /* See rset_host. Any thread. */
+    int64_t (*lease_clock_ms)(void *context);
+    void *clock_context;
+    const _Atomic uint32_t *feature_level;
+    void *log_context;    /* for `log` and `save_run` */
     uint64_t last_run;    /* 0: none */
     struct stamp ceiling; /* above all stamps of earlier runs */
     size_t backlog_max;   /* bytes, for all sets together */

@@ -39,6 +39,34 @@ struct comparison {
     int64_t asked_wall_ms;
 };
 
+/* A set's lease, for reads that do not take the lock; see read_leases.h. */
+struct shown_lease {
+    _Atomic uint64_t id, commit;
+    _Atomic int64_t until_ms;
+    _Atomic uint32_t serial; /* odd while the fields are valid */
+    _Atomic uint32_t reads;  /* since the last renewal; an estimate */
+};
+
+/* Whether this node's reads of a set are worth a lease. */
+struct lease_demand {
+    uint32_t copies; /* of the round that it replaces; 0: none is wanted */
+    uint32_t r;      /* the ring's, from which `copies` follows */
+    bool is_asking;
+    int64_t credit; /* in messages that it has saved lately */
+    int64_t read_ms;
+    uint64_t index;                  /* the position at the last renewal */
+    uint64_t refusals, held_commits; /* already in the status */
+};
+
+struct read_leases {
+    struct shown_lease *shown;      /* owned; by a present set's index */
+    _Atomic uint64_t *last_entries; /* owned; by slot, the last to change it */
+    /* A thread has exclusive use, and may change slots before it notes that. */
+    _Atomic bool is_suspended;
+    int64_t forgotten_ms; /* lease clock; when grants were last lost */
+    int64_t turn_ms, renew_ms;
+};
+
 /* This node's copy of one set. */
 struct local_set {
     struct sets *sets;
@@ -62,6 +90,7 @@ struct local_set {
     uint64_t shown_index; /* the latest that other copies showed our readers */
     struct ledger ledger;
     struct comparison comparison;
+    struct lease_demand demand;
     struct buf reads; /* a report that has not been sent; see reads.h */
 
     /* Without a quorum. */
@@ -207,7 +236,8 @@ struct set_execution {
     struct local_set *local;
     const struct rset_request *request; /* borrowed; NULL for a read */
     int64_t admitted_ms, seen_ms;       /* it began between these */
-    struct buf reads; /* only its worker uses it; see reads.h */
+    struct buf reads;   /* only its worker uses it; see reads.h */
+    int64_t collect_ms; /* likewise; leased reads are kept until then */
 };
 
 /* Messages that a worker frames after it has dropped the lock. */
@@ -263,6 +293,7 @@ struct sets {
     struct buf changes;            /* scratch for an entry */
 
     struct sloppy sloppy;
+    struct read_leases leases;
     struct lean *lean; /* owned */
 
     /* directory.c */

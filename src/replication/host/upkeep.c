@@ -4,6 +4,7 @@
 #include "replication/host/durable.h"
 #include "replication/host/execution.h"
 #include "replication/host/local_set.h"
+#include "replication/host/read_leases.h"
 #include "replication/host/reads.h"
 #include "replication/host/transactions.h"
 #include "replication/repair/changes.h"
@@ -125,6 +126,7 @@ encode_drops(struct sets *sets, bool is_locked)
         sets->drop_entry.local = local;
         sets->drop_entry.counts[keys[i].why]++;
         if (!is_locked) store_lock(store, slot);
+        read_leases_note_keys(local, &(struct store_key){.slot = slot}, 1);
         overwrite_log_remains(store, slot, keys[i].hash);
         local->is_damaged |= !changes_put_key(items, store, slot, keys[i].hash);
         if (i + 1 == count || keys[i + 1].slot != slot)
@@ -301,6 +303,7 @@ sets_upkeep_tick(struct sets *sets)
             release_idle_sessions(local);
         if (now_ms >= sets->horizon_ms && may_change_keys(local))
             raise_horizon(local);
+        read_leases_allow(local);
         rset_tick(local->log);
     }
     if (now_ms >= sets->release_ms) sets->release_ms = now_ms + RELEASE_MS;

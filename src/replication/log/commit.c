@@ -27,18 +27,56 @@ copies_of(const struct rset *set, uint64_t index)
     return copies;
 }
 
+/* A holder reads without asking its grantor, so the grantor's word counts only
+ * for entries that the holder has too. They need not be on its disk. */
+static uint64_t
+cap_by_holders(const struct rset *set, uint32_t grantor, uint64_t index)
+{
+    uint32_t left = set->owners[grantor].status.lease.holders;
+
+    for (; left != 0; left &= left - 1) {
+        struct position has = set->owners[__builtin_ctz(left)].status.position;
+
+        index = min_u64(index, has.tenure == set->own->promise ? has.index : 0);
+    }
+    return index;
+}
+
+static inline uint64_t
+quorum_index(const struct rset *set, bool heeds_holders)
+{
+    uint64_t indexes[RING_OWNERS_MAX], best = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        indexes[i] = acknowledged(set, i);
+        if (heeds_holders) indexes[i] = cap_by_holders(set, i, indexes[i]);
+    }
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        uint32_t copies = 0;
+
+        if (indexes[i] <= best) continue;
+        for (uint32_t k = 0; k < set->options.owners; k++)
+            copies += indexes[k] >= indexes[i];
+        if (copies >= set->options.quorum) best = indexes[i];
+    }
+    return best;
+}
+
+uint64_t
+set_commit_unheld(const struct rset *set)
+{
+    return quorum_index(set, false);
+}
+
 /* Return the highest index that is known to be committed in our tenure. */
 static uint64_t
 known_commit(const struct rset *set)
 {
-    uint64_t commit = 0;
+    uint64_t commit = quorum_index(set, true);
 
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_status *status = &set->owners[i].status;
-        uint64_t index = acknowledged(set, i);
 
-        if (index > commit && copies_of(set, index) >= set->options.quorum)
-            commit = index;
         if (status->role == SET_PRIMARY && status->promise == set->own->promise)
             commit = max_u64(commit, status->commit);
     }

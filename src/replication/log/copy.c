@@ -29,6 +29,7 @@ set_copy_jump(struct rset *set, struct position position)
     set_copy_drop_backlog(set);
     set->own->synced = position;
     set->own->commit = 0;
+    set->jump_index = position.index;
 }
 
 bool

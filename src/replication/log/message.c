@@ -108,15 +108,43 @@ set_status_read(struct wire_reader *in)
     return status;
 }
 
+enum { HAS_LEASE = 8 }; /* added to a message's kind */
+
+static void
+write_lease(const struct set_lease_status *lease, struct buf *out)
+{
+    wire_put_varint(out, lease->ask);
+    wire_put_varint(out, lease->grant);
+    wire_put_varint(out, lease->length_ms);
+    wire_put_varint(out, lease->holders);
+    wire_put_varint(out, lease->refused);
+    wire_put_varint(out, lease->needs_commits);
+}
+
+static void
+read_lease(struct wire_reader *in, uint32_t owners,
+           struct set_lease_status *lease)
+{
+    lease->ask = read_at_most(in, INDEX_MAX);
+    lease->grant = read_at_most(in, INDEX_MAX);
+    lease->length_ms = (uint8_t)read_at_most(in, RSET_LEASE_MAX_MS);
+    lease->holders = (uint8_t)read_at_most(in, (1U << owners) - 1);
+    lease->refused = (uint8_t)read_at_most(in, (1U << owners) - 1);
+    lease->needs_commits = read_at_most(in, 1);
+}
+
 void
 set_message_write(const struct set_message *message, uint32_t owners,
                   struct buf *out)
 {
+    bool has_lease = set_lease_status_is_used(&message->status.lease);
+
     wire_put_varint(out, message->sequence);
     for (uint32_t i = 0; i < owners; i++)
         wire_put_varint(out, message->runs[i]);
     set_status_write(&message->status, out);
-    wire_put_varint(out, message->kind);
+    wire_put_varint(out, message->kind + (has_lease ? HAS_LEASE : 0U));
+    if (has_lease) write_lease(&message->status.lease, out);
 }
 
 bool
@@ -124,12 +152,16 @@ set_message_read(struct bytes bytes, uint32_t owners,
                  struct set_message *message)
 {
     struct wire_reader in = wire_reader(bytes);
+    uint64_t kind;
 
     message->sequence = wire_varint(&in);
     for (uint32_t i = 0; i < owners; i++)
         message->runs[i] = wire_varint(&in);
     message->status = set_status_read(&in);
-    message->kind = (enum set_body)read_at_most(&in, SET_BODY_CHECK);
+    kind = read_at_most(&in, HAS_LEASE + SET_BODY_CHECK);
+    if (kind % HAS_LEASE > SET_BODY_CHECK) return false;
+    if (kind >= HAS_LEASE) read_lease(&in, owners, &message->status.lease);
+    message->kind = (enum set_body)(kind % HAS_LEASE);
     message->body = wire_rest(&in);
     return wire_is_done(&in);
 }

@@ -14,6 +14,23 @@
 
 enum set_role { SET_FOLLOWER, SET_CANDIDATE, SET_PRIMARY };
 
+/* Only in messages, from feature level 6. The masks have a bit per owner. */
+struct set_lease_status {
+    uint64_t ask;   /* when it asked the receiver, by its clock; 0: released */
+    uint64_t grant; /* the receiver's latest request that it has granted */
+    uint8_t length_ms; /* of the lease that it asks for */
+    uint8_t holders;   /* its acknowledgements count only as far as these are */
+    uint8_t refused;   /* from a primary: followers too slow for a lease */
+    bool needs_commits; /* it does not hear every holder's position */
+};
+
+static inline bool
+set_lease_status_is_used(const struct set_lease_status *lease)
+{
+    return (lease->ask | lease->grant | lease->holders | lease->refused |
+            lease->needs_commits) != 0;
+}
+
 struct set_status {
     uint64_t promise;         /* entries of earlier primaries are refused */
     struct position position; /* under repair, the last whole one */
@@ -34,6 +51,7 @@ struct set_status {
     uint8_t disk;        /* its enum rset_disk */
     uint8_t wants_to_lead; /* its enum rset_rank, if it would win an election */
     uint8_t awaited_rank;  /* of another owner that it expects to stand */
+    struct set_lease_status lease;
 };
 
 enum set_body {

@@ -51,7 +51,7 @@ infers_commit(const struct rset *set, const struct set_owner *follower)
 {
     const struct set_status *own = set->own, *status = &follower->status;
 
-    return set->options.quorum <= 2 &&
+    return set->options.quorum <= 2 && !status->lease.needs_commits &&
            follower->told.synced.tenure == own->promise &&
            follower->told.synced.index >= own->commit &&
            follower->stream.state == STREAM_ENTRIES &&
@@ -94,6 +94,26 @@ rset_tick(struct rset *set)
     }
 }
 
+static bool
+has_lease_news(const struct rset *set, const struct set_owner *owner)
+{
+    const struct set_lease_status *own = &set->own->lease,
+                                  *told = &owner->told.lease;
+
+    return told->ask != owner->holding.ask || told->grant != owner->grant ||
+           told->holders != own->holders || told->refused != own->refused ||
+           told->needs_commits != own->needs_commits;
+}
+
+/* A follower needs the holders' positions to infer a commit. */
+static bool
+awaits_our_position(const struct rset *set, uint32_t follower)
+{
+    return (set->leases.named >> set->options.self & 1) &&
+           set->options.quorum <= 2 && set->owners[follower].is_reachable &&
+           !set->owners[follower].status.lease.needs_commits;
+}
+
 bool
 set_peers_has_news(const struct rset *set, uint32_t to)
 {
@@ -110,12 +130,13 @@ set_peers_has_news(const struct rset *set, uint32_t to)
         told->is_forked != own->is_forked ||
         told->is_withholding != own->is_withholding ||
         told->wants_to_lead != own->wants_to_lead ||
-        told->awaited_rank != own->awaited_rank)
+        told->awaited_rank != own->awaited_rank || has_lease_news(set, owner))
         return true;
     if (own->role == SET_PRIMARY) {
         if (told->commit != own->commit && !infers_commit(set, owner))
             return true;
-    } else if (own->leader == SET_PRIMARY && set_peers_leader(set) != to) {
+    } else if (own->leader == SET_PRIMARY && set_peers_leader(set) != to &&
+               !awaits_our_position(set, to)) {
         return false; /* followers do not need each other's progress */
     }
     return !position_equal(told->position, own->position) ||
@@ -133,6 +154,8 @@ write_head(struct rset *set, uint32_t to, enum set_body kind)
         message.runs[i] = set->owners[i].run;
     message.status.round = owner->round;
     message.status.echo = owner->status.round;
+    message.status.lease.ask = owner->holding.ask;
+    message.status.lease.grant = owner->grant;
     owner->told = message.status;
     owner->must_tell = false;
     set->head.used = 0;
@@ -211,5 +234,7 @@ set_peers_hear(struct rset *set, uint32_t from,
     owner->received = message->sequence;
     owner->status = message->status;
     owner->is_heard = true;
+    if (set_lease_status_is_used(&message->status.lease) || owner->grant != 0)
+        set->leases.is_active = set->options.host->lease_clock_ms != NULL;
     return true;
 }

@@ -39,6 +39,25 @@ report_change(const struct rset *set)
 {
     check_invariants(set);
     set_peers_changed(set);
+    if (set->leases.is_active)
+        set->options.host->lease_changed(set->options.context);
+}
+
+static int64_t
+lease_now_ms(const struct rset *set)
+{
+    return set->options.host->lease_clock_ms(set->options.context);
+}
+
+/* The clock is read here, after the arrival of any request that is granted. */
+static void
+commit_with_leases(struct rset *set)
+{
+    int64_t now_ms = lease_now_ms(set);
+
+    set_lease_advance(set, now_ms);
+    set_commit_advance(set);
+    set_lease_time_holders(set, now_ms);
 }
 
 bool
@@ -81,7 +100,7 @@ advance(struct rset *set)
         set->is_stalled = set_mask_count(able) < set->options.quorum;
         set_stream_spare(set, able);
     }
-    set_commit_advance(set);
+    (set->leases.is_active ? commit_with_leases : set_commit_advance)(set);
     report_change(set);
 }
 
@@ -279,9 +298,35 @@ rset_remove(struct rset *set, uint32_t owner)
                    .is_repairing = true,
                    .is_damaged = true},
     };
+    /* Removed owners may hold leases from each other. */
+    if (set_remaining(set) < set->options.quorum && set->leases.allowed != 0)
+        rset_lease_recall(set, lease_now_ms(set));
     set->options.quorum =
         (uint32_t)min_u64(set->options.quorum, set_remaining(set));
     advance(set);
+}
+
+void
+rset_lease_ask(struct rset *set, uint32_t copies, uint32_t length_ms)
+{
+    set_lease_ask(set, copies, length_ms, lease_now_ms(set));
+    advance(set);
+}
+
+int64_t
+rset_lease_tick(struct rset *set)
+{
+    int64_t now_ms, delay_ms;
+
+    if (!set->leases.is_active) return 0;
+    now_ms = lease_now_ms(set);
+    set_lease_judge(set, now_ms);
+    advance(set);
+    /* A link between followers can fail long before anybody notices. */
+    if (set->own->lease.holders != 0) rset_tick(set);
+    delay_ms = set_lease_next_ms(set, now_ms);
+    set->leases.is_active = delay_ms != 0;
+    return delay_ms;
 }
 
 void
@@ -494,6 +539,7 @@ rset_seal(struct rset *set)
 
     ASSERT(set->sessions.seal.index == 0);
     (void)append(set, &entry);
+    if (set->leases.is_active) advance(set); /* to release its own */
 }
 
 void
@@ -539,9 +585,7 @@ rset_info(const struct rset *set)
         .seal = set->sessions.seal,
         .may_have_lost = own->may_have_lost,
         .is_repairing = own->is_repairing,
-        .may_lag = (own->disk != RSET_DISK_FREE || own->has_declined ||
-                    set->pace != PACE_IN_STEP) &&
-                   own->role != SET_PRIMARY,
+        .may_lag = set_may_lag(set),
         .is_whole = set_status_is_whole(own),
         .repairs = set->repairs,
         .later_run = set->later_run,

@@ -57,6 +57,13 @@ struct rset_host {
      * `write_notes`'s. */
     void (*take_notes)(void *context, struct bytes notes, bool replaces);
     void (*write_notes)(void *context, struct buf *out);
+
+    /* Both or neither; without them, this owner holds and grants no leases.
+     * Read a positive clock that also runs while the machine sleeps. */
+    int64_t (*lease_clock_ms)(void *context);
+    /* rset_lease() may have changed, and rset_lease_tick() is needed. No read
+     * may begin under the earlier lease once this returns. */
+    void (*lease_changed)(void *context);
 };
 
 /* table.h provides these for all sets of a node. */
@@ -282,6 +289,33 @@ struct rset_read rset_begin_read(struct rset *set, uint32_t copies);
  * `ticket` commits. */
 bool rset_poll_read(struct rset *set, struct rset_read *read,
                     struct rset_ticket *ticket);
+
+/* ---- Read leases ---- */
+
+enum { RSET_LEASE_MAX_MS = 250 };
+
+struct rset_lease {
+    int64_t until_ms; /* a read that arrived before then needs no round */
+    uint64_t commit;
+    uint64_t
+        floor; /* the keys reflect entries up to here that were not applied */
+    bool names_holders;
+    uint64_t refusals, held_commits; /* totals, as the primary */
+};
+
+struct rset_lease rset_lease(const struct rset *set);
+/* Leases are exchanged only with these owners; a bit for each. It takes effect
+ * with the next event. */
+void rset_lease_allow(struct rset *set, uint32_t owners);
+/* Before rset_start(): an earlier run may have granted leases until this time.
+ */
+void rset_lease_recall(struct rset *set, int64_t ended_ms);
+/* Ask for a lease that replaces a round of `copies` owners, or renew it. With a
+ * length of 0, release it. */
+void rset_lease_ask(struct rset *set, uint32_t copies, uint32_t length_ms);
+/* End grants and judge holders. Call it after the messages that have arrived.
+ * Return the longest delay until the next call, or 0 if none is needed. */
+int64_t rset_lease_tick(struct rset *set);
 
 /* ---- Without a quorum ---- */
 

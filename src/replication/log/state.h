@@ -20,6 +20,37 @@ struct set_stream {
     uint64_t sent; /* the last index */
 };
 
+/* Our lease from one run of another owner. Requests are named by their time. */
+struct set_holding {
+    uint64_t first_ask, ask; /* since the last release; 0: none */
+    uint64_t offered;        /* granted, and usable once we have `needs` */
+    struct position needs;
+    uint64_t usable;
+};
+
+/* Another owner as a holder. This outlasts its runs and its removal. */
+struct set_holder {
+    int64_t named_until_ms;
+    /* At the primary. */
+    uint64_t timed_index; /* the last entry on which it was timed */
+    int64_t due_ms;       /* when it must have that; 0: it has */
+    int64_t refused_until_ms, backoff_ms;
+    bool is_late; /* with that entry */
+    bool is_slow; /* it has had none in time since it was refused */
+};
+
+struct set_leases {
+    bool is_active;    /* otherwise no rule of lease.c has anything to do */
+    uint32_t allowed;  /* see rset_lease_allow() */
+    uint32_t named;    /* holders, according to any owner */
+    uint32_t grantors; /* that our lease needs */
+    int64_t asked_ms, until_ms;
+    uint32_t lag_ms;           /* that a holder may have */
+    int64_t recalled_until_ms; /* an owner that is not heard may hold a lease */
+    uint64_t held_index, held_commits, refusals;
+    struct set_holder holders[RING_OWNERS_MAX];
+};
+
 struct set_owner {
     struct set_status status; /* its latest; zeroed unless `is_heard` */
     uint64_t run;
@@ -32,6 +63,9 @@ struct set_owner {
     uint64_t sent;  /* the sequence of our last message */
     uint64_t round; /* the last that we asked it to echo */
     struct set_stream stream;
+
+    struct set_holding holding;
+    uint64_t grant; /* the last request of this run that we have granted */
 };
 
 struct rset {
@@ -72,6 +106,9 @@ struct rset {
     /* The primary's log end as it learned of our run. */
     struct position recovery_end;
 
+    uint64_t jump_index; /* see set_copy_jump() */
+    struct set_leases leases;
+
     struct set_owner owners[];
 };
 
@@ -90,6 +127,15 @@ set_is_deposed(const struct rset *set)
         if (set->owners[i].status.promise > set->own->promise) return true;
     }
     return false;
+}
+
+/* Return true at a follower whose entries may be held back or deferred. */
+static inline bool
+set_may_lag(const struct rset *set)
+{
+    return (set->own->disk != RSET_DISK_FREE || set->own->has_declined ||
+            set->pace != PACE_IN_STEP) &&
+           set->own->role != SET_PRIMARY;
 }
 
 /* Baseline x86-64 has no popcount instruction, and a mask has only 8 bits. */
@@ -179,6 +225,22 @@ bool set_copy_continues(const struct rset *set, struct position position);
 /* Advance the commit index, and trim the backlog. */
 void set_commit_advance(struct rset *set);
 void set_commit_trim(struct rset *set, size_t backlog_bytes);
+/* Return the index that would have committed without leases. */
+uint64_t set_commit_unheld(const struct rset *set);
+
+/* ---- lease.c ---- */
+
+/* Call these before and after set_commit_advance(), while leases are active. */
+void set_lease_advance(struct rset *set, int64_t now_ms);
+void set_lease_time_holders(struct rset *set, int64_t now_ms);
+/* Both must be followed by set_lease_advance(). The second refuses holders that
+ * are overdue. */
+void set_lease_ask(struct rset *set, uint32_t copies, uint32_t length_ms,
+                   int64_t now_ms);
+void set_lease_judge(struct rset *set, int64_t now_ms);
+/* Return the delay until a grant ends or a holder is due, or 0 if no owner uses
+ * leases. */
+int64_t set_lease_next_ms(const struct rset *set, int64_t now_ms);
 
 /* ---- peers.c: statuses in both directions ---- */
 

@@ -156,6 +156,9 @@ repair_apply(const struct repair_scope *scope, struct bytes changes,
             !scope_has(scope, item->key.slot))
             return ERR_SYNTAX;
         add_slot(&slots, item->key.slot);
+        if (scope->last_entries != NULL)
+            atomic_store_explicit(&scope->last_entries[item->key.slot],
+                                  scope->entry, memory_order_release);
         if (UNLIKELY(item->kind == ITEM_COPY || item->kind == ITEM_PIECE)) {
             if (!scope_has(scope, item->source.slot)) return ERR_SYNTAX;
             add_slot(&slots, item->source.slot);

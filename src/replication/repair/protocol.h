@@ -56,6 +56,9 @@ struct repair_scope {
     const uint32_t *slots; /* ascending; borrowed */
     uint32_t slot_count;
     struct repair_counts *counts; /* borrowed */
+    /* Optional, by slot. repair_apply() stores `entry` for those it changes. */
+    _Atomic uint64_t *last_entries;
+    uint64_t entry;
 };
 
 /* The way to the other end. */

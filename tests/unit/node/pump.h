@@ -166,6 +166,12 @@ pump_save_soon(void *self)
     ((struct pump_node *)self)->wants_save = true;
 }
 
+static inline int64_t
+pump_lease_clock(void *self)
+{
+    return 1 + ((struct pump_node *)self)->pump->now_ms;
+}
+
 static inline void
 pump_random(void *self, void *out, size_t size)
 {
@@ -230,6 +236,7 @@ pump_run(struct pump *pump, uint32_t place, uint32_t seeds, const char *secret)
                     .bus_wake = pump_bus_wake,
                     .save = pump_save,
                     .save_soon = pump_save_soon,
+                    .lease_clock_ms = pump_lease_clock,
                     .random = pump_random,
                     .log = pump_log,
                     .self = node}};

@@ -21,6 +21,7 @@ struct coord_link {
     int64_t loading_until_ms; /* it had no map, and is not asked before then */
     int64_t asked_ms;         /* when the last request was sent on it */
     int64_t avoided_until_ms; /* by one_set/direct_read.c */
+    int64_t leased_until_ms;  /* likewise */
     uint64_t monitored_request; /* script_monitor.h */
 };
 

@@ -218,6 +218,7 @@ forward_answer(struct coord *coord, struct link *link,
                                       bytes_little(text.data + text.size, 8));
     }
     if (status == SET_READ) {
+        direct_read_note_final(coord, op, link);
         op->order.shown = position;
         status = REPLY_DONE;
     }

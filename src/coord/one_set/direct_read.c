@@ -2,14 +2,15 @@
 
 #include "bus/wire.h"
 #include "coord/coord_link.h"
-#include "coord/one_set/scope.h"
 #include "coord/one_set/verdict.h"
 #include "coord/one_set/waiting.h"
+#include "coord/quorum.h"
 
 enum {
-    OVERDUE_MS = 50,   /* after the primary's reply */
-    AVOIDED_MS = 2000, /* a follower that was of no use */
-    QUIET_MS = 500, /* a primary that gets so few requests may have no lease */
+    OVERDUE_MS = 50,         /* after the primary's reply */
+    AVOIDED_MS = 2000,       /* a follower that was of no use */
+    NEARBY_AVOIDED_MS = 500, /* the others are in other racks */
+    LEASED_MS = 200,         /* a primary that had a lease is asked alone */
 };
 
 /* Return the link to a follower that is no farther away than the primary.
@@ -54,6 +55,25 @@ is_plain_read(const struct coord *coord, const struct op *op)
            coord->exec.quorum.r == 2 && coord->exec.quorum.scope <= SCOPE_ALL;
 }
 
+static bool
+expects_lease(const struct coord *coord, const struct cmd_call *call,
+              uint32_t primary)
+{
+    const struct coord_link *link =
+        coord_link_of(coord_link_to(coord, primary));
+
+    return coord_now(coord) < link->leased_until_ms &&
+           quorum_allows_lease(coord, call);
+}
+
+void
+direct_read_note_final(const struct coord *coord, const struct op *op,
+                       struct link *link)
+{
+    if (op->set.direct.follower != RING_NOBODY)
+        coord_link_of(link)->leased_until_ms = coord_now(coord) + LEASED_MS;
+}
+
 /* An op tries once, so an answer cannot belong to an earlier attempt. */
 void
 direct_read_begin(struct coord *coord, const struct cmd_call *call,
@@ -71,10 +91,7 @@ direct_read_begin(struct coord *coord, const struct cmd_call *call,
     if (op_has(op, OP_WAS_DIRECT) || !is_plain_read(coord, op) ||
         target != route->primary ||
         route->set.member_count > route->set.quorum + 1 ||
-        (coord_now(coord) -
-                 coord_link_of(coord_link_to(coord, target))->asked_ms <
-             QUIET_MS &&
-         set_scope_expects_lease(coord, call, &route->set, target)) ||
+        expects_lease(coord, call, target) ||
         (link = pick_follower(coord, route)) == NULL)
         return;
     op_mark(op, OP_WAS_DIRECT);
@@ -94,7 +111,9 @@ give_up(struct coord *coord, struct op *op)
                             : coord_link_to(coord, op->set.direct.follower);
 
     if (link != NULL)
-        coord_link_of(link)->avoided_until_ms = coord_now(coord) + AVOIDED_MS;
+        coord_link_of(link)->avoided_until_ms =
+            coord_now(coord) +
+            (op->set.direct.is_nearby ? NEARBY_AVOIDED_MS : AVOIDED_MS);
     return verdict_apply(coord, op, SET_IN_DOUBT);
 }
 

@@ -28,6 +28,9 @@ struct set_route;
  * follower in this rack only gets a timer, so that it can leave a slow one. */
 void direct_read_begin(struct coord *coord, const struct cmd_call *call,
                        const struct set_route *route, uint32_t target);
+/* The op has a reply that needs no confirmation, as under a read lease. */
+void direct_read_note_final(const struct coord *coord, const struct op *op,
+                            struct link *link);
 /* The op has the reply of the primary of `tenure`, which has asked nobody. */
 WARN_UNUSED struct outcome
 direct_read_take_reply(struct coord *coord, struct op *op, uint64_t tenure);

@@ -100,11 +100,11 @@ scope_in(const struct coord *coord, const struct local_set *local,
     return (struct rset_scope){0};
 }
 
-bool
-set_scope_expects_lease(const struct coord *coord, const struct cmd_call *call,
-                        const struct ring_set *set, uint32_t reader)
+static bool
+can_lease_nearby(const struct coord *coord, const struct cmd_call *call,
+                 const struct ring_set *set)
 {
-    uint64_t dc = ring_view_dc(coord->view, reader);
+    uint64_t dc = ring_view_dc(coord->view, coord_self(coord));
     uint32_t near = 0;
 
     for (uint32_t i = 0; i < set->member_count; i++)
@@ -129,7 +129,7 @@ suits_follower(const struct coord *coord, const struct cmd_call *call,
     return (quorum.scope == SCOPE_LOCAL ||
             quorum.r >=
                 ring_view_overlap(list->count, ring_view_w(view, list))) &&
-           set_scope_expects_lease(coord, call, &route->set, view->self);
+           can_lease_nearby(coord, call, &route->set);
 }
 
 static uint32_t

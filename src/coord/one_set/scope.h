@@ -15,7 +15,6 @@
 #include "coord/op.h"
 
 struct local_set;
-struct ring_set;
 struct set_route;
 
 /* Return true if the failure detector has given up on owners that the scope of
@@ -23,14 +22,9 @@ struct set_route;
 bool set_scope_is_lost(const struct coord *coord, struct quorum quorum);
 /* Return where a read goes that cannot run here: an owner in this rack if that
  * can answer alone, or else the primary, or under scope local a member in this
- * data centre. This and the next need coord->exec.quorum. */
+ * data centre. It needs coord->exec.quorum. */
 uint32_t set_scope_reader(struct coord *coord, const struct cmd_call *call,
                           const struct set_route *route);
-/* Return true if a member in the data centre of `reader` can get a lease for
- * it. */
-bool set_scope_expects_lease(const struct coord *coord,
-                             const struct cmd_call *call,
-                             const struct ring_set *set, uint32_t reader);
 
 /* The others need the sets' lock. These two give coord->op the scope of
  * coord->exec.quorum. The second returns false if it cannot be met now. */

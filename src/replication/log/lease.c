@@ -42,7 +42,8 @@ rset_lease_recall(struct rset *set, int64_t ended_ms)
 {
     extend_to(&set->leases.recalled_until_ms,
               ended_ms + named_ms(RSET_LEASE_MAX_MS));
-    set->leases.is_active = true;
+    set->leases.is_active |=
+        set_lease_now_ms(set) < set->leases.recalled_until_ms;
 }
 
 struct rset_lease
@@ -311,7 +312,9 @@ set_lease_judge(struct rset *set, int64_t now_ms)
         if (holder->due_ms != 0 && now_ms >= holder->due_ms) {
             if (!was_refused) back_off(holder, now_ms);
             set->leases.refusals += !was_refused;
-            if (!holder->is_late || set->owners[i].is_reachable)
+            /* An owner that is down must not keep an idle set ticking. */
+            if (!holder->is_late || set->owners[i].is_reachable ||
+                set->leases.named != 0)
                 holder->refused_until_ms = now_ms + holder->backoff_ms;
             holder->is_late = holder->is_slow = true;
         }

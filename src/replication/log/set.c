@@ -43,17 +43,11 @@ report_change(const struct rset *set)
         set->options.host->lease_changed(set->options.context);
 }
 
-static int64_t
-lease_now_ms(const struct rset *set)
-{
-    return set->options.host->lease_clock_ms(set->options.context);
-}
-
 /* The clock is read here, after the arrival of any request that is granted. */
 static void
 commit_with_leases(struct rset *set)
 {
-    int64_t now_ms = lease_now_ms(set);
+    int64_t now_ms = set_lease_now_ms(set);
 
     set_lease_advance(set, now_ms);
     set_commit_advance(set);
@@ -300,7 +294,7 @@ rset_remove(struct rset *set, uint32_t owner)
     };
     /* Removed owners may hold leases from each other. */
     if (set_remaining(set) < set->options.quorum && set->leases.allowed != 0)
-        rset_lease_recall(set, lease_now_ms(set));
+        rset_lease_recall(set, set_lease_now_ms(set));
     set->options.quorum =
         (uint32_t)min_u64(set->options.quorum, set_remaining(set));
     advance(set);
@@ -309,7 +303,7 @@ rset_remove(struct rset *set, uint32_t owner)
 void
 rset_lease_ask(struct rset *set, uint32_t copies, uint32_t length_ms)
 {
-    set_lease_ask(set, copies, length_ms, lease_now_ms(set));
+    set_lease_ask(set, copies, length_ms, set_lease_now_ms(set));
     advance(set);
 }
 
@@ -319,7 +313,7 @@ rset_lease_tick(struct rset *set)
     int64_t now_ms, delay_ms;
 
     if (!set->leases.is_active) return 0;
-    now_ms = lease_now_ms(set);
+    now_ms = set_lease_now_ms(set);
     set_lease_judge(set, now_ms);
     advance(set);
     /* A link between followers can fail long before anybody notices. */

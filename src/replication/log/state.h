@@ -230,6 +230,12 @@ uint64_t set_commit_unheld(const struct rset *set);
 
 /* ---- lease.c ---- */
 
+static inline int64_t
+set_lease_now_ms(const struct rset *set)
+{
+    return set->options.host->lease_clock_ms(set->options.context);
+}
+
 /* Call these before and after set_commit_advance(), while leases are active. */
 void set_lease_advance(struct rset *set, int64_t now_ms);
 void set_lease_time_holders(struct rset *set, int64_t now_ms);

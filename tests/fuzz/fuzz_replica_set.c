@@ -65,6 +65,15 @@ has_all_keys(void *context)
     return true;
 }
 
+static int64_t clock_ms;
+
+static int64_t
+read_clock(void *context)
+{
+    (void)context;
+    return clock_ms += 3;
+}
+
 static void
 handle(struct rset *set, uint32_t event, struct bytes bytes)
 {
@@ -80,6 +89,9 @@ handle(struct rset *set, uint32_t event, struct bytes bytes)
     } else if (rset_admit(set, &request, &reply, &ticket) == RSET_EXECUTE) {
         (void)rset_append(set, &request, bytes, bytes, bytes_of(NULL, 0));
     }
+    rset_lease_allow(set, 3);
+    rset_lease_ask(set, 2, bytes.size % 2 == 0 ? 100 : 0);
+    (void)rset_lease_tick(set);
     read = rset_begin_read(set, 2);
     if (rset_poll_read(set, &read, &ticket)) (void)rset_outcome(set, ticket, 3);
     for (uint32_t owner = 0; owner < 2; owner++) {
@@ -107,6 +119,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .apply = ignore_changes,
         .log = ignore_entry,
         .save = ignore_save,
+        .lease_clock_ms = read_clock,
+        .lease_changed = ignore_save,
         .begin_repair = ignore_repair,
         .receive_piece = ignore_message,
         .has_all_keys = has_all_keys,
@@ -129,6 +143,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if ((checkpoint.size > 0 && rset_restore(set, checkpoint) != 0) ||
         (entry.size > 0 && rset_replay(set, entry) != 0))
         how = RSET_DAMAGED;
+    clock_ms = 0;
     rset_start(set, how);
     rset_prefer(set, size % 2 == 0);
     rset_reachable(set, 0, true);

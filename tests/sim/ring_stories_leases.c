@@ -3,6 +3,8 @@
  */
 #include "sim/story.h"
 
+#include "coord/coord.h"
+#include "node/inside.h"
 #include "replication/host/read_leases.h"
 
 #include <stdio.h>
@@ -118,6 +120,46 @@ CASE(read_leases, reads_of_all_kinds_stay_in_their_rack)
                QUICK_MS));
     }
     sim_free(sim);
+}
+
+static void
+send_mixed_load(void *context)
+{
+    for (uint32_t i = 0; i < nodes; i++) {
+        bool is_write = rng_below(sim_rng(sim), 10) == 0;
+        char line[32];
+
+        if (sim_session(readers[i])->client.ops != NULL) continue;
+        (void)snprintf(line, sizeof(line), "%s k%u\r\n",
+                       is_write ? "INCR" : "GET",
+                       (unsigned)rng_below(sim_rng(sim), 100000));
+        sim_send(sim, readers[i], bytes_str(line));
+    }
+    sim_at(sim, sim_now_ms(sim) + 2, send_mixed_load, context);
+}
+
+CASE(read_leases, nearly_all_reads_are_local_beside_writes)
+{
+    for (nodes = 3; nodes <= 6; nodes += 3) {
+        uint64_t reads = 0, local = 0;
+
+        sim = sim_new(&(struct sim_config){.seed = 7000,
+                                           .nodes = nodes,
+                                           .workers = 1,
+                                           .slots = 1024,
+                                           .ring = &ZONES});
+        becomes_quiet(sim, nodes, UP_MS);
+        for (uint32_t i = 0; i < nodes; i++)
+            readers[i] = sim_connect(sim, i, 0, NULL, NULL, discard);
+        send_mixed_load(NULL);
+        (void)sim_run_for(sim, 4000);
+        for (uint32_t i = 0; i < nodes; i++) {
+            reads += coord_stats(sim_node(sim, i)->workers->coord)->reads;
+            local += coord_stats(sim_node(sim, i)->workers->coord)->local_reads;
+        }
+        cr_expect(gt(u64, local * 100, reads * 95));
+        sim_free(sim);
+    }
 }
 
 CASE(read_leases, strict_reads_and_transactions_keep_their_round)

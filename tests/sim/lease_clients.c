@@ -134,6 +134,11 @@ choose_request(struct lease_client *client)
     for (uint32_t left = roll(all, 100); left >= requests[kind].weight; kind++)
         left -= requests[kind].weight;
     if (client == all->each && roll(all, 8) == 0) kind = SET_OR_FLUSH;
+    /* On a node that is cut off, any other request would end the client's
+     * reads. */
+    if ((client - all->each) / all->world->nodes == 1 && kind > MGET &&
+        kind != GET_FLUSHED)
+        kind = GET;
     keys[0] = roll(all, LEASE_COUNTERS);
     keys[1] = (keys[0] + 1 + roll(all, LEASE_COUNTERS - 1)) % LEASE_COUNTERS;
     if (kind == GET_TWICE) keys[1] = keys[0];

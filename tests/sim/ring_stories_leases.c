@@ -292,6 +292,41 @@ CASE(read_leases, leases_end_under_writes_or_by_the_setting)
     sim_free(sim);
 }
 
+/* Other sets may have flushed already. */
+CASE(read_leases, the_hold_of_a_flush_stops_leased_reads)
+{
+    uint32_t held = 0;
+
+    begin_with(6, 7015, NULL);
+    spread_racks();
+    sim_say(sim, 0, 1, "FLUSHALL\r\n");
+    for (uint32_t i = 0; i < 600; i++) {
+        const struct sets *sets = sim_sets(sim, owners[i % 3]);
+
+        (void)sim_run_for(sim, 1);
+        if (sets_view(sets, sets_id(sets, slot_of_key(0, "key")))
+                ->local->ledger.prepares == 0)
+            continue;
+        held++;
+        cr_assert(not(holds_lease(owners[i % 3])));
+    }
+    cr_expect(held > 0);
+    sim_free(sim);
+}
+
+CASE(read_leases, a_grant_allows_for_clock_rates)
+{
+    begin(7016);
+    sim_set_setting(sim, SETTING_READ_LEASE_MS, "250");
+    sim_lease_clock(sim, owners[0], sim_now_ms(sim), 47000);
+    sim_lease_clock(sim, owners[2], sim_now_ms(sim), -47000);
+    (void)sim_run_for(sim, 500);
+    isolate(owners[2]);
+    (void)write_ms(owners[0]);
+    cr_expect(not(holds_lease(owners[2])));
+    sim_free(sim);
+}
+
 CASE(read_leases, a_grant_outlives_its_grantors_restart)
 {
     begin_with(3, 7013, &QUICK);

@@ -211,7 +211,8 @@ op_renew_id(struct op *op)
     op->id += (uint64_t)1 << 32;
 }
 
-/* Return true for a read whose result may go into an EXEC after WATCH. */
+/* Return true for a read whose result may go into an EXEC after WATCH, or into
+ * a client's cache. The invalidation of an evicted key precedes its commit. */
 static inline bool
 op_is_watching(const struct cmd_call *call)
 {
@@ -219,6 +220,7 @@ op_is_watching(const struct cmd_call *call)
 
     return !(call->spec->flags & CMD_WRITE) &&
            (call->client->watched_count > 0 ||
+            (call->client->flags & CLIENT_TRACKING) ||
             (call->client->flags & proxy) == proxy);
 }
 

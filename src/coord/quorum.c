@@ -133,7 +133,7 @@ quorum_allows_lease(const struct coord *coord, const struct cmd_call *call)
                                     view->is_strict ? MODE_STRICT : MODE_SLOPPY,
                                 .scope = view->scope};
 
-    if (view->lease_ms == 0 || call->client->watched_count > 0 ||
+    if (view->lease_ms == 0 || op_is_watching(call) ||
         ((call->spec->flags & CMD_INTERNAL) &&
          call->spec->route != CMD_ROUTE_BATCH))
         return false;

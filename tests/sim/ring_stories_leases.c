@@ -52,16 +52,22 @@ holds_lease(uint32_t node)
 }
 
 static void
-begin_with(uint32_t count, uint64_t seed, const struct sim_log *log)
+start_readers(void)
 {
-    nodes = count;
-    sim = ring_with_logs(&ZONES, nodes, seed, log);
-    owners_of(sim, nodes, "key", owners);
     SAYS(sim, 0, "SET key old", "+OK\r\n");
     for (uint32_t i = 0; i < nodes; i++)
         readers[i] = sim_connect(sim, i, 0, NULL, NULL, discard);
     keep_reading(NULL);
     (void)sim_run_for(sim, 300);
+}
+
+static void
+begin_with(uint32_t count, uint64_t seed, const struct sim_log *log)
+{
+    nodes = count;
+    sim = ring_with_logs(&ZONES, nodes, seed, log);
+    owners_of(sim, nodes, "key", owners);
+    start_readers();
     for (uint32_t i = 0; i < 3; i++)
         cr_assert(holds_lease(owners[i]));
 }
@@ -77,7 +83,7 @@ took_ms(uint32_t node, const char *line, const char *reply)
 {
     int64_t from_ms = sim_now_ms(sim);
 
-    cr_assert_str_eq(sim_call_on(sim, node, 0, line), reply, "%s", line);
+    cr_assert(strcmp(sim_call_on(sim, node, 0, line), reply) == 0, "%s", line);
     return sim_now_ms(sim) - from_ms;
 }
 
@@ -165,7 +171,8 @@ CASE(read_leases, nearly_all_reads_are_local_beside_writes)
 CASE(read_leases, strict_reads_and_transactions_keep_their_round)
 {
     static const char *const choices[] = {"KULA.QUORUM MODE strict",
-                                          "KULA.QUORUM R 2", "WATCH other"};
+                                          "KULA.QUORUM R 2", "WATCH other",
+                                          "CLIENT TRACKING on"};
 
     begin_with(6, 7002, NULL);
     spread_racks();
@@ -292,6 +299,50 @@ CASE(read_leases, leases_end_under_writes_or_by_the_setting)
     sim_free(sim);
 }
 
+/* Even nodes are at home. Return the primary. */
+static uint32_t
+begin_in_two_datacenters(uint64_t seed)
+{
+    static const struct sim_ring ring = {.replicas = 3,
+                                         .datacenters = 2,
+                                         .net_delay_ms = 1,
+                                         .wan_delay_ms = 10,
+                                         .scope = "local",
+                                         .home = "dc1"};
+
+    nodes = 6;
+    sim = ring_of(&ring, nodes, seed);
+    start_readers();
+    for (uint32_t i = 0; i < nodes; i++)
+        cr_assert(holds_lease(i));
+    return primary_of(sim, 0, nodes, "key");
+}
+
+CASE(read_leases, remote_copies_do_not_commit_past_a_holder_at_home)
+{
+    uint32_t primary = begin_in_two_datacenters(7017),
+             holder = (primary + 2) % 6;
+
+    cr_expect(lt(i64, took_ms(primary, "SET key old", "+OK\r\n"), QUICK_MS));
+    (void)sim_run_for(sim, 50);
+    isolate(holder);
+    cr_expect(lt(i64, write_ms(primary), ONE_LEASE_MS));
+    cr_expect(not(holds_lease(holder)));
+    sim_free(sim);
+}
+
+CASE(read_leases, only_scope_each_waits_for_a_remote_holder)
+{
+    uint32_t primary = begin_in_two_datacenters(7018);
+
+    sim_cut(sim, primary, 1, true);
+    cr_expect(lt(i64, write_ms(primary), QUICK_MS));
+    (void)took_ms(primary, "KULA.QUORUM SCOPE each", "+OK\r\n");
+    cr_expect(lt(i64, write_ms(primary), 2 * ONE_LEASE_MS));
+    cr_expect(not(holds_lease(1)));
+    sim_free(sim);
+}
+
 /* Other sets may have flushed already. */
 CASE(read_leases, the_hold_of_a_flush_stops_leased_reads)
 {
@@ -352,6 +403,6 @@ CASE(read_leases, a_stopped_clock_makes_only_leased_reads_stale)
     (void)sim_run_for(sim, 200);
     cr_expect(not(holds_lease(owners[2])));
     sim_heal(sim);
-    cr_expect_str_eq(sim_hear(sim, owners[2], 0, 1), NEW);
+    cr_expect(strcmp(sim_hear(sim, owners[2], 0, 1), NEW) == 0);
     sim_free(sim);
 }

@@ -230,9 +230,10 @@ ring_settings(struct sim_node *node, const struct sim_ring *ring)
     (void)snprintf(text, sizeof(text), "%u", ring->replicas);
     set_named(node->settings, "replicas", text);
     (void)snprintf(text, sizeof(text), "%u", ring->read_quorum);
-    /* Naming the default would turn read leases off. */
+    /* Naming the default would turn read leases off. Some large seeds do. */
     if (ring->read_quorum != 0 &&
-        (ring->read_quorum != 2 || ring->replicas != 3 || ring->is_strict))
+        (ring->read_quorum != 2 || ring->replicas != 3 || ring->is_strict ||
+         node->sim->config.seed / 1000000 % 4 == 3))
         set_named(node->settings, "read-quorum", text);
     (void)snprintf(text, sizeof(text), "%u", ring->write_quorum);
     if (ring->write_quorum != 0)

@@ -67,6 +67,8 @@ def test_reads_never_go_back(start_ring):
         try:
             ring.delay([victim], ring[:2], 0.003)
             go_on()
+            wait_for(lambda: victim.info()["coordinator_local"] > 500,
+                     "reads that are answered at once")
             history.disturbed.add(victim)
             for begin, end in (
                     (victim.pause, victim.resume),
@@ -80,5 +82,3 @@ def test_reads_never_go_back(start_ring):
             history.over.set()
     for client in clients:
         client.result()
-    leased = ring[0].info()["coordinator_local"]
-    assert leased > 500, "hardly any read was answered at once"

@@ -85,7 +85,9 @@ direct_read_begin(struct coord *coord, const struct cmd_call *call,
     size_t place;
 
     if (op->set.direct.is_nearby) {
-        op_set_timer(coord, op, OVERDUE_MS);
+        /* A slow command would only occupy a second owner. */
+        if (op_is_batch(op) || (op->spec->flags & CMD_FAST))
+            op_set_timer(coord, op, OVERDUE_MS);
         return;
     }
     if (op_has(op, OP_WAS_DIRECT) || !is_plain_read(coord, op) ||

@@ -17,16 +17,6 @@ acknowledged(const struct rset *set, uint32_t owner)
     return set_status_is_whole(status) ? status->synced.index : 0;
 }
 
-static uint32_t
-copies_of(const struct rset *set, uint64_t index)
-{
-    uint32_t copies = 0;
-
-    for (uint32_t i = 0; i < set->options.owners; i++)
-        copies += acknowledged(set, i) >= index;
-    return copies;
-}
-
 /* A holder reads without asking its grantor, so the grantor's word counts only
  * for entries that the holder has too. They need not be on its disk. */
 static uint64_t
@@ -40,6 +30,16 @@ cap_by_holders(const struct rset *set, uint32_t grantor, uint64_t index)
         index = min_u64(index, has.tenure == set->own->promise ? has.index : 0);
     }
     return index;
+}
+
+static uint32_t
+copies_of(const struct rset *set, uint64_t index)
+{
+    uint32_t copies = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        copies += cap_by_holders(set, i, acknowledged(set, i)) >= index;
+    return copies;
 }
 
 static inline uint64_t
@@ -68,7 +68,9 @@ set_commit_unheld(const struct rset *set)
     return quorum_index(set, false);
 }
 
-/* Return the highest index that is known to be committed in our tenure. */
+/* Return the highest index that is known to be committed in our tenure. The
+ * primary's holders count even for a quorum without it: under scope local, they
+ * rely on it alone. */
 static uint64_t
 known_commit(const struct rset *set)
 {
@@ -78,7 +80,7 @@ known_commit(const struct rset *set)
         const struct set_status *status = &set->owners[i].status;
 
         if (status->role == SET_PRIMARY && status->promise == set->own->promise)
-            commit = max_u64(commit, status->commit);
+            commit = max_u64(cap_by_holders(set, i, commit), status->commit);
     }
     return commit;
 }
@@ -170,7 +172,9 @@ rset_is_in_scope(const struct rset *set, struct rset_ticket ticket,
     for (uint32_t i = 0; i < set->options.owners; i++) {
         struct rset_follower follower = rset_follower(set, i);
 
-        have |= (uint32_t)(follower.acknowledged >= ticket.index) << i;
+        have |= (uint32_t)(cap_by_holders(set, i, follower.acknowledged) >=
+                           ticket.index)
+                << i;
         able |= (uint32_t)follower.keeps_up << i;
     }
     return set_scope_is_met(set, scope, have, able);

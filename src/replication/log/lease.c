@@ -114,6 +114,7 @@ set_lease_ask(struct rset *set, uint32_t copies, uint32_t length_ms,
 
     ASSERT(length_ms <= RSET_LEASE_MAX_MS && copies >= 2);
     leases->grantors = copies - 1;
+    leases->tenure = set->own->promise;
     set->own->lease.length_ms = (uint8_t)length_ms;
     if (length_ms != 0 && may_hold(set, primary))
         asked = choose_grantors(set, primary);
@@ -153,7 +154,8 @@ take_grant(const struct rset *set, struct set_owner *grantor)
 static void
 hold(struct rset *set, uint32_t primary)
 {
-    bool is_fit = may_hold(set, primary);
+    bool is_fit =
+        may_hold(set, primary) && set->leases.tenure == set->own->promise;
     uint64_t asked_ms = 0;
 
     for (uint32_t i = 0; i < set->options.owners; i++) {
@@ -200,6 +202,25 @@ grant(struct rset *set, uint32_t primary, uint32_t index, int64_t now_ms)
     return now_ms < holder->named_until_ms;
 }
 
+/* A holder that has missed an election may still rely on the former primary
+ * alone. Its successor names it for as long as a voter does. */
+static uint32_t
+inherited_holders(const struct rset *set)
+{
+    uint32_t named = 0, unaware = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_owner *owner = &set->owners[i];
+
+        if (owner->status.promise != set->own->promise) {
+            unaware |= 1U << i;
+        } else if (owner->is_reachable && i != set->options.self) {
+            named |= owner->status.lease.holders;
+        }
+    }
+    return named & unaware & set->leases.allowed;
+}
+
 void
 set_lease_advance(struct rset *set, int64_t now_ms)
 {
@@ -217,6 +238,7 @@ set_lease_advance(struct rset *set, int64_t now_ms)
         named |= owner->status.lease.holders;
         if (i == primary || (set->leases.allowed >> i & 1)) heard |= 1U << i;
     }
+    if (set->own->role == SET_PRIMARY) holders |= inherited_holders(set);
     own->holders = (uint8_t)holders;
     set->leases.named = named | holders;
     own->needs_commits =
@@ -225,39 +247,49 @@ set_lease_advance(struct rset *set, int64_t now_ms)
 
 /* ---- Slow holders, at the primary ---- */
 
-/* A follower in another data centre trails the quorum, but matters only if it
- * holds up a commit. */
-static bool
-keeps_up_with(const struct rset *set, uint32_t follower, uint64_t index)
+static uint64_t
+index_of(const struct rset *set, uint32_t owner)
 {
-    struct position has = set->owners[follower].status.position;
+    struct position has = set->owners[owner].status.position;
 
-    return (has.tenure == set->own->promise && has.index >= index) ||
-           (!(set->leases.allowed >> follower & 1) &&
-            set->own->commit >= index);
+    return has.tenure == set->own->promise ? has.index : 0;
+}
+
+/* A holder in another data centre need only keep up with its grantors. */
+static uint64_t
+expected_of(const struct rset *set, uint32_t holder, uint64_t unheld)
+{
+    uint64_t index = 0;
+
+    if (set->leases.allowed >> holder & 1) return unheld;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (set->owners[i].status.lease.holders >> holder & 1)
+            index = max_u64(index, index_of(set, i));
+    }
+    return index;
 }
 
 static void
-time_holder(struct rset *set, uint32_t follower, uint64_t unheld,
+time_holder(struct rset *set, uint32_t follower, uint64_t expected,
             int64_t now_ms)
 {
     struct set_holder *holder = &set->leases.holders[follower];
     uint32_t lag_ms = set->leases.lag_ms;
 
     if (holder->due_ms != 0) {
-        if (!keeps_up_with(set, follower, holder->timed_index)) return;
+        if (index_of(set, follower) < holder->timed_index) return;
         holder->due_ms = 0;
         holder->is_slow = holder->is_late;
-        if (holder->is_late) holder->timed_index = unheld;
+        if (holder->is_late) holder->timed_index = expected;
         holder->is_late = false;
     }
-    if (keeps_up_with(set, follower, unheld)) {
-        holder->is_slow &= unheld <= holder->timed_index;
+    if (index_of(set, follower) >= expected) {
+        holder->is_slow &= expected <= holder->timed_index;
     } else {
         holder->due_ms =
             now_ms + (lag_ms != 0 ? lag_ms : RSET_LEASE_MAX_MS / LAG_SHARE);
     }
-    holder->timed_index = unheld;
+    holder->timed_index = expected;
 }
 
 void
@@ -281,7 +313,7 @@ set_lease_time_holders(struct rset *set, int64_t now_ms)
             leases->holders[i].due_ms = 0;
             leases->holders[i].is_late = false;
         } else if (unheld != 0) {
-            time_holder(set, i, unheld, now_ms);
+            time_holder(set, i, expected_of(set, i, unheld), now_ms);
         }
     }
 }

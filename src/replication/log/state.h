@@ -45,7 +45,8 @@ struct set_leases {
     uint32_t named;    /* holders, according to any owner */
     uint32_t grantors; /* that our lease needs */
     int64_t asked_ms, until_ms;
-    uint32_t lag_ms;           /* that a holder may have */
+    uint64_t tenure; /* in which we asked; a later promise ends our lease */
+    uint32_t lag_ms; /* that a holder may have */
     int64_t recalled_until_ms; /* an owner that is not heard may hold a lease */
     uint64_t held_index, held_commits, refusals;
     struct set_holder holders[RING_OWNERS_MAX];

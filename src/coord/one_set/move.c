@@ -4,6 +4,7 @@
  */
 #include "coord/one_set/move.h"
 
+#include "command/attempt.h"
 #include "command/txn/branch_format.h"
 #include "coord/state.h"
 #include "replication/host/access.h"
@@ -31,6 +32,16 @@ set_move_target(const struct cmd_call *call)
     struct move_head head;
 
     return move_read_head(call->args[1], &head) ? head.set : 0;
+}
+
+/* A branch is refused instead, and a batch or an attempt is divided. */
+bool
+set_move_holds(const struct coord *coord, const struct cmd_call *call)
+{
+    return cmd_keys_are_moving(coord->env->shared) &&
+           call->spec->key_shape != CMD_KEYS_NONE && call->lease_owner == 0 &&
+           !op_is_batch(coord->op) && !attempt_is_grouped(call) &&
+           cmd_is_held(call);
 }
 
 /* ---- At a source ---- */

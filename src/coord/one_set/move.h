@@ -14,4 +14,10 @@ uint64_t set_move_target(const struct cmd_call *call);
 void set_move_execute(struct coord *coord, struct cmd_call *call,
                       const struct local_set *local);
 
+/* Return true for a write that has to wait until its keys have moved. It must
+ * not keep a sequence number meanwhile. The log would retain the replies of all
+ * later requests of its worker, and refuse more at its limit. On the ring's
+ * leader, those include the requests that end the hold. */
+bool set_move_holds(const struct coord *coord, const struct cmd_call *call);
+
 #endif

@@ -7,6 +7,7 @@
 #include "coord/one_set/direct_read.h"
 #include "coord/one_set/flush.h"
 #include "coord/one_set/flush_step.h"
+#include "coord/one_set/move.h"
 #include "coord/one_set/read.h"
 #include "coord/one_set/scope.h"
 #include "coord/one_set/sequences.h"
@@ -208,7 +209,8 @@ run_unbound(struct coord *coord, struct cmd_call *call, uint64_t id)
         try_sloppy(coord, call, &outcome))
         return outcome;
     if (!op->is_write) return run_read(coord, call);
-    return sequences_open(coord, id, &op->set.request, 0)
+    return !set_move_holds(coord, call) &&
+                   sequences_open(coord, id, &op->set.request, 0)
                ? run_write(coord, call)
                : outcome_wait(op, RETRY_MS);
 }

@@ -232,6 +232,9 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
     } else if (has_reply || execute_refuse_lost_lease(call) ||
                set_locks_refuse(coord, coord->ordered.local, call)) {
         append_reply(coord, call, nothing);
+    } else if (set_move_holds(coord, call)) {
+        set->verdict = SET_CANCELLED;
+        append(coord, nothing, nothing, nothing);
     }
 }
 

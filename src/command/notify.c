@@ -6,6 +6,7 @@
 #include "command/outbox.h"
 #include "pubsub/hub.h"
 #include "store/collection_view.h"
+#include "store/loss_context.h"
 #include "txn/key_set.h"
 
 #include <stdlib.h>
@@ -161,6 +162,29 @@ put_invalidations(struct observation *seen)
     }
 }
 
+/* The keys that SORT looks up are only read, so no undo brings them back. */
+bool
+notify_defer_expiry(const struct store *store, uint32_t slot,
+                    const struct item *event)
+{
+    const struct observation *seen = store_loss_context(store, slot);
+    bool is_own;
+
+    if (seen == NULL) return false;
+    is_own = !(seen->call->spec->flags & CMD_CLAIMS);
+    for (uint32_t i = 0; i < seen->key_count && !is_own; i++)
+        is_own = bytes_equal(seen->keys[i].key.name, event->name);
+    return is_own && outbox_add(seen->call, event);
+}
+
+static void
+defer_expiries(struct observation *seen, bool defers)
+{
+    for (uint32_t i = 0; seen->call->nest != NULL && i < seen->key_count; i++)
+        store_set_loss_context(seen->call->store, seen->keys[i].key.slot,
+                               defers ? seen : NULL);
+}
+
 static void
 observe(struct observation *seen, void (*run)(struct cmd_call *call))
 {
@@ -168,10 +192,12 @@ observe(struct observation *seen, void (*run)(struct cmd_call *call))
     struct cmd_env *env = call->env;
     uint32_t errors = call->reply->errors;
 
+    defer_expiries(seen, true);
     look_at_all(seen);
     env->handler_events.used = 0;
     run(call);
     look_at_all(seen);
+    defer_expiries(seen, false);
     seen->has_failed = call->reply->errors > errors;
     if (seen->has_failed) env->handler_events.used = 0;
     if (seen->listening & HUB_TRACKING) put_invalidations(seen);

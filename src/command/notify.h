@@ -31,6 +31,14 @@ void notify_miss(struct cmd_call *call, const struct store_key *key);
 /* A database was flushed. */
 void notify_flush(struct cmd_call *call);
 
+struct item;
+
+/* A write in a script or transaction may be undone, and then finds the same key
+ * expired again. If one is running on the slot, put the event of the expiry
+ * into its outbox and return true. The slot must be locked. */
+bool notify_defer_expiry(const struct store *store, uint32_t slot,
+                         const struct item *event);
+
 struct key_set;
 
 /* For a command of a cross-node transaction, which can run several times and at

@@ -105,7 +105,8 @@ expire_table(struct store *store, struct slot *slot, struct table *table,
 
             if (!place_has_expiry(found.place)) continue;
             object = place_object(found.place);
-            if (may_drop && object_is_expired(object, wall_ms)) {
+            if (may_drop && object_is_expired(object, wall_ms) &&
+                !lookup_is_held(store, slot_index(store, slot), object)) {
                 end_expired(store, &found, object,
                             lookup_object_hash(store, object), wall_ms);
                 dropped++;

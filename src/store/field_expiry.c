@@ -1,6 +1,7 @@
 #include "store/field_expiry.h"
 
 #include "store/collection_view.h"
+#include "store/lookup.h"
 #include "store/observer.h"
 #include "store/replicate.h"
 #include "store/slot.h"
@@ -51,6 +52,30 @@ field_expiry_note(struct store *store, uint32_t slot, struct table *table,
     slot_note_expiry(store, slot, table, hash_next_expiry_ms(hash, 0));
 }
 
+static void
+report(struct store *store, uint32_t slot, const struct object *object,
+       uint32_t now)
+{
+    struct collection *hash = object_indirect(object).collection;
+    int64_t due_ms = next_ms(hash);
+
+    if (due_ms == 0 || expire_tick(due_ms) >= now) return;
+    listener_lost(store, LOSS_FIELDS, slot, object);
+    hash->reported_tick = now;
+}
+
+void
+field_expiry_before_copy(struct store *store, const struct store_key *key)
+{
+    struct found found = lookup_key(store, key);
+    const struct object *object =
+        found.place.bucket != NULL ? place_object(found.place) : NULL;
+
+    if (object != NULL && object_is_indirect(object) &&
+        field_expiry_is_used(object_indirect(object).collection))
+        report(store, key->slot, object, atomic_load(&store->expire_now));
+}
+
 uint32_t
 field_expiry_visit(struct store *store, uint32_t slot, struct object *object,
                    uint32_t now, uint32_t *allowance)
@@ -62,11 +87,8 @@ field_expiry_visit(struct store *store, uint32_t slot, struct object *object,
     if (!object_is_indirect(object)) return EXPIRE_NEVER;
     hash = object_indirect(object).collection;
     if (!field_expiry_is_used(hash)) return EXPIRE_NEVER;
-    due_ms = next_ms(hash);
-    if (due_ms != 0 && expire_tick(due_ms) < now) {
-        listener_lost(store, LOSS_FIELDS, slot, object);
-        hash->reported_tick = now;
-    }
+    if (lookup_is_held(store, slot, object)) return now;
+    report(store, slot, object, now);
     freed = hash_purge_expired(hash, purge_ms(store, now), *allowance);
     store_count_expired_fields(store, freed);
     *allowance -= (uint32_t)freed;

@@ -63,6 +63,7 @@ src_libkula_a_SOURCES += \
 	src/store/large_values.h \
 	src/store/lookup.c \
 	src/store/lookup.h \
+	src/store/loss_context.h \
 	src/store/maxmemory.c \
 	src/store/merge.c \
 	src/store/merge.h \

@@ -58,6 +58,17 @@ lookup_is_stray(const struct store *store, uint32_t slot,
            lookup_slot(store, object_db(object), object_key(object)) != slot;
 }
 
+/* Return true for either copy of a key that is being moved. Neither may expire
+ * until it is known which of them stays, and so reports that. */
+static inline bool
+lookup_is_held(const struct store *store, uint32_t slot,
+               const struct object *object)
+{
+    return UNLIKELY(store->is_moving) &&
+           lookup_placement(store)->phase == PLACEMENT_HOLDING &&
+           lookup_is_mover(store, slot, object_db(object), object_key(object));
+}
+
 /* The key of an entry, which may be a stray. */
 static inline struct store_key
 lookup_key_of(const struct store *store, uint32_t slot,

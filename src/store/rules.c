@@ -1,5 +1,7 @@
 #include "store/rules.h"
 
+#include "base/memory.h"
+#include "store/loss_context.h"
 #include "store/replicate.h"
 #include "store/store.h"
 
@@ -15,6 +17,21 @@ void
 store_set_listener(struct store *store, const struct store_listener *listener)
 {
     store->listener = *listener;
+    if (listener->lost != NULL && store->loss_contexts == NULL)
+        store->loss_contexts =
+            mem_must_zero(store->slot_count * sizeof(void *));
+}
+
+void
+store_set_loss_context(struct store *store, uint32_t slot, void *context)
+{
+    if (store->loss_contexts != NULL) store->loss_contexts[slot] = context;
+}
+
+void *
+store_loss_context(const struct store *store, uint32_t slot)
+{
+    return store->loss_contexts != NULL ? store->loss_contexts[slot] : NULL;
 }
 
 void

@@ -207,6 +207,7 @@ struct store {
     const struct store_order *_Atomic order; /* NULL: none */
     struct store_rules rules;                /* `of` NULL: none */
     struct store_listener listener;          /* `changed` NULL: none */
+    void **loss_contexts;                    /* per slot; loss_context.h */
     struct watches watches;
     struct policies policies;
     struct hash_key hash_key;

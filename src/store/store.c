@@ -89,6 +89,7 @@ store_free(struct store *store)
     mem_free(store->needs_tidying);
     mem_free(store->changes);
     mem_free(store->is_leased);
+    mem_free(store->loss_contexts);
     mem_free(store->movers);
     heap_free(store->heap);
     mapped_heap_free(store->heads);

@@ -9,6 +9,7 @@
 #include "coord/state.h"
 #include "replication/host/access.h"
 #include "replication/repair/changes.h"
+#include "store/field_expiry.h"
 #include "store/moving.h"
 #include "store/receipts.h"
 #include "topology/move_format.h"
@@ -82,6 +83,7 @@ read_key(struct move *move, uint32_t slot, uint64_t hash)
     if (record_is_stub(&record))
         return move->head.verb == MOVE_READ_LEAVING ? MOVE_STUB : MOVE_DONE;
     key = store_key_in(move->store, slot, record.db, record.key);
+    field_expiry_before_copy(move->store, &key);
     target = target_of(move, &record);
     if (receipts_export(move->store, &key, target, name, &receipt) &&
         target_of(move, &receipt) == target)

@@ -14,6 +14,7 @@
 #include "node/messages/pushes.h"
 #include "node/settings/agreed.h"
 #include "node/settings/ring_config.h"
+#include "store/moving.h"
 
 enum { ROOM_KEPT = 256 * 1024 };
 
@@ -256,7 +257,9 @@ send_event(struct node *node, uint32_t kind, const char *name,
                          .name = key->name,
                          .data = bytes_str(name)};
 
-    if (atomic_load(&node->shared.hub_signals.listening) & kind)
+    if ((atomic_load(&node->shared.hub_signals.listening) & kind) &&
+        (kind == EVENTS_EVICTED ||
+         !notify_defer_expiry(node->shared.store, key->slot, &event)))
         hub_send_one(node->shared.hub, &event);
 }
 
@@ -265,6 +268,7 @@ void
 messages_key_lost(void *self, enum store_loss why, const struct store_key *key)
 {
     struct node *node = self;
+    const struct store *store = node->shared.store;
     uint32_t listening = atomic_load(&node->shared.hub_signals.listening);
     bool is_fields = why == LOSS_FIELDS || why == LOSS_ALL_FIELDS;
 
@@ -275,6 +279,11 @@ messages_key_lost(void *self, enum store_loss why, const struct store_key *key)
         atomic_store(&node->has_repaired_floor, true);
         return;
     }
+    /* Clients do not see a stray. But one that is evicted during the hold was
+     * about to become its key. */
+    if (store_is_stray(store, key->slot, key->db, key->name) &&
+        !(why == LOSS_EVICTED && store_is_holding(store)))
+        return;
     if (why == LOSS_EXPIRED) send_event(node, EVENTS_EXPIRED, "expired", key);
     if (why == LOSS_EVICTED) send_event(node, EVENTS_EVICTED, "evicted", key);
     if (is_fields) send_event(node, EVENTS_HASH, "hexpired", key);

@@ -48,6 +48,11 @@ byte copy_value, copy_change;
 #else
 #define TAKES(n) SERVES(n)
 #endif
+#ifdef EXPIRE_HELD_KEY
+#define EXPIRES(n) true
+#else
+#define EXPIRES(n) SERVES(n)
+#endif
 /* HOLDING, from step 1: round, copy, round. CLEANING: drop, round, drop, round. */
 #define IN_ROUND                                                               \
     ((phase[last] == PENDING && step == 0) ||                                  \
@@ -85,8 +90,8 @@ active [NODES] proctype node()
         slot[HOME(_pid)] = acked;
         disk[HOME(_pid)] = acked
     }
-    :: d_step { /* DEL, and its tombstone is purged */
-        SERVES(_pid) && acked != 0 && NO_CELLS ->
+    :: d_step { /* DEL or a reported expiry, and the tombstone is purged */
+        EXPIRES(_pid) && acked != 0 && NO_CELLS ->
         acked = 0;
         slot[HOME(_pid)] = 0;
         disk[HOME(_pid)] = 0

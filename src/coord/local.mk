@@ -133,6 +133,8 @@ src_libkula_a_SOURCES += \
 	src/coord/txn/cross_copies.h \
 	src/coord/txn/cross_effects.c \
 	src/coord/txn/cross_effects.h \
+	src/coord/txn/cross_filter.c \
+	src/coord/txn/cross_filter.h \
 	src/coord/txn/cross_phases.c \
 	src/coord/txn/cross_phases.h \
 	src/coord/txn/cross_placement.c \

@@ -15,6 +15,7 @@ enum {
     FLAG_TEXT = 2,
     FLAG_PIECE = 4,
     FLAG_PRELOADED = 8,
+    FLAG_FILTERED = 16,
     HEAD_BYTES = 10
 };
 
@@ -94,6 +95,55 @@ write_form(const struct collection *collection,
     return preload_write_elements(collection, &number, out);
 }
 
+static bool
+is_set_type(enum value_type type)
+{
+    return type == TYPE_SET || type == TYPE_ZSET;
+}
+
+struct filter {
+    struct writer writer;
+    const struct collection *source;
+};
+
+static bool
+write_if_member(void *context, const struct element *wanted)
+{
+    struct filter *filter = context;
+    struct element element;
+
+    return !collection_find(filter->source, wanted->name, &element) ||
+           write_element(&filter->writer, &element);
+}
+
+/* `out` ends with the head. Without a match, any element keeps the key's type.
+ */
+static bool
+write_filtered(struct store *store, const struct collection *collection,
+               struct bytes other, struct buf *out)
+{
+    struct filter filter = {{out, collection_type(collection), 0, true},
+                            collection};
+    struct collection wanted;
+
+    if (!is_set_type(filter.writer.type))
+        return write_elements(collection, &(struct excerpt_range){.ends = 1},
+                              out);
+    out->data[out->used - HEAD_BYTES + 1] = FLAG_FILTERED;
+    wire_put_u64(out, collection_count(collection));
+    if (other.size > 0 && is_set_type(excerpt_type(other))) {
+        layout_init(&wanted, &store->pool, excerpt_type(other));
+        filter.writer.is_fine = excerpt_load(&wanted, other);
+        if (filter.writer.is_fine)
+            collection_walk(&wanted, 0, collection_count(&wanted), false,
+                            write_if_member, &filter);
+        layout_deinit(&wanted);
+    }
+    if (filter.writer.count == 0)
+        collection_walk(collection, 0, 1, false, write_element, &filter.writer);
+    return filter.writer.is_fine;
+}
+
 bool
 excerpt_write(struct store *store, const struct store_key *key,
               const struct excerpt_range *range, int64_t wall_ms,
@@ -119,10 +169,14 @@ excerpt_write(struct store *store, const struct store_key *key,
         return range->ends > 0 || buf_add(out, text.data, text.size) == ERR_OK;
     }
     collection_view_open(&view, store, object)->now_ms = wall_ms;
-    is_fine = range->ends == 0 && range->member.size == EXCERPT_FORM_BYTES &&
-                      image_bytes(view.collection) > PRELOAD_SEND_BYTES
-                  ? write_form(view.collection, range, out)
-                  : write_elements(view.collection, range, out);
+    if (range->ends == EXCERPT_FILTERED) {
+        is_fine = write_filtered(store, view.collection, range->member, out);
+    } else if (range->ends == 0 && range->member.size == EXCERPT_FORM_BYTES &&
+               image_bytes(view.collection) > PRELOAD_SEND_BYTES) {
+        is_fine = write_form(view.collection, range, out);
+    } else {
+        is_fine = write_elements(view.collection, range, out);
+    }
     collection_view_close(&view);
     return is_fine;
 }
@@ -182,6 +236,13 @@ put_collection(struct store *store, const struct store_key *key,
     return is_fine;
 }
 
+static struct bytes
+read_value(struct wire_reader *reader, uint8_t flags)
+{
+    if (flags == FLAG_FILTERED) (void)wire_u64(reader);
+    return wire_rest(reader);
+}
+
 bool
 excerpt_put(struct store *store, const struct store_key *key,
             struct bytes excerpt, int64_t wall_ms)
@@ -192,7 +253,7 @@ excerpt_put(struct store *store, const struct store_key *key,
     int64_t expire_ms = (int64_t)wire_u64(&reader);
     uint64_t preload = flags == FLAG_PRELOADED ? wire_u64(&reader) : 0;
     struct store_write write = {
-        .parts = {wire_rest(&reader)},
+        .parts = {read_value(&reader, flags)},
         .part_count = 1,
         .is_raw = (flags & FLAG_RAW) != 0,
         .is_text = (flags & FLAG_TEXT) != 0,
@@ -221,6 +282,13 @@ excerpt_has_expired(struct bytes excerpt, int64_t wall_ms)
                             : 0;
 
     return expire_ms > 0 && expire_ms <= wall_ms;
+}
+
+void
+excerpt_read_count(struct bytes excerpt, uint64_t *count)
+{
+    if (excerpt.size >= HEAD_BYTES + 8 && excerpt.data[1] == FLAG_FILTERED)
+        *count = bytes_little(excerpt.data + HEAD_BYTES, 8);
 }
 
 enum value_type

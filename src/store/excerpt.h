@@ -8,6 +8,8 @@
  *     piece        u8 type | u8 4 | i64 expiry | varint rank | varint count |
  *                  operations
  *     preloaded    u8 type | u8 8 | i64 expiry | u64 id | [operations]
+ *     filtered     u8 type | u8 16 | i64 expiry | u64 the key's elements |
+ *                  operations
  *
  * It has no version. The key's slot must be locked.
  */
@@ -26,6 +28,10 @@ struct excerpt_range {
     uint64_t ends;       /* 0: the whole value */
     struct bytes member; /* of a set; included if it exists */
 };
+
+/* At level 6, a range with these ends has a whole excerpt as its member. It
+ * asks for the members of a set or sorted set that are also in that one. */
+#define EXCERPT_FILTERED UINT64_MAX
 
 /* Other forms of a large collection, for preload.h. A range asks for one with
  * no ends, and u8 form | u64 number as its member. */
@@ -59,6 +65,8 @@ WARN_UNUSED bool excerpt_put(struct store *store, const struct store_key *key,
                              struct bytes excerpt, int64_t wall_ms);
 /* Return true if the key's expiry is not after `wall_ms`. */
 bool excerpt_has_expired(struct bytes excerpt, int64_t wall_ms);
+/* If the excerpt is filtered, set *count to the size of its key. */
+void excerpt_read_count(struct bytes excerpt, uint64_t *count);
 /* Return the type of an excerpt that is not empty. It is not validated. */
 enum value_type excerpt_type(struct bytes excerpt);
 /* Add its elements to a collection of that type. Fails as excerpt_put(). */

@@ -6,7 +6,9 @@ from harness import lasting_ring, wait_for
 
 SIZE = 4000
 DESTINATIONS = [f"to{i}" for i in range(6)]
-SMALL = ["SINTERSTORE {} set few", "SDIFFSTORE {} few set",
+LARGE = "zset geo set w0 w1 w2"
+SMALL = ["ZINTERSTORE {} 7 few " + LARGE, "ZDIFFSTORE {} 7 few " + LARGE,
+         "SINTERSTORE {} set few", "SDIFFSTORE {} few set",
          "ZINTERSTORE {} 3 zset few set WEIGHTS 2 inf 1 AGGREGATE MIN",
          "ZDIFFSTORE {} 2 few zset", "ZRANGESTORE {} zset 3 9 REV",
          "GEOSEARCHSTORE {} geo FROMMEMBER m7 BYRADIUS 3 km STOREDIST",
@@ -14,7 +16,11 @@ SMALL = ["SINTERSTORE {} set few", "SDIFFSTORE {} few set",
          "GEORADIUSBYMEMBER geo m7 3 km STORE {}"]
 OTHER = ["SINTERSTORE {0} set {0}", "SINTERSTORE {} set absent",
          "SINTERSTORE {} set zset", "ZRANGESTORE {} zset a b",
-         "SDIFFSTORE {} set few"]
+         "SDIFFSTORE {} set few", "SINTERSTORE {} few " + LARGE,
+         "SINTERSTORE {} absent " + LARGE, "ZINTERSTORE {0} 7 {0} " + LARGE,
+         "ZINTERCARD 7 few " + LARGE, "ZDIFF 7 few " + LARGE,
+         # The sum depends on its order, which is that of the sources' sizes.
+         "ZINTERSTORE {} 4 few w0 w1 w2 WEIGHTS 0 1 1e30 -1e30"]
 
 
 def fill(node):
@@ -24,6 +30,8 @@ def fill(node):
     node.call("SADD", "set", *words("m{0}"))
     node.call("ZADD", "zset", *words("{1} m{0}"))
     node.call("GEOADD", "geo", *words("{1} 1 m{0}"))
+    for number in range(3):
+        node.call("SADD", f"w{number}", *words("m{0}")[:SIZE - number])
     node.call("SADD", "few", "m1", "m2", "other")
 
 

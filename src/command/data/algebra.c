@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "command/data.h"
 #include "command/data/elements.h"
+#include "command/txn/span.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -19,7 +20,8 @@ enum aggregate { SUM, MINIMUM, MAXIMUM, OCCURRENCES };
 struct source {
     const struct collection *collection;
     uint64_t size;
-    uint32_t position; /* among the arguments */
+    uint64_t whole_size; /* of its key, if only some members were sent here */
+    uint32_t position;   /* among the arguments */
     double weight;
     bool is_set; /* its scores count as 1 */
 };
@@ -179,7 +181,8 @@ compare_sizes(const void *a, const void *b)
 {
     const struct source *one = a, *two = b;
 
-    if (one->size != two->size) return one->size < two->size ? -1 : 1;
+    if (one->whole_size != two->whole_size)
+        return one->whole_size < two->whole_size ? -1 : 1;
     return (one->position > two->position) - (one->position < two->position);
 }
 
@@ -348,7 +351,12 @@ open_sources(struct algebra *algebra, uint32_t first, uint32_t count)
         collection = cmd_open_read(call, &key, type);
         if (collection == NULL) return false;
         algebra->sources[i] = (struct source){
-            collection, collection_count(collection), i, 1, type == TYPE_SET};
+            collection,
+            collection_count(collection),
+            span_source_size(call, key.name, collection_count(collection)),
+            i,
+            1,
+            type == TYPE_SET};
     }
     return true;
 }

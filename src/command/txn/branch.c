@@ -42,6 +42,7 @@ struct branch {
     struct bytes *args;       /* owned; if it has more */
     const struct store_key *destination; /* of its selection */
     struct bytes selection;              /* an excerpt, with ROLE_STORE */
+    struct bytes imports;                /* of the present command */
     bool writes, wants_answers;
     bool lacks_preload;
     bool has_failed;   /* for lack of memory, or a malformed command */
@@ -234,6 +235,7 @@ put_imports(struct branch *branch, struct bytes imports)
     struct wire_reader reader = wire_reader(imports);
     struct branch_import import;
 
+    branch->imports = imports;
     while (branch_read_import(&reader, &import)) {
         struct store_key key = store_key(store, import.db, import.name);
 
@@ -638,6 +640,23 @@ stamp_and_commit(struct branch *branch)
 /* ---- the rows ---- */
 
 static const struct nest_ops BRANCH_OPS = {.claim = claim};
+
+uint64_t
+span_source_size(const struct cmd_call *call, struct bytes name, uint64_t count)
+{
+    struct branch_import import;
+    struct wire_reader imports;
+
+    if (call->nest == NULL || call->nest->ops != &BRANCH_OPS ||
+        call->key_count > SPAN_FILTERED_KEYS_MAX)
+        return count;
+    imports = wire_reader(((const struct branch *)call->nest)->imports);
+    while (branch_read_import(&imports, &import)) {
+        if (bytes_equal(import.name, name))
+            excerpt_read_count(import.excerpt, &count);
+    }
+    return count;
+}
 
 static void
 run_checked(struct branch *branch)

@@ -48,3 +48,15 @@ span_selects(const struct cmd_spec *spec, uint32_t key_count, uint32_t *at)
     *at = spec->span == CMD_SPAN_SELECT_SECOND;
     return key_count > 1 && (*at == 1 || spec->span == CMD_SPAN_SELECT_FIRST);
 }
+
+/* SINTER, ZDIFF and their like, also with STORE or CARD. */
+enum span_bound
+span_bound_of(const struct cmd_spec *spec)
+{
+    if (spec->name[0] != 's' && spec->name[0] != 'z') return SPAN_UNBOUNDED;
+    if (strncmp(spec->name + 1, "inter", strlen("inter")) == 0)
+        return SPAN_WITHIN_EACH;
+    return strncmp(spec->name + 1, "diff", strlen("diff")) == 0
+               ? SPAN_WITHIN_FIRST
+               : SPAN_UNBOUNDED;
+}

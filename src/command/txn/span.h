@@ -24,4 +24,15 @@ struct key_use span_key_use(const struct cmd_call *call, uint32_t at);
 bool span_selects(const struct cmd_spec *spec, uint32_t key_count,
                   uint32_t *at);
 
+/* Which source has every member of the result. */
+enum span_bound { SPAN_UNBOUNDED, SPAN_WITHIN_EACH, SPAN_WITHIN_FIRST };
+
+enum { SPAN_FILTERED_KEYS_MAX = 128 }; /* of a command with filtered sources */
+
+enum span_bound span_bound_of(const struct cmd_spec *spec);
+/* Return the size of a source that has `count` members here. It is larger if
+ * the call runs on a filtered excerpt. branch.c defines it. */
+uint64_t span_source_size(const struct cmd_call *call, struct bytes name,
+                          uint64_t count);
+
 #endif

@@ -1,6 +1,7 @@
 #include "coord/txn/cross_plan.h"
 
 #include "base/err.h"
+#include "base/feature_level.h"
 #include "base/number.h"
 #include "base/ticks.h"
 #include "command/call_stats.h"
@@ -9,6 +10,7 @@
 #include "command/txn/span.h"
 #include "coord/txn/cross_commit.h"
 #include "coord/txn/cross_effects.h"
+#include "coord/txn/cross_filter.h"
 #include "coord/txn/cross_preload.h"
 #include "coord/txn/cross_stage.h"
 
@@ -488,6 +490,36 @@ list_exports(struct cross *cross, const struct plan *plan, const bool *runs,
     return count;
 }
 
+/* Return the source by which to filter the others, or KEY_SET_NONE. If all
+ * large ones are at one site, the command runs there instead. */
+static uint32_t
+find_filter(const struct cross *cross, const struct plan *plan)
+{
+    enum span_bound bound = span_bound_of(plan->call->spec);
+    const struct cross_key *known = cross_keys(cross);
+    const struct planned_key *keys = plan_keys(plan);
+    uint32_t first = keys[0].use.is_written, count = plan_count(plan);
+    uint32_t site = CROSS_NOWHERE, filter, i;
+
+    if (bound == SPAN_UNBOUNDED || count <= first ||
+        count > SPAN_FILTERED_KEYS_MAX ||
+        !cmd_has_level(cross->coord->env->shared, FEATURE_LEVEL_6))
+        return KEY_SET_NONE;
+    filter = keys[first].key;
+    for (i = first; i < count && bound == SPAN_WITHIN_EACH; i++) {
+        if (known[keys[i].key].bytes < known[filter].bytes)
+            filter = keys[i].key;
+    }
+    for (i = first; i < count; i++) {
+        const struct cross_key *key = &known[keys[i].key];
+
+        if (!cross_filter_pays(key->bytes, known[filter].bytes)) continue;
+        if (site != CROSS_NOWHERE && site != key->site) return filter;
+        site = key->site;
+    }
+    return KEY_SET_NONE;
+}
+
 /* Return the position of the command's first step. */
 static uint32_t
 plan_whole(struct cross *cross, const struct plan *plan)
@@ -499,12 +531,15 @@ plan_whole(struct cross *cross, const struct plan *plan)
     uint32_t count = list_exports(cross, plan, runs,
                                   choose_sites(cross, plan, runs), exports);
     uint32_t first = cross_step_count(cross), i;
+    uint32_t filter = find_filter(cross, plan);
     struct cross_step step;
 
     if (cross->limits.has_level_5 && large_copy_is_possible(call->spec) &&
         plan_count(plan) == 2) {
         cross_preload_stage(cross, plan_keys(plan)[0].key,
                             plan_keys(plan)[1].key, exports, count);
+    } else if (filter != KEY_SET_NONE) {
+        cross_filter_stage(cross, filter, exports, count);
     } else if (count > 0) {
         cross_stage(cross, exports, count);
     }
@@ -617,7 +652,8 @@ plan_halves(struct cross *cross, const struct plan *plan)
     uint32_t first = cross_step_count(cross), to = 0;
     uint32_t site = selecting_site(cross, plan, &to);
 
-    if (site == CROSS_NOWHERE) return false;
+    if (site == CROSS_NOWHERE || find_filter(cross, plan) != KEY_SET_NONE)
+        return false;
     stage_selection(cross, plan, site, to);
     if (cross_is_running(cross)) store_selection(cross, plan, to);
     add_result(cross, plan->call, first, false);

@@ -37,6 +37,7 @@ struct candidate {
     struct {
         uint64_t hash;
         uint32_t count;
+        bool is_ordered;
     } keys[KEY_CELLS];
     /* Of a pattern: the first prefix that it has matched in each cell. */
     struct {
@@ -114,7 +115,7 @@ common_prefix(const struct store_key *keys, uint32_t count)
 }
 
 static void
-count_key(struct candidate *candidate, uint64_t hash)
+count_key(struct candidate *candidate, uint64_t hash, bool is_ordered)
 {
     size_t at = KEY_CELLS;
 
@@ -127,6 +128,8 @@ count_key(struct candidate *candidate, uint64_t hash)
         }
     }
     if (at < KEY_CELLS) {
+        if (is_ordered || candidate->keys[at].hash != hash)
+            candidate->keys[at].is_ordered = is_ordered;
         candidate->keys[at].hash = hash;
         candidate->keys[at].count++;
         return;
@@ -138,6 +141,7 @@ count_key(struct candidate *candidate, uint64_t hash)
 struct transaction {
     struct bytes prefix;
     uint64_t suffixes[KEYS_COUNTED]; /* hashes */
+    uint64_t ordered;
     uint32_t count;
     int64_t now_ms;
 };
@@ -159,7 +163,7 @@ vote(struct candidate *candidate, struct bytes rule, int64_t window_ms,
     candidate->votes++;
     candidate->transactions++;
     for (uint32_t i = 0; i < seen->count; i++)
-        count_key(candidate, seen->suffixes[i]);
+        count_key(candidate, seen->suffixes[i], seen->ordered >> i & 1);
     return true;
 }
 
@@ -218,10 +222,11 @@ note_patterns(struct learning *learning, const struct transaction *seen)
 
 void
 learning_note(struct learning *learning, const struct store_key *keys,
-              uint32_t count, int64_t now_ms)
+              uint32_t count, uint64_t ordered, int64_t now_ms)
 {
     struct bytes prefix = common_prefix(keys, count);
-    struct transaction seen = {.prefix = prefix, .now_ms = now_ms};
+    struct transaction seen = {
+        .prefix = prefix, .ordered = ordered, .now_ms = now_ms};
 
     if (prefix.size == 0) return;
     for (; seen.count < count && seen.count < KEYS_COUNTED; seen.count++) {
@@ -235,14 +240,20 @@ learning_note(struct learning *learning, const struct store_key *keys,
     note_patterns(learning, &seen);
 }
 
+/* Return 0 unless one of them is a list, sorted set or stream. */
 static uint32_t
 count_hot_keys(const struct candidate *candidate)
 {
+    bool has_ordered = false;
     uint32_t hot = 0;
 
-    for (uint32_t i = 0; i < KEY_CELLS; i++)
-        hot += candidate->keys[i].count >= candidate->transactions / HOT_SHARE;
-    return hot;
+    for (uint32_t i = 0; i < KEY_CELLS; i++) {
+        if (candidate->keys[i].count < candidate->transactions / HOT_SHARE)
+            continue;
+        has_ordered |= candidate->keys[i].is_ordered;
+        hot++;
+    }
+    return has_ordered ? hot : 0;
 }
 
 static bool

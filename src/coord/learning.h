@@ -3,8 +3,9 @@
  *
  * Transactions that keep meeting on one key run one after the other anyway, so
  * one slot costs them no parallelism. Their rule is the longest prefix of all
- * their keys that ends in a delimiter. A queue has several such hot keys. A
- * cache with a counter has one, and its rule is only tentative.
+ * their keys that ends in a delimiter. One such hot key must be a list, sorted
+ * set or stream, which rules out caches with counters or tag sets. A queue has
+ * several hot keys. With just one, the rule is only tentative.
  *
  * Two more kinds of rule are guesses, which may match unrelated keys. A pattern
  * such as bull:*: stands for many queues whose hot keys have the same suffixes.
@@ -21,9 +22,11 @@ struct learning;
 struct learning *learning_new(void);
 void learning_free(struct learning *learning); /* accepts NULL */
 
-/* Note the distinct keys of a transaction that has written across sets. */
+/* Note the distinct keys of a transaction that has written across sets.
+ * `ordered` has a bit for each of the first 64 that is a list, sorted set or
+ * stream. */
 void learning_note(struct learning *learning, const struct store_key *keys,
-                   uint32_t count, int64_t now_ms);
+                   uint32_t count, uint64_t ordered, int64_t now_ms);
 /* Return true and fill *change if a prefix has qualified. Its count then starts
  * again. */
 bool learning_take(struct learning *learning, int64_t now_ms,

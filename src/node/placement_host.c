@@ -76,7 +76,8 @@ apply(struct ring *ring, struct placement *placement)
 
     if (host->applied == NULL ||
         host->applied->change.id != placement->change.id)
-        host->survey = (struct survey){0};
+        host->survey = (struct survey){.has_no_strays = host->applied != NULL &&
+                                                        !host->needs_rescue};
     if (is_moving && !cmd_keys_are_moving(shared)) shared->move_era++;
     store_set_placement(shared->store, placement);
     if (placement->phase == PLACEMENT_STABLE && cmd_keys_are_moving(shared))
@@ -505,7 +506,8 @@ confirm(struct worker *worker, uint64_t round)
     ring_enter(worker, NULL);
     mover_confirm(topology_mover(ring->topology), round,
                   &(struct mover_census){survey->keys, survey->bytes,
-                                         survey->largest, survey->has_strays});
+                                         survey->largest, survey->has_strays,
+                                         survey->largest_key});
     ring_leave(worker);
 }
 

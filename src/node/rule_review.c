@@ -100,7 +100,10 @@ offer_undo(struct worker *worker, const struct key_rule *rule,
 {
     struct rule_change change = {.verb = RULE_UNLEARN, .rule = *rule};
     struct key_rules *next = copy_rules(worker->env->shared->store);
-    bool is_possible = applies(worker, next, &change);
+    /* While one rule is spread, it needs no offer, and others mostly wait. */
+    bool is_busy = key_rules_are_spreading(next);
+    bool is_possible =
+        !rule_change_spreads(&change, next) && applies(worker, next, &change);
 
     mem_free(next);
     (void)snprintf(change.reason, sizeof(change.reason),
@@ -108,7 +111,7 @@ offer_undo(struct worker *worker, const struct key_rule *rule,
                    (unsigned long long)size.keys,
                    (unsigned long long)size.bytes / 1024, why);
     if (is_possible) placement_host_offer(worker, &change);
-    return is_possible;
+    return is_possible || is_busy;
 }
 
 /* Undo the group as if it had a rule of this kind. */
@@ -272,6 +275,9 @@ rule_review_tick(struct worker *worker)
         store_is_reclaiming(store))
         return;
     if (worker->index == 0 && placement != NULL) {
+        /* A slice may have waited for a node, or after a failure. */
+        if (key_rules_are_spreading(&placement->rules))
+            placement_host_rouse(ring);
         review_next_literal(worker, &placement->rules);
         review_patterns(worker, &placement->rules);
     }

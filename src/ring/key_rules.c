@@ -3,9 +3,16 @@
  *
  *     u16 pinned databases | varint count |
  *     each rule, ascending: bytes prefix | u8 kind | varint time
+ *
+ * That of the spread:
+ *
+ *     u8 count | each anchor: u64 hash | u16 own slot | u32 size |
+ *     bytes prefix | unless that is empty: u8 kind | varint time | u16 done |
+ *     u16 step | u8 failures | u8 old anchors | u8 is deleted
  */
 #include "ring/key_rules.h"
 
+#include "base/hash.h"
 #include "ring/slot.h"
 
 _Static_assert(KEY_RULES_MAX <= 256 && KEY_RULE_BYTES <= 255, "see uint8_t");
@@ -119,6 +126,54 @@ key_rules_find_pattern(const struct key_rules *rules, struct bytes prefix)
     return NULL;
 }
 
+/* A literal keeps its keys when a pattern with the same match ends. */
+static bool
+is_spreading(const struct key_rules *rules, struct bytes key, size_t matched)
+{
+    const struct key_rule *rule = &rules->spread.rule;
+
+    return key_rule_match(rule, key) == matched &&
+           (!key_rule_is_pattern(key_rule_prefix(rule)) ||
+            match_literals(rules, key) != matched);
+}
+
+/* Return how many bytes are hashed of a key whose own slot is `own`. */
+static size_t
+hashed_size(const struct key_rules *rules, struct bytes key, uint32_t own)
+{
+    size_t size = key_rules_match(rules, key);
+
+    if (size > 0 &&
+        (own >= rules->spread.done || !is_spreading(rules, key, size)))
+        return size;
+    for (uint32_t i = rules->anchor_count; i-- > 0;) {
+        const struct key_anchor *anchor = &rules->anchors[i];
+
+        if (anchor->own_slot == own && anchor->hash == hash_plain(key))
+            return min_u64(max_u64(anchor->size, 1), key.size);
+    }
+    return key.size;
+}
+
+struct key_anchor
+key_rules_anchor(const struct key_rules *rules, struct bytes key)
+{
+    uint16_t own = (uint16_t)slot_of(key);
+
+    return (struct key_anchor){hash_plain(key),
+                               (uint32_t)hashed_size(rules, key, own), own};
+}
+
+static NOINLINE uint32_t
+spread_slot(const struct key_rules *rules, struct bytes key)
+{
+    uint32_t own = slot_crc16(key) % SLOT_COUNT;
+    size_t size = hashed_size(rules, key, own);
+
+    return size == key.size ? own
+                            : slot_crc16(bytes_of(key.data, size)) % SLOT_COUNT;
+}
+
 uint32_t
 key_rules_slot(const struct key_rules *rules, uint32_t db, struct bytes key)
 {
@@ -128,6 +183,9 @@ key_rules_slot(const struct key_rules *rules, uint32_t db, struct bytes key)
     if (UNLIKELY(slot_db_is_pinned(rules->pinned, db)))
         return slot_of_database(db);
     hashed = slot_tag(key);
+    if (UNLIKELY(rules->spread.done + rules->anchor_count > 0) &&
+        hashed.size == key.size)
+        return spread_slot(rules, key);
     if (hashed.size == key.size && (size = key_rules_match(rules, key)) > 0)
         hashed.size = size;
     return slot_crc16(hashed) % SLOT_COUNT;
@@ -270,4 +328,70 @@ key_rules_decode(struct wire_reader *reader, struct key_rules *rules)
         }
     }
     build_index(rules);
+}
+
+void
+key_anchor_encode(struct key_anchor anchor, struct buf *out)
+{
+    wire_put_u64(out, anchor.hash);
+    wire_put_u16(out, anchor.own_slot);
+    wire_put_u32(out, anchor.size);
+}
+
+struct key_anchor
+key_anchor_decode(struct wire_reader *reader)
+{
+    struct key_anchor anchor = {.hash = wire_u64(reader)};
+
+    anchor.own_slot = wire_u16(reader);
+    anchor.size = wire_u32(reader);
+    reader->is_bad |= anchor.own_slot >= SLOT_COUNT;
+    return anchor;
+}
+
+void
+key_rules_encode_spread(const struct key_rules *rules, struct buf *out)
+{
+    const struct key_spread *spread = &rules->spread;
+
+    wire_put_u8(out, (uint8_t)rules->anchor_count);
+    for (uint32_t i = 0; i < rules->anchor_count; i++)
+        key_anchor_encode(rules->anchors[i], out);
+    wire_put_bytes(out, key_rule_prefix(&spread->rule));
+    if (!key_rules_are_spreading(rules)) return;
+    wire_put_u8(out, spread->rule.kind);
+    wire_put_varint(out, (uint64_t)spread->rule.since_ms);
+    wire_put_u16(out, spread->done);
+    wire_put_u16(out, spread->step);
+    wire_put_u8(out, spread->failures);
+    wire_put_u8(out, spread->old_anchors);
+    wire_put_u8(out, spread->is_deleted);
+}
+
+void
+key_rules_decode_spread(struct wire_reader *reader, struct key_rules *rules)
+{
+    struct key_spread *spread = &rules->spread;
+    uint8_t count = wire_u8(reader), kind;
+    struct bytes prefix;
+    uint64_t since_ms;
+
+    reader->is_bad |= count > KEY_ANCHORS_MAX;
+    while (rules->anchor_count < count && !reader->is_bad)
+        rules->anchors[rules->anchor_count++] = key_anchor_decode(reader);
+    prefix = wire_bytes(reader);
+    if (prefix.size == 0) return;
+    kind = wire_u8(reader);
+    since_ms = wire_varint(reader);
+    spread->done = wire_u16(reader);
+    spread->step = wire_u16(reader);
+    spread->failures = wire_u8(reader);
+    spread->old_anchors = wire_u8(reader);
+    spread->is_deleted = wire_u8(reader) != 0;
+    reader->is_bad |= kind >= KEY_RULE_KINDS || since_ms >> 62 != 0 ||
+                      key_rule_check(prefix) != NULL ||
+                      spread->done >= SLOT_COUNT || spread->step == 0 ||
+                      spread->old_anchors > count;
+    if (!reader->is_bad)
+        spread->rule = make_rule(prefix, kind, (int64_t)since_ms);
 }

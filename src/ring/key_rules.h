@@ -8,6 +8,9 @@
  *
  * A learned pattern has exceptions: it does not match a prefix that has an
  * inactive entry. Below feature level 5, every pattern is manual.
+ *
+ * From level 6, a large rule ends in slices. A slice is a range of the slots
+ * that its keys would have without it.
  */
 #ifndef RING_KEY_RULES_H
 #define RING_KEY_RULES_H
@@ -15,6 +18,7 @@
 #include "bus/wire.h"
 
 enum { KEY_RULES_MAX = 256, KEY_PATTERNS_MAX = 16, KEY_RULE_BYTES = 128 };
+enum { KEY_ANCHORS_MAX = 64 };
 
 /* Layouts store these numbers. */
 enum key_rule_kind {
@@ -35,11 +39,32 @@ struct key_rule {
     char prefix[KEY_RULE_BYTES];
 };
 
+/* The rule that is ending in slices. */
+struct key_spread {
+    struct key_rule rule; /* size 0: none. since_ms is when it may go on. */
+    uint16_t done;        /* the keys of lower slots have left the rule */
+    uint16_t step;        /* slots in the next slice */
+    uint8_t failures;     /* in a row */
+    uint8_t old_anchors;  /* the last slice releases this many */
+    bool is_deleted;      /* by an operator */
+};
+
+/* A key that was too large to move when its rule ended, and has kept its slot.
+ */
+struct key_anchor {
+    uint64_t hash; /* hash_plain() of its name */
+    uint32_t size; /* of the prefix that it hashes as */
+    uint16_t own_slot;
+};
+
 /* Zeroed memory has no rules. */
 struct key_rules {
     uint32_t pinned; /* a bit for each database */
     uint32_t count;
     struct key_rule all[KEY_RULES_MAX]; /* ascending by prefix */
+    struct key_spread spread;
+    uint32_t anchor_count;
+    struct key_anchor anchors[KEY_ANCHORS_MAX]; /* the oldest first */
 
     /* An index of the rules that place keys. No literal begins with another. */
     uint32_t literal_count, pattern_count;
@@ -65,6 +90,12 @@ key_rule_is_learned(const struct key_rule *rule)
     return rule->kind != KEY_RULE_MANUAL && key_rule_is_active(rule);
 }
 
+static inline bool
+key_rules_are_spreading(const struct key_rules *rules)
+{
+    return rules->spread.rule.size > 0;
+}
+
 /* Return why the text cannot be a rule, or NULL. */
 const char *key_rule_check(struct bytes prefix);
 bool key_rule_is_pattern(struct bytes prefix);
@@ -73,12 +104,16 @@ bool key_rule_covers(struct bytes prefix, struct bytes key);
 /* Return the length of the key's prefix that this rule matches, or 0. */
 size_t key_rule_match(const struct key_rule *rule, struct bytes key);
 
-/* Return the length of the prefix that the key hashes as, or 0. Ignores tags.
- */
+/* Return the length of the prefix that the key hashes as, or 0. Ignores tags,
+ * slices and anchors. */
 size_t key_rules_match(const struct key_rules *rules, struct bytes key);
 /* 0 .. SLOT_COUNT - 1 */
 uint32_t key_rules_slot(const struct key_rules *rules, uint32_t db,
                         struct bytes key);
+
+/* Return the anchor that keeps a key without a tag in its present slot. */
+struct key_anchor key_rules_anchor(const struct key_rules *rules,
+                                   struct bytes key);
 
 /* Return NULL if no rule has exactly this text. */
 const struct key_rule *key_rules_find(const struct key_rules *rules,
@@ -96,5 +131,11 @@ void key_rules_remove(struct key_rules *rules, uint32_t at);
 void key_rules_encode(const struct key_rules *rules, struct buf *out);
 /* `rules` must be zeroed. Marks the reader bad if the bytes are malformed. */
 void key_rules_decode(struct wire_reader *reader, struct key_rules *rules);
+/* The same for the spread and the anchors, which need level 6. */
+void key_rules_encode_spread(const struct key_rules *rules, struct buf *out);
+void key_rules_decode_spread(struct wire_reader *reader,
+                             struct key_rules *rules);
+void key_anchor_encode(struct key_anchor anchor, struct buf *out);
+struct key_anchor key_anchor_decode(struct wire_reader *reader);
 
 #endif

@@ -4,7 +4,10 @@
  *     change      u64 id | u8 verb | bytes prefix | u8 kind |
  *                 u16 pinned databases | bytes reason
  *     placement   u8 phase | u32 switches | u64 driver | change |
- *                 bytes failure | rules | while there are any, the next rules
+ *                 bytes failure | rules | while there are any, the next rules |
+ *                 [u32 slices | the spread of each of those rules]
+ *
+ * The part in brackets is absent until a rule has ended in slices.
  */
 #include "ring/placement.h"
 
@@ -87,6 +90,13 @@ placement_encode(const struct placement *placement, struct buf *out)
     wire_put_bytes(out, bytes_str(placement->failure));
     key_rules_encode(&placement->rules, out);
     if (placement_has_next(placement)) key_rules_encode(&placement->next, out);
+    if (placement->slices == 0 && placement->rules.anchor_count == 0 &&
+        !key_rules_are_spreading(&placement->rules))
+        return;
+    wire_put_u32(out, placement->slices);
+    key_rules_encode_spread(&placement->rules, out);
+    if (placement_has_next(placement))
+        key_rules_encode_spread(&placement->next, out);
 }
 
 struct placement *
@@ -103,6 +113,12 @@ placement_decode(struct bytes bytes)
     key_rules_decode(&reader, &placement->rules);
     if (placement_has_next(placement))
         key_rules_decode(&reader, &placement->next);
+    if (!wire_is_done(&reader)) {
+        placement->slices = wire_u32(&reader);
+        key_rules_decode_spread(&reader, &placement->rules);
+        if (placement_has_next(placement))
+            key_rules_decode_spread(&reader, &placement->next);
+    }
     if (wire_is_done(&reader) && placement->phase < PLACEMENT_PHASES)
         return placement;
     mem_free(placement);

@@ -42,6 +42,7 @@ struct rule_change {
 struct placement {
     uint8_t phase;
     uint32_t switches; /* how often `next` has replaced `rules` */
+    uint32_t slices;   /* those switches that only advanced a spread */
     uint64_t driver;   /* while HOLDING: names the one run that may copy keys */
     struct rule_change change;          /* the present or last one */
     char failure[PLACEMENT_TEXT_BYTES]; /* why it was given up, or empty */
@@ -54,6 +55,24 @@ placement_has_next(const struct placement *placement)
 {
     return placement->phase == PLACEMENT_PENDING ||
            placement->phase == PLACEMENT_HOLDING;
+}
+
+/* Return true if the change ends the rule that is being spread. */
+static inline bool
+rule_change_spreads(const struct rule_change *change,
+                    const struct key_rules *rules)
+{
+    return (change->verb == RULE_DELETE || change->verb == RULE_UNLEARN) &&
+           key_rules_are_spreading(rules) &&
+           bytes_equal(key_rule_prefix(&change->rule),
+                       key_rule_prefix(&rules->spread.rule));
+}
+
+/* Return true if the next rules differ by a slice that is not the last. */
+static inline bool
+placement_is_slice(const struct placement *placement)
+{
+    return placement->next.spread.done > placement->rules.spread.done;
 }
 
 const char *placement_phase_name(enum placement_phase phase);

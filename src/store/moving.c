@@ -116,7 +116,7 @@ weigh(struct survey *survey, const struct object *object)
 
     if (object->flags & OBJECT_TOMBSTONE) return;
     survey->keys++;
-    survey->bytes += min_u64(bytes, COUNTED_BYTES_MAX);
+    survey->bytes += bytes;
     survey->largest = max_u64(survey->largest, bytes);
 }
 
@@ -125,6 +125,7 @@ survey_entry(void *context, struct object *object)
 {
     const struct walk *walk = context;
     struct store *store = walk->store;
+    uint64_t largest = walk->survey->largest;
 
     if (!lookup_is_mover(store, walk->slot, object_db(object),
                          object_key(object)))
@@ -132,18 +133,37 @@ survey_entry(void *context, struct object *object)
     store->movers[walk->slot] = MOVERS_SOME;
     walk->survey->has_strays |= lookup_is_stray(store, walk->slot, object);
     weigh(walk->survey, object);
+    if (walk->survey->largest > largest)
+        walk->survey->largest_key = key_rules_anchor(
+            &lookup_placement(store)->rules, object_key(object));
+}
+
+/* Return the only slot that can have movers, or SLOT_COUNT. */
+static uint32_t
+only_source(const struct store *store, const struct survey *survey)
+{
+    const struct placement *placement = lookup_placement(store);
+    struct bytes prefix = key_rule_prefix(&placement->rules.spread.rule);
+
+    return survey->has_no_strays && placement->phase == PLACEMENT_PENDING &&
+                   placement_is_slice(placement) && !key_rule_is_pattern(prefix)
+               ? slot_crc16(prefix) % store->slot_count
+               : SLOT_COUNT;
 }
 
 bool
 store_survey(struct store *store, struct survey *survey, uint32_t budget)
 {
     struct walk walk = {.store = store, .survey = survey};
+    uint32_t only = only_source(store, survey);
 
     while (survey->slot < store->slot_count && budget > 0 &&
            store_try_lock(store, survey->slot)) {
         walk.slot = survey->slot;
-        budget_spend(&budget,
-                     1 + visit_table(&walk, &survey->hash, survey_entry));
+        budget--;
+        if (only == SLOT_COUNT || only == walk.slot)
+            budget_spend(&budget,
+                         visit_table(&walk, &survey->hash, survey_entry));
         if (survey->hash == 0 && store->movers[walk.slot] == MOVERS_UNKNOWN)
             store->movers[walk.slot] = MOVERS_NONE;
         survey->slot += survey->hash == 0;
@@ -161,14 +181,14 @@ sample_entry(void *context, struct object *object)
 
     weigh(&size, object);
     if (size.keys == 0) return;
-    walk->visit(
-        walk->context,
-        &(struct key_sample){.name = object_key(object),
-                             .db = object_db(object),
-                             .keys = size.keys << depth,
-                             .bytes = size.bytes << depth,
-                             .is_string = !object_is_collection(object),
-                             .has_expiry = object_expiry_ms(object) != 0});
+    walk->visit(walk->context,
+                &(struct key_sample){
+                    .name = object_key(object),
+                    .db = object_db(object),
+                    .keys = size.keys << depth,
+                    .bytes = min_u64(size.bytes, COUNTED_BYTES_MAX) << depth,
+                    .is_string = !object_is_collection(object),
+                    .has_expiry = object_expiry_ms(object) != 0});
 }
 
 void
@@ -251,23 +271,45 @@ store_list_movers(struct store *store, uint32_t slot, uint64_t *from,
 /* ---- Cursors ---- */
 
 static uint64_t
-cursor_tag(const struct store *store)
+cursor_tag(const struct placement *placement, bool is_second_pass)
 {
-    uint32_t switches = store_switches(store);
+    if (placement == NULL || placement->switches == 0) return 0;
+    return 1 + (placement->switches - placement->slices +
+                (is_second_pass ? CURSOR_TAGS / 2 : 0)) %
+                   CURSOR_TAGS;
+}
 
-    return switches == 0 ? 0 : 1 + switches % CURSOR_TAGS;
+static bool
+needs_two_passes(const struct placement *placement)
+{
+    return placement != NULL && placement->rules.spread.done > 0;
+}
+
+static bool
+is_in_second_pass(const struct placement *placement, uint64_t cursor)
+{
+    return needs_two_passes(placement) &&
+           cursor >> CURSOR_TAG_SHIFT == cursor_tag(placement, true);
 }
 
 uint64_t
-store_scan_cursor(const struct store *store, uint64_t position)
+store_scan_cursor(const struct store *store, uint64_t previous,
+                  uint64_t position)
 {
-    return position != 0 ? position | cursor_tag(store) << CURSOR_TAG_SHIFT : 0;
+    const struct placement *placement = lookup_placement(store);
+    bool is_second = is_in_second_pass(placement, previous);
+
+    if (position == 0 && (is_second || !needs_two_passes(placement))) return 0;
+    return position | cursor_tag(placement, is_second || position == 0)
+                          << CURSOR_TAG_SHIFT;
 }
 
 uint64_t
 store_scan_position(const struct store *store, uint64_t cursor)
 {
-    uint64_t tag = cursor_tag(store), own = cursor >> CURSOR_TAG_SHIFT;
+    const struct placement *placement = lookup_placement(store);
+    uint64_t tag = cursor_tag(placement, is_in_second_pass(placement, cursor));
+    uint64_t own = cursor >> CURSOR_TAG_SHIFT;
 
     if (tag == 0 || own > CURSOR_TAGS) return cursor;
     return own == tag ? cursor ^ tag << CURSOR_TAG_SHIFT : 0;

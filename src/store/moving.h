@@ -39,7 +39,9 @@ struct survey {
     uint32_t slot; /* where it goes on */
     uint64_t hash;
     uint64_t keys, bytes, largest;
+    struct key_anchor largest_key;
     bool has_strays;
+    bool has_no_strays; /* set by a caller that knows it, to save work */
 };
 
 /* Look at about `budget` entries. Return true after the last slot. Start with
@@ -71,8 +73,13 @@ uint32_t store_list_movers(struct store *store, uint32_t slot, uint64_t *from,
                            enum movers which, struct buf *hashes);
 
 /* A SCAN cursor names the rules that it was made under. After a switch it
- * starts again, because keys may have moved behind it. */
-uint64_t store_scan_cursor(const struct store *store, uint64_t position);
+ * starts again, because keys may have moved behind it.
+ *
+ * Slices do not restart it. Instead, a scan that ends between two slices makes
+ * a second pass. A key moves in only one slice, so it rests for a whole pass.
+ * `previous` is the cursor of the step that has reached `position`. */
+uint64_t store_scan_cursor(const struct store *store, uint64_t previous,
+                           uint64_t position);
 uint64_t store_scan_position(const struct store *store, uint64_t cursor);
 
 #endif

@@ -17,6 +17,8 @@ src_libkula_a_SOURCES += \
 	src/topology/ranges.h \
 	src/topology/rule_plan.c \
 	src/topology/rule_plan.h \
+	src/topology/rule_slices.c \
+	src/topology/rule_slices.h \
 	src/topology/scale_obstacle.c \
 	src/topology/scale_obstacle.h \
 	src/topology/scale_policy.c \

@@ -3,16 +3,19 @@
  *
  *     u8 11 ASK | u64 round | [u8 2 GATHER] or [u8 3 SHARE | summary]
  *     u8 12 READY | u64 round | varint keys | varint bytes |
- *           varint the largest key's bytes | u8 has strays | [report]
+ *           varint the largest key's bytes | u8 1 has strays + 2 has anchor |
+ *           [the largest key's anchor (ring/key_rules.c)] | [report]
  *     u8 13 CHANGE | a rule_change (ring/placement.h), for the leader
  *
- * The parts in brackets need level 6. store/watch.c has their encoding.
+ * The parts in brackets need level 6. store/watch.c encodes reports and
+ * summaries.
  */
 #include "topology/mover.h"
 
 #include "base/memory.h"
 #include "store/watch.h"
 #include "topology/plan.h"
+#include "topology/rule_slices.h"
 #include "topology/vote.h"
 
 #include <stdarg.h>
@@ -26,7 +29,12 @@ enum {
     HOLD_ROUND_MS = 5000,
     REQUEST_MS = 30 * 1000, /* until the change must have begun */
     CLEANING_MS = 5000,     /* then a request no longer waits for its end */
+    SLICE_GAP_MS = 20,      /* lets other requests in */
+    SLICES_LEAST = 16,      /* for a rule of colocation-max-keys */
+    LEARNED_SLICES = 3,     /* what a new rule may move, in about a second */
 };
+
+enum { READY_STRAYS = 1, READY_ANCHOR = 2 };
 
 static const uint8_t PENDING_STEPS[] = {MOVER_ROUND, MOVER_PROPOSE};
 static const uint8_t HOLDING_STEPS[] = {MOVER_ROUND, MOVER_COPY, MOVER_GATHER,
@@ -95,7 +103,9 @@ take_ready(struct mover *mover, uint32_t from, struct wire_reader *reader)
 {
     uint64_t round = wire_u64(reader), keys = wire_varint(reader);
     uint64_t bytes = wire_varint(reader), largest = wire_varint(reader);
-    bool has_strays = wire_u8(reader) != 0;
+    uint8_t flags = wire_u8(reader);
+    struct key_anchor anchor = flags & READY_ANCHOR ? key_anchor_decode(reader)
+                                                    : (struct key_anchor){0};
 
     if (reader->is_bad) return false;
     if (!is_round(mover->lead.step) || round != mover->lead.serial ||
@@ -108,8 +118,10 @@ take_ready(struct mover *mover, uint32_t from, struct wire_reader *reader)
     mover->lead.has_answered[from] = true;
     mover->lead.census.keys += keys;
     mover->lead.census.bytes += bytes;
+    if (largest > mover->lead.census.largest)
+        mover->lead.census.largest_key = anchor;
     mover->lead.census.largest = max_u64(mover->lead.census.largest, largest);
-    mover->lead.census.has_strays |= has_strays;
+    mover->lead.census.has_strays |= flags & READY_STRAYS;
     return true;
 }
 
@@ -123,7 +135,10 @@ send_ready(struct mover *mover)
     wire_put_varint(&out, mover->probe.census.keys);
     wire_put_varint(&out, mover->probe.census.bytes);
     wire_put_varint(&out, mover->probe.census.largest);
-    wire_put_u8(&out, mover->probe.census.has_strays);
+    wire_put_u8(&out, (mover->probe.census.has_strays ? READY_STRAYS : 0) |
+                          (mover->input.has_level_6 ? READY_ANCHOR : 0));
+    if (mover->input.has_level_6)
+        key_anchor_encode(mover->probe.census.largest_key, &out);
     if (mover->probe.gathers) watch_write_report(mover->store, &out);
     if (mover->probe.asker == members_self_number(mover->members)) {
         struct wire_reader reader = wire_reader(buf_rest(&out, 1));
@@ -356,7 +371,7 @@ static bool
 has_too_large_a_key(const struct mover *mover, struct placement *placement)
 {
     uint64_t largest = mover->lead.census.largest;
-    uint64_t most = placement->change.verb < RULE_LEARN
+    uint64_t most = placement->change.verb != RULE_LEARN
                         ? mover->input.limits.manual_key_bytes
                         : mover->input.limits.key_bytes;
 
@@ -378,14 +393,35 @@ is_too_large(const struct mover *mover, const struct layout *layout)
     uint64_t copies = layout->sets->sets[0].member_count;
     uint64_t keys = mover->lead.census.keys / copies;
     uint64_t bytes = mover->lead.census.bytes / copies;
+    bool fits = keys <= limits.keys / 2 && bytes <= limits.bytes / 2;
 
     if (placement->change.verb != RULE_LEARN ||
-        (keys <= limits.keys / 2 && bytes <= limits.bytes / 2))
+        (fits && keys / LEARNED_SLICES <= SLICE_KEYS &&
+         bytes / LEARNED_SLICES <= SLICE_BYTES))
         return false;
     (void)snprintf(placement->failure, sizeof(placement->failure),
-                   "its %llu keys of %llu KB are too many for one slot",
-                   (unsigned long long)keys, (unsigned long long)bytes / 1024);
+                   "its %llu keys of %llu KB are too many %s",
+                   (unsigned long long)keys, (unsigned long long)bytes / 1024,
+                   fits ? "to move at once" : "for one slot");
     return true;
+}
+
+static bool
+is_divided(const struct mover *mover, const struct layout *layout)
+{
+    const struct mover_census *census = &mover->lead.census;
+    const struct rule_limits *limits = &mover->input.limits;
+    uint64_t copies = layout->sets->sets[0].member_count;
+    struct slice_load load = {.keys = census->keys / copies,
+                              .bytes = census->bytes / copies};
+
+    load.bytes -= min_u64(load.bytes, census->largest);
+    if (census->largest > limits->manual_key_bytes &&
+        census->largest_key.hash != 0)
+        load.immovable = &census->largest_key;
+    return mover->input.has_level_6 &&
+           rule_slices_divide(layout->placement, load,
+                              min_u64(SLICE_KEYS, limits->keys / SLICES_LEAST));
 }
 
 /* CLEANING would drop the strays of a snapshot, so they are rescued first. The
@@ -400,10 +436,11 @@ leave_pending(struct mover *mover, struct layout *next)
             placement->change = (struct rule_change){.id = mover->lead.serial,
                                                      .verb = RULE_RESCUE};
         end_with(placement, PLACEMENT_CLEANING);
-    } else if (placement->change.verb == RULE_RESCUE) {
+    } else if (placement->change.verb == RULE_RESCUE ||
+               is_divided(mover, next)) {
         end_with(placement, PLACEMENT_STABLE);
-    } else if (is_too_large(mover, next) ||
-               has_too_large_a_key(mover, placement)) {
+    } else if (has_too_large_a_key(mover, placement) ||
+               is_too_large(mover, next)) {
         rule_plan_back_off(&placement->rules, &placement->change,
                            mover->input.wall_ms);
         end_with(placement, PLACEMENT_STABLE);
@@ -423,7 +460,8 @@ next_phase(struct mover *mover)
     next->epoch++;
     if (mover->lead.failure[0] != '\0') {
         memcpy(placement->failure, mover->lead.failure, PLACEMENT_TEXT_BYTES);
-        if (mover->lead.backs_off)
+        if (mover->lead.backs_off ||
+            rule_change_spreads(&placement->change, &placement->rules))
             rule_plan_back_off(&placement->rules, &placement->change,
                                mover->input.wall_ms);
         end_with(placement, placement->phase == PLACEMENT_PENDING
@@ -435,6 +473,7 @@ next_phase(struct mover *mover)
         ASSERT(placement->driver == mover->driver &&
                (mover->lead.step == LAST_STEP(HOLDING_STEPS) ||
                 mover->lead.step == LAST_STEP(LEVEL_5_HOLDING_STEPS)));
+        placement->slices += placement_is_slice(placement);
         placement->rules = placement->next;
         placement->switches++;
         end_with(placement, PLACEMENT_CLEANING);
@@ -457,6 +496,7 @@ plan(const struct mover *mover, const struct rule_change *change,
     placement->rules.pinned = mover->input.pinned;
     if (old != NULL) {
         placement->switches = old->switches;
+        placement->slices = old->slices;
         placement->rules = old->rules;
     }
     placement->next = placement->rules;
@@ -477,6 +517,15 @@ may_begin(const struct mover *mover)
            phase_of(mover) == PLACEMENT_STABLE;
 }
 
+static bool
+has_next_slice(const struct mover *mover, struct rule_change *change)
+{
+    const struct placement *placement = placement_of(mover);
+
+    return placement != NULL && find_absent(mover) == RING_NOBODY &&
+           rule_slices_next(placement, mover->input.wall_ms, change);
+}
+
 static struct layout *
 first_phase(struct mover *mover)
 {
@@ -484,6 +533,10 @@ first_phase(struct mover *mover)
     struct layout *next;
     const char *why;
 
+    if (mover->lead.wanted.id == 0 &&
+        mover->input.now_ms - mover->changed_ms >= SLICE_GAP_MS &&
+        has_next_slice(mover, &mover->lead.wanted))
+        mover->lead.wanted.id = rng_next(&mover->rng) | 1;
     if (mover->lead.wanted.id != 0 && may_begin(mover) &&
         find_absent(mover) == RING_NOBODY)
         placement = plan(mover, &mover->lead.wanted, &why);
@@ -546,6 +599,30 @@ send_request(struct mover *mover)
     mem_free(placement);
 }
 
+/* Return true while the leader carries out the request in slices. It must not
+ * be sent again: a DELETE after the last slice would remove the entry that is
+ * left. */
+static bool
+follow_slices(struct mover *mover, const struct placement *placement)
+{
+    const struct key_spread *spread = &placement->rules.spread;
+    struct rule_change *change = &mover->request.change;
+
+    if (!rule_change_spreads(change, &placement->rules)) return false;
+    mover->request.has_ended |=
+        placement->change.id == change->id
+            ? !placement_has_next(placement)
+            : spread->is_deleted && spread->failures == 0;
+    if (!mover->request.has_ended) return false;
+    if (rule_change_spreads(&placement->change, &placement->rules))
+        change->id = placement->change.id;
+    mover->request.since_ms = mover->input.now_ms;
+    if (spread->failures > 0 || find_absent(mover) != RING_NOBODY)
+        conclude(mover, MOVER_UNKNOWN,
+                 "some keys have not moved yet; the ring keeps trying");
+    return true;
+}
+
 /* Every member confirms CLEANING, so this one cannot miss it. */
 static void
 follow_request(struct mover *mover)
@@ -555,6 +632,7 @@ follow_request(struct mover *mover)
         placement != NULL && placement->change.id == mover->request.change.id;
     int64_t now_ms = mover->input.now_ms;
 
+    if (placement != NULL && follow_slices(mover, placement)) return;
     if (is_own && !placement_has_next(placement) && !mover->request.has_ended) {
         mover->request.has_ended = true;
         mover->request.since_ms = now_ms;
@@ -590,6 +668,7 @@ mover_run(struct mover *mover, const struct mover_input *input,
 
     mover->input = *input;
     notice_layout(mover);
+    if (phase_of(mover) != PLACEMENT_STABLE) mover->changed_ms = input->now_ms;
     if (mover->request.outcome == MOVER_WAITING) follow_request(mover);
     if (input->leader == members_self_number(mover->members)) {
         next = lead(mover, may_propose);
@@ -605,6 +684,9 @@ mover_run(struct mover *mover, const struct mover_input *input,
 bool
 mover_is_active(const struct mover *mover)
 {
-    return phase_of(mover) != PLACEMENT_STABLE || mover->lead.wanted.id != 0 ||
+    struct rule_change slice;
+
+    return has_next_slice(mover, &slice) ||
+           phase_of(mover) != PLACEMENT_STABLE || mover->lead.wanted.id != 0 ||
            mover->request.outcome == MOVER_WAITING;
 }

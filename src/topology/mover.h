@@ -20,7 +20,8 @@
  *     begins only after it.
  *
  * At level 6, the round after the copy gathers what WATCH needs of each member,
- * and a third one shares it (store/watch.h).
+ * and a third one shares it (store/watch.h). A large rule ends in several
+ * changes (rule_slices.h).
  *
  * Timers decide only when to give up. tests/model/placement.pml is the model.
  * Call it under the lock of the members.
@@ -52,6 +53,7 @@ enum mover_step {
 struct mover_census {
     uint64_t keys, bytes, largest;
     bool has_strays;
+    struct key_anchor largest_key; /* hash 0: unknown */
 };
 
 struct mover_input {
@@ -78,7 +80,8 @@ struct mover {
     struct rng rng;
     struct store *store;
     struct mover_input input;
-    uint64_t epoch; /* of the layout that the next two groups are for */
+    int64_t changed_ms; /* when it last saw a change under way */
+    uint64_t epoch;     /* of the layout that the next two groups are for */
 
     struct { /* as a member */
         uint64_t round;

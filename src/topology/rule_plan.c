@@ -1,8 +1,11 @@
 #include "topology/rule_plan.h"
 
+#include "topology/rule_slices.h"
+
 enum {
     OPERATOR_ROOM = 32,            /* rules that learning leaves free */
     TOO_LARGE_MS = 10 * 60 * 1000, /* then the prefix is measured again */
+    STUCK_FAILURES = 6,            /* of a slice; about a minute */
     TENTATIVE_SHARE = 25,
     LEARNED_PATTERNS = KEY_PATTERNS_MAX / 2,
 };
@@ -184,7 +187,9 @@ rule_plan_back_off(struct key_rules *rules, const struct rule_change *change,
 {
     struct bytes prefix = key_rule_prefix(&change->rule);
 
-    if (change->verb == RULE_LEARN) {
+    if (rule_change_spreads(change, rules)) {
+        rule_slices_back_off(rules, wall_ms);
+    } else if (change->verb == RULE_LEARN) {
         note_too_large(rules, &change->rule, wall_ms);
     } else if (change->verb == RULE_UNLEARN &&
                key_rules_match(rules, prefix) > 0) {
@@ -201,9 +206,27 @@ unlearn(struct key_rules *rules, const struct key_rule *rule, int64_t wall_ms,
 
     if (old != NULL ? !key_rule_is_learned(old) : has_star(rule))
         return RULE_PLAN_IS_MET;
+    if (key_rules_are_spreading(rules) &&
+        rules->spread.failures < STUCK_FAILURES)
+        return refuse(why, "another rule is being undone");
     if (old == NULL && is_full(rules, rule))
         return refuse(why, "the ring has too many rules");
     note_too_large(rules, rule, wall_ms);
+    return RULE_PLAN_CHANGES;
+}
+
+/* Other changes may have removed the entry since the first slice. */
+static enum rule_plan
+take_slice(struct key_rules *rules, const struct rule_change *change,
+           int64_t wall_ms)
+{
+    const struct key_rule *old =
+        key_rules_find(rules, key_rule_prefix(&change->rule));
+    bool is_deleted = rules->spread.is_deleted |= change->verb == RULE_DELETE;
+
+    if (!rule_slices_advance(rules)) return RULE_PLAN_CHANGES;
+    if (is_deleted && old != NULL) return withdraw(rules, old, wall_ms);
+    note_too_large(rules, &change->rule, wall_ms);
     return RULE_PLAN_CHANGES;
 }
 
@@ -214,11 +237,18 @@ rule_plan_apply(struct key_rules *rules, const struct rule_change *change,
     struct bytes prefix = key_rule_prefix(&change->rule);
     const struct key_rule *old;
 
+    if (rule_change_spreads(change, rules))
+        return take_slice(rules, change, wall_ms);
     if (change->verb != RULE_DELETE) forget_old_notes(rules, wall_ms);
     old = key_rules_find(rules, prefix);
     switch ((enum rule_verb)change->verb) {
     case RULE_ADD:
-        if (old != NULL && old->kind == KEY_RULE_MANUAL) break;
+        if (key_rule_match(&change->rule,
+                           key_rule_prefix(&rules->spread.rule)) > 0) {
+            rules->spread = (struct key_spread){0};
+        } else if (old != NULL && old->kind == KEY_RULE_MANUAL) {
+            break;
+        }
         return add(rules, prefix, KEY_RULE_MANUAL, wall_ms, why);
     case RULE_DELETE:
         return old != NULL ? withdraw(rules, old, wall_ms)
@@ -257,7 +287,11 @@ rule_plan_describe(const struct placement *placement, struct buf *out)
     bool has_failed = placement->failure[0] != '\0';
     const char *reason = has_failed ? placement->failure : change->reason;
 
-    buf_must_printf(out, "%s", words[change->verb][has_failed]);
+    buf_must_printf(out, "%s",
+                    !has_failed &&
+                            rule_change_spreads(change, &placement->rules)
+                        ? "began to spread the keys of the rule"
+                        : words[change->verb][has_failed]);
     if (change->rule.size > 0)
         buf_must_printf(out, " \"%.*s\"", (int)change->rule.size,
                         change->rule.prefix);

@@ -9,7 +9,8 @@
 /* How much the keys of a learned rule may weigh. */
 struct rule_limits {
     uint64_t keys, bytes;
-    /* The largest key that the ring moves by itself, and for an operator. */
+    /* The largest key that moves for a learned rule, and for any other change.
+     */
     uint64_t key_bytes, manual_key_bytes;
 };
 

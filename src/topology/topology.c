@@ -79,7 +79,7 @@ notice_layout(struct topology *topology)
     }
 }
 
-/* A rescue that finds nothing is no event. */
+/* A rescue that finds nothing is no event, and neither is each slice. */
 static bool
 ends_rule_change(const struct layout *old, const struct layout *layout)
 {
@@ -87,6 +87,9 @@ ends_rule_change(const struct layout *old, const struct layout *layout)
 
     return old != NULL && old->placement != NULL && next != NULL &&
            placement_has_next(old->placement) && !placement_has_next(next) &&
+           (next->failure[0] != '\0' ||
+            !key_rules_are_spreading(&next->rules) ||
+            !rule_change_spreads(&next->change, &old->placement->rules)) &&
            (next->change.verb != RULE_RESCUE ||
             next->phase == PLACEMENT_CLEANING);
 }

@@ -540,7 +540,8 @@ adds_jobs_until(struct sim *sim, uint32_t *next, uint32_t most, bool is_queue,
             cr_assert_str_eq(
                 callf(sim, 1,
                       "EVAL \"redis.call('set', KEYS[1], 1) for i = 2, #KEYS "
-                      "do redis.call('incr', KEYS[i]) end\" %d q:job:%u q:id%s",
+                      "do redis.call('rpush', KEYS[i], 1) end\" %d q:job:%u "
+                      "q:id%s",
                       is_queue ? 3 : 2, *next, is_queue ? " q:wait" : ""),
                 "$-1\r\n");
         }
@@ -560,7 +561,7 @@ CASE(placement, a_queue_is_learned_and_undone_when_it_outgrows_the_limit)
     SAYS(sim, 0, "CONFIG SET colocation-max-keys 200", OK);
     cr_assert(adds_jobs_until(sim, &jobs, 100, true, "learned"));
     cr_assert(slot_at(sim, 1, "q:id") == slot_at(sim, 1, "{q:}"));
-    cr_assert(adds_jobs_until(sim, &jobs, 300, true, "too-large"));
+    cr_assert(adds_jobs_until(sim, &jobs, 1000, true, "too-large"));
     cr_assert(not(adds_jobs_until(sim, &jobs, 100, true, "learned")));
     has_no_strays(sim, jobs + 2);
     cr_assert(says(sim, 3, "KULA.EVENTS", "learned the rule \"q:\": "));
@@ -568,7 +569,7 @@ CASE(placement, a_queue_is_learned_and_undone_when_it_outgrows_the_limit)
     sim_free(sim);
 }
 
-CASE(placement, a_cache_with_one_counter_gets_a_lower_limit)
+CASE(placement, a_cache_with_one_index_gets_a_lower_limit)
 {
     struct sim *sim = ring_of(&NEAR, NODES, 13);
     uint32_t jobs = 0;
@@ -613,7 +614,7 @@ CASE(placement, nothing_is_learned_over_or_below_an_operators_entry)
     sim_free(sim);
 }
 
-CASE(placement, the_ring_does_not_move_a_large_key_by_itself)
+CASE(placement, a_large_key_prevents_a_rule_but_not_its_end)
 {
     struct sim *sim = ring_of(&NEAR, NODES, 16);
     uint32_t jobs = 0;
@@ -627,11 +628,8 @@ CASE(placement, the_ring_does_not_move_a_large_key_by_itself)
     cr_assert(adds_jobs_until(sim, &jobs, 100, true, "learned"));
     SAYS(sim, 0, "SETRANGE q:large 5000000 x", ":5000001\r\n");
     SAYS(sim, 0, "CONFIG SET colocation-max-keys 100", OK);
-    cr_assert(adds_jobs_until(sim, &jobs, 300, true, "outgrown"));
-    for (uint32_t i = 0; i < 200; i++) {
-        (void)sim_run_for(sim, 10);
-        cr_assert(phase_at(sim, 1) == PLACEMENT_STABLE, "it tried again");
-    }
+    cr_assert(adds_jobs_until(sim, &jobs, 1000, true, "too-large"));
+    SAYS(sim, 2, "STRLEN q:large", ":5000001\r\n");
     sim_free(sim);
 }
 

@@ -10,7 +10,7 @@ import redis
 from admin_port import basic, start_with_admin
 from harness import SERVER, pairs, wait_for
 from ports import free_port
-from releases import LEVEL4, old_server
+from releases import LEVEL4, LEVEL5, old_server
 
 KEYS = {f"q:{number}": str(number) for number in range(2000)}
 ADD_JOB = """
@@ -152,6 +152,24 @@ def test_no_pattern_is_learned_below_level_5(make_ring):
     for prefix in "mail:", "later:":
         learn(ring[0], queues + [prefix] * 80, prefix)
     assert "app:*:" not in rules(ring[0])
+
+
+@pytest.mark.full
+def test_a_large_rule_ends_at_once_below_level_6(make_ring):
+    ring = make_ring(4, "--colocation-max-keys", 100)
+    for node in ring:
+        node.server = old_server(LEVEL5)
+    ring.start()
+    ring[0].client().mset(KEYS)
+    for node in ring:
+        node.kill()
+        node.server = SERVER
+        node.start()
+        ring.wait_healthy()
+        for verb in "ADD", "DEL":
+            wait_for(lambda: node.call("KULA.COLOCATE", verb, "q:"), verb)
+        assert has_all_keys(ring[3])
+    assert "began to spread" not in ring[0].ctl("events").stdout
 
 
 def test_a_single_node_takes_no_rules(start_node):

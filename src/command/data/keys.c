@@ -309,20 +309,21 @@ run_scan(struct cmd_call *call)
 {
     struct scan_visit visit = {.reply = call->reply};
     size_t place = reply_defer(call->reply);
-    uint64_t cursor;
+    uint64_t cursor, position;
 
     if (!scan_parse_cursor(call, 1, &cursor) ||
         !scan_parse_options(call, 2, &visit.options)) {
         return;
     }
-    cursor =
+    position =
         store_scan(call->store, call->client->db,
                    (struct store_span){store_scan_position(call->store, cursor),
                                        call->scan_end, call->scan_skipped},
                    (uint64_t)visit.options.count, call->all_held, call->wall_ms,
                    visit_for_scan, &visit);
     scan_finish_reply(call->reply, place,
-                      store_scan_cursor(call->store, cursor), visit.count);
+                      store_scan_cursor(call->store, cursor, position),
+                      visit.count);
 }
 
 static void

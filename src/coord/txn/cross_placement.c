@@ -38,6 +38,41 @@ cross_placement_begin(struct cross *cross)
                              cross->key_set.count);
 }
 
+/* Every blocking command is on one of these types. */
+static bool
+is_on_ordered_type(const struct cross *cross, const struct cross_step *step)
+{
+    struct wire_reader args =
+        wire_reader(extent_bytes(&cross->log, step->args));
+    struct bytes name = wire_bytes(&args);
+    const struct cmd_spec *spec = cmd_find(&name, 1);
+
+    return spec != NULL &&
+           ((spec->flags & CMD_ATTEMPT) || strcmp(spec->group, "list") == 0 ||
+            strcmp(spec->group, "sorted-set") == 0 ||
+            strcmp(spec->group, "stream") == 0);
+}
+
+static uint64_t
+find_ordered_keys(const struct cross *cross)
+{
+    uint64_t ordered = 0;
+
+    for (uint32_t i = 0; i < cross_step_count(cross); i++) {
+        const struct cross_step *step = &cross_steps(cross)[i];
+
+        if (!step->is_write || step->is_overwrite ||
+            !is_on_ordered_type(cross, step))
+            continue;
+        for (uint32_t k = 0; k < step->keys; k++) {
+            uint32_t key = cross_keys_of(cross, step)[k];
+
+            if (key < 64) ordered |= UINT64_C(1) << key;
+        }
+    }
+    return ordered;
+}
+
 void
 cross_placement_learn(const struct cross *cross)
 {
@@ -48,5 +83,6 @@ cross_placement_learn(const struct cross *cross)
         set->count < 2 || route_has_one_set(coord, set->keys, set->count))
         return;
     if (coord->learning == NULL) coord->learning = learning_new();
-    learning_note(coord->learning, set->keys, set->count, coord_now(coord));
+    learning_note(coord->learning, set->keys, set->count,
+                  find_ordered_keys(cross), coord_now(coord));
 }

@@ -5,6 +5,8 @@
 
 #include <stdio.h>
 
+static uint64_t ordered = UINT64_MAX; /* the keys that are lists */
+
 /* Run transactions on the keys, in which @ stands for one of `tenants` numbers
  * and % for a new one. Return the first rule, which is empty without any. */
 static struct key_rule
@@ -31,7 +33,7 @@ learned(uint64_t seed, uint32_t tenants, const char *names)
         for (char *name = strtok_r(text, " ", &rest); name != NULL;
              name = strtok_r(NULL, " ", &rest))
             keys[count++].name = bytes_str(name);
-        learning_note(learning, keys, count, 1);
+        learning_note(learning, keys, count, ordered, 1);
     }
     learning_free(learning);
     return change.rule;
@@ -78,4 +80,11 @@ CASE(learning, a_cache_gets_no_rule)
     learns(400, "cache:@:count cache:@:%", "");
     learns(100000, "user:@:name user:@:mail", "");
     learns(1, "users user:%", "");
+}
+
+CASE(learning, a_hot_key_must_be_a_list_sorted_set_or_stream)
+{
+    ordered = 1 << 2;
+    learns(1, "shop:tags shop:all shop:%", "");
+    learns(1, "q:id q:% q:wait", "q:");
 }

@@ -1,0 +1,107 @@
+#include "topology/rule_slices.h"
+
+#include "ring/slot.h"
+
+enum { PAUSE_MS = 1000, DOUBLINGS_MAX = 9 };
+
+/* Return how many slots make a slice, if `width` of them have this load. */
+static uint16_t
+fitting_step(uint64_t width, struct slice_load load, uint64_t slice_keys)
+{
+    uint64_t step = min_u64(width * slice_keys / max_u64(load.keys, 1),
+                            width * SLICE_BYTES / max_u64(load.bytes, 1));
+
+    return (uint16_t)max_u64(min_u64(step, min_u64(4 * width, SLOT_COUNT)), 1);
+}
+
+/* One rule is spread at a time. An operator is told of a key that cannot move.
+ */
+static bool
+may_begin(const struct placement *placement, struct slice_load load)
+{
+    uint8_t verb = placement->change.verb;
+
+    return !key_rules_are_spreading(&placement->rules) &&
+           (verb == RULE_UNLEARN ||
+            (verb == RULE_DELETE && load.immovable == NULL));
+}
+
+bool
+rule_slices_divide(struct placement *placement, struct slice_load load,
+                   uint64_t slice_keys)
+{
+    struct key_rules *rules = &placement->rules;
+    struct key_spread spread = rules->spread;
+    uint64_t width;
+
+    if (may_begin(placement, load)) {
+        spread = (struct key_spread){
+            .rule = placement->change.rule,
+            .step = SLOT_COUNT,
+            .old_anchors = (uint8_t)rules->anchor_count,
+            .is_deleted = placement->change.verb == RULE_DELETE};
+        spread.rule.since_ms = 0;
+    } else if (!rule_change_spreads(&placement->change, rules)) {
+        return false;
+    }
+    width = min_u64(spread.step, (uint64_t)SLOT_COUNT - spread.done);
+    spread.step = fitting_step(width, load, slice_keys);
+    spread.is_deleted |= placement->change.verb == RULE_DELETE;
+    if (load.immovable != NULL) {
+        if (rules->anchor_count == KEY_ANCHORS_MAX) return false;
+        rules->anchors[rules->anchor_count++] = *load.immovable;
+    } else if (spread.step > width / 2) {
+        if (placement_is_slice(placement))
+            placement->next.spread.step = spread.step;
+        return false;
+    }
+    rules->spread = spread;
+    return true;
+}
+
+/* The keys of old anchors have probably shrunk. If not, they get new ones. */
+bool
+rule_slices_advance(struct key_rules *rules)
+{
+    struct key_spread *spread = &rules->spread;
+
+    ASSERT(spread->step > 0 && spread->old_anchors <= rules->anchor_count);
+    if (spread->done + spread->step < SLOT_COUNT) {
+        spread->done += spread->step;
+        spread->failures = 0;
+        return false;
+    }
+    rules->anchor_count -= spread->old_anchors;
+    memmove(rules->anchors, rules->anchors + spread->old_anchors,
+            rules->anchor_count * sizeof(*rules->anchors));
+    *spread = (struct key_spread){0};
+    return true;
+}
+
+void
+rule_slices_back_off(struct key_rules *rules, int64_t wall_ms)
+{
+    struct key_spread *spread = &rules->spread;
+    uint64_t doublings = min_u64(spread->failures, DOUBLINGS_MAX);
+
+    spread->rule.since_ms = wall_ms + ((int64_t)PAUSE_MS << doublings);
+    spread->failures = (uint8_t)(doublings + 1);
+}
+
+bool
+rule_slices_next(const struct placement *placement, int64_t wall_ms,
+                 struct rule_change *change)
+{
+    const struct key_spread *spread = &placement->rules.spread;
+
+    if (!key_rules_are_spreading(&placement->rules) ||
+        (spread->failures > 0 && wall_ms < spread->rule.since_ms))
+        return false;
+    *change = (struct rule_change){.verb = spread->is_deleted ? RULE_DELETE
+                                                              : RULE_UNLEARN,
+                                   .rule = spread->rule};
+    if (rule_change_spreads(&placement->change, &placement->rules))
+        memcpy(change->reason, placement->change.reason,
+               sizeof(change->reason));
+    return true;
+}

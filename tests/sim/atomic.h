@@ -44,6 +44,8 @@ enum { ATOMIC_CLIENTS_MAX = 8, ATOMIC_TAGS_MAX = 5 };
 struct atomic_config {
     uint32_t nodes, clients, db;
     char tags[ATOMIC_TAGS_MAX + 1]; /* the keys' hash tags, a letter each */
+    bool
+        has_rules; /* the letters are prefixes with co-location rules instead */
     uint32_t primary, near_clients; /* so many first connect to that node */
     uint32_t jobs;                  /* bit i: clients run job i; not 0 */
     uint32_t depth;                 /* the most requests in one pipeline */

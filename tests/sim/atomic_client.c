@@ -443,7 +443,8 @@ name_keys(struct atomic_history *history)
     uint32_t key;
 
     for (key = 0; key < KEY_COUNT; key++) {
-        (void)snprintf(history->names[key], ATOMIC_NAME_BYTES, "{%c}%s%c",
+        (void)snprintf(history->names[key], ATOMIC_NAME_BYTES,
+                       history->config.has_rules ? "%c:%s%c" : "{%c}%s%c",
                        history->config.tags[key % strlen(history->config.tags)],
                        key < KEY_QUEUE     ? journals[key]
                        : key < KEY_BAG     ? "queue"

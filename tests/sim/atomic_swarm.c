@@ -347,6 +347,19 @@ change_members(struct world *world)
     sim_exit_when_stopped(world->sim);
 }
 
+/* A prefix hashes as the tag would, until its rule ends. */
+static void
+for_each_rule(struct world *world,
+              bool (*call)(struct sim *sim, const char *prefix),
+              const char *failure)
+{
+    for (const char *tag = world->clients.tags;
+         world->clients.has_rules && *tag != '\0'; tag++) {
+        if (!call(world->sim, (char[]){*tag, '\0'}))
+            verdict_add(&world->verdict, "rule %c: %s", *tag, failure);
+    }
+}
+
 static void
 work(struct world *world, struct run *run)
 {
@@ -354,17 +367,23 @@ work(struct world *world, struct run *run)
     uint32_t i;
 
     choose_tags(world);
+    for_each_rule(world, sim_add_large_rule, "it was not added");
     find_owners(world);
     world->clients.primary = world->primary;
     world->clients.availability =
         availability_new(world->sim, world->config.nodes, &world->verdict);
     world->load = atomic_open(world->sim, &world->clients, &world->verdict);
     (void)sim_run_for(world->sim, 20 + roll(world, 40));
-    /* Its keys have tags, so only pinning moves them. */
-    if (world->config.seed % 3 == 0 &&
-        (world->tag_count == 1 || world->config.nodes == 3))
+    /* Only pinning moves keys that have tags. */
+    if (world->clients.has_rules) {
+        sim_toggle_rule(world->sim, world->followers[0],
+                        (char[]){world->clients.tags[0], '\0'}, 0);
+        wait_up_to(world, 400);
+    } else if (world->config.seed % 3 == 0 &&
+               (world->tag_count == 1 || world->config.nodes == 3)) {
         sim_toggle_rule(world->sim, world->followers[0], NULL,
                         world->clients.db);
+    }
     if (world->config.seed % 4 == 1 && world->config.nodes > 3)
         change_members(world);
     disturb(world);
@@ -389,6 +408,7 @@ work(struct world *world, struct run *run)
     check_contents(world->sim, world->config.nodes, &world->verdict);
     atomic_end(world->load, &run->totals);
     availability_free(world->clients.availability);
+    for_each_rule(world, sim_has_keys_of_rule, "keys were lost");
 }
 
 /* Choose a few kinds of data, so that the keys in use are hot. */
@@ -465,7 +485,7 @@ plan(struct world *world, uint32_t nodes)
      * its part of a mergeable EXEC whatever becomes of the other sets' parts.
      */
     if (world->disturbance == OUTAGE && !world->ring.is_strict &&
-        config->nodes > 3 && world->tag_count > 1) {
+        config->nodes > 3 && (world->tag_count > 1 || clients->has_rules)) {
         if (clients->jobs & 1u << ATOMIC_MARK_MERGEABLE)
             clients->jobs |= 1u << ATOMIC_MARK_MULTI;
         clients->jobs &=
@@ -473,7 +493,7 @@ plan(struct world *world, uint32_t nodes)
     }
 }
 
-static bool has_threads;
+static bool has_threads, has_rules;
 
 static void
 run_seed(struct run *run, uint64_t number)
@@ -484,6 +504,7 @@ run_seed(struct run *run, uint64_t number)
     const struct atomic_config *clients = &world.clients;
     uint64_t blocks = mem_live_count();
 
+    world.clients.has_rules = has_rules;
     plan(&world, run->nodes);
     if (number >= SIM_TOKENS) world.ring.vnodes = SIM_VNODES;
     if (has_threads) world.config.workers = sim_threads_of_seed(seed);
@@ -498,9 +519,9 @@ run_seed(struct run *run, uint64_t number)
     sim_free(world.sim);
     PLAIN_CHECK(
         &run->tally, world.verdict.count == 0,
-        "--seed %llu%s (%u nodes, %u workers, %s%s, %s, %u KB, %s)\n%.*s",
+        "--seed %llu%s%s (%u nodes, %u workers, %s%s, %s, %u KB, %s)\n%.*s",
         (unsigned long long)number, has_threads ? " --threads 1" : "",
-        clients->nodes, world.config.workers,
+        has_rules ? " --rules 1" : "", clients->nodes, world.config.workers,
         world.ring.is_strict ? "strict" : "sloppy",
         world.config.log != NULL ? ", logs" : "",
         clients->db != 0       ? "pinned"
@@ -520,9 +541,9 @@ static uint64_t running;
 static void
 on_signal(int number)
 {
-    (void)printf("replay: tests/sim/atomic_swarm --seed %llu --count 1%s\n",
-                 (unsigned long long)running,
-                 has_threads ? " --threads 1" : "");
+    (void)printf("replay: tests/sim/atomic_swarm --seed %llu --count 1%s%s\n",
+                 (unsigned long long)running, has_threads ? " --threads 1" : "",
+                 has_rules ? " --rules 1" : "");
     (void)signal(number, SIG_DFL);
     (void)raise(number);
 }
@@ -539,6 +560,7 @@ main(int argc, char **argv)
         .is_noisy = plain_option(argc, argv, "--noisy", 0) != 0};
 
     has_threads = plain_option(argc, argv, "--threads", 0) != 0;
+    has_rules = plain_option(argc, argv, "--rules", 0) != 0;
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     (void)signal(SIGABRT, on_signal);
     (void)signal(SIGSEGV, on_signal);
@@ -555,6 +577,8 @@ main(int argc, char **argv)
         run_seed(&run, running = SIM_TOKENS + 246);
         /* A relay loses its coordinator. */
         run_seed(&run, running = SIM_TOKENS + 795);
+        has_rules = true;
+        run_seed(&run, running = 2);
     }
     printf("%llu requests done, %llu refused, %llu of unknown outcome\n",
            (unsigned long long)run.totals.done,

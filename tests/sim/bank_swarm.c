@@ -21,6 +21,7 @@
 
 enum {
     DEFAULT_SEEDS = 16,
+    RULE_SEEDS = 2,
     COMMIT_SEEDS = 4,
     STEP_MS = 100,
     CALM_MS = 1500,   /* how long clients work in a run without faults */
@@ -230,6 +231,9 @@ check_leases(struct world *world)
     }
 }
 
+/* With --rules 1, the accounts begin under a rule that ends in slices. */
+static bool has_large_rule;
+
 /* It has dice of its own, so that a seed keeps its other faults. */
 static void
 change_rule(struct world *world)
@@ -239,7 +243,7 @@ change_rule(struct world *world)
     uint64_t dice = rng_next(&world->rule_dice);
     uint32_t node = (uint32_t)(dice >> 32) % world->present;
 
-    if (dice % 16 != 0 || world->bank.nodes == 1) return;
+    if (dice % (has_large_rule ? 8 : 16) != 0 || world->bank.nodes == 1) return;
     tell(world, "change a rule at", node);
     sim_toggle_rule(world->sim, node, prefixes[dice / 16 % ARRAY_LEN(prefixes)],
                     0);
@@ -322,7 +326,7 @@ add_datacenters(struct world *world, struct sim_config *config,
 
 /* The seed under way, for a run that ends by a signal. */
 static uint64_t running;
-static char running_options[32];
+static char running_options[48];
 static bool has_threads;
 
 static void
@@ -342,7 +346,8 @@ run_seed(struct plain *tally, uint64_t number, struct bank_config options,
     uint64_t blocks = mem_live_count();
     struct sim_ring ring;
 
-    (void)snprintf(running_options, sizeof(running_options), "%s%s",
+    (void)snprintf(running_options, sizeof(running_options), "%s%s%s",
+                   has_large_rule ? " --rules 1" : "",
                    options.aims_at_commits ? " --commits 1" : "",
                    has_threads ? " --threads 1" : "");
     plan(&world, &config, &ring);
@@ -360,11 +365,17 @@ run_seed(struct plain *tally, uint64_t number, struct bank_config options,
     if (world.bank.db != 0 &&
         sim_call(world.sim, 0, "CONFIG SET pinned-databases 1")[0] != '+')
         verdict_add(&world.verdict, "the database was not pinned");
+    if (has_large_rule && world.bank.nodes > 1 &&
+        !sim_add_large_rule(world.sim, "account"))
+        verdict_add(&world.verdict, "the rule was not added");
     if (world.bank.nodes > 1 && !has_datacenters)
         world.bank.availability =
             availability_new(world.sim, world.bank.nodes, &world.verdict);
     if (world.verdict.count == 0) work(&world, totals);
     availability_free(world.bank.availability);
+    if (has_large_rule && world.bank.nodes > 1 &&
+        !sim_has_keys_of_rule(world.sim, "account"))
+        verdict_add(&world.verdict, "keys of the rule were lost");
     sim_free(world.sim);
     PLAIN_CHECK(tally, world.verdict.count == 0,
                 "--seed %llu%s (%u nodes%s%s%s)\n%.*s",
@@ -403,6 +414,7 @@ main(int argc, char **argv)
     struct plain tally = {0};
 
     has_threads = plain_option(argc, argv, "--threads", 0) != 0;
+    has_large_rule = plain_option(argc, argv, "--rules", 0) != 0;
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     (void)signal(SIGABRT, on_signal);
     (void)signal(SIGSEGV, on_signal);
@@ -433,6 +445,11 @@ main(int argc, char **argv)
         running = 2046889426; /* a rule changes between routing and locking */
         has_threads = true;
         run_seed(&tally, running, options, &totals);
+    }
+    for (running = 1; argc == 1 && running <= RULE_SEEDS; running++) {
+        has_threads = false;
+        has_large_rule = true;
+        run_seed(&tally, running, (struct bank_config){.nodes = 5}, &totals);
     }
     printf("%llu jobs done, %llu refused or aborted, %llu of unknown outcome; "
            "%llu on a fork\n",

@@ -71,6 +71,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_partitions.c \
 	tests/sim/ring_stories_permit.c \
 	tests/sim/ring_stories_placement.c \
+	tests/sim/ring_stories_slices.c \
 	tests/sim/ring_stories_pubsub.c \
 	tests/sim/ring_stories_pipelines.c \
 	tests/sim/ring_stories_quorum.c \

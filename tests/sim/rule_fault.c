@@ -4,6 +4,8 @@
 #include "node/placement_host.h"
 #include "store/moving.h"
 
+#include <stdio.h>
+
 void
 sim_toggle_rule(struct sim *sim, uint32_t node, const char *prefix, uint32_t db)
 {
@@ -26,4 +28,34 @@ sim_toggle_rule(struct sim *sim, uint32_t node, const char *prefix, uint32_t db)
         memcpy(change.rule.prefix, prefix, change.rule.size);
     }
     placement_host_offer(&sim_node(sim, node)->workers[0], &change);
+}
+
+/* `command` must return 1 for each key. */
+static bool
+for_each_key(struct sim *sim, const char *command, const char *prefix)
+{
+    char line[256];
+
+    (void)snprintf(line, sizeof(line),
+                   "EVAL \"local n = 0 for i = 1, 24 do "
+                   "n = n + redis.call('%s', '%s-' .. i) end return n\" 0",
+                   command, prefix);
+    return strcmp(sim_call(sim, 0, line), ":24\r\n") == 0;
+}
+
+bool
+sim_add_large_rule(struct sim *sim, const char *prefix)
+{
+    char line[64];
+
+    sim_set_setting(sim, SETTING_COLOCATION_MAX_KEYS, "100");
+    (void)snprintf(line, sizeof(line), "KULA.COLOCATE ADD %s", prefix);
+    return sim_call(sim, 0, line)[0] == '+' &&
+           for_each_key(sim, "incr", prefix);
+}
+
+bool
+sim_has_keys_of_rule(struct sim *sim, const char *prefix)
+{
+    return for_each_key(sim, "exists", prefix);
 }

@@ -12,5 +12,10 @@
  */
 void sim_toggle_rule(struct sim *sim, uint32_t node, const char *prefix,
                      uint32_t db);
+/* Add the rule to a quiet ring, with enough keys that it will end in slices.
+ * Return false if the ring refuses. */
+bool sim_add_large_rule(struct sim *sim, const char *prefix);
+/* Return true if all of those keys exist. */
+bool sim_has_keys_of_rule(struct sim *sim, const char *prefix);
 
 #endif

@@ -20,15 +20,14 @@ PAGES, ROWS = 10, 50
 
 def create_products() -> Any:
     settings.configure(
-        INSTALLED_APPS=["cacheops"],
+        INSTALLED_APPS=["cacheops", __name__],
         DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3",
                                "NAME": ":memory:"}},
         CACHEOPS_REDIS=url(0),
-        CACHEOPS={"shop.*": {"ops": "all", "timeout": 3600}})
+        CACHEOPS={"*.*": {"ops": "all", "timeout": 3600}})
     django.setup()
     product: Any = type("Product", (models.Model,), {
-        "__module__": __name__, "price": models.IntegerField(),
-        "Meta": type("Meta", (), {"app_label": "shop"})})
+        "__module__": __name__, "price": models.IntegerField()})
     with connection.schema_editor() as editor:
         editor.create_model(product)
     product.objects.bulk_create(

@@ -198,3 +198,16 @@ def test_job_queues_do_not_notice_that_other_nodes_fail(start_ring):
                 node.resume()
             ring.wait_healthy()
         client.set("stop", 1)
+
+
+@FULL
+@pytest.mark.parametrize("name, command, package", [
+    ("cacheops", "steady_cacheops.py", "python3-django-cacheops"),
+    ("bottleneck", "steady-bottleneck.js", "npm")])
+def test_scripted_application(ring, name, command, package):
+    require(package)
+    ring[0].call("FLUSHALL")
+    with application(command, ring, 0) as process:
+        wait_for(lambda: ring[0].call("HLEN", f"runs:{name}") >= 50
+                 or process.poll() is not None, name)
+        ring[0].call("SET", "stop", 1)

@@ -29,6 +29,7 @@ EXTRA_DIST += \
 	utils/bench/documents \
 	utils/bench/transactions \
 	utils/bench/jobs \
+	utils/bench/outgrow \
 	utils/bench/large \
 	utils/bench/latency \
 	utils/bench/limit \

@@ -187,9 +187,9 @@ rule_plan_back_off(struct key_rules *rules, const struct rule_change *change,
 {
     struct bytes prefix = key_rule_prefix(&change->rule);
 
-    if (rule_change_spreads(change, rules)) {
+    if (rule_change_spreads(change, rules))
         rule_slices_back_off(rules, wall_ms);
-    } else if (change->verb == RULE_LEARN) {
+    if (change->verb == RULE_LEARN) {
         note_too_large(rules, &change->rule, wall_ms);
     } else if (change->verb == RULE_UNLEARN &&
                key_rules_match(rules, prefix) > 0) {

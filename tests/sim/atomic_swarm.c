@@ -406,9 +406,9 @@ work(struct world *world, struct run *run)
     atomic_close(world->load);
     settle(world, QUIET_STEPS);
     check_contents(world->sim, world->config.nodes, &world->verdict);
+    for_each_rule(world, sim_has_keys_of_rule, "keys were lost");
     atomic_end(world->load, &run->totals);
     availability_free(world->clients.availability);
-    for_each_rule(world, sim_has_keys_of_rule, "keys were lost");
 }
 
 /* Choose a few kinds of data, so that the keys in use are hot. */

@@ -267,6 +267,9 @@ work(struct world *world, struct bank_totals *totals)
     settle(world, bank);
     check_leases(world);
     check_contents(world->sim, world->present, &world->verdict);
+    if (has_large_rule && world->bank.nodes > 1 &&
+        !sim_has_keys_of_rule(world->sim, "account"))
+        verdict_add(&world->verdict, "keys of the rule were lost");
     bank_end(bank, totals);
 }
 
@@ -373,9 +376,6 @@ run_seed(struct plain *tally, uint64_t number, struct bank_config options,
             availability_new(world.sim, world.bank.nodes, &world.verdict);
     if (world.verdict.count == 0) work(&world, totals);
     availability_free(world.bank.availability);
-    if (has_large_rule && world.bank.nodes > 1 &&
-        !sim_has_keys_of_rule(world.sim, "account"))
-        verdict_add(&world.verdict, "keys of the rule were lost");
     sim_free(world.sim);
     PLAIN_CHECK(tally, world.verdict.count == 0,
                 "--seed %llu%s (%u nodes%s%s%s)\n%.*s",

@@ -9,6 +9,7 @@
 #include "replication/host/lag.h"
 #include "replication/host/sets.h"
 #include "sim/threads.h"
+#include "store/moving.h"
 #include "store/replicate.h"
 #include "support/record.h"
 #include "topology/topology.h"
@@ -72,6 +73,9 @@ unrest(struct sim *sim, uint32_t node, uint32_t nodes, uint64_t *map_hash)
     if (topology_is_busy(sim_node(sim, node)->ring->topology) ||
         members_vote(members)->accepted != 0)
         return "sees a membership change in progress";
+    if (store_placement(sim_store(sim, node)) != NULL &&
+        key_rules_are_spreading(&store_placement(sim_store(sim, node))->rules))
+        return "is ending a rule in slices";
     if (nodes == 1) return NULL;
     status = sets_status(sim_sets(sim, node));
     if (status->has_undelivered || status->hint_count > 0)

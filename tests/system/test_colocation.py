@@ -112,7 +112,7 @@ def test_one_tenant_outgrows_a_pattern_alone(start_ring):
     node = ring[0]
     learn(node, [f"app:t{number}:" for number in range(30)] * 4, "app:*:")
     add_backlog(node, "app:t1:", 6000, 1)
-    wait_for(lambda: is_spread(node, "app:t1:"), "an exception")
+    wait_for(lambda: rules(node).get("app:t1:") == "too-large", "an exception")
     node.kill()
     node.start()
     ring.wait_healthy()

@@ -18,6 +18,14 @@ function connect(node) {
   const connection = new Bottleneck.IORedisConnection({ client: new Redis(url(node)) });
   const limiter = new Bottleneck({ id: 'steady', maxConcurrent: MAX_CONCURRENT, connection });
 
+  // Bottleneck drops a limiter that takes a second to answer, and lets it register
+  // again on UNKNOWN_CLIENT. It does not expect the "ERR " that Redis 7 adds.
+  const scriptArgs = connection.__scriptArgs__.bind(connection);
+  connection.__scriptArgs__ = (name, id, args, done) =>
+    scriptArgs(name, id, args, (error, reply) => {
+      if (error) error.message = error.message.replace(/^ERR /, '');
+      done(error, reply);
+    });
   for (const each of [connection, limiter]) each.on('error', onError);
   return limiter;
 }

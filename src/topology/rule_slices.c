@@ -14,16 +14,19 @@ fitting_step(uint64_t width, struct slice_load load, uint64_t slice_keys)
     return (uint16_t)max_u64(min_u64(step, min_u64(4 * width, SLOT_COUNT)), 1);
 }
 
-/* One rule is spread at a time. An operator is told of a key that cannot move.
- */
+/* One rule is spread at a time. Deleting a pattern's exception gathers keys
+ * instead. An operator is told of a key that cannot move. */
 static bool
 may_begin(const struct placement *placement, struct slice_load load)
 {
-    uint8_t verb = placement->change.verb;
+    const struct rule_change *change = &placement->change;
+    const struct key_rule *rule =
+        key_rules_find(&placement->rules, key_rule_prefix(&change->rule));
 
-    return !key_rules_are_spreading(&placement->rules) &&
-           (verb == RULE_UNLEARN ||
-            (verb == RULE_DELETE && load.immovable == NULL));
+    if (key_rules_are_spreading(&placement->rules)) return false;
+    return change->verb == RULE_UNLEARN ||
+           (change->verb == RULE_DELETE && rule != NULL &&
+            key_rule_is_active(rule) && load.immovable == NULL);
 }
 
 bool

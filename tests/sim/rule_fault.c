@@ -36,10 +36,11 @@ for_each_key(struct sim *sim, const char *command, const char *prefix)
 {
     char line[256];
 
-    (void)snprintf(line, sizeof(line),
-                   "EVAL \"local n = 0 for i = 1, 24 do "
-                   "n = n + redis.call('%s', '%s-' .. i) end return n\" 0",
-                   command, prefix);
+    (void)snprintf(
+        line, sizeof(line),
+        "EVAL \"redis.call('select', 0) local n = 0 for i = 1, 24 do "
+        "n = n + redis.call('%s', '%s-' .. i) end return n\" 0",
+        command, prefix);
     return strcmp(sim_call(sim, 0, line), ":24\r\n") == 0;
 }
 

@@ -3,6 +3,7 @@
  */
 #include "sim/pubsub_client.h"
 
+#include "replication/host/access.h"
 #include "sim/rule_fault.h"
 #include "store/moving.h"
 
@@ -209,30 +210,54 @@ CASE(slices, a_key_that_is_too_large_stays_behind_until_it_has_shrunk)
     end(KEYS + 21);
 }
 
-/* Pinning takes no slices, so the move reads more than the log keeps of
- * one worker's replies. One of the writers is on the leader. */
+/* Return the most bytes of replies that a log of the key's set keeps. */
+static size_t
+kept_replies(const char *key)
+{
+    size_t most = 0;
+
+    for (uint32_t node = 0; node < NODES; node++) {
+        struct sets *sets = sim_sets(sim, node);
+        const struct local_set *local =
+            sets_find(sets, sets_id(sets, slot_of_key(key)));
+
+        if (local != NULL)
+            most = max_u64(most, rset_info(local->log).reply_bytes);
+    }
+    return most;
+}
+
+/* A log refuses a worker's requests once it keeps too many of their replies.
+ * One of the writers shares its worker with the move. */
 CASE(slices, a_held_write_does_not_stop_the_move)
 {
-    char line[64];
+    static char line[150000];
+    struct rng rng = {1};
 
     sim = sim_new(&(struct sim_config){
         .seed = 6, .nodes = NODES, .workers = 1, .ring = &NEAR});
     becomes_quiet(sim, NODES, UP_MS);
     SAYS(sim, 0, "KULA.COLOCATE ADD key:", OK);
-    for (uint32_t i = 0; i < 120; i++) {
-        (void)snprintf(line, sizeof(line), "SETRANGE key:%u 150000 x", i);
-        SAYS(sim, 0, line, ":150001\r\n");
+    for (uint32_t i = 0; i < 20; i++) {
+        size_t at = (size_t)snprintf(line, sizeof(line), "SET key:%u ", i);
+
+        while (at < sizeof(line) - 1) /* it must not compress */
+            line[at++] = (char)('a' + rng_below(&rng, 26));
+        cr_assert_str_eq(sim_call(sim, 0, line), OK);
     }
     sim_toggle_rule(sim, 2, NULL, 0);
-    for (uint32_t round = 0; placement()->rules.pinned == 0; round++) {
-        int64_t began_ms = sim_now_ms(sim);
-
-        for (uint32_t node = 0; node < NODES; node++)
-            sim_say(sim, node, 0, "INCR key:count\r\n");
-        for (uint32_t node = 0; node < NODES; node++)
-            cr_assert(sim_hear(sim, node, 0, 1)[0] == ':');
-        cr_assert(round < 1000 && sim_now_ms(sim) - began_ms < 5000);
+    for (uint32_t ms = 0; placement()->phase != PLACEMENT_HOLDING; ms++)
+        cr_assert(ms < END_MS && sim_run_for(sim, 1));
+    (void)sim_run_for(sim, 5);
+    for (uint32_t node = 0; node < NODES; node++)
+        sim_say(sim, node, 0, "INCR key:count\r\n");
+    for (uint32_t ms = 0; placement()->rules.pinned == 0; ms++) {
+        cr_assert(lt(sz, kept_replies("key:count"), 1000000));
+        cr_assert(ms < END_MS && sim_run_for(sim, 1));
     }
+    for (uint32_t node = 0; node < NODES; node++)
+        cr_assert(sim_hear(sim, node, 0, 1)[0] == ':');
+    SAYS(sim, 0, "INCR key:count", ":6\r\n");
     sim_free(sim);
 }
 

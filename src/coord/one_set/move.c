@@ -4,10 +4,12 @@
  */
 #include "coord/one_set/move.h"
 
+#include "command/attempt.h"
 #include "command/txn/branch_format.h"
 #include "coord/state.h"
 #include "replication/host/access.h"
 #include "replication/repair/changes.h"
+#include "store/field_expiry.h"
 #include "store/moving.h"
 #include "store/receipts.h"
 #include "topology/move_format.h"
@@ -31,6 +33,16 @@ set_move_target(const struct cmd_call *call)
     struct move_head head;
 
     return move_read_head(call->args[1], &head) ? head.set : 0;
+}
+
+/* A branch is refused instead, and a batch or an attempt is divided. */
+bool
+set_move_holds(const struct coord *coord, const struct cmd_call *call)
+{
+    return cmd_keys_are_moving(coord->env->shared) &&
+           call->spec->key_shape != CMD_KEYS_NONE && call->lease_owner == 0 &&
+           !op_is_batch(coord->op) && !attempt_is_grouped(call) &&
+           cmd_is_held(call);
 }
 
 /* ---- At a source ---- */
@@ -71,6 +83,7 @@ read_key(struct move *move, uint32_t slot, uint64_t hash)
     if (record_is_stub(&record))
         return move->head.verb == MOVE_READ_LEAVING ? MOVE_STUB : MOVE_DONE;
     key = store_key_in(move->store, slot, record.db, record.key);
+    field_expiry_before_copy(move->store, &key);
     target = target_of(move, &record);
     if (receipts_export(move->store, &key, target, name, &receipt) &&
         target_of(move, &receipt) == target)

@@ -5,6 +5,7 @@
 
 #include "base/feature_level.h"
 #include "command/disk_values.h"
+#include "command/txn/nested.h"
 #include "command/txn/packed.h"
 
 /* The writes of level 4. Their replies are short, and they need little more
@@ -25,6 +26,7 @@ static const char *const writes[] = {
 uint8_t
 cmd_batch_level_of(const struct cmd_spec *row)
 {
+    if (nested_is_script(row)) return FEATURE_LEVEL_6;
     if (row->key_shape == CMD_KEYS_NONE ||
         (row->flags & (CMD_ANY_KEYS | CMD_BLOCKING | CMD_ADMIN)))
         return 0;
@@ -72,6 +74,10 @@ cmd_batch_takes(const struct cmd_call *call, bool is_divisible)
 {
     if (call->spec->batch_level == 0 || call->arg_count > UINT8_MAX)
         return false;
+    /* In a pinned database, a script has a key even if it declares none. */
+    if (UNLIKELY(call->spec->flags & CMD_NESTS))
+        return cmd_has_level(call->env->shared, FEATURE_LEVEL_6) &&
+               call->key_count > 0 && call->key_args[0] != 0;
     if (call->spec->route == CMD_ROUTE_COMMIT)
         return is_divisible && call->key_count <= UINT8_MAX;
     if (is_divisible)

@@ -7,6 +7,7 @@
 #include "command/call_stats.h"
 #include "command/disk_values.h"
 #include "command/key_locks.h"
+#include "command/txn/nest.h"
 #include "resp/reply_limit.h"
 #include "store/replicate.h"
 
@@ -14,6 +15,8 @@ enum {
     /* A batch ends early once its replies, or its growth of a full store, have
      * this size. */
     BYTES_MAX = 1 << 20,
+    /* Or once its scripts have taken this long. */
+    SCRIPTS_SPENT_MAX = 20 * 1000 * CALL_STATS_UNITS_PER_US,
 };
 
 /* Make `one`, a copy of the batch's call, that of one of its commands. */
@@ -166,6 +169,20 @@ run_logged(struct cmd_call *one, size_t most)
         .spent = call_stats_units(one->env, call_stats_lap(one->env))};
 }
 
+/* A script that strays is undone, and needs a request of its own. */
+static NOINLINE struct cmd_batch_result
+run_script(struct cmd_call one, struct cmd_call *batch, size_t most,
+           bool is_first)
+{
+    struct cmd_batch_result result;
+
+    local_nest_join(&one, batch, is_first);
+    result = run_logged(&one, most);
+    if (!one.is_spanning && !one.wants_slots) return result;
+    memset(one.env->slot_set, 0, sizeof(one.env->slot_set));
+    return (struct cmd_batch_result){.spent = CMD_BATCH_ALONE};
+}
+
 static bool
 has_overfilled(const struct cmd_call *one, int64_t data_bytes)
 {
@@ -184,6 +201,7 @@ cmd_batch_run_writes(struct cmd_call *call)
     size_t start = out->used, most = call->reply->most - start;
     int64_t data_bytes = store_data_bytes(call->store);
     struct cmd_call one = *call;
+    uint64_t scripts = 0, spent = 0;
     bool has_ended = false;
 
     call->is_spanning =
@@ -192,6 +210,7 @@ cmd_batch_run_writes(struct cmd_call *call)
     (void)call_stats_lap(call->env);
     for (uint32_t i = 0; i < batch->count; i++) {
         uint8_t fate = batch->commands[i].fate;
+        size_t limit;
 
         if (UNLIKELY(has_ended || fate != CMD_BATCH_RUN)) {
             results[i] = (struct cmd_batch_result){
@@ -199,11 +218,17 @@ cmd_batch_run_writes(struct cmd_call *call)
             continue;
         }
         focus(&one, call, &batch->commands[i]);
-        results[i] =
-            run_logged(&one, one.spec->flags & CMD_WRITE
-                                 ? most
-                                 : min_u64(most, CMD_BATCH_LOGGED_READ_MAX));
-        has_ended = results[i].bytes == 0 || out->used - start > BYTES_MAX ||
+        limit = one.spec->flags & CMD_WRITE
+                    ? most
+                    : min_u64(most, CMD_BATCH_LOGGED_READ_MAX);
+        if (LIKELY(!(one.spec->flags & CMD_NESTS))) {
+            results[i] = run_logged(&one, limit);
+        } else {
+            results[i] = run_script(one, call, limit, scripts++ == 0);
+            spent += results[i].spent;
+        }
+        has_ended = spent > SCRIPTS_SPENT_MAX || results[i].bytes == 0 ||
+                    out->used - start > BYTES_MAX ||
                     has_overfilled(&one, data_bytes);
     }
     put_results(out, results, batch->count);

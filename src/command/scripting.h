@@ -40,6 +40,9 @@ struct scripting {
      * stands for is known here, and is flagged no-writes. */
     bool (*has_no_writes)(const struct cmd_env *env,
                           const struct cmd_spec *spec, struct bytes argument);
+    /* The same, or its source shows that it cannot write. */
+    bool (*only_reads)(const struct cmd_env *env, const struct cmd_spec *spec,
+                       struct bytes argument);
     void (*stats)(const struct cmd_call *call, struct scripting_stats *stats);
 };
 

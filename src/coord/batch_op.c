@@ -108,7 +108,8 @@ batch_op_take(struct coord *coord, const struct batch_end *end)
         if (item->queue == NULL) {
             outcome = end_part(coord, item, reply, spent);
         } else if (UNLIKELY(reply.size == 0)) {
-            item->is_alone |= end->has_results && spent != CMD_BATCH_LATER;
+            if (end->has_results)
+                batch_note_skipped(coord, item, spent != CMD_BATCH_LATER);
             stat_add(&coord->stats.retries);
             client_queue_return(coord, item);
         } else if (!op->is_write && !client_order_accepts(item, op)) {

@@ -77,6 +77,8 @@ src_libkula_a_SOURCES += \
 	src/coord/one_set/ranking.h \
 	src/coord/one_set/read.c \
 	src/coord/one_set/read.h \
+	src/coord/one_set/read_only.c \
+	src/coord/one_set/read_only.h \
 	src/coord/one_set/release.c \
 	src/coord/one_set/release.h \
 	src/coord/one_set/request.h \
@@ -131,6 +133,8 @@ src_libkula_a_SOURCES += \
 	src/coord/txn/cross_commit.h \
 	src/coord/txn/cross_copies.c \
 	src/coord/txn/cross_copies.h \
+	src/coord/txn/cross_dry.c \
+	src/coord/txn/cross_dry.h \
 	src/coord/txn/cross_effects.c \
 	src/coord/txn/cross_effects.h \
 	src/coord/txn/cross_phases.c \
@@ -143,6 +147,8 @@ src_libkula_a_SOURCES += \
 	src/coord/txn/cross_preload.h \
 	src/coord/txn/cross_request.c \
 	src/coord/txn/cross_request.h \
+	src/coord/txn/cross_scan.c \
+	src/coord/txn/cross_scan.h \
 	src/coord/txn/cross_short.c \
 	src/coord/txn/cross_short.h \
 	src/coord/txn/cross_snapshot.c \

@@ -80,6 +80,9 @@ count_in_full(const struct op_tally *tally, struct client *client,
     call.reply = &reply;
     call.args = args;
     call.arg_count = args != NULL ? arg_count : 0;
+    if (args != NULL && nested_is_script(call.spec) &&
+        args[0].size != strlen(call.spec->name))
+        args[0] = bytes_str(call.spec->name); /* see queue_item.sent_as */
     if (call.spec->run != packed_run) {
         call_stats_add(&call, ticks_of(spent));
         if (text.size >= call.env->limits.large_bytes)
@@ -95,6 +98,12 @@ count_in_full(const struct op_tally *tally, struct client *client,
     mem_free(args);
 }
 
+static const struct cmd_spec *
+spec_to_count(const struct queue_item *item, const struct cmd_spec *spec)
+{
+    return item != NULL && item->sent_as != NULL ? item->sent_as : spec;
+}
+
 void
 op_stats_count(struct coord *coord, const struct op *op)
 {
@@ -103,7 +112,8 @@ op_stats_count(struct coord *coord, const struct op *op)
     if (op->spec->flags & CMD_ATTEMPT)
         return; /* node/blocked/blocked.c counts it */
     op_stats_begin(coord, &tally);
-    if (!count_plain(&tally, op->spec, buf_bytes(&op->reply), op->spent))
+    if (!count_plain(&tally, spec_to_count(op->asker.item, op->spec),
+                     buf_bytes(&op->reply), op->spent))
         count_in_full(&tally, op->asker.client, buf_bytes(&op->args),
                       op->arg_count, buf_bytes(&op->reply), op->spent,
                       op_has(op, OP_OWNS_CLIENT));
@@ -124,7 +134,7 @@ void
 op_stats_count_item(struct op_tally *tally, const struct queue_item *item,
                     struct bytes reply, uint32_t spent)
 {
-    if (!count_plain(tally, item->spec, reply, spent))
+    if (!count_plain(tally, spec_to_count(item, item->spec), reply, spent))
         count_in_full(tally, item->queue->client, buf_bytes(&item->data),
                       item->arg_count, reply, spent, false);
     if (item->began_us != tally->began_us) op_stats_end(tally);

@@ -10,6 +10,7 @@
 #define COORD_QUEUE_ITEM_H
 
 #include "command/rank.h"
+#include "command/txn/nested.h"
 #include "coord/op.h"
 
 enum queue_state { QUEUE_WAITING, QUEUE_SENT, QUEUE_ANSWERED };
@@ -52,12 +53,15 @@ struct queue_item {
     struct set_batch *batch;
     struct op *op;     /* has the arguments, and keeps the reply */
     struct user *user; /* as in struct op */
-    uint8_t state;     /* enum queue_state */
-    uint8_t class;     /* enum write_class */
-    uint8_t command;   /* its place in the request; equal reads share one */
-    uint8_t turn;      /* in which it was sent, modulo 256 */
-    uint8_t rank;      /* enum rank */
-    uint8_t follows;   /* a bit for each rank that it must not overtake */
+    const struct cmd_spec
+        *sent_as; /* by its client, if one_set/read_only.h has changed `spec` */
+    uint32_t script; /* a hash of its name or source */
+    uint8_t state;   /* enum queue_state */
+    uint8_t class;   /* enum write_class */
+    uint8_t command; /* its place in the request; equal reads share one */
+    uint8_t turn;    /* in which it was sent, modulo 256 */
+    uint8_t rank;    /* enum rank */
+    uint8_t follows; /* a bit for each rank that it must not overtake */
     bool rides; /* it left before the replies of those, behind their request */
     bool is_extra; /* admission.h does not count it: one_set/ranking.h */
     bool is_write, is_silent;
@@ -103,6 +107,10 @@ struct queue_items {
     uint8_t turn;
     struct client_queue *ready, *last_ready; /* those with a cursor */
     struct client_queue *due, *last_due;
+    struct lone_script { /* see batch_note_skipped() */
+        uint32_t script;
+        int64_t until_ms;
+    } lone_scripts[256];
 };
 
 /* Return a waiting item without a command. */
@@ -118,6 +126,18 @@ void queue_item_link(struct coord *coord, struct queue_item *item,
 void queue_item_unlink(struct coord *coord, struct queue_item *item);
 /* Have this turn check if the waiting item, or any later one, may leave. */
 void queue_item_wake(struct coord *coord, struct queue_item *item);
+
+/* Return true for a script that its declared keys keep in order, so that its
+ * connection can go on while it runs across sets. `item` may be NULL. */
+static inline bool
+queue_item_may_overlap(const struct queue_item *item)
+{
+    enum { SCRIPTS_MAX = 64 }; /* each needs a fiber and a Lua state */
+
+    return item != NULL && item->key_count > 0 &&
+           nested_is_script(item->spec) &&
+           item->queue->serial - item->queue->open->serial < SCRIPTS_MAX;
+}
 
 /* Return the key of the previous or next unanswered item of the same queue on
  * the same slot, or NULL. */

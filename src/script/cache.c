@@ -1,6 +1,7 @@
 #include "script/cache.h"
 
 #include "base/memory.h"
+#include "script/analysis.h"
 
 void
 cache_init(struct script_cache *cache)
@@ -26,7 +27,7 @@ cache_new_script(struct script_cache *cache, struct sha1 sha1,
     *script = (struct script){
         .sha1 = sha1,
         .source = bytes_of(script + 1, source.size),
-        .flags = flags,
+        .flags = analysis_add_flags(source, flags),
         .serial = atomic_fetch_add(&cache->serial, 1) + 1,
         .references = 1,
     };

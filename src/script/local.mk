@@ -1,4 +1,6 @@
 src_libkula_a_SOURCES += \
+	src/script/analysis.c \
+	src/script/analysis.h \
 	src/script/base_lib.c \
 	src/script/busy.c \
 	src/script/busy.h \

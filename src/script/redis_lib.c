@@ -266,6 +266,7 @@ redis_log(lua_State *lua)
                 (char)((unsigned char)text.data[k] < ' ' ? ' ' : text.data[k]);
     }
     vm_work(vm_of(lua), CALL_WORK);
+    if (nested_is_dry(run_of(lua)->call)) return 0;
     log_line((enum log_level)level, "%.*s", (int)used, used > 0 ? line : "");
     return 0;
 }

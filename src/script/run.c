@@ -363,12 +363,20 @@ run_end(struct run *run)
         stop = VM_OUT_OF_MEMORY;
         run->interpreter->vm->is_broken = true;
     }
+    if (UNLIKELY(nested_is_dry(call))) {
+        /* A library's variables would keep what the function has seen. */
+        run->interpreter->vm->is_broken |= run->is_function;
+        if (stop != VM_KILLED) stop = VM_ABANDONED;
+    }
     if (LIKELY(stop == VM_RUNNING && result->out.used <= reply->most)) {
         if (UNLIKELY(result->errors > 0)) {
             reply->last_error = reply->out.used + result->last_error;
             reply->errors += result->errors;
         }
         reply_raw(reply, buf_bytes(&result->out));
+    } else if (stop == VM_RUNNING && call->is_in_batch &&
+               (call->spec->flags & CMD_READONLY)) {
+        reply->is_broken = true; /* it runs again alone, with a higher limit */
     } else if (stop != VM_ABANDONED) {
         if (can_pause(run)) nested_roll_back(call);
         reply_error(call->reply, stop == VM_RUNNING ? reply_limit_error(false)

@@ -2,6 +2,8 @@
 
 #include "base/memory.h"
 #include "command/scripting.h"
+#include "config/renames.h"
+#include "script/analysis.h"
 #include "script/busy.h"
 #include "script/handlers.h"
 #include "script/interpreter.h"
@@ -41,6 +43,18 @@ flags_of(const struct cmd_env *env, const struct cmd_spec *spec,
     if (scripting_is_evalsha(spec)) return eval_digest_flags(env, argument);
     function = functions_find(&state_of(env)->functions, argument);
     return function != NULL ? function->flags : 0;
+}
+
+static bool
+only_reads(const struct cmd_env *env, const struct cmd_spec *spec,
+           struct bytes argument)
+{
+    uint32_t flags = flags_of(env, spec, argument);
+
+    if (scripting_is_eval(spec)) flags = analysis_add_flags(argument, flags);
+    return (flags & SCRIPT_NO_WRITES) ||
+           ((flags & SCRIPT_ONLY_READS) &&
+            renames_of(env->shared->settings) == NULL);
 }
 
 static bool
@@ -89,6 +103,7 @@ static const struct scripting scripting = {
     .function_restore = fcall_restore,
     .function_stats = fcall_stats,
     .has_no_writes = has_no_writes,
+    .only_reads = only_reads,
     .stats = gather_stats,
 };
 

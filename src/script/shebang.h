@@ -19,6 +19,7 @@ enum script_flag {
     SCRIPT_NO_WRITES = 1 << 0,
     SCRIPT_ALLOW_OOM = 1 << 1,
     SCRIPT_NO_SHEBANG = 1 << SCRIPT_FLAG_COUNT,
+    SCRIPT_ONLY_READS = 2 << SCRIPT_FLAG_COUNT, /* see analysis.h */
 };
 
 /* By bit number. */

@@ -533,6 +533,7 @@ copy_keys(const struct branch *branch)
     const struct cmd_call *call = branch->call;
     struct wire_reader reader = branch->head.keys;
     struct reply *reply = call->reply;
+    size_t most = reply->out.used + TRIAL_REPLY_BYTES_MAX;
     struct branch_key key;
 
     for (uint32_t i = 0; !branch->has_failed && branch_read_key(&reader, &key);
@@ -542,7 +543,8 @@ copy_keys(const struct branch *branch)
         if (!(key.flags & BRANCH_KEY_COPY)) continue;
         reply_number(reply, 1, 1);
         start = begin_block(reply);
-        if (trial_write_copy(call->store, &call->keys[i], branch->head.wall_ms,
+        if (first < most &&
+            trial_write_copy(call->store, &call->keys[i], branch->head.wall_ms,
                              &reply->out)) {
             end_block(reply, start);
         } else {

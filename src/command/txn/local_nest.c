@@ -47,6 +47,7 @@ struct savepoint {
 struct local_nest {
     struct nest nest; /* must be first */
     struct cmd_call *outer;
+    struct cmd_call *batch; /* the KULA.BATCH that `outer` is in, or NULL */
     struct key_set admitted;
     struct savepoint points[2]; /* of the command; of a script in EXEC */
     uint32_t depth;
@@ -70,7 +71,8 @@ may_hand_over(const struct local_nest *local)
 static bool
 is_patient(const struct cmd_call *outer)
 {
-    return outer->guard != NULL && outer->guard->is_patient;
+    return outer->guard != NULL && outer->guard->is_patient &&
+           !outer->is_in_batch;
 }
 
 static void
@@ -93,7 +95,7 @@ begin_savepoint(struct local_nest *local)
     point->context = (struct context_mark){0};
     if (env->slot_count == 0) return;
     point->journal = journal_group_mark(outer->store, env->slots[0]);
-    if (local->depth > 1 && outer->key_count > 0)
+    if ((local->depth > 1 || outer->is_in_batch) && outer->key_count > 0)
         point->context = write_context_mark(outer->store, outer->keys[0].slot);
 }
 
@@ -151,14 +153,22 @@ lock_slot(struct local_nest *local, uint32_t slot)
 
 /* The outer command's keys are in the worker's spare arrays meanwhile. */
 static bool
-append_key(struct local_nest *local, const struct store_key *key)
+append_key(struct local_nest *local, struct cmd_call *holder,
+           const struct store_key *key)
 {
     struct cmd_call *outer = local->outer;
+    ptrdiff_t first = holder != outer ? outer->keys - holder->keys : 0;
     uint32_t at = key_set_add(&local->admitted, key);
+    bool is_added;
 
-    return at != KEY_SET_NONE &&
-           key_locks_append(outer, &outer->env->outer_keys,
-                            &local->admitted.keys[at]);
+    is_added =
+        at != KEY_SET_NONE && key_locks_append(holder, &outer->env->outer_keys,
+                                               &local->admitted.keys[at]);
+    if (holder != outer) { /* the arrays may have moved */
+        outer->keys = holder->keys + first;
+        outer->key_args = holder->key_args + first;
+    }
+    return is_added;
 }
 
 static bool
@@ -166,22 +176,28 @@ admit(struct nest *nest, const struct store_key *key)
 {
     struct local_nest *local = local_of(nest);
     struct cmd_call *outer = local->outer;
+    struct cmd_call *holder = outer->is_in_batch ? local->batch : outer;
     const struct cmd_guard *guard = outer->guard;
     struct cmd_env *env = outer->env;
 
     if (outer->all_held || key_set_find(&local->admitted, key) != KEY_SET_NONE)
         return true;
+    if (holder == NULL) { /* a batch of reads cannot take further keys */
+        hand_over(local);
+        return false;
+    }
     if (outer->is_spanning || !lock_slot(local, key->slot)) return false;
     if (leases_excludes(&env->shared->leases, key->slot, 0) ||
         (cmd_keys_are_moving(env->shared) &&
          store_key_is_held(outer->store, key)) ||
         (env->router != NULL && guard == NULL)) {
         hand_over(local);
-    } else if (!append_key(local, key)) {
+    } else if (!append_key(local, holder, key)) {
+        if (outer->is_in_batch) hand_over(local);
         nest->is_abandoned = true;
         return false;
-    } else if (guard != NULL && !guard->extend(guard->self, outer)) {
-        outer->key_count--;
+    } else if (guard != NULL && !guard->extend(guard->self, holder)) {
+        holder->key_count--;
         hand_over(local);
     }
     return !outer->is_spanning;
@@ -194,6 +210,11 @@ admit_keyless(struct local_nest *local, const struct cmd_spec *spec)
     struct cmd_call *outer = local->outer;
     uint32_t slot, slots = store_slot_count(outer->store);
 
+    /* A message must keep its place among those of its client. */
+    if (outer->is_in_batch && (spec->flags & CMD_PUBSUB)) {
+        hand_over(local);
+        return false;
+    }
     /* INFO and the like lock slots and the ring, so no slot may be held. */
     if (!cmd_is_over_all_keys(spec) &&
         (spec->key_shape != CMD_KEYS_NONE || outer->env->router == NULL ||
@@ -313,6 +334,17 @@ local_nest_prepare(struct cmd_call *call)
 
     local->has_room = !(call->spec->flags & CMD_WRITE) || gates_has_room(call);
     local->declared = call->key_count;
+    local->batch = NULL;
+}
+
+void
+local_nest_join(struct cmd_call *call, struct cmd_call *batch, bool is_first)
+{
+    struct local_nest *local = local_for(call->env);
+
+    if (is_first) key_set_clear(&local->admitted);
+    local->batch = batch;
+    local->has_room = true;
 }
 
 static bool
@@ -321,7 +353,8 @@ admit_declared(struct local_nest *local)
     const struct cmd_call *outer = local->outer;
     uint32_t i;
 
-    key_set_clear(&local->admitted);
+    if (!outer->is_in_batch || local->batch == NULL)
+        key_set_clear(&local->admitted);
     for (i = 0; i < outer->key_count; i++) {
         if (key_set_add(&local->admitted, &outer->keys[i]) == KEY_SET_NONE)
             return false;

@@ -34,6 +34,7 @@ struct nest {
     const struct nest_limits *limits;
     uint32_t refused_when_full; /* see nested_refuse_when_full() */
     bool is_abandoned;     /* nothing more is run, and the reply is dropped */
+    bool is_dry;           /* see nested_is_dry() */
     bool has_read_setting; /* see data_setting() */
     bool is_decided; /* other sets commit, so the budget must refuse nothing */
 };
@@ -62,6 +63,11 @@ void nest_run_script(struct cmd_call *call);
 
 /* Before the command's slots are locked: make room for its writes. */
 void local_nest_prepare(struct cmd_call *call);
+/* Instead, for a script in a KULA.BATCH, which has checked the memory and
+ * locked its slots. Undeclared keys are appended to those of the batch, and
+ * stay valid until the worker's next batch or script. */
+void local_nest_join(struct cmd_call *call, struct cmd_call *batch,
+                     bool is_first);
 /* Call the handler of a command with CMD_ANY_KEYS. If it is abandoned, nothing
  * has changed, and it sets call->wants_slots or call->is_spanning, or replies
  * OOM. Undeclared keys are appended to call->keys, until local_nest_forget().

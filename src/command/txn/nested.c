@@ -3,6 +3,7 @@
  */
 #include "command/txn/nested.h"
 
+#include "command/acl/check.h"
 #include "command/acl/permit.h"
 #include "command/data.h"
 #include "command/txn/nest.h"
@@ -38,6 +39,22 @@ refusal(const struct cmd_call *outer, const struct cmd_call *call)
     return NULL;
 }
 
+/* Return NULL, or an error. A dry run leaves nothing in the ACL log. */
+static const char *
+denial_of(const struct cmd_call *call, struct permit_error *denial)
+{
+    const struct client *client = call->client;
+
+    if (!call->nest->is_dry)
+        return permit_call(call, PERMIT_SCRIPT, denial) ? NULL : denial->text;
+    return client->user == NULL ||
+                   check_command(client->user, client->db, call->spec,
+                                 call->args, call->arg_count)
+                           .result == CHECK_ALLOWED
+               ? NULL
+               : "NOPERM";
+}
+
 static enum nested_result
 result_of(const struct nest *nest)
 {
@@ -69,13 +86,12 @@ nested_call(struct cmd_call *outer, const struct bytes *args, uint32_t count,
     struct permit_error denial;
 
     if (UNLIKELY(call.client->flags & CLIENT_RESTRICTED) && error == NULL &&
-        nested_is_script(outer->spec) && !nest->is_abandoned &&
-        !permit_call(&call, PERMIT_SCRIPT, &denial))
-        error = denial.text;
+        nested_is_script(outer->spec) && !nest->is_abandoned)
+        error = denial_of(&call, &denial);
     if (error != NULL) {
         reply_error(&writer, error);
     } else if (!nest->is_abandoned) {
-        if (call.env->router != NULL) cmd_feed_monitors(&call);
+        if (call.env->router != NULL && !nest->is_dry) cmd_feed_monitors(&call);
         nest->ops->run(nest, &call);
     }
     if (UNLIKELY(writer.is_broken)) {
@@ -111,6 +127,12 @@ void
 nested_roll_back(struct cmd_call *outer)
 {
     if (!outer->nest->is_abandoned) outer->nest->ops->roll_back(outer->nest);
+}
+
+bool
+nested_is_dry(const struct cmd_call *outer)
+{
+    return outer->nest != NULL && outer->nest->is_dry;
 }
 
 bool

@@ -54,6 +54,10 @@ void nested_refuse_when_full(struct cmd_call *outer, uint32_t flags);
  */
 void nested_roll_back(struct cmd_call *outer);
 
+/* Return true if the handler goes on only to show which keys it uses. Its
+ * commands get made-up replies, so it must neither log nor keep anything. */
+bool nested_is_dry(const struct cmd_call *outer);
+
 /* For a command with CMD_CLAIMS, which reads keys that its arguments do not
  * name. Return true if the key may be read now. Otherwise the handler carries
  * on as if it were absent, to find the other keys that it needs. */

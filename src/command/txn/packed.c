@@ -123,6 +123,11 @@ packed_locate(struct cmd_call *call)
         if (!key_locks_append(call, &call->env->keys, &key)) return false;
     }
     while (packed_next_command(&reader, &command)) {
+        if ((call->spec->flags & CMD_READONLY) &&
+            !packed_only_reads(command.spec)) {
+            call->key_count = 0;
+            return true;
+        }
         if (!key_locks_append_command(call, &command)) return false;
     }
     if (reader.commands_left > 0) call->key_count = 0;
@@ -294,6 +299,14 @@ packed_is_harmless(const struct cmd_spec *spec)
     return strcmp(spec->name, "ping") == 0 || strcmp(spec->name, "echo") == 0 ||
            strcmp(spec->name, "time") == 0 || spec->route == CMD_ROUTE_SELECT ||
            ((spec->flags & CMD_PUBSUB) && (spec->flags & CMD_MAY_REPLICATE));
+}
+
+bool
+packed_only_reads(const struct cmd_spec *spec)
+{
+    return !(spec->flags & (CMD_WRITE | CMD_MAY_REPLICATE | CMD_ANY_KEYS)) &&
+           (spec->key_shape != CMD_KEYS_NONE ? (spec->flags & CMD_READONLY) != 0
+                                             : packed_is_harmless(spec));
 }
 
 enum packed_kind

@@ -23,6 +23,9 @@ enum packed_kind {
 /* Return true if a command without keys can run on any node, with slots locked.
  */
 bool packed_is_harmless(const struct cmd_spec *spec);
+/* Return true if the command has no effect, and reads only keys that it names.
+ */
+bool packed_only_reads(const struct cmd_spec *spec);
 /* What the client has queued, which is neither tainted nor empty of MULTI. */
 enum packed_kind packed_kind(const struct client *client);
 uint32_t packed_count(const struct client *client); /* queued commands */

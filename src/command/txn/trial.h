@@ -15,6 +15,7 @@
 #include "command/txn/nest.h"
 
 enum { TRIAL_BYTES_MAX = 4096 }; /* of a copy, and of a command's arguments */
+enum { TRIAL_REPLY_BYTES_MAX = 1 << 20 }; /* of the copies in one reply */
 
 /* Append a copy of the key, whose slot is locked. For eviction, that is the
  * script's read of the key. Return false, and append nothing, if the value is

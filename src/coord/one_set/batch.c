@@ -1,5 +1,6 @@
 #include "coord/one_set/batch.h"
 
+#include "base/hash.h"
 #include "coord/one_set/sequences.h"
 #include "coord/quorum.h"
 #include "coord/scatter/wait_track.h"
@@ -13,12 +14,43 @@ enum {
     WRITES_MAX = 128,              /* more would not stay in the CPU's cache */
     SEARCH_MAX = 16,               /* open batches that a command looks at */
     LONG_PIPELINE = 64,
+    LONE_SCRIPT_MS = 5000,
 };
 
 static inline bool
 is_divisible(const struct coord *coord)
 {
     return cmd_has_level(coord->env->shared, FEATURE_LEVEL_5);
+}
+
+static struct lone_script *
+lone_script_of(struct coord *coord, const struct queue_item *item)
+{
+    return &coord->items.lone_scripts[item->script %
+                                      ARRAY_LEN(coord->items.lone_scripts)];
+}
+
+static NOINLINE void
+note_script(struct coord *coord, struct queue_item *item, struct bytes name)
+{
+    const struct lone_script *lone;
+
+    item->script = (uint32_t)hash_plain(name);
+    lone = lone_script_of(coord, item);
+    item->is_alone =
+        (item->kind.flags & CLIENT_MONITORED) ||
+        (lone->script == item->script && coord_now(coord) < lone->until_ms);
+}
+
+void
+batch_note_skipped(struct coord *coord, struct queue_item *item, bool is_cause)
+{
+    bool is_script = nested_is_script(item->spec);
+
+    item->is_alone |= is_cause || is_script;
+    if (is_script && is_cause)
+        *lone_script_of(coord, item) = (struct lone_script){
+            item->script, coord_now(coord) + LONE_SCRIPT_MS};
 }
 
 struct queue_item *
@@ -49,6 +81,8 @@ batch_new_item(struct coord *coord, const struct cmd_call *call)
         item->is_write
             ? (uint8_t)write_class_of(call->spec, call->args, call->arg_count)
             : WRITE_OVERWRITE;
+    if (UNLIKELY(call->spec->flags & CMD_NESTS) && !item->is_alone)
+        note_script(coord, item, call->args[1]);
     return item;
 }
 

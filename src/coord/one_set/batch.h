@@ -46,6 +46,11 @@ bool batch_put(struct coord *coord, struct queue_item *item,
  * a batch. `phase` is that of struct batch_kind. */
 bool batch_put_part(struct coord *coord, const struct cmd_call *call,
                     struct op *parent, uint32_t at, uint8_t phase);
+/* A batch has skipped the item, because of itself or of an earlier one. A
+ * script that strays ends its batch, so it gets no second one, and its further
+ * calls travel alone for some seconds. */
+void batch_note_skipped(struct coord *coord, struct queue_item *item,
+                        bool is_cause);
 /* Close the unsent batches, and return them as a list, oldest first. */
 struct set_batch *batch_close_all(struct coord *coord);
 /* Free all batches, sent or not, with the parts in them. */

@@ -7,6 +7,7 @@
 
 #include "coord/one_set/batch.h"
 #include "coord/one_set/ranking.h"
+#include "coord/one_set/read_only.h"
 #include "coord/one_set/sequences.h"
 #include "replication/host/sets.h"
 
@@ -58,7 +59,7 @@ static bool
 is_simple_read(const struct queue_item *item)
 {
     return !item->is_write && item->key_count == 1 &&
-           !(item->spec->flags & CMD_ANY_KEYS);
+           (!(item->spec->flags & CMD_ANY_KEYS) || !item->is_alone);
 }
 
 static bool
@@ -308,7 +309,7 @@ start_at_once(struct coord *coord, struct queue_item *item)
 
     if (set == 0 && item->key_count > 1 &&
         item->spec->route != CMD_ROUTE_SPLIT &&
-        !(item->spec->flags & CMD_INTERNAL))
+        !(item->spec->flags & CMD_INTERNAL) && !queue_item_may_overlap(item))
         item->queue->client->flags |= CLIENT_BARRIER; /* as txn/cross.c will */
     if ((set != 0 && !item->is_alone) || item->queue->cursor != NULL ||
         item->follows != 0 || !may_leave(coord, NULL, item, &after) ||
@@ -320,6 +321,19 @@ start_at_once(struct coord *coord, struct queue_item *item)
         return false;
     op_take_number(op_for_item(coord, item), set, &number);
     return true;
+}
+
+/* A read of several keys, or one that travels alone, waits for the replies on
+ * its slots. A write follows them in the log, which is faster. */
+static NOINLINE bool
+becomes_read(struct coord *coord, struct queue_item *item,
+             const struct cmd_call *call)
+{
+    for (uint32_t i = 0;
+         i < item->key_count && (item->is_alone || item->key_count > 1); i++) {
+        if (queue_key_neighbour(&item->keys[i], false) != NULL) return false;
+    }
+    return set_of(coord, item) != 0 && read_only_convert(coord, item, call);
 }
 
 bool
@@ -343,7 +357,9 @@ client_order_take(struct coord *coord, struct cmd_call *call)
     if (UNLIKELY((era & 1) || era != queue->move_era ||
                  queue->open->serial <= queue->may_move))
         fence_moved_keys(item, era);
-    if ((item->is_alone || count > 1) && start_at_once(coord, item))
+    if (!(UNLIKELY(call->spec->flags & (CMD_NESTS | CMD_INTERNAL)) &&
+          becomes_read(coord, item, call)) &&
+        (item->is_alone || count > 1) && start_at_once(coord, item))
         return false;
     if (queue->cursor == NULL) queue_item_wake(coord, item);
     return true;

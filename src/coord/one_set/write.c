@@ -142,7 +142,7 @@ execute_flush(struct coord *coord, struct cmd_call *call)
 static bool
 may_run_without_memory(void *coord, const struct cmd_call *one)
 {
-    return !(one->spec->flags & (CMD_DENYOOM | CMD_RENEWS)) &&
+    return !(one->spec->flags & (CMD_DENYOOM | CMD_RENEWS | CMD_NESTS)) &&
            parallel_may_run(coord, one);
 }
 

@@ -272,9 +272,64 @@ serve(struct coord *coord, struct cmd_call *call, uint32_t at)
     return execute_finish(coord, call, start);
 }
 
+static void
+add_ahead(void *context, const struct object *object)
+{
+    struct few_keys *few = context;
+
+    if (few->found->out.used <= few->found->most &&
+        scan_matches_key(&few->options, object))
+        wire_put_bytes(&few->found->out, object_key(object));
+}
+
+/*
+ * KULA.SCAN_AHEAD head options, for txn/cross_scan.h.
+ *
+ *     head    u64 position | u64 keys to look at | bitmap of slots
+ *     reply   '#' | u32 store_switches() | u64 next position | bytes name ...
+ */
+static struct outcome
+serve_ahead(struct coord *coord, struct cmd_call *call)
+{
+    struct wire_reader head = wire_reader(call->args[1]);
+    struct reply *reply = call->reply;
+    struct found_keys found = {.most = reply->most};
+    struct few_keys few = {.found = &found};
+    _Atomic uint64_t skipped[SLOT_COUNT / 64];
+    struct store_span span = {.cursor = wire_u64(&head), .skipped = skipped};
+    uint64_t count = wire_u64(&head), next;
+    uint32_t switches = store_switches(coord->store);
+    size_t start = reply->out.used;
+
+    found.assigned = wire_rest(&head);
+    if (head.is_bad || found.assigned.size != sizeof(skipped))
+        return execute_refuse(coord, call,
+                              "ERR malformed request from another node");
+    if (!scan_parse_options(call, 2, &few.options))
+        return execute_finish(coord, call, start);
+    for (size_t i = 0; i < ARRAY_LEN(skipped); i++)
+        atomic_init(&skipped[i], ~bytes_little(found.assigned.data + 8 * i, 8));
+    (void)visit_slots(coord, call, 0, look_at_nothing, &found);
+    next = store_scan(coord->store, call->client->db, span, count, false,
+                      coord_wall(coord), add_ahead, &few);
+    if (found.is_partial || found.out.used > found.most ||
+        switches != store_switches(coord->store)) {
+        reply_raw(reply, PARTS_UNANSWERED);
+    } else {
+        wire_put_u8(&reply->out, '#');
+        wire_put_u32(&reply->out, switches);
+        wire_put_u64(&reply->out, next);
+        reply_raw(reply, buf_bytes(&found.out));
+    }
+    buf_deinit(&found.out);
+    return execute_finish(coord, call, start);
+}
+
 struct outcome
 keyspace_serve(struct coord *coord, struct cmd_call *call)
 {
+    if (strcmp(call->spec->name, "kula.scan_ahead") == 0)
+        return serve_ahead(coord, call);
     return serve(coord, call, 0);
 }
 

@@ -14,20 +14,24 @@
 #include "command/acl/permit.h"
 #include "command/call_stats.h"
 #include "command/clock.h"
+#include "command/txn/nested.h"
 #include "command/txn/packed.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
 #include "coord/one_set/waiting.h"
 #include "coord/op_outbox.h"
+#include "coord/queue_item.h"
 #include "coord/quorum.h"
 #include "coord/route.h"
 #include "coord/txn/cross_commit.h"
 #include "coord/txn/cross_copies.h"
+#include "coord/txn/cross_dry.h"
 #include "coord/txn/cross_effects.h"
 #include "coord/txn/cross_placement.h"
 #include "coord/txn/cross_plan.h"
 #include "coord/txn/cross_preload.h"
+#include "coord/txn/cross_scan.h"
 #include "coord/txn/cross_short.h"
 #include "coord/txn/cross_snapshot.h"
 #include "coord/txn/cross_stage.h"
@@ -73,12 +77,22 @@ give_way(struct cross *cross, uint32_t work)
     }
 }
 
+/* Return false if the attempt was abandoned. */
+static bool
+locate(struct cross *cross, struct cmd_call *call)
+{
+    if (!cmd_locate(call, false)) cross_no_memory(cross);
+    return cross_is_running(cross);
+}
+
 static void
 script_run(struct nest *nest, struct cmd_call *call)
 {
     struct cross *cross = cross_of(nest);
 
     give_way(cross, 1);
+    cross_scan_lease_ahead(cross, call);
+    if (!locate(cross, call) || cross_dry_run(cross, call)) return;
     cross_plan(cross, call);
     if (!cross_copies_answer(cross, call)) cross_stage(cross, NULL, 0);
     cross_reply(cross, call->reply);
@@ -91,6 +105,7 @@ script_run(struct nest *nest, struct cmd_call *call)
 static void
 script_pause(struct nest *nest, bool must_wait)
 {
+    cross_dry_pause(cross_of(nest));
     if (must_wait) {
         cross_sleep(cross_of(nest), 1);
     } else {
@@ -124,7 +139,8 @@ run_script(struct cross *cross, struct cmd_call *call)
     call->reply->errors = 0;
     call->env->ticks = ticks_now();
     nest_run_script(call);
-    if (cross_is_running(cross)) call_stats_note_nested(call);
+    if (cross_is_running(cross) && !cross->nest.is_dry)
+        call_stats_note_nested(call);
 }
 
 /* ---- EXEC ---- */
@@ -204,7 +220,11 @@ run_exec(struct cross *cross, struct packed_reader *reader)
 
         cross->client.db = command.db;
         position++;
-        if (!is_permitted(cross, &call)) continue;
+        if (cross->nest.is_dry && !nested_is_script(command.spec)) {
+            if (locate(cross, &call)) (void)cross_dry_run(cross, &call);
+            continue;
+        }
+        if (!cross->nest.is_dry && !is_permitted(cross, &call)) continue;
         if (command.spec->flags & CMD_NESTS) {
             run_queued_script(cross, &call, position);
         } else {
@@ -261,6 +281,8 @@ begin_attempt(struct cross *cross, uint8_t proto)
 
     cross->ending = CROSS_RUNNING;
     cross->nest.is_abandoned = cross->is_rolled_back = false;
+    cross->nest.is_dry = false;
+    cross_scan_forget(cross);
     cross->reply.out.used = cross->outbox.used = 0;
     cross->reply.is_broken = false;
     cross->planned = 0;
@@ -290,6 +312,7 @@ attempt(struct cross *cross)
         cross->wall_ms = cmd_clock_read(cross->coord->env);
     } else {
         cross_lease_all(cross);
+        cross_dry_check_leases(cross);
     }
     if (is_exec(cross)) {
         run_exec(cross, &reader);
@@ -302,6 +325,7 @@ attempt(struct cross *cross)
         cross->outbox.used = 0;
         return;
     }
+    if (cross->nest.is_dry) cross_dry_end(cross);
     cross_commit(cross);
     cross_reply(cross, &cross->reply);
 }
@@ -386,6 +410,7 @@ cross_free(struct cross *cross)
     uint32_t i;
 
     cross_drop_copies(cross);
+    cross_scan_forget(cross);
     for (i = 0; i < ARRAY_LEN(buffers); i++)
         buf_deinit(buffers[i]);
     give_fiber(cross->coord, cross->fiber);
@@ -565,7 +590,9 @@ cross_run(struct coord *coord, struct cmd_call *call)
     if (!has_args) return op_error(coord, op, "ERR out of memory");
     op_mark(op, OP_CROSS);
     op_note_slots(op, call);
-    if (!op_is_plain_exec(op)) stop_pipeline(op);
+    op->order.shown = (struct position){0};
+    if (!op_is_plain_exec(op) && !queue_item_may_overlap(op->asker.item))
+        stop_pipeline(op);
     if (!coord_is_alone(coord) && ring_view_map(coord->view) == NULL) {
         stop_pipeline(op);
         return pass_on(coord, call);

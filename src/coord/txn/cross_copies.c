@@ -4,12 +4,26 @@
 #include "command/outbox.h"
 #include "command/txn/trial.h"
 
+enum { COPY_BYTES_MAX = 4 << 20 }; /* of one transaction */
+enum { SPLIT_ARGS_MAX = 3 };       /* name, key and value */
+
+/* Count a copy that has changed, and had `room` before. */
+static void
+account(struct cross *cross, struct cross_key *key, size_t room)
+{
+    cross->copy_bytes -= room;
+    key->has_copy &= cross->copy_bytes + key->copy.room <= COPY_BYTES_MAX;
+    if (!key->has_copy) buf_deinit(&key->copy);
+    cross->copy_bytes += key->copy.room;
+}
+
 void
 cross_copies_read(struct cross *cross, const uint32_t *keys, uint32_t count,
                   struct wire_reader *reply)
 {
     for (uint32_t i = 0; i < count; i++) {
         struct cross_key *key = &cross_keys(cross)[keys[i]];
+        size_t room = key->copy.room;
         struct bytes copy;
 
         key->has_copy = cross_wants_copy(cross, keys[i]) && wire_u8(reply) != 0;
@@ -18,34 +32,66 @@ cross_copies_read(struct cross *cross, const uint32_t *keys, uint32_t count,
         key->copy.used = 0;
         key->has_copy = !reply->is_bad && copy.size <= TRIAL_BYTES_MAX &&
                         buf_add(&key->copy, copy.data, copy.size) == ERR_OK;
+        account(cross, key, room);
     }
 }
 
-static bool
-answer_step(struct cross *cross, struct cmd_call call, struct cross_step *step,
-            struct cross_key *key)
+bool
+cross_copies_run(struct cross *cross, struct cmd_call call,
+                 struct cross_key *key, struct reply *reply)
 {
-    size_t mark = outbox_mark(call.env);
+    size_t room = key->copy.room;
+
+    reply->proto = call.reply->proto;
+    reply->most = 4 * (size_t)TRIAL_BYTES_MAX;
+    call.reply = reply;
+    call.wall_ms = cross->wall_ms;
+    key->has_copy = key->has_copy && cmd_locate(&call, false) &&
+                    trial_run(&call, &cross->limits, &key->copy);
+    account(cross, key, room);
+    return key->has_copy;
+}
+
+static bool
+answer_step(struct cross *cross, const struct cmd_call *call,
+            struct cross_step *step)
+{
+    struct cross_key *key = &cross_keys(cross)[*cross_keys_of(cross, step)];
+    size_t mark = outbox_mark(call->env);
     struct buf outbox = {0};
     struct reply reply;
 
+    if (step->keys != 1 || step->is_answered || !key->has_copy ||
+        (step->needs_room && !cross_sites(cross)[step->site].has_room))
+        return false;
     reply_init(&reply);
-    reply.proto = step->proto;
-    reply.most = 4 * (size_t)TRIAL_BYTES_MAX;
-    call.reply = &reply;
-    call.wall_ms = cross->wall_ms;
-    key->has_copy = cmd_locate(&call, false) &&
-                    trial_run(&call, &cross->limits, &key->copy);
-    outbox_take(call.env, mark, &outbox);
-    if (key->has_copy) {
-        key->is_seen = step->is_answered = true;
+    step->is_answered = cross_copies_run(cross, *call, key, &reply);
+    outbox_take(call->env, mark, &outbox);
+    if (step->is_answered) {
+        key->is_seen = true;
         step->needs_room = false;
         step->reply = cross_keep(cross, &cross->answers, buf_bytes(&reply.out));
         step->outbox = cross_keep(cross, &cross->answers, buf_bytes(&outbox));
     }
     buf_deinit(&outbox);
     reply_deinit(&reply);
-    return key->has_copy;
+    return step->is_answered;
+}
+
+/* The same for one key's share of MGET, DEL and the like. */
+static bool
+answer_part(struct cross *cross, struct cmd_call call, struct cross_step *step)
+{
+    struct wire_reader reader =
+        wire_reader(extent_bytes(&cross->log, step->args));
+    struct bytes args[SPLIT_ARGS_MAX];
+
+    if (step->arg_count > SPLIT_ARGS_MAX) return false;
+    for (uint32_t i = 0; i < step->arg_count; i++)
+        args[i] = wire_bytes(&reader);
+    call.args = args;
+    call.arg_count = step->arg_count;
+    return answer_step(cross, &call, step);
 }
 
 bool
@@ -53,17 +99,16 @@ cross_copies_answer(struct cross *cross, const struct cmd_call *call)
 {
     const struct cross_result *result =
         CROSS_ITEMS(cross_result, cross->results);
-    struct cross_step *step;
-    struct cross_key *key;
+    struct cross_step *steps;
 
     if (!cross_is_running(cross)) return false;
     ASSERT(CROSS_COUNT(cross_result, cross->results) == 1);
-    if (result->steps != 1) return false;
-    step = &cross_steps(cross)[result->first_step];
-    if (step->site == CROSS_NOWHERE) return true;
-    if (step->keys != 1 || step->is_answered) return false;
-    key = &cross_keys(cross)[*cross_keys_of(cross, step)];
-    return key->has_copy &&
-           (!step->needs_room || cross_sites(cross)[step->site].has_room) &&
-           answer_step(cross, *call, step, key);
+    steps = &cross_steps(cross)[result->first_step];
+    if (!result->is_split)
+        return result->steps == 1 && (steps->site == CROSS_NOWHERE ||
+                                      answer_step(cross, call, steps));
+    for (uint32_t i = 0; i < result->steps; i++) {
+        if (!answer_part(cross, *call, &steps[i])) return false;
+    }
+    return true;
 }

@@ -10,6 +10,7 @@
 #include "coord/txn/cross_commit.h"
 #include "coord/txn/cross_effects.h"
 #include "coord/txn/cross_preload.h"
+#include "coord/txn/cross_scan.h"
 #include "coord/txn/cross_stage.h"
 
 /* Sending less of a source costs no more than another round. */
@@ -242,19 +243,43 @@ split_transaction(struct cross *cross)
     cross_reset(cross);
 }
 
+static bool
+answer_scan(struct cross *cross, struct cmd_call *call)
+{
+    struct reply page;
+    bool has_page;
+
+    reply_init(&page);
+    has_page = cross_scan_page(cross, call, &page);
+    if (page.is_broken) cross_no_memory(cross);
+    if (has_page) {
+        add_answered(cross, call, buf_bytes(&page.out), BYTES_LIT(""));
+        call->env->ticks = ticks_now();
+        call_stats_note_nested(call);
+    }
+    reply_deinit(&page);
+    return has_page;
+}
+
 static void
-run_across_ring(struct cross *cross, const struct cmd_call *call)
+run_across_ring(struct cross *cross, struct cmd_call *call)
 {
     bool is_split = has_writes(cross) || (call->spec->flags & CMD_WRITE);
-    struct parts *parts = parts_new(JOIN_TRANSACTION, call->reply->proto);
 
+    if (answer_scan(cross, call)) return;
     if (is_split) split_transaction(cross);
     /* A loop of SCAN and DEL would otherwise lease all its keys each time. */
     if (is_split && cross_is_running(cross)) cross_forget_keys(cross);
-    parts_add_command(parts, RING_NOBODY, call->client->db, call->args,
-                      call->arg_count);
-    if (!cross_round(cross, parts)) return;
-    add_answered(cross, call, buf_bytes(&parts->part[0].reply), BYTES_LIT(""));
+    cross_scan_read(cross, call);
+    if (!answer_scan(cross, call)) {
+        struct parts *parts = parts_new(JOIN_TRANSACTION, call->reply->proto);
+
+        parts_add_command(parts, RING_NOBODY, call->client->db, call->args,
+                          call->arg_count);
+        if (!cross_round(cross, parts)) return;
+        add_answered(cross, call, buf_bytes(&parts->part[0].reply),
+                     BYTES_LIT(""));
+    }
     if (is_split) cross_lease_all(cross);
 }
 
@@ -296,6 +321,8 @@ plan_key(struct cross *cross, struct plan *plan, const struct store_key *key,
 {
     const struct planned_key planned = {cross_add_key(cross, key), use};
 
+    if (plan->call->spec->flags & CMD_WRITE) cross_scan_note_write(cross, key);
+
     if (planned.key != KEY_SET_NONE)
         (void)cross_append(cross, &plan->keys, &planned, sizeof(planned));
 }
@@ -320,8 +347,7 @@ lease_without_restart(struct cross *cross, const struct plan *plan)
     cross_lease_some(cross, keys, plan_count(plan));
     mem_free(keys);
     if (cross->ending != CROSS_RESTART) return;
-    cross->ending = CROSS_RUNNING;
-    cross->nest.is_abandoned = false;
+    cross_revive(cross);
     split_transaction(cross);
     cross_lease_all(cross);
 }
@@ -351,6 +377,17 @@ is_all_or_nothing(const struct cmd_spec *spec)
     return spec->span == CMD_SPAN_EACH && (spec->flags & CMD_WRITE);
 }
 
+/* Return true if copies can answer the command key by key. */
+static bool
+has_copies(const struct cross *cross, const struct plan *plan)
+{
+    for (uint32_t i = 0; i < plan_count(plan); i++) {
+        if (!cross_keys(cross)[plan_keys(plan)[i].key].has_copy) return false;
+    }
+    return plan_count(plan) > 1 && plan->call->is_in_script &&
+           plan->call->spec->route == CMD_ROUTE_SPLIT;
+}
+
 static bool
 may_split(const struct cross *cross, const struct plan *plan)
 {
@@ -360,7 +397,7 @@ may_split(const struct cross *cross, const struct plan *plan)
         (cross->has_failed_part || cross->has_committed))
         return false;
     return (spec->route == CMD_ROUTE_SPLIT || spec->span == CMD_SPAN_EACH) &&
-           !has_one_site(cross, plan) &&
+           (!has_one_site(cross, plan) || has_copies(cross, plan)) &&
            (plan->call->arg_count - 1 - common_args(spec)) %
                    (uint32_t)spec->key_step ==
                0;

@@ -76,6 +76,27 @@ cross_short_note_reply(struct cross *cross, uint32_t site, struct bytes reply)
     }
 }
 
+void
+cross_short_note_leased(struct cross *cross, const uint32_t *keys,
+                        uint32_t count)
+{
+    cross->is_contended = true;
+    for (uint32_t i = 0; i < count; i++)
+        note_conflict(cross->coord, cross->key_set.keys[keys[i]].hash);
+}
+
+bool
+cross_short_expects_conflict(const struct cross *cross)
+{
+    for (uint32_t i = 0; i < cross->key_set.count; i++) {
+        const struct contended_key *key = contention_of(cross, i);
+
+        if (key != NULL && coord_now(cross->coord) - key->last_ms < HOT_MS)
+            return true;
+    }
+    return cross->is_contended;
+}
+
 uint32_t
 cross_short_decider(const struct cross *cross)
 {

@@ -18,6 +18,11 @@ uint32_t cross_short_decider(const struct cross *cross);
 /* Learn from a site's reply to PREPARE or DECIDE. */
 void cross_short_note_reply(struct cross *cross, uint32_t site,
                             struct bytes reply);
+/* Another transaction has leased the slot of one of these keys. */
+void cross_short_note_leased(struct cross *cross, const uint32_t *keys,
+                             uint32_t count);
+/* Return true if the transaction, or lately one of its keys, had a conflict. */
+bool cross_short_expects_conflict(const struct cross *cross);
 void cross_short_note_fence(struct coord *coord, uint32_t number,
                             uint64_t fence);
 

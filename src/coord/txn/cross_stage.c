@@ -161,6 +161,8 @@ read_reply(struct cross *cross, const struct stage_round *round, uint32_t site,
     const uint32_t *numbers = request_numbers(&request->keys, &count);
     struct wire_reader rest;
 
+    if (branch_result_is(reply, BRANCH_CONFLICT))
+        cross_short_note_leased(cross, numbers, count);
     if (!request_check(cross, reply, &rest)) return;
     for (i = 0; i < count; i++) {
         struct cross_key *key = &cross_keys(cross)[numbers[i]];
@@ -226,6 +228,40 @@ next_site(const struct cross *cross)
     return next;
 }
 
+/* Ask the site's primary for the leases of all its keys. */
+static void
+add_leases(struct cross *cross, struct stage_round *round, uint32_t site)
+{
+    struct request *request = request_for(cross, round, site);
+    const struct cross_site *sites = cross_sites(cross);
+
+    round->is_leasing = true;
+    /* A value that was sent ahead already has its memory. */
+    if (cross->needs_room && cross->transfers.used == 0)
+        request->flags |= BRANCH_NEEDS_ROOM;
+    for (uint32_t i = 0; i < cross->key_set.count; i++) {
+        if (sites[cross_keys(cross)[i].site].number == sites[site].number)
+            request_add_key(cross, request, i, true, NULL);
+    }
+}
+
+/* With several primaries, none of the requests may wait. */
+static void
+lease_in_parallel(struct cross *cross)
+{
+    struct stage_round round = begin_round(cross);
+    const struct cross_site *sites = cross_sites(cross);
+
+    for (uint32_t site = 0; site < round.count; site++) {
+        uint32_t first = 0;
+
+        while (sites[first].number != sites[site].number)
+            first++;
+        if (first == site) add_leases(cross, &round, site);
+    }
+    run_round(cross, &round);
+}
+
 void
 cross_lease_all(struct cross *cross)
 {
@@ -233,20 +269,14 @@ cross_lease_all(struct cross *cross)
 
     for (i = 0; i < cross->key_set.count && cross_is_running(cross); i++)
         (void)cross_place_key(cross, i);
+    if (cross_is_running(cross) && (cross->flags & BRANCH_SCRIPT) &&
+        !cross->has_committed && !cross_short_expects_conflict(cross))
+        lease_in_parallel(cross);
     while (cross_is_running(cross) &&
            (site = next_site(cross)) != CROSS_NOWHERE) {
         struct stage_round round = begin_round(cross);
-        struct request *request = request_for(cross, &round, site);
-        const struct cross_site *sites = cross_sites(cross);
 
-        round.is_leasing = true;
-        /* A value that was sent ahead already has its memory. */
-        if (cross->needs_room && cross->transfers.used == 0)
-            request->flags |= BRANCH_NEEDS_ROOM;
-        for (i = 0; i < cross->key_set.count; i++) {
-            if (sites[cross_keys(cross)[i].site].number == sites[site].number)
-                request_add_key(cross, request, i, true, NULL);
-        }
+        add_leases(cross, &round, site);
         run_round(cross, &round);
     }
     cross->wall_ms = cmd_clock_read(cross->coord->env);

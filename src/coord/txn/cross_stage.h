@@ -4,6 +4,7 @@
  * Leases are awaited only in the order of the primaries' numbers, one request
  * per primary, so there is no deadlock. Any other request fails if it would
  * have to wait, and the transaction restarts with the keys that it has learned.
+ * A script first tries all primaries at once, unless it expects a conflict.
  */
 #ifndef COORD_TXN_CROSS_STAGE_H
 #define COORD_TXN_CROSS_STAGE_H

@@ -1,6 +1,7 @@
 #include "coord/txn/cross_state.h"
 
 #include "base/err.h"
+#include "base/feature_level.h"
 #include "base/hash.h"
 #include "command/gates.h"
 #include "coord/coord_link.h"
@@ -11,7 +12,8 @@
 /* Of any one buffer. A request must fit a frame. */
 #define BUFFER_BYTES_MAX ((size_t)1 << 30)
 
-enum { COPIES_MAX = 32 }; /* only a script's first keys have copies */
+/* Below level 6, a primary does not limit the bytes of its copies. */
+enum { COPIES_MAX_LEVEL_5 = 32 };
 
 void
 cross_abandon(struct cross *cross, enum cross_ending ending)
@@ -19,6 +21,13 @@ cross_abandon(struct cross *cross, enum cross_ending ending)
     if (!cross_is_running(cross)) return;
     cross->ending = ending;
     cross->nest.is_abandoned = true;
+}
+
+void
+cross_revive(struct cross *cross)
+{
+    cross->ending = cross->is_cancelled ? CROSS_FAILED : CROSS_RUNNING;
+    cross->nest.is_abandoned = cross->is_cancelled;
 }
 
 void
@@ -119,13 +128,15 @@ cross_uses_copies(const struct cross *cross)
     return (cross->flags & BRANCH_SCRIPT) && cross->limits.has_level_5;
 }
 
+/* Staging a key of this node would also send the steps of all other sites. */
 bool
 cross_wants_copy(const struct cross *cross, uint32_t key)
 {
     uint32_t primary = cross_sites(cross)[cross_keys(cross)[key].site].number;
 
-    return cross_uses_copies(cross) && key < COPIES_MAX &&
-           primary != RING_NOBODY && primary != coord_self(cross->coord);
+    return cross_uses_copies(cross) && primary != RING_NOBODY &&
+           (cross->has_level_6 ||
+            (key < COPIES_MAX_LEVEL_5 && primary != coord_self(cross->coord)));
 }
 
 void
@@ -133,8 +144,9 @@ cross_drop_copies(struct cross *cross)
 {
     uint32_t count = CROSS_COUNT(cross_key, cross->keys);
 
-    for (uint32_t i = 0; i < count && i < COPIES_MAX; i++)
+    for (uint32_t i = 0; i < count && (cross->flags & BRANCH_SCRIPT); i++)
         buf_deinit(&cross_keys(cross)[i].copy);
+    cross->copy_bytes = 0;
 }
 
 void
@@ -297,7 +309,9 @@ cross_reset(struct cross *cross)
     cross->sites.used = cross->steps.used = cross->results.used = 0;
     cross->moves.used = cross->step_keys.used = 0;
     cross->log.used = cross->answers.used = 0;
-    cross->first_pending = 0;
+    cross->first_pending = cross->misses = cross->dry_work = 0;
+    cross->has_level_6 =
+        cmd_has_level(cross->coord->env->shared, FEATURE_LEVEL_6);
     cross->compacted_bytes = cross->sifted_bytes = 0;
     cross->effects = (struct effects_meter){0};
     cross_drop_copies(cross);

@@ -89,6 +89,18 @@ enum cross_ending {
     CROSS_NEEDLESS, /* nothing was written, and one set can now run it */
 };
 
+/* What a script's SCAN has read ahead: cross_scan.h. */
+struct cross_scan {
+    struct buf options; /* the arguments after the cursor, in wire form */
+    struct buf pattern;
+    struct buf found, names; /* struct scanned_key, by position; their text */
+    uint64_t at, end;        /* the positions for which `found` is complete */
+    uint32_t page, next;     /* in `found`: the last page, and its end */
+    uint32_t leased;         /* earlier ones need no further request */
+    uint32_t db, switches;
+    uint32_t step; /* keys that each primary looks at */
+};
+
 struct cross {
     struct nest nest; /* must be first */
     struct coord *coord;
@@ -109,7 +121,9 @@ struct cross {
     struct buf spare_head, spare_commands; /* of cross_request.c */
     struct buf transfers;                  /* of cross_preload.c */
     uint64_t planned, counted; /* commands: in this attempt, and in any */
-    uint32_t attempts;
+    uint32_t attempts, dry_runs;
+    bool has_guesses;     /* a dry run has added keys since the last leases */
+    bool is_contended;    /* it takes its leases in order */
     bool has_committed;   /* something may have been written */
     bool needs_leases;    /* it cannot be a short commit */
     bool has_failed_part; /* of a write with CMD_SPAN_EACH */
@@ -121,6 +135,10 @@ struct cross {
     uint8_t flags; /* enum branch_flag, of all its requests */
     bool needs_room, is_rolled_back;
     bool is_short; /* it has taken no leases: cross_short.h */
+    bool has_level_6;
+    uint32_t misses, dry_work; /* cross_dry.h */
+    size_t copy_bytes;
+    struct cross_scan scan;
     int64_t began_ms;
     enum cross_ending ending;
     struct buf verdict;
@@ -178,6 +196,8 @@ cross_is_running(const struct cross *cross)
 
 /* Abandon the attempt, unless it is already. */
 void cross_abandon(struct cross *cross, enum cross_ending ending);
+/* Take back cross_abandon(), unless the worker is stopping. */
+void cross_revive(struct cross *cross);
 /* Restart a short commit with leases. Do nothing to any other attempt. */
 void cross_require_leases(struct cross *cross);
 /* Abandon it with CROSS_ANSWERED. */

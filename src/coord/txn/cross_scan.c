@@ -1,0 +1,274 @@
+#include "coord/txn/cross_scan.h"
+
+#include "base/glob.h"
+#include "command/data/scan.h"
+#include "coord/route.h"
+#include "coord/txn/cross_stage.h"
+#include "store/moving.h"
+
+#include <stdlib.h>
+
+enum { STEP_FIRST = 1024, STEP_MAX = 16384, LEASES_MAX = 256 };
+enum { FIRST_OPTION = 2 };
+
+#define SCAN_END UINT64_MAX
+
+struct scanned_key {
+    uint64_t position;
+    struct extent name;
+};
+
+#define found_keys(scan) CROSS_ITEMS(scanned_key, (scan)->found)
+#define found_count(scan) CROSS_COUNT(scanned_key, (scan)->found)
+
+/* The order of store_scan(). */
+static uint64_t
+position_of(const struct store_key *key)
+{
+    return (uint64_t)key->slot << 32 | key->hash >> 32;
+}
+
+/* Return false unless the call is a valid SCAN that can read ahead. */
+static bool
+parse(const struct cross *cross, struct cmd_call call, uint64_t *cursor,
+      struct scan_options *options)
+{
+    struct reply error;
+    bool is_valid;
+
+    if (!call.is_in_script || !cross->has_level_6 ||
+        coord_is_alone(cross->coord) ||
+        ring_view_map(cross->coord->view) == NULL ||
+        strcmp(call.spec->name, "scan") != 0)
+        return false;
+    reply_init(&error);
+    call.reply = &error;
+    is_valid = scan_read_cursor(call.args[1], cursor) &&
+               scan_parse_options(&call, FIRST_OPTION, options);
+    reply_deinit(&error);
+    return is_valid;
+}
+
+/* Return true if the call asks for the page after the last one. */
+static bool
+continues(const struct cross_scan *scan, const struct cmd_call *call,
+          uint64_t cursor)
+{
+    struct wire_reader options = wire_reader(buf_bytes(&scan->options));
+
+    for (uint32_t i = FIRST_OPTION; i < call->arg_count; i++) {
+        if (!bytes_equal(wire_bytes(&options), call->args[i])) return false;
+    }
+    return wire_is_done(&options) && scan->db == call->client->db &&
+           scan->switches == store_switches(call->store) &&
+           scan->at == store_scan_position(call->store, cursor);
+}
+
+bool
+cross_scan_page(struct cross *cross, const struct cmd_call *call,
+                struct reply *reply)
+{
+    struct cross_scan *scan = &cross->scan;
+    const struct scanned_key *keys = found_keys(scan);
+    struct scan_options options;
+    uint64_t cursor;
+    size_t place;
+
+    if (scan->at >= scan->end || !parse(cross, *call, &cursor, &options) ||
+        !continues(scan, call, cursor))
+        return false;
+    place = reply_defer(reply);
+    scan->at = scan->end;
+    for (scan->page = scan->next; scan->next < found_count(scan);
+         scan->next++) {
+        const struct scanned_key *key = &keys[scan->next];
+
+        /* A cursor cannot separate keys with one position. */
+        if (key->position >= scan->end ||
+            (scan->next - scan->page >= options.count &&
+             key->position != key[-1].position)) {
+            scan->at = min_u64(key->position, scan->end);
+            break;
+        }
+        reply_bulk(reply, extent_bytes(&scan->names, key->name));
+    }
+    cursor =
+        store_scan_cursor(call->store, scan->at != SCAN_END ? scan->at : 0);
+    scan_finish_reply(reply, place, cursor, scan->next - scan->page);
+    return true;
+}
+
+/* ---- Reading ---- */
+
+/* Return a request for each primary, or NULL if a slot has none. */
+static struct parts *
+make_requests(const struct cross *cross, const struct cmd_call *call,
+              uint64_t step)
+{
+    struct parts *parts = parts_new(JOIN_TRANSACTION, 2);
+    uint8_t(*bitmaps)[SLOT_COUNT / 8] = NULL;
+    struct buf head = {0};
+
+    for (uint64_t slot = cross->scan.at >> 32;
+         slot < cross->coord->view->slot_count; slot++) {
+        uint32_t number = route_primary(cross->coord, (uint32_t)slot), i = 0;
+
+        while (i < parts->count && parts->part[i].number != number)
+            i++;
+        if (i == parts->count) {
+            parts_add(parts, number)->db = (uint8_t)cross->scan.db;
+            parts->has_gap |= number == RING_NOBODY;
+            bitmaps = mem_must_array(bitmaps, i + 1, sizeof(*bitmaps));
+            memset(bitmaps[i], 0, sizeof(*bitmaps));
+        }
+        bitmaps[i][slot / 8] |= (uint8_t)(1U << slot % 8);
+    }
+    for (uint32_t i = 0; i < parts->count; i++) {
+        head.used = 0;
+        wire_put_u64(&head, cross->scan.at);
+        wire_put_u64(&head, step);
+        wire_put_raw(&head, bytes_of(bitmaps[i], sizeof(*bitmaps)));
+        parts_put_args(&parts->part[i],
+                       (const struct bytes[]){BYTES_LIT("kula.scan_ahead"),
+                                              buf_bytes(&head)},
+                       FIRST_OPTION);
+        parts_put_args(&parts->part[i], call->args + FIRST_OPTION,
+                       call->arg_count - FIRST_OPTION);
+    }
+    mem_free(bitmaps);
+    buf_deinit(&head);
+    if (parts->count > 0 && !parts->has_gap) return parts;
+    parts_free(parts);
+    return NULL;
+}
+
+/* Return the position at which the primary has stopped, or 0 after an error. */
+static uint64_t
+read_names(struct cross *cross, struct bytes reply)
+{
+    struct cross_scan *scan = &cross->scan;
+    struct wire_reader in = wire_reader(reply);
+    uint64_t end;
+
+    if (wire_u8(&in) != '#' || wire_u32(&in) != scan->switches) return 0;
+    end = wire_u64(&in);
+    while (in.at < in.end && !in.is_bad) {
+        struct store_key key =
+            store_key(cross->coord->store, scan->db, wire_bytes(&in));
+        struct scanned_key found = {.position = position_of(&key)};
+
+        if (found.position < scan->at) continue;
+        found.name = cross_keep(cross, &scan->names, key.name);
+        if (!cross_append(cross, &scan->found, &found, sizeof(found))) return 0;
+    }
+    if (in.is_bad) return 0;
+    return end != 0 ? end : SCAN_END;
+}
+
+static int
+compare_positions(const void *left, const void *right)
+{
+    const struct scanned_key *a = left, *b = right;
+
+    return (a->position > b->position) - (a->position < b->position);
+}
+
+void
+cross_scan_read(struct cross *cross, const struct cmd_call *call)
+{
+    struct cross_scan *scan = &cross->scan;
+    uint32_t step = scan->step;
+    struct scan_options options;
+    struct parts *parts;
+    uint64_t cursor;
+    bool is_scan = parse(cross, *call, &cursor, &options);
+
+    step = is_scan && step > 0 && continues(scan, call, cursor) ? 4 * step
+                                                                : STEP_FIRST;
+    cross_scan_forget(cross);
+    if (!is_scan) return;
+    scan->step = (uint32_t)min_u64(step, STEP_MAX);
+    scan->db = call->client->db;
+    scan->switches = store_switches(call->store);
+    scan->at = store_scan_position(call->store, cursor);
+    (void)cross_keep(cross, &scan->pattern,
+                     options.has_pattern ? options.pattern : BYTES_LIT(""));
+    for (uint32_t i = FIRST_OPTION; i < call->arg_count; i++) {
+        if (!cross_reserve(cross, &scan->options, call->args[i].size)) return;
+        wire_put_bytes(&scan->options, call->args[i]);
+    }
+    parts = make_requests(cross, call,
+                          max_u64(scan->step, (uint64_t)options.count));
+    if (parts == NULL || !cross_round(cross, parts)) return;
+    scan->end = SCAN_END;
+    for (uint32_t i = 0; i < parts->count; i++)
+        scan->end = min_u64(
+            scan->end, read_names(cross, buf_bytes(&parts->part[i].reply)));
+    if (scan->found.used > 0)
+        qsort(scan->found.data, found_count(scan), sizeof(struct scanned_key),
+              compare_positions);
+}
+
+/* ---- The script's other commands ---- */
+
+void
+cross_scan_note_write(struct cross *cross, const struct store_key *key)
+{
+    struct cross_scan *scan = &cross->scan;
+    uint64_t position = position_of(key);
+
+    if (position >= scan->end || position < scan->at || key->db != scan->db ||
+        (scan->pattern.used > 0 &&
+         !glob_match(buf_bytes(&scan->pattern), key->name, false)))
+        return;
+    scan->end = position;
+    scan->step = 0;
+}
+
+/* A conflict matters only if the script uses that key, and then recurs. */
+void
+cross_scan_lease_ahead(struct cross *cross, struct cmd_call *call)
+{
+    struct cross_scan *scan = &cross->scan;
+    uint32_t first = (uint32_t)max_u64(scan->page, scan->leased);
+    uint32_t keys[LEASES_MAX], count = 0;
+    const struct scanned_key *found;
+    const struct store_key *used;
+
+    if (first >= scan->next || cross->nest.is_dry || !cross_is_running(cross) ||
+        !cmd_locate(call, false))
+        return;
+    used = cmd_located_keys(call, &count);
+    if (count == 0 || used->db != scan->db) return;
+    found = bsearch(&(struct scanned_key){.position = position_of(used)},
+                    found_keys(scan) + first, scan->next - first,
+                    sizeof(*found), compare_positions);
+    if (found == NULL) return;
+    scan->leased = (uint32_t)(found - found_keys(scan));
+    for (count = 0; count < LEASES_MAX && scan->leased < found_count(scan) &&
+                    found[count].position < scan->end;
+         count++, scan->leased++) {
+        struct store_key key =
+            store_key(call->store, scan->db,
+                      extent_bytes(&scan->names, found[count].name));
+
+        keys[count] = cross_add_key(cross, &key);
+        if (keys[count] == KEY_SET_NONE || !cross_place_key(cross, keys[count]))
+            return;
+    }
+    cross_lease_some(cross, keys, count);
+    if (cross->ending == CROSS_RESTART || cross->ending == CROSS_LOCKED)
+        cross_revive(cross);
+}
+
+void
+cross_scan_forget(struct cross *cross)
+{
+    struct cross_scan *scan = &cross->scan;
+
+    buf_deinit(&scan->options);
+    buf_deinit(&scan->pattern);
+    buf_deinit(&scan->found);
+    buf_deinit(&scan->names);
+    *scan = (struct cross_scan){0};
+}

@@ -1,0 +1,29 @@
+/*
+ * cross_scan.h - read ahead for a script's SCAN.
+ *
+ * All primaries scan their slots from one position on (keyspace_serve()). The
+ * names are complete up to where the first of them has stopped. The script gets
+ * them in pages of its COUNT, with cursors that any other SCAN accepts.
+ *
+ * A write to a matching key ahead of the cursor ends the range at that key. The
+ * script's writes commit before it reads ahead again, so it sees them all.
+ */
+#ifndef COORD_TXN_CROSS_SCAN_H
+#define COORD_TXN_CROSS_SCAN_H
+
+#include "coord/txn/cross_state.h"
+
+/* Append the next page to an empty reply. Return false, and append nothing,
+ * unless the call is a script's SCAN whose page has been read. */
+bool cross_scan_page(struct cross *cross, const struct cmd_call *call,
+                     struct reply *reply);
+/* Replace what has been read, if the call is a script's SCAN. If it is not, or
+ * a primary cannot answer, there is no page afterwards. */
+void cross_scan_read(struct cross *cross, const struct cmd_call *call);
+void cross_scan_note_write(struct cross *cross, const struct store_key *key);
+/* If a script's command uses a key of the last page, try to lease the keys that
+ * follow it. The call must be located afterwards. */
+void cross_scan_lease_ahead(struct cross *cross, struct cmd_call *call);
+void cross_scan_forget(struct cross *cross);
+
+#endif

@@ -261,17 +261,26 @@ answer_scan(struct cross *cross, struct cmd_call *call)
     return has_page;
 }
 
+/* A script that rewrites all keys must stay within the limit of effects.h. */
+static bool
+has_many_writes(const struct cross *cross)
+{
+    enum { STEPS_MAX = 512, BYTES_MAX = 256 * 1024 };
+
+    return cross_step_count(cross) > STEPS_MAX || cross->log.used > BYTES_MAX;
+}
+
 static void
 run_across_ring(struct cross *cross, struct cmd_call *call)
 {
     bool is_split = has_writes(cross) || (call->spec->flags & CMD_WRITE);
 
-    if (answer_scan(cross, call)) return;
+    if (!has_many_writes(cross) && answer_scan(cross, call)) return;
     if (is_split) split_transaction(cross);
     /* A loop of SCAN and DEL would otherwise lease all its keys each time. */
     if (is_split && cross_is_running(cross)) cross_forget_keys(cross);
-    cross_scan_read(cross, call);
-    if (!answer_scan(cross, call)) {
+    if (!answer_scan(cross, call) &&
+        !(cross_scan_read(cross, call) && answer_scan(cross, call))) {
         struct parts *parts = parts_new(JOIN_TRANSACTION, call->reply->proto);
 
         parts_add_command(parts, RING_NOBODY, call->client->db, call->args,

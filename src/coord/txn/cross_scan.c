@@ -173,7 +173,7 @@ compare_positions(const void *left, const void *right)
     return (a->position > b->position) - (a->position < b->position);
 }
 
-void
+bool
 cross_scan_read(struct cross *cross, const struct cmd_call *call)
 {
     struct cross_scan *scan = &cross->scan;
@@ -186,7 +186,7 @@ cross_scan_read(struct cross *cross, const struct cmd_call *call)
     step = is_scan && step > 0 && continues(scan, call, cursor) ? 4 * step
                                                                 : STEP_FIRST;
     cross_scan_forget(cross);
-    if (!is_scan) return;
+    if (!is_scan) return false;
     scan->step = (uint32_t)min_u64(step, STEP_MAX);
     scan->db = call->client->db;
     scan->switches = store_switches(call->store);
@@ -194,12 +194,13 @@ cross_scan_read(struct cross *cross, const struct cmd_call *call)
     (void)cross_keep(cross, &scan->pattern,
                      options.has_pattern ? options.pattern : BYTES_LIT(""));
     for (uint32_t i = FIRST_OPTION; i < call->arg_count; i++) {
-        if (!cross_reserve(cross, &scan->options, call->args[i].size)) return;
+        if (!cross_reserve(cross, &scan->options, call->args[i].size))
+            return false;
         wire_put_bytes(&scan->options, call->args[i]);
     }
     parts = make_requests(cross, call,
                           max_u64(scan->step, (uint64_t)options.count));
-    if (parts == NULL || !cross_round(cross, parts)) return;
+    if (parts == NULL || !cross_round(cross, parts)) return false;
     scan->end = SCAN_END;
     for (uint32_t i = 0; i < parts->count; i++)
         scan->end = min_u64(
@@ -207,6 +208,7 @@ cross_scan_read(struct cross *cross, const struct cmd_call *call)
     if (scan->found.used > 0)
         qsort(scan->found.data, found_count(scan), sizeof(struct scanned_key),
               compare_positions);
+    return scan->at < scan->end;
 }
 
 /* ---- The script's other commands ---- */

@@ -17,9 +17,9 @@
  * unless the call is a script's SCAN whose page has been read. */
 bool cross_scan_page(struct cross *cross, const struct cmd_call *call,
                      struct reply *reply);
-/* Replace what has been read, if the call is a script's SCAN. If it is not, or
- * a primary cannot answer, there is no page afterwards. */
-void cross_scan_read(struct cross *cross, const struct cmd_call *call);
+/* Replace what has been read. Return false if the call is not a script's SCAN,
+ * or a primary cannot answer. */
+bool cross_scan_read(struct cross *cross, const struct cmd_call *call);
 void cross_scan_note_write(struct cross *cross, const struct store_key *key);
 /* If a script's command uses a key of the last page, try to lease the keys that
  * follow it. The call must be located afterwards. */

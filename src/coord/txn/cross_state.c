@@ -154,7 +154,7 @@ cross_forget_keys(struct cross *cross)
 {
     cross_drop_copies(cross);
     key_set_clear(&cross->key_set);
-    cross->keys.used = 0;
+    cross->keys.used = cross->scan.leased = 0;
     cross_add_declared_keys(cross);
 }
 

@@ -150,10 +150,13 @@ say_marks_script(struct writer *client, uint32_t journals)
         struct adder adder = adder_of(key);
 
         if ((journals >> key & 1) == 0) continue;
-        buf_must_printf(&script, "redis.call('%s',KEYS[%u],%s%sARGV[1]%s%s) ",
-                        adder.name, ++count, adder.before,
-                        adder.before[0] != '\0' ? "," : "",
+        buf_must_printf(&script, "redis.call('%s','%s',%s%sARGV[1]%s%s) ",
+                        adder.name, client->load->history.names[key],
+                        adder.before, adder.before[0] != '\0' ? "," : "",
                         adder.after[0] != '\0' ? "," : "", adder.after);
+        /* Every other script finds its further keys in a dry run. */
+        if (count > 0 && client->end % 2 == 0) continue;
+        count++;
         buf_must_printf(&keys, " %s", client->load->history.names[key]);
     }
     say(client, "EVAL \"%.*s\" %u%.*s #%u", (int)script.used, script.data,

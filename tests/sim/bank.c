@@ -26,6 +26,8 @@ enum {
     "redis.call('hincrby', k, ARGV[3], x) end "                                \
     "add(" from ", -ARGV[1]) for i = 1, ARGV[4] do end "                       \
     "add(" to ", 0 + ARGV[1]) return 1"
+/* Two undeclared keys start a dry run, which sees the second account empty. */
+#define DETOUR_LUA "redis.call('exists', 'detour' .. ARGV[2]) "
 #define AUDIT_LUA                                                              \
     "local r = {} for i = 1, ARGV[1] do "                                      \
     "r[i] = redis.call('hget', 'account' .. i - 1, ARGV[2]) end return r"
@@ -244,10 +246,12 @@ say_script(struct teller *teller, bool declares)
             teller->transfer, teller->index, loops);
     } else {
         say(teller,
-            "EVAL \"" TRANSFER_LUA("KEYS[1]", "ARGV[5]") "\" 1 account%u %lld "
-                                                         "t%u b%u %u account%u",
-            transfer->from, (long long)transfer->amount, teller->transfer,
-            teller->index, loops, transfer->to);
+            "EVAL \"%s" TRANSFER_LUA(
+                "KEYS[1]",
+                "ARGV[5]") "\" 1 account%u %lld t%u b%u %u account%u",
+            teller->transfer % 3 != 0 ? DETOUR_LUA : "", transfer->from,
+            (long long)transfer->amount, teller->transfer, teller->index, loops,
+            transfer->to);
     }
     teller->bank->transfers[teller->transfer].ending = ENDED_UNKNOWN;
 }
@@ -260,7 +264,8 @@ say_audit(struct teller *teller)
 
     teller->audited = pick(bank, bank->config.clients);
     if (teller->job == JOB_AUDIT_SCRIPT) {
-        say(teller, "EVAL_RO \"" AUDIT_LUA "\" 1 account0 %u b%u",
+        say(teller, "%s \"" AUDIT_LUA "\" 1 account0 %u b%u",
+            teller->audited % 2 == 0 ? "EVAL_RO" : "EVAL",
             bank->config.accounts, teller->audited);
         return;
     }

@@ -78,6 +78,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_reads.c \
 	tests/sim/ring_stories_ready.c \
 	tests/sim/ring_stories_script_copies.c \
+	tests/sim/ring_stories_script_costs.c \
 	tests/sim/ring_stories_scripts.c \
 	tests/sim/ring_stories_users.c \
 	tests/sim/ring_stories_shed.c \

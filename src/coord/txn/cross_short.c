@@ -9,7 +9,8 @@ enum {
     CONTENDED_KEYS = 512,
     CONFLICTS_MAX = 8,
     HOT_CONFLICTS = 3,
-    HOT_MS = 200, /* after the last conflict */
+    HOT_MS = 200,         /* after the last conflict */
+    STEADY_HOT_MS = 2000, /* the same after CONFLICTS_MAX */
 };
 
 struct short_history {
@@ -49,6 +50,15 @@ contention_of(const struct cross *cross, uint32_t key)
     return entry->hash == hash ? entry : NULL;
 }
 
+/* Leases hide conflicts, so only failed attempts show that a key is still hot.
+ */
+static bool
+is_recent(const struct coord *coord, const struct contended_key *key)
+{
+    return coord_now(coord) - key->last_ms <
+           (key->conflicts == CONFLICTS_MAX ? STEADY_HOT_MS : HOT_MS);
+}
+
 static void
 note_conflict(struct coord *coord, uint64_t hash)
 {
@@ -57,6 +67,10 @@ note_conflict(struct coord *coord, uint64_t hash)
 
     if (entry->hash != hash && entry->conflicts > 0 && --entry->conflicts > 0)
         return;
+    /* Rare conflicts must not add up to steady ones. */
+    if (coord_now(coord) - entry->last_ms > 2 * (int64_t)STEADY_HOT_MS &&
+        entry->conflicts > HOT_CONFLICTS)
+        entry->conflicts = HOT_CONFLICTS;
     entry->hash = hash;
     entry->last_ms = coord_now(coord);
     entry->conflicts += entry->conflicts < CONFLICTS_MAX;
@@ -91,8 +105,7 @@ cross_short_expects_conflict(const struct cross *cross)
     for (uint32_t i = 0; i < cross->key_set.count; i++) {
         const struct contended_key *key = contention_of(cross, i);
 
-        if (key != NULL && coord_now(cross->coord) - key->last_ms < HOT_MS)
-            return true;
+        if (key != NULL && is_recent(cross->coord, key)) return true;
     }
     return cross->is_contended;
 }
@@ -125,8 +138,7 @@ would_prepare_hot_key(const struct cross *cross)
         const struct contended_key *key = contention_of(cross, i);
 
         if (key != NULL && cross_keys(cross)[i].site != decider &&
-            key->conflicts >= HOT_CONFLICTS &&
-            coord_now(cross->coord) - key->last_ms < HOT_MS)
+            key->conflicts >= HOT_CONFLICTS && is_recent(cross->coord, key))
             return true;
     }
     return false;

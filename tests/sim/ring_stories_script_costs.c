@@ -135,6 +135,44 @@ CASE(script_costs, a_dry_run_leaves_no_variables_or_denials)
     end();
 }
 
+CASE(script_costs, values_without_a_copy_cost_at_most_two_dry_runs)
+{
+    begin(5);
+    pipeline(
+        1,
+        EVAL("for i = 1, 20 do redis.call('sadd','tag'..i,('x'):rep(5000)) end",
+             "0"),
+        "$-1\r\n");
+    pipeline(0,
+             EVAL("local i = 1 while redis.call('scard','tag'..i) == 1 do "
+                  "i = i + redis.call('sadd','tag'..i,'y') end return i",
+                  "0"),
+             ":21\r\n");
+    cr_expect(reports(0, "transaction_restarts:2\r"));
+    SAYS(sim, 0, "SCARD tag20", ":2\r\n");
+    end();
+}
+
+CASE(script_costs, an_invented_key_need_not_be_available)
+{
+    uint32_t owners[3];
+
+    begin(5);
+    owners_of(sim, nodes, "t", owners);
+    SAYS(sim, 0, "SET {t}real 1", "+OK\r\n");
+    for (uint32_t node = 0; node < nodes; node++) {
+        if (node != owners[0] && node != owners[1]) sim_crash(sim, node, false);
+    }
+    pipeline(owners[0],
+             EVAL("redis.call('get','{t}miss') if not "
+                  "redis.call('get','{t}real') then "
+                  "for i = 1, 99 do redis.call('get',i) end end return "
+                  "redis.call('incr','{t}real')",
+                  "0"),
+             ":2\r\n");
+    sim_free(sim);
+}
+
 /* Counts the keys, and runs `action` for each key k. */
 #define SCAN(options, action)                                                  \
     EVAL("local at, n = '0', 0 repeat "                                        \

@@ -3,7 +3,12 @@
 #include "command/txn/packed.h"
 #include "script/shebang.h"
 
-#include <ctype.h>
+static bool
+is_in_word(char c)
+{
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
+           (c >= '0' && c <= '9') || c == '_';
+}
 
 /* Take the next word, or one other character. Return nothing at the end. */
 static struct bytes
@@ -11,9 +16,9 @@ next_token(struct bytes *rest)
 {
     const char *at = rest->data, *end = at + rest->size, *start;
 
-    while (at < end && isspace((unsigned char)*at))
+    while (at < end && (unsigned char)*at <= ' ')
         at++;
-    for (start = at; at < end && (isalnum((unsigned char)*at) || *at == '_');)
+    for (start = at; at < end && is_in_word(*at);)
         at++;
     if (at == start && at < end) at++;
     *rest = bytes_of(at, (size_t)(end - at));

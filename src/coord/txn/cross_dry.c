@@ -4,6 +4,7 @@
 #include "command/outbox.h"
 #include "command/txn/packed.h"
 #include "coord/txn/cross_copies.h"
+#include "coord/txn/cross_short.h"
 
 enum {
     DRY_RUNS_MAX = 2,
@@ -41,9 +42,13 @@ begin(struct cross *cross, const struct cmd_call *call)
 {
     if (!cross->has_level_6 || cross->has_committed ||
         cross->dry_runs == DRY_RUNS_MAX || coord_is_alone(cross->coord) ||
-        store_external_count(call->store) > 0 ||
-        !has_unleased_key(cross, call) || ++cross->misses == 1)
+        store_external_count(call->store) > 0 || !has_unleased_key(cross, call))
         return false;
+    /* A contended key would restart the script anyway. */
+    if (++cross->misses == 1 &&
+        !cross_short_is_contended(cross->coord, call->key.hash))
+        return false;
+    cross->misses = 0;
     cross->dry_runs++;
     cross->nest.is_dry = true;
     cross->steps.used = cross->first_pending = 0;

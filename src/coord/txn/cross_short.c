@@ -100,12 +100,20 @@ cross_short_note_leased(struct cross *cross, const uint32_t *keys,
 }
 
 bool
+cross_short_is_contended(struct coord *coord, uint64_t hash)
+{
+    const struct contended_key *key =
+        &history_of(coord)->keys[hash % CONTENDED_KEYS];
+
+    return key->hash == hash && is_recent(coord, key);
+}
+
+bool
 cross_short_expects_conflict(const struct cross *cross)
 {
     for (uint32_t i = 0; i < cross->key_set.count; i++) {
-        const struct contended_key *key = contention_of(cross, i);
-
-        if (key != NULL && is_recent(cross->coord, key)) return true;
+        if (cross_short_is_contended(cross->coord, cross->key_set.keys[i].hash))
+            return true;
     }
     return cross->is_contended;
 }

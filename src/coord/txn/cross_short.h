@@ -21,6 +21,8 @@ void cross_short_note_reply(struct cross *cross, uint32_t site,
 /* Another transaction has leased the slot of one of these keys. */
 void cross_short_note_leased(struct cross *cross, const uint32_t *keys,
                              uint32_t count);
+/* Return true if the key has lately had a conflict. */
+bool cross_short_is_contended(struct coord *coord, uint64_t hash);
 /* Return true if the transaction, or lately one of its keys, had a conflict. */
 bool cross_short_expects_conflict(const struct cross *cross);
 void cross_short_note_fence(struct coord *coord, uint32_t number,

@@ -309,7 +309,7 @@ cross_reset(struct cross *cross)
     cross->sites.used = cross->steps.used = cross->results.used = 0;
     cross->moves.used = cross->step_keys.used = 0;
     cross->log.used = cross->answers.used = 0;
-    cross->first_pending = cross->misses = cross->dry_work = 0;
+    cross->first_pending = cross->dry_work = 0;
     cross->has_level_6 =
         cmd_has_level(cross->coord->env->shared, FEATURE_LEVEL_6);
     cross->compacted_bytes = cross->sifted_bytes = 0;

@@ -122,10 +122,11 @@ struct cross {
     struct buf transfers;                  /* of cross_preload.c */
     uint64_t planned, counted; /* commands: in this attempt, and in any */
     uint32_t attempts, dry_runs;
-    bool has_guesses;     /* a dry run has added keys since the last leases */
-    bool is_contended;    /* it takes its leases in order */
-    bool has_committed;   /* something may have been written */
-    bool needs_leases;    /* it cannot be a short commit */
+    uint32_t misses;    /* commands on undeclared keys since the last dry run */
+    bool has_guesses;   /* a dry run has added keys since the last leases */
+    bool is_contended;  /* it takes its leases in order */
+    bool has_committed; /* something may have been written */
+    bool needs_leases;  /* it cannot be a short commit */
     bool has_failed_part; /* of a write with CMD_SPAN_EACH */
 
     /* The present attempt. */
@@ -136,7 +137,7 @@ struct cross {
     bool needs_room, is_rolled_back;
     bool is_short; /* it has taken no leases: cross_short.h */
     bool has_level_6;
-    uint32_t misses, dry_work; /* cross_dry.h */
+    uint32_t dry_work; /* cross_dry.h */
     size_t copy_bytes;
     struct cross_scan scan;
     int64_t began_ms;

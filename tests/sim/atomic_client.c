@@ -139,6 +139,14 @@ say_marks(struct writer *client, uint32_t journals)
     say(client, "EXEC");
 }
 
+/* Every other script goes on as a dry run, if the ring has several sets. */
+static const char *
+detour(const struct writer *client)
+{
+    return client->end % 2 == 0 ? "for i = 1, 3 do redis.call('exists',i) end "
+                                : "";
+}
+
 static void
 say_marks_script(struct writer *client, uint32_t journals)
 {
@@ -146,6 +154,7 @@ say_marks_script(struct writer *client, uint32_t journals)
     uint32_t key, count = 0;
 
     current(client)->journals = journals;
+    buf_must_printf(&script, "%s ", detour(client));
     for (key = 0; key < KEY_QUEUE; key++) {
         struct adder adder = adder_of(key);
 
@@ -154,8 +163,7 @@ say_marks_script(struct writer *client, uint32_t journals)
                         adder.name, client->load->history.names[key],
                         adder.before, adder.before[0] != '\0' ? "," : "",
                         adder.after[0] != '\0' ? "," : "", adder.after);
-        /* Every other script finds its further keys in a dry run. */
-        if (count > 0 && client->end % 2 == 0) continue;
+        if (count > 0 && *detour(client) != '\0') continue; /* undeclared */
         count++;
         buf_must_printf(&keys, " %s", client->load->history.names[key]);
     }
@@ -217,9 +225,9 @@ say_transfer(struct writer *client, enum atomic_job job)
     /* The amount is the request's number, which shows in a wrong sum. */
     if (job == ATOMIC_TRANSFER) {
         say(client,
-            "EVAL \"" ADD_LUA("KEYS[1]", "-ARGV[1]")
-                ADD_LUA("KEYS[2]", "ARGV[1]") "\" 2 %s %s %u",
-            source, target, client->end);
+            "EVAL \"" ADD_LUA("KEYS[1]", "-ARGV[1]") "%s" ADD_LUA(
+                "KEYS[2]", "ARGV[1]") "\" 2 %s %s %u",
+            detour(client), source, target, client->end);
         return;
     }
     say(client, "MULTI");

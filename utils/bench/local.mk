@@ -32,6 +32,7 @@ EXTRA_DIST += \
 	utils/bench/large \
 	utils/bench/latency \
 	utils/bench/limit \
+	utils/bench/many-keys \
 	utils/bench/memory \
 	utils/bench/node \
 	utils/bench/mixed \

@@ -7,7 +7,12 @@
 #include <pthread.h>
 #include <sys/eventfd.h>
 
-enum { THREADS_MAX = 32, STACK_BYTES = 1024 * 1024 };
+enum {
+    THREADS_MAX = 32,
+    STACK_BYTES = 1024 * 1024,
+    WAKE_BATCH = 24,    /* results, while further reads wait for a thread */
+    SMALL_BYTES = 4096, /* a client has tried the page cache for such a value */
+};
 
 struct result {
     struct value_read *read;
@@ -25,7 +30,8 @@ struct read_threads {
     struct value_read *waiting[READ_THREADS_QUEUE];
     struct result results[READ_THREADS_QUEUE];
     uint32_t added, begun, ended, taken;
-    uint32_t busy; /* reads that wait for a thread or have one */
+    _Atomic uint32_t busy; /* reads that wait for a thread or have one */
+    bool has_woken;        /* the worker, since it took the last result */
     bool is_stopping;
 };
 
@@ -78,7 +84,10 @@ read_one(struct read_threads *threads)
     (void)pthread_mutex_lock(&threads->lock);
     threads->busy--;
     put_result(threads, read, got);
-    if (threads->ended - threads->taken > 1) return;
+    if (threads->has_woken || (threads->busy >= THREADS_MAX &&
+                               threads->ended - threads->taken < WAKE_BATCH))
+        return;
+    threads->has_woken = true;
     (void)pthread_mutex_unlock(&threads->lock);
     (void)eventfd_write(threads->event_fd, 1);
     (void)pthread_mutex_lock(&threads->lock);
@@ -120,7 +129,9 @@ start_thread(struct read_threads *threads)
 void
 read_threads_add(struct read_threads *threads, struct value_read *read)
 {
+    /* A miss starts the read in the kernel, at the worker's expense. */
     bool is_cached =
+        (threads->busy < THREADS_MAX || read->bytes > SMALL_BYTES) &&
         log_reads_cached(threads->files, read->place, read->out, read->bytes);
 
     (void)pthread_mutex_lock(&threads->lock);
@@ -144,6 +155,7 @@ read_threads_next(struct read_threads *threads, size_t *got)
     (void)pthread_mutex_lock(&threads->lock);
     if (threads->taken != threads->ended)
         result = threads->results[threads->taken++ % READ_THREADS_QUEUE];
+    if (threads->taken == threads->ended) threads->has_woken = false;
     (void)pthread_mutex_unlock(&threads->lock);
     *got = result.got;
     return result.read;

@@ -16,6 +16,7 @@
 #include "command/txn/multi.h"
 #include "command/txn/nested.h"
 #include "command/txn/packed.h"
+#include "log/room.h"
 
 #include <stdio.h>
 
@@ -236,7 +237,7 @@ cmd_waits_for_log(const struct cmd_call *call)
         atomic_load_explicit(&call->env->shared->log, memory_order_acquire);
 
     if (LIKELY(log == NULL)) return false;
-    if (UNLIKELY(log_is_behind(log) || store_tier_is_behind(call->store)) &&
+    if (UNLIKELY(log_delays_writes(log) || store_tier_is_behind(call->store)) &&
         call->spec != NULL && cmd_may_write(call) &&
         !store_is_disk_full(call->store)) {
         return true; /* else it is refused */

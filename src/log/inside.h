@@ -157,6 +157,7 @@ struct log {
     _Atomic int error;
     _Atomic bool is_refusing, wants_thread, makes_room;
     _Atomic bool refuses_growth;     /* log_may_grow */
+    _Atomic bool waits_for_peer;     /* room.h */
     uint64_t wait_bytes, file_bytes; /* log_config; all files as they are now */
     _Atomic bool is_congested;
     _Atomic bool is_behind; /* the next segment is late, this one nearly full */

@@ -14,6 +14,7 @@ src_libkula_a_SOURCES += \
 	src/log/prefix.c \
 	src/log/prefix.h \
 	src/log/room.c \
+	src/log/room.h \
 	src/log/summary.c \
 	src/log/summary.h \
 	src/log/thin.c \

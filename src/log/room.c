@@ -11,6 +11,8 @@
  * Whether the disk is full is known when the next segment can't be made: until
  * that has been tried, writers wait where there may be no room for it.
  */
+#include "log/room.h"
+
 #include "log/inside.h"
 
 enum { NEAR_SEGMENTS = 4 }; /* with room for fewer the disk is nearly full */
@@ -121,6 +123,19 @@ log_look_behind(struct log *log)
                           (is_late || is_long || may_be_the_last(log)) &&
                               !log->has_failed_make && log->write_error == 0,
                           memory_order_relaxed);
+}
+
+void
+log_wait_for_peer(struct log *log, bool is_waiting)
+{
+    atomic_store(&log->waits_for_peer, is_waiting);
+}
+
+bool
+log_delays_writes(const struct log *log)
+{
+    return log_is_behind(log) ||
+           atomic_load_explicit(&log->waits_for_peer, memory_order_relaxed);
 }
 
 void

@@ -15,7 +15,9 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "bus/wire.h"
+#include "log/room.h"
 #include "node/inside.h"
+#include "node/storage/backpressure.h"
 #include "persist/nominees.h"
 #include "replication/host/sets.h"
 #include "store/pressure.h"
@@ -31,6 +33,8 @@ enum {
     DEFER_SHARE = 16, /* a node that leads less of its keys defers eviction */
     CENSUS_MS = 250,
     ANSWER_MS = 2000, /* until an EVICT_KEYS frame counts as lost */
+    DELAY_MS = 1000,  /* a request to delay writes lasts so long ... */
+    RENEW_MS = 200,   /* ... and is repeated so often */
 };
 
 /* A member that owns slots together with this node, or this node itself. */
@@ -47,8 +51,12 @@ struct evictions {
      */
     _Atomic uint64_t asked_each[RING_NUMBERS];
     _Atomic bool has_debt;
-    _Atomic uint64_t lists_answered; /* EVICT_KEYS frames */
+    _Atomic uint64_t lists_answered;              /* EVICT_KEYS frames */
+    _Atomic int64_t delay_until_ms[RING_NUMBERS]; /* by the member that asks */
+    _Atomic bool has_delays;
     /* worker 0 */
+    struct backpressure pressure;
+    int64_t renew_ms;                    /* 0: this node asks for no delay */
     struct fellow fellows[RING_NUMBERS]; /* by member number */
     uint32_t fellow_end;                 /* above the highest number in use */
     uint64_t keys;                       /* the sum over all fellows */
@@ -329,6 +337,59 @@ evict_second(struct worker *worker)
         take_census(worker);
 }
 
+/* Two workers may race here. Worker 0 then corrects it in its next turn. */
+static bool
+apply_delays(struct worker *worker)
+{
+    const struct evictions *evictions = worker->node->ring->evictions;
+    struct log *log = atomic_load(&worker->node->shared.log);
+    bool has_any = false;
+
+    for (uint32_t i = 1; i < RING_NUMBERS && !has_any; i++)
+        has_any = evictions->delay_until_ms[i] > worker->env->now_ms;
+    if (log != NULL) log_wait_for_peer(log, has_any);
+    return has_any;
+}
+
+static bool
+take_delay(struct worker *worker, uint32_t from, uint8_t is_on)
+{
+    struct evictions *evictions = worker->node->ring->evictions;
+
+    if (is_on > 1) return false;
+    evictions->delay_until_ms[from] =
+        is_on ? worker->env->now_ms + DELAY_MS : 0;
+    (void)apply_delays(worker);
+    evictions->has_delays = true;
+    return true;
+}
+
+void
+evict_pace_writes(struct worker *worker, struct log *log, bool is_behind)
+{
+    const struct ring *ring = worker->node->ring;
+    struct evictions *evictions = ring->evictions;
+    int64_t now_ms = worker->env->now_ms;
+    struct log_stats stats;
+    uint8_t is_on;
+
+    if (UNLIKELY(evictions->has_delays)) {
+        evictions->has_delays = false;
+        if (apply_delays(worker)) evictions->has_delays = true;
+    }
+    if (LIKELY(!is_behind && evictions->pressure.state == BACKPRESSURE_OFF))
+        return;
+    log_stats(log, &stats);
+    is_on = backpressure_step(&evictions->pressure, is_behind, &stats, now_ms);
+    if (is_on ? now_ms < evictions->renew_ms : evictions->renew_ms == 0) return;
+    evictions->renew_ms = is_on ? now_ms + RENEW_MS : 0;
+    for (uint32_t i = 1; ring->is_joined && i < RING_NUMBERS; i++) {
+        if (i != ring->view->self)
+            (void)send_request(worker, i, FRAME_EVICT_KEYS,
+                               bytes_of(&is_on, 1));
+    }
+}
+
 bool
 evict_keys_frame(struct worker *worker, struct bus_link *link,
                  struct bytes payload)
@@ -340,6 +401,8 @@ evict_keys_frame(struct worker *worker, struct bus_link *link,
         atomic_fetch_add(&worker->node->ring->evictions->lists_answered, 1);
         return true;
     }
+    if (payload.size == 1)
+        return take_delay(worker, link->number, (uint8_t)payload.data[0]);
     if (!nominees_evict(worker->env->shared->store, payload,
                         worker->env->wall_ms))
         return false;

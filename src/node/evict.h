@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 
 struct bus_link;
+struct log;
 struct worker;
 
 /* Send each key of the list (persist/nominees.h) to its primary. */
@@ -20,5 +21,7 @@ bool evict_keys_frame(struct worker *worker, struct bus_link *link,
 /* Ask for their shares of `bytes` of memory. Return false if no other node
  * leads a key that could be evicted here. */
 bool evict_ask_for_bytes(struct worker *worker, uint64_t bytes);
+/* Call it in each turn, to ask for and end delays (storage/backpressure.h). */
+void evict_pace_writes(struct worker *worker, struct log *log, bool is_behind);
 
 #endif

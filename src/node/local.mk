@@ -116,6 +116,8 @@ src_libkula_a_SOURCES += \
 	src/node/settings/quorums.h \
 	src/node/settings/ring_config.c \
 	src/node/settings/ring_config.h \
+	src/node/storage/backpressure.c \
+	src/node/storage/backpressure.h \
 	src/node/storage/backup.c \
 	src/node/storage/backup.h \
 	src/node/storage/backup_relay.c \

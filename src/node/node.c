@@ -19,6 +19,7 @@
 #include "command/server/slowlog.h"
 #include "command/txn/multi.h"
 #include "coord/coord.h"
+#include "log/room.h"
 #include "node/admin/control.h"
 #include "node/direct_set.h"
 #include "node/lone.h"
@@ -800,7 +801,7 @@ paused_until_ms(const struct worker *worker)
     if (until_ms > worker->env->now_ms) return until_ms;
     if (messages_holds_back(worker)) return worker->env->now_ms + 1;
     /* its thread may be done with the next segment at any time */
-    return log != NULL && (log_is_behind(log) || log_makes_room(log) ||
+    return log != NULL && (log_delays_writes(log) || log_makes_room(log) ||
                            store_tier_is_behind(shared->store))
                ? worker->env->now_ms + 1
                : 0;

@@ -5,6 +5,9 @@
  *
  * Unlike a number of bytes, a key is evicted once however many owners name it.
  * The primary answers each list with an empty one.
+ *
+ * A payload of one byte asks any node to delay its clients' writes until the
+ * sender has space (1), or to resume them (0).
  */
 #ifndef PERSIST_NOMINEES_H
 #define PERSIST_NOMINEES_H

@@ -15,7 +15,7 @@
  * if memory were full.
  *
  * In a ring, compaction names such keys to their primaries
- * (persist/nominees.h).
+ * (persist/nominees.h), and writers on other nodes wait too (backpressure.h).
  */
 #include "node/storage/disk_limit.h"
 
@@ -31,6 +31,7 @@ enum {
     SEGMENTS_MORE = 2,             /* above `waits` */
     EVICT_STEP = 16 * 1024 * 1024, /* each tick */
     PATIENCE_SEGMENTS = 10,
+    ASKERS = 4, /* owners that may ask at once for the same excess */
     RING_PATIENCE_TICKS = 50, /* for other primaries to evict */
     HEADER_BYTES = 48,        /* the least memory that evicting a key frees */
     UNSYNCED_SHARE = 8,       /* of maxmemory */
@@ -78,6 +79,14 @@ disk_limit_unsynced(const struct settings *settings)
     return max_u64(memory / UNSYNCED_SHARE, UNSYNCED_MIN);
 }
 
+bool
+disk_limit_is_near(const struct settings *settings,
+                   const struct log_stats *stats)
+{
+    return most_bytes(settings) > 0 &&
+           stats->file_bytes > below_most(settings, SEGMENTS_MORE);
+}
+
 void
 node_size_log(const struct settings *settings, struct log_config *config)
 {
@@ -112,7 +121,11 @@ is_full(struct worker *worker, uint64_t over)
     bool has_help;
 
     if (!cmd_may_evict(&worker->node->shared)) return true;
-    if (!upkeep->is_stuck) return false;
+    if (!upkeep->is_stuck) {
+        /* Compaction evicts no value that is in memory. */
+        if (store_external_count(worker->env->shared->store) > 0) return false;
+        if (worker->bus != NULL) step = min_u64(over / ASKERS + 1, EVICT_STEP);
+    }
     has_help =
         ask_primaries(worker, step) && upkeep->in_vain < RING_PATIENCE_TICKS;
     return store_evict_from_disk(worker->env->shared->store, step,
@@ -143,8 +156,8 @@ disk_limit_tick(struct worker *worker, const struct log_stats *stats,
     uint64_t lives = disk_limit_capacity(settings);
     /* while writers wait for cleaning there has to be some, even if what takes
      * the room are segments made ahead */
-    bool is_long = stats->bytes > cleaned ||
-                   stats->file_bytes > below_most(settings, SEGMENTS_MORE);
+    bool is_long =
+        stats->bytes > cleaned || disk_limit_is_near(settings, stats);
     bool may_drop;
 
     if (most_bytes(settings) == 0) return;

@@ -44,7 +44,8 @@ enum {
     ROOM_EVERY_MS = 100, /* cleaning waits for room for a large value */
     UNREAD_MS = 1000, /* until values that could not be read are tried again */
     UNSYNCED_MOST = 64 * 1024 * 1024, /* a rewrite waits for the disk */
-    MISSED_A_TICK = 64,
+    MISSED_A_TICK = 64,               /* slices */
+    MISSED_SLOT_BYTES = 16 * 1024,
     NOMINEES_MS = 100,     /* for evictions to arrive after the last answer */
     NOMINEES_LATE_MS = 20, /* if writers wait */
     SEARCH_EVERY_MS = 10 * 60 * 1000,
@@ -591,6 +592,22 @@ spill_on(struct worker *worker, const struct log *log)
     }
 }
 
+/* No segment can be removed until the missed slots are written again. Waiting
+ * for a sync is no reason to delay other nodes: a quorum masks a slow disk. */
+static bool
+outruns_compaction(const struct worker *worker, struct log *log)
+{
+    struct log_stats stats;
+
+    if (LIKELY(!worker->node->log_upkeep.is_short && !log_is_behind(log)) ||
+        log_error(log) != 0 ||
+        !cmd_has_level(&worker->node->shared, FEATURE_LEVEL_6))
+        return false;
+    log_stats(log, &stats);
+    return disk_limit_is_near(worker->node->shared.settings, &stats) ||
+           (worker->node->log_upkeep.is_short && log_has_missed(log));
+}
+
 void
 log_turn_end(struct worker *worker)
 {
@@ -604,6 +621,8 @@ log_turn_end(struct worker *worker)
     if (UNLIKELY(store_tier_is_busy(worker->env->shared->store)))
         spill_on(worker, log);
     if (UNLIKELY(has_upkeep(worker, log))) go_on(worker, log);
+    if (worker->index == 0 && worker->bus != NULL)
+        evict_pace_writes(worker, log, outruns_compaction(worker, log));
     if (worker->bus != NULL) {
         atomic_store(&worker->waits_for_log,
 
@@ -790,9 +809,10 @@ static void
 rewrite_missed(struct worker *worker, struct log *log)
 {
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
-    uint32_t i;
+    /* Near the disk limit, writers wait for this. */
+    uint64_t slot_cost = upkeep->is_short ? MISSED_SLOT_BYTES : SLICE_BYTES;
 
-    for (i = 0; i < MISSED_A_TICK; i++) {
+    for (uint64_t done = 0; done < (uint64_t)MISSED_A_TICK * SLICE_BYTES;) {
         uint64_t from, bytes;
 
         if (!upkeep->has_missed) {
@@ -808,6 +828,8 @@ rewrite_missed(struct worker *worker, struct log *log)
         bytes = upkeep->missed.bytes;
         upkeep->has_missed = !rewrite_step(worker->env->shared->store,
                                            &upkeep->missed, SLICE_BYTES);
+        done += max_u64(slot_cost,
+                        min_u64(upkeep->missed.bytes - bytes, SLICE_BYTES));
         /* a large value, for which there is no room yet */
         if (upkeep->has_missed && upkeep->missed.from == from &&
             upkeep->missed.bytes - bytes < SLICE_BYTES)

@@ -41,7 +41,6 @@ static bool
 evict_entry(struct store *store, struct compaction *compaction,
             struct found *found, uint32_t slot)
 {
-    if (evict_external(store, found, compaction->wall_ms)) return true;
     if (!candidates_update(store, slot, found->place)) return false;
     if (compaction->is_surveying) {
         struct store_key key =
@@ -50,6 +49,10 @@ evict_entry(struct store *store, struct compaction *compaction,
         nominees_put(compaction->nominees, &key);
         return true;
     }
+    /* After a survey, nominees_evict() has decided. */
+    if (compaction->nominated_ms == 0 &&
+        evict_external(store, found, compaction->wall_ms))
+        return true;
     compaction->is_blocked = compaction->awaits_nominees;
     return compaction->is_blocked;
 }

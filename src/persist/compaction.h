@@ -22,10 +22,10 @@ struct compaction {
     bool has_begun;
     /* A first pass that copies nothing. compaction_step() clears it. */
     bool is_surveying;
-    /* A survey adds the keys that only another node may evict; borrowed. */
+    /* A survey adds the keys to evict (nominees.h); borrowed. */
     struct buf *nominees;
     bool awaits_nominees; /* pause at such a key instead of copying it */
-    int64_t nominated_ms; /* for the caller */
+    int64_t nominated_ms; /* set by the caller; 0: there were none */
     bool lacks_room;   /* the log cannot take a large value yet: retry later */
     bool is_blocked;   /* by a slow command, or by a nominee */
     bool is_relogging; /* a large collection is being written (relog.h) */

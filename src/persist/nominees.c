@@ -5,6 +5,8 @@
 #include "store/lookup.h"
 #include "store/order.h"
 
+enum { SAMPLES_MAX = 63 };
+
 void
 nominees_put(struct buf *out, const struct store_key *key)
 {
@@ -26,21 +28,65 @@ is_cold(struct place place)
     return heat_of(place) < HEAT_MAIN || heat_of(place) == HEAT_EXTERNAL;
 }
 
+static int64_t
+age_ms(struct place place, int64_t wall_ms)
+{
+    int64_t age = wall_ms - stamp_wall_ms(place_object(place)->stamp);
+
+    return age > 0 ? age : 0;
+}
+
+static int64_t
+median_age_ms(struct store *store, struct bytes list, int64_t wall_ms)
+{
+    size_t stride =
+        (list.size / NOMINEE_BYTES / SAMPLES_MAX + 1) * NOMINEE_BYTES;
+    int64_t ages[SAMPLES_MAX]; /* ascending */
+    uint32_t count = 0;
+
+    for (size_t at = 0; at < list.size && count < SAMPLES_MAX; at += stride) {
+        struct wire_reader reader =
+            wire_reader(bytes_of(list.data + at, NOMINEE_BYTES));
+        struct store_key key;
+        struct found found;
+
+        if (!nominees_next(&reader, &key) || key.slot >= store->slot_count ||
+            !store_visit_slot(store, key.slot))
+            continue;
+        found = lookup_by_hash(store, key.slot, key.hash);
+        if (found.place.bucket != NULL) {
+            int64_t age = age_ms(found.place, wall_ms);
+            uint32_t i = count++;
+
+            for (; i > 0 && ages[i - 1] > age; i--)
+                ages[i] = ages[i - 1];
+            ages[i] = age;
+        }
+        store_unlock(store, key.slot);
+    }
+    return count > 0 ? ages[(count - 1) / 2] : 0;
+}
+
+/* A repair fills segments with keys of all ages. Their newest quarter or so is
+ * spared. Sparing more would make compaction gain too little. */
 bool
 nominees_evict(struct store *store, struct bytes list, int64_t wall_ms)
 {
     struct wire_reader reader = wire_reader(list);
     const struct store_order *order;
     struct store_key key;
+    int64_t least_ms;
 
     if (list.size % NOMINEE_BYTES != 0) return false;
     order = order_begin(store);
+    least_ms = median_age_ms(store, list, wall_ms) / 2;
     while (nominees_next(&reader, &key) && key.slot < store->slot_count) {
         struct found found;
 
         if (!store_visit_slot(store, key.slot)) continue;
         found = lookup_by_hash(store, key.slot, key.hash);
-        if (found.place.bucket != NULL && is_cold(found.place))
+        if (found.place.bucket != NULL && is_cold(found.place) &&
+            age_ms(found.place, wall_ms) >= least_ms)
             (void)evict_external(store, &found, wall_ms);
         order_unlock(store, key.slot);
     }

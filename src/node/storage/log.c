@@ -28,6 +28,7 @@
 #include "node/placement_host.h"
 #include "node/storage/disk_limit.h"
 #include "persist/journal.h"
+#include "persist/nominees.h"
 #include "persist/thinning.h"
 #include "replication/host/storage.h"
 #include "store/moving.h"
@@ -420,6 +421,8 @@ clean_slice(struct worker *worker, struct log *log, struct bytes segment)
                               slice_bytes(log));
     clean->nominees = NULL;
     if (nominees.used > 0) {
+        (void)nominees_evict(worker->env->shared->store, buf_bytes(&nominees),
+                             worker->env->wall_ms);
         evict_ask_for_keys(worker, buf_bytes(&nominees));
         clean->nominated_ms = now_ms;
     }

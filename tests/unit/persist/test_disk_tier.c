@@ -4,6 +4,7 @@
  * same at the same time, one of which sends its values away all the time.
  */
 #include "base/buf.h"
+#include "persist/nominees.h"
 #include "persist/recovery.h"
 #include "store/scrub.h"
 #include "support/case.h"
@@ -1208,6 +1209,49 @@ CASE(disk_tier, what_takes_no_memory_is_not_evicted_for_it)
     cr_expect(store_count(store, 0) < KEYS && store_ok(store));
     store_free(store);
     bed_end(&bed);
+}
+
+/* Nominate 100 keys that were written a second apart, `later_ms` after the last
+ * one. Return how many are evicted, which must be the oldest. */
+static uint32_t
+evict_nominees(int64_t later_ms)
+{
+    enum { KEYS = 100 };
+    static const char text[100];
+    struct store *store = make_store(SLOTS, true);
+    struct store_key keys[KEYS];
+    struct buf list = {0};
+    int64_t wall_ms = WALL;
+    char names[KEYS];
+    uint32_t evicted;
+    struct bed bed;
+
+    bed_begin(&bed, store);
+    store_limit(store, 0, POLICY_ALLKEYS_LRU);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        names[i] = (char)i;
+        keys[i] = store_key(store, 0, bytes_of(&names[i], 1));
+        wall_ms += 1000;
+        cr_assert(store_put_plain(store, &keys[i], bytes_of(text, sizeof(text)),
+                                  wall_ms) == ERR_OK);
+        cr_assert(bed_send_away(&bed, &keys[i]));
+    }
+    for (uint32_t i = 0; i < KEYS; i++)
+        nominees_put(&list, &keys[i * 37 % KEYS]);
+    cr_assert(nominees_evict(store, buf_bytes(&list), wall_ms + later_ms));
+    evicted = KEYS - (uint32_t)store_count(store, 0);
+    for (uint32_t i = evicted; i < KEYS; i++)
+        cr_expect(lookup_key(store, &keys[i]).place.bucket != NULL);
+    buf_deinit(&list);
+    store_free(store);
+    bed_end(&bed);
+    return evicted;
+}
+
+CASE(disk_tier, nominees_far_newer_than_the_others_stay)
+{
+    cr_expect(eq(u32, evict_nominees(0), 75));
+    cr_expect(eq(u32, evict_nominees(3600000), 100));
 }
 
 CASE(disk_tier, the_routine_scrub_reads_no_paged_header)

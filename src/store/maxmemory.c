@@ -62,7 +62,7 @@ enum {
     IDLE_MUCH = 8 * 1024 * 1024,
     TRIM_SLABS = 64,     /* each tick */
     OVERSHOOT_SHARE = 8, /* of maxmemory, while waiting for peers to evict */
-    MINOR_SHARE = 4,     /* of maxmemory: see is_data_minor */
+    MINOR_SHARE = 2,     /* of maxmemory: see is_data_minor */
     REPAY_TIMES =
         8, /* above the limit, a write frees this multiple of itself */
     DESCENT_SHARE = 16, /* of the distance to a lower limit, in one step */
@@ -385,7 +385,9 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
         aim_bytes(max_bytes) -
         atomic_load_explicit(&store->evictor.other_bytes, memory_order_relaxed);
 
-    if (most > 0 && (int64_t)bytes > most) return ERR_MEMORY;
+    if (most > 0 && (int64_t)bytes > most &&
+        !(is_data_minor(store) && bytes < max_bytes / OVERSHOOT_SHARE))
+        return ERR_MEMORY;
     for (round = 0; round < ROUNDS_MAX; round++) {
         struct room room = look_at_room(store, max_bytes, bytes);
 
@@ -624,7 +626,11 @@ store_is_overfull(const struct store *store)
 {
     uint64_t max_bytes = atomic_load(&store->evictor.max_bytes);
 
-    if (store->tier != NULL && !atomic_load(&store->is_tier_spent))
+    if (store_is_disk_full(store))
+        return !evict_has_candidates(store,
+                                     atomic_load(&store->evictor.policy));
+    if ((store->tier != NULL && !atomic_load(&store->is_tier_spent)) ||
+        is_data_minor(store))
         return false;
     return max_bytes > 0 &&
            (uint64_t)used_bytes(store) >

@@ -19,8 +19,8 @@ struct store_pressure store_relieve(struct store *store, int64_t wall_ms);
  * up to an eighth above maxmemory; the caller must have short_bytes evicted.
  * The store defers by itself when its own slots have no candidates. */
 void store_defer_eviction(struct store *store, bool is_deferred);
-/* Return true if copies have taken this node an eighth above maxmemory, and no
- * key can be evicted or moved to disk. */
+/* Return true if copies have taken this node an eighth above maxmemory or have
+ * filled its disk tier, and no key can be evicted or moved to disk. */
 bool store_is_overfull(const struct store *store);
 
 /*

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+import redis
 from harness import TOP, run, wait_for
 
 SIZE = 8000
@@ -93,6 +94,58 @@ def test_a_slow_primary_costs_a_full_follower_no_extra_keys(make_ring):
         primary.resume()
         settle()
         assert client.dbsize() > 0.9 * peak
+
+
+def with_small_follower(make_ring, policy):
+    """Return a client of the primary, and a follower with 48 MB of disk."""
+    ring = make_ring(3, *tier(), "--maxmemory-policy", policy,
+                     "--ring-weight", 1)
+    primary, follower, _ = by_role(ring.start())
+    follower.stop()
+    follower.options += tier(48)
+    ring.start()
+    return connect(primary), follower
+
+
+@pytest.mark.full
+def test_writes_wait_for_a_followers_compaction(make_ring):
+    client, follower = with_small_follower(make_ring, "allkeys-lru")
+    watcher, sizes = connect(follower), []
+    # The client is too slow to send the values itself.
+    script = "for _, k in ipairs(KEYS) do redis.call('SET', k, ARGV[1]) end"
+    for first in range(0, 15_000, 100):
+        client.eval(script, 100, *range(first, first + 100), value(0))
+        if first % 500 == 0:
+            sizes.append(log_bytes(watcher) >> 20)
+    assert max(sizes) < 52
+
+
+@pytest.mark.full
+def test_a_follower_that_cannot_evict_refuses_growth(make_ring):
+    client, _ = with_small_follower(make_ring, "noeviction")
+    with pytest.raises(redis.ResponseError, match="maxmemory"):
+        for first in range(0, 20_000, 100):
+            fill(client, range(first, first + 100))
+            time.sleep(0.05 if first > 4000 else 0)
+    assert client.get(0) == value(0)
+    client.flushall()
+    wait_for(lambda: client.pipeline(transaction=False).set("k", 1).execute(
+        raise_on_error=False) == [True])
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("count", [1, 3])
+def test_a_disk_smaller_than_memory_stays_full(start_ring, count):
+    ring = start_ring(count, *tier(48), "--maxmemory", "256mb",
+                      "--maxmemory-policy", "allkeys-lru")
+    client, peak = connect(ring[0]), 0
+    fill(client, range(4000))
+    for first in range(4000, 7000, 50):
+        fill(client, range(first, first + 50))
+        time.sleep(0.1)
+        peak = max(peak, client.dbsize())
+        assert client.dbsize() > 0.9 * peak
+    assert peak < 6500
 
 
 @pytest.fixture

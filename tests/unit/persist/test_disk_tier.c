@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "persist/nominees.h"
 #include "persist/recovery.h"
+#include "store/pressure.h"
 #include "store/scrub.h"
 #include "support/case.h"
 #include "support/fault.h"
@@ -1252,6 +1253,35 @@ CASE(disk_tier, nominees_far_newer_than_the_others_stay)
 {
     cr_expect(eq(u32, evict_nominees(0), 75));
     cr_expect(eq(u32, evict_nominees(3600000), 100));
+}
+
+static bool
+never_begin(void *self)
+{
+    (void)self;
+    return false;
+}
+
+CASE(disk_tier, buffers_of_a_ring_refuse_no_write)
+{
+    enum { LIMIT = 32 << 20, WRITE = 1 << 20 };
+    static const struct store_order ORDER = {.begin = never_begin};
+    struct store *store = make_store(SLOTS, true);
+    struct bed bed;
+
+    bed_begin(&bed, store);
+    store_limit(store, LIMIT, POLICY_NOEVICTION);
+    store_set_order(store, &ORDER);
+    for (int64_t bytes = 0; bytes < LIMIT + LIMIT / 2; bytes += WRITE / 2) {
+        store->evictor.other_bytes = bytes;
+        cr_assert(store_make_room(store, WRITE, WALL) == ERR_OK);
+        cr_assert(not(store_is_overfull(store)));
+    }
+    store_set_disk_full(store, true);
+    cr_expect(store_is_overfull(store));
+    store_set_order(store, NULL);
+    store_free(store);
+    bed_end(&bed);
 }
 
 CASE(disk_tier, the_routine_scrub_reads_no_paged_header)

@@ -34,6 +34,7 @@ EXTRA_DIST += \
 	utils/bench/latency \
 	utils/bench/zone_latency.py \
 	utils/bench/limit \
+	utils/bench/many-keys \
 	utils/bench/memory \
 	utils/bench/node \
 	utils/bench/mixed \

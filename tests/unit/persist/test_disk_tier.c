@@ -4,7 +4,9 @@
  * same at the same time, one of which sends its values away all the time.
  */
 #include "base/buf.h"
+#include "persist/nominees.h"
 #include "persist/recovery.h"
+#include "store/pressure.h"
 #include "store/scrub.h"
 #include "support/case.h"
 #include "support/fault.h"
@@ -1206,6 +1208,78 @@ CASE(disk_tier, what_takes_no_memory_is_not_evicted_for_it)
               20 * VALUE);
     cr_expect(eq(u64, store_paged_count(store), KEYS / 2));
     cr_expect(store_count(store, 0) < KEYS && store_ok(store));
+    store_free(store);
+    bed_end(&bed);
+}
+
+/* Nominate 100 keys that were written a second apart, `later_ms` after the last
+ * one. Return how many are evicted, which must be the oldest. */
+static uint32_t
+evict_nominees(int64_t later_ms)
+{
+    enum { KEYS = 100 };
+    static const char text[100];
+    struct store *store = make_store(SLOTS, true);
+    struct store_key keys[KEYS];
+    struct buf list = {0};
+    int64_t wall_ms = WALL;
+    char names[KEYS];
+    uint32_t evicted;
+    struct bed bed;
+
+    bed_begin(&bed, store);
+    store_limit(store, 0, POLICY_ALLKEYS_LRU);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        names[i] = (char)i;
+        keys[i] = store_key(store, 0, bytes_of(&names[i], 1));
+        wall_ms += 1000;
+        cr_assert(store_put_plain(store, &keys[i], bytes_of(text, sizeof(text)),
+                                  wall_ms) == ERR_OK);
+        cr_assert(bed_send_away(&bed, &keys[i]));
+    }
+    for (uint32_t i = 0; i < KEYS; i++)
+        nominees_put(&list, &keys[i * 37 % KEYS]);
+    cr_assert(nominees_evict(store, buf_bytes(&list), wall_ms + later_ms));
+    evicted = KEYS - (uint32_t)store_count(store, 0);
+    for (uint32_t i = evicted; i < KEYS; i++)
+        cr_expect(lookup_key(store, &keys[i]).place.bucket != NULL);
+    buf_deinit(&list);
+    store_free(store);
+    bed_end(&bed);
+    return evicted;
+}
+
+CASE(disk_tier, nominees_far_newer_than_the_others_stay)
+{
+    cr_expect(eq(u32, evict_nominees(0), 75));
+    cr_expect(eq(u32, evict_nominees(3600000), 100));
+}
+
+static bool
+never_begin(void *self)
+{
+    (void)self;
+    return false;
+}
+
+CASE(disk_tier, buffers_of_a_ring_refuse_no_write)
+{
+    enum { LIMIT = 32 << 20, WRITE = 1 << 20 };
+    static const struct store_order ORDER = {.begin = never_begin};
+    struct store *store = make_store(SLOTS, true);
+    struct bed bed;
+
+    bed_begin(&bed, store);
+    store_limit(store, LIMIT, POLICY_NOEVICTION);
+    store_set_order(store, &ORDER);
+    for (int64_t bytes = 0; bytes < LIMIT + LIMIT / 2; bytes += WRITE / 2) {
+        store->evictor.other_bytes = bytes;
+        cr_assert(store_make_room(store, WRITE, WALL) == ERR_OK);
+        cr_assert(not(store_is_overfull(store)));
+    }
+    store_set_disk_full(store, true);
+    cr_expect(store_is_overfull(store));
+    store_set_order(store, NULL);
     store_free(store);
     bed_end(&bed);
 }

@@ -34,11 +34,13 @@ static void
 pipeline(uint32_t node, const char *lines, const char *expected)
 {
     uint32_t count = 0;
+    const char *replies;
 
     for (const char *at = lines; *at != '\0'; at++)
         count += *at == '\n';
     sim_say(sim, node, 0, lines);
-    cr_assert_str_eq(sim_hear(sim, node, 0, count), expected);
+    replies = sim_hear(sim, node, 0, count);
+    cr_assert(strcmp(replies, expected) == 0, "%s%s", lines, replies);
 }
 
 /* The same through node 0, on slow links. */
@@ -150,6 +152,21 @@ CASE(script_costs, values_without_a_copy_cost_at_most_two_dry_runs)
              ":21\r\n");
     cr_expect(reports(0, "transaction_restarts:2\r"));
     SAYS(sim, 0, "SCARD tag20", ":2\r\n");
+    end();
+}
+
+CASE(script_costs, a_dry_run_gets_past_large_strings_and_unions)
+{
+    begin(3);
+    pipeline(0, EVAL("redis.call('set','big',('x'):rep(99999))", "1 big"),
+             "$-1\r\n");
+    pipeline(0,
+             EVAL(MISS "local n = #(redis.call('get','big') or '') "
+                       "for i = 1, 20 do n = n + "
+                       "#redis.call('sunion','s'..i,'t'..i) end return n",
+                  "0"),
+             ":99999\r\n");
+    cr_expect(reports(0, "transaction_restarts:1\r"));
     end();
 }
 

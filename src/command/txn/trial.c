@@ -77,6 +77,17 @@ run_on_copy(struct cmd_call call, const struct store_key *key,
     return trial_write_copy(call.store, key, call.wall_ms, copy);
 }
 
+/* A dry run has an empty copy of any key, whatever this node's replica holds.
+ */
+static bool
+is_cheap_to_set_aside(struct store *store, const struct store_key *key)
+{
+    const struct object *object =
+        store_get(store, key, STORE_NO_TOUCH | STORE_HEAD, 0);
+
+    return object == NULL || object_bytes(object) <= VALUE_BYTES_MAX;
+}
+
 bool
 trial_run(const struct cmd_call *call, const struct nest_limits *limits,
           struct buf *copy)
@@ -93,7 +104,8 @@ trial_run(const struct cmd_call *call, const struct nest_limits *limits,
         excerpt_has_expired(buf_bytes(copy), call->wall_ms) ||
         store_external_count(store) > 0 || !store_try_lock(store, key->slot))
         return false;
-    if (entry_copy_set_aside(&real, store, key)) {
+    if (is_cheap_to_set_aside(store, key) &&
+        entry_copy_set_aside(&real, store, key)) {
         journal_mute(store, key->slot, true);
         is_done = run_on_copy(*call, key, *limits, copy);
         entry_copy_put_back(&real, store, key);

@@ -5,6 +5,7 @@
 #include "command/txn/packed.h"
 #include "coord/txn/cross_copies.h"
 #include "coord/txn/cross_short.h"
+#include "store/reclaim.h"
 
 enum {
     DRY_RUNS_MAX = 2,
@@ -98,10 +99,18 @@ run_on_copy(struct cross *cross, const struct cmd_call *call,
 static void
 guess_reply(const struct cmd_call *call, uint32_t key_count)
 {
+    const char *name = call->spec->name;
+
     if (call->spec->merge == CMD_MERGE_BY_KEY) {
         reply_array(call->reply, key_count);
         for (uint32_t i = 0; i < key_count; i++)
             reply_null(call->reply);
+    } else if (strcmp(name, "get") == 0) {
+        reply_null(call->reply);
+    } else if (key_count > 1 && (call->spec->flags & CMD_READONLY) &&
+               strstr(call->spec->group, "set") != NULL &&
+               strstr(name, "card") == NULL) {
+        reply_array(call->reply, 0); /* SUNION, ZINTER and the like */
     } else {
         reply_int(call->reply, 0);
     }
@@ -130,6 +139,12 @@ cross_dry_run(struct cross *cross, struct cmd_call *call)
     spend(cross, 1);
     for (uint32_t i = 0; i < count && cross_is_running(cross); i++)
         key = use_key(cross, &keys[i]);
+    /* trial_run() does not wait for another thread. */
+    while (count == 1 && cross_is_running(cross) &&
+           store_is_locked(call->store, call->key.slot)) {
+        spend(cross, WORK_OF_PAUSE);
+        cross_sleep(cross, 1);
+    }
     if (count == 0) {
         run_keyless(cross, call);
     } else if (count > 1 || key == NULL || !run_on_copy(cross, call, key)) {

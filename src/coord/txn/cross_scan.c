@@ -109,6 +109,8 @@ make_requests(const struct cross *cross, const struct cmd_call *call,
     uint8_t(*bitmaps)[SLOT_COUNT / 8] = NULL;
     struct buf head = {0};
 
+    ASSERT(parts->count == 0);
+
     for (uint64_t slot = cross->scan.at >> 32;
          slot < cross->coord->view->slot_count; slot++) {
         uint32_t number = route_primary(cross->coord, (uint32_t)slot), i = 0;

@@ -33,6 +33,7 @@ enum {
     AGREEMENT_MS = 15000,  /* until a proposed drain must be visible here */
     HARM_PERCENT = 105,    /* of the cost before a trial */
     CHANGE_PERCENT = 150,  /* of a cost, from which the traffic is another */
+    UNDO_WINDOWS = 15,     /* for which a refused undo is retried */
     REJECTED_PERIODS = 60, /* of a window and a cool-down */
     DOUBTED_PERIODS = 6,   /* likewise, if the load may just have fallen */
 };
@@ -362,7 +363,9 @@ drain_nodes(struct autoscale *scaler, const struct scale_view *view,
     uint32_t count = scale_policy_spares(view, SCALE_OWNER, most, spares);
 
     if (scaler->policy.is_healthy)
-        node = scale_policy_surplus(view, scaler->policy.leader, &refusal);
+        node = scale_policy_surplus(view, scaler->policy.leader,
+                                    scaler->task.trial.phase == TRIAL_UNDOING,
+                                    &refusal);
     if (node == NULL) {
         report_once(scaler, view, "blocked", refusal);
         return false;
@@ -465,6 +468,7 @@ judge_trial(struct autoscale *scaler, const struct scale_view *view)
     set_phase(scaler, has_hurt ? TRIAL_UNDOING : TRIAL_NONE);
 }
 
+/* Return false to give up, and keep the nodes. */
 static bool
 undo_trial(struct autoscale *scaler, const struct scale_view *view)
 {
@@ -474,12 +478,21 @@ undo_trial(struct autoscale *scaler, const struct scale_view *view)
 
     (void)snprintf(policy->reason, sizeof(policy->reason),
                    "growing from %u nodes made the busiest one busier", from);
-    if (from >= view->config.min_nodes &&
-        (high == 0 ||
-         policy->readings[SCALE_MEMORY].peak * policy->owners <= high * from))
-        return drain_nodes(scaler, view, policy->owners - from);
-    report_once(scaler, view, "blocked",
-                "memory or scale-min-nodes now needs the new nodes");
+    if (from < view->config.min_nodes ||
+        (high != 0 &&
+         policy->readings[SCALE_MEMORY].peak * policy->owners > high * from)) {
+        report_once(scaler, view, "blocked",
+                    "memory or scale-min-nodes now needs the new nodes");
+        return false;
+    }
+    if (view->now_ms < scaler->undo_due_ms ||
+        drain_nodes(scaler, view, policy->owners - from))
+        return true;
+    scaler->undo_due_ms = view->now_ms + view->config.window_ms;
+    if (view->now_ms - policy->changed_ms <
+        UNDO_WINDOWS * view->config.window_ms + AGREEMENT_MS)
+        return true;
+    report_once(scaler, view, "failed", "the new nodes could not be drained");
     return false;
 }
 

@@ -292,7 +292,7 @@ scale_policy_fits(const struct scale_view *view, uint32_t number,
 
 const struct scale_node *
 scale_policy_surplus(const struct scale_view *view, uint32_t leader,
-                     const char **refusal)
+                     bool is_undo, const char **refusal)
 {
     const struct scale_node *self = scale_policy_node(view, leader),
                             *best = NULL;
@@ -312,7 +312,7 @@ scale_policy_surplus(const struct scale_view *view, uint32_t leader,
     }
     /* With racks or hash tags, a single node may inherit all of the data. */
     if (!scale_policy_fits(view, best->identity.number,
-                           max_u64(best->load.data_bytes, 1))) {
+                           is_undo ? 1 : max_u64(best->load.data_bytes, 1))) {
         *refusal = "the remaining nodes lack the free space to keep all data";
         return NULL;
     }

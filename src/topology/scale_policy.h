@@ -117,9 +117,11 @@ void scale_policy_observe(struct scale_policy *policy,
 uint32_t scale_policy_spares(const struct scale_view *view,
                              enum scale_role role, uint32_t most,
                              uint32_t *numbers);
-/* Return the owner to drain, or NULL and a static reason in *refusal. */
+/* Return the owner to drain, or NULL and a static reason in *refusal. With
+ * `is_undo`, the others held its data before, and need no room for all of it.
+ */
 const struct scale_node *scale_policy_surplus(const struct scale_view *view,
-                                              uint32_t leader,
+                                              uint32_t leader, bool is_undo,
                                               const char **refusal);
 /* Return true if each live owner except `number` has `bytes` free. */
 bool scale_policy_fits(const struct scale_view *view, uint32_t number,

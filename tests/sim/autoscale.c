@@ -30,6 +30,7 @@ static struct world {
     void (*shape)(struct scale_load *load, uint32_t i); /* makes it uneven */
     bool has_hooks, never_boots, hook_hangs;
     const char *hook_error;
+    uint32_t refusals; /* of the next proposals */
     uint32_t changing; /* a bit for each node */
     uint32_t change_left_s, boot_left_s;
     enum scale_role final_role;
@@ -70,6 +71,9 @@ on_propose(void *self, enum autoscale_change change, const uint32_t *numbers,
     cr_assert(reason[0] != '\0');
     if (change == AUTOSCALE_CANCEL) {
         world.change_left_s = 0;
+    } else if (world.refusals > 0) {
+        world.refusals--;
+        return "refused";
     } else {
         begin_change(numbers[0], roles[change]);
         for (uint32_t i = 1; i < count; i++)
@@ -611,4 +615,42 @@ CASE(autoscale, a_step_that_lowers_only_the_throughput_is_undone)
     world.shape = clients_that_wait_longer;
     run(HOUR_S / 2);
     cr_expect(owners() == 3 && world.changes == 2, "%s", world.events);
+}
+
+static void
+grow_to_four(void (*shape)(struct scale_load *, uint32_t))
+{
+    start(3, 1, 0);
+    world.shape = shape;
+    run(310 + CHANGE_S);
+    cr_assert(owners() == 4);
+}
+
+static void
+worse_and_two_thirds_full(struct scale_load *load, uint32_t i)
+{
+    worse_than_forecast(load, i);
+    load->data_bytes = load->signals[SCALE_MEMORY] = 196 / owners();
+    load->free_bytes = 90 - load->data_bytes;
+}
+
+CASE(autoscale, an_undo_needs_only_the_space_of_the_old_ring)
+{
+    grow_to_four(worse_and_two_thirds_full);
+    run(HOUR_S);
+    cr_expect(owners() == 3, "%s", world.events);
+}
+
+CASE(autoscale, a_refused_undo_is_retried_for_a_while)
+{
+    grow_to_four(worse_than_forecast);
+    world.refusals = 3;
+    run(HOUR_S);
+    cr_expect(owners() == 3, "%s", world.events);
+
+    grow_to_four(worse_than_forecast);
+    world.refusals = 20;
+    run(HOUR_S);
+    cr_expect(owners() == 4 && events_with("could not be drained") == 1, "%s",
+              world.events);
 }

@@ -514,7 +514,9 @@ advance_trial(struct autoscale *scaler, const struct scale_view *view)
     } else if (trial->phase == TRIAL_UNDOING) {
         if (!undo_trial(scaler, view)) set_phase(scaler, TRIAL_NONE);
     } else if (view->now_ms - policy->changed_ms >=
-               2 * view->config.window_ms) {
+                   2 * view->config.window_ms &&
+               view->now_ms - policy->unhealthy_ms >=
+                   2 * view->config.window_ms) {
         judge_trial(scaler, view);
     }
 }

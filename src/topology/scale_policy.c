@@ -225,6 +225,7 @@ scale_policy_observe(struct scale_policy *policy, const struct scale_view *view)
     enum scale_signal signal;
 
     count_members(policy, view);
+    if (!policy->is_healthy) policy->unhealthy_ms = view->now_ms;
     if (view->is_changing || policy->owners != owners)
         policy->changed_ms = view->now_ms;
     for (signal = 0; signal < SCALE_SIGNALS; signal++)

@@ -100,6 +100,7 @@ struct scale_policy {
     char reason[SCALE_TEXT_BYTES];
     const char *obstacle; /* why SCALE_OUT would not help, or NULL */
     int64_t unstable_ms;  /* this node last stalled or missed a majority */
+    int64_t unhealthy_ms; /* is_healthy was last false */
     int64_t trend_since_ms, changed_ms, observed_ms;
 };
 

@@ -654,3 +654,21 @@ CASE(autoscale, a_refused_undo_is_retried_for_a_while)
     cr_expect(owners() == 4 && events_with("could not be drained") == 1, "%s",
               world.events);
 }
+
+static void
+busy_while_refilling(struct scale_load *load, uint32_t i)
+{
+    serve(load, i, world.nodes[1].is_synced ? 240 / owners() : 100,
+          (struct scale_mix){0, 0, 0, 1, 1});
+}
+
+CASE(autoscale, an_outage_does_not_count_against_a_step)
+{
+    grow_to_four(busy_while_refilling);
+    world.nodes[1].is_synced = false;
+    run(200);
+    world.nodes[1].is_synced = true;
+    run(HOUR_S);
+    cr_expect(world.changes == 1 && events_with("is kept") == 1, "%s",
+              world.events);
+}

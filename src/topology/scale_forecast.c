@@ -88,11 +88,24 @@ burden_at(const struct scale_view *view, double nodes)
     return sum;
 }
 
+static double
+cpu_at(const struct scale_view *view, double nodes, struct burden now,
+       double peak)
+{
+    struct burden then = peak > 0 ? burden_at(view, nodes) : now;
+    double executing = fmin(peak, now.execution);
+    double cpu = (peak - executing) * then.work / now.work;
+
+    if (executing > 0) cpu += executing * then.execution / now.execution;
+    return cpu;
+}
+
 void
 scale_forecast_update(struct scale_policy *policy,
                       const struct scale_view *view, double weight)
 {
-    double owners = fmax(1, policy->owners), peak = 0, commands = 0, executing;
+    double owners = fmax(1, policy->owners), peak = 0, commands = 0;
+    double fewest = fmax(1, view->config.min_nodes);
     struct burden now = burden_at(view, owners);
 
     for (uint32_t i = 0; i < view->node_count; i++) {
@@ -103,12 +116,11 @@ scale_forecast_update(struct scale_policy *policy,
             peak = fmax(peak, (double)node->load.signals[SCALE_CPU]);
     }
     policy->commands += weight * (commands - policy->commands);
-    executing = fmin(peak, now.execution);
+    policy->smallest +=
+        weight * (cpu_at(view, fewest, now, peak) - policy->smallest);
     for (uint32_t added = 0; added <= SCALE_STEP_MAX; added++) {
-        struct burden then = peak > 0 ? burden_at(view, owners + added) : now;
-        double cpu = (peak - executing) * then.work / now.work;
+        double cpu = cpu_at(view, owners + added, now, peak);
 
-        if (executing > 0) cpu += executing * then.execution / now.execution;
         policy->forecast[added] += weight * (cpu - policy->forecast[added]);
     }
 }

@@ -1,5 +1,5 @@
 /*
- * scale_forecast.h - predict the busiest node's CPU in a larger ring.
+ * scale_forecast.h - predict the busiest node's CPU at other ring sizes.
  */
 #ifndef TOPOLOGY_SCALE_FORECAST_H
 #define TOPOLOGY_SCALE_FORECAST_H
@@ -8,7 +8,7 @@
 
 enum { SCALE_ADVICE_BYTES = 200 };
 
-/* Move policy->forecast and policy->commands by `weight` towards this view. */
+/* Move the policy's forecasts and commands by `weight` towards this view. */
 void scale_forecast_update(struct scale_policy *policy,
                            const struct scale_view *view, double weight);
 /* Return the fewest nodes, from `least` on, that are worth adding, or 0. */

@@ -168,17 +168,29 @@ is_low(struct scale_policy *policy, const struct scale_config *config)
 
     for (signal = 0; signal < SCALE_SIGNALS; signal++) {
         const struct scale_reading *reading = &policy->readings[signal];
+        double peak = reading->peak, projected = reading->projected;
 
         if (config->high[signal] == 0) continue;
-        if (reading->peak >= (double)config->low[signal] ||
-            reading->projected * 100 >
-                (double)config->high[signal] * PROJECTED_PERCENT)
+        /* Split requests can make the smallest ring the least busy. For the
+         * last step, the forecast replaces the even division. */
+        if (signal == SCALE_CPU && policy->smallest < peak) {
+            if (policy->owners == config->min_nodes + 1)
+                projected += policy->smallest -
+                             peak * policy->owners / config->min_nodes;
+            peak = policy->smallest;
+        }
+        if (peak >= (double)config->low[signal] ||
+            projected * 100 > (double)config->high[signal] * PROJECTED_PERCENT)
             return false;
         has_signal = true;
     }
     (void)snprintf(
         policy->reason, sizeof(policy->reason),
-        "load is below the low marks (cpu %.0f%%, ops %.0f/s, memory %.0f%%)",
+        "%s below the low marks (cpu %.0f%%, ops %.0f/s, memory %.0f%%)",
+        config->high[SCALE_CPU] != 0 && policy->readings[SCALE_CPU].peak >=
+                                            (double)config->low[SCALE_CPU]
+            ? "fewer nodes would bring the load"
+            : "load is",
         policy->readings[SCALE_CPU].peak, policy->readings[SCALE_OPS].peak,
         policy->readings[SCALE_MEMORY].peak);
     return has_signal;

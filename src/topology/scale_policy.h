@@ -90,6 +90,7 @@ struct scale_policy {
     struct scale_reading readings[SCALE_SIGNALS];
     /* The busiest owner's CPU with so many more owners, smoothed. */
     double forecast[SCALE_STEP_MAX + 1];
+    double smallest; /* likewise, with config.min_nodes owners */
     double commands; /* per second at all nodes, smoothed */
     bool is_for_cpu; /* SCALE_OUT is worth it only if it relieves the CPU */
     uint32_t owners, spares;    /* spares: only the live ones */

@@ -672,3 +672,18 @@ CASE(autoscale, an_outage_does_not_count_against_a_step)
     cr_expect(world.changes == 1 && events_with("is kept") == 1, "%s",
               world.events);
 }
+
+static void
+transactions_after_the_peak(struct scale_load *load, uint32_t i)
+{
+    serve(load, i, owners() == 3 ? 20 : 180 / owners(),
+          (struct scale_mix){0, 0, SCALE_MIX_WHOLE, 1, 5});
+}
+
+CASE(autoscale, shrinking_passes_sizes_that_are_busier_than_the_smallest)
+{
+    start(7, 0, 0);
+    world.shape = transactions_after_the_peak;
+    run(HOUR_S);
+    cr_expect(owners() == 3 && world.changes == 4, "%s", world.events);
+}

@@ -12,8 +12,8 @@
  *
  * Growth for the sake of CPU is a trial, which is replicated with the task:
  *
- *   GROWING --all nodes added--> CHECKING --no harm after two windows--> NONE
- *                                CHECKING --harm--> UNDOING --> REJECTED
+ *   GROWING --all nodes added--> CHECKING --relief after two windows--> NONE
+ *                                CHECKING --no relief--> UNDOING --> REJECTED
  *
  * While REJECTED holds, only a step of at least twice the size is tried.
  */
@@ -31,7 +31,7 @@ enum {
     DOUBLINGS_MAX = 6,
     STOP_ATTEMPTS = 3,
     AGREEMENT_MS = 15000,  /* until a proposed drain must be visible here */
-    HARM_PERCENT = 105,    /* of the cost before a trial */
+    RELIEF_PERCENT = 10,   /* of an even division's, to keep a step */
     CHANGE_PERCENT = 150,  /* of a cost, from which the traffic is another */
     UNDO_WINDOWS = 15,     /* for which a refused undo is retried */
     REJECTED_PERIODS = 60, /* of a window and a cool-down */
@@ -437,7 +437,7 @@ begin_trial(struct autoscale *scaler, const struct scale_view *view)
     } else if (least > 1) {
         (void)snprintf(
             advice, sizeof(advice),
-            "growing to %u nodes made it worse; give the nodes more cores",
+            "growing to %u nodes did not help; give the nodes more cores",
             trial->to);
         report_once(scaler, view, "blocked", advice);
     } else {
@@ -452,20 +452,21 @@ judge_trial(struct autoscale *scaler, const struct scale_view *view)
     const struct scale_policy *policy = &scaler->policy;
     struct scale_trial *trial = &scaler->task.trial;
     double percent = 100 * present_cost(policy) / trial->cost;
-    bool has_hurt = percent > HARM_PERCENT;
+    double even_relief = 1 - (double)trial->from / policy->owners;
+    bool has_helped = 100 - percent >= RELIEF_PERCENT * even_relief;
 
     set_state(scaler,
               "the busiest of %u nodes needs %.0f%% of the CPU per command of "
               "the busiest of %u; the step %s",
               policy->owners, percent, trial->from,
-              has_hurt ? "has hurt" : "is kept");
+              has_helped ? "is kept" : "did not help");
     report(scaler, "checked");
     /* A command also costs more at a lower load. The old size then suffices,
      * but the comparison says little about the next peak. */
     if (policy->readings[SCALE_CPU].peak <=
         (double)view->config.high[SCALE_CPU])
         trial->cost = 0;
-    set_phase(scaler, has_hurt ? TRIAL_UNDOING : TRIAL_NONE);
+    set_phase(scaler, has_helped ? TRIAL_NONE : TRIAL_UNDOING);
 }
 
 /* Return false to give up, and keep the nodes. */
@@ -477,7 +478,8 @@ undo_trial(struct autoscale *scaler, const struct scale_view *view)
     double high = (double)view->config.high[SCALE_MEMORY];
 
     (void)snprintf(policy->reason, sizeof(policy->reason),
-                   "growing from %u nodes made the busiest one busier", from);
+                   "growing from %u nodes did not relieve the busiest one",
+                   from);
     if (from < view->config.min_nodes ||
         (high != 0 &&
          policy->readings[SCALE_MEMORY].peak * policy->owners > high * from)) {

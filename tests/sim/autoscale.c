@@ -595,7 +595,7 @@ CASE(autoscale, a_step_that_hurt_is_undone_across_restarts_and_not_repeated)
             (struct autoscale){.effects = world.scalers[i].effects};
     run(5 * HOUR_S);
     cr_expect(owners() == 3 && world.changes == 2 &&
-                  events_with("made it worse") == 1,
+                  events_with("did not help; give") == 1,
               "%s", world.events);
     add_node(SCALE_SPARE);
     run(HOUR_S);
@@ -686,4 +686,20 @@ CASE(autoscale, shrinking_passes_sizes_that_are_busier_than_the_smallest)
     world.shape = transactions_after_the_peak;
     run(HOUR_S);
     cr_expect(owners() == 3 && world.changes == 4, "%s", world.events);
+}
+
+static void
+equally_busy_at_any_size(struct scale_load *load, uint32_t i)
+{
+    serve(load, i, 80, (struct scale_mix){0, 0, 0, 1, 1});
+}
+
+CASE(autoscale, a_step_that_changes_nothing_is_undone)
+{
+    start(3, 5, 0);
+    world.shape = equally_busy_at_any_size;
+    run(2 * HOUR_S);
+    cr_expect(owners() == 3 && events_with("is kept") == 0 &&
+                  events_with("more cores") == 1,
+              "%s", world.events);
 }

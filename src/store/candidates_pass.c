@@ -102,10 +102,26 @@ candidates_step(struct store *store)
     return true;
 }
 
+static bool
+all_keys_expire(const struct store *store)
+{
+    for (uint32_t db = 0; db < STORE_DBS; db++) {
+        if (store_count(store, db) > store_count_expires(store, db))
+            return false;
+    }
+    return true;
+}
+
 void
 candidates_tick(struct store *store)
 {
     if (!policy_is_selective(store)) return;
+    if (!candidates_are_marked(store) && all_keys_expire(store)) {
+        store->candidates.protected_bytes = 0;
+        store->candidates.protected_disk_bytes = 0;
+        store->candidates.pass = (struct candidate_pass){0};
+        return;
+    }
     if (store->candidates.pass.rest_ticks > 0 && !candidates_are_stale(store)) {
         store->candidates.pass.rest_ticks--;
     } else {

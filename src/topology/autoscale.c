@@ -428,7 +428,9 @@ begin_trial(struct autoscale *scaler, const struct scale_view *view)
          scale_policy_node(view, policy->leader)->load.has_out_hook);
     char advice[SCALE_ADVICE_BYTES];
 
-    if (is_possible || step == 1) {
+    if (least > 1 && scaler->trial_obstacle != NULL) {
+        report_once(scaler, view, "blocked", scaler->trial_obstacle);
+    } else if (is_possible || step == 1) {
         if (!add_nodes(scaler, view, step)) return;
         trial->from = policy->owners;
         trial->to = policy->owners + step;
@@ -461,6 +463,8 @@ judge_trial(struct autoscale *scaler, const struct scale_view *view)
               policy->owners, percent, trial->from,
               has_helped ? "is kept" : "did not help");
     report(scaler, "checked");
+    /* Some show only while a new node is idle, and defeat any larger step. */
+    scaler->trial_obstacle = policy->obstacle;
     /* A command also costs more at a lower load. The old size then suffices,
      * but the comparison says little about the next peak. */
     if (policy->readings[SCALE_CPU].peak <=

@@ -36,6 +36,7 @@ struct autoscale {
     struct scale_policy policy;
     struct scale_task task;
     int64_t task_since_ms, trial_since_ms;
+    const char *trial_obstacle;        /* at this node's last check, or NULL */
     int64_t undo_due_ms;               /* the next attempt after a refusal */
     enum scale_direction running_hook; /* SCALE_HOLD: none on this node */
     bool

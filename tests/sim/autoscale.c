@@ -467,7 +467,13 @@ clients_on_three_nodes(struct scale_load *load, uint32_t i)
 CASE(autoscale, clients_that_do_not_spread_are_reported)
 {
     settles(clients_on_one_node, 3, "too few of the nodes");
-    settles(clients_on_three_nodes, 4, "too few of the nodes");
+
+    start(3, 5, 0);
+    world.shape = clients_on_three_nodes;
+    run(HOUR_S);
+    cr_expect(owners() == 3 && world.changes == 2 &&
+                  events_with("too few of the nodes") == 1,
+              "%s", world.events);
 }
 
 static void
@@ -582,6 +588,7 @@ worse_than_forecast(struct scale_load *load, uint32_t i)
 {
     serve(load, i, 100, (struct scale_mix){0, 0, 0, 1, 1});
     if (owners() == 4) load->signals[SCALE_OPS] /= 2;
+    if (owners() > 4) load->signals[SCALE_OPS] *= 2;
 }
 
 CASE(autoscale, a_step_that_hurt_is_undone_across_restarts_and_not_repeated)

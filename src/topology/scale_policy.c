@@ -168,17 +168,29 @@ is_low(struct scale_policy *policy, const struct scale_config *config)
 
     for (signal = 0; signal < SCALE_SIGNALS; signal++) {
         const struct scale_reading *reading = &policy->readings[signal];
+        double peak = reading->peak, projected = reading->projected;
 
         if (config->high[signal] == 0) continue;
-        if (reading->peak >= (double)config->low[signal] ||
-            reading->projected * 100 >
-                (double)config->high[signal] * PROJECTED_PERCENT)
+        /* Split requests can make the smallest ring the least busy. For the
+         * last step, the forecast replaces the even division. */
+        if (signal == SCALE_CPU && policy->smallest < peak) {
+            if (policy->owners == config->min_nodes + 1)
+                projected += policy->smallest -
+                             peak * policy->owners / config->min_nodes;
+            peak = policy->smallest;
+        }
+        if (peak >= (double)config->low[signal] ||
+            projected * 100 > (double)config->high[signal] * PROJECTED_PERCENT)
             return false;
         has_signal = true;
     }
     (void)snprintf(
         policy->reason, sizeof(policy->reason),
-        "load is below the low marks (cpu %.0f%%, ops %.0f/s, memory %.0f%%)",
+        "%s below the low marks (cpu %.0f%%, ops %.0f/s, memory %.0f%%)",
+        config->high[SCALE_CPU] != 0 && policy->readings[SCALE_CPU].peak >=
+                                            (double)config->low[SCALE_CPU]
+            ? "fewer nodes would bring the load"
+            : "load is",
         policy->readings[SCALE_CPU].peak, policy->readings[SCALE_OPS].peak,
         policy->readings[SCALE_MEMORY].peak);
     return has_signal;
@@ -225,6 +237,7 @@ scale_policy_observe(struct scale_policy *policy, const struct scale_view *view)
     enum scale_signal signal;
 
     count_members(policy, view);
+    if (!policy->is_healthy) policy->unhealthy_ms = view->now_ms;
     if (view->is_changing || policy->owners != owners)
         policy->changed_ms = view->now_ms;
     for (signal = 0; signal < SCALE_SIGNALS; signal++)
@@ -292,7 +305,7 @@ scale_policy_fits(const struct scale_view *view, uint32_t number,
 
 const struct scale_node *
 scale_policy_surplus(const struct scale_view *view, uint32_t leader,
-                     const char **refusal)
+                     bool is_undo, const char **refusal)
 {
     const struct scale_node *self = scale_policy_node(view, leader),
                             *best = NULL;
@@ -312,7 +325,7 @@ scale_policy_surplus(const struct scale_view *view, uint32_t leader,
     }
     /* With racks or hash tags, a single node may inherit all of the data. */
     if (!scale_policy_fits(view, best->identity.number,
-                           max_u64(best->load.data_bytes, 1))) {
+                           is_undo ? 1 : max_u64(best->load.data_bytes, 1))) {
         *refusal = "the remaining nodes lack the free space to keep all data";
         return NULL;
     }

@@ -90,6 +90,7 @@ struct scale_policy {
     struct scale_reading readings[SCALE_SIGNALS];
     /* The busiest owner's CPU with so many more owners, smoothed. */
     double forecast[SCALE_STEP_MAX + 1];
+    double smallest; /* likewise, with config.min_nodes owners */
     double commands; /* per second at all nodes, smoothed */
     bool is_for_cpu; /* SCALE_OUT is worth it only if it relieves the CPU */
     uint32_t owners, spares;    /* spares: only the live ones */
@@ -100,6 +101,7 @@ struct scale_policy {
     char reason[SCALE_TEXT_BYTES];
     const char *obstacle; /* why SCALE_OUT would not help, or NULL */
     int64_t unstable_ms;  /* this node last stalled or missed a majority */
+    int64_t unhealthy_ms; /* is_healthy was last false */
     int64_t trend_since_ms, changed_ms, observed_ms;
 };
 
@@ -117,9 +119,11 @@ void scale_policy_observe(struct scale_policy *policy,
 uint32_t scale_policy_spares(const struct scale_view *view,
                              enum scale_role role, uint32_t most,
                              uint32_t *numbers);
-/* Return the owner to drain, or NULL and a static reason in *refusal. */
+/* Return the owner to drain, or NULL and a static reason in *refusal. With
+ * `is_undo`, the others held its data before, and need no room for all of it.
+ */
 const struct scale_node *scale_policy_surplus(const struct scale_view *view,
-                                              uint32_t leader,
+                                              uint32_t leader, bool is_undo,
                                               const char **refusal);
 /* Return true if each live owner except `number` has `bytes` free. */
 bool scale_policy_fits(const struct scale_view *view, uint32_t number,

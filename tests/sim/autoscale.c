@@ -30,6 +30,7 @@ static struct world {
     void (*shape)(struct scale_load *load, uint32_t i); /* makes it uneven */
     bool has_hooks, never_boots, hook_hangs;
     const char *hook_error;
+    uint32_t refusals; /* of the next proposals */
     uint32_t changing; /* a bit for each node */
     uint32_t change_left_s, boot_left_s;
     enum scale_role final_role;
@@ -70,6 +71,9 @@ on_propose(void *self, enum autoscale_change change, const uint32_t *numbers,
     cr_assert(reason[0] != '\0');
     if (change == AUTOSCALE_CANCEL) {
         world.change_left_s = 0;
+    } else if (world.refusals > 0) {
+        world.refusals--;
+        return "refused";
     } else {
         begin_change(numbers[0], roles[change]);
         for (uint32_t i = 1; i < count; i++)
@@ -463,7 +467,13 @@ clients_on_three_nodes(struct scale_load *load, uint32_t i)
 CASE(autoscale, clients_that_do_not_spread_are_reported)
 {
     settles(clients_on_one_node, 3, "too few of the nodes");
-    settles(clients_on_three_nodes, 4, "too few of the nodes");
+
+    start(3, 5, 0);
+    world.shape = clients_on_three_nodes;
+    run(HOUR_S);
+    cr_expect(owners() == 3 && world.changes == 2 &&
+                  events_with("too few of the nodes") == 1,
+              "%s", world.events);
 }
 
 static void
@@ -578,6 +588,7 @@ worse_than_forecast(struct scale_load *load, uint32_t i)
 {
     serve(load, i, 100, (struct scale_mix){0, 0, 0, 1, 1});
     if (owners() == 4) load->signals[SCALE_OPS] /= 2;
+    if (owners() > 4) load->signals[SCALE_OPS] *= 2;
 }
 
 CASE(autoscale, a_step_that_hurt_is_undone_across_restarts_and_not_repeated)
@@ -591,7 +602,7 @@ CASE(autoscale, a_step_that_hurt_is_undone_across_restarts_and_not_repeated)
             (struct autoscale){.effects = world.scalers[i].effects};
     run(5 * HOUR_S);
     cr_expect(owners() == 3 && world.changes == 2 &&
-                  events_with("made it worse") == 1,
+                  events_with("did not help; give") == 1,
               "%s", world.events);
     add_node(SCALE_SPARE);
     run(HOUR_S);
@@ -611,4 +622,91 @@ CASE(autoscale, a_step_that_lowers_only_the_throughput_is_undone)
     world.shape = clients_that_wait_longer;
     run(HOUR_S / 2);
     cr_expect(owners() == 3 && world.changes == 2, "%s", world.events);
+}
+
+static void
+grow_to_four(void (*shape)(struct scale_load *, uint32_t))
+{
+    start(3, 1, 0);
+    world.shape = shape;
+    run(310 + CHANGE_S);
+    cr_assert(owners() == 4);
+}
+
+static void
+worse_and_two_thirds_full(struct scale_load *load, uint32_t i)
+{
+    worse_than_forecast(load, i);
+    load->data_bytes = load->signals[SCALE_MEMORY] = 196 / owners();
+    load->free_bytes = 90 - load->data_bytes;
+}
+
+CASE(autoscale, an_undo_needs_only_the_space_of_the_old_ring)
+{
+    grow_to_four(worse_and_two_thirds_full);
+    run(HOUR_S);
+    cr_expect(owners() == 3, "%s", world.events);
+}
+
+CASE(autoscale, a_refused_undo_is_retried_for_a_while)
+{
+    grow_to_four(worse_than_forecast);
+    world.refusals = 3;
+    run(HOUR_S);
+    cr_expect(owners() == 3, "%s", world.events);
+
+    grow_to_four(worse_than_forecast);
+    world.refusals = 20;
+    run(HOUR_S);
+    cr_expect(owners() == 4 && events_with("could not be drained") == 1, "%s",
+              world.events);
+}
+
+static void
+busy_while_refilling(struct scale_load *load, uint32_t i)
+{
+    serve(load, i, world.nodes[1].is_synced ? 240 / owners() : 100,
+          (struct scale_mix){0, 0, 0, 1, 1});
+}
+
+CASE(autoscale, an_outage_does_not_count_against_a_step)
+{
+    grow_to_four(busy_while_refilling);
+    world.nodes[1].is_synced = false;
+    run(200);
+    world.nodes[1].is_synced = true;
+    run(HOUR_S);
+    cr_expect(world.changes == 1 && events_with("is kept") == 1, "%s",
+              world.events);
+}
+
+static void
+transactions_after_the_peak(struct scale_load *load, uint32_t i)
+{
+    serve(load, i, owners() == 3 ? 20 : 180 / owners(),
+          (struct scale_mix){0, 0, SCALE_MIX_WHOLE, 1, 5});
+}
+
+CASE(autoscale, shrinking_passes_sizes_that_are_busier_than_the_smallest)
+{
+    start(7, 0, 0);
+    world.shape = transactions_after_the_peak;
+    run(HOUR_S);
+    cr_expect(owners() == 3 && world.changes == 4, "%s", world.events);
+}
+
+static void
+equally_busy_at_any_size(struct scale_load *load, uint32_t i)
+{
+    serve(load, i, 80, (struct scale_mix){0, 0, 0, 1, 1});
+}
+
+CASE(autoscale, a_step_that_changes_nothing_is_undone)
+{
+    start(3, 5, 0);
+    world.shape = equally_busy_at_any_size;
+    run(2 * HOUR_S);
+    cr_expect(owners() == 3 && events_with("is kept") == 0 &&
+                  events_with("more cores") == 1,
+              "%s", world.events);
 }

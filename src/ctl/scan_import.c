@@ -41,7 +41,7 @@ enum {
     EXPIRY_TOLERANCE_MS = 2000, /* between the source's clock and the ring's */
     REST_MAX_MS = 5000,
     WAITING_MAX = 4096, /* more changed keys do not wait for the rest to end */
-    SAMPLE_KEYS = 4096,
+    KEPT_PERCENT_MIN = 95,
     SUSPECT_BYTES_MAX = 16 * 1024 * 1024,
 };
 
@@ -202,43 +202,60 @@ copy_listed(void *context, const struct key_name *keys, uint32_t count)
            (!import->ctl->is_following || copy_due_changes(scan));
 }
 
-/* ---- a ring whose nodes have all restarted ---- */
+/* ---- a ring that may have lost data ---- */
 
-struct sample {
+struct census {
     const struct scan_import *scan;
-    uint32_t copied, kept;
+    uint64_t copied, kept;
 };
 
+/* The target is asked last, because a key may expire meanwhile. */
 static bool
-sample_keys(void *context, const struct key_name *keys, uint32_t count)
+count_kept(void *context, const struct key_name *keys, uint32_t count)
 {
     enum source_place copies[FETCH_KEYS_MAX], originals[FETCH_KEYS_MAX];
-    struct sample *sample = context;
+    struct census *census = context;
 
-    if (!source_locate(sample->scan->import->target, keys, count, copies) ||
-        !source_locate(sample->scan->source, keys, count, originals))
+    if (!source_locate(census->scan->source, keys, count, originals) ||
+        !source_locate(census->scan->import->target, keys, count, copies))
         return false;
     for (uint32_t i = 0; i < count; i++) {
         if (copies[i] != SOURCE_PRESENT) continue;
-        sample->copied++;
-        sample->kept += originals[i] == SOURCE_PRESENT;
+        census->copied++;
+        census->kept += originals[i] == SOURCE_PRESENT;
     }
-    return sample->copied < SAMPLE_KEYS;
+    return true;
 }
 
-/* If the ring has come back without its data, the target has the only copy. */
+/* If the ring has come back without its data, the target has the only copy.
+ * Every key that a pass could delete counts. */
 static bool
 has_kept_keys(void *context)
 {
     struct scan_import *scan = context;
-    struct sample sample = {.scan = scan};
+    struct census census = {.scan = scan};
 
-    (void)name_log_each(&scan->names, sample_keys, &sample);
-    if (has_failed(scan)) return false;
-    meter_note("all nodes have restarted; the ring still has %u of %u sampled "
-               "keys",
-               sample.kept, sample.copied);
-    return sample.copied == 0 || 2 * sample.kept > sample.copied;
+    if (scan->import->ctl->prunes
+            ? !source_scan(scan->import->target, count_kept, &census)
+            : !name_log_each(&scan->names, count_kept, &census))
+        return false;
+    meter_note("the ring has %" PRIu64 " of %" PRIu64 " keys of the target",
+               census.kept, census.copied);
+    return 100 * census.kept >= KEPT_PERCENT_MIN * census.copied;
+}
+
+/* A supervisor may rerun an export that has stopped for that reason. */
+static bool
+check_pruning(struct scan_import *scan)
+{
+    struct import *import = scan->import;
+
+    return !import->ctl->prunes || import->ctl->is_forced ||
+           import->was_empty || has_kept_keys(scan) ||
+           failure_set(&import->failure, CTL_REFUSED,
+                       "--prune would delete more than %d%% of the target's "
+                       "keys; if the ring has lost no data, add --force",
+                       100 - KEPT_PERCENT_MIN);
 }
 
 /* ---- waiting ---- */
@@ -416,6 +433,7 @@ repair_extra_keys(void *context, const struct key_name *keys, uint32_t count)
 
     if (!differ_extra_keys(&scan->differ, keys, count)) return false;
     if (scan->differing.count == 0) return repair(scan, count);
+    scan->source->checked_ms = 0; /* a recent check is not enough to delete */
     if (!source_check_history(scan->source)) return false;
     /* A replica whose full resync broke is empty, but still has the old ID. */
     if (scan->source->is_link_down)
@@ -586,7 +604,8 @@ prepare_following(struct scan_import *scan)
     scan->applied_ms = wait_now_ms();
     scan->source->context = scan;
     if (import->target != NULL) scan->source->has_kept_keys = has_kept_keys;
-    return name_log_open(&scan->names, &import->failure) &&
+    return check_pruning(scan) &&
+           name_log_open(&scan->names, &import->failure) &&
            subscription_start(&scan->subscription, &scan->source->pipeline) &&
            notify_setting_enable(&scan->setting, scan->source,
                                  import->ctl->is_forced);

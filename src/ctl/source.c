@@ -34,31 +34,37 @@ process_of(const redisReply *info)
 }
 
 static bool
-was_pinned(const struct source *source, const redisReply *info)
+has_process(const struct buf *processes, uint64_t process)
 {
-    const uint64_t *known = (void *)source->processes.data;
-    uint64_t process = process_of(info);
+    const uint64_t *known = (void *)processes->data;
 
-    if (info == NULL) return false;
-    /* In containers only the uptime can tell, because process IDs repeat. */
-    if (source->is_kula && value_info_int(info, "uptime_in_seconds") + 2 <
-                               (wait_now_ms() - source->pinned_ms) / 1000)
-        return false;
-    for (size_t i = 0; i < source->processes.used / sizeof(*known); i++) {
+    for (size_t i = 0; i < processes->used / sizeof(*known); i++) {
         if (known[i] == process) return true;
     }
     return false;
 }
 
-/* Return true if the process was pinned. A new one is added to `found` only if
- * it has the data. */
+static bool
+was_pinned(const struct source *source, const redisReply *info)
+{
+    if (info == NULL) return false;
+    /* In containers only the uptime can tell, because process IDs repeat. */
+    if (source->is_kula && value_info_int(info, "uptime_in_seconds") + 2 <
+                               (wait_now_ms() - source->pinned_ms) / 1000)
+        return false;
+    return has_process(&source->processes, process_of(info));
+}
+
+/* Return true if the process was pinned, and is not in `found` yet. A new one
+ * is added only if it has the data. */
 static bool
 note_process(const struct source *source, const redisReply *info, bool has_data,
              struct buf *found)
 {
     bool is_known = was_pinned(source, info);
 
-    if (is_known || (info != NULL && has_data))
+    if (info == NULL || has_process(found, process_of(info))) return false;
+    if (is_known || has_data)
         buf_must_add(found, &(uint64_t){process_of(info)}, sizeof(uint64_t));
     return is_known;
 }
@@ -77,20 +83,21 @@ pin_processes(struct source *source, const redisReply *info, bool is_first)
 {
     struct gather *members = &source->pipeline.members;
     struct buf found = {0};
-    bool has_survivor = note_process(source, info, is_first, &found);
+    uint32_t survivors = note_process(source, info, is_first, &found);
 
     for (uint32_t i = 0; i < members->count; i++) {
         struct gathered *node = &members->nodes[i];
 
-        if (has_survivor && !value_bool(node->row, "reachable")) continue;
+        if (survivors > 0 && !value_bool(node->row, "reachable")) continue;
         gather_ask(node, &source->ctl, 2, (const char *[]){"INFO", "server"});
-        has_survivor |= note_process(source, node->answer,
-                                     is_first || is_in_sync(node->row), &found);
+        survivors += note_process(source, node->answer,
+                                  is_first || is_in_sync(node->row), &found);
     }
-    if (!has_survivor && !is_first) {
+    if (survivors == 0 && !is_first) {
         buf_deinit(&found);
         return false;
     }
+    source->losses += source->processes.used / sizeof(uint64_t) - survivors;
     buf_deinit(&source->processes);
     source->processes = found;
     source->pinned_ms = wait_now_ms();
@@ -154,6 +161,19 @@ note_state(struct source *source, const redisReply *status,
     return before != 0 && (has_restarted || source->state != before);
 }
 
+static bool
+are_owners_in_sync(const struct gather *members)
+{
+    for (uint32_t i = 0; i < members->count; i++) {
+        const redisReply *row = members->nodes[i].row;
+
+        if (value_int(row, "owns") > 0 &&
+            !(value_bool(row, "reachable") && is_in_sync(row)))
+            return false;
+    }
+    return true;
+}
+
 /* KULA.STATUS is optional: the user may lack the permission. */
 static void
 watch_ring(struct source *source)
@@ -169,14 +189,18 @@ watch_ring(struct source *source)
             : pipeline_try(pipeline, PIPELINE_ANY_DB,
                            PIPELINE_WORDS(BYTES_LIT("KULA.STATUS")));
     bool has_changed = note_state(source, status, info);
+    uint64_t copies = (uint64_t)value_int(status, "replicas");
 
     if (value_count(value_find(status, "nodes")) > 0) {
         pipeline_set_members(pipeline, status);
     } else {
         freeReplyObject(status);
     }
-    if (has_changed && !pin_processes(source, info, false))
+    if (has_changed && (!pin_processes(source, info, false) ||
+                        (source->has_kept_keys != NULL &&
+                         source->losses >= max_u64(copies, 1))))
         source->is_doubted = true;
+    if (are_owners_in_sync(&pipeline->members)) source->losses = 0;
     source->upheavals += has_changed;
     source->checked_ms = wait_now_ms();
     freeReplyObject(info);

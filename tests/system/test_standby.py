@@ -132,8 +132,10 @@ def test_a_rerun_finds_deleted_keys(export, target, start_node):
     node.call("DEL", "goes")
     result = export(node, "--yes").cut_over(code=1)
     assert [row["key"] for row in result["extra_keys"]] == ["goes"]
+    refused = node.ctl("export", target.url, "--follow", "--yes", "--prune")
+    assert refused.returncode == 8 and "--force" in refused.stderr
     assert target.call("DBSIZE") == 2
-    follower = export(node, "--yes", "--prune")
+    follower = export(node, "--yes", "--prune", "--force")
     assert target.call("KEYS", "*") == [b"stays"]
     assert follower.cut_over()["extra"] == 0
 
@@ -187,3 +189,30 @@ def test_busy_queues_converge(export, target, start_ring):
         if turn == 2000:
             export(ring[0])
     assert_follows(ring[0], target)
+
+
+@pytest.mark.full
+def test_an_old_snapshot_is_not_followed(export, target, start_node):
+    node = start_node()
+    node.call("MSET", *range(10000))
+    node.call("SAVE")
+    follower = export(node)
+    node.call("MSET", *range(10000, 12000))
+    wait_for(lambda: target.call("DBSIZE") == 6000)
+    node.kill()
+    node.start()
+    follower.result(8)
+    assert (node.call("DBSIZE"), target.call("DBSIZE")) == (5000, 6000)
+
+
+@pytest.mark.full
+def test_a_survivor_does_not_vouch_for_all_keys(export, target, start_ring):
+    ring = start_ring(4)
+    ring[0].call("MSET", *range(2000))
+    follower = export(ring[0])
+    with follower.paused():
+        for node in ring[1:]:
+            node.kill()
+        ring.start()
+    follower.result(8)
+    assert target.call("DBSIZE") == 1000

@@ -239,8 +239,10 @@ advise(const struct import *import)
     if (import->is_link_down)
         return "check the source's primary before clients switch";
     if (import->extra.total > 0)
-        return "the target has keys that the ring lacks. Delete them, or "
-               "export again with --prune, before clients switch";
+        return "the target has keys that the ring lacks. If they are stale, "
+               "delete them or export with --prune before clients switch";
+    if (import->is_extra_unknown)
+        return "look for stale keys in the target before clients switch";
     if (import->skipped.total + import->loader.other_problems > 0)
         return "check what was skipped before clients switch";
     if (import->target == NULL && !import->was_empty)
@@ -286,9 +288,8 @@ report(const struct import *import, int64_t evictions)
     int code = import->failure.code;
     struct buf out = {0};
 
-    if (code == CTL_OK && import->extra.total + import->skipped.total +
-                                  import->loader.other_problems >
-                              0)
+    if (code == CTL_OK &&
+        import->skipped.total + import->loader.other_problems > 0)
         code = CTL_NEGATIVE;
     meter_clear();
     if (evictions > 0)

@@ -23,6 +23,7 @@ struct import {
     bool uses_scan;
     struct key_report skipped;
     struct key_report extra; /* keys that only an export's target has */
+    bool is_extra_unknown;   /* the target refused the search */
     struct loader loader;
     struct carry_over settings;
     /* of --follow */

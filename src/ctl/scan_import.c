@@ -443,22 +443,46 @@ repair_extra_keys(void *context, const struct key_name *keys, uint32_t count)
     return repair(scan, count);
 }
 
+struct extra_search {
+    struct scan_import *scan;
+    struct source target;
+};
+
 static bool
 report_extra_keys(void *context, const struct key_name *keys, uint32_t count)
 {
     enum source_place places[FETCH_KEYS_MAX], copies[FETCH_KEYS_MAX];
-    struct scan_import *scan = context;
+    struct extra_search *search = context;
+    struct scan_import *scan = search->scan;
 
     /* The target is asked last, because a key may expire meanwhile. */
     if (!source_locate(scan->source, keys, count, places) ||
-        !source_locate(scan->import->target, keys, count, copies))
+        !source_locate(&search->target, keys, count, copies))
         return false;
     for (uint32_t i = 0; i < count; i++) {
         if (places[i] == SOURCE_ABSENT && copies[i] == SOURCE_PRESENT)
             (void)key_report_add(&scan->import->extra, "kept", keys[i],
                                  "only the target has it");
     }
-    return is_pass_valid(scan);
+    return is_pass_valid(scan) && scan->import->extra.total < KEY_REPORT_MAX;
+}
+
+/* A shared target may have many other keys, and hide them from this user. So
+ * the search stops early, and has a connection whose failure is harmless. */
+static bool
+search_extra_keys(struct scan_import *scan)
+{
+    const struct ctl *ctl = scan->import->ctl;
+    struct extra_search search = {.scan = scan};
+    struct failure failure = {0};
+
+    if (source_open_target(&search.target, ctl, ctl->words[0], &failure))
+        (void)source_scan(&search.target, report_extra_keys, &search);
+    source_close(&search.target);
+    scan->import->is_extra_unknown = failure.code != CTL_OK;
+    if (failure.code != CTL_OK)
+        meter_note("cannot look for stale keys: %s", failure.text);
+    return !has_failed(scan) && is_pass_valid(scan);
 }
 
 /* An earlier export may have left keys that the ring has since deleted. */
@@ -473,8 +497,7 @@ check_extra_keys(struct scan_import *scan)
         return source_scan(import->target, repair_extra_keys, scan);
     key_report_deinit(&import->extra);
     import->extra = (struct key_report){.printed_max = PRINTED_MAX};
-    return !scan->is_final ||
-           source_scan(import->target, report_extra_keys, scan);
+    return !scan->is_final || search_extra_keys(scan);
 }
 
 /* `state` must have been read before the call. */

@@ -2,6 +2,7 @@
 
 import random
 import shutil
+from types import SimpleNamespace
 
 import pytest
 
@@ -130,7 +131,7 @@ def test_a_rerun_finds_deleted_keys(export, target, start_node):
     node.call("MSET", "stays", 1, "goes", 1)
     assert node.ctl("export", target.url).returncode == 0
     node.call("DEL", "goes")
-    result = export(node, "--yes").cut_over(code=1)
+    result = export(node, "--yes").cut_over()
     assert [row["key"] for row in result["extra_keys"]] == ["goes"]
     refused = node.ctl("export", target.url, "--follow", "--yes", "--prune")
     assert refused.returncode == 8 and "--force" in refused.stderr
@@ -216,3 +217,16 @@ def test_a_survivor_does_not_vouch_for_all_keys(export, target, start_ring):
         ring.start()
     follower.result(8)
     assert target.call("DBSIZE") == 1000
+
+
+def test_a_target_that_hides_its_other_keys(request, target, start_node):
+    node = start_node()
+    node.call("SET", "app:1", 1)
+    target.call("SET", "other", 1)
+    target.call("ACL", "SETUSER", "app", "on", ">pw", "~app:*", "+@all")
+    login = SimpleNamespace(url=target.url.replace("//", "//app:pw@"))
+    start = request.getfixturevalue("follow")
+    follower = start(node, login, "--yes", verb="export")
+    follower.cut_over()
+    assert "cannot look for stale keys" in follower.log_path.read_text()
+    assert target.call("DBSIZE") == 2

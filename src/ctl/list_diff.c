@@ -255,6 +255,7 @@ list_diff_ends(struct edit *edit, const struct shadow *old, size_t length,
     end = first + length - heads - tails;
     *next = (struct shadow){.type = TYPE_LIST,
                             .is_usable = true,
+                            .is_assumed = true,
                             .length = length,
                             .bytes = old->bytes / old->length * length};
     buf_must_reserve(&next->parts, length * sizeof(*hashes));

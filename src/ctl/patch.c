@@ -303,6 +303,8 @@ patch_ends(struct batch *batch, uint32_t index)
                            value_at(reply, AT_TAIL), &batch->next);
         freeReplyObject(reply);
     }
+    if (fits && !old->is_assumed)
+        key_list_add(batch->patcher->assumed, patch->key);
     if (fits) end_key(batch, index);
     discard_key(batch);
     return fits;

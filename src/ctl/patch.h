@@ -11,6 +11,7 @@ struct patcher {
     struct source *source;
     struct pipeline *ring; /* must be empty */
     struct shadows *shadows;
+    struct key_list *assumed; /* gets the lists to read whole later */
     bool reads_ends; /* the keys were only pushed to, popped or trimmed */
 };
 

@@ -41,6 +41,8 @@ enum {
     EXPIRY_TOLERANCE_MS = 2000, /* between the source's clock and the ring's */
     REST_MAX_MS = 5000,
     WAITING_MAX = 4096, /* more changed keys do not wait for the rest to end */
+    VERIFY_MS = 5000,
+    VERIFY_REST_FACTOR = 100,
     KEPT_PERCENT_MIN = 95,
     SUSPECT_BYTES_MAX = 16 * 1024 * 1024,
 };
@@ -54,6 +56,8 @@ struct scan_import {
     struct name_log names; /* of the keys that were copied */
     struct loader loader;  /* for all but the first copy of a key */
     struct patcher patcher;
+    struct key_list assumed;
+    int64_t verify_ms;  /* when those lists are read whole */
     int64_t due_ms;     /* of the next copy of changed keys */
     int64_t applied_ms; /* the ring has the changes announced until then */
     int64_t heard_ms, deadline_ms;
@@ -166,6 +170,20 @@ copy_list(struct scan_import *scan, struct key_list *list, bool reads_ends)
     key_list_deinit(list);
 }
 
+/* Pushes and a trim can replace a list with one that has the same ends. */
+static void
+verify_lists(struct scan_import *scan)
+{
+    int64_t start_ms = wait_now_ms();
+
+    if (start_ms < scan->verify_ms && scan->assumed.bytes < SUSPECT_BYTES_MAX)
+        return;
+    (void)fetch_each(&scan->assumed, patch_or_copy, scan);
+    key_list_clear(&scan->assumed);
+    scan->verify_ms =
+        start_ms + VERIFY_MS + VERIFY_REST_FACTOR * (wait_now_ms() - start_ms);
+}
+
 /* Afterwards the source rests for as long as this took. Meanwhile the changes
  * of a hot key add up to one copy, and a scan makes progress. */
 static bool
@@ -181,6 +199,7 @@ copy_changes(struct scan_import *scan)
     scan->due_ms =
         wait_now_ms() +
         (int64_t)min_u64((uint64_t)(wait_now_ms() - start_ms), REST_MAX_MS);
+    verify_lists(scan);
     return !has_failed(scan);
 }
 
@@ -646,6 +665,7 @@ scan_import_run(struct import *import, struct source *source)
                    .target = import->target},
         .patcher = {.source = source,
                     .ring = &import->ring,
+                    .assumed = &scan.assumed,
                     .shadows = shadows_new()},
         .differ = {.ring = &import->ring,
                    .source = source,
@@ -675,6 +695,7 @@ scan_import_run(struct import *import, struct source *source)
     name_log_close(&scan.names);
     libraries_deinit(&scan.libraries);
     loader_deinit(&scan.loader);
+    key_list_deinit(&scan.assumed);
     key_list_deinit(&scan.differing);
     key_list_deinit(&scan.suspects);
     buf_deinit(&scan.fingerprints);

@@ -28,6 +28,7 @@ struct shadow_part {
 struct shadow {
     enum value_type type;
     bool is_usable;   /* it can be patched, and no part is missing */
+    bool is_assumed;  /* a list whose middle was not read */
     uint64_t length;  /* elements or entries */
     uint64_t bytes;   /* of the value, roughly */
     struct buf parts; /* of a list, uint64_t; else struct shadow_part */

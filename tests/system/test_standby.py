@@ -98,10 +98,11 @@ def test_a_push_reads_only_the_ends(export, target, start_node):
     node.call("RPUSH", "queue", *long_names(2000))
     export(node)
     dumps = calls(node, "kula.dump")
-    for count in 1, 100:
-        length = node.call("LPUSH", "queue", *range(count))
+    for count in [1, 100] * 10:
+        length = node.call("LPUSH", "queue",
+                           *(random.randbytes(8) for _ in range(count)))
         wait_for(lambda: target.call("LLEN", "queue") == length)
-    assert calls(node, "kula.dump") == dumps > 0
+    assert 0 < calls(node, "kula.dump") < dumps + 10
     assert contents(target) == contents(node)
 
 
@@ -230,3 +231,13 @@ def test_a_target_that_hides_its_other_keys(request, target, start_node):
     follower.cut_over()
     assert "cannot look for stale keys" in follower.log_path.read_text()
     assert target.call("DBSIZE") == 2
+
+
+@pytest.mark.full
+def test_a_new_list_with_the_same_ends(export, target, start_node):
+    node, names = start_node(), long_names(1000)
+    node.call("RPUSH", "l", *names)
+    export(node)
+    names[500] = "new"
+    connect(node).pipeline().rpush("l", *names).ltrim("l", -1000, -1).execute()
+    wait_for(lambda: target.call("LINDEX", "l", 500) == b"new")

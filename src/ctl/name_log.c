@@ -64,7 +64,7 @@ name_log_add(struct name_log *log, const struct key_name *keys, uint32_t count)
     if (records->used == 0) return true;
     if (log->size + records->used > log->capacity)
         return fail_on_file(log, ENOSPC);
-    size = write(log->fd, records->data, records->used);
+    size = pwrite(log->fd, records->data, records->used, (off_t)log->size);
     if (size != (ssize_t)records->used)
         return fail_on_file(log, size < 0 ? errno : ENOSPC);
     log->size += records->used;
@@ -112,4 +112,30 @@ name_log_each(struct name_log *log, fetch_key_visitor *visit, void *context)
     key_list_deinit(&batch);
     buf_deinit(&room);
     return is_ok;
+}
+
+uint64_t
+name_log_mark(struct name_log *log)
+{
+    memset(log->recent, 0, RECENT_HASHES * sizeof(*log->recent));
+    return log->size;
+}
+
+bool
+name_log_drop_before(struct name_log *log, uint64_t mark)
+{
+    struct log_reader reader = {.log = log, .offset = mark, .end = log->size};
+
+    log->size = 0;
+    while (reader.offset < reader.end) {
+        struct bytes chunk = next_chunk(&reader);
+        ssize_t size =
+            pwrite(log->fd, chunk.data, chunk.size, (off_t)log->size);
+
+        if (size <= 0 || (size_t)size != chunk.size)
+            return fail_on_file(log, size < 0 ? errno : EIO);
+        log->size += chunk.size;
+    }
+    return ftruncate(log->fd, (off_t)log->size) == 0 ||
+           fail_on_file(log, errno);
 }

@@ -24,5 +24,8 @@ bool name_log_add(struct name_log *log, const struct key_name *keys,
 /* Visit the keys that were added before the call. The visitor may add more. */
 bool name_log_each(struct name_log *log, fetch_key_visitor *visit,
                    void *context);
+/* Return the log's end. Any name that is added later is stored after it. */
+uint64_t name_log_mark(struct name_log *log);
+bool name_log_drop_before(struct name_log *log, uint64_t mark);
 
 #endif

@@ -43,6 +43,7 @@ enum {
     WAITING_MAX = 4096, /* more changed keys do not wait for the rest to end */
     VERIFY_MS = 5000,
     VERIFY_REST_FACTOR = 100,
+    NAMES_SLACK_BYTES = 16 * 1024 * 1024,
     KEPT_PERCENT_MIN = 95,
     SUSPECT_BYTES_MAX = 16 * 1024 * 1024,
 };
@@ -54,6 +55,7 @@ struct scan_import {
     struct notify_setting setting;
     struct libraries libraries;
     struct name_log names; /* of the keys that were copied */
+    uint64_t names_bytes;  /* its size after the last renewal */
     struct loader loader;  /* for all but the first copy of a key */
     struct patcher patcher;
     struct key_list assumed;
@@ -118,7 +120,8 @@ patch_or_copy(void *context, const struct key_name *keys, uint32_t count)
 {
     struct scan_import *scan = context;
     struct key_list rest = {0};
-    bool is_ok = patch_keys(&scan->patcher, keys, count, &rest) &&
+    bool is_ok = name_log_add(&scan->names, keys, count) &&
+                 patch_keys(&scan->patcher, keys, count, &rest) &&
                  fetch_each(&rest, copy_again, scan);
 
     key_list_deinit(&rest);
@@ -541,6 +544,32 @@ run_pass(struct scan_import *scan, struct subscription_state state,
            libraries_copy(&scan->libraries, scan->source, &import->loader);
 }
 
+static bool
+log_names(void *context, const struct key_name *keys, uint32_t count)
+{
+    struct scan_import *scan = context;
+
+    return name_log_add(&scan->names, keys, count) && repair(scan, count);
+}
+
+/* Replace the name log with the source's names, once no other logged key has a
+ * copy. The scan can miss a key that changes, but its notification logs it. */
+static void
+renew_names(struct scan_import *scan)
+{
+    uint64_t mark = name_log_mark(&scan->names);
+
+    scan->is_final = scan->is_void = false;
+    scan->compared = 0;
+    if (source_scan(scan->source, log_names, scan) &&
+        name_log_each(&scan->names, repair_extra_keys, scan) &&
+        catch_up(scan, wait_now_ms()) &&
+        scan->upheavals == scan->source->upheavals &&
+        subscription_state(&scan->subscription).gaps == scan->gaps)
+        (void)name_log_drop_before(&scan->names, mark);
+    scan->names_bytes = scan->names.size;
+}
+
 /* ---- following ---- */
 
 static bool
@@ -592,6 +621,7 @@ follow(struct scan_import *scan)
     struct import *import = scan->import;
 
     if (!check_extra_keys(scan)) return;
+    scan->names_bytes = scan->names.size;
     cut_over_offer(&import->meter, tally_keys(&import->loader.tally));
     while (!has_failed(scan) && pause_briefly(scan) && watch_source(scan)) {
         int64_t requested_ms = cut_over_requested_ms();
@@ -606,6 +636,11 @@ follow(struct scan_import *scan)
             meter_note("notifications were lost; comparing all keys");
             if (notify_setting_renew(&scan->setting))
                 (void)run_pass(scan, state, false);
+        } else if (requested_ms == 0 && state.is_connected &&
+                   !scan->source->is_link_down &&
+                   scan->names.size >
+                       2 * scan->names_bytes + NAMES_SLACK_BYTES) {
+            renew_names(scan);
         } else if (state.waiting >= WAITING_MAX ? copy_changes(scan)
                                                 : copy_due_changes(scan)) {
             show_lag(scan, state, requested_ms != 0);

@@ -2,6 +2,7 @@
 
 import random
 import shutil
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -241,3 +242,22 @@ def test_a_new_list_with_the_same_ends(export, target, start_node):
     names[500] = "new"
     connect(node).pipeline().rpush("l", *names).ltrim("l", -1000, -1).execute()
     wait_for(lambda: target.call("LINDEX", "l", 500) == b"new")
+
+
+@pytest.mark.full
+def test_names_of_deleted_keys_are_dropped(export, target, start_node):
+    node = start_node()
+    node.call("SET", "early", 1)
+    follower = export(node)
+    files = Path(f"/proc/{follower.process.pid}/fd")
+    [log] = [path for path in files.iterdir()
+             if path.is_file() and path.stat().st_nlink == 0]
+    for _ in range(20):
+        names = [random.randbytes(10000) for _ in range(100)]
+        node.client().mset(dict.fromkeys(names, 1))
+        node.call("DEL", *names)
+        sync(node, target)
+    wait_for(lambda: log.stat().st_size < 10e6)
+    node.call("FLUSHALL")  # sends no notification
+    follower.cut_over()
+    assert target.call("DBSIZE") == 0

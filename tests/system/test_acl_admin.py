@@ -11,6 +11,9 @@ def test_rules_of_other_databases(start_node):
     policy = "MAXMEMORY-POLICY", "allkeys-lru"
     for command in (("KULA.DATABASE", "SET", 2, *policy),
                     ("KULA.DATABASE", "DEL", 2),
+                    ("CONFIG", "SET", "timeout", 0, *policy),
+                    ("KULA.CONFIG", "SET", "pinned-databases", 2),
+                    ("KULA.CONFIG", "UNSET", "timeout", policy[0]),
                     ("KULA.PREFIX", "SET", "job:", *policy),
                     ("KULA.PREFIX", "DEL", "job:")):
         with pytest.raises(redis.exceptions.NoPermissionError):

@@ -195,11 +195,30 @@ names_database(const struct request *request, uint32_t at)
                : at > 3 && bytes_is_nocase(request->args[at - 1], "db");
 }
 
+static bool
+changes_database_settings(const struct request *request)
+{
+    const struct bytes *args = request->args;
+    uint32_t step;
+
+    if (strcmp(request->spec->name, "config|set") != 0 &&
+        strcmp(request->spec->name, "kula.config") != 0)
+        return false;
+    step = bytes_is_nocase(args[1], "set") ? 2 : 1;
+    for (uint32_t at = 2; at < request->arg_count; at += step) {
+        if (bytes_is_nocase(args[at], "maxmemory-policy") ||
+            bytes_is_nocase(args[at], "pinned-databases"))
+            return true;
+    }
+    return false;
+}
+
 /* A prefix's rule applies in every database, and overrides the database's. */
 static bool
 changes_all_databases(const struct request *request)
 {
     return request->spec->route == CMD_ROUTE_FLUSH_ALL ||
+           changes_database_settings(request) ||
            (strcmp(request->spec->name, "kula.prefix") == 0 &&
             (bytes_is_nocase(request->args[1], "set") ||
              bytes_is_nocase(request->args[1], "del")));

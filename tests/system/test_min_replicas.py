@@ -3,7 +3,7 @@
 import pytest
 import redis
 
-from harness import SERVER, run
+from harness import SERVER, run, wait_for
 from ports import free_port
 
 NAME = "min-replicas-to-write"
@@ -30,3 +30,12 @@ def test_later_changes(start_node):
             node.call(*command)
     assert node.client().config_get(NAME) == {NAME: "1"}
     assert node.call("CONFIG", "SET", NAME, 2, "write-quorum", 3)
+
+
+@pytest.mark.full
+def test_a_plan_with_too_few_copies_warns(start_ring):
+    ring = start_ring(3, f"--{NAME}", 1)
+    for copies in 1, 2:
+        plan = wait_for(
+            lambda: ring[0].call("KULA.TOPOLOGY", "PLAN", "REPLICAS", copies))
+        assert (NAME in str(plan)) == (copies == 1)

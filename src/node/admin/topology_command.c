@@ -277,6 +277,13 @@ put_warnings(struct reply *reply, const struct ring *ring,
         reply_bulk_str(reply, "conditional-writes auto will mean available, so "
                               "a partition can grant a lock twice; set it to "
                               "safe to prevent that");
+    if (ring_setting(ring, SETTING_MIN_REPLICAS_TO_WRITE) >=
+        (int64_t)min_u64(w, after)) {
+        reply_bulk_str(
+            reply, "writes will need fewer copies than min-replicas-to-write "
+                   "asks for; lower it on every node");
+        count++;
+    }
     if (needs_more)
         reply_bulkf(
             reply, "%s will need %u of a key's %u owners to elect a primary",

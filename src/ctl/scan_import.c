@@ -41,7 +41,10 @@ enum {
     EXPIRY_TOLERANCE_MS = 2000, /* between the source's clock and the ring's */
     REST_MAX_MS = 5000,
     WAITING_MAX = 4096, /* more changed keys do not wait for the rest to end */
-    SAMPLE_KEYS = 4096,
+    VERIFY_MS = 5000,
+    VERIFY_REST_FACTOR = 100,
+    NAMES_SLACK_BYTES = 16 * 1024 * 1024,
+    KEPT_PERCENT_MIN = 95,
     SUSPECT_BYTES_MAX = 16 * 1024 * 1024,
 };
 
@@ -52,8 +55,11 @@ struct scan_import {
     struct notify_setting setting;
     struct libraries libraries;
     struct name_log names; /* of the keys that were copied */
+    uint64_t names_bytes;  /* its size after the last renewal */
     struct loader loader;  /* for all but the first copy of a key */
     struct patcher patcher;
+    struct key_list assumed;
+    int64_t verify_ms;  /* when those lists are read whole */
     int64_t due_ms;     /* of the next copy of changed keys */
     int64_t applied_ms; /* the ring has the changes announced until then */
     int64_t heard_ms, deadline_ms;
@@ -114,7 +120,8 @@ patch_or_copy(void *context, const struct key_name *keys, uint32_t count)
 {
     struct scan_import *scan = context;
     struct key_list rest = {0};
-    bool is_ok = patch_keys(&scan->patcher, keys, count, &rest) &&
+    bool is_ok = name_log_add(&scan->names, keys, count) &&
+                 patch_keys(&scan->patcher, keys, count, &rest) &&
                  fetch_each(&rest, copy_again, scan);
 
     key_list_deinit(&rest);
@@ -166,6 +173,20 @@ copy_list(struct scan_import *scan, struct key_list *list, bool reads_ends)
     key_list_deinit(list);
 }
 
+/* Pushes and a trim can replace a list with one that has the same ends. */
+static void
+verify_lists(struct scan_import *scan)
+{
+    int64_t start_ms = wait_now_ms();
+
+    if (start_ms < scan->verify_ms && scan->assumed.bytes < SUSPECT_BYTES_MAX)
+        return;
+    (void)fetch_each(&scan->assumed, patch_or_copy, scan);
+    key_list_clear(&scan->assumed);
+    scan->verify_ms =
+        start_ms + VERIFY_MS + VERIFY_REST_FACTOR * (wait_now_ms() - start_ms);
+}
+
 /* Afterwards the source rests for as long as this took. Meanwhile the changes
  * of a hot key add up to one copy, and a scan makes progress. */
 static bool
@@ -181,6 +202,7 @@ copy_changes(struct scan_import *scan)
     scan->due_ms =
         wait_now_ms() +
         (int64_t)min_u64((uint64_t)(wait_now_ms() - start_ms), REST_MAX_MS);
+    verify_lists(scan);
     return !has_failed(scan);
 }
 
@@ -202,43 +224,60 @@ copy_listed(void *context, const struct key_name *keys, uint32_t count)
            (!import->ctl->is_following || copy_due_changes(scan));
 }
 
-/* ---- a ring whose nodes have all restarted ---- */
+/* ---- a ring that may have lost data ---- */
 
-struct sample {
+struct census {
     const struct scan_import *scan;
-    uint32_t copied, kept;
+    uint64_t copied, kept;
 };
 
+/* The target is asked last, because a key may expire meanwhile. */
 static bool
-sample_keys(void *context, const struct key_name *keys, uint32_t count)
+count_kept(void *context, const struct key_name *keys, uint32_t count)
 {
     enum source_place copies[FETCH_KEYS_MAX], originals[FETCH_KEYS_MAX];
-    struct sample *sample = context;
+    struct census *census = context;
 
-    if (!source_locate(sample->scan->import->target, keys, count, copies) ||
-        !source_locate(sample->scan->source, keys, count, originals))
+    if (!source_locate(census->scan->source, keys, count, originals) ||
+        !source_locate(census->scan->import->target, keys, count, copies))
         return false;
     for (uint32_t i = 0; i < count; i++) {
         if (copies[i] != SOURCE_PRESENT) continue;
-        sample->copied++;
-        sample->kept += originals[i] == SOURCE_PRESENT;
+        census->copied++;
+        census->kept += originals[i] == SOURCE_PRESENT;
     }
-    return sample->copied < SAMPLE_KEYS;
+    return true;
 }
 
-/* If the ring has come back without its data, the target has the only copy. */
+/* If the ring has come back without its data, the target has the only copy.
+ * Every key that a pass could delete counts. */
 static bool
 has_kept_keys(void *context)
 {
     struct scan_import *scan = context;
-    struct sample sample = {.scan = scan};
+    struct census census = {.scan = scan};
 
-    (void)name_log_each(&scan->names, sample_keys, &sample);
-    if (has_failed(scan)) return false;
-    meter_note("all nodes have restarted; the ring still has %u of %u sampled "
-               "keys",
-               sample.kept, sample.copied);
-    return sample.copied == 0 || 2 * sample.kept > sample.copied;
+    if (scan->import->ctl->prunes
+            ? !source_scan(scan->import->target, count_kept, &census)
+            : !name_log_each(&scan->names, count_kept, &census))
+        return false;
+    meter_note("the ring has %" PRIu64 " of %" PRIu64 " keys of the target",
+               census.kept, census.copied);
+    return 100 * census.kept >= KEPT_PERCENT_MIN * census.copied;
+}
+
+/* A supervisor may rerun an export that has stopped for that reason. */
+static bool
+check_pruning(struct scan_import *scan)
+{
+    struct import *import = scan->import;
+
+    return !import->ctl->prunes || import->ctl->is_forced ||
+           import->was_empty || has_kept_keys(scan) ||
+           failure_set(&import->failure, CTL_REFUSED,
+                       "--prune would delete more than %d%% of the target's "
+                       "keys; if the ring has lost no data, add --force",
+                       100 - KEPT_PERCENT_MIN);
 }
 
 /* ---- waiting ---- */
@@ -416,6 +455,7 @@ repair_extra_keys(void *context, const struct key_name *keys, uint32_t count)
 
     if (!differ_extra_keys(&scan->differ, keys, count)) return false;
     if (scan->differing.count == 0) return repair(scan, count);
+    scan->source->checked_ms = 0; /* a recent check is not enough to delete */
     if (!source_check_history(scan->source)) return false;
     /* A replica whose full resync broke is empty, but still has the old ID. */
     if (scan->source->is_link_down)
@@ -425,22 +465,46 @@ repair_extra_keys(void *context, const struct key_name *keys, uint32_t count)
     return repair(scan, count);
 }
 
+struct extra_search {
+    struct scan_import *scan;
+    struct source target;
+};
+
 static bool
 report_extra_keys(void *context, const struct key_name *keys, uint32_t count)
 {
     enum source_place places[FETCH_KEYS_MAX], copies[FETCH_KEYS_MAX];
-    struct scan_import *scan = context;
+    struct extra_search *search = context;
+    struct scan_import *scan = search->scan;
 
     /* The target is asked last, because a key may expire meanwhile. */
     if (!source_locate(scan->source, keys, count, places) ||
-        !source_locate(scan->import->target, keys, count, copies))
+        !source_locate(&search->target, keys, count, copies))
         return false;
     for (uint32_t i = 0; i < count; i++) {
         if (places[i] == SOURCE_ABSENT && copies[i] == SOURCE_PRESENT)
             (void)key_report_add(&scan->import->extra, "kept", keys[i],
                                  "only the target has it");
     }
-    return is_pass_valid(scan);
+    return is_pass_valid(scan) && scan->import->extra.total < KEY_REPORT_MAX;
+}
+
+/* A shared target may have many other keys, and hide them from this user. So
+ * the search stops early, and has a connection whose failure is harmless. */
+static bool
+search_extra_keys(struct scan_import *scan)
+{
+    const struct ctl *ctl = scan->import->ctl;
+    struct extra_search search = {.scan = scan};
+    struct failure failure = {0};
+
+    if (source_open_target(&search.target, ctl, ctl->words[0], &failure))
+        (void)source_scan(&search.target, report_extra_keys, &search);
+    source_close(&search.target);
+    scan->import->is_extra_unknown = failure.code != CTL_OK;
+    if (failure.code != CTL_OK)
+        meter_note("cannot look for stale keys: %s", failure.text);
+    return !has_failed(scan) && is_pass_valid(scan);
 }
 
 /* An earlier export may have left keys that the ring has since deleted. */
@@ -455,8 +519,7 @@ check_extra_keys(struct scan_import *scan)
         return source_scan(import->target, repair_extra_keys, scan);
     key_report_deinit(&import->extra);
     import->extra = (struct key_report){.printed_max = PRINTED_MAX};
-    return !scan->is_final ||
-           source_scan(import->target, report_extra_keys, scan);
+    return !scan->is_final || search_extra_keys(scan);
 }
 
 /* `state` must have been read before the call. */
@@ -479,6 +542,32 @@ run_pass(struct scan_import *scan, struct subscription_state state,
            check_extra_keys(scan) && recheck(scan) &&
            source_check_history(scan->source) &&
            libraries_copy(&scan->libraries, scan->source, &import->loader);
+}
+
+static bool
+log_names(void *context, const struct key_name *keys, uint32_t count)
+{
+    struct scan_import *scan = context;
+
+    return name_log_add(&scan->names, keys, count) && repair(scan, count);
+}
+
+/* Replace the name log with the source's names, once no other logged key has a
+ * copy. The scan can miss a key that changes, but its notification logs it. */
+static void
+renew_names(struct scan_import *scan)
+{
+    uint64_t mark = name_log_mark(&scan->names);
+
+    scan->is_final = scan->is_void = false;
+    scan->compared = 0;
+    if (source_scan(scan->source, log_names, scan) &&
+        name_log_each(&scan->names, repair_extra_keys, scan) &&
+        catch_up(scan, wait_now_ms()) &&
+        scan->upheavals == scan->source->upheavals &&
+        subscription_state(&scan->subscription).gaps == scan->gaps)
+        (void)name_log_drop_before(&scan->names, mark);
+    scan->names_bytes = scan->names.size;
 }
 
 /* ---- following ---- */
@@ -532,6 +621,7 @@ follow(struct scan_import *scan)
     struct import *import = scan->import;
 
     if (!check_extra_keys(scan)) return;
+    scan->names_bytes = scan->names.size;
     cut_over_offer(&import->meter, tally_keys(&import->loader.tally));
     while (!has_failed(scan) && pause_briefly(scan) && watch_source(scan)) {
         int64_t requested_ms = cut_over_requested_ms();
@@ -546,6 +636,11 @@ follow(struct scan_import *scan)
             meter_note("notifications were lost; comparing all keys");
             if (notify_setting_renew(&scan->setting))
                 (void)run_pass(scan, state, false);
+        } else if (requested_ms == 0 && state.is_connected &&
+                   !scan->source->is_link_down &&
+                   scan->names.size >
+                       2 * scan->names_bytes + NAMES_SLACK_BYTES) {
+            renew_names(scan);
         } else if (state.waiting >= WAITING_MAX ? copy_changes(scan)
                                                 : copy_due_changes(scan)) {
             show_lag(scan, state, requested_ms != 0);
@@ -586,7 +681,8 @@ prepare_following(struct scan_import *scan)
     scan->applied_ms = wait_now_ms();
     scan->source->context = scan;
     if (import->target != NULL) scan->source->has_kept_keys = has_kept_keys;
-    return name_log_open(&scan->names, &import->failure) &&
+    return check_pruning(scan) &&
+           name_log_open(&scan->names, &import->failure) &&
            subscription_start(&scan->subscription, &scan->source->pipeline) &&
            notify_setting_enable(&scan->setting, scan->source,
                                  import->ctl->is_forced);
@@ -604,6 +700,7 @@ scan_import_run(struct import *import, struct source *source)
                    .target = import->target},
         .patcher = {.source = source,
                     .ring = &import->ring,
+                    .assumed = &scan.assumed,
                     .shadows = shadows_new()},
         .differ = {.ring = &import->ring,
                    .source = source,
@@ -633,6 +730,7 @@ scan_import_run(struct import *import, struct source *source)
     name_log_close(&scan.names);
     libraries_deinit(&scan.libraries);
     loader_deinit(&scan.loader);
+    key_list_deinit(&scan.assumed);
     key_list_deinit(&scan.differing);
     key_list_deinit(&scan.suspects);
     buf_deinit(&scan.fingerprints);

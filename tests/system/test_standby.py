@@ -2,6 +2,8 @@
 
 import random
 import shutil
+from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -97,10 +99,11 @@ def test_a_push_reads_only_the_ends(export, target, start_node):
     node.call("RPUSH", "queue", *long_names(2000))
     export(node)
     dumps = calls(node, "kula.dump")
-    for count in 1, 100:
-        length = node.call("LPUSH", "queue", *range(count))
+    for count in [1, 100] * 10:
+        length = node.call("LPUSH", "queue",
+                           *(random.randbytes(8) for _ in range(count)))
         wait_for(lambda: target.call("LLEN", "queue") == length)
-    assert calls(node, "kula.dump") == dumps > 0
+    assert 0 < calls(node, "kula.dump") < dumps + 10
     assert contents(target) == contents(node)
 
 
@@ -130,10 +133,12 @@ def test_a_rerun_finds_deleted_keys(export, target, start_node):
     node.call("MSET", "stays", 1, "goes", 1)
     assert node.ctl("export", target.url).returncode == 0
     node.call("DEL", "goes")
-    result = export(node, "--yes").cut_over(code=1)
+    result = export(node, "--yes").cut_over()
     assert [row["key"] for row in result["extra_keys"]] == ["goes"]
+    refused = node.ctl("export", target.url, "--follow", "--yes", "--prune")
+    assert refused.returncode == 8 and "--force" in refused.stderr
     assert target.call("DBSIZE") == 2
-    follower = export(node, "--yes", "--prune")
+    follower = export(node, "--yes", "--prune", "--force")
     assert target.call("KEYS", "*") == [b"stays"]
     assert follower.cut_over()["extra"] == 0
 
@@ -187,3 +192,72 @@ def test_busy_queues_converge(export, target, start_ring):
         if turn == 2000:
             export(ring[0])
     assert_follows(ring[0], target)
+
+
+@pytest.mark.full
+def test_an_old_snapshot_is_not_followed(export, target, start_node):
+    node = start_node()
+    node.call("MSET", *range(10000))
+    node.call("SAVE")
+    follower = export(node)
+    node.call("MSET", *range(10000, 12000))
+    wait_for(lambda: target.call("DBSIZE") == 6000)
+    node.kill()
+    node.start()
+    follower.result(8)
+    assert (node.call("DBSIZE"), target.call("DBSIZE")) == (5000, 6000)
+
+
+@pytest.mark.full
+def test_a_survivor_does_not_vouch_for_all_keys(export, target, start_ring):
+    ring = start_ring(4)
+    ring[0].call("MSET", *range(2000))
+    follower = export(ring[0])
+    with follower.paused():
+        for node in ring[1:]:
+            node.kill()
+        ring.start()
+    follower.result(8)
+    assert target.call("DBSIZE") == 1000
+
+
+def test_a_target_that_hides_its_other_keys(request, target, start_node):
+    node = start_node()
+    node.call("SET", "app:1", 1)
+    target.call("SET", "other", 1)
+    target.call("ACL", "SETUSER", "app", "on", ">pw", "~app:*", "+@all")
+    login = SimpleNamespace(url=target.url.replace("//", "//app:pw@"))
+    start = request.getfixturevalue("follow")
+    follower = start(node, login, "--yes", verb="export")
+    follower.cut_over()
+    assert "cannot look for stale keys" in follower.log_path.read_text()
+    assert target.call("DBSIZE") == 2
+
+
+@pytest.mark.full
+def test_a_new_list_with_the_same_ends(export, target, start_node):
+    node, names = start_node(), long_names(1000)
+    node.call("RPUSH", "l", *names)
+    export(node)
+    names[500] = "new"
+    connect(node).pipeline().rpush("l", *names).ltrim("l", -1000, -1).execute()
+    wait_for(lambda: target.call("LINDEX", "l", 500) == b"new")
+
+
+@pytest.mark.full
+def test_names_of_deleted_keys_are_dropped(export, target, start_node):
+    node = start_node()
+    node.call("SET", "early", 1)
+    follower = export(node)
+    files = Path(f"/proc/{follower.process.pid}/fd")
+    [log] = [path for path in files.iterdir()
+             if path.is_file() and path.stat().st_nlink == 0]
+    for _ in range(20):
+        names = [random.randbytes(10000) for _ in range(100)]
+        node.client().mset(dict.fromkeys(names, 1))
+        node.call("DEL", *names)
+        sync(node, target)
+    wait_for(lambda: log.stat().st_size < 10e6)
+    node.call("FLUSHALL")  # sends no notification
+    follower.cut_over()
+    assert target.call("DBSIZE") == 0

@@ -121,8 +121,8 @@ rset_is_last_holder(const struct rset *set, uint32_t silent)
             /* Without a primary, an absent owner may still return in time. */
             has_heir |= (!has_keys(status) && silent == 0) ||
                         can_fill(rset_outage(set));
-        } else {
-            return false;
+        } else if (status->echo >= set->stop_round) {
+            return false; /* it knows of this stop, so it cannot rely on us */
         }
     }
     return has_heir && has_keys(set->own);

@@ -126,15 +126,64 @@ key_rules_find_pattern(const struct key_rules *rules, struct bytes prefix)
     return NULL;
 }
 
-/* A literal keeps its keys when a pattern with the same match ends. */
-static bool
-is_spreading(const struct key_rules *rules, struct bytes key, size_t matched)
+/* Return the position of the first rule that is not below the prefix. */
+static uint32_t
+position_of(const struct key_rules *rules, struct bytes prefix)
 {
-    const struct key_rule *rule = &rules->spread.rule;
+    uint32_t low = 0, high = rules->count;
 
-    return key_rule_match(rule, key) == matched &&
-           (!key_rule_is_pattern(key_rule_prefix(rule)) ||
-            match_literals(rules, key) != matched);
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+
+        if (bytes_compare(key_rule_prefix(&rules->all[middle]), prefix) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+/* The index lacks the literals that begin with another. */
+static size_t
+match_literals_under(const struct key_rules *rules, struct bytes outer,
+                     struct bytes key)
+{
+    for (uint32_t i = position_of(rules, outer) + 1; i < rules->count; i++) {
+        struct bytes prefix = key_rule_prefix(&rules->all[i]);
+
+        if (!key_rule_covers(outer, prefix)) break;
+        if (key_rule_is_active(&rules->all[i]) &&
+            key_rule_covers(prefix, key) && !key_rule_is_pattern(prefix))
+            return prefix.size;
+    }
+    return 0;
+}
+
+/* As key_rules_match(), once the ending rule's entry is inactive. */
+static size_t
+match_after_spread(const struct key_rules *rules, struct bytes key)
+{
+    struct bytes ending = key_rule_prefix(&rules->spread.rule);
+    size_t least = match_literals(rules, key);
+    size_t ended = key_rule_covers(ending, key) && !key_rule_is_pattern(ending)
+                       ? ending.size
+                       : 0;
+
+    if (least > 0 && least == ended)
+        least = match_literals_under(rules, ending, key);
+    for (uint32_t i = 0; i < rules->pattern_count; i++) {
+        const struct key_rule *rule = &rules->all[rules->patterns[i]];
+        size_t size = key_rule_match(rule, key);
+
+        if (size == 0 || (least > 0 && size >= least) ||
+            bytes_equal(key_rule_prefix(rule), ending))
+            continue;
+        if (rule->kind == KEY_RULE_MANUAL ||
+            (size != ended && !is_exception(rules, bytes_of(key.data, size))))
+            least = size;
+    }
+    return least;
 }
 
 /* Return how many bytes are hashed of a key whose own slot is `own`. */
@@ -143,9 +192,9 @@ hashed_size(const struct key_rules *rules, struct bytes key, uint32_t own)
 {
     size_t size = key_rules_match(rules, key);
 
-    if (size > 0 &&
-        (own >= rules->spread.done || !is_spreading(rules, key, size)))
-        return size;
+    if (size > 0 && own < rules->spread.done)
+        size = match_after_spread(rules, key);
+    if (size > 0) return size;
     for (uint32_t i = rules->anchor_count; i-- > 0;) {
         const struct key_anchor *anchor = &rules->anchors[i];
 
@@ -215,24 +264,6 @@ build_index(struct key_rules *rules)
             last = prefix;
         }
     }
-}
-
-/* Return the position of the first rule that is not below the prefix. */
-static uint32_t
-position_of(const struct key_rules *rules, struct bytes prefix)
-{
-    uint32_t low = 0, high = rules->count;
-
-    while (low < high) {
-        uint32_t middle = (low + high) / 2;
-
-        if (bytes_compare(key_rule_prefix(&rules->all[middle]), prefix) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
 }
 
 const struct key_rule *

@@ -180,6 +180,17 @@ note_too_large(struct key_rules *rules, const struct key_rule *rule,
                          wall_ms);
 }
 
+/* Return true if a learned entry with this prefix could change the slots of
+ * keys that have been spread. */
+static bool
+disturbs_spread(const struct key_rules *rules, struct bytes prefix)
+{
+    const struct key_rule *old = key_rules_find(rules, prefix);
+
+    return (old == NULL || !key_rule_is_learned(old)) &&
+           key_rule_match(&rules->spread.rule, prefix) > 0;
+}
+
 /* The rules are in force, so this must not change any key's slot. */
 void
 rule_plan_back_off(struct key_rules *rules, const struct rule_change *change,
@@ -192,7 +203,8 @@ rule_plan_back_off(struct key_rules *rules, const struct rule_change *change,
     if (change->verb == RULE_LEARN) {
         note_too_large(rules, &change->rule, wall_ms);
     } else if (change->verb == RULE_UNLEARN &&
-               key_rules_match(rules, prefix) > 0) {
+               key_rules_match(rules, prefix) > 0 &&
+               !disturbs_spread(rules, prefix)) {
         (void)!key_rules_put(rules, prefix, KEY_RULE_OUTGROWN, wall_ms);
     }
 }
@@ -207,7 +219,8 @@ unlearn(struct key_rules *rules, const struct key_rule *rule, int64_t wall_ms,
     if (old != NULL ? !key_rule_is_learned(old) : has_star(rule))
         return RULE_PLAN_IS_MET;
     if (key_rules_are_spreading(rules) &&
-        rules->spread.failures < STUCK_FAILURES)
+        (rules->spread.failures < STUCK_FAILURES ||
+         disturbs_spread(rules, key_rule_prefix(rule))))
         return refuse(why, "another rule is being undone");
     if (old == NULL && is_full(rules, rule))
         return refuse(why, "the ring has too many rules");

@@ -29,6 +29,16 @@ may_begin(const struct placement *placement, struct slice_load load)
             key_rule_is_active(rule) && load.immovable == NULL);
 }
 
+/* An anchor does not keep a key from another rule, and nor would a second. */
+static bool
+may_anchor(const struct key_rules *rules, uint32_t old_anchors, uint64_t hash)
+{
+    for (uint32_t i = old_anchors; i < rules->anchor_count; i++) {
+        if (rules->anchors[i].hash == hash) return false;
+    }
+    return rules->anchor_count < KEY_ANCHORS_MAX;
+}
+
 bool
 rule_slices_divide(struct placement *placement, struct slice_load load,
                    uint64_t slice_keys)
@@ -51,7 +61,8 @@ rule_slices_divide(struct placement *placement, struct slice_load load,
     spread.step = fitting_step(width, load, slice_keys);
     spread.is_deleted |= placement->change.verb == RULE_DELETE;
     if (load.immovable != NULL) {
-        if (rules->anchor_count == KEY_ANCHORS_MAX) return false;
+        if (!may_anchor(rules, spread.old_anchors, load.immovable->hash))
+            return false;
         rules->anchors[rules->anchor_count++] = *load.immovable;
     } else if (spread.step > width / 2) {
         if (placement_is_slice(placement))

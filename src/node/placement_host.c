@@ -74,7 +74,7 @@ apply(struct ring *ring, struct placement *placement)
     struct cmd_shared *shared = &ring->node->shared;
     bool is_moving = placement->phase >= PLACEMENT_HOLDING;
 
-    if (host->applied == NULL ||
+    if (host->applied == NULL || placement->phase == PLACEMENT_PENDING ||
         host->applied->change.id != placement->change.id)
         host->survey = (struct survey){.has_no_strays = host->applied != NULL &&
                                                         !host->needs_rescue};
@@ -520,7 +520,11 @@ work(struct worker *worker)
     int64_t now_ms = worker->env->now_ms;
     struct orders orders;
 
-    if (host->needs_rescue) ask_for_rescue(worker);
+    if (host->needs_rescue) {
+        /* The change may have begun while the strays were being loaded. */
+        if (host->survey.has_no_strays) host->survey = (struct survey){0};
+        ask_for_rescue(worker);
+    }
     ring_enter(worker, NULL);
     orders = run_mover(worker);
     ring_leave(worker);

@@ -24,7 +24,9 @@ store_set_placement(struct store *store, const struct placement *placement)
 {
     const struct placement *old = lookup_placement(store);
     bool is_stable = placement->phase == PLACEMENT_STABLE;
-    bool is_new = old == NULL || old->change.id != placement->change.id ||
+    /* A request that is sent again has the same id, but may move other keys. */
+    bool is_new = old == NULL || placement->phase == PLACEMENT_PENDING ||
+                  old->change.id != placement->change.id ||
                   old->phase == PLACEMENT_STABLE;
 
     store_lock_all(store);

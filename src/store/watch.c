@@ -7,6 +7,8 @@
  * A report or a summary:
  *
  *     u64 for each of watches.moves | a table of removals
+ *
+ * A move's stamp has IS_SLICE or 0 in place of a node number.
  */
 #include "store/watch.h"
 
@@ -19,6 +21,8 @@
 
 #define HAS_SLOT (UINT64_C(1) << 63)
 #define TOKEN_TICKS (HAS_SLOT / SLOT_COUNT) /* 17 years */
+
+enum { IS_SLICE = 1, TRACED_NAME_BYTES = 512 };
 
 static struct removals *
 ensure_table(const struct store *store, struct removals *_Atomic *table)
@@ -113,8 +117,37 @@ last_removal(struct store *store, const struct store_key *key)
                : store->slots[key->slot].removed.bits;
 }
 
+static bool
+has_left(struct store *store, const struct store_key *key, uint32_t slot,
+         uint64_t since)
+{
+    return removals_last_merged(store->watches.summary,
+                                slot % store->slot_count, key->hash) > since;
+}
+
+/* Try each slot that any rules could give the key. */
+static bool
+has_left_any_slot(struct store *store, const struct store_key *key,
+                  uint64_t since)
+{
+    size_t size =
+        slot_tag(key->name).size == key->name.size ? key->name.size : 0;
+
+    if (size > TRACED_NAME_BYTES)
+        return removals_last_merged(store->watches.summary, REMOVALS_ANY_SLOT,
+                                    key->hash) > since;
+    for (size_t i = 1; i < size; i++) {
+        if (has_left(store, key, slot_crc16(bytes_of(key->name.data, i)),
+                     since))
+            return true;
+    }
+    return has_left(store, key, slot_of(key->name), since) ||
+           has_left(store, key, slot_of_database(key->db), since);
+}
+
 /* The key was in `origin` until the first move after the WATCH. Between that
- * and the last move, it may have been in any slot. */
+ * and the last move, it may have been in other slots. But consecutive slices
+ * move a key only once. */
 static bool
 was_removed(struct store *store, const struct store_key *key, uint32_t origin,
             uint64_t since)
@@ -122,13 +155,18 @@ was_removed(struct store *store, const struct store_key *key, uint32_t origin,
     const struct watches *watches = &store->watches;
     uint32_t switches = store_switches(store), moves = 0;
     uint64_t first = since;
+    bool are_slices = true;
 
     while (watches->has_summary && moves < WATCH_MOVES &&
-           move_stamp(store, switches, moves) > since)
+           move_stamp(store, switches, moves) > since) {
         first = move_stamp(store, switches, moves++);
-    if (moves == WATCH_MOVES) first = since;
-    if (moves > 1 && removals_last_merged(watches->summary, REMOVALS_ANY_SLOT,
-                                          key->hash) > first)
+        are_slices &= (first & IS_SLICE) != 0;
+    }
+    if (moves == WATCH_MOVES) {
+        first = since;
+        are_slices = false;
+    }
+    if (moves > 1 && !are_slices && has_left_any_slot(store, key, first))
         return true;
     if (origin == key->slot) return last_removal(store, key) > since;
     return moves == 0 || last_removal(store, key) > first ||
@@ -189,15 +227,19 @@ watch_note_copy(struct store *store, const struct store_key *key,
 void
 watch_stamp_move(struct store *store)
 {
-    struct stamp newest = {store->watches.mint_above};
+    const struct placement *placement = store_placement(store);
+    bool is_slice = placement != NULL && placement_is_slice(placement);
+    _Atomic uint64_t *move =
+        &store->watches.moves[store_switches(store) % WATCH_MOVES];
+    /* The stamp must replace that of a move which was given up. */
+    struct stamp newest = {max_u64(store->watches.mint_above, *move)};
 
     for (uint32_t slot = 0; slot < store->slot_count; slot++) {
         store_lock(store, slot);
         newest.bits = max_u64(newest.bits, store->slots[slot].clock.bits);
         store_unlock(store, slot);
     }
-    raise_stamp(&store->watches.moves[store_switches(store) % WATCH_MOVES],
-                stamp_next(newest, 0, 0).bits);
+    raise_stamp(move, stamp_next(newest, 0, is_slice ? IS_SLICE : 0).bits);
 }
 
 static void

@@ -6,6 +6,8 @@
 #include "replication/host/access.h"
 #include "sim/rule_fault.h"
 #include "store/moving.h"
+#include "store/removals.h"
+#include "store/state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -122,6 +124,64 @@ CASE(slices, few_keys_are_held_at_a_time)
     cr_assert(
         eq(u32, count_in(sim_call(sim, 0, "KULA.EVENTS"), "the rule"), 3));
     end(KEYS);
+}
+
+/* As if too many keys to remember kept leaving the rule's slot. */
+static void
+overflow_removals(void)
+{
+    removals_add_unknown(
+        sim_store(sim, 0)->watches.own, slot_of_key("{key:}"),
+        stamp_next((struct stamp){0}, sim_wall_ms(sim, 0) + END_MS, 0).bits);
+}
+
+static bool
+commits(uint32_t node)
+{
+    sim_say(sim, node, 0, "MULTI\r\nPING\r\nEXEC\r\n");
+    return count_in(sim_hear(sim, node, 0, 3), "PONG") == 1;
+}
+
+CASE(slices, removals_fail_a_watch_only_where_its_key_may_have_been)
+{
+    uint32_t i = KEYS;
+    char line[32];
+
+    begin(9, NULL);
+    overflow_removals();
+    cr_assert_str_eq(sim_call_on(sim, 3, 0, "WATCH x"), OK);
+    sim_toggle_rule(sim, 2, "key:", 0);
+    await_slices(1);
+    do {
+        (void)snprintf(line, sizeof(line), "WATCH key:%u", i++);
+    } while (slot_of_key(line + strlen("WATCH ")) == slot_of_key("{key:}"));
+    cr_assert_str_eq(sim_call_on(sim, 1, 0, line), OK);
+    await_slices(5);
+    cr_assert(commits(1));
+    await_slices(UINT32_MAX);
+    cr_assert(commits(3));
+
+    cr_assert_str_eq(sim_call_on(sim, 1, 0, line), OK);
+    SAYS(sim, 0, "KULA.COLOCATE ADD key:", OK);
+    sim_toggle_rule(sim, 2, "key:", 0);
+    await_slices(placement()->slices + 4);
+    cr_assert(not(commits(1)));
+    sim_free(sim);
+}
+
+/* A node can miss the layouts between two attempts at one request. */
+CASE(slices, a_second_attempt_forgets_the_first_survey)
+{
+    static const struct placement pending = {.phase = PLACEMENT_PENDING};
+    struct store *store = store_new(
+        &(struct store_config){.slot_count = 4, .node = 1, .wall_ms = 1});
+
+    store_set_placement(store, &pending);
+    cr_assert(store_survey(store, &(struct survey){0}, 100));
+    cr_assert(not(store_may_have_movers(store, 0)));
+    store_set_placement(store, &pending);
+    cr_assert(store_may_have_movers(store, 0));
+    store_free(store);
 }
 
 CASE(slices, they_go_on_after_all_nodes_have_restarted)

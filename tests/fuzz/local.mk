@@ -509,3 +509,35 @@ tests_fuzz_fuzz_batch_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_fuzz_batch_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_batch_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
+
+check_PROGRAMS += tests/fuzz/replay_excerpt
+tests_fuzz_replay_excerpt_SOURCES = \
+	tests/fuzz/fuzz_excerpt.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_excerpt_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_excerpt_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/excerpt
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_excerpt
+tests_fuzz_fuzz_excerpt_SOURCES = tests/fuzz/fuzz_excerpt.c
+tests_fuzz_fuzz_excerpt_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_excerpt_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_excerpt_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
+check_PROGRAMS += tests/fuzz/replay_scan_ahead
+tests_fuzz_replay_scan_ahead_SOURCES = \
+	tests/fuzz/fuzz_scan_ahead.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_scan_ahead_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_scan_ahead_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/scan_ahead
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_scan_ahead
+tests_fuzz_fuzz_scan_ahead_SOURCES = tests/fuzz/fuzz_scan_ahead.c
+tests_fuzz_fuzz_scan_ahead_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_scan_ahead_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+tests_fuzz_fuzz_scan_ahead_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif

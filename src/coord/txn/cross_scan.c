@@ -144,9 +144,8 @@ make_requests(const struct cross *cross, const struct cmd_call *call,
     return NULL;
 }
 
-/* Return the position at which the primary has stopped, or 0 after an error. */
-static uint64_t
-read_names(struct cross *cross, struct bytes reply)
+uint64_t
+cross_scan_take_reply(struct cross *cross, struct bytes reply)
 {
     struct cross_scan *scan = &cross->scan;
     struct wire_reader in = wire_reader(reply);
@@ -206,7 +205,8 @@ cross_scan_read(struct cross *cross, const struct cmd_call *call)
     scan->end = SCAN_END;
     for (uint32_t i = 0; i < parts->count; i++)
         scan->end = min_u64(
-            scan->end, read_names(cross, buf_bytes(&parts->part[i].reply)));
+            scan->end,
+            cross_scan_take_reply(cross, buf_bytes(&parts->part[i].reply)));
     if (scan->found.used > 0)
         qsort(scan->found.data, found_count(scan), sizeof(struct scanned_key),
               compare_positions);

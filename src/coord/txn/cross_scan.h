@@ -20,6 +20,9 @@ bool cross_scan_page(struct cross *cross, const struct cmd_call *call,
 /* Replace what has been read. Return false if the call is not a script's SCAN,
  * or a primary cannot answer. */
 bool cross_scan_read(struct cross *cross, const struct cmd_call *call);
+/* Keep the names in one primary's reply. Return the position at which it has
+ * stopped, or 0 after an error. */
+uint64_t cross_scan_take_reply(struct cross *cross, struct bytes reply);
 void cross_scan_note_write(struct cross *cross, const struct store_key *key);
 /* If a script's command uses a key of the last page, try to lease the keys that
  * follow it. The call must be located afterwards. */

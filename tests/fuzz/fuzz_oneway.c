@@ -234,12 +234,14 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     pair.stores[PRIMARY] = fill_store(&pair, 1);
     pair.stores[FOLLOWER] = fill_store(&pair, 2);
-    pair.source = repair_source_new(
-        &(struct repair_scope){pair.stores[PRIMARY], slots, 2, &counts},
-        (struct repair_link){keep_piece, &pair, FOLLOWER});
-    pair.sink = repair_sink_new(
-        &(struct repair_scope){pair.stores[FOLLOWER], slots, 2, &counts},
-        (struct repair_link){keep_piece, &pair, PRIMARY});
+    pair.source =
+        repair_source_new(&(struct repair_scope){pair.stores[PRIMARY], slots, 2,
+                                                 &counts, NULL, 0},
+                          (struct repair_link){keep_piece, &pair, FOLLOWER});
+    pair.sink =
+        repair_sink_new(&(struct repair_scope){pair.stores[FOLLOWER], slots, 2,
+                                               &counts, NULL, 0},
+                        (struct repair_link){keep_piece, &pair, PRIMARY});
     repair_source_start(pair.source);
     mem_set_fault(exceeds_memory);
     for (uint32_t i = 0; i < ROWS_MAX && !pair.is_refused; i++) {

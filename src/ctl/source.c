@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { COMMANDS_MAX = 1024, NAME_BYTES = 32, RING_CHECK_MS = 1000 };
+enum { COMMANDS_MAX = 1024, NAME_BYTES = 32, RING_CHECK_MS = 250 };
 
 /* Where a command has its keys, as COMMAND INFO says. */
 struct key_positions {
@@ -72,8 +72,9 @@ note_process(const struct source *source, const redisReply *info, bool has_data,
 static bool
 is_in_sync(const redisReply *row)
 {
-    return value_is(row, "phase", "normal") && value_int(row, "owns") > 0 &&
-           value_int(row, "unsettled") == 0;
+    return (value_is(row, "phase", "normal") ||
+            value_is(row, "phase", "probation")) &&
+           value_int(row, "owns") > 0 && value_int(row, "unsettled") == 0;
 }
 
 /* Pin the processes that run now, if `is_first` or one of them was pinned
@@ -139,6 +140,32 @@ is_stranger(const struct source *source, const redisReply *status)
     return rows != NULL;
 }
 
+/* Gossip can take seconds to tell that a node has caught up, and the next one
+ * may restart meanwhile. So correct `status` by asking the node itself. */
+static void
+refresh_rows(struct source *source, redisReply *status)
+{
+    struct gather *members = &source->pipeline.members;
+
+    for (uint32_t i = 0; i < members->count; i++) {
+        struct gathered *node = &members->nodes[i];
+        const redisReply *heard = value_node(status, node->number), *own;
+
+        if (!value_bool(heard, "reachable") ||
+            value_int(heard, "unsettled") == 0)
+            continue;
+        gather_ask(node, &source->ctl, 1, (const char *[]){"KULA.STATUS"});
+        own = value_node(node->answer, node->number);
+        if (!value_bool(own, "self") || !is_in_sync(own) ||
+            !value_is(own, "id", value_text(heard, "id")))
+            continue;
+        for (size_t j = 0; j < heard->elements; j++) {
+            if (heard->element[j] == value_find(heard, "unsettled"))
+                heard->element[j]->integer = 0;
+        }
+    }
+}
+
 /* Return true if a member has come, gone, restarted or caught up. */
 static bool
 note_state(struct source *source, const redisReply *status,
@@ -161,17 +188,19 @@ note_state(struct source *source, const redisReply *status,
     return before != 0 && (has_restarted || source->state != before);
 }
 
-static bool
-are_owners_in_sync(const struct gather *members)
+static uint32_t
+count_owners_behind(const struct gather *members)
 {
+    uint32_t count = 0;
+
     for (uint32_t i = 0; i < members->count; i++) {
         const redisReply *row = members->nodes[i].row;
 
         if (value_int(row, "owns") > 0 &&
             !(value_bool(row, "reachable") && is_in_sync(row)))
-            return false;
+            count++;
     }
-    return true;
+    return count;
 }
 
 /* KULA.STATUS is optional: the user may lack the permission. */
@@ -188,9 +217,11 @@ watch_ring(struct source *source)
             ? NULL
             : pipeline_try(pipeline, PIPELINE_ANY_DB,
                            PIPELINE_WORDS(BYTES_LIT("KULA.STATUS")));
-    bool has_changed = note_state(source, status, info);
+    bool has_changed;
     uint64_t copies = (uint64_t)value_int(status, "replicas");
 
+    refresh_rows(source, status);
+    has_changed = note_state(source, status, info);
     if (value_count(value_find(status, "nodes")) > 0) {
         pipeline_set_members(pipeline, status);
     } else {
@@ -200,7 +231,9 @@ watch_ring(struct source *source)
                         (source->has_kept_keys != NULL &&
                          source->losses >= max_u64(copies, 1))))
         source->is_doubted = true;
-    if (are_owners_in_sync(&pipeline->members)) source->losses = 0;
+    /* During a rolling restart, every check may find some owner behind. */
+    source->losses =
+        min_u64(source->losses, count_owners_behind(&pipeline->members));
     source->upheavals += has_changed;
     source->checked_ms = wait_now_ms();
     freeReplyObject(info);

@@ -24,7 +24,7 @@ struct source {
     uint64_t state; /* a hash of how its members were at checked_ms */
     int64_t checked_ms;
     uint64_t upheavals; /* changes of that, which can lose notifications */
-    uint64_t losses;    /* of pinned processes, since all owners were in sync */
+    uint64_t losses;    /* of pinned processes, whose nodes may be behind */
     bool is_doubted;    /* all copies of some keys may have been lost */
     /* Optional. Return true if such a ring has kept its keys all the same. */
     bool (*has_kept_keys)(void *context);

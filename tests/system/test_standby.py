@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from harness import TIMEOUT, wait_for
+from harness import TIMEOUT, pairs, wait_for
 from redis_peer import FAR_MS, connect, contents
 from test_follow import follow  # noqa: F401
 
@@ -176,6 +176,49 @@ def test_all_nodes_restart_and_are_replaced(export, target, start_ring):
     assert_follows(new[0], target)
     follower.cut_over()
     assert target.call("DBSIZE") == 100
+
+
+@pytest.mark.full
+def test_successive_restarts_do_not_add_up(export, target, start_ring):
+    """The export never sees all nodes up, and the only job keeps changing."""
+    ring = start_ring(4)
+    first = ring[0]
+    assert first.ctl("primaries", "off", ring[1].id()).returncode == 0
+    assert first.ctl("primaries", "off", ring[2].id()).returncode == 0
+    first.call("SET", 0, "job")
+    follower = export(first)
+
+    def passes():
+        return follower.log_path.read_text().count("comparing all keys")
+
+    for job, node in enumerate(ring[1:]):
+        with follower.paused():
+            ring.start()
+            wait_for(lambda: not any(
+                pairs(row)["unsettled"]
+                for row in pairs(first.call("KULA.STATUS"))["nodes"]))
+            first.call("RENAME", job, job + 1)
+            node.stop()
+            before = passes()
+        wait_for(lambda: passes() > before)
+        sync(first, target)
+    assert_follows(first, target)
+    assert "keys of the target" not in follower.log_path.read_text()
+
+
+@pytest.mark.full
+def test_a_queue_outlives_a_rolling_restart(export, target, start_ring):
+    """Gossip still shows a node as behind when the next one restarts."""
+    ring = start_ring(6)
+    follower = export(ring[0])
+    for job, node in enumerate(ring[1:]):
+        ring[0].call("SET", job, 1)
+        sync(ring[0], target)
+        with follower.paused():
+            ring[0].call("DEL", job)
+            node.restart()
+            ring.wait_healthy()
+    assert_follows(ring[0], target)
 
 
 @pytest.mark.full

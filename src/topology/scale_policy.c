@@ -122,8 +122,14 @@ sample(const struct scale_view *view, enum scale_signal signal)
 }
 
 static void
-smooth(struct scale_reading *reading, struct scale_reading now, double weight)
+smooth(struct scale_reading *reading, const struct scale_view *view,
+       enum scale_signal signal, double weight)
 {
+    const struct scale_node *named = scale_policy_node(view, reading->busiest);
+    struct scale_reading now = sample(view, signal);
+
+    if (named == NULL || !scale_policy_is_live_owner(named))
+        reading->busiest = now.busiest;
     reading->mean += weight * (now.mean - reading->mean);
     reading->peak += weight * (now.peak - reading->peak);
     reading->projected += weight * (now.projected - reading->projected);
@@ -241,7 +247,7 @@ scale_policy_observe(struct scale_policy *policy, const struct scale_view *view)
     if (view->is_changing || policy->owners != owners)
         policy->changed_ms = view->now_ms;
     for (signal = 0; signal < SCALE_SIGNALS; signal++)
-        smooth(&policy->readings[signal], sample(view, signal), weight);
+        smooth(&policy->readings[signal], view, signal, weight);
     scale_forecast_update(policy, view, weight);
     policy->is_for_cpu = policy->owners >= view->config.min_nodes &&
                          needs_more(policy, &view->config, SCALE_CPU) &&

@@ -295,6 +295,19 @@ CASE(autoscale, dry_run_only_reports)
     cr_expect(events_with("would drain and release node 4") == 1);
 }
 
+CASE(autoscale, a_down_node_is_not_the_busiest)
+{
+    const struct scale_policy *policy = &world.scalers[1].policy;
+
+    start(3, 0, 150);
+    run(60);
+    cr_assert(policy->readings[SCALE_CPU].busiest == 1);
+    world.nodes[0].is_up = false;
+    world.demand = 0;
+    run(1);
+    cr_expect(policy->readings[SCALE_CPU].busiest == 2);
+}
+
 CASE(autoscale, minority_does_nothing)
 {
     start(4, 0, 900);

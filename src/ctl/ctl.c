@@ -115,7 +115,8 @@ static const char options_text[] =
     "Exit codes: 0 success, 1 not healthy or check failed, 2 usage, 3 cannot\n"
     "  connect, 4 authentication failed, 5 timed out, or only some nodes\n"
     "  answered, 6 cannot read or write a file, 7 a log or RDB file is\n"
-    "  damaged, 8 change refused, 9 change cancelled, 130 ended by Ctrl-C\n";
+    "  damaged, 8 change refused (1 for colocate), 9 change cancelled,\n"
+    "  130 ended by Ctrl-C\n";
 
 static void
 put_help(struct buf *out)

@@ -39,9 +39,11 @@ set_primaries(const struct ctl *ctl, struct gathered *node, bool is_off)
     while (is_off && ctl->wait_ms >= 0 && may_lead(ctl, node)) {
         if (!wait_pause(deadline_ms))
             return ctl_fail(ctl, CTL_TIMED_OUT,
-                            "node %lld is still a primary or does not answer; "
+                            "the setting is stored, but node %lld %s; "
                             "see 'kula-ctl status'",
-                            number);
+                            number,
+                            node->answer == NULL ? "does not answer"
+                                                 : "is still a primary");
     }
     if (ctl->is_json) {
         json_begin(&json, &out, "primaries");

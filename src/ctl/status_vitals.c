@@ -162,10 +162,12 @@ check_node(struct survey *survey, const struct gathered *node)
     }
     buf_must_printf(&sentence,
                     "Slow node: %s takes %s or more to answer its peers. Check "
-                    "its CPU quota, slow commands and network. Meanwhile, run "
-                    "'kula-ctl primaries off %lld'.",
-                    LABEL(node), table_micros(least_us).text,
-                    (long long)node->number);
+                    "its CPU quota, slow commands and network.",
+                    LABEL(node), table_micros(least_us).text);
+    if (!value_is(node->row, "phase", "probation"))
+        buf_must_printf(&sentence,
+                        " Meanwhile, run 'kula-ctl primaries off %lld'.",
+                        (long long)node->number);
     put_suspect(survey, "node", node, &sentence);
 }
 

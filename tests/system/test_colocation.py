@@ -43,6 +43,7 @@ def test_rules_are_added_learned_and_deleted(make_ring):
         "q:", "manual", str(slot(ring[3], "q:7"))]
     assert has_all_keys(ring[3]) and client.dbsize() == len(KEYS)
     assert ring[0].ctl("colocate", "del", "other:").returncode == 1
+    assert "(1 for colocate)" in ring[0].ctl("--help").stdout
     assert ring[0].ctl("colocate", "add").returncode == 2
 
     def add_jobs():

@@ -28,6 +28,7 @@ def test_later_changes(start_node):
                     ("KULA.CONFIG", "SET", "write-quorum", 1)):
         with pytest.raises(redis.ResponseError, match="must be less"):
             node.call(*command)
+    assert "on each node" in node.ctl("config", "set", NAME, 1).stderr
     assert node.client().config_get(NAME) == {NAME: "1"}
     assert node.call("CONFIG", "SET", NAME, 2, "write-quorum", 3)
 

@@ -129,6 +129,9 @@ prepare(const struct settings *current, struct bytes name,
     if (id == SETTING_SENTINEL_REQUIREPASS)
         return "use CONFIG SET sentinel-requirepass";
     if (settings_is_immutable(id)) return "it can be set only at start-up";
+    if (id == SETTING_MIN_REPLICAS_TO_WRITE)
+        return "set it on each node with CONFIG SET, or set write-quorum, "
+               "which decides how many copies a write needs";
     if (settings_use(id) != USE_WORKS) return "it has no effect in Kula";
     if (ring_config_allows(id)) {
         buf_must_add(&change->value, value != NULL ? "=" : "-", 1);

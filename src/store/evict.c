@@ -187,26 +187,30 @@ static const struct {
     [DEMAND_LOOP] = {100, 1, HEAT_TOP},
 };
 
+/* Return true if the entry was read often enough to buy more laps. */
+static bool
+spend_heat(struct place place, enum demand_mode mode)
+{
+    uint32_t heat = place_heat(place);
+
+    if (heat < MODES[mode].spared_heat || heat > HEAT_TOP) return false;
+    place_set_heat(place, heat - 1);
+    place_set_age(place, 1);
+    return true;
+}
+
 /* Return true if an entry of the greatest age gets more laps. */
 static bool
-extend_life(const struct evictor *evictor, const struct search *search,
-            struct place place)
+extend_life(const struct evictor *evictor, struct place place)
 {
-    enum demand_mode mode = evictor->demand.mode;
     uint32_t heat = place_heat(place);
 
     if (heat == HEAT_FRESH || heat == HEAT_WRITTEN) {
         place_set_heat(place, heat == HEAT_FRESH ? HEAT_AGED : HEAT_MAIN);
         return true;
     }
-    if (evictor->sampled_written * WRITTEN_SHARE > evictor->sampled)
-        mode = DEMAND_RECENCY;
-    /* Laps within one search give no key a chance to be read. */
-    if (search->laps > 1) mode = DEMAND_FREQUENCY;
-    if (heat < MODES[mode].spared_heat || heat > HEAT_TOP) return false;
-    place_set_heat(place, heat - 1);
-    place_set_age(place, 1);
-    return true;
+    return evictor->sampled_written * WRITTEN_SHARE <= evictor->sampled &&
+           spend_heat(place, evictor->demand.mode);
 }
 
 /* Return true if the entry is old enough to go, and otherwise age it. */
@@ -220,6 +224,9 @@ judge_by_age(struct evictor *evictor, const struct search *search,
     evictor->lap_candidates += !is_fresh_hand;
     if (hurry == HEAT_TOP) return true;
     if (is_fresh_hand && heat_of(place) >= HEAT_MAIN) return false;
+    /* Laps within one search give no key a chance to be read. */
+    if (search->laps > 1 && age > 0 && spend_heat(place, DEMAND_FREQUENCY))
+        return false;
     if (evictor->demand.mode == DEMAND_LOOP && place_heat(place) < HEAT_TOP &&
         rng_below(&evictor->rng, LOOP_ODDS) == 0)
         return true;
@@ -228,7 +235,7 @@ judge_by_age(struct evictor *evictor, const struct search *search,
         place_set_age(place, age);
         return false;
     }
-    return is_fresh_hand || hurry > 0 || !extend_life(evictor, search, place);
+    return is_fresh_hand || hurry > 0 || !extend_life(evictor, place);
 }
 
 /* Return true if the entry is cold enough to go, and otherwise cool it. */

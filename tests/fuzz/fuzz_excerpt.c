@@ -22,7 +22,8 @@ filter_letters(struct store *store, enum value_type type, struct bytes filter)
     wire_put_u8(&out, (uint8_t)type);
     wire_put_u8(&out, 0);
     wire_put_u64(&out, 0);
-    for (char name = 'a'; name < 'a' + MEMBERS; name++) {
+    for (int i = 0; i < MEMBERS; i++) {
+        char name = (char)('a' + i);
         struct operation put = {.code = OPERATION_PUT,
                                 .element.name = {&name, 1}};
 

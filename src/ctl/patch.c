@@ -28,6 +28,7 @@ struct patch {
 struct batch {
     const struct patcher *patcher;
     struct patch patches[FETCH_KEYS_MAX];
+    uint32_t count;
     struct fetch fetch;
     uint32_t fetched[FETCH_KEYS_MAX]; /* their indexes in `patches` */
 
@@ -323,6 +324,16 @@ note_result(void *context, const struct pipeline_step *step, redisReply **reply)
     return true;
 }
 
+/* A repeated key would find its shadow taken, and be copied whole. */
+static bool
+has_key(const struct batch *batch, struct key_name key)
+{
+    for (uint32_t i = 0; i < batch->count; i++) {
+        if (key_name_equal(batch->patches[i].key, key)) return true;
+    }
+    return false;
+}
+
 static bool
 queue_edits(struct batch *batch, const struct key_name *keys, uint32_t count)
 {
@@ -331,15 +342,18 @@ queue_edits(struct batch *batch, const struct key_name *keys, uint32_t count)
     uint32_t wanted_count = 0;
 
     for (uint32_t i = 0; i < count; i++) {
-        struct patch *patch = &batch->patches[i];
+        uint32_t index = batch->count;
+        struct patch *patch = &batch->patches[index];
 
+        if (has_key(batch, keys[i])) continue;
+        batch->count++;
         patch->key = keys[i];
         patch->shadow = shadows_take(patcher->shadows, keys[i]);
         if (!patch->shadow.is_usable ||
             (patcher->reads_ends && patch->shadow.type == TYPE_LIST &&
-             patch_ends(batch, i)))
+             patch_ends(batch, index)))
             continue;
-        batch->fetched[wanted_count] = i;
+        batch->fetched[wanted_count] = index;
         wanted[wanted_count++] = keys[i];
     }
     return wanted_count == 0 || source_fetch(patcher->source, &batch->fetch,
@@ -360,12 +374,14 @@ patch_keys(const struct patcher *patcher, const struct key_name *keys,
     if (is_ok && patcher->ring->steps.used > 0)
         (void)source_check_history(patcher->source);
     is_ok = pipeline_run(patcher->ring, RETRY_NONE, note_result, batch.patches);
-    for (uint32_t i = 0; i < count; i++) {
-        if (batch.patches[i].is_done) {
-            shadows_put(patcher->shadows, keys[i], &batch.patches[i].shadow);
+    for (uint32_t i = 0; i < batch.count; i++) {
+        struct patch *patch = &batch.patches[i];
+
+        if (patch->is_done) {
+            shadows_put(patcher->shadows, patch->key, &patch->shadow);
         } else {
-            shadow_deinit(&batch.patches[i].shadow);
-            key_list_add(rest, keys[i]);
+            shadow_deinit(&patch->shadow);
+            key_list_add(rest, patch->key);
         }
     }
     return is_ok;

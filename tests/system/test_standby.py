@@ -93,6 +93,20 @@ def test_large_collections_are_patched(export, target, start_node):
     follower.cut_over()
 
 
+def test_verifying_a_list_does_not_copy_it(export, target, start_node):
+    node = start_node()
+    node.call("RPUSH", "queue", *long_names(1200))
+    export(node)
+    for command in "RPUSH queue a", "LSET queue -1 b", "RPUSH queue c":
+        dumps = calls(node, "kula.dump")
+        node.call(*command.split())
+        wait_for(lambda: target.call("LINDEX", "queue", -1) ==
+                 command[-1].encode())
+    wait_for(lambda: calls(node, "kula.dump") > dumps)
+    assert_follows(node, target)
+    assert calls(target, "restore") == 1
+
+
 @pytest.mark.full
 def test_a_push_reads_only_the_ends(export, target, start_node):
     node = start_node()

@@ -321,6 +321,38 @@ CASE(slices, a_held_write_does_not_stop_the_move)
     sim_free(sim);
 }
 
+/* Run the line again and again while the rule ends. No slice may fail. */
+static void
+repeat_during_slices(const char *line, const char *reply)
+{
+    sim_toggle_rule(sim, 2, "key:", 0);
+    for (uint32_t i = 0; !has_ended(); i++) {
+        cr_assert(i < 10000);
+        SAYS(sim, i % NODES, line, reply);
+        cr_assert(placement()->failure[0] == '\0', "%s", placement()->failure);
+    }
+}
+
+CASE(slices, a_walk_of_all_keys_does_not_hold_them_up_with_its_leases)
+{
+    begin(7, NULL);
+    repeat_during_slices("EVAL \"for i=1,5 do redis.call('get', KEYS[1]) "
+                         "redis.call('keys', 'none') end return 1\" 1 other",
+                         ":1\r\n");
+    end(KEYS);
+}
+
+CASE(slices, a_script_that_has_committed_waits_for_its_keys)
+{
+    begin(8, NULL);
+    repeat_during_slices(
+        "EVAL \"for i=0,63 do redis.call('set', 'key:'..i, 'v'..i) "
+        "if i%8 == 0 then redis.call('keys', 'none') "
+        "redis.call('keys', 'none') end end return 1\" 2 key:1 key:2",
+        ":1\r\n");
+    end(KEYS);
+}
+
 /* ---- Events ---- */
 
 static struct peer *

@@ -558,6 +558,7 @@ struct outcome
 cross_timer(struct coord *coord, struct op *op)
 {
     if (op->cross->is_asleep) return cross_resume(coord, op);
+    cross_placement_give_way(op->cross);
     keep_alive(coord, op->cross);
     set_renewal_timer(coord, op->cross);
     return outcome_none();

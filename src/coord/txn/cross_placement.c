@@ -38,6 +38,28 @@ cross_placement_begin(struct cross *cross)
                              cross->key_set.count);
 }
 
+bool
+cross_placement_is_changing(const struct cross *cross)
+{
+    const struct placement *placement = store_placement(cross->coord->store);
+
+    return (placement != NULL && placement->phase != PLACEMENT_STABLE) ||
+           cross->op->move_era != cross->coord->env->shared->move_era;
+}
+
+void
+cross_placement_give_way(struct cross *cross)
+{
+    if (!cross->is_walking || cross->has_committed ||
+        !store_is_holding(cross->coord->store))
+        return;
+    for (uint32_t i = 0; i < cross_site_count(cross); i++) {
+        if (!cross_sites(cross)[i].has_branch) continue;
+        cross_tell_sites(cross, false);
+        cross_abandon(cross, CROSS_RESTART);
+    }
+}
+
 /* Every blocking command is on one of these types. */
 static bool
 is_on_ordered_type(const struct cross *cross, const struct cross_step *step)

@@ -8,9 +8,11 @@
 #include "command/outbox.h"
 #include "command/txn/large_copy.h"
 #include "command/txn/span.h"
+#include "coord/one_set/waiting.h"
 #include "coord/txn/cross_commit.h"
 #include "coord/txn/cross_effects.h"
 #include "coord/txn/cross_filter.h"
+#include "coord/txn/cross_placement.h"
 #include "coord/txn/cross_preload.h"
 #include "coord/txn/cross_scan.h"
 #include "coord/txn/cross_stage.h"
@@ -245,6 +247,29 @@ split_transaction(struct cross *cross)
     cross_reset(cross);
 }
 
+/* Return true if leases were refused, probably because keys are moving. */
+static bool
+has_met_move(const struct cross *cross)
+{
+    return cross->ending == CROSS_RETRY && coord_has_bus(cross->coord) &&
+           cross_placement_is_changing(cross) &&
+           waiting_is_disturbed(cross->coord, cross->op);
+}
+
+/* The transaction cannot restart, so it waits here for keys that move. */
+static void
+lease_after_split(struct cross *cross)
+{
+    while (cross_is_running(cross)) {
+        (void)cross_placement_begin(cross);
+        cross_lease_all(cross);
+        if (!has_met_move(cross)) return;
+        cross_revive(cross);
+        cross_drop_sites(cross);
+        cross_sleep(cross, RETRY_MS);
+    }
+}
+
 static bool
 answer_scan(struct cross *cross, struct cmd_call *call)
 {
@@ -275,23 +300,28 @@ has_many_writes(const struct cross *cross)
 static void
 run_across_ring(struct cross *cross, struct cmd_call *call)
 {
-    bool is_split = has_writes(cross) || (call->spec->flags & CMD_WRITE);
+    /* A move would wait for the leases, and the command for the move. */
+    bool is_split =
+        has_writes(cross) || (call->spec->flags & CMD_WRITE) ||
+        (cross->has_committed && cross_placement_is_changing(cross));
 
     if (!has_many_writes(cross) && answer_scan(cross, call)) return;
     if (is_split) split_transaction(cross);
     /* A loop of SCAN and DEL would otherwise lease all its keys each time. */
     if (is_split && cross_is_running(cross)) cross_forget_keys(cross);
+    cross->is_walking = true;
     if (!answer_scan(cross, call) &&
         !(cross_scan_read(cross, call) && answer_scan(cross, call))) {
         struct parts *parts = parts_new(JOIN_TRANSACTION, call->reply->proto);
 
         parts_add_command(parts, RING_NOBODY, call->client->db, call->args,
                           call->arg_count);
-        if (!cross_round(cross, parts)) return;
-        add_answered(cross, call, buf_bytes(&parts->part[0].reply),
-                     BYTES_LIT(""));
+        if (cross_round(cross, parts))
+            add_answered(cross, call, buf_bytes(&parts->part[0].reply),
+                         BYTES_LIT(""));
     }
-    if (is_split) cross_lease_all(cross);
+    cross->is_walking = false;
+    if (is_split) lease_after_split(cross);
 }
 
 /* It may concern the connection (CLIENT, HELLO), and then runs as the client.
@@ -357,10 +387,10 @@ lease_without_restart(struct cross *cross, const struct plan *plan)
         keys[i] = plan_keys(plan)[i].key;
     cross_lease_some(cross, keys, plan_count(plan));
     mem_free(keys);
-    if (cross->ending != CROSS_RESTART) return;
+    if (cross->ending != CROSS_RESTART && !has_met_move(cross)) return;
     cross_revive(cross);
     split_transaction(cross);
-    cross_lease_all(cross);
+    lease_after_split(cross);
 }
 
 static bool

@@ -261,7 +261,8 @@ cross_scan_lease_ahead(struct cross *cross, struct cmd_call *call)
             return;
     }
     cross_lease_some(cross, keys, count);
-    if (cross->ending == CROSS_RESTART || cross->ending == CROSS_LOCKED)
+    if (cross->ending == CROSS_RESTART || cross->ending == CROSS_LOCKED ||
+        (cross->ending == CROSS_RETRY && cross->has_committed))
         cross_revive(cross);
 }
 

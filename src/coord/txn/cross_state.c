@@ -295,18 +295,26 @@ new_id(struct coord *coord)
 }
 
 void
-cross_reset(struct cross *cross)
+cross_drop_sites(struct cross *cross)
 {
-    uint32_t i;
-
     cross_tell_sites(cross, false);
     cross->id = new_id(cross->coord);
+    cross->sites.used = 0;
+    cross_drop_copies(cross);
+    for (uint32_t i = 0; i < cross->key_set.count; i++)
+        cross_keys(cross)[i] = (struct cross_key){.site = CROSS_NOWHERE};
+}
+
+void
+cross_reset(struct cross *cross)
+{
+    cross_drop_sites(cross);
     cross->attempts++;
     cross->is_short = false;
     cross->began_ms = coord_now(cross->coord);
     cross->wall_ms = cross->watch_ms = coord_wall(cross->coord);
     cross->limits = nest_limits_here(cross->coord->env);
-    cross->sites.used = cross->steps.used = cross->results.used = 0;
+    cross->steps.used = cross->results.used = 0;
     cross->moves.used = cross->step_keys.used = 0;
     cross->log.used = cross->answers.used = 0;
     cross->first_pending = cross->dry_work = 0;
@@ -314,7 +322,4 @@ cross_reset(struct cross *cross)
         cmd_has_level(cross->coord->env->shared, FEATURE_LEVEL_6);
     cross->compacted_bytes = cross->sifted_bytes = 0;
     cross->effects = (struct effects_meter){0};
-    cross_drop_copies(cross);
-    for (i = 0; i < cross->key_set.count; i++)
-        cross_keys(cross)[i] = (struct cross_key){.site = CROSS_NOWHERE};
 }

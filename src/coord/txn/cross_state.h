@@ -137,6 +137,7 @@ struct cross {
     bool needs_room, is_rolled_back;
     bool is_short; /* it has taken no leases: cross_short.h */
     bool has_level_6;
+    bool is_walking;   /* it waits for SCAN, KEYS or the like */
     uint32_t dry_work; /* cross_dry.h */
     size_t copy_bytes;
     struct cross_scan scan;
@@ -238,5 +239,7 @@ void cross_forget_keys(struct cross *cross);
 void cross_add_declared_keys(struct cross *cross);
 /* End all branches, and start afresh with the same keys. */
 void cross_reset(struct cross *cross);
+/* The same, but keep the steps. None of them may have a site. */
+void cross_drop_sites(struct cross *cross);
 
 #endif

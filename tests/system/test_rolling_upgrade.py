@@ -291,3 +291,32 @@ def test_a_single_node_can_roll_back(start_node, old):
         assert node.restart().call("INCR", "starts") == count
         assert level(node) == 5
     finalize([node], 5)
+
+
+def test_a_thinned_log_can_roll_back(start_node, old):
+    node = start_node("--appendonly", "yes", "--maxmemory", "32mb",
+                      "--disk-max-bytes", "96mb", server=old)
+    client, body = node.client(), "v" * 30_000
+    for key in range(1900):
+        client.set(key, body)
+    node.server = SERVER
+    client = node.restart().client()
+    first = max((node.dir / "appendonlydir").glob("*.log"))
+    for key in range(200):
+        client.delete(key)
+        for _ in range(10):
+            client.set("busy", body)
+
+    def has_remnant():
+        with contextlib.suppress(FileNotFoundError):
+            return any(path > first and 0 < path.stat().st_size < len(body)
+                       for path in first.parent.glob("*.log"))
+
+    wait_for(has_remnant, "a remnant")
+    node.kill()
+    node.server = old
+    client = node.start().client()
+    assert client.exists(*range(200)) == 0
+    assert all(client.get(key) == body for key in range(200, 1900))
+    assert node.info()["log_lost_segments"] == 0
+    assert node.info()["log_damaged_bytes"] == 0

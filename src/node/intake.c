@@ -112,12 +112,14 @@ intake_forget(struct worker *worker, struct session *session)
     admit(worker, session);
 }
 
+/* With `has_more`, the bytes are replies that wait for a slow reader. */
 void
 intake_update(struct worker *worker, struct session *session)
 {
     struct upload *upload = session->upload;
 
-    if (upload != NULL && session->client.op_bytes < upload->op_bytes)
+    if (upload != NULL && !session->has_more &&
+        session->client.op_bytes < upload->op_bytes)
         worker->intake.answered_ms = worker->env->now_ms;
     if (request_bytes(session) >= BUFFER_BUDGET_FROM) {
         if (upload == NULL || (!session->is_queued &&
@@ -129,7 +131,8 @@ intake_update(struct worker *worker, struct session *session)
     upload = session->upload;
     if (upload == NULL) return;
     count(&worker->intake, upload, weight(worker, session),
-          upload->is_overdue && upload->op_bytes == session->client.op_bytes);
+          session->has_more || (upload->is_overdue &&
+                                upload->op_bytes == session->client.op_bytes));
     upload->op_bytes = session->client.op_bytes;
     admit(worker, session);
 }

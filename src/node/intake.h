@@ -9,8 +9,9 @@
  *     large request --> QUEUED --> RECEIVING --> RUNNING --> answered
  *                         ^------- the next one ----+
  *
- * A request that is overdue, because of a slow sender or an outage, adds its
- * size to the budget instead of using it. So it cannot hold up the others.
+ * A request that is overdue, because of a slow sender, a slow reader or an
+ * outage, adds its size to the budget instead of using it. So it cannot hold up
+ * the others.
  */
 #ifndef NODE_INTAKE_H
 #define NODE_INTAKE_H

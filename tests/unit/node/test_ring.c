@@ -1003,3 +1003,55 @@ CASE(ring, a_transaction_over_several_owners_can_be_refused)
     SAYS(client, "EXEC", "*1\r\n+OK\r\n");
     pump_end(&pump);
 }
+
+/* Send the first piece of a large SET, or its rest. */
+static void
+send_large_set(struct pump_client *client, bool is_head)
+{
+    enum { VALUE = 512 * 1024, HEAD = 8000 };
+    struct buf request = {0};
+
+    buf_must_printf(&request, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%0*d\r\n",
+                    VALUE, VALUE, 0);
+    worker_input(client->worker, client->session,
+                 request.data + (is_head ? 0 : HEAD),
+                 is_head ? HEAD : request.used - HEAD);
+    worker_sent(client->worker, client->session, 0);
+    buf_deinit(&request);
+}
+
+CASE(ring, a_slow_reader_does_not_hold_up_large_writes)
+{
+    struct pump pump;
+    struct pump_client reader, *writer;
+
+    pump_start(&pump);
+    for (uint32_t i = 0; i < 3; i++)
+        pump_run(&pump, i, i == 0 ? 0 : FIRST | SECOND, "secret");
+    cr_assert(pump_until(&pump, pump_is_whole, 30000));
+    pump_time(&pump, 3000);
+    writer = pump_client(&pump, 0, 0);
+    SAYS(writer, "CONFIG SET maxmemory 64mb", "+OK\r\n");
+    pump_time(&pump, 2000);
+    /* The pump would read all of its replies. */
+    reader = *pump_client(&pump, 0, 0);
+    reader.session->loop_data = &reader;
+    pump.client_count--;
+
+    send_large_set(&reader, true);
+    send_large_set(&reader, false);
+    for (uint32_t i = 0; i < 24; i++) {
+        worker_input(reader.worker, reader.session, "GET k\r\n", 7);
+        worker_sent(reader.worker, reader.session, 0);
+    }
+    for (uint32_t i = 0; i < 8; i++) {
+        pump_time(&pump, 300);
+        worker_input(reader.worker, reader.session, NULL, 0);
+        pump_flush(&reader);
+        if (i == 3) send_large_set(writer, true);
+    }
+    cr_assert(reader.session->client.op_bytes > 1 << 20);
+    cr_expect(session_may_read(writer->session));
+    pump_hang_up(&reader);
+    pump_end(&pump);
+}

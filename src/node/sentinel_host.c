@@ -4,6 +4,7 @@
  */
 #include "node/sentinel_host.h"
 
+#include "base/log_line.h"
 #include "base/memory.h"
 #include "command/server/maintenance.h"
 #include "config/derived.h"
@@ -30,6 +31,7 @@ struct failover {
     struct directory directory;
     struct member_endpoint endpoint; /* this node's */
     uint16_t role_port;              /* enters `endpoint` at feature level 5 */
+    bool lacks_subnets;              /* rack-subnets names only other racks */
     /* Since when, or NEVER. Worker 0 writes them. */
     _Atomic int64_t departing_ms, stopping_ms, unavailable_ms;
     _Atomic int64_t roster_ms;     /* when a node last became ready */
@@ -253,14 +255,23 @@ should_shed_clients(struct ring *ring, const struct roster *roster)
 /* Each node announces the subnets of its own rack. So all Sentinels agree even
  * if their settings differ. */
 static void
-read_subnets(const struct settings *settings, struct subnets *subnets)
+read_subnets(struct node *node)
 {
+    const struct settings *settings = node->shared.settings;
+    struct subnets *subnets = &node->failover->endpoint.subnets;
     char *pairs = settings_text(settings, SETTING_RACK_SUBNETS);
     char *rack = settings_text(settings, SETTING_RACK);
     char *zone = settings_zone(settings);
+    bool lacks;
 
     subnet_of_rack(pairs, rack, subnets);
     if (subnets->count == 0) subnet_of_rack(pairs, zone, subnets);
+    lacks = pairs[0] != '\0' && subnets->count == 0;
+    if (lacks && !node->failover->lacks_subnets)
+        log_line(
+            LOG_LEVEL_WARNING,
+            "rack-subnets names neither the rack nor the zone of this node");
+    node->failover->lacks_subnets = lacks;
     mem_free(zone);
     mem_free(rack);
     mem_free(pairs);
@@ -281,8 +292,7 @@ update(struct worker *worker)
                                               : ENDPOINT_SERVING;
     failover->endpoint.role_port =
         cmd_has_level(&node->shared, FEATURE_LEVEL_5) ? failover->role_port : 0;
-    if (cmd_has_level(&node->shared, FEATURE_LEVEL_6))
-        read_subnets(node->shared.settings, &failover->endpoint.subnets);
+    if (cmd_has_level(&node->shared, FEATURE_LEVEL_6)) read_subnets(node);
     if (node->ring != NULL)
         leaves = list_members(worker, &fresh);
     else

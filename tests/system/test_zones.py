@@ -77,6 +77,12 @@ def test_sentinels_agree_on_a_master_in_the_clients_rack(ring):
     wait_for(lambda: masters(ring, "127.0.9") == {ring[2].port})
 
 
+def test_a_misspelt_rack_draws_a_warning(start_node):
+    node = start_node("--sentinel-port", free_port(), "--rack", "zone-a",
+                      "--rack-subnets", "zonea", "::1")
+    wait_for(lambda: "rack-subnets names neither" in node.log())
+
+
 def test_bad_subnets_are_refused(ring):
     for value in ("z0", "z0 10.0.0/8", "z0 10.0.0.0/33", "z0 ::/129",
                   "z0 ::/", "z0 ::/-1", "z0 " + "1" * 99,

@@ -6,6 +6,8 @@
 
 #include "config/settings.h"
 
+/* Return true if the setting's default depends on the ring. */
+bool settings_can_derive(enum setting id);
 /* Return true if the setting is unset, and its default depends on the ring. Its
  * value then differs in meaning from the same value when set. */
 bool settings_is_derived(const struct settings *settings, enum setting id);
@@ -13,6 +15,8 @@ bool settings_is_derived(const struct settings *settings, enum setting id);
  * and CONFIG REWRITE omits it. A concurrent CONFIG SET wins. */
 void settings_derive(struct settings *settings, enum setting id,
                      int64_t number);
+/* Make such a setting unset again. It keeps its value until it is derived. */
+void settings_unset(struct settings *settings, enum setting id);
 /* Return availability-zone, or else the rack. The caller frees it. */
 char *settings_zone(const struct settings *settings);
 

@@ -428,10 +428,25 @@ settings_compute(struct settings *settings, enum setting id, struct bytes value)
 }
 
 bool
+settings_can_derive(enum setting id)
+{
+    return id == SETTING_READ_QUORUM || id == SETTING_WRITE_QUORUM;
+}
+
+bool
 settings_is_derived(const struct settings *settings, enum setting id)
 {
-    return (id == SETTING_READ_QUORUM || id == SETTING_WRITE_QUORUM) &&
-           !settings_is_set(settings, id);
+    return settings_can_derive(id) && !settings_is_set(settings, id);
+}
+
+void
+settings_unset(struct settings *settings, enum setting id)
+{
+    ASSERT(settings_can_derive(id));
+    lock_take(settings->lock);
+    settings->entries[id].is_set = settings->entries[id].is_changed = false;
+    settings->version++;
+    lock_drop(settings->lock);
 }
 
 void

@@ -5,7 +5,7 @@
 #include "ctl/config.h"
 
 #include "base/memory.h"
-#include "config/settings.h"
+#include "config/derived.h"
 #include "ctl/gather.h"
 #include "ctl/wait.h"
 
@@ -72,6 +72,18 @@ write_json(const struct ctl *ctl, const struct request *request,
     json_finish(&json);
 }
 
+/* Only the quorums return to their defaults at once. */
+static bool
+needs_restart(const struct request *request)
+{
+    for (uint32_t i = 1; request->width == 1 && i < request->count; i++) {
+        int id = settings_find(bytes_str(request->words[i]));
+
+        if (id < 0 || !settings_can_derive((enum setting)id)) return true;
+    }
+    return false;
+}
+
 static void
 write_text(const struct request *request, const struct gather *gather,
            struct buf *out)
@@ -92,10 +104,11 @@ write_text(const struct request *request, const struct gather *gather,
                         : node->answer == NULL ? node->error
                                                : "see its log");
     }
-    buf_must_printf(
-        out, "Applied on %u of %u nodes.%s\n", applied, gather->count,
-        request->width == 1 ? " Each keeps its current value until it restarts."
-                            : "");
+    buf_must_printf(out, "Applied on %u of %u nodes.%s\n", applied,
+                    gather->count,
+                    needs_restart(request)
+                        ? " Each keeps its current value until it restarts."
+                        : "");
 }
 
 static int

@@ -44,6 +44,25 @@ def test_absent_nodes_catch_up_and_config_set_stays_local(start_ring):
     assert value(second, POLICY) == "allkeys-lru"
 
 
+def test_unsetting_the_read_quorum_brings_leases_back(start_ring):
+    ring = start_ring(3, "--read-quorum", 3)
+    config(ring[0], "set", "read-quorum", 1)
+    config(ring[0], "unset", "read-quorum")
+    ring[2].restart()
+
+    def reads_locally(node):
+        before = node.info()["local_reads"]
+        for _ in range(20):
+            node.call("GET", "key")
+        return node.info()["local_reads"] > before
+
+    for node in ring:
+        wait_for(lambda: value(node, "read-quorum") == "2")
+        wait_for(lambda: reads_locally(node))
+    ring[1].call("CONFIG", "SET", "read-quorum", 3)
+    wait_for(lambda: value(ring[0], "read-quorum") == "3")
+
+
 def test_values_take_effect_and_apply_before_the_log_loads(start_ring):
     node, = start_ring(1, "--appendonly", "yes", "--maxmemory", "32mb",
                        "--maxmemory-policy", "allkeys-lru")

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "command/server/admin.h"
+#include "config/derived.h"
 #include "config/min_replicas.h"
 #include "node/admin/control.h"
 #include "node/inside.h"
@@ -38,7 +39,7 @@ list_one(struct cmd_call *call, const struct pairs *pairs, enum setting id)
     struct ring_config_key key = key_of(id);
     const struct pair *line = ring_config_find(pairs, key.text);
     size_t mark = agreed_has_setting(id) ? 0 : 1;
-    bool is_set = line != NULL && (mark == 0 || line->value.data[0] == '=');
+    bool is_set = line != NULL && !bytes_equal(line->value, BYTES_LIT("-"));
     struct buf value = {0};
 
     settings_show(call->env->shared->settings, id, &value);
@@ -114,7 +115,7 @@ normalize(const struct settings *current, enum setting id, struct bytes value,
 /* Make the line for one setting; a NULL value unsets it. Returns NULL or the
  * error. */
 static const char *
-prepare(const struct settings *current, struct bytes name,
+prepare(const struct cmd_shared *shared, struct bytes name,
         const struct bytes *value, struct change *change,
         char why[SETTING_WHY_BYTES])
 {
@@ -138,12 +139,14 @@ prepare(const struct settings *current, struct bytes name,
     } else if (!agreed_has_setting(id)) {
         return "it is never shared between nodes; set it on each node";
     } else if (value == NULL) {
-        return "it must be equal on all nodes; set another value instead";
+        if (!settings_can_derive(id) || !cmd_has_level(shared, FEATURE_LEVEL_6))
+            return "it must be equal on all nodes; set another value instead";
+        buf_must_add(&change->value, "-", 1);
     }
     if (id == SETTING_PINNED_DATABASES) return "it must be set by itself";
     change->key = key_of(id);
     if (value == NULL) return NULL;
-    return normalize(current, id, *value, &change->value, why);
+    return normalize(shared->settings, id, *value, &change->value, why);
 }
 
 static void
@@ -188,8 +191,8 @@ change_all(struct cmd_call *call, uint32_t width)
     for (i = 0; i < count; i++) {
         const struct bytes *name = &call->args[2 + i * width];
         const char *error =
-            prepare(call->env->shared->settings, *name,
-                    width == 2 ? name + 1 : NULL, &changes[i], why);
+            prepare(call->env->shared, *name, width == 2 ? name + 1 : NULL,
+                    &changes[i], why);
 
         if (error != NULL) {
             reply_errorf(call->reply, "ERR cannot change '%s' ring-wide: %s",

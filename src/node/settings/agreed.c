@@ -475,11 +475,24 @@ take_setting(struct ring *ring, uint32_t which, struct bytes value)
 {
     char *was = ring->agreed.text[which], now[AGREED_BYTES];
     char why[SETTING_WHY_BYTES] = "the value is too long", text[192];
+    bool is_unset =
+        settings_can_derive(agreed[which]) && bytes_equal(value, deleted);
     int err = ERR_RANGE;
 
+    if (is_unset) value.size = 0;
     if (bytes_equal(bytes_str(was), value)) return;
     read_value(ring, which, now);
     if (strcmp(now, was) != 0) return; /* set since: published next */
+    if (is_unset) {
+        settings_unset(ring->node->shared.settings, agreed[which]);
+        (void)snprintf(
+            text, sizeof(text),
+            "settings: %s has its default now, as agreed in the ring",
+            settings_name(agreed[which]));
+        ring_log(ring, text);
+        was[0] = '\0';
+        return;
+    }
     if (now[0] == '\0') (void)snprintf(now, sizeof(now), "unset");
     if (value.size < AGREED_BYTES)
         err = settings_set(ring->node->shared.settings, agreed[which], &value,

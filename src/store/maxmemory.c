@@ -247,19 +247,21 @@ look_at_room(const struct store *store, uint64_t max_bytes, size_t bytes)
     return room;
 }
 
-/* Memory may be full of a few collections. One of them is then a good result,
- * and the hands may run out of laps before any is cold. */
+/* The hands may run out of laps before enough values are cold, for example
+ * among many small keys. Any value will then do. If memory is full of a few
+ * collections, one of them is a good result. */
 static uint32_t
-send_collections(struct store *store, struct search *search, uint32_t sent,
-                 uint32_t wanted)
+send_warm(struct store *store, struct search *search, uint32_t sent,
+          uint32_t wanted)
 {
-    if (sent >= wanted || !search->is_sparse) return sent;
-    if (sent == 0 && !store_tier_is_busy(store)) {
+    uint32_t least = search->is_sparse ? 1 : wanted;
+
+    if (sent < least && !store_tier_is_busy(store)) {
         search->is_hurried = true;
-        sent = evict_batch(store, search, 1);
+        sent += evict_batch(store, search, least - sent);
         search->is_hurried = false;
     }
-    return sent > 0 ? wanted : 0;
+    return sent >= least ? wanted : sent;
 }
 
 /*
@@ -304,7 +306,7 @@ send_batch(struct store *store, struct search *search, uint32_t wanted)
         return false;
     search->is_sparse = (int64_t)pool > data_bytes(store) / SPARSE_SHARE;
     sent = evict_batch(store, search, wanted);
-    sent = send_collections(store, search, sent, wanted);
+    sent = send_warm(store, search, sent, wanted);
     if (sent < wanted && store_tier_is_busy(store)) {
         atomic_store(&store->is_tier_spent, false);
         atomic_store(&store->is_tier_behind, sent == 0);

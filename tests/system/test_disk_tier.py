@@ -1,5 +1,6 @@
 """Large collections in the disk tier, on one node and in a ring."""
 
+import random
 import re
 from contextlib import suppress
 from pathlib import Path
@@ -222,3 +223,22 @@ def test_ring_changes_moves_and_repairs_cold_collections(start_ring):
     ring.wait_healthy()
     ring[1].kill()
     check(ring[3].client(), sizes)
+
+
+def test_small_new_keys_displace_values_that_were_read(start_node):
+    """The search for values must get past keys that cannot leave memory."""
+    node = start_node("--disk-max-bytes", "1gb", "--maxmemory", "32mb")
+    if is_sanitized(node):
+        pytest.skip("a sanitizer's memory is not what the server asks for")
+    pipe = node.client().pipeline(transaction=False)
+    for number in range(2500):
+        pipe.set(number, random.randbytes(8000))
+        for _ in range(5):
+            pipe.touch(number)
+        if number % 25 == 0:
+            pipe.execute()
+    for number in range(4000):
+        pipe.set(f"{number:01400}", 1)
+        if number % 100 == 0:
+            pipe.execute()
+    assert node.call("DBSIZE") > 6400

@@ -19,6 +19,8 @@ LEAST_KEPT, LEAST_RECENT = 0.75, 0.9
 RECENCY_POLICIES = ("allkeys-lru", "volatile-lru", "volatile-ttl")
 # Redis gives these too: after a restart, and when Bottleneck is a second late.
 RETRIED = ("NOSCRIPT", "UNKNOWN_CLIENT")
+# Both refuse CLIENT MAINT_NOTIFICATIONS by default, but in different words.
+ON_REDIS = {("CLIENT", "maintenance"): ("CLIENT", "unknown")}
 # Buffers that may exceed maxmemory; see utils/docs/operations.md.
 BUFFER_BYTES = 34 * MB
 
@@ -144,7 +146,8 @@ class Trial:
 
     def _check_servers(self, expected_errors):
         for (command, code), text in list(self.sidecar.errors.items()):
-            if (command, code) not in expected_errors and code not in RETRIED:
+            kind = ON_REDIS.get((command, code), (command, code))
+            if kind not in expected_errors and code not in RETRIED:
                 self.fault(f"{command} {code}", text)
         site = self.site
         memory = f"{site.peak_memory // MB} of {site.maxmemory // MB} MB"

@@ -27,7 +27,9 @@ struct dead_keys {
     struct lock lock;          /* of `heard` */
     struct confirmation heard; /* the peers' requests since the last tick */
     struct confirmation own;   /* for the next frame */
-    uint64_t wanted_ms, deleted_ms;     /* the latest that any node asked for */
+    uint64_t wanted_ms, deleted_ms; /* the latest that any node asked for */
+    /* When tombstones, or deletions, last took at most half of their budget. */
+    uint64_t few_dead_ms, few_deleted_ms;
     uint64_t committed_through, writes; /* the sets' status a tick ago */
     /* Monotonic times. */
     int64_t asked_until_ms, urgent_until_ms, unshielded_until_ms, send_ms;
@@ -54,7 +56,8 @@ add_request(struct confirmation *all, const struct confirmation *request)
     all->stops_shields |= request->stops_shields;
 }
 
-/* Ask for as large a part of the tombstones' age as is over the budget. */
+/* Ask for as large a part of the tombstones' age as is over the budget. Their
+ * age counts from `last_ms`, because the horizon can be far older than most. */
 static uint64_t
 next_bound(const struct worker *worker, uint64_t last_ms, uint64_t bytes,
            uint64_t budget)
@@ -73,18 +76,23 @@ static struct confirmation
 check_budget(const struct worker *worker, const struct shed_stats *stats)
 {
     const struct ring *ring = worker->node->ring;
-    const struct dead_keys *dead = ring->dead_keys;
+    struct dead_keys *dead = ring->dead_keys;
     uint64_t max_bytes = (uint64_t)ring_setting(ring, SETTING_MAXMEMORY);
     struct confirmation request = {0};
 
     if (max_bytes == 0) return request;
     request.stops_shields = stats->shield_bytes > max_bytes / SHIELDS_SHARE;
-    request.wanted_ms = next_bound(worker, dead->wanted_ms, stats->dead_bytes,
-                                   max_bytes / TOMBSTONES_SHARE);
+    if (stats->dead_bytes <= max_bytes / TOMBSTONES_SHARE / 2)
+        dead->few_dead_ms = (uint64_t)worker->env->wall_ms;
+    if (stats->deleted_bytes <= max_bytes / DELETIONS_SHARE / 2)
+        dead->few_deleted_ms = (uint64_t)worker->env->wall_ms;
+    request.wanted_ms =
+        next_bound(worker, max_u64(dead->wanted_ms, dead->few_dead_ms),
+                   stats->dead_bytes, max_bytes / TOMBSTONES_SHARE);
     if (request.wanted_ms == 0) return request;
     request.deleted_ms =
-        next_bound(worker, dead->deleted_ms, stats->deleted_bytes,
-                   max_bytes / DELETIONS_SHARE);
+        next_bound(worker, max_u64(dead->deleted_ms, dead->few_deleted_ms),
+                   stats->deleted_bytes, max_bytes / DELETIONS_SHARE);
     request.wanted_ms = max_u64(request.wanted_ms, request.deleted_ms);
     request.is_urgent =
         stats->dead_bytes + stats->receipt_bytes > max_bytes / URGENT_SHARE;

@@ -407,5 +407,10 @@ main(int argc, char **argv)
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     for (; seed < end; seed++)
         run_seed(&tally, seed, plain_option(argc, argv, "--noisy", 0) != 0);
+    /* These pass their budgets while the horizon is far in the past. */
+    if (argc == 1) {
+        run_seed(&tally, 41230024, false);
+        run_seed(&tally, 41230092, false);
+    }
     return plain_end(&tally);
 }

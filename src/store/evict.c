@@ -189,12 +189,12 @@ static const struct {
 
 /* Return true if the entry was read often enough to buy more laps. */
 static bool
-spend_heat(struct place place, enum demand_mode mode)
+spend_heat(struct place place, enum demand_mode mode, uint32_t price)
 {
     uint32_t heat = place_heat(place);
 
     if (heat < MODES[mode].spared_heat || heat > HEAT_TOP) return false;
-    place_set_heat(place, heat - 1);
+    place_set_heat(place, heat - price);
     place_set_age(place, 1);
     return true;
 }
@@ -210,7 +210,7 @@ extend_life(const struct evictor *evictor, struct place place)
         return true;
     }
     return evictor->sampled_written * WRITTEN_SHARE <= evictor->sampled &&
-           spend_heat(place, evictor->demand.mode);
+           spend_heat(place, evictor->demand.mode, 1);
 }
 
 /* Return true if the entry is old enough to go, and otherwise age it. */
@@ -224,8 +224,10 @@ judge_by_age(struct evictor *evictor, const struct search *search,
     evictor->lap_candidates += !is_fresh_hand;
     if (hurry == HEAT_TOP) return true;
     if (is_fresh_hand && heat_of(place) >= HEAT_MAIN) return false;
-    /* Laps within one search give no key a chance to be read. */
-    if (search->laps > 1 && age > 0 && spend_heat(place, DEMAND_FREQUENCY))
+    /* Laps within one search give no key a chance to be read. Popular keys stay
+     * young through them, at the usual price. */
+    if (search->laps > 1 && age > 0 &&
+        spend_heat(place, DEMAND_FREQUENCY, search->laps % PLACE_AGE_MAX == 1))
         return false;
     if (evictor->demand.mode == DEMAND_LOOP && place_heat(place) < HEAT_TOP &&
         rng_below(&evictor->rng, LOOP_ODDS) == 0)

@@ -374,6 +374,7 @@ facts_merge(struct members *members, struct facts_record *record,
     member->version = record->version;
     if (is_new_life) {
         member->pulse->heard_ms = members->now_ms;
+        member->unlinked_ms = 0; /* it has had no time to connect yet */
         detector_clear(members, member);
     }
     rows_set_number(members, member, record->number);

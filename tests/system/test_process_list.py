@@ -4,7 +4,7 @@ import socket
 import subprocess
 from pathlib import Path
 
-from harness import CTL, TIMEOUT
+from harness import CTL, TIMEOUT, wait_for
 
 
 def arguments_of(process):
@@ -18,7 +18,7 @@ def test_server(start_node):
                       "--MasterAuth", "hush3", "--maxclients", 77)
     assert "hush" not in arguments_of(node.process)
     assert arguments_of(node.process).endswith("--maxclients\00077\0")
-    assert node.client(password="--hush1").ping()
+    wait_for(lambda: node.client(password="--hush1").ping())
     assert node.client(username="app", password="hush2").ping()
 
 

@@ -16,7 +16,8 @@ subnet_parse(struct bytes text, struct subnet *subnet)
     memcpy(copy, text.data, text.size);
     if (strlen(copy) != text.size) return false;
     if ((slash = strchr(copy, '/')) != NULL) *slash = '\0';
-    *subnet = (struct subnet){.address = {[IPV4_AT - 2] = 0xff, 0xff}};
+    *subnet = (struct subnet){0};
+    memset(subnet->address + IPV4_AT - 2, 0xff, 2);
     if (inet_pton(AF_INET, copy, subnet->address + IPV4_AT) == 1) {
         width = IPV4_BITS;
     } else if (inet_pton(AF_INET6, copy, subnet->address) != 1) {

@@ -46,8 +46,8 @@ void shadow_deinit(struct shadow *shadow);
 
 /* Shadows by key. At the memory limit, the least recently stored ones go. */
 struct shadows {
-    LIST_HEAD(, shadow_entry) buckets[SHADOW_BUCKETS];
-    TAILQ_HEAD(, shadow_entry) by_age;
+    LIST_HEAD(shadow_bucket, shadow_entry) buckets[SHADOW_BUCKETS];
+    TAILQ_HEAD(shadow_queue, shadow_entry) by_age;
     uint64_t bytes;
     struct key_name key; /* that shadows_observe() is reading */
     struct shadow next;

@@ -79,9 +79,9 @@ weight(const struct worker *worker, const struct session *session)
     return min_u64(bytes, buffer_budget_bytes(worker->env));
 }
 
-/* `current` is having its turn, and needs no waking. */
+/* The client with the id `current` is having its turn, and needs no waking. */
 static void
-admit(struct worker *worker, const struct session *current)
+admit(struct worker *worker, uint64_t current)
 {
     struct intake *intake = &worker->intake;
 
@@ -96,7 +96,7 @@ admit(struct worker *worker, const struct session *current)
         upload->command = session->client.commands;
         upload->admitted_ms = worker->env->now_ms;
         count(intake, upload, weight(worker, session), false);
-        if (session != current) inside_wake(worker, session);
+        if (session->client.id != current) inside_wake(worker, session);
     }
 }
 
@@ -109,7 +109,7 @@ intake_forget(struct worker *worker, struct session *session)
     mem_free(session->upload);
     session->upload = NULL;
     session->is_queued = false;
-    admit(worker, session);
+    admit(worker, session->client.id);
 }
 
 /* With `has_more`, the bytes are replies that wait for a slow reader. */
@@ -134,7 +134,7 @@ intake_update(struct worker *worker, struct session *session)
           session->has_more || (upload->is_overdue &&
                                 upload->op_bytes == session->client.op_bytes));
     upload->op_bytes = session->client.op_bytes;
-    admit(worker, session);
+    admit(worker, session->client.id);
 }
 
 /* A ring that still answers is only slow, and more requests would not help. */
@@ -164,7 +164,7 @@ intake_turn_end(struct worker *worker)
             worker->env->now_ms - last_ms >= SILENT_MS)
             count(intake, at, at->bytes, true);
     }
-    admit(worker, NULL);
+    admit(worker, UINT64_MAX);
 }
 
 void
@@ -179,5 +179,5 @@ intake_tick(struct worker *worker)
         if (at->session->is_queued) client->last_ms = now_ms; /* not idle */
         count(intake, at, at->bytes, is_late(intake, at, now_ms));
     }
-    admit(worker, NULL);
+    admit(worker, UINT64_MAX);
 }

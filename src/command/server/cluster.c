@@ -46,6 +46,7 @@ node_of(const struct shard_table *table, uint16_t number)
 static const struct shard_node *
 master_of(const struct shard_table *table, uint32_t slot)
 {
+    /* cppcheck-suppress arrayIndexOutOfBounds ; no range starts at the end */
     return node_of(table, table->masters[slot]);
 }
 

@@ -138,6 +138,7 @@ follows_ranks(struct coord *coord, struct front *front, struct queue_item *item,
               struct predecessor *after)
 {
     item->rides = false;
+    /* cppcheck-suppress ctunullpointer ; NULL only if it follows no rank */
     for (;; front->next = front->next->next) {
         if (item->follows & front->spread & front->unchained) return false;
         if (front->next == item) break;

@@ -362,7 +362,8 @@ start_background(struct worker *worker)
 void
 fetch_turn_end(struct worker *worker)
 {
-    if (worker->node->effects.read != NULL) start_background(worker);
+    if (worker->node->effects.read == NULL) return;
+    start_background(worker);
     /* until a read is under way, whose end brings another turn */
     while (UNLIKELY(worker->loads != NULL)) {
         if (advance_loads(worker)) break;

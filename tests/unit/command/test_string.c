@@ -199,7 +199,9 @@ CASE(string, counting_with_fractions)
     play("INCRBYFLOAT k 0.1", "$4 10.6");
     play("INCRBYFLOAT k -5", "$3 5.6");
     play("EXPIRE k 9", ":1");
-    play("INCRBYFLOAT k 2.0e2", "$21 205.60000000000000001");
+    /* As in Redis, the last digits depend on the machine's long double. */
+    play("INCRBYFLOAT k 2.0e2",
+         __LDBL_MANT_DIG__ == 64 ? "$21 205.60000000000000001" : "$5 205.6");
     play("TTL k", ":9");
     play("INCRBYFLOAT k inf", "-ERR increment would produce NaN or Infinity");
     play("INCRBYFLOAT k abc", "-ERR value is not a valid float");

@@ -67,6 +67,7 @@ def test_config_set_reaches_every_node(make_ring):
     ring = start(make_ring(3), None, None, None)
     ring[2].stop()
     earlier = ring[1].client()
+    assert earlier.ping()  # the node has accepted it
     set_password(ring[0], None, "a")
     assert accepted(ring[1]) == ["a"]
     assert earlier.get("key") == "value"

@@ -20,7 +20,8 @@ import ring as rings  # noqa: E402
 from ring import Ring, base, check, scaled  # noqa: E402
 
 KEYS = scaled(10_000, 1_000_000)
-COST_MAX = 16 * 1024
+REPAIR_MAX = 16 * 1024  # the bytes of the repair itself
+COST_MAX = 2 * REPAIR_MAX  # with all other messages between the nodes
 TRIES = 3  # on a busy machine nodes lose sight of each other: that costs, too
 MENDED_S = 300  # only to end a hang
 
@@ -100,13 +101,14 @@ def damage(ring, traffic, usual, kind, node, key):
     time.sleep(1)  # what is still under way
     seconds = time.monotonic() - since
     cost = traffic.now() - before - usual * seconds
+    repair = sent_by_keepers(ring) - keepers
     print(f"{what}: mended after {took:.1f} s, {cost / 1024:.1f} KB more than "
           f"idle in {seconds:.1f} s; keepers sent "
-          f"{(sent_by_keepers(ring) - keepers) / 1024:.1f} KB in all",
+          f"{repair / 1024:.1f} KB in all",
           flush=True)
     for client in clients:
         client.close()
-    return cost, seconds
+    return cost, repair
 
 
 def test_repair():
@@ -128,12 +130,12 @@ def test_repair():
             node = ring.nodes[at]
             for turn in range(TRIES):
                 key = f"key:{KEYS // 3 + place * TRIES + turn}"
-                cost, seconds = damage(ring, traffic, usual, kind, node, key)
+                cost, repair = damage(ring, traffic, usual, kind, node, key)
                 traffic.wait_quiet()
-                if cost < COST_MAX:
+                if cost < COST_MAX and repair < REPAIR_MAX:
                     break
-            check(cost < COST_MAX, f"{kind}: costs less than {COST_MAX} bytes",
-                  (cost, seconds))
+            check(cost < COST_MAX and repair < REPAIR_MAX,
+                  f"{kind}: costs few bytes", (cost, repair))
         keys = [f"key:{i}" for i in range(0, KEYS, scaled(10, 100))]
         check(not ring.differing(keys), "copies agree")
         ring.stop()

@@ -26,7 +26,7 @@ struct source {
     uint64_t upheavals; /* changes of that, which can lose notifications */
     uint64_t losses;    /* of pinned processes, whose nodes may be behind */
     bool is_doubted;    /* all copies of some keys may have been lost */
-    /* Optional. Return true if such a ring has kept its keys all the same. */
+    /* Optional. Return true if such a ring still has its keys. */
     bool (*has_kept_keys)(void *context);
     void *context;
     uint32_t batch_keys; /* for source_read.c */

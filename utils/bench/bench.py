@@ -54,7 +54,7 @@ def find_binary(variable, place):
     """`place` is a path in our build tree, or a name in PATH."""
     given = os.environ.get(variable)
     if given:
-        candidates = [given]
+        candidates = [given, shutil.which(given)]
     elif "/" in place:
         candidates = [os.path.join(base, place)
                       for base in (os.environ.get("KULA_TOP_BUILDDIR"),

@@ -34,18 +34,32 @@ def test_a_few_trials_pass(tmp_path):
         done.stdout + done.stderr
 
 
-@pytest.mark.full
-def test_a_ring_that_loses_keys_fails(tmp_path):
+def failed_trial(tmp_path, options):
+    """Return the report of a trial whose servers get these further options."""
     for package in "haproxy", "python3-django-redis":
         require(package)
     server = tmp_path / "kula-server"
-    server.write_text(f'#!/bin/sh\nexec "{SERVER}" "$@" --maxmemory 32mb '
-                      "--eviction-policy-database 1 allkeys-lru\n")
+    server.write_text(f'#!/bin/sh\nexec "{SERVER}" "$@" {options}\n')
     server.chmod(0o755)
     server.with_name("kula-ctl").symlink_to(SERVER.with_name("kula-ctl"))
     done = trial("program=django nodes=3 storage=memory memory=noeviction "
                  "tls=no entry=address event=flushes then=flushes --dir",
                  tmp_path, server=server)
-    assert done.returncode == 1
-    assert "of the keys were kept" in done.stdout, done.stdout + done.stderr
+    assert done.returncode == 1, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+@pytest.mark.full
+def test_a_ring_that_loses_keys_fails(tmp_path):
+    assert "of the keys were kept" in failed_trial(
+        tmp_path, "--maxmemory 32mb --eviction-policy-database 1 allkeys-lru")
     assert "evicted_keys" in next(tmp_path.glob("*/node0.state")).read_text()
+
+
+@pytest.mark.full
+@pytest.mark.skipif(os.geteuid() != 0, reason="gdb may need root to attach")
+def test_an_early_end_leaves_stacks(tmp_path):
+    require("gdb")
+    assert "maxmemory" in failed_trial(tmp_path, "--maxmemory 24mb")
+    assert "in fill" in next(tmp_path.glob("*/trial.state")).read_text()
+    assert "\n#1 " in next(tmp_path.glob("*/node0.stacks")).read_text()

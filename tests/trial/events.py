@@ -16,7 +16,8 @@ def await_ready(trial, node):
 
 def restart_node(trial, node):
     trial.sidecar.drain(node)
-    node.restart(wait=False)
+    node.stop()
+    node.start(wait=False)
     await_ready(trial, node)
 
 
@@ -42,6 +43,7 @@ def lose_zone(trial):
     for node in lost:
         trial.sidecar.drain(node)
     for node in lost:
+        assert node.is_running(), f"{node.dir.name} has exited"
         node.kill()
     trial.advance()
     pipeline = trial.site.running()[0].client(db=OTHER_DB).pipeline(False)

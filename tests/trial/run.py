@@ -12,10 +12,11 @@ from trial.deployment import MB, Deployment
 from trial.events import EVENTS
 from trial.programs import Program
 from trial.sidecar import Sidecar
-from trial.tenants import Jobs, Loop, Sessions
+from trial.tenants import SESSION_BYTES, Jobs, Loop, Sessions
 
 PAUSE_MS = 500
 LEAST_KEPT, LEAST_RECENT = 0.75, 0.9
+LEAST_FILLED = 0.4  # an empty node already uses over a quarter of its 64 MB
 RECENCY_POLICIES = ("allkeys-lru", "volatile-lru", "volatile-ttl")
 # Redis gives these too: after a restart, and when Bottleneck is a second late.
 RETRIED = ("NOSCRIPT", "UNKNOWN_CLIENT")
@@ -33,7 +34,7 @@ class Trial:
         self.site = Deployment(choice, folder)
         self.sidecar = Sidecar(self.site.locate, self.site.tls)
         self.cleanup = contextlib.ExitStack()
-        self.loops, self.kept = [], 1
+        self.loops, self.kept, self.least_kept = [], 1, LEAST_KEPT
 
     def fault(self, kind, text):
         """Record the first fault of each kind. The trial goes on."""
@@ -64,6 +65,15 @@ class Trial:
         self.kept = min(self.kept, share)
         if share < least:
             self.fault("cache", f"{share:.2%} of the keys were kept")
+
+    def _check_capacity(self):
+        site = self.site
+        share = (3 * self.cached * SESSION_BYTES
+                 / (site.maxmemory * len(site.ring)))
+        text = f"sessions filled {share:.0%} of the memory"
+        self.figures.append(text)
+        if share < LEAST_FILLED:
+            self.fault("capacity", text)
 
     def _check_recency(self):
         found, written = self.sessions.census()
@@ -102,14 +112,15 @@ class Trial:
             self._check_recency()
         self.program.advance(1)
         self._count_round_trips()
+        self.cached = max(1, len(self.sessions.census()[0]))
+        if self.sessions.may_evict:
+            self._check_capacity()
         self.loops.append(self._own(Loop(self.sessions.step, 1, self.fault)))
         for self.phase in choice["event"], choice["then"]:
             # That release does not keep a pipeline's order either.
             if self.phase != "upgrade" and len(self.loops) == 1:
                 self.loops += [self._own(Loop(Jobs(site).step, 1, self.fault))
                                for _ in range(2)]
-            self.cached = max(1, len(self.sessions.census()[0]))
-            self.least_kept = LEAST_KEPT
             EVENTS[self.phase](self)
             site.ring.wait_healthy()
             self.advance()
@@ -151,7 +162,10 @@ class Trial:
                 self.fault(f"{command} {code}", text)
         site = self.site
         memory = f"{site.peak_memory // MB} of {site.maxmemory // MB} MB"
-        if site.peak_memory > site.maxmemory * 9 // 8 + BUFFER_BYTES:
+        most = site.maxmemory * 9 // 8
+        if site.has_tier or {"large", "backup"} & set(self.choice.values()):
+            most += BUFFER_BYTES
+        if site.peak_memory > most:
             self.fault("memory", f"a node used {memory}")
         for node in site.nodes:
             if CRASH.search(node.log()):

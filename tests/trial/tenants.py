@@ -32,9 +32,10 @@ class Loop(threading.Thread):
             began = began or time.monotonic()
             try:
                 self.step()
-            except redis.ConnectionError:
-                continue
             except Exception as error:
+                # Its subclasses stand for replies, such as LOADING.
+                if type(error) is redis.ConnectionError:
+                    continue
                 self.fault(self.name, error)
             self.longest = max(self.longest, time.monotonic() - began)
             self.steps, began = self.steps + 1, None
@@ -130,5 +131,8 @@ class Jobs:
             raise
         finally:
             self.producers.release(link)
-        assert data or not popped, f"{job} was popped before its data existed"
+        if not popped:
+            popped, data = self.worker.rpop(queue), self.worker.get(job)
+        assert popped, f"{job} was lost"
+        assert data, f"{job} was popped before its data existed"
         self.worker.delete(job, queue)

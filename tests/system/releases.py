@@ -43,7 +43,7 @@ def build(commit, target):
                      "--disable-dependency-tracking", "CFLAGS=-O0 -pipe"],
                     ["make", f"-j{len(os.sched_getaffinity(0))}",
                      "src/kula-server"]):
-        result = run("nice", *command, cwd=top, env=environment,
+        result = run(*command, cwd=top, env=environment,
                      timeout=20 * TIMEOUT)
         assert result.returncode == 0, result.stdout + result.stderr
     (top / "src/kula-server").rename(target)

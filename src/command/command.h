@@ -231,6 +231,9 @@ struct cmd_host {
     /* The gate of CMD_PUBSUB. Return an error text or NULL. It may postpone the
      * command by setting call->is_fetching. */
     const char *(*pubsub_gate)(struct cmd_call *call);
+    /* For a command that would get LOADING. Return true, with call->is_fetching
+     * set, if it is postponed instead. */
+    bool (*await_ring)(struct cmd_call *call);
     /* Between a client's commands: send the outbox, append pushes. */
     void (*after_command)(struct cmd_env *env, struct client *client);
     /* Answer any request of a client with CLIENT_SENTINEL. */

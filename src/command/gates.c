@@ -379,6 +379,18 @@ why_loading(const struct cmd_shared *shared)
                  "says more)";
 }
 
+static bool
+passes_loading(struct cmd_call *call)
+{
+    const struct cmd_shared *shared = call->env->shared;
+
+    if (runs_while_loading(call)) return true;
+    if (shared->host != NULL && shared->host->await_ring(call)) return false;
+    if (is_passed_on(call)) return true;
+    reject(call, why_loading(shared));
+    return false;
+}
+
 static void
 reject_subscribed(struct cmd_call *call)
 {
@@ -449,10 +461,7 @@ passes_slowly(struct cmd_call *call)
     }
     if ((call->client->flags & CLIENT_RESTRICTED) && !passes_acl(call))
         return false;
-    if (is_loading(call) && !runs_while_loading(call) && !is_passed_on(call)) {
-        reject(call, why_loading(call->env->shared));
-        return false;
-    }
+    if (is_loading(call) && !passes_loading(call)) return false;
     if (!cmd_has_level(call->env->shared, spec->level)) {
         reject(call, CMD_LEVEL_ERROR);
         return false;

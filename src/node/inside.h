@@ -184,6 +184,8 @@ struct worker *inside_worker(const struct cmd_call *call);
 struct session *inside_session(const struct cmd_call *call);
 /* Tells the loop to look at a session again in this turn. */
 void inside_wake(struct worker *worker, struct session *session);
+/* Stop reading the client's commands until nothing pauses this worker. */
+void inside_postpone(struct worker *worker, struct session *session);
 /* Takes the message; one that fits into no inbox now is tried again later. */
 void inside_post(struct worker *worker, uint32_t to, struct message *message);
 void inside_post_again(struct worker *worker);

@@ -112,6 +112,15 @@ end_pause(struct worker *worker, struct session *session)
     session->is_paused = false;
 }
 
+void
+inside_postpone(struct worker *worker, struct session *session)
+{
+    if (session->is_postponed) return;
+    session->is_postponed = true;
+    /* worker_input() counts the session whose turn it is */
+    if (session != worker->running) worker->postponed_count++;
+}
+
 /* Those whom a pause, now over or softer, held back try again. */
 static void
 resume(struct worker *worker)
@@ -242,6 +251,7 @@ static const struct cmd_host host = {
     .confirm = messages_confirm,
     .throttle = messages_throttle,
     .pubsub_gate = messages_gate,
+    .await_ring = readiness_await_ring,
     .after_command = messages_after_command,
     .sentinel = failover_host_sentinel,
     .role = failover_host_role,
@@ -800,7 +810,8 @@ paused_until_ms(const struct worker *worker)
         atomic_load_explicit(&shared->pause_until_ms, memory_order_relaxed);
 
     if (until_ms > worker->env->now_ms) return until_ms;
-    if (messages_holds_back(worker)) return worker->env->now_ms + 1;
+    if (messages_holds_back(worker) || readiness_is_reconnecting(worker))
+        return worker->env->now_ms + 1;
     /* its thread may be done with the next segment at any time */
     return log != NULL && (log_delays_writes(log) || log_makes_room(log) ||
                            store_tier_is_behind(shared->store))

@@ -168,3 +168,30 @@ readiness_obstacle(const struct node *node)
         return "catching up";
     return obstacle;
 }
+
+bool
+readiness_is_reconnecting(const struct worker *worker)
+{
+    const struct cmd_env *env = worker->env;
+    const struct ring *ring = worker->node->ring;
+
+    if (ring == NULL || env->now_ms >= ring->readiness.reconnect_until_ms ||
+        !atomic_load(&env->shared->is_loading))
+        return false;
+    return !atomic_load(&env->shared->passes_on) || env->router == NULL ||
+           !env->router->reaches_any(env->router->self);
+}
+
+bool
+readiness_await_ring(struct cmd_call *call)
+{
+    struct worker *worker = inside_worker(call);
+
+    /* The node's own calls have no session. */
+    if (worker->running == NULL || call->client != &worker->running->client ||
+        !readiness_is_reconnecting(worker))
+        return false;
+    inside_postpone(worker, worker->running);
+    call->is_fetching = true;
+    return true;
+}

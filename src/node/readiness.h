@@ -7,8 +7,11 @@
 
 #include "node/node.h"
 
-/* Worker 0 writes it. Other threads read only `is_catching_up`. */
+enum { READINESS_RECONNECT_MS = 3000 };
+
+/* Worker 0 writes it. Other threads read only the first two fields. */
 struct readiness {
+    int64_t reconnect_until_ms; /* constant; 0 unless a member has restarted */
     _Atomic bool is_catching_up;
     bool has_predecessor;
     int64_t founder_until_ms;
@@ -22,5 +25,12 @@ void readiness_update(struct worker *worker);
 /* Return why the node is not ready, in the words of /readyz, or NULL if it is.
  * Any thread. */
 const char *readiness_obstacle(const struct node *node);
+
+/* A proxy takes seconds to notice a restart, and direct clients reconnect at
+ * once. So a restarted member postpones commands until it has reached a peer,
+ * for at most READINESS_RECONNECT_MS from its start. Any worker. */
+bool readiness_is_reconnecting(const struct worker *worker);
+/* See await_ring in struct cmd_host. */
+bool readiness_await_ring(struct cmd_call *call);
 
 #endif

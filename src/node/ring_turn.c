@@ -212,6 +212,9 @@ ring_new(struct node *node, const struct node_config *config)
     atomic_store(&node->shared.is_loading, true);
     ring->is_stale = true;
     ring_members_start(ring, config);
+    if (members_count(ring->members) > 1)
+        ring->readiness.reconnect_until_ms =
+            from->now_ms + READINESS_RECONNECT_MS;
     ring_config_recall(ring);
     agreed_recall(ring);
     topology_host_start(ring);

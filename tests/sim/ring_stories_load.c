@@ -3,6 +3,8 @@
  */
 #include "sim/story.h"
 
+#include "node/readiness.h"
+
 #include <stdio.h>
 
 static const struct sim_log slow_log = {.policy = LOG_SYNC_ALWAYS,
@@ -150,6 +152,53 @@ CASE(ring_load, whoever_it_asks_may_go)
     sim_free(sim);
 }
 
+static void
+restart_behind_slow_links(struct sim *sim, int64_t delay_ms)
+{
+    is_equal(sim, 3);
+    sim_crash(sim, 2, false);
+    sim_slow(sim, 0, 2, delay_ms);
+    sim_slow(sim, 1, 2, delay_ms);
+    sim_start(sim, 2);
+}
+
+CASE(ring_load, commands_wait_until_a_restarted_node_has_reconnected)
+{
+    for (uint32_t has_log = 0; has_log < 2; has_log++) {
+        struct sim *sim =
+            ring_with_logs(&STRICT, 3, 401, has_log ? &slow_log : NULL);
+
+        SAYS(sim, 0, "INCR n", ":1\r\n");
+        restart_behind_slow_links(sim, 50);
+        SAYS(sim, 2, "INCR n", ":2\r\n");
+        SAYS(sim, 0, "GET n", "$1\r\n2\r\n");
+        sim_free(sim);
+    }
+}
+
+CASE(ring_load, a_message_waits_until_a_restarted_node_has_reconnected)
+{
+    struct sim *sim = ring_with_logs(&STRICT, 3, 401, NULL);
+
+    restart_behind_slow_links(sim, 50);
+    SAYS(sim, 2, "PUBLISH news hello", ":0\r\n");
+    sim_free(sim);
+}
+
+CASE(ring_load, a_restarted_node_that_reaches_nobody_stops_waiting)
+{
+    struct sim *sim = ring_with_logs(&STRICT, 3, 401, &slow_log);
+    int64_t began_ms;
+
+    restart_behind_slow_links(sim, 60000);
+    began_ms = sim_now_ms(sim);
+    cr_assert(strstr(sim_call(sim, 2, "INFO persistence"), "\nloading:1"));
+    cr_assert(sim_now_ms(sim) - began_ms < 100);
+    REFUSES(sim, 2, "GET n", "-LOADING ");
+    cr_assert(sim_now_ms(sim) - began_ms < READINESS_RECONNECT_MS + 100);
+    sim_free(sim);
+}
+
 CASE(ring_load, who_finds_nobody_says_so_at_once)
 {
     struct sim *sim = ring_with_logs(&STRICT, 3, 405, &slow_log);
@@ -161,7 +210,7 @@ CASE(ring_load, who_finds_nobody_says_so_at_once)
         sim_crash(sim, i, false);
     for (i = 0; i < 3; i++)
         sim_start(sim, i);
-    (void)sim_run_for(sim, LINKED_MS);
+    (void)sim_run_for(sim, READINESS_RECONNECT_MS);
     began_ms = sim_now_ms(sim);
     REFUSES(sim, 1, "GET key:0", "-LOADING ");
     cr_expect(sim_now_ms(sim) - began_ms < 100);

@@ -128,19 +128,10 @@ finish_confirmed(struct worker *worker, uint64_t confirmed)
     }
 }
 
-static void
-postpone(struct worker *worker, struct session *session)
-{
-    if (session->is_postponed) return;
-    session->is_postponed = true;
-    /* worker_input() counts the session whose turn it is */
-    if (session != worker->running) worker->postponed_count++;
-}
-
 void
 messages_throttle(struct cmd_call *call)
 {
-    postpone(inside_worker(call), inside_session(call));
+    inside_postpone(inside_worker(call), inside_session(call));
     call->client->flags |= CLIENT_HAS_OUTBOX; /* ends the batch */
 }
 
@@ -148,15 +139,14 @@ const char *
 messages_gate(struct cmd_call *call)
 {
     struct worker *worker = inside_worker(call);
-    bool is_loading = atomic_load(&call->env->shared->is_loading);
 
     if (LIKELY(atomic_load(&signals_of(worker)->is_synced)) ||
-        pubsub_changes_subscriptions(call->spec))
+        pubsub_changes_subscriptions(call->spec) || readiness_await_ring(call))
         return NULL;
-    if (is_loading)
+    if (atomic_load(&call->env->shared->is_loading))
         return "LOADING this node does not know the ring's subscribers yet";
     hub_activate(hub_of(worker));
-    postpone(worker, inside_session(call));
+    inside_postpone(worker, inside_session(call));
     call->is_fetching = true;
     return NULL;
 }
@@ -174,7 +164,7 @@ messages_send(void *worker, struct bytes items, struct hub_route route,
               struct client *sender)
 {
     if (hub_send(hub_of(worker), items, route).is_congested && sender != NULL)
-        postpone(worker, (struct session *)(void *)sender);
+        inside_postpone(worker, (struct session *)(void *)sender);
 }
 
 static void

@@ -132,7 +132,8 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
                          ("cpu", r"^\d.*%"), ("evictions", "^0 0$"),
                          ("leases", r"^\d"), ("bus", "^[1-9]")):
         page.wait_text(f"#{chart} strong", value)
-    page.wait_text("#vitals tbody tr:nth-child(2)", r"%\d.* [µm]s")
+    row = [names[each] for each in numbers].index("cache-1") + 1
+    page.wait_text(f"#vitals tbody tr:nth-child({row})", r"%\d.* [µm]s")
     wait_for(lambda: len(page.texts("#links tbody tr")) == 10)
     number = next(node["number"]
                   for node in admin.api("status")["status"]["nodes"]

@@ -57,7 +57,10 @@ def test_a_lower_limit_evicts_only_the_excess(start_ring, policy):
     for node in ring:
         node.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
     for node, limit in zip(ring, limits):
-        assert node.call("SET", "new", "value")
+        if policy == "noeviction":  # gossip may still call an owner full
+            wait_for(lambda: node.call("SET", "new", "value"), "a write")
+        else:
+            assert node.call("SET", "new", "value")
         wait_for(lambda: node.info()["used_memory"] <= limit, "eviction")
     assert client.dbsize() > keys // 2
 

@@ -88,9 +88,9 @@ def test_slow_readers_leave_the_cache(start_node, start_ring, count):
 def test_a_slow_backup_leaves_the_cache(start_ring):
     node = start_ring(3, *CACHE)[0]
     before, client = fill(node), node.client(decode_responses=False)
+    # One MSET of these would itself evict 4 % of the cache to make space.
     outlast_a_burst(lambda: client.execute_command("KULA.BACKUP", "BEGIN") and
-                    client.mset({f"page:{i}": VALUE[:8000]
-                                 for i in range(100)}))
+                    [client.set(f"page:{i}", VALUE[:8000]) for i in range(100)])
     assert node.call("DBSIZE") >= 0.95 * before
 
 

@@ -176,9 +176,11 @@ readiness_is_reconnecting(const struct worker *worker)
     const struct ring *ring = worker->node->ring;
 
     if (ring == NULL || env->now_ms >= ring->readiness.reconnect_until_ms ||
-        !atomic_load(&env->shared->is_loading))
+        !atomic_load(&env->shared->is_loading) || atomic_load(&ring->is_twin))
         return false;
-    return !atomic_load(&env->shared->passes_on) || env->router == NULL ||
+    /* A log can take minutes to read. Peers run most commands meanwhile. */
+    return !atomic_load(&env->shared->loading.is_on) ||
+           !atomic_load(&env->shared->passes_on) || env->router == NULL ||
            !env->router->reaches_any(env->router->self);
 }
 
@@ -192,6 +194,9 @@ readiness_await_ring(struct cmd_call *call)
         !readiness_is_reconnecting(worker))
         return false;
     inside_postpone(worker, worker->running);
-    call->is_fetching = true;
+    /* A client that gives up will retry elsewhere, so drop its command. */
+    if (!worker->running->is_paused)
+        metric_add(&call->env->metrics.clients_blocked, 1);
+    worker->running->is_paused = call->is_fetching = true;
     return true;
 }

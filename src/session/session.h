@@ -70,12 +70,11 @@ struct session {
     bool is_stalled;         /* query may begin with a whole command */
     bool may_read_ahead;     /* there is room for requests that can't run yet */
     bool has_more;           /* replies that are due, but for what is unsent */
-    bool is_postponed;       /* CLIENT PAUSE, or the log's disk, holds its next
-                              * command back */
-    bool is_paused;      /* the former of these: if the client closes, it is not
-                          * run any more */
-    bool is_behind;      /* its next command waits for those under way */
-    bool is_monitor;     /* counted as a monitor by its worker */
+    bool is_postponed;       /* its next command is held back */
+    bool is_paused;  /* by CLIENT PAUSE or a restart; the command is dropped if
+                      * the client closes */
+    bool is_behind;  /* its next command waits for those under way */
+    bool is_monitor; /* counted as a monitor by its worker */
     bool is_in_backlog;  /* in the worker's list of those that want more */
     uint32_t fetches;    /* values that are being read from disk for it */
     uint8_t fetch_tries; /* of its next command, in vain so far */

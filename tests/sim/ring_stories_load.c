@@ -178,8 +178,11 @@ CASE(ring_load, commands_wait_until_a_restarted_node_has_reconnected)
 
 CASE(ring_load, a_message_waits_until_a_restarted_node_has_reconnected)
 {
-    struct sim *sim = ring_with_logs(&STRICT, 3, 401, NULL);
+    struct sim_log short_log = slow_log;
+    struct sim *sim;
 
+    short_log.load_most_ms = 5;
+    sim = ring_with_logs(&STRICT, 3, 401, &short_log);
     restart_behind_slow_links(sim, 50);
     SAYS(sim, 2, "PUBLISH news hello", ":0\r\n");
     sim_free(sim);
@@ -199,7 +202,7 @@ CASE(ring_load, a_restarted_node_that_reaches_nobody_stops_waiting)
     sim_free(sim);
 }
 
-CASE(ring_load, who_finds_nobody_says_so_at_once)
+CASE(ring_load, a_ring_that_is_still_loading_says_so_at_once)
 {
     struct sim *sim = ring_with_logs(&STRICT, 3, 405, &slow_log);
     int64_t began_ms;

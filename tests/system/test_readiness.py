@@ -88,3 +88,22 @@ def test_the_only_seed_restarts_without_its_directory(make_ring):
     wait_for(lambda: seed.info("ring")["ring_ready"])
     ring[1].kill()
     assert has_all_keys(seed)
+
+
+def test_a_restarted_node_drops_the_command_of_a_departed_client(start_ring):
+    # The long timeout keeps the node from serving alone.
+    node, *others = ring = start_ring(3, "--node-timeout-ms", 30000)
+    node.stop()
+    for other in others:
+        other.pause()
+    node.start(wait=False)
+    leaving = wait_for(node.client).connection
+    leaving.send_packed_command(leaving.pack_commands(
+        [("SELECT", 0), ("SET", "abandoned", 1)]))
+    leaving.read_response()
+    leaving.disconnect()
+    wait_for(lambda: node.info("clients")["blocked_clients"] == 0)
+    for other in others:
+        other.resume()
+    ring.wait_healthy()
+    assert not node.call("EXISTS", "abandoned")

@@ -156,7 +156,7 @@ static void
 restart_behind_slow_links(struct sim *sim, int64_t delay_ms)
 {
     is_equal(sim, 3);
-    sim_crash(sim, 2, false);
+    sim_exit(sim, 2);
     sim_slow(sim, 0, 2, delay_ms);
     sim_slow(sim, 1, 2, delay_ms);
     sim_start(sim, 2);

@@ -32,6 +32,15 @@ inside_wake(struct worker *worker, struct session *session)
 }
 
 void
+inside_postpone(struct worker *worker, struct session *session)
+{
+    if (session->is_postponed) return;
+    session->is_postponed = true;
+    /* worker_input() counts the session whose turn it is */
+    if (session != worker->running) worker->postponed_count++;
+}
+
+void
 clients_job_deinit(struct clients_job *job)
 {
     mem_free(job->ids);

@@ -112,15 +112,6 @@ end_pause(struct worker *worker, struct session *session)
     session->is_paused = false;
 }
 
-void
-inside_postpone(struct worker *worker, struct session *session)
-{
-    if (session->is_postponed) return;
-    session->is_postponed = true;
-    /* worker_input() counts the session whose turn it is */
-    if (session != worker->running) worker->postponed_count++;
-}
-
 /* Those whom a pause, now over or softer, held back try again. */
 static void
 resume(struct worker *worker)

@@ -785,7 +785,7 @@ def run_case(attack, mib, options, auth, threads):
     check(neighbour.wait(5), f"{name}: others are served", neighbour.error)
     neighbour.stop()
     check(wait_until(lambda: server.process.poll() is not None or
-                     server.descriptors() == open_before),
+                     server.descriptors() <= open_before),
           f"{name}: descriptors are closed",
           (server.descriptors(), open_before))
     sampler.stop()

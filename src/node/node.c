@@ -924,6 +924,8 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
 
     cmd_env_refresh(env);
     access_tick(worker);
+    /* A new link may allow postponed commands to be forwarded. */
+    if (readiness_is_reconnecting(worker)) resume(worker);
     look_after_some(worker);
     intake_tick(worker);
     if (worker->reply.out.room > REPLY_ROOM_IDLE && worker->current == NULL)

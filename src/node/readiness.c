@@ -175,13 +175,9 @@ readiness_is_reconnecting(const struct worker *worker)
     const struct cmd_env *env = worker->env;
     const struct ring *ring = worker->node->ring;
 
-    if (ring == NULL || env->now_ms >= ring->readiness.reconnect_until_ms ||
-        !atomic_load(&env->shared->is_loading) || atomic_load(&ring->is_twin))
-        return false;
-    /* A log can take minutes to read. Peers run most commands meanwhile. */
-    return !atomic_load(&env->shared->loading.is_on) ||
-           !atomic_load(&env->shared->passes_on) || env->router == NULL ||
-           !env->router->reaches_any(env->router->self);
+    return ring != NULL && env->now_ms < ring->readiness.reconnect_until_ms &&
+           atomic_load(&env->shared->is_loading) &&
+           !atomic_load(&ring->is_twin);
 }
 
 bool

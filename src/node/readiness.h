@@ -7,7 +7,8 @@
 
 #include "node/node.h"
 
-enum { READINESS_RECONNECT_MS = 3000 };
+/* It outlasts the wait for the clock after a crash; see restart.c. */
+enum { READINESS_RECONNECT_MS = 4000 };
 
 /* Worker 0 writes it. Other threads read only the first two fields. */
 struct readiness {
@@ -27,8 +28,9 @@ void readiness_update(struct worker *worker);
 const char *readiness_obstacle(const struct node *node);
 
 /* A proxy takes seconds to notice a restart, and direct clients reconnect at
- * once. So a restarted member postpones commands until it has reached a peer,
- * for at most READINESS_RECONNECT_MS from its start. Any worker. */
+ * once. So a restarted member postpones the commands that it cannot run or
+ * forward yet, for at most READINESS_RECONNECT_MS from its start.
+ * Any worker. */
 bool readiness_is_reconnecting(const struct worker *worker);
 /* See await_ring in struct cmd_host. */
 bool readiness_await_ring(struct cmd_call *call);

@@ -188,6 +188,28 @@ CASE(ring_load, a_message_waits_until_a_restarted_node_has_reconnected)
     sim_free(sim);
 }
 
+CASE(ring_load, commands_that_cannot_be_forwarded_wait_after_a_crash)
+{
+    static const char *const exchanges[][2] = {
+        {"PUBLISH news hello", ":0\r\n"},
+        {"WATCH n", "+OK\r\n"},
+        {"DBSIZE", ":1\r\n"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(exchanges); i++) {
+        struct sim *sim = ring_with_logs(&STRICT, 3, 401, NULL);
+
+        SAYS(sim, 0, "INCR n", ":1\r\n");
+        is_equal(sim, 3);
+        sim_crash(sim, 2, false);
+        sim_start(sim, 2);
+        SAYS(sim, 2, "PING", "+PONG\r\n");
+        cr_assert(node_shared(sim_node(sim, 2))->is_loading == true);
+        SAYS(sim, 2, exchanges[i][0], exchanges[i][1]);
+        sim_free(sim);
+    }
+}
+
 CASE(ring_load, a_restarted_node_that_reaches_nobody_stops_waiting)
 {
     struct sim *sim = ring_with_logs(&STRICT, 3, 401, &slow_log);

@@ -24,6 +24,11 @@ def test_a_seed_covers_all_pairs():
     assert again.splitlines() == plan.splitlines()[:3]
 
 
+def test_a_repeated_dimension_is_refused():
+    done = trial("--list nodes=3 nodes=5")
+    assert done.returncode == 2 and "nodes=3,5" in done.stderr
+
+
 @pytest.mark.full
 def test_a_few_trials_pass(tmp_path):
     for package in "haproxy", "ruby-sidekiq", "python3-django-redis":

@@ -65,7 +65,10 @@ def parse_arguments():
     add("--list", action="store_true", help="only print --count combinations")
     add("--dir", type=Path, default=TOP / "build/trial",
         help="for programs and failed trials (default: build/trial)")
-    return parser.parse_intermixed_args()
+    options = parser.parse_intermixed_args()
+    if len(dict(options.only)) < len(options.only):
+        parser.error("name each dimension once, as in nodes=3,5")
+    return options
 
 
 def words_of(choice):

@@ -231,8 +231,8 @@ struct cmd_host {
     /* The gate of CMD_PUBSUB. Return an error text or NULL. It may postpone the
      * command by setting call->is_fetching. */
     const char *(*pubsub_gate)(struct cmd_call *call);
-    /* For a command that would get LOADING. Return true, with call->is_fetching
-     * set, if it is postponed instead. */
+    /* For a command that a loading node cannot run. Return true, with
+     * call->is_fetching set, if it is postponed. */
     bool (*await_ring)(struct cmd_call *call);
     /* Between a client's commands: send the outbox, append pushes. */
     void (*after_command)(struct cmd_env *env, struct client *client);

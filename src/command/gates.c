@@ -385,7 +385,8 @@ passes_loading(struct cmd_call *call)
     const struct cmd_shared *shared = call->env->shared;
 
     if (runs_while_loading(call)) return true;
-    /* A log can take minutes to read. Peers run most commands meanwhile. */
+    /* A log can take minutes to read, so peers run most commands meanwhile.
+     * After that, waiting comes first, because the peers may be loading too. */
     if (atomic_load(&shared->loading.is_on) && is_passed_on(call)) return true;
     if (shared->host != NULL && shared->host->await_ring(call)) return false;
     if (is_passed_on(call)) return true;

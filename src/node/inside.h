@@ -89,13 +89,13 @@ struct worker {
     uint32_t sleeper_count; /* sessions with sleep_until_ms */
     int64_t wake_ms;        /* no sleeper wakes earlier */
     int64_t expire_ms; /* more expired keys are dropped; INT64_MAX: each tick */
-    uint32_t postponed_count;       /* sessions that CLIENT PAUSE holds back */
-    struct session **monitors;      /* owned array of monitor_count */
-    _Atomic uint32_t monitor_count; /* read by other workers */
-    _Atomic uint64_t turns;         /* begun; read by worker 0 */
-    _Atomic bool is_roused;         /* a MESSAGE_ROUSE is on its way */
-    struct bus *bus;                /* NULL: no ring */
-    struct coord *coord;            /* likewise */
+    uint32_t postponed_count;            /* sessions with is_postponed */
+    struct session **monitors;           /* owned array of monitor_count */
+    _Atomic uint32_t monitor_count;      /* read by other workers */
+    _Atomic uint64_t turns;              /* begun; read by worker 0 */
+    _Atomic bool is_roused;              /* a MESSAGE_ROUSE is on its way */
+    struct bus *bus;                     /* NULL: no ring */
+    struct coord *coord;                 /* likewise */
     struct fetch *fetches[FETCH_CHAINS]; /* owned; by place: fetch.c */
     uint64_t fetch_bytes;                /* being read */
     struct fetch *loads; /* those of collections, oldest first */

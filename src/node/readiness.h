@@ -28,9 +28,8 @@ void readiness_update(struct worker *worker);
 const char *readiness_obstacle(const struct node *node);
 
 /* A proxy takes seconds to notice a restart, and direct clients reconnect at
- * once. So a restarted member postpones the commands that it cannot run or
- * forward yet, for at most READINESS_RECONNECT_MS from its start.
- * Any worker. */
+ * once. So a restarted member may postpone commands while it loads, for at
+ * most READINESS_RECONNECT_MS from its start. Any worker. */
 bool readiness_is_reconnecting(const struct worker *worker);
 /* See await_ring in struct cmd_host. */
 bool readiness_await_ring(struct cmd_call *call);

@@ -375,6 +375,18 @@ horizon_of(const struct ring *ring, int64_t wall_ms)
                 stamp_next(STAMP_NEVER, wall_ms - wait_ms, 0).bits)};
 }
 
+/* A new member has a number before it has links. Until it is in the map, it is
+ * neither an owner nor a stand-in. If it is silent, it may have a later map. */
+static bool
+is_arriving(const struct ring_view *view, uint32_t number)
+{
+    const struct ring_map *map = ring_view_map(view);
+    uint32_t health = ring_view_health(view, number);
+
+    return (health & PEER_JOINING) && !(health & PEER_SILENT) && map != NULL &&
+           !ring_map_has_member(map, number);
+}
+
 /* Another side needs W nodes. After a partition, its writes take a while. A
  * ring that is still forming has no other side. */
 static void
@@ -390,7 +402,7 @@ pass_on_limits(struct worker *worker)
         uint32_t number = worker->bus->peers[i]->number;
         bool is_present = ring_view_health(view, number) & PEER_REACHABLE;
 
-        absent += number != 0 && !is_present;
+        absent += number != 0 && !is_present && !is_arriving(view, number);
         present += number != 0 && is_present;
     }
     if (map == NULL || !ring_map_has_member(map, view->self) ||

@@ -569,3 +569,24 @@ FULL_CASE(ring_nodes, a_link_that_is_deaf_one_way_is_gone_round)
     crowd_end(&crowd, 3, false);
     sim_free(sim);
 }
+
+/* A primary that expects forks gives the absent key a tombstone. */
+CASE(ring_nodes, new_members_without_links_are_no_partition)
+{
+    struct sim *sim = ring_with_spares(5, 3, 1);
+    uint32_t primary = primary_of(sim, 0, 3, "absent");
+
+    for (uint32_t node = 3; node < 5; node++) {
+        sim_slow(sim, node, primary, 200);
+        sim_start(sim, node);
+    }
+    for (uint32_t turn = 0; turn < 20; turn++) {
+        (void)sim_run_for(sim, 50);
+        SAYS(sim, primary, "WATCH absent", "+OK\r\n");
+        SAYS(sim, primary, "DEL absent", ":0\r\n");
+        SAYS(sim, primary, "MULTI", "+OK\r\n");
+        SAYS(sim, primary, "PING", "+QUEUED\r\n");
+        SAYS(sim, primary, "EXEC", "*1\r\n+PONG\r\n");
+    }
+    sim_free(sim);
+}

@@ -2,11 +2,11 @@
 #include "base/err.h"
 #include "base/rng.h"
 #include "make.h"
+#include "store/evict.h"
 #include "store/heat.h"
 #include "support/case.h"
 
 #include <stdio.h>
-#include <time.h>
 
 enum { LIMIT = 24 * 1024 * 1024 };
 
@@ -197,13 +197,6 @@ CASE(memory, the_tick_drops_no_more_than_its_budget_allows)
     store_free(store);
 }
 
-/* CPU seconds; the bounds below are a hundred times what is needed. */
-static double
-cpu_s(void)
-{
-    return (double)clock() / CLOCKS_PER_SEC;
-}
-
 static void
 fill(struct store *store, uint32_t from, uint32_t to, int64_t expire_ms)
 {
@@ -215,7 +208,7 @@ CASE(memory, few_volatile_keys_among_many_are_found_without_searching_all)
 {
     struct store *store = make_store(1024, true);
     uint32_t i, refused = 0;
-    double start;
+    uint64_t seen = 0;
 
     fill(store, 0, 200000, WALL + 100000);
     for (i = 0; i < 200000; i++) { /* the slots' times are stale from now on */
@@ -227,20 +220,22 @@ CASE(memory, few_volatile_keys_among_many_are_found_without_searching_all)
         cr_assert(store_set_expiry(store, &key, 0, WALL) == ERR_OK);
     }
     store_limit(store, used(store), POLICY_VOLATILE_LRU);
-    start = cpu_s();
     for (i = 0; i < 2000; i++)
         refused += put_sized(store, 300000 + i, 50, 0) != ERR_OK;
-    for (i = 0; i < 2000; i++) {
+    for (i = 0; i < 100; i++) {
+        struct search search = {.policy = POLICY_VOLATILE_LRU, .wall_ms = WALL};
         struct store_key key = make_key(store, 0, "volatile");
         struct store_write write = {
             .part_count = 0, .expire = EXPIRE_AT, .expire_ms = WALL + 1000};
 
         cr_assert(store_put(store, &key, &write, WALL, NULL) == ERR_OK);
-        refused += put_sized(store, 400000, 50, 0) != ERR_OK;
+        lock_take(&store->evictor.lock);
+        cr_assert(evict_batch(store, &search, 1) == 1);
+        lock_drop(&store->evictor.lock);
+        seen += search.seen;
     }
     cr_expect(refused > 1000, "%u", refused);
-    cr_expect(cpu_s() - start < 2.0, "%.1f s", cpu_s() - start);
-    cr_expect(atomic_load(&store->evicted) > 0);
+    cr_expect(seen / 100 < 200000 / 20, "%llu", (unsigned long long)seen);
     cr_assert(store_ok(store));
     store_free(store);
 }

@@ -563,10 +563,13 @@ def test_ring():
     check(nodes[0].client()("SET", "k", "v") == "+OK",
           "two nodes are enough for a write")
     # On a busy machine, a node's own stalls extend a wait to 30 timeouts.
-    check(nodes[0].client()("CONFIG", "SET", "quorum-timeout-ms", 1000) ==
-          "+OK", "a shorter timeout")
-    check(nodes[0].client()("SET", "session:k", "v").startswith("-NOQUORUM"),
-          "but not where a prefix wants three")
+    # Either may be the primary, which must refuse before the other gives up.
+    for node in nodes[:2]:
+        check(node.client()("CONFIG", "SET", "quorum-timeout-ms", 1000) ==
+              "+OK", "a shorter timeout")
+    reply = nodes[0].client()("SET", "session:k", "v")
+    check(reply.startswith("-NOQUORUM"), "but not where a prefix wants three",
+          reply)
     nodes[2] = Node(nodes[2].port, [node.port for node in nodes], "--rack",
                     "r2", dir=nodes[2].dir)
     code, out, err = ctl("-p", nodes[0].port, "status", "--wait=60", "--nodes",

@@ -19,7 +19,9 @@
 #include <string.h>
 
 _Static_assert(offsetof(struct cold_head, type) == OBJECT_COLD_TYPE_AT &&
-                   sizeof(struct cold_head) > OBJECT_STUB_BYTES,
+                   offsetof(struct cold_head, header) +
+                           sizeof(struct cold_piece) >
+                       OBJECT_STUB_BYTES,
                "object.h recognizes a cold collection");
 
 /* ---- lists of pieces ---- */
@@ -85,7 +87,7 @@ is_same_image(struct bytes one, struct bytes other)
 bool
 cold_is_possible(const struct collection *collection)
 {
-    return collection->type != TYPE_BYTES && collection->overlay == NULL &&
+    return collection->type != TYPE_BYTES && overlay_version(collection) == 0 &&
            collection->elements.count > 0 && !field_expiry_is_used(collection);
 }
 
@@ -146,6 +148,12 @@ cold_note_change(struct collection *collection, uint64_t place,
     buf_deinit(&pieces);
 }
 
+static size_t
+head_bytes(uint8_t header_bytes)
+{
+    return offsetof(struct cold_head, header) + header_bytes;
+}
+
 static struct cold_head
 head_of(const struct collection *collection, struct bytes pieces)
 {
@@ -182,7 +190,7 @@ cold_leave(struct store *store, struct found *found)
     pieces = bytes_of(collection->logged->pieces, collection->logged->size);
     head = head_of(collection, pieces);
     has_left =
-        buf_add(&value, &head, sizeof(head)) == ERR_OK &&
+        buf_add(&value, &head, head_bytes(head.header_bytes)) == ERR_OK &&
         buf_add(&value, pieces.data, pieces.size) == ERR_OK &&
         entry_convert(store, found, FORM_EXTERNAL, buf_bytes(&value)) != NULL;
     buf_deinit(&value);
@@ -194,9 +202,10 @@ cold_leave(struct store *store, struct found *found)
 struct cold_head
 cold_head(const struct object *object)
 {
-    struct cold_head head;
+    struct bytes value = object_value(object);
+    struct cold_head head = {0};
 
-    memcpy(&head, object_value(object).data, sizeof(head));
+    memcpy(&head, value.data, min_u64(sizeof(head), value.size));
     return head;
 }
 
@@ -211,7 +220,8 @@ cold_header(const struct object *object)
 struct bytes
 cold_pieces(const struct object *object)
 {
-    return layout_after(object_value(object), sizeof(struct cold_head));
+    return layout_after(object_value(object),
+                        head_bytes(cold_head(object).header_bytes));
 }
 
 bool
@@ -235,6 +245,12 @@ cold_summary(struct store *store, const struct object *object)
     return summary;
 }
 
+struct stamp
+cold_unmarked(const struct object *object)
+{
+    return image_header_unmarked(cold_header(object), object->stamp);
+}
+
 static char *
 value_of(struct object *object)
 {
@@ -245,8 +261,8 @@ void
 cold_move(struct object *object, struct bytes pieces)
 {
     ASSERT(pieces.size == cold_pieces(object).size);
-    memcpy(value_of(object) + sizeof(struct cold_head), pieces.data,
-           pieces.size);
+    memcpy(value_of(object) + head_bytes(cold_head(object).header_bytes),
+           pieces.data, pieces.size);
     value_of(object)[offsetof(struct cold_head, is_damaged)] = false;
 }
 
@@ -376,4 +392,17 @@ cold_fetch(struct store *store, struct found *found)
     cold_load_deinit(&load);
     buf_deinit(&data);
     return cold_object(found) == NULL ? place_object(found->place) : NULL;
+}
+
+struct object *
+cold_fetch_for_floor(struct store *store, struct found *found,
+                     struct stamp floor)
+{
+    const struct object *object = cold_object(found);
+
+    if (object != NULL && floor.bits < object->stamp.bits &&
+        floor.bits > cold_unmarked(object).bits &&
+        floor.bits > cold_summary(store, object).horizon.bits)
+        (void)cold_fetch(store, found);
+    return place_object(found->place);
 }

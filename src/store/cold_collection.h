@@ -30,7 +30,7 @@ struct cold_head {
     bool is_large;   /* collection_entry_is_large() */
     bool is_damaged; /* the last read failed */
     uint8_t header_bytes;
-    char header[32]; /* of the image */
+    char header[72]; /* of the image; the object omits the unused bytes */
 };
 
 /* ---- lists of pieces ---- */
@@ -49,8 +49,8 @@ bool cold_pieces_read(struct store *store, struct bytes pieces, size_t index,
 
 /* ---- leaving memory ---- */
 
-/* Return false for collections that need background work (an overlay, or fields
- * that expire), and for strings. */
+/* Return false for strings, and for collections that need background work:
+ * fields that expire, or an overlay with more than shields. */
 bool cold_is_possible(const struct collection *collection);
 /* The collection's present image is in these pieces; none: it is unknown. */
 void cold_note_image(struct collection *collection, struct bytes pieces);
@@ -71,6 +71,8 @@ bool cold_has_changes(const struct object *object);
 struct bytes cold_header(const struct object *object);
 struct bytes cold_pieces(const struct object *object);
 struct summary cold_summary(struct store *store, const struct object *object);
+/* Return the stamp of the last write that left no shields. */
+struct stamp cold_unmarked(const struct object *object);
 /* The pieces have been copied to new places. */
 void cold_move(struct object *object, struct bytes pieces);
 void cold_note_damage(struct store *store, struct object *object);
@@ -104,5 +106,10 @@ void cold_load_deinit(struct cold_load *load);
 
 /* Load the entry's collection, waiting for the disk. Return NULL on failure. */
 struct object *cold_fetch(struct store *store, struct found *found);
+/* Load the entry if it is a cold map that a floor below its stamp would change;
+ * see overlay_clear(). Accepts any entry. Return its object, which is still
+ * cold after a failure. */
+struct object *cold_fetch_for_floor(struct store *store, struct found *found,
+                                    struct stamp floor);
 
 #endif

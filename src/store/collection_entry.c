@@ -219,7 +219,7 @@ collection_entry_restore(struct store *store, struct found *found,
         layout_destroy(owned);
         return false;
     }
-    if (image_fits_inline(owned))
+    if (owned->overlay != NULL || image_fits_inline(owned))
         store->needs_tidying[slot_index(store, found->slot)] = true;
     return true;
 }

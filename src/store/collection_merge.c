@@ -411,7 +411,9 @@ collection_merge_floor(struct store *store, struct found *found, uint64_t hash)
     bool is_kept = true;
 
     if (object->stamp.bits <= floor.bits) return true;
+    object = cold_fetch_for_floor(store, found, floor);
     if (!object_is_indirect(object)) return false;
+    key.name = object_key(object);
     layout_share(&copy, object_indirect(object).collection);
     if (overlay_clear(&copy, floor)) {
         is_kept =

@@ -54,7 +54,8 @@ cut_table(struct store *store, struct slot *slot, struct table *table,
             if (!object_is_collection(object)) {
                 has_gone |= merge_apply_floor(store, &found, hash, wall_ms);
             } else if (collection_merge_floor(store, &found, hash)) {
-                entry_unlink(store, &found, object, hash, wall_ms);
+                entry_unlink(store, &found, place_object(found.place), hash,
+                             wall_ms);
                 has_gone = true;
             }
         }

@@ -3,6 +3,7 @@
  * trace of a write that supersedes it: a shed tombstone, or an element stamp
  * that was never written. provisional.h has the interface.
  */
+#include "store/cold_collection.h"
 #include "store/collection_view.h"
 #include "store/join.h"
 #include "store/lookup.h"
@@ -78,6 +79,7 @@ unmarked_at(const struct object *map)
         object_is_indirect(map) ? object_indirect(map).collection->overlay
                                 : NULL;
 
+    if (object_is_cold_collection(map)) return cold_unmarked(map).bits;
     return overlay != NULL ? overlay->unmarked.bits : map->stamp.bits;
 }
 

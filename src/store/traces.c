@@ -1,6 +1,7 @@
 #include "store/traces.h"
 
 #include "store/causality.h"
+#include "store/cold_collection.h"
 #include "store/collection_entry.h"
 #include "store/lookup.h"
 #include "store/overwrite.h"
@@ -190,6 +191,7 @@ evict_before_floor(struct store *store, const struct record *floor,
         !policy_may_evict(store, floor->db, object_key(object),
                           place_has_expiry(found.place)))
         return;
+    object = cold_fetch_for_floor(store, &found, floor->stamp);
     if (newest.bits <= floor->stamp.bits) {
         add_tombstone(store, found, floor->stamp, cells);
     } else if (is_torn_by(object, floor->stamp) ||

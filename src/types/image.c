@@ -47,6 +47,17 @@ image_write_header(const struct collection *collection, struct buf *out)
     wire_put_u64(out, overlay->digest);
 }
 
+struct stamp
+image_header_unmarked(struct bytes header, struct stamp otherwise)
+{
+    enum { FROM_END = 4 * sizeof(uint64_t) };
+    struct wire_reader reader;
+
+    if (!(header.data[0] & FLAG_OVERLAY)) return otherwise;
+    reader = wire_reader(layout_after(header, header.size - FROM_END));
+    return (struct stamp){wire_u64(&reader)};
+}
+
 bool
 image_read_header(struct wire_reader *reader, struct pool *pool,
                   struct collection *out, struct summary *summary)

@@ -22,6 +22,8 @@
 #include "types/overlay.h"
 
 void image_write_header(const struct collection *collection, struct buf *out);
+/* Return overlay.unmarked from exactly those bytes, if they have an overlay. */
+struct stamp image_header_unmarked(struct bytes header, struct stamp otherwise);
 /* Initialise an empty collection from a header; change_set_run() fills it.
  * Return false if the header is malformed. `out` needs layout_deinit() in
  * either case. `summary` describes the complete collection. */

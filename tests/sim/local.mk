@@ -49,6 +49,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/ring_stories_blocking.c \
 	tests/sim/ring_stories_blocking_groups.c \
 	tests/sim/ring_stories_busy.c \
+	tests/sim/ring_stories_cold.c \
 	tests/sim/ring_stories_commit.c \
 	tests/sim/ring_stories_copy.c \
 	tests/sim/ring_stories_counters.c \

@@ -313,3 +313,18 @@ def test_a_small_change_does_not_rewrite_a_cold_hash(start_ring):
     client = connect(ring.start()[0])
     fields |= dict.fromkeys((b"0", b"1", b"2"), b"new")
     assert all(client.hgetall(key) == fields for key in range(0, 500, 5))
+
+
+@pytest.mark.full
+def test_hashes_move_to_disk_while_a_zone_is_down(make_ring):
+    ring = make_ring(6, *tier())
+    for index, node in enumerate(ring):
+        node.options += ["--rack", f"zone{index // 2}"]
+    client, keys = connect(ring.start()[0]), range(3000)
+    for node in ring[4:]:
+        node.kill()
+    send(client, (("HSET", key, "body", value(key, 30_000)) for key in keys))
+    ring[0].stop()
+    ring.start()
+    assert send(connect(ring[0]), (("HGET", key, "body") for key in keys)) == [
+        value(key, 30_000) for key in keys]

@@ -403,6 +403,6 @@ cold_fetch_for_floor(struct store *store, struct found *found,
     if (object != NULL && floor.bits < object->stamp.bits &&
         floor.bits > cold_unmarked(object).bits &&
         floor.bits > cold_summary(store, object).horizon.bits)
-        (void)cold_fetch(store, found);
+        return cold_fetch(store, found);
     return place_object(found->place);
 }

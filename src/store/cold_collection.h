@@ -107,8 +107,8 @@ void cold_load_deinit(struct cold_load *load);
 /* Load the entry's collection, waiting for the disk. Return NULL on failure. */
 struct object *cold_fetch(struct store *store, struct found *found);
 /* Load the entry if it is a cold map that a floor below its stamp would change;
- * see overlay_clear(). Accepts any entry. Return its object, which is still
- * cold after a failure. */
+ * see overlay_clear(). Accepts any entry. Return its object, or NULL if
+ * loading failed. */
 struct object *cold_fetch_for_floor(struct store *store, struct found *found,
                                     struct stamp floor);
 

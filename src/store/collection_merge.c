@@ -412,7 +412,8 @@ collection_merge_floor(struct store *store, struct found *found, uint64_t hash)
 
     if (object->stamp.bits <= floor.bits) return true;
     object = cold_fetch_for_floor(store, found, floor);
-    if (!object_is_indirect(object)) return false;
+    /* A damaged map stays, until a repair brings another owner's copy. */
+    if (object == NULL || !object_is_indirect(object)) return false;
     key.name = object_key(object);
     layout_share(&copy, object_indirect(object).collection);
     if (overlay_clear(&copy, floor)) {

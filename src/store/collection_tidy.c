@@ -49,6 +49,7 @@ tidy_overlay(struct store *store, uint32_t slot, struct collection *collection,
         store->needs_tidying[slot] = true;
     } else if (may_fold) {
         overlay_fold(collection);
+        layout_drop_logged(collection); /* that image has the shields */
     } else {
         layout_discount_shields(collection);
     }

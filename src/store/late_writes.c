@@ -114,9 +114,14 @@ is_late_deletion(struct store *store, const struct record *record,
         !type_is_map(object_stored_type(own)) || record_is_collection(record) ||
         stamp > unmarked_at(own))
         return false;
-    if (!object_is_readable(own)) return true;
-    summary = overlay_summary(collection_view_open(&view, store, own));
-    collection_view_close(&view);
+    if (object_is_cold_collection(own)) {
+        summary = cold_summary(store, own);
+    } else if (object_is_readable(own)) {
+        summary = overlay_summary(collection_view_open(&view, store, own));
+        collection_view_close(&view);
+    } else {
+        return true;
+    }
     return stamp > max_u64(summary.horizon.bits, summary.floor.bits);
 }
 

@@ -194,7 +194,7 @@ evict_before_floor(struct store *store, const struct record *floor,
     object = cold_fetch_for_floor(store, &found, floor->stamp);
     if (newest.bits <= floor->stamp.bits) {
         add_tombstone(store, found, floor->stamp, cells);
-    } else if (is_torn_by(object, floor->stamp) ||
+    } else if (object == NULL || is_torn_by(object, floor->stamp) ||
                (!is_admitted && object_is_counter(object) &&
                 counter_base_stamp(object_value(object)).bits <=
                     floor->stamp.bits)) {

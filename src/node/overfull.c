@@ -3,7 +3,8 @@
 #include "node/inside.h"
 #include "topology/gauges.h"
 
-/* A member that is down receives no copies. Return false if there is none. */
+/* A member that is down receives no copies. This node's own flag can be stale,
+ * and each write checks its memory anyway. Return false if there is none. */
 static bool
 find_members(struct worker *worker, bool is_overfull[RING_NUMBERS])
 {
@@ -15,7 +16,7 @@ find_members(struct worker *worker, bool is_overfull[RING_NUMBERS])
     ring_enter(worker, NULL);
     for (i = 0; i < members_count(ring->members); i++) {
         if (members_at(ring->members, i, &view) && view.health == MEMBER_UP &&
-            view.number != 0 && view.number < RING_NUMBERS &&
+            !view.is_self && view.number != 0 && view.number < RING_NUMBERS &&
             (view.extras->gauges[GAUGE_FLAGS] & FLAG_OVERFULL)) {
             is_overfull[view.number] = has_any = true;
         }

@@ -86,3 +86,13 @@ def test_a_full_owner_stops_writes_at_the_other_nodes(start_ring):
         assert not is_refused("LPOP", key)
     small.call("CONFIG", "SET", "maxmemory", 0)
     wait_for(lambda: all(client.rpush(key, "job") for key in keys))
+
+
+def test_a_lone_node_accepts_writes_as_soon_as_its_limit_is_raised(start_node):
+    node = start_node()
+    node.call("CONFIG", "SET", "maxmemory", 1)
+    # A node publishes its state once a second, and reads it a second later.
+    since = node.info()["uptime_in_seconds"]
+    wait_for(lambda: node.info()["uptime_in_seconds"] >= since + 3)
+    node.call("CONFIG", "SET", "maxmemory", 0)
+    assert node.call("SET", "key", "value")

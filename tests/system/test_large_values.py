@@ -13,7 +13,7 @@ CACHE = "--maxmemory", "48mb", "--maxmemory-policy", "allkeys-lru"
 VALUE = os.urandom(1_000_000)
 
 
-def fill(node):
+def fill(node, *kept):
     """Write pages until some are evicted, and return how many there are."""
     if node.info("memory")["mem_allocator"] == "libc":
         pytest.skip("resident memory needs jemalloc")
@@ -22,7 +22,7 @@ def fill(node):
     while not client.info("stats")["evicted_keys"]:
         for first in range(first + 10, first + 110, 10):
             client.mset({f"page:{first + i}": VALUE[:8000] for i in range(10)})
-        client.touch("large")
+        client.touch("large", *kept)
     client.set("large", VALUE)
     return client.dbsize()
 
@@ -58,9 +58,9 @@ def outlast_a_burst(step):
 @pytest.mark.parametrize("count", [1, 5])
 def test_slow_readers_leave_the_cache(start_node, start_ring, count):
     nodes = start_ring(count, *CACHE) if count > 1 else [start_node(*CACHE)]
-    fill(nodes[0])
+    # In a full cache, this write's own evictions could follow the count.
     nodes[0].call("HSET", "hash", "field", VALUE)
-    before = nodes[0].call("DBSIZE")
+    before = fill(nodes[0], "hash")
     ways = ([("GETEX", "large")], [("HGET", "hash", "field")],
             [("MULTI",), ("GET", "large"), ("EXEC",)],
             [("EVAL", "return redis.call('GET', KEYS[1])", 1, "large")])

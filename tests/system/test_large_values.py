@@ -24,7 +24,14 @@ def fill(node, *kept):
             client.mset({f"page:{first + i}": VALUE[:8000] for i in range(10)})
         client.touch("large", *kept)
     client.set("large", VALUE)
-    return client.dbsize()
+
+    def settled_count():
+        """Followers ask for that write's evictions after its reply."""
+        count = client.dbsize()
+        time.sleep(0.5)
+        return count == client.dbsize() and count
+
+    return wait_for(settled_count)
 
 
 def all_at_once(nodes, work, count=100):

@@ -9,6 +9,7 @@ tests_unit_persist_test_persist_SOURCES = \
 	tests/unit/persist/journal_world.c \
 	tests/unit/persist/journal_world.h \
 	tests/unit/persist/test_cold_collections.c \
+	tests/unit/persist/test_cold_shields.c \
 	tests/unit/persist/test_compaction.c \
 	tests/unit/persist/test_disk_tier.c \
 	tests/unit/persist/test_format.c \

@@ -14,6 +14,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "store/lookup.h"
 #include "store/sibling_set.h"
 #include "version/counter.h"
 
@@ -39,12 +40,22 @@ struct seen {
     struct buf words;
 };
 
+/* Wraps a store's listener, to see the values that are replaced between two
+ * looks. Otherwise the only known execution of an acknowledged write could be
+ * that of a deposed primary, which never commits. */
+struct tap {
+    struct check_versions *versions;
+    struct store *store;
+    struct store_listener next;
+};
+
 struct check_versions {
     struct sim *sim;
     const struct history *history;
     const struct check_rules *rules;
     uint32_t nodes;
     uint64_t lives[SIM_NODES_MAX];
+    struct tap taps[SIM_NODES_MAX];
     struct seen *seen; /* owned; [node][family][key] */
     struct dots *dots; /* owned; of each value of a register */
     uint64_t dots_room;
@@ -129,6 +140,59 @@ note_dots(struct check_versions *versions, const struct record *record)
 
     for (i = 0; i < set.count; i++)
         note_dot(versions, set.all[i].value, set.all[i].stamp);
+}
+
+static void
+tap_changed(void *self, uint64_t hash)
+{
+    const struct tap *tap = self;
+
+    tap->next.changed(tap->next.self, hash);
+    for (uint32_t i = 0; i < tap->versions->rules->keys; i++) {
+        const struct object *object;
+        struct store_key key;
+        struct found found;
+        char name[16];
+
+        history_key(REGISTER, i, name);
+        key = store_key(tap->store, 0, bytes_str(name));
+        if (key.hash != hash) continue;
+        found = lookup_by_hash(tap->store, key.slot, hash);
+        if (found.place.bucket == NULL) continue;
+        object = place_object(found.place);
+        if (object_is_plain_string(object))
+            note_dot(tap->versions, object_value(object), object->stamp);
+    }
+}
+
+static void
+tap_lost(void *self, enum store_loss why, const struct store_key *key)
+{
+    const struct tap *tap = self;
+
+    tap->next.lost(tap->next.self, why, key);
+}
+
+static void
+tap_node(struct check_versions *versions, uint32_t node)
+{
+    struct store *store = sim_store(versions->sim, node);
+    struct tap *tap = &versions->taps[node];
+
+    if (!versions->rules->keeps_siblings || store->listener.self == tap) return;
+    *tap = (struct tap){versions, store, store->listener};
+    store_set_listener(store,
+                       &(struct store_listener){tap_changed, tap_lost, tap});
+}
+
+static void
+untap_node(struct check_versions *versions, uint32_t node)
+{
+    const struct tap *tap = &versions->taps[node];
+
+    if (sim_is_up(versions->sim, node) &&
+        sim_store(versions->sim, node)->listener.self == tap)
+        store_set_listener(tap->store, &tap->next);
 }
 
 static void
@@ -413,6 +477,7 @@ check_versions_look(struct check_versions *versions, struct verdict *verdict)
         }
         if (sim_is_up(versions->sim, node) &&
             sim_ring_view(versions->sim, node) != NULL) {
+            tap_node(versions, node);
             look_at_node(versions, node, verdict);
         }
     }
@@ -531,6 +596,8 @@ check_versions_free(struct check_versions *versions)
     size_t i;
 
     if (versions == NULL) return;
+    for (uint32_t node = 0; node < versions->nodes; node++)
+        untap_node(versions, node);
     for (i = 0; i < seen_count(versions, versions->nodes); i++)
         forget(&versions->seen[i]);
     mem_free(versions->seen);

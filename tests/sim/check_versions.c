@@ -22,7 +22,7 @@
 
 enum {
     WATCHED = 60,        /* the last bytes of a list of words */
-    DOTS = 4,            /* a write may be executed again */
+    DOTS = 8,            /* a write may be executed again */
     KEPT_MS = 15 * 1000, /* vectors forget what is older than 20 s */
 };
 
@@ -114,6 +114,7 @@ note_dot(struct check_versions *versions, struct bytes text, struct stamp dot)
         *at = dot;
         return;
     }
+    ASSERT(false); /* the stamp that does not fit may be the committed one */
 }
 
 /* All writes of a key that stand side by side in a store. */

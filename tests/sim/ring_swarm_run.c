@@ -241,6 +241,7 @@ start_clients(struct world *world, uint32_t workers)
                                          &world->rules, world->plan.nodes);
     if (world->with.watched != NULL)
         check_versions_watch(world->versions, world->with.watched);
+    check_versions_look(world->versions, &world->verdict);
 }
 
 static void

@@ -49,8 +49,9 @@ def test_readers_and_writers_leave_the_cache(start_node, start_ring, count):
                        client.set("visit", 1))
     assert nodes[0].call("DBSIZE") >= 0.95 * before
     assert all_at_once(nodes, lambda client: client.set("large", VALUE))
-    # A write also makes space for its own value, on top of the buffers.
-    assert nodes[0].call("DBSIZE") >= 0.95 * before - len(VALUE) // 8000
+    # A write also makes space for its own value, on top of the buffers. It
+    # evicts in steps of that size, and the last one can be mostly surplus.
+    assert nodes[0].call("DBSIZE") >= 0.95 * before - len(VALUE) // 8000 * 2
 
 
 def outlast_a_burst(step):

@@ -15,7 +15,7 @@ enum rank {
     RANK_INDEX,
     RANK_PUSH,
     RANK_UNLOCK,  /* a deletion or script, which may release a lock */
-    RANK_RELEASE, /* the same on a known lock: coord/one_set/ranking.c */
+    RANK_RELEASE, /* the same on a known lock: coord/queue/ranking.c */
     RANK_COUNT,
 };
 

@@ -1,10 +1,10 @@
 #include "coord/batch_op.h"
 
-#include "coord/client_queue.h"
-#include "coord/one_set/batch.h"
-#include "coord/one_set/client_order.h"
 #include "coord/one_set/waiting.h"
 #include "coord/op_stats.h"
+#include "coord/queue/batch.h"
+#include "coord/queue/client_order.h"
+#include "coord/queue/client_queue.h"
 #include "coord/scatter/scatter_gather.h"
 #include "coord/scatter/wait_track.h"
 #include "resp/quorum_error.h"

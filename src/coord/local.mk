@@ -1,13 +1,13 @@
 src_libkula_a_SOURCES += \
-	src/coord/admission.h \
+	src/coord/queue/admission.h \
 	src/coord/batch_op.c \
 	src/coord/batch_op.h \
-	src/coord/batching.c \
-	src/coord/batching.h \
+	src/coord/queue/batching.c \
+	src/coord/queue/batching.h \
 	src/coord/capture.c \
 	src/coord/capture.h \
-	src/coord/client_queue.c \
-	src/coord/client_queue.h \
+	src/coord/queue/client_queue.c \
+	src/coord/queue/client_queue.h \
 	src/coord/coord.c \
 	src/coord/coord.h \
 	src/coord/coord_link.c \
@@ -30,8 +30,8 @@ src_libkula_a_SOURCES += \
 	src/coord/op_stats.c \
 	src/coord/op_stats.h \
 	src/coord/outcome.h \
-	src/coord/queue_item.c \
-	src/coord/queue_item.h \
+	src/coord/queue/queue_item.c \
+	src/coord/queue/queue_item.h \
 	src/coord/prefetch.c \
 	src/coord/prefetch.h \
 	src/coord/proxy.c \
@@ -53,12 +53,12 @@ src_libkula_a_SOURCES += \
 	src/coord/timers.h \
 	src/coord/one_set/await.c \
 	src/coord/one_set/await.h \
-	src/coord/one_set/batch.c \
-	src/coord/one_set/batch.h \
+	src/coord/queue/batch.c \
+	src/coord/queue/batch.h \
 	src/coord/one_set/changes.c \
 	src/coord/one_set/changes.h \
-	src/coord/one_set/client_order.c \
-	src/coord/one_set/client_order.h \
+	src/coord/queue/client_order.c \
+	src/coord/queue/client_order.h \
 	src/coord/one_set/direct_read.c \
 	src/coord/one_set/direct_read.h \
 	src/coord/one_set/early_reply.c \
@@ -75,8 +75,8 @@ src_libkula_a_SOURCES += \
 	src/coord/one_set/move.h \
 	src/coord/one_set/parallel.c \
 	src/coord/one_set/parallel.h \
-	src/coord/one_set/ranking.c \
-	src/coord/one_set/ranking.h \
+	src/coord/queue/ranking.c \
+	src/coord/queue/ranking.h \
 	src/coord/one_set/read.c \
 	src/coord/one_set/read.h \
 	src/coord/one_set/read_only.c \

@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "command/notify.h"
 #include "coord/coord_link.h"
-#include "coord/one_set/batch.h"
+#include "coord/queue/batch.h"
 #include "pubsub/hub.h"
 
 enum {

@@ -6,7 +6,7 @@
 #ifndef COORD_ONE_SET_READ_ONLY_H
 #define COORD_ONE_SET_READ_ONLY_H
 
-#include "coord/queue_item.h"
+#include "coord/queue/queue_item.h"
 
 /* Rename the new item of this call to EVAL_RO, EVALSHA_RO or KULA.EXEC_RO, and
  * return true, if that gives the same result. Its keys must be in one set. */

@@ -4,7 +4,6 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
-#include "coord/one_set/batch.h"
 #include "coord/one_set/direct_read.h"
 #include "coord/one_set/flush.h"
 #include "coord/one_set/flush_step.h"
@@ -16,6 +15,7 @@
 #include "coord/one_set/verdict.h"
 #include "coord/one_set/waiting.h"
 #include "coord/one_set/write.h"
+#include "coord/queue/batch.h"
 #include "coord/quorum.h"
 #include "replication/host/transactions.h"
 

@@ -6,9 +6,9 @@
 
 #include "command/attempt.h"
 #include "coord/execute.h"
-#include "coord/one_set/batch.h"
 #include "coord/op.h"
 #include "coord/outcome.h"
+#include "coord/queue/batch.h"
 #include "coord/quorum.h"
 #include "coord/scatter/parts.h"
 #include "coord/scatter/split_writes.h"

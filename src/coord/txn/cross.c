@@ -21,7 +21,7 @@
 #include "coord/forward.h"
 #include "coord/one_set/waiting.h"
 #include "coord/op_outbox.h"
-#include "coord/queue_item.h"
+#include "coord/queue/queue_item.h"
 #include "coord/quorum.h"
 #include "coord/route.h"
 #include "coord/txn/cross_commit.h"

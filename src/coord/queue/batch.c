@@ -1,4 +1,4 @@
-#include "coord/one_set/batch.h"
+#include "coord/queue/batch.h"
 
 #include "base/hash.h"
 #include "coord/one_set/sequences.h"

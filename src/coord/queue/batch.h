@@ -1,13 +1,13 @@
 /*
  * batch.h - collect the items of all of a worker's clients by replica set.
  *
- * A batch is open until the end of the turn (coord/batching.h). A batch of
- * writes has its number from the start, so later items can follow it. It also
- * takes the reads that must follow a write. A client's writes never join a
+ * A batch is open until the end of the turn (coord/queue/batching.h). A batch
+ * of writes has its number from the start, so later items can follow it. It
+ * also takes the reads that must follow a write. A client's writes never join a
  * batch older than its last one, so they are sent to their set in order.
  */
-#ifndef COORD_ONE_SET_BATCH_H
-#define COORD_ONE_SET_BATCH_H
+#ifndef COORD_QUEUE_BATCH_H
+#define COORD_QUEUE_BATCH_H
 
 #include "coord/state.h"
 

@@ -1,8 +1,8 @@
 /*
  * client_queue.h - deliver a client's replies in the order of its commands.
  */
-#ifndef COORD_CLIENT_QUEUE_H
-#define COORD_CLIENT_QUEUE_H
+#ifndef COORD_QUEUE_CLIENT_QUEUE_H
+#define COORD_QUEUE_CLIENT_QUEUE_H
 
 #include "coord/state.h"
 

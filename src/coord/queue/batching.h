@@ -5,8 +5,8 @@
  * they share a request and an entry, or a round of positions. batch_op.h hands
  * the replies back. A private batch travels as the bare command.
  */
-#ifndef COORD_BATCHING_H
-#define COORD_BATCHING_H
+#ifndef COORD_QUEUE_BATCHING_H
+#define COORD_QUEUE_BATCHING_H
 
 #include "coord/state.h"
 

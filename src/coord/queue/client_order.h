@@ -14,8 +14,8 @@
  * (ranking.h). From feature level 6, it rides behind them instead if all are in
  * one chain of batches to its own set.
  */
-#ifndef COORD_ONE_SET_CLIENT_ORDER_H
-#define COORD_ONE_SET_CLIENT_ORDER_H
+#ifndef COORD_QUEUE_CLIENT_ORDER_H
+#define COORD_QUEUE_CLIENT_ORDER_H
 
 #include "coord/state.h"
 

@@ -8,7 +8,7 @@
  * shared connection. The other is its queue's latest, as in a pipeline whose
  * lock was taken elsewhere. Up to three also keep their full order.
  */
-#include "coord/one_set/ranking.h"
+#include "coord/queue/ranking.h"
 
 #include "base/hash.h"
 

@@ -2,11 +2,11 @@
  * Clients are notified only at the end of a turn. A notification during the
  * client's own batch would overtake the replies that it has already written.
  */
-#include "coord/client_queue.h"
+#include "coord/queue/client_queue.h"
 
 #include "config/choices.h"
-#include "coord/one_set/ranking.h"
 #include "coord/op_outbox.h"
+#include "coord/queue/ranking.h"
 #include "resp/quorum_error.h"
 
 enum {

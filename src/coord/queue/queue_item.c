@@ -1,7 +1,7 @@
 /*
  * Within one queue, each slot has a chain to itself.
  */
-#include "coord/queue_item.h"
+#include "coord/queue/queue_item.h"
 
 #include "command/acl/user.h"
 #include "coord/state.h"

@@ -6,8 +6,8 @@
  * A sent item is a member of a batch, or has an op to itself. The parts of MGET
  * and of short commits are items too, but are in no queue.
  */
-#ifndef COORD_QUEUE_ITEM_H
-#define COORD_QUEUE_ITEM_H
+#ifndef COORD_QUEUE_QUEUE_ITEM_H
+#define COORD_QUEUE_QUEUE_ITEM_H
 
 #include "command/rank.h"
 #include "command/txn/nested.h"

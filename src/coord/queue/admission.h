@@ -14,8 +14,8 @@
  * would need a turn and a system call for every command. A share is never
  * so small that it cuts a short pipeline into pieces.
  */
-#ifndef COORD_ADMISSION_H
-#define COORD_ADMISSION_H
+#ifndef COORD_QUEUE_ADMISSION_H
+#define COORD_QUEUE_ADMISSION_H
 
 #include "base/base.h"
 

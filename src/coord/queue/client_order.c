@@ -3,12 +3,12 @@
  * one is in turn behind all earlier ones. For the ranks, one walk of the queue
  * in a turn sums up the items so far. It goes only as far as some item needs.
  */
-#include "coord/one_set/client_order.h"
+#include "coord/queue/client_order.h"
 
-#include "coord/one_set/batch.h"
-#include "coord/one_set/ranking.h"
 #include "coord/one_set/read_only.h"
 #include "coord/one_set/sequences.h"
+#include "coord/queue/batch.h"
+#include "coord/queue/ranking.h"
 #include "replication/host/sets.h"
 
 /* Return 0 unless the item's keys are known to be in one set. */

@@ -1,13 +1,13 @@
-#include "coord/batching.h"
+#include "coord/queue/batching.h"
 
 #include "bus/wire.h"
 #include "command/notify.h"
 #include "config/events.h"
 #include "coord/dispatch.h"
-#include "coord/one_set/batch.h"
-#include "coord/one_set/client_order.h"
 #include "coord/one_set/waiting.h"
 #include "coord/proxy.h"
+#include "coord/queue/batch.h"
+#include "coord/queue/client_order.h"
 
 enum { TWINS = 64, READS_BYTES = 2048 };
 

@@ -6,8 +6,8 @@
  * ring at the same time. For each item that admission.h counts, a queue may
  * therefore have an extra one of each other rank, if that has to follow some.
  */
-#ifndef COORD_ONE_SET_RANKING_H
-#define COORD_ONE_SET_RANKING_H
+#ifndef COORD_QUEUE_RANKING_H
+#define COORD_QUEUE_RANKING_H
 
 #include "coord/state.h"
 

@@ -4,7 +4,7 @@
 #include "command/collections.h"
 
 #include "command/data.h"
-#include "store/collection_edit.h"
+#include "store/collections/collection_edit.h"
 
 /* With larger arguments, an allocation may fail half way. */
 enum { SAFE_ARGUMENT_BYTES = 16 * 1024 };

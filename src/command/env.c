@@ -9,7 +9,7 @@
 #include "command/key_locks.h"
 #include "command/reply_size.h"
 #include "command/txn/nest.h"
-#include "store/policy.h"
+#include "store/eviction/policy.h"
 #include "txn/saved_keys.h"
 
 enum {

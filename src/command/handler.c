@@ -6,8 +6,8 @@
 #include "command/command.h"
 #include "command/notify.h"
 #include "config/settings.h"
-#include "store/policy.h"
-#include "store/pressure.h"
+#include "store/eviction/policy.h"
+#include "store/eviction/pressure.h"
 #include "store/replicate.h"
 
 bool

@@ -1,7 +1,7 @@
 #include "command/key_info.h"
 
 #include "base/number.h"
-#include "store/collection_view.h"
+#include "store/collections/collection_view.h"
 
 enum { INTSET_MAX = 512, LISTPACK_VALUE_MAX = 64 }; /* Redis's defaults */
 

@@ -5,7 +5,7 @@
 #include "command/notify_rules.h"
 #include "command/outbox.h"
 #include "pubsub/hub.h"
-#include "store/collection_view.h"
+#include "store/collections/collection_view.h"
 #include "store/loss_context.h"
 #include "txn/key_set.h"
 

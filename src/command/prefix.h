@@ -6,7 +6,8 @@
  * change is a new table. Which ones are in force, all nodes agree on
  * (node/settings/agreed.c); here is what a rule is, as words and as text, and
  * how a key's is found. Key and database: a rule holds in all databases.
- * Eviction policies are looked up in a table of their own (store/policy.h).
+ * Eviction policies are looked up in a table of their own
+ * (store/eviction/policy.h).
  */
 #ifndef COMMAND_PREFIX_H
 #define COMMAND_PREFIX_H

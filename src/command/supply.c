@@ -1,6 +1,6 @@
 #include "command/supply.h"
 
-#include "store/collection_view.h"
+#include "store/collections/collection_view.h"
 #include "types/stream_group.h"
 
 enum value_type

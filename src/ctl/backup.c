@@ -15,7 +15,7 @@
 #include "ctl/export.h"
 #include "ctl/frame_file.h"
 #include "ctl/table.h"
-#include "store/collection_view.h"
+#include "store/collections/collection_view.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -20,7 +20,7 @@
 #include "node/storage/backpressure.h"
 #include "persist/nominees.h"
 #include "replication/host/sets.h"
-#include "store/pressure.h"
+#include "store/eviction/pressure.h"
 #include "store/reclaim.h"
 
 enum {

@@ -6,8 +6,8 @@
 #include "command/server/info.h"
 #include "node/inside.h"
 #include "node/storage/disk_limit.h"
-#include "store/policy.h"
-#include "store/pressure.h"
+#include "store/eviction/policy.h"
+#include "store/eviction/pressure.h"
 #include "store/tier.h"
 #include "topology/gauges.h"
 

@@ -37,7 +37,7 @@
 #include "pubsub/waiters.h"
 #include "script/scripts.h"
 #include "sentinel/sentinel.h"
-#include "store/overhead.h"
+#include "store/eviction/overhead.h"
 #include "store/reclaim.h"
 
 #include <limits.h>

@@ -251,7 +251,7 @@ object_inline_type(uint32_t flags)
 }
 
 /* Return true for an indirect collection that is on disk. It has the form of
- * an inline one, but a longer value (store/cold_collection.h). */
+ * an inline one, but a longer value (store/collections/cold_collection.h). */
 static inline bool
 object_is_cold_collection(const struct object *object)
 {

@@ -7,7 +7,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "store/counts.h"
-#include "store/heat.h"
+#include "store/eviction/heat.h"
 #include "store/lookup.h"
 #include "store/slot.h"
 

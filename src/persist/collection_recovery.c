@@ -9,9 +9,9 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "persist/journal_format.h"
-#include "store/cold_collection.h"
-#include "store/collection_changes.h"
-#include "store/collection_entry.h"
+#include "store/collections/cold_collection.h"
+#include "store/collections/collection_changes.h"
+#include "store/collections/collection_entry.h"
 #include "store/entry.h"
 #include "store/lookup.h"
 #include "store/pinning.h"
@@ -27,7 +27,7 @@ struct assembly {
     bool is_relogged, is_preloaded;
     struct collection collection;
     struct summary summary;
-    struct buf pieces;  /* store/cold_collection.h */
+    struct buf pieces;  /* store/collections/cold_collection.h */
     bool lacks_places;  /* so that list is of no use */
     struct buf changes; /* logged between the pieces of a relogged collection */
 };

@@ -6,7 +6,7 @@
 #include "persist/inspect.h"
 #include "persist/set_format.h"
 #include "rdb/walker.h"
-#include "store/collection_view.h"
+#include "store/collections/collection_view.h"
 #include "store/replicate.h"
 
 enum { SCAN_KEYS = 256 };

@@ -32,8 +32,8 @@
  *                  (types/image.h). Flag 1: the last piece, at which the image
  *                  replaces the key. Flag 2, on piece 0: the key's CHANGE
  *                  frames between the pieces apply to the image.
- *                  Flag 4: of a preload (store/preload.h). The data of its last
- *                  piece is the header that counts, or empty if it was dropped.
+ *                  Flag 4: of a preload (store/collections/preload.h). The data
+ * of its last piece is the header that counts, or empty if it was dropped.
  *
  * set_format.h defines the kinds from 64 on.
  */

@@ -1,7 +1,7 @@
 #include "persist/nominees.h"
 
-#include "store/evict.h"
-#include "store/heat.h"
+#include "store/eviction/evict.h"
+#include "store/eviction/heat.h"
 #include "store/lookup.h"
 #include "store/order.h"
 

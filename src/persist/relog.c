@@ -7,7 +7,7 @@
 
 #include "base/memory.h"
 #include "persist/journal.h"
-#include "store/cold_collection.h"
+#include "store/collections/cold_collection.h"
 #include "store/lookup.h"
 #include "store/tier.h"
 #include "types/image.h"

@@ -17,7 +17,7 @@
 #include "rdb/reader.h"
 #include "script/scripts.h"
 #include "server/identity.h"
-#include "store/collection_edit.h"
+#include "store/collections/collection_edit.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -49,7 +49,7 @@
 #include "server/tls_setup.h"
 #include "server/upgrade.h"
 #include "server/usable_cores.h"
-#include "store/pressure.h"
+#include "store/eviction/pressure.h"
 
 #include <errno.h>
 #include <fcntl.h>

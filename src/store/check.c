@@ -5,11 +5,11 @@
 #include "store/state.h"
 
 #include "base/memory.h"
-#include "store/collection_entry.h"
+#include "store/collections/collection_entry.h"
 #include "store/databases.h"
 #include "store/entry.h"
+#include "store/eviction/heat.h"
 #include "store/flush.h"
-#include "store/heat.h"
 #include "store/lookup.h"
 #include "store/reclaim.h"
 #include "store/replicate.h"

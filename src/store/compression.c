@@ -14,7 +14,7 @@
 #include "base/pack.h"
 #include "object/checksum.h"
 #include "store/entry.h"
-#include "store/heat.h"
+#include "store/eviction/heat.h"
 #include "store/lookup.h"
 #include "store/rules.h"
 #include "store/slot.h"

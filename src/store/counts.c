@@ -1,6 +1,6 @@
 #include "store/counts.h"
 
-#include "store/receipts.h"
+#include "store/merge/receipts.h"
 #include "store/replicate.h"
 #include "store/slot.h"
 #include "store/store.h"

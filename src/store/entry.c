@@ -6,10 +6,10 @@
 
 #include "base/err.h"
 #include "object/pins.h"
-#include "store/candidates.h"
 #include "store/clock.h"
 #include "store/counts.h"
-#include "store/heat.h"
+#include "store/eviction/candidates.h"
+#include "store/eviction/heat.h"
 #include "store/lookup.h"
 #include "store/observer.h"
 #include "store/removals.h"

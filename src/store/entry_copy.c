@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "store/counts.h"
 #include "store/entry.h"
-#include "store/heat.h"
+#include "store/eviction/heat.h"
 #include "store/lookup.h"
 #include "store/removals.h"
 #include "types/type_ops.h"

@@ -3,11 +3,11 @@
  */
 #include "store/state.h"
 
-#include "store/cold_collection.h"
-#include "store/collection_entry.h"
+#include "store/collections/cold_collection.h"
+#include "store/collections/collection_entry.h"
 #include "store/fetch.h"
-#include "store/join.h"
 #include "store/lookup.h"
+#include "store/merge/join.h"
 #include "store/replicate.h"
 #include "store/store.h"
 #include "store/table.h"

@@ -1,7 +1,7 @@
 #include "store/fetch.h"
 
 #include "object/checksum.h"
-#include "store/cold_collection.h"
+#include "store/collections/cold_collection.h"
 #include "store/compression.h"
 #include "store/entry.h"
 #include "store/observer.h"

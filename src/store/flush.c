@@ -1,11 +1,11 @@
 #include "store/flush.h"
 
 #include "store/clock.h"
-#include "store/collection_merge.h"
+#include "store/collections/collection_merge.h"
 #include "store/databases.h"
 #include "store/entry.h"
 #include "store/lookup.h"
-#include "store/merge.h"
+#include "store/merge/merge.h"
 #include "store/observer.h"
 #include "store/reclaim.h"
 #include "store/replicate.h"

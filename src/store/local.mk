@@ -1,44 +1,44 @@
 src_libkula_a_SOURCES += \
 	src/store/backdate.c \
 	src/store/backdate.h \
-	src/store/candidates.c \
-	src/store/candidates.h \
-	src/store/candidates_pass.c \
-	src/store/causality.c \
-	src/store/causality.h \
+	src/store/eviction/candidates.c \
+	src/store/eviction/candidates.h \
+	src/store/eviction/candidates_pass.c \
+	src/store/merge/causality.c \
+	src/store/merge/causality.h \
 	src/store/check.c \
 	src/store/clock.c \
 	src/store/clock.h \
-	src/store/cold_collection.c \
-	src/store/cold_collection.h \
-	src/store/collection_changes.c \
-	src/store/collection_changes.h \
-	src/store/collection_defrag.c \
-	src/store/collection_defrag.h \
-	src/store/collection_edit.c \
-	src/store/collection_edit.h \
-	src/store/collection_entry.c \
-	src/store/collection_entry.h \
-	src/store/collection_merge.c \
-	src/store/collection_merge.h \
-	src/store/collection_tidy.c \
-	src/store/collection_tidy.h \
-	src/store/collection_view.c \
-	src/store/collection_view.h \
+	src/store/collections/cold_collection.c \
+	src/store/collections/cold_collection.h \
+	src/store/collections/collection_changes.c \
+	src/store/collections/collection_changes.h \
+	src/store/collections/collection_defrag.c \
+	src/store/collections/collection_defrag.h \
+	src/store/collections/collection_edit.c \
+	src/store/collections/collection_edit.h \
+	src/store/collections/collection_entry.c \
+	src/store/collections/collection_entry.h \
+	src/store/collections/collection_merge.c \
+	src/store/collections/collection_merge.h \
+	src/store/collections/collection_tidy.c \
+	src/store/collections/collection_tidy.h \
+	src/store/collections/collection_view.c \
+	src/store/collections/collection_view.h \
 	src/store/compression.c \
 	src/store/compression.h \
 	src/store/counts.c \
 	src/store/counts.h \
 	src/store/databases.c \
 	src/store/databases.h \
-	src/store/demand.c \
-	src/store/demand.h \
+	src/store/eviction/demand.c \
+	src/store/eviction/demand.h \
 	src/store/entry.c \
 	src/store/entry.h \
 	src/store/entry_copy.c \
 	src/store/entry_copy.h \
-	src/store/evict.c \
-	src/store/evict.h \
+	src/store/eviction/evict.c \
+	src/store/eviction/evict.h \
 	src/store/excerpt.c \
 	src/store/excerpt.h \
 	src/store/expire.c \
@@ -46,49 +46,49 @@ src_libkula_a_SOURCES += \
 	src/store/export.c \
 	src/store/fetch.c \
 	src/store/fetch.h \
-	src/store/field_expiry.c \
-	src/store/field_expiry.h \
+	src/store/collections/field_expiry.c \
+	src/store/collections/field_expiry.h \
 	src/store/floors.c \
 	src/store/floors.h \
 	src/store/flush.c \
 	src/store/flush.h \
-	src/store/heat.c \
-	src/store/heat.h \
+	src/store/eviction/heat.c \
+	src/store/eviction/heat.h \
 	src/store/horizon.c \
 	src/store/horizon.h \
-	src/store/join.c \
-	src/store/join.h \
-	src/store/late_writes.c \
+	src/store/merge/join.c \
+	src/store/merge/join.h \
+	src/store/merge/late_writes.c \
 	src/store/large_values.c \
 	src/store/large_values.h \
 	src/store/lookup.c \
 	src/store/lookup.h \
 	src/store/loss_context.h \
-	src/store/maxmemory.c \
-	src/store/merge.c \
-	src/store/merge.h \
+	src/store/eviction/maxmemory.c \
+	src/store/merge/merge.c \
+	src/store/merge/merge.h \
 	src/store/observer.h \
 	src/store/order.h \
-	src/store/overhead.c \
-	src/store/overhead.h \
+	src/store/eviction/overhead.c \
+	src/store/eviction/overhead.h \
 	src/store/overwrite.c \
 	src/store/overwrite.h \
 	src/store/moving.c \
 	src/store/moving.h \
 	src/store/pinning.c \
 	src/store/pinning.h \
-	src/store/policy.c \
-	src/store/policy.h \
-	src/store/policy_memory.c \
-	src/store/preload.c \
-	src/store/preload.h \
-	src/store/pressure.h \
-	src/store/provisional.c \
-	src/store/provisional.h \
+	src/store/eviction/policy.c \
+	src/store/eviction/policy.h \
+	src/store/eviction/policy_memory.c \
+	src/store/collections/preload.c \
+	src/store/collections/preload.h \
+	src/store/eviction/pressure.h \
+	src/store/merge/provisional.c \
+	src/store/merge/provisional.h \
 	src/store/ranges.c \
 	src/store/read.c \
-	src/store/receipts.c \
-	src/store/receipts.h \
+	src/store/merge/receipts.c \
+	src/store/merge/receipts.h \
 	src/store/reclaim.c \
 	src/store/reclaim.h \
 	src/store/removals.c \
@@ -101,8 +101,8 @@ src_libkula_a_SOURCES += \
 	src/store/shed.c \
 	src/store/shed.h \
 	src/store/scrub.h \
-	src/store/sibling_set.c \
-	src/store/sibling_set.h \
+	src/store/merge/sibling_set.c \
+	src/store/merge/sibling_set.h \
 	src/store/slot.c \
 	src/store/slot.h \
 	src/store/state.h \
@@ -117,8 +117,8 @@ src_libkula_a_SOURCES += \
 	src/store/tier.h \
 	src/store/tombstone.c \
 	src/store/tombstone.h \
-	src/store/traces.c \
-	src/store/traces.h \
+	src/store/merge/traces.c \
+	src/store/merge/traces.h \
 	src/store/watch.c \
 	src/store/watch.h \
 	src/store/write.c \

@@ -4,7 +4,7 @@
 #include "store/lookup.h"
 
 #include "ring/slot.h"
-#include "store/heat.h"
+#include "store/eviction/heat.h"
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"

@@ -8,7 +8,7 @@
 #ifndef STORE_OBSERVER_H
 #define STORE_OBSERVER_H
 
-#include "store/collection_view.h"
+#include "store/collections/collection_view.h"
 #include "store/state.h"
 
 /* For wipe(): drop only the floors and horizons. */

@@ -3,12 +3,12 @@
  */
 #include "store/state.h"
 
+#include "store/eviction/heat.h"
+#include "store/eviction/pressure.h"
 #include "store/expire.h"
 #include "store/fetch.h"
-#include "store/heat.h"
 #include "store/lookup.h"
 #include "store/order.h"
-#include "store/pressure.h"
 #include "store/replicate.h"
 #include "store/rules.h"
 #include "store/slot.h"

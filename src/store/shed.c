@@ -1,7 +1,7 @@
 #include "store/shed.h"
 
+#include "store/merge/receipts.h"
 #include "store/observer.h"
-#include "store/receipts.h"
 #include "store/state.h"
 
 void

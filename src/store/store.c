@@ -5,10 +5,10 @@
 
 #include "base/memory.h"
 #include "ring/slot.h"
+#include "store/collections/preload.h"
 #include "store/databases.h"
 #include "store/flush.h"
 #include "store/observer.h"
-#include "store/preload.h"
 #include "store/reclaim.h"
 #include "store/replicate.h"
 #include "store/slot.h"

@@ -11,8 +11,8 @@
 
 #include "object/checksum.h"
 #include "store/entry.h"
+#include "store/eviction/heat.h"
 #include "store/fetch.h"
-#include "store/heat.h"
 #include "store/lookup.h"
 #include "store/observer.h"
 #include "store/overwrite.h"

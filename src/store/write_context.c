@@ -2,9 +2,9 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "store/collection_entry.h"
+#include "store/collections/collection_entry.h"
+#include "store/collections/preload.h"
 #include "store/lookup.h"
-#include "store/preload.h"
 #include "types/image.h"
 
 enum { KEPT_BYTES = 1024 * 1024, KEPT_CHANGES = 4096 };

@@ -5,7 +5,7 @@
 #include "txn/txn.h"
 
 #include "base/memory.h"
-#include "store/collection_edit.h"
+#include "store/collections/collection_edit.h"
 
 struct txn_read {
     struct collection_view view;

@@ -33,7 +33,8 @@ struct overlay {
     uint32_t hand; /* rank at which expired shields are sought */
 };
 
-/* Where the commit log has the present image; see store/cold_collection.h. */
+/* Where the commit log has the present image; see
+ * store/collections/cold_collection.h. */
 struct logged_image {
     size_t size;
     char pieces[];
@@ -68,9 +69,10 @@ struct collection {
     struct stamp horizon;        /* unfenced writes up to here are obsolete */
     int64_t expire_ms;           /* of the key; 0: never */
     int64_t now_ms; /* hash fields that expired before this are hidden */
-    uint32_t reported_tick; /* local to a node: store/field_expiry.h */
-    uint8_t type;           /* enum value_type */
-    bool is_hashed;         /* a map that has outgrown one leaf */
+    uint32_t
+        reported_tick; /* local to a node: store/collections/field_expiry.h */
+    uint8_t type;      /* enum value_type */
+    bool is_hashed;    /* a map that has outgrown one leaf */
     bool has_failed : 1;
 };
 

@@ -2,8 +2,8 @@
  * Any bytes may arrive as an excerpt, or as the filter for one. A filtered
  * excerpt is well formed, and has its key's type and size.
  */
+#include "store/collections/preload.h"
 #include "store/excerpt.h"
-#include "store/preload.h"
 #include "types/operation.h"
 #include "unit/store/collections.h"
 

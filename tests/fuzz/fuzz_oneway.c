@@ -10,7 +10,7 @@
 #include "replication/repair/changes.h"
 #include "replication/repair/sink.h"
 #include "replication/repair/source.h"
-#include "store/preload.h"
+#include "store/collections/preload.h"
 #include "store/write_context.h"
 #include "unit/store/collections.h"
 

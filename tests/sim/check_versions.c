@@ -15,7 +15,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "store/lookup.h"
-#include "store/sibling_set.h"
+#include "store/merge/sibling_set.h"
 #include "version/counter.h"
 
 #include <stdio.h>

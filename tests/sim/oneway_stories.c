@@ -5,7 +5,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "store/collection_view.h"
+#include "store/collections/collection_view.h"
 #include "store/write_context.h"
 #include "unit/store/collections.h"
 

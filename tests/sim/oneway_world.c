@@ -8,7 +8,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "store/collection_view.h"
+#include "store/collections/collection_view.h"
 #include "store/lookup.h"
 #include "types/overlay.h"
 #include "unit/store/ring.h"

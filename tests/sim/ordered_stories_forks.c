@@ -4,7 +4,7 @@
 #include "replication/host/access.h"
 #include "sim/ordered_world.h"
 #include "sim/story.h"
-#include "store/pressure.h"
+#include "store/eviction/pressure.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "sim/story.h"
 
 #include "base/rng.h"
-#include "store/cold_collection.h"
+#include "store/collections/cold_collection.h"
 #include "store/lookup.h"
 #include "store/tier.h"
 

@@ -3,7 +3,7 @@
  */
 #include "replication/host/sets.h"
 #include "sim/story.h"
-#include "store/preload.h"
+#include "store/collections/preload.h"
 #include "store/state.h"
 
 #include <stdio.h>

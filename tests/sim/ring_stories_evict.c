@@ -6,7 +6,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "store/pressure.h"
+#include "store/eviction/pressure.h"
 #include "store/replicate.h"
 #include "store/state.h"
 #include "support/scaled.h"

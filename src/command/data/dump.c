@@ -12,7 +12,7 @@
 #include "rdb/reader.h"
 #include "rdb/walker.h"
 #include "rdb/writer.h"
-#include "store/collection_view.h"
+#include "store/collections/collection_view.h"
 #include "types/bloom.h"
 #include "types/json/parse.h"
 

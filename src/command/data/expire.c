@@ -4,7 +4,7 @@
  */
 #include "base/number.h"
 #include "command/data.h"
-#include "store/collection_view.h"
+#include "store/collections/collection_view.h"
 
 enum expire_flag {
     EXPIRE_IF_NONE = 1 << 0,   /* NX */

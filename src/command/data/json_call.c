@@ -3,7 +3,7 @@
 #include "command/data.h"
 #include "command/data/arguments.h"
 #include "command/txn/nest.h"
-#include "store/collection_merge.h"
+#include "store/collections/collection_merge.h"
 #include "types/json/parse.h"
 
 #include <stdlib.h>

@@ -11,7 +11,7 @@
 #include "command/notify.h"
 #include "command/server/admin.h"
 #include "command/txn/large_copy.h"
-#include "store/collection_view.h"
+#include "store/collections/collection_view.h"
 #include "store/moving.h"
 #include "store/write_context.h"
 

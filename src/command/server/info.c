@@ -16,7 +16,7 @@
 #include "config/policy_name.h"
 #include "pubsub/hub.h"
 #include "pubsub/waiters.h"
-#include "store/policy.h"
+#include "store/eviction/policy.h"
 #include "store/tier.h"
 
 #include <stdio.h>

@@ -10,8 +10,8 @@
 
 #include "base/hash.h"
 #include "base/number.h"
+#include "store/merge/sibling_set.h"
 #include "store/replicate.h"
-#include "store/sibling_set.h"
 #include "types/image.h"
 #include "version/counter.h"
 

@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "config/policy_name.h"
-#include "store/policy.h"
+#include "store/eviction/policy.h"
 
 #include <stdio.h>
 

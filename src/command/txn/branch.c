@@ -25,7 +25,7 @@
 #include "command/txn/trial.h"
 #include "persist/journal.h"
 #include "store/backdate.h"
-#include "store/field_expiry.h"
+#include "store/collections/field_expiry.h"
 #include "store/write_context.h"
 #include "txn/saved_keys.h"
 #include "types/type_ops.h"

@@ -1,7 +1,7 @@
 #include "command/txn/large_copy.h"
 
 #include "command/txn/branch_format.h"
-#include "store/preload.h"
+#include "store/collections/preload.h"
 #include "store/write_context.h"
 
 bool

@@ -1,5 +1,5 @@
 /*
- * large_copy.h - the commands' side of store/preload.h.
+ * large_copy.h - the commands' side of store/collections/preload.h.
  */
 #ifndef COMMAND_TXN_LARGE_COPY_H
 #define COMMAND_TXN_LARGE_COPY_H

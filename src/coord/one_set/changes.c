@@ -9,8 +9,8 @@
 #include "replication/host/local_set.h"
 #include "replication/repair/changes.h"
 #include "replication/repair/copied.h"
-#include "store/policy.h"
-#include "store/receipts.h"
+#include "store/eviction/policy.h"
+#include "store/merge/receipts.h"
 #include "types/image.h"
 
 #include <stdlib.h>

@@ -3,8 +3,8 @@
 #include "command/buffer_budget.h"
 #include "coord/op.h"
 #include "coord/state.h"
+#include "store/eviction/overhead.h"
 #include "store/large_values.h"
-#include "store/overhead.h"
 
 enum {
     UNSENT_MAX = 1 << 20,

@@ -9,9 +9,9 @@
 #include "coord/state.h"
 #include "replication/host/access.h"
 #include "replication/repair/changes.h"
-#include "store/field_expiry.h"
+#include "store/collections/field_expiry.h"
+#include "store/merge/receipts.h"
 #include "store/moving.h"
-#include "store/receipts.h"
 #include "topology/move_format.h"
 
 /* One command stays near a millisecond. */

@@ -1,6 +1,7 @@
 /*
  * cross_preload.h - bring the large value of a RENAME, COPY or MOVE to its
- * target's owners in pieces (store/preload.h), before the transaction commits.
+ * target's owners in pieces (store/collections/preload.h), before the
+ * transaction commits.
  */
 #ifndef COORD_TXN_CROSS_PRELOAD_H
 #define COORD_TXN_CROSS_PRELOAD_H

@@ -20,7 +20,7 @@
 #include "node/reports/timing.h"
 #include "node/reports/vitals.h"
 #include "replication/host/summary.h"
-#include "store/policy.h"
+#include "store/eviction/policy.h"
 #include "store/shed.h"
 
 static const char *const phases[] = {

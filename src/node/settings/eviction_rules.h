@@ -1,6 +1,6 @@
 /*
- * eviction_rules.h - build the table of store/policy.h from kula.conf and the
- * ring's rules.
+ * eviction_rules.h - build the table of store/eviction/policy.h from kula.conf
+ * and the ring's rules.
  *
  * A key is evicted by its primary, so a rule in one node's file must apply on
  * all. At feature level 6, each node keeps its file's rules in the catalog:
@@ -15,7 +15,7 @@
 
 #include "command/prefix.h"
 #include "config/settings.h"
-#include "store/policy.h"
+#include "store/eviction/policy.h"
 
 struct node;
 struct worker;

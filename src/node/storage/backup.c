@@ -10,8 +10,8 @@
 #include "node/inside.h"
 #include "replication/host/access.h"
 #include "replication/host/pause.h"
+#include "store/eviction/policy.h"
 #include "store/moving.h"
-#include "store/policy.h"
 #include "store/replicate.h"
 
 #include <errno.h>

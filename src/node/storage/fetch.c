@@ -20,7 +20,7 @@
 #include "coord/coord.h"
 #include "persist/cold_reads.h"
 #include "replication/host/storage.h"
-#include "store/cold_collection.h"
+#include "store/collections/cold_collection.h"
 
 enum {
     TRIES_MAX = 3, /* then the command reads by itself: memory is too short for

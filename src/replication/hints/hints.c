@@ -1,8 +1,8 @@
 #include "replication/hints/hints.h"
 
+#include "store/eviction/policy.h"
+#include "store/merge/traces.h"
 #include "store/overwrite.h"
-#include "store/policy.h"
-#include "store/traces.h"
 
 enum { EVICT_ENTRIES = 64, EVICT_STEPS = 1024 };
 

@@ -3,12 +3,12 @@
  *
  *     u8 kind | u8 copies | u64 id | u64 set | u64 term | u64 since | cells
  *
- * store/provisional.h has the format of the cells.
+ * store/merge/provisional.h has the format of the cells.
  */
 #ifndef REPLICATION_HINTS_MESSAGE_H
 #define REPLICATION_HINTS_MESSAGE_H
 
-#include "store/provisional.h"
+#include "store/merge/provisional.h"
 
 enum cells_kind {
     CELLS_COPY,    /* of one write, from the node that executed it */

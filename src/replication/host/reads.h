@@ -11,7 +11,7 @@
 #define REPLICATION_HOST_READS_H
 
 #include "replication/host/state.h"
-#include "store/pressure.h"
+#include "store/eviction/pressure.h"
 
 /* A client has read a key of this copy. */
 void reads_note(struct local_set *local, uint32_t slot, uint64_t hash);

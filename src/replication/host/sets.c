@@ -27,7 +27,7 @@
 #include "replication/host/sending.h"
 #include "replication/host/summary.h"
 #include "replication/host/upkeep.h"
-#include "store/overhead.h"
+#include "store/eviction/overhead.h"
 
 enum {
     WATCH_MS = 3,   /* a waiting worker checks whether a channel is held up */

@@ -121,7 +121,7 @@ struct sets_limits {
     struct stamp horizon;
     bool may_have_forks; /* others may take or hold provisional writes */
     bool has_pressure;   /* tombstones take too much memory */
-    bool leaves_traces;  /* store/traces.h; from level 5 */
+    bool leaves_traces;  /* store/merge/traces.h; from level 5 */
     bool is_sloppy;      /* sloppy reads of the whole keyspace are allowed */
 };
 

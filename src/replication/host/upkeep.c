@@ -8,8 +8,8 @@
 #include "replication/host/reads.h"
 #include "replication/host/transactions.h"
 #include "replication/repair/changes.h"
-#include "store/policy.h"
-#include "store/traces.h"
+#include "store/eviction/policy.h"
+#include "store/merge/traces.h"
 
 enum {
     HORIZON_MS = 5000,

@@ -2,8 +2,8 @@
 
 #include "base/err.h"
 #include "ring/slot.h"
+#include "store/collections/preload.h"
 #include "store/order.h"
-#include "store/preload.h"
 #include "store/reclaim.h"
 
 enum { ITEMS_KEPT = 128 }; /* as many as a batch of writes has */

@@ -1,9 +1,9 @@
 #include "replication/repair/changes.h"
 
 #include "ring/slot.h"
+#include "store/collections/preload.h"
+#include "store/eviction/pressure.h"
 #include "store/floors.h"
-#include "store/preload.h"
-#include "store/pressure.h"
 
 enum { RECORD_IN_SLOT = 0x42, HAS_HIGH_FLOORS = 1 << SLOT_STAMPS };
 

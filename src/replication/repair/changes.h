@@ -13,7 +13,8 @@
  *                                                source's elements (copied.h);
  *                                                with version 0, the hash is
  *                                                the id of a preload
- *     u8 0x44 | varint slot | bytes piece        see store/preload.h
+ *     u8 0x44 | varint slot | bytes piece        see
+ * store/collections/preload.h
  *
  * So a follower needs no co-location rules to apply them.
  */

@@ -1,7 +1,7 @@
 #include "replication/repair/staging.h"
 
 #include "base/err.h"
-#include "store/collection_merge.h"
+#include "store/collections/collection_merge.h"
 #include "types/change_set.h"
 #include "types/image.h"
 

@@ -4,7 +4,7 @@
  */
 #include "play.h"
 
-#include "store/collection_view.h"
+#include "store/collections/collection_view.h"
 #include "types/stream.h"
 #include "unit/bus/golden.h"
 

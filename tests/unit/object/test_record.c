@@ -1,6 +1,6 @@
 /* Records to the byte, and what is not one. */
 #include "base/rng.h"
-#include "store/sibling_set.h"
+#include "store/merge/sibling_set.h"
 #include "support/case.h"
 #include "unit/bus/golden.h"
 #include "unit/store/ring.h"

@@ -6,7 +6,7 @@
 #include "persist/footer.h"
 #include "persist/recovery.h"
 #include "persist/relog.h"
-#include "store/cold_collection.h"
+#include "store/collections/cold_collection.h"
 #include "store/overwrite.h"
 #include "store/tier.h"
 #include "support/case.h"

@@ -1,8 +1,8 @@
 /* Maps that go to disk with shields, and the late deletions that meet them. */
-#include "store/cold_collection.h"
-#include "store/collection_tidy.h"
-#include "store/provisional.h"
-#include "store/traces.h"
+#include "store/collections/cold_collection.h"
+#include "store/collections/collection_tidy.h"
+#include "store/merge/provisional.h"
+#include "store/merge/traces.h"
 #include "store/write_context.h"
 #include "support/case.h"
 #include "tier_bed.h"

@@ -6,7 +6,7 @@
 #include "base/buf.h"
 #include "persist/nominees.h"
 #include "persist/recovery.h"
-#include "store/pressure.h"
+#include "store/eviction/pressure.h"
 #include "store/scrub.h"
 #include "support/case.h"
 #include "support/fault.h"

@@ -1,6 +1,6 @@
 /* When a delivery sends again. Each slot has a target of its own. */
 #include "replication/hints/delivery.h"
-#include "store/provisional.h"
+#include "store/merge/provisional.h"
 #include "support/case.h"
 #include "unit/store/ring.h"
 

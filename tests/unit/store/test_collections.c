@@ -5,8 +5,8 @@
  */
 #include "base/rng.h"
 #include "collections.h"
-#include "store/collection_changes.h"
-#include "store/collection_merge.h"
+#include "store/collections/collection_changes.h"
+#include "store/collections/collection_merge.h"
 #include "store/write_context.h"
 #include "support/case.h"
 #include "support/scaled.h"

@@ -1,6 +1,6 @@
 /* Memory that collections free can hold data of other types and sizes. */
 #include "collections.h"
-#include "store/collection_defrag.h"
+#include "store/collections/collection_defrag.h"
 #include "store/entry_copy.h"
 #include "store/state.h"
 #include "store/write_context.h"

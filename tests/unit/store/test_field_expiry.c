@@ -1,7 +1,7 @@
 /* Each owner frees expired hash fields by itself, and none of them returns. */
 #include "collections.h"
-#include "store/collection_changes.h"
-#include "store/collection_merge.h"
+#include "store/collections/collection_changes.h"
+#include "store/collections/collection_merge.h"
 #include "store/overwrite.h"
 #include "store/state.h"
 #include "store/write_context.h"

@@ -1,8 +1,8 @@
 /* Eviction rules for prefixes and databases. */
 #include "base/memory.h"
 #include "ring.h"
-#include "store/policy.h"
-#include "store/provisional.h"
+#include "store/eviction/policy.h"
+#include "store/merge/provisional.h"
 #include "store/reclaim.h"
 #include "support/case.h"
 

@@ -8,10 +8,10 @@
 #include "replication/host/local_set.h"
 #include "replication/host/upkeep.h"
 #include "replication/repair/changes.h"
+#include "store/eviction/policy.h"
+#include "store/merge/receipts.h"
+#include "store/merge/traces.h"
 #include "store/moving.h"
-#include "store/policy.h"
-#include "store/receipts.h"
-#include "store/traces.h"
 
 enum { ANSWER_MS = 3000 }; /* then the sender has started again */
 

@@ -6,7 +6,7 @@
 #include "replication/host/forks/hint_log.h"
 #include "replication/host/guard.h"
 #include "replication/repair/changes.h"
-#include "store/policy.h"
+#include "store/eviction/policy.h"
 
 enum { FULL_MS = 1000, RETURNING_MS = 2000 };
 

@@ -1,0 +1,115 @@
+/*
+ * cold_collection.h - indirect collections that are only in the commit log.
+ *
+ * The log holds a collection's image (types/image.h) in pieces. While that
+ * image and a few change sets are current, the collection keeps a list of them,
+ * and can leave memory without a write. Its object then holds a cold_head and
+ * that list.
+ *
+ * A function that takes an object or an entry requires the slot's lock.
+ */
+#ifndef STORE_COLLECTIONS_COLD_COLLECTION_H
+#define STORE_COLLECTIONS_COLD_COLLECTION_H
+
+#include "store/store.h"
+#include "types/overlay.h"
+
+struct found;
+
+struct cold_piece {
+    uint64_t place; /* of the image's bytes, not of their frame */
+    uint32_t bytes : 31;
+    uint32_t is_change : 1; /* a change set; they follow the image */
+    uint32_t check;
+};
+
+/* The start of a cold object's value. object.h reads the first two members. */
+struct cold_head {
+    uint32_t bytes;  /* of all pieces, at most UINT32_MAX */
+    uint8_t type;    /* enum value_type */
+    bool is_large;   /* collection_entry_is_large() */
+    bool is_damaged; /* the last read failed */
+    uint8_t header_bytes;
+    char header[72]; /* of the image; the object omits the unused bytes */
+};
+
+/* ---- lists of pieces ---- */
+
+void cold_pieces_add(struct buf *pieces, uint64_t place, struct bytes data);
+static inline size_t
+cold_pieces_count(struct bytes pieces)
+{
+    return pieces.size / sizeof(struct cold_piece);
+}
+struct cold_piece cold_pieces_at(struct bytes pieces, size_t index);
+/* Append a piece to `out`, waiting for the disk. Return false, and append
+ * nothing, if it does not exist, is damaged or memory runs out. */
+bool cold_pieces_read(struct store *store, struct bytes pieces, size_t index,
+                      struct buf *out);
+
+/* ---- leaving memory ---- */
+
+/* Return false for strings, and for collections that need background work:
+ * fields that expire, or an overlay with more than shields. */
+bool cold_is_possible(const struct collection *collection);
+/* The collection's present image is in these pieces; none: it is unknown. */
+void cold_note_image(struct collection *collection, struct bytes pieces);
+/* The collection has taken a change set, which is at `place`. Add it to the
+ * pieces, or forget those if `place` is 0 or they would take too long to read.
+ */
+void cold_note_change(struct collection *collection, uint64_t place,
+                      struct bytes change_set);
+/* Free the entry's collection. Return false if the log lacks its present image,
+ * or memory runs out. */
+bool cold_leave(struct store *store, struct found *found);
+
+/* ---- cold objects ---- */
+
+struct cold_head cold_head(const struct object *object);
+/* Return true for a cold collection with change sets. Accepts any object. */
+bool cold_has_changes(const struct object *object);
+struct bytes cold_header(const struct object *object);
+struct bytes cold_pieces(const struct object *object);
+struct summary cold_summary(struct store *store, const struct object *object);
+/* Return the stamp of the last write that left no shields. */
+struct stamp cold_unmarked(const struct object *object);
+/* The pieces have been copied to new places. */
+void cold_move(struct object *object, struct bytes pieces);
+void cold_note_damage(struct store *store, struct object *object);
+
+/* ---- returning to memory ---- */
+
+/* A collection that is being rebuilt. Only begin and finish need a lock. */
+struct cold_load {
+    struct store *store;
+    uint32_t bytes;     /* of all pieces */
+    struct stamp stamp; /* of the object */
+    struct buf pieces;
+    size_t done; /* pieces */
+    bool has_failed;
+    struct collection collection;
+    struct summary summary;
+};
+
+void cold_load_begin(struct cold_load *load, struct store *store,
+                     const struct object *object);
+/* Return false if there is nothing more to read. */
+bool cold_load_next(const struct cold_load *load, struct cold_piece *piece);
+/* Check and decode what was read for that piece. */
+void cold_load_add(struct cold_load *load, struct store *store,
+                   struct bytes data);
+/* Put the collection in place. Return false if the entry's own pieces are
+ * damaged or memory runs out; do nothing if the entry has changed meanwhile. */
+bool cold_load_finish(struct cold_load *load, struct store *store,
+                      struct found *found);
+void cold_load_deinit(struct cold_load *load);
+
+/* Load the entry's collection, waiting for the disk. Return NULL on failure. */
+struct object *cold_fetch(struct store *store, struct found *found);
+/* Load the entry if it is a cold map that a floor below its stamp would change;
+ * see overlay_clear(). Accepts any entry. Return its object, or NULL if
+ * loading failed. */
+struct object *cold_fetch_for_floor(struct store *store, struct found *found,
+                                    struct stamp floor);
+
+#endif

@@ -1,0 +1,131 @@
+/*
+ * A hand visits only the slots in which store->needs_tidying is set. It clears
+ * the flag on entry, and sets it again for a collection that is not idle yet.
+ */
+#include "store/collections/collection_tidy.h"
+
+#include "store/collections/collection_entry.h"
+#include "store/collections/preload.h"
+#include "store/eviction/heat.h"
+#include "store/lookup.h"
+#include "store/slot.h"
+#include "types/image.h"
+
+enum {
+    IDLE_MS = 2000,
+    TICK_ENTRIES = 4096,
+    INLINE_COST = 8, /* in entries looked at */
+    TICK_NODES = 16 * 1024,
+    LOCK_BUCKETS = 32,
+};
+
+static void
+store_inline(struct store *store, struct found *found,
+             struct collection *collection)
+{
+    const struct object *object = place_object(found->place);
+    struct store_key key =
+        lookup_key_of(store, slot_index(store, found->slot), object);
+    struct collection copy;
+
+    found->tag = hash_tag(key.hash, found->table->depth);
+    layout_share(&copy, collection);
+    if (!collection_entry_put(store, found, &key, &copy, PLACE_COMPACTLY, 0))
+        store->needs_tidying[key.slot] = true;
+    layout_deinit(&copy);
+}
+
+/* An overlay that is part of the version stays until the map's next write. Its
+ * obsolete shields must not use up the budget of the next outage. */
+static void
+tidy_overlay(struct store *store, uint32_t slot, struct collection *collection,
+             int64_t wall_ms)
+{
+    bool may_fold = overlay_version(collection) == 0;
+
+    if (!may_fold && collection->overlay->shield_bytes == 0) return;
+    if (!overlay_is_obsolete(collection,
+                             collection_entry_repaired(store, slot, wall_ms))) {
+        store->needs_tidying[slot] = true;
+    } else if (may_fold) {
+        overlay_fold(collection);
+        layout_drop_logged(collection); /* that image has the shields */
+    } else {
+        layout_discount_shields(collection);
+    }
+}
+
+/* Return the cost. */
+static uint32_t
+tidy_entry(struct store *store, struct found *found, int64_t wall_ms)
+{
+    const struct object *object = place_object(found->place);
+    uint32_t slot = slot_index(store, found->slot);
+    int64_t idle_ms = wall_ms - stamp_wall_ms(object->stamp);
+    struct collection *collection;
+
+    if (!object_is_indirect(object) || (object->flags & OBJECT_TOMBSTONE))
+        return 1;
+    collection = object_indirect(object).collection;
+    if (collection->overlay != NULL && collection->elements.count > 0)
+        tidy_overlay(store, slot, collection, wall_ms);
+    if (image_fits_inline(collection) && idle_ms > IDLE_MS) {
+        store_inline(store, found, collection);
+        return INLINE_COST;
+    }
+    if (image_fits_inline(collection)) store->needs_tidying[slot] = true;
+    return 1;
+}
+
+/* Visit some buckets of the hand's slot. Return false at the slot's end. */
+static bool
+tidy_buckets(struct store *store, struct hand *hand, uint32_t *budget,
+             int64_t wall_ms)
+{
+    struct slot *slot = &store->slots[hand->slot];
+    struct table *table;
+    uint32_t looked, i;
+
+    if (hand->table == 0 && hand->bucket == 0)
+        store->needs_tidying[hand->slot] = false;
+    for (looked = 0; looked < LOCK_BUCKETS; looked++, hand->bucket++) {
+        table = slot_hand_table(slot, hand);
+        if (table == NULL) return false;
+        budget_spend(budget, 1);
+        for (i = 0; i < BUCKET_ENTRIES; i++) {
+            struct found found = {
+                slot, table, {&table->buckets[hand->bucket], i}, 0, false};
+
+            if (found.place.bucket->entry[i] == 0 ||
+                place_heat(found.place) == HEAT_EXTERNAL) {
+                continue;
+            }
+            budget_spend(budget, tidy_entry(store, &found, wall_ms));
+        }
+    }
+    return true;
+}
+
+void
+collection_tidy(struct store *store, int64_t wall_ms)
+{
+    struct hand *hand = &store->tidy_hand;
+    uint32_t budget = TICK_ENTRIES, left = store->slot_count;
+
+    preload_tick(store);
+    if (pool_bytes(&store->pool) == 0 || store->is_filling) return;
+    (void)tree_sweep(&store->pool, TICK_NODES);
+    while (budget > 0 && left > 0) {
+        uint32_t slot = hand->slot;
+        bool has_more = false;
+
+        if (store->needs_tidying[slot] || hand->table > 0 || hand->bucket > 0) {
+            if (!store_visit_slot(store, slot)) return;
+            has_more = tidy_buckets(store, hand, &budget, wall_ms);
+            store_unlock(store, slot);
+        }
+        if (has_more) continue;
+        slot_hand_next(store, hand);
+        left--;
+    }
+}

@@ -1,0 +1,15 @@
+/*
+ * collection_tidy.h - shrink collections that are no longer being written.
+ *
+ * Drops their obsolete shields, and stores the small ones inline
+ * again. None of that changes a key's version. Also frees deleted collections.
+ */
+#ifndef STORE_COLLECTIONS_COLLECTION_TIDY_H
+#define STORE_COLLECTIONS_COLLECTION_TIDY_H
+
+#include "store/state.h"
+
+/* Do a bounded amount of work. Call it on each tick, with no slot locked. */
+void collection_tidy(struct store *store, int64_t wall_ms);
+
+#endif

@@ -1,0 +1,860 @@
+/*
+ * Enforce maxmemory: account for memory, empty sparse slabs, and call evict.c.
+ *
+ * used     = other (resident, neither heap nor tables; see overhead.h)
+ *            + heap slabs, large objects and large blocks + tables
+ * resident = used + idle slabs; grows by whole chunks (huge pages)
+ *            + large objects released, as long as the allocator keeps pages
+ * aim      = what used may be: maxmemory less some room for clients' buffers
+ *
+ * Room is kept ahead: a command starts only when there are RESERVE bytes in
+ * idle memory or free cells, so no command has to evict while it holds a lock.
+ * Free cells serve only their own size class. When whole slabs run short, the
+ * sparsest slab of the class with most free cells is emptied by moving its
+ * objects, and then collections are defragmented (collection_defrag.h). Only
+ * when neither can free a slab is more evicted for it.
+ *
+ * One call's work is bounded, so no client waits for a whole turn of a hand:
+ * a search that has judged many entries in vain takes warmer ones, too, and
+ * far above the limit (maxmemory was lowered) each call goes down a step.
+ */
+#include "store/state.h"
+
+#include "base/err.h"
+#include "store/collections/collection_defrag.h"
+#include "store/collections/collection_tidy.h"
+#include "store/compression.h"
+#include "store/eviction/candidates.h"
+#include "store/eviction/evict.h"
+#include "store/eviction/policy.h"
+#include "store/eviction/pressure.h"
+#include "store/lookup.h"
+#include "store/order.h"
+#include "store/reclaim.h"
+#include "store/replicate.h"
+#include "store/slot.h"
+#include "store/store.h"
+#include "store/table.h"
+#include "store/tier.h"
+#include "store/tombstone.h"
+#include "types/tree.h"
+
+#include <string.h>
+
+enum {
+    RESERVE_MOST = 4 * 1024 * 1024,
+    RESERVE_SHARE = 64, /* at most this part of maxmemory */
+    BUFFERS_MOST = 8 * 1024 * 1024,
+    BUFFERS_SHARE = 64,       /* at most this part of maxmemory */
+    STEP_BYTES = 1024 * 1024, /* a call that freed so much has done its part */
+    DISK_STEP_BYTES = 4 * 1024 * 1024, /* asked of others while it is full */
+    PURGE_TIMES = 10, /* as many entries: only tombstones are looked at */
+    TICK_STEPS = 16,
+    SWEEP_NODES = 1024, /* of deleted collections, between looks at the room */
+    SPARSE_SHARE = 8,   /* of the data in collections: see search.is_sparse */
+    EVICT_BATCH = 16,
+    EVICT_EACH = 1024,        /* one more in a batch for so many bytes wanted */
+    EVICT_BATCH_MOST = 512,   /* evictions between two looks at what is free */
+    BATCH_BYTES = 256 * 1024, /* or so many bytes more than what is wanted */
+    SWEEPS_MS = 1024,    /* in vain: a pause of a millisecond for so many */
+    VAIN_MOST_MS = 2000, /* the longest */
+    ROUNDS_MAX = 100000, /* if others take what one call frees */
+    IDLE_MUCH = 8 * 1024 * 1024,
+    TRIM_SLABS = 64,     /* each tick */
+    OVERSHOOT_SHARE = 8, /* of maxmemory, while waiting for peers to evict */
+    MINOR_SHARE = 2,     /* of maxmemory: see is_data_minor */
+    REPAY_TIMES =
+        8, /* above the limit, a write frees this multiple of itself */
+    DESCENT_SHARE = 16, /* of the distance to a lower limit, in one step */
+    DESCENT_LEAST_SHARE = 256,          /* of the limit */
+    SHARED_STEP_SHARE = 256,            /* of maxmemory: see awaits_peers */
+    REUSE_FROM = 16 * HEAP_CHUNK_BYTES, /* least maxmemory: see has_reusable */
+};
+
+/* ---- moving ---- */
+
+/* Moves the object in a cell elsewhere; its slot is locked. */
+static bool
+move_object(struct store *store, struct slot *slot, uint32_t slot_at,
+            struct object *object)
+{
+    uint64_t hash = lookup_object_hash(store, object);
+    struct table *table = slot_table_of(slot, hash);
+    uint32_t tag = hash_tag(hash, table->depth);
+    struct place place = table_find_object(table, tag, object);
+    size_t bytes = object_bytes(object);
+    void *cell;
+
+    ASSERT(place.bucket != NULL);
+    cell = heap_take(store->heap, bytes, slot_at);
+    if (cell == NULL) return false;
+    memcpy(cell, object, bytes);
+    place.bucket->entry[place.at] = entry_make(tag, cell);
+    heap_give(store->heap, object, bytes);
+    return true;
+}
+
+/* Empties the sparsest slab; false if that gained nothing. */
+static bool
+empty_a_slab(struct store *store)
+{
+    uint64_t before = heap_taken_bytes(store->heap);
+    struct heap_slab *slab = heap_drain_begin(store->heap);
+    uint32_t cells, i;
+
+    if (slab == NULL) return false;
+    cells = heap_slab_cells(slab);
+    for (i = 0; i < cells; i++) {
+        uint32_t at = heap_slab_owner(slab, i);
+
+        if (at == HEAP_OWNER_FREE) continue;
+        if (!store_visit_slot(store, at)) break;
+        /* it may have gone, even to another slot, before the lock was ours */
+        if (heap_slab_owner(slab, i) == at &&
+            move_object(store, &store->slots[at], at,
+                        heap_slab_cell(slab, i))) {
+            atomic_fetch_add_explicit(&store->relocations, 1,
+                                      memory_order_relaxed);
+        }
+        store_unlock(store, at);
+    }
+    heap_drain_end(store->heap, slab);
+    return heap_taken_bytes(store->heap) < before;
+}
+
+/* ---- room ---- */
+
+static inline int64_t
+data_bytes(const struct store *store)
+{
+    return (int64_t)heap_taken_bytes(store->heap) +
+           atomic_load_explicit(&store->table_bytes, memory_order_relaxed);
+}
+
+static int64_t
+used_bytes(const struct store *store)
+{
+    return atomic_load_explicit(&store->evictor.other_bytes,
+                                memory_order_relaxed) +
+           data_bytes(store);
+}
+
+int64_t
+store_data_bytes(const struct store *store)
+{
+    return data_bytes(store);
+}
+
+/* Work towards a free slab. Return false if none can be gained. */
+static bool
+defragment(struct store *store, uint32_t *steps)
+{
+    enum { STEPS_MAX = 32 }; /* in one call; the tick continues the pass */
+
+    return empty_a_slab(store) ||
+           ((*steps)++ < STEPS_MAX &&
+            collection_defrag_step(store, (uint64_t)data_bytes(store)));
+}
+
+int64_t
+store_used_bytes(const struct store *store)
+{
+    return used_bytes(store);
+}
+
+bool
+store_is_over_maxmemory(const struct store *store)
+{
+    uint64_t max_bytes =
+        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
+
+    return max_bytes > 0 && used_bytes(store) > (int64_t)max_bytes;
+}
+
+/* What may be used: clients' buffers grow before anything can go for them, and
+ * before a tick has seen it. */
+static int64_t
+aim_bytes(uint64_t max_bytes)
+{
+    return (int64_t)(max_bytes -
+                     min_u64(max_bytes / BUFFERS_SHARE, BUFFERS_MOST));
+}
+
+static int64_t
+reserve_bytes(uint64_t max_bytes)
+{
+    uint64_t share = max_bytes / RESERVE_SHARE;
+
+    return (int64_t)(share < RESERVE_MOST ? share : RESERVE_MOST);
+}
+
+struct room {
+    bool is_enough; /* a command may start */
+    bool has_slabs; /* whole slabs (and large objects) fit, too */
+    bool can_purge; /* pages of released objects are worth a call */
+    bool must_trim; /* idle slabs are in the way of a large object */
+};
+
+/* By how much the heap's slabs may still grow the process, given that it may
+ * grow by `headroom`. */
+static int64_t
+growth(const struct store *store, int64_t headroom)
+{
+    int64_t away = (int64_t)heap_away_bytes(store->heap);
+
+    if (headroom <= away) return headroom;
+    return away + (headroom - away) / HEAP_CHUNK_BYTES * HEAP_CHUNK_BYTES;
+}
+
+/*
+ * Large values are evicted slightly early, so that new ones reuse their pages.
+ * Otherwise every page would be returned to the kernel and faulted in again.
+ * A few of them are not worth that space. `free_bytes` includes the released
+ * pages.
+ */
+static bool
+has_reusable(const struct store *store, uint64_t max_bytes, int64_t free_bytes,
+             size_t bytes)
+{
+    return max_bytes < REUSE_FROM ||
+           heap_large_bytes(store->heap) < REUSE_FROM / 4 ||
+           free_bytes >=
+               HEAP_CHUNK_BYTES + reserve_bytes(max_bytes) + (int64_t)bytes;
+}
+
+static struct room
+look_at_room(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    int64_t reserve = reserve_bytes(max_bytes);
+    int64_t idle = (int64_t)heap_idle_bytes(store->heap);
+    int64_t released = (int64_t)heap_released_bytes(store->heap);
+    int64_t headroom = aim_bytes(max_bytes) + collection_defrag_credit(store) -
+                       used_bytes(store) - idle - released;
+    int64_t slack = idle + growth(store, headroom);
+    int64_t cells = (int64_t)heap_free_cell_bytes(store->heap);
+    bool is_large = bytes > HEAP_CELL_MAX;
+    struct room room;
+
+    room.must_trim = is_large && headroom < (int64_t)bytes && idle > 0;
+    room.has_slabs = slack >= reserve / 2 && !room.must_trim &&
+                     (!is_large || headroom >= (int64_t)bytes);
+    room.can_purge = !room.has_slabs && released >= reserve / 2 && released > 0;
+    if (is_large &&
+        !has_reusable(store, max_bytes, headroom + idle + released, bytes))
+        room.has_slabs = false;
+    room.is_enough =
+        room.has_slabs && slack + cells + released >= reserve + (int64_t)bytes;
+    return room;
+}
+
+/* The hands may run out of laps before enough values are cold, for example
+ * among many small keys. Any value will then do. If memory is full of a few
+ * collections, one of them is a good result. */
+static uint32_t
+send_warm(struct store *store, struct search *search, uint32_t sent,
+          uint32_t wanted)
+{
+    uint32_t least = search->is_sparse ? 1 : wanted;
+
+    if (sent < least && !store_tier_is_busy(store)) {
+        search->is_hurried = true;
+        sent += evict_batch(store, search, least - sent);
+        search->is_hurried = false;
+    }
+    return sent >= least ? wanted : sent;
+}
+
+/*
+ * Return true if a shortage is not worth any key. The buffers of a replica set
+ * can fill memory for a moment. A key whose value is on disk frees about 60
+ * bytes, so evicting for them would remove nearly all keys.
+ */
+static bool
+is_data_minor(const struct store *store)
+{
+    uint64_t max_bytes = atomic_load(&store->evictor.max_bytes);
+
+    return store->tier != NULL && atomic_load(&store->order) != NULL &&
+           data_bytes(store) < (int64_t)(max_bytes / MINOR_SHARE);
+}
+
+/* New values end the pause after a search that found too few. */
+static bool
+has_new_values(const struct store *store)
+{
+    const struct evictor *evictor = &store->evictor;
+
+    return pool_bytes(&store->pool) >= evictor->vain_pool_bytes + STEP_BYTES ||
+           (evictor->was_data_minor && !is_data_minor(store));
+}
+
+/* Values leave memory. False: none is left that can, or so few that looking for
+ * them takes too long: then nobody looks for a while, longer each time. */
+static bool
+send_batch(struct store *store, struct search *search, uint32_t wanted)
+{
+    struct evictor *evictor = &store->evictor;
+    int64_t waited_ms = search->wall_ms - evictor->vain_ms;
+    uint64_t before = search->sweeps, pool = pool_bytes(&store->pool);
+    uint32_t sent;
+
+    if (store->tier == NULL || store_tier_is_behind(store)) return false;
+    atomic_store(&store->is_tier_behind, false);
+    if (!atomic_load(&store->is_tier_spent)) evictor->vain_pause_ms = 0;
+    if (waited_ms >= 0 && waited_ms < evictor->vain_pause_ms &&
+        !has_new_values(store))
+        return false;
+    search->is_sparse = (int64_t)pool > data_bytes(store) / SPARSE_SHARE;
+    sent = evict_batch(store, search, wanted);
+    sent = send_warm(store, search, sent, wanted);
+    if (sent < wanted && store_tier_is_busy(store)) {
+        atomic_store(&store->is_tier_spent, false);
+        atomic_store(&store->is_tier_behind, sent == 0);
+        return sent > 0;
+    }
+    atomic_store_explicit(&store->is_tier_spent, sent < wanted,
+                          memory_order_relaxed);
+    if (sent < wanted) {
+        evictor->vain_ms = search->wall_ms;
+        evictor->vain_pool_bytes = pool_bytes(&store->pool);
+        evictor->was_data_minor = is_data_minor(store);
+        evictor->vain_pause_ms = evictor->vain_pause_ms * 2 +
+                                 (int64_t)(search->sweeps - before) / SWEEPS_MS;
+        if (evictor->vain_pause_ms > VAIN_MOST_MS)
+            evictor->vain_pause_ms = VAIN_MOST_MS;
+    }
+    return sent > 0;
+}
+
+static bool
+fits_overshoot(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    return (uint64_t)used_bytes(store) + bytes <=
+           max_bytes + max_bytes / OVERSHOOT_SHARE;
+}
+
+/* Return true if a write may proceed while other primaries evict for it. */
+static bool
+may_overshoot(const struct store *store, uint64_t max_bytes, size_t bytes,
+              uint32_t policy)
+{
+    return atomic_load(&store->evictor.is_deferred) &&
+           evict_has_candidates(store, policy) &&
+           fits_overshoot(store, max_bytes, bytes);
+}
+
+/* A collection that is being loaded cannot leave memory, but soon can. No key
+ * is evicted and no write refused for it. */
+static bool
+fits_after_loads(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    enum { DECODED_TIMES = 3 }; /* its size on disk */
+    uint64_t loading = atomic_load(&store->loading_bytes);
+
+    return loading > 0 &&
+           used_bytes(store) + (int64_t)bytes <=
+               aim_bytes(max_bytes) + (int64_t)(DECODED_TIMES * loading);
+}
+
+/* Above the limit, a write in a ring frees only a multiple of its own size, and
+ * store_relieve does the rest. A full step for every write of a turn would keep
+ * the worker from its peers until their requests time out. */
+static bool
+has_repaid(const struct store *store, const struct search *search,
+           uint64_t max_bytes, size_t bytes)
+{
+    return store->hooks.may_evict != NULL && bytes > 0 &&
+           search->bytes / REPAY_TIMES >= bytes &&
+           used_bytes(store) > aim_bytes(max_bytes);
+}
+
+static uint64_t
+shared_step_bytes(uint64_t max_bytes)
+{
+    return min_u64(max_bytes / SHARED_STEP_SHARE + 1, STEP_BYTES);
+}
+
+/* The other primaries match each step. A node that covered a large value's
+ * shortage alone would therefore lose keys for several such values. */
+static bool
+awaits_peers(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    return store->evictor.is_shared &&
+           store->evictor.ahead_bytes >= shared_step_bytes(max_bytes) &&
+           (uint64_t)used_bytes(store) + bytes <= max_bytes;
+}
+
+static NOINLINE int
+find_room(struct store *store, uint64_t max_bytes, size_t bytes,
+          int64_t wall_ms)
+{
+    uint32_t policy =
+        atomic_load_explicit(&store->evictor.policy, memory_order_relaxed);
+    bool has_tier = store->tier != NULL;
+    uint32_t steps = 0;
+    uint32_t round, batch = (uint32_t)min_u64(EVICT_BATCH + bytes / EVICT_EACH,
+                                              EVICT_BATCH_MOST);
+    struct search search = {
+        .policy = policy, .wall_ms = wall_ms, .spares = store->heads};
+    struct search to_disk = {
+        .policy = POLICY_ALLKEYS_LRU, .wall_ms = wall_ms, .is_to_disk = true};
+    int64_t step_end = used_bytes(store) - (int64_t)bytes - STEP_BYTES;
+    /* if all keys went */
+    int64_t most =
+        aim_bytes(max_bytes) -
+        atomic_load_explicit(&store->evictor.other_bytes, memory_order_relaxed);
+
+    if (most > 0 && (int64_t)bytes > most &&
+        !(is_data_minor(store) && bytes < max_bytes / OVERSHOOT_SHARE))
+        return ERR_MEMORY;
+    for (round = 0; round < ROUNDS_MAX; round++) {
+        struct room room = look_at_room(store, max_bytes, bytes);
+
+        if (room.is_enough) return ERR_OK;
+        if ((policy != POLICY_NOEVICTION || has_tier) &&
+            used_bytes(store) < step_end) {
+            return ERR_OK; /* on the way down */
+        }
+        if (store_reclaim(store)) continue;
+        if (store->pool.garbage_count > 0) {
+            (void)tree_sweep(&store->pool, SWEEP_NODES);
+            continue;
+        }
+        if (room.can_purge) {
+            heap_purge(store->heap);
+            continue;
+        }
+        if (room.must_trim) {
+            heap_trim(store->heap, UINT32_MAX);
+            continue;
+        }
+        if (!room.has_slabs && defragment(store, &steps)) continue;
+        to_disk.enough = to_disk.bytes + bytes + BATCH_BYTES;
+        search.enough = search.bytes + (store->evictor.is_shared
+                                            ? shared_step_bytes(max_bytes)
+                                            : bytes + BATCH_BYTES);
+        if (send_batch(store, &to_disk, batch)) continue;
+        /* the flag alone, because the collection may have left just now */
+        if (atomic_load(&store->is_tier_behind)) return ERR_OK;
+        if (has_tier && store->tier->page_out(store, wall_ms)) continue;
+        if (is_data_minor(store) || fits_after_loads(store, max_bytes, bytes) ||
+            may_overshoot(store, max_bytes, bytes, policy) ||
+            awaits_peers(store, max_bytes, bytes) ||
+            has_repaid(store, &search, max_bytes, bytes))
+            return ERR_OK;
+        /* while owners change, this node may lead only a few keys */
+        search.is_gentle = store->hooks.may_evict != NULL &&
+                           fits_overshoot(store, max_bytes, bytes);
+        if (evict_batch(store, &search, batch) == 0) break;
+    }
+    if (store->hooks.may_evict != NULL && evict_has_candidates(store, policy))
+        store_defer_eviction(store, true);
+    if (may_overshoot(store, max_bytes, bytes, policy)) return ERR_OK;
+    if (used_bytes(store) + (int64_t)bytes <= aim_bytes(max_bytes))
+        return ERR_OK;
+    return ERR_MEMORY;
+}
+
+/* A command that executes cannot evict. It was given room at its admission, and
+ * other workers may have used that since. */
+static bool
+fits_meanwhile(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    return used_bytes(store) + (int64_t)bytes <= aim_bytes(max_bytes) ||
+           (store->tier != NULL && !atomic_load(&store->is_tier_spent)) ||
+           is_data_minor(store) ||
+           (evict_has_candidates(store, atomic_load(&store->evictor.policy)) &&
+            fits_overshoot(store, max_bytes, bytes));
+}
+
+int
+store_make_room(struct store *store, size_t bytes, int64_t wall_ms)
+{
+    uint64_t max_bytes =
+        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
+    const struct store_order *order;
+    int err;
+
+    if (max_bytes == 0) return ERR_OK;
+    if (LIKELY(look_at_room(store, max_bytes, bytes).is_enough)) return ERR_OK;
+    if (lock_order.sets == SETS_HOLD_EXECUTING) {
+        store_tier_room(store, wall_ms);
+        return fits_meanwhile(store, max_bytes, bytes) ? ERR_OK : ERR_MEMORY;
+    }
+    order = order_begin(store);
+    lock_take(&store->evictor.lock);
+    err = find_room(store, max_bytes, bytes, wall_ms);
+    lock_drop(&store->evictor.lock);
+    order_end(order);
+    return err;
+}
+
+void
+store_tier_retry(struct store *store)
+{
+    atomic_store(&store->is_tier_spent, false);
+}
+
+bool
+store_tier_is_busy(const struct store *store)
+{
+    return atomic_load_explicit(&store->is_tier_busy, memory_order_acquire);
+}
+
+bool
+store_tier_is_behind(const struct store *store)
+{
+    return store_tier_is_busy(store) && atomic_load(&store->is_tier_behind);
+}
+
+bool
+store_tier_lacks(const struct store *store, uint64_t bytes)
+{
+    uint64_t max_bytes =
+        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
+    int64_t room =
+        aim_bytes(max_bytes) - used_bytes(store) - 2 * reserve_bytes(max_bytes);
+
+    return store->tier != NULL && max_bytes > 0 && room < (int64_t)bytes;
+}
+
+void
+store_tier_room(struct store *store, int64_t wall_ms)
+{
+    uint64_t max_bytes =
+        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
+    struct search search = {
+        .policy = POLICY_ALLKEYS_LRU, .wall_ms = wall_ms, .is_to_disk = true};
+    bool is_writing = lock_order.is_writing;
+    const struct store_order *order;
+    uint32_t steps = 0;
+
+    if (store->tier == NULL || max_bytes == 0) return;
+    if (LIKELY(look_at_room(store, max_bytes, 0).is_enough)) return;
+    order = order_begin(store);
+    /* The collections that are logged here are no part of a write's step, which
+     * would take the sets' lock after the evictor's. */
+    lock_order.is_writing = false;
+    lock_take(&store->evictor.lock);
+    while (!look_at_room(store, max_bytes, 0).is_enough) {
+        if (store_reclaim(store)) continue;
+        if (store->pool.garbage_count > 0) {
+            (void)tree_sweep(&store->pool, SWEEP_NODES);
+            continue;
+        }
+        search.enough = search.bytes + BATCH_BYTES;
+        if (look_at_room(store, max_bytes, 0).can_purge) {
+            heap_purge(store->heap);
+            continue;
+        }
+        if (!look_at_room(store, max_bytes, 0).has_slabs &&
+            defragment(store, &steps))
+            continue;
+        if (!send_batch(store, &search, EVICT_BATCH_MOST)) break;
+    }
+    /* a recovery has no tick that would return them */
+    if (used_bytes(store) + (int64_t)heap_idle_bytes(store->heap) >
+        (int64_t)max_bytes)
+        heap_trim(store->heap, UINT32_MAX);
+    lock_drop(&store->evictor.lock);
+    lock_order.is_writing = is_writing;
+    order_end(order);
+}
+
+uint64_t
+store_evict_bytes(struct store *store, uint64_t bytes,
+                  bool (*may)(void *self, uint32_t slot), void *self,
+                  int64_t wall_ms)
+{
+    struct search search = {.policy = atomic_load_explicit(
+                                &store->evictor.policy, memory_order_relaxed),
+                            .wall_ms = wall_ms,
+                            .may = may,
+                            .self = self,
+                            .is_requested = true,
+                            .is_gentle = true, /* the request is repeated */
+                            .enough = bytes,
+                            .spares = store->heads};
+    const struct store_order *order = order_begin(store);
+
+    lock_take(&store->evictor.lock);
+    while (search.bytes < bytes && !store_is_reclaiming(store) &&
+           evict_batch(store, &search, EVICT_BATCH) > 0) {
+    }
+    lock_drop(&store->evictor.lock);
+    order_end(order);
+    return search.bytes;
+}
+
+uint64_t
+store_evict_from_disk(struct store *store, uint64_t bytes, int64_t wall_ms)
+{
+    struct search search = {.policy = atomic_load_explicit(
+                                &store->evictor.policy, memory_order_relaxed),
+                            .wall_ms = wall_ms};
+    const struct store_order *order = order_begin(store);
+
+    lock_take(&store->evictor.lock);
+    while (search.disk_bytes < bytes &&
+           evict_batch(store, &search, EVICT_BATCH) > 0) {
+    }
+    lock_drop(&store->evictor.lock);
+    order_end(order);
+    return search.disk_bytes;
+}
+
+uint64_t
+store_short_bytes(const struct store *store)
+{
+    uint64_t max_bytes =
+        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
+    int64_t over;
+
+    if (store_is_reclaiming(store)) return 0;
+    if (store_is_disk_full(store)) return DISK_STEP_BYTES;
+    if (store->tier != NULL &&
+        !atomic_load_explicit(&store->is_tier_spent, memory_order_relaxed)) {
+        return 0; /* values go to disk: nobody has to lose a key for that */
+    }
+    if (max_bytes == 0 || is_data_minor(store) ||
+        look_at_room(store, max_bytes, 0).is_enough)
+        return 0;
+    over = used_bytes(store) + reserve_bytes(max_bytes) - aim_bytes(max_bytes);
+    return over > 0 ? (uint64_t)over : (uint64_t)reserve_bytes(max_bytes);
+}
+
+struct store_pressure
+store_relieve(struct store *store, int64_t wall_ms)
+{
+    struct evictor *evictor = &store->evictor;
+    struct store_pressure pressure = {.max_bytes =
+                                          atomic_load(&evictor->max_bytes)};
+
+    if (atomic_load(&evictor->policy) == POLICY_NOEVICTION) {
+        store_tier_room(store, wall_ms);
+        return pressure;
+    }
+    if ((store_make_room(store, 0, wall_ms) != ERR_OK ||
+         atomic_load(&evictor->is_deferred)) &&
+        !store_is_disk_full(store))
+        pressure.short_bytes = store_short_bytes(store);
+    if (atomic_load(&evictor->pressure_bytes) > 0)
+        pressure.evicted_bytes = atomic_exchange(&evictor->pressure_bytes, 0);
+    return pressure;
+}
+
+bool
+store_is_overfull(const struct store *store)
+{
+    uint64_t max_bytes = atomic_load(&store->evictor.max_bytes);
+
+    if (store_is_disk_full(store))
+        return !evict_has_candidates(store,
+                                     atomic_load(&store->evictor.policy));
+    if ((store->tier != NULL && !atomic_load(&store->is_tier_spent)) ||
+        is_data_minor(store))
+        return false;
+    return max_bytes > 0 &&
+           (uint64_t)used_bytes(store) >
+               max_bytes + max_bytes / OVERSHOOT_SHARE &&
+           !evict_has_candidates(store, atomic_load(&store->evictor.policy));
+}
+
+void
+store_defer_eviction(struct store *store, bool is_deferred)
+{
+    atomic_store(&store->evictor.is_deferred, is_deferred);
+}
+
+void
+store_share_eviction(struct store *store, bool is_shared)
+{
+    store->evictor.is_shared = is_shared;
+}
+
+static void
+set_limits(struct store *store, uint64_t max_bytes, uint64_t goal_bytes,
+           enum store_policy policy)
+{
+    struct evictor *evictor = &store->evictor;
+
+    /* Another worker must not evict for a limit that was meant to refuse. */
+    if (policy == POLICY_NOEVICTION) policy_set_default(store, policy);
+    heap_set_limit(store->heap, goal_bytes);
+    atomic_store(&evictor->goal_bytes, goal_bytes);
+    atomic_store(&evictor->max_bytes, max_bytes);
+    policy_set_default(store, policy);
+}
+
+void
+store_limit(struct store *store, uint64_t max_bytes, enum store_policy policy)
+{
+    set_limits(store, max_bytes, max_bytes, policy);
+}
+
+void
+store_approach_limit(struct store *store, uint64_t max_bytes,
+                     enum store_policy policy)
+{
+    const struct evictor *evictor = &store->evictor;
+    uint64_t before = atomic_load(&evictor->max_bytes);
+    uint64_t used = (uint64_t)used_bytes(store);
+    /* the limit under which the store would be just full */
+    uint64_t start =
+        2 * used - (uint64_t)(aim_bytes(used) - reserve_bytes(used));
+
+    if (before != 0 && atomic_load(&evictor->policy) != POLICY_NOEVICTION)
+        start = min_u64(start, before);
+    /* No limit, or one that leaves no space for keys, applies at once. */
+    if (order_of_store(store) == NULL ||
+        !evict_has_candidates(store, policy_combined(store, policy)) ||
+        max_bytes <= (uint64_t)atomic_load(&evictor->other_bytes))
+        start = 0;
+    set_limits(store, max_u64(start, max_bytes), max_bytes, policy);
+}
+
+void
+store_step_limit(struct store *store)
+{
+    struct evictor *evictor = &store->evictor;
+    uint64_t limit = atomic_load(&evictor->max_bytes);
+    uint64_t goal = atomic_load(&evictor->goal_bytes);
+    uint64_t step = limit / DESCENT_LEAST_SHARE + 1;
+
+    if (limit == goal || limit == 0 || goal == 0) return;
+    if (limit > goal && !store_is_over_maxmemory(store))
+        step = max_u64(step, (limit - goal) / DESCENT_SHARE);
+    /* A limit that was set meanwhile stays. */
+    (void)atomic_compare_exchange_strong(&evictor->max_bytes, &limit,
+                                         max_u64(limit - step, goal));
+}
+
+/* Idle memory goes back at once above maxmemory, else little by little while
+ * there is much of it. */
+static void
+give_back(struct store *store, uint64_t rss_bytes, uint64_t max_bytes)
+{
+    uint64_t idle = heap_idle_bytes(store->heap);
+
+    if (max_bytes > 0 && rss_bytes > max_bytes) {
+        heap_trim(store->heap, UINT32_MAX);
+        heap_purge(store->heap);
+    } else if (idle > IDLE_MUCH + heap_taken_bytes(store->heap) / 8) {
+        heap_trim(store->heap, TRIM_SLABS);
+    }
+}
+
+void
+store_note_memory(struct store *store, uint64_t host_bytes,
+                  uint64_t buffer_bytes)
+{
+    struct overhead *overhead = &store->evictor.overhead;
+
+    overhead->host_bytes = host_bytes;
+    overhead->buffer_bytes = max_u64(overhead->buffer_bytes, buffer_bytes);
+}
+
+void
+store_note_transfer(struct store *store, uint64_t bytes)
+{
+    atomic_fetch_add(&store->evictor.overhead.transfer_bytes,
+                     max_u64(bytes, 1));
+}
+
+void
+store_measure(struct store *store, uint64_t rss_bytes)
+{
+    int64_t known =
+        (int64_t)heap_taken_bytes(store->heap) +
+        (int64_t)heap_idle_bytes(store->heap) +
+        (int64_t)heap_released_bytes(store->heap) +
+        atomic_load_explicit(&store->table_bytes, memory_order_relaxed);
+    int64_t other = (int64_t)rss_bytes - known;
+    int64_t before =
+        atomic_load_explicit(&store->evictor.other_bytes, memory_order_relaxed);
+
+    /* With a disk tier, making space costs no key. */
+    if (store->tier == NULL && other > 0)
+        other =
+            (int64_t)overhead_charge(&store->evictor.overhead, (uint64_t)other,
+                                     (uint64_t)data_bytes(store),
+                                     atomic_load(&store->evictor.max_bytes));
+    /* clients' buffers come and go within a tick: a peak is remembered */
+    if (other < before - before / 16) other = before - before / 16;
+    if (other < 0 || rss_bytes == 0) other = 0;
+    atomic_store_explicit(&store->evictor.other_bytes, other,
+                          memory_order_relaxed);
+}
+
+bool
+store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
+           int64_t wall_ms)
+{
+    uint64_t max_bytes =
+        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
+    bool has_more;
+    uint32_t i;
+
+    store_measure(store, rss_bytes);
+    store->evictor.ahead_bytes = 0; /* the peers may owe nothing */
+    heap_age_released(store->heap);
+    /* The walks below would reclaim every slot that they lock. */
+    if (store_reclaim(store)) return false;
+    has_more = store_expire(store, budget, wall_ms);
+    if (store->ring != NULL) {
+        const struct store_order *order = order_begin(store);
+
+        tombstone_purge(store, budget * PURGE_TIMES, wall_ms);
+        order_end(order);
+    }
+    if (store->tier == NULL) compression_tick(store);
+    collection_tidy(store, wall_ms);
+    lock_take(&store->evictor.lock);
+    candidates_tick(store);
+    evict_age(store, (uint64_t)data_bytes(store));
+    collection_defrag_tick(store, (uint64_t)data_bytes(store));
+    lock_drop(&store->evictor.lock);
+    give_back(store, rss_bytes, max_bytes);
+    for (i = 0; max_bytes > 0 && i < TICK_STEPS; i++) {
+        if (store_make_room(store, 0, wall_ms) != ERR_OK) break; /* as it is */
+        if (used_bytes(store) <= aim_bytes(max_bytes)) break;
+    }
+    return has_more;
+}
+
+void
+store_stats(const struct store *store, struct store_stats *stats)
+{
+    stats->expired = atomic_load(&store->expired);
+    stats->expired_fields = atomic_load(&store->expired_fields);
+    stats->evicted = atomic_load(&store->evicted);
+    stats->heap_bytes = heap_taken_bytes(store->heap);
+    stats->spare_bytes = heap_free_cell_bytes(store->heap);
+    stats->object_bytes = stats->heap_bytes - stats->spare_bytes;
+    stats->spare_bytes +=
+        heap_idle_bytes(store->heap) + heap_away_bytes(store->heap);
+    stats->table_bytes = (uint64_t)atomic_load(&store->table_bytes) +
+                         store->slot_count * sizeof(struct slot);
+    stats->used_bytes = (uint64_t)used_bytes(store);
+    stats->relocations = atomic_load(&store->relocations);
+}
+
+void
+store_stats_reset(struct store *store)
+{
+    atomic_store(&store->expired, 0);
+    atomic_store(&store->expired_fields, 0);
+    atomic_store(&store->evicted, 0);
+}
+
+void
+store_set_disk_full(struct store *store, bool is_full)
+{
+    atomic_store_explicit(&store->is_disk_full, is_full, memory_order_relaxed);
+}
+
+bool
+store_is_disk_full(const struct store *store)
+{
+    return atomic_load_explicit(&store->is_disk_full, memory_order_relaxed);
+}

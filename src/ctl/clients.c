@@ -3,7 +3,7 @@
  * differences between two CLIENT LISTs, a second apart.
  */
 #include "ctl/ranking.h"
-#include "ctl/status_findings.h"
+#include "ctl/status/status_findings.h"
 #include "ctl/table.h"
 #include "ctl/wait.h"
 

@@ -2,7 +2,7 @@
  * The verb latency: nodes, links, keys, clients and slow commands on one page.
  */
 #include "ctl/ranking.h"
-#include "ctl/status_vitals.h"
+#include "ctl/status/status_vitals.h"
 
 enum { DEFAULT_COUNT = 5 };
 

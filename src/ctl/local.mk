@@ -1,130 +1,130 @@
 if HAVE_HIREDIS
 bin_PROGRAMS += src/kula-ctl
 src_kula_ctl_SOURCES = \
-	src/ctl/backup.c \
-	src/ctl/backup.h \
-	src/ctl/backup_cut.c \
-	src/ctl/backup_cut.h \
-	src/ctl/carry_over.c \
-	src/ctl/carry_over.h \
+	src/ctl/backup/backup.c \
+	src/ctl/backup/backup.h \
+	src/ctl/backup/backup_cut.c \
+	src/ctl/backup/backup_cut.h \
+	src/ctl/migrate/carry_over.c \
+	src/ctl/migrate/carry_over.h \
 	src/ctl/change.c \
 	src/ctl/clients.c \
 	src/ctl/colocate.c \
-	src/ctl/compare.c \
+	src/ctl/migrate/compare.c \
 	src/ctl/config.c \
 	src/ctl/config.h \
 	src/ctl/config_change.c \
-	src/ctl/copier.c \
-	src/ctl/copier.h \
+	src/ctl/migrate/copier.c \
+	src/ctl/migrate/copier.h \
 	src/ctl/ctl.c \
 	src/ctl/ctl.h \
-	src/ctl/cut_over.c \
-	src/ctl/cut_over.h \
+	src/ctl/migrate/cut_over.c \
+	src/ctl/migrate/cut_over.h \
 	src/ctl/demo.c \
 	src/ctl/demo_traffic.c \
 	src/ctl/demo_traffic.h \
-	src/ctl/differ.c \
-	src/ctl/differ.h \
-	src/ctl/digest.c \
-	src/ctl/digest.h \
+	src/ctl/migrate/differ.c \
+	src/ctl/migrate/differ.h \
+	src/ctl/migrate/digest.c \
+	src/ctl/migrate/digest.h \
 	src/ctl/disk.c \
-	src/ctl/edit.c \
-	src/ctl/edit.h \
+	src/ctl/migrate/edit.c \
+	src/ctl/migrate/edit.h \
 	src/ctl/events.c \
 	src/ctl/events.h \
-	src/ctl/export.c \
-	src/ctl/export.h \
-	src/ctl/failure.c \
-	src/ctl/failure.h \
-	src/ctl/fetch.c \
-	src/ctl/fetch.h \
-	src/ctl/follow.c \
-	src/ctl/frame_file.c \
-	src/ctl/frame_file.h \
+	src/ctl/migrate/export.c \
+	src/ctl/migrate/export.h \
+	src/ctl/migrate/failure.c \
+	src/ctl/migrate/failure.h \
+	src/ctl/migrate/fetch.c \
+	src/ctl/migrate/fetch.h \
+	src/ctl/migrate/follow.c \
+	src/ctl/backup/frame_file.c \
+	src/ctl/backup/frame_file.h \
 	src/ctl/gather.c \
 	src/ctl/gather.h \
-	src/ctl/import.c \
-	src/ctl/import.h \
+	src/ctl/migrate/import.c \
+	src/ctl/migrate/import.h \
 	src/ctl/jobs.c \
 	src/ctl/json.c \
 	src/ctl/json.h \
-	src/ctl/key_list.c \
-	src/ctl/key_list.h \
+	src/ctl/migrate/key_list.c \
+	src/ctl/migrate/key_list.h \
 	src/ctl/latency.c \
-	src/ctl/libraries.c \
-	src/ctl/libraries.h \
-	src/ctl/list_diff.c \
-	src/ctl/list_diff.h \
-	src/ctl/loader.c \
-	src/ctl/loader.h \
+	src/ctl/migrate/libraries.c \
+	src/ctl/migrate/libraries.h \
+	src/ctl/migrate/list_diff.c \
+	src/ctl/migrate/list_diff.h \
+	src/ctl/migrate/loader.c \
+	src/ctl/migrate/loader.h \
 	src/ctl/log_check.c \
 	src/ctl/maintenance.c \
 	src/ctl/memory.c \
-	src/ctl/meter.c \
-	src/ctl/meter.h \
-	src/ctl/name_log.c \
-	src/ctl/name_log.h \
+	src/ctl/migrate/meter.c \
+	src/ctl/migrate/meter.h \
+	src/ctl/migrate/name_log.c \
+	src/ctl/migrate/name_log.h \
 	src/ctl/nodes.c \
-	src/ctl/notify_setting.c \
-	src/ctl/notify_setting.h \
+	src/ctl/migrate/notify_setting.c \
+	src/ctl/migrate/notify_setting.h \
 	src/ctl/options.c \
-	src/ctl/patch.c \
-	src/ctl/patch.h \
+	src/ctl/migrate/patch.c \
+	src/ctl/migrate/patch.h \
 	src/ctl/peer.c \
 	src/ctl/peer.h \
-	src/ctl/pipeline.c \
-	src/ctl/pipeline.h \
+	src/ctl/migrate/pipeline.c \
+	src/ctl/migrate/pipeline.h \
 	src/ctl/prefixes.c \
 	src/ctl/progress.c \
 	src/ctl/progress.h \
-	src/ctl/psync.c \
-	src/ctl/psync.h \
+	src/ctl/migrate/psync.c \
+	src/ctl/migrate/psync.h \
 	src/ctl/ranking.c \
 	src/ctl/ranking.h \
 	src/ctl/ready.c \
-	src/ctl/recopy.c \
-	src/ctl/recopy.h \
-	src/ctl/relay.c \
-	src/ctl/relay.h \
-	src/ctl/replay.c \
-	src/ctl/replay.h \
-	src/ctl/restore.c \
-	src/ctl/restore_rules.c \
-	src/ctl/restore_rules.h \
+	src/ctl/migrate/recopy.c \
+	src/ctl/migrate/recopy.h \
+	src/ctl/backup/relay.c \
+	src/ctl/backup/relay.h \
+	src/ctl/migrate/replay.c \
+	src/ctl/migrate/replay.h \
+	src/ctl/backup/restore.c \
+	src/ctl/backup/restore_rules.c \
+	src/ctl/backup/restore_rules.h \
 	src/ctl/ring.c \
-	src/ctl/scan_import.c \
+	src/ctl/migrate/scan_import.c \
 	src/ctl/segment.c \
 	src/ctl/segment.h \
-	src/ctl/shadow.c \
-	src/ctl/shadow.h \
+	src/ctl/migrate/shadow.c \
+	src/ctl/migrate/shadow.h \
 	src/ctl/slowlog.c \
-	src/ctl/source.c \
-	src/ctl/source.h \
-	src/ctl/source_read.c \
-	src/ctl/source_read.h \
-	src/ctl/spool.c \
-	src/ctl/spool.h \
-	src/ctl/status.c \
-	src/ctl/status.h \
-	src/ctl/status_dc.c \
-	src/ctl/status_dc.h \
-	src/ctl/status_findings.c \
-	src/ctl/status_findings.h \
-	src/ctl/status_vitals.c \
-	src/ctl/status_vitals.h \
-	src/ctl/subscription.c \
-	src/ctl/subscription.h \
+	src/ctl/migrate/source.c \
+	src/ctl/migrate/source.h \
+	src/ctl/migrate/source_read.c \
+	src/ctl/migrate/source_read.h \
+	src/ctl/migrate/spool.c \
+	src/ctl/migrate/spool.h \
+	src/ctl/status/status.c \
+	src/ctl/status/status.h \
+	src/ctl/status/status_dc.c \
+	src/ctl/status/status_dc.h \
+	src/ctl/status/status_findings.c \
+	src/ctl/status/status_findings.h \
+	src/ctl/status/status_vitals.c \
+	src/ctl/status/status_vitals.h \
+	src/ctl/migrate/subscription.c \
+	src/ctl/migrate/subscription.h \
 	src/ctl/table.c \
 	src/ctl/table.h \
-	src/ctl/tally.c \
-	src/ctl/tally.h \
+	src/ctl/migrate/tally.c \
+	src/ctl/migrate/tally.h \
 	src/ctl/top.c \
 	src/ctl/tunnel.c \
 	src/ctl/tunnel.h \
 	src/ctl/upgrade_prepare.c \
 	src/ctl/upgrade_prepare.h \
-	src/ctl/user_rules.c \
-	src/ctl/user_rules.h \
+	src/ctl/migrate/user_rules.c \
+	src/ctl/migrate/user_rules.h \
 	src/ctl/value.c \
 	src/ctl/value.h \
 	src/ctl/wait.c \

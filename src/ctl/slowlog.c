@@ -4,7 +4,7 @@
  */
 #include "ctl/ranking.h"
 #include "ctl/segment.h"
-#include "ctl/status_findings.h"
+#include "ctl/status/status_findings.h"
 #include "ctl/table.h"
 
 #include "base/memory.h"

@@ -9,7 +9,7 @@
 
 #include "base/memory.h"
 #include "ctl/gather.h"
-#include "ctl/status.h"
+#include "ctl/status/status.h"
 #include "ctl/wait.h"
 
 #include <stdio.h>

@@ -77,7 +77,7 @@ enum {
     RDB_MARK_BYTES = 40,      /* ends a diskless transfer */
 };
 
-/* The AUX field that marks a backup of Kula; see ctl/backup.h. */
+/* The AUX field that marks a backup of Kula; see ctl/backup/backup.h. */
 #define RDB_AUX_BACKUP "kula-backup"
 
 #endif

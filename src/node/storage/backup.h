@@ -10,12 +10,12 @@
  *     FILES           list that snapshot: id and size of each segment
  *     READ id offset  a part of one
  *     USERS           name and rules of each user that has been defined
- *     RULES           the eviction rules, as lines for ctl/backup.h
+ *     RULES           the eviction rules, as lines for ctl/backup/backup.h
  *     END             remove the snapshot
  *
  * The first five reply with a map. Its `slots` is a bitmap of the slots that
  * the node leads (BEGIN, DRAIN), or that are quiet. `layout` must be equal on
- * all nodes that have any. ctl/backup_cut.h says how the replies make a
+ * all nodes that have any. ctl/backup/backup_cut.h says how the replies make a
  * consistent cut.
  *
  * A backup belongs to one connection, and ends when that closes.

@@ -1,6 +1,6 @@
 /*
  * backup_relay.h - carry the commands of a child (rdb_sync.h) to the nodes, and
- * their replies back. ctl/relay.h is the child's end.
+ * their replies back. ctl/backup/relay.h is the child's end.
  *
  *     from the child       u16 node, 0 for this one | u64 id | bytes line
  *     to the child         RESP: [id, reply], or [id] if the node is down

@@ -1,0 +1,150 @@
+#include "ctl/backup/restore_rules.h"
+
+#include "base/number.h"
+#include "bus/wire.h"
+#include "config/policy_name.h"
+#include "ctl/migrate/meter.h"
+#include "ctl/migrate/user_rules.h"
+#include "ctl/wait.h"
+
+#define POLICY "maxmemory-policy"
+
+enum { OPTIONS_MAX = 16 };
+
+struct rule {
+    const char *command;
+    struct bytes policy, name;
+};
+
+/* A database's name, and some options, are integers. */
+static struct bytes
+text_of(const redisReply *reply, char digits[NUMBER_INT_ROOM])
+{
+    return reply->type == REDIS_REPLY_INTEGER
+               ? bytes_of(digits, number_format_int(digits, reply->integer))
+               : value_bytes(reply);
+}
+
+static bool
+has_policy(const redisReply *options)
+{
+    return value_bytes(value_find(options, POLICY)).size > 0;
+}
+
+/* SET replaces a prefix's whole rule, so its other options are repeated. */
+static redisReply *
+add_policy(struct pipeline *ring, const struct rule *rule,
+           const redisReply *options)
+{
+    struct bytes words[5 + 2 * OPTIONS_MAX] = {bytes_str(rule->command),
+                                               BYTES_LIT("SET"), rule->name,
+                                               BYTES_LIT(POLICY), rule->policy};
+    char digits[OPTIONS_MAX][NUMBER_INT_ROOM];
+    uint32_t count = 5;
+
+    for (size_t i = 0; i < value_count(options) / 2 && i < OPTIONS_MAX; i++) {
+        struct bytes value = text_of(value_at(options, 2 * i + 1), digits[i]);
+
+        if (value.size == 0) continue;
+        words[count++] = value_bytes(value_at(options, 2 * i));
+        words[count++] = value;
+    }
+    return pipeline_try(ring, PIPELINE_ANY_DB, words, count);
+}
+
+/* Return true if the ring now has a policy for the rule's name. */
+static bool
+set_rule(struct pipeline *ring, const struct rule *rule)
+{
+    redisReply *reply = pipeline_try(
+        ring, PIPELINE_ANY_DB,
+        PIPELINE_WORDS(bytes_str(rule->command), BYTES_LIT("GET"), rule->name));
+    char warning[POLICY_NAME_WARNING_BYTES];
+    bool is_set;
+
+    if (policy_name_warning(rule->name, warning)) meter_note("%s", warning);
+    if (reply != NULL && reply->type != REDIS_REPLY_ERROR &&
+        !has_policy(reply)) {
+        redisReply *options = reply;
+
+        reply = add_policy(ring, rule, options);
+        freeReplyObject(options);
+    }
+    if (reply != NULL && reply->type == REDIS_REPLY_ERROR)
+        meter_note("%s refused an eviction rule: %s", rule->command,
+                   reply->str);
+    is_set = reply != NULL && reply->type != REDIS_REPLY_ERROR;
+    freeReplyObject(reply);
+    return is_set;
+}
+
+static bool
+lists_rule(const redisReply *list, const struct rule *rule)
+{
+    char digits[NUMBER_INT_ROOM];
+
+    for (size_t i = 0; i + 1 < value_count(list); i += 2) {
+        if (bytes_equal(text_of(value_at(list, i), digits), rule->name))
+            return has_policy(value_at(list, i + 1));
+    }
+    return false;
+}
+
+/* A node that does not answer gets the rules when it returns. */
+static bool
+have_spread(const struct ctl *ctl, const struct buf *rules)
+{
+    const struct rule *rule = (const void *)rules->data;
+    const char *words[] = {rule->command, "LIST"};
+    struct gather gather;
+    bool has_all = gather_run(&gather, ctl, 2, words);
+
+    for (uint32_t node = 0; node < gather.count; node++) {
+        const redisReply *list = gather.nodes[node].answer;
+
+        if (list == NULL || list->type == REDIS_REPLY_ERROR) continue;
+        for (size_t i = 0; i < rules->used / sizeof(*rule); i++)
+            has_all = has_all && lists_rule(list, &rule[i]);
+    }
+    gather_deinit(&gather);
+    return has_all;
+}
+
+/* Restore the rules whose lines begin with `kind`. Return how many the ring
+ * has. */
+static uint64_t
+restore_kind(struct pipeline *ring, struct bytes lines, const char *kind,
+             const char *command)
+{
+    struct wire_reader reader = wire_reader(lines);
+    int64_t deadline_ms = pipeline_deadline_ms(ring->ctl);
+    struct buf rules = {0};
+    uint64_t count;
+
+    while (!wire_is_done(&reader) && ring->failure->code == CTL_OK) {
+        struct rule rule = {.command = command, .name = wire_bytes(&reader)};
+
+        if (!bytes_equal(user_rules_next(&rule.name), bytes_str(kind)))
+            continue;
+        rule.policy = user_rules_next(&rule.name);
+        if (set_rule(ring, &rule)) buf_must_add(&rules, &rule, sizeof(rule));
+    }
+    while (rules.used > 0 && ring->failure->code == CTL_OK &&
+           !have_spread(ring->ctl, &rules)) {
+        if (!wait_pause(deadline_ms))
+            (void)failure_set(ring->failure, CTL_TIMED_OUT,
+                              "the backup's eviction rules have not reached "
+                              "every node; see kula-ctl status");
+    }
+    count = rules.used / sizeof(struct rule);
+    buf_deinit(&rules);
+    return count;
+}
+
+bool
+restore_rules(struct pipeline *ring, struct bytes lines, uint64_t *count)
+{
+    *count = restore_kind(ring, lines, "prefix", "KULA.PREFIX");
+    *count += restore_kind(ring, lines, "database", "KULA.DATABASE");
+    return ring->failure->code == CTL_OK;
+}

@@ -1,0 +1,427 @@
+/*
+ * The verb import: checks, RDB files, and the report. follow.c or scan_import.c
+ * copies a running server.
+ */
+#include "ctl/migrate/import.h"
+
+#include "ctl/table.h"
+#include "os/rdb_file.h"
+#include "rdb/reader.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* ---- the ring ---- */
+
+static bool
+add_size(void *context, const struct pipeline_step *step, redisReply **reply)
+{
+    struct import *import = context;
+
+    (void)step;
+    if (value_number(*reply) > 0) import->was_empty = false;
+    return pipeline_expect(&import->ring, *reply, REDIS_REPLY_INTEGER);
+}
+
+bool
+import_open_ring(struct import *import)
+{
+    uint32_t db;
+
+    if (!pipeline_open_ring(&import->ring,
+                            import->target != NULL ? &import->target->ctl
+                                                   : import->ctl,
+                            &import->failure))
+        return false;
+    import->loader.ring = &import->ring;
+    import->loader.target = import->target;
+    import->was_empty = true;
+    for (db = 0; db < import->ring.db_count; db++)
+        pipeline_add(&import->ring, db, 0, PIPELINE_WORDS(BYTES_LIT("DBSIZE")));
+    return pipeline_run(&import->ring, RETRY_REST, add_size, import);
+}
+
+/* Return the exit code, after reporting it unless the failure is set. */
+static int
+open_ring(struct import *import)
+{
+    if (import->ctl->is_dry_run) return CTL_OK;
+    if (!import_open_ring(import) || import->was_empty)
+        return import->failure.code;
+    meter_note("the %s is not empty: %sed keys replace those with the "
+               "same names, and other keys %s",
+               import->ring.name, import->ctl->verb->name,
+               import->ctl->prunes ? "are deleted" : "stay");
+    return ctl_confirm(import->ctl, import->target != NULL ? "Export anyway?"
+                                                           : "Import anyway?");
+}
+
+int64_t
+import_count_evictions(const struct import *import)
+{
+    const char *words[] = {"INFO", "stats"};
+    struct gather gather;
+    int64_t total = 0;
+    uint32_t i;
+
+    if (import->ctl->is_dry_run) return 0;
+    if (import->target != NULL && !import->target->is_kula) {
+        redisReply *info = peer_try(import->ring.ctl, 2, words);
+
+        total = value_info_int(info, "evicted_keys");
+        freeReplyObject(info);
+        return total;
+    }
+    (void)gather_run(&gather, import->ring.ctl, 2, words);
+    for (i = 0; i < gather.count; i++)
+        total += value_info_int(gather.nodes[i].answer, "evicted_keys");
+    gather_deinit(&gather);
+    return total;
+}
+
+/* ---- files ---- */
+
+struct file {
+    struct import *import;
+    const char *path;
+    const char *activity; /* for the progress line */
+    bool is_checking;
+    uint64_t size; /* 0: not a regular file */
+    struct rdb_file data;
+};
+
+static struct bytes
+next_chunk(void *self)
+{
+    struct file *file = self;
+    struct import *import = file->import;
+    uint64_t done = file->data.offset, keys = tally_keys(&import->loader.tally);
+    int64_t elapsed_ms = meter_elapsed_ms(&import->meter) + 1;
+
+    if (file->is_checking) {
+        meter_show(&import->meter, "checking: %s",
+                   table_share((int64_t)done, (int64_t)file->size).text);
+    } else if (done == 0 || done > file->size) {
+        meter_show(&import->meter, "%s: %" PRIu64 " keys, %s", file->activity,
+                   keys, table_size((int64_t)done).text);
+    } else {
+        meter_show(
+            &import->meter,
+            "%s: %s, %" PRIu64 " keys, %" PRIu64 " keys/s, ETA %s",
+            file->activity,
+            table_share((int64_t)done, (int64_t)file->size).text, keys,
+            keys * 1000 / (uint64_t)elapsed_ms,
+            table_age((int64_t)((double)elapsed_ms / 1000 *
+                                (double)(file->size - done) / (double)done))
+                .text);
+    }
+    return rdb_file_next(&file->data);
+}
+
+static bool
+accept_item(void *context, const struct rdb_item *item)
+{
+    (void)context;
+    (void)item;
+    return true;
+}
+
+static bool
+read_file(struct file *file, rdb_visitor *visit, void *context)
+{
+    struct rdb_input input = rdb_input_of_source(next_chunk, file);
+    struct failure *failure = &file->import->failure;
+    bool is_ok = rdb_read_whole_file(&input, visit, context);
+
+    if (file->data.error != 0)
+        return failure_set(failure, CTL_NO_FILE, "%s: %s", file->path,
+                           strerror(file->data.error));
+    if (is_ok) return true;
+    return failure_set(
+        failure, input.status == RDB_NO_MEMORY ? CTL_NEGATIVE : CTL_DAMAGED,
+        "%s: %s", file->path, input.error);
+}
+
+/* A damaged file is found out before it changes the ring. A pipe cannot be. */
+static bool
+check_file(struct file *file)
+{
+    off_t start = lseek(file->data.fd, 0, SEEK_CUR);
+
+    if (file->size == 0 || file->import->ctl->is_dry_run) return true;
+    file->is_checking = true;
+    if (!read_file(file, accept_item, NULL)) return false;
+    file->is_checking = false;
+    file->data.offset = 0;
+    meter_init(&file->import->meter);
+    return lseek(file->data.fd, start, SEEK_SET) == start ||
+           failure_set(&file->import->failure, CTL_NO_FILE, "%s: %s",
+                       file->path, strerror(errno));
+}
+
+static bool
+open_file(struct file *file, const char *path)
+{
+    bool is_stdin = !strcmp(path, "-");
+    struct stat status;
+
+    file->path = is_stdin ? "standard input" : path;
+    file->data.fd =
+        is_stdin ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC);
+    if (file->data.fd < 0 || fstat(file->data.fd, &status) != 0)
+        return failure_set(&file->import->failure, CTL_NO_FILE, "%s: %s",
+                           file->path, strerror(errno));
+    if (S_ISREG(status.st_mode)) file->size = (uint64_t)status.st_size;
+    return true;
+}
+
+bool
+import_read_backup(struct import *import, const char *path, rdb_visitor *visit,
+                   void *context)
+{
+    struct file file = {.import = import,
+                        .activity = "restoring",
+                        .is_checking = visit != loader_add};
+    bool is_ok;
+
+    meter_init(&import->meter);
+    is_ok = open_file(&file, path) && read_file(&file, visit, context);
+    if (file.data.fd >= 0) (void)close(file.data.fd);
+    return is_ok;
+}
+
+/* ---- the report ---- */
+
+static void
+write_json(const struct import *import, int code, int64_t evictions,
+           struct buf *out)
+{
+    struct json json;
+
+    json_begin(&json, out, import->ctl->verb->name);
+    json_bool(&json, "ok", code == CTL_OK);
+    if (import->failure.code != CTL_OK)
+        json_text(&json, "error", import->failure.text);
+    json_bool(&json, "dry_run", import->ctl->is_dry_run);
+    tally_json(&import->loader.tally, &json);
+    json_int(&json, "expired", (int64_t)import->loader.expired);
+    key_report_json(&import->skipped, &json, "skipped");
+    json_int(&json, "other_problems", (int64_t)import->loader.other_problems);
+    carry_over_json(&import->settings, &json);
+    json_int(&json, "evictions", evictions);
+    json_int(&json, "elapsed_ms", meter_elapsed_ms(&import->meter));
+    json_text(&json, "method",
+              !source_is_url(import->ctl->words[0]) ? "file"
+              : import->uses_scan                   ? "scan"
+                                                    : "psync");
+    if (import->ctl->is_following) {
+        if (import->target != NULL)
+            key_report_json(&import->extra, &json, "extra");
+        json_int(&json, "passes", (int64_t)import->passes);
+        json_int(&json, "repaired", (int64_t)import->repaired);
+        json_int(&json, "offset", import->offset);
+        json_int(&json, "commands", (int64_t)import->commands);
+        json_int(&json, "recopied", (int64_t)import->recopied);
+        json_int(&json, "resumptions", (int64_t)import->resumptions);
+        json_int(&json, "snapshots", (int64_t)import->snapshots);
+        json_bool(&json, "source_link_down", import->is_link_down);
+    }
+    json_finish(&json);
+}
+
+static const char *
+advise(const struct import *import)
+{
+    if (import->is_link_down)
+        return "check the source's primary before clients switch";
+    if (import->extra.total > 0)
+        return "the target has keys that the ring lacks. If they are stale, "
+               "delete them or export with --prune before clients switch";
+    if (import->is_extra_unknown)
+        return "look for stale keys in the target before clients switch";
+    if (import->skipped.total + import->loader.other_problems > 0)
+        return "check what was skipped before clients switch";
+    if (import->target == NULL && !import->was_empty)
+        return "the ring had keys before. Look for stale ones with 'kula-ctl "
+               "compare' before clients switch";
+    return "clients can switch now";
+}
+
+static void
+write_text(const struct import *import, struct buf *out)
+{
+    const char *advice = advise(import);
+
+    buf_must_printf(out, import->target != NULL    ? "Exported "
+                         : import->ctl->is_dry_run ? "Would import "
+                                                   : "Imported ");
+    tally_write(&import->loader.tally, out);
+    buf_must_printf(out, ".\n");
+    if (import->loader.expired > 0)
+        buf_must_printf(out, "Left out as expired: %" PRIu64 ".\n",
+                        import->loader.expired);
+    if (import->skipped.total + import->loader.other_problems > 0) {
+        buf_must_printf(out, "Skipped: %" PRIu64 "; see the messages above.\n",
+                        import->skipped.total + import->loader.other_problems);
+    }
+    if (import->ctl->is_following && import->uses_scan) {
+        buf_must_printf(out,
+                        "Copied %" PRIu64 " later changes. Compared all keys "
+                        "and repaired %" PRIu64 ": %s.\n",
+                        import->recopied, import->repaired, advice);
+    } else if (import->ctl->is_following) {
+        buf_must_printf(out,
+                        "Applied %" PRIu64
+                        " later commands. The ring has caught up with the "
+                        "source at offset %" PRId64 ": %s.\n",
+                        import->commands, import->offset, advice);
+    }
+}
+
+static int
+report(const struct import *import, int64_t evictions)
+{
+    int code = import->failure.code;
+    struct buf out = {0};
+
+    if (code == CTL_OK &&
+        import->skipped.total + import->loader.other_problems > 0)
+        code = CTL_NEGATIVE;
+    meter_clear();
+    if (evictions > 0)
+        meter_note("the %s evicted %" PRId64
+                   " copies of keys meanwhile; the data may not fit maxmemory",
+                   import->target != NULL ? "target" : "nodes", evictions);
+    if (import->failure.code != CTL_OK) meter_note("%s", import->failure.text);
+    if (import->ctl->is_json) {
+        write_json(import, code, evictions, &out);
+    } else if (import->failure.code == CTL_OK) {
+        write_text(import, &out);
+    }
+    ctl_print(&out);
+    return code;
+}
+
+static void
+copy_server(struct import *import, struct source *source)
+{
+    import->settings = (struct carry_over){
+        .from = &source->pipeline,
+        .to = import->loader.ring,
+        .copies = import->ctl->copies_settings && !import->ctl->is_dry_run};
+    if (!carry_over_run(&import->settings)) return;
+    import->owns_ring = import->was_empty && !source->is_cluster;
+    import->uses_scan |= import->ctl->method == METHOD_SCAN;
+    if (!import->uses_scan && !follow_run(import, source)) return;
+    if (import->uses_scan && !scan_import_run(import, source)) return;
+    if (import->ctl->is_following &&
+        source_is_link_down(source, &import->is_link_down) &&
+        import->is_link_down)
+        meter_note("warning: the source is a replica whose link to its primary "
+                   "is down; the ring may lack the primary's latest writes");
+}
+
+/* One of `file` and `source` is open, or the failure is set. */
+static int
+run_from(struct import *import, struct file *file, struct source *source)
+{
+    int code = import->failure.code == CTL_OK ? open_ring(import)
+                                              : import->failure.code;
+    int64_t evictions;
+
+    if (code != CTL_OK)
+        return import->failure.code != CTL_OK ? report(import, 0) : code;
+    evictions = import_count_evictions(import);
+    if (source != NULL) {
+        copy_server(import, source);
+        import->loader.other_problems += import->settings.problems;
+    } else if (file != NULL && check_file(file) &&
+               read_file(file, loader_add, &import->loader)) {
+        (void)loader_flush(&import->loader);
+    }
+    evictions = import->failure.code == CTL_OK
+                    ? import_count_evictions(import) - evictions
+                    : 0;
+    return report(import, evictions > 0 ? evictions : 0);
+}
+
+void
+import_deinit(struct import *import)
+{
+    pipeline_close(&import->ring);
+    carry_over_deinit(&import->settings);
+    loader_deinit(&import->loader);
+    key_report_deinit(&import->skipped);
+    key_report_deinit(&import->extra);
+}
+
+int
+import_run(struct ctl *ctl)
+{
+    struct import import = {.ctl = ctl, .loader.skipped = &import.skipped};
+    struct file file = {.import = &import, .activity = "importing"};
+    struct source source;
+    int code;
+
+    if (ctl->word_count != 1 || ctl->prunes) return ctl_usage(ctl);
+    if (ctl->is_following && (ctl->is_dry_run || !source_is_url(ctl->words[0])))
+        return ctl_fail(ctl, CTL_USAGE,
+                        "--follow needs a redis:// URL, and has no --dry-run");
+    if (ctl->method != METHOD_AUTO && !source_is_url(ctl->words[0]))
+        return ctl_fail(ctl, CTL_USAGE, "--method needs a redis:// URL");
+    if (ctl->copies_settings && !source_is_url(ctl->words[0]))
+        return ctl_fail(ctl, CTL_USAGE, "--settings needs a redis:// URL");
+    meter_init(&import.meter);
+    if (source_is_url(ctl->words[0])) {
+        (void)source_open(&source, ctl, ctl->words[0], &import.failure);
+        code = run_from(&import, NULL, &source);
+        source_close(&source);
+    } else {
+        (void)open_file(&file, ctl->words[0]);
+        code = run_from(&import, &file, NULL);
+        if (file.data.fd >= 0) (void)close(file.data.fd);
+    }
+    import_deinit(&import);
+    return code;
+}
+
+static bool
+check_target(struct source *target, struct failure *failure)
+{
+    if (target->is_cluster || !target->has_exact_expiry)
+        return failure_set(failure, CTL_REFUSED,
+                           "the target must be Redis 7.0 or later, or Valkey, "
+                           "without cluster mode");
+    return source_pin(target) &&
+           (!target->is_replica ||
+            failure_set(failure, CTL_REFUSED,
+                        "the target is a replica; name its primary"));
+}
+
+int
+import_run_reversed(const struct ctl *ctl)
+{
+    struct source ring = {0}, target;
+    struct import import = {.ctl = ctl,
+                            .target = &target,
+                            .uses_scan = true,
+                            .loader.skipped = &import.skipped};
+    int code;
+
+    if (ctl->is_for_valkey || ctl->target_version != 0 ||
+        ctl->method == METHOD_PSYNC)
+        return ctl_usage(ctl);
+    meter_init(&import.meter);
+    if (source_open_target(&target, ctl, ctl->words[0], &import.failure) &&
+        check_target(&target, &import.failure))
+        (void)source_open_ring(&ring, ctl, &import.failure);
+    code = run_from(&import, NULL, &ring);
+    import_deinit(&import);
+    source_close(&ring);
+    source_close(&target);
+    return code;
+}

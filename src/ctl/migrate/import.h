@@ -1,0 +1,57 @@
+/*
+ * import.h - the state of `kula-ctl import`, shared by its kinds of source.
+ *
+ * `export URL` is an import with the roles reversed: the source is the ring of
+ * the command line, and `ring` writes to the target.
+ */
+#ifndef CTL_MIGRATE_IMPORT_H
+#define CTL_MIGRATE_IMPORT_H
+
+#include "ctl/migrate/carry_over.h"
+#include "ctl/migrate/loader.h"
+#include "ctl/migrate/meter.h"
+#include "ctl/migrate/source.h"
+
+struct import {
+    const struct ctl *ctl;
+    struct failure failure;
+    struct meter meter;
+    struct pipeline ring;  /* not opened for --dry-run */
+    struct source *target; /* of an export, for reading; else NULL */
+    bool was_empty;
+    bool owns_ring; /* all its keys come from the source */
+    bool uses_scan;
+    struct key_report skipped;
+    struct key_report extra; /* keys that only an export's target has */
+    bool is_extra_unknown;   /* the target refused the search */
+    struct loader loader;
+    struct carry_over settings;
+    /* of --follow */
+    uint64_t commands, recopied, resumptions, snapshots;
+    int64_t offset;
+    bool is_link_down; /* of the source to its primary, at the cut-over */
+    uint64_t passes, repaired; /* of comparisons, with SCAN */
+};
+
+/* Run `export URL`, and return the exit code. */
+int import_run_reversed(const struct ctl *ctl);
+void import_deinit(struct import *import);
+
+/* The nodes' total of evicted keys; 0 in a dry run. */
+int64_t import_count_evictions(const struct import *import);
+
+/* The others return false after setting the failure. */
+
+/* Connect, and set was_empty. */
+bool import_open_ring(struct import *import);
+/* Read a whole RDB file, and show the progress of a restore. */
+bool import_read_backup(struct import *import, const char *path,
+                        rdb_visitor *visit, void *context);
+
+/* Copy a running Redis as its replica. If it refuses that and the method is
+ * METHOD_AUTO, only set uses_scan. */
+bool follow_run(struct import *import, struct source *source);
+/* Copy it as an ordinary client. */
+bool scan_import_run(struct import *import, struct source *source);
+
+#endif

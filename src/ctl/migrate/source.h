@@ -1,0 +1,72 @@
+/*
+ * source.h - an ordinary connection to the Redis server that is being migrated.
+ */
+#ifndef CTL_MIGRATE_SOURCE_H
+#define CTL_MIGRATE_SOURCE_H
+
+#include "ctl/migrate/key_list.h"
+#include "ctl/migrate/pipeline.h"
+
+/* Must not be moved. */
+struct source {
+    struct ctl ctl; /* owns its texts if is_source */
+    struct pipeline pipeline;
+    bool has_exact_expiry; /* Redis 7 or later; else times are relative */
+    bool is_cluster, is_valkey;
+    int64_t version;      /* of Redis or Valkey: 100 * major + minor */
+    bool is_kula;         /* a whole ring, whose other nodes can take over */
+    struct buf commands;  /* the cache of source_find_keys() */
+    struct buf processes; /* after source_pin(): hashes of their identities */
+    int64_t pinned_ms;
+    uint64_t history; /* after source_pin(): the hash of master_replid */
+    bool is_replica, is_link_down; /* at the last pin or check */
+    /* Of a pinned ring. */
+    uint64_t state; /* a hash of how its members were at checked_ms */
+    int64_t checked_ms;
+    uint64_t upheavals; /* changes of that, which can lose notifications */
+    uint64_t losses;    /* of pinned processes, whose nodes may be behind */
+    bool is_doubted;    /* all copies of some keys may have been lost */
+    /* Optional. Return true if such a ring still has its keys. */
+    bool (*has_kept_keys)(void *context);
+    void *context;
+    uint32_t batch_keys; /* for source_read.c */
+};
+
+static inline bool
+source_is_url(const char *word)
+{
+    return strstr(word, "://") != NULL;
+}
+
+/* The functions return false after setting the failure. source_close() must
+ * follow in any case. */
+bool source_open(struct source *source, const struct ctl *ctl, const char *url,
+                 struct failure *failure);
+/* The two ends of an export: the ring of the command line, and the server whose
+ * keys are read back. */
+bool source_open_ring(struct source *source, const struct ctl *ctl,
+                      struct failure *failure);
+bool source_open_target(struct source *source, const struct ctl *ctl,
+                        const char *url, struct failure *failure);
+void source_close(struct source *source);
+
+/* Get the offset of the end of the replication stream. */
+bool source_offset(struct source *source, int64_t *offset);
+/* Find out whether the source is writing a snapshot or an append-only file. */
+bool source_is_saving(struct source *source, bool *is_saving);
+/* Find out whether the source is a replica that has lost its primary. */
+bool source_is_link_down(struct source *source, bool *is_down);
+/* From now on, fail if a reconnection finds that the source has restarted or
+ * failed over: it may have lost its keys, and SCAN cursors are invalid. A ring
+ * has restarted if all its nodes have, before any was back in sync. */
+bool source_pin(struct source *source);
+/* Fail if replication has replaced the data of a pinned source, as when its
+ * primary restarts empty. That breaks no connection. Success vouches for the
+ * reads before the call. For a ring, this keeps track of its members. */
+bool source_check_history(struct source *source);
+/* Add the keys that a command names. */
+bool source_find_keys(struct source *source, uint64_t db,
+                      const struct bytes *args, uint32_t count,
+                      struct key_list *keys);
+
+#endif

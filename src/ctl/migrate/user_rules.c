@@ -1,0 +1,52 @@
+#include "ctl/migrate/user_rules.h"
+
+struct bytes
+user_rules_next(struct bytes *line)
+{
+    const char *space =
+        line->size > 0 ? memchr(line->data, ' ', line->size) : NULL;
+    struct bytes word = *line;
+
+    if (space != NULL) word.size = (size_t)(space - line->data);
+    *line = space != NULL ? bytes_of(space + 1, line->size - word.size - 1)
+                          : BYTES_LIT("");
+    return word;
+}
+
+bool
+user_rules_has(struct bytes line, struct bytes word)
+{
+    while (line.size > 0) {
+        if (bytes_equal(user_rules_next(&line), word)) return true;
+    }
+    return false;
+}
+
+static void
+add_words(struct buf *words, struct bytes line, const char *omitted)
+{
+    while (line.size > 0) {
+        struct bytes word = user_rules_next(&line);
+
+        if (!user_rules_has(bytes_str(omitted), word))
+            buf_must_add(words, &word, sizeof(word));
+    }
+}
+
+redisReply *
+user_rules_set(struct pipeline *server, struct bytes name, const char *reset,
+               struct bytes rules, const char *omitted)
+{
+    struct buf words = {0};
+    redisReply *reply;
+
+    add_words(&words, BYTES_LIT("ACL SETUSER"), "");
+    buf_must_add(&words, &name, sizeof(name));
+    add_words(&words, bytes_str(reset), "");
+    add_words(&words, rules, omitted);
+    reply = pipeline_try(server, PIPELINE_ANY_DB,
+                         (const struct bytes *)(void *)words.data,
+                         (uint32_t)(words.used / sizeof(name)));
+    buf_deinit(&words);
+    return reply;
+}

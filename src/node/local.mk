@@ -17,8 +17,8 @@ src_libkula_a_SOURCES += \
 	src/node/node.h \
 	src/node/overfull.c \
 	src/node/overfull.h \
-	src/node/placement_host.c \
-	src/node/placement_host.h \
+	src/node/colocation/placement_host.c \
+	src/node/colocation/placement_host.h \
 	src/node/readiness.c \
 	src/node/readiness.h \
 	src/node/restart.c \
@@ -26,10 +26,10 @@ src_libkula_a_SOURCES += \
 	src/node/ring.c \
 	src/node/ring_members.c \
 	src/node/ring_turn.c \
-	src/node/rule_census.c \
-	src/node/rule_census.h \
-	src/node/rule_review.c \
-	src/node/rule_review.h \
+	src/node/colocation/rule_census.c \
+	src/node/colocation/rule_census.h \
+	src/node/colocation/rule_review.c \
+	src/node/colocation/rule_review.h \
 	src/node/scaler.c \
 	src/node/scaler.h \
 	src/node/sentinel_host.c \
@@ -46,7 +46,7 @@ src_libkula_a_SOURCES += \
 	src/node/topology_host.h \
 	src/node/upkeep.c \
 	src/node/admin/clients.c \
-	src/node/admin/colocate_command.c \
+	src/node/colocation/colocate_command.c \
 	src/node/admin/config_command.c \
 	src/node/admin/control.c \
 	src/node/admin/control.h \

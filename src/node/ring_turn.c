@@ -9,9 +9,9 @@
 
 #include "base/memory.h"
 #include "coord/coord.h"
+#include "node/colocation/placement_host.h"
+#include "node/colocation/rule_review.h"
 #include "node/dead_keys.h"
-#include "node/placement_host.h"
-#include "node/rule_review.h"
 #include "node/sets_host.h"
 #include "node/settings/feature.h"
 #include "node/settings/ring_config.h"

@@ -15,7 +15,7 @@
 
 #include "base/memory.h"
 #include "member/layout.h"
-#include "node/placement_host.h"
+#include "node/colocation/placement_host.h"
 #include "node/sets_host.h"
 #include "node/settings/quorums.h"
 #include "ring/majority.h"

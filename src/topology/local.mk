@@ -6,21 +6,21 @@ src_libkula_a_SOURCES += \
 	src/topology/generations.h \
 	src/topology/heal.c \
 	src/topology/heal.h \
-	src/topology/key_transfer.c \
-	src/topology/key_transfer.h \
-	src/topology/move_format.h \
-	src/topology/mover.c \
-	src/topology/mover.h \
+	src/topology/colocation/key_transfer.c \
+	src/topology/colocation/key_transfer.h \
+	src/topology/colocation/move_format.h \
+	src/topology/colocation/mover.c \
+	src/topology/colocation/mover.h \
 	src/topology/plan.c \
 	src/topology/plan.h \
 	src/topology/ranges.c \
 	src/topology/ranges.h \
-	src/topology/rule_plan.c \
-	src/topology/rule_plan.h \
+	src/topology/colocation/rule_plan.c \
+	src/topology/colocation/rule_plan.h \
 	src/topology/scale_forecast.c \
 	src/topology/scale_forecast.h \
-	src/topology/rule_slices.c \
-	src/topology/rule_slices.h \
+	src/topology/colocation/rule_slices.c \
+	src/topology/colocation/rule_slices.h \
 	src/topology/scale_obstacle.c \
 	src/topology/scale_obstacle.h \
 	src/topology/scale_policy.c \

@@ -4,8 +4,8 @@
  */
 #include "base/memory.h"
 #include "ring/slot.h"
-#include "topology/key_transfer.h"
-#include "topology/rule_plan.h"
+#include "topology/colocation/key_transfer.h"
+#include "topology/colocation/rule_plan.h"
 
 enum { SLOTS = 2 };
 

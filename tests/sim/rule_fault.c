@@ -1,7 +1,7 @@
 #include "sim/rule_fault.h"
 
+#include "node/colocation/placement_host.h"
 #include "node/inside.h"
-#include "node/placement_host.h"
 #include "store/moving.h"
 
 #include <stdio.h>

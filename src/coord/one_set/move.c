@@ -12,7 +12,7 @@
 #include "store/collections/field_expiry.h"
 #include "store/merge/receipts.h"
 #include "store/moving.h"
-#include "topology/move_format.h"
+#include "topology/colocation/move_format.h"
 
 /* One command stays near a millisecond. */
 enum { BATCH_BYTES = 128 * 1024, BATCH_KEYS = 256, BATCH_LOOKS = 8192 };

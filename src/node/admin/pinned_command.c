@@ -1,8 +1,8 @@
 /*
  * CONFIG SET pinned-databases. A ring moves the keys as for a co-location rule.
  */
+#include "node/colocation/placement_host.h"
 #include "node/inside.h"
-#include "node/placement_host.h"
 
 #define FAILED                                                                 \
     "ERR CONFIG SET failed (possibly related to argument 'pinned-databases') " \

@@ -4,8 +4,8 @@
 #include "base/rng.h"
 #include "ring/slot.h"
 #include "support/case.h"
-#include "topology/rule_plan.h"
-#include "topology/rule_slices.h"
+#include "topology/colocation/rule_plan.h"
+#include "topology/colocation/rule_slices.h"
 
 #include <stdio.h>
 

@@ -1,11 +1,11 @@
-#include "node/rule_review.h"
+#include "node/colocation/rule_review.h"
 
 #include "base/memory.h"
 #include "coord/coord.h"
 #include "coord/learning.h"
+#include "node/colocation/placement_host.h"
+#include "node/colocation/rule_census.h"
 #include "node/inside.h"
-#include "node/placement_host.h"
-#include "node/rule_census.h"
 #include "replication/host/sets.h"
 #include "store/reclaim.h"
 

@@ -4,11 +4,11 @@
  * It walks the replica sets in turn. What it has read is stored in
  * the keys' sets every 512 KiB.
  */
-#ifndef TOPOLOGY_KEY_TRANSFER_H
-#define TOPOLOGY_KEY_TRANSFER_H
+#ifndef TOPOLOGY_COLOCATION_KEY_TRANSFER_H
+#define TOPOLOGY_COLOCATION_KEY_TRANSFER_H
 
 #include "ring/sets.h"
-#include "topology/move_format.h"
+#include "topology/colocation/move_format.h"
 
 enum { KEY_TRANSFER_ARGS = 3 };
 

@@ -1,13 +1,13 @@
 /*
  * rule_slices.h - ends a large co-location rule in slices, at level 6.
  *
- * Each slice is a whole change of topology/mover.h, so it is safe for the same
- * reasons, and any leader can take the next one. When a survey finds too many
- * keys, its change ends without moving any, and leaves a smaller step in the
- * layout. The rule's entry changes only with the last slice.
+ * Each slice is a whole change of topology/colocation/mover.h, so it is safe
+ * for the same reasons, and any leader can take the next one. When a survey
+ * finds too many keys, its change ends without moving any, and leaves a smaller
+ * step in the layout. The rule's entry changes only with the last slice.
  */
-#ifndef TOPOLOGY_RULE_SLICES_H
-#define TOPOLOGY_RULE_SLICES_H
+#ifndef TOPOLOGY_COLOCATION_RULE_SLICES_H
+#define TOPOLOGY_COLOCATION_RULE_SLICES_H
 
 #include "ring/placement.h"
 

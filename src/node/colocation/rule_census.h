@@ -3,8 +3,8 @@
  *
  * A group is the keys that hash as the same prefix. A pattern has many groups.
  */
-#ifndef NODE_RULE_CENSUS_H
-#define NODE_RULE_CENSUS_H
+#ifndef NODE_COLOCATION_RULE_CENSUS_H
+#define NODE_COLOCATION_RULE_CENSUS_H
 
 #include "store/moving.h"
 

@@ -11,8 +11,8 @@
  * Slot and hash say where a walk goes on. Both commands are writes, so that
  * they run once, and after every entry that can still commit.
  */
-#ifndef TOPOLOGY_MOVE_FORMAT_H
-#define TOPOLOGY_MOVE_FORMAT_H
+#ifndef TOPOLOGY_COLOCATION_MOVE_FORMAT_H
+#define TOPOLOGY_COLOCATION_MOVE_FORMAT_H
 
 #include "bus/wire.h"
 

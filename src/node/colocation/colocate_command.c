@@ -3,8 +3,8 @@
  */
 #include "node/admin/control.h"
 
+#include "node/colocation/placement_host.h"
 #include "node/inside.h"
-#include "node/placement_host.h"
 #include "replication/host/sets.h"
 #include "store/moving.h"
 

@@ -1,4 +1,4 @@
-#include "node/placement_host.h"
+#include "node/colocation/placement_host.h"
 
 #include "base/feature_level.h"
 #include "base/memory.h"
@@ -8,8 +8,8 @@
 #include "store/moving.h"
 #include "store/pinning.h"
 #include "store/watch.h"
-#include "topology/key_transfer.h"
-#include "topology/mover.h"
+#include "topology/colocation/key_transfer.h"
+#include "topology/colocation/mover.h"
 #include "topology/topology.h"
 #include "topology/vote.h"
 

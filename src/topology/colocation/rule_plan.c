@@ -1,6 +1,6 @@
-#include "topology/rule_plan.h"
+#include "topology/colocation/rule_plan.h"
 
-#include "topology/rule_slices.h"
+#include "topology/colocation/rule_slices.h"
 
 enum {
     OPERATOR_ROOM = 32,            /* rules that learning leaves free */

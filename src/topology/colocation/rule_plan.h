@@ -1,8 +1,8 @@
 /*
  * rule_plan.h - what a request does to the co-location rules.
  */
-#ifndef TOPOLOGY_RULE_PLAN_H
-#define TOPOLOGY_RULE_PLAN_H
+#ifndef TOPOLOGY_COLOCATION_RULE_PLAN_H
+#define TOPOLOGY_COLOCATION_RULE_PLAN_H
 
 #include "ring/placement.h"
 

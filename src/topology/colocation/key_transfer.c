@@ -1,4 +1,4 @@
-#include "topology/key_transfer.h"
+#include "topology/colocation/key_transfer.h"
 
 #include "base/memory.h"
 

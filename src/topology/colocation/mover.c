@@ -10,12 +10,12 @@
  * The parts in brackets need level 6. store/watch.c encodes reports and
  * summaries.
  */
-#include "topology/mover.h"
+#include "topology/colocation/mover.h"
 
 #include "base/memory.h"
 #include "store/watch.h"
+#include "topology/colocation/rule_slices.h"
 #include "topology/plan.h"
-#include "topology/rule_slices.h"
 #include "topology/vote.h"
 
 #include <stdarg.h>

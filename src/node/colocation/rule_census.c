@@ -1,4 +1,4 @@
-#include "node/rule_census.h"
+#include "node/colocation/rule_census.h"
 
 #include "base/hash.h"
 #include "ring/slot.h"

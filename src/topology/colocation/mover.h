@@ -26,12 +26,12 @@
  * Timers decide only when to give up. tests/model/placement.pml is the model.
  * Call it under the lock of the members.
  */
-#ifndef TOPOLOGY_MOVER_H
-#define TOPOLOGY_MOVER_H
+#ifndef TOPOLOGY_COLOCATION_MOVER_H
+#define TOPOLOGY_COLOCATION_MOVER_H
 
 #include "base/rng.h"
 #include "member/layout.h"
-#include "topology/rule_plan.h"
+#include "topology/colocation/rule_plan.h"
 
 /* They continue the topology's messages. */
 enum mover_message { MOVER_ASK = 11, MOVER_READY, MOVER_CHANGE };

@@ -1,4 +1,4 @@
-#include "topology/rule_slices.h"
+#include "topology/colocation/rule_slices.h"
 
 #include "ring/slot.h"
 

@@ -1,13 +1,14 @@
 /*
- * placement_host.h - runs topology/mover.h on this node's store and sets.
+ * placement_host.h - runs topology/colocation/mover.h on this node's store and
+ * sets.
  *
  * Worker 0 applies the layout's placement, confirms rounds, and on the leader
  * sends the commands that move keys.
  */
-#ifndef NODE_PLACEMENT_HOST_H
-#define NODE_PLACEMENT_HOST_H
+#ifndef NODE_COLOCATION_PLACEMENT_HOST_H
+#define NODE_COLOCATION_PLACEMENT_HOST_H
 
-#include "topology/rule_plan.h"
+#include "topology/colocation/rule_plan.h"
 
 struct client;
 struct cmd_call;

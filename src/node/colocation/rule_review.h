@@ -1,8 +1,8 @@
 /*
  * rule_review.h - proposes learned co-location rules, and their end.
  */
-#ifndef NODE_RULE_REVIEW_H
-#define NODE_RULE_REVIEW_H
+#ifndef NODE_COLOCATION_RULE_REVIEW_H
+#define NODE_COLOCATION_RULE_REVIEW_H
 
 struct worker;
 

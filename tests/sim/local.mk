@@ -16,117 +16,117 @@ tests_sim_libsim_a_SOURCES = tests/sim/sim.c tests/sim/sim_node.c \
 tests_sim_libsim_a_CPPFLAGS = $(TEST_CPPFLAGS)
 SIM_LIB = tests/sim/libsim.a
 
-check_PROGRAMS += tests/sim/stories tests/sim/swarm
-tests_sim_stories_SOURCES = tests/sim/stories.c
-tests_sim_stories_CPPFLAGS = $(TEST_CPPFLAGS)
-tests_sim_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
-tests_sim_swarm_SOURCES = tests/sim/swarm.c tests/sim/model.c \
-	tests/sim/model.h
+check_PROGRAMS += tests/sim/node_stories tests/sim/swarm
+tests_sim_node_stories_SOURCES = tests/sim/stories/stories.c
+tests_sim_node_stories_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_node_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
+tests_sim_swarm_SOURCES = tests/sim/swarms/swarm.c tests/sim/swarms/model.c \
+	tests/sim/swarms/model.h
 tests_sim_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 check_PROGRAMS += tests/sim/log_swarm
-tests_sim_log_swarm_SOURCES = tests/sim/log_swarm.c \
-	tests/sim/log_elements.c tests/sim/log_elements.h
+tests_sim_log_swarm_SOURCES = tests/sim/swarms/log_swarm.c \
+	tests/sim/swarms/log_elements.c tests/sim/swarms/log_elements.h
 tests_sim_log_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_log_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 check_PROGRAMS += tests/sim/set_log_swarm
-tests_sim_set_log_swarm_SOURCES = tests/sim/set_log_swarm.c \
+tests_sim_set_log_swarm_SOURCES = tests/sim/swarms/set_log_swarm.c \
 	tests/support/set_bed.c tests/support/set_bed.h
 tests_sim_set_log_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_set_log_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 check_PROGRAMS += tests/sim/ring_stories tests/sim/ring_swarm
 tests_sim_ring_stories_SOURCES = \
-	tests/sim/log_stories.c \
-	tests/sim/pubsub_client.c \
-	tests/sim/pubsub_client.h \
-	tests/sim/ring_stories.c \
-	tests/sim/ring_stories_atomic.c \
-	tests/sim/ring_stories_backlog.c \
-	tests/sim/ring_stories_batches.c \
-	tests/sim/ring_stories_blocking.c \
-	tests/sim/ring_stories_blocking_groups.c \
-	tests/sim/ring_stories_busy.c \
-	tests/sim/ring_stories_cold.c \
-	tests/sim/ring_stories_commit.c \
-	tests/sim/ring_stories_copy.c \
-	tests/sim/ring_stories_counters.c \
-	tests/sim/ring_stories_datacenters.c \
-	tests/sim/ring_stories_defaults.c \
-	tests/sim/ring_stories_direct.c \
-	tests/sim/ring_stories_evict.c \
-	tests/sim/ring_stories_evict_forks.c \
-	tests/sim/ring_stories_evict_load.c \
-	tests/sim/ring_stories_evict_missed.c \
-	tests/sim/ring_stories_evict_queue.c \
-	tests/sim/ring_stories_flush.c \
-	tests/sim/ring_stories_flush_cost.c \
-	tests/sim/ring_stories_forget.c \
-	tests/sim/ring_stories_keys.c \
-	tests/sim/ring_stories_lean.c \
-	tests/sim/ring_stories_leases.c \
-	tests/sim/ring_stories_lives.c \
-	tests/sim/ring_stories_load.c \
-	tests/sim/ring_stories_nodes.c \
-	tests/sim/ring_stories_partitions.c \
-	tests/sim/ring_stories_permit.c \
-	tests/sim/ring_stories_placement.c \
-	tests/sim/ring_stories_slices.c \
-	tests/sim/ring_stories_pubsub.c \
-	tests/sim/ring_stories_pipelines.c \
-	tests/sim/ring_stories_quorum.c \
-	tests/sim/ring_stories_ranks.c \
-	tests/sim/ring_stories_reads.c \
-	tests/sim/ring_stories_ready.c \
-	tests/sim/ring_stories_script_copies.c \
-	tests/sim/ring_stories_script_costs.c \
-	tests/sim/ring_stories_scripts.c \
-	tests/sim/ring_stories_users.c \
-	tests/sim/ring_stories_shed.c \
-	tests/sim/ring_stories_sick.c \
-	tests/sim/ring_stories_stop.c \
-	tests/sim/ring_stories_topology.c \
-	tests/sim/ring_stories_tracking.c \
-	tests/sim/ring_stories_types.c \
-	tests/sim/ring_stories_versions.c \
-	tests/sim/ring_stories_watch.c \
-	tests/sim/ring_stories_whole.c \
-	tests/sim/steady_load.c \
-	tests/sim/steady_load.h \
-	tests/sim/story.c \
-	tests/sim/story.h
+	tests/sim/stories/log_stories.c \
+	tests/sim/stories/pubsub_client.c \
+	tests/sim/stories/pubsub_client.h \
+	tests/sim/stories/ring_stories.c \
+	tests/sim/stories/ring_stories_atomic.c \
+	tests/sim/stories/ring_stories_backlog.c \
+	tests/sim/stories/ring_stories_batches.c \
+	tests/sim/stories/ring_stories_blocking.c \
+	tests/sim/stories/ring_stories_blocking_groups.c \
+	tests/sim/stories/ring_stories_busy.c \
+	tests/sim/stories/ring_stories_cold.c \
+	tests/sim/stories/ring_stories_commit.c \
+	tests/sim/stories/ring_stories_copy.c \
+	tests/sim/stories/ring_stories_counters.c \
+	tests/sim/stories/ring_stories_datacenters.c \
+	tests/sim/stories/ring_stories_defaults.c \
+	tests/sim/stories/ring_stories_direct.c \
+	tests/sim/stories/ring_stories_evict.c \
+	tests/sim/stories/ring_stories_evict_forks.c \
+	tests/sim/stories/ring_stories_evict_load.c \
+	tests/sim/stories/ring_stories_evict_missed.c \
+	tests/sim/stories/ring_stories_evict_queue.c \
+	tests/sim/stories/ring_stories_flush.c \
+	tests/sim/stories/ring_stories_flush_cost.c \
+	tests/sim/stories/ring_stories_forget.c \
+	tests/sim/stories/ring_stories_keys.c \
+	tests/sim/stories/ring_stories_lean.c \
+	tests/sim/stories/ring_stories_leases.c \
+	tests/sim/stories/ring_stories_lives.c \
+	tests/sim/stories/ring_stories_load.c \
+	tests/sim/stories/ring_stories_nodes.c \
+	tests/sim/stories/ring_stories_partitions.c \
+	tests/sim/stories/ring_stories_permit.c \
+	tests/sim/stories/ring_stories_placement.c \
+	tests/sim/stories/ring_stories_slices.c \
+	tests/sim/stories/ring_stories_pubsub.c \
+	tests/sim/stories/ring_stories_pipelines.c \
+	tests/sim/stories/ring_stories_quorum.c \
+	tests/sim/stories/ring_stories_ranks.c \
+	tests/sim/stories/ring_stories_reads.c \
+	tests/sim/stories/ring_stories_ready.c \
+	tests/sim/stories/ring_stories_script_copies.c \
+	tests/sim/stories/ring_stories_script_costs.c \
+	tests/sim/stories/ring_stories_scripts.c \
+	tests/sim/stories/ring_stories_users.c \
+	tests/sim/stories/ring_stories_shed.c \
+	tests/sim/stories/ring_stories_sick.c \
+	tests/sim/stories/ring_stories_stop.c \
+	tests/sim/stories/ring_stories_topology.c \
+	tests/sim/stories/ring_stories_tracking.c \
+	tests/sim/stories/ring_stories_types.c \
+	tests/sim/stories/ring_stories_versions.c \
+	tests/sim/stories/ring_stories_watch.c \
+	tests/sim/stories/ring_stories_whole.c \
+	tests/sim/stories/steady_load.c \
+	tests/sim/stories/steady_load.h \
+	tests/sim/stories/story.c \
+	tests/sim/stories/story.h
 tests_sim_ring_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ring_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
-tests_sim_ring_swarm_SOURCES = tests/sim/ring_swarm.c tests/sim/ring_swarm.h \
-	tests/sim/ring_swarm_run.c tests/sim/ring_swarm_faults.c tests/sim/churn.c \
-	tests/sim/churn.h tests/sim/ring_swarm_seeds.h
+tests_sim_ring_swarm_SOURCES = tests/sim/swarms/ring_swarm.c tests/sim/swarms/ring_swarm.h \
+	tests/sim/swarms/ring_swarm_run.c tests/sim/swarms/ring_swarm_faults.c tests/sim/swarms/churn.c \
+	tests/sim/swarms/churn.h tests/sim/swarms/ring_swarm_seeds.h
 tests_sim_ring_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ring_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 check_PROGRAMS += tests/sim/bank_swarm
-tests_sim_bank_swarm_SOURCES = tests/sim/bank_swarm.c tests/sim/bank.c \
-	tests/sim/bank.h
+tests_sim_bank_swarm_SOURCES = tests/sim/swarms/bank_swarm.c tests/sim/swarms/bank.c \
+	tests/sim/swarms/bank.h
 tests_sim_bank_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_bank_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 check_PROGRAMS += tests/sim/atomic_swarm
-tests_sim_atomic_swarm_SOURCES = tests/sim/atomic_swarm.c tests/sim/atomic.h \
-	tests/sim/atomic_client.c tests/sim/atomic_history.h \
-	tests/sim/check_atomic.c
+tests_sim_atomic_swarm_SOURCES = tests/sim/swarms/atomic_swarm.c tests/sim/swarms/atomic.h \
+	tests/sim/swarms/atomic_client.c tests/sim/swarms/atomic_history.h \
+	tests/sim/swarms/check_atomic.c
 tests_sim_atomic_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_atomic_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 check_PROGRAMS += tests/sim/idiom_swarm
-tests_sim_idiom_swarm_SOURCES = tests/sim/idiom_swarm.c tests/sim/idioms.c \
-	tests/sim/idioms.h
+tests_sim_idiom_swarm_SOURCES = tests/sim/swarms/idiom_swarm.c tests/sim/swarms/idioms.c \
+	tests/sim/swarms/idioms.h
 tests_sim_idiom_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_idiom_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 check_PROGRAMS += tests/sim/shed_swarm
 unsanitized_programs += tests/sim/shed_swarm
-tests_sim_shed_swarm_SOURCES = tests/sim/shed_swarm.c
+tests_sim_shed_swarm_SOURCES = tests/sim/swarms/shed_swarm.c
 tests_sim_shed_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_shed_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
@@ -135,11 +135,11 @@ set_world_sources = tests/sim/set_world.c tests/sim/set_world.h \
 	tests/sim/set_owner.c tests/sim/set_clients.c tests/sim/check_set.c \
 	tests/sim/set_resend.c tests/sim/set_resend.h
 check_PROGRAMS += tests/sim/set_swarm
-tests_sim_set_swarm_SOURCES = tests/sim/set_swarm.c $(set_world_sources)
+tests_sim_set_swarm_SOURCES = tests/sim/swarms/set_swarm.c $(set_world_sources)
 tests_sim_set_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_set_swarm_LDADD = $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/set_stories
-tests_sim_set_stories_SOURCES = tests/sim/set_stories.c $(set_world_sources)
+tests_sim_set_stories_SOURCES = tests/sim/stories/set_stories.c $(set_world_sources)
 tests_sim_set_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_set_stories_LDADD = $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/set_table
@@ -151,8 +151,8 @@ tests_sim_set_table_LDADD = $(PLAIN_LDADD)
 oneway_world_sources = tests/sim/oneway_world.c tests/sim/oneway_world.h \
 	tests/sim/oneway_writes.c
 check_PROGRAMS += tests/sim/oneway_swarm
-tests_sim_oneway_swarm_SOURCES = tests/sim/oneway_swarm.c \
-	tests/sim/oneway_stories.c $(oneway_world_sources)
+tests_sim_oneway_swarm_SOURCES = tests/sim/swarms/oneway_swarm.c \
+	tests/sim/stories/oneway_stories.c $(oneway_world_sources)
 tests_sim_oneway_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_oneway_swarm_LDADD = $(PLAIN_LDADD)
 
@@ -208,20 +208,20 @@ unsanitized_programs += tests/sim/atomic_swarm tests/sim/autoscale \
 ordered_world_sources = tests/sim/ordered_world.c tests/sim/ordered_world.h \
 	tests/sim/ordered_clients.c tests/sim/ordered_crashes.c
 check_PROGRAMS += tests/sim/ordered_swarm
-tests_sim_ordered_swarm_SOURCES = tests/sim/ordered_swarm.c \
+tests_sim_ordered_swarm_SOURCES = tests/sim/swarms/ordered_swarm.c \
 	$(ordered_world_sources)
 tests_sim_ordered_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ordered_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/lease_swarm
-tests_sim_lease_swarm_SOURCES = tests/sim/lease_swarm.c \
-	tests/sim/lease_clients.c tests/sim/lease_clients.h \
+tests_sim_lease_swarm_SOURCES = tests/sim/swarms/lease_swarm.c \
+	tests/sim/swarms/lease_clients.c tests/sim/swarms/lease_clients.h \
 	tests/sim/ordered_world.c tests/sim/ordered_world.h
 tests_sim_lease_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_lease_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/ordered_stories
-tests_sim_ordered_stories_SOURCES = tests/sim/ordered_stories.c \
-	tests/sim/ordered_stories_datacenters.c \
-	tests/sim/ordered_stories_threads.c tests/sim/story.c \
-	tests/sim/ordered_stories_forks.c tests/sim/ordered_stories_log.c $(ordered_world_sources)
+tests_sim_ordered_stories_SOURCES = tests/sim/stories/ordered_stories.c \
+	tests/sim/stories/ordered_stories_datacenters.c \
+	tests/sim/stories/ordered_stories_threads.c tests/sim/stories/story.c \
+	tests/sim/stories/ordered_stories_forks.c tests/sim/stories/ordered_stories_log.c $(ordered_world_sources)
 tests_sim_ordered_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ordered_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)

@@ -1,4 +1,5 @@
-/* Entries and checkpoints of replica sets. See also sim/set_log_swarm.c. */
+/* Entries and checkpoints of replica sets. See also sim/swarms/set_log_swarm.c.
+ */
 #include "base/err.h"
 #include "log/inside.h"
 #include "log/order.h"

@@ -1,0 +1,442 @@
+/*
+ * Scripted scenarios of ordered replication with commit logs.
+ */
+#include "coord/coord.h"
+#include "node/inside.h"
+#include "replication/host/state.h"
+#include "sim/inside.h"
+#include "sim/ordered_world.h"
+#include "sim/stories/story.h"
+#include "store/overwrite.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+static struct ordered_world world;
+static struct sim_log config;
+
+static void
+settle(void)
+{
+    cr_assert(ordered_settle(&world), "%s", world.failure);
+}
+
+static struct sim *
+start_of(uint32_t nodes, uint32_t started, enum log_policy policy)
+{
+    config = (struct sim_log){
+        .policy = policy, .segment_bytes = 64 * 1024, .task_most_ms = 3};
+    world = (struct ordered_world){.nodes = nodes,
+                                   .log = &config,
+                                   .ring = {.replicas = 3,
+                                            .read_quorum = 2,
+                                            .write_quorum = 2,
+                                            .net_delay_ms = 2}};
+    ordered_start(&world, 1, 2, started, getenv("SIM_NOISY") != NULL);
+    settle();
+    return world.sim;
+}
+
+static struct sim *
+start(uint32_t started, enum log_policy policy)
+{
+    return start_of(3, started, policy);
+}
+
+static void
+end(void)
+{
+    settle();
+    ordered_check_copies(&world);
+    cr_assert(world.failure[0] == '\0', "%s", world.failure);
+    sim_free(world.sim);
+}
+
+static const struct sets_status *
+status_at(uint32_t node)
+{
+    return sets_status(sim_node(world.sim, node)->ring->sets);
+}
+
+/* Three nodes have one set. */
+static uint32_t
+leader(void)
+{
+    uint32_t node = 0;
+
+    while (node < world.nodes &&
+           (!sim_is_up(world.sim, node) || status_at(node)->led == 0))
+        node++;
+    cr_assert(node < world.nodes);
+    return node;
+}
+
+/* Return how many keys were acknowledged before the first error. */
+static uint32_t
+fill(uint32_t node, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        char line[2048];
+
+        (void)snprintf(line, sizeof(line), "SET key:%u %01000u", i, i);
+        if (sim_call(world.sim, node, line)[0] != '+') return i;
+    }
+    return count;
+}
+
+static void
+restart_all(bool has_lost_power)
+{
+    for (uint32_t node = 0; node < world.nodes; node++)
+        sim_crash(world.sim, node, has_lost_power);
+    for (uint32_t node = 0; node < world.nodes; node++)
+        sim_start(world.sim, node);
+}
+
+CASE(ordered_log, a_killed_follower_catches_up_without_a_repair)
+{
+    struct sim *sim = start(3, LOG_SYNC_NO);
+    uint32_t primary = leader(), follower = (primary + 1) % 3;
+
+    sim_crash(sim, follower, false);
+    cr_assert(fill(primary, 20) == 20);
+    sim_start(sim, follower);
+    settle();
+    cr_assert(status_at(follower)->received_bytes == 0);
+    cr_assert(store_count(sim_store(sim, follower), 0) == 20);
+    end();
+}
+
+CASE(ordered_log, a_primary_recovers_no_key_that_it_has_expired_or_purged)
+{
+    struct sim *sim = start(3, LOG_SYNC_NO);
+    uint32_t primary = leader();
+    uint64_t empty = log_node_digest(sim, primary);
+
+    SAYS(sim, primary, "MSET a 1 b 2", "+OK\r\n");
+    SAYS(sim, primary, "DEL a", ":1\r\n");
+    SAYS(sim, primary, "PEXPIRE b 1", ":1\r\n");
+    (void)sim_run_for(sim, 1000);
+    ordered_check_copies(&world);
+    cr_assert(log_node_digest(sim, primary) == empty);
+    sim_crash(sim, primary, false);
+    sim_start(sim, primary);
+    cr_assert(log_node_digest(sim, primary) == empty);
+    end();
+}
+
+CASE(ordered_log, the_keys_of_a_single_node_survive_growth_and_restarts)
+{
+    struct sim *sim = start(1, LOG_SYNC_EVERYSEC);
+
+    cr_assert(fill(0, 100) == 100);
+    sim_crash(sim, 0, false);
+    for (uint32_t node = 0; node < 3; node++) {
+        sim_start(sim, node);
+        settle();
+    }
+    restart_all(false);
+    settle();
+    for (uint32_t node = 0; node < 3; node++)
+        cr_assert(store_count(sim_store(sim, node), 0) == 100);
+    end();
+}
+
+CASE(ordered_log, compaction_goes_on_and_keeps_the_positions)
+{
+    struct sim *sim = start(3, LOG_SYNC_EVERYSEC);
+    uint64_t first = log_first(sim_log(sim, 0));
+
+    for (uint32_t i = 0; i < 40; i++)
+        cr_assert(fill(0, 10) == 10);
+    (void)sim_run_for(sim, 2000);
+    cr_assert(log_first(sim_log(sim, 0)) > first);
+    sim_crash(sim, 2, false);
+    sim_crash(sim, 0, false);
+    sim_start(sim, 0);
+    settle();
+    SAYS(sim, 0, "DEL key:9", ":1\r\n");
+    sim_start(sim, 2);
+    end();
+}
+
+CASE(ordered_log, full_disks_acknowledge_only_what_they_have_stored)
+{
+    struct sim *sim = start(3, LOG_SYNC_NO);
+    uint32_t primary = leader(), a = (primary + 1) % 3, b = (primary + 2) % 3;
+    uint32_t count;
+
+    sim_disk(sim, a)->errors[LOG_TASK_MAKE] = ENOSPC;
+    sim_disk(sim, b)->errors[LOG_TASK_MAKE] = ENOSPC;
+    count = fill(primary, 2000);
+    cr_assert(count > 0 && count < 2000);
+    sim_disk(sim, a)->errors[LOG_TASK_MAKE] = 0;
+    sim_disk(sim, b)->errors[LOG_TASK_MAKE] = 0;
+    restart_all(false);
+    cr_assert(max_u64(store_count(sim_store(sim, a), 0),
+                      store_count(sim_store(sim, b), 0)) >= count);
+    end();
+}
+
+/* The primary must save the follower's new run, and cannot. */
+CASE(ordered_log, the_others_go_on_without_a_primary_that_cannot_sync)
+{
+    struct sim *sim = start(3, LOG_SYNC_EVERYSEC);
+    uint32_t primary = leader(), follower = (primary + 1) % 3;
+
+    sim_disk(sim, primary)->errors[LOG_TASK_SYNC] = EIO;
+    sim_crash(sim, follower, false);
+    sim_start(sim, follower);
+    (void)sim_run_for(sim, 8000);
+    cr_assert(leader() != primary);
+    SAYS(sim, follower, "INCR n", ":1\r\n");
+    SAYS(sim, primary, "GET n", "$1\r\n1\r\n");
+    sim_disk(sim, primary)->errors[LOG_TASK_SYNC] = 0;
+    end();
+}
+
+/* The absent owner has the only other copy of the lock. */
+CASE(ordered_log, a_power_loss_counts_as_a_loss_once_always_is_turned_off)
+{
+    struct sim *sim = start(3, LOG_SYNC_ALWAYS);
+    uint32_t primary = leader(), second = (primary + 1) % 3;
+    uint32_t third = (primary + 2) % 3;
+
+    log_set_policy(sim_log(sim, second), LOG_SYNC_NO);
+    sim_crash(sim, third, false);
+    SAYS(sim, primary, "SET lock mine NX", "+OK\r\n");
+    sim_crash(sim, primary, false);
+    sim_crash(sim, second, true);
+    sim_start(sim, second);
+    sim_start(sim, third);
+    (void)sim_run_for(sim, 8000);
+    cr_assert(status_at(second)->led + status_at(third)->led == 0);
+    sim_start(sim, primary);
+    settle();
+    SAYS(sim, third, "GET lock", "$4\r\nmine\r\n");
+    end();
+}
+
+/* The disks fail only once they are asked to sync this write. */
+CASE(ordered_log, with_always_a_follower_acknowledges_only_after_its_sync)
+{
+    struct sim *sim = start(3, LOG_SYNC_ALWAYS);
+    uint32_t primary = leader(), a = (primary + 1) % 3, b = (primary + 2) % 3;
+
+    cr_assert(fill(primary, 1) == 1);
+    (void)sim_run_for(sim, 100);
+    sim_disk(sim, a)->errors[LOG_TASK_SYNC] = EIO;
+    sim_disk(sim, b)->errors[LOG_TASK_SYNC] = EIO;
+    cr_assert(sim_call(sim, primary, "SET lock mine NX")[0] != '+');
+    sim_disk(sim, a)->errors[LOG_TASK_SYNC] = 0;
+    sim_disk(sim, b)->errors[LOG_TASK_SYNC] = 0;
+    end();
+}
+
+CASE(ordered_log, a_primary_with_a_full_disk_hands_over)
+{
+    struct sim *sim = start(3, LOG_SYNC_NO);
+    uint32_t primary = leader(), follower = (primary + 1) % 3;
+
+    sim_disk(sim, primary)->errors[LOG_TASK_MAKE] = ENOSPC;
+    (void)fill(follower, 500);
+    (void)sim_run_for(sim, 3000);
+    cr_assert(leader() != primary);
+    cr_assert(fill(follower, 500) == 500);
+    sim_disk(sim, primary)->errors[LOG_TASK_MAKE] = 0;
+    end();
+}
+
+/* The primary replies early, hears of the full disk, and keeps the entry. */
+CASE(ordered_log, a_follower_whose_disk_fills_still_answers_its_clients)
+{
+    struct sim *sim = start(3, LOG_SYNC_NO);
+
+    for (uint32_t round = 0; round < 4; round++) {
+        uint32_t follower = (leader() + 1) % 3;
+
+        sim_disk(sim, follower)->errors[LOG_TASK_MAKE] = ENOSPC;
+        while (sim_sets(sim, follower)->disk == RSET_DISK_FREE) {
+            char line[2048];
+
+            (void)snprintf(line, sizeof(line), "SET k %01000u\r\n", 0);
+            for (uint32_t i = 0; i < 8; i++)
+                sim_say(sim, follower, i, line);
+            (void)sim_run_for(sim, 1);
+        }
+        (void)sim_run_for(sim, 5000);
+        for (uint32_t i = 0; i < sim_workers(sim); i++)
+            cr_assert(coord_is_idle(sim_node(sim, follower)->workers[i].coord));
+        sim_disk(sim, follower)->errors[LOG_TASK_MAKE] = 0;
+        (void)sim_run_for(sim, 5000);
+        settle();
+    }
+    end();
+}
+
+CASE(ordered_log, a_follower_with_a_full_disk_does_not_count_towards_w)
+{
+    struct sim *sim = start(3, LOG_SYNC_NO);
+    uint32_t primary = leader(), follower = (primary + 1) % 3;
+
+    sim_disk(sim, follower)->errors[LOG_TASK_MAKE] = ENOSPC;
+    cr_assert(fill(primary, 500) == 500);
+    SAYS(sim, primary, "KULA.QUORUM W 3", "+OK\r\n");
+    REFUSES(sim, primary, "SET k v", "-NOQUORUM");
+    SAYS(sim, primary, "EXISTS k", ":0\r\n");
+    sim_disk(sim, follower)->errors[LOG_TASK_MAKE] = 0;
+    end();
+}
+
+static int
+fail_write(void *self, uint64_t id, char *memory, uint64_t at,
+           const struct bytes *head, const struct bytes *body)
+{
+    (void)self, (void)id, (void)memory, (void)at, (void)head, (void)body;
+    return EIO;
+}
+
+CASE(ordered_log, a_write_that_the_others_have_committed_is_no_error)
+{
+    struct sim *sim = start(3, LOG_SYNC_ALWAYS);
+    uint32_t primary = leader(), follower = (primary + 1) % 3;
+
+    log_set_writer(sim_log(sim, follower), fail_write, NULL);
+    SAYS(sim, follower, "INCR n", ":1\r\n");
+    cr_assert(log_failed_at(sim_log(sim, follower)) != LOG_NO_FAILURE);
+    sim_crash(sim, follower, false);
+    sim_start(sim, follower);
+    end();
+}
+
+static void
+damage_and_wait(uint32_t node,
+                bool (*damage)(struct store *, const struct store_key *))
+{
+    struct store *store = sim_store(world.sim, node);
+    const struct store_key key = store_key(store, 0, BYTES_LIT("k"));
+
+    SAYS(world.sim, node, "SET k value", "+OK\r\n");
+    (void)sim_run_for(world.sim, 100);
+    store_lock(store, key.slot);
+    cr_assert(damage(store, &key));
+    store_unlock(store, key.slot);
+    for (uint32_t s = 0; s < 60 && status_at(node)->damaged == 0; s++)
+        (void)sim_run_for(world.sim, 1000);
+    cr_assert(status_at(node)->damaged == 1);
+    /* The oracle still refuses any other damage. */
+    sim_node(world.sim, node)->ring->sets->status.damaged--;
+    settle();
+    for (uint32_t i = 0; i < world.nodes; i++)
+        SAYS(world.sim, i, "GET k", "$5\r\nvalue\r\n");
+}
+
+CASE(ordered_log, the_scrub_repairs_a_primary_and_a_follower)
+{
+    uint32_t primary;
+
+    (void)start(3, LOG_SYNC_NO);
+    primary = leader();
+    damage_and_wait(primary, store_damage_drop);
+    damage_and_wait((primary + 1) % 3, store_damage_flip);
+    end();
+}
+
+/* The digest follows, so only a comparison with other copies can tell. */
+static void
+remove_unnoticed(uint32_t node, const char *name)
+{
+    struct store *store = sim_store(world.sim, node);
+    const struct store_key key = store_key(store, 0, bytes_str(name));
+
+    store_lock(store, key.slot);
+    overwrite_remove(store, key.slot, key.hash);
+    store_unlock(store, key.slot);
+}
+
+/* Return the copies found wrong, and hide them from the final oracle. */
+static uint64_t
+take_diverged(void)
+{
+    uint64_t count = 0;
+
+    (void)sim_run_for(world.sim, ROUNDS_MS);
+    for (uint32_t i = 0; i < world.nodes; i++) {
+        struct sets_status *status;
+
+        if (!sim_is_up(world.sim, i)) continue;
+        status = &sim_sets(world.sim, i)->status;
+        count += status->diverged;
+        status->diverged = status->damaged = 0;
+    }
+    return count;
+}
+
+CASE(ordered_log, anti_entropy_repairs_the_copy_that_is_outvoted)
+{
+    struct sim *sim = start(3, LOG_SYNC_NO);
+    uint32_t primary = leader(), follower = (primary + 1) % 3;
+    uint64_t rounds = status_at(follower)->rounds;
+
+    SAYS(sim, primary, "MSET a 1 b 2", "+OK\r\n");
+    cr_assert(take_diverged() == 0);
+    cr_assert(status_at(follower)->rounds > rounds);
+    for (uint32_t i = 0; i < world.nodes; i++)
+        cr_assert(status_at(i)->repair.slots_differing == 0);
+    remove_unnoticed(follower, "a");
+    cr_assert(take_diverged() == 1);
+    cr_assert(status_at(primary)->repair.keys_sent == 1);
+    cr_assert(status_at(follower)->repair.keys_received == 1);
+    cr_assert(status_at(follower)->repair.slots_differing == 1);
+    remove_unnoticed(primary, "b");
+    cr_assert(take_diverged() == 1);
+    for (uint32_t i = 0; i < world.nodes; i++)
+        SAYS(sim, i, "EXISTS a b", ":2\r\n");
+    end();
+}
+
+CASE(ordered_log, anti_entropy_waits_for_the_deciding_vote)
+{
+    struct sim *sim = start(3, LOG_SYNC_NO);
+    uint32_t primary = leader(), absent = (primary + 1) % 3;
+
+    SAYS(sim, primary, "SET k v", "+OK\r\n");
+    (void)sim_run_for(sim, 100);
+    sim_crash(sim, absent, false);
+    remove_unnoticed(primary, "k");
+    cr_assert(take_diverged() == 0);
+    sim_start(sim, absent);
+    settle();
+    cr_assert(take_diverged() == 1);
+    for (uint32_t i = 0; i < world.nodes; i++)
+        SAYS(sim, i, "GET k", "$1\r\nv\r\n");
+    end();
+}
+
+/* One member misses the seals, and the others restart before they have begun
+ * all new sets. Those then wait for it on forks. It needs a repair in the old
+ * sets, and so must first deliver its keys to their primaries. */
+CASE(ordered_log, a_join_survives_a_crash_of_all_nodes_and_a_late_return)
+{
+    enum { LATE = 2, JOINER = 5 };
+    struct sim *sim = start_of(6, 5, LOG_SYNC_NO);
+    uint64_t epoch = status_at(0)->epoch;
+
+    cr_assert(fill(0, 100) == 100);
+    sim_start(sim, JOINER);
+    while (status_at(0)->epoch == epoch)
+        (void)sim_run_for(sim, 1);
+    sim_crash(sim, LATE, false);
+    (void)sim_run_for(sim, 10);
+    for (uint32_t node = 0; node < world.nodes; node++) {
+        if (node != LATE) sim_crash(sim, node, false);
+    }
+    for (uint32_t node = 0; node < world.nodes; node++) {
+        if (node != LATE) sim_start(sim, node);
+    }
+    (void)sim_run_for(sim, 8000);
+    sim_start(sim, LATE);
+    settle();
+    SAYS(sim, LATE, "DBSIZE", ":100\r\n");
+    end();
+}

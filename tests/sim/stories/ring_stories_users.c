@@ -1,0 +1,95 @@
+/*
+ * ACL users hold on every node, also on one that has not heard of them yet.
+ */
+#include "sim/stories/story.h"
+
+#include "command/acl/users.h"
+#include "node/node.h"
+
+#include <stdio.h>
+
+enum { NODES = 5, SYNC_MS = 8000 };
+
+#define OK "+OK\r\n"
+#define SAYS_ON(sim, node, line, reply)                                        \
+    cr_assert(strstr(sim_call_on(sim, node, 0, line), reply) != NULL,          \
+              "node %u: %s", node, line)
+
+static struct users *
+users_at(struct sim *sim, uint32_t node)
+{
+    return &node_shared(sim_node(sim, node))->users;
+}
+
+FULL_CASE(users, a_node_that_joins_or_returns_is_never_open)
+{
+    for (uint64_t seed = 1; seed <= 8; seed++) {
+        struct sim *sim = ring_with_spares(NODES, 4, seed);
+
+        sim_crash(sim, 3, false);
+        SAYS(sim, 0,
+             seed <= 4 ? "ACL SETUSER default >secret"
+                       : "CONFIG SET requirepass secret",
+             OK);
+        for (uint32_t node = 3; node < NODES; node++) {
+            const char *reply = "";
+
+            sim_start(sim, node);
+            for (int i = 0; i < 100000 && !strstr(reply, "-NOAUTH"); i++) {
+                reply = sim_call_on(sim, node, 0, "GET key");
+                cr_assert(reply[0] != '$', "node %u has served a key", node);
+                (void)sim_run_for(sim, 1);
+            }
+            cr_assert(strstr(reply, "-NOAUTH") != NULL);
+            (void)sim_run_for(sim, SYNC_MS);
+            SAYS_ON(sim, node, "AUTH secret", OK);
+            SAYS_ON(sim, node, "GET key", "$-1\r\n");
+        }
+        sim_free(sim);
+    }
+}
+
+CASE(users, a_script_takes_its_rules_to_a_node_that_lacks_the_user)
+{
+    struct sim *sim = ring_with_spares(NODES, NODES, 1);
+    char line[128];
+
+    SAYS(sim, 0, "ACL SETUSER app on nopass ~app:* +@all", OK);
+    SAYS_ON(sim, 0, "AUTH app x", OK);
+    /* The others lose the user from their tables, but not their catalogs, so
+     * nothing brings it back. */
+    for (uint32_t node = 1; node < NODES; node++) {
+        users_deinit(users_at(sim, node));
+        REFUSES(sim, node, "AUTH app x", "-WRONGPASS");
+    }
+    for (uint32_t i = 0; i < 20; i++) {
+        snprintf(line, sizeof(line),
+                 "EVAL \"return redis.call('GET', ARGV[1])\" 1 app:%u {app:%u}",
+                 i, i);
+        SAYS_ON(sim, 0, line, "ACL failure in script");
+    }
+    sim_free(sim);
+}
+
+CASE(users, the_later_change_wins_after_a_partition)
+{
+    struct sim *sim = ring_with_spares(NODES, NODES, 1);
+
+    SAYS(sim, 0, "ACL SETUSER gone on nopass +@all", OK);
+    SAYS_ON(sim, 4, "AUTH gone x", OK);
+    sim_partition(sim, 0x18, 0x07);
+    (void)sim_run_for(sim, SYNC_MS);
+    SAYS(sim, 0, "ACL DELUSER gone", ":1\r\n");
+    SAYS(sim, 0, "ACL SETUSER both on >first", OK);
+    (void)sim_run_for(sim, 1000);
+    SAYS(sim, 3, "ACL SETUSER both on >second", OK);
+    sim_heal(sim);
+    (void)sim_run_for(sim, 2 * SYNC_MS);
+    SAYS_ON(sim, 4, "ACL WHOAMI", "default"); /* it had to connect again */
+    for (uint32_t node = 0; node < NODES; node++) {
+        REFUSES(sim, node, "AUTH gone x", "-WRONGPASS");
+        REFUSES(sim, node, "AUTH both first", "-WRONGPASS");
+        SAYS(sim, node, "AUTH both second", OK);
+    }
+    sim_free(sim);
+}

@@ -1,0 +1,103 @@
+/*
+ * Requests go straight to a node's state machine, so they never block the run.
+ */
+#include "sim/swarms/churn.h"
+
+#include "base/hash.h"
+#include "member/layout.h"
+#include "node/inside.h"
+#include "sim/inside.h"
+#include "topology/topology.h"
+
+#include <stdio.h>
+
+/* Return true if the chosen member is not UP. */
+static bool
+name_member(struct churn *churn, const struct members *members,
+            struct topology_request *request)
+{
+    struct member_view view;
+
+    do {
+        (void)members_at(
+            members, (uint32_t)rng_below(churn->dice, members_count(members)),
+            &view);
+    } while (view.health == MEMBER_REMOVED && !view.is_self);
+    request->nodes[request->node_count++] = (uint16_t)view.number;
+    return view.health != MEMBER_UP;
+}
+
+bool
+churn_propose(struct churn *churn, bool *may_lose)
+{
+    static const enum topology_kind kinds[] = {
+        TOPOLOGY_LEAVE,   TOPOLOGY_LEAVE,  TOPOLOGY_REMOVE,  TOPOLOGY_REMOVE,
+        TOPOLOGY_REPLACE, TOPOLOGY_WEIGHT, TOPOLOGY_RETIRE,  TOPOLOGY_PROMOTE,
+        TOPOLOGY_PROMOTE, TOPOLOGY_CANCEL, TOPOLOGY_REPLICAS};
+    uint32_t index = (uint32_t)rng_below(churn->dice, churn->nodes);
+    struct topology_request request = {
+        .kind = kinds[rng_below(churn->dice, ARRAY_LEN(kinds))]};
+    struct node *node = sim_node(churn->sim, index);
+    char why[TOPOLOGY_TEXT_BYTES];
+    bool loses = false, is_started;
+
+    if (node == NULL || sim_is_paused(churn->sim, index)) return false;
+    request.weight = 0.5 * (double)(1 + rng_below(churn->dice, 4));
+    request.replicas.count =
+        churn->lowers_replicas && rng_below(churn->dice, 2) == 0 ? 2 : 3;
+    if (!churn->keeps_tokens && rng_below(churn->dice, 6) == 0)
+        request.kind = TOPOLOGY_REBALANCE;
+    else if (request.kind != TOPOLOGY_CANCEL &&
+             request.kind != TOPOLOGY_REPLICAS)
+        loses = name_member(churn, node->ring->members, &request);
+    if (request.kind == TOPOLOGY_REPLACE ||
+        (request.kind == TOPOLOGY_LEAVE && rng_below(churn->dice, 3) == 0))
+        (void)name_member(churn, node->ring->members, &request);
+    if (loses && !*may_lose) return false;
+    ring_enter(&node->workers[0], NULL);
+    is_started = topology_propose(node->ring->topology, &request, why);
+    ring_leave(&node->workers[0]);
+    if (is_started && loses) *may_lose = false;
+    churn->has_cancelled |= is_started && request.kind == TOPOLOGY_CANCEL;
+    return is_started;
+}
+
+static void
+check_layout(struct churn *churn, uint32_t node, const struct layout *layout)
+{
+    uint64_t epoch = layout->epoch, hash;
+    struct buf bytes = {0};
+
+    ASSERT(epoch < CHURN_EPOCHS);
+    layout_encode(layout, &bytes);
+    hash = hash_plain(buf_bytes(&bytes)) | 1;
+    buf_deinit(&bytes);
+    if (churn->is_noisy)
+        printf("%8lld ms  node %u: has layout %llu\n",
+               (long long)sim_now_ms(churn->sim), node,
+               (unsigned long long)epoch);
+    if (churn->layouts[epoch] != 0 && churn->layouts[epoch] != hash)
+        verdict_add(churn->verdict, "node %u has a different layout %llu", node,
+                    (unsigned long long)epoch);
+    if (churn->removed[epoch - 1] & ~layout->removed[0])
+        verdict_add(churn->verdict, "layout %llu revives a removed member",
+                    (unsigned long long)epoch);
+    churn->layouts[epoch] = hash;
+    churn->removed[epoch] = layout->removed[0];
+}
+
+void
+churn_check(struct churn *churn)
+{
+    uint32_t i;
+
+    for (i = 0; i < churn->nodes; i++) {
+        const struct layout *layout;
+
+        if (!sim_is_up(churn->sim, i)) continue;
+        layout = members_layout(sim_members(churn->sim, i));
+        if (layout == NULL || layout->epoch == churn->seen[i]) continue;
+        churn->seen[i] = layout->epoch;
+        check_layout(churn, i, layout);
+    }
+}

@@ -1,13 +1,13 @@
 noinst_PROGRAMS += utils/bench/kula-load
 utils_bench_kula_load_SOURCES = \
-	utils/bench/kula_load.c \
-	utils/bench/engine.c utils/bench/engine.h \
-	utils/bench/hist.c utils/bench/hist.h \
-	utils/bench/keys.c utils/bench/keys.h \
-	utils/bench/mix.c utils/bench/mix.h \
-	utils/bench/options.c utils/bench/options.h \
-	utils/bench/usage.c utils/bench/usage.h \
-	utils/bench/wire.c utils/bench/wire.h
+	utils/bench/load/kula_load.c \
+	utils/bench/load/engine.c utils/bench/load/engine.h \
+	utils/bench/load/hist.c utils/bench/load/hist.h \
+	utils/bench/load/keys.c utils/bench/load/keys.h \
+	utils/bench/load/mix.c utils/bench/load/mix.h \
+	utils/bench/load/options.c utils/bench/load/options.h \
+	utils/bench/load/usage.c utils/bench/load/usage.h \
+	utils/bench/load/wire.c utils/bench/load/wire.h
 utils_bench_kula_load_LDADD = -lm
 check_helpers += utils/bench/kula-load
 check_long_scripts += utils/bench/check

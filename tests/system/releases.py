@@ -20,7 +20,7 @@ from sample_data import FAR_MS, change, dump, fill
 FIRST, PREVIOUS = "1b8e980", "cb986b6"  # both are release 0.1
 LEVEL4 = "65fb382"  # release 0.2
 LEVEL5 = "cf24b13"  # release 0.3
-HIGHEST_LEVEL = 6
+HIGHEST_LEVEL = 7
 VARIABLES = {FIRST: "KULA_RELEASED_SERVER", PREVIOUS: "KULA_PREVIOUS_SERVER",
              LEVEL4: "KULA_LEVEL4_SERVER", LEVEL5: "KULA_LEVEL5_SERVER"}
 STRINGS = {f"key{i}": str(i) * (i % 20) for i in range(2000)}

@@ -81,8 +81,7 @@ page_out(struct store *store, struct place place)
     cell = mapped_heap_take(store->heads, bytes);
     if (cell == NULL) return false;
     memcpy(cell, object, bytes);
-    place.bucket->entry[place.at] =
-        entry_make(entry_tag(place.bucket->entry[place.at]), cell);
+    place_set_object(place, cell);
     heap_give(store->heap, object, bytes);
     return true;
 }

@@ -75,10 +75,9 @@ write_one(void *context, struct object *object)
 static uint64_t
 write_some(struct writer *writer, uint64_t from)
 {
-    const struct slot *slot = &writer->store->slots[writer->slot];
     const struct table *table =
         slot_table_of(&writer->store->slots[writer->slot], from << 32);
-    uint32_t depth = slot->dir != NULL ? table->depth : 0;
+    uint32_t depth = table->depth;
     uint32_t tag = hash_tag(from << 32, depth);
     uint32_t next = tag + TAGS / (table->used / ENTRIES_AT_ONCE + 1);
 

@@ -127,7 +127,7 @@ slot_ok(const struct store *store, uint32_t slot_at, struct tally *tally)
 
     for (i = 0; i < count;) {
         const struct table *table = slot_table(slot, i);
-        uint32_t depth = slot->dir != NULL ? table->depth : 0;
+        uint32_t depth = table->depth;
         uint32_t span;
 
         if (depth > dir_bits(slot)) return false;

@@ -397,8 +397,7 @@ let_go(struct store *store, struct found *found, const struct store_key *key,
         old->collection != collection_of(object))
         layout_destroy(old->collection);
     if (old->object == NULL || old->object == object) return;
-    found->place.bucket->entry[found->place.at] =
-        entry_make(found->tag, object);
+    place_set_object(found->place, object);
     free_object(store, old->object, old->bytes);
 }
 

@@ -80,6 +80,15 @@ place_object(struct place place)
     return entry_object(place.bucket->entry[place.at]);
 }
 
+/* The entry keeps everything else, because it is of the same key. */
+static inline void
+place_set_object(struct place place, const struct object *object)
+{
+    uint64_t *entry = &place.bucket->entry[place.at];
+
+    *entry = (*entry & ~ENTRY_ADDRESS_MASK) | (uint64_t)(uintptr_t)object;
+}
+
 /* ---- meta ---- */
 enum {
     META_HEAT_BITS = 4,

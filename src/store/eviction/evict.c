@@ -323,7 +323,7 @@ hand_volatile_table(struct store *store, struct slot *slot, struct hand *hand)
             return table;
         }
         if (!table->has_field_expiry) table->expire_at = EXPIRE_NEVER;
-        if (slot->dir == NULL) {
+        if (dir_bits(slot) == 0) {
             atomic_store_explicit(&store->expire_at[hand->slot],
                                   table->expire_at, memory_order_relaxed);
         }

@@ -89,7 +89,7 @@ move_object(struct store *store, struct slot *slot, uint32_t slot_at,
     cell = heap_take(store->heap, bytes, slot_at);
     if (cell == NULL) return false;
     memcpy(cell, object, bytes);
-    place.bucket->entry[place.at] = entry_make(tag, cell);
+    place_set_object(place, cell);
     heap_give(store->heap, object, bytes);
     return true;
 }

@@ -1,5 +1,5 @@
-"""The files of releases 0.2 and 0.3 open whole. level4_data.py and
-level5_data.py describe them."""
+"""The files of releases 0.2 to 0.4 open whole. level4_data.py,
+level5_data.py and level6_data.py describe them."""
 
 import json
 import shutil
@@ -8,6 +8,7 @@ import tarfile
 import pytest
 import redis
 
+import level6_data
 from harness import TOP, wait_for
 from level4_data import (HINTED, check_keys, check_rules,
                          check_users_and_functions)
@@ -15,7 +16,7 @@ from level5_data import OPTIONS, TIER_OPTIONS, check_more, check_tier
 from releases import HIGHEST_LEVEL, finalize, level
 
 
-@pytest.fixture(scope="module", params=[4, 5])
+@pytest.fixture(scope="module", params=[4, 5, 6])
 def files(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("level") / str(request.param)
     with tarfile.open(TOP / f"tests/golden/level{folder.name}.tar.xz") as tar:
@@ -31,12 +32,13 @@ def only_level(number):
 def check(node, files, has_rules=True):
     check_keys(node, json.loads((files / "replies/keys.json").read_text()))
     check_users_and_functions(node)
-    if files.name == "5":
+    if files.name != "4":
         check_more(node, has_rules)
 
 
 def test_ring_with_undelivered_hints(make_ring, files):
-    ring = make_ring(5, "--appendonly", "yes", *OPTIONS)
+    ring = make_ring(5, "--appendonly", "yes", *OPTIONS,
+                     *["--read-quorum", 3] * (files.name == "6"))
     for node in ring:
         shutil.copytree(files / node.dir.name, node.dir, dirs_exist_ok=True)
     client = ring.start()[4].client()
@@ -46,6 +48,8 @@ def test_ring_with_undelivered_hints(make_ring, files):
         info = node.info()
         assert info["log_lost_segments"] == info["log_damaged_bytes"] == 0
     check(ring[2], files)
+    if files.name == "6":
+        level6_data.check_settings(ring[0])
     finalize(ring, int(files.name))
 
 
@@ -83,6 +87,38 @@ def test_disk_tier(make_node, files):
     check_tier(node.start())
     finalize([node], 5)
     check_tier(node.restart())
+
+
+@only_level(6)
+def test_disk_tier_with_changed_collections(make_node, files):
+    node = make_node(*TIER_OPTIONS)
+    shutil.copytree(files / "tier", node.dir, dirs_exist_ok=True)
+    level6_data.check_tier(node.start())
+    finalize([node], 6)
+    level6_data.check_tier(node.restart())
+
+
+@pytest.mark.full
+@only_level(6)
+def test_ring_whose_rule_was_ending_in_slices(make_ring, files):
+    ring = make_ring(4, *level6_data.SPREADING_OPTIONS)
+    for node in ring:
+        shutil.copytree(files / "spreading" / node.dir.name, node.dir,
+                        dirs_exist_ok=True)
+    # The slices wait for the last node, and only its file has the policy.
+    for node in ring[:3]:
+        node.start(wait=False)
+    wait_for(lambda: ring[0].call("MGET", *level6_data.RULED))
+    level6_data.check_spreading_keys(ring[0])
+    assert 10 < level6_data.count_spread(ring[0]) < 90
+    ring[3].options += level6_data.FILE_RULE
+    ring.start()
+    wait_for(lambda: level6_data.count_spread(ring[0]) > 95, "the last slice")
+    for node in ring:
+        level6_data.check_spreading_keys(node)
+        info = node.info()
+        assert info["log_lost_segments"] == info["log_damaged_bytes"] == 0
+    finalize(ring, 6)
 
 
 @only_level(5)

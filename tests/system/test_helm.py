@@ -18,7 +18,7 @@ from containers import running_engine
 from control_plane import ControlPlane
 from harness import TIMEOUT, TOP, pairs, wait_for
 from kubelet import HOSTS, Kubelet, passes
-from releases import LEVEL5, old_server
+from releases import LEVEL6, old_server
 from steady_load import SteadyLoad
 
 pytestmark = pytest.mark.full
@@ -292,7 +292,7 @@ def test_users_cluster_port_policy_and_backup(release):
 
 def test_a_pod_of_the_last_release_can_restart(release):
     """It sees the new ConfigMap, but has its old image and environment."""
-    old = old_server(LEVEL5)
+    old = old_server(LEVEL6)
     release.apply(replicaCount=1, copies=1)
     pod, = release.wait_healthy(1)
     assert pod.client().config_get("role-port") == {

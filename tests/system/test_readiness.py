@@ -8,7 +8,7 @@ import pytest
 from admin_port import start_with_admin
 from harness import TIMEOUT, wait_for
 from ports import free_port
-from releases import LEVEL5, old_server
+from releases import LEVEL6, old_server
 
 KEYS = {f"key{i}": os.urandom(1000).hex() for i in range(2000)}
 
@@ -55,7 +55,7 @@ def test_nodes_restart_in_turn(make_ring, count, has_volumes, upgrades):
     for node in ring:
         node.options += ["--node-name", node.dir.name]
         if upgrades:
-            node.server = old_server(LEVEL5)
+            node.server = old_server(LEVEL6)
     ring.start()
     wait_ready(ring[0])
     ring[0].client().mset(KEYS)

@@ -14,7 +14,7 @@ from admin_port import AdminPort
 from certificates import Authority
 from harness import SERVER, TIMEOUT, Node, Ring, run
 from ports import free_port
-from releases import LEVEL5, old_server
+from releases import LEVEL6, old_server
 from sentinels import Wire, enable_sentinel
 
 MB = 1 << 20
@@ -60,7 +60,7 @@ class Deployment:
         del self.ring.nodes[members:]
         if "upgrade" in events:
             for node in self.ring:
-                node.server = old_server(LEVEL5)
+                node.server = old_server(LEVEL6)
 
     def _options(self):
         # With a low transfer-rate, a small data set stands for a large one.

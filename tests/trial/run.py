@@ -106,9 +106,7 @@ class Trial:
                                            site.call)
         self.sessions = Sessions(site)
         self.sessions.fill()
-        # Before an upgrade, it is the previous release that evicts.
-        if (choice["memory"] in RECENCY_POLICIES
-                and choice["event"] != "upgrade"):
+        if choice["memory"] in RECENCY_POLICIES:
             self._check_recency()
         self.program.advance(1)
         self._count_round_trips()
@@ -116,11 +114,9 @@ class Trial:
         if self.sessions.may_evict:
             self._check_capacity()
         self.loops.append(self._own(Loop(self.sessions.step, 1, self.fault)))
+        self.loops += [self._own(Loop(Jobs(site).step, 1, self.fault))
+                       for _ in range(2)]
         for self.phase in choice["event"], choice["then"]:
-            # That release does not keep a pipeline's order either.
-            if self.phase != "upgrade" and len(self.loops) == 1:
-                self.loops += [self._own(Loop(Jobs(site).step, 1, self.fault))
-                               for _ in range(2)]
             EVENTS[self.phase](self)
             site.ring.wait_healthy()
             self.advance()

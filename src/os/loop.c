@@ -48,6 +48,7 @@ loop_init(struct loop *loop, struct loops *all, uint32_t index)
     loop->all = all;
     loop->index = index;
     loop->now_ms = clock_mono_ms();
+    handshake_init(loop);
     loop->input = mem_must(LOOP_INPUT_BYTES);
     loop->load = mem_must(sizeof(*loop->load));
     loop->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
@@ -76,16 +77,12 @@ ring(void *self, uint32_t worker)
     inbox_ring(&all->loops[worker].inbox);
 }
 
-/* Unfinished handshakes must not use up the descriptors. */
-static uint32_t
-handshakes_per_worker(uint32_t worker_count)
+static uint64_t
+descriptors_max(void)
 {
-    uint64_t total = LOOP_HANDSHAKES_MAX;
     struct rlimit files;
 
-    if (getrlimit(RLIMIT_NOFILE, &files) == 0)
-        total = min_u64(total, files.rlim_cur / 8);
-    return (uint32_t)max_u64(total / worker_count, 16);
+    return getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : UINT64_MAX;
 }
 
 int
@@ -99,7 +96,7 @@ loops_new(struct loops **out, uint32_t worker_count,
     ASSERT(worker_count >= 1 && worker_count <= LOOP_WORKERS_MAX);
     *out = NULL;
     all->hooks = *hooks;
-    all->handshakes_max = handshakes_per_worker(worker_count);
+    all->descriptors_max = descriptors_max();
     all->has_batches = !is_plain() && batch_is_possible();
     all->loops = mem_try_aligned(size, _Alignof(struct loop));
     ASSERT(all->loops != NULL);

@@ -20,6 +20,7 @@
 #include "os/tls.h"
 #include "os/value_reads.h"
 #include "os/yield.h"
+#include "pubsub/chain.h"
 
 #include <pthread.h>
 #include <sys/epoll.h>
@@ -28,18 +29,15 @@ enum {
     LOOP_EVENTS_MAX = 256,
     LOOP_INPUT_BYTES = 64 * 1024, /* one receive; the buffer is shared */
     LOOP_BULK_BYTES = 8 * 1024,
-    LOOP_ROUNDS_MAX = 5,           /* receives of one large value in a turn */
-    LOOP_ACCEPTS_MAX = 64,         /* connections accepted in a row */
-    LOOP_PEER_BYTES = 256 * 1024,  /* one receive from another node */
-    LOOP_ENDS_MAX = 4,             /* addresses tried for one node */
-    LOOP_CONNECT_MS = 1000,        /* for each address of a node */
-    LOOP_LOOKUP_MS = 10 * 1000,    /* for its name */
-    LOOP_HANDSHAKE_MS = 10 * 1000, /* for TLS on an accepted connection */
-    LOOP_HANDSHAKES_MAX = 1024,    /* unfinished, per port and process */
-    LOOP_HANDSHAKE_STEPS = 8,      /* per port and turn */
-    LOOP_TLS_OFFER_MS = 500,       /* between offers on a plain link */
-    LOOP_PLAIN_MS = 3000,          /* until it is closed, if TLS is required */
-    LOOP_KEEPALIVE_S = 300,        /* until loops_keepalive says otherwise */
+    LOOP_ROUNDS_MAX = 5,          /* receives of one large value in a turn */
+    LOOP_ACCEPTS_MAX = 64,        /* connections accepted in a row */
+    LOOP_PEER_BYTES = 256 * 1024, /* one receive from another node */
+    LOOP_ENDS_MAX = 4,            /* addresses tried for one node */
+    LOOP_CONNECT_MS = 1000,       /* for each address of a node */
+    LOOP_LOOKUP_MS = 10 * 1000,   /* for its name */
+    LOOP_TLS_OFFER_MS = 500,      /* between offers on a plain link */
+    LOOP_PLAIN_MS = 3000,         /* until it is closed, if TLS is required */
+    LOOP_KEEPALIVE_S = 300,       /* until loops_keepalive says otherwise */
     LOOP_TICK_MS = 100,
     LOOP_LOST_MS = 10 * 1000, /* for the commands of a lost connection */
     LOOP_FLUSH_MS = 2000,     /* how long a stop waits for slow readers */
@@ -124,9 +122,8 @@ struct handshake;
 struct watchdog;
 
 struct handshake_queue {
-    struct handshake *oldest, *newest;
-    uint32_t count;
-    uint32_t steps;         /* in this turn */
+    struct chain waiting;   /* for their peers */
+    struct chain ready;     /* for this worker; begun ones come first */
     int64_t quiet_until_ms; /* no failure is logged before */
 };
 
@@ -137,7 +134,7 @@ struct loop {
     int epoll_fd;
     struct yield_budget yield;
     bool is_busy;          /* the last wait returned events */
-    bool is_listening;     /* the listeners are in the epoll set */
+    uint64_t listened;     /* a bit for each listener in the epoll set */
     int64_t complained_ms; /* about connections that can't be accepted */
     bool is_stopping;
     bool has_lost_conns;
@@ -190,7 +187,8 @@ struct loops {
     tls_context *tls_contexts[LOOP_TLS_ROLES];
     _Atomic enum bus_tls bus_tls;
     _Atomic uint64_t tls_failures;
-    uint32_t handshakes_max; /* of one queue */
+    _Atomic uint32_t handshake_counts[2]; /* by is_bus */
+    uint64_t descriptors_max;
     _Atomic int64_t keepalive_s;
     _Atomic bool is_stopping;
     _Atomic uint64_t rss_bytes;
@@ -219,8 +217,21 @@ loop_unwatch(const struct loop *loop, const struct source *source)
 void turn_run(struct loop *loop);
 
 /* ---- handshake.c ---- */
+void handshake_init(struct loop *loop);
+/* Return true if no more connections of this kind should be accepted now. */
+bool handshake_is_full(const struct loops *all, bool is_bus);
 void handshake_begin(struct loop *loop, const struct arrival *arrival);
 void handshake_event(struct loop *loop, struct handshake *handshake);
+
+static inline bool
+handshake_has_ready(const struct loop *loop)
+{
+    return !chain_is_empty(&loop->handshakes[0].ready) ||
+           !chain_is_empty(&loop->handshakes[1].ready);
+}
+
+/* Advance some of the ready ones, at the end of a turn. */
+void handshake_run(struct loop *loop);
 /* Close those that are late, or all if the loop is stopping. */
 void handshake_tick(struct loop *loop);
 void handshake_bury(struct loop *loop);

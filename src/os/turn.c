@@ -19,22 +19,27 @@
 /* Limits of serve_with_late(). */
 enum { LATE_POLLS_MAX = 8, LATE_US_PER_LINK = 50, LATE_US_MAX = 600 };
 
+_Static_assert(SOCKET_LISTENERS_MAX <= 64, "loop.listened has a bit for each");
+
+static void
+set_listening(struct loop *loop, size_t at, bool is_on)
+{
+    struct listening *listening = &loop->all->listening[at];
+    /* Exclusive: a new connection wakes one idle worker, not all. */
+    struct epoll_event event = {.events = EPOLLIN | EPOLLEXCLUSIVE,
+                                .data.ptr = listening};
+
+    if ((loop->listened >> at & 1) == is_on) return;
+    loop->listened ^= UINT64_C(1) << at;
+    (void)epoll_ctl(loop->epoll_fd, is_on ? EPOLL_CTL_ADD : EPOLL_CTL_DEL,
+                    listening->source.fd, &event);
+}
+
 void
 turn_listen(struct loop *loop, bool is_on)
 {
-    struct loops *all = loop->all;
-    uint32_t i;
-
-    if (loop->is_listening == is_on) return;
-    loop->is_listening = is_on;
-    for (i = 0; i < all->listening_count; i++) {
-        /* Exclusive: a new connection wakes one idle worker, not all. */
-        struct epoll_event event = {.events = EPOLLIN | EPOLLEXCLUSIVE,
-                                    .data.ptr = &all->listening[i]};
-
-        (void)epoll_ctl(loop->epoll_fd, is_on ? EPOLL_CTL_ADD : EPOLL_CTL_DEL,
-                        all->listening[i].source.fd, &event);
-    }
+    for (size_t i = 0; i < loop->all->listening_count; i++)
+        set_listening(loop, i, is_on);
 }
 
 static _Atomic uint32_t *
@@ -61,13 +66,19 @@ pick_worker(struct loop *loop, bool is_bus)
     return best;
 }
 
+static bool
+needs_handshake(const struct loop *loop, const struct socket_listener *listener)
+{
+    return listener->is_tls ||
+           (listener->is_bus && atomic_load(&loop->all->bus_tls) != BUS_TLS_NO);
+}
+
 static void
 open_arrival(struct loop *loop, const struct arrival *arrival)
 {
     const struct socket_listener *listener = arrival->listener;
 
-    if (listener->is_tls ||
-        (listener->is_bus && atomic_load(&loop->all->bus_tls) != BUS_TLS_NO)) {
+    if (needs_handshake(loop, listener)) {
         handshake_begin(loop, arrival);
     } else if (listener->is_bus) {
         peer_accept(loop, arrival, NULL);
@@ -101,6 +112,13 @@ accept_some(struct loop *loop, const struct listening *listening)
     for (i = 0; i < LOOP_ACCEPTS_MAX; i++) {
         struct loop *target;
 
+        if (needs_handshake(loop, arrival.listener) &&
+            handshake_is_full(loop->all, is_bus)) {
+            /* The others wait in the kernel, at least until the next tick. */
+            set_listening(loop, (size_t)(listening - loop->all->listening),
+                          false);
+            return;
+        }
         arrival.fd = socket_accept(listening->source.fd, &arrival.peer);
         if (arrival.fd < 0 && is_transient(errno)) continue;
         if (arrival.fd < 0) break;
@@ -338,6 +356,7 @@ wait_ms(const struct loop *loop)
 
     if (loop->woken != NULL || loop->woken_peers != NULL) return 0;
     if (loop->has_failed_peers || loop->wants_reads) return 0;
+    if (handshake_has_ready(loop)) return 0;
     if (worker_has_backlog(loop->worker) && !loop->is_stopping) return 0;
     if (deadline < until) until = deadline;
     return until > loop->now_ms ? (int)(until - loop->now_ms) : 0;
@@ -440,7 +459,6 @@ turn_run(struct loop *loop)
     for (int i = 0; i < count; i++)
         PREFETCH(events[i].data.ptr);
     begin_turn(loop);
-    loop->handshakes[0].steps = loop->handshakes[1].steps = 0;
     if (loop->has_failed_peers) peer_close_failed(loop);
     if (may_hold) served = serve_peers(loop, events, count);
     if (served == 0 && count > 1 && loop->peers != NULL) {
@@ -459,6 +477,7 @@ turn_run(struct loop *loop)
     if (loop->woken != NULL) run_woken(loop);
     if (loop->woken_peers != NULL && (!loop->is_held || was_long(loop)))
         peer_flush_woken(loop);
+    if (UNLIKELY(handshake_has_ready(loop))) handshake_run(loop);
     if (UNLIKELY(atomic_load_explicit(&loop->all->is_stopping,
                                       memory_order_relaxed)) &&
         !loop->is_stopping) {

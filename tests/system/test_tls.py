@@ -244,14 +244,45 @@ def test_refusal_is_sent_over_tls(start_secure, authority):
         == b"-ERR max number of clients reached\r\n"
 
 
-def test_unfinished_handshakes_are_limited(start_secure):
-    node = start_secure(
-        "--io-threads", 1, preexec_fn=lambda: resource.setrlimit(
-            resource.RLIMIT_NOFILE, (256, 256)))
-    idle = [plain(node.port) for _ in range(300)]
+def few_descriptors():
+    resource.setrlimit(resource.RLIMIT_NOFILE, (256, 256))
+
+
+@pytest.mark.parametrize("start", [b"", b"\x16\x03"])
+def test_silent_connections_lock_nobody_out(start_secure, authority, start):
+    node = start_secure("--io-threads", 1, preexec_fn=few_descriptors)
+    idle = [plain(node.port) for _ in range(200)]
+    for connection in idle:
+        connection.sendall(start)
+    with connect(node.port, authority.context(authority.user)) as connection:
+        assert ping(connection) == b"+PONG\r\n"
     assert read_to_end(idle[0]) == b""
-    assert node.call("PING")
     assert "too many unfinished handshakes" in node.log()
+    node.stop()
+
+
+@pytest.mark.parametrize("threads", [1, 2])
+def test_a_storm_of_connections_is_served(start_secure, authority, threads):
+    """More clients than descriptors have said hello when the server wakes."""
+    node = start_secure("--io-threads", threads, preexec_fn=few_descriptors)
+    context = authority.context(authority.user)
+    node.process.send_signal(signal.SIGSTOP)
+    storm = [connect(node.port, context, do_handshake_on_connect=False)
+             for _ in range(300)]
+    for connection in storm:
+        connection.setblocking(False)
+        with pytest.raises(ssl.SSLWantReadError):
+            connection.do_handshake()
+        connection.settimeout(TIMEOUT)
+    node.process.send_signal(signal.SIGCONT)
+
+    def visit(connection):
+        with connection:
+            connection.do_handshake()
+            return ping(connection)
+
+    with ThreadPoolExecutor(32) as pool:
+        assert set(pool.map(visit, storm)) == {b"+PONG\r\n"}
     node.stop()
 
 

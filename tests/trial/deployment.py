@@ -44,15 +44,19 @@ class Deployment:
         self.has_tier = choice["storage"] == "tier"
         self.evicts = choice["memory"] not in ("roomy", "noeviction")
         self.maxmemory = ROOMY if choice["memory"] == "roomy" else SMALL
+        events = [choice["event"], choice["then"]]
+        self.has_relay = "blip" in events
         self.authority = Authority(folder) if choice["tls"] == "yes" else None
+        if self.authority and self.has_relay:
+            self.authority.node = self.authority.issue("node", hosts=",".join(
+                ["IP:127.0.0.1", *(f"IP:127.0.1.{n}" for n in range(1, 9))]))
         self.tls = self.authority and self.authority.context(
             self.authority.user)
         self.haproxy, self.haproxy_port = None, free_port()
         self.peak_memory = 0
 
-        events = [choice["event"], choice["then"]]
         members = self.size + events.count("leave")
-        self.ring = Ring(self._make_node, self._options(), relay=False)
+        self.ring = Ring(self._make_node, self._options(), self.has_relay)
         self.ring.add(members)
         self.newcomers = [self.ring.add()[0]
                           for _ in range(events.count("join"))]
@@ -74,7 +78,7 @@ class Deployment:
             options += ["--appendonly", "yes"]
         if self.has_tier:
             options += ["--disk-max-bytes", "1gb"]
-        if self.tls:
+        if self.tls and not self.has_relay:  # which reads who is calling
             options += ["--tls-cluster", "yes"]
         return options
 
@@ -167,3 +171,4 @@ class Deployment:
             self.haproxy.wait()
         for node in self.nodes:
             node.close()
+        self.ring.close()

@@ -1,11 +1,14 @@
 """What happens to a ring during a trial. Each function takes the Trial."""
 
 import contextlib
+import functools
 import time
 
 from harness import SERVER, TIMEOUT, Node, run, wait_for
 from trial.deployment import CACHE_DB, JOBS_DB, OTHER_DB
-from trial.tenants import NOISE, session
+from trial.tenants import NOISE, Counters, Loop, session
+
+BLIP_SECONDS = (0.5, 1, 1.5, 2)
 
 
 def await_ready(trial, node):
@@ -57,6 +60,37 @@ def lose_zone(trial):
         node.start(wait=False)
     for node in lost:
         await_ready(trial, node)
+
+
+def blip(trial):
+    """The zone of one of the program's nodes is cut off, four times."""
+    ring = trial.site.ring.start()  # the relay learns the ids of new nodes
+    ports = {each.port for each in list(trial.sidecar.sessions)}
+    zone = trial.dice.choice(
+        [node for node in ring if node.port in ports] or ring).zone
+    lost = [node for node in ring if node.zone == zone]
+    # A node that is cut off moves Sentinel clients by closing connections.
+    drained = lost if trial.choice["entry"] == "sentinel" else []
+    for node in drained:
+        trial.sidecar.drain(node)
+    counters = Counters([node for node in ring if node not in drained])
+    loops = [Loop(functools.partial(counters.step, client), 0.02, trial.fault,
+                  "Counters.step") for client in counters.clients]
+    try:
+        for seconds in BLIP_SECONDS:
+            time.sleep(3)
+            ring.partition(lost)
+            time.sleep(seconds)
+            ring.heal()
+            trial.advance()
+    finally:
+        for loop in loops:
+            loop.close()
+    for loop in loops:
+        loop.join()
+    counters.check()
+    for node in drained:
+        trial.sidecar.admit(node)
 
 
 def slow_node(trial):
@@ -156,5 +190,5 @@ def large_values(trial):
 
 
 EVENTS = {"restart": restart, "upgrade": upgrade, "zone": lose_zone,
-          "slow": slow_node, "join": join, "leave": leave, "backup": backup,
-          "flushes": flushes, "large": large_values}
+          "blip": blip, "slow": slow_node, "join": join, "leave": leave,
+          "backup": backup, "flushes": flushes, "large": large_values}

@@ -1,4 +1,4 @@
-"""The ring's other users: a session cache and a hand-written job queue.
+"""The ring's other users: a session cache, a job queue and counters.
 
 They connect without the sidecar, so their connections break with their node."""
 
@@ -19,8 +19,8 @@ SESSION_BYTES = 8000
 class Loop(threading.Thread):
     """Repeat a step. It may lose its connection, but gets no error reply."""
 
-    def __init__(self, step, pause, fault):
-        super().__init__(daemon=True, name=step.__qualname__)
+    def __init__(self, step, pause, fault, name=None):
+        super().__init__(daemon=True, name=name or step.__qualname__)
         self.step, self.pause, self.fault = step, pause, fault
         self.stopping = threading.Event()
         self.steps = self.longest = 0
@@ -136,3 +136,31 @@ class Jobs:
         assert popped, f"{job} was lost"
         assert data, f"{job} was popped before its data existed"
         self.worker.delete(job, queue)
+
+
+class Counters:
+    """Clients of given nodes share counters. None may lose its connection."""
+
+    def __init__(self, nodes):
+        self.clients = [node.client(db=JOBS_DB) for node in nodes]
+        self.keys = [f"{number}counter" for number in range(24)]
+        self.clients[0].delete(*self.keys)
+        self.results = {key: [0] for key in self.keys}
+
+    def step(self, client):
+        key = random.choice(self.keys)
+        least = max(self.results[key])
+        try:
+            value = int(client.get(key) or 0)
+            assert value >= least, f"{key} was read as {value} after {least}"
+            self.results[key].append(client.incr(key))
+        except redis.ConnectionError as error:
+            raise AssertionError(f"a connection broke: {error}") from error
+
+    def check(self):
+        """Call this after the last step."""
+        for key, results in self.results.items():
+            assert sorted(results) == list(range(len(results))), \
+                f"INCR {key} repeated or skipped a number"
+            assert int(self.clients[0].get(key) or 0) == max(results), \
+                f"{key} is not the number of its increments"

@@ -2,6 +2,8 @@
 
 #include "member/layout.h"
 #include "node/inside.h"
+#include "node/settings/feature.h"
+#include "node/settings/quorums.h"
 #include "replication/host/sets.h"
 #include "sim/check.h"
 #include "sim/inside.h"
@@ -11,7 +13,40 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { SETTLE_MS = 120 * 1000, STEP_MS = 100, PURGE_MS = 60 * 1000 };
+enum {
+    SETTLE_MS = 120 * 1000,
+    STEP_MS = 100,
+    PURGE_MS = 60 * 1000,
+    GOSSIP_MS = 5000
+};
+
+uint32_t
+ordered_level(const struct ordered_world *world, uint32_t node)
+{
+    return feature_level(sim_node(world->sim, node)->ring);
+}
+
+/* Only a node's first run founds a ring at the highest level. So deny that, and
+ * publish the lines of an earlier release's founder. */
+static void
+found_at_level(struct ordered_world *world, uint32_t started)
+{
+    struct sim *sim = world->sim;
+
+    for (uint32_t i = 0; i < started; i++)
+        sim_node(sim, i)->ring->is_first_run = false;
+    (void)ordered_settle(world);
+    sim_finish_turns(sim, 0);
+    buf_must_printf(&sim_node(sim, 0)->ring->agreed_text,
+                    "conditional-default %d safe\nfeature-level %u on\n",
+                    DEFAULTS_FOLLOW_N, world->level);
+    (void)sim_run_for(sim, GOSSIP_MS);
+    for (uint32_t i = 0; i < started; i++) {
+        if (ordered_level(world, i) != world->level)
+            ordered_fail(world, "node %u starts at level %u", i,
+                         ordered_level(world, i));
+    }
+}
 
 void
 ordered_start(struct ordered_world *world, uint64_t seed, uint32_t workers,
@@ -29,6 +64,7 @@ ordered_start(struct ordered_world *world, uint64_t seed, uint32_t workers,
     if (world->has_threads) sim_interleave(world->sim, NULL, NULL);
     if (is_noisy) sim_be_noisy(world->sim);
     sim_exit_when_stopped(world->sim);
+    if (world->level != 0) found_at_level(world, started);
     (void)ordered_settle(world);
 }
 

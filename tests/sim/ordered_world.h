@@ -14,6 +14,7 @@ struct ordered_world {
     const struct sim_log *log; /* NULL: no commit log */
     bool has_threads;          /* the seed interleaves the workers */
     bool may_lose;             /* acknowledged writes, from now on */
+    uint32_t level;            /* the ring's first feature level; 0: highest */
     uint32_t nodes;            /* that exist; some may be down */
     /* A bit for each node whose clients may get errors. */
     uint32_t disturbed;
@@ -36,6 +37,8 @@ void ordered_check_copies(struct ordered_world *world);
 /* Return true if `node` knows that member `number` is leaving or removed. */
 bool ordered_is_dismissed(const struct ordered_world *world, uint32_t node,
                           uint32_t number);
+/* The feature level of a node that is up. */
+uint32_t ordered_level(const struct ordered_world *world, uint32_t node);
 /* The number of the node in the ring, or 0. */
 uint32_t ordered_number(const struct ordered_world *world, uint32_t node);
 

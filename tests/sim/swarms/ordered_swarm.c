@@ -2,7 +2,7 @@
  * ordered_swarm.c - whole nodes with ordered replication, under random faults.
  *
  *     ordered_swarm [--seed N] [--count N] [--failures N] [--log 1] [--noisy 1]
- *                   [--threads 1]
+ *                   [--threads 1] [--levels 1]
  *
  * With an even seed, one node at a time fails, joins or leaves, and the clients
  * of all others must get no error. With an odd seed, partitions and pauses come
@@ -11,23 +11,49 @@
  * --log adds commit logs and ordered_crashes.c. Each seed ends with a power
  * loss of all nodes. Unless appendfsync is always, the copies need only agree
  * then.
+ *
+ * With --levels, the ring starts at one of the two feature levels before the
+ * highest, and is raised just before or during one of the events. Up to two
+ * nodes get the new level an event or two earlier. Without arguments, the last
+ * seed has this option.
  */
+#include "base/feature_level.h"
+#include "node/inside.h"
 #include "sim/ordered_world.h"
 #include "support/plain.h"
 #include "support/scaled.h"
 
 #include <signal.h>
 
-enum { DEFAULT_SEEDS = 6, EVENTS = 6, FAILURES_MAX = 5, PAUSE_MAX_MS = 4000 };
+enum {
+    DEFAULT_SEEDS = 6,
+    EVENTS = 6,
+    FAILURES_MAX = 5,
+    PAUSE_MAX_MS = 4000,
+    WATCH_MS = 5,
+    RETRY_MS = 100
+};
 
 struct run {
     struct ordered_world world;
     bool is_rough, is_noisy, is_calm;
     uint32_t members; /* a bit for each node that is in the ring */
+    bool is_raising, was_early;
+    uint32_t levels[ORDERED_NODES_MAX]; /* as last seen */
+    int64_t mixed_ms;                   /* while they differed */
+};
+
+struct options {
+    bool has_log, has_threads, has_levels, is_noisy;
+};
+
+struct totals {
+    uint64_t replies, errors;
+    int64_t longest_ms, mixed_ms;
 };
 
 static uint64_t running;
-static char running_options[32];
+static char running_options[48];
 
 static void
 on_signal(int number)
@@ -92,6 +118,102 @@ shake(void *context)
     sim_at(sim, sim_now_ms(sim) + 1 + roll(run, 3000), shake, run);
 }
 
+/* ---- Feature levels ---- */
+
+/* A level never falls, not even in a restart, and rises only on request. Until
+ * a new node has met the ring, it may have a level of its own. */
+static void
+watch_levels(void *context)
+{
+    struct run *run = context;
+    struct ordered_world *world = &run->world;
+    uint32_t seen = 0;
+
+    sim_at(world->sim, sim_now_ms(world->sim) + WATCH_MS, watch_levels, run);
+    for (uint32_t i = 0; i < world->nodes; i++) {
+        uint32_t level;
+
+        if (ordered_number(world, i) == 0 ||
+            sim_ring_view(world->sim, i)->is_alone)
+            continue;
+        level = ordered_level(world, i);
+        if (level < run->levels[i] ||
+            (level > world->level && !run->is_raising))
+            ordered_fail(world, "node %u went from level %u to %u", i,
+                         run->levels[i], level);
+        run->levels[i] = level;
+        seen |= 1U << level;
+    }
+    if (seen >> FEATURE_LEVEL_MAX && seen >> world->level & 1)
+        run->mixed_ms += WATCH_MS;
+}
+
+/* Gossip takes only a few ms. It compares the versions of the ring-wide
+ * settings, so a level that is changed in place does not spread before the next
+ * change. That node has heard of a raise, and the others have not. */
+static void
+raise_early(struct run *run, uint32_t node)
+{
+    struct ring *ring = sim_node(run->world.sim, node)->ring;
+    struct bytes texts[2];
+    const struct bytes name = BYTES_LIT("feature-level ");
+
+    _Static_assert(FEATURE_LEVEL_MAX < 10, "a level is one digit");
+    sim_finish_turns(run->world.sim, node);
+    texts[0] = buf_bytes(&ring->agreed_text);
+    (void)members_settings(ring->members, &texts[1]);
+    for (uint32_t i = 0; i < ARRAY_LEN(texts); i++) {
+        char *line = memmem(texts[i].data, texts[i].size, name.data, name.size);
+
+        ASSERT(line != NULL);
+        line[name.size] = '0' + FEATURE_LEVEL_MAX;
+    }
+    ring->feature.settings_version = 0;
+    run->is_raising = run->was_early = true;
+}
+
+/* A node refuses while a member is unreachable but not yet DOWN. It may also be
+ * removed before it has told anybody, so the operator asks until the end. */
+static void
+raise_level(void *context)
+{
+    struct run *run = context;
+    struct sim *sim = run->world.sim;
+    uint32_t raised = 0;
+
+    for (uint32_t i = 0; i < run->world.nodes; i++)
+        raised |= (uint32_t)(run->levels[i] == FEATURE_LEVEL_MAX) << i;
+    run->is_raising = true;
+    if (run->was_early ? run->members & ~raised : !(run->members & raised))
+        sim_say(sim, pick(run, run->members), 0,
+                "KULA.FEATURE RAISE FORCE\r\n");
+    sim_at(sim, sim_now_ms(sim) + RETRY_MS, raise_level, run);
+}
+
+static void
+start_raise(struct run *run)
+{
+    struct sim *sim = run->world.sim;
+
+    if (roll(run, 2)) {
+        sim_at(sim, sim_now_ms(sim) + roll(run, PAUSE_MAX_MS), raise_level,
+               run);
+    } else {
+        raise_level(run);
+        wait_up_to(run, RETRY_MS);
+    }
+}
+
+static void
+check_raise(struct run *run)
+{
+    for (uint32_t i = 0; i < run->world.nodes; i++) {
+        if (run->members >> i & 1 && run->levels[i] != FEATURE_LEVEL_MAX)
+            ordered_fail(&run->world, "node %u is still at level %u", i,
+                         run->levels[i]);
+    }
+}
+
 /* ---- One node at a time ---- */
 
 static void
@@ -135,6 +257,7 @@ change_members(struct run *run, uint32_t node)
         node = pick(run, outside);
         world->disturbed |= 1U << node;
         sim_wipe(world->sim, node);
+        run->levels[node] = 0;
         sim_start(world->sim, node);
         run->members |= 1U << node;
     } else if (roll(run, 2)) {
@@ -196,11 +319,33 @@ disturb(struct run *run)
 /* ---- A seed ---- */
 
 static void
-run_seed(struct plain *tally, uint64_t number, bool has_log, bool has_threads,
-         bool is_noisy, struct ordered_world *totals)
+run_events(struct run *run)
 {
+    struct ordered_world *world = &run->world;
+    uint32_t raising = world->level != 0 ? roll(run, EVENTS - 1) : EVENTS;
+
+    for (uint32_t i = 0; i < EVENTS && world->failure[0] == '\0'; i++) {
+        wait_up_to(run, 500);
+        if (i == raising) start_raise(run);
+        if (world->level != 0 && i < raising && raising - i <= 2 &&
+            roll(run, 3) > 0)
+            raise_early(run, pick(run, run->members));
+        if (world->has_threads && roll(run, 2)) sim_await_write(world->sim);
+        disturb(run);
+        if (world->log != NULL) ordered_crash(world);
+        (void)ordered_settle(world);
+        (void)sim_run_for(world->sim, 200);
+        if (!run->is_rough) world->disturbed = 0;
+    }
+}
+
+static void
+run_seed(struct plain *tally, uint64_t number, struct options options,
+         struct totals *totals)
+{
+    const bool has_log = options.has_log, has_threads = options.has_threads;
     const uint64_t seed = number % SIM_TOKENS;
-    struct run run = {.is_rough = seed % 2 == 1, .is_noisy = is_noisy};
+    struct run run = {.is_rough = seed % 2 == 1, .is_noisy = options.is_noisy};
     struct ordered_world *world = &run.world;
     uint32_t started = 3 + (uint32_t)(seed / 2 % 3);
     const struct sim_log log = {
@@ -210,9 +355,15 @@ run_seed(struct plain *tally, uint64_t number, bool has_log, bool has_threads,
         .load_most_ms = 200 * (int64_t)(seed / 4 % 2)};
 
     running = number;
+    (void)snprintf(running_options, sizeof(running_options), "%s%s%s",
+                   options.has_log ? " --log 1" : "",
+                   options.has_threads ? " --threads 1" : "",
+                   options.has_levels ? " --levels 1" : "");
     world->has_threads = has_threads;
     world->log = has_log ? &log : NULL;
     world->nodes = started + 1;
+    if (options.has_levels)
+        world->level = FEATURE_LEVEL_MAX - 2 + (uint32_t)(seed / 4 % 2);
     world->ring = (struct sim_ring){
         .replicas = 3,
         .read_quorum = 2,
@@ -226,21 +377,14 @@ run_seed(struct plain *tally, uint64_t number, bool has_log, bool has_threads,
     ordered_start(world, seed,
                   has_threads ? sim_threads_of_seed(seed)
                               : 1 + (uint32_t)(seed / 6 % 3),
-                  started, is_noisy);
+                  started, options.is_noisy);
+    if (options.has_levels) watch_levels(&run);
     if (run.is_rough) {
         world->disturbed = UINT32_MAX;
         shake(&run);
     }
     ordered_clients_start(world);
-    for (uint32_t i = 0; i < EVENTS && world->failure[0] == '\0'; i++) {
-        wait_up_to(&run, 500);
-        if (has_threads && roll(&run, 2)) sim_await_write(world->sim);
-        disturb(&run);
-        if (has_log) ordered_crash(world);
-        (void)ordered_settle(world);
-        (void)sim_run_for(world->sim, 200);
-        if (!run.is_rough) world->disturbed = 0;
-    }
+    run_events(&run);
     if (has_log && world->failure[0] == '\0') {
         world->disturbed = UINT32_MAX;
         change_members(&run, pick(&run, run.members));
@@ -251,11 +395,13 @@ run_seed(struct plain *tally, uint64_t number, bool has_log, bool has_threads,
     (void)ordered_settle(world);
     ordered_clients_end(world);
     if (world->failure[0] == '\0') ordered_check_copies(world);
+    if (options.has_levels) check_raise(&run);
     PLAIN_CHECK(tally, world->failure[0] == '\0',
                 "%s\nreplay: tests/sim/ordered_swarm --seed %llu --count 1%s",
                 world->failure, (unsigned long long)number, running_options);
     totals->replies += world->replies;
     totals->errors += world->errors;
+    totals->mixed_ms += run.mixed_ms;
     if (world->longest_ms > totals->longest_ms)
         totals->longest_ms = world->longest_ms;
     sim_free(world->sim);
@@ -269,21 +415,26 @@ main(int argc, char **argv)
         plain_option(argc, argv, "--count",
                      is_full_run() ? DEFAULT_SEEDS : SCALED(DEFAULT_SEEDS, 2));
     uint64_t failures = plain_option(argc, argv, "--failures", FAILURES_MAX);
-    bool has_log = plain_option(argc, argv, "--log", 0) != 0;
-    bool has_threads = plain_option(argc, argv, "--threads", 0) != 0;
-    bool is_noisy = plain_option(argc, argv, "--noisy", 0) != 0;
-    struct ordered_world totals = {0};
+    struct options options = {
+        .has_log = plain_option(argc, argv, "--log", 0) != 0,
+        .has_threads = plain_option(argc, argv, "--threads", 0) != 0,
+        .has_levels = plain_option(argc, argv, "--levels", 0) != 0,
+        .is_noisy = plain_option(argc, argv, "--noisy", 0) != 0};
+    struct totals totals = {0};
     struct plain tally = {0};
 
-    (void)snprintf(running_options, sizeof(running_options), "%s%s",
-                   has_log ? " --log 1" : "",
-                   has_threads ? " --threads 1" : "");
+    count += argc == 1;
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     (void)signal(SIGABRT, on_signal);
     (void)signal(SIGSEGV, on_signal);
-    for (uint64_t i = 0; i < count && tally.failed < failures; i++)
+    for (uint64_t i = 0; i < count && tally.failed < failures; i++) {
+        options.has_levels |= argc == 1 && i == count - 1;
         run_seed(&tally, seed + i + (argc == 1 && i % 5 == 4 ? SIM_TOKENS : 0),
-                 has_log, has_threads, is_noisy, &totals);
+                 options, &totals);
+    }
+    if (options.has_levels)
+        printf("feature levels were mixed for %lld ms\n",
+               (long long)totals.mixed_ms);
     printf(
         "%llu replies, %llu of them errors; the longest undisturbed pipeline "
         "took %lld ms\n",

@@ -9,6 +9,7 @@ enum {
     KNOWN_MOST = 3,      /* entries that are named of one damaged range */
     KNOWN_KEY_MOST = 64, /* bytes of a key there */
     SET_LEAST = 1024,
+    PAGE_BYTES = 4096,
 };
 
 /* ---- keys ---- */
@@ -235,18 +236,63 @@ is_footer_whole(struct bytes file, struct log_range footer)
     return true;
 }
 
-/* `from`: behind the last frame. */
-static void
-check_footer(struct segment *segment, struct bytes file, size_t from,
-             struct log_range footer)
+/*
+ * Return true if the process stopped while it wrote the footer. Such a file has
+ * whole frames, and then the start of one more or of the trailer. A killed
+ * write ends at a page boundary. The file has not been truncated yet, so it
+ * ends at one too, or with a complete write.
+ */
+static bool
+is_footer_unfinished(const struct log_reader *reader, struct bytes file,
+                     struct log_range rest)
 {
-    struct log_range rest = {from, file.size};
+    size_t written = min_u64(
+        (rest.to + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES, file.size);
+    bool is_paged = file.size % PAGE_BYTES == 0;
+    char head[LOG_FRAME_BYTES], trailer[LOG_FOOTER_BYTES];
+    size_t at = rest.from;
+
+    frame_put_footer(trailer, reader->id, rest.from);
+    while (at < rest.to) {
+        const char *start = file.data + at;
+        struct log_frame frame;
+        uint32_t check;
+
+        if (written - at < sizeof(head)) return is_paged;
+        if (memcmp(start, trailer, min_u64(sizeof(trailer), written - at)) == 0)
+            return is_paged && rest.to <= at + sizeof(trailer);
+        frame = (struct log_frame){
+            .slot = (uint16_t)bytes_little(start + 12, 2),
+            .kind = (uint8_t)start[14],
+            .flags = (uint8_t)start[15],
+            .payload = {start + sizeof(head), bytes_little(start + 8, 4)}};
+        check = (uint32_t)bytes_little(start + 4, 4);
+        frame_put(head, reader->salt, at, &frame, check);
+        if (memcmp(start, head, sizeof(head)) != 0) return false;
+        at += sizeof(head);
+        if (at == file.size) return true;
+        at += frame.payload.size;
+        if (at > file.size || frame_check(frame.payload) != check)
+            return is_paged &&
+                   (at > written || rest.to <= at - frame.payload.size);
+    }
+    return is_paged || at == file.size;
+}
+
+/* `reader` has read the END frame. */
+static void
+check_footer(struct segment *segment, const struct log_reader *reader,
+             struct bytes file, struct log_range footer)
+{
+    struct log_range rest = {reader->at, file.size};
 
     if (footer.to > 0 && is_footer_whole(file, footer)) return;
     if (footer.to > 0) rest.from = footer.from;
     while (rest.to > rest.from && file.data[rest.to - 1] == 0)
         rest.to--;
-    if (rest.to > rest.from) add_damage(segment, file, DAMAGE_FOOTER, rest);
+    if (rest.to > rest.from &&
+        (footer.to > 0 || !is_footer_unfinished(reader, file, rest)))
+        add_damage(segment, file, DAMAGE_FOOTER, rest);
 }
 
 /* ---- heads ---- */
@@ -296,7 +342,7 @@ segment_read(struct segment *segment, struct bytes bytes,
         add_damage(segment, bytes, DAMAGE_HEAD,
                    (struct log_range){0, LOG_HEAD_BYTES});
     read_frames(segment, &reader, look);
-    if (segment->is_ended) check_footer(segment, file, reader.at, footer);
+    if (segment->is_ended) check_footer(segment, &reader, file, footer);
 }
 
 void

@@ -250,6 +250,59 @@ def test_log_check():
           "it is told whose value is lost", out)
 
 
+def segment_with_footer():
+    """Return its bytes, and the offset of the footer."""
+    node = Node(free_port(), [], "--appendonly", "yes",
+                "--disk-max-bytes", "64mb")
+    wait_until(lambda: ctl("-p", node.port, "status")[0] == 0)
+    client = node.client()
+    for i in range(400):
+        client("SET", f"{i:0200}", "v" * 2000)
+    node.stop()
+    _, segments = check_log(os.path.join(node.dir, "appendonlydir"))
+    with open(segments[0]["file"], "rb") as file:
+        data = file.read()
+    check(data[-32:-24] == b"KULAFOOT", "the segment has a footer")
+    return data, segments[0]["bytes"]
+
+
+def test_unfinished_footer():
+    page = 4096
+    data, start = segment_with_footer()
+    folder = tempfile.mkdtemp(dir=base.root)
+
+    def damages(copies):
+        paths = [write_file(folder, str(i), copy)
+                 for i, copy in enumerate(copies)]
+        code, segments = check_log(*paths)
+        return code, [[one["kind"] for one in each["damages"]]
+                      for each in segments]
+
+    def preallocated(written):
+        return written + bytes(2 * page - len(written) % page)
+
+    def flipped(copy, at):
+        return copy[:at] + bytes([copy[at] ^ 4]) + copy[at + 1:]
+
+    # A kill comes between two writes, or at a page boundary within one.
+    second = start + 16 + int.from_bytes(data[start + 8:start + 12], "little")
+    ends = [second, second + 16, len(data) - 32,
+            *range(start - start % page + page, len(data), page)]
+    killed = [data[:end] for end in ends]
+    killed += [preallocated(copy) for copy in killed + [data]]
+    found = damages(killed)
+    check(found == (0, [[]] * len(killed)), "a kill leaves no damage", found)
+    damaged = [flipped(preallocated(data[:second + page]), start + 2),
+               flipped(preallocated(data[:second + page]), start + 100),
+               flipped(preallocated(data), len(data) - 10),
+               flipped(data, start + 100), flipped(data, len(data) - 10),
+               preallocated(data[:start] + b"?" * 5),
+               data[:ends[-1] - 1],
+               data[:-32] + bytes(32 + (len(data) % page == 0))]
+    found = damages(damaged)
+    check(found == (7, [["footer"]] * len(damaged)), "damage is reported", found)
+
+
 def test_no_log():
     empty = tempfile.mkdtemp(dir=base.root)
     for path in (os.path.join(empty, "none"), empty):

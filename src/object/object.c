@@ -3,9 +3,11 @@
 #include "base/number.h"
 #include "object/cells.h"
 #include "object/checksum.h"
+#include "object/cold_head.h"
 #include "object/siblings.h"
 #include "version/counter.h"
 
+#include <stddef.h>
 #include <string.h>
 
 enum { EMBEDDED_MAX = 44 }; /* Redis's limit for "embstr" */
@@ -60,6 +62,18 @@ object_newest(const struct object *object)
     return other.bits > newest.bits ? other : newest;
 }
 
+static uint64_t
+cold_overlay_version(const struct object *object)
+{
+    uint64_t version;
+
+    memcpy(&version,
+           object_value(object).data +
+               offsetof(struct cold_head, overlay_version),
+           sizeof(version));
+    return version;
+}
+
 /* Of one that is more than a text. */
 static NOINLINE uint64_t
 version_of_more(const struct object *object)
@@ -74,6 +88,8 @@ version_of_more(const struct object *object)
         version = counter_version(object_value(object));
     if (object_is_indirect(object))
         version ^= object_indirect(object).overlay_version;
+    if (object_is_cold_collection(object))
+        version ^= cold_overlay_version(object);
     if (object->flags & OBJECT_EXPIRY)
         version ^= cells_expiry_version(object_expiry_stamp(object));
     return version;

@@ -67,6 +67,7 @@ struct relog {
     struct store_key key;
     struct buf name;
     struct collection snapshot;
+    uint64_t version; /* of the entry at the start */
     uint64_t position, old_place;
     struct piece_log pieces;
     struct buf list; /* of the pieces written so far */

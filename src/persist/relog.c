@@ -18,8 +18,9 @@ begin(struct relog *relog, struct store *store, uint32_t slot,
 {
     struct bytes name = object_key(object);
 
-    *relog =
-        (struct relog){.is_active = true, .old_place = object_place(object)};
+    *relog = (struct relog){.is_active = true,
+                            .version = object_version(object),
+                            .old_place = object_place(object)};
     if (store->tier != NULL) relog->pieces.list = &relog->list;
     buf_must_add(&relog->name, name.data, name.size);
     relog->key =
@@ -106,7 +107,6 @@ defer_cold(struct store *store, struct relog *relog, uint32_t slot,
         return false;
     begin(relog, store, slot, object);
     layout_init(&relog->snapshot, &store->pool, object_stored_type(object));
-    relog->snapshot.stamp = object->stamp;
     buf_must_add(&relog->cold, pieces.data, pieces.size);
     if (!copy_piece(store, &relog->key, object, pieces, &relog->pieces,
                     JOURNAL_IS_RELOGGED))
@@ -163,9 +163,8 @@ static void
 adopt_pieces(struct store *store, const struct relog *relog,
              struct object *object)
 {
-    bool is_current =
-        object->stamp.bits == relog->snapshot.stamp.bits &&
-        (relog->cold.used > 0 || cold_is_possible(&relog->snapshot));
+    /* An unfenced write may change a map and keep its stamp. */
+    bool is_current = object_version(object) == relog->version;
 
     if (object->flags & OBJECT_PLACED)
         move_to(store, object, relog->pieces.first_place);

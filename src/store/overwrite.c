@@ -331,6 +331,9 @@ has_base(struct store *store, const struct store_key *key,
 
     if (found.place.bucket == NULL) return false;
     object = place_object(found.place);
+    if (set->mode == CHANGE_UNFENCED && object_is_cold_collection(object))
+        object = fetch_object(store, &found);
+    if (object == NULL) return false;
     if (set->mode == CHANGE_UNFENCED && object_is_indirect(object)) {
         return overlay_summary(object_indirect(object).collection).base.bits ==
                set->base.bits;

@@ -40,7 +40,8 @@ store_get(struct store *store, const struct store_key *key,
             heat_touch(store, &found);
         if (touch & STORE_HEAD) return object;
         object = fetch_object(store, &found);
-        if (object != NULL) return object;
+        if (object != NULL) /* see cold_apply_floor() */
+            return object->flags & OBJECT_TOMBSTONE ? NULL : object;
         object = place_object(found.place);
         return object_is_stub(object) ? NULL : object; /* it is lost */
     }

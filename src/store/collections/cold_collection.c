@@ -11,6 +11,7 @@
 #include "store/collections/field_expiry.h"
 #include "store/entry.h"
 #include "store/lookup.h"
+#include "store/slot.h"
 #include "store/tier.h"
 #include "types/change_set.h"
 #include "types/image.h"
@@ -87,8 +88,8 @@ is_same_image(struct bytes one, struct bytes other)
 bool
 cold_is_possible(const struct collection *collection)
 {
-    return collection->type != TYPE_BYTES && overlay_version(collection) == 0 &&
-           collection->elements.count > 0 && !field_expiry_is_used(collection);
+    return collection->type != TYPE_BYTES && collection->elements.count > 0 &&
+           !field_expiry_is_used(collection);
 }
 
 void
@@ -158,7 +159,8 @@ static struct cold_head
 head_of(const struct collection *collection, struct bytes pieces)
 {
     struct cold_head head = {.type = collection->type,
-                             .is_large = collection_entry_is_large(collection)};
+                             .is_large = collection_entry_is_large(collection),
+                             .overlay_version = overlay_version(collection)};
     struct buf header = {0};
     uint64_t bytes = 0;
     size_t i;
@@ -228,9 +230,10 @@ bool
 cold_has_changes(const struct object *object)
 {
     return object_is_cold_collection(object) &&
-           cold_pieces_at(cold_pieces(object),
-                          cold_pieces_count(cold_pieces(object)) - 1)
-               .is_change;
+           (cold_head(object).lacks_floor ||
+            cold_pieces_at(cold_pieces(object),
+                           cold_pieces_count(cold_pieces(object)) - 1)
+                .is_change);
 }
 
 struct summary
@@ -341,6 +344,26 @@ cold_load_add(struct cold_load *load, struct store *store, struct bytes data)
     if (!load->has_failed) decode(load, store, data);
 }
 
+/* A map that the floor changes is logged again. */
+static bool
+put_loaded(struct store *store, struct found *found,
+           struct collection *collection)
+{
+    const struct object *object = place_object(found->place);
+    const struct store_key key =
+        lookup_key_of(store, slot_index(store, found->slot), object);
+
+    if (cold_head(object).lacks_floor &&
+        overlay_clear(collection, slot_floor(store, key.slot, key.db))) {
+        found->tag = hash_tag(key.hash, found->table->depth);
+        return !collection->has_failed &&
+               collection_entry_put(store, found, &key, collection,
+                                    PLACE_INDIRECTLY, 0);
+    }
+    cold_note_image(collection, cold_pieces(object));
+    return collection_entry_restore(store, found, collection);
+}
+
 bool
 cold_load_finish(struct cold_load *load, struct store *store,
                  struct found *found)
@@ -359,9 +382,7 @@ cold_load_finish(struct cold_load *load, struct store *store,
         cold_note_damage(store, object);
         return false;
     }
-    cold_note_image(&load->collection, cold_pieces(object));
-    if (!collection_entry_restore(store, found, &load->collection))
-        return false;
+    if (!put_loaded(store, found, &load->collection)) return false;
     atomic_fetch_add_explicit(&store->fetched, 1, memory_order_relaxed);
     return true;
 }
@@ -394,15 +415,27 @@ cold_fetch(struct store *store, struct found *found)
     return cold_object(found) == NULL ? place_object(found->place) : NULL;
 }
 
-struct object *
-cold_fetch_for_floor(struct store *store, struct found *found,
-                     struct stamp floor)
+bool
+cold_is_cut_by(struct store *store, const struct object *object,
+               struct stamp floor)
 {
-    const struct object *object = cold_object(found);
+    struct summary summary;
 
-    if (object != NULL && floor.bits < object->stamp.bits &&
-        floor.bits > cold_unmarked(object).bits &&
-        floor.bits > cold_summary(store, object).horizon.bits)
-        return cold_fetch(store, found);
-    return place_object(found->place);
+    if (!object_is_cold_collection(object) ||
+        floor.bits >= object->stamp.bits ||
+        floor.bits <= cold_unmarked(object).bits)
+        return false;
+    summary = cold_summary(store, object);
+    return floor.bits > max_u64(summary.horizon.bits, summary.floor.bits);
+}
+
+/* Recovery loads nothing. It could not log the result, so that would stay in
+ * memory, and the log has the new image right after the floor. */
+void
+cold_apply_floor(struct store *store, struct found *found)
+{
+    value_of(place_object(
+        found->place))[offsetof(struct cold_head, lacks_floor)] = true;
+    if (!store->is_filling && cold_fetch(store, found) != NULL)
+        (void)cold_leave(store, found);
 }

@@ -11,6 +11,7 @@
 #ifndef STORE_COLLECTIONS_COLD_COLLECTION_H
 #define STORE_COLLECTIONS_COLD_COLLECTION_H
 
+#include "object/cold_head.h"
 #include "store/store.h"
 #include "types/overlay.h"
 
@@ -21,16 +22,6 @@ struct cold_piece {
     uint32_t bytes : 31;
     uint32_t is_change : 1; /* a change set; they follow the image */
     uint32_t check;
-};
-
-/* The start of a cold object's value. object.h reads the first two members. */
-struct cold_head {
-    uint32_t bytes;  /* of all pieces, at most UINT32_MAX */
-    uint8_t type;    /* enum value_type */
-    bool is_large;   /* collection_entry_is_large() */
-    bool is_damaged; /* the last read failed */
-    uint8_t header_bytes;
-    char header[72]; /* of the image; the object omits the unused bytes */
 };
 
 /* ---- lists of pieces ---- */
@@ -49,8 +40,8 @@ bool cold_pieces_read(struct store *store, struct bytes pieces, size_t index,
 
 /* ---- leaving memory ---- */
 
-/* Return false for strings, and for collections that need background work:
- * fields that expire, or an overlay with more than shields. */
+/* Return false for strings, emptied maps, and hashes with fields that expire.
+ */
 bool cold_is_possible(const struct collection *collection);
 /* The collection's present image is in these pieces; none: it is unknown. */
 void cold_note_image(struct collection *collection, struct bytes pieces);
@@ -66,7 +57,8 @@ bool cold_leave(struct store *store, struct found *found);
 /* ---- cold objects ---- */
 
 struct cold_head cold_head(const struct object *object);
-/* Return true for a cold collection with change sets. Accepts any object. */
+/* Return true for a cold collection whose image is outdated by change sets or
+ * a floor. Accepts any object. */
 bool cold_has_changes(const struct object *object);
 struct bytes cold_header(const struct object *object);
 struct bytes cold_pieces(const struct object *object);
@@ -106,10 +98,12 @@ void cold_load_deinit(struct cold_load *load);
 
 /* Load the entry's collection, waiting for the disk. Return NULL on failure. */
 struct object *cold_fetch(struct store *store, struct found *found);
-/* Load the entry if it is a cold map that a floor below its stamp would change;
- * see overlay_clear(). Accepts any entry. Return its object, or NULL if
- * loading failed. */
-struct object *cold_fetch_for_floor(struct store *store, struct found *found,
-                                    struct stamp floor);
+/* Return true for a cold map that this floor, which is below its stamp, would
+ * change; see overlay_clear(). Accepts any object. */
+bool cold_is_cut_by(struct store *store, const struct object *object,
+                    struct stamp floor);
+/* Apply the slot's floor to such a map, and leave it on disk. If it cannot be
+ * loaded now, its next load applies the floor, and may find it empty. */
+void cold_apply_floor(struct store *store, struct found *found);
 
 #endif

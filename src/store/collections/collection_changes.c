@@ -1,5 +1,6 @@
 #include "store/collections/collection_changes.h"
 
+#include "store/collections/cold_collection.h"
 #include "store/collections/collection_entry.h"
 #include "store/collections/collection_view.h"
 #include "store/entry.h"
@@ -33,6 +34,16 @@ judge_other_type(const struct object *object, struct stamp stamp,
                : STEP_FOREIGN;
 }
 
+/* With unfenced writes, a stamp does not tell which changes a map has. */
+static bool
+needs_value(const struct object *object, const struct change_set *set)
+{
+    return object->stamp.bits < set->stamp.bits ||
+           (object_is_cold_collection(object) &&
+            (set->mode == CHANGE_UNFENCED ||
+             cold_head(object).overlay_version != 0));
+}
+
 /* On STEP_APPLY, the view holds what the change set applies to. */
 static enum step
 judge_step(struct store *store, const struct store_key *key,
@@ -49,7 +60,7 @@ judge_step(struct store *store, const struct store_key *key,
         return judge_other_type(NULL, slot_floor(store, key->slot, key->db),
                                 set);
     }
-    if (!object_is_readable(object) && object->stamp.bits < set->stamp.bits)
+    if (!object_is_readable(object) && needs_value(object, set))
         object = fetch_object(store, found);
     if (object == NULL) return STEP_FOREIGN;
     if (object_stored_type(object) != set->type || !object_is_readable(object))

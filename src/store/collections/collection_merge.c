@@ -57,33 +57,48 @@ load_local(struct merge *merge)
     merge->local.summary = overlay_summary(merge->local.collection);
 }
 
-static void
-open_local(struct merge *merge)
-{
-    struct object *object;
-
-    merge->found = lookup_key(merge->store, merge->key);
-    if (merge->found.place.bucket == NULL) return;
-    object = place_object(merge->found.place);
-    merge->local.summary = plain_summary(object->stamp);
-    if (!object_is_collection(object)) return;
-    merge->local.summary.type = object_stored_type(object);
-    merge->is_cold =
-        object_is_cold_collection(object) && !cold_head(object).is_damaged;
-    if (merge->is_cold) {
-        merge->local.summary = cold_summary(merge->store, object);
-    } else {
-        load_local(merge);
-    }
-}
-
-/* ---- deciding ---- */
-
 static bool
 has_cells(const struct summary *summary)
 {
     return summary->digest != 0 || summary->floor.bits != 0;
 }
+
+/* A cold map's header is enough unless the winner may absorb its cells. */
+static bool
+is_header_enough(struct store *store, const struct object *object,
+                 struct summary *out)
+{
+    struct summary summary;
+
+    if (!object_is_cold_collection(object) || cold_head(object).is_damaged ||
+        cold_head(object).lacks_floor)
+        return false;
+    summary = cold_summary(store, object);
+    if (has_cells(&summary)) return false;
+    *out = summary;
+    return true;
+}
+
+/* Return false if memory runs out for a value that is not damaged. */
+static bool
+open_local(struct merge *merge)
+{
+    struct object *object;
+
+    merge->found = lookup_key(merge->store, merge->key);
+    if (merge->found.place.bucket == NULL) return true;
+    object = place_object(merge->found.place);
+    merge->local.summary = plain_summary(object->stamp);
+    if (!object_is_collection(object)) return true;
+    merge->local.summary.type = object_stored_type(object);
+    merge->is_cold =
+        is_header_enough(merge->store, object, &merge->local.summary);
+    if (!merge->is_cold) load_local(merge);
+    return !merge->is_damaged || !object_is_cold_collection(object) ||
+           cold_head(object).is_damaged;
+}
+
+/* ---- deciding ---- */
 
 static uint32_t
 unfenced_count(const struct side *side)
@@ -290,8 +305,7 @@ run(struct merge *merge)
     store_learn(merge->store, merge->key->slot, merge->incoming.summary.stamp);
     if (apply_floor(merge))
         return merge->by.bits != 0 ? STORE_BEATEN : STORE_COVERED;
-    open_local(merge);
-    outcome = decide(merge);
+    outcome = open_local(merge) ? decide(merge) : STORE_FULL;
     collection_view_close(&merge->view);
     return outcome;
 }
@@ -411,10 +425,11 @@ collection_merge_floor(struct store *store, struct found *found, uint64_t hash)
     bool is_kept = true;
 
     if (object->stamp.bits <= floor.bits) return true;
-    object = cold_fetch_for_floor(store, found, floor);
-    /* A damaged map stays, until a repair brings another owner's copy. */
-    if (object == NULL || !object_is_indirect(object)) return false;
-    key.name = object_key(object);
+    if (cold_is_cut_by(store, object, floor)) {
+        cold_apply_floor(store, found);
+        return false;
+    }
+    if (!object_is_indirect(object)) return false;
     layout_share(&copy, object_indirect(object).collection);
     if (overlay_clear(&copy, floor)) {
         is_kept =

@@ -185,13 +185,15 @@ evict_before_floor(struct store *store, const struct record *floor,
     struct found found = lookup_by_hash(store, floor->slot, hash);
     const struct object *object = place_object(found.place);
     struct stamp newest = object_newest(object);
+    bool is_cold;
 
     if (object_db(object) != floor->db ||
         lookup_is_stray(store, floor->slot, object) ||
         !policy_may_evict(store, floor->db, object_key(object),
                           place_has_expiry(found.place)))
         return;
-    object = cold_fetch_for_floor(store, &found, floor->stamp);
+    is_cold = cold_is_cut_by(store, object, floor->stamp);
+    if (is_cold) object = cold_fetch(store, &found);
     if (newest.bits <= floor->stamp.bits) {
         add_tombstone(store, found, floor->stamp, cells);
     } else if (object == NULL || is_torn_by(object, floor->stamp) ||
@@ -200,6 +202,7 @@ evict_before_floor(struct store *store, const struct record *floor,
                     floor->stamp.bits)) {
         add_tombstone(store, found, newest, cells);
     }
+    if (is_cold && object != NULL) (void)cold_leave(store, &found);
 }
 
 bool

@@ -82,6 +82,8 @@ run_partition(uint64_t seed, bool spills, struct buf *result)
     }
     sim_heal(sim);
     is_equal(sim, NODES);
+    if (spills) (void)spill(sim);
+    is_equal(sim, NODES);
     buf_must_printf(result, "%s", sim_call(sim, primary, "HMGET k a b c d"));
     sim_free(sim);
     return spilled;

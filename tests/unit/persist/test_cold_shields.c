@@ -1,11 +1,15 @@
 /* Maps that go to disk with shields, and the late deletions that meet them. */
+#include "persist/relog.h"
 #include "store/collections/cold_collection.h"
+#include "store/collections/collection_changes.h"
 #include "store/collections/collection_tidy.h"
 #include "store/merge/provisional.h"
 #include "store/merge/traces.h"
+#include "store/overwrite.h"
 #include "store/write_context.h"
 #include "support/case.h"
 #include "tier_bed.h"
+#include "types/change_set.h"
 #include "unit/store/collections.h"
 
 /* After WALL, when the map is created. */
@@ -137,5 +141,214 @@ CASE(cold_shields, an_eviction_floor_deletes_a_map_that_cannot_be_read)
     cr_expect(bytes_equal(buf_bytes(&lost), buf_bytes(&readable)));
     buf_deinit(&readable);
     buf_deinit(&lost);
+    end(&world);
+}
+
+static void
+flush(struct world *world)
+{
+    store_raise_floor(world->store, 0, 0, stamp_at(DELETED_MS),
+                      WALL + LATER_MS);
+}
+
+static bool
+is_cold(struct world *world)
+{
+    return object_is_cold_collection(
+        place_object(lookup_key(world->store, &world->key).place));
+}
+
+/* Return the slot's digest after a flush that finds the map in memory. */
+static uint64_t
+flushed_digest(void)
+{
+    struct world world;
+    uint64_t digest;
+
+    begin(&world);
+    (void)load(&world);
+    flush(&world);
+    digest = store_digest(world.store, 0);
+    end(&world);
+    return digest;
+}
+
+static void
+expect_flushed(struct world *world)
+{
+    cr_expect(collection_count(load(world)) == 1);
+    cr_expect(store_digest(world->store, 0) == flushed_digest());
+    cr_expect(store_ok(world->store));
+}
+
+CASE(cold_shields, a_late_flush_leaves_the_map_on_disk)
+{
+    struct world world;
+
+    begin(&world);
+    flush(&world);
+    cr_expect(is_cold(&world));
+    cr_expect(store_digest(world.store, 0) == flushed_digest());
+    expect_flushed(&world);
+    (void)spill(&world);
+    end(&world);
+}
+
+CASE(cold_shields, an_eviction_floor_leaves_the_map_on_disk)
+{
+    const struct record floor = {.kind = RECORD_FLOOR,
+                                 .stamp = stamp_at(DELETED_MS)};
+    struct buf cells = {0};
+    struct world world;
+
+    begin(&world);
+    cr_assert(traces_admit_floor(world.store, &floor, &cells));
+    cr_expect(cells.used > 0 && is_cold(&world));
+    buf_deinit(&cells);
+    end(&world);
+}
+
+static bool
+is_large(size_t size)
+{
+    return size > 4096;
+}
+
+CASE(cold_shields, a_flush_without_memory_applies_at_the_next_load)
+{
+    struct world world;
+
+    begin(&world);
+    mem_set_fault(is_large);
+    flush(&world);
+    mem_set_fault(NULL);
+    cr_expect(store_fetched(world.store) == 0);
+    expect_flushed(&world);
+    end(&world);
+}
+
+CASE(cold_shields, compaction_does_not_copy_an_image_that_lacks_a_flush)
+{
+    struct world world;
+
+    begin(&world);
+    world.bed.is_lost = true;
+    flush(&world);
+    world.bed.is_lost = false;
+    cr_assert(log_switch_segment(world.bed.log) != 0);
+    while (world.bed.cleaned == 0)
+        bed_work(&world.bed);
+    cr_expect(is_cold(&world));
+    cr_expect(store_digest(world.store, 0) == flushed_digest());
+    end(&world);
+}
+
+CASE(cold_shields, recovery_loads_no_map_for_a_flush)
+{
+    struct world world;
+
+    begin(&world);
+    world.store->is_filling = true;
+    flush(&world);
+    world.store->is_filling = false;
+    cr_expect(world.bed.reads == 0);
+    expect_flushed(&world);
+    end(&world);
+}
+
+CASE(cold_shields, a_map_that_its_load_empties_is_absent)
+{
+    struct collection_edit edit;
+    struct world world;
+
+    begin(&world);
+    write_context_reset(&world.context);
+    cr_assert(collection_remove(edit_begin(&edit, world.store, &world.key,
+                                           TYPE_HASH, WALL + SHIELDED_MS),
+                                BYTES_LIT("new")));
+    edit_commit(&edit, world.store);
+    (void)spill(&world);
+    world.bed.is_lost = true;
+    flush(&world);
+    world.bed.is_lost = false;
+    cr_expect(store_get(world.store, &world.key, STORE_TOUCH,
+                        WALL + LATER_MS) == NULL);
+    cr_expect(store_count(world.store, 0) == 0 && store_ok(world.store));
+    end(&world);
+}
+
+/* Make two unfenced writes on a copy. Return the first as a change set, and
+ * apply the second, so that the first will not move the map's stamp. */
+static struct buf
+overtaken_change(struct world *world)
+{
+    struct buf changes[2] = {{0}};
+    struct collection copy;
+
+    layout_share(&copy, load(world));
+    for (int i = 0; i < 2; i++) {
+        struct change change = {.mode = CHANGE_UNFENCED,
+                                .stamp = stamp_at(LATER_MS + i),
+                                .ops = &changes[i]};
+
+        change_set_begin(&copy, &change);
+        (void)collection_put(
+            &copy,
+            &(struct element){.name = bytes_str(i == 0 ? "first" : "second"),
+                              .value = BYTES_LIT("v")});
+        cr_assert(change_set_end(&copy, STAMP_NEVER));
+    }
+    layout_deinit(&copy);
+    cr_assert(collection_changes_apply(world->store, &world->key,
+                                       buf_bytes(&changes[1]),
+                                       WALL) == STORE_STORED);
+    buf_deinit(&changes[1]);
+    return changes[0];
+}
+
+CASE(cold_shields, an_overtaken_change_applies_to_a_cold_map)
+{
+    for (int is_entry = 0; is_entry <= 1; is_entry++) {
+        struct record record = {.kind = RECORD_CHANGES};
+        struct world world;
+        struct buf change;
+
+        begin(&world);
+        change = overtaken_change(&world);
+        record.value = buf_bytes(&change);
+        (void)spill(&world);
+        cr_expect(is_entry
+                      ? overwrite_key(world.store, &world.key, &record, WALL)
+                      : collection_changes_apply(world.store, &world.key,
+                                                 record.value,
+                                                 WALL) == STORE_STORED);
+        cr_expect(collection_count(load(&world)) == 4);
+        buf_deinit(&change);
+        end(&world);
+    }
+}
+
+CASE(cold_shields, an_overtaken_change_outdates_an_image_that_is_being_logged)
+{
+    struct world world;
+    struct buf change;
+    uint64_t written = 0;
+
+    begin(&world);
+    for (char name[] = "a"; name[0] < 'i'; name[0]++) {
+        put_field(&world, name, WALL + SHIELDED_MS);
+        (void)disk_work(world.bed.disk, world.bed.log, world.bed.now_ms);
+    }
+    change = overtaken_change(&world);
+    cr_assert(
+        relog_defer(world.store, 0,
+                    place_object(lookup_key(world.store, &world.key).place)));
+    cr_assert(collection_changes_apply(world.store, &world.key,
+                                       buf_bytes(&change),
+                                       WALL) == STORE_STORED);
+    while (!relog_step(world.store, 1, &written))
+        (void)disk_work(world.bed.disk, world.bed.log, world.bed.now_ms);
+    cr_expect(load(&world)->logged == NULL);
+    buf_deinit(&change);
     end(&world);
 }

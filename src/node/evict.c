@@ -436,8 +436,8 @@ evict_ask_for_keys(struct worker *worker, struct bytes nominees)
         struct wire_reader reader = wire_reader(nominees);
         struct store_key key;
 
-        if (ring->evictions->fellows[i].led == 0 || i == ring->view->self)
-            continue;
+        /* The census may predate the news of who leads. */
+        if (i == ring->view->self) continue;
         out->used = 0;
         while (nominees_next(&reader, &key)) {
             if (ring_primary(ring, key.slot) == i) nominees_put(out, &key);

@@ -47,6 +47,8 @@ evict_entry(struct store *store, struct compaction *compaction,
             lookup_key_of(store, slot, place_object(found->place));
 
         nominees_put(compaction->nominees, &key);
+        if (compaction->is_out_of_sync)
+            nominees_put(compaction->nominees, &key);
         return true;
     }
     /* After a survey, nominees_evict() has decided. */

@@ -24,6 +24,7 @@ struct compaction {
     bool is_surveying;
     /* A survey adds the keys to evict (nominees.h); borrowed. */
     struct buf *nominees;
+    bool is_out_of_sync;  /* a copy awaits repair, so each is added twice */
     bool awaits_nominees; /* pause at such a key instead of copying it */
     int64_t nominated_ms; /* set by the caller; 0: there were none */
     bool lacks_room;   /* the log cannot take a large value yet: retry later */

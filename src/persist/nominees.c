@@ -67,6 +67,32 @@ median_age_ms(struct store *store, struct bytes list, int64_t wall_ms)
     return count > 0 ? ages[(count - 1) / 2] : 0;
 }
 
+/* Otherwise compaction at the follower would copy the key just before its
+ * repair removes it. That space is then lost until the log has turned over. */
+static void
+repeat_removal(struct store *store, const struct store_key *key,
+               const struct found *found)
+{
+    if ((found->place.bucket == NULL ||
+         (place_object(found->place)->flags & OBJECT_TOMBSTONE)) &&
+        !store_is_leased(store, key->slot) && order_may_drop(store, key->slot))
+        order_note_dropped(store, key->slot, key->hash, DROP_PURGED);
+}
+
+/* Skip the next nominee if it is `key` again. */
+static bool
+skip_repetition(struct wire_reader *reader, const struct store_key *key)
+{
+    struct wire_reader ahead = *reader;
+    struct store_key next;
+
+    if (!nominees_next(&ahead, &next) || next.slot != key->slot ||
+        next.hash != key->hash)
+        return false;
+    *reader = ahead;
+    return true;
+}
+
 /* A repair fills segments with keys of all ages. Their newest quarter or so is
  * spared. Sparing more would make compaction gain too little. */
 bool
@@ -81,10 +107,12 @@ nominees_evict(struct store *store, struct bytes list, int64_t wall_ms)
     order = order_begin(store);
     least_ms = median_age_ms(store, list, wall_ms) / 2;
     while (nominees_next(&reader, &key) && key.slot < store->slot_count) {
+        bool is_repeated = skip_repetition(&reader, &key);
         struct found found;
 
         if (!store_visit_slot(store, key.slot)) continue;
         found = lookup_by_hash(store, key.slot, key.hash);
+        if (is_repeated) repeat_removal(store, &key, &found);
         if (found.place.bucket != NULL && is_cold(found.place) &&
             age_ms(found.place, wall_ms) >= least_ms)
             (void)evict_external(store, &found, wall_ms);

@@ -96,6 +96,57 @@ def test_a_slow_primary_costs_a_full_follower_no_extra_keys(make_ring):
         assert client.dbsize() > 0.9 * peak
 
 
+@pytest.mark.full
+def test_a_returning_follower_costs_no_extra_keys(start_ring):
+    # A slow repair leaves compaction time to meet the keys evicted meanwhile.
+    ring = start_ring(3, *tier(64), "--maxmemory-policy", "allkeys-lru",
+                      "--ring-weight", 1, "--transfer-rate", "8mb")
+    primary, follower, _ = by_role(ring)
+    client = connect(primary)
+
+    def settle():
+        for node in filter(lambda node: node.is_running(), ring):
+            wait_for(lambda node=node: log_bytes(node) <= 55 << 20)
+
+    for first in range(0, 10_000, 100):
+        if first == 8000:
+            follower.kill()
+            client.delete(*range(1000, 3000, 5))
+        fill(client, range(first, first + 100))
+        settle()
+    before = client.dbsize()
+    ring.start()
+    settle()
+    assert client.dbsize() > 0.9 * before
+
+
+@pytest.mark.full
+def test_a_full_follower_without_a_primary_copies_nothing(start_ring):
+    ring = start_ring(3, *tier(72), "--maxmemory-policy", "allkeys-lru",
+                      "--ring-weight", 1)
+    primary, follower, other = by_role(ring)
+    client, written = connect(primary), 0
+    while log_bytes(primary) < (54 << 20) + 200_000:
+        fill(client, range(written, written + 50))
+        written += 50
+    wait_for(lambda: log_bytes(follower) > 54 << 20)
+    follower.stop()
+    before = sum(path.stat().st_size for path in segments(follower))
+    follower.options += tier(64)  # so compaction is due from 54 MB on
+    oldest = segments(follower)[0]
+    for node in (primary, other):
+        node.pause()
+    follower.start(wait=False)
+    wait_for(lambda: "aof_current_size" in follower.info("persistence"))
+    time.sleep(1.5)
+    after = log_bytes(follower)
+    is_kept = oldest.exists()
+    for node in (primary, other):
+        node.resume()
+    assert after < before + (1 << 20) and is_kept
+    wait_for(lambda: not oldest.exists())
+
+
 def with_small_follower(make_ring, policy):
     """Return a client of the primary, and a follower with 48 MB of disk."""
     ring = make_ring(3, *tier(), "--maxmemory-policy", policy,

@@ -21,6 +21,7 @@
 
 #include "node/evict.h"
 #include "node/inside.h"
+#include "replication/host/sets.h"
 #include "store/reclaim.h"
 #include "store/tier.h"
 
@@ -146,6 +147,20 @@ disk_limit_note_compacted(struct upkeep_log *upkeep)
     }
 }
 
+/* A node that has just started, or is cut off, may have no primary to evict for
+ * it. Compaction would copy keys that the others are dropping, and gain
+ * nothing. That can wait while no data arrives. */
+static bool
+awaits_sync(const struct node *node, uint64_t live_bytes)
+{
+    const struct ring *ring = node->ring;
+    uint64_t was_live = node->log_upkeep.was_live;
+
+    return ring != NULL && ring->sets != NULL &&
+           (was_live == 0 || was_live == live_bytes) &&
+           (node->shared.is_loading || sets_status(ring->sets)->unsettled > 0);
+}
+
 void
 disk_limit_tick(struct worker *worker, const struct log_stats *stats,
                 uint64_t live_bytes)
@@ -157,7 +172,8 @@ disk_limit_tick(struct worker *worker, const struct log_stats *stats,
     /* while writers wait for cleaning there has to be some, even if what takes
      * the room are segments made ahead */
     bool is_long =
-        stats->bytes > cleaned || disk_limit_is_near(settings, stats);
+        (stats->bytes > cleaned && !awaits_sync(worker->node, live_bytes)) ||
+        disk_limit_is_near(settings, stats);
     bool may_drop;
 
     if (most_bytes(settings) == 0) return;

@@ -401,6 +401,7 @@ static bool
 clean_slice(struct worker *worker, struct log *log, struct bytes segment)
 {
     struct compaction *clean = &worker->node->log_upkeep.clean;
+    const struct sets *sets = sets_of(worker->node);
     int64_t now_ms = worker->env->now_ms;
     struct buf nominees = {0};
     bool is_over;
@@ -411,6 +412,7 @@ clean_slice(struct worker *worker, struct log *log, struct bytes segment)
     }
     clean->evicts_disk_values = worker->node->log_upkeep.evicts_disk_values;
     clean->nominees = &nominees;
+    clean->is_out_of_sync = sets != NULL && sets_status(sets)->unsettled > 0;
     /* Running ahead of a slow primary would nominate segment after segment. */
     if (clean->nominated_ms != 0 && evict_awaits_answer(worker))
         clean->nominated_ms = now_ms;

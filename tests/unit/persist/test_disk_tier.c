@@ -1262,6 +1262,46 @@ never_begin(void *self)
     return false;
 }
 
+static bool
+is_even_slot(void *self, uint32_t slot)
+{
+    (void)self;
+    return slot % 2 == 0;
+}
+
+static void
+sum_hashes(void *self, uint32_t slot, uint64_t hash, enum store_drop why)
+{
+    (void)slot;
+    cr_expect(why == DROP_PURGED);
+    *(uint64_t *)self += hash;
+}
+
+CASE(disk_tier, a_nominee_that_is_named_twice_is_removed_again)
+{
+    static const struct store_key NAMED[] = {
+        {.slot = 0, .hash = 1},                         /* only once */
+        {.slot = 0, .hash = 2}, {.slot = 0, .hash = 2}, /* wanted */
+        {.slot = 1, .hash = 4}, {.slot = 1, .hash = 4}, /* led by another */
+    };
+    uint64_t removed = 0;
+    const struct store_order order = {.begin = never_begin,
+                                      .may_drop = is_even_slot,
+                                      .dropped = sum_hashes,
+                                      .self = &removed};
+    struct store *store = make_store(SLOTS, true);
+    struct buf list = {0};
+
+    store_set_order(store, &order);
+    for (size_t i = 0; i < ARRAY_LEN(NAMED); i++)
+        nominees_put(&list, &NAMED[i]);
+    cr_assert(nominees_evict(store, buf_bytes(&list), WALL));
+    cr_expect(eq(u64, removed, 2));
+    buf_deinit(&list);
+    store_set_order(store, NULL);
+    store_free(store);
+}
+
 CASE(disk_tier, buffers_of_a_ring_refuse_no_write)
 {
     enum { LIMIT = 32 << 20, WRITE = 1 << 20 };

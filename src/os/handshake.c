@@ -155,6 +155,7 @@ handshake_event(struct loop *loop, struct handshake *handshake)
 
     if (handshake->source.fd < 0) return;
     handshake->waited_ms += loop->now_ms - handshake->since_ms;
+    handshake->since_ms = loop->now_ms; /* a turn may serve an event twice */
     chain_remove(&handshake->link);
     chain_insert_after(handshake->tls != NULL ? ready : ready->prev,
                        &handshake->link);

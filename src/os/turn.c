@@ -370,6 +370,8 @@ serve_peers(struct loop *loop, const struct epoll_event *events, int count)
     for (i = 0; i < count; i++) {
         const struct source *source = events[i].data.ptr;
 
+        /* Unlike the others, a handshake's event is not reported again. */
+        if (source->type == SOURCE_HANDSHAKE) serve(loop, &events[i]);
         if (source->type != SOURCE_PEER) continue;
         serve(loop, &events[i]);
         served++;

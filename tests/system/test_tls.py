@@ -527,6 +527,12 @@ def test_ring_with_only_tls(make_ring, authority):
         assert node.call("GET", "large") == value
         wait_for(lambda: links(node)[0] > 0)
         assert links(node)[1] == 0
+    # Handshakes go on in the turns that serve only other nodes.
+    context = authority.context(authority.user)
+    with SteadyLoad(ring):
+        for _ in range(20):
+            with connect(ring[0].port, context) as connection:
+                assert ping(connection) == b"+PONG\r\n"
 
 
 def test_node_does_not_join_a_foreign_peer(make_node, authority, stranger):

@@ -295,13 +295,16 @@ codec_fresh(struct members *members)
 
     for (i = 0; i < members->founding.peer_count; i++) {
         const struct fresh_peer *peer = &members->founding.peers[i];
+        bool bids = members->now_ms < peer->bid_until_ms;
 
-        if (!peer->is_direct || members->now_ms - peer->heard_ms > 2000)
+        if (!bids &&
+            (!peer->is_direct || members->now_ms - peer->heard_ms > 2000))
             continue;
         codec_node_id(&members->out, &peer->id);
         wire_put_u8(&members->out,
                     (uint8_t)((peer->is_seed ? FRESH_IS_SEED : 0) |
-                              (peer->has_keys ? FRESH_HAS_KEYS : 0)));
+                              (peer->has_keys ? FRESH_HAS_KEYS : 0) |
+                              (bids ? FRESH_BIDS : FRESH_NO_BID)));
     }
     codec_section_end(&members->out, place);
 }

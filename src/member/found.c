@@ -5,12 +5,23 @@
  * ring's secret and everybody's facts: that ring is taken over. A node without
  * a ring answers whom it has heard. A ring is founded by the node that
  *
- *   - is somebody's seed (its own included), and
+ *   - has been asked as somebody's seed, or is its own only seed, and
  *   - knows of no other such node that goes before it: those that have keys
  *     (from a log, as a restored snapshot), then by their ids, and
  *   - has heard all its seeds but itself twice over, all without a ring; or
  *     after node-timeout-ms, has heard so many that they are more than half of
  *     all its seeds, itself included if it knows that it is one.
+ *
+ * A node that cannot reach such a majority in time stands back, so that one
+ * which only answers does not hold up the others. A node with keys never does:
+ * it could not join their ring.
+ *
+ * The order alone would let two nodes found at once, if they hear of each other
+ * late. So the founder first bids, and waits until each live seed has answered
+ * that it holds this bid and no other. Two majorities share a seed, which shows
+ * the earlier bid to the later bidder. The one that is not first then gives up.
+ * A bid is held until BID_MS after it was last heard, so that a bidder which
+ * dies blocks nobody.
  *
  * Every address of a seed name is a seed (seeds.c). DNS may show each node a
  * different part of them, so bootstrap-expect N also requires the founder to
@@ -18,13 +29,15 @@
  *
  * Two groups that don't hear each other can't both have more than half of one
  * list of seeds, and a node that has heard all has missed nobody; so two rings
- * of one name need two lists of seeds that don't overlap, or a seed that lost
- * its data. A ring of one that never acknowledged a write then gives itself up
- * to another ring; of two such, the one with the larger founding id. Others
- * are never merged: it is logged, once. Nor does a node without a ring join one
- * if it has keys, which would be lost.
+ * of one name need two lists of seeds that don't overlap, a seed that lost its
+ * data, or a founder that is cut off before any seed has joined it. A ring of
+ * one that never acknowledged a write then gives itself up to another ring; of
+ * two such, the one with the larger founding id. Others are never merged: it is
+ * logged, once. Nor does a node without a ring join one if it has keys, which
+ * would be lost.
  */
 #include "base/hash.h"
+#include "member/founding.h"
 #include "member/inside.h"
 
 enum {
@@ -33,6 +46,8 @@ enum {
     ASK_FAST_FOR_MS = 5000,
     ANSWER_MS = 2500, /* how long an answer of a seed says something */
     HEARSAY_MS = 4000,
+    BID_MS = HEARSAY_MS, /* outlasts the answers that have granted a bid */
+    RIVAL_MS = 10000,
     LOG_MS = 10000,
     COMPLETE_MS = 450, /* two rounds of questions */
 };
@@ -45,14 +60,6 @@ is_seed_self(const struct members *members)
     for (i = 0; i < members->seed_count; i++)
         if (members->seeds[i].is_self) return true;
     return false;
-}
-
-/* A founder owns all slots, so spares leave that to the other seeds. */
-static bool
-is_eligible(const struct members *members)
-{
-    return !members->self->extras.is_spare &&
-           (members->founding.is_asked_seed || is_seed_self(members));
 }
 
 static bool
@@ -75,6 +82,69 @@ is_complete(const struct members *members)
     return true;
 }
 
+/* Seeds that answered with one id are one. */
+static bool
+is_repeated(const struct members *members, uint32_t seed)
+{
+    uint32_t i;
+
+    for (i = 0; i < seed; i++)
+        if (members->seeds[i].has_id && members->seeds[seed].has_id &&
+            node_id_equal(&members->seeds[i].id, &members->seeds[seed].id) &&
+            seeds_is_counted(members, &members->seeds[i]))
+            return true;
+    return false;
+}
+
+struct seed_count {
+    uint32_t all, heard, others;
+};
+
+static struct seed_count
+count_seeds(const struct members *members)
+{
+    /* itself, if it is known to be one: it may not reach its own address */
+    struct seed_count count = {is_seed_self(members), is_seed_self(members), 0};
+
+    for (uint32_t i = 0; i < members->seed_count; i++) {
+        const struct seed *seed = &members->seeds[i];
+
+        if (!seeds_is_counted(members, seed) || is_repeated(members, i))
+            continue;
+        count.all++;
+        count.others++;
+        count.heard += is_alive(members, seed) && seed->was_fresh;
+    }
+    return count;
+}
+
+static bool
+has_most_seeds(const struct members *members)
+{
+    struct seed_count count = count_seeds(members);
+
+    return count.heard * 2 > count.all;
+}
+
+static bool
+has_waited(const struct members *members)
+{
+    return members->now_ms - members->founding.started_ms >=
+           members->timeout_ms;
+}
+
+/* A founder owns all slots, so spares leave that to the other seeds. So does a
+ * node that nobody can connect to. */
+static bool
+is_eligible(const struct members *members)
+{
+    if (members->self->extras.is_spare) return false;
+    if (count_seeds(members).others == 0 || members->has_written)
+        return members->founding.is_asked_seed || is_seed_self(members);
+    return members->founding.is_asked_seed &&
+           (!has_waited(members) || has_most_seeds(members));
+}
+
 uint8_t
 found_flags(const struct members *members)
 {
@@ -84,6 +154,7 @@ found_flags(const struct members *members)
         flags |= HEAD_FRESH;
         if (is_complete(members)) flags |= HEAD_COMPLETE;
         if (is_eligible(members)) flags |= HEAD_IS_SEED;
+        if (members->founding.is_bidding) flags |= HEAD_BIDS;
     } else if (members_is_alone(members)) {
         flags |= HEAD_ALONE;
     }
@@ -118,26 +189,40 @@ note_fresh(struct members *members, const struct node_id *id, uint32_t bits,
     } else if (!node_id_equal(&place->id, id)) {
         *place = (struct fresh_peer){.id = *id};
     }
-    if (bits & FRESH_IS_SEED) place->is_seed = true;
+    if (is_direct && (bits & FRESH_BIDS))
+        place->bid_until_ms = members->now_ms + BID_MS;
     if (bits & FRESH_HAS_KEYS) place->has_keys = true;
     /* what is heard of stays hearsay until it speaks itself */
     if (is_direct || !place->is_direct ||
         members->now_ms - place->heard_ms > ANSWER_MS) {
         place->is_direct = is_direct;
+        place->is_seed = bits & FRESH_IS_SEED;
         place->heard_ms = members->now_ms;
     }
+}
+
+/* Return the seed that the frame is an answer of, or NULL. */
+static struct seed *
+answering_seed(struct members *members, const struct frame *frame)
+{
+    if (frame->type != FRAME_GOSSIP_ANSWER || frame->request_id == 0 ||
+        frame->request_id > members->seed_count ||
+        members->seeds[frame->request_id - 1].is_unused)
+        return NULL;
+    return &members->seeds[frame->request_id - 1];
 }
 
 void
 found_head(struct members *members, const struct node_id *from,
            const struct frame *frame, const struct head *head)
 {
-    uint32_t seed;
+    struct seed *seed = answering_seed(members, frame);
 
     if (head->flags & HEAD_FRESH) {
         note_fresh(members, from,
                    (head->flags & HEAD_IS_SEED ? FRESH_IS_SEED : 0) |
-                       (head->flags & HEAD_WROTE ? FRESH_HAS_KEYS : 0),
+                       (head->flags & HEAD_WROTE ? FRESH_HAS_KEYS : 0) |
+                       (head->flags & HEAD_BIDS ? FRESH_BIDS : 0),
                    true);
     }
     if (frame->type == FRAME_GOSSIP) {
@@ -145,30 +230,32 @@ found_head(struct members *members, const struct node_id *from,
             members->founding.is_asked_seed = true;
         return;
     }
-    if (frame->type != FRAME_GOSSIP_ANSWER || frame->request_id == 0 ||
-        frame->request_id > members->seed_count)
-        return;
-    seed = (uint32_t)frame->request_id - 1;
-    if (members->seeds[seed].is_unused) return;
-    members->seeds[seed].has_id = true;
-    members->seeds[seed].id = *from;
-    members->seeds[seed].was_fresh = head->flags & HEAD_FRESH;
-    members->seeds[seed].was_complete = head->flags & HEAD_COMPLETE;
-    members->seeds[seed].answered_ms = members->now_ms;
+    if (seed == NULL) return;
+    seed->has_id = true;
+    seed->id = *from;
+    seed->has_granted = seed->was_fresh = head->flags & HEAD_FRESH;
+    seed->was_complete = head->flags & HEAD_COMPLETE;
+    seed->is_rival = false;
+    seed->answered_ms = members->now_ms;
 }
 
 bool
-found_fresh_list(struct members *members, struct bytes body)
+found_fresh_list(struct members *members, const struct frame *frame,
+                 struct bytes body)
 {
+    struct seed *seed = answering_seed(members, frame);
     struct wire_reader reader = wire_reader(body);
 
     if (body.size > FRESH_MAX * (NODE_ID_BYTES + 1u)) return false;
     while (!reader.is_bad && reader.at < reader.end) {
         struct node_id id = codec_take_id(&reader);
         uint32_t bits = wire_u8(&reader);
+        bool is_self = node_id_equal(&id, &members->self->id);
 
-        if (!reader.is_bad && !node_id_is_zero(&id))
-            note_fresh(members, &id, bits, false);
+        if (reader.is_bad || node_id_is_zero(&id)) continue;
+        note_fresh(members, &id, bits, false);
+        if (seed != NULL && (bits & (is_self ? FRESH_NO_BID : FRESH_BIDS)))
+            seed->has_granted = false;
     }
     return !reader.is_bad;
 }
@@ -196,38 +283,6 @@ is_first(const struct members *members)
             return false;
     }
     return true;
-}
-
-/* Seeds that answered with one id are one. */
-static bool
-is_repeated(const struct members *members, uint32_t seed)
-{
-    uint32_t i;
-
-    for (i = 0; i < seed; i++)
-        if (members->seeds[i].has_id && members->seeds[seed].has_id &&
-            node_id_equal(&members->seeds[i].id, &members->seeds[seed].id) &&
-            seeds_is_counted(members, &members->seeds[i]))
-            return true;
-    return false;
-}
-
-static bool
-has_most_seeds(const struct members *members)
-{
-    /* itself, if it is known to be one: it may not reach its own address */
-    uint32_t all = is_seed_self(members), heard = all, i;
-
-    for (i = 0; i < members->seed_count; i++) {
-        if (!seeds_is_counted(members, &members->seeds[i]) ||
-            is_repeated(members, i))
-            continue;
-        all++;
-        if (is_alive(members, &members->seeds[i]) &&
-            members->seeds[i].was_fresh)
-            heard++;
-    }
-    return heard * 2 > all;
 }
 
 static bool
@@ -312,8 +367,25 @@ may_found(struct members *members)
     if (founding->complete_ms != 0 &&
         members->now_ms - founding->complete_ms >= COMPLETE_MS)
         return true;
-    return members->now_ms - founding->started_ms >= members->timeout_ms &&
-           has_most_seeds(members);
+    return has_waited(members) && has_most_seeds(members);
+}
+
+static bool
+is_bid_granted(const struct members *members)
+{
+    uint32_t i;
+
+    for (i = 0; i < members->founding.peer_count; i++)
+        if (members->now_ms < members->founding.peers[i].bid_until_ms)
+            return false;
+    for (i = 0; i < members->seed_count; i++) {
+        const struct seed *seed = &members->seeds[i];
+
+        if (seeds_is_counted(members, seed) && is_alive(members, seed) &&
+            !seed->has_granted)
+            return false;
+    }
+    return true;
 }
 
 static void
@@ -381,26 +453,37 @@ log_waiting(struct members *members)
     members->founding.next_log_ms = members->now_ms + LOG_MS;
 }
 
+static void
+ask_seeds(struct members *members)
+{
+    for (uint32_t i = 0; i < members->seed_count; i++)
+        if (!members->seeds[i].is_self && !members->seeds[i].is_unused)
+            exchange_seed(members, i);
+}
+
 void
 found_tick(struct members *members)
 {
     struct founding *founding = &members->founding;
-    uint32_t i;
+    bool was_bidding = founding->is_bidding;
 
-    if (may_found(members)) {
+    founding->is_bidding = may_found(members);
+    if (founding->is_bidding && is_bid_granted(members)) {
         found(members);
+        ask_seeds(members); /* they must hear of it while they hold the bid */
         return;
     }
+    if (founding->is_bidding && !was_bidding)
+        founding->next_ask_ms = members->now_ms;
     if (members->now_ms >= founding->next_log_ms) log_waiting(members);
     if (members->now_ms < founding->next_ask_ms) return;
     founding->next_ask_ms =
         members->now_ms +
-        (members->now_ms - founding->started_ms < ASK_FAST_FOR_MS
+        (founding->is_bidding ||
+                 members->now_ms - founding->started_ms < ASK_FAST_FOR_MS
              ? ASK_MS
              : ASK_SLOWLY_MS);
-    for (i = 0; i < members->seed_count; i++)
-        if (!members->seeds[i].is_self && !members->seeds[i].is_unused)
-            exchange_seed(members, i);
+    ask_seeds(members);
 }
 
 void
@@ -414,6 +497,7 @@ found_adopt(struct members *members, const struct head *head,
     members->is_founder = false;
     members->has_written = false;
     members->has_load = false;
+    members->rival_ms = 0;
     members->claim = (struct claim){.round = rng_next(&members->rng) >> 1};
     saved_write(members);
     node_id_hex(&members->ring, hex);
@@ -427,6 +511,7 @@ found_may_join(struct members *members, const struct head *head)
     char hex[NODE_ID_HEX];
 
     if (!members->has_written) return true;
+    members->rival_ms = members->now_ms;
     if (members->is_foreign_logged) return false;
     members->is_foreign_logged = true;
     node_id_hex(&head->ring, hex);
@@ -463,8 +548,9 @@ give_up_ring(struct members *members)
 
 void
 found_foreign(struct members *members, const struct node_id *from,
-              const struct head *head)
+              const struct frame *frame, const struct head *head)
 {
+    struct seed *seed = answering_seed(members, frame);
     /* without a number there is nothing to lose either */
     bool is_mine_empty = (members_is_alone(members) && !members->has_written) ||
                          members->self->number == 0;
@@ -482,11 +568,70 @@ found_foreign(struct members *members, const struct node_id *from,
         exchange_member(members, from);
         return;
     }
-    if (is_theirs_empty || members->is_foreign_logged) return;
+    if (is_theirs_empty) return;
+    /* Without a number, the other node is about to yield. */
+    if (head->number != 0) {
+        members->rival_ms = members->now_ms;
+        if (seed != NULL) seed->is_rival = true;
+    }
+    if (members->is_foreign_logged) return;
     members->is_foreign_logged = true;
     members_log(members,
                 "members: ANOTHER RING OF THIS NAME EXISTS: %s, beside ours, "
                 "%s. They are not merged: give one of them another name, or "
                 "empty its nodes",
                 theirs, mine);
+}
+
+/* ---- for operators ---- */
+
+static bool
+waits_for_keys(const struct members *members)
+{
+    for (uint32_t i = 0; i < members->founding.peer_count; i++) {
+        const struct fresh_peer *peer = &members->founding.peers[i];
+
+        if (peer->has_keys && peer->is_seed && is_before(members, peer) &&
+            members->now_ms - peer->heard_ms < HEARSAY_MS)
+            return true;
+    }
+    return false;
+}
+
+struct founding_state
+founding_state(const struct members *members)
+{
+    bool has_met = members->rival_ms != 0 &&
+                   members->now_ms - members->rival_ms < RIVAL_MS;
+    struct founding_state state = {.is_seed = is_seed_self(members)};
+    struct seed_count seeds;
+
+    if (members_has_ring(members)) {
+        state.has_met_rival = has_met;
+        return state;
+    }
+    seeds = count_seeds(members);
+    if (has_met) {
+        state.wait = FOUNDING_KEEPS_KEYS;
+    } else if (fresh_count(members) < members->bootstrap_expect) {
+        state.wait = FOUNDING_FEW_NODES;
+        state.heard = fresh_count(members);
+        state.wanted = members->bootstrap_expect;
+    } else if (!has_most_seeds(members)) {
+        state.wait = FOUNDING_FEW_SEEDS;
+        state.heard = seeds.heard;
+        state.wanted = seeds.all;
+    } else {
+        state.wait =
+            waits_for_keys(members) ? FOUNDING_FOR_KEYS : FOUNDING_FOR_OTHERS;
+    }
+    return state;
+}
+
+bool
+founding_seed_is_rival(const struct members *members, uint32_t seed,
+                       const struct node_id *id)
+{
+    return members->seeds[seed].is_rival &&
+           node_id_equal(&members->seeds[seed].id, id);
 }

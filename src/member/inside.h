@@ -117,10 +117,18 @@ struct seed {
     struct node_id id;   /* who answered there last */
     bool was_fresh;      /* and had no ring */
     bool was_complete;   /* and had heard all its own seeds */
+    bool has_granted;    /* and held this node's bid, and no other */
+    bool is_rival;       /* or was in a ring that will not merge */
     int64_t answered_ms; /* 0: never */
 };
 
-enum { FRESH_IS_SEED = 1, FRESH_HAS_KEYS = 2 }; /* of the section FRESH */
+/* Of the section FRESH. Release 0.4 sets neither of the last two. */
+enum {
+    FRESH_IS_SEED = 1,
+    FRESH_HAS_KEYS = 2,
+    FRESH_BIDS = 4,
+    FRESH_NO_BID = 8,
+};
 
 /* A node without a ring that was heard, or heard of, lately. */
 struct fresh_peer {
@@ -128,6 +136,7 @@ struct fresh_peer {
     bool is_seed, has_keys;
     bool is_direct;
     int64_t heard_ms;
+    int64_t bid_until_ms; /* its bid to found the ring is held until then */
 };
 
 struct founding {
@@ -136,6 +145,7 @@ struct founding {
     int64_t candidate_ms; /* first in line to found since; 0: not */
     int64_t asked_at_ms;  /* an answer of a numbered member was asked for */
     bool is_asked_seed;   /* somebody has this node among its seeds */
+    bool is_bidding;
     struct fresh_peer peers[FRESH_MAX];
     uint32_t peer_count;
 };
@@ -225,6 +235,7 @@ struct members {
     int64_t mass_ms;     /* is_mass was true last */
     uint64_t beat_extra; /* heartbeats beyond what time gives */
     int64_t gave_up_ms;  /* a ring of its own, for another; 0: never */
+    int64_t rival_ms;    /* a ring that will not merge was heard; 0: never */
     int64_t next_exchange_ms, next_seed_ms, save_ms; /* save_ms 0: no need */
     bool has_failed_save;
     bool has_saved;      /* in this run */
@@ -331,6 +342,7 @@ enum head_flag {
     HEAD_COMPLETE = 16, /* all the sender's seeds have answered */
     HEAD_IS_SEED = 32,  /* the sender is somebody's seed */
     HEAD_HOT = 64,      /* news: pass it on */
+    HEAD_BIDS = 128,    /* the sender is about to found a ring */
 };
 enum section {
     SECTION_RECORDS = 1,
@@ -475,14 +487,16 @@ void claim_seen(struct members *members, const struct member *member);
 void found_tick(struct members *members);
 void found_head(struct members *members, const struct node_id *from,
                 const struct frame *frame, const struct head *head);
-bool found_fresh_list(struct members *members, struct bytes body);
+/* Call it after found_head() for the same frame. */
+bool found_fresh_list(struct members *members, const struct frame *frame,
+                      struct bytes body);
 void found_adopt(struct members *members, const struct head *head,
                  const uint8_t secret[32]);
 /* This node, which has no ring, may take over that one; if not, it says why. */
 bool found_may_join(struct members *members, const struct head *head);
 /* A frame of another ring's member. */
 void found_foreign(struct members *members, const struct node_id *from,
-                   const struct head *head);
+                   const struct frame *frame, const struct head *head);
 uint8_t found_flags(const struct members *members);
 
 /* ---- saved.c ---- */

@@ -11,6 +11,7 @@ src_libkula_a_SOURCES += \
 	src/member/extras.c \
 	src/member/facts.c \
 	src/member/found.c \
+	src/member/founding.h \
 	src/member/inside.h \
 	src/member/layout.c \
 	src/member/layout.h \

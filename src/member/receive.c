@@ -232,7 +232,7 @@ take_fresh(struct members *members, const struct node_id *from,
     }
     found_head(members, from, frame, head);
     while (codec_next(&reader, &tag, &body))
-        if (tag == SECTION_FRESH && !found_fresh_list(members, body))
+        if (tag == SECTION_FRESH && !found_fresh_list(members, frame, body))
             members->stats.bad_frames++;
     if (frame->type != FRAME_GOSSIP) return;
     codec_start(members, 0);
@@ -270,7 +270,7 @@ receive_frame(struct members *members, const struct node_id *from,
             members_send(members, from, 0, FRAME_GOSSIP_ANSWER,
                          frame->request_id);
         }
-        found_foreign(members, from, &head);
+        found_foreign(members, from, frame, &head);
         return;
     }
     if (!layout_gossip_receive(members, from, &head, reader)) return;

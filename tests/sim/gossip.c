@@ -158,6 +158,84 @@ watch_founders(struct world *world, uint32_t ms)
     return founders;
 }
 
+/* All nodes have one list of seeds. They have not started. */
+static struct world *
+world_with_list(uint32_t count, uint32_t variant)
+{
+    static const uint32_t all[] = {0, 1, 2, 3, 4};
+    struct world *world = world_new(count);
+
+    world->rng.state += variant * UINT64_C(1000003);
+    for (uint32_t i = 0; i < count; i++) {
+        world->nodes[i].id.bytes[0] = (uint8_t)rng_next(&world->rng);
+        world_seeds(world, i, count, all);
+    }
+    return world;
+}
+
+/* One seed cannot call out, or cannot be called. It has the lowest id. */
+static void
+one_way_seed(void)
+{
+    for (uint32_t variant = 0; variant < 16; variant++) {
+        struct world *world = world_with_list(variant & 2 ? 5 : 3, variant);
+        uint32_t founders, i;
+
+        memset(world->nodes[0].id.bytes, 0, 8);
+        world->nodes[0].id.bytes[8] = 1;
+        for (i = 0; i < world->node_count; i++) {
+            world->cannot_dial[variant & 1 ? i : 0][variant & 1 ? 0 : i] = true;
+            world_start(world, i);
+        }
+        founders = watch_founders(world, 10000);
+        PLAIN_CHECK(&world_tally,
+                    __builtin_popcount(founders) == 1 && founders != 1,
+                    "variant %u: founders %#x", variant, founders);
+        world_free(world);
+    }
+}
+
+/* Connections fail at random, in one direction or both, and then recover one by
+ * one. Every founder counts, even if its ring later yields. */
+static void
+one_founder_variant(uint32_t variant)
+{
+    struct world *world = world_with_list(variant % 2 ? 5 : 3, variant);
+    uint32_t count = world->node_count, founders = 0, i;
+
+    world->delay_us = variant % 3 == 0 ? 150000 : 1000;
+    for (i = 0; i < count * count; i++)
+        world->cannot_dial[i / count][i % count] =
+            rng_below(&world->rng, 100) < 40 + variant % 7 * 10;
+    for (i = 0; i < count; i++) {
+        world_start(world, i);
+        founders |= watch_founders(
+            world, (uint32_t)rng_below(&world->rng, variant % 5 * 1000 + 1));
+    }
+    for (i = 0; i < 6; i++) {
+        uint32_t hub = (uint32_t)rng_below(&world->rng, count);
+
+        /* Several nodes gain a majority at once, without hearing each other. */
+        for (uint32_t from = 0; from < count; from++)
+            world->cannot_dial[from][hub] &= rng_below(&world->rng, 4) == 0;
+        founders |=
+            watch_founders(world, (uint32_t)rng_below(&world->rng, 4000));
+    }
+    memset(world->cannot_dial, 0, sizeof(world->cannot_dial));
+    founders |= watch_founders(world, 10000);
+    PLAIN_CHECK(&world_tally,
+                __builtin_popcount(founders) == 1 && world_is_one_ring(world),
+                "variant %u: founders %#x", variant, founders);
+    world_free(world);
+}
+
+static void
+one_founder(void)
+{
+    for (uint32_t variant = 0; variant < (is_long ? 3000 : 100); variant++)
+        one_founder_variant(variant);
+}
+
 /* Nodes start at random times and see only their own address at first. Each
  * learns of the others at its own pace, and some lookups fail. */
 static void
@@ -788,6 +866,8 @@ static const struct story {
     {"list", founding_by_list},
     {"waits", one_of_three_waits},
     {"seed-name", seed_name},
+    {"one-way-seed", one_way_seed},
+    {"one-founder", one_founder},
     {"dual-stack", dual_stack},
     {"rings-of-one", run_rings_of_one},
     {"numbers", numbers},

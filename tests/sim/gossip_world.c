@@ -75,6 +75,13 @@ find_seed(const struct host *node, uint32_t seed)
     return &node->world->nodes[node->seeds[seed]];
 }
 
+static bool
+is_blocked(const struct world *world, uint32_t from, uint32_t to, bool is_seed)
+{
+    return world->deaf[from][to] || (world->cannot_dial[from][to] &&
+                                     (is_seed || world->cannot_dial[to][from]));
+}
+
 static void
 on_send(void *self, const struct node_id *to, uint32_t seed,
         const struct frame *frame)
@@ -98,7 +105,7 @@ on_send(void *self, const struct node_id *to, uint32_t seed,
     }
     if (node->part != target->part || node->is_mute) return;
     if (node->index < 8 && target->index < 8 &&
-        world->deaf[node->index][target->index])
+        is_blocked(world, node->index, target->index, to == NULL))
         return;
     if (rng_below(&world->rng, 100) < world->loss_percent) return;
     event.node = target->index;

@@ -55,6 +55,8 @@ struct world {
     int64_t delay_us; /* largest */
     struct host nodes[NODES_MAX];
     bool deaf[8][8]; /* [from][to] */
+    /* Likewise. It can still use a connection that the other one has made. */
+    bool cannot_dial[8][8];
     uint64_t wrong_downs;
     bool is_loud;
 };

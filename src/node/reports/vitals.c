@@ -35,6 +35,8 @@ struct reading {
 struct vitals {
     struct reading last_tick, periods[PERIODS]; /* the oldest first */
     _Atomic uint64_t figures[FIGURES];
+    _Atomic uint64_t disk_free_bytes, disk_total_bytes;
+    _Atomic int64_t backup_s;
 };
 
 struct vitals *
@@ -149,6 +151,19 @@ vitals_tick(struct worker *worker)
         end_period(vitals, &now);
 }
 
+void
+vitals_note_disk(struct node *node, uint64_t free_bytes, uint64_t total_bytes)
+{
+    node->vitals->disk_free_bytes = free_bytes;
+    node->vitals->disk_total_bytes = total_bytes;
+}
+
+void
+vitals_note_backup(struct node *node, int64_t wall_ms)
+{
+    node->vitals->backup_s = wall_ms / 1000;
+}
+
 /* ---- reports ---- */
 
 static uint64_t
@@ -200,7 +215,12 @@ vitals_info(const struct node *node, struct buf *out)
     for (enum figure which = 0; which < FIGURES; which++)
         buf_must_printf(out, "%s%s=%" PRIu64, which == 0 ? "vitals:" : ",",
                         names[which], figure_of(node, which));
-    buf_must_printf(out, "\r\n");
+    buf_must_printf(out,
+                    "\r\ndir_free_bytes:%" PRIu64 "\r\ndir_total_bytes:%" PRIu64
+                    "\r\nlast_backup_time:%" PRId64 "\r\n",
+                    atomic_load(&node->vitals->disk_free_bytes),
+                    atomic_load(&node->vitals->disk_total_bytes),
+                    atomic_load(&node->vitals->backup_s));
     while (next_link(node->ring, &number, &trip))
         buf_must_printf(out, "link_%u:round_trip_us=%d,clock_offset_ms=%d\r\n",
                         number, trip.us, trip.clock_offset_ms);

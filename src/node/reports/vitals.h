@@ -16,5 +16,10 @@ void vitals_tick(struct worker *worker);
 /* Write the map `vitals` of KULA.STATUS, or the same as lines of INFO. */
 void vitals_reply(const struct node *node, struct reply *reply);
 void vitals_info(const struct node *node, struct buf *out);
+/* Any thread: the file system of `dir`; a backup has finished with this node.
+ */
+void vitals_note_disk(struct node *node, uint64_t free_bytes,
+                      uint64_t total_bytes);
+void vitals_note_backup(struct node *node, int64_t wall_ms);
 
 #endif

@@ -8,6 +8,7 @@
 #include "config/policy_name.h"
 #include "node/admin/control.h"
 #include "node/inside.h"
+#include "node/reports/vitals.h"
 #include "replication/host/access.h"
 #include "replication/host/pause.h"
 #include "store/eviction/policy.h"
@@ -373,6 +374,9 @@ run_rules(struct cmd_call *call, struct backup *backup)
 static void
 run_end(struct cmd_call *call, struct backup *backup)
 {
+    /* A backup that fails closes its connection instead. */
+    if (backup->state == BACKUP_CUT)
+        vitals_note_backup(inside_worker(call)->node, call->wall_ms);
     backup_forget(inside_worker(call), backup->owner);
     reply_ok(call->reply);
 }

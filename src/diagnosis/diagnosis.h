@@ -42,7 +42,11 @@ struct finding {
     /* "failing": commands fail; "working": they do not, despite an outage;
      * "fix": how to end the outage; "full": this node refuses writes;
      * "sick": a node is slow; "clock": its clock is wrong;
-     * "warning": the ring works, but is badly laid out or configured. */
+     * "warning": the ring works, but is badly laid out or configured.
+     * From node/reports/mistakes.h, about the reporting node:
+     * "unusable": its clients fail, or see another ring's data;
+     * "certificate": those that verify its certificate fail;
+     * "setup": why it cannot connect, or another mistake. */
     const char *kind;
     uint32_t classes;    /* bitmap of the enum impact_class that fail */
     uint32_t slots;      /* that it is about */

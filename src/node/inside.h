@@ -13,6 +13,7 @@
 #include "node/admin/jobs.h"
 #include "node/blocked/blocked.h"
 #include "node/intake.h"
+#include "node/links/dial_fault.h"
 #include "node/links/round_trips.h"
 #include "node/messages/mail.h"
 #include "node/messages/messages.h"
@@ -176,6 +177,7 @@ struct node {
     int64_t tell_unreadable_ms; /* not again before */
     struct pinned pinned;
     struct vitals *vitals;         /* owned */
+    struct mistakes *mistakes;     /* the server's; may be NULL */
     struct shard_view *shard_view; /* owned; NULL: no cluster-client-port */
     struct failover *failover;     /* owned; NULL: it directs no clients */
 };
@@ -271,6 +273,7 @@ struct bus_dial {
     int64_t next_ms;       /* monotonic; not earlier */
     int64_t backoff_ms;    /* before the dial after that */
     struct bus_kept kept;  /* worker 0 */
+    struct dial_fault fault;
 };
 
 /* A member as one worker sees it. */
@@ -293,15 +296,15 @@ struct bus_peer {
     bool is_up;                 /* PEER_REACHABLE was set and not yet missed */
     bool is_doubted;   /* another link broke: nothing was heard since */
     int64_t gossip_ms; /* it said last what it thinks of this node; 0 */
-    /* when to log that other workers have no link to it; 0: they have */
-    int64_t log_unlinked_ms;
+    /* since when other workers have no link to it; 0: they have */
+    int64_t unlinked_ms;
 };
 
 struct bus_seed {
     struct bus_dial dial;
     bool is_self, is_known; /* it is this node; `id` is its */
     struct node_id id;
-    bool is_resolving;
+    bool is_resolving, has_resolved;
     /* as members_seed_address() gives them */
     uint32_t name;
     struct member_ip address;
@@ -328,7 +331,8 @@ struct bus_link {
     bool is_counted;    /* members know that it is open: members_meet */
     int64_t made_ms;    /* its nonce is as old */
     int64_t open_ms;
-    uint8_t peer_level; /* the feature level that the peer supports */
+    enum dial_cause cause; /* from dial_fault_explain() */
+    uint8_t peer_level;    /* the feature level that the peer supports */
     enum link_close own_close, peer_close; /* this node stops; the peer does */
     char address[BUS_ADDRESS_MAX];
     struct round_trip_probe probe;
@@ -442,8 +446,9 @@ struct ring {
     /* health.c: a bit per worker that has its link, or needs none */
     _Atomic uint64_t linked_workers[RING_NUMBERS];
     _Atomic uint64_t called_workers[RING_NUMBERS]; /* likewise: is_calling */
-    _Atomic bool awaits_calls;                     /* see node_awaits_calls() */
-    int64_t calls_due_ms; /* when that wait ends; 0: it has not begun */
+    _Atomic bool was_called;   /* by any other node, in this run */
+    _Atomic bool awaits_calls; /* see node_awaits_calls() */
+    int64_t calls_due_ms;      /* when that wait ends; 0: it has not begun */
     _Atomic bool is_seed[RING_NUMBERS]; /* reached through a seed address */
     struct {
         _Atomic int32_t us, clock_offset_ms;

@@ -73,6 +73,8 @@ src_libkula_a_SOURCES += \
 	src/node/links/bus_input.c \
 	src/node/links/busy.c \
 	src/node/links/busy.h \
+	src/node/links/dial_fault.c \
+	src/node/links/dial_fault.h \
 	src/node/links/discovery.c \
 	src/node/links/health.c \
 	src/node/links/peers.c \
@@ -91,6 +93,8 @@ src_libkula_a_SOURCES += \
 	src/node/reports/datacenters.h \
 	src/node/reports/findings.c \
 	src/node/reports/findings.h \
+	src/node/reports/mistakes.c \
+	src/node/reports/mistakes.h \
 	src/node/reports/observe.c \
 	src/node/reports/observe.h \
 	src/node/reports/observe_reports.c \

@@ -59,6 +59,7 @@ enum loop_tls_role {
     LOOP_TLS_CLIENTS,
     LOOP_TLS_BUS_SERVER,
     LOOP_TLS_BUS_CLIENT,
+    LOOP_TLS_ADMIN,
     LOOP_TLS_ROLES
 };
 
@@ -74,6 +75,10 @@ void loops_swap_tls(struct loops *loops, struct loop_tls *tls);
 
 /* Return NULL if the role is not in use, or without memory. */
 struct tls *loops_new_tls(struct loops *all, enum loop_tls_role role, int fd);
+/* The same as OpenSSL's own object, for a library that does the I/O. */
+struct ssl_st *loops_new_ssl(struct loops *all, enum loop_tls_role role);
+/* Return true if clients use TLS, and the certificate is not for `host`. */
+bool loops_certificate_misses(struct loops *all, const char *host);
 enum bus_tls loops_bus_tls(const struct loops *all);
 
 struct loop_tls_counts {

@@ -6,6 +6,7 @@
 
 #include "base/log_line.h"
 
+#include <openssl/ssl.h>
 #include <sys/socket.h>
 
 void
@@ -40,6 +41,29 @@ loops_new_tls(struct loops *all, enum loop_tls_role role, int fd)
         tls = tls_new(all->tls_contexts[role], fd);
     lock_drop(&all->tls_lock);
     return tls;
+}
+
+struct ssl_st *
+loops_new_ssl(struct loops *all, enum loop_tls_role role)
+{
+    SSL *ssl = NULL;
+
+    lock_take(&all->tls_lock);
+    if (all->tls_contexts[role] != NULL) ssl = SSL_new(all->tls_contexts[role]);
+    lock_drop(&all->tls_lock);
+    return ssl;
+}
+
+bool
+loops_certificate_misses(struct loops *all, const char *host)
+{
+    bool misses;
+
+    lock_take(&all->tls_lock);
+    misses = all->tls_contexts[LOOP_TLS_CLIENTS] != NULL &&
+             !tls_context_covers(all->tls_contexts[LOOP_TLS_CLIENTS], host);
+    lock_drop(&all->tls_lock);
+    return misses;
 }
 
 struct loop_tls_counts

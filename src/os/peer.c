@@ -25,6 +25,7 @@
 
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "node/links/dial_fault.h"
 #include "os/clock.h"
 
 #include <errno.h>
@@ -189,6 +190,21 @@ loops_connect(struct loops *all, const union socket_end *end)
                           atomic_load(&all->keepalive_s));
 }
 
+static void
+explain_errno(const struct peer *peer, int code)
+{
+    dial_fault_explain(peer->link,
+                       code == ECONNREFUSED ? DIAL_NO_LISTENER : DIAL_NO_ANSWER,
+                       "");
+}
+
+static void
+report_tls(struct loop *loop, const struct peer *peer, const char *why)
+{
+    loop_report_tls(loop, true, peer->source.fd, why);
+    dial_fault_explain(peer->link, DIAL_TLS, why);
+}
+
 /* The next of its addresses that can be tried at all. */
 static void
 try_next(struct loop *loop, struct peer *peer)
@@ -196,6 +212,8 @@ try_next(struct loop *loop, struct peer *peer)
     close_socket(loop, peer);
     while (peer->end_at < peer->end_count) {
         peer->source.fd = loops_connect(loop->all, &peer->ends[peer->end_at++]);
+        /* An attempt that times out has no error of its own. */
+        explain_errno(peer, peer->source.fd < 0 ? errno : ETIMEDOUT);
         if (peer->source.fd < 0) continue;
         peer->state = PEER_CONNECTING;
         peer->late_ms = loop->now_ms + LOOP_CONNECT_MS;
@@ -225,6 +243,7 @@ loops_bus_connect(struct loops *all, uint32_t worker, struct link *link,
     } else {
         peer->ticket = ++loop->last_ticket;
         peer->state = PEER_LOOKING;
+        dial_fault_explain(link, DIAL_NO_NAME, "");
         peer->late_ms = loop->now_ms + LOOP_LOOKUP_MS;
         if (!resolver_ask(all->resolver, worker, peer->ticket, host, port))
             fail(loop, peer);
@@ -303,7 +322,7 @@ static void
 fail_securing(struct loop *loop, struct peer *peer, const char *why)
 {
     if (link_is_switching(peer->link)) {
-        loop_report_tls(loop, true, peer->source.fd, why);
+        report_tls(loop, peer, why);
         peer_close(loop, peer);
         return;
     }
@@ -312,7 +331,7 @@ fail_securing(struct loop *loop, struct peer *peer, const char *why)
         peer->lacks_tls = true;
         peer->end_at--;
     } else {
-        loop_report_tls(loop, true, peer->source.fd, why);
+        report_tls(loop, peer, why);
     }
     try_next(loop, peer);
 }
@@ -348,9 +367,10 @@ static void
 connected(struct loop *loop, struct peer *peer)
 {
     enum bus_tls mode = atomic_load(&loop->all->bus_tls);
+    int code = socket_connect_error(peer->source.fd);
 
-    if (socket_connect_error(peer->source.fd) != 0 ||
-        !watch(loop, peer, EPOLL_CTL_MOD, EPOLLIN))
+    if (code != 0) explain_errno(peer, code);
+    if (code != 0 || !watch(loop, peer, EPOLL_CTL_MOD, EPOLLIN))
         try_next(loop, peer);
     else if (mode == BUS_TLS_YES || (mode != BUS_TLS_NO && !peer->lacks_tls))
         begin_securing(loop, peer, LOOP_TLS_BUS_CLIENT);
@@ -388,8 +408,7 @@ receive(struct loop *loop, struct peer *peer)
     peer->link->accepts_tls =
         peer->tls == NULL && atomic_load(&loop->all->bus_tls) != BUS_TLS_NO;
     worker_bus_input(loop->worker, peer->link, input);
-    if (status == TLS_FAILED)
-        loop_report_tls(loop, true, peer->source.fd, tls_error(peer->tls));
+    if (status == TLS_FAILED) report_tls(loop, peer, tls_error(peer->tls));
     if (status != TLS_OK) {
         peer_close(loop, peer);
         return;

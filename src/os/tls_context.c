@@ -256,3 +256,15 @@ tls_context_free(tls_context *context)
 {
     SSL_CTX_free(context);
 }
+
+bool
+tls_context_covers(const tls_context *context, const char *host)
+{
+    X509 *own = SSL_CTX_get0_certificate(context);
+    int result = X509_check_ip_asc(own, host, 0);
+
+    if (result == -2) /* it is not an address */
+        result = X509_check_host(own, host, 0, 0, NULL);
+    ERR_clear_error();
+    return result == 1;
+}

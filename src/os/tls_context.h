@@ -41,6 +41,9 @@ tls_context *tls_context_new(const struct tls_options *options,
                              char why[TLS_WHY_BYTES]);
 void tls_context_free(tls_context *context); /* NULL is fine */
 
+/* Return true if its own certificate is for `host`, a name or an address. */
+bool tls_context_covers(const tls_context *context, const char *host);
+
 /* Return the root cause in this thread's OpenSSL error queue, and clear it. */
 const char *tls_context_take_error(void);
 

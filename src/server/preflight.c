@@ -1,5 +1,6 @@
 #include "server/preflight.h"
 
+#include "base/err.h"
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "command/command.h"
@@ -8,6 +9,7 @@
 #include "os/socket.h"
 #include "server/acl_file.h"
 #include "server/secret.h"
+#include "server/seeds.h"
 #include "server/tls_setup.h"
 
 #include <errno.h>
@@ -221,6 +223,44 @@ check_bus(struct preflight *check)
     }
 }
 
+/* A name that does not resolve here is not judged. */
+static bool
+has_remote_seed(const struct settings *settings)
+{
+    char *words = settings_text(settings, SETTING_RING_SEEDS), *rest = words;
+    char host[MEMBER_ADDRESS_MAX + 1], why[256], *word;
+    bool is_remote = false;
+    union socket_end end;
+    uint16_t port;
+
+    while (!is_remote && (word = strtok_r(rest, " ", &rest)) != NULL) {
+        is_remote = seeds_parse_one(word, host, &port) == ERR_OK &&
+                    socket_resolve(host, port, false, &end, 1, why) > 0 &&
+                    !socket_is_loopback(&end);
+    }
+    mem_free(words);
+    return is_remote;
+}
+
+/* A proxy may forward an announced address to loopback. */
+static void
+check_bus_reach(struct preflight *check)
+{
+    static const char cause[] =
+        "the bus listens only on loopback, so the ring-seeds on other machines "
+        "cannot connect; set bus-bind to this machine's address";
+    struct reach reach = probe(check, SETTING_BUS_BIND);
+
+    if (reach.failure != NULL || !reach.has_any || reach.has_external ||
+        !has_remote_seed(check->settings))
+        return;
+    if (is_empty(check, SETTING_ANNOUNCE_ADDRESS))
+        report(check, SETTING_BUS_BIND, cause);
+    else
+        log_line(LOG_LEVEL_WARNING, "%s, unless announce-address is forwarded",
+                 cause);
+}
+
 static void
 check_admin(struct preflight *check)
 {
@@ -375,7 +415,10 @@ preflight_listeners(const struct settings *settings, struct buf *problems)
 
     if (settings_main_port(settings) != 0)
         check_addresses(&check, SETTING_BIND);
-    if (has_bus(settings)) check_addresses(&check, SETTING_BUS_BIND);
+    if (has_bus(settings)) {
+        check_addresses(&check, SETTING_BUS_BIND);
+        check_bus_reach(&check);
+    }
     if (settings_int(settings, SETTING_ADMIN_PORT) != 0)
         check_addresses(&check, SETTING_ADMIN_BIND);
     if (fstatat(check.dir_fd, path, &status, AT_SYMLINK_NOFOLLOW) == 0 &&

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "member/catalog.h"
+#include "node/reports/mistakes.h"
 #include "os/clock.h"
 #include "os/listeners.h"
 #include "os/log_disk.h"
@@ -492,4 +493,19 @@ ring_setup_deinit(struct ring_setup *setup)
     buf_deinit(&setup->catalog);
     if (setup->dir_fd >= 0) (void)close(setup->dir_fd);
     setup->dir_fd = -1;
+}
+
+static bool
+certificate_misses(void *loops, const char *host)
+{
+    return loops_certificate_misses(loops, host);
+}
+
+struct mistakes *
+ring_setup_watch(struct node *node, struct loops *loops)
+{
+    const struct mistakes_host host = {listeners_public_bus(loops) == NULL,
+                                       certificate_misses, loops};
+
+    return mistakes_start(node, &host);
 }

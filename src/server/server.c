@@ -17,6 +17,8 @@
 #include "base/memory.h"
 #include "command/acl/user_file.h"
 #include "config/choices.h"
+#include "node/reports/mistakes.h"
+#include "node/reports/vitals.h"
 #include "node/scaler.h"
 #include "node/settings/feature.h"
 #include "node/storage/log.h"
@@ -59,6 +61,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 struct server {
@@ -71,6 +74,8 @@ struct server {
     struct pause_meter *pause_meter;
     struct log_setup log;
     struct tls_setup tls;
+    struct mistakes *mistakes;
+    int64_t disk_due_ms; /* when its free space is next measured */
     struct upgrade upgrade;
     struct user_list users; /* of its files, as at the start */
     struct hook hook;
@@ -462,6 +467,19 @@ tick_tls(struct server *server, struct process_facts *facts)
     atomic_store(&facts->plain_links, counts.plain_links);
 }
 
+static void
+tick_disk(struct server *server)
+{
+    enum { EVERY_MS = 5000 };
+    struct statvfs disk;
+
+    if (clock_mono_ms() < server->disk_due_ms) return;
+    server->disk_due_ms = clock_mono_ms() + EVERY_MS;
+    if (statvfs(".", &disk) == 0)
+        vitals_note_disk(server->node, disk.f_bavail * disk.f_frsize,
+                         disk.f_blocks * disk.f_frsize);
+}
+
 static uint64_t
 on_tick(void *self)
 {
@@ -470,6 +488,8 @@ on_tick(void *self)
     struct process_use use;
 
     tick_tls(server, facts);
+    tick_disk(server);
+    if (server->is_serving) mistakes_tick(server->node);
     saver_tick(&server->saver);
     if (server->is_serving) upgrade_tick(&server->upgrade, server->node);
     if (settings_int(server->settings, SETTING_AUTOSCALE) != AUTOSCALE_NO)
@@ -886,6 +906,7 @@ start_and_serve(struct server *server)
     if (err == ERR_OK) {
         make_node(server);
         if (node_has_ring(server->node)) server->saver.node = server->node;
+        server->mistakes = ring_setup_watch(server->node, server->loops);
         err = http_start(&server->http, server->node, server->loops);
         if (err == ERR_OK) err = start_pause_meter(server);
         if (err == ERR_OK) err = begin_log(server);
@@ -901,6 +922,7 @@ start_and_serve(struct server *server)
     http_stop(server->http);
     let_go(server->node);
     http_free(server->http);
+    mem_free(server->mistakes);
     loops_free(server->loops);
     log_setup_deinit(&server->log);
     ring_setup_deinit(&server->ring);

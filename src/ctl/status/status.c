@@ -5,8 +5,9 @@
  * Healthy: all members are up, normal, answer and reach each other; every slot
  * has all the copies it can have, none waits for a newcomer; no copy is
  * unsettled, no slot dirty, no hint kept; all have the same map, and take
- * writes. A sick node or a wrong clock makes it DEGRADED, which is no problem:
- * scripts that wait for all copies must be able to go on and replace that node.
+ * writes. A sick node or a wrong clock or certificate makes it DEGRADED, which
+ * is no problem: scripts that wait for all copies must be able to go on and
+ * replace that node.
  */
 #include "ctl/status/status.h"
 
@@ -131,6 +132,18 @@ check_state(struct status *status, const struct gathered *node)
     }
 }
 
+/* The problem is the finding's first sentence; its remedy is printed below. */
+static void
+check_usable(struct status *status, const struct gathered *node)
+{
+    const char *text = status_findings_unusable(node), *end;
+
+    if (text == NULL) return;
+    end = strstr(text, ". ");
+    problem(status, "%s: %.*s", LABEL(node),
+            (int)(end != NULL ? (size_t)(end - text) : strlen(text)), text);
+}
+
 static void
 check_room(struct status *status, const struct gathered *node)
 {
@@ -153,6 +166,7 @@ check_figures(struct status *status, const struct gathered *node)
     };
     size_t i;
 
+    if (value_bool(node->answer, "loading")) return;
     for (i = 0; i < ARRAY_LEN(rows); i++) {
         int64_t value = value_int(own_row(node), rows[i].name);
 
@@ -294,7 +308,7 @@ check_ring(struct status *status)
         problem(status, "no node is in the home data centre %s",
                 value_text(first, "home_datacenter"));
     }
-    if (least < wanted) {
+    if (least < wanted && !value_bool(first, "loading")) {
         problem(status, "some slots have %lld cop%s, not %lld",
                 (long long)least, least == 1 ? "y" : "ies", (long long)wanted);
     }
@@ -324,6 +338,8 @@ check(struct status *status)
 {
     uint32_t i;
 
+    for (i = 0; i < status->gather.count; i++)
+        check_usable(status, &status->gather.nodes[i]);
     for (i = 0; i < status->gather.count; i++)
         check_state(status, &status->gather.nodes[i]);
     check_ring(status);
@@ -386,8 +402,10 @@ put_quorums(const struct status *status, struct buf *out)
                     (long long)value_int(first, "read_quorum"),
                     (long long)value_int(first, "write_quorum"),
                     value_text(first, "quorum_mode"));
-    if (value_int(status->feature, "level") <
-        value_int(status->feature, "supported"))
+    /* A node without a ring has no level yet. */
+    if (!value_bool(first, "loading") &&
+        value_int(status->feature, "level") <
+            value_int(status->feature, "supported"))
         buf_must_printf(
             out,
             "An upgrade is not finalized; see 'kula-ctl upgrade status'\n");

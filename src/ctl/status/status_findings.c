@@ -31,7 +31,6 @@ status_findings_label(const redisReply *row)
 static const redisReply *
 findings_of(const struct gathered *node)
 {
-    if (value_bool(node->answer, "loading")) return NULL;
     return value_find(node->answer, "findings");
 }
 
@@ -46,9 +45,18 @@ reports(const struct gathered *node, const char *text)
     return false;
 }
 
+/* A node that is loading has only these. */
+static bool
+is_of_setup(const char *kind)
+{
+    return !strcmp(kind, "unusable") || !strcmp(kind, "certificate") ||
+           !strcmp(kind, "setup");
+}
+
 /* Append "At a, b: " unless every node that has findings reports this one. */
 static void
-put_viewpoint(const struct gather *gather, const char *text, struct buf *out)
+put_viewpoint(const struct gather *gather, const char *kind, const char *text,
+              struct buf *out)
 {
     uint32_t count = 0, others = 0, i;
     size_t start = out->used;
@@ -57,7 +65,9 @@ put_viewpoint(const struct gather *gather, const char *text, struct buf *out)
         const struct gathered *node = &gather->nodes[i];
 
         if (!reports(node, text))
-            others += findings_of(node) != NULL;
+            others +=
+                findings_of(node) != NULL &&
+                (is_of_setup(kind) || !value_bool(node->answer, "loading"));
         else if (count++ < NAMES_LISTED)
             buf_must_printf(out, "%s%s", count == 1 ? "At " : ", ",
                             status_findings_label(node->row).text);
@@ -92,7 +102,8 @@ static void
 put(const struct output *output, const char *kind, struct bytes text,
     const char *command, const redisReply *finding)
 {
-    bool is_bad = !strcmp(kind, "failing") || !strcmp(kind, "full");
+    bool is_bad = !strcmp(kind, "failing") || !strcmp(kind, "full") ||
+                  !strcmp(kind, "unusable");
     bool has_color = is_bad && output->ctl->has_color;
     struct buf line = {0};
 
@@ -148,7 +159,7 @@ put_kind(const struct output *output, const char *kind, bool is_from_all)
             line.used = 0;
             if (is_from_all && strcmp(kind, "full") != 0 &&
                 strcmp(kind, "sick") != 0)
-                put_viewpoint(gather, text, &line);
+                put_viewpoint(gather, kind, text, &line);
             buf_must_printf(&line, "%s", text);
             put(output, kind, buf_bytes(&line), value_text(finding, "command"),
                 finding);
@@ -190,13 +201,28 @@ put_fix(const struct output *output)
 static void
 put_all(const struct output *output)
 {
+    put_kind(output, "unusable", true);
+    put_kind(output, "certificate", true);
     put_kind(output, "failing", true);
     put_kind(output, "full", true);
     put_kind(output, "working", true);
+    put_kind(output, "setup", true);
     put_fix(output);
     put_kind(output, "sick", true);
     put_kind(output, "clock", false);
     put_kind(output, "warning", false);
+}
+
+const char *
+status_findings_unusable(const struct gathered *node)
+{
+    for (size_t i = 0; i < value_count(findings_of(node)); i++) {
+        const redisReply *finding = value_at(findings_of(node), i);
+
+        if (value_is(finding, "kind", "unusable"))
+            return value_text(finding, "text");
+    }
+    return NULL;
 }
 
 bool
@@ -209,6 +235,7 @@ status_findings_are_degraded(const struct gather *gather)
             const redisReply *finding = value_at(findings, k);
 
             if (value_is(finding, "kind", "sick") ||
+                value_is(finding, "kind", "certificate") ||
                 (value_is(finding, "kind", "clock") &&
                  gather->nodes[i].is_first))
                 return true;

@@ -21,7 +21,9 @@ void status_findings_write_text(const struct gather *gather,
 /* Write the array `findings`. */
 void status_findings_write_json(const struct gather *gather,
                                 const struct ctl *ctl, struct json *json);
-/* Return true if a node is sick or has a wrong clock. */
+/* Return the text of a finding that makes the node unusable, or NULL. */
+const char *status_findings_unusable(const struct gathered *node);
+/* Return true if a node is sick, or has a wrong clock or certificate. */
 bool status_findings_are_degraded(const struct gather *gather);
 
 #endif

@@ -80,13 +80,26 @@ bus_dial_later(struct worker *worker, struct bus_dial *dial, bool was_good)
         worker->bus->wake_ms = dial->next_ms;
 }
 
+static void
+redial(struct worker *worker, struct bus_dial *dial,
+       const struct bus_link *link)
+{
+    int64_t now_ms = worker->env->now_ms;
+
+    if (dial->link != link) return;
+    if (link->open_ms == 0)
+        dial_fault_note_link(&dial->fault, link, now_ms);
+    else
+        dial->fault.cause = DIAL_FINE;
+    bus_dial_later(worker, dial,
+                   link->open_ms > 0 &&
+                       now_ms - link->open_ms > BUS_BACKOFF_MAX_MS);
+}
+
 /* Everybody forgets it; the loop still has it. */
 static void
 lose(struct worker *worker, struct bus_link *link)
 {
-    bool was_good = link->open_ms > 0 &&
-                    worker->env->now_ms - link->open_ms > BUS_BACKOFF_MAX_MS;
-
     if (link->is_lost) return;
     link->is_lost = true;
     bus_end_greeting(worker, link);
@@ -101,15 +114,13 @@ lose(struct worker *worker, struct bus_link *link)
         if (link->peer->answered == link) link->peer->answered = NULL;
         if (link->peer->moved_link == link) link->peer->moved_link = NULL;
         if (link->peer->sets_link == link) link->peer->sets_link = NULL;
-        if (link->peer->dial.link == link)
-            bus_dial_later(worker, &link->peer->dial, was_good);
+        redial(worker, &link->peer->dial, link);
         if (link->open_ms > 0 && !link->is_surplus && !link->is_tentative) {
             atomic_fetch_add(&worker->node->ring->links_lost, 1);
             ring_unreachable(worker, link->peer);
         }
     }
-    if (link->seed != NULL && link->seed->dial.link == link)
-        bus_dial_later(worker, &link->seed->dial, was_good);
+    if (link->seed != NULL) redial(worker, &link->seed->dial, link);
 }
 
 void

@@ -39,6 +39,7 @@ take_seed(struct worker *worker, struct bus_link *link)
     struct bus_peer *peer = bus_find(worker->bus, &link->link.peer);
     struct bus_link *other;
 
+    seed->dial.fault.cause = DIAL_FINE;
     seed->is_known = true;
     seed->id = link->link.peer;
     if (peer == NULL) return true; /* until the members know it */
@@ -87,6 +88,7 @@ on_open(void *self, struct link *base)
     } else if (!base->is_caller) {
         link->peer = bus_find(worker->bus, &base->peer);
         link->is_tentative = true;
+        atomic_store(&worker->node->ring->was_called, true);
     }
     bus_announce(worker, link);
     if ((link->peer == NULL || link->peer->number == 0) &&

@@ -62,8 +62,12 @@ discovery_tick(struct worker *worker)
         struct bus_seed *seed = &bus->seeds[i];
         const char *host = ring->seeds[i].host;
 
-        if (!seed->is_resolving && needs_lookup(worker, host))
-            seed->is_resolving = effects->resolve_seed(effects->self, i, host);
+        if (seed->is_resolving || !needs_lookup(worker, host)) continue;
+        /* Noted in advance, because the lookup may hang. */
+        if (!seed->has_resolved)
+            dial_fault_note(&seed->dial.fault, DIAL_NO_NAME, "",
+                            bus->lookup_ms);
+        seed->is_resolving = effects->resolve_seed(effects->self, i, host);
     }
 }
 
@@ -115,6 +119,10 @@ worker_seed_resolved(struct worker *worker, uint32_t seed,
 
     ASSERT(worker->index == 0 && seed < ring->seed_count);
     worker->bus->seeds[seed].is_resolving = false;
+    if (count > 0) {
+        worker->bus->seeds[seed].has_resolved = true;
+        worker->bus->seeds[seed].dial.fault.cause = DIAL_FINE;
+    }
     ring_enter(worker, NULL);
     members_seed_resolved(ring->members, seed, addresses, count);
     ring_leave(worker);

@@ -14,10 +14,7 @@
 
 #include "diagnosis/impact.h"
 
-#include <stdio.h>
-
 enum {
-    UNLINKED_LOG_MS = 5000,
     AWAIT_CALLS_MS = 60 * 1000, /* twice the usual TTL of cluster DNS */
 };
 
@@ -66,42 +63,18 @@ find_callers(const struct bus *bus)
     }
 }
 
-static void
-log_unlinked(struct worker *worker, const struct bus_peer *peer)
-{
-    struct ring *ring = worker->node->ring;
-    char line[MEMBER_ADDRESS_MAX + 200] = "";
-    struct member_view view;
-
-    ring_enter(worker, NULL);
-    if (members_find(ring->members, &peer->id, &view)) {
-        (void)snprintf(line, sizeof(line),
-                       "bus: node %u is up, but connections to its announced "
-                       "address %s port %u fail; check its announce-address "
-                       "and bus-bind",
-                       peer->number, view.facts->host, view.facts->bus_port);
-    }
-    ring_leave(worker);
-    if (line[0] != '\0') ring_log(ring, line);
-}
-
-/* Worker 0. Logs once per outage. */
+/* Worker 0. */
 static void
 watch_links(struct worker *worker, struct bus_peer *peer)
 {
     struct ring *ring = worker->node->ring;
-    int64_t now_ms = worker->env->now_ms;
 
     if (bus_is_open(peer->dial.link) && peer->dial.link->seed != NULL)
         atomic_store(&ring->is_seed[peer->number], true);
-    if (!peer->is_up || health_is_linked(ring, peer->number)) {
-        peer->log_unlinked_ms = 0;
-    } else if (peer->log_unlinked_ms == 0) {
-        peer->log_unlinked_ms = now_ms + UNLINKED_LOG_MS;
-    } else if (now_ms >= peer->log_unlinked_ms) {
-        peer->log_unlinked_ms = INT64_MAX;
-        log_unlinked(worker, peer);
-    }
+    if (!peer->is_up || health_is_linked(ring, peer->number))
+        peer->unlinked_ms = 0;
+    else if (peer->unlinked_ms == 0)
+        peer->unlinked_ms = worker->env->now_ms;
 }
 
 /* ---- availability ---- */

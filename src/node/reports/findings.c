@@ -8,6 +8,7 @@
 #include "member/layout.h"
 #include "node/admin/control.h"
 #include "node/inside.h"
+#include "node/reports/mistakes.h"
 #include "replication/host/sets.h"
 #include "replication/host/summary.h"
 #include "topology/topology.h"
@@ -231,6 +232,7 @@ findings_reply(const struct node *node, const char *refuses_writes,
     if (ring != NULL && !atomic_load(&ring->node->shared.is_loading))
         input.map = ring_view_map(ring->view);
     if (input.map != NULL) diagnose(ring, &input, &output);
+    mistakes_report(node, &(struct diagnosis_sink){put_finding, &output});
     check_eviction_rules(node, &output);
     reply_set_array(reply, place, output.count);
 }

@@ -1,0 +1,532 @@
+/*
+ * Worker 0 dials every seed and member, so its links show what is wrong. It
+ * writes the findings as text, which other threads copy under a lock.
+ *
+ * The kinds are described in diagnosis/diagnosis.h. A text must not contain a
+ * figure that keeps changing, because each new text is logged.
+ */
+#include "node/reports/mistakes.h"
+
+#include "base/hash.h"
+#include "base/log_line.h"
+#include "base/memory.h"
+#include "diagnosis/diagnosis.h"
+#include "member/founding.h"
+#include "node/inside.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+enum {
+    FINDINGS_MAX = 16,
+    DIALS_MAX = 8, /* of those, about addresses that fail */
+    TEXT_BYTES = 1024,
+    LOOK_MS = 1000,     /* while there is no finding; otherwise in each tick */
+    PATIENCE_MS = 2000, /* a shorter failure may be a node that starts */
+    UNCALLED_MS = 5000,
+    LOG_AGAIN_MS = 60 * 1000, /* after a finding was last seen */
+};
+
+struct list {
+    uint32_t count;
+    struct {
+        const char *kind;
+        char text[TEXT_BYTES];
+    } items[FINDINGS_MAX];
+};
+
+struct mistakes {
+    struct lock lock;
+    struct list published; /* under the lock */
+    /* The rest belongs to worker 0. */
+    struct mistakes_host host;
+    struct worker *worker;
+    struct list found;
+    int64_t started_ms, looked_ms;
+    int64_t uncalled_ms; /* since when others should have connected; 0: not */
+    uint32_t dial_count;
+    char dialled[DIALS_MAX][BUS_ADDRESS_MAX];
+    struct {
+        uint64_t hash;
+        int64_t seen_ms;
+    } logged[4 * FINDINGS_MAX];
+};
+
+static void add(struct mistakes *all, const char *kind, const char *format, ...)
+    PRINTF_LIKE(3, 4);
+
+static void
+add(struct mistakes *all, const char *kind, const char *format, ...)
+{
+    struct list *list = &all->found;
+    va_list arguments;
+    char *text;
+
+    if (list->count == FINDINGS_MAX) return;
+    list->items[list->count].kind = kind;
+    text = list->items[list->count++].text;
+    va_start(arguments, format);
+    (void)vsnprintf(text, TEXT_BYTES, format, arguments);
+    va_end(arguments);
+    for (; *text != '\0'; text++)
+        if (*text < ' ' || *text > '~') *text = '?';
+}
+
+struct label {
+    char text[BUS_ADDRESS_MAX];
+};
+
+static struct label
+address_of(const char *host, uint16_t port)
+{
+    struct label label;
+
+    (void)snprintf(label.text, sizeof(label.text),
+                   strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, port);
+    return label;
+}
+
+static struct label
+seed_address(const struct worker *worker, uint32_t index)
+{
+    uint16_t port;
+    const char *host = discovery_address(worker, index, &port);
+
+    if (host == NULL && index < worker->node->ring->seed_count)
+        host = worker->node->ring->seeds[index].host;
+    return address_of(host != NULL ? host : "", port);
+}
+
+static struct label
+name_of(const struct member_view *view)
+{
+    struct label label = {"a new node"};
+
+    if (view->extras->name[0] != '\0')
+        (void)snprintf(label.text, sizeof(label.text), "%s",
+                       view->extras->name);
+    else if (view->number != RING_NOBODY)
+        (void)snprintf(label.text, sizeof(label.text), "node %u", view->number);
+    return label;
+}
+
+/* ---- addresses that this node cannot connect to ---- */
+
+static const struct {
+    const char *cause, *remedy;
+    bool has_detail;
+    bool is_certain; /* a node that is merely down does not cause it */
+} dial_texts[] = {
+    [DIAL_NO_NAME] = {"its name does not resolve",
+                      "Check the spelling, and this machine's DNS."},
+    [DIAL_NO_ANSWER] = {"there is no answer",
+                        "Its machine is down, the address is wrong, or a "
+                        "firewall blocks the port."},
+    [DIAL_NO_LISTENER] = {"the connection is refused",
+                          "Start that node. If it runs, check its bus-bind "
+                          "and bus-port, and the firewall."},
+    [DIAL_TLS] = {"TLS fails",
+                  "Both nodes need the same tls-cluster, and valid "
+                  "certificates from a CA that the other one trusts.",
+                  true, true},
+    [DIAL_CLOSED] = {"it closes the connection",
+                     "Unless it is loading its data, check that this is its "
+                     "bus port, and that both nodes have the same tls-cluster "
+                     "and ring-secret."},
+    [DIAL_NOT_BUS] = {"it does not answer as a bus port",
+                      "Unless that node is frozen, the port is wrong: the bus "
+                      "port is the client port plus 10000, or bus-port.",
+                      false, true},
+    [DIAL_SECRET] = {"it has another secret",
+                     "Give all nodes the same ring-secret or ring-secret-file, "
+                     "or without those the same requirepass.",
+                     false, true},
+    [DIAL_RING_NAME] = {"it has another ring-name",
+                        "Correct ring-name or ring-seeds.", true, true},
+    [DIAL_OTHER_NODE] = {"another node answers there",
+                         "Unless it has lost its data directory, check its "
+                         "announce-address.",
+                         false, true},
+    [DIAL_REFUSED] = {"the handshake is refused",
+                      "Compare the two nodes' configurations and versions.",
+                      true, true},
+};
+
+static bool
+is_lasting(const struct mistakes *all, const struct dial_fault *fault)
+{
+    return fault->cause == DIAL_SECRET || fault->cause == DIAL_RING_NAME ||
+           (fault->cause != DIAL_FINE &&
+            all->worker->env->now_ms - fault->since_ms >= PATIENCE_MS);
+}
+
+/* A member's address is often a seed too. */
+static bool
+is_new_address(struct mistakes *all, const struct label *address)
+{
+    for (uint32_t i = 0; i < all->dial_count; i++)
+        if (strcmp(all->dialled[i], address->text) == 0) return false;
+    if (all->dial_count == DIALS_MAX) return false;
+    memcpy(all->dialled[all->dial_count++], address->text, BUS_ADDRESS_MAX);
+    return true;
+}
+
+static void
+add_dial(struct mistakes *all, const char *whom, struct label address,
+         const struct dial_fault *fault, bool is_calling)
+{
+    bool has_detail = dial_texts[fault->cause].has_detail;
+    const char *remedy = dial_texts[fault->cause].remedy;
+
+    if (!is_new_address(all, &address)) return;
+    if (is_calling && !dial_texts[fault->cause].is_certain)
+        remedy = "That node runs, and connects in the other direction. Open "
+                 "the port in the firewalls of both, and check its bus-bind "
+                 "and announce-address.";
+    add(all, "setup", "Cannot connect to %s at %s: %s%s%s%s. %s", whom,
+        address.text, dial_texts[fault->cause].cause, has_detail ? " (" : "",
+        has_detail ? fault->detail : "", has_detail ? ")" : "", remedy);
+}
+
+static void
+check_members(struct mistakes *all)
+{
+    const struct ring *ring = all->worker->node->ring;
+    const struct bus *bus = all->worker->bus;
+    struct member_view view;
+
+    for (uint32_t i = 0; i < bus->peer_count; i++) {
+        const struct bus_peer *peer = bus->peers[i];
+        struct label address;
+
+        if (peer->is_gone || !members_find(ring->members, &peer->id, &view))
+            continue;
+        address = address_of(view.facts->host, view.facts->bus_port);
+        if (!bus_is_open(peer->dial.link) && is_lasting(all, &peer->dial.fault))
+            add_dial(all, name_of(&view).text, address, &peer->dial.fault,
+                     peer->is_calling ||
+                         (peer->number != RING_NOBODY &&
+                          health_is_called(ring, peer->number)));
+        else if (peer->is_up && peer->unlinked_ms != 0 &&
+                 all->worker->env->now_ms - peer->unlinked_ms >= UNCALLED_MS &&
+                 is_new_address(all, &address))
+            add(all, "setup",
+                "Connections to %s fail at its announced address %s, although "
+                "it is up. Check its announce-address and bus-bind.",
+                name_of(&view).text, address.text);
+    }
+}
+
+static bool
+is_loopback(const char *address)
+{
+    return strncmp(address, "127.", 4) == 0 ||
+           strncmp(address, "[::1]", 5) == 0;
+}
+
+/* Once the node has peers, a seed that is down is no mistake: the list may name
+ * nodes that have left, or have yet to start. */
+static void
+check_seeds(struct mistakes *all, bool is_alone)
+{
+    const struct worker *worker = all->worker;
+    bool has_remote = false;
+    uint16_t port;
+
+    for (uint32_t i = 0; i < worker->bus->seed_count; i++) {
+        const struct bus_seed *seed = &worker->bus->seeds[i];
+        const struct dial_fault *fault = &seed->dial.fault;
+        const struct bus_peer *peer =
+            seed->is_known ? bus_find(worker->bus, &seed->id) : NULL;
+
+        if (seed->is_self) continue;
+        if (discovery_address(worker, i, &port) != NULL)
+            has_remote |= !is_loopback(seed_address(worker, i).text);
+        if (is_lasting(all, fault) &&
+            (is_alone || dial_texts[fault->cause].is_certain) &&
+            (peer == NULL || !bus_is_open(peer->dial.link)))
+            add_dial(all, "the seed", seed_address(worker, i), fault, false);
+    }
+    if (has_remote && all->host.is_bus_local &&
+        !atomic_load(&worker->node->ring->was_called))
+        add(all, "setup",
+            "The bus listens only on loopback, so the seeds on other machines "
+            "cannot connect to this node. Set bus-bind to its address, and set "
+            "ring-secret.");
+}
+
+/* A firewall in front of this node fails nothing that it does itself. */
+static void
+check_callers(struct mistakes *all, bool is_expected)
+{
+    const struct ring *ring = all->worker->node->ring;
+    const struct bus_link *link = all->worker->bus->links;
+    int64_t now_ms = all->worker->env->now_ms;
+    struct member_view self;
+
+    while (link != NULL && !bus_is_open(link))
+        link = link->next;
+    if (!is_expected || link == NULL || atomic_load(&ring->was_called)) {
+        all->uncalled_ms = 0;
+    } else if (all->uncalled_ms == 0) {
+        all->uncalled_ms = now_ms;
+    } else if (now_ms - all->uncalled_ms >= UNCALLED_MS &&
+               members_find(ring->members, &ring->link.self, &self)) {
+        add(all, "setup",
+            "This node reaches other nodes, but none has connected to it at "
+            "%s. Open that port in the firewall, and check bus-bind and "
+            "announce-address.",
+            address_of(self.facts->host, self.facts->bus_port).text);
+    }
+}
+
+/* ---- no ring, or several ---- */
+
+static void
+check_founding(struct mistakes *all, const struct founding_state *state)
+{
+    if (state->wait == FOUNDING_KEEPS_KEYS)
+        add(all, "unusable",
+            "This node does not join the ring of its seeds, because that "
+            "would lose the keys that it has loaded. Empty its data directory, "
+            "or start it before the other nodes.");
+    if (all->worker->env->now_ms - all->started_ms < PATIENCE_MS) return;
+    if (state->wait == FOUNDING_FEW_NODES)
+        add(all, "setup",
+            "There is no ring yet: bootstrap-expect requires %u nodes, and "
+            "this node has found %u. Start the others.",
+            state->wanted, state->heard);
+    else if (state->wait == FOUNDING_FEW_SEEDS)
+        add(all, "setup",
+            "There is no ring yet: founding one takes a majority of "
+            "ring-seeds, and this node reaches %u of %u.",
+            state->heard, state->wanted);
+    else if (state->wait == FOUNDING_FOR_KEYS)
+        add(all, "setup",
+            "There is no ring yet: another node has loaded keys, so it must "
+            "be the founder. See the status of that node.");
+}
+
+/* A stray node that merely calls this ring does its clients no harm. */
+static void
+check_rivals(struct mistakes *all, const struct founding_state *state)
+{
+    static const char remedy[] =
+        "Rings with data never merge. Keep one, and restart the nodes of the "
+        "other with empty data directories, or with another ring-name.";
+    const struct worker *worker = all->worker;
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < worker->bus->seed_count && count < 3; i++) {
+        const struct bus_seed *seed = &worker->bus->seeds[i];
+
+        if (!seed->is_known || seed->dial.fault.cause != DIAL_FINE ||
+            !founding_seed_is_rival(worker->node->ring->members, i, &seed->id))
+            continue;
+        count++;
+        add(all, "unusable",
+            "The seed at %s belongs to another ring of the same name, so its "
+            "clients see other data. %s",
+            seed_address(worker, i).text, remedy);
+    }
+    if (count == 0 && state->has_met_rival)
+        add(all, "setup",
+            "A node of another ring of the same name connects to this one. %s",
+            remedy);
+}
+
+/* ---- addresses that clients are given ---- */
+
+static const char *
+client_host_of(const struct member_view *view)
+{
+    return view->endpoint != NULL && view->endpoint->host[0] != '\0'
+               ? view->endpoint->host
+               : view->facts->host;
+}
+
+/* Return the directive that would tell the two apart, or NULL. */
+static const char *
+find_shared_port(const struct member_endpoint *a,
+                 const struct member_endpoint *b, uint16_t *port)
+{
+    const struct {
+        uint16_t a, b;
+        const char *directive;
+    } ports[] = {
+        {a->tls_port, b->tls_port, "client-announce-port"},
+        {a->port, b->port, "client-announce-port"},
+        {a->role_port, b->role_port, "role-announce-port"},
+        {a->sentinel_port, b->sentinel_port, "sentinel-announce-port"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(ports); i++) {
+        *port = ports[i].a;
+        if (*port != 0 && *port == ports[i].b) return ports[i].directive;
+    }
+    return NULL;
+}
+
+/* A member that is down may be this node's predecessor. */
+static void
+check_endpoint(struct mistakes *all, const struct member_view *self)
+{
+    const struct members *members = all->worker->node->ring->members;
+    struct member_view view;
+    const char *directive;
+    uint16_t port;
+
+    if (self->endpoint == NULL) return;
+    for (uint32_t i = 0; members_at(members, i, &view); i++) {
+        if (view.is_self || view.health != MEMBER_UP || view.endpoint == NULL ||
+            !health_is_called(all->worker->node->ring, view.number) ||
+            strcmp(client_host_of(&view), client_host_of(self)) != 0)
+            continue;
+        directive = find_shared_port(self->endpoint, view.endpoint, &port);
+        if (directive == NULL) continue;
+        add(all, "setup",
+            "Several nodes announce the address %s to clients, which can reach "
+            "only one of them there. Give each its own %s or "
+            "client-announce-address.",
+            address_of(client_host_of(self), port).text, directive);
+        return;
+    }
+}
+
+static bool
+directs_clients(const struct settings *settings)
+{
+    return settings_int(settings, SETTING_SENTINEL_PORT) != 0 ||
+           settings_int(settings, SETTING_ROLE_PORT) != 0 ||
+           settings_int(settings, SETTING_CLUSTER_CLIENT_PORT) != 0;
+}
+
+/* `host` is where the ring sends this node's clients, or "" if they choose. */
+static void
+check_certificate(struct mistakes *all, const char *host)
+{
+    const struct cmd_shared *shared = &all->worker->node->shared;
+    int64_t expiry_s = atomic_load(&shared->facts.tls_expiry_s);
+
+    if (expiry_s != 0 && expiry_s < all->worker->env->wall_ms / 1000)
+        add(all,
+            settings_int(shared->settings, SETTING_PORT) == 0 ? "unusable"
+                                                              : "certificate",
+            "A TLS certificate or its CA has expired, so new TLS connections "
+            "fail. Replace the files, and send the server SIGHUP.");
+    if (host[0] != '\0' && directs_clients(shared->settings) &&
+        all->host.certificate_misses(all->host.self, host))
+        add(all, "certificate",
+            "The TLS certificate does not cover %s, where Sentinel and cluster "
+            "clients are sent, so those that verify it cannot connect. Add it "
+            "to the certificate, or set client-announce-address to a name that "
+            "is covered.",
+            host);
+}
+
+/* ---- the tick ---- */
+
+/* Sets `host` for check_certificate(). The ring lock is held. */
+static void
+check_ring(struct mistakes *all, char host[MEMBER_ADDRESS_MAX + 1])
+{
+    const struct ring *ring = all->worker->node->ring;
+    struct founding_state state = founding_state(ring->members);
+    bool has_peers = members_count(ring->members) > 1;
+    struct member_view self;
+
+    check_rivals(all, &state);
+    check_founding(all, &state);
+    check_members(all);
+    check_seeds(all, !has_peers);
+    check_callers(
+        all, has_peers || (state.is_seed && state.wait == FOUNDING_FOR_OTHERS));
+    if (!has_peers || !members_find(ring->members, &ring->link.self, &self))
+        return;
+    check_endpoint(all, &self);
+    (void)snprintf(host, MEMBER_ADDRESS_MAX + 1, "%s", client_host_of(&self));
+}
+
+static void
+look(struct mistakes *all)
+{
+    struct node *node = all->worker->node;
+    char *announced =
+        settings_text(node->shared.settings, SETTING_CLIENT_ANNOUNCE_ADDRESS);
+    char host[MEMBER_ADDRESS_MAX + 1] = "";
+
+    all->found.count = all->dial_count = 0;
+    if (node->ring != NULL && !inside_is_reading(all->worker) &&
+        !atomic_load(&node->ring->is_twin)) {
+        lock_take(&node->ring->lock);
+        check_ring(all, host);
+        lock_drop(&node->ring->lock);
+    }
+    check_certificate(all, announced[0] != '\0' ? announced : host);
+    mem_free(announced);
+}
+
+static void
+log_once(struct mistakes *all, const char *text)
+{
+    uint64_t hash = hash_plain(bytes_str(text));
+    int64_t now_ms = all->worker->env->now_ms;
+    size_t at = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(all->logged); i++) {
+        if (all->logged[at].hash != hash &&
+            (all->logged[i].hash == hash ||
+             all->logged[i].seen_ms < all->logged[at].seen_ms))
+            at = i;
+    }
+    if (all->logged[at].hash != hash ||
+        now_ms - all->logged[at].seen_ms >= LOG_AGAIN_MS)
+        log_line(LOG_LEVEL_WARNING, "%s", text);
+    all->logged[at].hash = hash;
+    all->logged[at].seen_ms = now_ms;
+}
+
+struct mistakes *
+mistakes_start(struct node *node, const struct mistakes_host *host)
+{
+    node->mistakes = mem_must_zero(sizeof(*node->mistakes));
+    node->mistakes->host = *host;
+    node->mistakes->worker = &node->workers[0];
+    return node->mistakes;
+}
+
+void
+mistakes_tick(struct node *node)
+{
+    struct mistakes *all = node->mistakes;
+    int64_t now_ms = all->worker->env->now_ms;
+
+    if (all->started_ms == 0) all->started_ms = now_ms;
+    if (all->found.count == 0 && now_ms - all->looked_ms < LOOK_MS) return;
+    all->looked_ms = now_ms;
+    look(all);
+    lock_take(&all->lock);
+    all->published.count = all->found.count;
+    memcpy(all->published.items, all->found.items,
+           all->found.count * sizeof(*all->found.items));
+    lock_drop(&all->lock);
+    for (uint32_t i = 0; i < all->found.count; i++)
+        log_once(all, all->found.items[i].text);
+}
+
+void
+mistakes_report(const struct node *node, const struct diagnosis_sink *sink)
+{
+    struct mistakes *all = node->mistakes;
+
+    if (all == NULL) return;
+    lock_take(&all->lock);
+    for (uint32_t i = 0; i < all->published.count; i++) {
+        struct finding finding = {.kind = all->published.items[i].kind,
+                                  .text = all->published.items[i].text,
+                                  .command = ""};
+
+        sink->take(sink->self, &finding);
+    }
+    lock_drop(&all->lock);
+}

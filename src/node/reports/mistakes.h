@@ -1,0 +1,34 @@
+/*
+ * mistakes.h - find mistakes in how this node is set up: in its seeds, ports,
+ * secret, certificate and announced addresses.
+ *
+ * Unlike diagnosis/, this needs no map, so it also explains a ring that cannot
+ * form. Each finding is logged when it appears.
+ */
+#ifndef NODE_REPORTS_MISTAKES_H
+#define NODE_REPORTS_MISTAKES_H
+
+#include "base/base.h"
+
+struct diagnosis_sink;
+struct node;
+
+/* What only the server can tell. */
+struct mistakes_host {
+    bool is_bus_local; /* the bus listens only on loopback */
+    /* Return true if clients would reject the certificate for this host. */
+    bool (*certificate_misses)(void *self, const char *host);
+    void *self;
+};
+
+/* Before the workers start. The host is copied. Release the result with
+ * mem_free() after the node. */
+struct mistakes *mistakes_start(struct node *node,
+                                const struct mistakes_host *host);
+/* On worker 0, in each tick. */
+void mistakes_tick(struct node *node);
+/* Report what the last tick found. Any thread. */
+void mistakes_report(const struct node *node,
+                     const struct diagnosis_sink *sink);
+
+#endif

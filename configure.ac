@@ -117,7 +117,7 @@ PKG_CHECK_MODULES([SSL], [libssl >= 3.0])
 PKG_CHECK_MODULES([LUA],
   [lua5.1 >= 5.1.5 lua5.1-cjson >= 2.1.0 lua5.1-bitop >= 1.0.2])
 PKG_CHECK_MODULES([JSON], [jansson >= 2.14 libpcre2-8 >= 10.34])
-PKG_CHECK_MODULES([HTTP], [libevent_extra >= 2.1.12 libevent_core])
+PKG_CHECK_MODULES([HTTP], [libevent_extra >= 2.1.12 libevent_openssl libevent_core])
 use_jemalloc=no
 AS_IF([test "x$sanitize" = xno], [
   PKG_CHECK_MODULES([JEMALLOC], [jemalloc >= 5.0.0])

@@ -8,9 +8,11 @@
 
 #include "base/memory.h"
 #include "os/clock.h"
+#include "os/loop.h"
 
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
+#include <event2/bufferevent_ssl.h>
 
 static const struct timeval sweep_interval = {.tv_usec = 250000};
 
@@ -21,6 +23,7 @@ struct entry {
 
 struct connections {
     struct event *timer;
+    struct loops *tls; /* NULL: plain HTTP */
     uint32_t count;
     struct entry entries[CONNECTIONS_MAX];
 };
@@ -101,11 +104,25 @@ make_space(struct connections *all)
 }
 
 static struct bufferevent *
+new_stream(const struct connections *all, struct event_base *base)
+{
+    struct bufferevent *stream;
+
+    if (all->tls == NULL)
+        return bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
+    stream = bufferevent_openssl_socket_new(
+        base, -1, loops_new_ssl(all->tls, LOOP_TLS_ADMIN),
+        BUFFEREVENT_SSL_ACCEPTING, BEV_OPT_CLOSE_ON_FREE);
+    /* Out of memory. Given NULL, the server would go on without TLS. */
+    ASSERT(stream != NULL);
+    return stream;
+}
+
+static struct bufferevent *
 on_accept(struct event_base *base, void *self)
 {
     struct connections *all = self;
-    struct bufferevent *stream =
-        bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
+    struct bufferevent *stream = new_stream(all, base);
     int64_t now_ms = clock_mono_ms();
 
     if (stream == NULL) return NULL;
@@ -120,10 +137,11 @@ on_accept(struct event_base *base, void *self)
 }
 
 struct connections *
-connections_new(struct event_base *base)
+connections_new(struct event_base *base, struct loops *tls)
 {
     struct connections *all = mem_must_zero(sizeof(*all));
 
+    all->tls = tls;
     all->timer = event_new(base, -1, EV_PERSIST, on_timer, all);
     ASSERT(all->timer != NULL);
     return all;

@@ -18,8 +18,10 @@ enum {
 };
 
 struct connections;
+struct loops;
 
-struct connections *connections_new(struct event_base *base);
+/* Connections use TLS, with the certificate of `tls`, unless that is NULL. */
+struct connections *connections_new(struct event_base *base, struct loops *tls);
 void connections_free(struct connections *all); /* after evhttp_free */
 /* Apply the limits to this server's future connections. */
 void connections_watch(struct connections *all, struct evhttp *server);

@@ -41,7 +41,7 @@ struct http {
     struct event *stop;
     int stop_fd;
     pthread_t thread;
-    bool is_running;
+    bool is_running, has_tls;
     uint32_t site_count;
     struct site sites[SITES_MAX];
 };
@@ -165,7 +165,8 @@ announce(const struct http *http)
         char name[SOCKET_NAME_ROOM];
 
         socket_name(&listener->end, name);
-        log_line(LOG_LEVEL_NOTICE, "console and metrics at http://%s/%s", name,
+        log_line(LOG_LEVEL_NOTICE, "console and metrics at %s://%s/%s",
+                 http->has_tls ? "https" : "http", name,
                  socket_listens_on_loopback(listener)
                      ? ""
                      : " for users with a password");
@@ -209,7 +210,8 @@ make_loop(struct http *http, struct node *node, struct loops *loops)
     http->stop_fd = eventfd(0, EFD_CLOEXEC);
     if (http->stop_fd >= 0) http->base = event_base_new();
     if (http->base == NULL) return false;
-    http->connections = connections_new(http->base);
+    http->connections =
+        connections_new(http->base, http->has_tls ? loops : NULL);
     http->recorder = recorder_new(http->base, node, loops);
     http->requests = requests_new(http->base, node, loops, http->recorder);
     http->stop =
@@ -226,6 +228,7 @@ http_start(struct http **out, struct node *node, struct loops *loops)
 
     if (settings_int(settings, SETTING_ADMIN_PORT) == 0) return ERR_OK;
     *out = http = mem_must_zero(sizeof(*http));
+    http->has_tls = settings_int(settings, SETTING_ADMIN_TLS) != 0;
     if (make_loop(http, node, loops)) {
         if (!listen_on_all(http, settings)) return ERR_SYSTEM;
         errno = pthread_create(&http->thread, NULL, thread_main, http);

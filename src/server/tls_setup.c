@@ -52,10 +52,22 @@ bus_mode(const struct settings *settings)
     return (enum bus_tls)settings_int(settings, SETTING_TLS_CLUSTER);
 }
 
+static bool
+uses_role(const struct settings *settings, enum loop_tls_role role)
+{
+    if (role == LOOP_TLS_CLIENTS)
+        return settings_int(settings, SETTING_TLS_PORT) != 0;
+    if (role == LOOP_TLS_ADMIN)
+        return settings_int(settings, SETTING_ADMIN_PORT) != 0 &&
+               settings_int(settings, SETTING_ADMIN_TLS) != 0;
+    return bus_mode(settings) != BUS_TLS_NO;
+}
+
 bool
 tls_setup_is_on(const struct settings *settings)
 {
     return settings_int(settings, SETTING_TLS_PORT) != 0 ||
+           uses_role(settings, LOOP_TLS_ADMIN) ||
            bus_mode(settings) != BUS_TLS_NO;
 }
 
@@ -85,7 +97,8 @@ find_missing(const struct settings *settings, char *const *texts)
         return "set both tls-client-cert-file and tls-client-key-file";
     if (texts[CA_FILE][0] == '\0' && texts[CA_DIRECTORY][0] == '\0' &&
         (bus_mode(settings) != BUS_TLS_NO ||
-         settings_int(settings, SETTING_TLS_AUTH_CLIENTS) != TLS_VERIFY_NO))
+         (uses_role(settings, LOOP_TLS_CLIENTS) &&
+          settings_int(settings, SETTING_TLS_AUTH_CLIENTS) != TLS_VERIFY_NO)))
         return "tls-auth-clients, tls-cluster and tls-replication need "
                "tls-ca-cert-file or tls-ca-cert-dir";
     return NULL;
@@ -103,7 +116,7 @@ options_for(enum loop_tls_role role, const struct settings *settings,
         .cert_file = texts[is_separate ? CLIENT_CERT : CERT],
         .key_file = texts[is_separate ? CLIENT_KEY : KEY],
         .key_password = texts[is_separate ? CLIENT_KEY_PASSWORD : KEY_PASSWORD],
-        .checks_own_chain = role != LOOP_TLS_CLIENTS,
+        .checks_own_chain = role != LOOP_TLS_CLIENTS && role != LOOP_TLS_ADMIN,
         .ca_file = texts[CA_FILE],
         .ca_directory = texts[CA_DIRECTORY],
         .dh_file = texts[DH_FILE],
@@ -114,6 +127,8 @@ options_for(enum loop_tls_role role, const struct settings *settings,
             settings_int(settings, SETTING_TLS_PREFER_SERVER_CIPHERS) != 0,
     };
 
+    /* Browsers and health checks have no certificate. */
+    if (role == LOOP_TLS_ADMIN) options.verify = TLS_VERIFY_NO;
     if (role != LOOP_TLS_CLIENTS) return options;
     options.verify =
         (enum tls_verify)settings_int(settings, SETTING_TLS_AUTH_CLIENTS);
@@ -159,10 +174,7 @@ make_contexts(const struct settings *settings, bool has_links,
         struct tls_options options =
             options_for((enum loop_tls_role)i, settings, texts);
 
-        if (i == LOOP_TLS_CLIENTS
-                ? settings_int(settings, SETTING_TLS_PORT) == 0
-                : tls->bus == BUS_TLS_NO)
-            continue;
+        if (!uses_role(settings, (enum loop_tls_role)i)) continue;
         tls->contexts[i] = tls_context_new(&options, why);
         if (tls->contexts[i] == NULL && options.checks_own_chain &&
             !needs_bus(settings, has_links)) {

@@ -15,17 +15,26 @@ def basic(user, password):
 
 
 class AdminPort:
-    """Give a node that has not started an admin port."""
+    """Give a node that has not started an admin port.
 
-    def __init__(self, node):
+    With the SSLContext `tls`, it uses HTTPS.
+    """
+
+    def __init__(self, node, tls=None):
         self.node = node
+        self.tls = tls
         self.port = free_port()
         self.address = f"127.0.0.1:{self.port}"
         node.options += ["--admin-port", self.port]
+        if tls:
+            node.options += ["--admin-tls", "yes"]
 
     def request(self, path, headers=None, method="GET"):
         """Return the response, with its text in `body`."""
-        connection = http.client.HTTPConnection(self.address, timeout=TIMEOUT)
+        connection = http.client.HTTPSConnection(
+            self.address, timeout=TIMEOUT, context=self.tls
+        ) if self.tls else http.client.HTTPConnection(
+            self.address, timeout=TIMEOUT)
         try:
             connection.request(method, path, headers=headers or {})
             response = connection.getresponse()

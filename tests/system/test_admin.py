@@ -338,3 +338,47 @@ def test_port_problems_stop_the_start(start_admin, make_node):
     result = run(SERVER, "--port", admin.port, "--admin-port", admin.port,
                  "--check-config")
     assert result.returncode == 2 and "must differ" in result.stderr
+
+
+@pytest.mark.sanitize
+def test_tls(make_node, authority, stranger):
+    """It needs neither tls-port nor a CA, and asks for no certificate."""
+    cert, key = authority.node
+    admin = AdminPort(make_node("--tls-cert-file", cert, "--tls-key-file", key,
+                                "--admin-bind", "*", "--requirepass", PASSWORD),
+                      authority.context(None))
+    admin.node.start()
+    assert "https://" in admin.node.log()
+    assert admin.status("/healthz") == 200
+    assert admin.status("/metrics") == 401
+    assert admin.api("info", basic("default", PASSWORD))["ok"]
+    with connect(admin) as plain, contextlib.suppress(ConnectionError):
+        plain.sendall(b"GET /healthz HTTP/1.0\r\n\r\n")
+        assert b"HTTP" not in plain.recv(100)
+    with contextlib.ExitStack() as stack:
+        for _ in range(2 * MAX_CONNECTIONS):
+            stack.enter_context(connect(admin)).sendall(b"\x16\x03")
+        assert admin.status("/healthz") == 200
+    admin.node.client(password=PASSWORD).execute_command(
+        "CONFIG", "SET", "tls-cert-file", str(stranger.node.cert),
+        "tls-key-file", str(stranger.node.key))
+    admin.tls = stranger.context(None)
+    assert admin.status("/healthz") == 200
+    admin.node.stop()
+    result = run(SERVER, "--admin-port", admin.port, "--admin-tls", "yes",
+                 "--check-config")
+    assert result.returncode == 2 and "needs tls-cert-file" in result.stderr
+
+
+def test_disk_and_last_backup(start_admin, tmp_path):
+    admin = start_admin()
+
+    def ring_info():
+        return admin.api("overview")["nodes"][0]["info"]["ring"]
+
+    wait_for(lambda: ring_info()["dir_total_bytes"])
+    assert 0 < ring_info()["dir_free_bytes"] <= ring_info()["dir_total_bytes"]
+    assert ring_info()["last_backup_time"] == 0
+    began = admin.node.call("TIME")[0]
+    assert admin.node.ctl("backup", tmp_path / "backup.rdb").returncode == 0
+    assert ring_info()["last_backup_time"] >= began

@@ -14,6 +14,7 @@ import redis
 
 from admin_port import AdminPort, start_with_admin
 from harness import wait_for
+from ports import free_port
 
 pytestmark = pytest.mark.full
 HOSTILE = "<img src=x onerror=document.title='owned'></code><b>&amp;#?"
@@ -34,6 +35,12 @@ class Page:
     def wait_text(self, selector, pattern):
         wait_for(lambda: re.search(pattern, self.text(selector)),
                  f"{pattern} in {selector}")
+
+    def top(self, selector):
+        """Its distance from the top of the window."""
+        return self.driver.execute_script(
+            "return document.querySelector(arguments[0])"
+            ".getBoundingClientRect().top", selector)
 
     def look_up(self, key):
         field = self.driver.find_element("id", "key")
@@ -75,6 +82,7 @@ def page(tmp_path):
                  f"user-data-dir={tmp_path}/browser",
                  *["no-sandbox"] * (os.geteuid() == 0)):
         options.add_argument(f"--{flag}")
+    options.accept_insecure_certs = True  # the tests have their own CA
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
     service = webdriver.chrome.service.Service(shutil.which("chromedriver"))
     with webdriver.Chrome(options=options, service=service) as driver:
@@ -118,7 +126,7 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
     admin = start_with_admin(ring)[0]
     traffic(ring[1])
     page.driver.get(f"http://{admin.address}/")
-    page.wait_text("#verdict", "Healthy")
+    page.wait_text("#verdict", "^HEALTHY")
     names = {node["number"]: node["name"]
              for node in admin.api("status")["status"]["nodes"]}
     numbers = sorted(names)
@@ -144,18 +152,29 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
     page.look_up(key)
     page.wait_text("#placement .badge", "^hash hash hash$")
     page.check_layouts("healthy")
+    wait_for(lambda: page.top("#hotkeys") < page.top("#slowlog") + 1
+             < page.top("#traffic") < page.top("#scale"))
+    assert page.text("#memory-limit").startswith("Every copy; fullest node")
 
     ring[4].kill()
     page.wait_text(f'#ring [data-node="{number}"] .state', "^down$")
     assert page.texts("#nodes .badge")[numbers.index(number)] == "down"
     wait_for(lambda: page.texts('#ring .arc.bad[d=""]'), "new primaries")
-    assert page.text("#verdict") == "Degraded"
+    assert page.text("#verdict") == "NOT HEALTHY"
     assert "cache-4 is down." in page.texts("#problems li")
     assert page.text("#findings").startswith("No command fails")
     assert page.texts("#findings code") == ["kula-ctl remove cache-4"]
     assert not re.search(r"[Nn]ode \d", page.text("body"))
     page.wait_text("#placement .badge", "no answer")
     page.check_layouts("down")
+    assert ring[0].ctl("status").stdout.startswith(page.text("#verdict") + ":")
+    page.emulate("light", 1280, 600)
+    page.driver.execute_script("scrollTo(0, 10000)")
+    assert page.top("#nodes") < 0 < page.top("#verdict") < 50
+    assert page.text("#reason") == "cache-4 is down."
+    page.driver.get(f"http://{admin.address}/#node-{number}")
+    page.wait_text("#node-memory", "does not answer")
+    page.driver.get(f"http://{admin.address}/#")
 
     # A page that is opened later still shows what has happened.
     points = admin.api("history")["history"]["points"]
@@ -171,8 +190,36 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
     assert page.driver.find_element("id", "offline").is_displayed()
     page.check_layouts("unreachable")
     ring.start()
-    page.wait_text("#verdict", "Healthy")
+    page.wait_text("#verdict", "^HEALTHY")
     assert not page.driver.find_element("id", "offline").is_displayed()
+
+
+def test_node_view_and_another_nodes_finding(make_ring, authority, page,
+                                             tmp_path):
+    ring = make_ring(2, "--maxmemory", "1gb", "--appendonly", "yes",
+                     "--admin-tls", "yes", "--slowlog-log-slower-than", 0)
+    for index, node in enumerate(ring):
+        authority.secure(node).options += [
+            "--node-name", f"cache-{index}", "--sentinel-port", free_port()]
+    ring[1].options += ["--client-announce-address", "127.0.0.2"]
+    admin = start_with_admin(ring)[0]
+    page.driver.get(f"https://{admin.address}/")
+    page.wait_text("#verdict", "^DEGRADED")
+    page.wait_text("#reason", "^At cache-1: The TLS certificate does not cover")
+    page.driver.find_element("link text", "cache-1").click()
+    page.wait_text("#node-name", "^cache-1$")
+    assert not page.driver.find_element("id", "nodes").is_displayed()
+    page.wait_text("#node-identity", r"Version\d.*Uptime\d+ (s|min)")
+    page.wait_text("#node-memory", r"MiB of 1 GiB \(\d")
+    page.wait_text("#node-disk", r"File system\d.* of \d.*Commit log\d.*"
+                                 "Last backupNone")
+    wait_for(lambda: set(page.texts("#slowlog .node")) == {"cache-1"})
+    result = ring[0].ctl("backup", tmp_path / "backup.rdb")
+    assert result.returncode == 0, result.stderr
+    page.wait_text("#node-disk", r"Last backup\d+ (s|min) ago")
+    page.check_layouts("node")
+    page.driver.back()
+    wait_for(page.driver.find_element("id", "nodes").is_displayed)
 
 
 def test_transfer_and_event_appear(make_ring, page):
@@ -242,6 +289,6 @@ def test_sign_in(make_node, page, bind):
         page.wait_text("#hotkeys a", "Sign in")
         page.wait_text("#prefixmemory a", "Sign in")
         page.wait_text("#colocation a", "Sign in")
-        assert page.text("#verdict") == "Healthy"
+        assert page.text("#verdict") == "HEALTHY"
     page.driver.get(f"http://default:secret@{admin.address}/login")
     page.wait_text("#slowlog", "No slow commands")

@@ -16,6 +16,7 @@
  * @property {number} keys
  * @property {number} hints
  * @property {number} unsettled
+ * @property {number} dirty_slots
  * @property {string} version
  *
  * @typedef {object} Status KULA.STATUS
@@ -30,6 +31,7 @@
  * @property {string} map_hash
  * @property {number} copies_wanted
  * @property {number} copies_least
+ * @property {number} pending
  * @property {string} refuses_writes
  * @property {Member[]} nodes
  * @property {Finding[]} findings
@@ -47,11 +49,13 @@
  * @typedef {Record<string, number>} Fields
  *
  * @typedef {object} Info The sections of INFO that the console uses.
- * @property {{run_id: string, server_time_usec: number}} server
+ * @property {{run_id: string, server_time_usec: number,
+ *     uptime_in_seconds: number}} server
  * @property {Fields} clients
  * @property {Fields} memory
  * @property {Fields} stats
  * @property {Fields} [cpu] Older nodes do not send it.
+ * @property {Fields} [persistence] Likewise.
  * @property {Record<string, {count: number}>} errorstats
  * @property {Record<string, Fields>} ring Histograms, vitals and links.
  *
@@ -59,6 +63,7 @@
  * @property {number} number
  * @property {Info} info
  * @property {Job} [jobs]
+ * @property {Finding[]} [findings] Older nodes do not send them.
  * @property {Record<string, {histogram_usec: Fields}>} latency
  *
  * @typedef {{time_ms: number, source: string, action: string, text: string}}
@@ -78,8 +83,8 @@
  * @property {{mode: string, state: string, nodes: number, spares: number,
  *     signals: {name: string, unit: string, peak: number, node: number,
  *     mean: number, low: number, high: number}[]}} [scale]
- * @property {{description: string, nodes: {number: number, role: string}[]}}
- *     [topology]
+ * @property {{description: string, busy: boolean,
+ *     nodes: {number: number, role: string}[]}} [topology]
  *
  * @typedef {[number, number, number]} Range
  *     First slot, last slot, primary.

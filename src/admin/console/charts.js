@@ -43,7 +43,7 @@ let history = {interval_ms: 10000, points: []};
 /** @type {Figures[]} */
 let live = [];
 
-function draw() {
+export function draw() {
     const recorded = history.points;
     const end = recorded.length > 0 ? recorded[recorded.length - 1].time_ms : 0;
     const all = [...recorded, ...live.filter(point => point.time_ms > end)];
@@ -81,3 +81,4 @@ export function addPoint(point) {
 }
 
 range.addEventListener("change", draw);
+byId("more").addEventListener("toggle", draw);

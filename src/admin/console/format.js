@@ -37,7 +37,8 @@ export function percent(ratio) {
 export function duration(seconds) {
     if (seconds < 90) return `${Math.ceil(seconds)} s`;
     if (seconds < 5400) return `${Math.round(seconds / 60)} min`;
-    return `${Math.round(seconds / 3600)} h`;
+    if (seconds < 72 * 3600) return `${Math.round(seconds / 3600)} h`;
+    return `${Math.round(seconds / 86400)} days`;
 }
 
 /**

@@ -4,8 +4,10 @@ import {ApiError, get} from "./api.js";
 import * as charts from "./charts.js";
 import {byId, fill, html} from "./dom.js";
 import * as format from "./format.js";
+import * as health from "./health.js";
 import * as model from "./model.js";
 import {labelOf, learnNames} from "./names.js";
+import {chosenNode, showNodeView} from "./node_view.js";
 import * as panels from "./panels.js";
 import {drawRing} from "./ring.js";
 
@@ -30,36 +32,36 @@ const forbidden = new Set();
 
 /**
  * @param {string} tone
- * @param {string} text
+ * @param {string} word
+ * @param {string} reason
  */
-function showVerdict(tone, text) {
+function showVerdict(tone, word, reason) {
     byId("verdict").className = `badge ${tone}`;
-    fill(byId("verdict"), text);
-    document.title = `${text} \u2013 Kula`;
+    fill(byId("verdict"), word);
+    fill(byId("reason"), reason);
+    byId("reason").title = reason;
+    document.title = `${word} \u2013 Kula`;
 }
 
 /** @param {Overview} overview */
 function showHealth(overview) {
-    const problems = model.problemsOf(overview, nodes);
-    const hidden = problems.splice(PROBLEMS_SHOWN).length;
+    const findings = health.findingsOf(overview, nodes);
+    const problems = health.problemsOf(overview, nodes);
+    const {word, reason} = health.verdictOf(problems, findings);
+    const lines = [...problems, ...health.remarksOf(nodes)];
+    const hidden = lines.splice(PROBLEMS_SHOWN).length;
     const failed = nodes.filter(node => node.tone === "bad").length;
-    const tone = failed > 0 ? "bad" : "warn";
+    const tone = word === "NOT HEALTHY" ? "bad" : "warn";
     const list = byId("problems");
-    const {findings} = overview.status;
-    const fails = findings.some(({kind}) => kind === "failing");
-    const isSick = findings.some(({kind}) => ["sick", "clock"].includes(kind));
 
-    if (hidden > 0) problems.push(`And ${hidden} more.`);
-    list.hidden = problems.length === 0;
+    if (hidden > 0) lines.push(`And ${hidden} more.`);
+    list.hidden = lines.length === 0;
     byId("health").hidden = list.hidden && findings.length === 0;
-    byId("health").className = `notice ${tone}`;
+    byId("health").className = `notice shared ${tone}`;
     panels.showFindings(findings);
-    fill(list, ...problems.map((text, index) =>
+    fill(list, ...lines.map((text, index) =>
         html("li", index < Math.max(failed, 1) ? "lead" : "", text)));
-    if (overview.status.loading) showVerdict("warn", "Starting");
-    else if (fails) showVerdict("bad", "Commands fail");
-    else if (list.hidden && !isSick) showVerdict("good", "Healthy");
-    else showVerdict(tone, tone === "bad" ? "Degraded" : "Needs attention");
+    showVerdict(word === "HEALTHY" ? "good" : tone, word, reason);
 }
 
 /** @param {Overview} overview */
@@ -76,15 +78,17 @@ function showHeader({status}) {
 
 /** @param {Overview} overview */
 function showCharts(overview) {
-    const limit = model.totalMemory(nodes, "maxmemory");
+    const fullest = Math.max(...nodes.map(({report}) =>
+        report && report.info.memory.maxmemory > 0
+            ? report.info.memory.used_memory_rss / report.info.memory.maxmemory
+            : 0));
     const kept = model.totalMemory(nodes, "used_memory_protected");
-    const answered = nodes.filter(node => node.report).length;
 
     charts.addPoint(model.figuresOf(overview, nodes));
     fill(byId("latency-kind"), model.measuresQuorums(overview)
         ? "Commands across nodes" : "Execution time");
-    fill(byId("memory-limit"), format.plural(answered, "node") +
-        (limit > 0 ? `, limit ${format.bytes(limit)}` : "") +
+    fill(byId("memory-limit"), "Every copy" +
+        (fullest > 0 ? `; fullest node at ${format.percent(fullest)}` : "") +
         (kept > 0 ? `, ${format.bytes(kept)} protected` : ""));
 }
 
@@ -98,7 +102,7 @@ function showConnection(error) {
     if (!(error instanceof Error)) return;
     const isSilent = error instanceof ApiError && error.status === 0;
 
-    showVerdict("bad", isSilent ? "Node unreachable" : "No data");
+    showVerdict("bad", isSilent ? "Node unreachable" : "No data", "");
     fill(notice, html("strong", "", isSilent
         ? `The node at ${location.host} is unreachable. `
         : `Cannot update the console: ${error.message}. `),
@@ -145,6 +149,7 @@ async function updateOverview() {
     showCharts(overview);
     drawRing(nodes, map.primaries, map.slots, placement);
     panels.showNodes(status, nodes);
+    showNodeView(nodes, status.slots);
     panels.showVitals(status, nodes);
     panels.showLinks(nodes);
     panels.showTransfers(overview);
@@ -161,7 +166,14 @@ async function updateOverview() {
 async function updatePrivate(name, show) {
     if (forbidden.has(name)) return;
     try {
-        show(await get(name));
+        const report = await get(name);
+        const chosen = chosenNode();
+
+        if (chosen !== undefined && report.nodes) {
+            report.nodes = report.nodes.filter(
+                (/** @type {any} */ node) => node.number === chosen);
+        }
+        show(report);
     } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         if (error.status !== 403) return;
@@ -194,15 +206,22 @@ async function updateKey() {
     drawRing(nodes, map.primaries, map.slots, placement);
 }
 
+async function updateKeyCards() {
+    await updatePrivate("slowlog", panels.showSlowLog);
+    await updatePrivate("hotkeys", panels.showHotKeys);
+    await updatePrivate("prefixmemory", panels.showPrefixMemory);
+    await updatePrivate("colocation", panels.showColocation);
+    for (const card of document.querySelectorAll(".optional")) {
+        card.classList.toggle("idle", card.querySelector(".empty") !== null);
+    }
+}
+
 async function poll() {
     try {
         await updateOverview();
         showConnection(undefined);
         await updateKey();
-        await updatePrivate("slowlog", panels.showSlowLog);
-        await updatePrivate("hotkeys", panels.showHotKeys);
-        await updatePrivate("prefixmemory", panels.showPrefixMemory);
-        await updatePrivate("colocation", panels.showColocation);
+        await updateKeyCards();
     } catch (error) {
         showConnection(error);
     }
@@ -213,5 +232,11 @@ byId("lookup").addEventListener("submit", event => {
     event.preventDefault();
     watchedKey = /** @type {HTMLInputElement} */ (byId("key")).value;
     updateKey();
+});
+addEventListener("hashchange", () => {
+    showNodeView(nodes, map.slots);
+    scrollTo(0, 0);
+    charts.draw();
+    updateKeyCards();
 });
 poll();

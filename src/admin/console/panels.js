@@ -39,8 +39,9 @@ const TRANSITIONS = {
  * @param {string} label
  */
 function nodeName(number, label = nameOf(number)) {
-    const element = coloured(html("span", "node", label), number);
+    const element = coloured(html("a", "node", label), number);
 
+    element.setAttribute("href", `#node-${number}`);
     element.title = `Number ${number} in logs and in kula-ctl`;
     return element;
 }
@@ -63,7 +64,7 @@ function argument(text) {
  * @param {number} ratio
  * @param {number} colour
  */
-function bar(ratio, colour) {
+export function bar(ratio, colour) {
     const part = coloured(html("div", ""), colour);
 
     part.style.width = `${100 * ratio}%`;
@@ -85,6 +86,11 @@ function entry(head, ...body) {
  */
 function field({report}, section, name) {
     return report ? report.info[section][name] : NaN;
+}
+
+/** @param {number} bytes */
+function limitOf(bytes) {
+    return bytes > 0 ? `of ${format.bytes(bytes)}` : "";
 }
 
 /** @param {RingNode} node */
@@ -117,8 +123,10 @@ export function showNodes(status, nodes) {
             ({activity}) => format.count(activity ? activity.commands : NaN)],
         ["CPU", "number medium",
             ({activity}) => format.percent(activity ? activity.cpu : NaN)],
-        ["Memory", "number",
-            node => format.bytes(field(node, "memory", "used_memory_rss"))],
+        ["Memory", "number", node => [
+            format.bytes(field(node, "memory", "used_memory_rss")),
+            html("small", "", limitOf(field(node, "memory", "maxmemory"))),
+        ]],
     ], nodes));
 }
 

@@ -36,6 +36,7 @@ enum observe_report {
     REPORT_PREFIX_MEMORY = 1 << 16,
     REPORT_MEMBERS = 1 << 17,
     REPORT_COLOCATION = 1 << 18,
+    REPORT_FINDINGS = 1 << 19, /* that member of KULA.STATUS alone */
 };
 
 enum observer {

@@ -3,10 +3,11 @@
  */
 #include "node/inside.h"
 
+#include "node/reports/findings.h"
 #include "node/reports/observe.h"
 #include "node/reports/own_call.h"
 
-enum { WORDS_MAX = 8 };
+enum { WORDS_MAX = 9 };
 
 static const struct report {
     enum observe_report bit;
@@ -18,7 +19,7 @@ static const struct report {
     {REPORT_BRIEF_INFO,
      "info",
      {"info", "server", "clients", "memory", "stats", "errorstats", "ring",
-      "cpu"},
+      "cpu", "persistence"},
      false},
     {REPORT_STATUS, "status", {"kula.status"}, false},
     {REPORT_MAP, "ring", {"kula.ring"}, false},
@@ -84,6 +85,13 @@ observe_run_reports(struct worker *worker, struct client *client,
             error = buf_rest(&reply.out, reply.last_error);
             reply.out.used = start;
         }
+    }
+    /* No command has these alone. Its route also asks for KULA.STATUS, and so
+     * checks that permission. */
+    if ((wanted & REPORT_FINDINGS) && !is_denial(error)) {
+        reply_bulk_str(&reply, "findings");
+        findings_reply(worker->node, cmd_refuses_writes(worker->env), &reply);
+        count++;
     }
     if (is_denial(error)) {
         buf_must_add(out, error.data + 1, error.size - 3);

@@ -31,5 +31,7 @@ src_libkula_a_SOURCES += \
 	src/base/pack.c \
 	src/base/pack.h \
 	src/base/rng.h \
+	src/base/spelling.c \
+	src/base/spelling.h \
 	src/base/ticks.c \
 	src/base/ticks.h

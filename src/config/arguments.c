@@ -2,6 +2,7 @@
  * Turn command-line arguments into configuration lines, as redis-server does.
  *
  *   --save 60 100            a name, then one argument per value
+ *   --port=7000              the first value can follow an equals sign
  *   "--save 60 100"          one argument, split like a line of a file
  *   --requirepass --word     the first value may start with two dashes
  *   --save --port 7000       except after --save, which alone means save ""
@@ -56,10 +57,15 @@ settings_from_arguments(const char *const *args, uint32_t count,
     if (count > 0 && !is_option(args[0])) return ERR_SYNTAX;
     while (at < count) {
         struct bytes option = line_trim(bytes_str(args[at++] + 2));
+        size_t name_size = strcspn(option.data, " \t\r\n=");
+        bool has_value = name_size > 0 && option.data[name_size] == '=';
         int id = settings_find(option);
 
-        add_option(option, lines);
-        if (id == SETTING_SAVE && (at == count || is_option(args[at]))) {
+        add_option(has_value ? bytes_of(option.data, name_size) : option,
+                   lines);
+        if (has_value) {
+            add_value(option.data + name_size + 1, lines);
+        } else if (id == SETTING_SAVE && (at == count || is_option(args[at]))) {
             add_value("", lines);
         } else if (id >= 0 && at < count) {
             add_value(args[at++], lines);

@@ -186,3 +186,21 @@ check_weight(struct bytes word, int64_t most, char why[SETTING_WHY_BYTES])
     return bad(why, ERR_RANGE, word, "must be 0, or between 0.01 and %lld",
                (long long)most);
 }
+
+/* Parts of names also cover aliases, typos, and directives that are ignored. */
+bool
+check_is_secret(struct bytes name)
+{
+    static const char *const parts[] = {"pas", "auth", "secret", "user",
+                                        "rename-command"};
+
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        size_t size = strlen(parts[i]);
+
+        for (size_t at = 0; at + size <= name.size; at++) {
+            if (bytes_is_nocase(bytes_of(name.data + at, size), parts[i]))
+                return true;
+        }
+    }
+    return false;
+}

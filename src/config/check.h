@@ -1,8 +1,8 @@
 /*
  * check.h - what a word must look like to be a name, an address, a seed, a
- * number of copies; private to config/.
+ * number of copies, or the name of a secret.
  *
- * Each returns ERR_OK, or ERR_SYNTAX or ERR_RANGE with a text in `why`.
+ * A check returns ERR_OK, or ERR_SYNTAX or ERR_RANGE with a text in `why`.
  */
 #ifndef CONFIG_CHECK_H
 #define CONFIG_CHECK_H
@@ -27,5 +27,8 @@ WARN_UNUSED int check_replicas(const struct bytes *words, uint32_t count,
 /* A decimal: 0, or 0.01 to `most`. */
 WARN_UNUSED int check_weight(struct bytes word, int64_t most,
                              char why[SETTING_WHY_BYTES]);
+
+/* Return true if the values of a directive with this name may be secret. */
+bool check_is_secret(struct bytes name);
 
 #endif

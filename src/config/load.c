@@ -10,6 +10,7 @@
 #include "base/err.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "config/check.h"
 #include "config/inside.h"
 #include "config/line.h"
 #include "config/renames.h"
@@ -36,6 +37,42 @@ struct loading {
     char *unquoted; /* room for the longest line's words */
 };
 
+static bool
+is_other_directive(struct bytes name)
+{
+    return settings_find(name) >= 0 || bytes_is_nocase(name, "include") ||
+           bytes_is_nocase(name, "loadmodule");
+}
+
+/* Return the line's first word, up to a sign that other formats put there. */
+static struct bytes
+name_of(struct bytes line)
+{
+    size_t size = 0;
+
+    while (size < line.size && memchr(" \t=:", line.data[size], 4) == NULL)
+        size++;
+    return bytes_of(line.data, size);
+}
+
+/* Messages go to logs, so they show only values that cannot be secret. */
+static size_t
+shown_size(struct bytes line)
+{
+    struct bytes name = name_of(line);
+    const char *meant = settings_suggest(name);
+    bool is_public = !check_is_secret(name) &&
+                     (meant != NULL ? !check_is_secret(bytes_str(meant))
+                                    : is_other_directive(name));
+    size_t size = name.size;
+
+    /* A character such as a no-break space can hide the end of the name. */
+    for (size_t i = name.size; i > 0 && !is_public; i--) {
+        if ((unsigned char)name.data[i - 1] >= 0x80) size = i - 1;
+    }
+    return min_u64(is_public ? line.size : size, SHOWN_BYTES_MAX);
+}
+
 /* Point out a likely cause that is easy to overlook. */
 static void
 add_hint(struct buf *out, struct bytes line)
@@ -54,9 +91,8 @@ static uint32_t
 problem(struct loading *load, struct bytes line, const char *why,
         const char *meant)
 {
-    bool is_cut = line.size > SHOWN_BYTES_MAX;
-    size_t size = is_cut ? SHOWN_BYTES_MAX : line.size;
-    size_t i;
+    size_t size = shown_size(line), i;
+    bool is_cut = line.size > size;
 
     buf_must_printf(load->problems, "%s:%u: '", load->file_name,
                     load->line_number);
@@ -224,7 +260,18 @@ load_unknown(struct loading *load, struct bytes line, struct bytes name)
     }
     if (settings_int(load->settings, SETTING_UNKNOWN_DIRECTIVE) ==
         UNKNOWN_STOP) {
-        return problem(load, line, "unknown directive", settings_suggest(name));
+        struct bytes known = name_of(name);
+
+        if (bytes_is_nocase(known, "config") || bytes_is_nocase(known, "conf"))
+            return problem(
+                load, line,
+                "name a file without an option, before the directives", NULL);
+        if (known.size < name.size && settings_find(known) >= 0)
+            return problem(load, line,
+                           "write a space after the name, not '=' or ':'",
+                           NULL);
+        return problem(load, line, "unknown directive",
+                       settings_suggest(known));
     }
     log_line(LOG_LEVEL_WARNING, "%s:%u: unknown directive, ignored",
              load->file_name, load->line_number);

@@ -628,11 +628,34 @@ split_spaces(struct bytes text, struct bytes *words, uint32_t room)
     return count;
 }
 
+/* Split the words of a list at commas too. As split_spaces(), it returns more
+ * than `room` if they do not fit. */
+static uint32_t
+split_commas(const struct reading *in, struct bytes *items, uint32_t room)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < in->count; i++) {
+        struct bytes word = in->args[i];
+        size_t start = 0;
+
+        for (size_t at = 0; at <= word.size; at++) {
+            if (at < word.size && word.data[at] != ',') continue;
+            if (at > start && count == room) return room + 1;
+            if (at > start)
+                items[count++] = bytes_of(word.data + start, at - start);
+            start = at + 1;
+        }
+    }
+    return count;
+}
+
 int
 value_parse(enum setting id, const struct bytes *args, uint32_t arg_count,
             struct value *value, char why[SETTING_WHY_BYTES])
 {
     struct bytes words[LINE_WORDS_MAX] = {{NULL, 0}};
+    struct bytes items[LINE_WORDS_MAX];
     struct reading in = {
         .id = id,
         .row = table_row(id),
@@ -654,6 +677,11 @@ value_parse(enum setting id, const struct bytes *args, uint32_t arg_count,
         }
     } else if (arg_count != 1) {
         return bad(&in, ERR_SYNTAX, "wrong number of arguments");
+    }
+    if (in.count <= LINE_WORDS_MAX &&
+        (id == SETTING_RING_SEEDS || id == SETTING_SENTINEL_MASTER_NAMES)) {
+        in.count = split_commas(&in, items, LINE_WORDS_MAX);
+        in.args = items;
     }
     if (in.count > LINE_WORDS_MAX) {
         return bad(&in, ERR_RANGE, "too many words: at most %d",

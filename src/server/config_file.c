@@ -158,6 +158,29 @@ load_arguments(struct settings *settings, const char *const *args,
     return found;
 }
 
+/* Return true after reporting an argument that was not meant as a file. The
+ * next ones are then its values, which may be secret. */
+static bool
+is_mistaken(const char *name, const char *path, struct buf *problems)
+{
+    int size = (int)strcspn(name, " =");
+    bool has_dash = name[0] == '-' && name[1] != '\0';
+    const char *word = name + has_dash;
+    int id = settings_find(bytes_of(word, (size_t)size - has_dash));
+
+    if ((id < 0 && !has_dash) || access(path, F_OK) == 0) return false;
+    if (id >= 0) {
+        buf_must_printf(problems, "command line: '%.*s': write --%s\n", size,
+                        name, settings_name((enum setting)id));
+    } else {
+        buf_must_printf(problems,
+                        "command line: '%.2s': no such option; write FILE or "
+                        "--DIRECTIVE VALUE, as in --port 7000\n",
+                        name);
+    }
+    return true;
+}
+
 uint32_t
 config_file_load_all(struct settings *settings, const struct options *options,
                      char *directory, struct buf *problems)
@@ -168,9 +191,11 @@ config_file_load_all(struct settings *settings, const struct options *options,
         const char *name = options->files[i];
         char *path = locate(strcmp(name, "-") != 0 ? directory : NULL,
                             bytes_str(name), false);
+        bool is_file = !is_mistaken(name, path, problems);
 
-        count += load(settings, path, 0, directory, problems);
+        count += is_file ? load(settings, path, 0, directory, problems) : 1;
         mem_free(path);
+        if (!is_file) break;
     }
     if (options->directive_count > 0) {
         count += load_arguments(settings, options->directives,

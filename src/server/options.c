@@ -1,6 +1,7 @@
 #include "server/options.h"
 
 #include "base/memory.h"
+#include "config/check.h"
 #include "config/settings.h"
 #include "os/arguments.h"
 
@@ -72,21 +73,6 @@ options_deinit(struct options *options)
     mem_free(options->directives);
 }
 
-/* Parts of names also cover aliases, and directives that are ignored. */
-static bool
-names_secret(const char *name, size_t size)
-{
-    static const char *const parts[] = {"pass", "auth", "secret", "user",
-                                        "rename-command"};
-
-    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
-        const char *found = strcasestr(name, parts[i]);
-
-        if (found != NULL && found < name + size) return true;
-    }
-    return false;
-}
-
 /* config/arguments.c lists the forms that a directive can have. */
 void
 options_hide_secrets(int argc, char **argv)
@@ -100,7 +86,7 @@ options_hide_secrets(int argc, char **argv)
             char *name = value + strspn(value, "- \t");
             size_t size = strcspn(name, " \t\r\n=");
 
-            is_secret = names_secret(name, size);
+            is_secret = check_is_secret(bytes_of(name, size));
             value = name + size + strspn(name + size, " \t\r\n=");
             needs_value = is_secret && *value == '\0';
         } else {
@@ -117,7 +103,8 @@ options_help(void)
            "\n"
            "Serves the Redis protocol. FILE is in redis.conf syntax, - is\n"
            "standard input; directives on the command line override files.\n"
-           "Without a file the defaults apply.\n"
+           "Without a file the defaults apply. --DIRECTIVE=VALUE works too.\n"
+           "kula.conf(5) lists the directives.\n"
            "\n"
            "  -h, --help      show this help\n"
            "  -v, --version   show the version\n"

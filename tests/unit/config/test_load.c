@@ -39,7 +39,49 @@ CASE(load, a_misspelt_directive_gets_a_suggestion)
                                      "directive (did you mean 'io-threads'?)"
                                      "\n");
     expect_problem("completely-elsewhere 2\n",
-                   "k.conf:1: 'completely-elsewhere 2': unknown directive\n");
+                   "k.conf:1: 'completely-elsewhere...': unknown directive\n");
+}
+
+CASE(load, a_problem_shows_no_value_that_may_be_secret)
+{
+    expect_problem("requirepas hush",
+                   "k.conf:1: 'requirepas...': unknown directive (did you mean "
+                   "'requirepass'?)\n");
+    expect_problem("ring-secert hush",
+                   "k.conf:1: 'ring-secert...': unknown directive (did you "
+                   "mean 'ring-secret'?)\n");
+    expect_problem("requirepass two words",
+                   "k.conf:1: 'requirepass...': wrong number of arguments\n");
+    expect_problem("masterauth \"hush",
+                   "k.conf:1: 'masterauth...': Unbalanced quotes in "
+                   "configuration line\n");
+    expect_problem("requirepass=hush",
+                   "k.conf:1: 'requirepass...': write a space after the name, "
+                   "not '=' or ':'\n");
+    expect_problem("sentinel auth-pass shop hush",
+                   "k.conf:1: 'sentinel...': remove the line; for Sentinel "
+                   "clients, set sentinel-port\n");
+}
+
+CASE(load, seeds_and_master_names_can_have_commas)
+{
+    struct settings *settings = settings_new();
+    struct buf problems = {0}, shown = {0};
+
+    cr_expect(eq(u32,
+                 load(settings,
+                      "ring-seeds a:1,[::1]:2, c:3\n"
+                      "sentinel-master-names shop,jobs\n",
+                      &problems, NULL),
+                 0));
+    settings_show(settings, SETTING_RING_SEEDS, &shown);
+    buf_must_add(&shown, "|", 1);
+    settings_show(settings, SETTING_SENTINEL_MASTER_NAMES, &shown);
+    cr_expect(
+        bytes_equal(buf_bytes(&shown), BYTES_LIT("a:1 [::1]:2 c:3|shop jobs")));
+    buf_deinit(&shown);
+    buf_deinit(&problems);
+    settings_free(settings);
 }
 
 CASE(load, each_problem_names_file_line_and_reason)

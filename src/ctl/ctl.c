@@ -4,7 +4,9 @@
 #include "ctl/ctl.h"
 
 #include "base/memory.h"
+#include "base/spelling.h"
 #include "ctl/json.h"
+#include "ctl/manual.h"
 #include "ctl/peer.h"
 #include "ctl/value.h"
 #include "os/arguments.h"
@@ -15,18 +17,61 @@
 #include <unistd.h>
 
 static const struct ctl_verb verbs[] = {
-#define X(id, name, words, run, summary) {name, words, run, summary},
+#define X(name, run) {name, run},
     CTL_VERBS(X)
 #undef X
 };
 
-const struct ctl_verb *
-ctl_find_verb(const char *name)
+/* Return advice for what other tools call a verb, or NULL. */
+static const char *
+advice_for(const char *name)
 {
-    size_t i;
+    static const struct {
+        const char *words[6], *advice;
+    } rows[] = {
+        {{"add", "add-node", "join", "meet", "create"},
+         "to add a node, start kula-server with ring-seeds and an empty dir"},
+        {{"get", "set", "del", "keys", "scan", "flushall"},
+         "send commands with redis-cli"},
+        {{"info", "health", "check", "cluster", "stats"},
+         "did you mean 'status'?"},
+        {{"ping"}, "did you mean 'ready'?"},
+        {{"migrate", "load", "sync"}, "did you mean 'import'?"},
+        {{"dump", "save", "snapshot"}, "did you mean 'backup'?"},
+        {{"decommission", "del-node", "forget"},
+         "use 'leave' for a live node, and 'remove' for a dead one"},
+        {{"failover", "drain"}, "did you mean 'primaries off'?"},
+        {{"hotkeys"}, "did you mean 'top'?"},
+        {{"bigkeys", "memkeys"}, "did you mean 'memory'?"},
+    };
 
-    for (i = 0; i < ARRAY_LEN(verbs); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        for (size_t j = 0; j < ARRAY_LEN(rows[i].words); j++) {
+            if (rows[i].words[j] != NULL && !strcasecmp(rows[i].words[j], name))
+                return rows[i].advice;
+        }
+    }
+    return NULL;
+}
+
+const struct ctl_verb *
+ctl_find_verb(const struct ctl *ctl, const char *name)
+{
+    struct spelling spelling = spelling_of(bytes_str(name));
+    const char *advice = advice_for(name);
+
+    for (size_t i = 0; i < ARRAY_LEN(verbs); i++) {
         if (!strcmp(verbs[i].name, name)) return &verbs[i];
+        spelling_offer(&spelling, verbs[i].name);
+    }
+    if (options_is_address(name)) {
+        (void)ctl_fail(ctl, CTL_USAGE, "the node's address must follow -h");
+    } else if (advice == NULL && spelling.nearest != NULL) {
+        (void)ctl_fail(ctl, CTL_USAGE, "no such verb: %s (did you mean '%s'?)",
+                       name, spelling.nearest);
+    } else {
+        (void)ctl_fail(ctl, CTL_USAGE, "no such verb: %s (%s)", name,
+                       advice != NULL ? advice : "try --help");
     }
     return NULL;
 }
@@ -55,8 +100,14 @@ ctl_fail(const struct ctl *ctl, int code, const char *format, ...)
 int
 ctl_usage(const struct ctl *ctl)
 {
-    return ctl_fail(ctl, CTL_USAGE, "usage: kula-ctl %s %s", ctl->verb->name,
-                    ctl->verb->words);
+    struct buf forms = {0};
+
+    manual_put_forms(ctl->verb->name, "\n   or: kula-ctl ", &forms);
+    (void)ctl_fail(ctl, CTL_USAGE,
+                   "usage: kula-ctl %s\n'kula-ctl help %s' has examples",
+                   forms.data, ctl->verb->name);
+    buf_deinit(&forms);
+    return CTL_USAGE;
 }
 
 int
@@ -84,34 +135,17 @@ ctl_print(struct buf *text)
 
 /* ---- help, version ---- */
 
-static const char options_text[] =
-    "Options:\n"
-    "  -h HOST, -p PORT      any node of the ring (127.0.0.1, 6379)\n"
-    "  -s PATH               its unix socket\n"
-    "  -u URL                redis://[[user:]password@]host[:port][/db]\n"
-    "  --user NAME           user name\n"
-    "  -a, --pass PASSWORD   password (prefer REDISCLI_AUTH)\n"
-    "  --tls                 use TLS, as does a rediss:// URL\n"
-    "  --cacert FILE, --cacertdir DIR   trusted CAs (the system's)\n"
-    "  --cert FILE --key FILE           client certificate and private key\n"
-    "  --sni NAME            the name in the server's certificate (HOST)\n"
-    "  --no-host-check       accept any name from a trusted CA\n"
-    "  --insecure            accept any certificate\n"
-    "  --tls-ciphers LIST, --tls-ciphersuites LIST\n"
-    "  -n DB                 database of --key (0)\n"
-    "  --json                one JSON object instead of text\n"
-    "  --color=WHEN          auto, always or never; NO_COLOR is respected\n"
-    "  --timeout SECONDS     time limit for each reply (5)\n"
-    "  --yes                 make a change without asking\n"
-    "  --dry-run             print the plan and change nothing\n"
-    "  --wait[=SECONDS]      wait for a change to finish or a check to pass\n"
-    "  --force               override safety checks; can lose data\n"
-    "  --help, --version\n"
-    "NODE is a node number, a node-name or HOST:PORT.\n"
+static const char overview_end[] =
+    "\n"
+    "'kula-ctl help VERB' explains a verb and its options, with examples.\n"
     "To add a node, start kula-server with ring-seeds and an empty dir.\n"
-    "Environment: KULA_URL (as -u), REDISCLI_AUTH (password), NO_COLOR,\n"
-    "  KULA_CACERT, KULA_CERT, KULA_KEY, KULA_SNI (as the TLS options),\n"
-    "  KULA_SOURCE_AUTH (password of the Redis in import and compare)\n"
+    "\n"
+    "Common options ('kula-ctl help options' has all, also those for TLS):\n"
+    "  -h HOST[:PORT], -p PORT   any node of the ring (127.0.0.1:6379)\n"
+    "  -u URL                    redis[s]://[[user:]password@]host[:port]\n"
+    "  --user NAME, -a PASSWORD  the login (prefer REDISCLI_AUTH to -a)\n"
+    "  --json                    one JSON object instead of text\n"
+    "\n"
     "Exit codes: 0 success, 1 not healthy or check failed, 2 usage, 3 cannot\n"
     "  connect, 4 authentication failed, 5 timed out, or only some nodes\n"
     "  answered, 6 cannot read or write a file, 7 a log or RDB file is\n"
@@ -119,36 +153,42 @@ static const char options_text[] =
     "  130 ended by Ctrl-C\n";
 
 static void
-put_help(struct buf *out)
+put_overview(struct buf *out)
 {
-    size_t i;
+    buf_must_printf(out, "Usage: kula-ctl [OPTION ...] VERB [WORD ...]\n");
+    manual_put_verbs(out);
+    buf_must_printf(out, "%s", overview_end);
+}
 
-    buf_must_printf(out, "Usage: kula-ctl [OPTION ...] VERB [WORD ...]\n\n"
-                         "Verbs:\n");
-    for (i = 0; i < ARRAY_LEN(verbs); i++) {
-        buf_must_printf(out, "  %-12s %s\n", verbs[i].name, verbs[i].summary);
-    }
-    buf_must_printf(out, "\n%s", options_text);
+int
+ctl_list_verbs(void)
+{
+    struct buf text = {0};
+
+    put_overview(&text);
+    fprintf(stderr, "kula-ctl: inspect and manage a Kula ring\n\n%.*s",
+            (int)text.used, text.data);
+    buf_deinit(&text);
+    return CTL_USAGE;
 }
 
 int
 help_run(struct ctl *ctl)
 {
-    const struct ctl_verb *verb = NULL;
+    const char *topic = ctl->word_count > 0 ? ctl->words[0] : NULL;
     struct buf out = {0}, text = {0};
     struct json json;
 
-    if (ctl->word_count > 0) {
-        verb = ctl_find_verb(ctl->words[0]);
-        if (verb == NULL) {
-            return ctl_fail(ctl, CTL_USAGE, "no such verb: %s (try help)",
-                            ctl->words[0]);
-        }
-        buf_must_printf(&text, "kula-ctl %s%s%s\n    %s\n", verb->name,
-                        verb->words[0] != '\0' ? " " : "", verb->words,
-                        verb->summary);
+    if (topic == NULL) {
+        put_overview(&text);
+    } else if (!strcmp(topic, "options")) {
+        manual_put_section("OPTIONS", &text);
+    } else if (!strcmp(topic, "environment")) {
+        manual_put_section("ENVIRONMENT", &text);
+    } else if (ctl_find_verb(ctl, topic) != NULL) {
+        manual_put_verb(topic, &text);
     } else {
-        put_help(&text);
+        return CTL_USAGE;
     }
     if (!ctl->is_json) {
         ctl_print(&text);

@@ -45,9 +45,10 @@ struct ctl {
     uint32_t word_count;
     char host[CTL_HOST_MAX];
     uint16_t port;
-    const char *socket_path; /* NULL: TCP */
-    char *user, *password;   /* owned; NULL: none */
-    char *url_login;         /* owned; only for options.c */
+    const char *socket_path;                 /* NULL: TCP */
+    char *user, *password;                   /* owned; NULL: none */
+    char *url_login;                         /* owned; only for options.c */
+    char *sentinel_user, *sentinel_password; /* owned; only of a source */
     bool may_be_user;   /* the password is a URL's single word before the @ */
     struct ctl_tls tls; /* for TCP connections */
     struct ctl_tls source_tls; /* the same, without the environment's part */
@@ -70,118 +71,68 @@ struct ctl {
     bool is_json, has_color;
 };
 
-#define CTL_CHANGE_OPTIONS " [--yes] [--dry-run] [--wait[=SECONDS]] [--force]"
-
 /*
- * X(ID, name, words behind it, function, summary). The function gets what was
- * asked and returns the exit code.
+ * X(name, function). The function gets what was asked and returns the exit
+ * code. The verb's syntax and help are its entries in the manual (manual.h).
  */
 #define CTL_VERBS(X)                                                           \
-    X(STATUS, "status", "[--wait[=SECONDS]] [--nodes N]", status_run,          \
-      "Check the ring's health and list its nodes.")                           \
-    X(READY, "ready", "[--wait[=SECONDS]]", ready_run,                         \
-      "Check that the contacted node can serve keys.")                         \
-    X(RING, "ring", "[--key KEY]", ring_run,                                   \
-      "Show slot ownership, or compare the replicas of KEY.")                  \
-    X(NODES, "nodes", "", nodes_run,                                           \
-      "Show each member as the queried node sees it.")                         \
-    X(HINTS, "hints", "", hints_run,                                           \
-      "Show writes waiting for hinted handoff.")                               \
-    X(REPAIR, "repair", "status", repair_run,                                  \
-      "Show anti-entropy progress on each node.")                              \
-    X(PREFIXES, "prefixes", "", prefixes_run,                                  \
-      "List the rules for key prefixes.")                                      \
-    X(COLOCATE, "colocate", "[add|del PREFIX]", colocate_run,                  \
-      "List or change the rules that keep keys in one slot.")                  \
-    X(DISK, "disk", "", disk_run,                                              \
-      "Show commit log and disk tier usage on each node.")                     \
-    X(LATENCY, "latency", "[COUNT]", latency_run,                              \
-      "Find the node, link, key or client behind high latency.")               \
-    X(SLOWLOG, "slowlog", "[COUNT]", slowlog_run,                              \
-      "List the slow commands of all nodes.")                                  \
-    X(CLIENTS, "clients", "[COUNT]", clients_run,                              \
-      "List the busiest clients of all nodes.")                                \
-    X(TOP, "top", "[COUNT]", top_run, "List the most used keys.")              \
-    X(MEMORY, "memory", "", memory_run,                                        \
-      "List the key prefixes that use the most memory.")                       \
-    X(LEAVE, "leave", "NODE ..." CTL_CHANGE_OPTIONS, change_run,               \
-      "Move the data off live nodes and remove them.")                         \
-    X(REMOVE, "remove", "NODE ..." CTL_CHANGE_OPTIONS, change_run,             \
-      "Remove dead nodes and rebuild their copies.")                           \
-    X(REPLACE, "replace", "OLD NEW" CTL_CHANGE_OPTIONS, change_run,            \
-      "Give OLD's slots to NEW and remove OLD.")                               \
-    X(WEIGHT, "weight", "NODE WEIGHT" CTL_CHANGE_OPTIONS, change_run,          \
-      "Change a node's share of the keys.")                                    \
-    X(REPLICAS, "replicas", "N|'DC:N ...'" CTL_CHANGE_OPTIONS, change_run,     \
-      "Change the number of copies of each key.")                              \
-    X(REBALANCE, "rebalance",                                                  \
-      "[--yes] [--dry-run] [--wait[=SECONDS]] [--force]", change_run,          \
-      "Even out the nodes' shares, in few replica sets.")                      \
-    X(PROMOTE, "promote", "NODE ..." CTL_CHANGE_OPTIONS, change_run,           \
-      "Give spares a share of the keys.")                                      \
-    X(RETIRE, "retire", "NODE ..." CTL_CHANGE_OPTIONS, change_run,             \
-      "Move the data off nodes and keep them as spares.")                      \
-    X(PRIMARIES, "primaries", "off|on NODE [--wait[=SECONDS]]", primaries_run, \
-      "Move the primaries off a node, or allow them again.")                   \
-    X(JOBS, "jobs",                                                            \
-      "[throttle RATE|off | cancel [--yes] [--dry-run]] [--wait[=SECONDS]]",   \
-      jobs_run, "Show, throttle or cancel data transfers.")                    \
-    X(CONFIG, "config",                                                        \
-      "get|diff [PATTERN ...] | set NAME VALUE ... | unset NAME ...",          \
-      config_run, "Show, compare or change settings on all nodes.")            \
-    X(EVENTS, "events", "", events_run,                                        \
-      "List ring changes and scaling decisions with their reasons.")           \
-    X(AUTOSCALE, "autoscale", "", autoscale_run,                               \
-      "Show load, marks and what the autoscaler waits for.")                   \
-    X(SAFE_TO_STOP, "safe-to-stop",                                            \
-      "[NODE] [--reserve[=SECONDS] | --release] [--wait[=SECONDS]]",           \
-      safe_to_stop_run, "Check that the ring can do without a node.")          \
-    X(UPGRADE, "upgrade",                                                      \
-      "status | finalize [--yes] [--dry-run] [--force] | "                     \
-      "prepare" CTL_CHANGE_OPTIONS,                                            \
-      upgrade_run, "Show or raise the feature level; stop a 0.1 ring.")        \
-    X(BACKUP, "backup", "DIR [--wait[=SECONDS]]", backup_run,                  \
-      "Save all keys, functions and users as of one moment.")                  \
-    X(RESTORE, "restore", "DIR|FILE [--dry-run] [--wait[=SECONDS]]",           \
-      restore_run, "Load a backup into an empty ring of any size.")            \
-    X(IMPORT, "import",                                                        \
-      "FILE | - | URL [--follow [--force]] [--method auto|psync|scan] "        \
-      "[--settings] [--yes] "                                                  \
-      "[--dry-run] [--wait[=SECONDS]]",                                        \
-      import_run, "Load an RDB file, or copy a running Redis.")                \
-    X(EXPORT, "export",                                                        \
-      "FILE [--target redis-X.Y|valkey-X.Y | --valkey] | "                     \
-      "URL [--follow [--force] [--prune]] [--settings] [--yes] "               \
-      "[--wait[=SECONDS]]",                                                    \
-      export_run, "Write all keys to an RDB file or a running Redis.")         \
-    X(COMPARE, "compare", "URL [--wait[=SECONDS]]", compare_run,               \
-      "Check that a Redis server has the same keys as the ring.")              \
-    X(LOG, "log", "check [--keys] FILE|DIR ...", log_run,                      \
-      "Check a commit log for damage. Needs no server.")                       \
-    X(DEMO, "demo", "[N] [--port PORT] [--autoscale]", demo_run,               \
-      "Run a temporary local ring of N nodes (default 3).")                    \
-    X(VERSION, "version", "", version_run,                                     \
-      "Show the versions of kula-ctl and the server.")                         \
-    X(HELP, "help", "[VERB]", help_run,                                        \
-      "Show general help, or help for a verb.")
+    X("status", status_run)                                                    \
+    X("ready", ready_run)                                                      \
+    X("ring", ring_run)                                                        \
+    X("nodes", nodes_run)                                                      \
+    X("hints", hints_run)                                                      \
+    X("repair", repair_run)                                                    \
+    X("prefixes", prefixes_run)                                                \
+    X("colocate", colocate_run)                                                \
+    X("disk", disk_run)                                                        \
+    X("latency", latency_run)                                                  \
+    X("slowlog", slowlog_run)                                                  \
+    X("clients", clients_run)                                                  \
+    X("top", top_run)                                                          \
+    X("memory", memory_run)                                                    \
+    X("leave", change_run)                                                     \
+    X("remove", change_run)                                                    \
+    X("replace", change_run)                                                   \
+    X("weight", change_run)                                                    \
+    X("replicas", change_run)                                                  \
+    X("rebalance", change_run)                                                 \
+    X("promote", change_run)                                                   \
+    X("retire", change_run)                                                    \
+    X("primaries", primaries_run)                                              \
+    X("jobs", jobs_run)                                                        \
+    X("config", config_run)                                                    \
+    X("events", events_run)                                                    \
+    X("autoscale", autoscale_run)                                              \
+    X("safe-to-stop", safe_to_stop_run)                                        \
+    X("upgrade", upgrade_run)                                                  \
+    X("backup", backup_run)                                                    \
+    X("restore", restore_run)                                                  \
+    X("import", import_run)                                                    \
+    X("export", export_run)                                                    \
+    X("compare", compare_run)                                                  \
+    X("log", log_run)                                                          \
+    X("demo", demo_run)                                                        \
+    X("version", version_run)                                                  \
+    X("help", help_run)
 
 struct ctl_verb {
-    const char *name, *words;
+    const char *name;
     int (*run)(struct ctl *ctl);
-    const char *summary;
 };
 
-#define X(id, name, words, run, summary) int run(struct ctl *ctl);
+#define X(name, run) int run(struct ctl *ctl);
 CTL_VERBS(X)
 #undef X
 
-/* NULL: no such verb. */
-const struct ctl_verb *ctl_find_verb(const char *name);
+/* Returns NULL after reporting a usage error with a suggestion. */
+const struct ctl_verb *ctl_find_verb(const struct ctl *ctl, const char *name);
 /* Says what went wrong, in the form that was asked for; returns `code`. */
 int ctl_fail(const struct ctl *ctl, int code, const char *format, ...)
     PRINTF_LIKE(3, 4);
 /* Report the verb's syntax as an error. Returns CTL_USAGE. */
 int ctl_usage(const struct ctl *ctl);
+/* Answer an empty command line with the overview. Returns CTL_USAGE. */
+int ctl_list_verbs(void);
 /* Ask on the terminal, unless --yes was given. Returns CTL_OK, or reports why
  * nothing may be changed. */
 int ctl_confirm(const struct ctl *ctl, const char *question);
@@ -193,6 +144,8 @@ void ctl_print(struct buf *text);
 int options_read(struct ctl *ctl, int argc, char **argv);
 /* Erase the passwords from the arguments that other users can see. */
 void options_hide_passwords(int argc, char **argv);
+/* Return true for a URL, and for HOST:PORT unless a file has that name. */
+bool options_is_address(const char *word);
 /* The options for the Redis server at `url`, with its own credentials. Returns
  * false if the URL is invalid. options_deinit follows in any case. */
 bool options_of_source(struct ctl *source, const struct ctl *ctl,

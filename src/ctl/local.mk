@@ -59,6 +59,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/migrate/loader.h \
 	src/ctl/log_check.c \
 	src/ctl/maintenance.c \
+	src/ctl/manual.c \
+	src/ctl/manual.h \
 	src/ctl/memory.c \
 	src/ctl/migrate/meter.c \
 	src/ctl/migrate/meter.h \
@@ -129,6 +131,7 @@ src_kula_ctl_SOURCES = \
 	src/ctl/value.h \
 	src/ctl/wait.c \
 	src/ctl/wait.h
+nodist_src_kula_ctl_SOURCES = src/ctl/manual_lines.c
 src_kula_ctl_CPPFLAGS = $(AM_CPPFLAGS) $(HIREDIS_CFLAGS)
 thread-programs check-sanitize: src/kula-ctl
 src_kula_ctl_LDADD = src/libkulaos.a src/libkula.a \
@@ -137,3 +140,12 @@ src_kula_ctl_LDADD = src/libkulaos.a src/libkula.a \
 endif
 dist_man_MANS += utils/kula-ctl.1
 EXTRA_DIST += utils/kula-ctl.bash-completion
+CLEANFILES += src/ctl/manual_lines.c
+
+src/ctl/manual_lines.c: $(top_srcdir)/utils/kula-ctl.1
+	$(AM_V_GEN)$(MKDIR_P) src/ctl && { \
+	    echo '#include "ctl/manual.h"' && \
+	    echo 'const char *const manual_lines[] = {' && \
+	    sed -e 's/\\-/-/g' -e 's/\\f[BIPR]//g' -e "s/\\\\(aq/'/g" \
+	        -e 's/[\\"?]/\\&/g' -e 's/.*/"&",/' $(top_srcdir)/utils/kula-ctl.1 && \
+	    echo 'NULL};'; } >$@.new && mv $@.new $@

@@ -6,6 +6,8 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "base/spelling.h"
+#include "ctl/manual.h"
 #include "object/limits.h"
 #include "os/arguments.h"
 
@@ -199,6 +201,28 @@ read_url(struct ctl *ctl, const char *url, int64_t db_max)
     return read_place(ctl, at, size);
 }
 
+/* What -h and -u take: a URL, host, host:port, [v6]:port or a bare v6 address.
+ */
+static bool
+read_address(struct ctl *ctl, const char *text, int64_t db_max)
+{
+    if (strstr(text, "://") != NULL) return read_url(ctl, text, db_max);
+    if (text[0] == '\0' || strpbrk(text, "@/") != NULL) return false;
+    if (text[0] != '[' && strchr(text, ':') != strrchr(text, ':'))
+        return read_host(ctl, text, strlen(text));
+    return read_place(ctl, text, strlen(text));
+}
+
+bool
+options_is_address(const char *word)
+{
+    struct ctl place = {0};
+
+    return strstr(word, "://") != NULL ||
+           (read_address(&place, word, 0) && place.port != 0 &&
+            access(word, F_OK) != 0);
+}
+
 enum color { COLOR_AUTO, COLOR_ALWAYS, COLOR_NEVER };
 
 /* Return the index of `text` among the names, which end with NULL; or -1. */
@@ -313,9 +337,12 @@ static const struct {
     {"--socket", OPTION_SOCKET, VALUE},
     {"-u", OPTION_URL, VALUE},
     {"--url", OPTION_URL, VALUE},
+    {"--uri", OPTION_URL, VALUE},
     {"--user", OPTION_USER, VALUE},
+    {"--username", OPTION_USER, VALUE},
     {"-a", OPTION_PASS, VALUE},
     {"--pass", OPTION_PASS, VALUE},
+    {"--password", OPTION_PASS, VALUE},
     {"--tls", OPTION_TLS, NOTHING},
     {"--insecure", OPTION_INSECURE, NOTHING},
     {"--no-host-check", OPTION_NO_HOST_CHECK, NOTHING},
@@ -326,6 +353,7 @@ static const struct {
     {"--tls-ciphers", OPTION_CIPHERS, VALUE},
     {"--tls-ciphersuites", OPTION_CIPHERSUITES, VALUE},
     {"-n", OPTION_DB, VALUE},
+    {"--db", OPTION_DB, VALUE},
     {"--json", OPTION_JSON, NOTHING},
     {"--color", OPTION_COLOR, VALUE},
     {"--timeout", OPTION_TIMEOUT, VALUE},
@@ -337,6 +365,7 @@ static const struct {
     {"--release", OPTION_RELEASE, NOTHING},
     {"--keys", OPTION_KEYS, NOTHING},
     {"--yes", OPTION_YES, NOTHING},
+    {"-y", OPTION_YES, NOTHING},
     {"--dry-run", OPTION_DRY_RUN, NOTHING},
     {"--force", OPTION_FORCE, NOTHING},
     {"--autoscale", OPTION_AUTOSCALE, NOTHING},
@@ -349,7 +378,10 @@ static const struct {
     {"--relay", OPTION_RELAY, NOTHING},
     {"--relay-functions", OPTION_RELAY_FUNCTIONS, NOTHING},
     {"--help", OPTION_HELP, NOTHING},
+    {"-?", OPTION_HELP, NOTHING},
     {"--version", OPTION_VERSION, NOTHING},
+    {"-v", OPTION_VERSION, NOTHING},
+    {"-V", OPTION_VERSION, NOTHING},
 };
 
 struct parse {
@@ -358,6 +390,8 @@ struct parse {
     char **argv;
     enum color color;
     bool wants_help, wants_version;
+    bool may_lack_host;  /* the last argument is -h, after a verb */
+    bool has_only_words; /* after "--" */
     const char *verb;
 };
 
@@ -367,13 +401,15 @@ apply(struct parse *parse, enum option option, const char *value)
     struct ctl *ctl = parse->ctl;
 
     switch (option) {
-    case OPTION_HOST: return read_host(ctl, value, strlen(value));
+    case OPTION_HOST: return read_address(ctl, value, DB_MAX);
     case OPTION_PORT:
         if (!read_port(ctl, value)) return false;
         ctl->base_port = ctl->port;
         return true;
     case OPTION_SOCKET: ctl->socket_path = value; return value[0] != '\0';
-    case OPTION_URL: return read_url(ctl, value, DB_MAX);
+    case OPTION_URL:
+        /* Other tools take a user name after -u, which is no host. */
+        return strchr(value, ':') != NULL && read_address(ctl, value, DB_MAX);
     case OPTION_USER: set_text(&ctl->user, value, strlen(value)); return true;
     case OPTION_PASS:
         set_text(&ctl->password, value, strlen(value));
@@ -445,26 +481,84 @@ is_number_next(const struct parse *parse)
            read_ms(parse->argv[parse->at + 1], &ms);
 }
 
+/* Return the index of its row, or -1. */
+static int
+find_option(struct bytes name)
+{
+    for (int i = 0; i < (int)ARRAY_LEN(rows); i++) {
+        if (bytes_equal(bytes_str(rows[i].name), name)) return i;
+    }
+    return -1;
+}
+
+/* The message omits a value, which may be a password. */
+static int
+refuse_option(const struct ctl *ctl, struct bytes name)
+{
+    struct spelling spelling = spelling_of(name);
+
+    for (size_t i = 0; i < ARRAY_LEN(rows) && name.size > 2; i++) {
+        if (rows[i].name[1] == '-') spelling_offer(&spelling, rows[i].name);
+    }
+    if (spelling.nearest != NULL)
+        return ctl_fail(ctl, CTL_USAGE,
+                        "no such option: %.*s (did you mean '%s'?)",
+                        (int)name.size, name.data, spelling.nearest);
+    return ctl_fail(ctl, CTL_USAGE,
+                    "no such option: %.*s (try 'kula-ctl help options')",
+                    (int)name.size, name.data);
+}
+
+static int
+refuse_value(const struct ctl *ctl, const char *name, enum option option)
+{
+    static const char *const expected[OPTION_VERSION + 1] = {
+        [OPTION_HOST] = "HOST, HOST:PORT or [IPV6]:PORT",
+        [OPTION_PORT] = "a number from 1 to 65535",
+        [OPTION_SOCKET] = "a path",
+        [OPTION_URL] = "redis[s]://[[USER:]PASSWORD@]HOST[:PORT][/DB]",
+        [OPTION_DB] = "the number of a database",
+        [OPTION_COLOR] = "auto, always or never",
+        [OPTION_TIMEOUT] = "seconds, above 0 and up to 86400",
+        [OPTION_WAIT] = "seconds, up to 86400",
+        [OPTION_RESERVE] = "seconds, from 1 to 3600",
+        [OPTION_NODES] = "a number from 1 to 4000",
+        [OPTION_METHOD] = "auto, psync or scan",
+        [OPTION_TARGET] = "redis-X.Y[.Z] or valkey-X.Y[.Z], from 7.0 on",
+    };
+
+    ASSERT(expected[option] != NULL);
+    return ctl_fail(ctl, CTL_USAGE, "invalid value for option: %s takes %s",
+                    name, expected[option]);
+}
+
 /* The argument at parse->at is an option. */
 static int
 take_option(struct parse *parse)
 {
     const char *arg = parse->argv[parse->at], *value = "";
-    size_t size = strcspn(arg, "="), i;
+    bool is_last = parse->at + 1 >= parse->argc;
+    /* -p6379, but not -host or -pass: those are long options with one dash. */
+    bool is_joined =
+        strchr("pn", arg[1]) != NULL && arg[2] >= '0' && arg[2] <= '9';
+    size_t size = is_joined ? 2 : strcspn(arg, "=");
+    int i = find_option(bytes_of(arg, size));
 
-    if (arg[1] != '-') size = strlen(arg);
-    for (i = 0; i < ARRAY_LEN(rows); i++) {
-        if (strlen(rows[i].name) == size && !memcmp(rows[i].name, arg, size))
-            break;
+    if (is_last && !strcmp(arg, "-h")) {
+        parse->wants_help = true;
+        parse->may_lack_host = parse->verb != NULL;
+        return CTL_OK;
     }
-    if (i == ARRAY_LEN(rows)) return usage(parse->ctl, "no such option", arg);
-    if (arg[size] == '=') {
+    if (i < 0 && arg[1] == 'a')
+        return ctl_fail(parse->ctl, CTL_USAGE,
+                        "put a space between -a and the password");
+    if (i < 0) return refuse_option(parse->ctl, bytes_of(arg, size));
+    if (arg[size] != '\0') {
         if (rows[i].takes == NOTHING)
             return usage(parse->ctl, "takes no value", arg);
-        value = arg + size + 1;
+        value = arg + size + !is_joined;
     } else if (rows[i].takes == VALUE) {
-        if (parse->at + 1 >= parse->argc)
-            return usage(parse->ctl, "needs a value", arg);
+        if (is_last) return usage(parse->ctl, "needs a value", arg);
         value = parse->argv[++parse->at];
     } else if (rows[i].takes == PERHAPS && is_number_next(parse)) {
         /* Otherwise "leave 4 --wait 5" would also take out node 5. */
@@ -473,12 +567,9 @@ take_option(struct parse *parse)
                         "for a time limit, or put %s last",
                         arg, arg, parse->argv[parse->at + 1], arg);
     }
-    if (apply(parse, rows[i].option, value)) return CTL_OK;
-    if (rows[i].option == OPTION_TARGET)
-        return ctl_fail(parse->ctl, CTL_USAGE,
-                        "invalid value for option: --target takes "
-                        "redis-X.Y[.Z] or valkey-X.Y[.Z], from 7.0 on");
-    return usage(parse->ctl, "invalid value for option", arg);
+    return apply(parse, rows[i].option, value)
+               ? CTL_OK
+               : refuse_value(parse->ctl, rows[i].name, rows[i].option);
 }
 
 static void
@@ -502,13 +593,20 @@ env(const char *name)
     return value != NULL ? value : "";
 }
 
+static void
+own_env(char **text, const char *name)
+{
+    const char *value = env(name);
+
+    if (value[0] != '\0') set_text(text, value, strlen(value));
+}
+
 static int
 take_environment(struct ctl *ctl)
 {
-    const char *password = env("REDISCLI_AUTH"), *url = env("KULA_URL");
+    const char *url = env("KULA_URL");
 
-    if (password[0] != '\0')
-        set_text(&ctl->password, password, strlen(password));
+    own_env(&ctl->password, "REDISCLI_AUTH");
     if (url[0] != '\0' && !read_url(ctl, url, DB_MAX))
         return usage(ctl, "invalid URL", "KULA_URL");
     return CTL_OK;
@@ -542,11 +640,24 @@ has_color(enum color color)
     return env("NO_COLOR")[0] == '\0' && isatty(STDOUT_FILENO);
 }
 
-/* Its words are options, or none. */
-static bool
-takes_no_words(const struct ctl_verb *verb)
+static int
+check_words(const struct ctl *ctl)
 {
-    return verb->words[0] == '\0' || !strncmp(verb->words, "[--", 3);
+    const char *name = ctl->verb->name, *words;
+    struct buf forms = {0};
+    int code = CTL_OK;
+
+    manual_put_forms(name, "\n", &forms);
+    words = forms.data + strlen(name);
+    if (ctl->word_count > 0 && strchr(words, '\n') == NULL &&
+        (words[0] == '\0' || !strncmp(words, " [--", 4))) {
+        code = usage(ctl, "unexpected argument", ctl->words[0]);
+    } else if (ctl->is_dry_run && strstr(words, "--dry-run") == NULL) {
+        /* Ignoring it would make a change that the user meant to preview. */
+        code = usage(ctl, "this verb has no --dry-run", name);
+    }
+    buf_deinit(&forms);
+    return code;
 }
 
 static int
@@ -564,17 +675,17 @@ find_verb(struct parse *parse)
         ctl->word_count = 0;
         return CTL_OK;
     }
+    if (parse->argc <= 1) return ctl_list_verbs();
     if (parse->verb == NULL)
         return ctl_fail(ctl, CTL_USAGE, "missing verb (try --help)");
-    ctl->verb = ctl_find_verb(parse->verb);
-    if (ctl->verb == NULL) return usage(ctl, "no such verb", parse->verb);
-    if (ctl->word_count > 0 && takes_no_words(ctl->verb))
-        return usage(ctl, "unexpected argument", ctl->words[0]);
-    /* Ignoring it would make a change that the user meant to preview. */
-    if (ctl->is_dry_run && !parse->wants_help &&
-        strstr(ctl->verb->words, "--dry-run") == NULL)
-        return usage(ctl, "this verb has no --dry-run", parse->verb);
-    return CTL_OK;
+    ctl->verb = ctl_find_verb(ctl, parse->verb);
+    if (ctl->verb == NULL) return CTL_USAGE;
+    /* A script's "ready -h $UNSET" must not succeed. */
+    if (parse->may_lack_host) {
+        (void)help_run(ctl);
+        return CTL_USAGE;
+    }
+    return parse->wants_help ? CTL_OK : check_words(ctl);
 }
 
 static int
@@ -603,9 +714,13 @@ options_read(struct ctl *ctl, int argc, char **argv)
     code = take_environment(ctl);
     for (; code == CTL_OK && parse.at < argc; parse.at++) {
         const char *arg = argv[parse.at];
-
         /* A negative number is a value, not an option. */
-        if (arg[0] == '-' && arg[1 + strspn(arg + 1, "0123456789")] != '\0') {
+        bool is_option = !parse.has_only_words && arg[0] == '-' &&
+                         arg[1 + strspn(arg + 1, "0123456789")] != '\0';
+
+        if (is_option && !strcmp(arg, "--")) {
+            parse.has_only_words = true;
+        } else if (is_option) {
             code = take_option(&parse);
         } else {
             take_word(&parse, arg);
@@ -621,16 +736,26 @@ options_read(struct ctl *ctl, int argc, char **argv)
     return code == CTL_OK ? find_verb(&parse) : code;
 }
 
+static bool
+is_password_option(struct bytes name)
+{
+    int i = find_option(name);
+
+    return i >= 0 && rows[i].option == OPTION_PASS;
+}
+
 void
 options_hide_passwords(int argc, char **argv)
 {
     for (int i = argc - 1; i > 0; i--) {
         char *login = strstr(argv[i], "://"), *end = strrchr(argv[i], '@');
+        char *sign = argv[i] + strcspn(argv[i], "=");
 
-        if (!strcmp(argv[i - 1], "-a") || !strcmp(argv[i - 1], "--pass")) {
+        if (is_password_option(bytes_str(argv[i - 1]))) {
             arguments_hide(argv[i], strlen(argv[i]));
-        } else if (!strncmp(argv[i], "--pass=", 7)) {
-            arguments_hide(argv[i] + 7, strlen(argv[i] + 7));
+        } else if (*sign == '=' && is_password_option(bytes_of(
+                                       argv[i], (size_t)(sign - argv[i])))) {
+            arguments_hide(sign + 1, strlen(sign + 1));
         } else if (login != NULL && end != NULL && end > login) {
             arguments_hide(login + 3, (size_t)(end - login - 3));
         }
@@ -640,8 +765,6 @@ options_hide_passwords(int argc, char **argv)
 bool
 options_of_source(struct ctl *source, const struct ctl *ctl, const char *url)
 {
-    const char *password = env("KULA_SOURCE_AUTH");
-
     *source = (struct ctl){.verb = ctl->verb,
                            .host = "127.0.0.1",
                            .port = PORT_USUAL,
@@ -652,9 +775,11 @@ options_of_source(struct ctl *source, const struct ctl *ctl, const char *url)
     source->tls = ctl->source_tls;
     source->tls.is_on = false; /* the URL decides */
     source->tls.first_host[0] = '\0';
-    if (password[0] != '\0')
-        set_text(&source->password, password, strlen(password));
-    if (!read_url(source, url, INT32_MAX)) return false;
+    own_env(&source->password, "KULA_SOURCE_AUTH");
+    own_env(&source->sentinel_user, "KULA_SENTINEL_USER");
+    own_env(&source->sentinel_password, "KULA_SENTINEL_AUTH");
+    if (!options_is_address(url) || !read_address(source, url, INT32_MAX))
+        return false;
     resolve_login(source);
     return true;
 }
@@ -666,4 +791,6 @@ options_deinit(struct ctl *ctl)
     mem_free(ctl->user);
     mem_free(ctl->password);
     mem_free(ctl->url_login);
+    mem_free(ctl->sentinel_user);
+    mem_free(ctl->sentinel_password);
 }

@@ -6,7 +6,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { OTHERS_TIMEOUT_MS = 2000 }; /* for a node that may be dead */
+enum {
+    OTHERS_TIMEOUT_MS = 2000, /* for a node that may be dead */
+    PROBES_MAX = 3,           /* of gather_is_outside() */
+};
 
 static bool
 is_removed(const redisReply *row)
@@ -164,6 +167,31 @@ gather_run(struct gather *gather, const struct ctl *ctl, int count,
     return true;
 }
 
+bool
+gather_is_outside(const struct gather *gather, const struct ctl *ctl)
+{
+    struct peer peer;
+    uint32_t tried = 0;
+    bool is_outside;
+
+    for (uint32_t i = 0; i < gather->count; i++) {
+        if (!gather->nodes[i].is_first && gather->nodes[i].answer != NULL)
+            return false;
+    }
+    is_outside = peer_open_first(&peer, ctl) && peer_is_forwarded(&peer);
+    peer_close(&peer);
+    for (uint32_t i = 0; i < gather->count && is_outside && tried < PROBES_MAX;
+         i++) {
+        const struct gathered *node = &gather->nodes[i];
+
+        if (node->is_first || !value_bool(node->row, "reachable")) continue;
+        tried++;
+        is_outside = !gather_open(&peer, ctl, node) && peer.code != CTL_NO_AUTH;
+        peer_close(&peer);
+    }
+    return is_outside && tried > 0;
+}
+
 void
 gather_deinit(struct gather *gather)
 {
@@ -205,8 +233,8 @@ is_named(const struct gathered *node, const struct ctl *ctl, const char *name)
     int64_t number;
 
     if (name == NULL) return node->is_first;
-    if (number_parse_int(bytes_str(name), &number))
-        return number == node->number;
+    if (number_parse_int(bytes_str(name), &number) && number == node->number)
+        return true;
     colon = strrchr(name, ':');
     if (colon == NULL || !number_parse_int(bytes_str(colon + 1), &number)) {
         return name[0] != '\0' && (value_is(node->row, "name", name) ||
@@ -228,19 +256,32 @@ gather_find(const struct gather *gather, const struct ctl *ctl,
             const char *name)
 {
     struct gathered *found = NULL;
-    uint32_t count = 0, i;
+    struct buf list = {0};
+    uint32_t count = 0;
 
-    for (i = 0; i < gather->count; i++) {
+    for (uint32_t i = 0; i < gather->count; i++) {
         if (!is_named(&gather->nodes[i], ctl, name)) continue;
         found = &gather->nodes[i];
         count++;
+        buf_must_printf(&list, "\n  node %lld at %s, id %s",
+                        (long long)found->number, found->address,
+                        value_text(found->row, "id"));
+        if (!value_is(found->row, "name", ""))
+            buf_must_printf(&list, ", named %s",
+                            value_text(found->row, "name"));
     }
-    if (count == 1) return found;
-    (void)ctl_fail(ctl, CTL_USAGE,
-                   "%s matches %s; use a number from 'kula-ctl status'",
-                   name != NULL ? name : "the contacted node",
-                   count == 0 ? "no member" : "several members");
-    return NULL;
+    if (name == NULL) name = "the contacted node";
+    if (count == 0) {
+        (void)ctl_fail(
+            ctl, CTL_USAGE,
+            "%s matches no member; use a number from 'kula-ctl status'", name);
+    } else if (count > 1) {
+        (void)ctl_fail(ctl, CTL_USAGE,
+                       "%s matches several members; use an address or id:%.*s",
+                       name, (int)list.used, list.data);
+    }
+    buf_deinit(&list);
+    return count == 1 ? found : NULL;
 }
 
 void
@@ -322,6 +363,9 @@ gather_tell(struct ctl *ctl, int count, const char **words,
         code = write(ctl, &gather, &out);
         ctl_print(&out);
         if (gather.missing > 0) code = CTL_TIMED_OUT;
+        if (gather.missing > 0 && gather_is_outside(&gather, ctl))
+            fprintf(stderr, "kula-ctl: a forwarded port reaches only one node; "
+                            "for all, run this in the ring's network\n");
     }
     gather_deinit(&gather);
     return code;

@@ -34,6 +34,9 @@ struct gather {
 bool gather_run(struct gather *gather, const struct ctl *ctl, int count,
                 const char **words);
 void gather_deinit(struct gather *gather);
+/* Return true if kula-ctl runs outside the ring's network: it reaches the first
+ * node through a forwarded port, and not the others that this node reaches. */
+bool gather_is_outside(const struct gather *gather, const struct ctl *ctl);
 /* Fill in the nodes from a `status` that the caller has set. */
 void gather_list_nodes(struct gather *gather, const struct ctl *ctl);
 /* Connect to one node, as peer_open() does. */

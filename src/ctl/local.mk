@@ -116,6 +116,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/status/status_vitals.h \
 	src/ctl/migrate/subscription.c \
 	src/ctl/migrate/subscription.h \
+	src/ctl/backup/sync.c \
+	src/ctl/backup/sync.h \
 	src/ctl/table.c \
 	src/ctl/table.h \
 	src/ctl/migrate/tally.c \

@@ -3,8 +3,10 @@
 #include "ctl/tunnel.h"
 
 #include <errno.h>
+#include <netdb.h>
 #include <poll.h>
 #include <stdio.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 static bool
@@ -168,6 +170,39 @@ take(struct peer *peer, const struct ctl *ctl, redisContext *context,
     return greet(peer, ctl);
 }
 
+static void
+note_end(struct peer *peer, int fd, bool is_ours)
+{
+    struct sockaddr_storage storage = {0};
+    struct sockaddr *address = (struct sockaddr *)&storage;
+    socklen_t size = sizeof(storage);
+    char host[INET6_ADDRSTRLEN], port[8];
+    size_t used = strlen(peer->ends);
+
+    if ((is_ours ? getsockname(fd, address, &size)
+                 : getpeername(fd, address, &size)) != 0 ||
+        getnameinfo(address, size, host, sizeof(host), port, sizeof(port),
+                    NI_NUMERICHOST | NI_NUMERICSERV) != 0)
+        return;
+    (void)snprintf(peer->ends + used, sizeof(peer->ends) - used,
+                   storage.ss_family == AF_INET6 ? " %s=[%s]:%s" : " %s=%s:%s",
+                   is_ours ? "addr" : "laddr", host, port);
+}
+
+bool
+peer_is_forwarded(struct peer *peer)
+{
+    redisReply *info = peer_call(peer, 2, (const char *[]){"CLIENT", "INFO"});
+    const char *found = info != NULL && info->str != NULL
+                            ? strstr(info->str, peer->ends)
+                            : NULL;
+    bool is_forwarded = info != NULL && peer->ends[0] != '\0' &&
+                        (found == NULL || found[strlen(peer->ends)] != ' ');
+
+    freeReplyObject(info);
+    return is_forwarded;
+}
+
 static bool
 open_tcp(struct peer *peer, const struct ctl *ctl, const char *host,
          uint16_t port, int64_t timeout_ms, const char *advice)
@@ -182,8 +217,11 @@ open_tcp(struct peer *peer, const struct ctl *ctl, const char *host,
                              ? " (if this is a TLS port, use rediss://)"
                              : " (if this is a TLS port, use --tls)";
     (void)snprintf(where, sizeof(where), "%s:%u", host, port);
-    if (context != NULL && context->err == 0)
+    if (context != NULL && context->err == 0) {
         (void)redisSetTimeout(context, timeout);
+        note_end(peer, context->fd, true);
+        note_end(peer, context->fd, false);
+    }
     if (context != NULL && context->err == 0 && ctl->tls.is_on) {
         peer->tunnel = tunnel_open(&ctl->tls, host, context->fd, why);
         if (peer->tunnel == NULL) {
@@ -229,6 +267,13 @@ peer_close(struct peer *peer)
     peer->context = NULL;
     tunnel_free(peer->tunnel);
     peer->tunnel = NULL;
+}
+
+void
+peer_abandon(struct peer *peer, int code, const char *why)
+{
+    (void)fails(peer, code, "", why);
+    peer_close(peer);
 }
 
 static redisReply *
@@ -343,9 +388,7 @@ peer_poll(struct peer *peer, int wait_ms)
         (void)redisReaderFeed(context->reader, chunk, (size_t)size);
         (void)redisGetReplyFromReader(context, &reply);
     }
-    if (reply == NULL && (size < 0 || context->err != 0)) {
-        (void)fails(peer, CTL_NO_CONNECTION, "", "the connection broke");
-        peer_close(peer);
-    }
+    if (reply == NULL && (size < 0 || context->err != 0))
+        peer_abandon(peer, CTL_NO_CONNECTION, "the connection broke");
     return reply;
 }

@@ -9,13 +9,16 @@
 
 #include <hiredis/hiredis.h>
 
+enum { PEER_ENDS_BYTES = 128 };
+
 struct tunnel;
 
 struct peer {
     redisContext *context; /* owned; NULL: not connected */
     struct tunnel *tunnel; /* owned; NULL without TLS */
     const char *tls_hint;  /* for a plain connection, until its first reply */
-    int code;              /* of the last failure; CTL_OK: none */
+    char ends[PEER_ENDS_BYTES]; /* as in CLIENT INFO; "" if not TCP */
+    int code;                   /* of the last failure; CTL_OK: none */
     char error[CTL_ERROR_MAX];
 };
 
@@ -26,6 +29,11 @@ bool peer_open(struct peer *peer, const struct ctl *ctl, const char *host,
 /* The node that the command line names. */
 bool peer_open_first(struct peer *peer, const struct ctl *ctl);
 void peer_close(struct peer *peer);
+/* Close it, and set code and error. */
+void peer_abandon(struct peer *peer, int code, const char *why);
+/* Return true if the server sees other addresses at the ends of the connection
+ * than we do, as behind a published port or a tunnel. */
+bool peer_is_forwarded(struct peer *peer);
 /* The reply, which the caller frees (freeReplyObject). NULL: an error, or an
  * error reply; code and error say which. */
 redisReply *peer_call(struct peer *peer, int count, const char **words);

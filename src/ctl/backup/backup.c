@@ -13,6 +13,7 @@
 #include "base/number.h"
 #include "ctl/backup/backup_cut.h"
 #include "ctl/backup/frame_file.h"
+#include "ctl/backup/sync.h"
 #include "ctl/migrate/export.h"
 #include "ctl/table.h"
 #include "store/collections/collection_view.h"
@@ -45,6 +46,7 @@ struct backup_job {
     struct buf wanted; /* struct wanted; sorted in the second pass */
     size_t missing;    /* of those */
     bool is_second_pass;
+    bool is_collected; /* by the contacted node; see sync.h */
     /* Progress. */
     struct cut_node *node;
     uint32_t nodes_done, nodes_total, steps;
@@ -384,6 +386,43 @@ write_rules(struct backup_job *job, struct cut_node *node)
     return is_ok;
 }
 
+/* The new file has its own header and function libraries. */
+static bool
+pass_item(void *context, const struct rdb_item *item)
+{
+    struct backup_job *job = context;
+
+    if (item->kind == RDB_LIBRARY) return true;
+    if (item->kind == RDB_SKIPPED)
+        return failure_set(
+            &job->failure, CTL_NEGATIVE,
+            "the backup has %s; use the node's version of kula-ctl",
+            item->skipped.what);
+    if (item->kind == RDB_AUX) {
+        struct bytes name = item->element.name;
+
+        if (bytes_equal(name, BYTES_LIT(BACKUP_AUX_TIME))) {
+            (void)number_parse_int(item->element.value, &job->time_ms);
+        } else if (bytes_equal(name, BYTES_LIT(BACKUP_AUX_USER))) {
+            job->users++;
+        } else if (!bytes_equal(name, BYTES_LIT(BACKUP_AUX_RULE))) {
+            return true;
+        }
+    }
+    return job->write(job->writer, item);
+}
+
+static bool
+is_outside(const struct ctl *ctl)
+{
+    struct gather gather;
+    bool is_outside =
+        gather_run(&gather, ctl, 0, NULL) && gather_is_outside(&gather, ctl);
+
+    gather_deinit(&gather);
+    return is_outside;
+}
+
 static bool
 produce(void *context, rdb_visitor *write, void *writer)
 {
@@ -394,6 +433,13 @@ produce(void *context, rdb_visitor *write, void *writer)
     if (job->cut.ctl->is_functions_only) return true;
     job->write = write;
     job->writer = writer;
+    job->is_collected = job->cut.relay == NULL && is_outside(job->cut.ctl);
+    if (job->is_collected) {
+        meter_note("only the contacted node can be reached from here, so it "
+                   "collects the backup");
+        return sync_read_backup(job->cut.ctl, pass_item, job, &job->meter,
+                                &job->failure);
+    }
     if (!cut_take(&job->cut)) return false;
     for (first = job->cut.nodes; first->slot_count == 0;)
         first++;
@@ -419,17 +465,19 @@ report(const struct backup_job *job, const struct export_source *source,
         tally_json(&source->tally, &json);
         json_int(&json, "users", (int64_t)job->users);
         json_int(&json, "time_ms", job->time_ms);
-        json_int(&json, "paused_ms", job->cut.paused_ms);
+        if (!job->is_collected)
+            json_int(&json, "paused_ms", job->cut.paused_ms);
         json_int(&json, "elapsed_ms", meter_elapsed_ms(&job->meter));
         json_finish(&json);
     } else {
         buf_must_printf(&out, "Backed up ");
         tally_write(&source->tally, &out);
-        buf_must_printf(&out,
-                        " to %s: %s.\nUsers: %" PRIu64
-                        ". Writes paused for %" PRId64 " ms.\n",
-                        path, table_size((int64_t)source->bytes).text,
-                        job->users, job->cut.paused_ms);
+        buf_must_printf(&out, " to %s: %s.\nUsers: %" PRIu64 ".", path,
+                        table_size((int64_t)source->bytes).text, job->users);
+        if (!job->is_collected)
+            buf_must_printf(&out, " Writes paused for %" PRId64 " ms.",
+                            job->cut.paused_ms);
+        buf_must_add(&out, "\n", 1);
     }
     ctl_print(&out);
 }

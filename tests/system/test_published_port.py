@@ -1,0 +1,74 @@
+"""kula-ctl outside the ring's network, where one forwarded port leads in."""
+
+import contextlib
+import select
+import socket
+import socketserver
+import threading
+
+import pytest
+
+from harness import CTL, TIMEOUT, run, wait_for
+from ports import free_port
+from redis_peer import contents, fill
+
+
+@contextlib.contextmanager
+def published(node):
+    """Yield a port that is forwarded to the node."""
+    class Forward(socketserver.BaseRequestHandler):
+        def handle(self):
+            with contextlib.suppress(OSError), \
+                    socket.create_connection((node.host, node.port)) as inner:
+                other = {inner: self.request, self.request: inner}
+                while True:
+                    end = select.select(other, [], [])[0][0]
+                    if not (data := end.recv(65536)):
+                        return
+                    other[end].sendall(data)
+
+    class Server(socketserver.ThreadingTCPServer):
+        allow_reuse_address = daemon_threads = True
+
+    with Server(("127.0.0.1", free_port()), Forward) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield server.server_address[1]
+        finally:
+            server.shutdown()
+
+
+@pytest.fixture
+def ring(make_ring):
+    """Five nodes that take no clients at their announced address."""
+    ring = make_ring(5)
+    for node in ring:
+        node.host = "127.0.0.2"
+        node.options += ["--bus-bind", "127.0.0.1",
+                         "--announce-address", "127.0.0.1"]
+        node.start(wait=False)
+    return ring
+
+
+@pytest.mark.full
+def test_backup(ring, start_node, tmp_path):
+    wait_for(lambda: len(ring[0].call("KULA.NODES")) == 5 and
+             ring[0].ctl("ready").returncode == 0)
+    ring[0].call("ACL", "SETUSER", "saver", "on", ">secret", "%R~*",
+                 "+kula.backup", "+kula.status", "+acl|list", "+function|list",
+                 "+client|info", "+sync")
+    wait_for(lambda: "saver" in ring[1].call("ACL", "USERS"))
+    source, target = start_node(), start_node()
+    fill(source, size=6000, field_expiry=True, functions=True)
+    expected = contents(source)
+    assert source.ctl("export", tmp_path / "all.rdb").returncode == 0
+    assert ring[0].ctl("import", tmp_path / "all.rdb").returncode == 0
+    with published(ring[1]) as port:
+        result = run(CTL, "-p", port, "--user", "saver", "-a", "secret",
+                     "backup", tmp_path / "backup", f"--wait={TIMEOUT}")
+        assert f"Backed up {len(expected)} keys" in result.stdout, result.stderr
+        assert "in the ring's network" in run(CTL, "-p", port, "disk").stderr
+    assert target.ctl("restore", tmp_path / "backup").returncode == 0
+    assert contents(target) == expected
+    assert target.call("FCALL", "answer", 0) == 42
+    assert "saver" in target.call("ACL", "USERS")

@@ -27,6 +27,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/migrate/differ.h \
 	src/ctl/migrate/digest.c \
 	src/ctl/migrate/digest.h \
+	src/ctl/migrate/directives.c \
+	src/ctl/migrate/directives.h \
 	src/ctl/disk.c \
 	src/ctl/migrate/edit.c \
 	src/ctl/migrate/edit.h \
@@ -97,6 +99,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/migrate/scan_import.c \
 	src/ctl/segment.c \
 	src/ctl/segment.h \
+	src/ctl/migrate/sentinels.c \
+	src/ctl/migrate/sentinels.h \
 	src/ctl/migrate/shadow.c \
 	src/ctl/migrate/shadow.h \
 	src/ctl/slowlog.c \

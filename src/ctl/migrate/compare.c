@@ -140,16 +140,15 @@ compare_run(struct ctl *ctl)
     bool is_ok;
     int code;
 
-    if (ctl->word_count != 1) return ctl_usage(ctl);
+    if (ctl->word_count < 1 || ctl->word_count > 2) return ctl_usage(ctl);
     meter_init(&compare.meter);
-    is_ok =
-        source_open(&compare.source, ctl, ctl->words[0], &compare.failure) &&
-        pipeline_open_ring(&compare.ring, ctl, &compare.failure) &&
-        fetch_check_databases(ctl, &compare.failure) &&
-        source_pin(&compare.source) &&
-        source_scan(&compare.source, check_source_keys, &compare) &&
-        fetch_scan(&compare.ring, check_ring_keys, &compare) &&
-        exclude_unread_keys(&compare) && recheck(&compare);
+    is_ok = source_open(&compare.source, ctl, &compare.failure) &&
+            pipeline_open_ring(&compare.ring, ctl, &compare.failure) &&
+            fetch_check_databases(ctl, &compare.failure) &&
+            source_pin(&compare.source) &&
+            source_scan(&compare.source, check_source_keys, &compare) &&
+            fetch_scan(&compare.ring, check_ring_keys, &compare) &&
+            exclude_unread_keys(&compare) && recheck(&compare);
     meter_clear();
     if (compare.different.total > PRINTED_KEYS_MAX)
         meter_note("and %" PRIu64 " more; --json lists up to %d keys",

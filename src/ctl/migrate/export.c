@@ -520,7 +520,14 @@ export_run(struct ctl *ctl)
     export.path = ctl->words[0];
     if (!fetch_check_databases(ctl, &failure))
         return ctl_fail(ctl, failure.code, "%s", failure.text);
-    if (source_is_url(export.path)) return import_run_reversed(ctl);
+    /* A name such as dump-12:30 looks like an address too. */
+    if (options_is_address(export.path)) {
+        if (strstr(export.path, "://") != NULL || ctl->is_following ||
+            ctl->copies_settings)
+            return import_run_reversed(ctl);
+        meter_note("writing a file named %s; for a server, write redis://%s",
+                   export.path, export.path);
+    }
     if (ctl->is_following || ctl->copies_settings)
         return ctl_fail(ctl, CTL_USAGE,
                         "--follow and --settings need a redis:// URL");

@@ -7,6 +7,9 @@
  *
  * The stream resumes where it broke if the source's backlog allows. Otherwise
  * the ring is flushed for a new snapshot, since keys may have been deleted.
+ *
+ * A failover by the source's Sentinels counts as a broken connection. The new
+ * master resumes the stream only if it has all that the ring has applied.
  */
 #include "ctl/migrate/import.h"
 
@@ -28,6 +31,7 @@ enum {
     SAMPLES_MAX = 16384,
     SNAPSHOTS_MAX = 10,
     BREAKS_MAX = 3,
+    CONFIRM_MS = 500,
 };
 
 /* The source had written up to `offset` at that time. */
@@ -47,6 +51,10 @@ struct follow {
     struct sample newest;
     int64_t reached_ms;  /* the time of the newest sample that it has reached */
     int64_t cut_over_ms; /* when that was asked for; 0: not yet */
+    uint64_t
+        failovers; /* the source's, before the master whose data the ring has */
+    const char *doubt; /* why the Sentinels hold up the cut-over, or NULL */
+    int64_t doubted_ms, give_up_ms;
 };
 
 enum ending { ENDED_DONE, ENDED_FAILED, ENDED_BROKEN, ENDED_STALE };
@@ -114,6 +122,32 @@ has_cut_over(struct follow *follow)
            follow->import->offset == follow->psync.offset;
 }
 
+/* Return true if the source's Sentinels, if any, still take it for the master.
+ * Set the failure if their doubts last. */
+static bool
+is_confirmed(struct follow *follow)
+{
+    const struct ctl *ctl = follow->import->ctl;
+    const char *doubt;
+
+    if (follow->source->failovers != follow->failovers ||
+        wait_now_ms() < follow->doubted_ms + CONFIRM_MS)
+        return false;
+    doubt = source_doubt_master(follow->source, !ctl->is_forced);
+    if (doubt == NULL) return true;
+    if (doubt != follow->doubt) {
+        meter_note("the cut-over waits, because %s", doubt);
+        if (follow->doubt == NULL)
+            follow->give_up_ms = pipeline_deadline_ms(ctl);
+    }
+    follow->doubt = doubt;
+    follow->doubted_ms = wait_now_ms();
+    if (follow->doubted_ms > follow->give_up_ms)
+        (void)failure_set(&follow->import->failure, CTL_REFUSED,
+                          IMPORT_NO_CUT_OVER, doubt);
+    return false;
+}
+
 /* ---- the stream ---- */
 
 static enum replay_result
@@ -168,7 +202,8 @@ apply_stream(struct follow *follow)
             !take_sample(follow, wait_now_ms()))
             return ENDED_FAILED;
         if (follow->replay.recopy.wanted_count == 0) note_progress(follow);
-        if (has_cut_over(follow)) return ENDED_DONE;
+        if (has_cut_over(follow) && is_confirmed(follow)) return ENDED_DONE;
+        if (follow->import->failure.code != CTL_OK) return ENDED_FAILED;
         show_lag(follow);
     }
 }
@@ -205,9 +240,9 @@ end_replay(struct follow *follow)
 }
 
 /* A source with another history has restarted or failed over, and may be empty.
- */
+ * A replica that its Sentinels have promoted is not. */
 static bool
-start_over(struct follow *follow, const char *old_id)
+start_over(struct follow *follow, const char *old_id, bool has_failed_over)
 {
     struct import *import = follow->import;
     const char *obstacle = NULL;
@@ -215,7 +250,8 @@ start_over(struct follow *follow, const char *old_id)
     if (import->snapshots >= SNAPSHOTS_MAX)
         obstacle = "that has happened too often";
     if (!import->owns_ring) obstacle = "the ring may hold other keys too";
-    if (strcmp(old_id, follow->psync.id) != 0)
+    if (strcmp(old_id, follow->psync.id) != 0 &&
+        !(has_failed_over && source_succeeds(follow->source, old_id)))
         obstacle = "the source has restarted or failed over";
     if (obstacle != NULL) {
         return failure_set(&import->failure, CTL_REFUSED,
@@ -223,8 +259,11 @@ start_over(struct follow *follow, const char *old_id)
                            "ring was left as it is",
                            obstacle);
     }
-    meter_note("starting over with a new snapshot; a larger repl-backlog-size "
-               "on the source makes that rarer");
+    meter_note(
+        "starting over with a new snapshot; %s",
+        has_failed_over
+            ? "the new master cannot continue the old one's stream"
+            : "a larger repl-backlog-size on the source makes that rarer");
     if (!loader_flush(&import->loader)) return false;
     freeReplyObject(pipeline_call(&import->ring, PIPELINE_ANY_DB,
                                   PIPELINE_WORDS(BYTES_LIT("FLUSHALL"))));
@@ -294,23 +333,40 @@ connect_source(struct follow *follow, bool resumes)
     return PSYNC_FAILED;
 }
 
+/* Offsets and values that were read ahead of the stream may be of writes that
+ * the new master lacks. Its clients also need time to find it. */
+static void
+forget_old_master(struct follow *follow)
+{
+    recopy_want_all_again(&follow->replay.recopy);
+    follow->samples.used = 0;
+    follow->reached_ms = 0;
+    follow->replay.last_write_ms = wait_now_ms();
+}
+
 static enum ending
 run_connection(struct follow *follow, bool resumes)
 {
     char old_id[sizeof(follow->psync.id)];
     enum psync_start start;
+    bool has_failed_over;
 
     memcpy(old_id, follow->psync.id, sizeof(old_id));
     start = connect_source(follow, resumes);
     if (start == PSYNC_FAILED) return ENDED_FAILED;
     if (start == PSYNC_REFUSED) return ENDED_DONE;
+    has_failed_over = follow->failovers != follow->psync.failovers;
+    follow->failovers = follow->psync.failovers;
+    follow->doubt = NULL;
     if (start == PSYNC_RESUMED && resumes) {
+        if (has_failed_over) forget_old_master(follow);
         follow->import->resumptions++;
         meter_note("resumed the stream at offset %" PRId64,
                    follow->psync.offset);
         return apply_stream(follow);
     }
-    if (follow->import->snapshots > 0 && !start_over(follow, old_id))
+    if (follow->import->snapshots > 0 &&
+        !start_over(follow, old_id, has_failed_over))
         return ENDED_FAILED;
     return copy_snapshot(follow);
 }
@@ -329,6 +385,7 @@ follow_run(struct import *import, struct source *source)
 
     resp_parser_init(&follow.parser, STORE_VALUE_MAX);
     follow.parser.is_trusted = true;
+    source_follow_failovers(source, import->ctl->is_following);
     while (ending != ENDED_DONE && import->failure.code == CTL_OK) {
         ending = run_connection(&follow, ending == ENDED_BROKEN);
         if (ending != ENDED_DONE && !import->ctl->is_following)
@@ -336,6 +393,7 @@ follow_run(struct import *import, struct source *source)
                 &import->failure, CTL_NO_CONNECTION,
                 "the source closed the connection during the snapshot");
     }
+    source_follow_failovers(source, false);
     psync_close(&follow.psync);
     end_replay(&follow);
     resp_parser_deinit(&follow.parser);

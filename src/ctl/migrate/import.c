@@ -4,6 +4,7 @@
  */
 #include "ctl/migrate/import.h"
 
+#include "ctl/migrate/directives.h"
 #include "ctl/table.h"
 #include "os/rdb_file.h"
 #include "rdb/reader.h"
@@ -92,7 +93,43 @@ struct file {
     bool is_checking;
     uint64_t size; /* 0: not a regular file */
     struct rdb_file data;
+    char start[8]; /* its first bytes */
 };
+
+#define AOF_ADVICE "start Redis on it, and import from that server"
+
+/* Say what a file is that was taken for RDB data, or return NULL. */
+static const char *
+identify(const struct file *file)
+{
+    static const struct {
+        const char *start, *text;
+    } kinds[] = {
+        {"\x1f\x8b", "it is compressed; use 'zcat FILE | kula-ctl import -'"},
+        {"\x28\xb5\x2f\xfd",
+         "it is compressed; use 'zstdcat FILE | kula-ctl import -'"},
+        {"\xfd"
+         "7zXZ",
+         "it is compressed; use 'xzcat FILE | kula-ctl import -'"},
+        {"BZh", "it is compressed; use 'bzcat FILE | kula-ctl import -'"},
+        {"*", "it is an append-only file; " AOF_ADVICE},
+        {"#TS:", "it is an append-only file; " AOF_ADVICE},
+        {"file ", "it is the manifest of append-only files; " AOF_ADVICE},
+    };
+    const char *suffix = strrchr(file->path, '.');
+
+    if (file->data.error == EISDIR)
+        return "it is a directory. Name the RDB file in it. For append-only "
+               "files, " AOF_ADVICE;
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+        if (!memcmp(file->start, kinds[i].start, strlen(kinds[i].start)))
+            return kinds[i].text;
+    }
+    /* Redis 5 and 6 start it with RDB data. */
+    if (suffix != NULL && !strcmp(suffix, ".aof"))
+        return "it is an append-only file; " AOF_ADVICE;
+    return NULL;
+}
 
 static struct bytes
 next_chunk(void *self)
@@ -101,6 +138,7 @@ next_chunk(void *self)
     struct import *import = file->import;
     uint64_t done = file->data.offset, keys = tally_keys(&import->loader.tally);
     int64_t elapsed_ms = meter_elapsed_ms(&import->meter) + 1;
+    struct bytes chunk;
 
     if (file->is_checking) {
         meter_show(&import->meter, "checking: %s",
@@ -119,7 +157,11 @@ next_chunk(void *self)
                                 (double)(file->size - done) / (double)done))
                 .text);
     }
-    return rdb_file_next(&file->data);
+    chunk = rdb_file_next(&file->data);
+    if (done == 0 && chunk.size > 0)
+        memcpy(file->start, chunk.data,
+               min_u64(chunk.size, sizeof(file->start)));
+    return chunk;
 }
 
 static bool
@@ -136,7 +178,12 @@ read_file(struct file *file, rdb_visitor *visit, void *context)
     struct rdb_input input = rdb_input_of_source(next_chunk, file);
     struct failure *failure = &file->import->failure;
     bool is_ok = rdb_read_whole_file(&input, visit, context);
+    const char *kind = is_ok ? NULL : identify(file);
 
+    if (kind != NULL)
+        return failure_set(failure,
+                           file->data.error != 0 ? CTL_NO_FILE : CTL_DAMAGED,
+                           "%s: not an RDB file: %s", file->path, kind);
     if (file->data.error != 0)
         return failure_set(failure, CTL_NO_FILE, "%s: %s", file->path,
                            strerror(file->data.error));
@@ -215,10 +262,13 @@ write_json(const struct import *import, int code, int64_t evictions,
     json_int(&json, "evictions", evictions);
     json_int(&json, "elapsed_ms", meter_elapsed_ms(&import->meter));
     json_text(&json, "method",
-              !source_is_url(import->ctl->words[0]) ? "file"
-              : import->uses_scan                   ? "scan"
-                                                    : "psync");
+              import->source == NULL ? "file"
+              : import->uses_scan    ? "scan"
+                                     : "psync");
+    directives_json(buf_bytes(&import->directives), &json);
     if (import->ctl->is_following) {
+        if (import->source != NULL)
+            json_int(&json, "failovers", (int64_t)import->source->failovers);
         if (import->target != NULL)
             key_report_json(&import->extra, &json, "extra");
         json_int(&json, "passes", (int64_t)import->passes);
@@ -238,6 +288,9 @@ advise(const struct import *import)
 {
     if (import->is_link_down)
         return "check the source's primary before clients switch";
+    if (import->is_unconfirmed)
+        return "check that its Sentinels still name the source as the master "
+               "before clients switch";
     if (import->extra.total > 0)
         return "the target has keys that the ring lacks. If they are stale, "
                "delete them or export with --prune before clients switch";
@@ -248,6 +301,8 @@ advise(const struct import *import)
     if (import->target == NULL && !import->was_empty)
         return "the ring had keys before. Look for stale ones with 'kula-ctl "
                "compare' before clients switch";
+    if (import->directives.used > 0)
+        return "add the directives below before clients switch";
     return "clients can switch now";
 }
 
@@ -280,6 +335,7 @@ write_text(const struct import *import, struct buf *out)
                         "source at offset %" PRId64 ": %s.\n",
                         import->commands, import->offset, advice);
     }
+    directives_write(buf_bytes(&import->directives), out);
 }
 
 static int
@@ -307,6 +363,46 @@ report(const struct import *import, int64_t evictions)
 }
 
 static void
+find_directives(struct import *import)
+{
+    if (import->source->sentinels == NULL) return;
+    directives_find(import->source,
+                    import->ctl->is_dry_run ? NULL : import->ctl,
+                    &import->directives);
+}
+
+/* Say early what the cut-over will need. */
+static void
+prepare_cut_over(struct import *import, struct source *source)
+{
+    struct buf text = {0};
+
+    find_directives(import);
+    directives_write(buf_bytes(&import->directives), &text);
+    if (text.used > 0) meter_note("%.*s", (int)text.used - 1, text.data);
+    buf_deinit(&text);
+    import->is_unconfirmed = source->sentinels == NULL && !source->is_kula &&
+                             source_is_watched(source);
+    if (import->is_unconfirmed)
+        meter_note("warning: Sentinels watch the source, and a failover could "
+                   "go unnoticed. To follow one, import from a Sentinel's "
+                   "address");
+}
+
+/* SCAN cannot continue at another server, so it can only refuse. */
+static bool
+confirm_scan(struct import *import, struct source *source)
+{
+    const char *doubt =
+        import->ctl->is_following
+            ? source_doubt_master(source, !import->ctl->is_forced)
+            : NULL;
+
+    return doubt == NULL || failure_set(&import->failure, CTL_REFUSED,
+                                        IMPORT_NO_CUT_OVER, doubt);
+}
+
+static void
 copy_server(struct import *import, struct source *source)
 {
     import->settings = (struct carry_over){
@@ -314,10 +410,14 @@ copy_server(struct import *import, struct source *source)
         .to = import->loader.ring,
         .copies = import->ctl->copies_settings && !import->ctl->is_dry_run};
     if (!carry_over_run(&import->settings)) return;
+    if (import->ctl->is_following) prepare_cut_over(import, source);
     import->owns_ring = import->was_empty && !source->is_cluster;
     import->uses_scan |= import->ctl->method == METHOD_SCAN;
     if (!import->uses_scan && !follow_run(import, source)) return;
-    if (import->uses_scan && !scan_import_run(import, source)) return;
+    if (import->uses_scan &&
+        !(scan_import_run(import, source) && confirm_scan(import, source)))
+        return;
+    find_directives(import);
     if (import->ctl->is_following &&
         source_is_link_down(source, &import->is_link_down) &&
         import->is_link_down)
@@ -333,6 +433,7 @@ run_from(struct import *import, struct file *file, struct source *source)
                                               : import->failure.code;
     int64_t evictions;
 
+    import->source = source;
     if (code != CTL_OK)
         return import->failure.code != CTL_OK ? report(import, 0) : code;
     evictions = import_count_evictions(import);
@@ -357,6 +458,7 @@ import_deinit(struct import *import)
     loader_deinit(&import->loader);
     key_report_deinit(&import->skipped);
     key_report_deinit(&import->extra);
+    buf_deinit(&import->directives);
 }
 
 int
@@ -364,23 +466,29 @@ import_run(struct ctl *ctl)
 {
     struct import import = {.ctl = ctl, .loader.skipped = &import.skipped};
     struct file file = {.import = &import, .activity = "importing"};
+    bool is_server = ctl->word_count > 0 && options_is_address(ctl->words[0]);
     struct source source;
     int code;
 
-    if (ctl->word_count != 1 || ctl->prunes) return ctl_usage(ctl);
-    if (ctl->is_following && (ctl->is_dry_run || !source_is_url(ctl->words[0])))
+    if (ctl->word_count < 1 || ctl->word_count > (is_server ? 2 : 1) ||
+        ctl->prunes)
+        return ctl_usage(ctl);
+    if (ctl->is_following && (ctl->is_dry_run || !is_server))
         return ctl_fail(ctl, CTL_USAGE,
                         "--follow needs a redis:// URL, and has no --dry-run");
-    if (ctl->method != METHOD_AUTO && !source_is_url(ctl->words[0]))
+    if (ctl->method != METHOD_AUTO && !is_server)
         return ctl_fail(ctl, CTL_USAGE, "--method needs a redis:// URL");
-    if (ctl->copies_settings && !source_is_url(ctl->words[0]))
+    if (ctl->copies_settings && !is_server)
         return ctl_fail(ctl, CTL_USAGE, "--settings needs a redis:// URL");
     meter_init(&import.meter);
-    if (source_is_url(ctl->words[0])) {
-        (void)source_open(&source, ctl, ctl->words[0], &import.failure);
+    if (is_server) {
+        (void)source_open(&source, ctl, &import.failure);
         code = run_from(&import, NULL, &source);
         source_close(&source);
     } else {
+        if (strstr(ctl->words[0], ".base.rdb") != NULL)
+            meter_note("warning: the base of an append-only log lacks the "
+                       "later writes. To get all, " AOF_ADVICE);
         (void)open_file(&file, ctl->words[0]);
         code = run_from(&import, &file, NULL);
         if (file.data.fd >= 0) (void)close(file.data.fd);

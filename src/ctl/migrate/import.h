@@ -12,6 +12,10 @@
 #include "ctl/migrate/meter.h"
 #include "ctl/migrate/source.h"
 
+/* A format for the reason. */
+#define IMPORT_NO_CUT_OVER                                                     \
+    "no cut-over, because %s; the ring may lack the master's latest writes"
+
 struct import {
     const struct ctl *ctl;
     struct failure failure;
@@ -26,7 +30,11 @@ struct import {
     bool is_extra_unknown;   /* the target refused the search */
     struct loader loader;
     struct carry_over settings;
+    const struct source *source; /* NULL for a file */
+    struct buf directives; /* that the ring lacks for the source's Sentinels */
     /* of --follow */
+    bool
+        is_unconfirmed; /* Sentinels watch the source, but the URL names none */
     uint64_t commands, recopied, resumptions, snapshots;
     int64_t offset;
     bool is_link_down; /* of the source to its primary, at the cut-over */

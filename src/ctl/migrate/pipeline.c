@@ -11,6 +11,7 @@ enum {
     BATCH_COMMANDS = 1000,
     BATCH_BYTES = 1024 * 1024,
     PATIENCE_MS = 60 * 1000,
+    RELOCATE_MS = 100,
     TRIES_PER_NODE = 10,
     REQUEST_BYTES_DEFAULT = 512 * 1024 * 1024,
     REQUEST_OVERHEAD = 1024,
@@ -137,18 +138,37 @@ is_temporary(const redisReply *reply)
     return false;
 }
 
+static redisReply *
+await_reply(struct pipeline *pipeline)
+{
+    struct peer *peer = &pipeline->peer;
+    int64_t deadline_ms;
+    redisReply *reply;
+
+    if (pipeline->relocate == NULL) return peer_receive(peer);
+    deadline_ms =
+        pipeline_deadline_ms(pipeline->ctl) + pipeline->ctl->timeout_ms;
+    while ((reply = peer_poll(peer, RELOCATE_MS)) == NULL &&
+           peer->context != NULL) {
+        pipeline->relocate(pipeline->context);
+        if (wait_now_ms() > deadline_ms)
+            peer_abandon(peer, CTL_TIMED_OUT, "no answer in time");
+    }
+    return reply;
+}
+
 /* A refused SELECT has let the command run in another database. */
 static redisReply *
 receive(struct pipeline *pipeline, const struct pipeline_step *step)
 {
     if (needs_select(step, &pipeline->selected)) {
-        redisReply *reply = peer_receive(&pipeline->peer);
+        redisReply *reply = await_reply(pipeline);
 
         if (reply != NULL)
             (void)pipeline_expect(pipeline, reply, REDIS_REPLY_STATUS);
         freeReplyObject(reply);
     }
-    return peer_receive(&pipeline->peer);
+    return await_reply(pipeline);
 }
 
 /* Advance run->next up to the first command that has to be sent again. */
@@ -231,6 +251,7 @@ connect_contact(struct pipeline *pipeline)
     int64_t patience_ms = pipeline_deadline_ms(pipeline->ctl) - wait_now_ms();
 
     pipeline->selected = 0;
+    if (pipeline->relocate != NULL) pipeline->relocate(pipeline->context);
     if (!pipeline_dial(pipeline, pipeline->contact, &pipeline->peer))
         return false;
     if (patience_ms > pipeline->ctl->timeout_ms)

@@ -36,6 +36,10 @@ struct pipeline {
     struct buf commands, steps;
     /* Optional. Runs after each reconnection, and may use `peer` directly. */
     bool (*on_connect)(void *context);
+    /* Optional, for a server that is only read. Runs while the server is silent
+     * and before each reconnection. It may change the address in `ctl`, and
+     * must then close `peer`. */
+    void (*relocate)(void *context);
     void *context;
 };
 

@@ -80,6 +80,11 @@ psync_read(struct psync *psync, int64_t wait_ms)
 
     psync->unread.size = 0;
     if (data.size > 0) return data;
+    /* A replaced master can go on for seconds, or be silent for ever. */
+    if (source_count_failovers(psync->source) != psync->failovers) {
+        psync->is_broken = true;
+        return BYTES_LIT("");
+    }
     size =
         spool_read(&psync->spool, psync->chunk, sizeof(psync->chunk), wait_ms);
     if (size >= 0) return bytes_of(psync->chunk, (size_t)size);
@@ -224,6 +229,7 @@ psync_open(struct psync *psync, bool resumes, bool wants_stream)
     struct peer *peer = &psync->peer;
 
     psync_close(psync);
+    psync->failovers = source_count_failovers(psync->source);
     if (!peer_open(peer, ctl, ctl->host, ctl->port, ctl->timeout_ms))
         return PSYNC_LATER;
     announce(peer, "capa", "eof");

@@ -34,6 +34,7 @@ struct psync {
     _Atomic int64_t acknowledged;
 
     struct peer peer;
+    uint64_t failovers; /* the source's, when the connection was opened */
     bool wants_stream;
     _Atomic bool is_answered; /* PSYNC is, so acknowledgements may be sent */
     struct spool spool;

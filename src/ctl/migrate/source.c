@@ -3,12 +3,18 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "ctl/migrate/meter.h"
+#include "ctl/migrate/sentinels.h"
 #include "ctl/wait.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { COMMANDS_MAX = 1024, NAME_BYTES = 32, RING_CHECK_MS = 250 };
+enum {
+    COMMANDS_MAX = 1024,
+    NAME_BYTES = 32,
+    RING_CHECK_MS = 250,
+    SENTINEL_PORT_USUAL = 26379,
+};
 
 /* Where a command has its keys, as COMMAND INFO says. */
 struct key_positions {
@@ -321,6 +327,96 @@ source_pin(struct source *source)
     return pin_anew(source) && pin_history(source, false);
 }
 
+/* ---- Sentinels ---- */
+
+static bool
+is_at_master(const struct source *source)
+{
+    const struct sentinels_address *master = &source->sentinels->master;
+
+    return source->ctl.port == master->port &&
+           !strcmp(source->ctl.host, master->host);
+}
+
+static void
+go_to_master(struct source *source)
+{
+    const struct sentinels_address *master = &source->sentinels->master;
+
+    memcpy(source->ctl.host, master->host, sizeof(master->host));
+    source->ctl.port = master->port;
+    meter_note("the Sentinels name %s:%u as the master of %s", master->host,
+               master->port, source->sentinels->name);
+}
+
+static void
+relocate(void *context)
+{
+    struct source *source = context;
+
+    sentinels_poll(source->sentinels);
+    if (is_at_master(source)) return;
+    go_to_master(source);
+    source->failovers++;
+    peer_abandon(&source->pipeline.peer, CTL_NO_CONNECTION,
+                 "it has failed over");
+}
+
+/* A ring's Sentinels name any of its nodes, and all have the same keys. */
+static bool
+can_fail_over(const struct source *source)
+{
+    return source->sentinels != NULL && !source->is_kula;
+}
+
+void
+source_follow_failovers(struct source *source, bool is_on)
+{
+    source->pipeline.relocate =
+        is_on && can_fail_over(source) ? relocate : NULL;
+}
+
+uint64_t
+source_count_failovers(struct source *source)
+{
+    if (source->pipeline.relocate != NULL) relocate(source);
+    return source->failovers;
+}
+
+const char *
+source_doubt_master(struct source *source, bool needs_majority)
+{
+    const char *doubt;
+
+    if (!can_fail_over(source)) return NULL;
+    doubt = sentinels_confirm(source->sentinels, needs_majority);
+    return is_at_master(source) ? doubt : "the source has failed over";
+}
+
+bool
+source_succeeds(struct source *source, const char *id)
+{
+    redisReply *info = ask_info(source, "replication");
+    bool succeeds =
+        bytes_equal(value_info(info, "master_replid2"), bytes_str(id));
+
+    freeReplyObject(info);
+    return succeeds;
+}
+
+bool
+source_is_watched(struct source *source)
+{
+    redisReply *reply =
+        pipeline_try(&source->pipeline, PIPELINE_ANY_DB,
+                     PIPELINE_WORDS(BYTES_LIT("PUBSUB"), BYTES_LIT("NUMSUB"),
+                                    BYTES_LIT("__sentinel__:hello")));
+    bool is_watched = value_number(value_at(reply, 1)) > 0;
+
+    freeReplyObject(reply);
+    return is_watched;
+}
+
 /* ---- connections ---- */
 
 static bool
@@ -391,6 +487,7 @@ connect_as(struct source *source, const char *name, struct failure *failure)
         return false;
     info = ask_info(source, "default");
     if (info == NULL) return false;
+    source->is_sentinel = sentinels_match_info(info);
     source->is_valkey = value_info(info, "valkey_version").size > 0;
     source->version = version_of(info, source->is_valkey ? "valkey_version"
                                                          : "redis_version");
@@ -412,10 +509,10 @@ read_url(struct source *source, const struct ctl *ctl, const char *url,
 {
     *source = (struct source){0};
     if (!options_of_source(&source->ctl, ctl, url))
-        return failure_set(
-            failure, CTL_USAGE,
-            "the URL must be redis[s]://[[USER:]PASSWORD@]HOST[:PORT], or "
-            "the same with valkey[s]://");
+        return failure_set(failure, CTL_USAGE,
+                           "the URL must be HOST:PORT, "
+                           "redis[s]://[[USER:]PASSWORD@]HOST[:PORT], or "
+                           "the same with valkey[s]://");
     if (source->ctl.db != 0)
         meter_note("the database in the URL is ignored: this verb covers all "
                    "databases");
@@ -423,12 +520,46 @@ read_url(struct source *source, const struct ctl *ctl, const char *url,
     return true;
 }
 
+static bool
+connect_to_master(struct source *source, struct failure *failure)
+{
+    /* The contacted Sentinel may have missed a failover. */
+    const char *doubt = sentinels_confirm(source->sentinels, true);
+
+    if (doubt != NULL) meter_note("warning: %s", doubt);
+    go_to_master(source);
+    pipeline_close(&source->pipeline);
+    if (connect_as(source, "master", failure)) return true;
+    if (failure->code == CTL_NO_AUTH)
+        meter_note(
+            "the URL or KULA_SOURCE_AUTH must have the master's "
+            "password; that of the Sentinels goes in KULA_SENTINEL_AUTH");
+    return false;
+}
+
 bool
-source_open(struct source *source, const struct ctl *ctl, const char *url,
+source_open(struct source *source, const struct ctl *ctl,
             struct failure *failure)
 {
-    return read_url(source, ctl, url, failure) &&
-           connect_as(source, "source", failure);
+    const char *name = ctl->word_count > 1 ? ctl->words[1] : NULL;
+    struct failure as_sentinel = {0};
+    bool is_sentinel;
+
+    if (!read_url(source, ctl, ctl->words[0], failure)) return false;
+    /* A Sentinel may refuse the master's login. */
+    if (name == NULL) {
+        if (connect_as(source, "source", failure) && !source->is_sentinel)
+            return true;
+        if (!source->is_sentinel && failure->code != CTL_NO_AUTH) return false;
+    }
+    source->sentinels =
+        sentinels_open(&source->ctl, name, &is_sentinel, &as_sentinel);
+    if (is_sentinel || failure->code == CTL_OK) {
+        *failure = as_sentinel;
+    } else if (source->ctl.port == SENTINEL_PORT_USUAL) {
+        meter_note("a Sentinel's password goes in KULA_SENTINEL_AUTH");
+    }
+    return source->sentinels != NULL && connect_to_master(source, failure);
 }
 
 bool
@@ -436,7 +567,10 @@ source_open_target(struct source *source, const struct ctl *ctl,
                    const char *url, struct failure *failure)
 {
     return read_url(source, ctl, url, failure) &&
-           connect_as(source, "target", failure);
+           connect_as(source, "target", failure) &&
+           (!source->is_sentinel ||
+            failure_set(failure, CTL_REFUSED,
+                        "the target is a Sentinel; name its master's address"));
 }
 
 bool
@@ -455,6 +589,7 @@ void
 source_close(struct source *source)
 {
     pipeline_close(&source->pipeline);
+    sentinels_free(source->sentinels);
     if (source->ctl.is_source) options_deinit(&source->ctl);
     buf_deinit(&source->commands);
     buf_deinit(&source->processes);

@@ -7,12 +7,16 @@
 #include "ctl/migrate/key_list.h"
 #include "ctl/migrate/pipeline.h"
 
+struct sentinels;
+
 /* Must not be moved. */
 struct source {
     struct ctl ctl; /* owns its texts if is_source */
     struct pipeline pipeline;
     bool has_exact_expiry; /* Redis 7 or later; else times are relative */
-    bool is_cluster, is_valkey;
+    bool is_cluster, is_valkey, is_sentinel;
+    struct sentinels *sentinels; /* owned; NULL unless the URL names one */
+    uint64_t failovers;   /* how often they have changed the address in `ctl` */
     int64_t version;      /* of Redis or Valkey: 100 * major + minor */
     bool is_kula;         /* a whole ring, whose other nodes can take over */
     struct buf commands;  /* the cache of source_find_keys() */
@@ -32,15 +36,10 @@ struct source {
     uint32_t batch_keys; /* for source_read.c */
 };
 
-static inline bool
-source_is_url(const char *word)
-{
-    return strstr(word, "://") != NULL;
-}
-
 /* The functions return false after setting the failure. source_close() must
- * follow in any case. */
-bool source_open(struct source *source, const struct ctl *ctl, const char *url,
+ * follow in any case. The verb's words are the URL and, if that names a
+ * Sentinel, perhaps the name of a master. */
+bool source_open(struct source *source, const struct ctl *ctl,
                  struct failure *failure);
 /* The two ends of an export: the ring of the command line, and the server whose
  * keys are read back. */
@@ -49,6 +48,20 @@ bool source_open_ring(struct source *source, const struct ctl *ctl,
 bool source_open_target(struct source *source, const struct ctl *ctl,
                         const char *url, struct failure *failure);
 void source_close(struct source *source);
+
+/* While this is on, the source's address follows its Sentinels, if it has any.
+ * No other thread may use the source then. */
+void source_follow_failovers(struct source *source, bool is_on);
+/* Return `failovers`, after asking a Sentinel if they are followed. */
+uint64_t source_count_failovers(struct source *source);
+/* Return NULL if the source has no Sentinels, or they confirm that it is the
+ * master. Otherwise return the reason for doubt. */
+const char *source_doubt_master(struct source *source, bool needs_majority);
+/* Return true if the source has taken over from the master with this
+ * replication ID, and so has most of its data. */
+bool source_succeeds(struct source *source, const char *id);
+/* Return true if Sentinels watch the source. */
+bool source_is_watched(struct source *source);
 
 /* Get the offset of the end of the replication stream. */
 bool source_offset(struct source *source, int64_t *offset);

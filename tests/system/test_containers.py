@@ -41,7 +41,8 @@ def test_compose_file(engine):
         container.env.update({variable: expand(value) for variable, value
                               in service["environment"].items()})
         container.command = [
-            *json.loads(entry), *shlex.split(service["command"]),
+            str(FOLDER / json.loads(entry)[0]),
+            *shlex.split(service["command"]),
             "--quorum-timeout-ms", "10000", "--io-threads", "2"]
         checks[container] = service["healthcheck"]["test"][1:]
     engine.publish_names()

@@ -25,6 +25,7 @@ pytestmark = pytest.mark.full
 soak = pytest.mark.skipif(not os.environ.get("KULA_LONG"),
                           reason="run by tests/process/helm_long")
 CHART = TOP / "utils/helm/kula"
+AS_IN_A_CLUSTER = "--api-versions", "v1/Service"
 KEYS = {f"key:{i}": f"value:{i}" for i in range(2000)}
 # A busy test machine must not look like a failure.
 QUICK = {"preStopDelaySeconds": 0,
@@ -149,7 +150,7 @@ def read_keys(pod):
 def test_lint_and_the_api_server_accept_it(plane, name, values, kinds):
     given = {"input": json.dumps(values)}
     plane.run("helm", "lint", "--strict", CHART, "-f", "-", **given)
-    rendered = plane.run("helm", "template", "cache",
+    rendered = plane.run("helm", "template", "cache", *AS_IN_A_CLUSTER,
                          CHART, "-n", name, "-f", "-", **given)
     plane.create_namespace(name)
     created = plane.run("kubectl", "create", "--validate=strict", "-f", "-",
@@ -204,8 +205,14 @@ def test_the_scheduler_spreads_pods_with_and_without_zones(tmp_path):
     ("1.34.0", "true", ["PreferSameZone"]), ("1.34.0", "false", [])])
 def test_the_service_prefers_the_clients_zone(plane, version, wanted, values):
     rendered = plane.run("helm", "template", CHART, "--kube-version", version,
-                         "--set", f"service.preferSameZone={wanted}")
+                         "--set", f"service.preferSameZone={wanted}",
+                         *AS_IN_A_CLUSTER)
     assert re.findall(r"trafficDistribution: (\w+)", rendered) == values
+
+
+def test_without_a_cluster_the_service_suits_older_ones(plane):
+    rendered = plane.run("helm", "template", CHART, "--kube-version", "1.34.0")
+    assert "trafficDistribution: PreferClose" in rendered
 
 
 def test_the_users_affinity_is_kept(plane):

@@ -18,9 +18,11 @@ enum { CANNOT_RUN = 127, PATH_ROOM = 2 * PATH_MAX + 16 };
 static void
 find_certificates(void)
 {
-    static const char *const files[] = {"/etc/ssl/certs/ca-certificates.crt",
-                                        "/etc/pki/tls/certs/ca-bundle.crt",
-                                        "/etc/ssl/ca-bundle.pem", NULL};
+    static const char *const files[] = {
+        "/etc/ssl/certs/ca-certificates.crt",
+        "/etc/pki/tls/certs/ca-bundle.crt",
+        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+        "/etc/ssl/ca-bundle.pem", NULL};
 
     if (access("/usr/lib/ssl/certs", F_OK) == 0) return;
     for (const char *const *file = files; *file != NULL; file++) {

@@ -1,8 +1,10 @@
 # From the top of the source tree:
 #
 #   docker build -f utils/container/Dockerfile -t kula .
+#   docker run -p 127.0.0.1:6379:6379 kula --requirepass PASSWORD
 #
-# Arguments of `docker run` go to kula-server. The data directory is /data.
+# Arguments of `docker run` go to kula-server, unless the first names another
+# program. The data directory is /data, which user 10001 must be able to write.
 
 FROM debian:12-slim AS build
 COPY . /kula
@@ -14,6 +16,7 @@ RUN deps/install --yes --group build,deb \
 
 FROM debian:12-slim
 COPY --from=build /kula/kula_*.deb /tmp/
+COPY --from=build /kula/utils/container/kula-entrypoint /usr/local/bin/
 # The Helm chart's scripts need curl and jq, and its test needs redis-cli.
 RUN useradd --uid 10001 --user-group --no-create-home kula \
     && install -d -o kula -g kula /data \
@@ -26,4 +29,4 @@ WORKDIR /data
 VOLUME /data
 # Clients, the admin port, role-port, other nodes, Sentinel clients.
 EXPOSE 6379 8379 9379 16379 26379
-ENTRYPOINT ["kula-server"]
+ENTRYPOINT ["kula-entrypoint"]

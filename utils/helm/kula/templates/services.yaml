@@ -7,7 +7,8 @@ kind: Service
 spec:
   type: {{ .Values.service.type }}
   {{- if ne (toString .Values.service.preferSameZone) "false" }}
-  {{- if semverCompare ">=1.34.0-0" .Capabilities.KubeVersion.Version }}
+  {{- /* Only a real cluster lists kinds. Without one, the version is Helm's guess, and the older name is safe. */}}
+  {{- if and (.Capabilities.APIVersions.Has "v1/Service") (semverCompare ">=1.34.0-0" .Capabilities.KubeVersion.Version) }}
   trafficDistribution: PreferSameZone
   {{- else if semverCompare ">=1.31.0-0" .Capabilities.KubeVersion.Version }}
   trafficDistribution: PreferClose

@@ -8,6 +8,7 @@
 #include "replication/host/access.h"
 #include "replication/host/forks/sloppy.h"
 #include "replication/host/read_leases.h"
+#include "resp/quorum_error.h"
 
 enum { AGAIN_MS = 2 };
 
@@ -57,7 +58,11 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
     case SET_READ:
     case SET_READ_DIRECT:
     case SET_DONE:
-        sequences_close(coord, op, is_partial(op));
+        /* A primary that has timed out may have logged only a cancellation.
+         * The requests that follow this one would then never get their turn. */
+        sequences_close(coord, op,
+                        is_partial(op) ||
+                            reply_is_quorum_error(buf_bytes(&op->reply)));
         wait_track_note(op);
         return outcome_of(op, OUTCOME_DONE);
     case SET_NOT_RUN:

@@ -122,11 +122,19 @@ static uint64_t
 router_allowance(void *self, const struct client *client)
 {
     struct coord *coord = self;
+    uint64_t allowance;
 
     advance_admission(coord);
-    return coord->live_count < OPS_MAX && coord->items.unanswered < OPS_MAX
-               ? admission_allowance(&coord->admission, client->op_count)
-               : 0;
+    if (coord->live_count >= OPS_MAX || coord->items.unanswered >= OPS_MAX)
+        return 0;
+    allowance = admission_allowance(&coord->admission, client->op_count);
+    /* Commands that wait for a quorum fill the window, but are no load. Half of
+     * the limit stays for clients that send one command at a time. */
+    if (UNLIKELY(allowance == 0) && coord_has_bus(coord) &&
+        coord_now(coord) < sets_status(coord->ordered.sets)->wait_ends_ms &&
+        coord->items.unanswered < OPS_MAX / 2)
+        return admission_share_left(&coord->admission, client->op_count);
+    return allowance;
 }
 
 static bool

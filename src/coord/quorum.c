@@ -206,7 +206,8 @@ is_lost_in(const struct coord *coord, const struct cmd_call *call,
     uint32_t w = ring_view_cap(quorum.w, list), count;
     uint16_t standins[STANDINS_MAX];
 
-    if (owners == list->count) return false;
+    if (owners == list->count || sets_is_waiting(coord->ordered.sets, slot))
+        return false;
     if (!(call->spec->flags & CMD_WRITE))
         return owners < ring_view_cap(quorum.r, list);
     if (quorum.mode == MODE_STRICT) {

@@ -387,6 +387,20 @@ is_arriving(const struct ring_view *view, uint32_t number)
            !ring_map_has_member(map, number);
 }
 
+/* Whoever has asked for quick errors gets no long wait unasked. */
+static int64_t
+quorum_wait_ms(const struct ring *ring)
+{
+    enum { DEFAULT_TIMEOUT_MS = 1000 };
+    int64_t timeout_ms = ring_setting(ring, SETTING_QUORUM_TIMEOUT_MS);
+
+    return timeout_ms < DEFAULT_TIMEOUT_MS &&
+                   !settings_is_set(ring->node->shared.settings,
+                                    SETTING_SLOPPY_AFTER_MS)
+               ? timeout_ms
+               : ring_setting(ring, SETTING_SLOPPY_AFTER_MS);
+}
+
 /* Another side needs W nodes. After a partition, its writes take a while. A
  * ring that is still forming has no other side. */
 static void
@@ -416,6 +430,7 @@ pass_on_limits(struct worker *worker)
     sets_set_limits(ring->sets,
                     &(struct sets_limits){
                         .hints_max_bytes = atomic_load(&view->hints_max_bytes),
+                        .wait_ms = quorum_wait_ms(ring),
                         .horizon = horizon_of(ring, time.wall_ms),
                         .may_have_forks = time.now_ms < ring->sets_forks_ms,
                         .has_pressure = atomic_load(&view->has_pressure),

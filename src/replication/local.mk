@@ -32,6 +32,8 @@ src_libkula_a_SOURCES += \
 	src/replication/host/lag.h \
 	src/replication/host/local_set.c \
 	src/replication/host/local_set.h \
+	src/replication/host/outage.c \
+	src/replication/host/outage.h \
 	src/replication/host/pause.c \
 	src/replication/host/pause.h \
 	src/replication/host/read_leases.c \

@@ -19,7 +19,11 @@
 #include "coord/quorum.h"
 #include "replication/host/transactions.h"
 
-enum { HOPS_MAX = 2 };
+enum {
+    HOPS_MAX = 2,
+    /* A new primary wakes the ops, so thousands need not poll for it. */
+    OUTAGE_RETRY_MS = 50,
+};
 
 static bool
 find_route(const struct coord *coord, uint64_t id, struct set_route *route)
@@ -56,7 +60,7 @@ is_hopeless(const struct coord *coord, const struct cmd_call *call,
 
     if (!coord->op->is_write)
         needed = (uint32_t)min_u64(needed, quorum_of_call(coord, call).r);
-    return verdict_lacks_members(coord, route, needed) &&
+    return !route->is_waiting && verdict_lacks_members(coord, route, needed) &&
            ((coord->op->is_write && op_has(coord->op, OP_HAS_RUN)) ||
             !sloppy_has_hope(coord, call, set));
 }
@@ -76,7 +80,8 @@ pass_on(struct coord *coord, struct cmd_call *call,
         return verdict_apply(coord, op, SET_AGAIN);
     if (route->primary == RING_NOBODY && is_hopeless(coord, call, route))
         return outcome_of(op, OUTCOME_FAILED);
-    if (target == RING_NOBODY) return outcome_wait(op, RETRY_MS);
+    if (target == RING_NOBODY)
+        return outcome_wait(op, route->is_waiting ? OUTAGE_RETRY_MS : RETRY_MS);
     if (coord_link_is_backlogged(coord_link_to(coord, target))) {
         op->set.delayed_ms = coord_now(coord);
         return outcome_wait(op, RETRY_MS);

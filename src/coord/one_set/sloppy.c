@@ -13,8 +13,6 @@
 #include "coord/txn/phases.h"
 #include "replication/host/forks/sloppy.h"
 
-enum { STANDIN_AFTER_MS = 300 }; /* without a member, unless all are given up */
-
 /* ---- Who may run it ---- */
 
 static bool
@@ -98,11 +96,10 @@ sloppy_executor(const struct coord *coord, const struct cmd_call *call,
                 const struct set_route *route)
 {
     const struct ring_set *set = &route->set;
-    int64_t age_ms = coord_wall(coord) - (int64_t)(coord->op->began_us / 1000);
     uint16_t standin;
 
     if (LIKELY(route->acting == RING_NOBODY && route->primary != RING_NOBODY) ||
-        nodes_needed(coord, call) == 0)
+        route->is_waiting || nodes_needed(coord, call) == 0)
         return RING_NOBODY;
     if (route->acting != RING_NOBODY) return route->acting;
     for (uint32_t i = 0; i < set->member_count; i++) {
@@ -110,10 +107,7 @@ sloppy_executor(const struct coord *coord, const struct cmd_call *call,
             coord_link_is_usable(coord, set->members[i]))
             return RING_NOBODY;
     }
-    if (needs_keys(call) ||
-        (age_ms < STANDIN_AFTER_MS && coord->op->asker.hops == 0 &&
-         quorum_survivors(coord, set->members, set->member_count) > 0))
-        return RING_NOBODY;
+    if (needs_keys(call)) return RING_NOBODY;
     return quorum_standins(coord, first_slot(coord), &standin, 1) > 0
                ? standin
                : RING_NOBODY;

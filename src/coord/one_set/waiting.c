@@ -89,6 +89,27 @@ poll_round(struct coord *coord, struct op *op, struct local_set *local)
     return outcome_of(op, OUTCOME_RUN_AGAIN);
 }
 
+/* If packets are lost in one direction, the members that no longer answer may
+ * still be heard, and the set seems to have its quorum. Then only the command's
+ * age shows the outage. A higher R or W that cannot be met is no outage. */
+static bool
+is_in_unnoticed_outage(const struct coord *coord, const struct op *op,
+                       const struct local_set *local,
+                       const struct rset_info *info)
+{
+    const struct ring_set *set = local->set;
+    int64_t age_us = (int64_t)(coord->env->wall_us - op->began_us);
+
+    if (LIKELY(age_us < (int64_t)OVERDUE_MS * 1000) ||
+        age_us >= sets_status(local->sets)->wait_ms * 1000 ||
+        !sets_is_ordered(local->sets, local->slots[0]))
+        return false;
+    return op->set.stage == STAGE_COMMITTING
+               ? info->commit < op->set.ticket.index
+               : op->set.read.copies <=
+                     ring_view_overlap(set->member_count, set->quorum);
+}
+
 struct outcome
 waiting_poll(struct coord *coord, struct op *op)
 {
@@ -127,6 +148,8 @@ waiting_poll(struct coord *coord, struct op *op)
         info.commit < set->ticket.index &&
         rset_outage(local->log).acting == RSET_NO_OWNER)
         set->delayed_ms = coord_now(coord);
+    if (is_in_unnoticed_outage(coord, op, local, &info))
+        set->delayed_ms = coord_now(coord);
     return set->stage == STAGE_COMMITTING ? waiting_go_on(coord, op)
                                           : poll_round(coord, op, local);
 }
@@ -156,11 +179,17 @@ int64_t
 waiting_disturbed_until_ms(const struct coord *coord, const struct op *op)
 {
     const struct ordered *ordered = &coord->ordered;
-    int64_t since_ms = sets_status(ordered->sets)->disturbed_ms;
+    const struct sets_status *status = sets_status(ordered->sets);
+    int64_t since_ms = status->disturbed_ms, waited_ms = status->wait_ends_ms;
     int64_t age_ms = coord_wall(coord) - (int64_t)(op->began_us / 1000);
 
-    if (!has_asker(op) || age_ms > WAITING_TIMEOUTS_MAX * coord->timeout_ms)
+    if (!has_asker(op) ||
+        age_ms > WAITING_TIMEOUTS_MAX * coord->timeout_ms + status->wait_ms)
         return 0;
+    /* A request carries its deadline. With a distant one, it could be held up
+     * in the network for the whole outage and still run. */
+    if (waited_ms > coord_now(coord)) waited_ms = coord_now(coord);
+    if (waited_ms > since_ms) since_ms = waited_ms;
     if (ordered->stalled_ms > since_ms) since_ms = ordered->stalled_ms;
     if (op->set.delayed_ms > since_ms) since_ms = op->set.delayed_ms;
     return since_ms + coord->timeout_ms;

@@ -82,20 +82,32 @@ admission_next_period(struct admission *admission, int64_t now_ms,
     admission->period_end_ms = now_ms + period_ms;
 }
 
+static inline uint64_t
+admission_window(const struct admission *admission)
+{
+    return max_u64(ADMISSION_WINDOW_MIN,
+                   max_u64(admission->earned, admission->earned_before) / 8);
+}
+
+/* Return what a client with `own` commands in flight has left of its share. */
+static inline uint64_t
+admission_share_left(const struct admission *admission, uint32_t own)
+{
+    uint64_t clients = max_u64(admission->peak, admission->peak_before);
+    uint64_t share = max_u64(admission_window(admission) / max_u64(clients, 1),
+                             ADMISSION_SHARE_MIN);
+
+    return own < share ? share - own : 0;
+}
+
 /* Return how many more commands a client with `own` in flight may start. */
 static inline uint64_t
 admission_allowance(const struct admission *admission, uint32_t own)
 {
-    uint64_t used = admission->unanswered, share;
-    uint64_t window =
-        max_u64(ADMISSION_WINDOW_MIN,
-                max_u64(admission->earned, admission->earned_before) / 8);
+    uint64_t used = admission->unanswered, window = admission_window(admission);
 
     if (used < window) return window - used;
-    share =
-        window / max_u64(1, max_u64(admission->peak, admission->peak_before));
-    share = max_u64(share, ADMISSION_SHARE_MIN);
-    return own < share && used < 2 * window ? share - own : 0;
+    return used < 2 * window ? admission_share_left(admission, own) : 0;
 }
 
 #endif

@@ -47,6 +47,7 @@ readiness_of(const struct coord *coord, uint64_t id, uint32_t w)
         usable += coord_link_is_usable(coord, route.set.members[i]);
     if (route.acting != RING_NOBODY && usable >= w) return FORKED;
     if (usable >= max_u64(w, route.set.quorum)) return READY;
+    if (route.is_waiting) return UNREACHABLE;
     return quorum_survivors(coord, route.set.members, route.set.member_count) <
                    route.set.quorum
                ? LOST

@@ -32,9 +32,10 @@ sets_route(const struct sets *sets, uint64_t id, struct set_route *route)
     if (view == NULL) return false;
     *route = (struct set_route){
         .set = generation->table->sets[ring_set_index(id)],
-        .primary = view->primary,
+        .primary = set_view_primary(view),
         .acting = set_view_acting(view),
         .cut_off = view->acting,
+        .is_waiting = view->outage.is_waiting,
         .tenure = view->tenure,
         .local = view->local,
     };

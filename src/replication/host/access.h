@@ -19,6 +19,7 @@ struct set_route {
     uint32_t primary;        /* a reachable one, or RING_NOBODY */
     uint32_t acting;         /* see set_view_acting() */
     uint32_t cut_off;        /* a member that acts, even beside a primary */
+    bool is_waiting;         /* for a quorum, so nothing is refused yet */
     uint64_t tenure;         /* the highest that is known to have begun */
     struct local_set *local; /* NULL if it does not run here */
 };

@@ -147,25 +147,24 @@ directory_read(struct sets *sets)
         read_announcement(sets, &sets->peers[i]);
 }
 
-/* A member that is cut off may act while the others only change their primary.
- * A node that hears both sides gives them the time that members do. */
-static void
-update_vacancy(struct sets *sets, struct set_view *view, uint32_t known)
+/* The others learn that a primary cannot commit only when it begins to act.
+ * Return true if the outage has begun or ended, or its wait has changed. */
+static bool
+update_outage(const struct sets *sets, struct set_view *view)
 {
-    int64_t until_ms;
+    const struct outage known = view->outage;
 
-    if (known != RING_NOBODY && view->primary == RING_NOBODY) {
-        view->last_primary = (uint16_t)known;
-        view->vacant_ms = sets->time.now_ms;
-    }
-    until_ms = view->vacant_ms + ACTING_AFTER_MS;
-    view->awaits_successor =
-        view->primary == RING_NOBODY && view->acting != RING_NOBODY &&
-        view->last_primary != RING_NOBODY &&
-        view->last_primary != view->acting && sets->time.now_ms < until_ms;
-    if (!view->awaits_successor) return;
-    sets->must_reread = true;
-    if (until_ms < sets->deadline_ms) sets->deadline_ms = until_ms;
+    outage_update(
+        &view->outage,
+        (struct outage_news){
+            .lacks_quorum = !set_view_has_quorum(view),
+            .age_ms = view->primary != RING_NOBODY ? ACTING_AFTER_MS : 0,
+            .wait_ms = sets->sloppy.limits.wait_ms,
+            .now_ms = sets->time.now_ms,
+        });
+    return view->outage.lacks_quorum != known.lacks_quorum ||
+           view->outage.is_waiting != known.is_waiting ||
+           view->outage.wait_ends_ms != known.wait_ends_ms;
 }
 
 /* A member's own view is more recent than any announcement. */
@@ -199,9 +198,11 @@ update_primary(struct sets *sets, struct set_view *view)
         note_acting(view, (uint16_t)sets->self, view->interim.term,
                     keys_of(true, view->interim.has_old_keys));
     }
-    update_vacancy(sets, view, known);
+    has_changed = update_outage(sets, view);
     shown = view->primary;
-    if (set_view_acting(view) == RING_NOBODY) {
+    if (view->outage.is_waiting) {
+        shown = SLOT_IS_WAITING;
+    } else if (set_view_acting(view) == RING_NOBODY) {
         if (shown != RING_NOBODY) shown |= SLOT_IS_ORDERED;
     } else if (sets->sloppy.limits.is_sloppy && !view->is_blind) {
         shown = view->acting;
@@ -210,7 +211,7 @@ update_primary(struct sets *sets, struct set_view *view)
         (local_set_drops_alone(local) ||
          (local->acting_term != 0 && rset_outage(local->log).may_append)))
         shown |= SLOT_IS_FORKED;
-    has_changed = view->primary != known || view->published != shown;
+    has_changed |= view->primary != known || view->published != shown;
     view->published = (uint16_t)shown;
     return has_changed;
 }
@@ -228,6 +229,49 @@ update_primaries(struct sets *sets, const struct generation *generation)
         has_changed |=
             update_primary(sets, &generation->views[generation->own[i]]);
     return has_changed;
+}
+
+static int64_t
+later(int64_t a_ms, int64_t b_ms)
+{
+    return a_ms > b_ms ? a_ms : b_ms;
+}
+
+static void
+find_next_wait(struct sets *sets, const struct generation *generation)
+{
+    for (uint32_t i = 0;
+         generation->table != NULL && i < generation->table->count; i++) {
+        const struct outage *outage = &generation->views[i].outage;
+
+        if (outage->is_waiting &&
+            outage->wait_ends_ms < sets->next_wait_ends_ms)
+            sets->next_wait_ends_ms = outage->wait_ends_ms;
+    }
+}
+
+/* The sets of the generation before lose their primaries for good, which is no
+ * outage. So only the present ones extend timeouts. */
+static void
+publish_outages(struct sets *sets)
+{
+    struct sets_status *status = &sets->status;
+    int64_t now_ms = sets->time.now_ms, outage_ms = 0, wait_ends_ms = 0;
+    int64_t waited_until_ms =
+        status->wait_ends_ms < now_ms ? status->wait_ends_ms : now_ms;
+
+    status->waited_ms +=
+        (uint64_t)later(waited_until_ms - sets->waits_counted_ms, 0);
+    sets->waits_counted_ms = now_ms;
+    for (uint32_t i = 0; i < sets->present.table->count; i++) {
+        const struct outage *outage = &sets->present.views[i].outage;
+
+        outage_ms = later(outage_ms,
+                          outage->lacks_quorum ? INT64_MAX : outage->ended_ms);
+        wait_ends_ms = later(wait_ends_ms, outage->wait_ends_ms);
+    }
+    status->outage_ms = outage_ms;
+    status->wait_ends_ms = wait_ends_ms;
 }
 
 static void
@@ -311,10 +355,16 @@ directory_publish(struct sets *sets)
 
     has_changed |= update_primaries(sets, &sets->before);
     has_changed |= update_primaries(sets, &sets->present);
+    if (has_changed || sets->time.now_ms >= sets->next_wait_ends_ms) {
+        sets->next_wait_ends_ms = INT64_MAX;
+        find_next_wait(sets, &sets->before);
+        find_next_wait(sets, &sets->present);
+    }
     sets->has_heard = sets->must_reread;
     sets->must_reread = false;
     if (table == NULL || (!has_changed && table->epoch == sets->status.epoch))
         return false;
+    publish_outages(sets);
     publish_slots(sets);
     sets->status.changes++;
     return true;

@@ -54,6 +54,9 @@ relate_generations(struct sets *sets)
 
         sets->before.views[from].kin = to;
         sets->present.views[to].kin = from;
+        /* Clients do not wait a second time for the same outage. */
+        if (sets->before.views[from].outage.lacks_quorum)
+            sets->present.views[to].outage = sets->before.views[from].outage;
     }
 }
 

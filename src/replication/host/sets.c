@@ -68,7 +68,7 @@ sets_new(const struct sets_config *config)
     sets->parcels = mem_must_zero(config->workers * sizeof(*sets->parcels));
     sets->time.wall_ms = config->wall_ms;
     sets->stamp.bits = max_u64(config->ceiling.bits, config->last_run);
-    sets->deadline_ms = INT64_MAX;
+    sets->deadline_ms = sets->next_wait_ends_ms = INT64_MAX;
     sets->status.has_strays = true;
     wire_put_raw(&sets->stopped, config->stopped);
     sets->ids = mem_must_zero(slot_count * sizeof(*sets->ids));
@@ -332,6 +332,7 @@ advance(struct sets *sets)
     }
     if (UNLIKELY(sets->has_deferred)) catch_up(sets);
     read_leases_turn(sets);
+    sets->has_heard |= sets->time.now_ms >= sets->next_wait_ends_ms;
     calm_review(sets);
     directory_read(sets);
     sets->deadline_ms = handover_advance(sets);
@@ -345,6 +346,7 @@ advance(struct sets *sets)
     sets->was_calm = sets->is_calm;
     sets_lag_sample(sets);
     sets_call_again(sets, sets->leases.turn_ms);
+    sets_call_again(sets, sets->next_wait_ends_ms);
     atomic_store_explicit(&sets->is_due, false, memory_order_relaxed);
     return has_changed;
 }
@@ -505,8 +507,10 @@ sets_set_limits(struct sets *sets, const struct sets_limits *limits,
                 struct sets_time time)
 {
     guard_share(sets, time);
-    sets->has_heard |= limits->is_sloppy != sets->sloppy.limits.is_sloppy;
+    sets->has_heard |= limits->is_sloppy != sets->sloppy.limits.is_sloppy ||
+                       limits->wait_ms != sets->sloppy.limits.wait_ms;
     sets->sloppy.limits = *limits;
+    sets->status.wait_ms = limits->wait_ms;
     sets->status.may_have_forks = limits->may_have_forks;
     sets->sloppy.hint_store.max_bytes = limits->hints_max_bytes;
     guard_leave(sets);
@@ -624,6 +628,12 @@ bool
 sets_is_ordered(const struct sets *sets, uint32_t slot)
 {
     return published(sets, slot) & SLOT_IS_ORDERED;
+}
+
+bool
+sets_is_waiting(const struct sets *sets, uint32_t slot)
+{
+    return published(sets, slot) & SLOT_IS_WAITING;
 }
 
 bool

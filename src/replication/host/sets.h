@@ -117,6 +117,7 @@ void sets_tick(struct sets *sets, const struct ring_map *map,
 /* What the node's settings and peers say about provisional writes. */
 struct sets_limits {
     uint64_t hints_max_bytes;
+    int64_t wait_ms; /* for a lost quorum; see outage.h */
     /* Tombstones up to this stamp are no longer needed by any node's writes. */
     struct stamp horizon;
     bool may_have_forks; /* others may take or hold provisional writes */
@@ -158,6 +159,8 @@ uint64_t sets_id(const struct sets *sets, uint32_t slot);
 uint32_t sets_primary(const struct sets *sets, uint32_t slot);
 /* Return false if the slot has no primary, or one that only acts for it. */
 bool sets_is_ordered(const struct sets *sets, uint32_t slot);
+/* Return true while commands wait for the slot's set to regain its quorum. */
+bool sets_is_waiting(const struct sets *sets, uint32_t slot);
 /* Return true if this node decides which of the slot's keys are evicted. */
 bool sets_may_evict(const struct sets *sets, uint32_t slot);
 
@@ -202,6 +205,12 @@ struct sets_status {
     /* When a peer last failed or was busy, or a generation began; monotonic. */
     _Atomic int64_t disturbed_ms;
     _Atomic int64_t busy_ms; /* the same for a slow command on any node */
+    /* When a present set last lacked a quorum. INT64_MAX: one does now. */
+    _Atomic int64_t outage_ms;
+    /* When the last wait for a quorum has ended, or will at the latest. */
+    _Atomic int64_t wait_ends_ms;
+    _Atomic uint64_t waited_ms; /* in all, while any present set waited */
+    _Atomic int64_t wait_ms;    /* of sets_limits */
 };
 
 const struct sets_status *sets_status(const struct sets *sets);

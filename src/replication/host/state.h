@@ -9,6 +9,7 @@
 #include "replication/hints/copies.h"
 #include "replication/hints/delivery.h"
 #include "replication/hints/hints.h"
+#include "replication/host/outage.h"
 #include "replication/host/sets.h"
 #include "replication/log/channel.h"
 #include "replication/log/table.h"
@@ -115,9 +116,6 @@ struct local_set {
     struct buf idle; /* struct rset_request: sessions a while ago */
 };
 
-/* A fork costs a repair and can be stale, so a short outage is waited out. */
-enum { ACTING_AFTER_MS = 300 };
-
 /* What this node knows of any set. */
 struct set_view {
     struct local_set *local; /* owned; NULL if it does not run here */
@@ -129,9 +127,7 @@ struct set_view {
     bool is_blind;      /* `acting` has no keys */
     bool has_old_keys;  /* but it can read those of the set's predecessors */
     uint64_t acting_term;
-    uint16_t last_primary;
-    int64_t vacant_ms; /* when this node lost sight of that one */
-    bool awaits_successor;
+    struct outage outage;
     /* Without `local`: this node acts for the set, whose handover is stuck. */
     struct {
         uint64_t term;    /* 0: it does not */
@@ -145,17 +141,30 @@ struct set_view {
 };
 
 /* A primary that can commit comes before any other node that acts. */
+static inline bool
+set_view_has_quorum(const struct set_view *view)
+{
+    return view->primary != RING_NOBODY && view->primary != view->acting;
+}
+
+/* A fork costs a repair and can be stale, so a short outage is waited out. The
+ * set meanwhile looks as in an election: nobody leads it or acts for it. */
 static inline uint32_t
 set_view_acting(const struct set_view *view)
 {
-    return (view->primary == RING_NOBODY && !view->awaits_successor) ||
-                   view->primary == view->acting
-               ? view->acting
-               : RING_NOBODY;
+    return set_view_has_quorum(view) || view->outage.is_waiting ? RING_NOBODY
+                                                                : view->acting;
+}
+
+static inline uint32_t
+set_view_primary(const struct set_view *view)
+{
+    return view->outage.is_waiting ? RING_NOBODY : view->primary;
 }
 
 /* Flags in sets->primaries. */
 enum {
+    SLOT_IS_WAITING = 0x2000, /* for its quorum; see outage.h */
     SLOT_IS_ORDERED = 0x4000, /* its primary can commit */
     SLOT_IS_FORKED = 0x8000,  /* this node drops its keys by itself */
 };
@@ -298,10 +307,12 @@ struct sets {
 
     /* directory.c */
     struct buf announcement;
-    uint64_t announced;    /* a stamp that names it */
-    bool has_heard;        /* the peers' announcements must be read again */
-    bool must_reread;      /* in the next turn */
-    _Atomic uint64_t *ids; /* owned, by slot */
+    uint64_t announced;        /* a stamp that names it */
+    bool has_heard;            /* the peers' announcements must be read again */
+    bool must_reread;          /* in the next turn */
+    int64_t next_wait_ends_ms; /* the first of any set; INT64_MAX: none waits */
+    int64_t waits_counted_ms;  /* status.waited_ms goes up to here */
+    _Atomic uint64_t *ids;     /* owned, by slot */
     _Atomic uint16_t *primaries; /* likewise */
 
     /* summary.c */

@@ -628,7 +628,8 @@ CASE(placement, a_large_key_prevents_a_rule_but_not_its_end)
     cr_assert(adds_jobs_until(sim, &jobs, 100, true, "learned"));
     SAYS(sim, 0, "SETRANGE q:large 5000000 x", ":5000001\r\n");
     SAYS(sim, 0, "CONFIG SET colocation-max-keys 100", OK);
-    cr_assert(adds_jobs_until(sim, &jobs, 1000, true, "too-large"));
+    /* Ending a rule around an immovable key takes several slices. */
+    cr_assert(adds_jobs_until(sim, &jobs, 3000, true, "too-large"));
     SAYS(sim, 2, "STRLEN q:large", ":5000001\r\n");
     sim_free(sim);
 }

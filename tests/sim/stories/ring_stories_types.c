@@ -258,7 +258,8 @@ CASE(ring_types, a_deposed_primary_discards_its_last_transaction)
     struct scene scene = scene_of(&SLOPPY, 3, 4, NULL);
 
     start_lonely_move(&scene);
-    (void)sim_run_for(scene.sim, 2000);
+    /* After a shorter partition, the client's node would send it again. */
+    (void)sim_run_for(scene.sim, DETECTED_MS);
     SAYS(scene.sim, scene.b, "LPOP k", "$5\r\nfirst\r\n");
     sim_crash(scene.sim, scene.b, false);
     sim_heal(scene.sim);

@@ -30,6 +30,10 @@ struct coord_effects {
                        struct client *sender);
     /* Show a line to this node's monitors. Unused outside a ring. */
     void (*monitor)(void *self, struct bytes line);
+    /* Return true if the client has closed its end of the connection. */
+    bool (*has_hung_up)(void *self, struct client *client);
+    /* Return when this process last resumed from a suspension, or 0. */
+    int64_t (*resumed_ms)(void *self);
     void *self;
 };
 
@@ -107,6 +111,9 @@ struct coord_stats {
     _Atomic uint64_t cross_transactions, transaction_restarts;
     _Atomic uint64_t transactions_recovered;
     _Atomic uint64_t hedged_reads;
+    _Atomic uint64_t sloppy_reads,
+        sloppy_writes;          /* run here without a quorum */
+    _Atomic uint64_t abandoned; /* queues; see queue/abandoned.h */
     /* Read commands that ran on this node's copies, and those among them that
      * waited for no other node. */
     _Atomic uint64_t reads, local_reads;

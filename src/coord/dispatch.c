@@ -8,6 +8,7 @@
 #include "bus/wire.h"
 #include "coord/batch_op.h"
 #include "coord/coord_link.h"
+#include "coord/one_set/own_reads.h"
 #include "coord/one_set/verdict.h"
 #include "coord/op.h"
 #include "coord/op_outbox.h"
@@ -23,10 +24,16 @@
 
 /* Tell a peer what a read has seen, and return the status that says so. */
 static enum reply_status
-add_shown(struct op *op)
+add_shown(const struct coord *coord, struct op *op)
 {
     uint64_t tenure = op->set.direct.tenure;
 
+    if (UNLIKELY(op->set.holder != RING_NOBODY) &&
+        cmd_has_level(coord->env->shared, FEATURE_LEVEL_7)) {
+        replies_add_position(&op->reply,
+                             (struct position){.index = op->set.holder});
+        return (enum reply_status)SET_PROVISIONAL;
+    }
     if (tenure == 0 && op->order.shown.index == 0) return REPLY_DONE;
     if (tenure != 0) wire_put_u64(&op->reply, tenure);
     replies_add_position(&op->reply, op->order.shown);
@@ -52,6 +59,8 @@ finish(struct coord *coord, struct op *op)
     struct outcome next = outcome_none();
 
     if (op_has(op, OP_HAS_RUN)) replies_check_logged(coord, op);
+    if (UNLIKELY(op->set.holder != RING_NOBODY))
+        own_reads_note_reply(coord, op);
     op_end(coord, op);
     if (UNLIKELY(op->outbox.used > 0)) op_outbox_finish(coord, op);
     if (op->batch != NULL) finish_members(coord, op);
@@ -61,7 +70,7 @@ finish(struct coord *coord, struct op *op)
     } else if (asker->link != NULL) {
         coord_link_of(asker->link)->owed -= op->weight;
         op->weight = 0;
-        if (status == REPLY_DONE) status = add_shown(op);
+        if (status == REPLY_DONE) status = add_shown(coord, op);
         replies_send(coord, asker->link, asker->request_id, status,
                      buf_bytes(&op->reply), op->spent);
         asker->link = NULL;

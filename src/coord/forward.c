@@ -18,6 +18,7 @@
 #include "coord/scatter/wait_track.h"
 #include "coord/script_monitor.h"
 #include "coord/state.h"
+#include "resp/quorum_error.h"
 
 enum { LOADING_MS = 500 }; /* until a peer without a map is asked again */
 
@@ -186,6 +187,16 @@ take_verdict(struct coord *coord, struct op *op, const struct frame *frame,
     return verdict_apply(coord, op, (enum verdict_of_set)status);
 }
 
+/* The holder of this node's writes may have found the primary first, and passed
+ * the read on. An error shows no value. */
+static bool
+has_run_elsewhere(const struct op *op, struct bytes text)
+{
+    return op->set.must_run_at != RING_NOBODY && !op->is_write &&
+           op->set.must_run_at != op->set.holder &&
+           !reply_is_quorum_error(text);
+}
+
 struct outcome
 forward_answer(struct coord *coord, struct link *link,
                const struct frame *frame)
@@ -196,10 +207,11 @@ forward_answer(struct coord *coord, struct link *link,
     struct bytes text = wire_rest(&reader);
     struct position position = {0};
 
-    if (reader.is_bad || status > SET_READ_DIRECT ||
+    if (reader.is_bad || status > SET_PROVISIONAL ||
         (status >= SET_ONCE_COMMITTED &&
          !replies_take_position(&text, &position)) ||
-        (status == SET_READ_DIRECT && text.size < sizeof(uint64_t))) {
+        (status == SET_READ_DIRECT && text.size < sizeof(uint64_t)) ||
+        (status == SET_PROVISIONAL && position.index >= RING_NUMBERS)) {
         link_break(link, "malformed REPLY frame");
         return outcome_none();
     }
@@ -209,6 +221,11 @@ forward_answer(struct coord *coord, struct link *link,
                       (uint32_t)min_u64(frame->duration, REPLY_MORE_MAX_MS));
     if (status == REPLY_WAITING || op->asked != link) return outcome_none();
     op->asked = NULL;
+    op->set.holder =
+        status == SET_PROVISIONAL ? (uint16_t)position.index : RING_NOBODY;
+    if (status == SET_PROVISIONAL) status = REPLY_DONE;
+    if (UNLIKELY(has_run_elsewhere(op, text)))
+        return outcome_wait(op, RETRY_MS);
     if (status == SET_READ_DIRECT) {
         text.size -= sizeof(uint64_t);
         op->order.shown = position;

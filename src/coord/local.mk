@@ -1,4 +1,6 @@
 src_libkula_a_SOURCES += \
+	src/coord/queue/abandoned.c \
+	src/coord/queue/abandoned.h \
 	src/coord/queue/admission.h \
 	src/coord/batch_op.c \
 	src/coord/batch_op.h \
@@ -73,6 +75,8 @@ src_libkula_a_SOURCES += \
 	src/coord/one_set/leased_read.h \
 	src/coord/one_set/move.c \
 	src/coord/one_set/move.h \
+	src/coord/one_set/own_reads.c \
+	src/coord/one_set/own_reads.h \
 	src/coord/one_set/parallel.c \
 	src/coord/one_set/parallel.h \
 	src/coord/queue/ranking.c \

@@ -7,6 +7,7 @@
 #include "coord/keyed.h"
 #include "coord/one_set/move.h"
 #include "coord/one_set/route.h"
+#include "coord/queue/abandoned.h"
 #include "coord/route.h"
 #include "coord/scatter/atomic_flush.h"
 #include "coord/scatter/flush_all.h"
@@ -97,6 +98,10 @@ start_command(struct coord *coord, struct cmd_call *call)
     const struct cmd_spec *spec = call->spec;
 
     if (spec->route == CMD_ROUTE_BATCH) return set_route_batch(coord, call);
+    if (coord->op != NULL && abandoned_may_be_op(coord, coord->op) &&
+        !op_has(coord->op, OP_HAS_RUN) &&
+        abandoned_may_cancel(coord, call, coord->op))
+        return outcome_of(coord->op, OUTCOME_FAILED);
     if (UNLIKELY(call->is_spanning ||
                  (coord->op != NULL && op_has(coord->op, OP_CROSS))))
         return cross_run(coord, call);

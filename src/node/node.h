@@ -53,6 +53,12 @@ struct node_effects {
     /* a session's state changed outside its own input event (killed, finished
      * by a message, unpaused): look at it again in this turn */
     void (*wake)(void *self, uint32_t worker, struct session *session);
+    /* Return true if the session's peer has closed, even if input is unread.
+     * May be NULL. */
+    bool (*has_hung_up)(const struct session *session);
+    /* Return when the process last resumed from a suspension, or 0. Any worker.
+     * May be NULL. */
+    int64_t (*resumed_ms)(void *self);
     /* end the process now; see worker_stop */
     void (*shutdown)(void *self);
     /* CONFIG REWRITE; NULL or an error text (static) */

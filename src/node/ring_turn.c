@@ -190,6 +190,25 @@ coord_finished(void *self, struct client *client)
     ring_session_due(self, (struct session *)(void *)client);
 }
 
+static bool
+coord_has_hung_up(void *self, struct client *client)
+{
+    const struct node *node = ((struct worker *)self)->node;
+
+    return node->effects.has_hung_up != NULL &&
+           !placement_host_is_client(node->ring, client) &&
+           node->effects.has_hung_up((struct session *)(void *)client);
+}
+
+static int64_t
+coord_resumed_ms(void *self)
+{
+    const struct node_effects *effects =
+        &((struct worker *)self)->node->effects;
+
+    return effects->resumed_ms != NULL ? effects->resumed_ms(effects->self) : 0;
+}
+
 /* ---- life ---- */
 
 struct ring *
@@ -235,7 +254,8 @@ ring_begin(struct node *node)
             .sets = node->ring->sets,
             .env = worker->env,
             .effects = {coord_link, coord_wake, coord_finished, messages_send,
-                        monitor_show, worker},
+                        monitor_show, coord_has_hung_up, coord_resumed_ms,
+                        worker},
         };
 
         worker->bus = bus_new(worker);

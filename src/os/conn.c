@@ -22,7 +22,8 @@
 enum {
     AWAKE_TICKS = 1 << 20, /* far below a suspension at any counter's rate */
     RESUMING_MS = 5000,    /* to work off what arrived during one */
-    AGE_ERROR_MS = 100,    /* of the kernel's and the watchdog's times */
+    ABANDONED_MS = 400, /* as long as Sentinel goes on naming a silent node */
+    AGE_ERROR_MS = 100, /* of the kernel's and the watchdog's times */
 };
 
 /* Best effort; the socket is new, so there is room. */
@@ -363,14 +364,15 @@ is_abandoned(struct loop *loop, const struct conn *conn)
 {
     uint64_t ticks = ticks_now();
     int64_t now_ms = clock_mono_ms();
-    int64_t resumed_ms = watchdog_resumed_ms(loop->all, now_ms);
+    int64_t resumed_ms = watchdog_resumed_ms(loop->all, now_ms), age_ms;
 
     if (resumed_ms == 0 || now_ms - resumed_ms > RESUMING_MS) {
         loop->awake_ticks = ticks;
         return false;
     }
-    return socket_closed_input_age_ms(conn->source.fd) >
-           clock_mono_ms() - resumed_ms + AGE_ERROR_MS;
+    age_ms = socket_closed_input_age_ms(conn->source.fd);
+    return age_ms >= ABANDONED_MS &&
+           age_ms > clock_mono_ms() - resumed_ms + AGE_ERROR_MS;
 }
 
 /* A busy process is suspended within a turn, so the turn's time does not tell.
@@ -450,6 +452,14 @@ has_hung_up(const struct conn *conn)
     struct pollfd peer = {.fd = conn->source.fd, .events = POLLRDHUP};
 
     return poll(&peer, 1, 0) > 0;
+}
+
+bool
+loops_has_hung_up(const struct session *session)
+{
+    const struct conn *conn = session->loop_data;
+
+    return conn != NULL && (conn->is_ended || has_hung_up(conn));
 }
 
 void

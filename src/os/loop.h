@@ -94,6 +94,8 @@ void loops_read_from(struct loops *loops, struct log_reads *files);
 void loops_read(struct loops *loops, uint32_t worker, struct value_read *read);
 bool loops_post(struct loops *loops, uint32_t to, struct message *message);
 void loops_wake(struct loops *loops, uint32_t worker, struct session *session);
+bool loops_has_hung_up(const struct session *session);
+int64_t loops_resumed_ms(const struct loops *loops);
 /* On the worker's own thread, as its effects are. */
 void loops_bus_connect(struct loops *loops, uint32_t worker, struct link *link,
                        const char *host, uint16_t port);

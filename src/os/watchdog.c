@@ -17,7 +17,7 @@
 #include <errno.h>
 #include <time.h>
 
-enum { SUSPENDED_MS = 1000 }; /* without a round */
+enum { SUSPENDED_MS = LINK_SILENT_MS }; /* without a round */
 enum { STALLED_ROUNDS = 1500 / BUSY_ROUND_MS };
 
 struct watchdog {
@@ -75,6 +75,12 @@ watchdog_resumed_ms(const struct loops *all, int64_t now_ms)
 
     return round_ms != 0 && now_ms - round_ms >= SUSPENDED_MS ? now_ms
                                                               : all->resumed_ms;
+}
+
+int64_t
+loops_resumed_ms(const struct loops *all)
+{
+    return watchdog_resumed_ms(all, clock_mono_ms());
 }
 
 static void

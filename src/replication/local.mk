@@ -67,6 +67,10 @@ src_libkula_a_SOURCES += \
 	src/replication/host/forks/hint_log.h \
 	src/replication/host/forks/locked_cells.c \
 	src/replication/host/forks/locked_cells.h \
+	src/replication/host/forks/own_writes.c \
+	src/replication/host/forks/own_writes.h \
+	src/replication/host/forks/urgent.c \
+	src/replication/host/forks/urgent.h \
 	src/replication/host/forks/sloppy.c \
 	src/replication/host/forks/sloppy.h \
 	src/replication/host/forks/targets.c \

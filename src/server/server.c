@@ -132,6 +132,12 @@ on_post(void *self, uint32_t from, uint32_t to, struct message *message)
     return loops_post(server->loops, to, message);
 }
 
+static int64_t
+on_resumed_ms(void *self)
+{
+    return loops_resumed_ms(((struct server *)self)->loops);
+}
+
 static void
 on_wake(void *self, uint32_t worker, struct session *session)
 {
@@ -688,6 +694,8 @@ make_node(struct server *server)
                     .log = on_log,
                     .hook_start = on_hook_start,
                     .hook_poll = on_hook_poll,
+                    .has_hung_up = loops_has_hung_up,
+                    .resumed_ms = on_resumed_ms,
                     .errand_start = errand_start,
                     .errand_poll = errand_poll,
                     .errand_release = errand_release,

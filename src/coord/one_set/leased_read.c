@@ -5,6 +5,7 @@
 #include "coord/quorum.h"
 #include "coord/route.h"
 #include "replication/host/execution.h"
+#include "replication/host/forks/own_writes.h"
 #include "replication/host/read_leases.h"
 #include "store/reclaim.h"
 
@@ -63,6 +64,7 @@ is_worth_trying(const struct coord *coord, const struct cmd_call *call)
     if (coord_is_alone(coord)) return false;
     for (uint32_t i = 0; i < count; i++) {
         if (!read_leases_may_cover(sets, keys[i].slot) ||
+            own_writes_are_in(sets, keys[i].slot) ||
             (sets->config.workers > 1 &&
              (!(call->spec->flags & CMD_FAST) ||
               store_is_locked(call->store, keys[i].slot))))

@@ -8,6 +8,7 @@
 #include "coord/one_set/flush.h"
 #include "coord/one_set/flush_step.h"
 #include "coord/one_set/move.h"
+#include "coord/one_set/own_reads.h"
 #include "coord/one_set/read.h"
 #include "coord/one_set/scope.h"
 #include "coord/one_set/sequences.h"
@@ -15,6 +16,7 @@
 #include "coord/one_set/verdict.h"
 #include "coord/one_set/waiting.h"
 #include "coord/one_set/write.h"
+#include "coord/queue/abandoned.h"
 #include "coord/queue/batch.h"
 #include "coord/quorum.h"
 #include "replication/host/transactions.h"
@@ -108,12 +110,23 @@ static bool
 must_start_again(const struct coord *coord, const struct cmd_call *call,
                  const struct set_route *route)
 {
+    if (coord->op->set.must_run_at != RING_NOBODY) return true;
     if (op_is_batch(coord->op) &&
         (route->primary == RING_NOBODY ||
          !sets_is_ordered(coord->ordered.sets, call->key.slot)))
         return true;
     return set_scope_is_lost(coord, quorum_of_call(coord, call)) ||
            sloppy_executor(coord, call, route) != RING_NOBODY;
+}
+
+/* A first attempt has been checked when it started, or joined its batch. */
+static bool
+resends_abandoned(struct coord *coord, const struct cmd_call *call,
+                  struct op *op)
+{
+    if (LIKELY(!op_has(op, OP_HAS_RUN))) return false;
+    return op->batch != NULL ? abandoned_check_batch(coord, op)
+                             : abandoned_may_cancel(coord, call, op);
 }
 
 static struct outcome
@@ -128,6 +141,9 @@ run_write(struct coord *coord, struct cmd_call *call)
             return verdict_apply(coord, op, SET_CANCELLED);
         op->set.must_cancel = true; /* an earlier attempt may still arrive */
     }
+    /* If the first attempt has run, the primary still says so. Otherwise the
+     * commands start again, and the abandoned ones fail then. */
+    if (resends_abandoned(coord, call, op)) op->set.must_cancel = true;
     if (!find_route(coord, op->set.id, &route)) {
         return op->set.is_foreign || !op_has(op, OP_HAS_RUN)
                    ? verdict_apply(coord, op, SET_AGAIN)
@@ -179,6 +195,15 @@ try_sloppy(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
 
     if (!find_route(coord, op->set.id, &route)) return false;
     executor = sloppy_executor(coord, call, &route);
+    if (op->set.must_run_at == OWN_WRITES_AT_STANDIN &&
+        executor != RING_NOBODY && route.acting == RING_NOBODY)
+        op->set.must_run_at = (uint16_t)executor;
+    if (op->set.must_run_at != RING_NOBODY && op->set.must_run_at != executor) {
+        *outcome = is_hopeless(coord, call, &route)
+                       ? outcome_of(op, OUTCOME_FAILED)
+                       : outcome_wait(op, RETRY_MS);
+        return true;
+    }
     if (executor == RING_NOBODY || op_is_batch(op)) return false;
     op_set_restart(&op->set);
     op->order.shown = (struct position){0};
@@ -225,7 +250,7 @@ run_unbound(struct coord *coord, struct cmd_call *call, uint64_t id)
 
     op->set.id = id;
     op_mark(op, OP_HAS_TRIED);
-    if (UNLIKELY(op->touched_count == 0 ||
+    if (UNLIKELY(op->touched_count == 0 || op->set.must_run_at != RING_NOBODY ||
                  !sets_is_ordered(coord->ordered.sets, op->touched->slot)) &&
         try_sloppy(coord, call, &outcome))
         return outcome;
@@ -248,6 +273,13 @@ set_route_run(struct coord *coord, struct cmd_call *call, uint64_t id)
     if (op->arg_count == 0 && !op_keep_args(op, call))
         return op_error(coord, op, "ERR out of memory");
     if (op->touched_count == 0) op_note_slots(op, call);
+    op->set.holder = op->set.must_run_at = RING_NOBODY;
+    if (UNLIKELY(own_writes_exist(coord->ordered.sets)) &&
+        own_reads_must_wait(coord, call, op)) {
+        op_set_restart(&op->set);
+        op->set.delayed_ms = coord_now(coord); /* that wait has its own limit */
+        return outcome_wait(op, RETRY_MS);
+    }
     if (is_bound) return run_write(coord, call);
     if (op_has(op, OP_HAS_TRIED)) {
         if (op->set.stage == STAGE_CONFIRMED && op->set.id == id)

@@ -196,6 +196,17 @@ execute(struct coord *coord, struct cmd_call *call, struct store *store,
                           set_locks_refuse(coord, coord->ordered.local, call)));
 }
 
+static void
+take_reply(struct coord *coord, struct cmd_call *call, size_t start)
+{
+    struct op *op = coord->op;
+
+    execute_take_reply(op, call, start);
+    op->set.holder = (uint16_t)coord_self(coord);
+    stat_add(op->is_write ? &coord->stats.sloppy_writes
+                          : &coord->stats.sloppy_reads);
+}
+
 static struct outcome
 not_executed(struct op *op, const struct cmd_call *call)
 {
@@ -242,7 +253,7 @@ run_read(struct coord *coord, struct cmd_call *call,
         return store == coord->store ? not_executed(coord->op, call)
                                      : outcome_of(coord->op, OUTCOME_FAILED);
     }
-    execute_take_reply(coord->op, call, start);
+    take_reply(coord, call, start);
     return outcome_of(coord->op, OUTCOME_DONE);
 }
 
@@ -310,7 +321,7 @@ run_write(struct coord *coord, struct cmd_call *call,
     } else if (!has_reply) {
         return not_executed(op, call);
     }
-    execute_take_reply(op, call, start);
+    take_reply(coord, call, start);
     if (changes->used <= 1) return outcome_of(op, OUTCOME_DONE);
     op_mark(op, OP_HAS_RUN);
     if (op->set.shipment == NULL) return outcome_of(op, OUTCOME_FAILED);

@@ -22,6 +22,8 @@ enum verdict_of_set {
     SET_ONCE_COMMITTED = 11, /* it stands once that has; see early_reply.h */
     SET_READ = 12,           /* done; the position is read_order.shown */
     SET_READ_DIRECT = 13, /* the same after a u64 tenure; see direct_read.h */
+    /* Done without a quorum; the index is op_set.holder. From level 7. */
+    SET_PROVISIONAL = 14,
 };
 
 struct direct_read {
@@ -69,6 +71,8 @@ struct op_set {
     uint64_t asked_tenure; /* that was known when it was last forwarded */
     int64_t delayed_ms;    /* its timeout counts from here at the earliest */
     int64_t first_refused_ms, refused_ms; /* of a series of SET_AGAIN */
+    uint16_t holder;      /* the node that has run it without a quorum */
+    uint16_t must_run_at; /* see own_reads.h */
 
     struct direct_read direct;
 

@@ -57,6 +57,7 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
     switch (verdict) {
     case SET_READ:
     case SET_READ_DIRECT:
+    case SET_PROVISIONAL:
     case SET_DONE:
         /* A primary that has timed out may have logged only a cancellation.
          * The requests that follow this one would then never get their turn. */

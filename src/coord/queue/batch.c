@@ -2,8 +2,10 @@
 
 #include "base/hash.h"
 #include "coord/one_set/sequences.h"
+#include "coord/queue/abandoned.h"
 #include "coord/quorum.h"
 #include "coord/scatter/wait_track.h"
+#include "replication/host/forks/own_writes.h"
 #include "replication/host/sets.h"
 
 #include <string.h>
@@ -200,13 +202,36 @@ open_batch(struct coord *coord, const struct search *search, bool is_shared)
     return batch;
 }
 
+/* Only an op of its own can wait for this node's provisional writes, or fail
+ * for an abandoned client. A phase has been checked by its transaction. */
+static inline bool
+needs_own_op(struct coord *coord, const struct queue_item *item)
+{
+    const struct sets *sets = coord->ordered.sets;
+
+    if (UNLIKELY(own_writes_exist(sets)) && item->kind.phase == 0) {
+        for (uint32_t i = 0; item->queue != NULL && i < item->key_count; i++) {
+            if (own_writes_are_in(sets, item->keys[i].slot)) return true;
+        }
+        /* A part knows only its first slot, and its parent all. */
+        for (uint32_t i = 0;
+             item->queue == NULL && i < item->parent->touched_count; i++) {
+            if (own_writes_are_in(sets, item->parent->touched[i].slot))
+                return true;
+        }
+    }
+    return abandoned_may_be_item(coord, item) &&
+           abandoned_check_item(coord, item);
+}
+
 static bool
-may_share(const struct coord *coord, const struct search *search, size_t reply)
+may_share(struct coord *coord, const struct search *search, size_t reply)
 {
     const struct queue_item *item = search->item;
 
     if (item->is_alone || item->kind.set == 0 ||
-        item->data.used + reply > COMMAND_BYTES_MAX)
+        item->data.used + reply > COMMAND_BYTES_MAX ||
+        needs_own_op(coord, item))
         return false;
     if (item->is_write) return true;
     /* A logged read has only the quorum of a write. */

@@ -19,8 +19,10 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
+#include "coord/one_set/own_reads.h"
 #include "coord/one_set/waiting.h"
 #include "coord/op_outbox.h"
+#include "coord/queue/abandoned.h"
 #include "coord/queue/queue_item.h"
 #include "coord/quorum.h"
 #include "coord/route.h"
@@ -274,10 +276,25 @@ set_flags(struct cross *cross, uint32_t flags)
         cross->flags |= BRANCH_CONDITIONAL;
 }
 
+/* Return where this node's provisional writes to the keys are. */
+static uint32_t
+await_own_writes(struct cross *cross)
+{
+    uint32_t place;
+
+    while ((place = own_reads_locate(cross->coord, cross->key_set.keys,
+                                     cross->key_set.count)) ==
+               OWN_WRITES_PENDING &&
+           !cross->is_cancelled)
+        cross_sleep(cross, RETRY_MS);
+    return place;
+}
+
 static void
 begin_attempt(struct cross *cross, uint8_t proto)
 {
     struct coord *coord = cross->coord;
+    uint32_t place;
 
     cross->ending = CROSS_RUNNING;
     cross->nest.is_abandoned = cross->is_rolled_back = false;
@@ -289,11 +306,17 @@ begin_attempt(struct cross *cross, uint8_t proto)
     cross->reply.proto = cross->client.proto = proto;
     cross->client.db = cross->op->db;
     cross_reset(cross);
-    if (cross->is_cancelled) cross_abandon(cross, CROSS_FAILED);
     cross_add_declared_keys(cross);
+    place = await_own_writes(cross);
+    if (cross->is_cancelled || abandoned_check_op(coord, cross->op))
+        cross_abandon(cross, CROSS_FAILED);
     if (cross_is_running(cross) && !coord_is_alone(coord) &&
         quorum_is_lost(coord, &cross->call))
         cross_abandon(cross, CROSS_FAILED);
+    /* Through a relay, it could reach the primary before they do. */
+    if (place != OWN_WRITES_ANYWHERE && cross->op->is_write &&
+        quorum_of_call(coord, &cross->call).mode == MODE_STRICT)
+        cross_abandon(cross, CROSS_RETRY);
 }
 
 static void

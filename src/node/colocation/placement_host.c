@@ -573,9 +573,15 @@ placement_host_deadline_ms(const struct ring *ring)
 }
 
 bool
+placement_host_is_client(const struct ring *ring, const struct client *client)
+{
+    return client == &ring->placement->client;
+}
+
+bool
 placement_host_collects(struct ring *ring, const struct client *client)
 {
-    if (LIKELY(client != &ring->placement->client)) return false;
+    if (LIKELY(!placement_host_is_client(ring, client))) return false;
     ring->placement->has_news = true;
     return true;
 }

@@ -31,6 +31,9 @@ void placement_host_turn(struct worker *worker);
 int64_t placement_host_deadline_ms(const struct ring *ring);
 /* Have the mover run in worker 0's next turn. */
 void placement_host_rouse(struct ring *ring);
+/* Return true for the client that moves keys, which has no session. */
+bool placement_host_is_client(const struct ring *ring,
+                              const struct client *client);
 /* A client has a reply. Return true if it is the one that moves keys. */
 bool placement_host_collects(struct ring *ring, const struct client *client);
 

@@ -818,6 +818,9 @@ info_coord(struct report *report)
         {"transactions_recovered",
          offsetof(struct coord_stats, transactions_recovered)},
         {"hedged_reads", offsetof(struct coord_stats, hedged_reads)},
+        {"sloppy_reads", offsetof(struct coord_stats, sloppy_reads)},
+        {"sloppy_writes", offsetof(struct coord_stats, sloppy_writes)},
+        {"abandoned_connections", offsetof(struct coord_stats, abandoned)},
     };
     uint32_t i, worker;
 
@@ -884,6 +887,7 @@ info_sets(struct report *report)
     line(report, "transactions_stuck", report->totals.prepares.stuck);
     line(report, "copies_sent", report->totals.entries_sent);
     line(report, "copies_taken", report->totals.entries_applied);
+    line(report, "quorum_wait_ms", status->waited_ms);
     line(report, "standin_writes", status->standin_writes);
     line(report, "hints_sent", status->hints_sent);
     line(report, "hints_taken", status->hints_taken);

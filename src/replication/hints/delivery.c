@@ -45,8 +45,8 @@ target_of(const struct delivery *delivery, uint32_t slot)
     return delivery->host->target(delivery->host->links.context, slot);
 }
 
-void
-delivery_note(struct delivery *delivery, uint32_t slot, uint64_t term)
+static void
+note(struct delivery *delivery, uint32_t slot, uint64_t term)
 {
     uint64_t known;
 
@@ -58,6 +58,21 @@ delivery_note(struct delivery *delivery, uint32_t slot, uint64_t term)
     delivery->slots[slot] =
         FRESH |
         (term != 0 && (known == 0 || known == term) ? term : UNDELIVERED);
+}
+
+void
+delivery_note(struct delivery *delivery, uint32_t slot, uint64_t term)
+{
+    note(delivery, slot, term);
+    if (delivery->twin != NULL && !delivery_is_clean(delivery->twin, slot))
+        note(delivery->twin, slot, 0);
+}
+
+static int64_t
+silent_ms(const struct delivery *delivery)
+{
+    return delivery->host->silent_ms != 0 ? delivery->host->silent_ms
+                                          : SILENT_MS;
 }
 
 static uint32_t
@@ -274,7 +289,7 @@ advance_pass(struct delivery *delivery, struct delivery_pass *pass,
         target.has_all != pass->target.has_all)
         return false;
     if (pass->unanswered > 0 &&
-        now_ms - pass->heard_ms > (int64_t)SILENT_MS << pass->silences) {
+        now_ms - pass->heard_ms > silent_ms(delivery) << pass->silences) {
         if (delivery->silences == pass->silences &&
             pass->silences < SILENCES_MAX)
             delivery->silences++;
@@ -355,7 +370,7 @@ delivery_answer(struct delivery *delivery, const struct cells_message *answer,
          * batch for ever. */
         if (pass->unanswered == 0 && pass->hash == 0 &&
             delivery->passes->next == NULL &&
-            now_ms - pass->heard_ms < SILENT_MS)
+            now_ms - pass->heard_ms < silent_ms(delivery))
             pass->silences = delivery->silences = 0;
         pass->heard_ms = now_ms;
         if (!pass->is_confirming) return;

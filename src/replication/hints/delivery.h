@@ -26,11 +26,16 @@ struct delivery_host {
     /* The primary of `target` has answered CELLS_SEALED. */
     void (*sealed)(void *context, const struct delivery_target *target);
     struct cells_links links;
+    /* Without an answer, until a pass starts again. 0: the default. */
+    int64_t silent_ms;
 };
 
 struct delivery {
     const struct delivery_host *host;
     struct store *store;
+    /* A second delivery of this store, or NULL. It hears of further writes to
+     * the slots that it has. */
+    struct delivery *twin;
     uint64_t *slots; /* owned; NULL while all are clean */
     uint32_t unclean_count;
     uint8_t copies;   /* that a commit must have; 0: the set's quorum */

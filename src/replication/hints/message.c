@@ -1,5 +1,7 @@
 #include "replication/hints/message.h"
 
+#include "ring/map.h"
+
 void
 cells_message_write(const struct cells_message *message, struct buf *out)
 {
@@ -26,7 +28,11 @@ cells_message_read(struct bytes bytes, const struct store *store,
     message->term = wire_u64(&reader);
     message->since.bits = wire_u64(&reader);
     message->cells = wire_rest(&reader);
-    if (reader.is_bad || kind > CELLS_REFUSED || message->term >> 63 != 0)
+    if (reader.is_bad || kind > CELLS_HURRIED || message->term >> 63 != 0)
+        return false;
+    if (kind >= CELLS_HURRY &&
+        (message->set >= store_slot_count(store) ||
+         message->term >= RING_NUMBERS || message->cells.size > 0))
         return false;
     message->kind = (enum cells_kind)kind;
     for (reader = wire_reader(message->cells); !wire_is_done(&reader);) {

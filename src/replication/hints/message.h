@@ -21,6 +21,9 @@ enum cells_kind {
     CELLS_LACKING,
     CELLS_SEALED, /* the primary of `term` takes no more changes */
     CELLS_REFUSED,
+    /* From level 7; replication/host/forks/own_writes.h. `set` is a slot. */
+    CELLS_HURRY,   /* deliver your cells of it first */
+    CELLS_HURRIED, /* they have committed, or are at the acting node `term` */
 };
 
 struct cells_message {

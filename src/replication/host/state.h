@@ -219,6 +219,21 @@ struct hint_log {
     int64_t resume_ms;
 };
 
+/* forks/urgent.c */
+struct urgent {
+    struct delivery keys, hints;
+    struct delivery_host keys_host, hints_host;
+    struct buf questions; /* that are unanswered */
+};
+
+/* forks/own_writes.c */
+struct own_writes {
+    struct write_holder *holders; /* owned; a list */
+    _Atomic uint16_t *marks;      /* owned; by slot, how many of them have it */
+    _Atomic uint32_t count;       /* the sum of those */
+    int64_t marked_wall_ms;
+};
+
 /* This node's provisional writes: forks.c, handoff.c and sloppy.c. */
 struct sloppy {
     struct sets_limits limits;
@@ -226,6 +241,7 @@ struct sloppy {
     struct hint_log log;
     struct delivery keys, hints; /* of the node's store, and of that one */
     struct delivery_host keys_host, hints_host;
+    struct urgent urgent;
     struct stamp
         since; /* it has none up to this stamp that has not committed */
     bool has_old_hints; /* keys of an upgrade's join have become hints */
@@ -302,6 +318,7 @@ struct sets {
     struct buf changes;            /* scratch for an entry */
 
     struct sloppy sloppy;
+    struct own_writes own_writes;
     struct read_leases leases;
     struct lean *lean; /* owned */
 

@@ -4,6 +4,8 @@
 #include "replication/host/durable.h"
 #include "replication/host/forks/hint_log.h"
 #include "replication/host/forks/locked_cells.h"
+#include "replication/host/forks/own_writes.h"
+#include "replication/host/forks/urgent.h"
 #include "replication/host/guard.h"
 #include "replication/host/local_set.h"
 #include "replication/host/upkeep.h"
@@ -422,6 +424,7 @@ take_answer(struct sets *sets, struct cells_message *answer)
     }
     delivery_answer(&sloppy->keys, answer, sets->time.now_ms);
     delivery_answer(&sloppy->hints, answer, sets->time.now_ms);
+    urgent_answer(sets, answer);
 }
 
 /* The sender may have switched to rules that give such a key another slot. */
@@ -450,7 +453,11 @@ forks_receive(struct sets *sets, uint16_t node, struct bytes bytes)
     if (sets->present.table == NULL) return true;
     if (message.cells.size > 0 && message.since.bits < sloppy->since.bits)
         sloppy->since = message.since;
-    if (has_held_keys(sets->config.store, message.cells)) {
+    if (message.kind == CELLS_HURRY) {
+        urgent_ask(sets, node, &message);
+    } else if (message.kind == CELLS_HURRIED) {
+        own_writes_answer(sets, node, &message);
+    } else if (has_held_keys(sets->config.store, message.cells)) {
         if (message.kind < CELLS_TAKEN)
             send_answer(sets, node, message.id, CELLS_REFUSED);
     } else if (message.kind == CELLS_COPY) {

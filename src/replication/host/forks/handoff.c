@@ -4,7 +4,9 @@
 #include "replication/host/durable.h"
 #include "replication/host/forks/forks.h"
 #include "replication/host/forks/hint_log.h"
+#include "replication/host/forks/own_writes.h"
 #include "replication/host/forks/targets.h"
+#include "replication/host/forks/urgent.h"
 #include "replication/host/guard.h"
 #include "replication/host/handover.h"
 
@@ -18,6 +20,8 @@ void
 sets_handoff_init(struct sets *sets)
 {
     targets_init(sets);
+    urgent_init(sets);
+    own_writes_init(sets);
     sets->status.has_undelivered = sets->config.joins_copies;
 }
 
@@ -27,6 +31,8 @@ sets_handoff_deinit(struct sets *sets)
     struct sloppy *sloppy = &sets->sloppy;
 
     hint_log_close(sets);
+    own_writes_deinit(sets);
+    urgent_deinit(sets);
     delivery_deinit(&sloppy->keys);
     delivery_deinit(&sloppy->hints);
     shipment_free_all(&sloppy->shipments);
@@ -153,9 +159,10 @@ sets_handoff_turn(struct sets *sets)
     for (uint32_t i = 0; !sets->is_calm && i < present->own_count; i++)
         next_ms = earlier(next_ms, update_set(sets, present->own[i]));
     if (sloppy->to_self.used > 0 || sloppy->keys.unclean_count > 0 ||
-        sloppy->hints.unclean_count > 0)
+        sloppy->hints.unclean_count > 0 || !urgent_is_idle(sets))
         guard_exclude(sets);
     if (sloppy->to_self.used > 0) receive_own(sets);
+    next_ms = earlier(next_ms, urgent_turn(sets));
     next_ms = earlier(
         next_ms,
         delivery_advance(&sloppy->keys,
@@ -215,6 +222,7 @@ sets_handoff_tick(struct sets *sets)
             stamp_next(STAMP_NEVER, sets->time.wall_ms - IN_FLIGHT_MS, 0);
     sets->status.committed_through = sloppy->since.bits;
     forks_fold_tombstones(sets);
+    own_writes_tick(sets);
     if (hints == NULL) return;
     store_follow_settings(hints, sets->config.store);
     store_ring_stats(hints, &stats);

@@ -116,6 +116,17 @@ target_of_hints(void *context, uint32_t slot)
     return target;
 }
 
+struct delivery_target
+targets_of_urgent_keys(void *context, uint32_t slot)
+{
+    struct sets *sets = context;
+    struct delivery_target target = executor_of(sets, slot, 0);
+
+    if (is_blind(sets, slot)) target.term = 0;
+    target.has_all = target.node == sets->self;
+    return target;
+}
+
 /* A copy that is a prefix of its primary's log needs only a commit. */
 static struct delivery_target
 target_of_keys(void *context, uint32_t slot)
@@ -181,10 +192,14 @@ targets_init(struct sets *sets)
     struct sloppy *sloppy = &sets->sloppy;
     const struct cells_links links = {send_cells, unsent_to, sets};
 
-    sloppy->keys_host = (struct delivery_host){target_of_keys, keep_keys,
-                                               new_id, note_sealed, links};
-    sloppy->hints_host = (struct delivery_host){target_of_hints, drop_hints,
-                                                new_id, note_sealed, links};
+    sloppy->keys_host = (struct delivery_host){.target = target_of_keys,
+                                               .release = keep_keys,
+                                               .new_id = new_id,
+                                               .sealed = note_sealed,
+                                               .links = links};
+    sloppy->hints_host = sloppy->keys_host;
+    sloppy->hints_host.target = target_of_hints;
+    sloppy->hints_host.release = drop_hints;
     sloppy->keys.host = &sloppy->keys_host;
     sloppy->keys.store = sets->config.store;
     sloppy->hints.host = &sloppy->hints_host;

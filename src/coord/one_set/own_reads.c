@@ -1,0 +1,75 @@
+#include "coord/one_set/own_reads.h"
+
+#include "coord/one_set/waiting.h"
+#include "coord/quorum.h"
+
+/* A flush names no slots, so it marks them all. */
+static void
+mark_slots(const struct coord *coord, const struct op *op)
+{
+    struct sets *sets = coord->ordered.sets;
+    uint32_t count =
+        op->touched_count > 0 ? op->touched_count : coord->view->slot_count;
+
+    waiting_lock(coord);
+    for (uint32_t i = 0; i < count; i++)
+        own_writes_mark(sets, op->set.holder,
+                        op->touched_count > 0 ? op->touched[i].slot : i);
+    sets_leave(sets);
+}
+
+void
+own_reads_note_reply(struct coord *coord, const struct op *op)
+{
+    ASSERT(op->set.holder != RING_NOBODY);
+    if (op->asker.hops == 0) {
+        if (op->is_write) mark_slots(coord, op);
+    } else if (op->asker.parent != NULL) {
+        op->asker.parent->set.holder = op->set.holder;
+    }
+}
+
+/* A write in doubt must get its verdict. A phase may hold the locks that a
+ * delivery waits for, so its transaction has waited before it began. */
+static bool
+is_exempt(const struct op *op)
+{
+    return op->asker.hops > 0 || op_has(op, OP_HAS_RUN) || op_is_branch(op) ||
+           op_is_batch(op);
+}
+
+bool
+own_reads_must_wait(struct coord *coord, const struct cmd_call *call,
+                    struct op *op)
+{
+    uint32_t count, place;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+    struct quorum quorum;
+
+    if (is_exempt(op)) return false;
+    place = own_reads_locate(coord, keys, count);
+    if (place == OWN_WRITES_PENDING) return true;
+    /* A read that needs a quorum never shows provisional writes. A write that
+     * needs one must not reach the primary through a relay before they have. */
+    quorum = quorum_of_call(coord, call);
+    if (op->is_write ||
+        (quorum.mode != MODE_STRICT && quorum.scope != SCOPE_EACH))
+        op->set.must_run_at = (uint16_t)place;
+    return false;
+}
+
+uint32_t
+own_reads_locate(struct coord *coord, const struct store_key *keys,
+                 uint32_t count)
+{
+    struct sets *sets = coord->ordered.sets;
+    uint32_t place = OWN_WRITES_ANYWHERE;
+
+    if (coord_is_alone(coord) || !own_writes_exist(sets)) return place;
+    /* Ask for all slots at once. PENDING is the highest value. */
+    waiting_lock(coord);
+    for (uint32_t i = 0; i < count; i++)
+        place = (uint32_t)max_u64(place, own_writes_locate(sets, keys[i].slot));
+    sets_leave(sets);
+    return place;
+}

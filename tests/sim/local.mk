@@ -70,6 +70,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_lives.c \
 	tests/sim/stories/ring_stories_load.c \
 	tests/sim/stories/ring_stories_nodes.c \
+	tests/sim/stories/ring_stories_outages.c \
 	tests/sim/stories/ring_stories_partitions.c \
 	tests/sim/stories/ring_stories_permit.c \
 	tests/sim/stories/ring_stories_placement.c \
@@ -218,6 +219,14 @@ tests_sim_lease_swarm_SOURCES = tests/sim/swarms/lease_swarm.c \
 	tests/sim/ordered_world.c tests/sim/ordered_world.h
 tests_sim_lease_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_lease_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+check_PROGRAMS += tests/sim/outage_swarm
+unsanitized_programs += tests/sim/outage_swarm
+tests_sim_outage_swarm_SOURCES = tests/sim/swarms/outage_swarm.c \
+	tests/sim/swarms/outage_clients.c tests/sim/swarms/outage_clients.h \
+	tests/sim/swarms/lease_clients.c tests/sim/swarms/lease_clients.h \
+	$(ordered_world_sources)
+tests_sim_outage_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_outage_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/ordered_stories
 tests_sim_ordered_stories_SOURCES = tests/sim/stories/ordered_stories.c \
 	tests/sim/stories/ordered_stories_datacenters.c \

@@ -42,7 +42,7 @@ def test_a_resumed_node_drops_abandoned_commands(start_node, monkeypatch, loop):
         sock.sendall(b"INCR abandoned\r\n")
         sock.close()
     send_and_close(node, b"INCR unaccepted\r\n")
-    time.sleep(1.2)
+    time.sleep(0.6)
     node.resume()
     with patient:
         assert patient.recv(100) == b":1\r\n"
@@ -50,6 +50,27 @@ def test_a_resumed_node_drops_abandoned_commands(start_node, monkeypatch, loop):
     wait_for(lambda: node.call("GET", "later"))
     wait_for(lambda: node.info("clients")["connected_clients"] == 1)
     assert sorted(node.call("KEYS", "*")) == ["later", "patient"]
+
+
+@pytest.mark.parametrize("behind", [b"", b"GET k\r\nDBSIZE\r\n"])
+def test_a_write_that_waits_for_a_quorum_ends_with_its_client(start_ring, behind):
+    """DBSIZE keeps the write in the session, and the socket is not read."""
+    ring = start_ring(3, "--sloppy-after-ms", 60000)
+    patient, impatient = connect(ring[0]), connect(ring[0])
+    for node in ring[1], ring[2]:
+        freeze(node)
+    wait_for(lambda: ring[0].info("replication")["role"] != "master")
+    patient.sendall(b"INCR patient\r\n")
+    with impatient:
+        impatient.sendall(behind + b"SET k late\r\nSET later 1\r\n")
+    wait_for(lambda: ring[0].info("ring")["abandoned_connections"] == 1)
+    for node in ring[1], ring[2]:
+        node.resume()
+    with patient:
+        assert patient.recv(100) == b":1\r\n"
+    wait_for(lambda: ring[0].info("clients")["connected_clients"] == 1)
+    assert ring[0].call("KEYS", "*") == ["patient"]
+    assert ring[0].info("ring")["quorum_wait_ms"] > 0
 
 
 LOCKS = [b"SET {a}%d 1 PX 900000\r\n",

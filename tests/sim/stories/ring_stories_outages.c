@@ -1,0 +1,459 @@
+/*
+ * What clients see when a quorum is lost and returns: the wait, their own
+ * provisional writes, and the writes that they have given up.
+ */
+#include "sim/stories/story.h"
+
+#include "replication/host/sets.h"
+
+#include <stdio.h>
+
+enum { NODES = 5, BLIP_MS = 2000, LONG_MS = 8000, AT_ONCE_MS = 100 };
+
+/* Two owners of `k` are away. The third has the company of the other nodes. */
+struct scene {
+    struct sim *sim;
+    uint32_t primary, follower, lone, others[2];
+    uint32_t away, left; /* bitmaps */
+};
+
+static struct scene
+scene_of(const struct sim_ring *ring, uint64_t seed)
+{
+    struct scene scene = {.sim = ring_of(ring, NODES, seed)};
+    uint32_t owners[3], count = 0;
+
+    owners_of(scene.sim, NODES, "k", owners);
+    scene.primary = owners[0];
+    scene.follower = owners[1];
+    scene.lone = owners[2];
+    scene.away = 1U << owners[0] | 1U << owners[1];
+    scene.left = ((1U << NODES) - 1) & ~scene.away;
+    for (uint32_t i = 0; i < NODES; i++) {
+        if ((scene.left >> i & 1) && i != scene.lone) scene.others[count++] = i;
+    }
+    SAYS(scene.sim, scene.lone, "SET k old", "+OK\r\n");
+    (void)sim_run_for(scene.sim, LONG_MS);
+    return scene;
+}
+
+static void
+cut_for(const struct scene *scene, int64_t ms)
+{
+    sim_partition(scene->sim, scene->away, scene->left);
+    (void)sim_run_for(scene->sim, ms);
+}
+
+/* Return how long the reply took. */
+static int64_t
+timed(struct sim *sim, uint32_t node, const char *line, const char *start)
+{
+    int64_t began_ms = sim_now_ms(sim);
+    const char *reply = sim_call(sim, node, line);
+
+    cr_assert(strncmp(reply, start, strlen(start)) == 0, "%s: %s", line, reply);
+    return sim_now_ms(sim) - began_ms;
+}
+
+static long
+ring_info(struct sim *sim, uint32_t node, const char *field)
+{
+    const char *at = strstr(sim_call(sim, node, "INFO ring"), field);
+
+    cr_assert(at != NULL, "%s", field);
+    return strtol(at + strlen(field) + 1, NULL, 10);
+}
+
+static void
+hears(struct sim *sim, uint32_t node, uint32_t count, const char *replies)
+{
+    const char *heard = sim_hear(sim, node, 0, count);
+
+    cr_assert(strcmp(heard, replies) == 0, "node %u: %s", node, heard);
+}
+
+/* ---- The wait ---- */
+
+static void
+blip_delays(const struct sim_ring *ring, const char *node_timeout)
+{
+    struct scene scene = scene_of(ring, 801);
+    struct sim *sim = scene.sim;
+
+    sim_set_setting(sim, SETTING_NODE_TIMEOUT_MS, node_timeout);
+    cut_for(&scene, BLIP_MS / 4);
+    SAYS(sim, scene.primary, "SET k new", "+OK\r\n");
+    sim_say(sim, scene.lone, 0, "GET k\r\nSET {k}lock 1 NX\r\nINCR {k}n\r\n");
+    (void)sim_run_for(sim, BLIP_MS / 2);
+    sim_say(sim, scene.others[0], 0, "GET k\r\nLPUSH {k}q a\r\n");
+    (void)sim_run_for(sim, BLIP_MS / 4 - AT_ONCE_MS);
+    sim_heal(sim);
+    hears(sim, scene.lone, 3, "$3\r\nnew\r\n+OK\r\n:1\r\n");
+    hears(sim, scene.others[0], 2, "$3\r\nnew\r\n:1\r\n");
+    cr_assert(eq(long, ring_info(sim, scene.lone, "sloppy_reads"), 0));
+    cr_assert(eq(long, ring_info(sim, scene.lone, "sloppy_writes"), 0));
+    cr_assert(gt(long, ring_info(sim, scene.lone, "quorum_wait_ms"), 1000));
+    sim_free(sim);
+}
+
+CASE(ring_outages, a_short_one_only_delays)
+{
+    blip_delays(&SLOPPY, "3000");
+    blip_delays(&STRICT, "3000");
+    blip_delays(&STRICT, "1000"); /* the owners are SUSPECT meanwhile */
+}
+
+CASE(ring_outages, clients_wait_once_for_a_long_one)
+{
+    struct scene scene = scene_of(&SLOPPY, 802);
+    struct sim *sim = scene.sim;
+    int64_t ms;
+
+    cut_for(&scene, 0);
+    ms = timed(sim, scene.others[0], "GET k", "$3\r\nold");
+    cr_assert(ms > 3000 && ms < 4000, "%ld ms", (long)ms);
+    (void)sim_run_for(sim, 2000);
+    for (uint32_t i = 0; i < 2; i++) {
+        uint32_t node = scene.others[i];
+
+        cr_assert(lt(i64, timed(sim, node, "SET k new", "+OK"), AT_ONCE_MS));
+        cr_assert(
+            lt(i64, timed(sim, node, "SET k 1 NX", "-NOQUORUM"), AT_ONCE_MS));
+    }
+    cr_assert(eq(long, ring_info(sim, scene.lone, "sloppy_reads"), 1));
+    cr_assert(eq(long, ring_info(sim, scene.lone, "sloppy_writes"), 2));
+    sim_free(sim);
+}
+
+/* Return the time from a partition to the first sloppy read. */
+static int64_t
+wait_with(const char *sloppy_after, const char *timeout)
+{
+    struct scene scene = scene_of(&SLOPPY, 803);
+    int64_t began_ms;
+
+    if (sloppy_after != NULL)
+        sim_set_setting(scene.sim, SETTING_SLOPPY_AFTER_MS, sloppy_after);
+    sim_set_setting(scene.sim, SETTING_QUORUM_TIMEOUT_MS, timeout);
+    (void)sim_run_for(scene.sim, 1000);
+    cut_for(&scene, 0);
+    began_ms = sim_now_ms(scene.sim);
+    SAYS(scene.sim, scene.others[0], "GET k", "$3\r\nold\r\n");
+    began_ms = sim_now_ms(scene.sim) - began_ms;
+    sim_free(scene.sim);
+    return began_ms;
+}
+
+CASE(ring_outages, the_wait_follows_the_settings)
+{
+    cr_assert(lt(i64, wait_with("300", "1000"), 1500));
+    cr_assert(lt(i64, wait_with(NULL, "600"), 1800));
+    cr_assert(gt(i64, wait_with("3000", "600"), 3000));
+    cr_assert(gt(i64, wait_with("40000", "1000"), 40000));
+}
+
+/* The link is up for too short a time to make each outage a new one. */
+CASE(ring_outages, a_flapping_link_does_not_renew_the_wait)
+{
+    struct scene scene = scene_of(&SLOPPY, 804);
+    struct sim *sim = scene.sim;
+
+    for (uint32_t i = 0; i < 4; i++) {
+        cut_for(&scene, BLIP_MS);
+        sim_heal(sim);
+        (void)sim_run_for(sim, 400);
+    }
+    cut_for(&scene, 0);
+    cr_assert(lt(i64, timed(sim, scene.lone, "GET k", "$3\r\nold"), 1500));
+    sim_free(sim);
+}
+
+static void
+ignore_reply(void *context, struct sim_conn *conn, struct bytes bytes)
+{
+    (void)context, (void)conn, (void)bytes;
+}
+
+static struct sim_conn *
+send_unheard(struct sim *sim, uint32_t node, struct bytes lines)
+{
+    struct sim_conn *conn = sim_connect(sim, node, 0, NULL, NULL, ignore_reply);
+
+    sim_send(sim, conn, lines);
+    return conn;
+}
+
+/* Return a key whose set has its quorum on the side that is left. */
+static const char *
+served_key(const struct scene *scene)
+{
+    static char key[16];
+
+    for (uint32_t i = 0;; i++) {
+        uint32_t owners[3], left = 0;
+
+        (void)snprintf(key, sizeof(key), "other%u", i);
+        owners_of(scene->sim, NODES, key, owners);
+        for (uint32_t at = 0; at < 3; at++)
+            left += scene->left >> owners[at] & 1;
+        if (left >= 2) return key;
+    }
+}
+
+CASE(ring_outages, waiting_commands_do_not_throttle_other_sets)
+{
+    enum { WAITING = 400, PIPELINE = 200 };
+    struct scene scene = scene_of(&SLOPPY, 805);
+    const char *key = served_key(&scene);
+    struct sim *sim = scene.sim;
+    struct buf reads = {0}, writes = {0};
+    int64_t began_ms;
+
+    for (uint32_t i = 0; i < WAITING; i++)
+        buf_must_printf(&reads, "GET {k}%u\r\n", i);
+    for (uint32_t i = 0; i < PIPELINE; i++)
+        buf_must_printf(&writes, "INCR %s\r\n", key);
+    buf_must_add(&writes, "", 1);
+    cut_for(&scene, 1000);
+    for (uint32_t i = 0; i < 16; i++)
+        (void)send_unheard(sim, scene.lone, buf_bytes(&reads));
+    (void)sim_run_for(sim, 500);
+    began_ms = sim_now_ms(sim);
+    sim_say(sim, scene.lone, 0, writes.data);
+    cr_assert(strstr(sim_hear(sim, scene.lone, 0, PIPELINE), ":200\r\n"));
+    cr_assert(lt(i64, sim_now_ms(sim) - began_ms, PIPELINE));
+    buf_deinit(&reads);
+    buf_deinit(&writes);
+    sim_free(sim);
+}
+
+/* ---- Own writes ---- */
+
+enum { LARGE_VALUES = 100 };
+
+/* Write large values to k's set, and name a key in a later slot than theirs. */
+static void
+delay_delivery(const struct scene *scene, char last[16])
+{
+    enum { BYTES = 100 * 1000 };
+    struct store *store = sim_store(scene->sim, scene->lone);
+    struct sets *sets = sim_sets(scene->sim, scene->lone);
+    uint64_t set = sets_id(sets, store_key(store, 0, BYTES_LIT("k")).slot);
+    uint32_t last_slot = store_slot_count(store) - 1;
+    struct buf line = {0};
+
+    while (sets_id(sets, last_slot) != set)
+        last_slot--;
+    last[0] = '\0';
+    for (uint32_t i = 0, count = 0; count < LARGE_VALUES || last[0] == '\0';
+         i++) {
+        char key[16];
+        uint32_t slot;
+
+        (void)snprintf(key, sizeof(key), "large%u", i);
+        slot = store_key(store, 0, bytes_str(key)).slot;
+        if (slot == last_slot) memcpy(last, key, sizeof(key));
+        if (slot == last_slot || sets_id(sets, slot) != set) continue;
+        line.used = 0;
+        buf_must_printf(&line, "SET %s %0*d", key, BYTES, 0);
+        buf_must_add(&line, "", 1);
+        SAYS(scene->sim, scene->others[1], line.data, "+OK\r\n");
+        count++;
+    }
+    buf_deinit(&line);
+}
+
+static void
+await_quorum(const struct scene *scene, uint32_t node)
+{
+    uint32_t slot =
+        store_key(sim_store(scene->sim, node), 0, BYTES_LIT("k")).slot;
+
+    for (uint32_t ms = 0; !sets_is_ordered(sim_sets(scene->sim, node), slot);
+         ms++) {
+        cr_assert(lt(u32, ms, UP_MS));
+        (void)sim_run_for(scene->sim, 1);
+    }
+}
+
+/* The write is provisional, and the read follows the quorum's return at once.
+ */
+static void
+reads_own_write(bool is_at_owner, const char *write, const char *read,
+                const char *reply)
+{
+    struct scene scene = scene_of(&SLOPPY, 806);
+    uint32_t node = is_at_owner ? scene.lone : scene.others[0];
+
+    cut_for(&scene, LONG_MS);
+    if (strcmp(write, "FLUSHALL") == 0) /* it takes no stand-ins */
+        (void)sim_call_on(scene.sim, node, 0, "KULA.QUORUM W 1");
+    cr_assert(sim_call_on(scene.sim, node, 0, write)[0] != '-', "%s", write);
+    for (uint32_t from = 0; from < NODES; from++) {
+        if (from != node || is_at_owner) {
+            sim_slow(scene.sim, from, scene.primary, 30);
+            sim_slow(scene.sim, from, scene.follower, 30);
+        }
+    }
+    sim_heal(scene.sim);
+    await_quorum(&scene, node);
+    SAYS(scene.sim, node, read, reply);
+    is_equal(scene.sim, NODES);
+    sim_free(scene.sim);
+}
+
+CASE(ring_outages, a_node_reads_its_own_writes_when_the_quorum_returns)
+{
+    for (uint32_t is_at_owner = 0; is_at_owner < 2; is_at_owner++) {
+        reads_own_write(is_at_owner, "SET k new", "GET k", "$3\r\nnew\r\n");
+        reads_own_write(is_at_owner, "DEL k", "SET k 1 NX", "+OK\r\n");
+        reads_own_write(is_at_owner, "MSET a 1 b 2 k 3", "MGET a b k",
+                        "*3\r\n$1\r\n1\r\n$1\r\n2\r\n$1\r\n3\r\n");
+        reads_own_write(is_at_owner, "HSET {k}h f v", "HLEN {k}h", ":1\r\n");
+        reads_own_write(is_at_owner, "SET k new",
+                        "EVAL \"return redis.call('GET',KEYS[3])\" 3 a b k",
+                        "$3\r\nnew\r\n");
+        reads_own_write(is_at_owner, "FLUSHALL", "EXISTS k", ":0\r\n");
+    }
+}
+
+CASE(ring_outages, an_own_write_passes_a_long_delivery)
+{
+    struct scene scene = scene_of(&SLOPPY, 807);
+    struct sim *sim = scene.sim;
+    uint32_t node = scene.others[0];
+    char key[16], line[32];
+
+    cut_for(&scene, LONG_MS);
+    delay_delivery(&scene, key);
+    (void)snprintf(line, sizeof(line), "SET %s new", key);
+    SAYS(sim, node, line, "+OK\r\n");
+    for (uint32_t from = 0; from < NODES; from++) {
+        if (scene.away >> from & 1) continue;
+        sim_slow(sim, from, scene.primary, 100);
+        sim_slow(sim, from, scene.follower, 100);
+    }
+    sim_heal(sim);
+    await_quorum(&scene, node);
+    (void)snprintf(line, sizeof(line), "GET %s", key);
+    SAYS(sim, node, line, "$3\r\nnew\r\n");
+    cr_assert(store_count(sim_store(sim, scene.primary), 0) < LARGE_VALUES);
+    is_equal(sim, NODES);
+    sim_free(sim);
+}
+
+/* Only the client's node is back in touch with the primary. */
+CASE(ring_outages, reads_go_on_if_the_holder_stays_cut_off)
+{
+    struct scene scene = scene_of(&SLOPPY, 808);
+    struct sim *sim = scene.sim;
+    uint32_t node = scene.others[0];
+
+    cut_for(&scene, LONG_MS);
+    SAYS(sim, node, "SET k new", "+OK\r\n");
+    sim_heal(sim);
+    sim_partition(sim, scene.away, scene.left & ~(1U << node));
+    await_quorum(&scene, node);
+    cr_assert(lt(i64, timed(sim, node, "GET k", "$3\r\n"), 4000));
+    cr_assert(lt(i64, timed(sim, node, "GET k", "$3\r\n"), AT_ONCE_MS));
+    sim_heal(sim);
+    is_equal(sim, NODES);
+    SAYS(sim, node, "GET k", "$3\r\nnew\r\n");
+    sim_free(sim);
+}
+
+/* ---- Abandoned writes ---- */
+
+/* The client gives up, and stores another value on the side with the quorum. */
+static void
+drops(const char *lines, int64_t outage_ms)
+{
+    enum { NOTICED_MS = 2000 }; /* an earlier write might be sent */
+    struct scene scene = scene_of(&SLOPPY, 809);
+    struct sim *sim = scene.sim;
+    struct sim_conn *conns[2];
+
+    cut_for(&scene, NOTICED_MS);
+    conns[0] = send_unheard(sim, scene.lone, bytes_str(lines));
+    conns[1] = send_unheard(sim, scene.others[0], bytes_str(lines));
+    (void)sim_run_for(sim, 500);
+    sim_disconnect(sim, conns[0]);
+    sim_disconnect(sim, conns[1]);
+    SAYS(sim, scene.primary, "SET k newer", "+OK\r\n");
+    (void)sim_run_for(sim, outage_ms - NOTICED_MS - 500);
+    sim_heal(sim);
+    (void)sim_run_for(sim, LONG_MS);
+    is_equal(sim, NODES);
+    SAYS(sim, scene.lone, "MGET k {k}later", "*2\r\n$5\r\nnewer\r\n$-1\r\n");
+    cr_assert(eq(long, ring_info(sim, scene.lone, "abandoned_connections"), 1));
+    sim_free(sim);
+}
+
+CASE(ring_outages, an_abandoned_write_does_not_run_late)
+{
+    static const char *const requests[] = {
+        "SET k late\r\n",
+        "SET k late\r\nSET {k}later 1\r\n",
+        "GET k\r\nSET k late\r\n",
+        "MSET a 1 b 2 k late\r\n",
+        "MULTI\r\nSET a 1\r\nSET b 2\r\nSET k late\r\nEXEC\r\n",
+        "EVAL \"redis.call('SET',KEYS[3],'late')\" 3 a b k\r\n",
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
+        drops(requests[i], 3000);
+        drops(requests[i], LONG_MS); /* sloppy service would run it */
+    }
+}
+
+/* The first attempts are lost with their connections, and so are in doubt. */
+CASE(ring_outages, an_abandoned_write_is_not_sent_again)
+{
+    struct scene scene = scene_of(&SLOPPY, 810);
+    struct sim *sim = scene.sim;
+    uint32_t node = scene.others[0];
+    struct sim_conn *conn;
+
+    cut_for(&scene, 0);
+    sim_send_together(sim, true);
+    conn = send_unheard(sim, node, BYTES_LIT("SET k late\r\n"));
+    sim_say(sim, node, 0, "INCR {k}patient\r\n");
+    sim_send_together(sim, false);
+    (void)sim_run_for(sim, 1000);
+    sim_disconnect(sim, conn);
+    sim_reset_between(sim, node, scene.primary);
+    sim_reset_between(sim, scene.lone, scene.primary); /* it has relayed them */
+    SAYS(sim, scene.primary, "SET k newer", "+OK\r\n");
+    sim_heal(sim);
+    hears(sim, node, 1, ":1\r\n");
+    is_equal(sim, NODES);
+    SAYS(sim, node, "GET k", "$5\r\nnewer\r\n");
+    sim_free(sim);
+}
+
+/* Each round trip is slow, so the last commands wait for over a second. */
+CASE(ring_outages, a_closed_pipeline_runs_if_the_ring_is_only_slow)
+{
+    struct scene scene = scene_of(&SLOPPY, 811);
+    struct sim *sim = scene.sim;
+    uint32_t node = scene.others[0];
+    const char *lock = served_key(&scene);
+    struct buf lines = {0};
+    struct sim_conn *conn;
+
+    for (uint32_t i = 0; i < 20; i++)
+        buf_must_printf(&lines, "SET %s 1 NX\r\nINCR {k}n\r\nDEL %s\r\n", lock,
+                        lock);
+    for (uint32_t to = 0; to < NODES; to++)
+        sim_slow(sim, node, to, 50);
+    sim_send_together(sim, true);
+    conn = send_unheard(sim, node, buf_bytes(&lines));
+    sim_send_together(sim, false);
+    (void)sim_run_for(sim, 10);
+    sim_disconnect(sim, conn);
+    (void)sim_run_for(sim, 600);
+    cr_assert(strstr(sim_call(sim, scene.primary, "GET {k}n"), "20") == NULL);
+    SAYS_SOON(sim, scene.primary, "GET {k}n", "$2\r\n20\r\n");
+    buf_deinit(&lines);
+    sim_free(sim);
+}

@@ -28,7 +28,9 @@
 enum {
     CMD_BATCH_MAX = 255,
     CMD_BATCH_MAX_LEVEL_4 = 64,
-    CMD_BATCH_LOGGED_READ_MAX = 1024, /* bytes; every copy logs its reply */
+    /* Every copy logs a read's reply. Up to this size, that costs less than the
+     * round trips in which the read would wait for its client's writes. */
+    CMD_BATCH_LOGGED_READ_MAX = 64 * 1024,
     CMD_BATCH_DIVISIBLE = 0x80,
     CMD_BATCH_PARTIAL = 1,
 };

@@ -218,9 +218,9 @@ CASE(batches, large_replies_end_a_batch_of_writes_in_order)
 CASE(batches, a_large_read_behind_a_write_is_not_logged)
 {
     begin(&SLOPPY, 3446);
-    SAYS(sim, owners[0], "SETRANGE a 9999 x", ":10000\r\n");
+    SAYS(sim, owners[0], "SETRANGE a 99999 x", ":100000\r\n");
     IS(replies_to(owners[1], "EXPIRE a 100\r\nGET a\r\n", 2),
-       ":1\r\n$10000\r\n");
+       ":1\r\n$100000\r\n");
     cr_expect(lt(sz, primary_log().reply_bytes, 1000));
     end();
 }
@@ -350,6 +350,33 @@ CASE(batches, a_long_pipeline_on_one_key_takes_few_round_trips)
                           64),
                "$2\r\n31\r\n+OK\r\n+QUEUED\r\n*1\r\n:32\r\n") != NULL);
     cr_expect(lt(i64, sim_now_ms(sim) - from_ms, 8 * DELAY_MS));
+    end();
+}
+
+CASE(batches, reading_and_prolonging_one_value_takes_few_round_trips)
+{
+    enum { DELAY_MS = 20 };
+    static const int sizes[] = {2000, 12000};
+    struct buf set = {0};
+
+    begin(&SLOPPY, 3451);
+    for (uint32_t i = 0; i < 9; i++)
+        if (i / 3 != i % 3) sim_slow(sim, i / 3, i % 3, DELAY_MS);
+    for (size_t i = 0; i < ARRAY_LEN(sizes); i++) {
+        const char *replies;
+        int64_t from_ms;
+
+        set.used = 0;
+        buf_must_printf(&set, "SET a v%0*d\r\nGET a\r\n", sizes[i], 0);
+        (void)replies_to(owners[1], set.data, 2);
+        from_ms = sim_now_ms(sim);
+        replies =
+            replies_to(owners[1], FOUR(FOUR("GET a\r\nEXPIRE a 99\r\n")), 32);
+        cr_expect(eq(u32, occurrences(replies, "1\r\nv"), 16));
+        cr_expect(eq(u32, occurrences(replies, "0\r\n:1\r\n"), 16));
+        cr_expect(lt(i64, sim_now_ms(sim) - from_ms, 10 * DELAY_MS));
+    }
+    buf_deinit(&set);
     end();
 }
 

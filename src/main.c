@@ -9,6 +9,7 @@
 #include "node/settings/eviction_rules.h"
 #include "os/arguments.h"
 #include "os/process.h"
+#include "os/tls.h"
 #include "server/options.h"
 #include "server/preflight.h"
 #include "server/server.h"
@@ -69,6 +70,7 @@ main(int argc, char **argv)
     char **arguments;
     int code = SERVER_OK;
 
+    tls_count_memory();
     if (process_init() != ERR_OK) {
         perror("cannot open /dev/null for a closed standard descriptor");
         return SERVER_FAILED;

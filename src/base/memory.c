@@ -19,6 +19,7 @@ enum {
     COUNTERS_MAX = 256, /* further threads share the last */
     HUGE_PAGE = 2 << 20,
     PAGE_BYTES_MAX = 64 * 1024,
+    ROUGH_BYTES = 256 * 1024, /* of each thread, missing from rough_bytes */
 };
 
 struct counter {
@@ -30,6 +31,9 @@ static struct counter counters[COUNTERS_MAX];
 static _Atomic uint32_t counter_next;
 static _Atomic uint64_t peak_bytes;
 static _Thread_local struct counter *mine;
+/* A sum that is known at all times, so that no peak goes unseen. */
+static _Atomic int64_t rough_bytes, rough_peak;
+static _Thread_local int64_t unreported_bytes;
 static mem_fault *_Atomic fault_hook;
 
 #ifdef KULA_JEMALLOC
@@ -59,6 +63,16 @@ add(_Atomic int64_t *total, int64_t amount, bool is_shared)
     }
 }
 
+static NOINLINE void
+report(void)
+{
+    int64_t now =
+        unreported_bytes + atomic_fetch_add(&rough_bytes, unreported_bytes);
+
+    unreported_bytes = 0;
+    if (now > atomic_load(&rough_peak)) atomic_store(&rough_peak, now);
+}
+
 static void
 count(int64_t bytes, int64_t blocks)
 {
@@ -67,6 +81,10 @@ count(int64_t bytes, int64_t blocks)
 
     add(&counter->bytes, bytes, is_shared);
     add(&counter->blocks, blocks, is_shared);
+    unreported_bytes += bytes;
+    if (UNLIKELY(unreported_bytes > ROUGH_BYTES ||
+                 unreported_bytes < -ROUGH_BYTES))
+        report();
 }
 
 static void *
@@ -297,6 +315,15 @@ mem_peak_bytes(void)
 {
     (void)mem_live_bytes();
     return atomic_load_explicit(&peak_bytes, memory_order_relaxed);
+}
+
+uint64_t
+mem_take_fall(void)
+{
+    int64_t now = atomic_load(&rough_bytes);
+    int64_t peak = atomic_exchange(&rough_peak, now);
+
+    return peak > now ? (uint64_t)(peak - now) : 0;
 }
 
 #ifdef KULA_JEMALLOC

@@ -50,6 +50,9 @@ uint64_t mem_live_bytes(void);
 uint64_t mem_live_count(void);
 /* The largest mem_live_bytes() that anybody has seen. */
 uint64_t mem_peak_bytes(void);
+/* Return about how far the live bytes are below their peak since the last call.
+ * The allocator probably keeps that much resident. For one caller only. */
+uint64_t mem_take_fall(void);
 
 /* Allocator facts for INFO and MEMORY STATS; zeros without jemalloc. */
 struct mem_facts {

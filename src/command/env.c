@@ -5,17 +5,19 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/ticks.h"
+#include "command/buffer_budget.h"
 #include "command/clock.h"
 #include "command/key_locks.h"
 #include "command/reply_size.h"
 #include "command/txn/nest.h"
+#include "store/eviction/overhead.h"
 #include "store/eviction/policy.h"
 #include "txn/saved_keys.h"
 
 enum {
     KEYS_ROOM_KEPT = 4096,  /* more is given back with the next tick */
-    AHEAD_MOST = 128 << 20, /* cmd_limits.ahead_bytes */
-    AHEAD_LEAST = 16 << 20,
+    AHEAD_LEAST = 16 << 20, /* for unread pipelines; see ahead_limit() */
+    AHEAD_CONFIGURED = 128 << 20,
     BUFFER_LEAST = 64 << 20, /* allowed however little memory is free */
     CLOCK_US = 500,          /* cmd_limits.clock_ticks */
 };
@@ -96,38 +98,40 @@ refresh_recent(struct cmd_env *env)
     recent->input[recent->at] = recent->output[recent->at] = 0;
 }
 
+/* Return the host's memory that the process does not use. */
 static uint64_t
-ahead_limit(const struct settings *settings)
+spare_bytes(const struct cmd_env *env)
 {
-    uint64_t memory = (uint64_t)settings_int(settings, SETTING_MAXMEMORY);
-    uint64_t workers = (uint64_t)settings_int(settings, SETTING_IO_THREADS);
+    const struct process_facts *facts = &env->shared->facts;
+    uint64_t limit = facts->memory_limit_bytes;
 
-    if (memory == 0) return AHEAD_MOST;
-    memory = max_u64(AHEAD_LEAST, memory / 8 / max_u64(workers, 1));
-    return min_u64(AHEAD_MOST, memory);
+    if (limit == 0) return INT64_MAX;
+    return limit - min_u64(limit, metric_get(&facts->rss_bytes));
 }
 
 /* A buffer is copied when it grows, and again on its way to another node. */
 static uint64_t
 affordable_bytes(const struct cmd_env *env)
 {
-    const struct process_facts *facts = &env->shared->facts;
-    uint64_t limit = facts->memory_limit_bytes;
-    uint64_t spare = limit - min_u64(limit, metric_get(&facts->rss_bytes));
-
-    if (limit == 0) return INT64_MAX;
-    return max_u64(BUFFER_LEAST, spare / (env->router != NULL ? 4 : 2));
+    if (env->shared->facts.memory_limit_bytes == 0) return INT64_MAX;
+    return max_u64(BUFFER_LEAST,
+                   spare_bytes(env) / (env->router != NULL ? 4 : 2));
 }
 
-/* Unread pipelines of all workers together must not crowd out the keys. */
+/* The unread pipelines of all workers share one budget. In each tick a worker
+ * may take its part of what is left, so one pipeline can get nearly all. */
 static uint64_t
-ahead_implied(const struct cmd_env *env, uint64_t affordable)
+ahead_limit(const struct cmd_env *env, uint64_t held)
 {
-    uint64_t memory =
-        (uint64_t)settings_int(env->shared->settings, SETTING_MAXMEMORY);
+    const struct settings *settings = env->shared->settings;
+    uint64_t budget = max_u64(AHEAD_LEAST, spare_bytes(env) / 2);
 
-    return min_u64(affordable, memory > 0 ? memory / 8 : UINT64_MAX) /
-           max_u64(env->shared->worker_count, 1);
+    if (settings_is_set(settings, SETTING_CLIENT_QUERY_BUFFER_LIMIT))
+        budget = min_u64(
+            budget, max_u64(AHEAD_CONFIGURED, 2 * env->limits.query_bytes));
+    if (held >= budget) return 0;
+    return metric_get(&env->metrics.client_buffers_bytes) +
+           (budget - held) / max_u64(env->shared->worker_count, 1);
 }
 
 static void
@@ -136,15 +140,14 @@ refresh_buffer_limits(struct cmd_env *env)
     const struct settings *settings = env->shared->settings;
     struct cmd_limits *limits = &env->limits;
     uint64_t affordable = affordable_bytes(env);
+    uint64_t held = buffer_budget_held(env->shared);
 
     limits->query_bytes =
         (uint64_t)settings_int(settings, SETTING_CLIENT_QUERY_BUFFER_LIMIT);
-    limits->ahead_bytes = ahead_limit(settings);
-    if (!settings_is_set(settings, SETTING_CLIENT_QUERY_BUFFER_LIMIT)) {
+    if (!settings_is_set(settings, SETTING_CLIENT_QUERY_BUFFER_LIMIT))
         limits->query_bytes = min_u64(limits->query_bytes, affordable);
-        limits->ahead_bytes =
-            max_u64(limits->ahead_bytes, ahead_implied(env, affordable));
-    }
+    limits->ahead_bytes = ahead_limit(env, held);
+    if (env->worker == 0) store_note_clients(env->shared->store, held);
     limits->out_pubsub = out_limit(settings, OUTPUT_PUBSUB);
     limits->out_normal = out_limit(settings, OUTPUT_NORMAL);
     limits->is_out_implied = limits->out_normal.hard_bytes == 0;

@@ -41,6 +41,38 @@ is_retry(void)
     return errno == EAGAIN || errno == EINTR || errno == ENOBUFS;
 }
 
+/* ---- memory ---- */
+
+static void
+release(void *block, const char *file, int line)
+{
+    (void)file;
+    (void)line;
+    mem_free(block);
+}
+
+static void *
+resize(void *old, size_t size, const char *file, int line)
+{
+    if (size > 0) return mem_try_resize(old, size);
+    release(old, file, line);
+    return NULL;
+}
+
+static void *
+allocate(size_t size, const char *file, int line)
+{
+    (void)file;
+    (void)line;
+    return size > 0 ? mem_try(size) : NULL;
+}
+
+void
+tls_count_memory(void)
+{
+    (void)CRYPTO_set_mem_functions(allocate, resize, release);
+}
+
 /* ---- the BIO ---- */
 
 static int

@@ -29,6 +29,10 @@ enum tls_status {
 
 struct tls;
 
+/* Have OpenSSL allocate through base/memory.h, so that the buffers of a storm
+ * of handshakes are known as such. Call it before any use of OpenSSL. */
+void tls_count_memory(void);
+
 /* Return NULL without memory. The caller keeps the descriptor. */
 struct tls *tls_new(tls_context *context, int fd);
 void tls_free(struct tls *tls); /* NULL is fine */

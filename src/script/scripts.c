@@ -7,6 +7,7 @@
 #include "script/busy.h"
 #include "script/handlers.h"
 #include "script/interpreter.h"
+#include "store/eviction/overhead.h"
 
 static void
 finish_kill(struct cmd_env *env, struct bytes context, uint64_t killed,
@@ -64,16 +65,23 @@ has_no_writes(const struct cmd_env *env, const struct cmd_spec *spec,
     return (flags_of(env, spec, argument) & SCRIPT_NO_WRITES) != 0;
 }
 
+static uint64_t
+lua_bytes(const struct scripts *scripts)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < scripts->worker_count; i++)
+        bytes += atomic_load(&scripts->workers[i].published_lua_bytes);
+    return bytes;
+}
+
 static void
 gather_stats(const struct cmd_call *call, struct scripting_stats *stats)
 {
     struct scripts *scripts = call->env->shared->scripts;
     const struct function_index *index = &state_of(call->env)->functions;
-    uint32_t i;
 
-    for (i = 0; i < scripts->worker_count; i++)
-        stats->lua_bytes +=
-            atomic_load(&scripts->workers[i].published_lua_bytes);
+    stats->lua_bytes += lua_bytes(scripts);
     lock_take(&scripts->cache.lock);
     stats->script_count = scripts->cache.index.count;
     stats->script_bytes = scripts->cache.bytes;
@@ -146,4 +154,6 @@ scripts_tick(const struct cmd_env *env)
 
     worker->offers = 0;
     interpreter_trim(worker, env->now_ms);
+    if (env->worker == 0)
+        store_note_scripts(env->shared->store, lua_bytes(env->shared->scripts));
 }

@@ -81,6 +81,12 @@ session_deinit(struct session *session)
 
 /* ---- bookkeeping ---- */
 
+static size_t
+unsent(const struct session *session)
+{
+    return session->out.used - session->out_at + session->splices.bytes;
+}
+
 static void
 account_buffers(struct session *session, struct cmd_env *env)
 {
@@ -89,23 +95,18 @@ account_buffers(struct session *session, struct cmd_env *env)
 
     client->query_used = session->query.used - session->query_at;
     client->query_room = session->query.room;
-    client->out_used =
-        session->out.used - session->out_at + session->splices.bytes;
+    client->out_used = unsent(session);
     client->out_room = session->out.room;
     metric_add(&env->metrics.client_buffers_bytes,
                client->query_room + client->out_room - before);
+    /* A little always fits, so that no client hangs on the others' buffers. */
     session->may_read_ahead =
         session->parser.is_trusted &&
-        client->query_used + SESSION_ROOM_MAX <= env->limits.query_bytes &&
-        metric_get(&env->metrics.client_buffers_bytes) <
-            env->limits.ahead_bytes;
+        (client->query_used <= SESSION_ROOM_MAX ||
+         (client->query_used + SESSION_ROOM_MAX <= env->limits.query_bytes &&
+          metric_get(&env->metrics.client_buffers_bytes) <
+              env->limits.ahead_bytes));
     cmd_env_note_buffers(env, client->query_room, client->out_room);
-}
-
-static size_t
-unsent(const struct session *session)
-{
-    return session->out.used - session->out_at + session->splices.bytes;
 }
 
 static void
@@ -137,8 +138,7 @@ session_may_read(const struct session *session)
         return session->may_read_ahead && !session->is_closing &&
                !(session->client.flags & (CLIENT_KILLED | CLIENT_CLOSE));
     }
-    /* Reading notices a disconnection, and saves changing the socket's events.
-     */
+    /* Reading notices a disconnection, and saves changing socket events. */
     if (UNLIKELY(session->blocked != NULL)) {
         return session->may_read_ahead &&
                session->client.query_used < SESSION_ROOM_MAX;
@@ -954,7 +954,7 @@ is_deadlocked(const struct session *session, const struct cmd_env *env)
 {
     return unsent(session) >= SESSION_OUT_PAUSE && !session->may_read_ahead &&
            session->client.query_used > SESSION_ROOM_MAX &&
-           env->now_ms - session->client.last_ms > SESSION_DRAIN_MS &&
+           env->now_ms - session->client.last_ms > SESSION_DEADLOCK_MS &&
            session->hold == HOLD_NONE && session->fetches == 0 &&
            !(session->client.flags &
              (CLIENT_WAITING | CLIENT_CLOSE | CLIENT_KILLED));

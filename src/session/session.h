@@ -29,6 +29,7 @@ enum {
     SESSION_BATCH_ARGS_MAX = 1024,   /* arguments copied for a batch */
     SESSION_OUT_PAUSE = 1024 * 1024, /* unsent bytes that stop reading */
     SESSION_STUCK_MS = 10 * 1000,    /* without reading any of them */
+    SESSION_DEADLOCK_MS = 5 * 1000,  /* ... while no more input fits either */
     SESSION_DRAIN_MS = 30 * 1000,    /* to finish sending a refused request */
     SESSION_TURN_MAX = 1024 * 1024,  /* reply bytes before others' turn */
     SESSION_TURN_US = 2000,          /* time before others' turn */

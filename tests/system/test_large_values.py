@@ -13,7 +13,7 @@ CACHE = "--maxmemory", "48mb", "--maxmemory-policy", "allkeys-lru"
 VALUE = os.urandom(1_000_000)
 
 
-def fill(node, *kept):
+def fill(node):
     """Write pages until some are evicted, and return how many there are."""
     if node.info("memory")["mem_allocator"] == "libc":
         pytest.skip("resident memory needs jemalloc")
@@ -22,16 +22,19 @@ def fill(node, *kept):
     while not client.info("stats")["evicted_keys"]:
         for first in range(first + 10, first + 110, 10):
             client.mset({f"page:{first + i}": VALUE[:8000] for i in range(10)})
-        client.touch("large", *kept)
+        client.touch("large")
     client.set("large", VALUE)
+    return settled_count(node)
 
-    def settled_count():
-        """Followers ask for that write's evictions after its reply."""
-        count = client.dbsize()
+
+def settled_count(node):
+    """Followers ask for a write's evictions after its reply."""
+    def count_if_settled():
+        count = node.call("DBSIZE")
         time.sleep(0.5)
-        return count == client.dbsize() and count
+        return count == node.call("DBSIZE") and count
 
-    return wait_for(settled_count)
+    return wait_for(count_if_settled)
 
 
 def all_at_once(nodes, work, count=100):
@@ -49,9 +52,66 @@ def test_readers_and_writers_leave_the_cache(start_node, start_ring, count):
                        client.set("visit", 1))
     assert nodes[0].call("DBSIZE") >= 0.95 * before
     assert all_at_once(nodes, lambda client: client.set("large", VALUE))
-    # A write also makes space for its own value, on top of the buffers. It
-    # evicts in steps of that size, and the last one can be mostly surplus.
-    assert nodes[0].call("DBSIZE") >= 0.95 * before - len(VALUE) // 8000 * 2
+    # A write also makes space for its own value, on top of the buffers.
+    assert nodes[0].call("DBSIZE") >= 0.95 * before - len(VALUE) // 8000
+
+
+@pytest.mark.parametrize("count", [1, pytest.param(5, marks=pytest.mark.full)])
+def test_a_large_write_evicts_only_what_it_adds(start_ring, count):
+    # A thread's first large request would add lasting memory of its own.
+    node = start_ring(count, *CACHE, "--io-threads", 1)[0]
+    before = fill(node)
+    node.call("MSET", *(word for key in node.call("KEYS", "page:*")[:100]
+                        for word in (key, VALUE[:8000])))
+    assert settled_count(node) >= 0.98 * before
+    node.call("HSET", "hash", "field", 4 * VALUE)
+    # Each owner needs the space, and has only three fifths of a ring's keys.
+    pages = node.call("MEMORY USAGE", "hash") / 8000 * max(1, count / 3)
+    assert settled_count(node) >= 0.95 * before - pages
+
+
+TEMPORARY = {
+    "strings": ("EVAL", "local t = {} for i = 1, 60 do "
+                "t[i] = string.rep('x', 1e6) .. i end return #t", 0),
+    "tables": ("EVAL", "local t = {} for i = 1, 4e5 do "
+               "t[i] = {i} end return #t", 0),
+    "command": ("LCS", "{a}1", "{a}2", "IDX"),
+    "reply": ("EVAL", "return string.rep('x', 3e7)", 0),
+}
+
+
+@pytest.mark.parametrize("count, options", [
+    (1, ("--io-threads", 1)),
+    pytest.param(1, ("--io-threads", 4), marks=pytest.mark.full),
+    pytest.param(5, (), marks=pytest.mark.full)])
+def test_temporary_memory_leaves_the_cache(start_ring, count, options):
+    node = start_ring(count, *CACHE, *options)[0]
+    before = fill(node)
+    for kind, command in TEMPORARY.items():
+        node.client().mset(dict.fromkeys(["{a}1", "{a}2"], "x" * 3000))
+        node.call(*command)
+        assert settled_count(node) >= 0.95 * before, kind
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("count", [1, 3])
+def test_recurring_temporary_memory_leaves_the_cache(start_ring, count):
+    node = start_ring(count, *CACHE)[0]
+    before = fill(node)
+    outlast_a_burst(lambda: node.call(*TEMPORARY["strings"]))
+    assert settled_count(node) >= 0.95 * before
+
+
+@pytest.mark.parametrize("count", [1, pytest.param(5, marks=pytest.mark.full)])
+def test_an_unread_pipeline_leaves_the_cache(start_ring, count):
+    """redis-py writes all of it before it reads, and it exceeds maxmemory."""
+    node = start_ring(count, *CACHE)[0]
+    before, page = fill(node), VALUE[:50_000]
+    batch = node.client(decode_responses=False).pipeline(transaction=False)
+    for _ in range(1500):
+        batch.set("page", page).get("page")
+    assert batch.execute() == [True, page] * 1500
+    assert settled_count(node) >= 0.9 * before
 
 
 def outlast_a_burst(step):
@@ -66,9 +126,9 @@ def outlast_a_burst(step):
 @pytest.mark.parametrize("count", [1, 5])
 def test_slow_readers_leave_the_cache(start_node, start_ring, count):
     nodes = start_ring(count, *CACHE) if count > 1 else [start_node(*CACHE)]
-    # In a full cache, this write's own evictions could follow the count.
+    fill(nodes[0])
     nodes[0].call("HSET", "hash", "field", VALUE)
-    before = fill(nodes[0], "hash")
+    before = nodes[0].call("DBSIZE")
     ways = ([("GETEX", "large")], [("HGET", "hash", "field")],
             [("MULTI",), ("GET", "large"), ("EXEC",)],
             [("EVAL", "return redis.call('GET', KEYS[1])", 1, "large")])
@@ -96,9 +156,9 @@ def test_slow_readers_leave_the_cache(start_node, start_ring, count):
 def test_a_slow_backup_leaves_the_cache(start_ring):
     node = start_ring(3, *CACHE)[0]
     before, client = fill(node), node.client(decode_responses=False)
-    # One MSET of these would itself evict 4 % of the cache to make space.
     outlast_a_burst(lambda: client.execute_command("KULA.BACKUP", "BEGIN") and
-                    [client.set(f"page:{i}", VALUE[:8000]) for i in range(100)])
+                    client.mset({f"page:{i}": VALUE[:8000]
+                                 for i in range(100)}))
     assert node.call("DBSIZE") >= 0.95 * before
 
 

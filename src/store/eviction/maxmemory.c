@@ -21,6 +21,7 @@
 #include "store/state.h"
 
 #include "base/err.h"
+#include "base/memory.h"
 #include "store/collections/collection_defrag.h"
 #include "store/collections/collection_tidy.h"
 #include "store/compression.h"
@@ -193,6 +194,7 @@ struct room {
     bool has_slabs; /* whole slabs (and large objects) fit, too */
     bool can_purge; /* pages of released objects are worth a call */
     bool must_trim; /* idle slabs are in the way of a large object */
+    uint64_t lacks; /* bytes, at least, even if free cells became slabs */
 };
 
 /* By how much the heap's slabs may still grow the process, given that it may
@@ -232,6 +234,10 @@ look_at_room(const struct store *store, uint64_t max_bytes, size_t bytes)
                        used_bytes(store) - idle - released;
     int64_t slack = idle + growth(store, headroom);
     int64_t cells = (int64_t)heap_free_cell_bytes(store->heap);
+    /* A large write uses the reserve too. It may well replace as much as it
+     * adds, and the next command restores the reserve if not. */
+    int64_t lacks =
+        (int64_t)max_u64((uint64_t)reserve, bytes) - slack - cells - released;
     bool is_large = bytes > HEAP_CELL_MAX;
     struct room room;
 
@@ -242,8 +248,8 @@ look_at_room(const struct store *store, uint64_t max_bytes, size_t bytes)
     if (is_large &&
         !has_reusable(store, max_bytes, headroom + idle + released, bytes))
         room.has_slabs = false;
-    room.is_enough =
-        room.has_slabs && slack + cells + released >= reserve + (int64_t)bytes;
+    room.is_enough = room.has_slabs && lacks <= 0;
+    room.lacks = lacks > 0 ? (uint64_t)lacks : 0;
     return room;
 }
 
@@ -374,14 +380,19 @@ shared_step_bytes(uint64_t max_bytes)
     return min_u64(max_bytes / SHARED_STEP_SHARE + 1, STEP_BYTES);
 }
 
-/* The other primaries match each step. A node that covered a large value's
- * shortage alone would therefore lose keys for several such values. */
+/* The other primaries match each step, which with three copies frees twice as
+ * much again. A node that covered a large value's shortage alone would
+ * therefore lose keys for several such values. */
 static bool
 awaits_peers(const struct store *store, uint64_t max_bytes, size_t bytes)
 {
-    return store->evictor.is_shared &&
-           store->evictor.ahead_bytes >= shared_step_bytes(max_bytes) &&
-           (uint64_t)used_bytes(store) + bytes <= max_bytes;
+    uint64_t ahead = store->evictor.ahead_bytes;
+    uint64_t step = shared_step_bytes(max_bytes);
+
+    return store->evictor.is_shared && ahead >= step &&
+           (uint64_t)used_bytes(store) + bytes <=
+               max_bytes + 2 * (ahead - step) &&
+           fits_overshoot(store, max_bytes, bytes);
 }
 
 static NOINLINE int
@@ -430,9 +441,11 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
         }
         if (!room.has_slabs && defragment(store, &steps)) continue;
         to_disk.enough = to_disk.bytes + bytes + BATCH_BYTES;
-        search.enough = search.bytes + (store->evictor.is_shared
-                                            ? shared_step_bytes(max_bytes)
-                                            : bytes + BATCH_BYTES);
+        search.enough =
+            search.bytes +
+            (store->evictor.is_shared
+                 ? shared_step_bytes(max_bytes)
+                 : min_u64(room.lacks, bytes + BATCH_BYTES) + HEAP_SLAB_BYTES);
         if (send_batch(store, &to_disk, batch)) continue;
         /* the flag alone, because the collection may have left just now */
         if (atomic_load(&store->is_tier_behind)) return ERR_OK;
@@ -730,7 +743,7 @@ store_step_limit(struct store *store)
 }
 
 /* Idle memory goes back at once above maxmemory, else little by little while
- * there is much of it. */
+ * there is much of it. What commands have freed is exempt for only one tick. */
 static void
 give_back(struct store *store, uint64_t rss_bytes, uint64_t max_bytes)
 {
@@ -738,6 +751,10 @@ give_back(struct store *store, uint64_t rss_bytes, uint64_t max_bytes)
 
     if (max_bytes > 0 && rss_bytes > max_bytes) {
         heap_trim(store->heap, UINT32_MAX);
+        heap_purge(store->heap);
+    } else if (max_bytes > 0 && store->evictor.overhead.freed_bytes > 0 &&
+               (int64_t)rss_bytes >
+                   aim_bytes(max_bytes) - reserve_bytes(max_bytes)) {
         heap_purge(store->heap);
     } else if (idle > IDLE_MUCH + heap_taken_bytes(store->heap) / 8) {
         heap_trim(store->heap, TRIM_SLABS);
@@ -755,30 +772,55 @@ store_note_memory(struct store *store, uint64_t host_bytes,
 }
 
 void
+store_note_scripts(struct store *store, uint64_t bytes)
+{
+    atomic_store(&store->evictor.overhead.script_bytes, bytes);
+}
+
+void
+store_note_clients(struct store *store, uint64_t bytes)
+{
+    atomic_store(&store->evictor.overhead.client_bytes, bytes);
+}
+
+void
 store_note_transfer(struct store *store, uint64_t bytes)
 {
     atomic_fetch_add(&store->evictor.overhead.transfer_bytes,
                      max_u64(bytes, 1));
 }
 
+/* Return how much of the resident memory outside the data counts. */
+static uint64_t
+charge(struct store *store, uint64_t bytes)
+{
+    struct overhead *overhead = &store->evictor.overhead;
+    uint64_t max_bytes = atomic_load(&store->evictor.max_bytes);
+    uint64_t data = (uint64_t)data_bytes(store);
+
+    /* Simulated nodes share a heap, and have no host. */
+    if (overhead->host_bytes > 0)
+        overhead_note_heap(overhead, mem_live_bytes(),
+                           data + heap_idle_bytes(store->heap) +
+                               heap_away_bytes(store->heap),
+                           mem_take_fall());
+    bytes = overhead_exempt(overhead, bytes, max_bytes);
+    /* With a disk tier, making space for a burst costs no key. */
+    return store->tier != NULL
+               ? bytes
+               : overhead_charge(overhead, bytes, data, max_bytes);
+}
+
 void
 store_measure(struct store *store, uint64_t rss_bytes)
 {
-    int64_t known =
-        (int64_t)heap_taken_bytes(store->heap) +
-        (int64_t)heap_idle_bytes(store->heap) +
-        (int64_t)heap_released_bytes(store->heap) +
-        atomic_load_explicit(&store->table_bytes, memory_order_relaxed);
-    int64_t other = (int64_t)rss_bytes - known;
+    int64_t other = (int64_t)rss_bytes - data_bytes(store) -
+                    (int64_t)heap_idle_bytes(store->heap) -
+                    (int64_t)heap_released_bytes(store->heap);
     int64_t before =
         atomic_load_explicit(&store->evictor.other_bytes, memory_order_relaxed);
 
-    /* With a disk tier, making space costs no key. */
-    if (store->tier == NULL && other > 0)
-        other =
-            (int64_t)overhead_charge(&store->evictor.overhead, (uint64_t)other,
-                                     (uint64_t)data_bytes(store),
-                                     atomic_load(&store->evictor.max_bytes));
+    if (other > 0) other = (int64_t)charge(store, (uint64_t)other);
     /* clients' buffers come and go within a tick: a peak is remembered */
     if (other < before - before / 16) other = before - before / 16;
     if (other < 0 || rss_bytes == 0) other = 0;

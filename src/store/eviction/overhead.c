@@ -10,6 +10,9 @@ enum {
     RESIDENT_TIMES = 2, /* the allocator keeps freed buffers for a while */
     DECAY_SHARE = 16,   /* in each tick */
     EMPTY_BYTES = 1 << 20,
+    TEMPORARY_LEAST = 4 << 20, /* less is the ordinary coming and going */
+    CLIENTS_SHARE = 16,        /* of maxmemory; not exempt */
+    USUAL_TICKS = 1024,        /* far longer than a burst */
 };
 
 /* Eviction can go a step too far, which matters in a small cache. */
@@ -24,11 +27,58 @@ share(uint64_t data_bytes)
 
 /* Half of the host's spare memory is left for growth between two samples. */
 static uint64_t
-allowance(const struct overhead *overhead, uint64_t max_bytes)
+spare(const struct overhead *overhead, uint64_t max_bytes)
 {
     if (max_bytes == 0 || overhead->host_bytes <= max_bytes) return 0;
-    return min_u64((overhead->host_bytes - max_bytes) / 2,
+    return (overhead->host_bytes - max_bytes) / 2;
+}
+
+static uint64_t
+allowance(const struct overhead *overhead, uint64_t max_bytes)
+{
+    uint64_t bytes = spare(overhead, max_bytes);
+
+    return min_u64(bytes - min_u64(bytes, overhead->exempt_bytes),
                    max_u64(ALLOWANCE_LEAST, max_bytes / ALLOWANCE_SHARE));
+}
+
+void
+overhead_note_heap(struct overhead *overhead, uint64_t live_bytes,
+                   uint64_t store_bytes, uint64_t fall_bytes)
+{
+    int64_t held = (int64_t)live_bytes - (int64_t)store_bytes;
+    int64_t shrunk = overhead->store_bytes - (int64_t)store_bytes;
+
+    if (shrunk > 0) fall_bytes -= min_u64(fall_bytes, (uint64_t)shrunk);
+    overhead->store_bytes = (int64_t)store_bytes;
+    overhead->freed_bytes = fall_bytes >= TEMPORARY_LEAST ? fall_bytes : 0;
+    if (overhead->samples == 0 || held < overhead->usual_bytes)
+        overhead->usual_bytes = held;
+    overhead->buffer_bytes =
+        max_u64(overhead->buffer_bytes,
+                (uint64_t)(held - overhead->usual_bytes) + fall_bytes);
+    overhead->usual_bytes += (held - overhead->usual_bytes) / USUAL_TICKS;
+}
+
+/* The sizes are estimates, so they only ever explain growth. Freed memory needs
+ * no space on the host, because the tick returns it. */
+uint64_t
+overhead_exempt(struct overhead *overhead, uint64_t bytes, uint64_t max_bytes)
+{
+    uint64_t clients = atomic_load(&overhead->client_bytes);
+    uint64_t scripts = atomic_load(&overhead->script_bytes);
+    uint64_t growth = bytes - min_u64(bytes, overhead->rest_bytes);
+    /* Lua's many small blocks are rounded up, and leave gaps. */
+    uint64_t held = (scripts >= TEMPORARY_LEAST ? scripts + scripts / 2 : 0) +
+                    clients - min_u64(clients, max_bytes / CLIENTS_SHARE);
+
+    if (max_bytes == 0 || overhead->rest_bytes == 0) growth = 0;
+    overhead->exempt_bytes =
+        min_u64(growth, min_u64(held, spare(overhead, max_bytes)));
+    overhead->rest_bytes =
+        bytes - min_u64(growth, overhead->exempt_bytes +
+                                    RESIDENT_TIMES * overhead->freed_bytes);
+    return overhead->rest_bytes;
 }
 
 /* The oldest peak is replaced, but does not rise by what transfers explain. */

@@ -190,6 +190,41 @@ CASE(session, a_client_that_does_not_read_is_not_served)
     talk_end(&talk);
 }
 
+CASE(session, a_pipeline_without_memory_ends_with_an_error)
+{
+    struct talk talk;
+    struct talk_peer *peers[2];
+    size_t size;
+    char *text = repeat("PING\r\n", 10 * 1000, &size);
+
+    talk_start(&talk, 1);
+    node_shared(talk.node)->facts.memory_limit_bytes = 1;
+    talk_time(&talk, 1000);
+    worker_tick(node_worker(talk.node, 0), 0);
+    /* The first takes the whole budget. */
+    for (size_t i = 0; i < ARRAY_LEN(peers); i++) {
+        struct talk_peer *peer = peers[i] = talk_open(&talk, 0);
+
+        SAYS(peer, "SETRANGE big 1999999 x\r\n", ":2000000\r\n");
+        peer->takes = 0;
+        talk_bytes(peer, "GET big\r\n", 9);
+        while (session_may_read(peer->session))
+            talk_bytes(peer, text, size);
+    }
+    talk_time(&talk, 1001 + SESSION_DEADLOCK_MS);
+    worker_tick(node_worker(talk.node, 0), 0);
+    for (size_t i = 0; i < ARRAY_LEN(peers); i++) {
+        cr_expect(session_may_read(peers[i]->session));
+        peers[i]->takes = SIZE_MAX;
+        talk_flush(peers[i]);
+        cr_expect(
+            strstr(talk_heard(peers[i]) + strlen("$2000000\r\n") + 2000000,
+                   "-ERR the pipeline is too large") != NULL);
+    }
+    mem_free(text);
+    talk_end(&talk);
+}
+
 CASE(session, too_much_output_kills)
 {
     struct talk talk;

@@ -82,3 +82,50 @@ CASE(overhead, only_growth_beyond_a_long_transfer_is_lasting)
     cr_expect(transfer(&overhead, MB(150), MB(4)) == MB(111));
     cr_expect(transfer(&overhead, MB(150), 0) == MB(150));
 }
+
+/* One tick of a node with 48 MB of data. Return the charge. */
+static uint64_t
+tick(struct overhead *overhead, uint64_t bytes, uint64_t held, uint64_t fall)
+{
+    overhead_note_heap(overhead, MB(48) + held, MB(48), fall);
+    return overhead_charge(overhead, overhead_exempt(overhead, bytes, MB(96)),
+                           MB(48), MB(96));
+}
+
+CASE(overhead, temporary_memory_never_becomes_lasting)
+{
+    struct overhead overhead = {.host_bytes = MB(4000)};
+
+    cr_expect(tick(&overhead, MB(20), MB(5), 0) == MB(20));
+    for (uint32_t i = 0; i < 100 * OVERHEAD_SAMPLES_PER_SECOND; i++) {
+        overhead.script_bytes = MB(500);
+        cr_assert(tick(&overhead, MB(520), MB(505), 0) == MB(20));
+        overhead.script_bytes = 0;
+        cr_assert(tick(&overhead, MB(520), MB(5), MB(500)) == MB(20));
+        overhead.client_bytes = MB(506);
+        cr_assert(tick(&overhead, MB(520), MB(505), 0) == MB(20));
+        overhead.client_bytes = 0;
+    }
+}
+
+CASE(overhead, temporary_memory_counts_while_it_endangers_the_host)
+{
+    struct overhead overhead = {.host_bytes = MB(136)};
+
+    (void)tick(&overhead, MB(20), MB(5), 0);
+    overhead.script_bytes = MB(30);
+    cr_expect(tick(&overhead, MB(50), MB(35), 0) == MB(30));
+    overhead.script_bytes = 0;
+    cr_expect(tick(&overhead, MB(20), MB(5), MB(30)) == MB(20));
+    cr_expect(tick(&overhead, MB(60), MB(5), MB(40)) == MB(20));
+}
+
+CASE(overhead, any_allocation_is_a_burst_but_evicted_values_are_not)
+{
+    struct overhead overhead = {.host_bytes = MB(1000)};
+
+    (void)tick(&overhead, MB(20), MB(5), 0);
+    overhead_note_heap(&overhead, MB(63), MB(58), 0);
+    cr_expect(tick(&overhead, MB(30), MB(5), MB(10)) == MB(30));
+    cr_expect(tick(&overhead, MB(60), MB(45), 0) == MB(21));
+}

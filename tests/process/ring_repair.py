@@ -21,7 +21,10 @@ from ring import Ring, base, check, scaled  # noqa: E402
 
 KEYS = scaled(10_000, 1_000_000)
 REPAIR_MAX = 16 * 1024  # the bytes of the repair itself
-COST_MAX = 2 * REPAIR_MAX  # with all other messages between the nodes
+# The rest is about 3 KB of frame headers, and up to 3 KB for the periodic
+# comparison of the copies, which the idle rate has only as a mean. A primary
+# whose own copy is damaged also steps down, and the election takes about 5 KB.
+REST_MAX = 12 * 1024
 TRIES = 3  # on a busy machine nodes lose sight of each other: that costs, too
 MENDED_S = 300  # only to end a hang
 
@@ -108,7 +111,7 @@ def damage(ring, traffic, usual, kind, node, key):
           flush=True)
     for client in clients:
         client.close()
-    return cost, repair
+    return repair, cost - repair
 
 
 def test_repair():
@@ -130,12 +133,12 @@ def test_repair():
             node = ring.nodes[at]
             for turn in range(TRIES):
                 key = f"key:{KEYS // 3 + place * TRIES + turn}"
-                cost, repair = damage(ring, traffic, usual, kind, node, key)
+                repair, rest = damage(ring, traffic, usual, kind, node, key)
                 traffic.wait_quiet()
-                if cost < COST_MAX and repair < REPAIR_MAX:
+                if repair < REPAIR_MAX and rest < REST_MAX:
                     break
-            check(cost < COST_MAX and repair < REPAIR_MAX,
-                  f"{kind}: costs few bytes", (cost, repair))
+            check(repair < REPAIR_MAX and rest < REST_MAX,
+                  f"{kind}: costs few bytes", (repair, rest))
         keys = [f"key:{i}" for i in range(0, KEYS, scaled(10, 100))]
         check(not ring.differing(keys), "copies agree")
         ring.stop()

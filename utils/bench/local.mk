@@ -54,6 +54,7 @@ EXTRA_DIST += \
 	utils/bench/tier \
 	utils/bench/tier-ring \
 	utils/bench/tls \
+	utils/bench/tls-storm \
 	utils/bench/publish \
 	utils/bench/types \
 	utils/bench/wide \

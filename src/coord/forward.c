@@ -8,6 +8,7 @@
 #include "coord/frames.h"
 #include "coord/one_set/direct_read.h"
 #include "coord/one_set/early_reply.h"
+#include "coord/one_set/own_reads.h"
 #include "coord/one_set/request.h"
 #include "coord/one_set/verdict.h"
 #include "coord/one_set/waiting.h"
@@ -18,7 +19,6 @@
 #include "coord/scatter/wait_track.h"
 #include "coord/script_monitor.h"
 #include "coord/state.h"
-#include "resp/quorum_error.h"
 
 enum { LOADING_MS = 500 }; /* until a peer without a map is asked again */
 
@@ -187,16 +187,6 @@ take_verdict(struct coord *coord, struct op *op, const struct frame *frame,
     return verdict_apply(coord, op, (enum verdict_of_set)status);
 }
 
-/* The holder of this node's writes may have found the primary first, and passed
- * the read on. An error shows no value. */
-static bool
-has_run_elsewhere(const struct op *op, struct bytes text)
-{
-    return op->set.must_run_at != RING_NOBODY && !op->is_write &&
-           op->set.must_run_at != op->set.holder &&
-           !reply_is_quorum_error(text);
-}
-
 struct outcome
 forward_answer(struct coord *coord, struct link *link,
                const struct frame *frame)
@@ -224,7 +214,7 @@ forward_answer(struct coord *coord, struct link *link,
     op->set.holder =
         status == SET_PROVISIONAL ? (uint16_t)position.index : RING_NOBODY;
     if (status == SET_PROVISIONAL) status = REPLY_DONE;
-    if (UNLIKELY(has_run_elsewhere(op, text)))
+    if (UNLIKELY(own_reads_refuse_reply(coord, op, text)))
         return outcome_wait(op, RETRY_MS);
     if (status == SET_READ_DIRECT) {
         text.size -= sizeof(uint64_t);

@@ -10,6 +10,7 @@
 
 #include "coord/state.h"
 #include "replication/host/forks/own_writes.h"
+#include "resp/quorum_error.h"
 
 /* The op is about to answer. Mark its slots if it wrote provisionally for a
  * client of this node, or else pass its holder on to the op that it is part of.
@@ -22,5 +23,24 @@ uint32_t own_reads_locate(struct coord *coord, const struct store_key *keys,
 /* Return true if the call's op must wait. Otherwise set op->set.must_run_at. */
 bool own_reads_must_wait(struct coord *coord, const struct cmd_call *call,
                          struct op *op);
+
+/* Return true if a peer's reply to a read may lack this node's writes, so the
+ * read must run again. */
+static inline bool
+own_reads_refuse_reply(const struct coord *coord, const struct op *op,
+                       struct bytes reply)
+{
+    if (LIKELY((op->set.holder | op->set.must_run_at) == RING_NOBODY) ||
+        op->is_write || reply_is_quorum_error(reply))
+        return false;
+    /* The holder may have found the primary first, and passed the read on. */
+    if (op->set.must_run_at != RING_NOBODY)
+        return op->set.holder != op->set.must_run_at;
+    /* A follower or relay that has just come into reach may still be without a
+     * quorum. Its fork lacks what this node has written with one. */
+    return op->touched_count > 0 &&
+           (sets_is_ordered(coord->ordered.sets, op->touched->slot) ||
+            sets_is_waiting(coord->ordered.sets, op->touched->slot));
+}
 
 #endif

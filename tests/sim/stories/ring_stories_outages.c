@@ -342,6 +342,38 @@ CASE(ring_outages, an_own_write_passes_a_long_delivery)
     sim_free(sim);
 }
 
+/* The client's node sends its reads to the owner in its rack. That owner comes
+ * into its reach before it has found the primary. */
+CASE(ring_outages, a_returning_owner_does_not_answer_from_its_fork)
+{
+    static const struct sim_ring RACKS = {.replicas = 3, .racks = 3};
+
+    for (uint32_t i = 0; i < 2; i++) {
+        struct scene scene = scene_of(&RACKS, 812);
+        struct sim *sim = scene.sim;
+        uint32_t node = scene.others[i], owner = (node + 3) % 6;
+
+        if (owner == scene.lone || owner == scene.follower) {
+            uint32_t side = 1U << owner | 1U << scene.others[1 - i];
+
+            /* If it were declared DOWN, it would get no reads. */
+            sim_set_setting(sim, SETTING_NODE_TIMEOUT_MS, "60000");
+            sim_partition(sim, side, ((1U << NODES) - 1) & ~side);
+            (void)sim_run_for(sim, LONG_MS);
+            SAYS(sim, node, "SET k new", "+OK\r\n");
+            sim_cut(sim, node, owner, false);
+            sim_cut(sim, owner, node, false);
+            (void)sim_run_for(sim, LONG_MS);
+            cr_assert(ring_view_health(sim_ring_view(sim, node),
+                                       sim_ring_view(sim, owner)->self) &
+                      PEER_REACHABLE);
+            SAYS(sim, node, "GET k", "$3\r\nnew\r\n");
+            cr_assert(gt(long, ring_info(sim, owner, "sloppy_reads"), 0));
+        }
+        sim_free(sim);
+    }
+}
+
 /* Only the client's node is back in touch with the primary. */
 CASE(ring_outages, reads_go_on_if_the_holder_stays_cut_off)
 {

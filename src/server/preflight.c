@@ -15,7 +15,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
+#include <limits.h>
 #include <netdb.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -95,13 +97,35 @@ write_error(int dir_fd, char *path, mode_t type)
     return faccessat(dir_fd, path, W_OK, AT_EACCESS) == 0 ? 0 : errno;
 }
 
+/* In a container, neither the user nor the directory is obvious. */
+static void
+report_denial(struct preflight *check, enum setting id, const char *path)
+{
+    char *dir = settings_text(check->settings, SETTING_DIR);
+    char real[PATH_MAX];
+    struct buf cause = {0};
+
+    buf_must_printf(&cause, "%s: user %u cannot write ", strerror(EACCES),
+                    (unsigned)geteuid());
+    if (path[0] != '/' && realpath(dir[0] != '\0' ? dir : ".", real) != NULL)
+        buf_must_printf(&cause, "%s/", real);
+    buf_must_add(&cause, path, strlen(path) + 1);
+    report(check, id, cause.data);
+    buf_deinit(&cause);
+    mem_free(dir);
+}
+
 static void
 check_writable(struct preflight *check, enum setting id, mode_t type)
 {
     char *path = settings_text(check->settings, id);
     int code = path[0] != '\0' ? write_error(check->dir_fd, path, type) : 0;
 
-    if (code != 0) report(check, id, strerror(code));
+    if (code == EACCES) {
+        report_denial(check, id, path);
+    } else if (code != 0) {
+        report(check, id, strerror(code));
+    }
     mem_free(path);
 }
 

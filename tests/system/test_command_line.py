@@ -140,6 +140,19 @@ def test_server_arguments(tmp_path):
         assert advice in message and "hush" not in message
 
 
+def test_an_unwritable_directory_is_named_with_the_user(tmp_path):
+    user = os.geteuid() or 10001
+    folder = tmp_path / "data"
+    folder.mkdir(0o555)
+    # That user may be unable to reach the program by its path.
+    with SERVER.open() as program:
+        message = refusal(
+            f"/proc/self/fd/{program.fileno()}", "--appendonly", "yes",
+            "--check-config", cwd=folder, user=user,
+            pass_fds=[program.fileno()])
+    assert f"user {user} cannot write {folder}/appendonlydir" in message
+
+
 def test_entry_point_of_the_image(tmp_path):
     def start(*words):
         return run(TOP / "utils/container/kula-entrypoint", *words,

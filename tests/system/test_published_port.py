@@ -1,6 +1,7 @@
 """kula-ctl outside the ring's network, where one forwarded port leads in."""
 
 import contextlib
+import re
 import select
 import socket
 import socketserver
@@ -48,6 +49,22 @@ def ring(make_ring):
                          "--announce-address", "127.0.0.1"]
         node.start(wait=False)
     return ring
+
+
+@pytest.mark.full
+def test_status(ring):
+    with published(ring[1]) as port:
+        def status(*words):
+            return run(CTL, "-p", port, "status", *words)
+
+        result = status("--nodes", 5, f"--wait={TIMEOUT}")
+        assert result.returncode == 0, result.stdout
+        assert "this is its view" in result.stdout
+        # Without forwarding, clients on this host would fail in the same way.
+        assert "SILENT" in ring[1].ctl("status").stdout
+        ring[4].kill()
+        wait_for(lambda: re.match(
+            f"NOT HEALTHY: .*:{ring[4].port}. is DOWN", status().stdout))
 
 
 @pytest.mark.full

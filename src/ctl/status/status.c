@@ -28,6 +28,7 @@ struct status {
     redisReply *topology, *feature; /* owned; NULL from an older node */
     struct buf problems;            /* each ends with a zero byte */
     uint32_t problem_count;
+    bool is_outside; /* see gather_is_outside() */
 };
 
 static void problem(struct status *status, const char *format, ...)
@@ -59,6 +60,14 @@ own_row(const struct gathered *node)
     return node->row;
 }
 
+/* From outside the ring's network, the first node vouches for the others. */
+static bool
+is_heard(const struct status *status, const struct gathered *node)
+{
+    return node->answer != NULL ||
+           (status->is_outside && value_bool(node->row, "reachable"));
+}
+
 /* member, spare, joining, leaving or retiring */
 static const char *
 role_of(const struct status *status, const struct gathered *node)
@@ -85,8 +94,8 @@ state_of(const struct status *status, const struct gathered *node)
     if (value_is(node->row, "health", "up")) {
         name = value_text(own_row(node), "phase");
         if (!strcmp(name, "normal"))
-            name = node->answer != NULL ? "up" : "silent";
-        if (node->answer != NULL && strcmp(name, "fresh") != 0 &&
+            name = is_heard(status, node) ? "up" : "silent";
+        if (is_heard(status, node) && strcmp(name, "fresh") != 0 &&
             strcmp(role_of(status, node), "member") != 0)
             name = role_of(status, node);
     }
@@ -112,7 +121,7 @@ check_state(struct status *status, const struct gathered *node)
         problem(status, "%s (%s) is %s", LABEL(node), node->address,
                 state.text);
     }
-    if (node->answer == NULL)
+    if (!is_heard(status, node))
         problem(status, "%s: %s", LABEL(node), node->error);
     if (value_is(node->answer, "standing", "twin")) {
         problem(status,
@@ -445,7 +454,7 @@ put_row(const struct status *status, const struct gathered *node,
     int64_t slots = value_int(status->gather.status, "slots");
     int64_t owns = value_int(node->row, "owns");
     int64_t unsettled = value_int(row, "unsettled");
-    bool is_down = node->answer == NULL;
+    bool is_down = !is_heard(status, node);
 
     table_put(table, TABLE_PLAIN, "%lld", (long long)node->number);
     table_put(table, TABLE_PLAIN, "%s", node->address);
@@ -494,6 +503,11 @@ write_text(const struct status *status, struct buf *out)
     put_verdict(status, out);
     status_findings_write_text(&status->gather, status->ctl, out);
     put_quorums(status, out);
+    if (status->is_outside)
+        buf_must_printf(out, "Only the contacted node can be reached from "
+                             "here, so this is its view.\n"
+                             "To check the others' limits and settings too, "
+                             "run status in the ring's network.\n");
     table_init(&table, heads, columns, status->ctl->has_color);
     for (i = 0; i < status->gather.count; i++)
         put_row(status, &status->gather.nodes[i], &table);
@@ -570,6 +584,7 @@ write_json(const struct status *status, struct buf *out)
     json_bool(&json, "ok", status->problem_count == 0);
     json_bool(&json, "healthy", status->problem_count == 0);
     json_bool(&json, "degraded", status_findings_are_degraded(&status->gather));
+    json_bool(&json, "single_view", status->is_outside);
     json_text(&json, "ring", value_text(first, "name"));
     json_bool(&json, "enabled", value_bool(first, "enabled"));
     for (i = 0; i < ARRAY_LEN(numbers); i++)
@@ -617,6 +632,8 @@ look(struct status *status, const struct ctl *ctl)
     *status = (struct status){.ctl = ctl};
     if (!gather_run(&status->gather, ctl, 1, (const char *[]){"KULA.STATUS"}))
         return status->gather.code;
+    status->is_outside =
+        status->gather.missing > 0 && gather_is_outside(&status->gather, ctl);
     discard_foreign_answers(&status->gather);
     status->topology =
         peer_try(ctl, 2, (const char *[]){"KULA.TOPOLOGY", "STATUS"});

@@ -123,6 +123,8 @@ src_libkula_a_SOURCES += \
 	src/coord/scatter/parts.h \
 	src/coord/scatter/reply_merge.c \
 	src/coord/scatter/reply_merge.h \
+	src/coord/scatter/scan_window.c \
+	src/coord/scatter/scan_window.h \
 	src/coord/scatter/scatter_gather.c \
 	src/coord/scatter/scatter_gather.h \
 	src/coord/scatter/split_writes.c \

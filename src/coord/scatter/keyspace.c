@@ -16,6 +16,7 @@
 #include "coord/route.h"
 #include "coord/scatter/broadcast.h"
 #include "coord/scatter/parts.h"
+#include "coord/scatter/scan_window.h"
 #include "coord/state.h"
 #include "coord/txn/finishing.h"
 #include "store/moving.h"
@@ -283,7 +284,7 @@ add_ahead(void *context, const struct object *object)
 }
 
 /*
- * KULA.SCAN_AHEAD head options, for txn/cross_scan.h.
+ * KULA.SCAN_AHEAD head options, for scan_window.h.
  *
  *     head    u64 position | u64 keys to look at | bitmap of slots
  *     reply   '#' | u32 store_switches() | u64 next position | bytes name ...
@@ -393,28 +394,39 @@ begin_steps(struct coord *coord, struct cmd_call *call)
     return op_scatter(coord, coord->op, steps);
 }
 
-/* Few keys are spread over thousands of ranges of slots. So if this node has no
- * more than a step's worth, all nodes are first asked for all of theirs. */
+/* As scan_parse_options(), but a step will report the error. */
 static bool
-may_end_at_once(const struct coord *coord, struct cmd_call *call)
+read_options(struct cmd_call *call, struct scan_options *options)
 {
     size_t start = call->reply->out.used;
-    struct scan_options options;
 
-    if (scan_parse_options(call, 2, &options))
-        return store_count(coord->store, call->client->db) <=
-               (uint64_t)options.count;
+    if (scan_parse_options(call, 2, options)) return true;
     call->reply->out.used = start;
     call->reply->errors = 0;
     return false;
 }
 
+/* Try three ways in turn. If this node has no more than COUNT keys, all nodes
+ * are asked for all of theirs. Next is a window. Steps need only one owner. */
 static struct outcome
-ask_all(struct coord *coord, struct cmd_call *call)
+begin_scan(struct coord *coord, struct cmd_call *call, uint64_t cursor)
 {
-    struct parts *parts = broadcast_parts(coord, call, JOIN_KEYS,
-                                          call->args + 1, call->arg_count - 1);
+    const struct parts *failed = coord->op != NULL ? coord->op->parts : NULL;
+    struct parts *parts = NULL;
+    struct scan_options options;
 
+    if ((failed != NULL && failed->join != JOIN_KEYS) ||
+        !read_options(call, &options))
+        return begin_steps(coord, call);
+    if (coord->op == NULL && cursor == 0 &&
+        store_count(coord->store, call->client->db) <=
+            (uint64_t)options.count) {
+        parts = broadcast_parts(coord, call, JOIN_KEYS, call->args + 1,
+                                call->arg_count - 1);
+    } else if (!options.has_slot) {
+        parts = scan_window_plan(coord, call, cursor, (uint64_t)options.count);
+    }
+    if (parts == NULL) return begin_steps(coord, call);
     (void)op_keep_call(coord, call);
     return op_scatter(coord, coord->op, parts);
 }
@@ -445,13 +457,11 @@ keyspace_scan(struct coord *coord, struct cmd_call *call)
     if (owns_all(coord) || !scan_read_cursor(call->args[1], &cursor))
         return scan_here(coord, call);
     if (coord->op == NULL && coord->asker.client != NULL)
-        return cursor == 0 && may_end_at_once(coord, call)
-                   ? ask_all(coord, call)
-                   : begin_steps(coord, call);
+        return begin_scan(coord, call, cursor);
     if (coord->op != NULL &&
         (coord->op->parts != NULL ||
          (coord->asker.parent != NULL && coord->asker.parent->cross != NULL)))
-        return begin_steps(coord, call);
+        return begin_scan(coord, call, cursor);
     slot = (uint32_t)(store_scan_position(coord->store, cursor) >> 32);
     if (slot >= coord->view->slot_count) return execute_local(coord, call);
     call->scan_end = whole_until(coord, cluster_foreign_slots(call), slot);

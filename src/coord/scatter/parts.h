@@ -19,11 +19,12 @@ enum join {
     JOIN_STEPS, /* steps of a SCAN: the last reply */
     JOIN_WATCH, /* one KULA.WATCH: see transaction.h */
     /* In parallel, each at the node that it names. */
-    JOIN_ALL,   /* {slots served, 0}: OK */
-    JOIN_COUNT, /* {slots served, integer}: their sum */
-    JOIN_KEYS,  /* {slots served, array}: all elements */
-    JOIN_ANY,   /* a value or null: any value */
-    JOIN_LEAST, /* integers: the smallest */
+    JOIN_ALL,    /* {slots served, 0}: OK */
+    JOIN_COUNT,  /* {slots served, integer}: their sum */
+    JOIN_KEYS,   /* {slots served, array}: all elements */
+    JOIN_ANY,    /* a value or null: any value */
+    JOIN_LEAST,  /* integers: the smallest */
+    JOIN_WINDOW, /* see scan_window.h */
     /* In parallel, at the node that it names if any: a round of cross.h. */
     JOIN_TRANSACTION,
 };
@@ -56,7 +57,8 @@ struct parts {
     uint64_t reply_bytes; /* expected, if they are many */
     uint32_t slot_count;  /* of a broadcast read: how many it must serve */
     uint32_t flushed;     /* JOIN_ALL: slots below this one are done */
-    uint32_t until;       /* JOIN_ALL: this round ends before this slot */
+    uint32_t until;       /* this round or window ends before this slot */
+    uint64_t cursor;      /* JOIN_WINDOW: the client's */
     uint32_t synced;      /* WAITAOF: the best count of any round */
 
     struct flush_attempt *flush; /* owned; of atomic_flush.c, or NULL */

@@ -233,6 +233,7 @@ reply_merge(struct parts *parts, uint64_t dice, struct buf *out)
     case JOIN_ALL: buf_must_printf(out, "+OK\r\n"); break;
     case JOIN_STEPS: join_steps(parts, out); break;
     case JOIN_WATCH:
+    case JOIN_WINDOW:
     case JOIN_TRANSACTION: break; /* their modules read the replies */
     case JOIN_COUNT:
         (void)unwrap_all(parts, &sum);

@@ -16,6 +16,7 @@
 #include "coord/scatter/atomic_flush.h"
 #include "coord/scatter/parts.h"
 #include "coord/scatter/reply_merge.h"
+#include "coord/scatter/scan_window.h"
 #include "coord/scatter/wait_replicas.h"
 #include "coord/scatter/wait_synced.h"
 #include "coord/state.h"
@@ -242,6 +243,9 @@ merge_replies(struct coord *coord, struct op *op)
     const struct part *failed = reply_merge_failed_part(parts);
 
     op->reply.used = 0;
+    if (parts->join == JOIN_WINDOW) /* or else the SCAN goes on in steps */
+        return scan_window_join(coord, op) ? outcome_of(op, OUTCOME_DONE)
+                                           : outcome_wait(op, 0);
     if (has_missed_keys(coord, op)) return outcome_wait(op, RETRY_MS);
     if (parts->join == JOIN_KEYS && op->spec->route == CMD_ROUTE_SCAN) {
         /* If some node has too many keys, the SCAN goes on in steps. */

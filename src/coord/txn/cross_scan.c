@@ -2,7 +2,7 @@
 
 #include "base/glob.h"
 #include "command/data/scan.h"
-#include "coord/route.h"
+#include "coord/scatter/scan_window.h"
 #include "coord/txn/cross_stage.h"
 #include "store/moving.h"
 
@@ -11,8 +11,6 @@
 enum { STEP_FIRST = 1024, STEP_MAX = 16384, LEASES_MAX = 256 };
 enum { FIRST_OPTION = 2 };
 
-#define SCAN_END UINT64_MAX
-
 struct scanned_key {
     uint64_t position;
     struct extent name;
@@ -20,13 +18,6 @@ struct scanned_key {
 
 #define found_keys(scan) CROSS_ITEMS(scanned_key, (scan)->found)
 #define found_count(scan) CROSS_COUNT(scanned_key, (scan)->found)
-
-/* The order of store_scan(). */
-static uint64_t
-position_of(const struct store_key *key)
-{
-    return (uint64_t)key->slot << 32 | key->hash >> 32;
-}
 
 /* Return false unless the call is a valid SCAN that can read ahead. */
 static bool
@@ -93,77 +84,31 @@ cross_scan_page(struct cross *cross, const struct cmd_call *call,
         reply_bulk(reply, extent_bytes(&scan->names, key->name));
     }
     cursor = store_scan_cursor(call->store, cursor,
-                               scan->at != SCAN_END ? scan->at : 0);
+                               scan->at != SCAN_WINDOW_END ? scan->at : 0);
     scan_finish_reply(reply, place, cursor, scan->next - scan->page);
     return true;
 }
 
 /* ---- Reading ---- */
 
-/* Return a request for each primary, or NULL if a slot has none. */
-static struct parts *
-make_requests(const struct cross *cross, const struct cmd_call *call,
-              uint64_t step)
-{
-    struct parts *parts = parts_new(JOIN_TRANSACTION, 2);
-    uint8_t(*bitmaps)[SLOT_COUNT / 8] = NULL;
-    struct buf head = {0};
-
-    ASSERT(parts->count == 0);
-
-    for (uint64_t slot = cross->scan.at >> 32;
-         slot < cross->coord->view->slot_count; slot++) {
-        uint32_t number = route_primary(cross->coord, (uint32_t)slot), i = 0;
-
-        while (i < parts->count && parts->part[i].number != number)
-            i++;
-        if (i == parts->count) {
-            parts_add(parts, number)->db = (uint8_t)cross->scan.db;
-            parts->has_gap |= number == RING_NOBODY;
-            bitmaps = mem_must_array(bitmaps, i + 1, sizeof(*bitmaps));
-            memset(bitmaps[i], 0, sizeof(*bitmaps));
-        }
-        bitmaps[i][slot / 8] |= (uint8_t)(1U << slot % 8);
-    }
-    for (uint32_t i = 0; i < parts->count; i++) {
-        head.used = 0;
-        wire_put_u64(&head, cross->scan.at);
-        wire_put_u64(&head, step);
-        wire_put_raw(&head, bytes_of(bitmaps[i], sizeof(*bitmaps)));
-        parts_put_args(&parts->part[i],
-                       (const struct bytes[]){BYTES_LIT("kula.scan_ahead"),
-                                              buf_bytes(&head)},
-                       FIRST_OPTION);
-        parts_put_args(&parts->part[i], call->args + FIRST_OPTION,
-                       call->arg_count - FIRST_OPTION);
-    }
-    mem_free(bitmaps);
-    buf_deinit(&head);
-    if (parts->count > 0 && !parts->has_gap) return parts;
-    parts_free(parts);
-    return NULL;
-}
-
 uint64_t
 cross_scan_take_reply(struct cross *cross, struct bytes reply)
 {
     struct cross_scan *scan = &cross->scan;
     struct wire_reader in = wire_reader(reply);
-    uint64_t end;
+    uint64_t end = scan_window_open(&in, scan->switches);
 
-    if (wire_u8(&in) != '#' || wire_u32(&in) != scan->switches) return 0;
-    end = wire_u64(&in);
+    if (end == 0) return 0;
     while (in.at < in.end && !in.is_bad) {
         struct store_key key =
             store_key(cross->coord->store, scan->db, wire_bytes(&in));
-        struct scanned_key found = {.position = position_of(&key)};
+        struct scanned_key found = {.position = scan_window_position(&key)};
 
         if (found.position < scan->at) continue;
         found.name = cross_keep(cross, &scan->names, key.name);
         if (!cross_append(cross, &scan->found, &found, sizeof(found))) return 0;
     }
-    if (in.is_bad) return 0;
-    return end != 0 ? end : SCAN_END;
+    return in.is_bad ? 0 : end;
 }
 
 static int
@@ -199,10 +144,13 @@ cross_scan_read(struct cross *cross, const struct cmd_call *call)
             return false;
         wire_put_bytes(&scan->options, call->args[i]);
     }
-    parts = make_requests(cross, call,
-                          max_u64(scan->step, (uint64_t)options.count));
+    parts = scan_window_requests(
+        cross->coord, call, JOIN_TRANSACTION,
+        (struct store_span){.cursor = scan->at,
+                            .end = cross->coord->view->slot_count},
+        max_u64(scan->step, (uint64_t)options.count));
     if (parts == NULL || !cross_round(cross, parts)) return false;
-    scan->end = SCAN_END;
+    scan->end = SCAN_WINDOW_END;
     for (uint32_t i = 0; i < parts->count; i++)
         scan->end = min_u64(
             scan->end,
@@ -219,7 +167,7 @@ void
 cross_scan_note_write(struct cross *cross, const struct store_key *key)
 {
     struct cross_scan *scan = &cross->scan;
-    uint64_t position = position_of(key);
+    uint64_t position = scan_window_position(key);
 
     if (position >= scan->end || position < scan->at || key->db != scan->db ||
         (scan->pattern.used > 0 &&
@@ -244,9 +192,10 @@ cross_scan_lease_ahead(struct cross *cross, struct cmd_call *call)
         return;
     used = cmd_located_keys(call, &count);
     if (count == 0 || used->db != scan->db) return;
-    found = bsearch(&(struct scanned_key){.position = position_of(used)},
-                    found_keys(scan) + first, scan->next - first,
-                    sizeof(*found), compare_positions);
+    found =
+        bsearch(&(struct scanned_key){.position = scan_window_position(used)},
+                found_keys(scan) + first, scan->next - first, sizeof(*found),
+                compare_positions);
     if (found == NULL) return;
     scan->leased = (uint32_t)(found - found_keys(scan));
     for (count = 0; count < LEASES_MAX && scan->leased < found_count(scan) &&

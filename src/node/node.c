@@ -957,6 +957,7 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     } else {
         note_expiry(worker, store_tick(env->shared->store, rss_bytes,
                                        EXPIRE_BUDGET, env->wall_ms));
+        store_age_key_use(env->shared->store, env->now_ms, env->wall_ms);
         prefix_memory_tick(env);
     }
     info_sample(env->shared, env->now_ms);

@@ -154,6 +154,21 @@ set_purge_bound(struct worker *worker)
     store_set_purge_bound(ring->node->shared.store, (struct stamp){UINT64_MAX});
 }
 
+/* Return true if this node reaches no majority, so that it may miss reads. */
+static bool
+is_cut_off(const struct worker *worker)
+{
+    const struct bus *bus = worker->bus;
+    int32_t lead = 1;
+
+    for (uint32_t i = 0; i < bus->peer_count; i++) {
+        const struct bus_peer *peer = bus->peers[i];
+
+        if (peer->number != 0 && !peer->is_gone) lead += peer->is_up ? 1 : -1;
+    }
+    return lead <= 0;
+}
+
 static void
 publish_load(struct worker *worker)
 {
@@ -192,6 +207,7 @@ publish_load(struct worker *worker)
     evict_second(worker);
     scaler_second(worker, load.ops_per_s);
     overfull_second(worker);
+    if (is_cut_off(worker)) store_forget_key_use(ring->node->shared.store);
 }
 
 /* What CONFIG SET may have changed in members. */

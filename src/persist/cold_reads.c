@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "store/counts.h"
 #include "store/eviction/heat.h"
+#include "store/key_use.h"
 #include "store/lookup.h"
 #include "store/slot.h"
 
@@ -181,6 +182,7 @@ cold_reads_warm(struct store *store, uint32_t slot, uint64_t hash)
     if (!cold_reads_are_many(store) &&
         (look.is_paged || find_external(store, slot, hash) != NULL))
         note_report(store, slot, hash);
+    if (look.is_paged) key_use_note_tag(store, slot, hash);
     return look.is_paged;
 }
 

@@ -10,6 +10,7 @@
 #include "store/counts.h"
 #include "store/eviction/candidates.h"
 #include "store/eviction/heat.h"
+#include "store/key_use.h"
 #include "store/lookup.h"
 #include "store/observer.h"
 #include "store/removals.h"
@@ -396,6 +397,7 @@ let_go(struct store *store, struct found *found, const struct store_key *key,
     if (UNLIKELY(old->collection != NULL) &&
         old->collection != collection_of(object))
         layout_destroy(old->collection);
+    if (old->object == NULL) key_use_init(store, found->place, object);
     if (old->object == NULL || old->object == object) return;
     place_set_object(found->place, object);
     free_object(store, old->object, old->bytes);

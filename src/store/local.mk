@@ -59,6 +59,8 @@ src_libkula_a_SOURCES += \
 	src/store/merge/join.c \
 	src/store/merge/join.h \
 	src/store/merge/late_writes.c \
+	src/store/key_use.c \
+	src/store/key_use.h \
 	src/store/large_values.c \
 	src/store/large_values.h \
 	src/store/lookup.c \

@@ -87,14 +87,17 @@ order_note_dropped(const struct store *store, uint32_t slot, uint64_t hash,
     if (order != NULL) order->dropped(order->self, slot, hash, why);
 }
 
+/* Eviction needs every read, and key_use.h only the first of a lap. */
 static inline void
-order_note_read(const struct store *store, const struct store_key *key)
+order_note_read(const struct store *store, const struct store_key *key,
+                bool is_first)
 {
     const struct store_order *order = order_of_store(store);
 
     if (order != NULL &&
-        (store->evictor.policy != POLICY_NOEVICTION || store->tier != NULL) &&
-        store->evictor.max_bytes != 0)
+        (is_first ||
+         ((store->evictor.policy != POLICY_NOEVICTION || store->tier != NULL) &&
+          store->evictor.max_bytes != 0)))
         order->read(order->self, key->slot, key->hash);
 }
 

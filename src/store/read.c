@@ -7,6 +7,7 @@
 #include "store/eviction/pressure.h"
 #include "store/expire.h"
 #include "store/fetch.h"
+#include "store/key_use.h"
 #include "store/lookup.h"
 #include "store/order.h"
 #include "store/replicate.h"
@@ -34,7 +35,8 @@ store_get(struct store *store, const struct store_key *key,
         object = place_object(found.place);
         if (store_hides(store, object, wall_ms)) return NULL;
     }
-    if (!(touch & STORE_NO_TOUCH)) order_note_read(store, key);
+    if (!(touch & STORE_NO_TOUCH))
+        order_note_read(store, key, key_use_note_read(found.place));
     if (!object_is_readable(object)) {
         if (!(touch & STORE_NO_TOUCH) && !object_is_external(object))
             heat_touch(store, &found);
@@ -92,20 +94,6 @@ store_heat(struct store *store, const struct store_key *key)
     return heat_of(found.place) * 255 / HEAT_TOP;
 }
 
-int64_t
-store_idle_s(struct store *store, const struct store_key *key, int64_t wall_ms)
-{
-    struct found found = lookup_key(store, key);
-    int64_t age_ms;
-
-    if (found.place.bucket == NULL) return 0;
-    if (heat_of(found.place) > HEAT_MAIN && heat_of(found.place) <= HEAT_TOP) {
-        return 0;
-    }
-    age_ms = wall_ms - stamp_wall_ms(place_object(found.place)->stamp);
-    return age_ms > 0 ? age_ms / 1000 : 0;
-}
-
 size_t
 store_usage(struct store *store, const struct object *object)
 {
@@ -120,6 +108,7 @@ store_note_read(struct store *store, uint32_t slot, uint64_t hash)
     struct found found = lookup_by_hash(store, slot, hash);
 
     if (found.place.bucket == NULL) return;
+    (void)key_use_note_read(found.place);
     if (heat_of(found.place) <= HEAT_TOP) {
         heat_touch(store, &found);
     } else if (store->tier == NULL && heat_of(found.place) == HEAT_EXTERNAL) {
@@ -148,19 +137,20 @@ store_note_miss(struct store *store, uint32_t slot, uint64_t hash)
         heat_note_miss(store, lookup_by_hash(store, slot, hash).place, hash);
 }
 
-void
-store_warm_copy(struct store *store, uint32_t slot, uint64_t hash)
+static bool
+has_ranks(const struct store *store)
 {
-    struct found found;
-    uint32_t heat;
+    return atomic_load(&store->evictor.policy) != POLICY_NOEVICTION ||
+           store->tier != NULL;
+}
 
-    if (atomic_load(&store->evictor.policy) == POLICY_NOEVICTION &&
-        store->tier == NULL)
-        return;
-    found = lookup_by_hash(store, slot, hash);
-    if (found.place.bucket == NULL) return;
-    heat = heat_of(found.place);
+static void
+warm(struct store *store, struct found found)
+{
+    uint32_t heat = heat_of(found.place);
+
     place_set_age(found.place, 0);
+    if (heat == HEAT_TOP) heat_note_hot(store, &found);
     if (heat >= HEAT_TOP) return;
     heat_touch(store, &found);
     /* Under a rule for fewer copies, more heat would keep the value here. */
@@ -168,4 +158,24 @@ store_warm_copy(struct store *store, uint32_t slot, uint64_t hash)
             STORE_RULE_COPIES_SHIFT !=
         0)
         place_set_heat(found.place, (uint32_t)max_u64(heat, HEAT_MAIN));
+}
+
+void
+store_warm_copy(struct store *store, uint32_t slot, uint64_t hash)
+{
+    struct found found;
+
+    if (!has_ranks(store)) return;
+    found = lookup_by_hash(store, slot, hash);
+    if (found.place.bucket != NULL) warm(store, found);
+}
+
+void
+store_note_copy_read(struct store *store, uint32_t slot, uint64_t hash)
+{
+    struct found found = lookup_by_hash(store, slot, hash);
+
+    if (found.place.bucket == NULL) return;
+    (void)key_use_note_read(found.place);
+    if (has_ranks(store)) warm(store, found);
 }

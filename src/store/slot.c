@@ -109,7 +109,7 @@ directory_grow(struct slot *slot)
     if (bits == DIR_BITS_MAX) return ERR_MEMORY;
     dir = mem_try((size_t)count * 2 * sizeof(struct table *));
     if (dir == NULL) return ERR_MEMORY;
-    if (slot->dir == NULL) {
+    if (dir_bits(slot) == 0) {
         struct table *first = mem_try(sizeof(*first));
 
         if (first == NULL) {
@@ -121,10 +121,10 @@ directory_grow(struct slot *slot)
         slot->one = (struct table){.expire_at = EXPIRE_NEVER};
     } else {
         for (i = 0; i < count; i++)
-            dir[2 * i] = dir[2 * i + 1] = slot->dir[i];
+            dir[2 * i] = dir[2 * i + 1] = slot->one.dir[i];
     }
-    mem_free(slot->dir);
-    slot->dir = dir;
+    mem_free(slot->one.dir);
+    slot->one.dir = dir;
     slot->one.depth = (uint16_t)(bits + 1);
     return ERR_OK;
 }
@@ -146,7 +146,7 @@ move_entries(struct store *store, struct table *from, struct table *halves[2])
             hash = lookup_object_hash(store, object);
             half = halves[hash >> (63 - from->depth) & 1];
             to = table_add(half, hash_tag(hash, half->depth), object);
-            place_copy_meta(to, place);
+            table_copy_meta(half, to, from, place);
         }
     }
 }
@@ -197,7 +197,7 @@ split_table(struct store *store, struct slot *slot, uint64_t hash)
     span = 1u << (bits - whole->depth);
     first = (uint32_t)(hash >> (64 - bits)) & ~(span - 1);
     for (i = 0; i < span; i++)
-        slot->dir[first + i] = halves[i >= span / 2];
+        slot->one.dir[first + i] = halves[i >= span / 2];
     table_shrink(halves[0]);
     table_shrink(halves[1]);
     after = (int64_t)halves[0]->bucket_count + halves[1]->bucket_count;
@@ -237,16 +237,15 @@ slot_drop_directory(struct slot *slot)
 {
     uint32_t count = slot_table_count(slot), i;
 
-    if (slot->dir == NULL || slot->used > 0) return;
+    if (dir_bits(slot) == 0 || slot->used > 0) return;
     for (i = 0; i < count;) {
-        struct table *table = slot->dir[i];
+        struct table *table = slot->one.dir[i];
 
         i += 1u << (slot->one.depth - table->depth);
         table_deinit(table);
         mem_free(table);
     }
-    mem_free(slot->dir);
-    slot->dir = NULL;
+    mem_free(slot->one.dir);
     slot->one = (struct table){.expire_at = EXPIRE_NEVER};
 }
 

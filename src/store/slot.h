@@ -30,7 +30,7 @@ slot_index(const struct store *store, const struct slot *slot)
 static inline uint32_t
 dir_bits(const struct slot *slot)
 {
-    return slot->dir != NULL ? slot->one.depth : 0;
+    return slot->one.depth;
 }
 
 static inline uint32_t
@@ -43,14 +43,14 @@ slot_table_count(const struct slot *slot)
 static inline struct table *
 slot_table(struct slot *slot, uint32_t index)
 {
-    return slot->dir != NULL ? slot->dir[index] : &slot->one;
+    return dir_bits(slot) > 0 ? slot->one.dir[index] : &slot->one;
 }
 
 static inline struct table *
 slot_table_of(struct slot *slot, uint64_t hash)
 {
-    if (LIKELY(slot->dir == NULL)) return &slot->one;
-    return slot->dir[hash >> (64 - slot->one.depth)];
+    if (LIKELY(dir_bits(slot) == 0)) return &slot->one;
+    return slot->one.dir[hash >> (64 - slot->one.depth)];
 }
 
 /* The directory index after all that share the table at index `at`. */

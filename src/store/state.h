@@ -26,11 +26,11 @@
 
 struct slot {
     struct lock lock;
-    uint32_t used;      /* entries in all tables, expired ones included */
-    struct table one;   /* the only table while dir == NULL; otherwise its depth
-                           is the directory's */
-    struct table **dir; /* owned; 2^depth pointers, which may repeat */
-    struct stamp clock; /* the newest stamp minted or seen */
+    uint32_t used; /* entries in all tables, expired ones included */
+    /* The only table while its depth is 0. Otherwise it is empty, and its `dir`
+     * is owned and has 2^depth pointers, which may repeat. */
+    struct table one;
+    struct stamp clock;   /* the newest stamp minted or seen */
     struct stamp removed; /* the newest stamp of any entry that was removed */
     uint64_t digest;
 };
@@ -81,6 +81,18 @@ struct evictor {
     struct demand demand;
     _Atomic uint16_t missed[8192]; /* fingerprints of keys that await a write */
     struct overhead overhead;      /* the tick's; it decides other_bytes */
+};
+
+/* key_use.h. Only the tick writes it, apart from `counts`. */
+struct use_times {
+    _Atomic int64_t now_ms, known_since_ms;
+    _Atomic int64_t recent_ms;         /* Unix time; older writes are copies */
+    _Atomic int64_t lap_s;             /* how long the last lap took */
+    struct use_counts *_Atomic counts; /* owned; NULL until needed */
+    _Atomic uint32_t present_mark;
+    uint32_t slot; /* where the sweep continues */
+    uint64_t hash;
+    int64_t lap_began_ms, credit;
 };
 
 /* policy.h */
@@ -222,6 +234,7 @@ struct store {
     struct candidates candidates;
     struct evictor evictor;
     struct defrag defrag;
+    struct use_times use;
     /* databases.h: owned arrays by slot, NULL until they are needed. */
     struct db_marks *_Atomic db_marks[STORE_DBS / STORE_LOW_DBS];
     uint32_t *_Atomic db_keys[STORE_DBS];

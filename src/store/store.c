@@ -98,6 +98,7 @@ store_free(struct store *store)
     mem_free(store->expire_at);
     databases_deinit(store);
     mem_free(atomic_load(&store->evictor.ghosts));
+    mem_free(store->use.counts);
     mem_free(store->policies.rules);
     mem_free(store->candidates.in_slot);
     mem_free(store);

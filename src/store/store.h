@@ -165,9 +165,10 @@ bool store_has_changed(struct store *store, const struct store_key *key,
  * changes it too. */
 uint64_t store_watch(struct store *store, const struct store_key *key,
                      int64_t wall_ms);
-/* For OBJECT FREQ, heat from 0 (cold) to 255. For OBJECT IDLETIME, the seconds
- * since the last write, or 0 if the key was read recently. */
+/* Heat from 0 (cold) to 255. */
 uint32_t store_heat(struct store *store, const struct store_key *key);
+/* For OBJECT FREQ and IDLETIME; see key_use.h. */
+uint32_t store_frequency(struct store *store, const struct store_key *key);
 int64_t store_idle_s(struct store *store, const struct store_key *key,
                      int64_t wall_ms);
 /* The memory of a key: its cell and its share of the table. */
@@ -249,6 +250,12 @@ int64_t store_expiry_clock(const struct store *store, int64_t wall_ms);
  * store_expire(). */
 bool store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
                 int64_t wall_ms);
+
+/* Advance the keys' idle times. Call it beside store_tick(). */
+void store_age_key_use(struct store *store, int64_t now_ms, int64_t wall_ms);
+/* Count every key as read now, because reads at other owners may have been
+ * missed. Call it from the same thread. */
+void store_forget_key_use(struct store *store);
 
 /* Turn compression of cold values on or off. It starts off. */
 void store_compress_cold(struct store *store, bool compresses);

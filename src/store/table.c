@@ -24,14 +24,70 @@ void
 table_deinit(struct table *table)
 {
     mem_free(table->buckets);
+    mem_free(table->levels);
     *table = (struct table){0};
+}
+
+bool
+table_set_level(struct table *table, struct place place, uint32_t level)
+{
+    uint32_t change = table_level(table, place) ^ level;
+
+    if (change == 0) return true;
+    if (table->levels == NULL) {
+        size_t bytes = table->bucket_count * sizeof(*table->levels);
+
+        table->levels = mem_try(bytes);
+        if (table->levels == NULL) return false;
+        memset(table->levels, 0, bytes);
+    }
+    table->levels[place.bucket - table->buckets] ^= change << 4 * place.at;
+    return true;
+}
+
+static inline void
+copy_meta(struct table *table, struct place to, const struct table *source,
+          struct place from)
+{
+    place_set_heat(to, place_heat(from));
+    place_set_age(to, place_age(from));
+    place_set_expiry(to, place_has_expiry(from));
+    place_set_candidate(to, place_is_candidate(from));
+    if (source->levels != NULL &&
+        !table_set_level(table, to, table_level(source, from)))
+        place_set_mark(to, MARK_READ);
+}
+
+void
+table_copy_meta(struct table *table, struct place to,
+                const struct table *source, struct place from)
+{
+    place_set_mark(to, place_mark(from));
+    copy_meta(table, to, source, from);
+}
+
+void
+table_mark_tag(struct table *table, uint32_t tag, uint32_t mark)
+{
+    uint32_t at = table_home(table, tag);
+
+    for (uint32_t looked = 0; looked < table->bucket_count; looked++) {
+        struct bucket *bucket = &table->buckets[at];
+
+        for (uint32_t i = 0; i < BUCKET_ENTRIES; i++) {
+            if (entry_tag(bucket->entry[i]) == tag && bucket->entry[i] != 0)
+                place_set_mark((struct place){bucket, i}, mark);
+        }
+        if (bucket_passed(bucket) == 0) break;
+        if (++at == table->bucket_count) at = 0;
+    }
 }
 
 struct place
 table_find_object(const struct table *table, uint32_t tag,
                   const struct object *object)
 {
-    uint64_t wanted = entry_make(tag, object);
+    uint64_t wanted = entry_make(tag, object) | MARK_UNREAD;
     uint32_t home, looked, i;
 
     if (table->buckets == NULL) return (struct place){NULL, 0};
@@ -40,7 +96,8 @@ table_find_object(const struct table *table, uint32_t tag,
         struct bucket *bucket = &table->buckets[home];
 
         for (i = 0; i < BUCKET_ENTRIES; i++) {
-            if (bucket->entry[i] == wanted) return (struct place){bucket, i};
+            if ((bucket->entry[i] | MARK_UNREAD) == wanted)
+                return (struct place){bucket, i};
         }
         if (bucket_passed(bucket) == 0) break;
         if (++home == table->bucket_count) home = 0;
@@ -86,6 +143,7 @@ resize(struct table *table, uint32_t buckets)
     ASSERT(limit_of(buckets) >= table->used);
     ASSERT(table->buckets != NULL || table->bucket_count == 0);
     larger.bucket_count = buckets;
+    larger.levels = NULL;
     larger.buckets =
         mem_try_aligned((size_t)buckets * sizeof(struct bucket), 64);
     if (larger.buckets == NULL) return ERR_MEMORY;
@@ -96,10 +154,11 @@ resize(struct table *table, uint32_t buckets)
 
             if (from.bucket->entry[i] == 0) continue;
             to = put_entry(&larger, from.bucket->entry[i]);
-            place_copy_meta(to, from);
+            copy_meta(&larger, to, table, from);
         }
     }
     mem_free(table->buckets);
+    mem_free(table->levels);
     *table = larger;
     return ERR_OK;
 }
@@ -138,7 +197,7 @@ table_add(struct table *table, uint32_t tag, const struct object *object)
     struct place place;
 
     ASSERT(table->used < limit_of(table->bucket_count));
-    place = put_entry(table, entry_make(tag, object));
+    place = put_entry(table, entry_make(tag, object) | MARK_UNREAD);
     table->used++;
     place_set_heat(place, 0);
     place_set_expiry(place, false);
@@ -157,6 +216,7 @@ table_remove(struct table *table, struct place place)
         if (++at == table->bucket_count) at = 0;
     }
     place.bucket->entry[place.at] = 0;
+    if (table->levels != NULL) (void)!table_set_level(table, place, 0);
     place_set_heat(place, 0);
     place_set_expiry(place, false);
     table->used--;
@@ -170,7 +230,9 @@ table_shrink(struct table *table)
     if (table->buckets == NULL) return;
     if (table->used == 0) {
         mem_free(table->buckets);
+        mem_free(table->levels);
         table->buckets = NULL;
+        table->levels = NULL;
         table->bucket_count = 0;
         return;
     }
@@ -224,7 +286,9 @@ table_ok(const struct table *table)
             struct place place = {&table->buckets[b], i};
 
             if (bucket->entry[i] != 0) continue;
-            if (place_heat(place) != 0 || place_has_expiry(place)) return false;
+            if (place_heat(place) != 0 || place_has_expiry(place) ||
+                table_level(table, place) != 0)
+                return false;
         }
     }
     return used == table->used && used <= limit_of(table->bucket_count);

@@ -4,7 +4,8 @@
  *   bucket (one cache line)
  *   | meta | tag:addr | tag:addr | ... 7 entries |
  *
- *   entry   16 bits of hash above a 48-bit address; 0: free
+ *   entry   16 bits of hash above a 48-bit address, whose lowest three bits
+ *           are the mark of key_use.h; 0: free
  *   meta    per entry 4 bits of heat, 2 of age, one "has an expiry" and the
  *           mark of candidates.h; and how many entries passed over this bucket
  *           because it was full
@@ -29,6 +30,8 @@ enum {
     TABLE_BUCKETS_MAX = 256,
     HEAT_MAX = 15,
     PLACE_AGE_MAX = 3,
+    MARK_READ = 0,
+    MARK_UNREAD = 7, /* at level 0; also the mask of a mark */
 };
 
 struct bucket {
@@ -40,6 +43,10 @@ _Static_assert(sizeof(struct bucket) == 64, "a bucket is a cache line");
 
 struct table {
     struct bucket *buckets; /* owned; NULL while empty */
+    union {
+        uint32_t *levels; /* owned; four bits an entry; NULL while all are 0 */
+        struct table **dir; /* see struct slot */
+    };
     uint32_t bucket_count;
     uint32_t used;
     bool has_field_expiry; /* some may be due: field_expiry.h */
@@ -54,7 +61,7 @@ struct place {
     uint32_t at;
 };
 
-#define ENTRY_ADDRESS_MASK ((UINT64_C(1) << 48) - 1)
+#define ENTRY_ADDRESS_MASK ((UINT64_C(1) << 48) - 1 - MARK_UNREAD)
 
 static inline struct object *
 entry_object(uint64_t entry)
@@ -88,6 +95,33 @@ place_set_object(struct place place, const struct object *object)
 
     *entry = (*entry & ~ENTRY_ADDRESS_MASK) | (uint64_t)(uintptr_t)object;
 }
+
+/* ---- for key_use.h ---- */
+
+static inline uint32_t
+place_mark(struct place place)
+{
+    return place.bucket->entry[place.at] & MARK_UNREAD;
+}
+
+static inline void
+place_set_mark(struct place place, uint32_t mark)
+{
+    place.bucket->entry[place.at] ^= place_mark(place) ^ mark;
+}
+
+static inline uint32_t
+table_level(const struct table *table, struct place place)
+{
+    if (table->levels == NULL) return 0;
+    return table->levels[place.bucket - table->buckets] >> 4 * place.at & 15;
+}
+
+/* Return false without memory. */
+WARN_UNUSED bool table_set_level(struct table *table, struct place place,
+                                 uint32_t level);
+/* Set the mark of every entry with this tag. */
+void table_mark_tag(struct table *table, uint32_t tag, uint32_t mark);
 
 /* ---- meta ---- */
 enum {
@@ -169,14 +203,9 @@ place_set_candidate(struct place place, bool is_candidate)
                           << (META_CANDIDATE_SHIFT + place.at);
 }
 
-static inline void
-place_copy_meta(struct place to, struct place from)
-{
-    place_set_heat(to, place_heat(from));
-    place_set_age(to, place_age(from));
-    place_set_expiry(to, place_has_expiry(from));
-    place_set_candidate(to, place_is_candidate(from));
-}
+/* Give an entry all that another one knows of its key. */
+void table_copy_meta(struct table *table, struct place to,
+                     const struct table *source, struct place from);
 
 static inline uint32_t
 bucket_passed(const struct bucket *bucket)
@@ -235,7 +264,7 @@ struct place table_find_object(const struct table *table, uint32_t tag,
 WARN_UNUSED int table_reserve(struct table *table, bool is_filling);
 /* No larger than adding one by one would have made it. */
 void table_fit(struct table *table);
-/* Puts a new entry in (after table_reserve); heat 0, no expiry. */
+/* Puts a new entry in (after table_reserve); heat 0, unread, no expiry. */
 struct place table_add(struct table *table, uint32_t tag,
                        const struct object *object);
 /* Takes an entry out; gives memory back when the table is nearly empty. */

@@ -397,7 +397,7 @@ run_object_freq(struct cmd_call *call)
                     "some time to adjust.");
         return;
     }
-    reply_int(call->reply, store_heat(call->store, &call->key));
+    reply_int(call->reply, store_frequency(call->store, &call->key));
 }
 
 static void

@@ -115,7 +115,7 @@ reads_receive(struct local_set *local, struct bytes report)
                 store_note_read(store, (uint32_t)slot, hash);
             reads_note(local, (uint32_t)slot, hash);
         } else if (!cold_reads_warm(store, (uint32_t)slot, hash)) {
-            store_warm_copy(store, (uint32_t)slot, hash);
+            store_note_copy_read(store, (uint32_t)slot, hash);
         }
         store_unlock(store, (uint32_t)slot);
     }

@@ -3,6 +3,7 @@
  *
  * Followers report to the primary, which alone evicts. It passes those reads
  * and its own on to the followers, because one of them evicts after a failover.
+ * If nothing evicts, they report only the reads that store/key_use.h needs.
  * A report is a sequence of: varint slot | u64 key hash. From feature level 6,
  * followers also report misses, with STORE_READ_MISSED added to the slot.
  * Reports are not repeated if they are lost. The lock must be held.

@@ -8,6 +8,7 @@
 #include <string.h>
 
 enum {
+    COUNTERS = 32768,
     GHOST_BITS_LEAST = 10,
     GHOST_BITS_MOST = 28,
     EPOCH_MASK = 63, /* the part of a ghost that says when it was made */
@@ -166,6 +167,71 @@ heat_restore(struct store *store, struct place place, uint32_t heat)
         counts_add(store, &store->evictor.fresh_count, 1);
 }
 
+/* A count-min sketch with two counters for each key. Threads may lose each
+ * other's increments. */
+struct use_counts {
+    _Atomic uint32_t at[COUNTERS];
+};
+
+static _Atomic uint32_t *
+counter_of(const struct store *store, const struct found *found, uint32_t which)
+{
+    uint64_t hash =
+        hash_mix((uint64_t)(found->slot - store->slots), found->tag);
+
+    return &store->use.counts->at[(hash >> 32 * which) % COUNTERS];
+}
+
+static NOINLINE void
+count_hot(struct store *store, const struct found *found)
+{
+    if (store->use.counts == NULL) {
+        struct use_counts *counts = mem_must_zero(sizeof(*counts)),
+                          *none = NULL;
+
+        if (!atomic_compare_exchange_strong(&store->use.counts, &none, counts))
+            mem_free(counts);
+    }
+    for (uint32_t i = 0; i < 2; i++) {
+        _Atomic uint32_t *counter = counter_of(store, found, i);
+        uint32_t count = atomic_load_explicit(counter, memory_order_relaxed);
+
+        atomic_store_explicit(counter, count + (count < UINT32_MAX),
+                              memory_order_relaxed);
+    }
+}
+
+void
+heat_note_hot(struct store *store, const struct found *found)
+{
+    uint32_t policy =
+        atomic_load_explicit(&store->policies.fallback, memory_order_relaxed);
+
+    if (UNLIKELY(policy == POLICY_ALLKEYS_LFU || policy == POLICY_VOLATILE_LFU))
+        count_hot(store, found);
+}
+
+uint64_t
+heat_hot_count(const struct store *store, const struct found *found)
+{
+    if (store->use.counts == NULL) return 0;
+    return min_u64(*counter_of(store, found, 0), *counter_of(store, found, 1));
+}
+
+void
+heat_decay_counts(struct store *store)
+{
+    struct use_counts *counts = store->use.counts;
+
+    for (uint32_t i = 0; counts != NULL && i < COUNTERS; i++) {
+        uint64_t count =
+            atomic_load_explicit(&counts->at[i], memory_order_relaxed);
+
+        atomic_store_explicit(&counts->at[i], (uint32_t)(count * 7 / 8),
+                              memory_order_relaxed);
+    }
+}
+
 static NOINLINE void
 rejuvenate(struct store *store, const struct found *found)
 {
@@ -181,7 +247,10 @@ heat_touch(struct store *store, const struct found *found)
     uint32_t heat = place_heat(place);
 
     if (UNLIKELY(place_age(place) > 0)) rejuvenate(store, found);
-    if (heat == HEAT_TOP) return;
+    if (heat == HEAT_TOP) {
+        heat_note_hot(store, found);
+        return;
+    }
     if (UNLIKELY(heat > HEAT_TOP)) {
         place_set_heat(place, heat_of(place) + (heat == HEAT_WRITTEN));
         return;

@@ -108,6 +108,12 @@ void heat_release(struct store *store, struct place place);
 /* Give an entry a heat that place_heat() has returned for its key. */
 void heat_restore(struct store *store, struct place place, uint32_t heat);
 
+/* Under an LFU policy, accesses at HEAT_TOP are counted for OBJECT FREQ. */
+void heat_note_hot(struct store *store, const struct found *found);
+uint64_t heat_hot_count(const struct store *store, const struct found *found);
+/* Take an eighth off. Once a minute, that is a half-life of five minutes. */
+void heat_decay_counts(struct store *store);
+
 /* The ghost table is created by the first eviction, and never resized. */
 static inline bool
 heat_has_ghosts(const struct store *store)

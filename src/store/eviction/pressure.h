@@ -42,6 +42,8 @@ uint32_t store_slot_candidates(const struct store *store, uint32_t slot);
 /* Record on a follower that a key was used at another owner, so that its rank
  * outlasts a failover. The slot must be locked. */
 void store_warm_copy(struct store *store, uint32_t slot, uint64_t hash);
+/* The same for a read, which also ends the key's idle time. */
+void store_note_copy_read(struct store *store, uint32_t slot, uint64_t hash);
 
 /* Added to the slot in store_order.read if the key was absent. */
 enum { STORE_READ_MISSED = 1 << 14 };

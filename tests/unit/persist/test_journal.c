@@ -9,7 +9,7 @@ has_tables(struct world *world)
 {
     struct store_key key = make_key(world->store, 0, "{t}");
 
-    return world->store->slots[key.slot].dir != NULL;
+    return world->store->slots[key.slot].one.depth > 0;
 }
 
 /* Everything has happened that was to be looked at. */

@@ -77,7 +77,7 @@ CASE(fault, a_change_without_memory_is_an_error_and_changes_nothing)
         if (i % 500 == 0) cr_assert(store_ok(store));
     }
     cr_expect(faults > 300, "%u", faults);
-    cr_expect(store->slots[0].dir != NULL);
+    cr_expect(store->slots[0].one.depth > 0);
     cr_assert(store_ok(store));
     store_free(store);
 }

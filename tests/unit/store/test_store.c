@@ -27,7 +27,7 @@ CASE(store, a_slot_of_100000_keys_is_split_and_scanned_whole)
         buf_must_printf(&name, "{x}%u%c", i, 0);
         put(store, name.data, "v");
     }
-    cr_expect(store->slots[slot].dir != NULL);
+    cr_expect(store->slots[slot].one.depth > 0);
     cr_expect(store_slot_ok(store, slot));
     cr_expect(store_count(store, 0) == 100000);
     for (i = 0; i < 100000; i++) {
@@ -40,7 +40,7 @@ CASE(store, a_slot_of_100000_keys_is_split_and_scanned_whole)
     }
     (void)cursor;
     store_flush(store, -1, false, WALL);
-    cr_expect(store->slots[slot].dir == NULL);
+    cr_expect(store->slots[slot].one.depth == 0);
     cr_expect(store_count(store, 0) == 0);
     buf_deinit(&name);
     store_free(store);

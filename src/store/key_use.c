@@ -1,0 +1,224 @@
+#include "store/key_use.h"
+
+#include "store/eviction/heat.h"
+#include "store/lookup.h"
+#include "store/reclaim.h"
+#include "store/slot.h"
+
+enum {
+    LAP_S = 6,
+    STEP_BUCKETS_MAX = 65536, /* laps get longer from 20 million keys on */
+    STALL_MS = 5000,          /* without a tick; peers drop reports by then */
+    RECENT_MS = 2000,
+    MARKS = MARK_UNREAD + 1,
+    LEVELS = 16,
+    DECAY_S = 60,
+};
+
+/* ---- idle times ---- */
+
+/* 16 s, 32 s, 64 s, and then three times as much for each level. */
+static int64_t
+unit_s(uint32_t level)
+{
+    int64_t unit = 16;
+
+    for (uint32_t i = 0; i < level; i++)
+        unit *= i < 2 ? 2 : 3;
+    return unit;
+}
+
+/* Level 0 leaves its last mark to MARK_UNREAD. */
+static int64_t
+marks_of(uint32_t level)
+{
+    return MARKS - 1 - (level == 0);
+}
+
+static int64_t
+round_up(int64_t time_s, uint32_t level)
+{
+    return (time_s + unit_s(level) - 1) / unit_s(level);
+}
+
+/* A code is level * MARKS + mark. */
+static uint8_t
+encode(int64_t time_s, uint32_t level)
+{
+    return (uint8_t)(level * MARKS + 1 +
+                     round_up(time_s, level) % marks_of(level));
+}
+
+/* Return the latest time that has this code. It may be ahead of now_s. */
+static int64_t
+decode(uint32_t code, int64_t now_s)
+{
+    uint32_t level = code / MARKS;
+    int64_t marks = marks_of(level), units = round_up(now_s, level);
+
+    return (units - (units + marks + 1 - code % MARKS) % marks) * unit_s(level);
+}
+
+/* A time moves up once the next unit, and the laps that store_idle_s() can be
+ * off by, are at most half of its age. */
+static uint8_t
+age_code(uint32_t code, int64_t now_s)
+{
+    uint32_t next = code / MARKS + 1;
+    int64_t time_s;
+
+    if (code % MARKS == MARK_READ) return encode(now_s, 0);
+    if (code == MARK_UNREAD || next == LEVELS) return (uint8_t)code;
+    time_s = decode(code, now_s);
+    return now_s - round_up(time_s, next) * unit_s(next) >=
+                   unit_s(next) + 3 * (int64_t)LAP_S
+               ? encode(time_s, next)
+               : (uint8_t)code;
+}
+
+static uint32_t
+code_of(const struct table *table, struct place place)
+{
+    return table_level(table, place) * MARKS + place_mark(place);
+}
+
+static void
+age_table(struct table *table, const uint8_t *aged)
+{
+    for (uint32_t b = 0; b < table->bucket_count; b++) {
+        for (uint32_t i = 0; i < BUCKET_ENTRIES; i++) {
+            struct place place = {&table->buckets[b], i};
+            uint32_t code = code_of(table, place);
+
+            if (aged[code] != code && place.bucket->entry[i] != 0 &&
+                table_set_level(table, place, aged[code] / MARKS))
+                place_set_mark(place, aged[code] % MARKS);
+        }
+    }
+}
+
+/* Visit the sweep's next table, or skip a locked slot. Return the cost. */
+static uint32_t
+sweep_table(struct store *store, const uint8_t *aged)
+{
+    struct use_times *use = &store->use;
+    uint32_t buckets = 0;
+
+    if (store_try_lock(store, use->slot)) {
+        struct table *table =
+            slot_table_of(&store->slots[use->slot], use->hash);
+
+        age_table(table, aged);
+        buckets = table->bucket_count;
+        use->hash = (use->hash | UINT64_MAX >> table->depth) + 1;
+        store_unlock(store, use->slot);
+    } else {
+        use->hash = 0;
+    }
+    use->slot += use->hash == 0;
+    return buckets + (use->hash == 0);
+}
+
+static void
+sweep(struct store *store, int64_t elapsed_ms)
+{
+    const int64_t bucket_cost = (int64_t)LAP_S * 1000;
+    struct use_times *use = &store->use;
+    int64_t now_s = use->now_ms / 1000;
+    int64_t lap =
+        store->table_bytes / (int64_t)sizeof(struct bucket) + store->slot_count;
+    uint8_t aged[LEVELS * MARKS];
+
+    use->credit += lap * elapsed_ms;
+    if (use->credit > STEP_BUCKETS_MAX * bucket_cost)
+        use->credit = STEP_BUCKETS_MAX * bucket_cost;
+    for (uint32_t code = 0; code < ARRAY_LEN(aged); code++)
+        aged[code] = age_code(code, now_s);
+    while (use->credit > 0 && !store_is_reclaiming(store)) {
+        use->credit -= sweep_table(store, aged) * bucket_cost;
+        if (use->slot < store->slot_count) continue;
+        use->slot = 0;
+        use->lap_s = (use->now_ms - use->lap_began_ms) / 1000;
+        use->lap_began_ms = use->now_ms;
+    }
+}
+
+int64_t
+store_idle_s(struct store *store, const struct store_key *key, int64_t wall_ms)
+{
+    const struct use_times *use = &store->use;
+    struct found found = lookup_key(store, key);
+    int64_t now_s = use->now_ms / 1000, idle_s;
+    uint32_t code;
+
+    if (found.place.bucket == NULL || place_mark(found.place) == MARK_READ)
+        return 0;
+    code = code_of(found.table, found.place);
+    idle_s =
+        (wall_ms - stamp_wall_ms(object_newest(place_object(found.place)))) /
+        1000;
+    if (use->now_ms != 0 && idle_s > now_s - use->known_since_ms / 1000)
+        idle_s = now_s - use->known_since_ms / 1000;
+    if (code != MARK_UNREAD) {
+        /* Another owner reports only its first read of each lap. */
+        int64_t unread_s = now_s - decode(code, now_s) -
+                           (store->ring != NULL ? use->lap_s : 0);
+
+        if (idle_s > unread_s) idle_s = unread_s;
+    }
+    return idle_s > 0 ? idle_s : 0;
+}
+
+void
+store_forget_key_use(struct store *store)
+{
+    store->use.known_since_ms = store->use.now_ms;
+}
+
+void
+key_use_note_tag(struct store *store, uint32_t slot, uint64_t hash)
+{
+    struct table *table = slot_table_of(&store->slots[slot], hash);
+
+    table_mark_tag(table, hash_tag(hash, table->depth), MARK_READ);
+}
+
+/* ---- frequencies ---- */
+
+uint32_t
+store_frequency(struct store *store, const struct store_key *key)
+{
+    enum { FIRST = 5, MOST = 255 };
+    struct found found = lookup_key(store, key);
+    uint64_t reads, steps = 0;
+
+    if (found.place.bucket == NULL || heat_of(found.place) > HEAT_TOP ||
+        heat_is_unread(found.place))
+        return 0;
+    reads = heat_of(found.place) - HEAT_MAIN;
+    if (reads > 0) reads += heat_hot_count(store, &found);
+    /* With the default lfu-log-factor, step n takes Redis 10 n + 1 reads. */
+    for (; FIRST + steps < MOST && reads > 10 * steps; steps++)
+        reads -= 10 * steps + 1;
+    return (uint32_t)(FIRST + steps);
+}
+
+/* ---- the tick ---- */
+
+void
+store_age_key_use(struct store *store, int64_t now_ms, int64_t wall_ms)
+{
+    struct use_times *use = &store->use;
+    int64_t before_ms = use->now_ms;
+
+    use->now_ms = now_ms;
+    use->recent_ms = wall_ms - RECENT_MS;
+    use->present_mark = encode(now_ms / 1000, 0);
+    if (before_ms == 0) use->lap_began_ms = before_ms = now_ms;
+    if (use->known_since_ms == 0 ||
+        (store->ring != NULL && now_ms - before_ms > STALL_MS))
+        store_forget_key_use(store);
+    if (now_ms / 1000 / DECAY_S != before_ms / 1000 / DECAY_S)
+        heat_decay_counts(store);
+    sweep(store, now_ms - before_ms);
+}

@@ -767,6 +767,37 @@ is_strict_value(struct comparing *comparing, const struct tree *a,
            excuse(comparing, RULE_STRICT_VALUE, "a stricter value");
 }
 
+/* An error whose advice is Kula's own. */
+static bool
+is_own_advice(struct comparing *comparing, const struct tree *a,
+              const struct tree *b)
+{
+    static const char *const openings[] = {
+        "ERR An LFU maxmemory policy is not selected, access frequency not "
+        "tracked. ",
+        "ERR An LFU maxmemory policy is selected, idle time not tracked. ",
+        "ERR This Redis instance is not configured to use an ACL file. ",
+        "ERR DEBUG command not allowed. ",
+        "ERR The XGROUP subcommand requires the key to exist. ",
+        "ERR The $ ID is meaningless in the context of XREADGROUP: ",
+    };
+    static const char oom[] = "> 'maxmemory'.", full[] = "'. Full: node ";
+
+    if (comparing->rules->is_ring && a->type == b->type &&
+        memmem(a->raw.data, a->raw.size, oom, strlen(oom)) != NULL &&
+        memmem(b->raw.data, b->raw.size, full, strlen(full)) != NULL)
+        return excuse(comparing, RULE_ADVICE, "a full node");
+    for (size_t i = 0; i < sizeof(openings) / sizeof(*openings); i++) {
+        size_t size = strlen(openings[i]);
+
+        if (a->type == b->type && a->text.size > size && b->text.size > size &&
+            memcmp(a->text.data, openings[i], size) == 0 &&
+            memcmp(b->text.data, openings[i], size) == 0)
+            return excuse(comparing, RULE_ADVICE, "other advice");
+    }
+    return false;
+}
+
 static bool
 run_mode(struct comparing *comparing, const struct tree *a,
          const struct tree *b)
@@ -859,6 +890,7 @@ compare_replies(struct rules *rules, struct arena *arena, const struct op *op,
         if (!is_strict_value(&comparing, reference, ours) &&
             !is_reworded_refusal(&comparing, reference, ours) &&
             !is_later_option(&comparing, reference, ours) &&
+            !is_own_advice(&comparing, reference, ours) &&
             !is_later_error(&comparing, reference, ours)) {
             *why = "different errors";
             return false;

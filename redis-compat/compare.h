@@ -41,6 +41,7 @@ enum rule {
     RULE_DOUBLES = 23,  /* doubles have no more digits than they need */
     RULE_ENCODING = 24, /* OBJECT ENCODING of a collection */
     RULE_OPTIONS = 26,  /* options that are newer than the reference */
+    RULE_ADVICE = 27,   /* what an error recommends */
     RULE_LATER = 31,    /* lists and streams follow Redis 7.2 */
     RULE_LAG = 34,      /* and so do the counters of groups */
     RULE_UNUSED = 35,   /* XINFO omits the fields of unused features */

@@ -372,6 +372,12 @@ struct local_nest;
 struct saved_keys;
 struct shards;
 
+/* Names for OOM errors, which node/overfull.h keeps. Empty outside a ring. */
+struct node_labels {
+    struct lock lock; /* taken last */
+    char own[128], overfull[128];
+};
+
 /* One per node, shared by its workers. */
 struct cmd_shared {
     struct store *store;
@@ -407,6 +413,9 @@ struct cmd_shared {
     /* A bit for each slot that must not grow: node/overfull.h. */
     _Atomic bool has_overfull_slots;
     _Atomic uint64_t overfull_slots[SLOT_COUNT / 64];
+    struct node_labels labels;
+    /* Keys that this node has lost as their primary. */
+    _Atomic uint64_t primary_expired, primary_evicted;
     struct load_facts loading;
     struct log *_Atomic log; /* NULL: none; stays valid once it was here */
     struct log_facts log_facts;

@@ -1,5 +1,6 @@
 #include "command/data.h"
 
+#include "command/gates.h"
 #include "command/notify.h"
 #include "store/replicate.h"
 
@@ -18,8 +19,9 @@ data_syntax_error(struct cmd_call *call)
 void
 data_no_memory(struct cmd_call *call)
 {
-    reply_error(call->reply,
-                "OOM command not allowed when used memory > 'maxmemory'.");
+    struct gates_oom oom = gates_oom(call);
+
+    reply_error(call->reply, oom.text);
 }
 
 void

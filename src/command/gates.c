@@ -146,6 +146,32 @@ has_overfull_slots(const struct cmd_call *call)
                                          memory_order_relaxed));
 }
 
+struct gates_oom
+gates_oom(const struct cmd_call *call)
+{
+    struct node_labels *labels = &call->env->shared->labels;
+    bool is_own = !has_overfull_slots(call) ||
+                  store_is_over_maxmemory(call->store) ||
+                  store_is_disk_full(call->store);
+    const char *label = is_own ? labels->own : labels->overfull;
+    struct gates_oom oom = {GATES_OOM_TEXT};
+
+    lock_take(&labels->lock);
+    if (label[0] != '\0')
+        (void)snprintf(oom.text, sizeof(oom.text), "%s Full: %s.",
+                       GATES_OOM_TEXT, label);
+    lock_drop(&labels->lock);
+    return oom;
+}
+
+static NOINLINE void
+reject_oom(struct cmd_call *call)
+{
+    struct gates_oom oom = gates_oom(call);
+
+    reject(call, oom.text);
+}
+
 /* The call's keys are located. */
 static bool
 names_overfull_slot(const struct cmd_call *call)
@@ -265,7 +291,7 @@ passes_log(struct cmd_call *call)
 
     if ((call->spec->flags & CMD_RENEWS) &&
         UNLIKELY(store_is_disk_full(call->store)) && would_renew(call)) {
-        reject(call, GATES_OOM_TEXT);
+        reject_oom(call);
         return false;
     }
     if (UNLIKELY(atomic_load(&facts->save_failed)) &&
@@ -475,7 +501,7 @@ passes_slowly(struct cmd_call *call)
         return false;
     }
     if (wants_room(call) && !admits_growth(call)) {
-        reject(call, GATES_OOM_TEXT);
+        reject_oom(call);
         return false;
     }
     if (!cmd_check_log(call)) return false;
@@ -513,7 +539,7 @@ gates_pass(struct cmd_call *call)
         return passes_slowly(call);
     }
     if ((spec->flags & CMD_DENYOOM) && UNLIKELY(!admits_growth(call))) {
-        reject(call, GATES_OOM_TEXT);
+        reject_oom(call);
         return false;
     }
     return cmd_check_log(call);
@@ -580,6 +606,6 @@ bool
 cmd_check_room(struct cmd_call *call)
 {
     if (LIKELY(gates_has_room(call))) return true;
-    reject(call, GATES_OOM_TEXT);
+    reject_oom(call);
     return false;
 }

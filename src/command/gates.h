@@ -8,6 +8,12 @@
 
 #define GATES_OOM_TEXT "OOM command not allowed when used memory > 'maxmemory'."
 
+/* GATES_OOM_TEXT. In a ring, it goes on to name the full node. */
+struct gates_oom {
+    char text[256];
+};
+struct gates_oom gates_oom(const struct cmd_call *call);
+
 /* Return true if the command may run. Otherwise reply with an error, count the
  * rejection and taint an open MULTI. */
 bool gates_pass(struct cmd_call *call);

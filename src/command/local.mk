@@ -168,6 +168,8 @@ src_libkula_a_SOURCES += \
 	src/command/server/hotkeys_cmd.c \
 	src/command/server/info.c \
 	src/command/server/info.h \
+	src/command/server/info_keyspace.c \
+	src/command/server/info_keyspace.h \
 	src/command/server/info_stats.c \
 	src/command/server/info_stats.h \
 	src/command/server/introspect.c \

@@ -22,6 +22,8 @@ enum peer_topic {
     TOPIC_SCRIPT_FLUSH = 5,
     TOPIC_SCRIPT_KILL = 6,
     TOPIC_MASTER_NAME = 20, /* sentinel/sentinel.h */
+    TOPIC_DATABASES = 30,   /* command/server/info_keyspace.h */
+    TOPIC_SETTING = 31,     /* node/settings/config_set.h */
     TOPIC_REPORTS = 40,     /* node/reports/observe.h */
 };
 
@@ -29,8 +31,11 @@ enum peer_topic {
 struct peer_query {
     enum peer_topic topic;
     struct bytes question;
-    bool includes_self; /* this node answers too, at once */
-    bool ends_at_first; /* end as soon as the sum is not 0 */
+    bool includes_self;  /* this node answers too, at once */
+    bool ends_at_first;  /* end as soon as the sum is not 0 */
+    uint32_t timeout_ms; /* 0: quorum-timeout-ms */
+    /* Merge another node's answer into the context. May be NULL. */
+    void (*merge)(struct buf *context, struct bytes answer);
     /* Write the client's reply. NULL: the handler has written it. */
     void (*finish)(struct cmd_env *env, struct bytes context, uint64_t sum,
                    struct reply *reply);

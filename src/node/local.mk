@@ -112,6 +112,8 @@ src_libkula_a_SOURCES += \
 	src/node/settings/agreed.h \
 	src/node/settings/catalog_sync.c \
 	src/node/settings/catalog_sync.h \
+	src/node/settings/config_set.c \
+	src/node/settings/config_set.h \
 	src/node/settings/eviction_rules.c \
 	src/node/settings/eviction_rules.h \
 	src/node/settings/feature.c \

@@ -29,6 +29,7 @@
 #include "node/reports/vitals.h"
 #include "node/sentinel_host.h"
 #include "node/settings/agreed.h"
+#include "node/settings/config_set.h"
 #include "node/settings/eviction_rules.h"
 #include "node/shard_view.h"
 #include "node/storage/backup_relay.h"
@@ -52,23 +53,13 @@ enum {
     EXPIRE_AGAIN_MS = 10,      /* if that was worth it */
 };
 
+/* Clients recognise the words before the colon. */
 static const char protected_text[] =
-    "DENIED Redis is running in protected mode because protected mode is "
-    "enabled and no password is set for the default user. In this mode "
-    "connections are only accepted from the loopback interface. If you want "
-    "to connect from external computers to Redis you may adopt one of the "
-    "following solutions: 1) Just disable protected mode sending the command "
-    "'CONFIG SET protected-mode no' from the loopback interface by connecting "
-    "to Redis from the same host the server is running, however MAKE SURE "
-    "Redis is not publicly accessible from internet if you do so. Use CONFIG "
-    "REWRITE to make this change permanent. 2) Alternatively you can just "
-    "disable the protected mode by editing the Redis configuration file, and "
-    "setting the protected mode option to 'no', and then restarting the "
-    "server. 3) If you started the server manually just for testing, restart "
-    "it with the '--protected-mode no' option. 4) Setup a an authentication "
-    "password for the default user. NOTE: You only need to do one of the "
-    "above things in order for the server to start accepting connections from "
-    "the outside.";
+    "DENIED Redis is running in protected mode: this Kula node has no "
+    "password, so it serves only clients on its own host. To admit others, run "
+    "'CONFIG SET requirepass PASSWORD' on that host, which applies to the "
+    "whole ring. If a firewall keeps strangers out, you can instead put "
+    "'protected-mode no' into each node's kula.conf and reload it.";
 
 /* ---- what commands ask of the process ---- */
 
@@ -167,17 +158,6 @@ host_config_refused(struct cmd_call *call, enum setting id)
     return effects->config_refused(effects->self, id);
 }
 
-/* Any owner would drop an expired key, so all must hold them. */
-static void
-share_import_mode(struct worker *worker)
-{
-    struct buf line = {0};
-
-    if (worker->bus != NULL && !atomic_load(&worker->node->shared.is_loading))
-        (void)agreed_share(worker, SETTING_IMPORT_MODE, &line);
-    buf_deinit(&line);
-}
-
 /* A log is opened and closed with all slots locked, which EXEC has done with
  * some: that comes after it. */
 static void
@@ -188,7 +168,7 @@ host_config_changed(struct cmd_call *call, enum setting id)
     struct message *message;
 
     if (id == SETTING_NOTIFY_KEYSPACE_EVENTS) messages_events_changed(call);
-    if (id == SETTING_IMPORT_MODE) share_import_mode(worker);
+    config_set_share(call, id);
     if (!call->is_in_exec ||
         (id != SETTING_APPENDONLY && id != SETTING_APPENDFSYNC &&
          id != SETTING_SAVE)) {

@@ -3,25 +3,50 @@
 #include "node/inside.h"
 #include "topology/gauges.h"
 
+#include <stdio.h>
+
+/* Append to a list of nodes. One that does not fit is cut off. */
+static void
+add_label(char *list, size_t room, const struct member_view *view)
+{
+    size_t used = strlen(list);
+    bool has_name = view->extras->name[0] != '\0';
+
+    (void)snprintf(list + used, room - used, "%snode %u%s%s%s",
+                   used > 0 ? ", " : "", view->number, has_name ? " (" : "",
+                   view->extras->name, has_name ? ")" : "");
+}
+
 /* A member that is down receives no copies. This node's own flag can be stale,
  * and each write checks its memory anyway. Return false if there is none. */
 static bool
 find_members(struct worker *worker, bool is_overfull[RING_NUMBERS])
 {
     const struct ring *ring = worker->node->ring;
+    struct node_labels *labels = &worker->node->shared.labels, now = {0};
     struct member_view view;
     bool has_any = false;
     uint32_t i;
 
     ring_enter(worker, NULL);
     for (i = 0; i < members_count(ring->members); i++) {
-        if (members_at(ring->members, i, &view) && view.health == MEMBER_UP &&
-            !view.is_self && view.number != 0 && view.number < RING_NUMBERS &&
-            (view.extras->gauges[GAUGE_FLAGS] & FLAG_OVERFULL)) {
+        if (!members_at(ring->members, i, &view) || view.number == 0 ||
+            view.number >= RING_NUMBERS)
+            continue;
+        if (view.is_self) {
+            if (worker->env->router != NULL)
+                add_label(now.own, sizeof(now.own), &view);
+        } else if (view.health == MEMBER_UP &&
+                   (view.extras->gauges[GAUGE_FLAGS] & FLAG_OVERFULL)) {
             is_overfull[view.number] = has_any = true;
+            add_label(now.overfull, sizeof(now.overfull), &view);
         }
     }
     ring_leave(worker);
+    lock_take(&labels->lock);
+    memcpy(labels->own, now.own, sizeof(now.own));
+    memcpy(labels->overfull, now.overfull, sizeof(now.overfull));
+    lock_drop(&labels->lock);
     return has_any;
 }
 

@@ -10,7 +10,7 @@
 
 struct worker;
 
-/* Worker 0, once a second: update cmd_shared.overfull_slots. */
+/* Worker 0, once a second: update cmd_shared.overfull_slots and labels. */
 void overfull_second(struct worker *worker);
 
 #endif

@@ -575,12 +575,6 @@ def test_ring():
     for node in nodes:
         check(ctl("-p", node.port, "status", "--wait=60")[0] == 0,
               "each node says so")
-    client = nodes[2].client()
-    client("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
-    code, out, _ = ctl("-p", nodes[0].port, "status")
-    check(code == 1 and "has another maxmemory-policy" in out,
-          "one would refuse what another evicts for", out)
-    client("CONFIG", "SET", "maxmemory-policy", "noeviction")
     look_at_all_verbs(nodes[1].port)
     look_at_a_key(nodes)
     look_at_quorums(nodes)

@@ -77,6 +77,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_slices.c \
 	tests/sim/stories/ring_stories_pubsub.c \
 	tests/sim/stories/ring_stories_pipelines.c \
+	tests/sim/stories/ring_stories_one_server.c \
 	tests/sim/stories/ring_stories_quorum.c \
 	tests/sim/stories/ring_stories_ranks.c \
 	tests/sim/stories/ring_stories_reads.c \

@@ -263,10 +263,8 @@ has_file(struct cmd_call *call)
         return true;
     reply_error(call->reply,
                 "ERR This Redis instance is not configured to use an ACL file. "
-                "You may want to specify users via the ACL SETUSER command and "
-                "then issue a CONFIG REWRITE (assuming you have a Redis "
-                "configuration file set) in order to store users in the Redis "
-                "configuration.");
+                "Kula saves users as soon as they change, on all nodes. To "
+                "keep them in a file too, set aclfile in kula.conf.");
     return false;
 }
 

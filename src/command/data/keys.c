@@ -390,11 +390,11 @@ run_object_freq(struct cmd_call *call)
 {
     if (read_inspected(call) == NULL) return;
     if (!cmd_sees_lfu(call->env, call->client)) {
-        reply_error(call->reply,
-                    "ERR An LFU maxmemory policy is not selected, access "
-                    "frequency not tracked. Please note that when switching "
-                    "between policies at runtime LRU and LFU data will take "
-                    "some time to adjust.");
+        reply_error(
+            call->reply,
+            "ERR An LFU maxmemory policy is not selected, access "
+            "frequency not tracked. Set maxmemory-policy to allkeys-lfu or "
+            "volatile-lfu, or use KULA.HOTKEYS, which works under any policy.");
         return;
     }
     reply_int(call->reply, store_frequency(call->store, &call->key));
@@ -405,11 +405,10 @@ run_object_idletime(struct cmd_call *call)
 {
     if (read_inspected(call) == NULL) return;
     if (cmd_sees_lfu(call->env, call->client)) {
-        reply_error(call->reply,
-                    "ERR An LFU maxmemory policy is selected, idle time not "
-                    "tracked. Please note that when switching between "
-                    "policies at runtime LRU and LFU data will take some time "
-                    "to adjust.");
+        reply_error(
+            call->reply,
+            "ERR An LFU maxmemory policy is selected, idle time not "
+            "tracked. Use OBJECT FREQ, or set another maxmemory-policy.");
         return;
     }
     reply_int(call->reply,
@@ -665,7 +664,7 @@ const struct cmd_spec cmd_keys_table[] = {
      .route = CMD_ROUTE_PEER_READ,
      .run = run_between_nodes, .acl = "read slow",
      .since = "1.0.0", .complexity = "O(count)",
-     .summary = "A long step of a script's SCAN over a primary's slots.",
+     .summary = "A step of a SCAN over a primary's slots.",
      .syntax = "head [argument [argument ...]]"},
     {.name = "kula.count", .group = "server",
      .args_min = 1, .args_max = 1,

@@ -13,8 +13,7 @@ open_existing(struct cmd_call *call, struct stream *stream)
     return stream->exists ||
            arguments_fail(
                call, "ERR The XGROUP subcommand requires the key to exist. "
-                     "Note that for CREATE you may want to use the MKSTREAM "
-                     "option to create an empty stream automatically.");
+                     "XGROUP CREATE with MKSTREAM makes an empty stream.");
 }
 
 static bool

@@ -243,9 +243,8 @@ check_group(struct cmd_call *call, const struct request *request,
     if (cmd_arg_is(call, id_at, "$")) {
         return arguments_fail(
             call, "ERR The $ ID is meaningless in the context of XREADGROUP: "
-                  "you want to read the history of this consumer by specifying "
-                  "a proper ID, or use the > ID to get new messages. The $ ID "
-                  "would just return an empty result set.");
+                  "use > for new entries, or an ID for this consumer's pending "
+                  "entries after it.");
     }
     source->after = STREAM_ID_MAX;
     return cmd_arg_is(call, id_at, ">") ||

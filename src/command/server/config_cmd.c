@@ -401,6 +401,8 @@ admin_config_resetstat(struct cmd_call *call)
         }
     }
     store_stats_reset(call->store);
+    reset_counter(&shared->primary_expired);
+    reset_counter(&shared->primary_evicted);
     usage_reset_slots(&shared->usage);
     atomic_store_explicit(&shared->stats_reset_ms, call->wall_ms,
                           memory_order_relaxed);

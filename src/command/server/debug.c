@@ -227,11 +227,9 @@ admin_debug(struct cmd_call *call)
 {
     if (!admin_is_allowed(call, SETTING_ENABLE_DEBUG_COMMAND)) {
         reply_error(call->reply,
-                    "ERR DEBUG command not allowed. If the "
-                    "enable-debug-command option is set to \"local\", you can "
-                    "run it from a local connection, otherwise you need to "
-                    "set this option in the configuration file, and then "
-                    "restart the server.");
+                    "ERR DEBUG command not allowed. Start this node with "
+                    "enable-debug-command yes, or with local to allow it only "
+                    "from the node's own host.");
     } else if (call->arg_count == 2 && cmd_arg_is(call, 1, "help")) {
         debug_help(call);
     } else if (call->arg_count != 3) {

@@ -9,6 +9,7 @@
 
 #include "base/memory.h"
 #include "command/server/admin.h"
+#include "command/server/info_keyspace.h"
 #include "command/server/info_stats.h"
 #include "command/server/role.h"
 #include "command/server/save.h"
@@ -576,6 +577,10 @@ info_stats(struct info *info)
     put_int(info, "acl_access_denied_channel",
             (int64_t)SUM(info, denied_channels));
     put_int(info, "eventloop_cycles", (int64_t)SUM(info, turns));
+    put_int(info, "primary_expired_keys",
+            (int64_t)metric_get(&info->shared->primary_expired));
+    put_int(info, "primary_evicted_keys",
+            (int64_t)metric_get(&info->shared->primary_evicted));
 }
 
 static void
@@ -653,20 +658,11 @@ info_ring(struct info *info)
         host->ring(info->call, CMD_RING_INFO);
 }
 
+/* info_keyspace_reply() inserts the lines. */
 static void
 info_keyspace(struct info *info)
 {
-    uint32_t db;
-
-    for (db = 0; db < STORE_DBS; db++) {
-        uint64_t keys = store_count(info->shared->store, db);
-
-        if (keys == 0) continue;
-        buf_must_printf(
-            info->out, "db%u:keys=%llu,expires=%llu,avg_ttl=0\r\n", db,
-            (unsigned long long)keys,
-            (unsigned long long)store_count_expires(info->shared->store, db));
-    }
+    info->keyspace_at = info->out->used;
 }
 
 enum { SECTION_DEFAULT = 1, SECTION_ALL = 2, SECTION_EVERYTHING = 4 };
@@ -736,5 +732,9 @@ admin_info(struct cmd_call *call)
         buf_must_printf(info.out, "# %s\r\n", sections[i].title);
         sections[i].write(&info);
     }
-    reply_verbatim(call->reply, "txt", buf_bytes(info.out));
+    if (info.keyspace_at > 0) {
+        info_keyspace_reply(call, buf_bytes(info.out), info.keyspace_at);
+    } else {
+        reply_verbatim(call->reply, "txt", buf_bytes(info.out));
+    }
 }

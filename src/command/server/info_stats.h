@@ -11,6 +11,7 @@ struct info {
     struct cmd_call *call;
     const struct cmd_shared *shared;
     struct buf *out;
+    size_t keyspace_at; /* where that section's lines belong, or 0 */
 };
 
 void info_commandstats(struct info *info);

@@ -262,9 +262,11 @@ messages_key_lost(void *self, enum store_loss why, const struct store_key *key)
     uint32_t listening = atomic_load(&node->shared.hub_signals.listening);
     bool is_fields = why == LOSS_FIELDS || why == LOSS_ALL_FIELDS;
 
-    if (listening == 0) return;
     if ((why == LOSS_EXPIRED || is_fields) && !is_primary(node, key->slot))
         return;
+    if (why == LOSS_EXPIRED) node->shared.primary_expired++;
+    if (why == LOSS_EVICTED) node->shared.primary_evicted++;
+    if (listening == 0) return;
     if (why == LOSS_FLOOR_REPAIRED) {
         atomic_store(&node->has_repaired_floor, true);
         return;
@@ -326,8 +328,8 @@ messages_frame(struct worker *worker, struct bus_link *link,
     hub_receive(hub_of(worker), link->number, frame->payload, time_of(worker),
                 &received);
     if (received.settings.used > 0) {
-        agreed_adopt(worker, SETTING_NOTIFY_KEYSPACE_EVENTS,
-                     buf_bytes(&received.settings));
+        (void)agreed_adopt(worker, SETTING_NOTIFY_KEYSPACE_EVENTS,
+                           buf_bytes(&received.settings));
         read_events(worker->node);
     }
     buf_deinit(&received.settings);

@@ -1,11 +1,13 @@
 #include "node/messages/queries.h"
 
 #include "base/memory.h"
+#include "command/server/info_keyspace.h"
 #include "command/txn/nested.h"
 #include "node/inside.h"
 #include "node/reports/observe.h"
 #include "node/sentinel_host.h"
 #include "node/settings/catalog_sync.h"
+#include "node/settings/config_set.h"
 #include "script/sharing.h"
 
 /* Beyond these, a query is sent where it can be, but nobody waits for it. */
@@ -90,6 +92,10 @@ answer(struct worker *worker, enum peer_topic topic, struct bytes question,
         catalog_sync_answer(worker, topic, question, out);
     } else if (topic == TOPIC_MASTER_NAME) {
         failover_host_take_name(worker->node, question);
+    } else if (topic == TOPIC_DATABASES) {
+        info_keyspace_answer(worker->env->shared->store, out);
+    } else if (topic == TOPIC_SETTING) {
+        config_set_adopt(worker, question);
     } else if (topic == TOPIC_REPORTS) {
         observe_answer(worker, question, out);
     } else {
@@ -102,7 +108,7 @@ take(struct worker *worker, const struct head *head, struct bytes body)
 {
     struct buf records = {0};
 
-    if (head->topic == TOPIC_REPORTS) return 0;
+    if (head->topic >= TOPIC_MASTER_NAME) return 0; /* these have no sum */
     if (!is_of_catalog(head->topic))
         return sharing_take(worker->env, head->topic, body);
     if (catalog_sync_take(worker, head->topic, body, &records))
@@ -191,8 +197,11 @@ keep_open(struct worker *worker, struct query *query)
         queries->bytes > OPEN_BYTES_MAX)
         return false;
     wire_put_raw(&query->context, query->request.context);
-    query->deadline_ms = env->now_ms + settings_int(env->shared->settings,
-                                                    SETTING_QUORUM_TIMEOUT_MS);
+    query->deadline_ms =
+        env->now_ms +
+        (query->request.timeout_ms > 0
+             ? query->request.timeout_ms
+             : settings_int(env->shared->settings, SETTING_QUORUM_TIMEOUT_MS));
     chain_append(&queries->open, &query->link);
     queries->count++;
     queries->bytes += query->letter.used + query->context.used;
@@ -444,6 +453,8 @@ count_answer(struct worker *worker, struct query *query, uint16_t node,
     if (i == query->peer_count) return;
     query->peers[i] = query->peers[--query->peer_count];
     query->sum += number;
+    if (query->request.merge != NULL)
+        query->request.merge(&query->context, body);
     if (query->gathering.take != NULL)
         query->gathering.take(query->gathering.self, node, body);
     if (query->peer_count == 0 || (query->request.ends_at_first && number > 0))

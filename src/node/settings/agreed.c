@@ -364,7 +364,7 @@ agreed_share(struct worker *worker, enum setting id, struct buf *line)
     return is_taken;
 }
 
-void
+bool
 agreed_adopt(struct worker *worker, enum setting id, struct bytes lines)
 {
     struct ring *ring = worker->node->ring;
@@ -372,14 +372,16 @@ agreed_adopt(struct worker *worker, enum setting id, struct bytes lines)
     char why[SETTING_WHY_BYTES];
     const struct pair *line;
     struct bytes value;
+    bool is_news;
 
     pairs_take(news, lines);
     line = ring_config_value(news, id, &value);
     ring_enter(worker, NULL);
     pairs_take(pairs, buf_bytes(&ring->agreed_text));
-    if (line != NULL && is_of_this_ring(ring) &&
-        line->version >= pairs_version(pairs, line->name) &&
-        ring_config_claim(ring, id, line)) {
+    is_news = line != NULL && is_of_this_ring(ring) &&
+              line->version >= pairs_version(pairs, line->name) &&
+              ring_config_claim(ring, id, line);
+    if (is_news) {
         struct buf text = {0};
 
         (void)!settings_set(ring->node->shared.settings, id, &value, 1, why);
@@ -391,6 +393,7 @@ agreed_adopt(struct worker *worker, enum setting id, struct bytes lines)
     }
     ring_leave(worker);
     mem_free(pairs);
+    return is_news;
 }
 
 const char *

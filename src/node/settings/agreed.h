@@ -23,7 +23,8 @@ bool agreed_has_setting(enum setting id);
 /* Make this node's value of a setting of ring_config.h the ring's, and append
  * its line. Return false as agreed_put does. Takes the ring lock. */
 bool agreed_share(struct worker *worker, enum setting id, struct buf *line);
-/* Apply such a line at once if it is news. Takes the ring lock. */
-void agreed_adopt(struct worker *worker, enum setting id, struct bytes lines);
+/* Apply such a line at once and return true if it is news. Takes the ring
+ * lock. */
+bool agreed_adopt(struct worker *worker, enum setting id, struct bytes lines);
 
 #endif

@@ -607,14 +607,17 @@ CASE(ring_quorum, a_write_and_a_read_take_one_round_trip_between_nodes)
     sim_free(sim);
 }
 
-/* maxmemory-policy is set per node, and the key may be on another one. */
+/* Each node's file has a maxmemory-policy, and the key may be on another one.
+ */
 CASE(ring_quorum, object_freq_follows_the_policy_of_the_node_that_is_asked)
 {
     struct sim *sim = ring_of(&SLOPPY, 5, 1);
-    char line[64];
+    char line[64], why[SETTING_WHY_BYTES];
 
     set_keys(sim, 0, 20, "value");
-    SAYS(sim, 0, "CONFIG SET maxmemory-policy allkeys-lfu", "+OK\r\n");
+    cr_assert(settings_set(node_shared(sim_node(sim, 0))->settings,
+                           SETTING_MAXMEMORY_POLICY, &BYTES_LIT("allkeys-lfu"),
+                           1, why) == ERR_OK);
     for (uint32_t i = 0; i < 20; i++) {
         (void)snprintf(line, sizeof(line), "OBJECT FREQ key:%u", i);
         cr_assert(sim_call(sim, 0, line)[0] == ':');

@@ -214,8 +214,8 @@ CASE(keys, looking_inside)
          "-ERR unknown subcommand 'nonsense'. Try OBJECT HELP.");
     play("OBJECT FREQ k",
          "-ERR An LFU maxmemory policy is not selected, access frequency not "
-         "tracked. Please note that when switching between policies at "
-         "runtime LRU and LFU data will take some time to adjust.");
+         "tracked. Set maxmemory-policy to allkeys-lfu or volatile-lfu, or use "
+         "KULA.HOTKEYS, which works under any policy.");
     play_end();
 }
 

@@ -26,7 +26,8 @@ class Group:
         self.master = start_redis(*options, password=PASSWORD)
         self.replicas = [
             start_redis(*options, "--replicaof", "127.0.0.1", self.master.port,
-                        password=PASSWORD) for _ in range(replicas)]
+                        "--replica-priority", 0 if index else 1,
+                        password=PASSWORD) for index in range(replicas)]
         for replica in self.replicas:
             wait_for(lambda: b"link_status:up" in replica.call("INFO"))
         self.sentinels = [start_redis(start=False, password=password)
@@ -179,8 +180,12 @@ def test_the_master_and_the_directives(start_group, start_node, monkeypatch):
 
 @pytest.mark.full
 def test_a_frozen_master_is_left(start_group, start_node, follow):  # noqa: F811
-    group, node = start_group(1), start_node()
+    group, node = start_group(2), start_node()
+    # The other replica cannot follow, so the failover never ends formally.
+    group.replicas[1].call("CONFIG", "SET", "masterauth", "wrong")
+    group.replicas[1].call("CLIENT", "KILL", "TYPE", "master")
     group.master.call("RPUSH", "list", "before")
+    wait_for(lambda: group.replicas[0].call("EXISTS", "list"))
     follower = follow(node, group)
     group.master.process.send_signal(signal.SIGSTOP)
     group.fail_over()

@@ -77,11 +77,19 @@ read_view(const struct sentinels *sentinels, struct peer *peer,
     redisReply *master = ask(sentinels, peer, "MASTER");
     redisReply *address = ask(sentinels, peer, "GET-MASTER-ADDR-BY-NAME");
     const char *flags = value_text(master, "flags");
+    struct sentinels_address flagged;
     bool is_ok =
         number_parse_int(bytes_str(value_text(master, "config-epoch")),
                          &view->epoch) &&
         read_address(value_at(address, 0), value_at(address, 1), &view->master);
 
+    /* After the promotion, the leader's flags are those of the old master. It
+     * can wait for other replicas for minutes, but the outcome is settled. */
+    if (is_ok &&
+        read_address(value_find(master, "ip"), value_find(master, "port"),
+                     &flagged) &&
+        !is_same_address(&flagged, &view->master))
+        flags = "";
     view->is_down = strstr(flags, "o_down") != NULL;
     view->is_failing_over = strstr(flags, "failover_in_progress") != NULL;
     freeReplyObject(master);

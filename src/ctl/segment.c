@@ -10,6 +10,7 @@ enum {
     KNOWN_KEY_MOST = 64, /* bytes of a key there */
     SET_LEAST = 1024,
     PAGE_BYTES = 4096,
+    APPEND_BYTES_MAX = 4096, /* COPY_UNDER_LOCK in log/inside.h */
 };
 
 /* ---- keys ---- */
@@ -182,6 +183,20 @@ count_words(void *self, const struct frame_summary *words)
     }
 }
 
+/* An append copies the payload first and the head last, so a killed server can
+ * leave a payload without a head. A longer payload has an OPEN head meanwhile.
+ */
+static bool
+is_append_unfinished(const struct log_reader *reader, struct log_range rest)
+{
+    size_t size = rest.to - rest.from;
+
+    return !reader->is_ended && size > LOG_FRAME_BYTES &&
+           size <= LOG_FRAME_BYTES + APPEND_BYTES_MAX &&
+           log_is_unused(
+               bytes_of(reader->bytes.data + rest.from, LOG_FRAME_BYTES));
+}
+
 static void
 read_frames(struct segment *segment, struct log_reader *reader,
             const struct segment_look *look)
@@ -192,6 +207,8 @@ read_frames(struct segment *segment, struct log_reader *reader,
     enum log_read what;
 
     while ((what = log_reader_next(reader, &frame, &range)) != LOG_READ_DONE) {
+        if (what == LOG_READ_TORN && is_append_unfinished(reader, range))
+            continue;
         if (what != LOG_READ_FRAME) {
             add_damage(segment, reader->bytes,
                        what == LOG_READ_TORN ? DAMAGE_END : DAMAGE_ENTRIES,

@@ -52,6 +52,37 @@ def compact(node):
     wait_for(lambda: node.info()["aof_rewrites"] > before)
 
 
+def test_an_unfinished_append_is_no_damage(start_node):
+    node = start_node(*LOGGED, "--disk-max-bytes", "64mb")  # small segments
+    node.call("SET", "key", "value")
+    node.kill()
+    segment = min(node.dir.glob("appendonlydir/*.log"))
+
+    def check_with(at, data):
+        with segment.open("r+b") as file:
+            file.seek(at)
+            before = file.read(len(data))
+            file.seek(at)
+            file.write(data)
+            file.flush()
+            code = run(CTL, "log", "check", segment.parent).returncode
+            file.seek(at)
+            file.write(before)
+        return code
+
+    with segment.open("rb") as file:
+        data = file.read(1 << 16)
+    end = 64  # the header, then frames with a head of 16 bytes
+    while any(data[end:end + 16]):
+        end += 16 + int.from_bytes(data[end + 8:end + 12], "little")
+    for size in 1, 100, 4096:
+        assert check_with(end, bytes(16) + b"x" * size) == 0
+    assert check_with(end, bytes(16) + b"x" * 4097) == 7
+    assert check_with(end, bytes(15) + b"x" * 100) == 7
+    assert check_with(data.index(b"value"), b"?") == 7
+    assert check_with(64, bytes(16)) == 7
+
+
 @pytest.mark.sanitize
 @pytest.mark.parametrize("damage, index", [
     *((damage, 1) for damage in DAMAGE), ("removed", 0), ("removed", 2)])

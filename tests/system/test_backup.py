@@ -309,6 +309,7 @@ def test_values_with_fewer_copies(start_ring, start_node, tmp_path):
     lean.fill(ring[0], lean.KEYS)
     lean.thin(ring)
     succeed(ring[0], "backup", tmp_path / "backup")
+    assert all(node.info("ring")["last_backup_time"] for node in ring)
     succeed(target, "restore", tmp_path / "backup")
     assert target.call("MGET", *lean.KEYS) == list(map(lean.value_of,
                                                        lean.KEYS))

@@ -331,7 +331,11 @@ write_keys(struct backup_job *job)
         if (!convert(job, &cut->nodes[i])) return false;
         if (!has_stubs) cut_release(&cut->nodes[i]);
     }
-    return job->missing == 0 || find_missing_values(job);
+    if (job->missing > 0 && !find_missing_values(job)) return false;
+    /* END also tells a node that its part has succeeded. */
+    for (uint32_t i = 0; i < cut->members.count; i++)
+        if (cut_is_open(&cut->nodes[i])) cut_release(&cut->nodes[i]);
+    return true;
 }
 
 static bool

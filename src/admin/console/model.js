@@ -1,7 +1,4 @@
-/** Derive node states, rates and problems from successive overviews. */
-
-import {plural} from "./format.js";
-import {labelOf} from "./names.js";
+/** Derive node states and rates from successive overviews. */
 
 /**
  * @typedef {import("./api.js").Overview} Overview
@@ -250,38 +247,4 @@ export function figuresOf(overview, nodes) {
         latency_median_us: latencyQuantile(nodes, 0.5),
         latency_p99_us: latencyQuantile(nodes, 0.99),
     };
-}
-
-/** @param {RingNode} node */
-function nodeProblem(node) {
-    const {state, tone, activity} = node;
-
-    if (tone !== "good") {
-        return `${labelOf(node)} is ${state.replace(/^prob/, "on prob")}.`;
-    }
-    return activity && activity.refusals.length > 0
-        ? `${labelOf(node)} answers ${activity.refusals.join(" and ")}.` : "";
-}
-
-/**
- * @param {Overview} overview
- * @param {RingNode[]} nodes
- * @returns {string[]} The most important first.
- */
-export function problemsOf({status}, nodes) {
-    const live = nodes.filter(node => node.tone !== "bad");
-    const hints = live.reduce((sum, node) => sum + node.hints, 0);
-    const unsettled = live.reduce((sum, node) => sum + node.unsettled, 0);
-
-    if (status.loading) {
-        return ["This node is loading its data or has not found its ring."];
-    }
-    return [
-        ...nodes.filter(node => node.tone === "bad").map(nodeProblem),
-        status.refuses_writes &&
-            `This node refuses writes: ${status.refuses_writes}.`,
-        ...live.map(nodeProblem),
-        unsettled > 0 ? `${plural(unsettled, "slot")} to sync.` : "",
-        hints > 0 ? `${plural(hints, "hinted write")} to deliver.` : "",
-    ].filter(Boolean);
 }

@@ -116,6 +116,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/status/status_dc.h \
 	src/ctl/status/status_findings.c \
 	src/ctl/status/status_findings.h \
+	src/ctl/status/status_settings.c \
+	src/ctl/status/status_settings.h \
 	src/ctl/status/status_vitals.c \
 	src/ctl/status/status_vitals.h \
 	src/ctl/migrate/subscription.c \

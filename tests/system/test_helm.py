@@ -324,7 +324,8 @@ def test_the_replica_count_grows_and_shrinks_the_ring(release):
             first[0].call("KULA.TOPOLOGY", "STATUS"))["epoch"] > 1)
         release.apply(replicaCount=7)
         grown = release.wait_healthy(7)
-        assert all(pod.call("INFO", "keyspace") for pod in grown)
+        assert all(pod.call("INFO", "keyspace")["db0"]["keys"]
+                   for pod in grown)
         release.scale(3)
         assert release.wait_healthy(3) == first
         load.wait_for_progress()

@@ -1,5 +1,6 @@
 """Commands about the server describe the whole ring."""
 
+import json
 import re
 import shutil
 import signal
@@ -151,6 +152,21 @@ def test_the_policy_is_ring_wide_and_maxmemory_is_not(make_ring, tmp_path):
         return str(refusal.value)
 
     wait_for(lambda: f"'maxmemory'. Full: node {number}" in error())
+
+
+def test_status_warns_of_settings_that_differ(start_ring):
+    ring = start_ring(2, "--maxmemory", "1gb")
+
+    def warnings():
+        findings = json.loads(ring[0].ctl("status", "--json").stdout)
+        return [finding["text"] for finding in findings["findings"]
+                if "differ" in finding["text"]]
+
+    ring[1].call("CONFIG", "SET", "maxmemory", "1000mb")
+    assert warnings() == []
+    ring[1].call("CONFIG", "SET", "maxmemory", "2gb", "timeout", 300)
+    assert "differ in maxmemory, timeout." in warnings()[0]
+    ring.wait_healthy()
 
 
 @pytest.mark.skipif(not shutil.which("redis-cli"), reason="needs redis-cli")

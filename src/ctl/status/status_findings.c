@@ -1,5 +1,6 @@
 #include "ctl/status/status_findings.h"
 
+#include "ctl/status/status_settings.h"
 #include "ctl/table.h"
 
 #include <stdio.h>
@@ -199,6 +200,17 @@ put_fix(const struct output *output)
 }
 
 static void
+put_settings(const struct output *output)
+{
+    struct buf text = {0};
+
+    status_settings_check(output->gather, output->ctl, &text);
+    if (text.used > 0)
+        put(output, "warning", buf_bytes(&text), "kula-ctl config diff", NULL);
+    buf_deinit(&text);
+}
+
+static void
 put_all(const struct output *output)
 {
     put_kind(output, "unusable", true);
@@ -211,6 +223,7 @@ put_all(const struct output *output)
     put_kind(output, "sick", true);
     put_kind(output, "clock", false);
     put_kind(output, "warning", false);
+    put_settings(output);
 }
 
 const char *

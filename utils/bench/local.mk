@@ -21,6 +21,7 @@ EXTRA_DIST += \
 	utils/bench/cores \
 	utils/bench/distance \
 	utils/bench/exercise \
+	utils/bench/failover \
 	utils/bench/full-ring \
 	utils/bench/growth \
 	utils/bench/growth.table \

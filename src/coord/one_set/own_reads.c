@@ -23,7 +23,9 @@ own_reads_note_reply(struct coord *coord, const struct op *op)
 {
     ASSERT(op->set.holder != RING_NOBODY);
     if (op->asker.hops == 0) {
-        if (op->is_write) mark_slots(coord, op);
+        /* A mark can move to any node, which must then understand it. */
+        if (op->is_write && cmd_has_level(coord->env->shared, FEATURE_LEVEL_7))
+            mark_slots(coord, op);
     } else if (op->asker.parent != NULL) {
         op->asker.parent->set.holder = op->set.holder;
     }

@@ -6,6 +6,7 @@
 #include "node/settings/quorums.h"
 #include "node/sickness_host.h"
 #include "node/storage/log.h"
+#include "replication/host/outage.h"
 #include "replication/host/storage.h"
 #include "topology/topology.h"
 
@@ -387,18 +388,22 @@ is_arriving(const struct ring_view *view, uint32_t number)
            !ring_map_has_member(map, number);
 }
 
-/* Whoever has asked for quick errors gets no long wait unasked. */
+/* Two kinds of ring get no long wait unasked: one that is set up for quick
+ * errors, and one in which every failure of a node is the loss of a quorum. */
 static int64_t
 quorum_wait_ms(const struct ring *ring)
 {
-    enum { DEFAULT_TIMEOUT_MS = 1000 };
+    enum { DEFAULT_TIMEOUT_MS = 1000, FEWEST_COPIES = 3 };
     int64_t timeout_ms = ring_setting(ring, SETTING_QUORUM_TIMEOUT_MS);
+    int64_t wait_ms = ring_setting(ring, SETTING_SLOPPY_AFTER_MS);
 
-    return timeout_ms < DEFAULT_TIMEOUT_MS &&
-                   !settings_is_set(ring->node->shared.settings,
-                                    SETTING_SLOPPY_AFTER_MS)
-               ? timeout_ms
-               : ring_setting(ring, SETTING_SLOPPY_AFTER_MS);
+    if (settings_is_set(ring->node->shared.settings, SETTING_SLOPPY_AFTER_MS))
+        return wait_ms;
+    if (atomic_load(&ring->view->write_quorum) == 1 ||
+        ring_replicas_total(&ring->replicas) < FEWEST_COPIES)
+        wait_ms = ACTING_AFTER_MS;
+    return timeout_ms < DEFAULT_TIMEOUT_MS && timeout_ms < wait_ms ? timeout_ms
+                                                                   : wait_ms;
 }
 
 /* Another side needs W nodes. After a partition, its writes take a while. A

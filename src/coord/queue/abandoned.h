@@ -4,8 +4,8 @@
  * Such a client may have stored a newer value through another node, which the
  * old write would replace. But a client may also send a pipeline and close
  * without reading, and then expects it to run. So a queue is abandoned only if
- * one of its writes has waited through an outage or a suspension of this node.
- * From then on, none of its commands starts.
+ * one of its writes has waited for a quorum, or through a suspension of this
+ * node. From then on, none of its commands starts.
  */
 #ifndef COORD_QUEUE_ABANDONED_H
 #define COORD_QUEUE_ABANDONED_H

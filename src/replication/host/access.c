@@ -42,6 +42,26 @@ sets_route(const struct sets *sets, uint64_t id, struct set_route *route)
     return true;
 }
 
+int64_t
+sets_waited_ms(const struct sets *sets, uint32_t slot, int64_t since_ms)
+{
+    const struct ring_sets *table = sets->present.table;
+    int64_t most_ms = 0;
+
+    for (uint32_t i = 0; table != NULL && i < table->count; i++) {
+        const struct outage *outage = &sets->present.views[i].outage;
+        int64_t from_ms =
+            outage->began_ms > since_ms ? outage->began_ms : since_ms;
+        int64_t until_ms =
+            outage->lacks_quorum ? sets->time.now_ms : outage->ended_ms;
+
+        if (i != table->of_slot[slot] && outage->wait_ends_ms < until_ms)
+            until_ms = outage->wait_ends_ms;
+        if (until_ms - from_ms > most_ms) most_ms = until_ms - from_ms;
+    }
+    return most_ms;
+}
+
 struct local_set *
 sets_find(const struct sets *sets, uint64_t id)
 {

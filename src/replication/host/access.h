@@ -26,6 +26,10 @@ struct set_route {
 
 /* Return false if the set is in neither of the two generations. */
 bool sets_route(const struct sets *sets, uint64_t id, struct set_route *route);
+/* Return for how long since `since_ms` a command may have waited for a quorum:
+ * in the last outage of its slot's set, or behind another in any set's wait. */
+int64_t sets_waited_ms(const struct sets *sets, uint32_t slot,
+                       int64_t since_ms);
 /* Return NULL if it does not run here. */
 struct local_set *sets_find(const struct sets *sets, uint64_t id);
 /* Return true if the set has the slot. */

@@ -152,6 +152,23 @@ CASE(ring_outages, the_wait_follows_the_settings)
     cr_assert(gt(i64, wait_with("40000", "1000"), 40000));
 }
 
+CASE(ring_outages, one_failure_starts_no_long_wait_with_small_quorums)
+{
+    static const struct sim_ring rings[] = {
+        {.replicas = 3, .read_quorum = 1, .write_quorum = 1}, {.replicas = 2}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rings); i++) {
+        struct sim *sim = ring_of(&rings[i], 3, 813);
+        uint32_t primary = primary_of(sim, 0, 3, "k");
+
+        sim_crash(sim, primary, false);
+        (void)sim_run_for(sim, AT_ONCE_MS);
+        cr_assert(
+            lt(i64, timed(sim, (primary + 1) % 3, "SET k v", "+OK"), 1000));
+        sim_free(sim);
+    }
+}
+
 /* The link is up for too short a time to make each outage a new one. */
 CASE(ring_outages, a_flapping_link_does_not_renew_the_wait)
 {
@@ -374,6 +391,30 @@ CASE(ring_outages, a_returning_owner_does_not_answer_from_its_fork)
     }
 }
 
+/* A stand-in executes the write, and then an owner returns and acts. */
+CASE(ring_outages, no_slot_is_marked_before_level_7)
+{
+    struct scene scene = scene_of(&SLOPPY, 814);
+    struct sim *sim = scene.sim;
+
+    for (uint32_t i = 0; i < NODES; i++)
+        node_shared(sim_node(sim, i))->feature_level = FEATURE_LEVEL_6;
+    sim_partition(sim, scene.away, scene.left);
+    sim_partition(sim, 1U << scene.lone, scene.left & ~(1U << scene.lone));
+    (void)sim_run_for(sim, LONG_MS);
+    for (uint32_t i = 0; i < 2; i++)
+        SAYS(sim, scene.others[i], "SET k new", "+OK\r\n");
+    sim_heal(sim);
+    cut_for(&scene, LONG_MS);
+    for (uint32_t i = 0; i < 2; i++) {
+        SAYS(sim, scene.others[i], "GET k", "$3\r\nnew\r\n");
+        cr_assert(eq(u32,
+                     node_shared(sim_node(sim, scene.others[i]))->feature_level,
+                     FEATURE_LEVEL_6));
+    }
+    sim_free(sim);
+}
+
 /* Only the client's node is back in touch with the primary. */
 CASE(ring_outages, reads_go_on_if_the_holder_stays_cut_off)
 {
@@ -460,6 +501,24 @@ CASE(ring_outages, an_abandoned_write_is_not_sent_again)
     hears(sim, node, 1, ":1\r\n");
     is_equal(sim, NODES);
     SAYS(sim, node, "GET k", "$5\r\nnewer\r\n");
+    sim_free(sim);
+}
+
+/* The write is older than 0.4 s by the time that its primary counts as failed.
+ */
+CASE(ring_outages, a_closed_pipeline_runs_through_a_failover)
+{
+    struct scene scene = scene_of(&SLOPPY, 815);
+    struct sim *sim = scene.sim;
+    struct sim_conn *conn;
+
+    sim_crash(sim, scene.primary, true);
+    conn =
+        send_unheard(sim, scene.others[0], BYTES_LIT("MSET a 1 b 2 k 3\r\n"));
+    (void)sim_run_for(sim, AT_ONCE_MS);
+    sim_disconnect(sim, conn);
+    SAYS_SOON(sim, scene.lone, "MGET a b k",
+              "*3\r\n$1\r\n1\r\n$1\r\n2\r\n$1\r\n3\r\n");
     sim_free(sim);
 }
 

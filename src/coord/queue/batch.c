@@ -15,6 +15,7 @@ enum {
     COMMAND_BYTES_MAX = 16 * 1024, /* of arguments and the expected reply */
     WRITES_MAX = 128,              /* more would not stay in the CPU's cache */
     SEARCH_MAX = 16,               /* open batches that a command looks at */
+    LEVEL_6_LOGGED_READ_MAX = 1024,
     LONG_PIPELINE = 64,
     LONE_SCRIPT_MS = 5000,
 };
@@ -224,19 +225,29 @@ needs_own_op(struct coord *coord, const struct queue_item *item)
            abandoned_check_item(coord, item);
 }
 
+/* A primary of level 6 would skip a larger read, and all that follows it. */
+static bool
+may_log_reply(const struct coord *coord, size_t reply)
+{
+    return reply <= LEVEL_6_LOGGED_READ_MAX ||
+           (reply <= CMD_BATCH_LOGGED_READ_MAX &&
+            cmd_has_level(coord->env->shared, FEATURE_LEVEL_7));
+}
+
 static bool
 may_share(struct coord *coord, const struct search *search, size_t reply)
 {
     const struct queue_item *item = search->item;
 
     if (item->is_alone || item->kind.set == 0 ||
-        item->data.used + reply > COMMAND_BYTES_MAX ||
+        (item->data.used + reply > COMMAND_BYTES_MAX &&
+         !(search->after.sequence != 0 && may_log_reply(coord, reply))) ||
         needs_own_op(coord, item))
         return false;
     if (item->is_write) return true;
     /* A logged read has only the quorum of a write. */
     if (search->kind.is_logged)
-        return is_divisible(coord) && reply <= CMD_BATCH_LOGGED_READ_MAX &&
+        return is_divisible(coord) && may_log_reply(coord, reply) &&
                item->kind.quorum.r <= item->kind.quorum.w;
     /* Level 4 cannot forward a batch of reads. */
     return is_divisible(coord) ||

@@ -356,7 +356,7 @@ CASE(batches, a_long_pipeline_on_one_key_takes_few_round_trips)
 CASE(batches, reading_and_prolonging_one_value_takes_few_round_trips)
 {
     enum { DELAY_MS = 20 };
-    static const int sizes[] = {2000, 12000};
+    static const int sizes[] = {2000, 12000, 50000};
     struct buf set = {0};
 
     begin(&SLOPPY, 3451);
@@ -374,7 +374,9 @@ CASE(batches, reading_and_prolonging_one_value_takes_few_round_trips)
             replies_to(owners[1], FOUR(FOUR("GET a\r\nEXPIRE a 99\r\n")), 32);
         cr_expect(eq(u32, occurrences(replies, "1\r\nv"), 16));
         cr_expect(eq(u32, occurrences(replies, "0\r\n:1\r\n"), 16));
-        cr_expect(lt(i64, sim_now_ms(sim) - from_ms, 10 * DELAY_MS));
+        /* If each command waited for the last, it would be 64 delays or more.
+         */
+        cr_expect(lt(i64, sim_now_ms(sim) - from_ms, 16 * DELAY_MS));
     }
     buf_deinit(&set);
     end();

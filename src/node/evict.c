@@ -17,6 +17,7 @@
 #include "bus/wire.h"
 #include "log/room.h"
 #include "node/inside.h"
+#include "node/overfull.h"
 #include "node/storage/backpressure.h"
 #include "persist/nominees.h"
 #include "replication/host/sets.h"
@@ -32,9 +33,10 @@ enum {
     DEBT_SHARE = 8,   /* at most this part of the data is owed to one member */
     DEFER_SHARE = 16, /* a node that leads less of its keys defers eviction */
     CENSUS_MS = 250,
-    ANSWER_MS = 2000, /* until an EVICT_KEYS frame counts as lost */
-    DELAY_MS = 1000,  /* a request to delay writes lasts so long ... */
-    RENEW_MS = 200,   /* ... and is repeated so often */
+    ANSWER_MS = 2000,  /* until an EVICT_KEYS frame counts as lost */
+    DELAY_MS = 1000,   /* a request to delay writes lasts so long ... */
+    RENEW_MS = 200,    /* ... and is repeated so often */
+    GOSSIP_TICKS = 30, /* until all members' flags reflect a new policy */
 };
 
 /* A member that owns slots together with this node, or this node itself. */
@@ -54,6 +56,7 @@ struct evictions {
     _Atomic uint64_t lists_answered;              /* EVICT_KEYS frames */
     _Atomic int64_t delay_until_ms[RING_NUMBERS]; /* by the member that asks */
     _Atomic bool has_delays;
+    _Atomic uint32_t stale_ticks; /* while FLAG_OVERFULL is not believed */
     /* worker 0 */
     struct backpressure pressure;
     int64_t renew_ms;                    /* 0: this node asks for no delay */
@@ -324,6 +327,8 @@ evict_ship(struct worker *worker)
     struct store_pressure pressure;
 
     if (!ring->is_joined || ring_view_map(ring->view) == NULL) return;
+    if (UNLIKELY(atomic_load(&ring->evictions->stale_ticks) > 0))
+        atomic_store(&worker->node->shared.has_overfull_slots, false);
     pressure = store_relieve(ring->view->store, worker->env->wall_ms);
     if (pressure.evicted_bytes > 0) share_evictions(worker, &pressure);
     share_shortage(worker, pressure.short_bytes);
@@ -478,6 +483,14 @@ warn_of_low_limit(struct ring *ring)
 }
 
 void
+evict_note_new_policy(struct node *node)
+{
+    if (node->ring == NULL) return;
+    atomic_store(&node->ring->evictions->stale_ticks, GOSSIP_TICKS);
+    atomic_store(&node->shared.has_overfull_slots, false);
+}
+
+void
 evict_tick(struct worker *worker)
 {
     struct evictions *evictions = worker->node->ring->evictions;
@@ -487,6 +500,11 @@ evict_tick(struct worker *worker)
         evictions->fellows[i].credit /= 2;
     store_step_limit(worker->node->shared.store);
     warn_of_low_limit(worker->node->ring);
+    if (atomic_load(&evictions->stale_ticks) > 0)
+        atomic_fetch_sub(&evictions->stale_ticks, 1);
+    /* A refusal ends as soon as the news has arrived. */
+    if (atomic_load(&worker->node->shared.has_overfull_slots))
+        overfull_second(worker);
 }
 
 /* ---- life ---- */

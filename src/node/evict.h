@@ -9,6 +9,7 @@
 
 struct bus_link;
 struct log;
+struct node;
 struct worker;
 
 /* Send each key of the list (persist/nominees.h) to its primary. */
@@ -23,5 +24,9 @@ bool evict_keys_frame(struct worker *worker, struct bus_link *link,
 bool evict_ask_for_bytes(struct worker *worker, uint64_t bytes);
 /* Call it in each turn, to ask for and end delays (storage/backpressure.h). */
 void evict_pace_writes(struct worker *worker, struct log *log, bool is_behind);
+
+/* Call it on any worker, with or without a bus, when eviction has been allowed.
+ * Writes then ignore for a moment which owners were full before. */
+void evict_note_new_policy(struct node *node);
 
 #endif

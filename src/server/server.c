@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "command/acl/user_file.h"
 #include "config/choices.h"
+#include "node/evict.h"
 #include "node/reports/mistakes.h"
 #include "node/reports/vitals.h"
 #include "node/scaler.h"
@@ -243,6 +244,9 @@ on_config_changed(void *self, enum setting id)
     } else if (id == SETTING_MAXMEMORY || id == SETTING_MAXMEMORY_POLICY ||
                id == SETTING_IMPORT_MODE) {
         apply_memory_limit(server);
+        if (id == SETTING_MAXMEMORY_POLICY &&
+            settings_int(settings, id) != POLICY_NOEVICTION)
+            evict_note_new_policy(server->node);
     } else if (id == SETTING_RDBCOMPRESSION) {
         apply_packing(server);
     } else if (id == SETTING_MAXCLIENTS) {

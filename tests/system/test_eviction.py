@@ -57,10 +57,7 @@ def test_a_lower_limit_evicts_only_the_excess(start_ring, policy):
     for node in ring:
         node.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
     for node, limit in zip(ring, limits):
-        if policy == "noeviction":  # gossip may still call an owner full
-            wait_for(lambda: node.call("SET", "new", "value"), "a write")
-        else:
-            assert node.call("SET", "new", "value")
+        assert node.call("SET", "new", "value")
         wait_for(lambda: node.info()["used_memory"] <= limit, "eviction")
     assert client.dbsize() > keys // 2
 
@@ -86,6 +83,29 @@ def test_a_full_owner_stops_writes_at_the_other_nodes(start_ring):
         assert not is_refused("LPOP", key)
     small.call("CONFIG", "SET", "maxmemory", 0)
     wait_for(lambda: all(client.rpush(key, "job") for key in keys))
+
+
+@pytest.mark.full
+def test_writes_are_accepted_as_soon_as_a_full_owner_may_evict(start_ring):
+    ring = start_ring(3)
+    small, client = ring[2], ring[0].client()
+    for first in range(0, 6000, 100):
+        client.mset({f"{{{first}}}{i}": "x" * 8000 for i in range(100)})
+    small.call("CONFIG", "SET", "maxmemory", "48mb")
+
+    def is_refused(node):
+        try:
+            return not node.call("SET", "new", "value")
+        except redis.ResponseError as error:
+            return "maxmemory" in str(error)
+
+    # The others learn of it by gossip, even if the small node is the primary.
+    since = small.info()["uptime_in_seconds"]
+    wait_for(lambda: small.info()["uptime_in_seconds"] >= since + 4)
+    wait_for(lambda: all(map(is_refused, ring)))
+    for node in ring:
+        node.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+    assert not any(map(is_refused, ring))
 
 
 def test_a_lone_node_accepts_writes_as_soon_as_its_limit_is_raised(start_node):

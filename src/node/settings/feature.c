@@ -34,12 +34,17 @@ level_in(struct bytes settings)
 }
 
 /* The next agreed_take publishes the line. The ring lock is held. */
+static void
+keep_line(struct ring *ring, uint32_t level)
+{
+    if (level_in(buf_bytes(&ring->agreed_text)) < level)
+        buf_must_printf(&ring->agreed_text, LINE_NAME " %u on\n", level);
+}
+
 void
 feature_propose_highest(struct ring *ring)
 {
-    if (level_in(buf_bytes(&ring->agreed_text)) < FEATURE_LEVEL_MAX)
-        buf_must_printf(&ring->agreed_text, LINE_NAME " %u on\n",
-                        FEATURE_LEVEL_MAX);
+    keep_line(ring, FEATURE_LEVEL_MAX);
 }
 
 void
@@ -59,6 +64,10 @@ feature_update(struct ring *ring)
     ring->feature.settings_version = version;
     level = level_in(settings);
     if (level == before) return;
+    /* A newer text may come from a node that has not heard of the raise. */
+    if (level < before && level_in(buf_bytes(&ring->agreed_text)) >= before)
+        return;
+    keep_line(ring, level);
     /* The level falls only if an empty one-node ring yields to an older one. */
     if (effects->require_level != NULL && (has_ring || before != 0))
         effects->require_level(effects->self, level);

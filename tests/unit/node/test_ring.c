@@ -825,6 +825,37 @@ step_with_late_tick(struct pump *pump, uint32_t count)
     }
 }
 
+static void
+forbid_new_level(void *self, uint32_t level)
+{
+    (void)self;
+    cr_expect(false, "the level became %u", level);
+}
+
+CASE(ring, newer_settings_without_the_raise_do_not_lower_the_feature_level)
+{
+    struct pump pump;
+    struct ring *raised;
+
+    pump_start(&pump);
+    pump_run(&pump, 0, FIRST, "");
+    raised = pump.nodes[0].node->ring;
+    raised->is_first_run = false; /* as after an upgrade */
+    pump_run(&pump, 1, FIRST, "");
+    cr_assert(pump_until(&pump, pump_is_whole, 20000));
+    pump.is_cut[1] = true;
+    feature_propose_highest(raised);
+    pump_time(&pump, 500);
+    SAYS(pump_client(&pump, 1, 0), "KULA.PREFIX SET x w 1", "+OK\r\n");
+    pump_time(&pump, 500);
+    cr_assert(feature_level(raised) == FEATURE_LEVEL_MAX);
+    raised->node->effects.require_level = forbid_new_level;
+    pump.is_cut[1] = false;
+    pump_time(&pump, 10000);
+    cr_expect(feature_level(pump.nodes[1].node->ring) == FEATURE_LEVEL_MAX);
+    pump_end(&pump);
+}
+
 CASE(ring, an_empty_ring_that_yields_does_not_raise_the_feature_level)
 {
     struct pump pump;

@@ -35,6 +35,8 @@ struct repair_sink {
     int64_t now_ms;         /* of the last piece */
     uint64_t round_trip_ms; /* the shortest, plus 1; 0: no answer yet */
     uint32_t counted;       /* the last differing slot, plus 1 */
+    uint64_t keys_wanted;   /* by the answered requests of the first pass */
+    uint64_t keys_received; /* in all passes */
     struct staging staging;
     struct buf piece;
     struct store_entry entries[LISTING_ENTRIES];
@@ -284,6 +286,27 @@ compare_entries(struct repair_sink *sink, const struct task *task,
 
 /* ---- pieces and entries ---- */
 
+static void
+count_received(struct repair_sink *sink, uint32_t keys)
+{
+    sink->keys_received += keys;
+    sink->scope.counts->keys_received += keys;
+}
+
+/* The primary may leave some keys of a request to a later pass. */
+static uint32_t
+count_keys(const struct store *store, uint8_t kind, struct wire_reader piece)
+{
+    struct change_item item;
+    uint32_t count = 0;
+
+    if (kind != PIECE_KEYS && kind != PIECE_KEYS_END)
+        return kind == PIECE_STRING_END || kind == PIECE_IMAGE_BEGIN;
+    while (!wire_is_done(&piece) && changes_read(&piece, store, &item))
+        count++;
+    return count;
+}
+
 static bool
 take_values(struct repair_sink *sink, uint8_t kind, struct wire_reader *piece)
 {
@@ -319,7 +342,8 @@ take_range(struct repair_sink *sink, const struct task *task,
     if (piece->is_bad || last < task->range.first || last > task->range.last ||
         !take_values(sink, PIECE_KEYS, piece))
         return false;
-    sink->scope.counts->keys_received += count;
+    count_received(sink, count);
+    if (sink->passes == 1) sink->keys_wanted += count;
     ask_for_rest(sink, task, last);
     return true;
 }
@@ -328,7 +352,10 @@ static bool
 take_answer(struct repair_sink *sink, const struct task *task, uint8_t kind,
             struct wire_reader *piece)
 {
-    if (task->kind == ASK_KEYS) return take_values(sink, kind, piece);
+    if (task->kind == ASK_KEYS) {
+        count_received(sink, count_keys(sink->scope.store, kind, *piece));
+        return take_values(sink, kind, piece);
+    }
     if (task->kind <= ASK_SLOTS)
         return kind == PIECE_DIGESTS && compare_digests(sink, task, piece);
     if (kind == PIECE_VALUES)
@@ -368,7 +395,7 @@ repair_sink_receive(struct repair_sink *sink, struct bytes piece,
         if (sink->count == 0 || !take_answer(sink, task, kind, &reader))
             return false;
         if (task->kind == ASK_KEYS && kind != PIECE_KEYS_END) return true;
-        sink->scope.counts->keys_received += task->key_count;
+        if (sink->passes == 1) sink->keys_wanted += task->key_count;
         note_round_trip(sink, task);
         sink->first = (sink->first + 1) % WINDOW_MAX;
         sink->count--;
@@ -409,14 +436,14 @@ mark_slots(const struct repair_sink *sink, enum piece_kind kind, uint32_t index,
         marks[index / 64] |= UINT64_C(1) << index % 64;
 }
 
-uint32_t
-repair_sink_slots_left(const struct repair_sink *sink)
+static uint32_t
+slots_to_compare(const struct repair_sink *sink)
 {
     uint64_t marks[SLOT_COUNT / 64] = {0};
     uint32_t left = 0;
 
     if (sink->passes != 1)
-        return sink->passes == 0 ? sink->scope.slot_count : 1;
+        return sink->passes == 0 ? sink->scope.slot_count : 0;
     for (uint32_t i = 0; i < sink->count; i++) {
         const struct task *task = &sink->asked[(sink->first + i) % WINDOW_MAX];
 
@@ -431,5 +458,16 @@ repair_sink_slots_left(const struct repair_sink *sink)
     }
     for (uint32_t i = 0; i < ARRAY_LEN(marks); i++)
         left += (uint32_t)__builtin_popcountll(marks[i]);
-    return (uint32_t)max_u64(left, 1);
+    return left;
+}
+
+/* Compared slots count by the share of their keys that has arrived. */
+uint32_t
+repair_sink_slots_left(const struct repair_sink *sink)
+{
+    uint64_t done = sink->scope.slot_count - slots_to_compare(sink);
+
+    if (sink->keys_received < sink->keys_wanted)
+        done = done * sink->keys_received / sink->keys_wanted;
+    return (uint32_t)max_u64(sink->scope.slot_count - done, 1);
 }

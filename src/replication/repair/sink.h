@@ -22,7 +22,7 @@ WARN_UNUSED bool repair_sink_apply(struct repair_sink *sink,
 /* Return true if the copy equals the primary's. Otherwise the comparison goes
  * on, and sends TELL_EQUAL again. */
 bool repair_sink_finish(struct repair_sink *sink);
-/* Count the slots that the first pass has not finished, or at least 1. */
+/* Estimate the slots that are yet to be repaired; at least 1. */
 uint32_t repair_sink_slots_left(const struct repair_sink *sink);
 
 #endif

@@ -1,11 +1,30 @@
 #include "replication/repair/source.h"
 
 #include "base/memory.h"
+#include "log/log.h"
 #include "persist/cold_reads.h"
+#include "persist/journal.h"
 #include "replication/repair/changes.h"
+#include "store/eviction/policy.h"
+#include "store/lookup.h"
+#include "store/tier.h"
 #include "types/image.h"
 
-enum { RANGE_ENTRIES_MIN = 8 };
+enum {
+    RANGE_ENTRIES_MIN = 8,
+    BANDS = 8,
+    UNORDERED_SHARE = 64, /* a repair of fewer keys needs no extra pass */
+};
+
+/* A disk tier that evicts sends its keys oldest first, one band of segments in
+ * each pass (README). The numbers are those of segments. */
+struct bands {
+    uint64_t width;     /* 0: no key is held back */
+    uint64_t end;       /* of the log when the repair began */
+    uint64_t limit;     /* this pass holds back the keys from here on */
+    uint64_t next;      /* the lowest that it has held back, or `end` */
+    uint64_t unordered; /* keys that may still be sent ahead of their band */
+};
 
 struct request {
     enum piece_kind kind;
@@ -36,6 +55,7 @@ struct repair_source {
     uint64_t position;          /* in the string or image */
     struct stamp stamp;         /* of the string */
     struct collection snapshot; /* during TRANSFER_IMAGE */
+    struct bands bands;
     struct buf piece;
     struct store_entry entries[SPAN];
 };
@@ -46,6 +66,82 @@ send_piece(struct repair_source *source)
     return source->link.send(source->link.context, source->link.to,
                              buf_bytes(&source->piece));
 }
+
+/* ---- oldest first ---- */
+
+static struct bands
+plan_bands(const struct repair_scope *scope)
+{
+    struct store *store = scope->store;
+    struct log_stats stats = {0};
+
+    if (store_disk_bytes(store) == 0 || !policy_evicts_some(store))
+        return (struct bands){0};
+    store_lock(store, 0); /* keeps the log attached */
+    if (journal_log(store) != NULL) log_stats(journal_log(store), &stats);
+    store_unlock(store, 0);
+    return (struct bands){
+        .width = (stats.segments + BANDS - 1) / BANDS,
+        .end = stats.first_id + stats.segments,
+        .next = stats.first_id,
+        .unordered = store_external_count(store) * scope->slot_count /
+                     store_slot_count(store) / UNORDERED_SHARE,
+    };
+}
+
+/* Every pass raises the limit, so at most BANDS - 1 hold keys back. */
+static void
+begin_band(struct bands *bands)
+{
+    bands->limit = bands->next + bands->width;
+    bands->next = bands->end;
+    if (bands->limit >= bands->end) bands->width = 0;
+}
+
+/* Return true if the key must wait for a later pass. */
+static bool
+hold_back(struct repair_source *source, uint32_t slot, uint64_t hash)
+{
+    struct store *store = source->scope.store;
+    struct bands *bands = &source->bands;
+    uint64_t segment = 0;
+    struct found found;
+
+    if (bands->width == 0) return false;
+    store_lock(store, slot);
+    found = lookup_by_hash(store, slot, hash);
+    if (found.place.bucket != NULL)
+        segment = object_place(place_object(found.place)) >> 32;
+    store_unlock(store, slot);
+    if (segment < bands->limit) return false;
+    if (bands->unordered > 0) {
+        bands->unordered--;
+        return false;
+    }
+    bands->next = min_u64(bands->next, segment);
+    return true;
+}
+
+static void
+restrict_to_band(struct repair_source *source, struct request *request)
+{
+    uint32_t kept = 0;
+
+    /* A pass begins with the last groups. */
+    if (request->kind == ASK_GROUPS &&
+        request->range.index + SPAN >= source->scope.slot_count)
+        begin_band(&source->bands);
+    if (request->kind == ASK_VALUES && source->bands.width > 0)
+        request->kind = ASK_ENTRIES;
+    for (uint32_t i = 0; i < request->key_count; i++) {
+        if (hold_back(source, request->slots[i], request->hashes[i])) continue;
+        request->slots[kept] = request->slots[i];
+        request->hashes[kept++] = request->hashes[i];
+    }
+    request->key_count = kept;
+}
+
+/* ---- life ---- */
 
 struct repair_source *
 repair_source_new(const struct repair_scope *scope, struct repair_link link)
@@ -60,6 +156,7 @@ repair_source_new(const struct repair_scope *scope, struct repair_link link)
 void
 repair_source_start(struct repair_source *source)
 {
+    source->bands = plan_bands(&source->scope);
     source->piece.used = 0;
     wire_put_u8(&source->piece, PIECE_START);
     wire_put_u64(&source->piece, scope_list_digest(&source->scope));
@@ -131,11 +228,12 @@ repair_source_receive(struct repair_source *source, struct bytes piece)
     request = mem_must(sizeof(*request));
     request->kind = kind;
     request->key_count = request->keys_sent = request->keys_located = 0;
-    request->is_listed = kind != ASK_VALUES;
     if (!read_request(&source->scope, &reader, request)) {
         mem_free(request);
         return false;
     }
+    restrict_to_band(source, request);
+    request->is_listed = request->kind != ASK_VALUES;
     source->requests[(source->first + source->count++) % WINDOW_MAX] = request;
     return true;
 }

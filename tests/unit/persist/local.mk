@@ -16,6 +16,7 @@ tests_unit_persist_test_persist_SOURCES = \
 	tests/unit/persist/test_journal.c \
 	tests/unit/persist/test_other_node.c \
 	tests/unit/persist/test_preload.c \
+	tests/unit/persist/test_repair_order.c \
 	tests/unit/persist/test_truncation.c \
 	tests/unit/persist/tier_bed.h
 tests_unit_persist_test_persist_CPPFLAGS = $(TEST_CPPFLAGS)

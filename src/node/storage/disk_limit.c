@@ -149,15 +149,17 @@ disk_limit_note_compacted(struct upkeep_log *upkeep)
 
 /* A node that has just started, or is cut off, may have no primary to evict for
  * it. Compaction would copy keys that the others are dropping, and gain
- * nothing. That can wait while no data arrives. */
+ * nothing. That can wait while no data arrives. Values count for less once they
+ * move to disk, so a decrease does not end the wait. */
 static bool
 awaits_sync(const struct node *node, uint64_t live_bytes)
 {
     const struct ring *ring = node->ring;
     uint64_t was_live = node->log_upkeep.was_live;
+    bool is_idle = was_live == 0 || was_live == live_bytes ||
+                   (live_bytes < was_live && !node->log_upkeep.is_short);
 
-    return ring != NULL && ring->sets != NULL &&
-           (was_live == 0 || was_live == live_bytes) &&
+    return ring != NULL && ring->sets != NULL && is_idle &&
            (node->shared.is_loading || sets_status(ring->sets)->unsettled > 0);
 }
 

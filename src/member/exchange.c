@@ -63,12 +63,17 @@ exchange_member(struct members *members, const struct node_id *to)
 void
 exchange_seed(struct members *members, uint32_t seed)
 {
+    uint64_t request_id = seed + 1;
+
     codec_start(members, HEAD_AS_SEED);
-    if (node_id_is_zero(&members->ring))
+    if (node_id_is_zero(&members->ring)) {
         codec_fresh(members);
-    else
+        if (members->founding.is_bidding)
+            request_id |= (uint64_t)members->founding.bid << 32;
+    } else {
         put_round(members, NULL);
-    members_send(members, NULL, seed, FRAME_GOSSIP, seed + 1);
+    }
+    members_send(members, NULL, seed, FRAME_GOSSIP, request_id);
 }
 
 void

@@ -205,11 +205,12 @@ note_fresh(struct members *members, const struct node_id *id, uint32_t bits,
 static struct seed *
 answering_seed(struct members *members, const struct frame *frame)
 {
-    if (frame->type != FRAME_GOSSIP_ANSWER || frame->request_id == 0 ||
-        frame->request_id > members->seed_count ||
-        members->seeds[frame->request_id - 1].is_unused)
+    uint32_t place = (uint32_t)frame->request_id;
+
+    if (frame->type != FRAME_GOSSIP_ANSWER || place == 0 ||
+        place > members->seed_count || members->seeds[place - 1].is_unused)
         return NULL;
-    return &members->seeds[frame->request_id - 1];
+    return &members->seeds[place - 1];
 }
 
 void
@@ -233,7 +234,11 @@ found_head(struct members *members, const struct node_id *from,
     if (seed == NULL) return;
     seed->has_id = true;
     seed->id = *from;
-    seed->has_granted = seed->was_fresh = head->flags & HEAD_FRESH;
+    seed->was_fresh = head->flags & HEAD_FRESH;
+    /* A seed of release 0.4 does not say which bids it holds. It stands back
+     * only once it has had a question of this bid. */
+    seed->has_granted =
+        seed->was_fresh && frame->request_id >> 32 == members->founding.bid;
     seed->was_complete = head->flags & HEAD_COMPLETE;
     seed->is_rival = false;
     seed->answered_ms = members->now_ms;
@@ -468,13 +473,17 @@ found_tick(struct members *members)
     bool was_bidding = founding->is_bidding;
 
     founding->is_bidding = may_found(members);
+    if (founding->is_bidding && !was_bidding) {
+        founding->bid++;
+        founding->next_ask_ms = members->now_ms;
+        for (uint32_t i = 0; i < members->seed_count; i++)
+            members->seeds[i].has_granted = false;
+    }
     if (founding->is_bidding && is_bid_granted(members)) {
         found(members);
         ask_seeds(members); /* they must hear of it while they hold the bid */
         return;
     }
-    if (founding->is_bidding && !was_bidding)
-        founding->next_ask_ms = members->now_ms;
     if (members->now_ms >= founding->next_log_ms) log_waiting(members);
     if (members->now_ms < founding->next_ask_ms) return;
     founding->next_ask_ms =

@@ -146,6 +146,7 @@ struct founding {
     int64_t asked_at_ms;  /* an answer of a numbered member was asked for */
     bool is_asked_seed;   /* somebody has this node among its seeds */
     bool is_bidding;
+    uint32_t bid; /* counts the bids; the upper half of a question's id */
     struct fresh_peer peers[FRESH_MAX];
     uint32_t peer_count;
 };

@@ -258,7 +258,7 @@ receive_frame(struct members *members, const struct node_id *from,
         take_fresh(members, from, frame, &head, reader);
         return;
     }
-    if (frame->request_id > 0 && frame->request_id <= members->seed_count)
+    if (frame->type == FRAME_GOSSIP_ANSWER)
         found_head(members, from, frame, &head);
     if (node_id_is_zero(&members->ring)) {
         if (head.number == 0 || !take_ring(members, from, &head, reader))

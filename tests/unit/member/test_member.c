@@ -118,6 +118,38 @@ CASE(member, a_fresh_node_with_silent_seeds_founds_nothing)
     bench_deinit(&bench);
 }
 
+CASE(member, a_seed_of_0_4_grants_a_bid_only_after_it_has_heard_of_it)
+{
+    struct bench bench;
+    struct bench_peer old = bench_peer(200, 0);
+    struct buf question, answer;
+    uint64_t before_bid;
+
+    bench_init(&bench, 9);
+    bench.config.seed_count = 2;
+    bench_start(&bench);
+    members_seed_is_self(bench.members, 0);
+    bench_run(&bench, 20000);
+    before_bid = bench_last(&bench, FRAME_GOSSIP)->request_id;
+    question = bench_head(&bench, &old, HEAD_FRESH | HEAD_AS_SEED);
+    answer = bench_head(&bench, &old, HEAD_FRESH | HEAD_IS_SEED);
+    bench_give(&bench, old.id, FRAME_GOSSIP, 1, buf_bytes(&question));
+    for (int late = 0; late < 2; late++) {
+        bench_give(&bench, old.id, FRAME_GOSSIP_ANSWER, before_bid,
+                   buf_bytes(&answer));
+        bench_run(&bench, 300);
+        cr_assert(eq(u32, members_self_number(bench.members), 0));
+    }
+    bench_give(&bench, old.id, FRAME_GOSSIP_ANSWER,
+               bench_last(&bench, FRAME_GOSSIP)->request_id,
+               buf_bytes(&answer));
+    bench_run(&bench, 100);
+    cr_expect(eq(u32, members_self_number(bench.members), 1));
+    buf_deinit(&question);
+    buf_deinit(&answer);
+    bench_deinit(&bench);
+}
+
 /* ---- facts ---- */
 
 CASE(member, newer_facts_replace_older_ones_and_not_the_other_way)

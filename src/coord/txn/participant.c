@@ -11,6 +11,7 @@
 #include "coord/txn/key_locks.h"
 #include "coord/txn/lease_queue.h"
 #include "pubsub/chain.h"
+#include "replication/host/execution.h"
 #include "replication/host/transactions.h"
 #include "txn/saved_keys.h"
 
@@ -237,7 +238,9 @@ participant_stage(struct coord *coord, struct cmd_call *call)
     /* From now on the leases keep the values here. */
     if (!set_stubs_stage(coord, call)) return outcome_wait(op, RETRY_MS);
     call->stage = &branch->staged;
+    execution_begin_branch(coord->env->worker);
     outcome = execute_local(coord, call);
+    execution_end_branch();
     if (outcome.kind != OUTCOME_DONE ||
         !branch_result_is(buf_bytes(&op->reply), BRANCH_OK))
         return outcome;

@@ -48,6 +48,23 @@ execution_end_leased(void)
     lock_order.sets = SETS_HOLD_NONE;
 }
 
+/* In lock_order.worker, beside the index, while the sets are not held. */
+enum { EXECUTION_IN_BRANCH = 0x80 };
+
+/* Around a transaction's branch. It is not admitted and holds nothing, but the
+ * other owners must hear of its reads. */
+static inline void
+execution_begin_branch(uint32_t worker)
+{
+    lock_order.worker = (uint8_t)(worker | EXECUTION_IN_BRANCH);
+}
+
+static inline void
+execution_end_branch(void)
+{
+    lock_order.worker &= (uint8_t)~EXECUTION_IN_BRANCH;
+}
+
 /* ---- With the lock ---- */
 
 /* Return true if a command is executing in the set. */

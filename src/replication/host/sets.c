@@ -380,6 +380,8 @@ sets_turn(struct sets *sets, uint32_t worker, struct sets_time time)
         return false;
     guard_share(sets, time);
     deadline_ms = sets->deadline_ms;
+    /* A branch can read while this node has no sets. */
+    if (sets->present.table == NULL) sets->executions[worker].reads.used = 0;
     if (has_reads) reads_collect(sets, &sets->executions[worker]);
     has_news |= sets_are_due(sets);
     has_changed = has_news && advance(sets);

@@ -171,10 +171,12 @@ static void
 note_read(void *context, uint32_t slot, uint64_t hash)
 {
     struct sets *sets = context;
+    uint32_t worker = lock_order.worker & ~(uint32_t)EXECUTION_IN_BRANCH;
     struct local_set *local;
 
-    if (lock_order.sets == SETS_HOLD_EXECUTING) {
-        reads_keep(&sets->executions[lock_order.worker], slot, hash);
+    if (lock_order.sets == SETS_HOLD_EXECUTING ||
+        (lock_order.worker & EXECUTION_IN_BRANCH)) {
+        reads_keep(&sets->executions[worker], slot, hash);
     } else if (lock_order.sets != SETS_HOLD_NONE && !lock_order.is_dropping &&
                (local = local_of_slot(sets, slot % STORE_READ_MISSED))) {
         reads_note(local, slot, hash);

@@ -52,6 +52,58 @@ CASE(ring_one_server, a_read_at_any_node_ends_the_idle_time_at_all)
     sim_free(sim);
 }
 
+/* Read each key with a command whose other keys are in other replica sets. */
+static void
+ends_idle_time(const char *before, const char *after, bool is_in_multi)
+{
+    struct sim *sim = ring_of(&SLOPPY, NODES, 4);
+    char line[256];
+
+    for (uint32_t i = 0; i < KEYS; i++) {
+        (void)snprintf(line, sizeof(line), "SADD key:%u member", i);
+        SAYS(sim, 0, line, ":1\r\n");
+    }
+    sim_run_for(sim, 30000);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        const char *reply;
+
+        (void)snprintf(line, sizeof(line), "%s key:%u %s", before, i, after);
+        if (is_in_multi) SAYS(sim, 0, "MULTI", "+OK\r\n");
+        reply = sim_call(sim, 0, line);
+        if (is_in_multi) {
+            SAYS(sim, 0, "GET a", "+QUEUED\r\n");
+            SAYS(sim, 0, "GET b", "+QUEUED\r\n");
+            SAYS(sim, 0, "GET c", "+QUEUED\r\n");
+            reply = sim_call(sim, 0, "EXEC");
+        }
+        cr_assert(reply[0] != '-', "%s: %s", line, reply);
+    }
+    sim_run_for(sim, 100);
+    are_idle(sim, 0, 6);
+    sim_free(sim);
+}
+
+CASE(ring_one_server, a_read_in_a_transaction_ends_the_idle_time_at_all)
+{
+    ends_idle_time("SMEMBERS", "", true);
+}
+
+CASE(ring_one_server, a_read_in_a_script_ends_the_idle_time_at_all)
+{
+    ends_idle_time("EVAL return(redis.call([[scard]],ARGV[1])) 0", "", false);
+    ends_idle_time(
+        "EVAL return{redis.call([[incr]],KEYS[2]),"
+        "redis.call([[incr]],KEYS[3]),redis.call([[scard]],KEYS[1])} 3",
+        "a b", false);
+}
+
+CASE(ring_one_server, a_read_across_sets_ends_the_idle_time_at_all)
+{
+    ends_idle_time("SUNION", "a b c", false);
+    ends_idle_time("SUNIONSTORE d", "a b c", false);
+    ends_idle_time("COPY", "d REPLACE", false);
+}
+
 CASE(ring_one_server, a_node_that_was_cut_off_calls_no_key_idle_since_then)
 {
     struct sim *sim = ring_of(&SLOPPY, NODES, 2);

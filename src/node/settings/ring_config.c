@@ -163,21 +163,45 @@ ring_config_apply(struct ring *ring, const struct pairs *pairs)
     }
 }
 
+/* ring_config_apply reports errors and runs the effects later. */
+static void
+recall_value(struct ring *ring, enum setting id, struct bytes value)
+{
+    struct settings *settings = ring->node->shared.settings;
+    struct buf own = {0}, now = {0}, line = {0};
+    char why[SETTING_WHY_BYTES];
+
+    settings_show(settings, id, &own);
+    (void)!settings_set(settings, id, &value, 1, why);
+    settings_show(settings, id, &now);
+    if (!bytes_equal(buf_bytes(&own), buf_bytes(&now))) {
+        buf_must_add(&own, "", 1);
+        buf_must_add(&now, "", 1);
+        buf_must_printf(&line,
+                        "settings: ring-wide %s '%s' overrides this node's "
+                        "'%s'; to undo that, run 'kula-ctl config unset %s'",
+                        settings_name(id), now.data, own.data,
+                        settings_name(id));
+        buf_must_add(&line, "", 1);
+        ring_log(ring, line.data);
+    }
+    buf_deinit(&own);
+    buf_deinit(&now);
+    buf_deinit(&line);
+}
+
 void
 ring_config_recall(struct ring *ring)
 {
     struct pairs *pairs = mem_must_zero(sizeof(*pairs));
-    char why[SETTING_WHY_BYTES];
     struct bytes text, value;
     size_t i;
 
     (void)members_settings(ring->members, &text);
     pairs_take(pairs, text);
     for (i = 0; i < ARRAY_LEN(allowed); i++) {
-        if (ring_config_value(pairs, allowed[i], &value) == NULL) continue;
-        /* ring_config_apply reports errors and runs the effects later. */
-        (void)!settings_set(ring->node->shared.settings, allowed[i], &value, 1,
-                            why);
+        if (ring_config_value(pairs, allowed[i], &value) != NULL)
+            recall_value(ring, allowed[i], value);
     }
     mem_free(pairs);
 }

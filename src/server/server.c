@@ -76,7 +76,8 @@ struct server {
     struct log_setup log;
     struct tls_setup tls;
     struct mistakes *mistakes;
-    int64_t disk_due_ms; /* when its free space is next measured */
+    int64_t disk_due_ms;              /* when its free space is next measured */
+    _Atomic enum store_policy policy; /* as last given to the store */
     struct upgrade upgrade;
     struct user_list users; /* of its files, as at the start */
     struct hook hook;
@@ -195,19 +196,24 @@ on_write_acl_file(void *self, struct bytes text)
 }
 
 /* In import-mode, keys neither expire nor are evicted. */
-static void
+/* Return true if the store has got another policy, and that one evicts. */
+static bool
 apply_memory_limit(struct server *server)
 {
     const struct settings *settings = server->settings;
     struct store *store = node_shared(server->node)->store;
     bool imports = settings_int(settings, SETTING_IMPORT_MODE) != 0;
-    int64_t policy = settings_int(settings, SETTING_MAXMEMORY_POLICY);
+    enum store_policy policy =
+        imports ? POLICY_NOEVICTION
+                : (enum store_policy)settings_int(settings,
+                                                  SETTING_MAXMEMORY_POLICY);
 
     if (imports) cmd_expect_held_keys(node_shared(server->node));
     store_hold_expired(store, imports, (int64_t)(clock_wall_us() / 1000));
     store_approach_limit(
-        store, (uint64_t)settings_int(settings, SETTING_MAXMEMORY),
-        imports ? POLICY_NOEVICTION : (enum store_policy)policy);
+        store, (uint64_t)settings_int(settings, SETTING_MAXMEMORY), policy);
+    return atomic_exchange(&server->policy, policy) != policy &&
+           policy != POLICY_NOEVICTION;
 }
 
 static void
@@ -243,10 +249,7 @@ on_config_changed(void *self, enum setting id)
         log_set_level((enum log_level)settings_int(settings, id));
     } else if (id == SETTING_MAXMEMORY || id == SETTING_MAXMEMORY_POLICY ||
                id == SETTING_IMPORT_MODE) {
-        apply_memory_limit(server);
-        if (id == SETTING_MAXMEMORY_POLICY &&
-            settings_int(settings, id) != POLICY_NOEVICTION)
-            evict_note_new_policy(server->node);
+        if (apply_memory_limit(server)) evict_note_new_policy(server->node);
     } else if (id == SETTING_RDBCOMPRESSION) {
         apply_packing(server);
     } else if (id == SETTING_MAXCLIENTS) {
@@ -714,7 +717,7 @@ make_node(struct server *server)
     server->node = node_new(&config);
     node_shared(server->node)->read_wall_us = clock_wall_us;
     buf_deinit(&server->ring.catalog);
-    apply_memory_limit(server);
+    (void)apply_memory_limit(server);
     apply_packing(server);
     fill_facts(server);
     start_timer_watch(server->start_timer, &node_shared(server->node)->loading);

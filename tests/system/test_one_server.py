@@ -122,6 +122,47 @@ def test_config_set_of_the_policy_cures_a_full_ring(start_ring):
              3 * total("primary_evicted_keys") > 0)
 
 
+@pytest.mark.full
+def test_config_set_of_the_same_policy_changes_nothing(start_ring):
+    ring = start_ring(3, "--maxmemory-policy", "volatile-lru")
+    client = ring[0].client()
+
+    def is_refused():
+        batch = client.pipeline(transaction=False)
+        for i in range(50):
+            batch.set(f"key{i}", 1)
+        return True not in batch.execute(raise_on_error=False)
+
+    def saved(name):
+        return re.findall(rb"config:%s [ -~]+" % name, b"".join(
+            path.read_bytes() for path in ring[0].dir.glob("*members")))
+
+    ring[2].call("CONFIG", "SET", "maxmemory", "1mb")
+    wait_for(is_refused)
+    client.config_set("maxmemory-policy", "volatile-lru")
+    assert is_refused()
+    wait_for(lambda: saved(b"maxmemory-policy"))
+    first = saved(b"maxmemory-policy")
+    client.config_set("maxmemory-policy", "volatile-lru")
+    client.config_set("import-mode", "no")
+    wait_for(lambda: saved(b"import-mode"))
+    assert saved(b"maxmemory-policy") == first
+
+
+@pytest.mark.full
+def test_the_rings_policy_overrides_the_command_line(start_ring):
+    ring = start_ring(2, "--maxmemory-policy", "volatile-ttl")
+    ring[0].call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+    ring[0].restart()
+    assert ring[0].info()["maxmemory_policy"] == "allkeys-lru"
+    assert ("maxmemory-policy 'allkeys-lru' overrides this node's "
+            "'volatile-ttl'") in ring[0].log()
+    ring.wait_healthy()
+    assert ring[0].ctl("config", "unset", "maxmemory-policy").returncode == 0
+    ring[0].restart()
+    assert ring[0].info()["maxmemory_policy"] == "volatile-ttl"
+
+
 def test_a_single_server_forgets_config_set_of_the_policy(start_node):
     node = start_node()
     node.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
@@ -142,6 +183,11 @@ def test_the_policy_is_ring_wide_and_maxmemory_is_not(make_ring, tmp_path):
     ring[1].call("CONFIG", "SET", "maxmemory-policy", "volatile-ttl")
     for node in ring:
         assert node.info()["maxmemory_policy"] == "volatile-ttl"
+    file.write_text("maxmemory-policy allkeys-lfu\n")
+    ring[2].process.send_signal(signal.SIGHUP)
+    wait_for(lambda: ring[2].info()["maxmemory_policy"] == "allkeys-lfu")
+    ring[1].call("CONFIG", "SET", "maxmemory-policy", "volatile-ttl")
+    assert ring[2].info()["maxmemory_policy"] == "volatile-ttl"
     ring[1].call("CONFIG", "SET", "maxmemory", "1mb")
     number = next(member["number"] for member in
                   map(pairs, ring[1].call("KULA.NODES")) if member["self"])

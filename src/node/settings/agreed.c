@@ -344,13 +344,20 @@ agreed_share(struct worker *worker, enum setting id, struct buf *line)
     struct ring_config_key key = ring_config_key(id);
     struct pairs *pairs = mem_must_zero(sizeof(*pairs));
     struct buf value = {0};
+    const struct pair *known;
     bool is_taken;
 
     buf_must_add(&value, "=", 1);
     ring_enter(worker, NULL);
     settings_show(ring->node->shared.settings, id, &value);
-    is_taken = agreed_put(worker, bytes_str(key.text), buf_bytes(&value));
     pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    known = ring_config_find(pairs, key.text);
+    is_taken = known != NULL && bytes_equal(known->value, buf_bytes(&value));
+    if (!is_taken) {
+        is_taken = agreed_put(worker, bytes_str(key.text), buf_bytes(&value));
+        pairs->count = 0;
+        pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    }
     if (is_taken) {
         pairs->list[0] = *ring_config_find(pairs, key.text);
         pairs->count = 1;
@@ -378,9 +385,11 @@ agreed_adopt(struct worker *worker, enum setting id, struct bytes lines)
     line = ring_config_value(news, id, &value);
     ring_enter(worker, NULL);
     pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    /* The version in force counts too: a reload may have overridden it. */
     is_news = line != NULL && is_of_this_ring(ring) &&
               line->version >= pairs_version(pairs, line->name) &&
-              ring_config_claim(ring, id, line);
+              (ring_config_claim(ring, id, line) ||
+               line->version == ring->applied[id].version);
     if (is_news) {
         struct buf text = {0};
 

@@ -35,13 +35,14 @@ def test_absent_nodes_catch_up_and_config_set_stays_local(start_ring):
         wait_for(lambda: value(node, POLICY) == "allkeys-lru")
         assert value(node, "read-quorum") == "1"
 
-    second.call("CONFIG", "SET", POLICY, "noeviction")
+    slow = "slowlog-log-slower-than"
+    second.call("CONFIG", "SET", slow, 5)
     config(first, "set", "slowlog-max-len", 7)
-    row, = config(first, "diff", POLICY, code=1)["settings"]
-    assert row["ring_value"] == value(first, POLICY) == "allkeys-lru"
-    assert value(second, POLICY) == "noeviction"
-    config(first, "set", POLICY, "allkeys-lru")
-    assert value(second, POLICY) == "allkeys-lru"
+    row, = config(first, "diff", slow, code=1)["settings"]
+    assert row["ring_value"] == value(first, slow) == "-1"
+    assert value(second, slow) == "5"
+    config(first, "set", slow, -1)
+    assert value(second, slow) == "-1"
 
 
 def test_unsetting_the_read_quorum_brings_leases_back(start_ring):

@@ -72,6 +72,10 @@ overhead_exempt(struct overhead *overhead, uint64_t bytes, uint64_t max_bytes)
     uint64_t held = (scripts >= TEMPORARY_LEAST ? scripts + scripts / 2 : 0) +
                     clients - min_u64(clients, max_bytes / CLIENTS_SHARE);
 
+    /* A buffer stays resident for a moment after its size is no longer
+     * reported, and one sample that nothing explains could evict every key. */
+    held = max_u64(held, overhead->held_bytes);
+    overhead->held_bytes = held - held / DECAY_SHARE;
     if (max_bytes == 0 || overhead->rest_bytes == 0) growth = 0;
     overhead->exempt_bytes =
         min_u64(growth, min_u64(held, spare(overhead, max_bytes)));

@@ -36,6 +36,7 @@ struct overhead {
     uint64_t peak;                   /* of the current second */
     _Atomic uint64_t transfer_bytes; /* the sum over that second's ticks */
     _Atomic uint64_t script_bytes, client_bytes;
+    uint64_t held_bytes;   /* what those two explain; a peak that decays */
     uint64_t freed_bytes;  /* since the last tick; 0 if that is little */
     uint64_t exempt_bytes; /* in use, and exempt in the last tick */
     uint64_t rest_bytes;   /* not exempt then */

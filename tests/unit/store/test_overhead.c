@@ -108,6 +108,21 @@ CASE(overhead, temporary_memory_never_becomes_lasting)
     }
 }
 
+CASE(overhead, a_buffer_is_exempt_until_it_has_had_time_to_leave)
+{
+    struct overhead overhead = {.host_bytes = MB(4000)};
+
+    (void)tick(&overhead, MB(20), MB(5), 0);
+    overhead.client_bytes = MB(506);
+    cr_expect(tick(&overhead, MB(520), MB(505), 0) == MB(20));
+    overhead.client_bytes = 0;
+    for (uint32_t i = 0; i < 5; i++)
+        cr_assert(tick(&overhead, MB(520), MB(505), 0) <= MB(21));
+    for (uint32_t i = 0; i < 2 * OVERHEAD_SAMPLES_PER_SECOND; i++)
+        (void)tick(&overhead, MB(520), MB(505), 0);
+    cr_expect(tick(&overhead, MB(520), MB(505), 0) > MB(96));
+}
+
 CASE(overhead, temporary_memory_counts_while_it_endangers_the_host)
 {
     struct overhead overhead = {.host_bytes = MB(136)};

@@ -22,7 +22,9 @@ static const char *const question[] = {
     "proto-max-bulk-len",
     "quorum-error-disconnect",
     "quorum-timeout-ms",
+    "read-lease-ms",
     "script-time-limit",
+    "sloppy-after-ms",
     "stop-writes-on-bgsave-error",
     "timeout",
 };

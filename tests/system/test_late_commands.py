@@ -53,7 +53,8 @@ def test_a_resumed_node_drops_abandoned_commands(start_node, monkeypatch, loop):
 
 
 @pytest.mark.parametrize("behind", [b"", b"GET k\r\nDBSIZE\r\n"])
-def test_a_write_that_waits_for_a_quorum_ends_with_its_client(start_ring, behind):
+def test_a_write_that_waits_for_a_quorum_ends_with_its_client(
+        start_ring, behind):
     """DBSIZE keeps the write in the session, and the socket is not read."""
     ring = start_ring(3, "--sloppy-after-ms", 60000)
     patient, impatient = connect(ring[0]), connect(ring[0])

@@ -28,7 +28,7 @@
 #include <sys/socket.h>
 
 enum {
-    PATIENCE_MS = 30 * 1000, /* a client may be busy with thousands of them */
+    PATIENCE_MS = 60 * 1000, /* a client may be busy with thousands of them */
     FULL_PATIENCE_MS = 2000,
     COUNT_ASSURED = 1024, /* however many connections are open */
     COUNT_MAX = 8192,

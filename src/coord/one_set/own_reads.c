@@ -22,22 +22,25 @@ void
 own_reads_note_reply(struct coord *coord, const struct op *op)
 {
     ASSERT(op->set.holder != RING_NOBODY);
-    if (op->asker.hops == 0) {
-        /* A mark can move to any node, which must then understand it. */
-        if (op->is_write && cmd_has_level(coord->env->shared, FEATURE_LEVEL_7))
-            mark_slots(coord, op);
-    } else if (op->asker.parent != NULL) {
+    if (op->asker.hops > 0 && op->asker.parent != NULL)
         op->asker.parent->set.holder = op->set.holder;
-    }
+    /* The holder marks them too: it may find the primary before the client's
+     * node does, and must not pass the next write on ahead of this one. A mark
+     * can move to any node, which must then understand it. */
+    if (op->is_write &&
+        (op->asker.hops == 0 || op->set.holder == coord_self(coord)) &&
+        cmd_has_level(coord->env->shared, FEATURE_LEVEL_7))
+        mark_slots(coord, op);
 }
 
 /* A write in doubt must get its verdict. A phase may hold the locks that a
- * delivery waits for, so its transaction has waited before it began. */
+ * delivery waits for, so its transaction has waited before it began. Another
+ * node checks its own reads, and its writes before it numbers them. */
 static bool
 is_exempt(const struct op *op)
 {
-    return op->asker.hops > 0 || op_has(op, OP_HAS_RUN) || op_is_branch(op) ||
-           op_is_batch(op);
+    return (op->asker.hops > 0 && (!op->is_write || op->set.is_foreign)) ||
+           op_has(op, OP_HAS_RUN) || op_is_branch(op) || op_is_batch(op);
 }
 
 bool

@@ -22,8 +22,10 @@ enum cells_kind {
     CELLS_SEALED, /* the primary of `term` takes no more changes */
     CELLS_REFUSED,
     /* From level 7; replication/host/forks/own_writes.h. `set` is a slot. */
-    CELLS_HURRY,   /* deliver your cells of it first */
-    CELLS_HURRIED, /* they have committed, or are at the acting node `term` */
+    CELLS_HURRY, /* deliver your cells of it first */
+    /* They have committed, or are at the acting node `term`. `copies` is 1 if
+     * the sender knows a primary with a quorum. */
+    CELLS_HURRIED,
 };
 
 struct cells_message {

@@ -359,6 +359,61 @@ CASE(ring_outages, an_own_write_passes_a_long_delivery)
     sim_free(sim);
 }
 
+/* The holder finds the primary before the client's node hears of that. */
+CASE(ring_outages, a_relayed_write_does_not_pass_an_own_write)
+{
+    struct scene scene = scene_of(&SLOPPY, 816);
+    struct sim *sim = scene.sim;
+    uint32_t node = scene.others[0];
+    char key[16], line[32];
+
+    cut_for(&scene, LONG_MS);
+    delay_delivery(&scene, key);
+    (void)snprintf(line, sizeof(line), "HSET %s f v", key);
+    SAYS(sim, node, line, ":1\r\n");
+    for (uint32_t from = 0; from < NODES; from++) {
+        if (from == node) continue;
+        sim_slow(sim, from, node, 100);
+        if (!(scene.away >> from & 1)) sim_slow(sim, from, scene.primary, 100);
+    }
+    sim_heal(sim);
+    sim_partition(sim, scene.away, 1U << node);
+    await_quorum(&scene, scene.lone);
+    (void)snprintf(line, sizeof(line), "HDEL %s f", key);
+    SAYS(sim, node, line, ":1\r\n");
+    sim_free(sim);
+}
+
+/* A stand-in delivers the write, while the client's node finds only a fork. */
+CASE(ring_outages, a_committed_own_write_is_not_sought_in_a_fork)
+{
+    uint32_t tried = 0;
+
+    for (uint32_t i = 0; i < 2; i++) {
+        struct scene scene = scene_of(&SLOPPY, 817);
+        struct sim *sim = scene.sim;
+        uint32_t node = scene.others[i], other = scene.others[1 - i];
+
+        sim_partition(sim, 1U << scene.lone, scene.left & ~(1U << scene.lone));
+        cut_for(&scene, LONG_MS);
+        SAYS(sim, node, "SET k new", "+OK\r\n");
+        if (ring_info(sim, other, "sloppy_writes") > 0) {
+            sim_heal(sim);
+            sim_partition(sim, scene.away, 1U << node | 1U << scene.lone);
+            sim_partition(sim, 1U << other, 1U << scene.lone);
+            await_quorum(&scene, other);
+            (void)sim_run_for(sim, LONG_MS / 2);
+            sim_say(sim, node, 0, "GET k\r\n");
+            (void)sim_run_for(sim, 500);
+            sim_heal(sim);
+            hears(sim, node, 1, "$3\r\nnew\r\n");
+            tried++;
+        }
+        sim_free(sim);
+    }
+    cr_assert(eq(u32, tried, 1));
+}
+
 /* The client's node sends its reads to the owner in its rack. That owner comes
  * into its reach before it has found the primary. */
 CASE(ring_outages, a_returning_owner_does_not_answer_from_its_fork)

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "replication/host/directory.h"
+#include "replication/host/sets.h"
 
 /* The state of a slot at one holder. Above ASKED, it counts the ticks since. */
 enum { UNMARKED, MARKED, ASKED };
@@ -175,6 +176,9 @@ own_writes_answer(struct sets *sets, uint16_t node,
     if (holder == NULL || holder->states[slot] < ASKED ||
         answer->id < holder->first_id || answer->term == node)
         return;
+    /* Until this node finds the primary too, it would use a fork that lacks
+     * the committed writes. The question is repeated. */
+    if (answer->copies > 0 && !sets_is_ordered(sets, slot)) return;
     /* Readers take no lock, so the slot must not be unmarked in between. */
     if (answer->term != RING_NOBODY)
         own_writes_mark(sets, (uint16_t)answer->term, slot);

@@ -3,6 +3,7 @@
 #include "replication/host/forks/locked_cells.h"
 #include "replication/host/forks/targets.h"
 #include "replication/host/guard.h"
+#include "replication/host/sets.h"
 
 /* A question that is dropped for either reason is asked again. */
 enum { QUESTION_MS = 3000, QUESTIONS_MAX = 4 * SLOT_COUNT };
@@ -128,9 +129,12 @@ answer_questions(struct sets *sets)
         uint32_t acting;
 
         if (is_delivered(sets, all[i].slot, &acting)) {
+            bool has_primary = sets_is_ordered(sets, all[i].slot);
+
             sets->sloppy.keys_host.links.send(
                 sets, all[i].node,
                 &(struct cells_message){.kind = CELLS_HURRIED,
+                                        .copies = has_primary,
                                         .id = all[i].id,
                                         .set = all[i].slot,
                                         .term = acting});

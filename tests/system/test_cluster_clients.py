@@ -429,8 +429,12 @@ class Clients(contextlib.ExitStack):
         ports = agree(nodes)
         self.listed_first.add(ports[0])
         for node, other in zip(nodes, nodes[1:] + nodes):
-            key = key_at(ports, other)
-            wait_for(lambda: error_of(connect(node), "GET", key), "MOVED")
+            def foreign_key():
+                """Slots can still move after the nodes first agree."""
+                key = key_at(agree(nodes), other)
+                return error_of(connect(node), "GET", key) and key
+
+            key = wait_for(foreign_key, "MOVED")
             assert cli(node, "-c", "SET", key, 1).split() == ["OK"]
         errors = self.wait_rounds(3)
         assert self.wait_rounds(rounds) == errors

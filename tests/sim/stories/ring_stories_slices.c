@@ -121,8 +121,11 @@ CASE(slices, few_keys_are_held_at_a_time)
     sim_say(sim, 2, 0, "MULTI\r\nPING\r\nEXEC\r\n");
     cr_assert(count_in(sim_hear(sim, 2, 0, 3), "PONG") == 1);
     cr_assert(count_in(sim_call(sim, 0, "KULA.COLOCATE"), "excluded") == 1);
-    cr_assert(
-        eq(u32, count_in(sim_call(sim, 0, "KULA.EVENTS"), "the rule"), 3));
+    for (uint32_t ms = 0;
+         count_in(sim_call(sim, 0, "KULA.EVENTS"), "the rule") != 3; ms += 10) {
+        cr_assert(ms < END_MS);
+        (void)sim_run_for(sim, 10);
+    }
     end(KEYS);
 }
 

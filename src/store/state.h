@@ -75,6 +75,8 @@ struct evictor {
     _Atomic uint64_t ahead_bytes;    /* of those, since a peer last evicted */
     _Atomic bool is_deferred, is_shared;
     uint64_t lap_candidates; /* that the LRU hand has met in this lap */
+    uint64_t lap_evicted;    /* the store's count when the lap began */
+    uint32_t quick_laps;     /* in a row, that have evicted almost nothing */
     uint64_t aged_bytes, aged_evicted; /* that evict_age() has accounted for */
     double aging_due[2];      /* entries and slots to pass: `copies`, `lru` */
     uint32_t sampled_written; /* as sampled_fresh */

@@ -36,6 +36,7 @@ enum {
     WRITTEN_SHARE = 7,  /* one in so many WRITTEN entries are many */
     SAMPLE_SHARE = 16,  /* between those bounds, this part of all keys */
     SPARSE_SHARE = 128, /* of a lap without a victim: both hands move */
+    QUICK_SHARE = 16,   /* a lap that evicts less takes next to no time */
     LAPS_SWITCH = 2,    /* laps without a victim until the hands alternate */
     REST_MS = 100,  /* of the main hand, after a gentle search has given up */
     LAPS_MOST = 16, /* enough for alternating hands to cool any entry */
@@ -708,6 +709,18 @@ count_lap(struct evictor *evictor, uint32_t from)
     evictor->lap_candidates = 0;
 }
 
+/* A search may end with a few early victims. The laps of the next one then give
+ * keys no more of a chance to be read than its own would have. */
+static void
+count_quick_lap(struct evictor *evictor, uint64_t evicted)
+{
+    bool is_quick = (evicted - evictor->lap_evicted) * QUICK_SHARE <
+                    evictor->lap_candidates;
+
+    evictor->quick_laps = is_quick ? evictor->quick_laps + 1 : 0;
+    evictor->lap_evicted = evicted;
+}
+
 /* Move one hand of an LRU policy, and keep the time of demand.h. */
 static void
 sweep_by_age(struct store *store, bool is_fresh_hand, struct search *search)
@@ -718,7 +731,10 @@ sweep_by_age(struct store *store, bool is_fresh_hand, struct search *search)
 
     sweep(store, is_fresh_hand ? &evictor->fresh : &evictor->lru, is_fresh_hand,
           search);
-    search->laps += evictor->lru.slot < from;
+    if (evictor->lru.slot < from) {
+        search->laps++;
+        count_quick_lap(evictor, store->evicted);
+    }
     count_lap(evictor, from);
     if (search->evicted > before)
         demand_advance(&evictor->demand, search->evicted - before);
@@ -795,6 +811,7 @@ evict_batch(struct store *store, struct search *search, uint32_t wanted)
 
     search->spares_stubs = store->tier == NULL;
     search->is_by_age = heat_ranks_by_age(store);
+    if (search->sweeps == 0) search->laps = evictor->quick_laps;
     if (!may_continue(store, search)) return 0;
     if (!heat_has_ghosts(store)) heat_make_ghosts(store);
     if (search->is_to_disk)

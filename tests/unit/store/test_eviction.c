@@ -141,19 +141,25 @@ CASE(eviction, the_first_victims_are_the_oldest_keys)
     free_cache(store);
 }
 
+/* One early tick leaves a few keys older than the rest, so that the first
+ * searches end before their laps have found the others. */
 CASE(eviction, busy_keys_outlast_a_filling_between_two_ticks)
 {
     enum { BUSY = 99 };
-    struct store *store = make_cache(1024, POLICY_ALLKEYS_LRU);
 
-    for (uint32_t i = 1; i <= BUSY; i++)
-        put(store, i, DAY_MS);
-    for (uint32_t i = 0; i < 2 * KEYS; i++) {
-        put(store, NEW + 2 * i + 1, DAY_MS); /* odd numbers cause no tick */
-        if (i % 5 == 0) (void)get(store, 1 + i / 5 % BUSY);
+    for (uint32_t tick_at = 0; tick_at < KEYS / 3; tick_at += KEYS / 25) {
+        struct store *store = make_cache(1024, POLICY_ALLKEYS_LRU);
+
+        for (uint32_t i = 1; i <= BUSY; i++)
+            put(store, i, DAY_MS);
+        for (uint32_t i = 1; i < 2 * KEYS; i++) {
+            if (i == tick_at) store_tick(store, 0, 100, WALL);
+            put(store, NEW + 2 * i + 1, DAY_MS); /* odd numbers cause no tick */
+            if (i % 5 == 0) (void)get(store, 1 + i / 5 % BUSY);
+        }
+        cr_expect(percent_left(store, 1, BUSY) == 100, "%u", tick_at);
+        free_cache(store);
     }
-    cr_expect(percent_left(store, 1, BUSY) == 100);
-    free_cache(store);
 }
 
 CASE(eviction, new_keys_displace_popular_ones_that_lie_unused)

@@ -118,13 +118,16 @@ static const struct {
     bool is_certain; /* a node that is merely down does not cause it */
 } dial_texts[] = {
     [DIAL_NO_NAME] = {"its name does not resolve",
-                      "Check the spelling, and this machine's DNS."},
+                      "Check the spelling, and this machine's DNS.", false,
+                      false},
     [DIAL_NO_ANSWER] = {"there is no answer",
                         "Its machine is down, the address is wrong, or a "
-                        "firewall blocks the port."},
+                        "firewall blocks the port.",
+                        false, false},
     [DIAL_NO_LISTENER] = {"the connection is refused",
                           "Start that node. If it runs, check its bus-bind "
-                          "and bus-port, and the firewall."},
+                          "and bus-port, and the firewall.",
+                          false, false},
     [DIAL_TLS] = {"TLS fails",
                   "Both nodes need the same tls-cluster, and valid "
                   "certificates from a CA that the other one trusts.",
@@ -132,7 +135,8 @@ static const struct {
     [DIAL_CLOSED] = {"it closes the connection",
                      "Unless it is loading its data, check that this is its "
                      "bus port, and that both nodes have the same tls-cluster "
-                     "and ring-secret."},
+                     "and ring-secret.",
+                     false, false},
     [DIAL_NOT_BUS] = {"it does not answer as a bus port",
                       "Unless that node is frozen, the port is wrong: the bus "
                       "port is the client port plus 10000, or bus-port.",

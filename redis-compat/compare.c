@@ -773,8 +773,8 @@ is_own_advice(struct comparing *comparing, const struct tree *a,
               const struct tree *b)
 {
     static const char *const openings[] = {
-        "ERR An LFU maxmemory policy is not selected, access frequency not "
-        "tracked. ",
+        ("ERR An LFU maxmemory policy is not selected, access frequency not "
+         "tracked. "),
         "ERR An LFU maxmemory policy is selected, idle time not tracked. ",
         "ERR This Redis instance is not configured to use an ACL file. ",
         "ERR DEBUG command not allowed. ",

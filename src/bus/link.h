@@ -99,6 +99,7 @@ struct link {
     uint8_t version;           /* settled by the handshake */
     enum link_refusal refusal; /* why it is BROKEN, if refused */
     bool was_refused_by_peer;
+    uint8_t dial_cause; /* why its connection failed; only its user reads it */
     char reason[LINK_REASON_MAX + 1]; /* for the log; "" if none */
     const struct link_ring *ring;
     struct node_id peer; /* known once OPEN; the caller may expect one */

@@ -331,8 +331,7 @@ struct bus_link {
     bool is_counted;    /* members know that it is open: members_meet */
     int64_t made_ms;    /* its nonce is as old */
     int64_t open_ms;
-    enum dial_cause cause; /* from dial_fault_explain() */
-    uint8_t peer_level;    /* the feature level that the peer supports */
+    uint8_t peer_level; /* the feature level that the peer supports */
     enum link_close own_close, peer_close; /* this node stops; the peer does */
     char address[BUS_ADDRESS_MAX];
     struct round_trip_probe probe;

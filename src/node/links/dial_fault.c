@@ -8,7 +8,7 @@ void
 dial_fault_explain(struct link *link, enum dial_cause cause, const char *detail)
 {
     if (link->state == LINK_BROKEN) return;
-    ((struct bus_link *)link->owner)->cause = cause;
+    link->dial_cause = (uint8_t)cause;
     (void)snprintf(link->reason, sizeof(link->reason), "%s", detail);
 }
 
@@ -39,9 +39,9 @@ cause_of(const struct bus_link *link)
     case LINK_REFUSED_REPLICAS: return DIAL_REFUSED;
     }
     if (link->link.state == LINK_BROKEN) return DIAL_FINE; /* by this node */
-    if (link->link.state == LINK_GREETING && link->cause != DIAL_TLS)
+    if (link->link.state == LINK_GREETING && link->link.dial_cause != DIAL_TLS)
         return DIAL_CLOSED;
-    return link->cause;
+    return (enum dial_cause)link->link.dial_cause;
 }
 
 void

@@ -74,8 +74,10 @@ def test_latency_names_the_link_node_key_and_client(make_ring):
 
     ring.delay([ring[2]], [ring[0]], 0)
     wait_for(lambda: "Slow link: " in ring[0].ctl("latency").stdout)
-    assert any("cache-1" in row["text"] and "cache-2" in row["text"]
-               for row in ask(ring[0], "status")["suspects"])
+    # Until the round trips have settled, the suspect may be another.
+    wait_slowly(lambda: any(
+        "cache-1" in row["text"] and "cache-2" in row["text"]
+        for row in ask(ring[0], "status")["suspects"]))
 
 
 @pytest.mark.full

@@ -2,7 +2,6 @@
 
 #include "base/memory.h"
 #include "replication/host/directory.h"
-#include "replication/host/sets.h"
 
 /* The state of a slot at one holder. Above ASKED, it counts the ticks since. */
 enum { UNMARKED, MARKED, ASKED };
@@ -178,7 +177,9 @@ own_writes_answer(struct sets *sets, uint16_t node,
         return;
     /* Until this node finds the primary too, it would use a fork that lacks
      * the committed writes. The question is repeated. */
-    if (answer->copies > 0 && !sets_is_ordered(sets, slot)) return;
+    if (answer->copies > 0 &&
+        !(view_of(sets, slot)->published & SLOT_IS_ORDERED))
+        return;
     /* Readers take no lock, so the slot must not be unmarked in between. */
     if (answer->term != RING_NOBODY)
         own_writes_mark(sets, (uint16_t)answer->term, slot);

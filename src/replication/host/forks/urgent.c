@@ -3,7 +3,6 @@
 #include "replication/host/forks/locked_cells.h"
 #include "replication/host/forks/targets.h"
 #include "replication/host/guard.h"
-#include "replication/host/sets.h"
 
 /* A question that is dropped for either reason is asked again. */
 enum { QUESTION_MS = 3000, QUESTIONS_MAX = 4 * SLOT_COUNT };
@@ -100,13 +99,18 @@ urgent_answer(struct sets *sets, const struct cells_message *answer)
     delivery_answer(&urgent->hints, answer, sets->time.now_ms);
 }
 
+static const struct set_view *
+view_of(const struct sets *sets, uint32_t slot)
+{
+    return &sets->present.views[sets->present.table->of_slot[slot]];
+}
+
 /* Return true if the slot's writes have committed, or are at *acting. */
 static bool
 is_delivered(const struct sets *sets, uint32_t slot, uint32_t *acting)
 {
     const struct urgent *urgent = &sets->sloppy.urgent;
-    const struct set_view *view =
-        &sets->present.views[sets->present.table->of_slot[slot]];
+    const struct set_view *view = view_of(sets, slot);
 
     *acting = RING_NOBODY;
     if (delivery_is_clean(&urgent->keys, slot) &&
@@ -129,7 +133,8 @@ answer_questions(struct sets *sets)
         uint32_t acting;
 
         if (is_delivered(sets, all[i].slot, &acting)) {
-            bool has_primary = sets_is_ordered(sets, all[i].slot);
+            bool has_primary =
+                view_of(sets, all[i].slot)->published & SLOT_IS_ORDERED;
 
             sets->sloppy.keys_host.links.send(
                 sets, all[i].node,

@@ -272,7 +272,8 @@ flush_as_a_partition_heals(const struct sim_ring *ring, uint32_t seed)
             sim_connect(sim, (bridge + i % (NODES - 1)) % NODES, 0, NULL, NULL,
                         ignore_reply);
     sim_partition(sim, 1U << coordinator, others & ~(1U << bridge));
-    (void)sim_run_for(sim, 1000 + (int64_t)rng_below(sim_rng(sim), 1000));
+    /* A set forks only after the wait for its quorum. */
+    (void)sim_run_for(sim, 4000 + (int64_t)rng_below(sim_rng(sim), 1000));
     sim_say(sim, coordinator, 0, "FLUSHDB\r\n");
     write_pairs(&scene, 20);
     for (uint32_t i = 0; i < NODES; i++)

@@ -1,7 +1,7 @@
 """Use redis-py's cluster client until the key "stop" exists.
 
 With the argument "patched", apply the remedy for version 4.3 that
-utils/docs/cluster-clients.md gives.
+utils/docs/reference/cluster-clients.md gives.
 """
 
 import itertools

@@ -213,7 +213,7 @@ def test_info_has_every_module(start_admin):
 
 def test_acl_rules_hold(start_admin):
     admin = start_admin("--admin-bind", "*")
-    command, = code_blocks("monitoring.md", "Access", "")
+    command, = code_blocks("reference/monitoring.md", "Access", "")
     admin.node.call(*command.split())
     user = basic("metrics", "PASSWORD")
     assert "\nkula_ring_members 1\n" in admin.request("/metrics", user).body

@@ -22,7 +22,7 @@ from harness import CTL, SERVER, TOP, run, wait_for
 from ports import BUS_ABOVE, free_port
 
 DOCS = TOP / "utils/docs"
-PAGES = sorted(DOCS.glob("*.md"))
+PAGES = sorted(DOCS.rglob("*.md"))
 # A busy machine must not turn a slow reply into NOQUORUM.
 PATIENCE = "--quorum-timeout-ms 30000"
 
@@ -155,7 +155,7 @@ class Hosts:
 def hosts(root):
     """The three-node ring of the deployment page."""
     hosts = Hosts(root)
-    output = hosts.follow("deployment.md", "Start a ring")
+    output = hosts.follow("reference/deployment.md", "Start a ring")
     assert "HEALTHY: ring shop, 3 nodes" in output
     assert output.endswith("OK\nhello\n")
     password = root / hosts.addresses[0] / "etc/kula/password.conf"
@@ -164,13 +164,14 @@ def hosts(root):
 
 
 def test_add_node_back_up_and_restore(hosts):
-    output = hosts.follow("deployment.md", "Add a node")
+    output = hosts.follow("reference/deployment.md", "Add a node")
     assert "HEALTHY: ring shop, 4 nodes" in output
     assert output.endswith("\nhello\n")
-    hosts.follow("persistence.md", "Back up")
+    hosts.follow("reference/persistence.md", "Back up")
     assert hosts.client("127.0.2.2").set("greeting", "after the backup")
-    assert hosts.follow("persistence.md", "Restore").endswith("\nhello\n")
-    output = hosts.follow("membership.md", "Take a node out")
+    output = hosts.follow("reference/persistence.md", "Restore")
+    assert output.endswith("\nhello\n")
+    output = hosts.follow("reference/membership.md", "Take a node out")
     assert "HEALTHY: ring shop, 3 nodes" in output
 
 
@@ -179,8 +180,8 @@ def test_proxy_works_with_tls_and_users(root, make_node, authority):
     if not haproxy:
         pytest.skip("haproxy is not installed")
     hosts = Hosts(root)
-    directives, = code_blocks("connecting.md", "A proxy", "conf")
-    block, = code_blocks("connecting.md", "A proxy", "haproxy")
+    directives, = code_blocks("reference/connecting.md", "A proxy", "conf")
+    block, = code_blocks("reference/connecting.md", "A proxy", "haproxy")
     node = make_node("--user", "default", "off",
                      "--user", "app", "on", ">secret", "~*", "+@all")
     node.host, node.port = hosts.addresses[0], hosts.port
@@ -264,7 +265,7 @@ def test_pages_are_listed_installed_and_linked():
         assert page.name in (DOCS / "local.mk").read_text()
         for name, anchor in re.findall(r"\]\(([^)#:]*)#?([^):]*)\)",
                                        page.read_text()):
-            target = (DOCS / name if name else page).read_text(
+            target = (page.parent / name if name else page).read_text(
                 errors="replace").lower()
             anchors = [re.sub(r"[^\w -]", "", heading).replace(" ", "-")
                        for heading in re.findall(r"^#+ (.*)", target, re.M)]
@@ -274,7 +275,7 @@ def test_pages_are_listed_installed_and_linked():
 def test_reference_has_every_kula_command(start_node):
     client = start_node().client()
     client.response_callbacks.clear()
-    page = (DOCS / "commands.md").read_text()
+    page = (DOCS / "reference/commands.md").read_text()
     names = {name.upper() for name in client.execute_command("COMMAND", "LIST")
              if name.startswith("kula.")}
     assert names == set(re.findall(r"^\| `(KULA\.\w+)", page, re.M))

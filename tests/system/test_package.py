@@ -131,7 +131,8 @@ def boot(root):
     its timeouts do not depend on the share of the host's CPU that it gets."""
     shutil.copy(TOP / "tests/system/package_guest", root.file("/root"))
     root.write("/root/manual",
-               code_blocks("deployment.md", "Run under systemd", "sh")[0])
+               code_blocks("reference/deployment.md", "Run under systemd",
+                           "sh")[0])
     root.write("/etc/systemd/system/guest.service", UNIT)
     kernel, = root.path.glob("boot/vmlinuz-*")
     initrd, = root.path.glob("boot/initrd.img-*")

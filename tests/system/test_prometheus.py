@@ -27,7 +27,7 @@ def promtool(*arguments, **options):
 
 @pytest.mark.parametrize("name", ["monitoring/alerts.yml",
                                   "monitoring/dashboard.json",
-                                  "docs/monitoring.md"])
+                                  "docs/reference/monitoring.md"])
 def test_only_existing_metrics_are_named(name):
     table = set(re.findall(r'{"(\w+)",', (
         TOP / "src/admin/metric_table.c").read_text()))
@@ -80,7 +80,7 @@ def start_prometheus(tmp_path):
             return []
 
     def start(targets, password):
-        config, = code_blocks("monitoring.md", "Prometheus", "yaml")
+        config, = code_blocks("reference/monitoring.md", "Prometheus", "yaml")
         config = re.sub(r"targets: .*", f"targets: {targets}", config)
         config = config.replace("/usr/share/kula/monitoring", str(MONITORING))
         config = config.replace("/etc/prometheus", str(tmp_path))

@@ -1,36 +1,43 @@
 # The manual is installed beside README.
+referencedir = $(docdir)/reference
+internalsdir = $(docdir)/internals
+
 dist_doc_DATA += \
-	utils/docs/architecture.md \
-	utils/docs/autoscaling.md \
-	utils/docs/benchmarks.md \
-	utils/docs/capacity.md \
-	utils/docs/cluster-clients.md \
-	utils/docs/colocation.md \
-	utils/docs/commands.md \
-	utils/docs/connecting.md \
-	utils/docs/consistency.md \
-	utils/docs/console.png \
-	utils/docs/contributing.md \
-	utils/docs/data-centres.md \
-	utils/docs/deployment.md \
-	utils/docs/documents.md \
 	utils/docs/from-redis.md \
-	utils/docs/glossary.md \
-	utils/docs/kubernetes.md \
-	utils/docs/latency.md \
-	utils/docs/limits.md \
-	utils/docs/membership.md \
-	utils/docs/migration.md \
-	utils/docs/monitoring.md \
-	utils/docs/operations.md \
-	utils/docs/persistence.md \
-	utils/docs/pipelines.md \
-	utils/docs/pubsub.md \
-	utils/docs/redis-compatibility.md \
-	utils/docs/release-notes.md \
-	utils/docs/scripting.md \
-	utils/docs/security.md \
-	utils/docs/sizing.md \
-	utils/docs/transactions.md \
 	redis-compat/DIFFERENCES \
 	redis-compat/commands.tsv
+
+dist_reference_DATA = \
+	utils/docs/reference/autoscaling.md \
+	utils/docs/reference/benchmarks.md \
+	utils/docs/reference/capacity.md \
+	utils/docs/reference/cluster-clients.md \
+	utils/docs/reference/colocation.md \
+	utils/docs/reference/commands.md \
+	utils/docs/reference/connecting.md \
+	utils/docs/reference/consistency.md \
+	utils/docs/reference/console.png \
+	utils/docs/reference/data-centres.md \
+	utils/docs/reference/deployment.md \
+	utils/docs/reference/documents.md \
+	utils/docs/reference/glossary.md \
+	utils/docs/reference/kubernetes.md \
+	utils/docs/reference/latency.md \
+	utils/docs/reference/limits.md \
+	utils/docs/reference/membership.md \
+	utils/docs/reference/migration.md \
+	utils/docs/reference/monitoring.md \
+	utils/docs/reference/operations.md \
+	utils/docs/reference/persistence.md \
+	utils/docs/reference/pipelines.md \
+	utils/docs/reference/pubsub.md \
+	utils/docs/reference/redis-compatibility.md \
+	utils/docs/reference/release-notes.md \
+	utils/docs/reference/scripting.md \
+	utils/docs/reference/security.md \
+	utils/docs/reference/sizing.md \
+	utils/docs/reference/transactions.md
+
+dist_internals_DATA = \
+	utils/docs/internals/architecture.md \
+	utils/docs/internals/contributing.md

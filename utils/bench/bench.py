@@ -318,13 +318,17 @@ def start_ring(stack, read, write, address_of=None, count=3, options=(),
         nodes.append(Server("kula", command, port, folder, cores))
         nodes[-1].cluster_port = cluster_port
         stack.callback(nodes[-1].__exit__)
+    wait_for_ring(nodes)
+    return nodes
+
+
+def wait_for_ring(nodes: list[Server]) -> None:
     done = subprocess.run(
-        [find_binary("KULA_CTL", "src/kula-ctl"), "-p", str(ports[0]), "status",
-         "--nodes", str(count), "--wait=120"], capture_output=True, text=True,
-        check=False)
+        [find_binary("KULA_CTL", "src/kula-ctl"), "-p", str(nodes[0].port),
+         "status", "--nodes", str(len(nodes)), "--wait=120"],
+        capture_output=True, text=True, check=False)
     if done.returncode != 0:
         raise Failure("the ring did not come up: " + done.stdout)
-    return nodes
 
 
 def start_replicated(stack, address_of=None):
@@ -393,9 +397,10 @@ def cpu_us(servers):
                in Path(f"/proc/{server.pid}/task").glob("*/schedstat")) / 1000
 
 
-def load(server, core=1, timeout=900, others=(), **options):
+def load(server, core=1, timeout=900, others=(), launcher=(), **options):
     """Runs the generator; gives its figures as a dictionary. The servers in
     `others` get equal shares of the connections. A list repeats its option.
+    `launcher` has words to put before the command.
     """
     ports = ",".join(str(each.port) for each in (server, *others))
     command = [find_binary("KULA_LOAD", "utils/bench/kula-load"), "--json",
@@ -412,8 +417,8 @@ def load(server, core=1, timeout=900, others=(), **options):
         elif value is not None and value is not False:
             command += [name, str(value)]
     try:
-        done = subprocess.run(command, capture_output=True, timeout=timeout,
-                              text=True, check=False,
+        done = subprocess.run([*launcher, *command], capture_output=True,
+                              timeout=timeout, text=True, check=False,
                               preexec_fn=child_setup(None))
     except subprocess.TimeoutExpired:
         raise Failure(f"{server.name}: the load did not end") from None

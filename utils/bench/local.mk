@@ -6,6 +6,7 @@ utils_bench_kula_load_SOURCES = \
 	utils/bench/load/keys.c utils/bench/load/keys.h \
 	utils/bench/load/mix.c utils/bench/load/mix.h \
 	utils/bench/load/options.c utils/bench/load/options.h \
+	utils/bench/load/routes.c utils/bench/load/routes.h \
 	utils/bench/load/usage.c utils/bench/load/usage.h \
 	utils/bench/load/wire.c utils/bench/load/wire.h
 utils_bench_kula_load_LDADD = -lm
@@ -58,6 +59,11 @@ EXTRA_DIST += \
 	utils/bench/tls-storm \
 	utils/bench/publish \
 	utils/bench/types \
+	utils/bench/virtual/machine.c utils/bench/virtual/machine.h \
+	utils/bench/virtual/network.c utils/bench/virtual/network.h \
+	utils/bench/virtual/process.c utils/bench/virtual/process.h \
+	utils/bench/virtual/sockets.c \
+	utils/bench/virtual_cores.py \
 	utils/bench/wide \
 	utils/bench/workers \
 	utils/bench/workloads

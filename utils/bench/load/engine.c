@@ -11,6 +11,9 @@
  * With a rate, batches fall due at fixed times, whatever the server does, and
  * the first idle connection takes the next. Latency is counted from the due
  * time: a server that stalls is charged for all who would have waited.
+ *
+ * With users, each finished batch is followed by one to a random port. It waits
+ * there if all of the port's connections are busy.
  */
 #include "engine.h"
 
@@ -39,6 +42,8 @@ struct op {
 
 struct conn {
     int fd;
+    uint32_t port; /* an index */
+    struct conn *next_idle;
     bool is_blocked;            /* out has bytes that the socket did not take */
     uint32_t op_count, op_next; /* batch under way; equal: idle */
     uint32_t missed_count;
@@ -50,10 +55,16 @@ struct conn {
     struct wire_parser parser;
 };
 
+struct port {
+    struct conn *idle;
+    uint32_t waiting_users;
+};
+
 struct engine {
     struct engine_spec spec;
     struct keys_pool pool;
     struct conn *conns;
+    struct port *ports;
     int epoll_fd;
     char *received;
 
@@ -114,6 +125,7 @@ conn_open(struct engine *engine, struct conn *conn)
     size_t batch = spec->pipeline_max;
     int on = 1;
 
+    conn->port = (uint32_t)(conn - engine->conns) % spec->port_count;
     conn->ops = calloc(batch + 1, sizeof(*conn->ops));
     conn->missed = calloc(batch, sizeof(*conn->missed));
     conn->out =
@@ -152,13 +164,14 @@ engine_new(const struct engine_spec *spec)
     engine->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     engine->received = malloc(RECEIVE_BYTES);
     engine->conns = calloc(spec->connection_count, sizeof(*engine->conns));
+    engine->ports = calloc(spec->port_count, sizeof(*engine->ports));
     if (engine->conns != NULL) {
         for (i = 0; i < spec->connection_count; i++) {
             engine->conns[i].fd = -1;
         }
     }
     if (engine->epoll_fd < 0 || engine->received == NULL ||
-        engine->conns == NULL ||
+        engine->conns == NULL || engine->ports == NULL ||
         !keys_pool_init(&engine->pool, pool_bytes, spec->is_json_values)) {
         complain("start");
         goto fail;
@@ -190,6 +203,7 @@ engine_free(struct engine *engine)
     if (engine->epoll_fd >= 0) close(engine->epoll_fd);
     keys_pool_deinit(&engine->pool);
     free(engine->conns);
+    free(engine->ports);
     free(engine->received);
     free(engine);
 }
@@ -251,6 +265,13 @@ draw_op(const struct engine_run *run, struct op *op)
     return slot >= run->slot_first && slot <= run->slot_last;
 }
 
+static uint32_t
+draw_port(const struct engine *engine, const struct op *op)
+{
+    return routes_draw(engine->spec.routes, wire_slot(op->command, op->key),
+                       op->is_set, engine->run->keys);
+}
+
 /* Builds the next batch; it stays empty when the run is over. */
 static void
 conn_fill(struct engine *engine, struct conn *conn)
@@ -271,9 +292,13 @@ conn_fill(struct engine *engine, struct conn *conn)
     conn->missed_count = 0;
     while (conn->op_count < run->pipeline && may_draw(engine)) {
         struct op op = {0};
+        bool is_wanted = draw_op(run, &op);
 
+        if (engine->spec.routes != NULL && run->user_count > 0 &&
+            draw_port(engine, &op) != conn->port)
+            continue;
         engine->drawn++;
-        if (draw_op(run, &op)) put_op(engine, conn, op);
+        if (is_wanted) put_op(engine, conn, op);
     }
     if (run->wait_count > 0 && conn->op_count > 0) {
         conn->ops[conn->op_count++] = (struct op){.is_wait = true};
@@ -321,6 +346,44 @@ conn_start(struct engine *engine, struct conn *conn, uint64_t since_ns)
     engine->busy_count++;
     conn->since_ns = since_ns;
     return conn_send(engine, conn);
+}
+
+/* Start the batch of a waiting user, if the port has an idle connection. */
+static bool
+serve_port(struct engine *engine, struct port *port, uint64_t now_ns)
+{
+    struct conn *conn = port->idle;
+
+    if (conn == NULL || port->waiting_users == 0) return true;
+    port->idle = conn->next_idle;
+    port->waiting_users--;
+    return conn_start(engine, conn, now_ns);
+}
+
+static bool
+release_conn(struct engine *engine, struct conn *conn, uint64_t now_ns)
+{
+    struct port *port = &engine->ports[conn->port];
+
+    conn->next_idle = port->idle;
+    port->idle = conn;
+    return serve_port(engine, port, now_ns);
+}
+
+static bool
+start_user(struct engine *engine, uint64_t now_ns)
+{
+    struct op sample = {0};
+    uint32_t port;
+
+    if (engine->spec.routes == NULL) {
+        port = keys_random(engine->run->keys, engine->spec.port_count);
+    } else { /* each port gets batches in proportion to its requests */
+        (void)draw_op(engine->run, &sample);
+        port = draw_port(engine, &sample);
+    }
+    engine->ports[port].waiting_users++;
+    return serve_port(engine, &engine->ports[port], now_ns);
 }
 
 static void
@@ -411,6 +474,8 @@ conn_receive(struct engine *engine, struct conn *conn)
         engine->is_over = true;
     }
     if (engine->run->rate > 0 && !engine->is_over) return true;
+    if (engine->run->user_count > 0)
+        return release_conn(engine, conn, now_ns) && start_user(engine, now_ns);
     return conn_start(engine, conn, now_ns);
 }
 
@@ -444,10 +509,23 @@ start_due(struct engine *engine)
 }
 
 static bool
+start_users(struct engine *engine)
+{
+    memset(engine->ports, 0, engine->spec.port_count * sizeof(*engine->ports));
+    for (uint32_t i = 0; i < engine->spec.connection_count; i++)
+        (void)release_conn(engine, &engine->conns[i], 0); /* nobody waits */
+    for (uint32_t i = 0; i < engine->run->user_count; i++) {
+        if (!start_user(engine, clock_now_ns())) return false;
+    }
+    return true;
+}
+
+static bool
 start_all(struct engine *engine)
 {
     uint32_t i;
 
+    if (engine->run->user_count > 0) return start_users(engine);
     for (i = 0; i < engine->spec.connection_count; i++) {
         struct conn *conn = &engine->conns[i];
 

@@ -11,6 +11,7 @@
 #include "hist.h"
 #include "keys.h"
 #include "mix.h"
+#include "routes.h"
 #include "wire.h"
 
 #include <stdbool.h>
@@ -25,6 +26,7 @@ struct engine_spec {
     socklen_t address_len;
     const uint16_t *ports; /* of an IP address, used in turn */
     uint32_t port_count;
+    const struct routes *routes; /* NULL: any port serves any key */
     enum wire_protocol protocol;
     uint32_t connection_count;
     uint32_t pipeline_max;    /* of all runs */
@@ -38,6 +40,7 @@ struct engine_spec {
 struct engine_run {
     struct keys *keys;
     uint32_t pipeline;
+    uint32_t user_count; /* batches under way; 0: one for each connection */
     uint32_t get_percent;
     const struct mix *mix;          /* sent in place of GET and SET, or NULL */
     uint32_t slot_first, slot_last; /* its other requests are skipped */

@@ -10,6 +10,7 @@
 #include "usage.h"
 
 #include <arpa/inet.h>
+#include <dlfcn.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <sched.h>
@@ -99,6 +100,38 @@ preload(struct engine *engine, const struct options *options,
     return true;
 }
 
+/* A cluster's replica serves only connections that have sent READONLY. */
+static bool
+allow_replica_reads(struct engine *engine, const struct options *options,
+                    struct report *report)
+{
+    struct mix mix = {0};
+    struct keys keys;
+    struct engine_run run = {
+        .keys = &keys,
+        .pipeline = 1,
+        .mix = &mix,
+        .slot_last = WIRE_SLOTS - 1,
+        .request_limit = options->connection_count,
+    };
+
+    keys_init(&keys, &options->keys);
+    return mix_add(&mix, "READONLY", false) &&
+           engine_run(engine, &run, &report->measured);
+}
+
+/* On virtual cores, the servers count during the same requests. */
+static void
+mark_measurement(bool is_on)
+{
+    void *symbol = dlsym(RTLD_DEFAULT, "process_measure");
+    void (*mark)(bool);
+
+    if (symbol == NULL) return;
+    memcpy(&mark, &symbol, sizeof(mark));
+    mark(is_on);
+}
+
 static bool
 read_usage(const struct options *options, struct usage *server,
            struct usage *generator)
@@ -122,6 +155,7 @@ measure(struct engine *engine, const struct options *options,
     struct engine_run run = {
         .keys = &keys,
         .pipeline = options->pipeline,
+        .user_count = options->user_count,
         .get_percent = options->get_percent,
         .mix = options->mix.count > 0 ? &options->mix : NULL,
         .slot_first = options->slot_first,
@@ -146,7 +180,9 @@ measure(struct engine *engine, const struct options *options,
     run.request_limit = options->request_count;
     run.time_limit_ns = (uint64_t)(options->seconds * 1e9);
     if (!read_usage(options, &server_from, &generator_from)) return false;
+    mark_measurement(true);
     if (!engine_run(engine, &run, &report->measured)) return false;
+    mark_measurement(false);
     if (!read_usage(options, &server_to, &generator_to)) return false;
     report->server = usage_between(&server_from, &server_to);
     report->generator = usage_between(&generator_from, &generator_to);
@@ -251,6 +287,7 @@ load(const struct options *options)
         .is_json_values = options->is_json_values,
         .verifies = options->verifies,
     };
+    struct routes *routes = NULL;
     struct engine *engine;
     bool is_done;
 
@@ -258,11 +295,19 @@ load(const struct options *options)
         spec.pipeline_max = PRELOAD_PIPELINE;
     }
     if (!pin_to(options->cpu) || !resolve(options, &spec)) return 1;
+    if (options->routes_path != NULL) {
+        routes = routes_read(options->routes_path, options->port_count);
+        if (routes == NULL) return 1;
+    }
+    spec.routes = routes;
     engine = engine_new(&spec);
-    if (engine == NULL) return 1;
-    is_done = (!options->preloads || preload(engine, options, &report)) &&
-              measure(engine, options, &report);
+    is_done =
+        engine != NULL &&
+        (routes == NULL || allow_replica_reads(engine, options, &report)) &&
+        (!options->preloads || preload(engine, options, &report)) &&
+        measure(engine, options, &report);
     engine_free(engine);
+    free(routes);
     if (!is_done) return 1;
     print_report(options, &report);
     return report.measured.mismatches > 0 ? 1 : 0;

@@ -22,6 +22,12 @@ static const char HELP[] =
     "\n"
     "Load\n"
     "  --connections N       (50)\n"
+    "  --users N             keep N batches under way, each to a random port,\n"
+    "                        so that a slow server gets its full share\n"
+    "  --routes FILE         with --users, be a cluster client that batches "
+    "by\n"
+    "                        server. A line 'r 0 99 2' lets the third port\n"
+    "                        serve reads of slots 0 to 99; 'w' is for writes\n"
     "  --pipeline N          requests in a batch; the next batch is sent when\n"
     "                        all replies have come (1)\n"
     "  --keys N              number of different keys (1000000)\n"
@@ -73,6 +79,8 @@ enum option_id {
     OPT_PROTOCOL,
     OPT_PID,
     OPT_CONNECTIONS,
+    OPT_USERS,
+    OPT_ROUTES,
     OPT_PIPELINE,
     OPT_KEYS,
     OPT_FIRST_KEY,
@@ -111,6 +119,8 @@ static const struct option OPTIONS[] = {
     {"protocol", required_argument, NULL, OPT_PROTOCOL},
     {"pid", required_argument, NULL, OPT_PID},
     {"connections", required_argument, NULL, OPT_CONNECTIONS},
+    {"users", required_argument, NULL, OPT_USERS},
+    {"routes", required_argument, NULL, OPT_ROUTES},
     {"pipeline", required_argument, NULL, OPT_PIPELINE},
     {"keys", required_argument, NULL, OPT_KEYS},
     {"first-key", required_argument, NULL, OPT_FIRST_KEY},
@@ -266,6 +276,8 @@ take(struct options *o, int id, const char *value)
     case OPT_PID: return parse_u32(value, 1, INT32_MAX, &o->server_pid);
     case OPT_CONNECTIONS:
         return parse_u32(value, 1, 60000, &o->connection_count);
+    case OPT_USERS: return parse_u32(value, 1, 60000, &o->user_count);
+    case OPT_ROUTES: o->routes_path = value; return true;
     case OPT_PIPELINE: return parse_u32(value, 1, 10000, &o->pipeline);
     case OPT_KEYS: return parse_u32(value, 1, KEYS_COUNT_MAX, &o->keys.count);
     case OPT_FIRST_KEY:
@@ -342,6 +354,13 @@ check(struct options *options, bool has_requests, bool has_seconds)
         (options->mix.count == 0 || options->request_count == 0 ||
          options->warmup_seconds > 0.0))
         return wrong("--slots needs --command and --requests, and no --warmup");
+    if (options->user_count > 0 &&
+        (options->rate > 0 || options->connection_count < options->port_count))
+        return wrong("--users needs a connection for each port, and no --rate");
+    if (options->routes_path != NULL &&
+        (options->user_count == 0 || options->mix.count == 0 ||
+         options->preloads))
+        return wrong("--routes needs --users and --command, and no --preload");
     if (options->mix.refill.count > 0 && options->mix.count == 0)
         return wrong("--refill needs --read");
     if (options->mix.count > 0) {

@@ -22,6 +22,8 @@ struct options {
     uint32_t server_pid; /* whose processor time is measured; 0: nobody's */
     int32_t cpu;         /* core of the generator; -1: any */
     uint32_t connection_count;
+    uint32_t user_count;     /* 0: every connection is always busy */
+    const char *routes_path; /* may be NULL */
     uint32_t pipeline;
     struct keys_spec keys;
     uint32_t value_bytes_min, value_bytes_max;

@@ -213,8 +213,9 @@ def test_info_has_every_module(start_admin):
 
 def test_acl_rules_hold(start_admin):
     admin = start_admin("--admin-bind", "*")
-    command, = code_blocks("reference/monitoring.md", "Access", "")
-    admin.node.call(*command.split())
+    config = code_blocks("install.md", "Configure the ring", "sh")[0]
+    rules = config.split("metrics.password)")[1].splitlines()[0].split()
+    admin.node.call("ACL", "SETUSER", "metrics", "on", ">PASSWORD", *rules)
     user = basic("metrics", "PASSWORD")
     assert "\nkula_ring_members 1\n" in admin.request("/metrics", user).body
     for path in ("/api/v1/slowlog", "/api/v1/key?name=a"):

@@ -3,7 +3,14 @@ referencedir = $(docdir)/reference
 internalsdir = $(docdir)/internals
 
 dist_doc_DATA += \
+	utils/docs/applications.md \
 	utils/docs/from-redis.md \
+	utils/docs/guarantees.md \
+	utils/docs/index.md \
+	utils/docs/install.md \
+	utils/docs/overview.md \
+	utils/docs/runbook.md \
+	utils/docs/troubleshooting.md \
 	redis-compat/DIFFERENCES \
 	redis-compat/commands.tsv
 
@@ -40,4 +47,7 @@ dist_reference_DATA = \
 
 dist_internals_DATA = \
 	utils/docs/internals/architecture.md \
-	utils/docs/internals/contributing.md
+	utils/docs/internals/budgets.md \
+	utils/docs/internals/contributing.md \
+	utils/docs/internals/placement.md \
+	utils/docs/internals/ranks.md

@@ -1,5 +1,6 @@
 # Prometheus alert rules. They assume one scrape job per ring, with a name that
-# starts with "kula". alerts_test.yml has their tests.
+# starts with "kula". alerts_test.yml has their tests. For what to do, see
+# "Alerts" in troubleshooting.md.
 groups:
   - name: kula
     rules:

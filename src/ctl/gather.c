@@ -34,6 +34,26 @@ port_of(const struct ctl *ctl, const redisReply *row)
     return port != 0 ? port : value_int(row, "port");
 }
 
+static int64_t
+client_port_of(const struct ctl *ctl, const redisReply *row)
+{
+    return value_int(row, ctl->tls.is_on ? "client_tls_port" : "client_port");
+}
+
+static const char *
+host_to_dial(const struct ctl *ctl, const struct gathered *node)
+{
+    return node->is_published ? value_text(node->row, "client_host")
+                              : host_of(ctl, node->row);
+}
+
+static uint16_t
+port_to_dial(const struct ctl *ctl, const struct gathered *node)
+{
+    return (uint16_t)(node->is_published ? client_port_of(ctl, node->row)
+                                         : port_of(ctl, node->row));
+}
+
 static void
 keep_error(struct gathered *node, const struct peer *peer)
 {
@@ -50,8 +70,8 @@ gather_open(struct peer *peer, const struct ctl *ctl,
                              : OTHERS_TIMEOUT_MS;
 
     if (node->is_first) return peer_open_first(peer, ctl);
-    return peer_open(peer, ctl, host_of(ctl, node->row),
-                     (uint16_t)port_of(ctl, node->row), timeout_ms);
+    return peer_open(peer, ctl, host_to_dial(ctl, node),
+                     port_to_dial(ctl, node), timeout_ms);
 }
 
 void
@@ -110,6 +130,43 @@ fails(struct gather *gather, const struct peer *peer)
     return false;
 }
 
+static bool
+is_first_forwarded(const struct ctl *ctl)
+{
+    struct peer peer;
+    bool is_forwarded = peer_open_first(&peer, ctl) && peer_is_forwarded(&peer);
+
+    peer_close(&peer);
+    return is_forwarded;
+}
+
+static const char *
+canonical(const char *host)
+{
+    return strcmp(host, "localhost") == 0 ? "127.0.0.1" : host;
+}
+
+/* A user who came in by one node's published address can reach the others by
+ * theirs. An address that nodes share is a balancer's. The connection must be
+ * forwarded, because 127.0.0.1:6379 also exists inside a container. */
+static void
+choose_addresses(struct gather *gather, const struct ctl *ctl)
+{
+    uint32_t matches = 0;
+
+    for (uint32_t i = 0; i < gather->count; i++) {
+        const redisReply *row = gather->nodes[i].row;
+
+        matches += client_port_of(ctl, row) == ctl->port &&
+                   strcmp(canonical(value_text(row, "client_host")),
+                          canonical(ctl->host)) == 0;
+    }
+    if (matches != 1 || !is_first_forwarded(ctl)) return;
+    for (uint32_t i = 0; i < gather->count; i++)
+        gather->nodes[i].is_published =
+            client_port_of(ctl, gather->nodes[i].row) != 0;
+}
+
 void
 gather_list_nodes(struct gather *gather, const struct ctl *ctl)
 {
@@ -125,6 +182,7 @@ gather_list_nodes(struct gather *gather, const struct ctl *ctl)
     }
     if (gather->count > 1)
         qsort(gather->nodes, gather->count, sizeof(*gather->nodes), by_number);
+    choose_addresses(gather, ctl);
 }
 
 static bool
@@ -178,8 +236,7 @@ gather_is_outside(const struct gather *gather, const struct ctl *ctl)
         if (!gather->nodes[i].is_first && gather->nodes[i].answer != NULL)
             return false;
     }
-    is_outside = peer_open_first(&peer, ctl) && peer_is_forwarded(&peer);
-    peer_close(&peer);
+    is_outside = is_first_forwarded(ctl);
     for (uint32_t i = 0; i < gather->count && is_outside && tried < PROBES_MAX;
          i++) {
         const struct gathered *node = &gather->nodes[i];
@@ -217,11 +274,11 @@ gather_by_number(const struct gather *gather, int64_t number)
 void
 gather_contact(struct ctl *ctl, const struct gathered *node)
 {
-    const char *host = value_text(node->row, "host");
+    const char *host = host_to_dial(ctl, node);
 
-    if (host[0] != '\0')
+    if (host != ctl->host)
         (void)snprintf(ctl->host, sizeof(ctl->host), "%s", host);
-    ctl->port = (uint16_t)port_of(ctl, node->row);
+    ctl->port = port_to_dial(ctl, node);
     ctl->socket_path = NULL;
 }
 

@@ -16,6 +16,7 @@ struct gathered {
     int64_t number;
     char address[CTL_HOST_MAX + 8]; /* host:port of clients */
     bool is_first;                  /* the node that was asked first */
+    bool is_published;              /* dial its client-announce-address */
     redisReply *answer;             /* owned; NULL: none */
     int code;                       /* why not */
     char error[CTL_ERROR_MAX];

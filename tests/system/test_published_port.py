@@ -68,6 +68,21 @@ def test_status(ring):
 
 
 @pytest.mark.full
+def test_published_addresses_lead_to_every_node(make_ring):
+    ring = make_ring(2, "--bus-bind", "127.0.0.1", "--announce-address",
+                     "127.0.0.1", "--client-announce-address", "127.0.0.1")
+    with published(ring[0]) as first, published(ring[1]) as second:
+        for node, port in zip(ring, (first, second)):
+            node.host = "127.0.0.2"
+            node.options += ["--client-announce-port", port]
+            node.start(wait=False)
+        wait_for(lambda: len(ring[0].call("KULA.NODES")) == 2 and
+                 run(CTL, "-p", first, "memory").returncode == 0)
+        assert "its view" not in run(CTL, "-p", first, "status").stdout
+        assert "does not answer" in ring[0].ctl("memory").stdout
+
+
+@pytest.mark.full
 def test_backup(ring, start_node, tmp_path):
     wait_for(lambda: len(ring[0].call("KULA.NODES")) == 5 and
              ring[0].ctl("ready").returncode == 0)

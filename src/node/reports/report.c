@@ -223,7 +223,7 @@ is_reachable(const struct report *report, const struct member_view *view)
            (ring_view_health(report->view, view->number) & PEER_REACHABLE);
 }
 
-enum { NODE_PAIRS = 26 };
+enum { NODE_PAIRS = 29 };
 
 static const char *
 phase_of(const struct member_facts *facts)
@@ -265,6 +265,17 @@ put_figures(struct report *report, const struct figures *figures)
     put_int(report, "ops_per_s", figures->ops_per_s);
 }
 
+/* The host is "" unless the node has a client-announce-address. */
+static void
+put_endpoint(struct report *report, const struct member_endpoint *endpoint)
+{
+    bool is_set = endpoint != NULL && endpoint->host[0] != '\0';
+
+    put_text(report, "client_host", is_set ? endpoint->host : "");
+    put_int(report, "client_port", is_set ? endpoint->port : 0);
+    put_int(report, "client_tls_port", is_set ? endpoint->tls_port : 0);
+}
+
 static void
 put_member(struct report *report, const struct member_view *view)
 {
@@ -297,6 +308,7 @@ put_member(struct report *report, const struct member_view *view)
     put_text(report, "name", view->extras != NULL ? view->extras->name : "");
     put_int(report, "tls_port",
             view->extras != NULL ? view->extras->tls_port : 0);
+    put_endpoint(report, view->endpoint);
 }
 
 /* A node without a ring: it owns all slots, and misses nothing. */
@@ -330,6 +342,7 @@ put_alone(struct report *report)
     put_text(report, "name", "");
     put_int(report, "tls_port",
             (uint64_t)settings_int(shared->settings, SETTING_TLS_PORT));
+    put_endpoint(report, NULL);
     report->shares = NULL;
 }
 

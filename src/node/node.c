@@ -58,7 +58,8 @@ static const char protected_text[] =
     "DENIED Redis is running in protected mode: this Kula node has no "
     "password, so it serves only clients on its own host. To admit others, run "
     "'CONFIG SET requirepass PASSWORD' on that host, which applies to the "
-    "whole ring. If a firewall keeps strangers out, you can instead put "
+    "whole ring. Start a container with '--requirepass PASSWORD'. "
+    "If a firewall keeps strangers out, you can instead put "
     "'protected-mode no' into each node's kula.conf and reload it.";
 
 /* ---- what commands ask of the process ---- */

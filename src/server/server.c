@@ -488,9 +488,11 @@ tick_disk(struct server *server)
 
     if (clock_mono_ms() < server->disk_due_ms) return;
     server->disk_due_ms = clock_mono_ms() + EVERY_MS;
+    /* As in df's percentage, reserved blocks are neither used nor free. */
     if (statvfs(".", &disk) == 0)
         vitals_note_disk(server->node, disk.f_bavail * disk.f_frsize,
-                         disk.f_blocks * disk.f_frsize);
+                         (disk.f_blocks - disk.f_bfree + disk.f_bavail) *
+                             disk.f_frsize);
 }
 
 static uint64_t
@@ -732,9 +734,13 @@ load_identity(struct server *server)
     if (err != ERR_OK) {
         log_line(LOG_LEVEL_WARNING, "cannot start: %s", why);
     } else if (!server->identity.is_kept) {
+        char dir[PATH_MAX];
+
         log_line(LOG_LEVEL_NOTICE,
-                 "the data directory is not writable, so the node ID is valid "
-                 "for this run only; set dir to a writable directory");
+                 "user %u cannot write %s, so the node ID is valid for this "
+                 "run only; set dir to a writable directory",
+                 (unsigned)geteuid(),
+                 getcwd(dir, sizeof(dir)) != NULL ? dir : "the data directory");
     }
     return err;
 }

@@ -213,6 +213,9 @@ def test_node_view_and_another_nodes_finding(make_ring, authority, page,
     page.wait_text("#node-memory", r"MiB of 1 GiB \(\d")
     page.wait_text("#node-disk", r"File system\d.* of \d.*Commit log\d.*"
                                  "Last backupNone")
+    disk = shutil.disk_usage(tmp_path)
+    shown = re.search(r"([\d.]+)%", page.texts("#node-disk")[0])[1]
+    assert abs(float(shown) - 100 * disk.used / (disk.used + disk.free)) < 3
     wait_for(lambda: set(page.texts("#slowlog .node")) == {"cache-1"})
     result = ring[0].ctl("backup", tmp_path / "backup.rdb")
     assert result.returncode == 0, result.stderr

@@ -10,6 +10,7 @@
 #   make check-threads   for a build with ThreadSanitizer
 #   make check-bugs   the simulator must find planted bugs
 #   make check-debian the installation instructions on a minimal Debian 12
+#   make check-container  the image, with real container runtimes
 #   make check-emulated  for a cross build: unit tests and a mixed ring
 #   make check-long   long versions: more seeds, longer streams
 #   make deb          the Debian package, in the build folder

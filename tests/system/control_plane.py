@@ -5,50 +5,31 @@ pods. No process inherits the environment, so none can find another cluster.
 """
 
 import json
-import os
 import secrets
-import shutil
 import ssl
 import subprocess
 import urllib.request
-from pathlib import Path
-
-import pytest
 
 from certificates import Authority, openssl
-from harness import SERVER, run, wait_for
+from conda_forge import find_programs
+from harness import run, wait_for
 from ports import free_port
 
 PROGRAMS = ("helm", "kubectl", "etcd", "kube-apiserver",
             "kube-controller-manager", "kube-scheduler")
 PACKAGES = ("kubernetes-helm", "kubernetes-client", "kubernetes-server", "etcd")
-
-
-def find_programs():
-    """Return a PATH with PROGRAMS, which micromamba installs if necessary."""
-    prefix = Path(os.environ.get("KULA_TOP_BUILDDIR", SERVER.parents[1]),
-                  "tests/logs/kubernetes").resolve()
-    path = f"{os.environ['PATH']}:{prefix}/bin"
-
-    def find_missing():
-        return [name for name in PROGRAMS if not shutil.which(name, path=path)]
-
-    why = "micromamba is not installed either"
-    if find_missing() and shutil.which("micromamba"):
-        why = run("micromamba", "create", "-y", "-q", "-p", prefix, "-c",
-                  "conda-forge", *PACKAGES, timeout=600).stderr[-200:]
-    if find_missing():
-        pytest.skip(f"needs {', '.join(find_missing())}; {why}")
-    return path
+LOOPBACK = "127.0.0.1"
+SERVICE_NETWORK, API_SERVICE = "10.0.0.0/24", "10.0.0.1"
 
 
 class ControlPlane:
-    def __init__(self, root):
-        self.root = root
-        self.env = {"PATH": find_programs(), "HOME": str(root),
-                    "KUBECONFIG": str(root / "kubeconfig")}
+    def __init__(self, root, address=LOOPBACK):
+        """Give another address only in a private network."""
+        self.root, self.address = root, address
+        self.env = {"PATH": find_programs("kubernetes", PROGRAMS, PACKAGES),
+                    "HOME": str(root), "KUBECONFIG": str(root / "kubeconfig")}
         self.port = free_port(3)
-        self.url = f"https://127.0.0.1:{self.port}"
+        self.url = f"https://{address}:{self.port}"
         self.token = secrets.token_hex(16)
         self.authority = Authority(root)
         self.http = urllib.request.build_opener(
@@ -76,7 +57,11 @@ class ControlPlane:
             "contexts": [{"name": "test", "context": {
                 "cluster": "test", "user": "test"}}]}))
 
-    def start(self):
+    def start(self, controllers="statefulset,root-ca-cert-publisher"):
+        cert, key = self.authority.issue(
+            "api", hosts=f"IP:{self.address},IP:{API_SERVICE}")
+        # A Service cannot lead to a loopback address.
+        reconciler = "none" if self.address == LOOPBACK else "lease"
         self._write_credentials()
         etcd, peer = (f"http://127.0.0.1:{self.port + i}" for i in (1, 2))
         self._spawn("etcd", "--data-dir=etcd", f"--listen-client-urls={etcd}",
@@ -86,13 +71,15 @@ class ControlPlane:
                     f"--initial-cluster=default={peer}",
                     "--heartbeat-interval=10", "--election-timeout=100")
         self._spawn("kube-apiserver", f"--etcd-servers={etcd}",
-                    "--bind-address=127.0.0.1", f"--secure-port={self.port}",
-                    "--advertise-address=127.0.0.1",
-                    "--endpoint-reconciler-type=none",
+                    f"--bind-address={self.address}",
+                    f"--secure-port={self.port}",
+                    f"--advertise-address={self.address}",
+                    f"--endpoint-reconciler-type={reconciler}",
+                    "--kubelet-preferred-address-types=InternalIP",
                     "--disable-admission-plugins=TaintNodesByCondition",
-                    "--service-cluster-ip-range=10.0.0.0/24",
-                    f"--tls-cert-file={self.authority.node.cert}",
-                    f"--tls-private-key-file={self.authority.node.key}",
+                    f"--service-cluster-ip-range={SERVICE_NETWORK}",
+                    f"--tls-cert-file={cert}",
+                    f"--tls-private-key-file={key}",
                     "--token-auth-file=tokens", "--authorization-mode=RBAC",
                     f"--service-account-issuer={self.url}",
                     "--service-account-key-file=accounts.key",
@@ -101,7 +88,8 @@ class ControlPlane:
         self._spawn("kube-controller-manager", "--kubeconfig=kubeconfig",
                     "--secure-port=0", "--leader-elect=false",
                     f"--root-ca-file={self.authority.cert}",
-                    "--controllers=statefulset,root-ca-cert-publisher")
+                    f"--flex-volume-plugin-dir={self.root}/plugins",
+                    f"--controllers={controllers}")
 
     def start_scheduler(self):
         """Do not use it with kubelet.py, which binds pods to hosts itself."""

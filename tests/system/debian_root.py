@@ -26,6 +26,10 @@ cd "$2"
 sh -ec "$3"
 exit
 """
+# Every configure script reads this file after its arguments. Optimisation takes
+# most of a build's time and needs no further package. Without it, gcc gives
+# false warnings.
+NO_OPTIMISATION = "/usr/local/etc/config.site", "CFLAGS='-O0 -w'\n"
 ENVIRONMENT = {
     "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
     "HOME": "/root",

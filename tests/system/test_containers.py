@@ -1,69 +1,321 @@
-"""Run the command lines of the compose file with plain processes."""
+"""Build the Dockerfile, and run the image with real container runtimes.
 
+This needs root and a Debian mirror. `make check-container` runs this file.
+KULA_IMAGE names a file from `podman save` to use in place of a build.
+"""
+
+import contextlib
+import functools
+import itertools
 import json
+import os
 import re
-import shlex
+import shutil
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+import redis
 
-from admin_port import basic
-from containers import running_engine
-from harness import TOP, wait_for
+import podman
+from conda_forge import find_programs
+from harness import CRASH, CTL, TIMEOUT, TOP, wait_for
+from private_machine import ADDRESS, Machine
+from real_cluster import running_cluster
 
-pytestmark = pytest.mark.full
-FOLDER = TOP / "utils/container"
-PASSWORD, SECRET = "pass+word/=", "a-secret-of-sixteen-bytes"
+pytestmark = [pytest.mark.full, pytest.mark.skipif(
+    os.geteuid() != 0 or not all(map(shutil.which, ("podman", "debootstrap"))),
+    reason="needs root, podman and debootstrap")]
+SERVICES = "kula1", "kula2", "kula3"
+
+
+@pytest.fixture(scope="module")
+def image(tmp_path_factory):
+    if "KULA_IMAGE" in os.environ:
+        return os.path.abspath(os.environ["KULA_IMAGE"])
+    with Machine(tmp_path_factory.mktemp("build")) as machine:
+        podman.configure(machine)
+        podman.import_base(machine)
+        podman.build_image(machine, "image.tar")
+    return machine.root / "image.tar"
+
+
+@pytest.fixture(scope="module")
+def docker_host(image, tmp_path_factory):
+    with Machine(tmp_path_factory.mktemp("host")) as machine:
+        machine.env["PATH"] = find_programs("compose", ["docker-compose"],
+                                            ["docker-compose"])
+        podman.configure(machine)
+        machine.run("podman", "load", "-i", image)
+        machine.run("podman", "tag", podman.IMAGE, *(
+            f"docker.io/library/kula-{name}" for name in SERVICES))
+        podman.serve_docker_api(machine)
+        yield machine
 
 
 @pytest.fixture
-def engine(tmp_path):
-    with running_engine(tmp_path) as running:
-        yield running
+def host(docker_host):
+    """The test's 127.0.0.1 is that of the machine with the containers."""
+    with docker_host.network():
+        yield docker_host
+    logs = docker_host.run("sh", "-c", "podman ps --all --quiet | "
+                           "xargs -r -n 1 podman logs --names 2>&1")
+    print(logs)
+    docker_host.run("podman", "rm", "--all", "--force", "--time=0")
+    docker_host.run("podman", "volume", "rm", "--all")
+    assert not CRASH.search(logs)
 
 
-def test_compose_file(engine):
-    def expand(text):
-        return text.replace("${KULA_PASSWORD:?}", PASSWORD).replace(
-            "${KULA_RING_SECRET:?}", SECRET)
+def start_one(host, *arguments):
+    host.run("podman", "run", "-d", "--name=one", "-p", "127.0.0.1:6379:6379",
+             "-v", "kula:/data", "kula", *arguments)
 
-    compose = pytest.importorskip("yaml").safe_load(
-        (FOLDER / "compose.yaml").read_text())
-    entry = re.search(r"^ENTRYPOINT (.*)",
-                      (FOLDER / "Dockerfile").read_text(), re.M)[1]
-    checks = {}
-    for name, service in compose["services"].items():
-        build = service["build"]
-        assert (FOLDER / build["context"] / build["dockerfile"]).is_file()
-        container = engine.create(name)
-        for config in service["configs"]:
-            container.mount(config["target"], container.localize(expand(
-                compose["configs"][config["source"]]["content"])))
-        container.env.update({variable: expand(value) for variable, value
-                              in service["environment"].items()})
-        container.command = [
-            str(FOLDER / json.loads(entry)[0]),
-            *shlex.split(service["command"]),
-            "--quorum-timeout-ms", "10000", "--io-threads", "2"]
-        checks[container] = service["healthcheck"]["test"][1:]
-    engine.publish_names()
-    nodes = engine.containers
 
-    def is_healthy(node):
-        return node.run(*checks[node]).returncode == 0
+def test_one_container_keeps_its_keys(host):
+    client = redis.Redis("127.0.0.1", password="secret", socket_timeout=TIMEOUT)
+    for count, program in enumerate([[], ["kula-server"], ["redis-server"]], 1):
+        start_one(host, *program, "--requirepass", "secret",
+                  "--appendonly", "yes")
+        host.run(CTL, "-a", "secret", "status", f"--wait={TIMEOUT}")
+        assert client.incr("starts") == count
+        client.connection_pool.disconnect()
+        host.run("podman", "stop", f"--time={TIMEOUT}", "one")
+        assert host.run("podman", "wait", "one") == "0\n"
+        host.run("podman", "rm", "one")
 
-    def bring_up():
-        for node in nodes:
-            node.start()
-        wait_for(lambda: all(map(is_healthy, nodes)))
-        wait_for(lambda: nodes[0].run(
-            "kula-ctl", "-p", "6379", "status", "--nodes", "3").returncode == 0)
 
-    bring_up()
-    assert nodes[0].client().set("key", "value")
-    assert nodes[0].answers("/", 8379, basic("default", PASSWORD))
-    nodes[2].stop()
-    assert is_healthy(nodes[0]) and not is_healthy(nodes[2])
-    for node in nodes[:2]:
-        node.stop()
-    bring_up()
-    assert nodes[2].client().get("key") == "value"
+def test_without_a_password_the_refusal_names_the_cure(host):
+    start_one(host)
+    host.run("podman", "exec", "one", "kula-ctl", "status", f"--wait={TIMEOUT}")
+    assert re.search("DENIED.*--requirepass", host.run("redis-cli", "PING"))
+
+
+def test_a_mount_that_root_owns(host, tmp_path):
+    tmp_path.chmod(0o755)
+    start = "podman", "run", "-v", f"{tmp_path}:/data"
+    cause = "user 10001 cannot write /data"
+    result = host.attempt(*start, "kula", "--appendonly", "yes",
+                          timeout=TIMEOUT)
+    assert result.returncode == 2 and cause in result.stderr
+    host.run(*start, "-d", "--name=cache", "kula")
+    wait_for(lambda: cause in host.run("sh", "-c", "podman logs cache 2>&1"))
+
+
+class Compose:
+    """A copy of utils/container. No variable comes from the environment."""
+
+    def __init__(self, host, folder):
+        self.host, self.folder = host, folder / "utils/container"
+        shutil.copytree(TOP / "utils/container", self.folder,
+                        ignore=shutil.ignore_patterns(".env"))
+        host.run(self.folder / "make-env")
+        self.file = self.folder / ".env"
+        self.password = re.search("PASSWORD=(.*)", self.file.read_text())[1]
+
+    def __call__(self, *words):
+        return self.host.run("docker-compose", "--project-directory",
+                             self.folder, *words, timeout=5 * TIMEOUT)
+
+    def ctl(self, *words):
+        return self.host.run(CTL, "-a", self.password, *words)
+
+    def up(self):
+        self("up", "--no-build", "--wait")
+        self("exec", "kula1", "kula-ctl", "status", "--nodes", 3,
+             f"--wait={TIMEOUT}")
+
+    def address(self, service):
+        return self("exec", service, "hostname", "-I").strip()
+
+    def node(self, index):
+        return redis.Redis("127.0.0.1", 6379 + index, password=self.password,
+                           socket_timeout=TIMEOUT)
+
+    def clients(self):
+        """Return a function that connects, for each kind of client."""
+        options = {"password": self.password, "socket_timeout": 2}
+        sentinel = redis.Sentinel([("127.0.0.1", 26379 + i) for i in range(3)],
+                                  socket_timeout=2)
+        ports = itertools.cycle(range(6379, 6382))
+        seeds = itertools.cycle(range(7379, 7382))
+        return {
+            "plain": lambda: redis.Redis("127.0.0.1", next(ports), **options),
+            "sentinel": lambda: sentinel.master_for("mymaster", **options),
+            "cluster": lambda: redis.RedisCluster("127.0.0.1", next(seeds),
+                                                  **options)}
+
+
+@pytest.fixture
+def compose(host, tmp_path):
+    return Compose(host, tmp_path)
+
+
+class Writers:
+    """Each client writes new keys, and reconnects after an error."""
+
+    def __init__(self, clients):
+        self.clients = clients
+        self.acknowledged = {kind: [] for kind in clients}
+        self.done = threading.Event()
+
+    def _write(self, kind):
+        keys = (f"{kind}:{i}".encode() for i in itertools.count())
+        while not self.done.wait(0.1):
+            with contextlib.suppress(redis.RedisError,
+                                     redis.exceptions.RedisClusterException):
+                client = self.clients[kind]()
+                while not self.done.wait(0.02):
+                    key = next(keys)
+                    assert client.set(key, key)
+                    self.acknowledged[kind].append(key)
+
+    @contextlib.contextmanager
+    def running(self):
+        with ThreadPoolExecutor(len(self.clients)) as pool:
+            results = pool.map(self._write, self.clients)
+            try:
+                self.wait_for_progress()
+                yield self
+                self.wait_for_progress()
+            finally:
+                self.done.set()
+                list(results)
+
+    def wait_for_progress(self):
+        for kind, keys in self.acknowledged.items():
+            goal = len(keys) + 20
+            wait_for(lambda: len(keys) > goal, f"writes of the {kind} client")
+
+    def check(self, client):
+        for keys in self.acknowledged.values():
+            assert client.mget(keys) == keys
+
+
+def test_compose_serves_the_host(compose, host, tmp_path):
+    variables = compose.file.read_text()
+    host.run(compose.folder / "make-env")
+    assert compose.file.read_text() == variables
+    assert compose.file.stat().st_mode & 0o077 == 0
+    config = json.loads(compose("config", "--format=json"))
+    for build in (service["build"] for service in config["services"].values()):
+        assert os.path.isfile(f"{build['context']}/{build['dockerfile']}")
+    compose.up()
+    for kind, connect in compose.clients().items():
+        assert connect().set(kind, "value")
+    sentinel = redis.Sentinel([("127.0.0.1", 26380)])
+    wait_for(lambda: len({*sentinel.discover_slaves("mymaster")}) == 2)
+    for address in sentinel.discover_slaves("mymaster"):
+        assert redis.Redis(*address, password=compose.password).get("plain")
+    for i in range(3):
+        status = json.loads(compose.ctl("-p", 6379 + i, "status", "--json",
+                                        f"--wait={TIMEOUT}"))
+        assert not status["single_view"] and not status["findings"]
+        assert "Backed up 3 keys" in compose.ctl("-p", 6379 + i, "backup",
+                                                 tmp_path / f"backup{i}")
+        assert "<title>" in host.run("curl", f"127.0.0.1:{8379 + i}",
+                                     "-fu", f"default:{compose.password}")
+    assert round(compose.node(0).info()["maxmemory"] / 2**30, 2) == 0.8
+
+
+@pytest.mark.parametrize("address", ["", ADDRESS])
+def test_compose_serves_other_containers(compose, host, address):
+    def cli(*words):
+        return host.run("podman", "run", "--rm", "--network=kula_default",
+                        "kula", "redis-cli", *words).split()
+
+    compose.file.write_text(
+        compose.file.read_text().replace("127.0.0.1", address))
+    compose.up()
+    name, port = cli("-h", "kula2", "-p", 26379, "SENTINEL",
+                     "get-master-addr-by-name", "mymaster")
+    assert name in ([address] if address else SERVICES)
+    login = "-a", compose.password
+    assert cli(*login, "-h", name, "-p", port, "SET", "key", "value") == ["OK"]
+    for name in SERVICES:
+        assert cli(*login, "-c", "-h", name, "-p", 7379, "GET", "key") == [
+            "value"]
+    compose.ctl("-h", address or "127.0.0.1", "status", f"--wait={TIMEOUT}")
+
+
+def test_compose_loses_no_write(compose, host):
+    compose.up()
+    with Writers(compose.clients()).running() as writers:
+        compose("kill", "kula1")
+        writers.wait_for_progress()
+        compose.up()
+
+        old = compose.address("kula2")
+        compose("rm", "--stop", "--force", "kula2")
+        host.run("podman", "run", "-d", "--name=squatter", f"--ip={old}",
+                 "--network=kula_default", "kula", "sleep", "infinity")
+        writers.wait_for_progress()
+        compose.up()
+        assert compose.address("kula2") != old
+        host.run("podman", "rm", "--force", "--time=0", "squatter")
+
+        compose("kill", "kula3")
+        compose("rm", "--force", "kula3")
+        host.run("podman", "volume", "rm", "kula_data3")
+        writers.wait_for_progress()
+        compose.up()
+    assert not CRASH.search(compose("logs"))
+    compose("down")
+    compose.up()
+    total = sum(map(len, writers.acknowledged.values()))
+    for i in range(3):
+        writers.check(compose.node(i))
+    wait_for(lambda: all(row["keys"] >= total for row in json.loads(
+        compose.ctl("nodes", "--json"))["nodes"] if row["health"] == "up"))
+
+
+@pytest.fixture
+def cluster(image, tmp_path):
+    if not shutil.which("containerd"):
+        pytest.skip("needs containerd")
+    with Machine(tmp_path) as machine, \
+            running_cluster(machine, image, volumes=6) as plane:
+        plane.create_namespace("shop")
+        plane.run("kubectl", "config", "set-context", "test",
+                  "--namespace=shop")
+        yield functools.partial(plane.run, timeout=10 * TIMEOUT)
+        for words in "get events", "logs --prefix --tail=60 -l app=ring":
+            print(plane.attempt("kubectl", *words.split()).stdout)
+
+
+def test_the_chart_on_a_real_kubelet(cluster):
+    def wait_healthy(count):
+        cluster("kubectl", "rollout", "status", "statefulset/kula")
+        cluster("kubectl", "exec", "kula-0", "--", "kula-ctl", "status",
+                "--nodes", count, f"--wait={2 * TIMEOUT}")
+
+    def apply(count, values):
+        cluster("helm", "upgrade", "--install", "kula", TOP / "utils/helm/kula",
+                "--reuse-values", "--set", f"replicaCount={count},{values}")
+        wait_healthy(count)
+
+    apply(3, "auth.password=secret,resources.requests.cpu=250m,"
+          "podLabels.app=ring,backup.enabled=true,backup.existingClaim=safe")
+    cluster("helm", "test", "kula")
+    client = redis.Redis(
+        cluster("kubectl", "get", "service/kula", "-o",
+                "jsonpath={.spec.clusterIP}"),
+        password="secret", socket_timeout=5)
+    assert round(client.info()["maxmemory"] / 2**30, 2) == 0.8
+    with Writers({"plain": lambda: client}).running() as writers:
+        apply(3, "config=maxclients 999")
+        assert client.config_get("maxclients") == {"maxclients": "999"}
+        for count in 5, 3:
+            writers.wait_for_progress()
+            apply(count, "config=maxclients 999")
+    writers.check(client)
+
+    cluster("kubectl", "create", "-f", "-", input=json.dumps({
+        "apiVersion": "v1", "kind": "PersistentVolumeClaim",
+        "metadata": {"name": "safe"},
+        "spec": {"accessModes": ["ReadWriteOnce"],
+                 "resources": {"requests": {"storage": "1Gi"}}}}))
+    cluster("kubectl", "create", "job", "now", "--from=cronjob/kula")
+    cluster("kubectl", "wait", "job/now", "--for=condition=Complete",
+            f"--timeout={2 * TIMEOUT}s")
+    assert f"Backed up {client.dbsize()} keys" in cluster(
+        "kubectl", "logs", "job/now")

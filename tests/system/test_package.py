@@ -5,26 +5,20 @@ copy of a debootstrap system, and has only what its commands install. It needs
 root and a Debian mirror. `make check-debian` runs this file.
 """
 
-import json
 import os
 import platform
 import re
-import shlex
 import shutil
 from pathlib import Path
 
 import pytest
 
-from debian_root import Root, check
+from debian_root import NO_OPTIMISATION, Root, check
 from harness import TOP, free_port
 from ports import FIRST, LAST
 from test_docs import code_blocks
 
 pytestmark = pytest.mark.full
-# Every configure script reads this file after its arguments. Optimisation takes
-# most of a build's time and needs no further package. Without it, gcc gives
-# false warnings.
-NO_OPTIMISATION = "/usr/local/etc/config.site", "CFLAGS='-O0 -w'\n"
 # The other test programs use the same libraries as this one.
 PROGRAM = "tests/unit/config/test_config"
 # Together these use every package of the default run, except clang-tidy.
@@ -37,6 +31,11 @@ TESTS = """
 """.split()
 # Any other reason to skip a test means that a package is missing.
 HARMLESS_SKIP = re.compile("--full|root may write|IPv6|io_uring|file system")
+BUILD = """deps/install --yes --group build,deb
+autoreconf -fi
+./configure
+make -j"$(nproc)" deb
+"""
 INSTALL = """install="apt-get install -y --no-install-recommends"
 apt-get update
 $install /root/kula.deb
@@ -72,58 +71,6 @@ def new_root(tmp_path_factory):
             root.remove()
 
 
-class Stage:
-    """One stage of the Dockerfile, run in a Root in place of a container."""
-
-    def __init__(self, root):
-        self.root = root
-        self.config = {"WORKDIR": "/"}
-
-    def apply(self, instruction, argument, stages):
-        if instruction == "RUN":
-            assert "USER" not in self.config
-            self.root.run(argument, self.config["WORKDIR"])
-        elif instruction != "COPY":
-            assert instruction in ("WORKDIR", "USER", "ENTRYPOINT", "VOLUME",
-                                   "EXPOSE")
-            self.config[instruction] = argument
-        elif argument.startswith("--from="):
-            name, pattern, target = argument.removeprefix("--from=").split()
-            file, = stages[name].root.path.glob(pattern.lstrip("/"))
-            shutil.copy(file, self.root.file(target))
-        else:
-            source, target = argument.split()
-            assert source == "."
-            self.root.add_sources(target)
-
-
-@pytest.fixture(scope="module")
-def stages(new_root):
-    """The built stages of the Dockerfile, by name. The last one is "image"."""
-    text = (TOP / "utils/container/Dockerfile").read_text().replace("\\\n", "")
-    built = {}
-    for instruction, argument in re.findall(r"^([A-Z]+) (.*)", text, re.M):
-        if instruction == "FROM":
-            base, _, name = argument.partition(" AS ")
-            assert base == "debian:12-slim"
-            stage = built[name or "image"] = Stage(new_root())
-        else:
-            stage.apply(instruction, argument, built)
-    return built
-
-
-def test_dockerfile_makes_an_image_that_serves(stages):
-    image, port = stages["image"], free_port()
-    user, group = image.config["USER"].split(":")
-    server = shlex.join(json.loads(image.config["ENTRYPOINT"]))
-    image.root.run(
-        f"setpriv --reuid {user} --regid {group} --clear-groups {server} "
-        f"--port {port} --daemonize yes --pidfile pid\n"
-        f"kula-ctl -p {port} status --wait", image.config["WORKDIR"])
-    identity = image.root.file(image.config["VOLUME"]) / "kula.node"
-    assert identity.stat().st_uid == int(user)
-
-
 def boot(root):
     """Run package_guest, and return the serial console's output.
 
@@ -153,10 +100,12 @@ def boot(root):
 @pytest.mark.skipif(
     platform.machine() != "x86_64" or not shutil.which("qemu-system-x86_64"),
     reason="needs amd64 and qemu-system-x86_64")
-def test_package_runs_a_ring_under_systemd(new_root, stages):
+def test_package_runs_a_ring_under_systemd(new_root):
     """apt must find the libraries from the package's own dependencies."""
-    root = new_root()
-    package, = stages["build"].root.path.glob("kula/kula_*.deb")
+    builder, root = new_root(), new_root()
+    builder.add_sources("/kula")
+    builder.run(BUILD, "/kula")
+    package, = builder.path.glob("kula/kula_*.deb")
     shutil.copy(package, root.file("/root/kula.deb"))
     root.run(INSTALL, DEBIAN_FRONTEND="noninteractive")
     output = boot(root)

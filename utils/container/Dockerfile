@@ -7,12 +7,12 @@
 # program. The data directory is /data, which user 10001 must be able to write.
 
 FROM debian:12-slim AS build
-COPY . /kula
 WORKDIR /kula
-RUN deps/install --yes --group build,deb \
-    && autoreconf -fi \
-    && ./configure \
-    && make -j"$(nproc)" deb
+# A layer of their own keeps the packages when the sources change.
+COPY deps/install deps/table deps/
+RUN deps/install --yes --group build,deb
+COPY . .
+RUN autoreconf -fi && ./configure && make -j"$(nproc)" deb
 
 FROM debian:12-slim
 COPY --from=build /kula/kula_*.deb /tmp/
@@ -27,6 +27,6 @@ RUN useradd --uid 10001 --user-group --no-create-home kula \
 USER 10001:10001
 WORKDIR /data
 VOLUME /data
-# Clients, the admin port, role-port, other nodes, Sentinel clients.
-EXPOSE 6379 8379 9379 16379 26379
+# Clients, cluster clients, the admin port, role-port, other nodes, Sentinel.
+EXPOSE 6379 7379 8379 9379 16379 26379
 ENTRYPOINT ["kula-entrypoint"]

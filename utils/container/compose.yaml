@@ -1,11 +1,10 @@
 # A ring of three nodes on one machine. In this folder:
 #
-#   export KULA_PASSWORD=$(head -c 24 /dev/urandom | base64)
-#   export KULA_RING_SECRET=$(head -c 24 /dev/urandom | base64)
+#   ./make-env
 #   docker compose up --build --wait
 #
-# Clients use the ports 6379 to 6381. The console is on port 8379, for the user
-# "default". Needs Compose 2.23.1 or later.
+# make-env writes the password and the other variables to the file .env. The
+# manual's deployment.md lists the ports. Needs Compose 2.23.1 or later.
 name: kula
 
 x-node: &node
@@ -16,7 +15,7 @@ x-node: &node
     - source: kula
       target: /etc/kula/kula.conf
   environment:
-    REDISCLI_AUTH: ${KULA_PASSWORD:?}
+    REDISCLI_AUTH: ${KULA_PASSWORD:?run ./make-env}
   healthcheck:
     test: [CMD, kula-ctl, -p, "6379", ready]
     interval: 5s
@@ -28,21 +27,45 @@ x-node: &node
 services:
   kula1:
     <<: *node
-    command: /etc/kula/kula.conf --node-name kula1 --announce-address kula1
+    command: >-
+      /etc/kula/kula.conf --node-name kula1 --announce-address kula1
+      ${KULA_HOST:+--client-announce-port 6379 --cluster-announce-port 7379
+      --role-announce-port 9379 --sentinel-announce-port 26379}
     hostname: kula1
-    ports: ["127.0.0.1:6379:6379", "127.0.0.1:8379:8379"]
+    ports:
+      - ${KULA_HOST:-127.0.0.1}:6379:6379
+      - ${KULA_HOST:-127.0.0.1}:7379:7379
+      - ${KULA_HOST:-127.0.0.1}:9379:9379
+      - ${KULA_HOST:-127.0.0.1}:26379:26379
+      - 127.0.0.1:8379:8379
     volumes: ["data1:/data"]
   kula2:
     <<: *node
-    command: /etc/kula/kula.conf --node-name kula2 --announce-address kula2
+    command: >-
+      /etc/kula/kula.conf --node-name kula2 --announce-address kula2
+      ${KULA_HOST:+--client-announce-port 6380 --cluster-announce-port 7380
+      --role-announce-port 9380 --sentinel-announce-port 26380}
     hostname: kula2
-    ports: ["127.0.0.1:6380:6379", "127.0.0.1:8380:8379"]
+    ports:
+      - ${KULA_HOST:-127.0.0.1}:6380:6379
+      - ${KULA_HOST:-127.0.0.1}:7380:7379
+      - ${KULA_HOST:-127.0.0.1}:9380:9379
+      - ${KULA_HOST:-127.0.0.1}:26380:26379
+      - 127.0.0.1:8380:8379
     volumes: ["data2:/data"]
   kula3:
     <<: *node
-    command: /etc/kula/kula.conf --node-name kula3 --announce-address kula3
+    command: >-
+      /etc/kula/kula.conf --node-name kula3 --announce-address kula3
+      ${KULA_HOST:+--client-announce-port 6381 --cluster-announce-port 7381
+      --role-announce-port 9381 --sentinel-announce-port 26381}
     hostname: kula3
-    ports: ["127.0.0.1:6381:6379", "127.0.0.1:8381:8379"]
+    ports:
+      - ${KULA_HOST:-127.0.0.1}:6381:6379
+      - ${KULA_HOST:-127.0.0.1}:7381:7379
+      - ${KULA_HOST:-127.0.0.1}:9381:9379
+      - ${KULA_HOST:-127.0.0.1}:26381:26379
+      - 127.0.0.1:8381:8379
     volumes: ["data3:/data"]
 
 configs:
@@ -53,14 +76,17 @@ configs:
       bus-bind *
       admin-bind *
       admin-port 8379
-      # For other containers: the Sentinels are kula1:26379 to kula3:26379.
-      sentinel-port 26379
+      cluster-client-port 7379
       role-port 9379
-      # Clients on the host could not follow a move to the name kula2.
+      sentinel-port 26379
+      # Sentinel and cluster clients are sent here, or else to kula1 to kula3.
+      client-announce-address '${KULA_HOST:-}'
+      # Only the host or only other containers may be able to follow a move.
       planned-moves no
-      requirepass '${KULA_PASSWORD:?}'
-      ring-secret '${KULA_RING_SECRET:?}'
+      requirepass '${KULA_PASSWORD:?run ./make-env}'
+      ring-secret '${KULA_RING_SECRET:?run ./make-env}'
       ring-seeds kula1:16379 kula2:16379 kula3:16379
+      replicas ${KULA_REPLICAS:-3}
       appendonly yes
       maxmemory-policy allkeys-lru
 

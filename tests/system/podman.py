@@ -1,0 +1,48 @@
+"""Run Podman in a private machine, and build the Dockerfile with it."""
+
+from debian_root import NO_OPTIMISATION, Root, check
+
+SETTINGS = """
+[engine]
+cgroup_manager = "cgroupfs"
+events_logger = "file"
+runtime = "runc"
+[network]
+network_backend = "netavark"
+network_config_dir = "/run/networks"
+"""
+# Podman leaves the timing of health checks to systemd.
+CHECK_HEALTH = """while sleep 2; do
+    podman ps --quiet | xargs -r -n 1 podman healthcheck run
+done"""
+IMAGE = "docker.io/library/kula:latest"
+
+
+def configure(machine):
+    (machine.root / "containers.conf").write_text(SETTINGS)
+    machine.env["CONTAINERS_CONF"] = str(machine.root / "containers.conf")
+
+
+def serve_docker_api(machine):
+    machine.env["DOCKER_HOST"] = "unix:///run/podman.sock"
+    machine.spawn("podman", "system", "service", "--time=0",
+                  machine.env["DOCKER_HOST"])
+    machine.spawn("sh", "-c", CHECK_HEALTH)
+
+
+def import_base(machine):
+    """debootstrap makes the base image, so that no registry is needed."""
+    base, archive = Root(machine.root / "base"), machine.root / "base.tar"
+    base.bootstrap().write(*NO_OPTIMISATION)
+    check("tar", "-C", base.path, "-cf", archive, ".")
+    machine.run("podman", "import", archive, "docker.io/library/debian:12-slim")
+    base.remove()
+    archive.unlink()
+
+
+def build_image(machine, archive):
+    Root(machine.root).add_sources("/sources")
+    machine.run("podman", "build", "--pull-never", "--network=host",
+                "-f", "sources/utils/container/Dockerfile", "-t", IMAGE,
+                "sources", online=True)
+    machine.run("podman", "save", "-o", archive, IMAGE)

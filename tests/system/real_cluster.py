@@ -1,0 +1,117 @@
+"""A Kubernetes cluster of one host, in a private machine.
+
+It adds containerd, kubelet, kube-proxy and CoreDNS to control_plane.py. They
+change no parameter of the real host's kernel, and ask for no protection from
+its OOM killer.
+"""
+
+import contextlib
+import json
+import shutil
+import tarfile
+
+import podman
+from conda_forge import find_programs
+from control_plane import SERVICE_NETWORK, ControlPlane
+from harness import wait_for
+from private_machine import ADDRESS
+
+PAUSE = "localhost/pause:latest"
+SOCKET = "/run/containerd/containerd.sock"
+CONTAINERD = """version = 2
+disabled_plugins = ["io.containerd.internal.v1.opt"]
+[plugins."io.containerd.grpc.v1.cri"]
+sandbox_image = "{pause}"
+restrict_oom_score_adj = true
+disable_apparmor = true
+cni = {{bin_dir = "/usr/lib/cni", conf_dir = "{root}/cni"}}
+"""
+NETWORK = {"cniVersion": "0.4.0", "name": "pods", "type": "ptp",
+           "ipam": {"type": "host-local", "subnet": "10.1.0.0/24",
+                    "routes": [{"dst": "0.0.0.0/0"}]}}
+KUBELET = {
+    "apiVersion": "kubelet.config.k8s.io/v1beta1",
+    "kind": "KubeletConfiguration",
+    "containerRuntimeEndpoint": f"unix://{SOCKET}",
+    "authentication": {"anonymous": {"enabled": True}},
+    "authorization": {"mode": "AlwaysAllow"},
+    "clusterDNS": [ADDRESS], "clusterDomain": "cluster.local", "resolvConf": "",
+    "oomScoreAdj": 0, "maxOpenFiles": 4096, "failSwapOn": False,
+    "evictionHard": {"memory.available": "100Mi"},
+    "imageGCHighThresholdPercent": 100, "volumePluginDir": "/run/plugins"}
+# The kubelet sets these, and no namespace confines them. So it gets copies.
+KERNEL_PARAMETERS = """
+for name in kernel/panic kernel/panic_on_oops kernel/keys/root_maxkeys \\
+    kernel/keys/root_maxbytes vm/overcommit_memory vm/panic_on_oom; do
+    cat /proc/sys/$name >/run/${name##*/}
+    mount --bind /run/${name##*/} /proc/sys/$name
+done"""
+COREFILE = """. {
+    kubernetes cluster.local {
+        kubeconfig kubeconfig test
+    }
+}
+"""
+
+
+def start_containerd(machine, image):
+    root = machine.root
+    (root / "cni").mkdir()
+    (root / "cni/pods.conf").write_text(json.dumps(NETWORK))
+    (root / "containerd.toml").write_text(
+        CONTAINERD.format(pause=PAUSE, root=root))
+    machine.spawn("containerd", "--config=containerd.toml")
+    with tarfile.open(root / "init.tar", "w", dereference=True) as archive:
+        archive.add(shutil.which("catatonit"), "init")
+    podman.configure(machine)
+    machine.run("podman", "import", '--change=ENTRYPOINT ["/init", "-P"]',
+                "init.tar", PAUSE)
+    machine.run("podman", "save", "-o", "pause.tar", PAUSE)
+    ctr = "ctr", "--address", SOCKET, "--namespace=k8s.io"
+    wait_for(lambda: machine.attempt(*ctr, "version").returncode == 0)
+    for archive in "pause.tar", image:
+        machine.run(*ctr, "images", "import", archive)
+
+
+def start_host(machine):
+    (machine.root / "kubelet.json").write_text(json.dumps(KUBELET))
+    (machine.root / "Corefile").write_text(COREFILE)
+    machine.run("sh", "-ec", KERNEL_PARAMETERS)
+    machine.run("hostname", "host")
+    machine.run("ip", "route", "add", SERVICE_NETWORK, "dev", "host")
+    machine.spawn("kubelet", "--kubeconfig=kubeconfig", "--config=kubelet.json",
+                  f"--node-ip={ADDRESS}")
+    machine.spawn("kube-proxy", "--kubeconfig=kubeconfig", "--oom-score-adj=0",
+                  "--conntrack-max-per-core=0", "--masquerade-all")
+    machine.spawn("coredns")
+
+
+def add_volume(machine, plane, name):
+    machine.run("mkdir", f"/var/lib/{name}")
+    plane.api("POST", "/api/v1/persistentvolumes", {
+        "metadata": {"name": name},
+        "spec": {"capacity": {"storage": "10Gi"},
+                 "accessModes": ["ReadWriteOnce"],
+                 "local": {"path": f"/var/lib/{name}"},
+                 "nodeAffinity": {"required": {"nodeSelectorTerms": [{
+                     "matchExpressions": [{"key": "kubernetes.io/hostname",
+                                           "operator": "Exists"}]}]}}}})
+
+
+@contextlib.contextmanager
+def running_cluster(machine, image, volumes):
+    """Yield the ControlPlane, with this thread in the machine's network."""
+    machine.env["PATH"] = find_programs(
+        "kubelet", ["kubelet", "kube-proxy", "coredns"],
+        ["kubernetes-node", "coredns"])
+    plane = ControlPlane(machine.root, ADDRESS)
+    with machine.network(), contextlib.closing(plane):
+        start_containerd(machine, image)
+        plane.start(controllers="*")
+        plane.start_scheduler()
+        start_host(machine)
+        for i in range(volumes):
+            add_volume(machine, plane, f"volume{i}")
+        wait_for(lambda: " Ready " in plane.run("kubectl", "get", "nodes"),
+                 f"the kubelet; see the logs in {machine.root}")
+        yield plane

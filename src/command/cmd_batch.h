@@ -12,7 +12,7 @@
  *
  * A command that cannot run now is skipped. Its reply has 0 bytes, and an enum
  * cmd_batch_fate in place of the time. So are all later commands
- * on its slots. If nothing can run, call->is_spanning is set instead.
+ * on its slots. If nothing can run, it ends as CMD_SPANNING instead.
  *
  * From feature level 6, KULA.BATCH has an enum cmd_batch_order in place of the
  * further askers.

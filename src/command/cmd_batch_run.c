@@ -149,9 +149,9 @@ run_logged(struct cmd_call *one, size_t most)
     uint64_t hits = metric_get(&one->env->metrics.keyspace_hits);
 
     reply->most = start + most;
-    one->is_refused = needs_stub(one, true);
-    if (!one->is_refused) cmd_run_located(one);
-    if (UNLIKELY(one->is_refused))
+    one->result = needs_stub(one, true) ? CMD_REFUSED : CMD_DONE;
+    if (one->result == CMD_DONE) cmd_run_located(one);
+    if (UNLIKELY(one->result != CMD_DONE))
         return (struct cmd_batch_result){.spent = CMD_BATCH_ALONE};
     if (UNLIKELY(reply->is_broken || (reply->out.used > start + most &&
                                       !(one->spec->flags & CMD_WRITE)))) {
@@ -178,7 +178,7 @@ run_script(struct cmd_call one, struct cmd_call *batch, size_t most,
 
     local_nest_join(&one, batch, is_first);
     result = run_logged(&one, most);
-    if (!one.is_spanning && !one.wants_slots) return result;
+    if (one.result < CMD_NEEDS_SLOTS) return result;
     memset(one.env->slot_set, 0, sizeof(one.env->slot_set));
     return (struct cmd_batch_result){.spent = CMD_BATCH_ALONE};
 }
@@ -204,9 +204,10 @@ cmd_batch_run_writes(struct cmd_call *call)
     uint64_t scripts = 0, spent = 0;
     bool has_ended = false;
 
-    call->is_spanning =
-        !batch->is_divisible && store_external_count(call->store) > 0;
-    if (call->is_spanning) return;
+    if (!batch->is_divisible && store_external_count(call->store) > 0) {
+        cmd_defer(call, CMD_SPANNING);
+        return;
+    }
     (void)call_stats_lap(call->env);
     for (uint32_t i = 0; i < batch->count; i++) {
         uint8_t fate = batch->commands[i].fate;
@@ -259,7 +260,7 @@ run_read(struct cmd_call *one, uint32_t repeats, size_t most)
 
     reply->most = start + most;
     reply->errors = 0;
-    if (UNLIKELY(!cmd_execute(one, true) || reply->is_broken ||
+    if (UNLIKELY(cmd_execute(one, true) != CMD_DONE || reply->is_broken ||
                  (reply->out.used - start) * (repeats + 1) > BYTES_MAX)) {
         metrics->keyspace_hits = hits;
         metrics->keyspace_misses = misses;

@@ -37,7 +37,7 @@ has_replied(const struct cmd_call *call, size_t start)
     int64_t count;
 
     if (call->reply->is_broken || (call->spec->flags & CMD_INTERNAL) ||
-        call->is_refused || call->is_fetching ||
+        call->result != CMD_DONE ||
         (call->nest != NULL && call->nest->is_abandoned))
         return true;
     count = resp_count(buf_rest(&call->reply->out, start));
@@ -141,14 +141,14 @@ run_guarded(struct cmd_call *call)
 
     cmd_clock_update(call);
     if (is_excluded(call)) {
-        call->is_refused = true;
+        cmd_defer(call, CMD_REFUSED);
     } else if (LIKELY(guard == NULL)) {
         run_whole(call);
     } else if (guard->enter(guard->self, call)) {
         run_whole(call);
         guard->leave(guard->self, call);
     } else {
-        call->is_refused = true;
+        cmd_defer(call, CMD_REFUSED);
     }
 }
 
@@ -161,7 +161,7 @@ run_many(struct cmd_call *call, bool is_located)
      * give a slot outside the set that the command was routed to. */
     if (call->guard != NULL && cmd_keys_are_moving(env->shared) &&
         cmd_is_held(call)) {
-        call->is_refused = true;
+        cmd_defer(call, CMD_REFUSED);
         return;
     }
     if (!is_located && !key_locks_locate(call)) {
@@ -172,7 +172,7 @@ run_many(struct cmd_call *call, bool is_located)
     if (!call->is_in_batch) key_locks_prefetch(call);
     if (disk_values_may_be_needed(call) &&
         cmd_fetch(call, call->keys, call->key_count)) {
-        call->is_fetching = true;
+        cmd_defer(call, CMD_FETCHING);
         return;
     }
     if (call->spec->flags & CMD_ANY_KEYS) local_nest_prepare(call);
@@ -180,12 +180,11 @@ run_many(struct cmd_call *call, bool is_located)
     for (;;) {
         if (call->spec->flags & CMD_WRITE)
             journal_group_begin(call->store, env->slots, env->slot_count);
-        call->wants_slots = false;
+        call->result = CMD_DONE;
         run_guarded(call);
-        if (LIKELY(!call->wants_slots && !call->is_spanning)) break;
+        if (LIKELY(call->result < CMD_NEEDS_SLOTS)) break;
         if (call->spec->flags & CMD_ANY_KEYS) local_nest_forget(call);
-        if (call->is_spanning) {
-            call->is_refused = true;
+        if (call->result == CMD_SPANNING) {
             memset(env->slot_set, 0, sizeof(env->slot_set));
             break;
         }
@@ -234,25 +233,27 @@ run_unlocked(struct cmd_call *call, bool has_key)
                  has_key && (call->is_in_batch || (spec->flags & CMD_ATTEMPT)));
     } else if (spec->flags & CMD_WRITE) {
         run_many(call, has_key);
-        call->is_spanning = call->is_refused || call->is_fetching;
+        /* A batch must not wait, because it has the commands of many clients.
+         */
+        if (call->result != CMD_DONE) cmd_defer(call, CMD_SPANNING);
     } else {
         run_spec(call);
     }
 }
 
-bool
+enum cmd_result
 cmd_execute(struct cmd_call *call, bool has_key)
 {
-    call->is_refused = call->is_spanning = call->is_fetching = false;
+    call->result = CMD_DONE;
     run_unlocked(call, has_key);
-    if (UNLIKELY(call->is_refused || call->is_fetching)) return false;
+    if (UNLIKELY(call->result != CMD_DONE)) return call->result;
     call->is_counted = !call_stats_is_deferred(call);
     if (!call->is_counted) {
         call->spent_ticks = call_stats_lap(call->env);
     } else if (LIKELY(!(call->spec->flags & CMD_INTERNAL))) {
         call_stats_note(call);
     }
-    return true;
+    return CMD_DONE;
 }
 
 void
@@ -264,8 +265,8 @@ cmd_run(struct cmd_call *call, bool has_key)
     call->reply->errors = 0;
     call->keys = NULL;
     call->key_count = 0;
-    call->is_taken = call->is_refused = call->is_spanning = false;
-    call->is_fetching = false;
+    call->is_taken = false;
+    call->result = CMD_DONE;
     if (LIKELY(gates_pass(call))) {
         const struct cmd_router *router = call->env->router;
 
@@ -279,25 +280,25 @@ cmd_run(struct cmd_call *call, bool has_key)
         } else if (UNLIKELY(call->spec->flags & CMD_BLOCKING) &&
                    call->env->shared->host != NULL &&
                    call->env->shared->host->block(call, has_key)) {
-            if (UNLIKELY(call->is_fetching)) return;
+            if (UNLIKELY(call->result == CMD_FETCHING)) return;
         } else if (UNLIKELY(router != NULL)) {
             router->run(router->self, call, has_key);
-            call->is_fetching = false; /* the router runs it again */
+            call->result = CMD_DONE; /* the router runs it again */
         } else {
             bool is_write = cmd_may_write(call); /* before EXEC ends MULTI */
 
             run_unlocked(call, has_key);
-            if (UNLIKELY(call->is_fetching)) return;
-            if (UNLIKELY(call->is_refused)) {
+            if (UNLIKELY(call->result == CMD_FETCHING)) return;
+            if (UNLIKELY(call->result != CMD_DONE)) {
                 router = call->env->coordinator;
                 router->run(router->self, call, false);
-                call->is_fetching = false;
+                call->result = CMD_DONE;
             } else {
                 gates_check_logged(call, start, is_write);
                 call_stats_note(call);
             }
         }
-    } else if (call->is_fetching) {
+    } else if (call->result == CMD_FETCHING) {
         return;
     }
     if (UNLIKELY(client->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP |

@@ -86,6 +86,26 @@ enum cmd_flag { /* names as COMMAND INFO shows them, lower-cased */
                 CMD_ANY_KEYS = CMD_CLAIMS | CMD_NESTS,
 };
 
+/* How an execution has ended. Unless it is done, nothing has changed and there
+ * is no reply. If several reasons apply, the last one listed counts. */
+enum cmd_result {
+    CMD_DONE,
+    CMD_FETCHING,    /* run it again once its values have been read from disk */
+    CMD_REFUSED,     /* a lease, a move or the guard keeps it from its keys */
+    CMD_NEEDS_SLOTS, /* run it again with env->slot_set locked too */
+    CMD_SPANNING,    /* it needs a cross-node transaction; a batch must split */
+};
+
+/* When a command may start, if earlier ones of its connection are still under
+ * way. coord/queue/client_order.c applies this. */
+enum cmd_start {
+    CMD_START_BY_KEYS,    /* at once if it has keys, else on an empty queue */
+    CMD_START_AT_ONCE,    /* it uses neither data nor the connection's state */
+    CMD_START_WHEN_EMPTY, /* the order of its keys is not enough */
+    CMD_START_MULTI,      /* at once if EXEC can be ordered by its keys */
+};
+
+struct asker;
 struct cmd_call;
 struct cmd_env;
 struct role;
@@ -110,6 +130,7 @@ struct cmd_spec {
     enum cmd_route route;       /* see command/routing.h */
     enum cmd_merge merge;
     enum cmd_span span;
+    enum cmd_start start;
     const char *peer_command; /* the internal command that the route sends */
     /* for keys that key_first.. can't describe (CMD_MOVABLEKEYS), else NULL:
      * writes argument indexes to `at` (room for arg_count), returns how many,
@@ -229,10 +250,10 @@ struct cmd_host {
     /* Postpone the client's next commands while the hub is congested. */
     void (*throttle)(struct cmd_call *call);
     /* The gate of CMD_PUBSUB. Return an error text or NULL. It may postpone the
-     * command by setting call->is_fetching. */
+     * command with CMD_FETCHING. */
     const char *(*pubsub_gate)(struct cmd_call *call);
     /* For a command that a loading node cannot run. Return true, with
-     * call->is_fetching set, if it is postponed. */
+     * CMD_FETCHING as its result, if it is postponed. */
     bool (*await_ring)(struct cmd_call *call);
     /* Between a client's commands: send the outbox, append pushes. */
     void (*after_command)(struct cmd_env *env, struct client *client);
@@ -261,8 +282,9 @@ struct cmd_host {
  * else.
  */
 struct cmd_router {
-    /* A command has passed its gates. Runs it (cmd_execute), or sets
-     * call->is_taken: its reply comes later, in the client's order. */
+    /* Run a command that has passed its gates, or set call->is_taken if its
+     * reply comes later. call->result tells why a node that is alone could not
+     * run it directly. */
     void (*run)(void *self, struct cmd_call *call, bool has_key);
     /* A hint: commands on this slot are about to be run. Return true if reads
      * of it are likely to run at once. */
@@ -276,9 +298,10 @@ struct cmd_router {
                     size_t most);
     /* The client goes away; what is under way goes on without it. */
     void (*forget)(void *self, struct client *client);
-    /* Too much is under way: nothing more is to be read. */
-    bool (*is_full)(void *self, const struct client *client);
-    /* Estimate how many of the client's commands it would take until then. */
+    /* Return true if the call must stay in its session until commands that the
+     * client has under way are answered. call->spec may be NULL. */
+    bool (*must_wait)(void *self, const struct cmd_call *call);
+    /* Estimate how many of the client's commands it would take now. */
     uint64_t (*allowance)(void *self, const struct client *client);
     /* While this node loads: there is another that would run commands. */
     bool (*reaches_any)(void *self);
@@ -578,17 +601,13 @@ struct cmd_call {
     uint16_t db_count; /* in an EXEC, of its client's node; 0: this node's */
     uint32_t scan_end; /* SCAN ends its step before this slot; 0: at the last */
     const _Atomic uint64_t *scan_skipped; /* as in store_span */
-    bool is_in_batch; /* which has located and prefetched its keys */
-    bool is_taken;    /* set by the router: the reply comes later */
-    bool is_refused;  /* nothing was run: a slot is leased, or the guard said no
-                       */
-    bool is_spanning; /* with is_refused: it needs a cross-node transaction,
-                       * or is a batch that cannot run */
-    bool is_counted;  /* set by cmd_execute: it is in the statistics */
+    bool is_in_batch;     /* which has located and prefetched its keys */
+    bool is_taken;        /* set by the router: the reply comes later */
+    bool is_counted;      /* set by cmd_execute: it is in the statistics */
     uint64_t spent_ticks; /* set by it otherwise */
-    bool is_fetching; /* nothing was run or replied: a value is being read from
-                       * disk, then it is to be run again */
-    bool wants_slots; /* run again with env->slot_set locked too */
+    /* Handlers and guards return nothing, so they set this with cmd_defer(). */
+    enum cmd_result result;
+    const struct asker *asker; /* the router's, for a script's MONITOR lines */
     const struct cmd_guard *guard; /* NULL: none */
     struct attempt *attempt;       /* NULL: the command cannot block */
     struct nest *nest;             /* see nest.h */
@@ -603,6 +622,13 @@ struct cmd_call {
     const uint32_t *key_args;
     uint32_t key_count;
 };
+
+/* Note why the call cannot complete now. */
+static inline void
+cmd_defer(struct cmd_call *call, enum cmd_result why)
+{
+    if (why > call->result) call->result = why;
+}
 
 /* Once, before any other function: builds the name index. */
 void cmd_table_init(void);
@@ -639,17 +665,16 @@ void cmd_run_held(struct cmd_call *call);
 /* The same after cmd_locate(), and without statistics. */
 void cmd_run_located(struct cmd_call *call);
 
-/* For the router: keys, locks, guard, spec->run, statistics, without gates.
- * False (and call->is_refused): the guard said no, nothing was run or replied.
- */
-bool cmd_execute(struct cmd_call *call, bool has_key);
+/* Lock the keys and run the handler within call->guard. The gates are skipped,
+ * because the client's node has applied them. CMD_NEEDS_SLOTS is never
+ * returned: those slots are locked too, and the handler runs again. */
+enum cmd_result cmd_execute(struct cmd_call *call, bool has_key);
 /* Return true if a located call must wait for a move (store/moving.h). */
 bool cmd_is_held(const struct cmd_call *call);
 /* The same for a move or a lease. */
 bool cmd_is_excluded(const struct cmd_call *call);
-/* True: values of these keys are being read, see cmd_call.is_fetching.
- * Unlocked.
- */
+/* Start to read these keys' values from disk. Return true if the command must
+ * wait for any. No slot may be locked. */
 bool cmd_fetch(struct cmd_call *call, const struct store_key *keys,
                uint32_t count);
 /* The gate of commands that need memory: makes room, or replies -OOM. */

@@ -30,8 +30,8 @@ can_do_without(struct cmd_call *call, const struct store_key *key)
                             ? guard->lost(guard->self, is_stub)
                             : CMD_LOST;
 
-    call->is_refused = how == CMD_LOST_ELSEWHERE;
-    if (call->is_refused) return false;
+    call->result = how == CMD_LOST_ELSEWHERE ? CMD_REFUSED : CMD_DONE;
+    if (call->result == CMD_REFUSED) return false;
     if (is_stub && how == CMD_LOST_FOR_GOOD) return true;
     reply_error(call->reply, DISK_VALUES_UNREADABLE);
     return false;
@@ -53,10 +53,10 @@ disk_values_load(struct cmd_call *call)
         if (disk_tier_fetch(call->store, &keys[i], call->wall_ms) ||
             can_do_without(call, &keys[i]))
             continue;
-        if (!call->is_refused) return false;
+        if (call->result != CMD_REFUSED) return false;
         is_refused = true; /* find the others too, so one repair covers all */
     }
-    call->is_refused |= is_refused;
+    if (is_refused) cmd_defer(call, CMD_REFUSED);
     return !is_refused;
 }
 
@@ -94,9 +94,11 @@ bool
 disk_values_fetch_heads(struct cmd_call *call, const struct store_key *keys,
                         uint32_t count)
 {
-    call->is_fetching = store_paged_count(call->store) > 0 &&
-                        fetch_some(call, keys, count, false);
-    return call->is_fetching;
+    if (store_paged_count(call->store) == 0 ||
+        !fetch_some(call, keys, count, false))
+        return false;
+    cmd_defer(call, CMD_FETCHING);
+    return true;
 }
 
 bool
@@ -118,8 +120,10 @@ disk_values_prepare(struct cmd_call *call)
         if (disk_tier_fetch_cached(call->store, &call->key, &away)) return true;
         store_unlock(call->store, call->key.slot);
     }
-    call->is_fetching = env->shared->host->fetch(call, &call->key, &away);
-    if (call->is_fetching) return false;
+    if (env->shared->host->fetch(call, &call->key, &away)) {
+        cmd_defer(call, CMD_FETCHING);
+        return false;
+    }
     store_lock(call->store, call->key.slot);
     return true;
 }

@@ -22,7 +22,7 @@ disk_values_may_be_needed(const struct cmd_call *call)
 }
 
 /* Start reading the keys whose metadata is on disk. Return true and set
- * call->is_fetching if the command must wait. Call it without locks. */
+ * CMD_FETCHING if the command must wait. Call it without locks. */
 bool disk_values_fetch_heads(struct cmd_call *call,
                              const struct store_key *keys, uint32_t count);
 /* Make the value of call->key available; its slot is locked. Return false, with

@@ -439,7 +439,7 @@ passes_pubsub(struct cmd_call *call)
     const char *error = call->env->shared->host->pubsub_gate(call);
 
     if (error != NULL) reject(call, error);
-    return error == NULL && !call->is_fetching;
+    return error == NULL && call->result != CMD_FETCHING;
 }
 
 static bool

@@ -20,7 +20,7 @@ compare_changes(const void *left, const void *right)
 static uint32_t
 first_change(struct execution *exec, uint64_t hash)
 {
-    struct write_context *context = &exec->context;
+    struct write_context *context = &exec->coord->ordered.context;
     uint32_t low = 0, high = context->count;
 
     if (!exec->is_sorted && high > 1)
@@ -41,10 +41,11 @@ first_change(struct execution *exec, uint64_t hash)
 
 /* Return an empty result if the key got a whole new value at some point. */
 static struct bytes
-gather_changes(struct coord *coord, uint64_t hash)
+gather_changes(struct execution *exec, uint64_t hash)
 {
-    const struct write_context *context = &coord->exec.context;
-    uint32_t first = first_change(&coord->exec, hash), end, i;
+    struct coord *coord = exec->coord;
+    const struct write_context *context = &coord->ordered.context;
+    uint32_t first = first_change(exec, hash), end, i;
     const struct captured_change *changes = context->changes;
 
     for (end = first; end < context->count && changes[end].hash == hash;
@@ -63,9 +64,9 @@ gather_changes(struct coord *coord, uint64_t hash)
 }
 
 void
-capture_record(struct coord *coord, uint64_t hash, struct record *record)
+capture_record(struct execution *exec, uint64_t hash, struct record *record)
 {
-    struct bytes changes = gather_changes(coord, hash);
+    struct bytes changes = gather_changes(exec, hash);
 
     if (changes.size == 0) {
         record->is_header = record->source != NULL &&

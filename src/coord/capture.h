@@ -8,6 +8,7 @@
 
 /* Turn the key's record into its change sets if other owners can apply those,
  * and into the whole value otherwise. The result may borrow coord->scratch. */
-void capture_record(struct coord *coord, uint64_t hash, struct record *record);
+void capture_record(struct execution *exec, uint64_t hash,
+                    struct record *record);
 
 #endif

@@ -63,6 +63,31 @@ feed_monitors(struct cmd_call *call)
 }
 
 static void
+start_for_client(struct coord *coord, struct cmd_call *call)
+{
+    struct routing routing;
+
+    routing.op = NULL;
+    /* The others need their client, which has nothing else under way. */
+    if (call->spec->route != CMD_ROUTE_WATCH &&
+        !(call->spec->flags & CMD_INTERNAL) &&
+        client_order_take(coord, &routing, call))
+        return;
+    if (routing.op == NULL)
+        routing.asker = (struct asker){
+            .client = call->client,
+            .deadline_ms =
+                coord_now(coord) + coord->timeout_ms + op_extra_ms(call),
+        };
+    call->asker = &routing.asker;
+    dispatch(coord, call->result == CMD_SPANNING
+                        ? cross_run(coord, &routing, call)
+                        : start_command(coord, &routing, call));
+    call->asker = NULL;
+    call->is_taken = call->is_taken && call->client->ops != NULL;
+}
+
+static void
 router_run(void *self, struct cmd_call *call, bool has_key)
 {
     struct coord *coord = self;
@@ -78,19 +103,8 @@ router_run(void *self, struct cmd_call *call, bool has_key)
         return;
     }
     if (leased_read_may_apply(call) && leased_read_run(coord, call)) return;
-    coord->op = NULL;
-    /* The others need their client, which has nothing else under way. */
-    if (call->spec->route != CMD_ROUTE_WATCH &&
-        !(call->spec->flags & CMD_INTERNAL) && client_order_take(coord, call))
-        return;
-    if (coord->op == NULL)
-        coord->asker = (struct asker){
-            .client = call->client,
-            .deadline_ms =
-                coord_now(coord) + coord->timeout_ms + op_extra_ms(call),
-        };
-    dispatch(coord, start_command(coord, call));
-    call->is_taken = call->is_taken && call->client->ops != NULL;
+    start_for_client(coord, call);
+    client_order_note_started(call);
 }
 
 /* A peer can take a whole window in one turn, and must not seem silent
@@ -138,12 +152,14 @@ router_allowance(void *self, const struct client *client)
 }
 
 static bool
-router_is_full(void *self, const struct client *client)
+router_must_wait(void *self, const struct cmd_call *call)
 {
     struct coord *coord = self;
+    const struct client *client = call->client;
 
+    if (client_order_must_wait(coord, call)) return true;
     if (LIKELY(router_allowance(coord, client) > 0)) return false;
-    if (client->ops != NULL) client->ops->is_throttled = true;
+    client->ops->is_throttled = true;
     stat_add(&coord->stats.throttled);
     return true;
 }
@@ -169,7 +185,7 @@ coord_show_script_line(struct coord *coord, const struct cmd_call *call,
 {
     const struct op *op = cross_op_of(call->nest);
 
-    script_monitor_show(coord, op != NULL ? &op->asker : &coord->asker, line);
+    script_monitor_show(coord, op != NULL ? &op->asker : call->asker, line);
 }
 
 /* ---- creation ---- */
@@ -198,7 +214,7 @@ coord_new(const struct coord_config *config)
         .behind = client_queue_behind,
         .collect = client_queue_collect,
         .forget = client_queue_forget,
-        .is_full = router_is_full,
+        .must_wait = router_must_wait,
         .allowance = router_allowance,
         .reaches_any = router_reaches_any,
         .self = coord,
@@ -224,7 +240,7 @@ coord_free(struct coord *coord)
     client_queue_free_all(coord);
     op_free_pool(coord);
     slot_waits_deinit(&coord->waits);
-    write_context_deinit(&coord->exec.context);
+    write_context_deinit(&coord->ordered.context);
     set_turn_deinit(coord);
     learning_free(coord->learning);
     mem_free(coord->short_history);

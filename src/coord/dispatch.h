@@ -11,8 +11,7 @@
 
 void dispatch_apply(struct coord *coord, struct outcome outcome);
 
-/* Apply an outcome and those that follow from it. Overwrites coord->asker and
- * coord->op, and may free the op. */
+/* Apply an outcome and those that follow from it. It may free the op. */
 static inline void
 dispatch(struct coord *coord, struct outcome outcome)
 {

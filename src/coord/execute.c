@@ -36,17 +36,18 @@ execute_take_reply(struct op *op, const struct cmd_call *call, size_t start)
 }
 
 struct outcome
-execute_finish(struct coord *coord, struct cmd_call *call, size_t start)
+execute_finish(struct coord *coord, struct routing *routing,
+               struct cmd_call *call, size_t start)
 {
-    const struct asker *asker = &coord->asker;
+    const struct asker *asker = &routing->asker;
 
     /* An op takes the outbox to the asker, or behind the client's other ops. */
     if (UNLIKELY(outbox_mark(call->env) > 0) &&
         (asker->client == NULL || asker->client->ops != NULL))
-        (void)op_for_call(coord, call);
-    if (coord->op != NULL) { /* a part always has one */
-        execute_take_reply(coord->op, call, start);
-        return outcome_of(coord->op, OUTCOME_DONE);
+        (void)op_for_call(coord, routing, call);
+    if (routing->op != NULL) { /* a part always has one */
+        execute_take_reply(routing->op, call, start);
+        return outcome_of(routing->op, OUTCOME_DONE);
     }
     execute_check_reply(call, start);
     if (asker->client != NULL) {
@@ -60,12 +61,13 @@ execute_finish(struct coord *coord, struct cmd_call *call, size_t start)
 }
 
 struct outcome
-execute_refuse(struct coord *coord, struct cmd_call *call, const char *text)
+execute_refuse(struct coord *coord, struct routing *routing,
+               struct cmd_call *call, const char *text)
 {
     size_t start = call->reply->out.used;
 
     reply_error(call->reply, text);
-    return execute_finish(coord, call, start);
+    return execute_finish(coord, routing, call, start);
 }
 
 void
@@ -77,13 +79,13 @@ execute_reply_branch(struct cmd_call *call, enum branch_result why)
 }
 
 struct outcome
-execute_refuse_branch(struct coord *coord, struct cmd_call *call,
-                      enum branch_result why)
+execute_refuse_branch(struct coord *coord, struct routing *routing,
+                      struct cmd_call *call, enum branch_result why)
 {
     size_t start = call->reply->out.used;
 
     execute_reply_branch(call, why);
-    return execute_finish(coord, call, start);
+    return execute_finish(coord, routing, call, start);
 }
 
 static bool
@@ -111,29 +113,33 @@ execute_refuse_lost_lease(struct cmd_call *call)
 
 /* The call met a lease or a value on disk, or needs a transaction. */
 static struct outcome
-run_later(struct coord *coord, struct cmd_call *call)
+run_later(struct coord *coord, struct routing *routing, struct cmd_call *call,
+          enum cmd_result why)
 {
-    bool has_args = op_keep_call(coord, call);
-    struct op *op = coord->op;
+    bool has_args = op_keep_call(coord, routing, call);
+    struct op *op = routing->op;
 
     if (!has_args) return outcome_of(op, OUTCOME_FAILED);
     op_note_slots(op, call);
-    if (call->is_spanning) {
+    if (why == CMD_SPANNING) {
         op_mark(op, OP_CROSS);
         return outcome_of(op, OUTCOME_RUN_AGAIN);
     }
     if (has_lost_lease(call))
-        return execute_refuse_branch(coord, call, BRANCH_LOST);
+        return execute_refuse_branch(coord, routing, call, BRANCH_LOST);
     return outcome_wait(op, RETRY_MS);
 }
 
 struct outcome
-execute_local(struct coord *coord, struct cmd_call *call)
+execute_local(struct coord *coord, struct routing *routing,
+              struct cmd_call *call)
 {
     size_t start = call->reply->out.used;
+    enum cmd_result result;
 
     call->guard = NULL;
-    if (!cmd_execute(call, false) && call->spec->key_shape != CMD_KEYS_NONE)
-        return run_later(coord, call);
-    return execute_finish(coord, call, start);
+    result = cmd_execute(call, false);
+    if (result != CMD_DONE && call->spec->key_shape != CMD_KEYS_NONE)
+        return run_later(coord, routing, call, result);
+    return execute_finish(coord, routing, call, start);
 }

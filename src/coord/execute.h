@@ -1,7 +1,5 @@
 /*
  * execute.h - run a command without replication, and finish a call.
- *
- * The call's op, if it has one, is coord->op.
  */
 #ifndef COORD_EXECUTE_H
 #define COORD_EXECUTE_H
@@ -11,15 +9,20 @@
 
 /* Run a command whose changes, if any, need no entry. */
 WARN_UNUSED struct outcome execute_local(struct coord *coord,
+                                         struct routing *routing,
                                          struct cmd_call *call);
 /* The call's reply, from offset `start` of its buffer, is complete. */
 WARN_UNUSED struct outcome execute_finish(struct coord *coord,
+                                          struct routing *routing,
                                           struct cmd_call *call, size_t start);
 /* Finish the call with an error instead of running it. */
-WARN_UNUSED struct outcome
-execute_refuse(struct coord *coord, struct cmd_call *call, const char *text);
+WARN_UNUSED struct outcome execute_refuse(struct coord *coord,
+                                          struct routing *routing,
+                                          struct cmd_call *call,
+                                          const char *text);
 /* The same for the request of a branch. */
 WARN_UNUSED struct outcome execute_refuse_branch(struct coord *coord,
+                                                 struct routing *routing,
                                                  struct cmd_call *call,
                                                  enum branch_result why);
 

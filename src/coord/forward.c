@@ -81,12 +81,12 @@ send_request(struct coord *coord, const struct op *op, struct link *link)
 }
 
 struct outcome
-forward_call(struct coord *coord, struct cmd_call *call, uint32_t number)
+forward_call(struct coord *coord, struct op *op, struct cmd_call *call,
+             uint32_t number)
 {
     struct link *link = coord_link_to(coord, number);
-    struct op *op = op_for_call(coord, call);
 
-    ASSERT(link != NULL);
+    ASSERT(link != NULL && op->step == STEP_RETRY);
     if (op->arg_count == 0 && !op_keep_args(op, call))
         return op_error(coord, op, "ERR out of memory");
     if (op->arg_count > REQUEST_ARGS_MAX ||
@@ -205,6 +205,7 @@ forward_answer(struct coord *coord, struct link *link,
         link_break(link, "malformed REPLY frame");
         return outcome_none();
     }
+    /* Each attempt has its own id, so a late answer finds no op. */
     if (op == NULL || op->step != STEP_FORWARDED) return outcome_none();
     if (status == REPLY_WAITING)
         op_extend_now(coord, op,
@@ -253,6 +254,7 @@ struct outcome
 forward_link_lost(struct coord *coord, struct op *op)
 {
     if (op->set.id != 0) return verdict_apply(coord, op, SET_IN_DOUBT);
+    /* Without a number, a second attempt could run it twice. */
     if (op->is_write) return outcome_of(op, OUTCOME_FAILED);
     return not_run(op, coord->view->self, 0);
 }

@@ -12,7 +12,7 @@
 #include "coord/state.h"
 
 /* Send the call to a usable member.  */
-WARN_UNUSED struct outcome forward_call(struct coord *coord,
+WARN_UNUSED struct outcome forward_call(struct coord *coord, struct op *op,
                                         struct cmd_call *call, uint32_t number);
 /* Handle REPLY. */
 WARN_UNUSED struct outcome forward_answer(struct coord *coord,

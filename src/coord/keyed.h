@@ -7,7 +7,7 @@
 #include "coord/state.h"
 
 /* The call's keys must have been located. A call without keys runs here. */
-WARN_UNUSED struct outcome keyed_run(struct coord *coord,
-                                     struct cmd_call *call);
+WARN_UNUSED struct outcome
+keyed_run(struct coord *coord, struct routing *routing, struct cmd_call *call);
 
 #endif

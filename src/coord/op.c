@@ -145,10 +145,10 @@ take_place(struct coord *coord)
     return op;
 }
 
-/* Return an op in STEP_RETRY for coord->asker. */
+/* Return an op in STEP_RETRY. */
 static struct op *
-blank_op(struct coord *coord, const struct cmd_spec *spec,
-         const struct batch_kind *kind)
+blank_op(struct coord *coord, const struct asker *asker,
+         const struct cmd_spec *spec, const struct batch_kind *kind)
 {
     struct op *op = take_place(coord);
 
@@ -157,7 +157,7 @@ blank_op(struct coord *coord, const struct cmd_spec *spec,
     op->step = STEP_RETRY;
     coord->waiting_count++; /* it names no slot yet */
     op->retry_ms = INT64_MAX;
-    op->asker = coord->asker;
+    op->asker = *asker;
     op->began_us = coord->env->wall_us;
     op->move_era = coord->env->shared->move_era;
     op->spec = spec;
@@ -175,7 +175,7 @@ blank_op(struct coord *coord, const struct cmd_spec *spec,
     op->newer = NULL;
     op->serial = op->older != NULL ? op->older->serial + 1 : 0;
     *(op->older != NULL ? &op->older->newer : &coord->oldest) = op;
-    coord->newest = coord->op = op;
+    coord->newest = op;
     coord->live_count++;
     if (op->asker.deadline_ms < coord->deadline_ms)
         coord->deadline_ms = op->asker.deadline_ms;
@@ -186,9 +186,10 @@ struct op *
 op_for_batch(struct coord *coord, const struct cmd_spec *spec,
              const struct batch_kind *kind)
 {
-    coord->asker =
-        (struct asker){.deadline_ms = coord_now(coord) + coord->timeout_ms};
-    return blank_op(coord, spec, kind);
+    const struct asker asker = {.deadline_ms =
+                                    coord_now(coord) + coord->timeout_ms};
+
+    return blank_op(coord, &asker, spec, kind);
 }
 
 static void
@@ -203,9 +204,7 @@ swap_args(struct op *op, struct queue_item *item)
 struct op *
 op_for_item(struct coord *coord, struct queue_item *item)
 {
-    struct op *op;
-
-    coord->asker = (struct asker){
+    const struct asker asker = {
         .client = item->queue != NULL ? item->queue->client : NULL,
         .item = item->queue != NULL ? item : NULL,
         .parent = item->parent,
@@ -213,7 +212,9 @@ op_for_item(struct coord *coord, struct queue_item *item)
         .deadline_ms = coord_now(coord) + coord->timeout_ms +
                        op_transfer_ms(item->data.used),
     };
-    op = item->op = blank_op(coord, item->spec, &item->kind);
+    struct op *op = blank_op(coord, &asker, item->spec, &item->kind);
+
+    item->op = op;
     item->batch = NULL;
     item->state = QUEUE_SENT;
     swap_args(op, item);
@@ -267,17 +268,18 @@ join_queue(struct coord *coord, struct op *op)
 }
 
 struct op *
-op_for_call(struct coord *coord, struct cmd_call *call)
+op_for_call(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
     const struct client *client = call->client;
-    struct op *op = coord->op;
+    struct op *op = routing->op;
 
     if (op != NULL) return op;
-    op = blank_op(coord, call->spec,
-                  &(struct batch_kind){.flags = op_flags_of(coord->env, call),
-                                       .own = client->quorum,
-                                       .proto = client->proto,
-                                       .db = (uint8_t)client->db});
+    op = routing->op =
+        blank_op(coord, &routing->asker, call->spec,
+                 &(struct batch_kind){.flags = op_flags_of(coord->env, call),
+                                      .own = client->quorum,
+                                      .proto = client->proto,
+                                      .db = (uint8_t)client->db});
     /* so that transactions and scripts see the whole ring */
     if (UNLIKELY(client->flags & CLIENT_CLUSTER) &&
         (op->spec->route == CMD_ROUTE_READ_ALL ||
@@ -295,10 +297,21 @@ op_for_call(struct coord *coord, struct cmd_call *call)
     return op;
 }
 
-bool
-op_keep_call(struct coord *coord, struct cmd_call *call)
+struct op *
+op_for_node(struct coord *coord, struct cmd_call *call)
 {
-    return coord->op != NULL || op_keep_args(op_for_call(coord, call), call);
+    struct routing routing = {.asker.deadline_ms =
+                                  coord_now(coord) + coord->timeout_ms};
+
+    return op_for_call(coord, &routing, call);
+}
+
+bool
+op_keep_call(struct coord *coord, struct routing *routing,
+             struct cmd_call *call)
+{
+    return routing->op != NULL ||
+           op_keep_args(op_for_call(coord, routing, call), call);
 }
 
 struct op *

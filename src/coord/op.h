@@ -131,6 +131,19 @@ struct op {
     struct buf outbox; /* op_outbox.h */
 };
 
+/* A command while it is being routed. Many are answered without an op, so it
+ * gets one only when it must wait. This lives on its entry point's stack. */
+struct routing {
+    struct asker asker;
+    struct op *op; /* NULL until op_for_call() */
+};
+
+static inline struct routing
+routing_of(struct op *op)
+{
+    return (struct routing){op->asker, op};
+}
+
 /* ---- steps ---- */
 
 bool op_may_change_step(enum op_step from, enum op_step to);
@@ -285,18 +298,22 @@ op_prefetch(const struct op *op)
 
 /* ---- for the steps ---- */
 
-/* Return coord->op. If the call has none yet, create one for coord->asker and
+/* Return routing->op. If the call has none yet, create one for its asker and
  * set call->is_taken. */
-struct op *op_for_call(struct coord *coord, struct cmd_call *call);
+struct op *op_for_call(struct coord *coord, struct routing *routing,
+                       struct cmd_call *call);
+/* Return an op for work of this node, whose reply nobody awaits. */
+struct op *op_for_node(struct coord *coord, struct cmd_call *call);
 /* As op_for_call(), and a new op keeps the arguments. Return false if there is
- * no memory for them; coord->op is set in any case. */
-bool op_keep_call(struct coord *coord, struct cmd_call *call);
+ * no memory for them; routing->op is set in any case. */
+bool op_keep_call(struct coord *coord, struct routing *routing,
+                  struct cmd_call *call);
 /* Count the op of a batch as so many commands, for limits and statistics. */
 void op_set_commands(struct coord *coord, struct op *op, uint32_t count);
 /* Return an op without an asker or arguments. */
 struct op *op_for_batch(struct coord *coord, const struct cmd_spec *spec,
                         const struct batch_kind *kind);
-/* Make coord->op one that runs the item's bare command. It replaces the item of
+/* Return an op that runs the item's bare command. It replaces the item of
  * a part. Its timeout counts from now. */
 struct op *op_for_item(struct coord *coord, struct queue_item *item);
 /* Give the arguments back to the op's item, and return that. */

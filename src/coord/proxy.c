@@ -75,14 +75,15 @@ proxy_make_call(struct coord *coord, uint32_t arg_count, struct cmd_call *call)
 }
 
 static struct outcome
-run_call(struct coord *coord, struct cmd_call *call)
+run_call(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
     size_t start = coord->reply.out.used;
     /* it is too late to refuse a write that has run */
-    bool has_run = coord->op != NULL && op_has(coord->op, OP_HAS_RUN);
+    bool has_run = routing->op != NULL && op_has(routing->op, OP_HAS_RUN);
     /* a branch is checked when it is staged */
     bool is_branch = cmd_route_is_branch(call->spec->route);
 
+    call->asker = &routing->asker;
     coord->reply.proto = coord->proxy.proto;
     coord->reply.errors = 0;
     coord->reply.most =
@@ -94,18 +95,18 @@ run_call(struct coord *coord, struct cmd_call *call)
     if (!has_run && !is_branch && coord_is_alone(coord) &&
         (((call->spec->flags & CMD_DENYOOM) && !cmd_check_room(call)) ||
          ((call->spec->flags & CMD_WRITE) && !cmd_check_log(call)))) {
-        return execute_finish(coord, call, start);
+        return execute_finish(coord, routing, call, start);
     }
-    return start_command(coord, call);
+    return start_command(coord, routing, call);
 }
 
 struct outcome
 proxy_run_op(struct coord *coord, struct op *op)
 {
+    struct routing routing = routing_of(op);
     struct cmd_call call;
 
-    coord->asker = op->asker;
-    coord->op = op;
+    ASSERT(op->step == STEP_RETRY);
     proxy_assume(coord, op, op->db);
     if (!op_decode_args(coord, buf_bytes(&op->args), op->arg_count) ||
         !proxy_make_call(coord, op->arg_count, &call)) {
@@ -114,7 +115,7 @@ proxy_run_op(struct coord *coord, struct op *op)
     if (UNLIKELY((op->move_era & 1) ||
                  op->move_era != coord->env->shared->move_era))
         op_follow_slots(op, &call);
-    return run_call(coord, &call);
+    return run_call(coord, &routing, &call);
 }
 
 /* Other commands concern a connection or the process, and are for clients. */
@@ -221,6 +222,7 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     uint32_t count = (uint32_t)head.arg_count, commands = 1;
     int64_t age = link_frame_age_ms(link, frame, coord_wall(coord));
     struct bytes wire, name = {0}, rights = {0};
+    struct routing routing;
     struct cmd_call call;
 
     if (UNLIKELY(head.flags & REQUEST_USER)) {
@@ -235,6 +237,7 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     }
     if (ring_view_map(coord->view) == NULL || head.hops == UINT8_MAX)
         return refuse(coord, link, frame, REPLY_AGAIN);
+    /* Its sender may have given up, and told the client so. */
     if (age > (int64_t)frame->timeout_ms)
         return refuse(coord, link, frame, REPLY_LATE);
     if (head.flags & REQUEST_SLOPPY) own.mode = MODE_SLOPPY;
@@ -257,27 +260,27 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
         commands = cmd_batch_count(call.args[count - 1]);
     }
     call.wire = wire;
-    coord->asker = (struct asker){
+    routing.asker = (struct asker){
         .link = link,
         .request_id = frame->request_id,
         .hops = (uint8_t)(head.hops + 1),
         .rested_ms = coord_now(coord) + HOPS_REST_MS,
         .deadline_ms = coord_now(coord) + frame->timeout_ms - age,
     };
-    coord->op = NULL;
+    routing.op = NULL;
     coord->reply.out.used = 0;
     metric_add(&coord->stats.ops_served, commands);
     if (set.id != 0 || set.direct_id != 0 ||
         call.spec->route == CMD_ROUTE_BATCH) {
         if ((set.id != 0) != ((call.spec->flags & CMD_WRITE) != 0))
             return refuse_unknown(coord, link, frame, &set);
-        take_set(&op_for_call(coord, &call)->set, &set);
-        op_set_commands(coord, coord->op, commands);
-        if (!op_keep_args(coord->op, &call))
-            return op_error(coord, coord->op, "ERR out of memory");
+        take_set(&op_for_call(coord, &routing, &call)->set, &set);
+        op_set_commands(coord, routing.op, commands);
+        if (!op_keep_args(routing.op, &call))
+            return op_error(coord, routing.op, "ERR out of memory");
     }
     /* If it were refused, the client's next command could overtake it. */
     if (UNLIKELY(coord_link_is_backlogged(link)))
-        return route_wait(coord, &call);
-    return run_call(coord, &call);
+        return route_wait(coord, &routing, &call);
+    return run_call(coord, &routing, &call);
 }

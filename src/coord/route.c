@@ -8,10 +8,10 @@
 enum { HOPS_QUICK = 3 }; /* after this many, a command rests before each hop */
 
 bool
-route_may_pass_on(const struct coord *coord)
+route_may_pass_on(const struct coord *coord, const struct routing *routing)
 {
-    return coord->asker.hops < HOPS_QUICK ||
-           coord_now(coord) >= coord->asker.rested_ms;
+    return routing->asker.hops < HOPS_QUICK ||
+           coord_now(coord) >= routing->asker.rested_ms;
 }
 
 uint32_t
@@ -50,10 +50,10 @@ route_has_whole_slot(const struct coord *coord, uint32_t slot)
 }
 
 struct outcome
-route_wait(struct coord *coord, struct cmd_call *call)
+route_wait(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
-    if (!op_keep_call(coord, call))
-        return outcome_of(coord->op, OUTCOME_FAILED);
-    op_note_slots(coord->op, call);
-    return outcome_wait(coord->op, RETRY_MS);
+    if (!op_keep_call(coord, routing, call))
+        return outcome_of(routing->op, OUTCOME_FAILED);
+    op_note_slots(routing->op, call);
+    return outcome_wait(routing->op, RETRY_MS);
 }

@@ -10,7 +10,8 @@ enum { HOPS_REST_MS = 50 };
 
 /* Return false while a much-forwarded command rests, which gives nodes that
  * disagree about the primary time to agree. */
-bool route_may_pass_on(const struct coord *coord);
+bool route_may_pass_on(const struct coord *coord,
+                       const struct routing *routing);
 /* Return the slot's primary, or RING_NOBODY. The node must have a map. */
 uint32_t route_primary(const struct coord *coord, uint32_t slot);
 /* Return true if the slots are in the same replica set. */
@@ -23,7 +24,7 @@ bool route_has_whole_slot(const struct coord *coord, uint32_t slot);
 bool route_has_one_set(const struct coord *coord, const struct store_key *keys,
                        uint32_t count);
 /* Try the call again shortly. */
-WARN_UNUSED struct outcome route_wait(struct coord *coord,
-                                      struct cmd_call *call);
+WARN_UNUSED struct outcome
+route_wait(struct coord *coord, struct routing *routing, struct cmd_call *call);
 
 #endif

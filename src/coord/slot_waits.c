@@ -41,15 +41,15 @@ slot_waits_leave(struct slot_waits *waits, struct op *op)
 }
 
 bool
-slot_waits_has_others(const struct coord *coord, uint32_t slot)
+slot_waits_has_others(const struct coord *coord, const struct op *op,
+                      uint32_t slot)
 {
-    const struct op *own = coord->op;
     uint32_t anywhere = coord->waiting_count - coord->waits.count;
     uint32_t in = coord->waits.in[slot];
 
-    if (own != NULL && op_waits(own, own->step)) {
-        if (own->waits_in == WAITS_ANYWHERE) anywhere--;
-        if (own->waits_in == slot) in--;
+    if (op != NULL && op_waits(op, op->step)) {
+        if (op->waits_in == WAITS_ANYWHERE) anywhere--;
+        if (op->waits_in == slot) in--;
     }
     return anywhere + in > 0;
 }

@@ -25,8 +25,9 @@ void slot_waits_deinit(struct slot_waits *waits);
 /* Count an op that names exactly one key, until it leaves. */
 void slot_waits_enter(struct slot_waits *waits, struct op *op);
 void slot_waits_leave(struct slot_waits *waits, struct op *op);
-/* Return true if an op other than coord->op may be waiting in the slot. */
-bool slot_waits_has_others(const struct coord *coord, uint32_t slot);
+/* Return true if an op other than the op may be waiting in the slot. */
+bool slot_waits_has_others(const struct coord *coord, const struct op *op,
+                           uint32_t slot);
 /* The op has ended: wake those in its slots during the next retry pass. */
 void slot_waits_wake(struct slot_waits *waits, const struct op *op);
 /* Begin a retry pass. */

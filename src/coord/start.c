@@ -42,43 +42,47 @@ needs_finished_commits(const struct cmd_call *call)
 }
 
 static struct outcome
-start_keyless(struct coord *coord, struct cmd_call *call)
+start_keyless(struct coord *coord, struct routing *routing,
+              struct cmd_call *call)
 {
-    if (coord_is_alone(coord) && coord->asker.parent != NULL)
-        return transaction_run_local(coord, call);
+    if (coord_is_alone(coord) && routing->asker.parent != NULL)
+        return transaction_run_local(coord, routing, call);
     if (coord_is_alone(coord) || ring_view_map(coord->view) == NULL)
-        return execute_local(coord, call);
+        return execute_local(coord, routing, call);
     /* Other nodes may have switched to the next rules. */
     if (walks_all_slots(call->spec) && store_is_holding(coord->store))
-        return route_wait(coord, call);
-    if (needs_finished_commits(call) && finishing_is_awaited(coord))
-        return finishing_wait(coord, call);
+        return route_wait(coord, routing, call);
+    if (needs_finished_commits(call) &&
+        finishing_is_awaited(coord, routing->op))
+        return finishing_wait(coord, routing, call);
     if (walks_all_slots(call->spec) && !(call->spec->flags & CMD_WRITE) &&
         atomic_flush_is_holding(coord)) {
-        struct outcome outcome = route_wait(coord, call);
+        struct outcome outcome = route_wait(coord, routing, call);
 
-        coord->op->set.delayed_ms = coord_now(coord);
+        routing->op->set.delayed_ms = coord_now(coord);
         return outcome;
     }
     switch (call->spec->route) {
-    case CMD_ROUTE_READ_ALL: return keyspace_read(coord, call);
-    case CMD_ROUTE_SCAN: return keyspace_scan(coord, call);
+    case CMD_ROUTE_READ_ALL: return keyspace_read(coord, routing, call);
+    case CMD_ROUTE_SCAN: return keyspace_scan(coord, routing, call);
     case CMD_ROUTE_FLUSH_DB:
-        return flush_all_run(coord, call, call->client->db);
-    case CMD_ROUTE_FLUSH_ALL: return flush_all_run(coord, call, -1);
+        return flush_all_run(coord, routing, call, call->client->db);
+    case CMD_ROUTE_FLUSH_ALL: return flush_all_run(coord, routing, call, -1);
     case CMD_ROUTE_WAIT:
-        return wait_synced_is_for(call->spec) ? wait_synced_run(coord, call)
-                                              : wait_replicas_run(coord, call);
-    case CMD_ROUTE_PEER_READ: return keyspace_serve(coord, call);
+        return wait_synced_is_for(call->spec)
+                   ? wait_synced_run(coord, routing, call)
+                   : wait_replicas_run(coord, routing, call);
+    case CMD_ROUTE_PEER_READ: return keyspace_serve(coord, routing, call);
     case CMD_ROUTE_PEER_FLUSH:
-        return call->spec->flags & CMD_WRITE ? set_route_flush(coord, call)
-                                             : flush_survey_serve(coord, call);
+        return call->spec->flags & CMD_WRITE
+                   ? set_route_flush(coord, routing, call)
+                   : flush_survey_serve(coord, routing, call);
     case CMD_ROUTE_PEER_WAIT:
         return wait_synced_is_for(call->spec)
-                   ? wait_synced_serve(coord, call)
-                   : wait_replicas_serve(coord, call);
+                   ? wait_synced_serve(coord, routing, call)
+                   : wait_replicas_serve(coord, routing, call);
     case CMD_ROUTE_PEER_MOVE:
-        return set_route_run(coord, call, set_move_target(call));
+        return set_route_run(coord, routing, call, set_move_target(call));
     case CMD_ROUTE_BY_KEYS:
     case CMD_ROUTE_SPLIT:
     case CMD_ROUTE_BATCH:
@@ -88,32 +92,38 @@ start_keyless(struct coord *coord, struct cmd_call *call)
     case CMD_ROUTE_COMMIT:
     case CMD_ROUTE_SELECT: break;
     }
-    return coord->asker.parent != NULL ? transaction_run_local(coord, call)
-                                       : execute_local(coord, call);
+    return routing->asker.parent != NULL
+               ? transaction_run_local(coord, routing, call)
+               : execute_local(coord, routing, call);
 }
 
 struct outcome
-start_command(struct coord *coord, struct cmd_call *call)
+start_command(struct coord *coord, struct routing *routing,
+              struct cmd_call *call)
 {
     const struct cmd_spec *spec = call->spec;
 
-    if (spec->route == CMD_ROUTE_BATCH) return set_route_batch(coord, call);
-    if (coord->op != NULL && abandoned_may_be_op(coord, coord->op) &&
-        !op_has(coord->op, OP_HAS_RUN) &&
-        abandoned_may_cancel(coord, call, coord->op))
-        return outcome_of(coord->op, OUTCOME_FAILED);
-    if (UNLIKELY(call->is_spanning ||
-                 (coord->op != NULL && op_has(coord->op, OP_CROSS))))
-        return cross_run(coord, call);
+    ASSERT(routing->op == NULL || routing->op->step == STEP_RETRY);
+    if (spec->route == CMD_ROUTE_BATCH)
+        return set_route_batch(coord, routing, call);
+    if (routing->op != NULL && abandoned_may_be_op(coord, routing->op) &&
+        !op_has(routing->op, OP_HAS_RUN) &&
+        abandoned_may_cancel(coord, call, routing->op))
+        return outcome_of(routing->op, OUTCOME_FAILED);
+    if (UNLIKELY(routing->op != NULL && op_has(routing->op, OP_CROSS)))
+        return cross_run(coord, routing, call);
     if (UNLIKELY(spec->route == CMD_ROUTE_STAGE))
-        return participant_stage(coord, call);
+        return participant_stage(coord, routing, call);
     if (phase_of(call) != PHASE_NONE) {
         return coord_is_alone(coord) || ring_view_map(coord->view) == NULL
-                   ? execute_refuse_branch(coord, call, BRANCH_LOST)
-                   : set_route_phase(coord, call);
+                   ? execute_refuse_branch(coord, routing, call, BRANCH_LOST)
+                   : set_route_phase(coord, routing, call);
     }
-    if (spec->route == CMD_ROUTE_WATCH) return transaction_watch(coord, call);
-    if (spec->key_shape != CMD_KEYS_NONE) return keyed_run(coord, call);
-    if (spec->route == CMD_ROUTE_EXEC) return transaction_exec(coord, call);
-    return start_keyless(coord, call);
+    if (spec->route == CMD_ROUTE_WATCH)
+        return transaction_watch(coord, routing, call);
+    if (spec->key_shape != CMD_KEYS_NONE)
+        return keyed_run(coord, routing, call);
+    if (spec->route == CMD_ROUTE_EXEC)
+        return transaction_exec(coord, routing, call);
+    return start_keyless(coord, routing, call);
 }

@@ -6,8 +6,9 @@
 
 #include "coord/state.h"
 
-/* coord->asker and coord->op must be set, and the call's keys located. */
+/* The call's keys must be located. */
 WARN_UNUSED struct outcome start_command(struct coord *coord,
+                                         struct routing *routing,
                                          struct cmd_call *call);
 
 #endif

@@ -16,13 +16,6 @@
 #include "pubsub/hash_index.h"
 #include "store/write_context.h"
 
-/* The local execution in progress. It is reused for every command. */
-struct execution {
-    struct quorum quorum;
-    struct write_context context; /* capture.c */
-    bool is_sorted;               /* its changes are, by key */
-};
-
 struct coord {
     struct ring_view *view; /* NULL: the node has no bus */
     struct store *store;
@@ -32,12 +25,6 @@ struct coord {
     struct cmd_router router;
     int64_t timeout_ms; /* quorum-timeout-ms */
     struct buf scratch;
-
-    /* The command that is being routed. */
-    struct asker asker;
-    struct op *op; /* NULL until it needs one */
-
-    struct execution exec;
 
     /* op.c */
     struct op **pool; /* owned; every op ever created */
@@ -124,6 +111,16 @@ static inline int64_t
 coord_wall(const struct coord *coord)
 {
     return coord->env->wall_ms;
+}
+
+/* The caller adds the quorum, and the copy once it has the sets' lock. */
+static inline struct execution
+execution_of(struct coord *coord, struct op *op, const struct cmd_call *call)
+{
+    return (struct execution){.coord = coord,
+                              .sets = coord->ordered.sets,
+                              .op = op,
+                              .reply_start = call->reply->out.used};
 }
 
 /* Return true while commands are not routed, and the store may be no ring's. */

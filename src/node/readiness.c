@@ -193,6 +193,7 @@ readiness_await_ring(struct cmd_call *call)
     /* A client that gives up will retry elsewhere, so drop its command. */
     if (!worker->running->is_paused)
         metric_add(&call->env->metrics.clients_blocked, 1);
-    worker->running->is_paused = call->is_fetching = true;
+    worker->running->is_paused = true;
+    cmd_defer(call, CMD_FETCHING);
     return true;
 }

@@ -17,17 +17,13 @@
 #include "session/session.h"
 
 #include "base/err.h"
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "base/ticks.h"
 #include "command/acl/login.h"
-#include "command/attempt.h"
 #include "command/call_stats.h"
 #include "command/pubsub.h"
 #include "command/reply_size.h"
-#include "command/scripting.h"
 #include "command/txn/multi.h"
-#include "command/txn/packed.h"
 #include "config/renames.h"
 #include "resp/reply_limit.h"
 #include "ring/slot.h"
@@ -319,101 +315,6 @@ waits_for_disk(struct session *session, const struct cmd_call *call)
     return true;
 }
 
-/* Looks at this node's own copy, whatever its client's writes do elsewhere. */
-static bool
-is_about_own_copy(const struct cmd_spec *spec)
-{
-    switch (spec->name[0]) { /* asked for each command behind another */
-    case 'w': return strcmp(spec->name, "watch") == 0;
-    case 'o': return strncmp(spec->name, "object", 6) == 0;
-    case 'd': return strncmp(spec->name, "debug", 5) == 0;
-    case 'm': return strncmp(spec->name, "memory", 6) == 0;
-    default: return false;
-    }
-}
-
-/* Nothing behind it runs before it has answered, and its time to do so may be
- * longer than theirs. */
-static bool
-is_wait(const struct cmd_spec *spec)
-{
-    return spec != NULL && spec->name[0] == 'w' &&
-           strcmp(spec->name, "wait") == 0;
-}
-
-/* Return true if the command may use slots that it does not name. */
-static bool
-has_any_keys(const struct cmd_env *env, const struct client *client,
-             const struct cmd_spec *spec)
-{
-    return spec != NULL && (spec->flags & CMD_ANY_KEYS) &&
-           !slot_db_is_pinned(store_pinned_dbs(env->shared->store), client->db);
-}
-
-/* What comes back may be as large as what came lately. */
-static bool
-has_enough_under_way(const struct client *client)
-{
-    return client->op_count >= SESSION_UNDER_WAY_MAX ||
-           client->op_bytes + client->op_count * client->op_largest >
-               SESSION_UNDER_WAY_BYTES;
-}
-
-/* Return true for a step of a transaction that is ordered by its keys alone. */
-static bool
-is_keyed_transaction(const struct cmd_env *env, const struct client *client,
-                     const struct cmd_spec *spec)
-{
-    if (!cmd_has_level(env->shared, FEATURE_LEVEL_5)) return false;
-    if (!(client->flags & CLIENT_MULTI))
-        return strcmp(spec->name, "multi") == 0;
-    if (spec->route != CMD_ROUTE_EXEC) return !(spec->flags & CMD_IN_MULTI);
-    return !(client->flags & CLIENT_DIRTY_EXEC) &&
-           !(multi_flags(client) & CMD_ANY_KEYS) &&
-           packed_kind(client) == PACKED_WHOLE;
-}
-
-/*
- * In a ring several commands of a client may be under way at once. Those that
- * speak of all data or change the connection wait until the ones before them
- * have ended: all without keys, but for a few that touch nothing. So does
- * a command that may block.
- */
-static NOINLINE bool
-waits_behind(struct session *session, const struct cmd_env *env,
-             const struct parsed *next)
-{
-    const struct cmd_spec *spec = next->spec;
-    const struct cmd_router *router = env->coordinator;
-    bool is_barrier = spec != NULL && (spec->key_shape == CMD_KEYS_NONE
-                                           ? strcmp(spec->name, "ping") != 0 &&
-                                                 strcmp(spec->name, "echo") != 0
-                                           : is_about_own_copy(spec));
-
-    if (spec != NULL && (spec->flags & CMD_BLOCKING))
-        is_barrier = attempt_is_needed(spec, next->args, next->arg_count);
-    /* A script that declares no key may use all of them. */
-    if (spec != NULL && (spec->flags & CMD_NESTS) && next->arg_count > 2)
-        is_barrier = bytes_equal(next->args[2], BYTES_LIT("0"));
-    if (is_barrier)
-        is_barrier = !is_keyed_transaction(env, &session->client, spec);
-    /* The EVAL may be what defines its script. */
-    if (session->client.flags & CLIENT_EVAL)
-        is_barrier |= scripting_is_evalsha(spec);
-    /* Scripts may overtake each other, but no other command. */
-    is_barrier |= (session->client.flags & CLIENT_BARRIER) ||
-                  env->router == NULL ||
-                  has_any_keys(env, &session->client, spec) !=
-                      ((session->client.flags & CLIENT_ANY_KEYS) != 0);
-    if (!is_barrier && env->limits.pipeline_order != ORDER_STRICT &&
-        !has_enough_under_way(&session->client) &&
-        !router->is_full(router->self, &session->client)) {
-        return false;
-    }
-    session->is_behind = true;
-    return true;
-}
-
 /* What a command has replied before it had to wait belongs to its end. */
 static NOINLINE void
 hold_reply(struct session *session, struct reply *reply, size_t start)
@@ -506,7 +407,7 @@ is_usual(const struct session *session, const struct cmd_env *env,
            env->ticks <= turn_ends;
 }
 
-/* Replied at once, but others are under way before it. */
+/* Queue a reply that is ready, so that it does not overtake earlier ones. */
 static NOINLINE void
 put_behind(struct client *client, struct cmd_env *env, struct reply *reply,
            size_t start)
@@ -531,17 +432,6 @@ fetch_ahead(const struct session *session, struct cmd_call *call,
         call->spec = next->spec;
         (void)cmd_fetch(call, &next->key, 1);
     }
-}
-
-/* After a command, if the client has ops that are not answered. */
-static inline void
-note_under_way(struct client *client, struct cmd_env *env, struct reply *reply,
-               size_t start, const struct cmd_spec *spec)
-{
-    if (reply->out.used > start) put_behind(client, env, reply, start);
-    if (has_any_keys(env, client, spec))
-        client->flags |=
-            CLIENT_ANY_KEYS | (scripting_is_eval(spec) ? CLIENT_EVAL : 0);
 }
 
 /* Runs the batch's commands in order; *at: the offset behind the last one
@@ -580,7 +470,9 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
             kill_now(session);
             return STOPPED;
         }
-        if (UNLIKELY(client->ops != NULL) && waits_behind(session, env, next)) {
+        if (UNLIKELY(client->ops != NULL) &&
+            env->coordinator->must_wait(env->coordinator->self, &call)) {
+            session->is_behind = true;
             return STOPPED;
         }
         if (LIKELY(next->has_key)) call.key = next->key;
@@ -588,7 +480,7 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
         client->commands++;
         reply->most = reply_size_limit_of(&call) + SESSION_TURN_MAX;
         cmd_run(&call, next->has_key && next->key.db == client->db);
-        if (UNLIKELY(call.is_fetching)) {
+        if (UNLIKELY(call.result == CMD_FETCHING)) {
             client->commands--;
             fetch_ahead(session, &call, batch, i + 1);
             return STOPPED;
@@ -601,13 +493,8 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
         *at = next->end;
         if (UNLIKELY(reply->is_broken))
             refuse_reply(next->spec, env, reply, start);
-        if (UNLIKELY(client->ops != NULL)) {
-            note_under_way(client, env, reply, start, next->spec);
-            if (is_wait(next->spec)) {
-                session->is_behind = true;
-                return STOPPED;
-            }
-        }
+        if (UNLIKELY(client->ops != NULL) && reply->out.used > start)
+            put_behind(client, env, reply, start);
         if (reply->out.used - start > session->out_largest)
             session->out_largest = reply->out.used - start;
         if (UNLIKELY(!is_usual(session, env, reply, batch->turn_ends)) &&

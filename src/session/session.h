@@ -38,8 +38,6 @@ enum {
     SESSION_ROOM_MAX = 256 * 1024,   /* bytes of it in one receive */
     SESSION_TAKE_LEAST = 64 * 1024,  /* unsent: worth taking the buffer */
     SESSION_OUT_KEEP = 4096,         /* of that, once all is sent */
-    SESSION_UNDER_WAY_MAX = 1024,    /* commands under way in the ring, */
-    SESSION_UNDER_WAY_BYTES = 16 << 20, /* and what they may take */
 };
 
 /* With `appendfsync always` replies wait until what they show is on disk. */

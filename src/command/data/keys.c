@@ -80,7 +80,7 @@ copy_collection(struct cmd_call *call, const struct object *object,
     struct collection *copy;
 
     if (large_copy_needs_pieces(call, &call->key)) {
-        call->is_refused = call->is_spanning = true;
+        cmd_defer(call, CMD_SPANNING);
         return false;
     }
     copy = cmd_open_new(call, key, object_type(object), false);
@@ -711,6 +711,7 @@ const struct cmd_spec cmd_keys_table[] = {
      .flags = CMD_READONLY,
      .key_first = 2, .key_last = 2, .key_step = 1,
      .run = run_object_encoding, .acl = "keyspace read slow",
+     .start = CMD_START_WHEN_EMPTY,
      .tips = "nondeterministic_output",
      .key_spec = "RO", .since = "2.2.3",
      .complexity = "O(1)",
@@ -721,6 +722,7 @@ const struct cmd_spec cmd_keys_table[] = {
      .flags = CMD_HEAD | CMD_READONLY,
      .key_first = 2, .key_last = 2, .key_step = 1,
      .run = run_object_freq, .acl = "keyspace read slow",
+     .start = CMD_START_WHEN_EMPTY,
      .tips = "nondeterministic_output",
      .key_spec = "RO", .since = "4.0.0",
      .complexity = "O(1)",
@@ -739,6 +741,7 @@ const struct cmd_spec cmd_keys_table[] = {
      .flags = CMD_HEAD | CMD_READONLY,
      .key_first = 2, .key_last = 2, .key_step = 1,
      .run = run_object_idletime, .acl = "keyspace read slow",
+     .start = CMD_START_WHEN_EMPTY,
      .tips = "nondeterministic_output",
      .key_spec = "RO", .since = "2.2.3",
      .complexity = "O(1)",
@@ -749,6 +752,7 @@ const struct cmd_spec cmd_keys_table[] = {
      .flags = CMD_HEAD | CMD_READONLY,
      .key_first = 2, .key_last = 2, .key_step = 1,
      .run = run_object_refcount, .acl = "keyspace read slow",
+     .start = CMD_START_WHEN_EMPTY,
      .tips = "nondeterministic_output",
      .key_spec = "RO", .since = "2.2.3",
      .complexity = "O(1)",

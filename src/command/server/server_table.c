@@ -198,6 +198,7 @@ const struct cmd_spec cmd_server_table[] = {
      .key_last = 2,
      .key_step = 1,
      .run = admin_memory_usage,
+     .start = CMD_START_WHEN_EMPTY,
      .acl = "read slow",
      .key_spec = "RO",
      .since = "4.0.0",

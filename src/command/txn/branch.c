@@ -114,15 +114,15 @@ survey(struct branch *branch)
                                    branch->head.phase == PHASE_PREPARE);
             if (key_locks_has(call->env, slot)) continue;
             cmd_slots_add(call->env, slot);
-            call->wants_slots = true;
+            cmd_defer(call, CMD_NEEDS_SLOTS);
         }
         branch->has_failed |= imports.is_bad;
     }
     branch->has_failed |= commands.is_bad;
     if (branch->head.phase == PHASE_PREPARE && call->stage == NULL &&
         !branch->wants_answers)
-        return !call->wants_slots; /* nothing runs yet */
-    if (call->wants_slots) return false;
+        return call->result != CMD_NEEDS_SLOTS; /* nothing runs yet */
+    if (call->result == CMD_NEEDS_SLOTS) return false;
     branch->has_failed |=
         !key_set_borrow(&branch->own, call->keys, call->key_count);
     return true;

@@ -78,7 +78,8 @@ is_patient(const struct cmd_call *outer)
 static void
 hand_over(struct local_nest *local)
 {
-    local->nest.is_abandoned = local->outer->is_spanning = true;
+    local->nest.is_abandoned = true;
+    cmd_defer(local->outer, CMD_SPANNING);
 }
 
 /* ---- undo ---- */
@@ -147,7 +148,8 @@ lock_slot(struct local_nest *local, uint32_t slot)
         return true;
     }
     cmd_slots_add(outer->env, slot);
-    local->nest.is_abandoned = outer->wants_slots = true;
+    local->nest.is_abandoned = true;
+    cmd_defer(outer, CMD_NEEDS_SLOTS);
     return false;
 }
 
@@ -186,7 +188,8 @@ admit(struct nest *nest, const struct store_key *key)
         hand_over(local);
         return false;
     }
-    if (outer->is_spanning || !lock_slot(local, key->slot)) return false;
+    if (outer->result == CMD_SPANNING || !lock_slot(local, key->slot))
+        return false;
     if (leases_excludes(&env->shared->leases, key->slot, 0) ||
         (cmd_keys_are_moving(env->shared) &&
          store_key_is_held(outer->store, key)) ||
@@ -200,7 +203,7 @@ admit(struct nest *nest, const struct store_key *key)
         holder->key_count--;
         hand_over(local);
     }
-    return !outer->is_spanning;
+    return outer->result != CMD_SPANNING;
 }
 
 /* Return true if a command without keys can run here and now. */
@@ -226,7 +229,8 @@ admit_keyless(struct local_nest *local, const struct cmd_spec *spec)
     } else if ((spec->flags & CMD_WHOLE) && outer->env->slot_count < slots) {
         for (slot = 0; slot < slots; slot++)
             cmd_slots_add(outer->env, slot);
-        local->nest.is_abandoned = outer->wants_slots = true;
+        local->nest.is_abandoned = true;
+        cmd_defer(outer, CMD_NEEDS_SLOTS);
     }
     return !local->nest.is_abandoned;
 }
@@ -394,7 +398,7 @@ local_nest_run(struct cmd_call *call)
         call->reply->out.used = start;
         call->reply->errors = errors;
         call->reply->is_broken = false;
-        if (!call->wants_slots && !call->is_spanning) data_no_memory(call);
+        if (call->result < CMD_NEEDS_SLOTS) data_no_memory(call);
     }
     end_savepoint(local);
     key_locks_swap(call->env);

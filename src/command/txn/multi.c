@@ -323,6 +323,7 @@ run_queue(struct cmd_call *call, const struct multi_state *multi)
         const struct queued *queued = &multi->queue[i];
         struct cmd_call inner = {
             .env = call->env,
+            .asker = call->asker,
             .client = call->client,
             .spec = queued->spec,
             .args = queued->args,
@@ -363,9 +364,10 @@ has_large_copy(const struct cmd_call *call, const struct multi_state *multi)
 static bool
 lock_transaction(struct cmd_call *call, const struct multi_state *multi)
 {
-    call->is_refused =
-        (multi->flags & CMD_NESTS) && call->env->coordinator != NULL;
-    if (call->is_refused) return false;
+    if ((multi->flags & CMD_NESTS) && call->env->coordinator != NULL) {
+        cmd_defer(call, CMD_REFUSED);
+        return false;
+    }
     if (!locate_queue(call, multi)) {
         multi_discard(call->client);
         reply_error(call->reply, "EXECABORT Transaction discarded because of: "
@@ -373,11 +375,14 @@ lock_transaction(struct cmd_call *call, const struct multi_state *multi)
         return false;
     }
     lock_all_needed(call, multi);
-    call->is_refused = (call->client->watched_count > 0 ||
-                        (multi->flags & (CMD_WRITE | CMD_READONLY))) &&
-                       (meets_lease(call) || has_large_copy(call, multi));
-    if (call->is_refused) unlock_all_needed(call, multi);
-    return !call->is_refused;
+    if ((call->client->watched_count > 0 ||
+         (multi->flags & (CMD_WRITE | CMD_READONLY))) &&
+        (meets_lease(call) || has_large_copy(call, multi))) {
+        cmd_defer(call, CMD_REFUSED);
+        unlock_all_needed(call, multi);
+        return false;
+    }
+    return true;
 }
 
 void
@@ -398,7 +403,7 @@ multi_exec(struct cmd_call *call)
     }
     if (UNLIKELY(store_external_count(call->store) > 0) &&
         call->env->router == NULL && fetch_values(call, multi)) {
-        call->is_fetching = true;
+        cmd_defer(call, CMD_FETCHING);
         return;
     }
     if (!lock_transaction(call, multi)) return;
@@ -583,6 +588,7 @@ const struct cmd_spec cmd_multi_table[] = {
      .args_max = 1,
      .flags = MULTI_FLAGS | CMD_IN_MULTI,
      .run = multi_start,
+     .start = CMD_START_MULTI,
      .acl = "fast transaction",
      .since = "1.2.0",
      .complexity = "O(1)",
@@ -622,6 +628,7 @@ const struct cmd_spec cmd_multi_table[] = {
      .key_step = 1,
      .route = CMD_ROUTE_WATCH,
      .run = multi_watch,
+     .start = CMD_START_WHEN_EMPTY,
      .acl = "fast transaction",
      .key_spec = "RO",
      .since = "2.2.0",

@@ -69,7 +69,7 @@ void local_nest_prepare(struct cmd_call *call);
 void local_nest_join(struct cmd_call *call, struct cmd_call *batch,
                      bool is_first);
 /* Call the handler of a command with CMD_ANY_KEYS. If it is abandoned, nothing
- * has changed, and it sets call->wants_slots or call->is_spanning, or replies
+ * has changed, and it ends as CMD_NEEDS_SLOTS or CMD_SPANNING, or replies
  * OOM. Undeclared keys are appended to call->keys, until local_nest_forget().
  */
 void local_nest_run(struct cmd_call *call);

@@ -80,6 +80,7 @@ nested_call(struct cmd_call *outer, const struct bytes *args, uint32_t count,
         .wall_ms = outer->wall_ms,
         .is_in_exec = true,
         .is_in_script = true,
+        .asker = outer->asker,
         .nest = nest,
     };
     const char *error = refusal(outer, &call);

@@ -177,6 +177,7 @@ run_commands(struct cmd_call *call, struct packed_reader *reader)
     while (packed_next_command(reader, &command)) {
         struct cmd_call inner = {
             .env = call->env,
+            .asker = call->asker,
             .client = call->client,
             .spec = command.spec,
             .args = command.args,
@@ -222,7 +223,7 @@ packed_run(struct cmd_call *call)
         return;
     }
     if (call->nest == NULL && has_large_copy(reader)) {
-        call->is_refused = call->is_spanning = true;
+        cmd_defer(call, CMD_SPANNING);
         return;
     }
     reply_array(call->reply, reader.command_count);

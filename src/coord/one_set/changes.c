@@ -23,35 +23,37 @@ enum {
 };
 
 static void
-note_key(struct coord *coord, const struct store_key *keys, uint32_t at)
+note_key(struct execution *exec, const struct store_key *keys, uint32_t at)
 {
+    struct coord *coord = exec->coord;
     struct written_key written = {.hash = keys[at].hash, .at = at};
 
     written.version =
-        store_versions(coord->ordered.store, &keys[at], &written.string_stamp);
+        store_versions(exec->store, &keys[at], &written.string_stamp);
     buf_must_add(&coord->ordered.written, &written, sizeof(written));
     if (UNLIKELY(atomic_load_explicit(&coord->view->is_lean,
                                       memory_order_relaxed)) &&
-        coord->ordered.store == coord->store) {
-        bool was_taken = execution_lock(coord->ordered.sets);
+        exec->store == coord->store) {
+        bool was_taken = execution_lock(exec->sets);
 
-        lean_retain(coord->ordered.sets->lean, &keys[at]);
-        execution_unlock(coord->ordered.sets, was_taken);
+        lean_retain(exec->sets->lean, &keys[at]);
+        execution_unlock(exec->sets, was_taken);
     }
-    store_set_write_context(coord->ordered.store, keys[at].slot,
-                            &coord->exec.context);
+    store_set_write_context(exec->store, keys[at].slot,
+                            &coord->ordered.context);
 }
 
 void
-write_changes_begin(struct coord *coord, const struct cmd_call *call,
+write_changes_begin(struct execution *exec, const struct cmd_call *call,
                     bool is_provisional)
 {
+    struct coord *coord = exec->coord;
     const struct ring_view *view = coord->view;
     bool has_rivals =
         is_provisional ||
-        atomic_load_explicit(&sets_status(coord->ordered.sets)->may_have_forks,
+        atomic_load_explicit(&sets_status(exec->sets)->may_have_forks,
                              memory_order_relaxed);
-    struct write_context *context = &coord->exec.context;
+    struct write_context *context = &coord->ordered.context;
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
@@ -65,37 +67,37 @@ write_changes_begin(struct coord *coord, const struct cmd_call *call,
         has_rivals &&
         (call->store != coord->store || !atomic_load(&view->has_pressure) ||
          (is_provisional && policy_evicts_all(coord->store)));
-    coord->ordered.store = call->store;
+    exec->store = call->store;
     context->is_self_contained = true;
-    coord->exec.is_sorted = false;
-    coord->ordered.is_oversized = false;
+    exec->is_sorted = false;
+    exec->is_oversized = false;
     coord->ordered.written.used = 0;
     for (uint32_t i = 0; i < count; i++)
-        note_key(coord, keys, i);
+        note_key(exec, keys, i);
 }
 
 void
-write_changes_extend(struct coord *coord, const struct cmd_call *call)
+write_changes_extend(struct execution *exec, const struct cmd_call *call)
 {
-    note_key(coord, call->keys, call->key_count - 1);
+    note_key(exec, call->keys, call->key_count - 1);
 }
 
 /* A provisional write must reach W nodes as cells, so it cannot be omitted. */
 static bool
-reserve(struct coord *coord, const struct record *record)
+reserve(struct execution *exec, const struct record *record)
 {
-    struct ordered *ordered = &coord->ordered;
-    bool may_omit = !coord->exec.context.is_provisional;
+    bool may_omit = !exec->coord->ordered.context.is_provisional;
     uint64_t size = record->key.size + record->siblings.size +
                     RECORD_EXTRA_BYTES +
                     (record->kind == RECORD_VALUE && record->source != NULL
                          ? image_bytes(record->source)
                          : record->value.size);
-    bool fits = !(may_omit && (record->is_header ||
-                               ordered->changes.used + size > CHANGES_MAX)) &&
-                buf_reserve(&ordered->changes, size) == ERR_OK;
+    bool fits = !(may_omit &&
+                  (record->is_header ||
+                   exec->coord->ordered.changes.used + size > CHANGES_MAX)) &&
+                buf_reserve(&exec->coord->ordered.changes, size) == ERR_OK;
 
-    ordered->is_oversized |= !fits && may_omit;
+    exec->is_oversized |= !fits && may_omit;
     return fits;
 }
 
@@ -130,7 +132,7 @@ is_repeated(const struct written_key *written, size_t at, size_t count,
 
 /* A provisional write goes to nodes that may lack the value. */
 static bool
-has_only_new_expiry(const struct coord *coord, const struct store_key *key,
+has_only_new_expiry(const struct execution *exec, const struct store_key *key,
                     const struct record *record,
                     const struct written_key *before)
 {
@@ -138,47 +140,48 @@ has_only_new_expiry(const struct coord *coord, const struct store_key *key,
 
     if (record->kind != RECORD_VALUE || !record->has_expiry ||
         record->stamp.bits != before->string_stamp.bits ||
-        coord->exec.context.is_provisional)
+        exec->coord->ordered.context.is_provisional)
         return false;
-    (void)store_versions(coord->ordered.store, key, &stamp);
+    (void)store_versions(exec->store, key, &stamp);
     return stamp.bits == before->string_stamp.bits;
 }
 
 /* At time 0 nothing has expired, so the key is exported as it is stored. */
 static bool
-put_key(struct coord *coord, const struct store_key *key,
+put_key(struct execution *exec, const struct store_key *key,
         const struct written_key *before)
 {
-    struct buf *out = &coord->ordered.changes;
+    struct buf *out = &exec->coord->ordered.changes;
     struct store_sight sight;
-    bool exists = store_look(coord->ordered.store, key, 0, &sight);
+    bool exists = store_look(exec->store, key, 0, &sight);
 
     if ((exists ? sight.version : 0) == before->version) return true;
-    if (exists && has_only_new_expiry(coord, key, &sight.record, before)) {
+    if (exists && has_only_new_expiry(exec, key, &sight.record, before)) {
         sight.record.kind = RECORD_EXPIRY;
         sight.record.before = before->version;
         sight.record.value = bytes_of(NULL, 0);
         sight.record.lacks_value = false;
     }
     if (!exists || sight.record.lacks_value)
-        return changes_put_key(out, coord->ordered.store, key->slot, key->hash);
+        return changes_put_key(out, exec->store, key->slot, key->hash);
     if (record_is_collection(&sight.record))
-        capture_record(coord, key->hash, &sight.record);
-    if (!reserve(coord, &sight.record)) return false;
-    changes_put_record(out, coord->ordered.store, key->slot, &sight.record);
+        capture_record(exec, key->hash, &sight.record);
+    if (!reserve(exec, &sight.record)) return false;
+    changes_put_record(out, exec->store, key->slot, &sight.record);
     return true;
 }
 
 static NOINLINE bool
-put_receipt(struct ordered *ordered, const struct store_key *key,
+put_receipt(struct execution *exec, const struct store_key *key,
             const struct written_key *before)
 {
-    struct store *store = ordered->store;
+    struct store *store = exec->store;
     uint64_t hash;
 
     return store_version(store, key) == before->version ||
            !receipts_add(store, key, store_newest(store, key), &hash) ||
-           changes_put_key(&ordered->changes, store, key->slot, hash);
+           changes_put_key(&exec->coord->ordered.changes, store, key->slot,
+                           hash);
 }
 
 struct written_keys {
@@ -201,8 +204,9 @@ version_before(void *self, const struct store_key *key)
 }
 
 bool
-write_changes_end(struct coord *coord, const struct cmd_call *call)
+write_changes_end(struct execution *exec, const struct cmd_call *call)
 {
+    struct coord *coord = exec->coord;
     struct written_key *written = (void *)coord->ordered.written.data;
     size_t count = coord->ordered.written.used / sizeof(*written);
     uint32_t key_count;
@@ -213,19 +217,19 @@ write_changes_end(struct coord *coord, const struct cmd_call *call)
     coord->ordered.changes.used = 0;
     if (count > FEW_KEYS) qsort(written, count, sizeof(*written), compare_keys);
     wire_put_u8(&coord->ordered.changes, 0);
-    if (coord->exec.context.count > 0)
-        copied_write(&coord->ordered.changes, &coord->exec.context,
+    if (coord->ordered.context.count > 0)
+        copied_write(&coord->ordered.changes, &coord->ordered.context,
                      &(struct copied_keys){
-                         coord->ordered.store, version_before,
+                         exec->store, version_before,
                          &(struct written_keys){written, count, keys}});
     for (size_t i = 0; i < count; i++) {
         const struct store_key *key = &keys[written[i].at];
 
-        store_set_write_context(coord->ordered.store, key->slot, NULL);
+        store_set_write_context(exec->store, key->slot, NULL);
         if (is_repeated(written, i, count, keys, seen)) continue;
-        is_complete &= put_key(coord, key, &written[i]);
-        if (UNLIKELY(coord->exec.context.is_provisional))
-            is_complete &= put_receipt(&coord->ordered, key, &written[i]);
+        is_complete &= put_key(exec, key, &written[i]);
+        if (UNLIKELY(coord->ordered.context.is_provisional))
+            is_complete &= put_receipt(exec, key, &written[i]);
     }
     if (coord->ordered.changes.used == 1) coord->ordered.changes.used = 0;
     return is_complete;

@@ -11,13 +11,13 @@
 
 #include "coord/op.h"
 
-void write_changes_begin(struct coord *coord, const struct cmd_call *call,
+void write_changes_begin(struct execution *exec, const struct cmd_call *call,
                          bool is_provisional);
 /* The command has gained its last key. */
-void write_changes_extend(struct coord *coord, const struct cmd_call *call);
+void write_changes_extend(struct execution *exec, const struct cmd_call *call);
 /* Return false if a changed value could not be read, or memory ran out. If
- * coord->ordered.is_oversized is then set, the entry may omit its changes. */
-bool write_changes_end(struct coord *coord, const struct cmd_call *call);
+ * exec->is_oversized is then set, the entry may omit its changes. */
+bool write_changes_end(struct execution *exec, const struct cmd_call *call);
 
 /* Return false, with an error as the reply, if memory or the commit log has no
  * space. Eviction takes the sets' lock, so call this before. A branch was

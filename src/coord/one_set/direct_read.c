@@ -47,12 +47,16 @@ pick_follower(const struct coord *coord, const struct set_route *route)
 }
 
 static bool
-is_plain_read(const struct coord *coord, const struct op *op)
+is_plain_read(const struct coord *coord, const struct op *op,
+              const struct cmd_call *call)
 {
-    return !op->is_write && op->asker.hops == 0 &&
-           (op_is_batch(op) ||
-            !(op->spec->flags & (CMD_ANY_KEYS | CMD_INTERNAL))) &&
-           coord->exec.quorum.r == 2 && coord->exec.quorum.scope <= SCOPE_ALL;
+    struct quorum quorum;
+
+    if (op->is_write || op->asker.hops > 0 ||
+        (!op_is_batch(op) && (op->spec->flags & (CMD_ANY_KEYS | CMD_INTERNAL))))
+        return false;
+    quorum = quorum_of_call(coord, call);
+    return quorum.r == 2 && quorum.scope <= SCOPE_ALL;
 }
 
 static bool
@@ -76,10 +80,10 @@ direct_read_note_final(const struct coord *coord, const struct op *op,
 
 /* An op tries once, so an answer cannot belong to an earlier attempt. */
 void
-direct_read_begin(struct coord *coord, const struct cmd_call *call,
-                  const struct set_route *route, uint32_t target)
+direct_read_begin(struct coord *coord, struct op *op,
+                  const struct cmd_call *call, const struct set_route *route,
+                  uint32_t target)
 {
-    struct op *op = coord->op;
     struct frame frame = {.type = FRAME_ASK_TENURE, .request_id = op->id};
     struct link *link;
     size_t place;
@@ -90,7 +94,7 @@ direct_read_begin(struct coord *coord, const struct cmd_call *call,
             op_set_timer(coord, op, OVERDUE_MS);
         return;
     }
-    if (op_has(op, OP_WAS_DIRECT) || !is_plain_read(coord, op) ||
+    if (op_has(op, OP_WAS_DIRECT) || !is_plain_read(coord, op, call) ||
         target != route->primary ||
         route->set.member_count > route->set.quorum + 1 ||
         expects_lease(coord, call, target) ||

@@ -24,9 +24,10 @@ struct set_route;
 
 /* ---- The client's node ---- */
 
-/* Call just before coord->op is forwarded to `target`. A read that goes to a
+/* Call just before the op is forwarded to `target`. A read that goes to a
  * follower in this rack only gets a timer, so that it can leave a slow one. */
-void direct_read_begin(struct coord *coord, const struct cmd_call *call,
+void direct_read_begin(struct coord *coord, struct op *op,
+                       const struct cmd_call *call,
                        const struct set_route *route, uint32_t target);
 /* The op has a reply that needs no confirmation, as under a read lease. */
 void direct_read_note_final(const struct coord *coord, const struct op *op,

@@ -34,6 +34,7 @@ early_reply_send(struct coord *coord, struct op *op,
     if (member < 0) return;
     follower = rset_follower(local->log, (uint32_t)member);
     info = rset_info(local->log);
+    /* The other follower may commit it long before a lagging one has it. */
     if (!follower.keeps_up || follower.acknowledged < info.commit) return;
     replies_add_position(&op->reply,
                          (struct position){info.tenure, op->set.ticket.index});

@@ -81,7 +81,7 @@ mint_floor(struct coord *coord, uint32_t slot)
     struct stamp floor;
 
     store_lock_lazily(coord->store, slot);
-    store_set_write_context(coord->store, slot, &coord->exec.context);
+    store_set_write_context(coord->store, slot, &coord->ordered.context);
     floor = store_mint(coord->store, slot, coord_wall(coord));
     store_set_write_context(coord->store, slot, NULL);
     store_unlock(coord->store, slot);
@@ -119,7 +119,7 @@ flush_slot(struct coord *coord, uint32_t slot, int64_t db, struct stamp floor,
 static void
 begin_changes(struct coord *coord, bool is_provisional)
 {
-    coord->exec.context.is_provisional = is_provisional;
+    coord->ordered.context.is_provisional = is_provisional;
     coord->ordered.changes.used = 0;
     wire_put_u8(&coord->ordered.changes, 0);
 }
@@ -148,7 +148,7 @@ set_flush_floor(struct coord *coord, const struct local_set *local, int64_t db,
     struct slot_bitmap chosen;
 
     choose_slots(coord, local, db, is_sparse, &chosen);
-    coord->exec.context.is_provisional = false;
+    coord->ordered.context.is_provisional = false;
     for (uint32_t i = 0; i < local->set->slot_count; i++) {
         if (is_chosen(&chosen, local->slots[i]))
             floor.bits =

@@ -80,25 +80,25 @@ flush_hold_delays(const struct ledger_record *hold, const struct cmd_call *call)
 
 /* Return the floor of the last flush of the database in this set. */
 static int64_t
-floor_of(const struct coord *coord, int64_t db)
+floor_of(const struct execution *exec, int64_t db)
 {
-    uint32_t slot = coord->ordered.local->slots[0];
+    uint32_t slot = exec->local->slots[0];
     struct stamp floor;
 
-    store_lock_lazily(coord->store, slot);
-    floor = store_floor(coord->store, slot, db < 0 ? 0 : (uint32_t)db);
-    store_unlock(coord->store, slot);
+    store_lock_lazily(exec->coord->store, slot);
+    floor = store_floor(exec->coord->store, slot, db < 0 ? 0 : (uint32_t)db);
+    store_unlock(exec->coord->store, slot);
     return (int64_t)floor.bits;
 }
 
 static void
-write_note(const struct coord *coord, const struct flush_step *step,
+write_note(const struct execution *exec, const struct flush_step *step,
            struct buf *out)
 {
     struct ledger_note note = {.kind = LEDGER_REMOVAL,
                                .transaction = step->id,
-                               .slot = coord->ordered.local->slots[0],
-                               .copies = coord->exec.quorum.w,
+                               .slot = exec->local->slots[0],
+                               .copies = exec->quorum.w,
                                .sets = step->others};
     struct buf keys = {0}, encoded = {0};
 
@@ -117,43 +117,44 @@ write_note(const struct coord *coord, const struct flush_step *step,
 
 /* Keys that are moving between sets could escape a flush. */
 static bool
-may_run(const struct coord *coord, const struct flush_step *step)
+may_run(const struct execution *exec, const struct flush_step *step)
 {
-    const struct local_set *local = coord->ordered.local;
+    const struct local_set *local = exec->local;
     const struct ledger_record *hold = flush_hold_of(local);
 
     if (step->phase > FLUSH_HOLD)
         return hold != NULL && hold->note.transaction == step->id;
-    return !transactions_are_draining(local) && !store_is_holding(coord->store);
+    return !transactions_are_draining(local) &&
+           !store_is_holding(exec->coord->store);
 }
 
 static bool
-run(struct coord *coord, struct bytes encoded, struct flush_step *step,
+run(struct execution *exec, struct bytes encoded, struct flush_step *step,
     struct buf *notes)
 {
     if (!flush_step_read(encoded, step)) return false;
     /* Recovery may have ended the hold, with or without a flush. */
-    if (!may_run(coord, step))
+    if (!may_run(exec, step))
         return step->phase == FLUSH_FINISH &&
-               floor_of(coord, step->db) == step->floor;
+               floor_of(exec, step->db) == step->floor;
     if (step->phase <= FLUSH_HOLD)
-        step->floor = (int64_t)set_flush_floor(coord, coord->ordered.local,
+        step->floor = (int64_t)set_flush_floor(exec->coord, exec->local,
                                                step->db, step->is_sparse)
                           .bits;
     if (step->phase != FLUSH_HOLD && step->phase != FLUSH_RELEASE)
-        set_flush_whole(coord, coord->ordered.local, step->db, step->is_sparse,
+        set_flush_whole(exec->coord, exec->local, step->db, step->is_sparse,
                         (struct stamp){(uint64_t)step->floor});
-    if (step->phase != FLUSH_ALONE) write_note(coord, step, notes);
+    if (step->phase != FLUSH_ALONE) write_note(exec, step, notes);
     return true;
 }
 
 void
-flush_step_execute(struct coord *coord, struct cmd_call *call,
+flush_step_execute(struct execution *exec, struct cmd_call *call,
                    struct buf *notes)
 {
     struct flush_step step;
 
-    reply_int(call->reply, run(coord, call->args[1], &step, notes)
+    reply_int(call->reply, run(exec, call->args[1], &step, notes)
                                ? step.floor
                                : FLUSH_REFUSED);
 }

@@ -75,9 +75,9 @@ flush_live_hold_of(const struct local_set *local)
 bool flush_hold_delays(const struct ledger_record *hold,
                        const struct cmd_call *call);
 
-/* Run a step in coord->ordered.local and reply. Fill coord->ordered.changes and
+/* Run a step in exec->local and reply. Fill coord->ordered.changes and
  * the ledger's notes. */
-void flush_step_execute(struct coord *coord, struct cmd_call *call,
+void flush_step_execute(struct execution *exec, struct cmd_call *call,
                         struct buf *notes);
 /* Return the step that ends an abandoned hold, given the deciding set's answer
  * to ASK, or NULL to ask again. */

@@ -62,10 +62,10 @@ is_large(const struct coord *coord, const struct cmd_call *call)
 }
 
 bool
-large_reads_must_wait(struct coord *coord, const struct cmd_call *call)
+large_reads_must_wait(struct coord *coord, struct op *op,
+                      const struct cmd_call *call)
 {
     struct large_reads *reads = &coord->ordered.large_reads;
-    struct op *op = coord->op;
     bool is_link_full =
         op->asker.link != NULL && link_unsent(op->asker.link) > UNSENT_MAX;
     bool is_spent =

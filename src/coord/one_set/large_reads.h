@@ -26,7 +26,8 @@ struct large_reads {
 };
 
 /* Return true if the current op must try again later. Its timeout stops. */
-bool large_reads_must_wait(struct coord *coord, const struct cmd_call *call);
+bool large_reads_must_wait(struct coord *coord, struct op *op,
+                           const struct cmd_call *call);
 /* Call it when a read has got its reply. */
 void large_reads_note(struct coord *coord, const struct op *op);
 

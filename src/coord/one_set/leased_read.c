@@ -32,8 +32,8 @@ static void
 leave(void *self, struct cmd_call *call)
 {
     (void)self;
-    call->is_refused |=
-        call->reply->is_broken || call->reply->out.used > call->reply->most;
+    if (call->reply->is_broken || call->reply->out.used > call->reply->most)
+        cmd_defer(call, CMD_REFUSED);
 }
 
 static enum cmd_lost
@@ -96,7 +96,7 @@ leased_read_run(struct coord *coord, struct cmd_call *call)
     reply->most = min_u64(most, start + BUFFER_BUDGET_FROM);
     call->guard = &guard;
     execution_begin_leased(env->worker);
-    has_run = cmd_execute(call, true);
+    has_run = cmd_execute(call, true) == CMD_DONE;
     execution_end_leased();
     call->guard = NULL;
     reply->most = most;
@@ -105,7 +105,8 @@ leased_read_run(struct coord *coord, struct cmd_call *call)
         env->metrics.keyspace_misses = misses;
         outbox_discard(env, events);
         reply->out.used = start;
-        reply->is_broken = call->is_refused = call->is_fetching = false;
+        reply->is_broken = false;
+        call->result = CMD_DONE;
         return false;
     }
     stat_add(&coord->stats.ops_local);

@@ -37,12 +37,12 @@ set_move_target(const struct cmd_call *call)
 
 /* A branch is refused instead, and a batch or an attempt is divided. */
 bool
-set_move_holds(const struct coord *coord, const struct cmd_call *call)
+set_move_holds(const struct coord *coord, const struct op *op,
+               const struct cmd_call *call)
 {
     return cmd_keys_are_moving(coord->env->shared) &&
            call->spec->key_shape != CMD_KEYS_NONE && call->lease_owner == 0 &&
-           !op_is_batch(coord->op) && !attempt_is_grouped(call) &&
-           cmd_is_held(call);
+           !op_is_batch(op) && !attempt_is_grouped(call) && cmd_is_held(call);
 }
 
 /* ---- At a source ---- */

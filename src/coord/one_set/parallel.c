@@ -14,27 +14,28 @@ parallel_is_ruled_out(const struct local_set *local)
 }
 
 void
-parallel_begin(struct coord *coord)
+parallel_begin(struct execution *exec)
 {
-    struct sets *sets = coord->ordered.sets;
-    struct op *op = coord->op;
+    struct sets *sets = exec->sets;
+    struct op *op = exec->op;
 
-    coord->ordered.on_busy = BUSY_BLOCK;
+    exec->on_busy = BUSY_BLOCK;
     if (sets->executing != 0) {
-        int64_t age_ms = coord_wall(coord) - (int64_t)(op->began_us / 1000);
+        int64_t age_ms =
+            coord_wall(exec->coord) - (int64_t)(op->began_us / 1000);
 
-        if (age_ms < YOUNG_MS) coord->ordered.on_busy = BUSY_PROBE;
+        if (age_ms < YOUNG_MS) exec->on_busy = BUSY_PROBE;
         if (execution_may_be_slow(sets, age_ms - YOUNG_MS))
-            coord->ordered.on_busy = BUSY_AVOID;
+            exec->on_busy = BUSY_AVOID;
     }
-    execution_begin(coord->ordered.local, coord->env->worker,
+    execution_begin(exec->local, exec->coord->env->worker,
                     op->is_write ? &op->set.request : NULL);
 }
 
 bool
-parallel_check_ledger(const struct coord *coord, const struct cmd_call *call)
+parallel_check_ledger(const struct execution *exec, const struct cmd_call *call)
 {
-    struct sets *sets = coord->ordered.sets;
+    struct sets *sets = exec->sets;
     bool must_look = lock_order.sets != SETS_HOLD_EXECUTING;
     bool was_taken, is_unlocked;
     uint32_t count;
@@ -44,26 +45,26 @@ parallel_check_ledger(const struct coord *coord, const struct cmd_call *call)
         must_look = sets->ledgers.locks[keys[i].slot] != 0;
     if (!must_look) return true;
     was_taken = execution_lock(sets);
-    is_unlocked = set_locks_allow(coord->ordered.local, call);
+    is_unlocked = set_locks_allow(exec->local, call);
     execution_unlock(sets, was_taken);
     return is_unlocked;
 }
 
 bool
-parallel_must_wait(struct coord *coord, const struct cmd_call *call)
+parallel_must_wait(struct execution *exec, const struct cmd_call *call)
 {
     const struct store_key *keys;
     uint32_t count;
 
-    if (LIKELY(coord->ordered.on_busy == BUSY_BLOCK)) return false;
+    if (LIKELY(exec->on_busy == BUSY_BLOCK)) return false;
     keys = cmd_located_keys(call, &count);
     for (uint32_t i = 0; i < count; i++) {
         if (!store_is_locked(call->store, keys[i].slot)) continue;
-        if (!(coord->ordered.on_busy == BUSY_PROBE
+        if (!(exec->on_busy == BUSY_PROBE
                   ? store_visit_lazily
                   : store_try_lock_lazily)(call->store, keys[i].slot)) {
-            coord->ordered.on_busy = BUSY_AVOID;
-            coord->op->set.delayed_ms = coord_now(coord);
+            exec->on_busy = BUSY_AVOID;
+            exec->op->set.delayed_ms = coord_now(exec->coord);
             return true;
         }
         store_unlock(call->store, keys[i].slot);
@@ -72,8 +73,7 @@ parallel_must_wait(struct coord *coord, const struct cmd_call *call)
 }
 
 bool
-parallel_may_run(void *coord, const struct cmd_call *call)
+parallel_may_run(void *self, const struct cmd_call *call)
 {
-    return parallel_is_unlocked(coord, call) &&
-           !parallel_must_wait(coord, call);
+    return parallel_is_unlocked(self, call) && !parallel_must_wait(self, call);
 }

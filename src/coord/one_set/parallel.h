@@ -1,5 +1,5 @@
 /*
- * parallel.h - execute coord->op in coord->ordered.local beside other workers.
+ * parallel.h - execute a command beside other workers.
  *
  * A worker that blocked on the slot of a slow command would hold up all of its
  * clients. So a request that arrives during one waits for a busy slot as it
@@ -15,24 +15,24 @@
 /* Return true if the set's commands need exclusive use for now. */
 bool parallel_is_ruled_out(const struct local_set *local);
 /* End it with execution_end(). */
-void parallel_begin(struct coord *coord);
+void parallel_begin(struct execution *exec);
 
 /* These run in the execution. */
 
-bool parallel_check_ledger(const struct coord *coord,
+bool parallel_check_ledger(const struct execution *exec,
                            const struct cmd_call *call);
 
 /* As set_locks_allow(). At a primary, it holds while the slots are locked. */
 static inline bool
-parallel_is_unlocked(const struct coord *coord, const struct cmd_call *call)
+parallel_is_unlocked(const struct execution *exec, const struct cmd_call *call)
 {
-    return LIKELY(coord->ordered.sets->ledgers.prepares == 0) ||
-           parallel_check_ledger(coord, call);
+    return LIKELY(exec->sets->ledgers.prepares == 0) ||
+           parallel_check_ledger(exec, call);
 }
 
 /* Return true if a slow command may have one of the slots. None is locked. */
-bool parallel_must_wait(struct coord *coord, const struct cmd_call *call);
+bool parallel_must_wait(struct execution *exec, const struct cmd_call *call);
 /* Both checks, for cmd_batch_screen(). */
-bool parallel_may_run(void *coord, const struct cmd_call *call);
+bool parallel_may_run(void *self, const struct cmd_call *call);
 
 #endif

@@ -37,15 +37,15 @@ count_usable(const struct coord *coord, const struct ring_set *set,
  * although the set may have a further member. At the primary, it is enough to
  * overlap the set's elections. */
 static struct read_plan
-plan_read(const struct coord *coord, const struct local_set *local,
+plan_read(const struct execution *exec, const struct local_set *local,
           bool is_primary)
 {
     const struct ring_set *set = local->set;
-    const struct ring_list *list =
-        ring_map_list(ring_view_map(coord->view), coord->op->touched->slot);
-    uint32_t r = ring_view_cap(coord->exec.quorum.r, list);
+    const struct ring_list *list = ring_map_list(
+        ring_view_map(exec->coord->view), exec->op->touched->slot);
+    uint32_t r = ring_view_cap(exec->quorum.r, list);
     uint32_t least =
-        ring_view_overlap(list->count, ring_view_w(coord->view, list));
+        ring_view_overlap(list->count, ring_view_w(exec->coord->view, list));
     uint32_t overlap = ring_view_overlap(set->member_count, set->quorum);
     struct read_plan plan = {.copies = (uint32_t)min_u64(r, set->member_count)};
 
@@ -58,41 +58,39 @@ plan_read(const struct coord *coord, const struct local_set *local,
         plan.copies = (uint32_t)max_u64(plan.copies, overlap);
     }
     if (UNLIKELY(plan.copies > overlap)) {
-        uint32_t usable = count_usable(coord, set, plan.copies);
+        uint32_t usable = count_usable(exec->coord, set, plan.copies);
         struct copy_plan standins;
 
         if (usable >= overlap && usable < plan.copies &&
-            sloppy_make_up(coord, set, usable, plan.copies, &standins))
+            sloppy_make_up(exec, set, usable, plan.copies, &standins))
             plan.copies = overlap;
     }
-    plan.is_local &= coord->exec.quorum.scope != SCOPE_EACH;
+    plan.is_local &= exec->quorum.scope != SCOPE_EACH;
     return plan;
 }
 
 /* The slots are locked. A transaction's reads wait for the whole log, because
  * they also depend on its ledger. */
 static bool
-note_slots(struct coord *coord, const struct cmd_call *call)
+note_slots(struct execution *exec, const struct cmd_call *call)
 {
-    struct ordered *ordered = &coord->ordered;
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
     for (uint32_t i = 0; i < count; i++)
-        ordered->last_entry =
-            max_u64(ordered->last_entry,
-                    ordered->sets->leases.last_entries[keys[i].slot]);
-    if (call->spec->flags & CMD_INTERNAL) ordered->last_entry = UINT64_MAX;
-    return !ordered->is_leased || quorum_allows_lease(coord, call);
+        exec->last_entry = max_u64(
+            exec->last_entry, exec->sets->leases.last_entries[keys[i].slot]);
+    if (call->spec->flags & CMD_INTERNAL) exec->last_entry = UINT64_MAX;
+    return !exec->is_leased || quorum_allows_lease(exec->coord, call);
 }
 
 static bool
 enter(void *self, struct cmd_call *call)
 {
-    const struct coord *coord = self;
+    const struct execution *exec = self;
 
     lock_yield();
-    return parallel_is_unlocked(coord, call) && set_stubs_enter(self, call) &&
+    return parallel_is_unlocked(exec, call) && set_stubs_enter(self, call) &&
            note_slots(self, call);
 }
 
@@ -100,26 +98,26 @@ enter(void *self, struct cmd_call *call)
 static void
 leave(void *self, struct cmd_call *call)
 {
-    const struct coord *coord = self;
+    const struct execution *exec = self;
 
     if (call->is_in_batch) {
         lock_yield();
-    } else if (!call->wants_slots) {
-        (void)execution_lock(coord->ordered.sets);
+    } else if (call->result != CMD_NEEDS_SLOTS) {
+        (void)execution_lock(exec->sets);
     }
 }
 
 static bool
 extend(void *self, struct cmd_call *call)
 {
-    const struct coord *coord = self;
+    const struct execution *exec = self;
     struct cmd_call one = *call;
 
     one.keys = &call->keys[call->key_count - 1];
     one.key_count = 1;
-    return sets_has_slot(coord->ordered.local, one.keys->slot) &&
-           parallel_is_unlocked(coord, &one) && set_stubs_extend(call) &&
-           quorum_of_call(coord, &one).r <= coord->exec.quorum.r &&
+    return sets_has_slot(exec->local, one.keys->slot) &&
+           parallel_is_unlocked(exec, &one) && set_stubs_extend(call) &&
+           quorum_of_call(exec->coord, &one).r <= exec->quorum.r &&
            note_slots(self, &one);
 }
 
@@ -140,25 +138,23 @@ locate_batch(struct cmd_call *call, const struct local_set *local)
     return is_whole;
 }
 
-/* Return false if the call has no reply. */
-static bool
-execute(struct coord *coord, struct cmd_call *call)
+static enum cmd_result
+execute(struct execution *exec, struct cmd_call *call)
 {
-    const struct cmd_guard guard = {enter, leave, coord, lost, extend, true};
-    bool has_run;
+    const struct cmd_guard guard = {enter, leave, exec, lost, extend, true};
+    enum cmd_result result;
 
-    call->is_spanning = call->wants_slots = false;
-    if (!op_is_batch(coord->op)) {
-        if (parallel_must_wait(coord, call)) return false;
-    } else if (!locate_batch(call, coord->ordered.local) ||
-               (parallel_must_wait(coord, call) &&
-                !cmd_batch_screen(call, parallel_may_run, coord))) {
-        return false;
+    if (!op_is_batch(exec->op)) {
+        if (parallel_must_wait(exec, call)) return CMD_REFUSED;
+    } else if (!locate_batch(call, exec->local) ||
+               (parallel_must_wait(exec, call) &&
+                !cmd_batch_screen(call, parallel_may_run, exec))) {
+        return CMD_REFUSED;
     }
     call->guard = &guard;
-    has_run = cmd_execute(call, true);
+    result = cmd_execute(call, true);
     call->guard = NULL;
-    return has_run;
+    return result;
 }
 
 /* The read waits for the last entry of its slots. It shows them as of that one,
@@ -188,38 +184,40 @@ count_commands(const struct op *op, const struct cmd_call *call)
 }
 
 static struct outcome
-look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
+look_up(struct execution *exec, struct cmd_call *call, struct local_set *local,
         bool is_local)
 {
+    struct coord *coord = exec->coord;
     uint64_t repairs = rset_info(local->log).repairs;
     size_t start = call->reply->out.used, events = outbox_mark(call->env);
-    struct op *op = coord->op;
+    struct op *op = exec->op;
     uint32_t count = count_commands(op, call);
     struct outcome outcome;
-    bool has_run;
+    enum cmd_result result;
 
-    coord->ordered.local = local;
-    coord->ordered.last_entry = is_local ? UINT64_MAX : 0;
+    exec->local = local;
+    exec->last_entry = is_local ? UINT64_MAX : 0;
     op->set.awaits_value = false;
     if (parallel_is_ruled_out(local)) guard_exclude(local->sets);
-    parallel_begin(coord);
-    has_run = execute(coord, call);
+    parallel_begin(exec);
+    result = execute(exec, call);
     execution_end(local->sets);
-    if (!note_position(op, local, repairs, coord->ordered.last_entry) ||
-        (!has_run && op_is_batch(op))) {
+    if (!note_position(op, local, repairs, exec->last_entry) ||
+        (result != CMD_DONE && op_is_batch(op))) {
         call->reply->out.used = start;
         call->reply->is_broken = false;
         outbox_discard(call->env, events);
         op_set_restart(&op->set);
         return outcome_wait(op, op_is_batch(op) ? 0 : RETRY_MS);
     }
-    if (!has_run && call->is_spanning) {
+    if (result == CMD_SPANNING) {
         op_mark(op, OP_CROSS);
         return outcome_of(op, OUTCOME_RUN_AGAIN);
     }
-    if (!has_run && op->set.awaits_value) return waiting_go_on(coord, op);
-    if (!has_run && !execute_refuse_lost_lease(call) &&
-        !set_locks_refuse(coord, local, call))
+    if (result != CMD_DONE && op->set.awaits_value)
+        return waiting_go_on(coord, op);
+    if (result != CMD_DONE && !execute_refuse_lost_lease(call) &&
+        !set_locks_refuse(coord, op, local, call))
         return outcome_wait(op,
                             RETRY_MS); /* a lease, a lock, or a value on disk */
     execute_take_reply(op, call, start);
@@ -232,7 +230,7 @@ look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
                                  : STAGE_COMMITTING);
     outcome = is_local ? outcome_of(op, OUTCOME_DONE) : waiting_poll(coord, op);
     metric_add(&coord->stats.reads, count);
-    if (is_local || (coord->ordered.is_leased && outcome.kind == OUTCOME_DONE))
+    if (is_local || (exec->is_leased && outcome.kind == OUTCOME_DONE))
         metric_add(&coord->stats.local_reads, count);
     return outcome;
 }
@@ -240,17 +238,16 @@ look_up(struct coord *coord, struct cmd_call *call, struct local_set *local,
 /* Even a stale read must not go back behind one that another copy has answered.
  * After WATCH, that would lose an update. */
 static bool
-can_serve(const struct coord *coord, const struct cmd_call *call,
-          const struct local_set *local, const struct rset_info *info,
-          struct read_plan plan)
+can_serve(const struct coord *coord, const struct op *op,
+          const struct cmd_call *call, const struct local_set *local,
+          const struct rset_info *info, struct read_plan plan)
 {
     if (!info->is_whole || info->seal.index != 0 ||
         (plan.may_be_stale && info->position.index < local->shown_index))
         return false;
     if (info->primary == RSET_NO_OWNER) return plan.is_local;
     if (!info->holds_tenure &&
-        (info->may_lag ||
-         (!op_is_batch(coord->op) && !set_locks_allow(local, call))))
+        (info->may_lag || (!op_is_batch(op) && !set_locks_allow(local, call))))
         return false;
     return plan.is_local ||
            count_usable(coord, local->set, plan.copies) >= plan.copies;
@@ -258,41 +255,43 @@ can_serve(const struct coord *coord, const struct cmd_call *call,
 
 /* A lease must overlap commits even at the primary: it delays no election. */
 static bool
-has_lease(const struct coord *coord, const struct cmd_call *call,
-          struct local_set *local, struct read_plan plan)
+has_lease(const struct coord *coord, const struct op *op,
+          const struct cmd_call *call, struct local_set *local,
+          struct read_plan plan)
 {
     const struct ring_set *set = local->set;
 
     if (plan.is_of_tenure)
         plan.copies = ring_view_overlap(set->member_count, set->quorum);
-    return plan.copies > 1 && coord->op->set.stage != STAGE_CONFIRMED &&
+    return plan.copies > 1 && op->set.stage != STAGE_CONFIRMED &&
            quorum_allows_lease(coord, call) &&
-           read_leases_use(local, plan.copies, count_commands(coord->op, call));
+           read_leases_use(local, plan.copies, count_commands(op, call));
 }
 
 static bool
-run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
+run_locked(struct execution *exec, struct cmd_call *call,
+           struct outcome *outcome)
 {
-    struct op_set *set = &coord->op->set;
-    struct local_set *local = sets_find(coord->ordered.sets, set->id);
+    struct op_set *set = &exec->op->set;
+    struct local_set *local = sets_find(exec->sets, set->id);
     struct rset_info info;
     struct read_plan plan;
 
     if (local == NULL) return false;
-    if (!waiting_has_all_slots(coord->op, local)) {
+    if (!waiting_has_all_slots(exec->op, local)) {
         op_set_restart(set);
-        *outcome = outcome_wait(coord->op, RETRY_MS);
+        *outcome = outcome_wait(exec->op, RETRY_MS);
         return true;
     }
     info = rset_info(local->log);
-    plan = plan_read(coord, local, info.holds_tenure);
-    if (!can_serve(coord, call, local, &info, plan)) {
-        op_mark(coord->op, OP_LEFT_COPY);
-        coord->op->order.floor = local->shown_index;
+    plan = plan_read(exec, local, info.holds_tenure);
+    if (!can_serve(exec->coord, exec->op, call, local, &info, plan)) {
+        op_mark(exec->op, OP_LEFT_COPY);
+        exec->op->order.floor = local->shown_index;
         return false;
     }
-    coord->ordered.is_leased = has_lease(coord, call, local, plan);
-    if (coord->ordered.is_leased) plan.copies = 1;
+    exec->is_leased = has_lease(exec->coord, exec->op, call, local, plan);
+    if (exec->is_leased) plan.copies = 1;
     if (set->direct.set == set->id && info.is_established && plan.copies == 2) {
         plan.copies = 1; /* the asker has the second answer */
         set->direct.tenure = info.tenure;
@@ -303,39 +302,41 @@ run_locked(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
         set->tenure =
             plan.is_of_tenure || info.is_established ? info.tenure : 0;
         set->read = rset_begin_read(local->log, plan.copies);
-        if (!coord->ordered.is_leased) set_scope_begin_read(coord, local);
+        if (!exec->is_leased) set_scope_begin_read(exec, local);
         op_set_restart(set);
     }
     if (!plan.is_local &&
         !rset_poll_read(local->log, &set->read, &set->ticket)) {
         op_set_advance(set, STAGE_IN_ROUND);
-        sets_note_read(coord->ordered.sets);
+        sets_note_read(exec->sets);
         /* A primary has every entry, so the round only confirms its tenure. */
         if (info.is_established)
             set->ticket =
                 (struct rset_ticket){info.repairs, info.position.index};
     }
-    coord->op->order.shown =
+    exec->op->order.shown =
         (struct position){ring_set_epoch(set->id), info.position.index};
     *outcome = set->stage == STAGE_IN_ROUND && !info.is_established
-                   ? waiting_poll(coord, coord->op)
-                   : look_up(coord, call, local, plan.is_local);
+                   ? waiting_poll(exec->coord, exec->op)
+                   : look_up(exec, call, local, plan.is_local);
     return true;
 }
 
 bool
-set_read_run(struct coord *coord, struct cmd_call *call,
+set_read_run(struct coord *coord, struct op *op, struct cmd_call *call,
              struct outcome *outcome)
 {
+    struct execution exec = execution_of(coord, op, call);
     bool is_served;
 
-    if (large_reads_must_wait(coord, call)) {
-        *outcome = outcome_wait(coord->op, LARGE_READS_RETRY_MS);
+    ASSERT(!op->is_write && op->step == STEP_RETRY);
+    if (large_reads_must_wait(coord, op, call)) {
+        *outcome = outcome_wait(op, LARGE_READS_RETRY_MS);
         return true;
     }
-    coord->exec.quorum = quorum_of_call(coord, call);
+    exec.quorum = quorum_of_call(coord, call);
     waiting_lock(coord);
-    is_served = run_locked(coord, call, outcome);
+    is_served = run_locked(&exec, call, outcome);
     sets_leave(coord->ordered.sets);
     return is_served;
 }

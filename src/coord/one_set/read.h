@@ -10,8 +10,8 @@
 
 #include "coord/op.h"
 
-/* coord->op is the call's op. Return false if this node cannot serve it now. */
-bool set_read_run(struct coord *coord, struct cmd_call *call,
+/* Return false if this node cannot serve it now. */
+bool set_read_run(struct coord *coord, struct op *op, struct cmd_call *call,
                   struct outcome *outcome);
 
 #endif

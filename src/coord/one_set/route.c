@@ -54,33 +54,33 @@ is_guest(const struct op *op)
 
 /* Return true if too few members survive for waiting to make sense. */
 static bool
-is_hopeless(const struct coord *coord, const struct cmd_call *call,
-            const struct set_route *route)
+is_hopeless(const struct coord *coord, const struct op *op,
+            const struct cmd_call *call, const struct set_route *route)
 {
     const struct ring_set *set = &route->set;
     uint32_t needed = set->quorum;
 
-    if (!coord->op->is_write)
+    if (!op->is_write)
         needed = (uint32_t)min_u64(needed, quorum_of_call(coord, call).r);
     return !route->is_waiting && verdict_lacks_members(coord, route, needed) &&
-           ((coord->op->is_write && op_has(coord->op, OP_HAS_RUN)) ||
-            !sloppy_has_hope(coord, call, set));
+           ((op->is_write && op_has(op, OP_HAS_RUN)) ||
+            !sloppy_has_hope(coord, op, call, set));
 }
 
 static struct outcome
-pass_on(struct coord *coord, struct cmd_call *call,
+pass_on(struct coord *coord, struct op *op, struct cmd_call *call,
         const struct set_route *route)
 {
-    struct op *op = coord->op;
     uint32_t target = route->primary;
     int64_t until_ms;
 
     if (!is_other_and_usable(coord, target))
         target = is_guest(op) ? RING_NOBODY
                               : coord_link_relay(coord, route, op->set.tries++);
+    /* Nodes that disagree on the primary must not pass it in a circle. */
     if (is_guest(op) && (target == RING_NOBODY || op->asker.hops >= HOPS_MAX))
         return verdict_apply(coord, op, SET_AGAIN);
-    if (route->primary == RING_NOBODY && is_hopeless(coord, call, route))
+    if (route->primary == RING_NOBODY && is_hopeless(coord, op, call, route))
         return outcome_of(op, OUTCOME_FAILED);
     if (target == RING_NOBODY)
         return outcome_wait(op, route->is_waiting ? OUTAGE_RETRY_MS : RETRY_MS);
@@ -92,8 +92,8 @@ pass_on(struct coord *coord, struct cmd_call *call,
     until_ms = waiting_disturbed_until_ms(coord, op);
     if (op->asker.deadline_ms < until_ms) op->asker.deadline_ms = until_ms;
     op->set.asked_tenure = route->tenure;
-    direct_read_begin(coord, call, route, target);
-    return forward_call(coord, call, target);
+    direct_read_begin(coord, op, call, route, target);
+    return forward_call(coord, op, call, target);
 }
 
 /* `since` is 0 until an attempt is in doubt, and then the tenure that was known
@@ -107,16 +107,16 @@ note_attempt(struct op *op, uint64_t tenure)
 
 /* Return true if a write that has not run should give its number back. */
 static bool
-must_start_again(const struct coord *coord, const struct cmd_call *call,
-                 const struct set_route *route)
+must_start_again(const struct coord *coord, const struct op *op,
+                 const struct cmd_call *call, const struct set_route *route)
 {
-    if (coord->op->set.must_run_at != RING_NOBODY) return true;
-    if (op_is_batch(coord->op) &&
+    if (op->set.must_run_at != RING_NOBODY) return true;
+    if (op_is_batch(op) &&
         (route->primary == RING_NOBODY ||
          !sets_is_ordered(coord->ordered.sets, call->key.slot)))
         return true;
-    return set_scope_is_lost(coord, quorum_of_call(coord, call)) ||
-           sloppy_executor(coord, call, route) != RING_NOBODY;
+    return set_scope_is_lost(coord, op, quorum_of_call(coord, call)) ||
+           sloppy_executor(coord, op, call, route) != RING_NOBODY;
 }
 
 /* A first attempt has been checked when it started, or joined its batch. */
@@ -130,12 +130,13 @@ resends_abandoned(struct coord *coord, const struct cmd_call *call,
 }
 
 static struct outcome
-run_write(struct coord *coord, struct cmd_call *call)
+run_write(struct coord *coord, struct op *op, struct cmd_call *call)
 {
-    struct op *op = coord->op;
     struct set_route route;
 
+    ASSERT(op->is_write && op->set.request.sequence != 0);
     op_set_restart(&op->set);
+    /* The request that it follows has failed, and must not be overtaken. */
     if (!op->set.is_foreign && !sequences_refresh(coord, op)) {
         if (!op_has(op, OP_HAS_RUN))
             return verdict_apply(coord, op, SET_CANCELLED);
@@ -144,17 +145,19 @@ run_write(struct coord *coord, struct cmd_call *call)
     /* If the first attempt has run, the primary still says so. Otherwise the
      * commands start again, and the abandoned ones fail then. */
     if (resends_abandoned(coord, call, op)) op->set.must_cancel = true;
+    /* With its set gone, nobody can tell if a write in doubt has run. */
     if (!find_route(coord, op->set.id, &route)) {
         return op->set.is_foreign || !op_has(op, OP_HAS_RUN)
                    ? verdict_apply(coord, op, SET_AGAIN)
                    : outcome_of(op, OUTCOME_FAILED);
     }
     if (!op->set.is_foreign && !op_has(op, OP_HAS_RUN) &&
-        must_start_again(coord, call, &route))
+        must_start_again(coord, op, call, &route))
         return verdict_apply(coord, op, SET_CANCELLED);
     if (!op->set.is_foreign) note_attempt(op, route.tenure);
-    return route.primary == coord_self(coord) ? set_write_run(coord, call)
-                                              : pass_on(coord, call, &route);
+    return route.primary == coord_self(coord)
+               ? set_write_run(coord, op, call)
+               : pass_on(coord, op, call, &route);
 }
 
 /* End a batch that has not run and never will. Its commands start again. */
@@ -168,38 +171,38 @@ dissolve(struct coord *coord, struct op *op)
 }
 
 static struct outcome
-run_read(struct coord *coord, struct cmd_call *call)
+run_read(struct coord *coord, struct op *op, struct cmd_call *call)
 {
     struct outcome outcome;
     struct set_route route;
 
-    if (set_read_run(coord, call, &outcome)) return outcome;
-    if (coord->op->batch != NULL && !coord->op->batch->is_divisible)
-        return dissolve(coord, coord->op);
-    op_set_restart(&coord->op->set);
-    coord->op->order.shown = (struct position){0};
-    if (!find_route(coord, coord->op->set.id, &route))
-        return outcome_wait(coord->op, RETRY_MS);
-    if (!is_guest(coord->op))
-        route.primary = set_scope_reader(coord, call, &route);
-    return pass_on(coord, call, &route);
+    if (set_read_run(coord, op, call, &outcome)) return outcome;
+    if (op->batch != NULL && !op->batch->is_divisible)
+        return dissolve(coord, op);
+    op_set_restart(&op->set);
+    op->order.shown = (struct position){0};
+    if (!find_route(coord, op->set.id, &route))
+        return outcome_wait(op, RETRY_MS);
+    if (!is_guest(op))
+        route.primary = set_scope_reader(coord, op, call, &route);
+    return pass_on(coord, op, call, &route);
 }
 
 /* Return true if the command goes on without a quorum. */
 static bool
-try_sloppy(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
+try_sloppy(struct coord *coord, struct op *op, struct cmd_call *call,
+           struct outcome *outcome)
 {
-    struct op *op = coord->op;
     struct set_route route;
     uint32_t executor;
 
     if (!find_route(coord, op->set.id, &route)) return false;
-    executor = sloppy_executor(coord, call, &route);
+    executor = sloppy_executor(coord, op, call, &route);
     if (op->set.must_run_at == OWN_WRITES_AT_STANDIN &&
         executor != RING_NOBODY && route.acting == RING_NOBODY)
         op->set.must_run_at = (uint16_t)executor;
     if (op->set.must_run_at != RING_NOBODY && op->set.must_run_at != executor) {
-        *outcome = is_hopeless(coord, call, &route)
+        *outcome = is_hopeless(coord, op, call, &route)
                        ? outcome_of(op, OUTCOME_FAILED)
                        : outcome_wait(op, RETRY_MS);
         return true;
@@ -208,32 +211,32 @@ try_sloppy(struct coord *coord, struct cmd_call *call, struct outcome *outcome)
     op_set_restart(&op->set);
     op->order.shown = (struct position){0};
     if (executor == coord_self(coord)) {
-        *outcome = sloppy_run(coord, call, &route);
+        *outcome = sloppy_run(coord, op, call, &route);
     } else if (op->asker.hops >= HOPS_MAX ||
                !coord_link_is_usable(coord, executor) ||
                coord_link_is_backlogged(coord_link_to(coord, executor))) {
         *outcome = outcome_wait(op, RETRY_MS);
     } else {
         op->set.id = 0; /* its reply is no verdict of the set */
-        *outcome = forward_call(coord, call, executor);
+        *outcome = forward_call(coord, op, call, executor);
     }
     return true;
 }
 
 bool
-set_route_is_bound(const struct coord *coord)
+set_route_is_bound(const struct op *op)
 {
-    return coord->op != NULL && coord->op->set.request.sequence != 0;
+    return op != NULL && op->set.request.sequence != 0;
 }
 
 /* Return true, with the route, if a blocking read passes over nearer owners. */
 static NOINLINE bool
-goes_to_primary(const struct coord *coord, const struct cmd_call *call,
-                struct set_route *route)
+goes_to_primary(const struct coord *coord, const struct op *op,
+                const struct cmd_call *call, struct set_route *route)
 {
-    return !is_guest(coord->op) && attempt_prefers_primary(call) &&
+    return !is_guest(op) && attempt_prefers_primary(call) &&
            quorum_of_call(coord, call).r > 1 &&
-           find_route(coord, coord->op->set.id, route) &&
+           find_route(coord, op->set.id, route) &&
            is_other_and_usable(coord, route->primary) &&
            ring_view_dc(coord->view, route->primary) ==
                ring_view_dc(coord->view, coord_self(coord));
@@ -241,34 +244,36 @@ goes_to_primary(const struct coord *coord, const struct cmd_call *call,
 
 /* The op has no number, so it follows no other request. */
 static struct outcome
-run_unbound(struct coord *coord, struct cmd_call *call, uint64_t id)
+run_unbound(struct coord *coord, struct op *op, struct cmd_call *call,
+            uint64_t id)
 {
-    struct op *op = coord->op;
     bool is_first = !op_has(op, OP_HAS_TRIED);
     struct outcome outcome;
     struct set_route route;
 
+    ASSERT(!set_route_is_bound(op));
     op->set.id = id;
     op_mark(op, OP_HAS_TRIED);
     if (UNLIKELY(op->touched_count == 0 || op->set.must_run_at != RING_NOBODY ||
                  !sets_is_ordered(coord->ordered.sets, op->touched->slot)) &&
-        try_sloppy(coord, call, &outcome))
+        try_sloppy(coord, op, call, &outcome))
         return outcome;
     if (UNLIKELY(call->spec->flags & CMD_ATTEMPT) && is_first &&
-        !op->is_write && goes_to_primary(coord, call, &route))
-        return pass_on(coord, call, &route);
-    if (!op->is_write) return run_read(coord, call);
-    return !set_move_holds(coord, call) &&
+        !op->is_write && goes_to_primary(coord, op, call, &route))
+        return pass_on(coord, op, call, &route);
+    if (!op->is_write) return run_read(coord, op, call);
+    return !set_move_holds(coord, op, call) &&
                    sequences_open(coord, id, &op->set.request, 0)
-               ? run_write(coord, call)
+               ? run_write(coord, op, call)
                : outcome_wait(op, RETRY_MS);
 }
 
 struct outcome
-set_route_run(struct coord *coord, struct cmd_call *call, uint64_t id)
+set_route_run(struct coord *coord, struct routing *routing,
+              struct cmd_call *call, uint64_t id)
 {
-    bool is_bound = set_route_is_bound(coord);
-    struct op *op = op_for_call(coord, call);
+    bool is_bound = set_route_is_bound(routing->op);
+    struct op *op = op_for_call(coord, routing, call);
 
     if (op->arg_count == 0 && !op_keep_args(op, call))
         return op_error(coord, op, "ERR out of memory");
@@ -280,38 +285,40 @@ set_route_run(struct coord *coord, struct cmd_call *call, uint64_t id)
         op->set.delayed_ms = coord_now(coord); /* that wait has its own limit */
         return outcome_wait(op, RETRY_MS);
     }
-    if (is_bound) return run_write(coord, call);
+    /* Only the set that has its number can recognize a resend. */
+    if (is_bound) return run_write(coord, op, call);
     if (op_has(op, OP_HAS_TRIED)) {
         if (op->set.stage == STAGE_CONFIRMED && op->set.id == id)
-            return run_unbound(coord, call, id);
+            return run_unbound(coord, op, call, id);
         op_set_restart(&op->set);
         op->set.id = id;
     }
     if (id == 0) return outcome_wait(op, RETRY_MS);
-    if (set_scope_is_lost(coord, quorum_of_call(coord, call)))
+    if (set_scope_is_lost(coord, op, quorum_of_call(coord, call)))
         return outcome_of(op, OUTCOME_FAILED);
     op->order.shown = (struct position){0};
-    return run_unbound(coord, call, id);
+    return run_unbound(coord, op, call, id);
 }
 
 struct outcome
-set_route_batch(struct coord *coord, struct cmd_call *call)
+set_route_batch(struct coord *coord, struct routing *routing,
+                struct cmd_call *call)
 {
     const struct sets *sets = coord->ordered.sets;
-    struct op *op = coord->op;
+    struct op *op = routing->op;
 
-    if (set_route_is_bound(coord))
-        return set_route_run(coord, call, op->set.id);
+    if (set_route_is_bound(op))
+        return set_route_run(coord, routing, call, op->set.id);
     if (op->is_write || !sets_is_ordered(sets, call->key.slot) ||
         (op_has(op, OP_HAS_TRIED) && op->set.stage != STAGE_CONFIRMED))
         return dissolve(coord, op);
-    return set_route_run(coord, call, sets_id(sets, call->key.slot));
+    return set_route_run(coord, routing, call, sets_id(sets, call->key.slot));
 }
 
 /* As for the phases of a transaction, below. */
 static struct outcome
-route_flush_step(struct coord *coord, struct cmd_call *call,
-                 const struct flush_step *step)
+route_flush_step(struct coord *coord, struct routing *routing,
+                 struct cmd_call *call, const struct flush_step *step)
 {
     struct sets *sets = coord->ordered.sets;
     size_t start = call->reply->out.used;
@@ -322,46 +329,50 @@ route_flush_step(struct coord *coord, struct cmd_call *call,
                   ? ring_set_epoch(step->set) != sets_status(sets)->epoch
                   : transactions_have_ended(sets, step->set);
     sets_leave(sets);
-    if (!is_late || set_route_is_bound(coord))
-        return set_route_run(coord, call, step->set);
+    if (!is_late || set_route_is_bound(routing->op))
+        return set_route_run(coord, routing, call, step->set);
     reply_int(call->reply, FLUSH_REFUSED);
-    return execute_finish(coord, call, start);
+    return execute_finish(coord, routing, call, start);
 }
 
 struct outcome
-set_route_flush(struct coord *coord, struct cmd_call *call)
+set_route_flush(struct coord *coord, struct routing *routing,
+                struct cmd_call *call)
 {
     uint64_t id = set_flush_target(coord, call);
     size_t start = call->reply->out.used;
     struct flush_step step;
 
     if (flush_is_step(call) && flush_step_read(call->args[1], &step))
-        return route_flush_step(coord, call, &step);
+        return route_flush_step(coord, routing, call, &step);
     if (id == 0)
-        return execute_refuse(coord, call,
+        return execute_refuse(coord, routing, call,
                               "ERR malformed request from another node");
-    if (set_route_is_bound(coord) ||
+    if (set_route_is_bound(routing->op) ||
         ring_set_epoch(id) == sets_status(coord->ordered.sets)->epoch)
-        return set_route_run(coord, call, id);
+        return set_route_run(coord, routing, call, id);
     reply_raw(call->reply, PARTS_UNANSWERED); /* the round is repeated */
-    return execute_finish(coord, call, start);
+    return execute_finish(coord, routing, call, start);
 }
 
 /* A new record would only delay the seal of an old set. */
 struct outcome
-set_route_phase(struct coord *coord, struct cmd_call *call)
+set_route_phase(struct coord *coord, struct routing *routing,
+                struct cmd_call *call)
 {
     struct branch_head head;
     bool has_ended;
 
     (void)branch_read_head(call->args[1], &head);
-    if (set_route_is_bound(coord)) return set_route_run(coord, call, head.set);
+    if (set_route_is_bound(routing->op))
+        return set_route_run(coord, routing, call, head.set);
     if (head.phase <= PHASE_DECIDE &&
         ring_set_epoch(head.set) != sets_status(coord->ordered.sets)->epoch)
-        return execute_refuse_branch(coord, call, BRANCH_LOST);
+        return execute_refuse_branch(coord, routing, call, BRANCH_LOST);
     waiting_lock(coord);
     has_ended = transactions_have_ended(coord->ordered.sets, head.set);
     sets_leave(coord->ordered.sets);
-    return has_ended ? execute_refuse_branch(coord, call, BRANCH_UNKNOWN)
-                     : set_route_run(coord, call, head.set);
+    return has_ended
+               ? execute_refuse_branch(coord, routing, call, BRANCH_UNKNOWN)
+               : set_route_run(coord, routing, call, head.set);
 }

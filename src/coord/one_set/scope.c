@@ -57,9 +57,9 @@ has_enough(const struct coord *coord, const struct rset_scope *scope,
 }
 
 bool
-set_scope_is_lost(const struct coord *coord, struct quorum quorum)
+set_scope_is_lost(const struct coord *coord, const struct op *op,
+                  struct quorum quorum)
 {
-    const struct op *op = coord->op;
     const struct ring_list *list;
     struct rset_scope scope;
 
@@ -79,17 +79,18 @@ set_scope_is_lost(const struct coord *coord, struct quorum quorum)
 }
 
 static struct rset_scope
-scope_in(const struct coord *coord, const struct local_set *local,
+scope_in(const struct execution *exec, const struct local_set *local,
          uint8_t copies)
 {
-    const struct op *op = coord->op;
+    const struct op *op = exec->op;
     const struct ring_set *set = local->set;
     uint32_t slot = op->touched_count > 0 ? op->touched->slot : local->slots[0];
-    struct rset_scope scope = group_members(
-        coord, set->members, set->member_count, owners_of(coord, slot));
+    struct rset_scope scope =
+        group_members(exec->coord, set->members, set->member_count,
+                      owners_of(exec->coord, slot));
 
     scope.copies = copies;
-    if (coord->exec.quorum.scope == SCOPE_EACH) return scope;
+    if (exec->quorum.scope == SCOPE_EACH) return scope;
     for (uint32_t i = 0; i < scope.group_count; i++) {
         if (scope.groups[i] >> local->self & 1)
             return (struct rset_scope){.groups = {scope.groups[i]},
@@ -102,40 +103,40 @@ scope_in(const struct coord *coord, const struct local_set *local,
 
 static bool
 can_lease_nearby(const struct coord *coord, const struct cmd_call *call,
-                 const struct ring_set *set)
+                 const struct ring_set *set, uint32_t r)
 {
     uint64_t dc = ring_view_dc(coord->view, coord_self(coord));
     uint32_t near = 0;
 
     for (uint32_t i = 0; i < set->member_count; i++)
         near += ring_view_dc(coord->view, set->members[i]) == dc;
-    return set->quorum > 1 && near >= coord->exec.quorum.r &&
-           quorum_allows_lease(coord, call);
+    return set->quorum > 1 && near >= r && quorum_allows_lease(coord, call);
 }
 
 /* Return true if a follower is likely to answer alone, and no less up to date
  * than the read requires. A transaction must not go back behind its WATCH. */
 static bool
-suits_follower(const struct coord *coord, const struct cmd_call *call,
-               const struct set_route *route)
+suits_follower(const struct coord *coord, const struct op *op,
+               const struct cmd_call *call, const struct set_route *route)
 {
-    const struct ring_list *list = owners_of(coord, coord->op->touched->slot);
+    const struct ring_list *list = owners_of(coord, op->touched->slot);
     const struct ring_view *view = coord->view;
-    struct quorum quorum = coord->exec.quorum;
+    struct quorum quorum = quorum_of_call(coord, call);
 
     if (quorum.r == 1)
         return quorum.scope != SCOPE_EACH && !op_is_watching(call) &&
-               (op_is_batch(coord->op) || !(call->spec->flags & CMD_INTERNAL));
+               (op_is_batch(op) || !(call->spec->flags & CMD_INTERNAL));
     return (quorum.scope == SCOPE_LOCAL ||
             quorum.r >=
                 ring_view_overlap(list->count, ring_view_w(view, list))) &&
-           can_lease_nearby(coord, call, &route->set);
+           can_lease_nearby(coord, call, &route->set, quorum.r);
 }
 
 static uint32_t
-follower_in_rack(const struct coord *coord, const struct set_route *route)
+follower_in_rack(const struct coord *coord, const struct op *op,
+                 const struct set_route *route)
 {
-    const struct ring_list *list = owners_of(coord, coord->op->touched->slot);
+    const struct ring_list *list = owners_of(coord, op->touched->slot);
     const struct ring_map *map = ring_view_map(coord->view);
     uint32_t self = coord_self(coord);
 
@@ -154,26 +155,25 @@ follower_in_rack(const struct coord *coord, const struct set_route *route)
 }
 
 uint32_t
-set_scope_reader(struct coord *coord, const struct cmd_call *call,
-                 const struct set_route *route)
+set_scope_reader(struct coord *coord, struct op *op,
+                 const struct cmd_call *call, const struct set_route *route)
 {
     const struct ring_set *set = &route->set;
     uint32_t self = coord_self(coord);
     uint64_t dc = ring_view_dc(coord->view, self);
-    struct op *op = coord->op;
     uint32_t nearby;
 
     if (route->primary == RING_NOBODY || ring_set_member_index(set, self) >= 0)
         return route->primary;
     if (!op_has(op, OP_WAS_NEARBY) && op->touched_count > 0 &&
-        (nearby = follower_in_rack(coord, route)) != RING_NOBODY &&
-        suits_follower(coord, call, route)) {
+        (nearby = follower_in_rack(coord, op, route)) != RING_NOBODY &&
+        suits_follower(coord, op, call, route)) {
         op_mark(op, OP_WAS_NEARBY);
         op->set.direct.is_nearby = true;
         return nearby;
     }
-    if (coord->exec.quorum.scope != SCOPE_LOCAL ||
-        ring_view_dc(coord->view, route->primary) == dc)
+    if (ring_view_dc(coord->view, route->primary) == dc ||
+        quorum_of_call(coord, call).scope != SCOPE_LOCAL)
         return route->primary;
     for (uint32_t i = 0; i < set->member_count; i++) {
         uint32_t number = set->members[(self + i) % set->member_count];
@@ -186,26 +186,26 @@ set_scope_reader(struct coord *coord, const struct cmd_call *call,
 }
 
 void
-set_scope_begin_read(struct coord *coord, const struct local_set *local)
+set_scope_begin_read(struct execution *exec, const struct local_set *local)
 {
-    struct op_set *set = &coord->op->set;
+    struct op_set *set = &exec->op->set;
 
-    if (LIKELY(coord->exec.quorum.scope <= SCOPE_ALL)) return;
-    set->read.scope = scope_in(coord, local, coord->exec.quorum.r);
+    if (LIKELY(exec->quorum.scope <= SCOPE_ALL)) return;
+    set->read.scope = scope_in(exec, local, exec->quorum.r);
     set->scope_late_ms = 0;
 }
 
 bool
-set_scope_begin_write(struct coord *coord, const struct local_set *local)
+set_scope_begin_write(struct execution *exec, const struct local_set *local)
 {
-    struct op_set *set = &coord->op->set;
+    struct op_set *set = &exec->op->set;
 
     set->scope.group_count = 0;
-    if (LIKELY(coord->exec.quorum.scope <= SCOPE_ALL)) return true;
-    set->scope = scope_in(coord, local, coord->exec.quorum.w);
+    if (LIKELY(exec->quorum.scope <= SCOPE_ALL)) return true;
+    set->scope = scope_in(exec, local, exec->quorum.w);
     set->scope_late_ms = 0;
     return set->scope.is_preference ||
-           has_enough(coord, &set->scope, local->set->members,
+           has_enough(exec->coord, &set->scope, local->set->members,
                       coord_link_is_usable);
 }
 

@@ -18,18 +18,22 @@ struct local_set;
 struct set_route;
 
 /* Return true if the failure detector has given up on owners that the scope of
- * coord->op needs. Its slots must have been noted. */
-bool set_scope_is_lost(const struct coord *coord, struct quorum quorum);
+ * the op needs. Its slots must have been noted. */
+bool set_scope_is_lost(const struct coord *coord, const struct op *op,
+                       struct quorum quorum);
 /* Return where a read goes that cannot run here: an owner in this rack if that
  * can answer alone, or else the primary, or under scope local a member in this
- * data centre. It needs coord->exec.quorum. */
-uint32_t set_scope_reader(struct coord *coord, const struct cmd_call *call,
+ * data centre.  */
+uint32_t set_scope_reader(struct coord *coord, struct op *op,
+                          const struct cmd_call *call,
                           const struct set_route *route);
 
-/* The others need the sets' lock. These two give coord->op the scope of
- * coord->exec.quorum. The second returns false if it cannot be met now. */
-void set_scope_begin_read(struct coord *coord, const struct local_set *local);
-bool set_scope_begin_write(struct coord *coord, const struct local_set *local);
+/* The others need the sets' lock. These two give the op the scope of
+ * exec->quorum. The second returns false if it cannot be met now. */
+void set_scope_begin_read(struct execution *exec,
+                          const struct local_set *local);
+bool set_scope_begin_write(struct execution *exec,
+                           const struct local_set *local);
 
 /* Return true if a committed write has the copies that its scope asks for. */
 bool set_scope_has_copies(const struct coord *coord, struct op *op,

@@ -22,14 +22,15 @@ is_flush(const struct cmd_call *call)
 }
 
 static uint32_t
-first_slot(const struct coord *coord)
+first_slot(const struct op *op)
 {
-    return coord->op->touched_count > 0 ? coord->op->touched->slot : 0;
+    return op->touched_count > 0 ? op->touched->slot : 0;
 }
 
 /* Return the nodes that the command needs, or 0 if it needs a quorum. */
 static uint32_t
-nodes_needed(const struct coord *coord, const struct cmd_call *call)
+nodes_needed(const struct coord *coord, const struct op *op,
+             const struct cmd_call *call)
 {
     struct quorum quorum = quorum_of_call(coord, call);
 
@@ -37,8 +38,8 @@ nodes_needed(const struct coord *coord, const struct cmd_call *call)
         phase_of(call) != PHASE_NONE || flush_is_step(call))
         return 0;
     return ring_view_cap(
-        coord->op->is_write ? quorum.w : quorum.r,
-        ring_map_list(ring_view_map(coord->view), first_slot(coord)));
+        op->is_write ? quorum.w : quorum.r,
+        ring_map_list(ring_view_map(coord->view), first_slot(op)));
 }
 
 static bool
@@ -53,14 +54,14 @@ needs_keys(const struct cmd_call *call)
 
 /* List the set's other members, and then the stand-ins. */
 static struct copy_plan
-plan_copies(const struct coord *coord, const struct cmd_call *call,
-            const struct ring_set *set)
+plan_copies(const struct coord *coord, const struct op *op,
+            const struct cmd_call *call, const struct ring_set *set)
 {
     uint16_t standins[STANDINS_MAX];
     uint32_t count =
         is_flush(call)
             ? 0
-            : ring_map_standins(ring_view_map(coord->view), first_slot(coord),
+            : ring_map_standins(ring_view_map(coord->view), first_slot(op),
                                 standins, STANDINS_MAX);
     struct copy_plan plan = {0};
 
@@ -78,11 +79,11 @@ plan_copies(const struct coord *coord, const struct cmd_call *call,
 }
 
 bool
-sloppy_has_hope(const struct coord *coord, const struct cmd_call *call,
-                const struct ring_set *set)
+sloppy_has_hope(const struct coord *coord, const struct op *op,
+                const struct cmd_call *call, const struct ring_set *set)
 {
-    uint32_t needed = nodes_needed(coord, call);
-    struct copy_plan plan = plan_copies(coord, call, set);
+    uint32_t needed = nodes_needed(coord, op, call);
+    struct copy_plan plan = plan_copies(coord, op, call, set);
 
     if (needed == 0 ||
         (needs_keys(call) &&
@@ -92,14 +93,14 @@ sloppy_has_hope(const struct coord *coord, const struct cmd_call *call,
 }
 
 uint32_t
-sloppy_executor(const struct coord *coord, const struct cmd_call *call,
-                const struct set_route *route)
+sloppy_executor(const struct coord *coord, const struct op *op,
+                const struct cmd_call *call, const struct set_route *route)
 {
     const struct ring_set *set = &route->set;
     uint16_t standin;
 
     if (LIKELY(route->acting == RING_NOBODY && route->primary != RING_NOBODY) ||
-        route->is_waiting || nodes_needed(coord, call) == 0)
+        route->is_waiting || nodes_needed(coord, op, call) == 0)
         return RING_NOBODY;
     if (route->acting != RING_NOBODY) return route->acting;
     for (uint32_t i = 0; i < set->member_count; i++) {
@@ -108,28 +109,29 @@ sloppy_executor(const struct coord *coord, const struct cmd_call *call,
             return RING_NOBODY;
     }
     if (needs_keys(call)) return RING_NOBODY;
-    return quorum_standins(coord, first_slot(coord), &standin, 1) > 0
+    return quorum_standins(coord, first_slot(op), &standin, 1) > 0
                ? standin
                : RING_NOBODY;
 }
 
 bool
-sloppy_make_up(const struct coord *coord, const struct ring_set *set,
+sloppy_make_up(const struct execution *exec, const struct ring_set *set,
                uint32_t members, uint32_t needed, struct copy_plan *plan)
 {
-    struct quorum quorum = coord->exec.quorum;
+    struct quorum quorum = exec->quorum;
     uint16_t standins[STANDINS_MAX];
     uint32_t count;
 
     if (quorum.mode == MODE_STRICT || quorum.scope == SCOPE_EACH ||
-        coord->op->touched_count == 0)
+        exec->op->touched_count == 0)
         return false;
-    count = quorum_standins(coord, first_slot(coord), standins, STANDINS_MAX);
+    count = quorum_standins(exec->coord, first_slot(exec->op), standins,
+                            STANDINS_MAX);
     *plan = (struct copy_plan){.needed = (uint8_t)(needed - members),
                                .copies = (uint8_t)needed};
     for (uint32_t i = 0; i < count; i++) {
         if (ring_set_member_index(set, standins[i]) < 0 &&
-            !sloppy_is_full(coord->ordered.sets, standins[i]))
+            !sloppy_is_full(exec->sets, standins[i]))
             plan->nodes[plan->count++] = standins[i];
     }
     return members >= set->quorum && members + plan->count >= needed;
@@ -142,18 +144,18 @@ sloppy_make_up(const struct coord *coord, const struct ring_set *set,
 static bool
 enter_read(void *self, struct cmd_call *call)
 {
-    const struct coord *coord = self;
+    const struct execution *exec = self;
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
     struct store_sight sight;
 
-    for (uint32_t i = 0; coord->ordered.lacks_keys && i < count; i++) {
+    for (uint32_t i = 0; exec->lacks_keys && i < count; i++) {
         if (!store_look(call->store, &keys[i], 0, &sight) ||
             !record_is_plain_string(&sight.record) ||
             (sight.record.kind == RECORD_TOMBSTONE && sight.record.has_expiry))
             return false;
     }
-    return set_locks_allow_sloppy(coord->ordered.local, call) &&
+    return set_locks_allow_sloppy(exec->local, call) &&
            set_stubs_enter(self, call);
 }
 
@@ -166,51 +168,51 @@ leave_read(void *self, struct cmd_call *call)
 static bool
 extend_read(void *self, struct cmd_call *call)
 {
-    const struct coord *coord = self;
+    const struct execution *exec = self;
     struct cmd_call one = *call;
 
     one.keys = &call->keys[call->key_count - 1];
     one.key_count = 1;
-    return coord->ordered.local != NULL &&
-           sets_has_slot(coord->ordered.local, one.keys->slot) &&
-           set_locks_allow_sloppy(coord->ordered.local, &one) &&
+    return exec->local != NULL && sets_has_slot(exec->local, one.keys->slot) &&
+           set_locks_allow_sloppy(exec->local, &one) &&
            set_stubs_extend(call) &&
-           quorum_of_call(coord, &one).mode != MODE_STRICT;
+           quorum_of_call(exec->coord, &one).mode != MODE_STRICT;
 }
 
-/* Return true if it has a reply. */
-static bool
-execute(struct coord *coord, struct cmd_call *call, struct store *store,
+/* A refusal that has a reply counts as done. */
+static enum cmd_result
+execute(struct execution *exec, struct cmd_call *call, struct store *store,
         const struct cmd_guard *guard)
 {
-    bool has_reply;
+    enum cmd_result result;
 
     call->store = store;
     call->guard = guard;
-    call->wants_slots = false;
-    has_reply = cmd_execute(call, true);
+    result = cmd_execute(call, true);
     call->guard = NULL;
-    call->store = coord->store;
-    return has_reply || (!call->is_spanning &&
-                         (execute_refuse_lost_lease(call) ||
-                          set_locks_refuse(coord, coord->ordered.local, call)));
+    call->store = exec->coord->store;
+    if (result == CMD_DONE || result == CMD_SPANNING) return result;
+    return execute_refuse_lost_lease(call) ||
+                   set_locks_refuse(exec->coord, exec->op, exec->local, call)
+               ? CMD_DONE
+               : result;
 }
 
 static void
-take_reply(struct coord *coord, struct cmd_call *call, size_t start)
+take_reply(struct execution *exec, struct cmd_call *call)
 {
-    struct op *op = coord->op;
+    struct op *op = exec->op;
 
-    execute_take_reply(op, call, start);
-    op->set.holder = (uint16_t)coord_self(coord);
-    stat_add(op->is_write ? &coord->stats.sloppy_writes
-                          : &coord->stats.sloppy_reads);
+    execute_take_reply(op, call, exec->reply_start);
+    op->set.holder = (uint16_t)coord_self(exec->coord);
+    stat_add(op->is_write ? &exec->coord->stats.sloppy_writes
+                          : &exec->coord->stats.sloppy_reads);
 }
 
 static struct outcome
-not_executed(struct op *op, const struct cmd_call *call)
+not_executed(struct op *op, enum cmd_result result)
 {
-    if (!call->is_spanning) return outcome_wait(op, RETRY_MS);
+    if (result != CMD_SPANNING) return outcome_wait(op, RETRY_MS);
     op_mark(op, OP_CROSS);
     return outcome_of(op, OUTCOME_RUN_AGAIN);
 }
@@ -228,9 +230,9 @@ copy_old_keys(const struct op *op, const struct sloppy_site *site)
 
 /* Return NULL if no store has what the read needs. */
 static struct store *
-store_to_read(const struct coord *coord, const struct sloppy_site *site)
+store_to_read(const struct coord *coord, const struct op *op,
+              const struct sloppy_site *site)
 {
-    const struct op *op = coord->op;
     bool needs_hints = site->local == NULL && !site->has_old_keys;
 
     for (uint32_t i = 0; site->has_old_keys && i < op->touched_count; i++)
@@ -241,20 +243,22 @@ store_to_read(const struct coord *coord, const struct sloppy_site *site)
 }
 
 static struct outcome
-run_read(struct coord *coord, struct cmd_call *call,
+run_read(struct execution *exec, struct cmd_call *call,
          const struct sloppy_site *site)
 {
-    const struct cmd_guard guard = {enter_read,     leave_read,  coord,
+    const struct cmd_guard guard = {enter_read,     leave_read,  exec,
                                     set_stubs_lost, extend_read, true};
-    struct store *store = store_to_read(coord, site);
-    size_t start = call->reply->out.used;
+    struct store *store = store_to_read(exec->coord, exec->op, site);
+    enum cmd_result result =
+        store != NULL ? execute(exec, call, store, &guard) : CMD_REFUSED;
 
-    if (store == NULL || !execute(coord, call, store, &guard)) {
-        return store == coord->store ? not_executed(coord->op, call)
-                                     : outcome_of(coord->op, OUTCOME_FAILED);
+    if (result != CMD_DONE) {
+        return store == exec->coord->store
+                   ? not_executed(exec->op, result)
+                   : outcome_of(exec->op, OUTCOME_FAILED);
     }
-    take_reply(coord, call, start);
-    return outcome_of(coord->op, OUTCOME_DONE);
+    take_reply(exec, call);
+    return outcome_of(exec->op, OUTCOME_DONE);
 }
 
 /* ---- Writes ---- */
@@ -262,9 +266,9 @@ run_read(struct coord *coord, struct cmd_call *call,
 static bool
 enter_write(void *self, struct cmd_call *call)
 {
-    const struct coord *coord = self;
+    const struct execution *exec = self;
 
-    if (!set_locks_allow_sloppy(coord->ordered.local, call) ||
+    if (!set_locks_allow_sloppy(exec->local, call) ||
         !set_stubs_enter(self, call))
         return false;
     write_changes_begin(self, call, true);
@@ -282,33 +286,33 @@ extend_write(void *self, struct cmd_call *call)
 static void
 leave_write(void *self, struct cmd_call *call)
 {
-    struct coord *coord = self;
+    struct execution *exec = self;
 
-    if (!write_changes_end(coord, call) && coord->ordered.local != NULL)
-        coord->ordered.local->is_damaged = true;
+    if (!write_changes_end(exec, call) && exec->local != NULL)
+        exec->local->is_damaged = true;
 }
 
 static struct outcome
-run_write(struct coord *coord, struct cmd_call *call,
+run_write(struct execution *exec, struct cmd_call *call,
           const struct sloppy_site *site, const struct copy_plan *plan)
 {
-    const struct cmd_guard guard = {enter_write, leave_write,  coord,
+    const struct cmd_guard guard = {enter_write, leave_write,  exec,
                                     NULL,        extend_write, true};
-    struct buf *changes = &coord->ordered.changes;
-    struct op *op = coord->op;
+    struct buf *changes = &exec->coord->ordered.changes;
+    struct op *op = exec->op;
     struct store *store = sloppy_begin_write(site, op->args.used);
-    size_t start = call->reply->out.used;
-    bool has_reply = true;
+    enum cmd_result result = CMD_DONE;
 
+    ASSERT(op->set.request.sequence == 0); /* so it is never sent twice */
     if (store == NULL || !copy_old_keys(op, site))
         return outcome_of(op, OUTCOME_FAILED);
     for (uint32_t i = 0; i < op->touched_count; i++)
         sloppy_prepare_slot(site, op->touched[i].slot);
     changes->used = 0;
     if (is_flush(call)) {
-        set_flush_execute(coord, call, site->local, true);
+        set_flush_execute(exec->coord, call, site->local, true);
     } else {
-        has_reply = execute(coord, call, store, &guard);
+        result = execute(exec, call, store, &guard);
     }
     if (changes->used > 1) {
         if (site->local != NULL && rset_info(site->local->log).holds_tenure)
@@ -316,27 +320,26 @@ run_write(struct coord *coord, struct cmd_call *call,
                                    buf_bytes(changes));
         op->set.shipment = sloppy_ship(site, plan, buf_bytes(changes));
     }
-    if (!has_reply && !call->is_spanning && attempt_is_grouped(call)) {
+    if (result != CMD_DONE && result != CMD_SPANNING &&
+        attempt_is_grouped(call)) {
         reply_error(call->reply, ATTEMPT_REGROUP);
-    } else if (!has_reply) {
-        return not_executed(op, call);
+    } else if (result != CMD_DONE) {
+        return not_executed(op, result);
     }
-    take_reply(coord, call, start);
+    take_reply(exec, call);
     if (changes->used <= 1) return outcome_of(op, OUTCOME_DONE);
     op_mark(op, OP_HAS_RUN);
     if (op->set.shipment == NULL) return outcome_of(op, OUTCOME_FAILED);
-    return waiting_poll(coord, op);
+    return waiting_poll(exec->coord, op);
 }
 
 /* ---- Both ---- */
 
 /* Return true if the command names the keys that it uses, all in this set. */
 static bool
-names_keys_of(const struct coord *coord, const struct cmd_call *call,
-              uint64_t set)
+names_keys_of(const struct coord *coord, const struct op *op,
+              const struct cmd_call *call, uint64_t set)
 {
-    const struct op *op = coord->op;
-
     for (uint32_t i = 0; i < op->touched_count; i++) {
         if (sets_id(coord->ordered.sets, op->touched[i].slot) != set)
             return false;
@@ -345,20 +348,21 @@ names_keys_of(const struct coord *coord, const struct cmd_call *call,
 }
 
 static struct outcome
-run_locked(struct coord *coord, struct cmd_call *call,
+run_locked(struct execution *exec, struct cmd_call *call,
            const struct set_route *route, bool is_refused)
 {
-    struct op *op = coord->op;
-    struct sets *sets = coord->ordered.sets;
+    struct coord *coord = exec->coord;
+    struct op *op = exec->op;
+    struct sets *sets = exec->sets;
     struct sloppy_site site = {.sets = sets, .set = route->set.id};
-    struct copy_plan plan = plan_copies(coord, call, &route->set);
-    uint32_t needed = nodes_needed(coord, call), usable = 1;
+    struct copy_plan plan = plan_copies(coord, op, call, &route->set);
+    uint32_t needed = nodes_needed(coord, op, call), usable = 1;
 
     for (uint32_t i = 0; i < plan.count; i++) {
         usable += coord_link_confirm(coord, plan.nodes[i]) &&
                   !(op->is_write && sloppy_is_full(sets, plan.nodes[i]));
     }
-    if (!sloppy_has_hope(coord, call, &route->set))
+    if (!sloppy_has_hope(coord, op, call, &route->set))
         return outcome_of(op, OUTCOME_FAILED);
     if (usable < needed || (needed > 1 && sloppy_is_returning(sets)) ||
         (route->acting != RING_NOBODY &&
@@ -366,46 +370,45 @@ run_locked(struct coord *coord, struct cmd_call *call,
         (site.local != NULL && !waiting_has_all_slots(op, site.local)))
         return outcome_wait(op, RETRY_MS);
     site.has_old_keys =
-        site.has_old_keys && names_keys_of(coord, call, site.set);
-    coord->ordered.lacks_keys = site.local == NULL && !site.has_old_keys;
-    if (coord->ordered.lacks_keys && needs_keys(call))
+        site.has_old_keys && names_keys_of(coord, op, call, site.set);
+    exec->lacks_keys = site.local == NULL && !site.has_old_keys;
+    if (exec->lacks_keys && needs_keys(call))
         return outcome_of(op, OUTCOME_FAILED);
-    if (coord->ordered.lacks_keys && call->spec->key_shape == CMD_KEYS_MANY) {
+    if (exec->lacks_keys && call->spec->key_shape == CMD_KEYS_MANY) {
         if (call->key_count > 1) {
             op_mark(op, OP_KEY_BY_KEY);
             return outcome_of(op, OUTCOME_RUN_AGAIN);
         }
         call->key = call->keys[0];
     }
-    coord->ordered.local = site.local;
-    if (!op->is_write) return run_read(coord, call, &site);
+    exec->local = site.local;
+    if (!op->is_write) return run_read(exec, call, &site);
     if (is_refused && sloppy_allow_eviction(sets) && op->set.holds++ == 0)
         return outcome_wait(op, 1);
     if (is_refused) {
-        execute_take_reply(op, call, coord->ordered.reply_start);
+        execute_take_reply(op, call, exec->reply_start);
         return outcome_of(op, OUTCOME_DONE);
     }
     plan.copies = (uint8_t)needed;
     plan.needed = (uint8_t)(needed - 1);
     if (site.local == NULL || rset_info(site.local->log).holds_tenure)
         plan.wanted = 0;
-    return run_write(coord, call, &site, &plan);
+    return run_write(exec, call, &site, &plan);
 }
 
 struct outcome
-sloppy_run(struct coord *coord, struct cmd_call *call,
+sloppy_run(struct coord *coord, struct op *op, struct cmd_call *call,
            const struct set_route *route)
 {
-    size_t start = call->reply->out.used;
-    bool is_refused = coord->op->is_write && !write_changes_admit(call);
+    struct execution exec = execution_of(coord, op, call);
+    bool is_refused = op->is_write && !write_changes_admit(call);
     struct outcome outcome;
 
-    coord->exec.quorum = quorum_of_call(coord, call);
-    coord->ordered.reply_start = start;
+    exec.quorum = quorum_of_call(coord, call);
     waiting_lock(coord);
     guard_exclude(coord->ordered.sets);
-    outcome = run_locked(coord, call, route, is_refused);
+    outcome = run_locked(&exec, call, route, is_refused);
     sets_leave(coord->ordered.sets);
-    call->reply->out.used = start;
+    call->reply->out.used = exec.reply_start;
     return outcome;
 }

@@ -13,18 +13,19 @@
 
 /* Return true if the failure detector leaves the command enough nodes to run
  * without a quorum of the set. */
-bool sloppy_has_hope(const struct coord *coord, const struct cmd_call *call,
-                     const struct ring_set *set);
+bool sloppy_has_hope(const struct coord *coord, const struct op *op,
+                     const struct cmd_call *call, const struct ring_set *set);
 /* Return the node that should run it so now, or RING_NOBODY. */
-uint32_t sloppy_executor(const struct coord *coord, const struct cmd_call *call,
+uint32_t sloppy_executor(const struct coord *coord, const struct op *op,
+                         const struct cmd_call *call,
                          const struct set_route *route);
 /* For a command that needs `needed` copies from a set with fewer usable
  * `members`: return true if they are a quorum, and the stand-ins in *plan can
  * make up the rest. Call it with the sets' lock. */
-bool sloppy_make_up(const struct coord *coord, const struct ring_set *set,
+bool sloppy_make_up(const struct execution *exec, const struct ring_set *set,
                     uint32_t members, uint32_t needed, struct copy_plan *plan);
 /* Run it on this node, which is that executor. */
-WARN_UNUSED struct outcome sloppy_run(struct coord *coord,
+WARN_UNUSED struct outcome sloppy_run(struct coord *coord, struct op *op,
                                       struct cmd_call *call,
                                       const struct set_route *route);
 

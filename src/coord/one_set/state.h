@@ -8,6 +8,7 @@
 #include "pubsub/hash_index.h"
 #include "replication/hints/copies.h"
 #include "replication/log/set.h"
+#include "store/write_context.h"
 
 /* How an attempt to run a command in a set has ended. These are also statuses
  * of a REPLY (replies.h). */
@@ -148,23 +149,37 @@ struct ordered {
     uint64_t progress;  /* of the sets, when those were last polled */
     int64_t turn_ms, stalled_ms;
 
-    /* read.c, for the read that is executing */
-    bool is_leased;
-    uint64_t last_entry; /* that has changed one of its slots */
+    /* Buffers that each write fills anew. They are here to keep their memory.
+     */
+    struct write_context context; /* the change sets of collections */
+    struct buf written;           /* struct written_key */
+    struct buf changes;           /* of its entry */
+};
 
-    /* write.c and changes.c */
-    struct local_set *local; /* that is executing */
-    struct store *store;     /* the node's, or that of its hints */
-    size_t reply_start;
-    bool has_appended;
+/* One attempt to run an op on this node's data. It lives on the stack of
+ * set_write_run(), set_read_run() or sloppy_run(). */
+struct execution {
+    struct coord *coord;
+    struct sets *sets;
+    struct op *op;
+    struct local_set *local; /* this node's copy; NULL at a stand-in */
+    size_t reply_start;      /* in the call's buffer */
+    struct quorum quorum;
     /* What a command does about a busy slot; see parallel.h. With PROBE it
      * blocks for a moment, to see if the holder is slow. */
     enum { BUSY_BLOCK, BUSY_PROBE, BUSY_AVOID } on_busy;
-    bool lacks_keys;           /* sloppy.c: it has only hints */
+    bool lacks_keys; /* sloppy.c: it has only hints */
+
+    /* Of a read. */
+    bool is_leased;
+    uint64_t last_entry; /* that has changed one of its slots */
+
+    /* Of a write. */
+    struct store *store; /* the node's, or that of its hints */
+    bool has_appended;
+    bool is_sorted;            /* the change sets are, by key */
     bool is_oversized;         /* the changes are too large for an entry */
     struct copy_plan standins; /* for a W above the usable members */
-    struct buf written;        /* struct written_key */
-    struct buf changes;
 };
 
 #endif

@@ -19,10 +19,10 @@ keep_warm(const struct cmd_call *call, const struct store_key *key)
 
 /* Return true if the command need not wait for this key. */
 static bool
-fetch_key(struct coord *coord, const struct cmd_call *call,
+fetch_key(struct coord *coord, struct op *op, const struct cmd_call *call,
           const struct store_key *key, bool may_be_absent)
 {
-    struct op_set *set = &coord->op->set;
+    struct op_set *set = &op->set;
     struct lean_value value;
     enum lean_fetch fetch;
     bool was_taken;
@@ -40,34 +40,36 @@ fetch_key(struct coord *coord, const struct cmd_call *call,
 }
 
 static bool
-is_slow(const struct coord *coord)
+is_slow(const struct coord *coord, const struct op *op)
 {
-    return coord_wall(coord) - (int64_t)(coord->op->began_us / 1000) > SLOW_MS;
+    return coord_wall(coord) - (int64_t)(op->began_us / 1000) > SLOW_MS;
 }
 
 bool
-set_stubs_fetch(struct coord *coord, struct cmd_call *call)
+set_stubs_fetch(struct execution *exec, struct cmd_call *call)
 {
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
     /* A nested command has no guard that could say so. */
     bool may_be_absent =
-        !coord->op->is_write && coord->exec.quorum.mode != MODE_STRICT &&
+        !exec->op->is_write && exec->quorum.mode != MODE_STRICT &&
         !(call->spec->flags & (CMD_NESTS | CMD_ANY_KEYS | CMD_INTERNAL));
     bool is_ready = true;
 
-    if (call->store != coord->store || !store_has_stubs(call->store) ||
+    if (call->store != exec->coord->store || !store_has_stubs(call->store) ||
         !disk_values_may_be_needed(call))
         return true;
     for (uint32_t i = 0; i < count; i++)
-        is_ready &= fetch_key(coord, call, &keys[i], may_be_absent);
-    for (uint32_t i = 0; !is_ready && is_slow(coord) && i < count; i++)
+        is_ready &=
+            fetch_key(exec->coord, exec->op, call, &keys[i], may_be_absent);
+    for (uint32_t i = 0;
+         !is_ready && is_slow(exec->coord, exec->op) && i < count; i++)
         keep_warm(call, &keys[i]);
     return is_ready;
 }
 
 bool
-set_stubs_stage(struct coord *coord, const struct cmd_call *call)
+set_stubs_stage(struct coord *coord, struct op *op, const struct cmd_call *call)
 {
     bool is_ready = true;
 
@@ -76,12 +78,12 @@ set_stubs_stage(struct coord *coord, const struct cmd_call *call)
     guard_exclude(coord->ordered.sets);
     for (uint32_t i = 0; i < call->key_count; i++) {
         store_lock(coord->store, call->keys[i].slot);
-        is_ready &= fetch_key(coord, call, &call->keys[i], false);
-        if (is_slow(coord)) keep_warm(call, &call->keys[i]);
+        is_ready &= fetch_key(coord, op, call, &call->keys[i], false);
+        if (is_slow(coord, op)) keep_warm(call, &call->keys[i]);
         store_unlock(coord->store, call->keys[i].slot);
     }
     sets_leave(coord->ordered.sets);
-    coord->op->set.awaits_value = false;
+    op->set.awaits_value = false;
     return is_ready;
 }
 

@@ -9,15 +9,15 @@
 #include "coord/op.h"
 #include "coord/state.h"
 
-bool set_stubs_fetch(struct coord *coord, struct cmd_call *call);
+bool set_stubs_fetch(struct execution *exec, struct cmd_call *call);
 
 /* For a guard's `enter`. Return false if the command must wait for values. */
 static inline bool
-set_stubs_enter(struct coord *coord, struct cmd_call *call)
+set_stubs_enter(struct execution *exec, struct cmd_call *call)
 {
-    coord->op->set.awaits_value = false;
-    return LIKELY(store_external_count(coord->store) == 0) ||
-           set_stubs_fetch(coord, call);
+    exec->op->set.awaits_value = false;
+    return LIKELY(store_external_count(exec->coord->store) == 0) ||
+           set_stubs_fetch(exec, call);
 }
 
 /* For its `extend`. After false, a transaction fetches the value. */
@@ -32,6 +32,7 @@ set_stubs_extend(const struct cmd_call *call)
 enum cmd_lost set_stubs_lost(void *self, bool is_stub);
 
 /* Like set_stubs_enter(), for a transaction's stage. No lock may be held. */
-bool set_stubs_stage(struct coord *coord, const struct cmd_call *call);
+bool set_stubs_stage(struct coord *coord, struct op *op,
+                     const struct cmd_call *call);
 
 #endif

@@ -53,6 +53,7 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
     if (verdict == SET_IN_DOUBT) op->set.delayed_ms = coord_now(coord);
     if (!op->is_write) return apply_to_read(op, verdict);
     op->set.has_committed = verdict == SET_DONE;
+    /* Only the node that has numbered a request may close or resend it. */
     if (op->set.is_foreign) return pass_back(op, verdict);
     switch (verdict) {
     case SET_READ:
@@ -67,10 +68,12 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
         wait_track_note(op);
         return outcome_of(op, OUTCOME_DONE);
     case SET_NOT_RUN:
+        /* That is true only of this attempt. */
         if (may_have_run) return outcome_of(op, OUTCOME_FAILED);
         sequences_close(coord, op, true);
         return outcome_of(op, OUTCOME_DONE);
     case SET_AGAIN:
+        /* In doubt it keeps its number, so that it runs at most once. */
         if (!may_have_run) sequences_close(coord, op, true);
         return outcome_wait(op, AGAIN_MS);
     case SET_ONCE_COMMITTED:
@@ -78,6 +81,7 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
     case SET_CANCELLED:
     case SET_SPANNING: break;
     }
+    /* No attempt has run or will, which ends any doubt. */
     op->history &= (uint16_t)~OP_HAS_RUN;
     sequences_close(coord, op, true);
     if (verdict == SET_CANCELLED) return outcome_wait(op, 1);

@@ -132,6 +132,7 @@ waiting_poll(struct coord *coord, struct op *op)
             return outcome_of(op, OUTCOME_DONE);
         }
     }
+    /* A ticket means nothing in a copy that has been started again. */
     if (local == NULL || local->run != set->run)
         return verdict_apply(coord, op, SET_IN_DOUBT);
     if (set->stage == STAGE_FOLLOWING) return poll_following(coord, op, local);
@@ -157,11 +158,11 @@ waiting_poll(struct coord *coord, struct op *op)
 enum cmd_lost
 waiting_on_lost_value(void *self, bool is_stub)
 {
-    const struct coord *coord = self;
-    struct sets *sets = coord->ordered.sets;
+    const struct execution *exec = self;
+    struct sets *sets = exec->sets;
     bool was_taken = execution_lock(sets);
-    bool is_elsewhere = !is_stub && sets_scrub_will_replace(
-                                        sets, coord->ordered.local->slots[0]);
+    bool is_elsewhere =
+        !is_stub && sets_scrub_will_replace(sets, exec->local->slots[0]);
 
     execution_unlock(sets, was_taken);
     return is_elsewhere ? CMD_LOST_ELSEWHERE : CMD_LOST;

@@ -33,36 +33,38 @@ enum { HOLD_MS = 1, HOLDS_MAX = 20 };
 /* ---- Executing ---- */
 
 static void
-append(struct coord *coord, struct bytes reply, struct bytes changes,
+append(struct execution *exec, struct bytes reply, struct bytes changes,
        struct bytes notes)
 {
-    struct op_set *set = &coord->op->set;
+    struct op_set *set = &exec->op->set;
 
-    set->ticket = local_set_append_notes(coord->ordered.local, &set->request,
-                                         reply, changes, notes);
-    coord->ordered.has_appended = true;
+    ASSERT(!exec->has_appended); /* a request has one entry */
+    set->ticket = local_set_append_notes(exec->local, &set->request, reply,
+                                         changes, notes);
+    exec->has_appended = true;
 }
 
 static bool
-is_batch_of_phases(const struct coord *coord)
+is_batch_of_phases(const struct execution *exec)
 {
-    return op_is_batch(coord->op) && cmd_batch_has_phases(coord->env->batch);
+    return op_is_batch(exec->op) &&
+           cmd_batch_has_phases(exec->coord->env->batch);
 }
 
 static void
-append_reply(struct coord *coord, const struct cmd_call *call,
+append_reply(struct execution *exec, const struct cmd_call *call,
              struct bytes changes)
 {
-    size_t start = coord->ordered.reply_start;
+    size_t start = exec->reply_start;
     struct buf notes = {0};
 
     execute_check_reply(call, start);
     if (UNLIKELY(call->spec->route == CMD_ROUTE_COMMIT))
-        phases_note(coord, call, buf_rest(&call->reply->out, start), &notes);
-    if (is_batch_of_phases(coord))
-        phases_note_batch(coord, call, buf_rest(&call->reply->out, start),
+        phases_note(exec, call, buf_rest(&call->reply->out, start), &notes);
+    if (is_batch_of_phases(exec))
+        phases_note_batch(exec, call, buf_rest(&call->reply->out, start),
                           &notes);
-    append(coord, buf_rest(&call->reply->out, start), changes,
+    append(exec, buf_rest(&call->reply->out, start), changes,
            buf_bytes(&notes));
     if (UNLIKELY(notes.room > 0)) buf_deinit(&notes);
 }
@@ -70,13 +72,13 @@ append_reply(struct coord *coord, const struct cmd_call *call,
 static bool
 enter(void *self, struct cmd_call *call)
 {
-    struct coord *coord = self;
+    struct execution *exec = self;
 
     /* Phases have been screened one by one, and FINISH holds its locks. */
-    if ((!is_batch_of_phases(coord) && !parallel_is_unlocked(coord, call)) ||
-        !set_stubs_enter(coord, call))
+    if ((!is_batch_of_phases(exec) && !parallel_is_unlocked(exec, call)) ||
+        !set_stubs_enter(exec, call))
         return false;
-    write_changes_begin(coord, call, coord->ordered.standins.needed > 0);
+    write_changes_begin(exec, call, exec->standins.needed > 0);
     lock_yield();
     return true;
 }
@@ -84,16 +86,16 @@ enter(void *self, struct cmd_call *call)
 static bool
 extend(void *self, struct cmd_call *call)
 {
-    struct coord *coord = self;
+    struct execution *exec = self;
     struct cmd_call one = *call;
 
     one.keys = &call->keys[call->key_count - 1];
     one.key_count = 1;
-    if (!sets_has_slot(coord->ordered.local, one.keys->slot) ||
-        !parallel_is_unlocked(coord, &one) || !set_stubs_extend(call) ||
-        quorum_of_call(coord, &one).w > coord->exec.quorum.w)
+    if (!sets_has_slot(exec->local, one.keys->slot) ||
+        !parallel_is_unlocked(exec, &one) || !set_stubs_extend(call) ||
+        quorum_of_call(exec->coord, &one).w > exec->quorum.w)
         return false;
-    write_changes_extend(coord, call);
+    write_changes_extend(exec, call);
     return true;
 }
 
@@ -102,148 +104,150 @@ extend(void *self, struct cmd_call *call)
 static void
 leave(void *self, struct cmd_call *call)
 {
-    struct coord *coord = self;
-    bool is_complete = write_changes_end(coord, call);
-    bool is_undone = call->wants_slots || call->is_spanning || call->is_refused;
-    struct local_set *local = coord->ordered.local;
+    struct execution *exec = self;
+    bool is_complete = write_changes_end(exec, call);
+    bool is_undone = call->result != CMD_DONE;
+    struct local_set *local = exec->local;
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
     bool was_taken;
 
     if (is_complete && is_undone) return;
     was_taken = execution_lock(local->sets);
-    if (!is_complete && (is_undone || !coord->ordered.is_oversized))
+    /* The store now has a change that no entry can bring to the followers. */
+    if (!is_complete && (is_undone || !exec->is_oversized))
         sets_note_damage(local);
     if (is_undone) execution_unlock(local->sets, was_taken);
     if (is_undone || local->is_damaged) return;
-    if (!is_complete || coord->ordered.changes.used > 0)
+    if (!is_complete || exec->coord->ordered.changes.used > 0)
         read_leases_note_keys(local, keys, count);
     if (is_complete) {
-        append_reply(coord, call, buf_bytes(&coord->ordered.changes));
+        append_reply(exec, call, buf_bytes(&exec->coord->ordered.changes));
     } else {
-        append_reply(coord, call, BYTES_LIT("\0")); /* only the flags */
+        append_reply(exec, call, BYTES_LIT("\0")); /* only the flags */
         rset_drop_backlog(local->log);
     }
 }
 
 static void
-execute_flush(struct coord *coord, struct cmd_call *call)
+execute_flush(struct execution *exec, struct cmd_call *call)
 {
+    struct coord *coord = exec->coord;
     struct buf notes = {0};
 
     if (!flush_step_ends_hold(call) &&
-        phases_delay_flush(coord, coord->ordered.local))
+        phases_delay_flush(coord, exec->op, exec->local))
         return;
     if (flush_is_step(call)) {
-        flush_step_execute(coord, call, &notes);
+        flush_step_execute(exec, call, &notes);
     } else {
-        set_flush_execute(coord, call, coord->ordered.local, false);
+        set_flush_execute(coord, call, exec->local, false);
     }
-    read_leases_note_changes(coord->ordered.local,
-                             buf_bytes(&coord->ordered.changes));
-    append(coord, buf_rest(&call->reply->out, coord->ordered.reply_start),
+    read_leases_note_changes(exec->local, buf_bytes(&coord->ordered.changes));
+    append(exec, buf_rest(&call->reply->out, exec->reply_start),
            buf_bytes(&coord->ordered.changes), buf_bytes(&notes));
     buf_deinit(&notes);
 }
 
 static bool
-may_run_without_memory(void *coord, const struct cmd_call *one)
+may_run_without_memory(void *self, const struct cmd_call *one)
 {
     return !(one->spec->flags & (CMD_DENYOOM | CMD_RENEWS | CMD_NESTS)) &&
-           parallel_may_run(coord, one);
+           parallel_may_run(self, one);
 }
 
 /* Return false if none of the batch's commands can run. */
 static bool
-screen_batch(struct coord *coord, struct cmd_call *call, bool is_refused)
+screen_batch(struct execution *exec, struct cmd_call *call, bool is_refused)
 {
-    struct cmd_shared *shared = coord->env->shared;
+    struct cmd_shared *shared = exec->coord->env->shared;
 
-    if (is_batch_of_phases(coord))
-        return !is_refused && phases_screen_batch(coord, call);
+    if (is_batch_of_phases(exec))
+        return !is_refused && phases_screen_batch(exec, call);
     if (is_refused)
         return cmd_check_log(call) &&
-               cmd_batch_screen(call, may_run_without_memory, coord);
-    return (coord->ordered.sets->ledgers.prepares == 0 &&
-            !parallel_must_wait(coord, call) && !leases_any(&shared->leases) &&
+               cmd_batch_screen(call, may_run_without_memory, exec);
+    return (exec->sets->ledgers.prepares == 0 &&
+            !parallel_must_wait(exec, call) && !leases_any(&shared->leases) &&
             !cmd_keys_are_moving(shared) &&
-            store_external_count(coord->store) == 0) ||
-           cmd_batch_screen(call, parallel_may_run, coord);
+            store_external_count(exec->coord->store) == 0) ||
+           cmd_batch_screen(call, parallel_may_run, exec);
 }
 
-/* Return false if the call has no reply. */
-static bool
-execute_keyed(struct coord *coord, struct cmd_call *call, bool is_refused)
+static enum cmd_result
+execute_keyed(struct execution *exec, struct cmd_call *call, bool is_refused)
 {
-    const struct cmd_guard guard = {enter,  leave, coord, waiting_on_lost_value,
+    const struct cmd_guard guard = {enter,  leave, exec, waiting_on_lost_value,
                                     extend, true};
-    bool has_reply = false;
+    /* A batch never waits. Its commands start again one by one. */
+    enum cmd_result result = op_is_batch(exec->op) ? CMD_SPANNING : CMD_REFUSED;
 
-    parallel_begin(coord);
-    call->is_spanning =
-        op_is_batch(coord->op) && !screen_batch(coord, call, is_refused);
-    if (op_is_batch(coord->op) ? !call->is_spanning
-                               : !parallel_must_wait(coord, call)) {
+    parallel_begin(exec);
+    if (op_is_batch(exec->op) ? screen_batch(exec, call, is_refused)
+                              : !parallel_must_wait(exec, call)) {
         call->guard = &guard;
-        call->wants_slots = false;
-        has_reply = cmd_execute(call, true);
+        result = cmd_execute(call, true);
         call->guard = NULL;
     }
-    execution_end(coord->ordered.sets);
-    return has_reply;
+    execution_end(exec->sets);
+    return result;
 }
 
 /* With an entry afterwards, the call has its reply unless it is spanning. */
 static void
-execute(struct coord *coord, struct cmd_call *call, bool is_refused)
+execute(struct execution *exec, struct cmd_call *call, bool is_refused)
 {
+    struct coord *coord = exec->coord;
     const struct bytes nothing = bytes_of(NULL, 0);
-    struct op_set *set = &coord->op->set;
-    bool has_reply = true;
+    struct op_set *set = &exec->op->set;
+    enum cmd_result result = CMD_DONE;
 
+    /* The entry keeps an earlier attempt from running if it arrives later. */
     if (set->must_cancel) {
         set->verdict = SET_CANCELLED;
-        append(coord, nothing, nothing, nothing);
+        append(exec, nothing, nothing, nothing);
         return;
     }
     /* A prepare is refused instead, so that its other sets let go of theirs. */
-    if (sets_are_paused(coord->ordered.sets) && phase_of(call) == PHASE_NONE &&
-        !is_batch_of_phases(coord) && !flush_step_ends_hold(call)) {
+    if (sets_are_paused(exec->sets) && phase_of(call) == PHASE_NONE &&
+        !is_batch_of_phases(exec) && !flush_step_ends_hold(call)) {
         set->delayed_ms = coord_now(coord);
         return;
     }
     if (!is_refused && call->spec->route == CMD_ROUTE_PEER_FLUSH) {
-        execute_flush(coord, call);
+        execute_flush(exec, call);
         return;
     }
     if (!is_refused && call->spec->route == CMD_ROUTE_PEER_MOVE) {
-        if (flush_hold_of(coord->ordered.local) != NULL) return;
-        set_move_execute(coord, call, coord->ordered.local);
-        read_leases_note_changes(coord->ordered.local,
+        if (flush_hold_of(exec->local) != NULL) return;
+        set_move_execute(coord, call, exec->local);
+        read_leases_note_changes(exec->local,
                                  buf_bytes(&coord->ordered.changes));
-        append_reply(coord, call, buf_bytes(&coord->ordered.changes));
+        append_reply(exec, call, buf_bytes(&coord->ordered.changes));
         return;
     }
-    if (op_is_batch(coord->op) ||
+    if (op_is_batch(exec->op) ||
         (!is_refused && (LIKELY(call->spec->route != CMD_ROUTE_COMMIT) ||
-                         phases_admit(coord, call))))
-        has_reply = execute_keyed(coord, call, is_refused);
-    if (coord->ordered.has_appended || coord->ordered.local->is_damaged) return;
-    if (!has_reply && call->is_spanning) {
+                         phases_admit(exec, call))))
+        result = execute_keyed(exec, call, is_refused);
+    if (exec->has_appended || exec->local->is_damaged) return;
+    /* Nothing has changed. An entry still ends the request, unless it is to
+     * wait here and run again under the same number. */
+    if (result == CMD_SPANNING) {
         set->verdict = SET_SPANNING;
-        append(coord, nothing, nothing, nothing);
-    } else if (!has_reply && attempt_is_grouped(call)) {
+        append(exec, nothing, nothing, nothing);
+    } else if (result != CMD_DONE && attempt_is_grouped(call)) {
         reply_error(call->reply, ATTEMPT_REGROUP);
-        append_reply(coord, call, nothing);
-    } else if (!has_reply && phases_needs_keys(call)) {
-        if (set_locks_refuse_short(coord, coord->ordered.local, call))
-            append_reply(coord, call, nothing);
-    } else if (has_reply || execute_refuse_lost_lease(call) ||
-               set_locks_refuse(coord, coord->ordered.local, call)) {
-        append_reply(coord, call, nothing);
-    } else if (set_move_holds(coord, call)) {
+        append_reply(exec, call, nothing);
+    } else if (result != CMD_DONE && phases_needs_keys(call)) {
+        if (set_locks_refuse_short(coord, exec->op, exec->local, call))
+            append_reply(exec, call, nothing);
+    } else if (result == CMD_DONE || execute_refuse_lost_lease(call) ||
+               set_locks_refuse(coord, exec->op, exec->local, call)) {
+        append_reply(exec, call, nothing);
+    } else if (set_move_holds(coord, exec->op, call)) {
         set->verdict = SET_CANCELLED;
-        append(coord, nothing, nothing, nothing);
+        append(exec, nothing, nothing, nothing);
     }
 }
 
@@ -251,27 +255,26 @@ execute(struct coord *coord, struct cmd_call *call, bool is_refused)
 
 /* Return false if a W above the commit quorum cannot be met now. */
 static bool
-count_copies(struct coord *coord, const struct local_set *local)
+count_copies(struct execution *exec, const struct local_set *local)
 {
     const struct ring_set *set = local->set;
-    const struct op *op = coord->op;
+    const struct op *op = exec->op;
     uint32_t slot = op->touched_count > 0 ? op->touched->slot : local->slots[0];
-    uint32_t w = ring_view_cap(coord->exec.quorum.w,
-                               ring_map_list(ring_view_map(coord->view), slot));
+    uint32_t w = ring_view_cap(
+        exec->quorum.w, ring_map_list(ring_view_map(exec->coord->view), slot));
     uint32_t usable = 0;
     struct copy_plan standins;
 
-    coord->op->set.copies = (uint8_t)w;
-    coord->ordered.standins.needed = 0;
+    exec->op->set.copies = (uint8_t)w;
     if (w <= set->quorum) return true;
     for (uint32_t i = 0; i < set->member_count; i++) {
-        usable += coord_link_is_usable(coord, set->members[i]) &&
+        usable += coord_link_is_usable(exec->coord, set->members[i]) &&
                   rset_follower(local->log, i).keeps_up;
     }
     if (usable >= w) return true;
-    if (!sloppy_make_up(coord, set, usable, w, &standins)) return false;
-    coord->op->set.copies = (uint8_t)usable;
-    coord->ordered.standins = standins;
+    if (!sloppy_make_up(exec, set, usable, w, &standins)) return false;
+    exec->op->set.copies = (uint8_t)usable;
+    exec->standins = standins;
     return true;
 }
 
@@ -280,28 +283,29 @@ static bool
 may_be_behind(const struct coord *coord, const struct op *op)
 {
     for (uint32_t i = 0; i < op->touched_count; i++) {
-        if (slot_waits_has_others(coord, op->touched[i].slot)) return true;
+        if (slot_waits_has_others(coord, op, op->touched[i].slot)) return true;
     }
     return false;
 }
 
 static enum rset_admission
-admit(struct coord *coord, const struct local_set *local, struct bytes *reply)
+admit(struct execution *exec, const struct local_set *local,
+      struct bytes *reply)
 {
-    struct op_set *set = &coord->op->set;
+    struct op_set *set = &exec->op->set;
     struct rset_request request = set->request;
 
     /* A first attempt cannot have run in any earlier tenure. */
     if (request.since == 0) request.since = UINT64_MAX;
     if (set->must_cancel) request.after = 0;
-    request.is_urgent = set->must_cancel || op_is_branch(coord->op) ||
-                        is_batch_of_phases(coord) ||
-                        coord->op->spec->route == CMD_ROUTE_PEER_FLUSH;
+    request.is_urgent = set->must_cancel || op_is_branch(exec->op) ||
+                        is_batch_of_phases(exec) ||
+                        exec->op->spec->route == CMD_ROUTE_PEER_FLUSH;
     /* A resend can reach another worker while its first attempt executes. */
     if (execution_has_session(local, request.session) ||
-        !count_copies(coord, local))
+        !count_copies(exec, local))
         return RSET_REFUSED;
-    if (!set_scope_begin_write(coord, local)) return RSET_REFUSED;
+    if (!set_scope_begin_write(exec, local)) return RSET_REFUSED;
     return rset_admit(local->log, &request, reply, &set->ticket);
 }
 
@@ -317,60 +321,57 @@ await_commit(struct coord *coord, struct op *op, const struct local_set *local)
 /* The write's cells are provisional, so that stand-ins can deliver them. Return
  * false if they cannot be sent. */
 static bool
-ship_to_standins(struct coord *coord, struct local_set *local)
+ship_to_standins(struct execution *exec, struct local_set *local)
 {
-    const struct sloppy_site site = {coord->ordered.sets, local->set->id, local,
-                                     false};
-    struct op_set *set = &coord->op->set;
+    const struct sloppy_site site = {exec->sets, local->set->id, local, false};
+    struct op_set *set = &exec->op->set;
 
-    if (LIKELY(coord->ordered.standins.needed == 0) ||
-        coord->ordered.changes.used <= 1 || set->verdict != SET_DONE)
+    if (LIKELY(exec->standins.needed == 0) ||
+        exec->coord->ordered.changes.used <= 1 || set->verdict != SET_DONE)
         return true;
     (void)sloppy_begin_write(&site, 0);
-    set->shipment = sloppy_ship(&site, &coord->ordered.standins,
-                                buf_bytes(&coord->ordered.changes));
+    set->shipment = sloppy_ship(&site, &exec->standins,
+                                buf_bytes(&exec->coord->ordered.changes));
     return set->shipment != NULL;
 }
 
 static bool
-needs_exclusive_use(const struct coord *coord, const struct cmd_call *call)
+needs_exclusive_use(const struct execution *exec, const struct cmd_call *call)
 {
     return lock_order.sets == SETS_HOLD_EXCLUSIVE ||
            call->spec->route == CMD_ROUTE_PEER_FLUSH ||
            call->spec->route == CMD_ROUTE_PEER_MOVE ||
-           coord->ordered.standins.needed > 0 ||
-           !rset_is_steady(coord->ordered.local->log);
+           exec->standins.needed > 0 || !rset_is_steady(exec->local->log);
 }
 
 static struct outcome
-run_admitted(struct coord *coord, struct cmd_call *call,
+run_admitted(struct execution *exec, struct cmd_call *call,
              struct local_set *local, bool is_refused)
 {
-    struct op *op = coord->op;
+    struct coord *coord = exec->coord;
+    struct op *op = exec->op;
 
     if (!local_set_may_write(local)) return outcome_wait(op, HOLD_MS);
     if (is_refused && op->set.request.since == 0 && !op->set.must_cancel &&
         local_set_lacks_space(local)) {
         if (op_is_batch(op)) return verdict_apply(coord, op, SET_AGAIN);
-        execute_take_reply(op, call, coord->ordered.reply_start);
+        execute_take_reply(op, call, exec->reply_start);
         return verdict_apply(coord, op, SET_NOT_RUN);
     }
-    coord->ordered.local = local;
-    coord->ordered.has_appended = false;
+    exec->local = local;
     coord->ordered.changes.used = 0;
-    if (needs_exclusive_use(coord, call) || parallel_is_ruled_out(local)) {
-        guard_exclude(coord->ordered.sets);
-        sets_begin_write(coord->ordered.sets);
+    if (needs_exclusive_use(exec, call) || parallel_is_ruled_out(local)) {
+        guard_exclude(exec->sets);
+        sets_begin_write(exec->sets);
     }
-    execute(coord, call, is_refused);
+    execute(exec, call, is_refused);
     if (local->is_damaged && lock_order.sets != SETS_HOLD_RETURNED)
         local_set_check(local); /* another member runs it */
-    if (!coord->ordered
-             .has_appended) /* a lease, a lock, or a value elsewhere */
+    if (!exec->has_appended)    /* a lease, a lock, or a value elsewhere */
         return outcome_wait(op, op->set.awaits_value ? HOLD_MS : RETRY_MS);
-    execute_take_reply(op, call, coord->ordered.reply_start);
+    execute_take_reply(op, call, exec->reply_start);
     op_mark(op, OP_HAS_RUN);
-    if (!ship_to_standins(coord, local)) return outcome_of(op, OUTCOME_FAILED);
+    if (!ship_to_standins(exec, local)) return outcome_of(op, OUTCOME_FAILED);
     early_reply_send(coord, op, local);
     return await_commit(coord, op, local);
 }
@@ -396,16 +397,19 @@ is_congested(const struct local_set *local)
 }
 
 static struct outcome
-run_locked(struct coord *coord, struct cmd_call *call, bool is_refused)
+run_locked(struct execution *exec, struct cmd_call *call, bool is_refused)
 {
-    struct op *op = coord->op;
-    struct local_set *local = sets_find(coord->ordered.sets, op->set.id);
+    struct coord *coord = exec->coord;
+    struct op *op = exec->op;
+    struct local_set *local = sets_find(exec->sets, op->set.id);
     struct bytes reply = {0};
 
     if (local != NULL && local->is_damaged) local_set_check(local);
     if (local == NULL || !rset_info(local->log).holds_tenure)
         return verdict_apply(coord, op, SET_AGAIN);
     if (!waiting_has_all_slots(op, local)) {
+        /* A first attempt has run nowhere, so it can go to the keys' new set.
+         */
         if (op->set.request.since == 0) {
             if (phase_of(call) == PHASE_NONE)
                 return verdict_apply(coord, op, SET_CANCELLED);
@@ -415,14 +419,16 @@ run_locked(struct coord *coord, struct cmd_call *call, bool is_refused)
         op->set.must_cancel = true; /* unless it ran before its keys moved */
     }
     op->set.verdict = SET_DONE;
-    switch (admit(coord, local, &reply)) {
-    case RSET_EXECUTE: return run_admitted(coord, call, local, is_refused);
+    switch (admit(exec, local, &reply)) {
+    case RSET_EXECUTE: return run_admitted(exec, call, local, is_refused);
     case RSET_DUPLICATE:
+        /* An earlier attempt has an entry, which may not have committed yet. */
         if (reply.size == 0) op->set.verdict = SET_CANCELLED;
         op_set_reply(op, reply);
         op_mark(op, OP_HAS_RUN);
         return await_commit(coord, op, local);
     case RSET_SEALED:
+        /* Until the seal commits, another primary could still run it. */
         if (phase_of(call) == PHASE_NONE) {
             op->set.verdict = SET_CANCELLED;
         } else {
@@ -431,9 +437,11 @@ run_locked(struct coord *coord, struct cmd_call *call, bool is_refused)
         op->set.copies = 0;
         return await_commit(coord, op, local);
     case RSET_UNCERTAIN:
+        /* The log cannot tell if it has run, so it must not run now. */
         op_mark(op, OP_HAS_RUN);
         return outcome_of(op, OUTCOME_FAILED);
     case RSET_EARLY:
+        /* Waiting helps only if its predecessor is already on this node. */
         if (may_be_behind(coord, op)) break;
         return verdict_apply(coord, op, SET_AGAIN);
     case RSET_REFUSED:
@@ -448,30 +456,31 @@ run_locked(struct coord *coord, struct cmd_call *call, bool is_refused)
 }
 
 struct outcome
-set_write_run(struct coord *coord, struct cmd_call *call)
+set_write_run(struct coord *coord, struct op *op, struct cmd_call *call)
 {
-    size_t start = call->reply->out.used;
+    struct execution exec = execution_of(coord, op, call);
     struct outcome outcome;
     bool is_refused, is_phase;
 
-    if (op_is_batch(coord->op)) {
-        if (!cmd_batch_locate(call))
-            return verdict_apply(coord, coord->op, SET_AGAIN);
-        op_note_slots(coord->op, call);
+    ASSERT(op->is_write && op->step == STEP_RETRY);
+    ASSERT(op->set.stage == STAGE_NONE);
+    if (op_is_batch(op)) {
+        if (!cmd_batch_locate(call)) return verdict_apply(coord, op, SET_AGAIN);
+        op_note_slots(op, call);
     }
+    /* Eviction takes the sets' lock, so memory is checked before that. */
     is_refused = !flush_step_ends_hold(call) && !write_changes_admit(call);
     if (phases_needs_keys(call)) is_refused = !phases_check_node(call);
     op_outbox_note_tracking(coord);
-    coord->exec.quorum = quorum_of_call(coord, call);
-    coord->ordered.reply_start = start;
+    exec.quorum = quorum_of_call(coord, call);
     /* A phase is admitted by the ledger, which no other may change meanwhile.
      */
-    is_phase = phase_of(call) != PHASE_NONE || is_batch_of_phases(coord);
+    is_phase = phase_of(call) != PHASE_NONE || is_batch_of_phases(&exec);
     if (is_phase) lock_take(&coord->ordered.sets->phases);
     waiting_lock(coord);
-    outcome = run_locked(coord, call, is_refused);
+    outcome = run_locked(&exec, call, is_refused);
     sets_leave(coord->ordered.sets);
     if (is_phase) lock_drop(&coord->ordered.sets->phases);
-    call->reply->out.used = start;
+    call->reply->out.used = exec.reply_start;
     return outcome;
 }

@@ -6,8 +6,8 @@
 
 #include "coord/op.h"
 
-/* coord->op is the call's op, and this node was the primary a moment ago. */
-WARN_UNUSED struct outcome set_write_run(struct coord *coord,
+/* This node was the primary a moment ago. */
+WARN_UNUSED struct outcome set_write_run(struct coord *coord, struct op *op,
                                          struct cmd_call *call);
 
 #endif

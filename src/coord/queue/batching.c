@@ -112,6 +112,7 @@ send_batch(struct coord *coord, struct set_batch *batch)
     struct op *op = is_bare(batch) ? op_for_item(coord, batch->first)
                                    : new_batch_op(coord, batch);
 
+    ASSERT(batch->count > 0);
     op_take_number(op, batch->kind.set, &batch->number);
     if (op->batch == NULL) mem_free(batch);
     dispatch(coord, has_waited_in_vain(coord, op)

@@ -5,11 +5,103 @@
  */
 #include "coord/queue/client_order.h"
 
+#include "command/attempt.h"
+#include "command/scripting.h"
+#include "command/txn/multi.h"
+#include "command/txn/packed.h"
 #include "coord/one_set/read_only.h"
 #include "coord/one_set/sequences.h"
 #include "coord/queue/batch.h"
 #include "coord/queue/ranking.h"
 #include "replication/host/sets.h"
+
+enum { QUEUE_ITEMS_MAX = 1024, QUEUE_BYTES_MAX = 16 << 20 };
+
+/* ---- Entering the queue ---- */
+
+/* Return true if the command may use slots that it does not name. */
+static bool
+has_any_keys(const struct cmd_call *call)
+{
+    return call->spec != NULL && (call->spec->flags & CMD_ANY_KEYS) &&
+           !slot_db_is_pinned(store_pinned_dbs(call->store), call->client->db);
+}
+
+/* Return true for a step of a transaction that is ordered by its keys alone. */
+static bool
+is_keyed_transaction(const struct cmd_call *call)
+{
+    const struct client *client = call->client;
+    const struct cmd_spec *spec = call->spec;
+
+    if (!cmd_has_level(call->env->shared, FEATURE_LEVEL_5)) return false;
+    if (!(client->flags & CLIENT_MULTI)) return spec->start == CMD_START_MULTI;
+    if (spec->route != CMD_ROUTE_EXEC) return !(spec->flags & CMD_IN_MULTI);
+    return !(client->flags & CLIENT_DIRTY_EXEC) &&
+           !(multi_flags(client) & CMD_ANY_KEYS) &&
+           packed_kind(client) == PACKED_WHOLE;
+}
+
+/* The queue orders by keys. A command without them may use all data or change
+ * the connection, and one that blocks must not take an element too early. */
+static bool
+needs_empty_queue(const struct cmd_call *call)
+{
+    const struct cmd_spec *spec = call->spec;
+
+    if ((spec->flags & CMD_NESTS) && call->arg_count > 2)
+        return bytes_equal(call->args[2], BYTES_LIT("0"));
+    if (spec->flags & CMD_BLOCKING)
+        return attempt_is_needed(spec, call->args, call->arg_count);
+    return spec->start == CMD_START_BY_KEYS ? spec->key_shape == CMD_KEYS_NONE
+                                            : spec->start != CMD_START_AT_ONCE;
+}
+
+bool
+client_order_must_wait(const struct coord *coord, const struct cmd_call *call)
+{
+    const struct client *client = call->client;
+
+    ASSERT_SLOW(client->ops != NULL);
+    /* A node that is alone runs commands directly, past the queue. */
+    if ((client->flags & CLIENT_BARRIER) || coord_is_alone(coord) ||
+        coord->env->limits.pipeline_order == ORDER_STRICT)
+        return true;
+    if (call->spec != NULL && needs_empty_queue(call) &&
+        !is_keyed_transaction(call))
+        return true;
+    /* Scripts may overtake each other, but no other command. An EVAL may be
+     * what defines the script of an EVALSHA. */
+    if (has_any_keys(call) != ((client->flags & CLIENT_ANY_KEYS) != 0) ||
+        ((client->flags & CLIENT_EVAL) && scripting_is_evalsha(call->spec)))
+        return true;
+    /* Each pending reply may be as large as the largest recent one. */
+    return client->op_count >= QUEUE_ITEMS_MAX ||
+           client->op_bytes + client->op_count * client->op_largest >
+               QUEUE_BYTES_MAX;
+}
+
+void
+client_order_stop(struct client *client)
+{
+    if (client != NULL) client->flags |= CLIENT_BARRIER;
+}
+
+void
+client_order_note_started(const struct cmd_call *call)
+{
+    struct client *client = call->client;
+
+    if (client->ops == NULL) return;
+    if (UNLIKELY(has_any_keys(call)))
+        client->flags |=
+            CLIENT_ANY_KEYS | (scripting_is_eval(call->spec) ? CLIENT_EVAL : 0);
+    /* It may take longer than the timeout of the commands behind it. */
+    if (UNLIKELY(call->spec->route == CMD_ROUTE_WAIT))
+        client_order_stop(client);
+}
+
+/* ---- Leaving the queue ---- */
 
 /* Return 0 unless the item's keys are known to be in one set. */
 static inline uint64_t
@@ -167,6 +259,7 @@ may_leave(struct coord *coord, struct front *front, struct queue_item *item,
 {
     uint64_t set = item->kind.set;
 
+    ASSERT(item->state == QUEUE_WAITING);
     item->has_passed = false;
     if (item->queue->open->serial <= item->fence) return false;
     if (item->follows != 0 && !follows_ranks(coord, front, item, after))
@@ -302,7 +395,8 @@ fence_moved_keys(struct queue_item *item, uint32_t era)
 /* An item that needs an op to itself leaves at once if it can. Its keys are not
  * located again, and its time counts towards its client's turn. */
 static NOINLINE bool
-start_at_once(struct coord *coord, struct queue_item *item)
+start_at_once(struct coord *coord, struct routing *routing,
+              struct queue_item *item)
 {
     uint64_t set = item->kind.set = set_of(coord, item);
     struct predecessor after = {0};
@@ -311,7 +405,7 @@ start_at_once(struct coord *coord, struct queue_item *item)
     if (set == 0 && item->key_count > 1 &&
         item->spec->route != CMD_ROUTE_SPLIT &&
         !(item->spec->flags & CMD_INTERNAL) && !queue_item_may_overlap(item))
-        item->queue->client->flags |= CLIENT_BARRIER; /* as txn/cross.c will */
+        client_order_stop(item->queue->client); /* as txn/cross.c will */
     if ((set != 0 && !item->is_alone) || item->queue->cursor != NULL ||
         item->follows != 0 || !may_leave(coord, NULL, item, &after) ||
         item->has_passed)
@@ -320,7 +414,8 @@ start_at_once(struct coord *coord, struct queue_item *item)
         (!item->is_write ||
          !sequences_open(coord, set, &number, after.sequence)))
         return false;
-    op_take_number(op_for_item(coord, item), set, &number);
+    *routing = routing_of(op_for_item(coord, item));
+    op_take_number(routing->op, set, &number);
     return true;
 }
 
@@ -338,7 +433,8 @@ becomes_read(struct coord *coord, struct queue_item *item,
 }
 
 bool
-client_order_take(struct coord *coord, struct cmd_call *call)
+client_order_take(struct coord *coord, struct routing *routing,
+                  struct cmd_call *call)
 {
     uint32_t count, era = coord->env->shared->move_era;
     const struct store_key *keys = cmd_located_keys(call, &count);
@@ -360,7 +456,7 @@ client_order_take(struct coord *coord, struct cmd_call *call)
         fence_moved_keys(item, era);
     if (!(UNLIKELY(call->spec->flags & (CMD_NESTS | CMD_INTERNAL)) &&
           becomes_read(coord, item, call)) &&
-        (item->is_alone || count > 1) && start_at_once(coord, item))
+        (item->is_alone || count > 1) && start_at_once(coord, routing, item))
         return false;
     if (queue->cursor == NULL) queue_item_wake(coord, item);
     return true;

@@ -1,5 +1,6 @@
 /*
- * client_order.h - decide when a connection's command may leave its queue.
+ * client_order.h - decide when a connection's command may enter its queue, and
+ * when it may leave. No other file decides their order.
  *
  * A write names the earlier write on its slot that it follows, and the set runs
  * it only after that one. So writes are pipelined, whatever way each of them
@@ -19,9 +20,19 @@
 
 #include "coord/state.h"
 
+/* The client has commands under way. Return true if its next call must stay in
+ * the session. call->spec may be NULL. */
+bool client_order_must_wait(const struct coord *coord,
+                            const struct cmd_call *call);
+/* Admit no further command until the queue is empty. `client` may be NULL. */
+void client_order_stop(struct client *client);
+/* After a client's call: note which commands must wait for it. */
+void client_order_note_started(const struct cmd_call *call);
+
 /* Queue a client's located call. Return false if the caller is to start it now.
- * If it has keys in a ring, coord->op then carries its item. */
-bool client_order_take(struct coord *coord, struct cmd_call *call);
+ * If it has keys in a ring, routing->op then carries its item. */
+bool client_order_take(struct coord *coord, struct routing *routing,
+                       struct cmd_call *call);
 /* Put the items that may leave into batches. */
 void client_order_turn(struct coord *coord);
 /* `op` has a read's reply. Return false if that read must run again. */

@@ -143,7 +143,7 @@ has_missed_a_quorum(const struct op *op)
 }
 
 static struct outcome
-send_partial(struct coord *coord, const struct cmd_call *call,
+send_partial(struct coord *coord, struct op *op, const struct cmd_call *call,
              struct flush_attempt *attempt)
 {
     struct parts *parts =
@@ -151,8 +151,8 @@ send_partial(struct coord *coord, const struct cmd_call *call,
 
     attempt->is_partial = true;
     parts->flush = attempt;
-    op_outbox_flush(coord->op);
-    return op_scatter(coord, coord->op, parts);
+    op_outbox_flush(op);
+    return op_scatter(coord, op, parts);
 }
 
 /* A survey's result also holds for the command's later attempts. */
@@ -174,14 +174,15 @@ send_first(struct coord *coord, struct op *op, struct flush_attempt *attempt)
 }
 
 bool
-atomic_flush_start(struct coord *coord, const struct cmd_call *call, int64_t db,
+atomic_flush_start(struct coord *coord, struct op *op,
+                   const struct cmd_call *call, int64_t db,
                    struct outcome *outcome)
 {
     struct flush_attempt *attempt = mem_must_zero(
         sizeof(*attempt) + coord->view->slot_count * sizeof(*attempt->sets));
     struct quorum quorum = quorum_of_steps(coord, *call);
     bool takes_forks = quorum.mode != MODE_STRICT && quorum.scope != SCOPE_EACH;
-    bool has_missed = has_missed_a_quorum(coord->op);
+    bool has_missed = has_missed_a_quorum(op);
     enum readiness readiness;
 
     waiting_lock(coord);
@@ -189,7 +190,7 @@ atomic_flush_start(struct coord *coord, const struct cmd_call *call, int64_t db,
     sets_leave(coord->ordered.sets);
     if (readiness == UNREACHABLE || (readiness == FORKED && has_missed)) {
         mem_free(attempt);
-        *outcome = outcome_wait(coord->op, RETRY_MS);
+        *outcome = outcome_wait(op, RETRY_MS);
         return readiness == UNREACHABLE || !takes_forks;
     }
     attempt = mem_must_array(
@@ -201,13 +202,13 @@ atomic_flush_start(struct coord *coord, const struct cmd_call *call, int64_t db,
         1;
     attempt->db = db;
     if (readiness == LOST && has_missed) {
-        *outcome = send_partial(coord, call, attempt);
+        *outcome = send_partial(coord, op, call, attempt);
         return true;
     }
     attempt->is_probe = readiness != READY;
     attempt->phase = attempt->is_probe ? FLUSH_RELEASE : first_phase(attempt);
     attempt->until = attempt->is_probe ? attempt->count : 1;
-    *outcome = send_first(coord, coord->op, attempt);
+    *outcome = send_first(coord, op, attempt);
     return true;
 }
 

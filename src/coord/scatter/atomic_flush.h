@@ -27,10 +27,11 @@
 
 #include "coord/state.h"
 
-/* Start an attempt for coord->op, or let it wait, and set *outcome. Return
+/* Start an attempt for the op, or let it wait, and set *outcome. Return
  * false if it must be a mergeable flush instead. */
-bool atomic_flush_start(struct coord *coord, const struct cmd_call *call,
-                        int64_t db, struct outcome *outcome);
+bool atomic_flush_start(struct coord *coord, struct op *op,
+                        const struct cmd_call *call, int64_t db,
+                        struct outcome *outcome);
 /* All parts of a round have finished. */
 WARN_UNUSED struct outcome atomic_flush_join(struct coord *coord,
                                              struct op *op);

@@ -76,13 +76,15 @@ broadcast_is_assigned(struct bytes bitmap, uint32_t slot)
 }
 
 bool
-broadcast_is_assignment(const struct coord *coord, const struct cmd_call *call)
+broadcast_is_assignment(const struct coord *coord,
+                        const struct routing *routing,
+                        const struct cmd_call *call)
 {
-    const struct op *parent = coord->asker.parent;
+    const struct op *parent = routing->asker.parent;
     bool is_internal = parent != NULL
                            ? parent->spec->route != CMD_ROUTE_EXEC &&
                                  parent->cross == NULL && !parts_is_scan(parent)
-                           : coord->asker.link != NULL;
+                           : routing->asker.link != NULL;
 
     return is_internal && call->arg_count > BROADCAST_ASSIGN_ARGS &&
            cmd_arg_is(call, 1, "slots") &&

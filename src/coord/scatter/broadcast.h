@@ -25,6 +25,7 @@ struct parts *broadcast_parts(struct coord *coord, const struct cmd_call *call,
                               uint32_t arg_count);
 /* Return true if a SCAN call is such a request, and was sent by a node. */
 bool broadcast_is_assignment(const struct coord *coord,
+                             const struct routing *routing,
                              const struct cmd_call *call);
 bool broadcast_is_assigned(struct bytes bitmap, uint32_t slot);
 

@@ -51,9 +51,10 @@ flushed_until(const struct coord *coord, int64_t db, uint32_t from)
 }
 
 struct outcome
-flush_all_run(struct coord *coord, struct cmd_call *call, int64_t db)
+flush_all_run(struct coord *coord, struct routing *routing,
+              struct cmd_call *call, int64_t db)
 {
-    const struct op *op = coord->op;
+    const struct op *op = routing->op;
     uint32_t from = op != NULL && op->parts != NULL ? op->parts->flushed : 0;
     uint32_t until = flushed_until(coord, db, from);
     struct outcome outcome;
@@ -62,15 +63,15 @@ flush_all_run(struct coord *coord, struct cmd_call *call, int64_t db)
     if (call->arg_count > 2 ||
         (call->arg_count == 2 && !cmd_arg_is(call, 1, "async") &&
          !cmd_arg_is(call, 1, "sync"))) {
-        return execute_local(coord, call); /* for its error */
+        return execute_local(coord, routing, call); /* for its error */
     }
-    (void)op_keep_call(coord, call);
-    if (!split_writes_admit(coord, coord->op))
-        return outcome_wait(coord->op, RETRY_MS);
+    (void)op_keep_call(coord, routing, call);
+    if (!split_writes_admit(coord, routing->op))
+        return outcome_wait(routing->op, RETRY_MS);
     if (cmd_has_level(coord->env->shared, FEATURE_LEVEL_5) && from == 0 &&
-        atomic_flush_start(coord, call, db, &outcome))
+        atomic_flush_start(coord, routing->op, call, db, &outcome))
         return outcome;
     parts = set_flush_parts(coord, call, db, from, until);
-    op_outbox_flush(coord->op);
-    return op_scatter(coord, coord->op, parts);
+    op_outbox_flush(routing->op);
+    return op_scatter(coord, routing->op, parts);
 }

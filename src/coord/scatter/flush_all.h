@@ -15,6 +15,7 @@
 
 /* Start the next round. A negative `db` means all databases. */
 WARN_UNUSED struct outcome flush_all_run(struct coord *coord,
+                                         struct routing *routing,
                                          struct cmd_call *call, int64_t db);
 
 #endif

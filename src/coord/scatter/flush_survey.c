@@ -37,12 +37,13 @@ flush_survey_is_clear(const struct parts *parts)
 }
 
 struct outcome
-flush_survey_serve(struct coord *coord, struct cmd_call *call)
+flush_survey_serve(struct coord *coord, struct routing *routing,
+                   struct cmd_call *call)
 {
     size_t start = call->reply->out.used;
 
     waiting_lock(coord);
     reply_int(call->reply, sets_handoff_is_done(coord->ordered.sets));
     sets_leave(coord->ordered.sets);
-    return execute_finish(coord, call, start);
+    return execute_finish(coord, routing, call, start);
 }

@@ -17,6 +17,7 @@
 /* Return a question for each member, or NULL if one cannot answer. */
 struct parts *flush_survey_parts(const struct coord *coord);
 bool flush_survey_is_clear(const struct parts *parts);
-struct outcome flush_survey_serve(struct coord *coord, struct cmd_call *call);
+struct outcome flush_survey_serve(struct coord *coord, struct routing *routing,
+                                  struct cmd_call *call);
 
 #endif

@@ -226,7 +226,8 @@ scan_few(struct coord *coord, const struct cmd_call *call,
 /* The internal command starts at word `at`. An assignment precedes it unless
  * that is 0. */
 static struct outcome
-serve(struct coord *coord, struct cmd_call *call, uint32_t at)
+serve(struct coord *coord, struct routing *routing, struct cmd_call *call,
+      uint32_t at)
 {
     const struct cmd_spec *spec =
         cmd_find(call->args + at, call->arg_count - at);
@@ -239,7 +240,7 @@ serve(struct coord *coord, struct cmd_call *call, uint32_t at)
     if (spec == NULL || spec->route != CMD_ROUTE_PEER_READ ||
         call->arg_count - at < (uint32_t)spec->args_min ||
         (spec->merge == CMD_MERGE_NONE && at == 0)) {
-        return execute_refuse(coord, call,
+        return execute_refuse(coord, routing, call,
                               "ERR malformed request from another node");
     }
     if (at > 0) found.assigned = call->args[at - 1];
@@ -270,7 +271,7 @@ serve(struct coord *coord, struct cmd_call *call, uint32_t at)
         }
     }
     buf_deinit(&found.out);
-    return execute_finish(coord, call, start);
+    return execute_finish(coord, routing, call, start);
 }
 
 static void
@@ -290,7 +291,7 @@ add_ahead(void *context, const struct object *object)
  *     reply   '#' | u32 store_switches() | u64 next position | bytes name ...
  */
 static struct outcome
-serve_ahead(struct coord *coord, struct cmd_call *call)
+serve_ahead(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
     struct wire_reader head = wire_reader(call->args[1]);
     struct reply *reply = call->reply;
@@ -304,10 +305,10 @@ serve_ahead(struct coord *coord, struct cmd_call *call)
 
     found.assigned = wire_rest(&head);
     if (head.is_bad || found.assigned.size != sizeof(skipped))
-        return execute_refuse(coord, call,
+        return execute_refuse(coord, routing, call,
                               "ERR malformed request from another node");
     if (!scan_parse_options(call, 2, &few.options))
-        return execute_finish(coord, call, start);
+        return execute_finish(coord, routing, call, start);
     for (size_t i = 0; i < ARRAY_LEN(skipped); i++)
         atomic_init(&skipped[i], ~bytes_little(found.assigned.data + 8 * i, 8));
     (void)visit_slots(coord, call, 0, look_at_nothing, &found);
@@ -323,15 +324,16 @@ serve_ahead(struct coord *coord, struct cmd_call *call)
         reply_raw(reply, buf_bytes(&found.out));
     }
     buf_deinit(&found.out);
-    return execute_finish(coord, call, start);
+    return execute_finish(coord, routing, call, start);
 }
 
 struct outcome
-keyspace_serve(struct coord *coord, struct cmd_call *call)
+keyspace_serve(struct coord *coord, struct routing *routing,
+               struct cmd_call *call)
 {
     if (strcmp(call->spec->name, "kula.scan_ahead") == 0)
-        return serve_ahead(coord, call);
-    return serve(coord, call, 0);
+        return serve_ahead(coord, routing, call);
+    return serve(coord, routing, call, 0);
 }
 
 /* ---- KEYS, DBSIZE, RANDOMKEY ---- */
@@ -344,20 +346,21 @@ join_of(const struct cmd_spec *spec)
 }
 
 struct outcome
-keyspace_read(struct coord *coord, struct cmd_call *call)
+keyspace_read(struct coord *coord, struct routing *routing,
+              struct cmd_call *call)
 {
-    const struct op *parent = coord->asker.parent;
+    const struct op *parent = routing->asker.parent;
     struct parts *parts;
 
     /* A transaction acts on the result, so it asks the primaries. */
     if ((parent == NULL || parent->cross == NULL) && owns_all(coord) &&
         !store_is_reclaiming(coord->store) && !cluster_is_client(call) &&
         !cmd_keys_are_moving(coord->env->shared))
-        return execute_local(coord, call);
+        return execute_local(coord, routing, call);
     parts = broadcast_parts(coord, call, join_of(call->spec), call->args + 1,
                             call->arg_count - 1);
-    (void)op_keep_call(coord, call);
-    return op_scatter(coord, coord->op, parts);
+    (void)op_keep_call(coord, routing, call);
+    return op_scatter(coord, routing->op, parts);
 }
 
 /* ---- SCAN ---- */
@@ -384,14 +387,15 @@ whole_until(const struct coord *coord, const _Atomic uint64_t *skipped,
 }
 
 static struct outcome
-begin_steps(struct coord *coord, struct cmd_call *call)
+begin_steps(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
     struct parts *steps = parts_new(JOIN_STEPS, call->client->proto);
 
     parts_add_command(steps, RING_NOBODY, call->client->db, call->args,
                       call->arg_count);
-    (void)op_keep_call(coord, call); /* without arguments there is one step */
-    return op_scatter(coord, coord->op, steps);
+    (void)op_keep_call(coord, routing,
+                       call); /* without arguments there is one step */
+    return op_scatter(coord, routing->op, steps);
 }
 
 /* As scan_parse_options(), but a step will report the error. */
@@ -409,16 +413,18 @@ read_options(struct cmd_call *call, struct scan_options *options)
 /* Try three ways in turn. If this node has no more than COUNT keys, all nodes
  * are asked for all of theirs. Next is a window. Steps need only one owner. */
 static struct outcome
-begin_scan(struct coord *coord, struct cmd_call *call, uint64_t cursor)
+begin_scan(struct coord *coord, struct routing *routing, struct cmd_call *call,
+           uint64_t cursor)
 {
-    const struct parts *failed = coord->op != NULL ? coord->op->parts : NULL;
+    const struct parts *failed =
+        routing->op != NULL ? routing->op->parts : NULL;
     struct parts *parts = NULL;
     struct scan_options options;
 
     if ((failed != NULL && failed->join != JOIN_KEYS) ||
         !read_options(call, &options))
-        return begin_steps(coord, call);
-    if (coord->op == NULL && cursor == 0 &&
+        return begin_steps(coord, routing, call);
+    if (routing->op == NULL && cursor == 0 &&
         store_count(coord->store, call->client->db) <=
             (uint64_t)options.count) {
         parts = broadcast_parts(coord, call, JOIN_KEYS, call->args + 1,
@@ -426,54 +432,57 @@ begin_scan(struct coord *coord, struct cmd_call *call, uint64_t cursor)
     } else if (!options.has_slot) {
         parts = scan_window_plan(coord, call, cursor, (uint64_t)options.count);
     }
-    if (parts == NULL) return begin_steps(coord, call);
-    (void)op_keep_call(coord, call);
-    return op_scatter(coord, coord->op, parts);
+    if (parts == NULL) return begin_steps(coord, routing, call);
+    (void)op_keep_call(coord, routing, call);
+    return op_scatter(coord, routing->op, parts);
 }
 
 static struct outcome
-scan_here(struct coord *coord, struct cmd_call *call)
+scan_here(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
     struct outcome outcome;
 
     call->scan_skipped = cluster_foreign_slots(call);
-    outcome = execute_local(coord, call);
+    outcome = execute_local(coord, routing, call);
     call->scan_skipped = NULL; /* a session reuses its call */
     return outcome;
 }
 
 struct outcome
-keyspace_scan(struct coord *coord, struct cmd_call *call)
+keyspace_scan(struct coord *coord, struct routing *routing,
+              struct cmd_call *call)
 {
     uint32_t slot, number;
     uint64_t cursor;
 
-    if ((broadcast_is_assignment(coord, call) || owns_all(coord)) &&
-        finishing_is_awaited(coord))
-        return finishing_wait(coord, call);
-    if (broadcast_is_assignment(coord, call))
-        return serve(coord, call, BROADCAST_ASSIGN_ARGS);
+    if ((broadcast_is_assignment(coord, routing, call) || owns_all(coord)) &&
+        finishing_is_awaited(coord, routing->op))
+        return finishing_wait(coord, routing, call);
+    if (broadcast_is_assignment(coord, routing, call))
+        return serve(coord, routing, call, BROADCAST_ASSIGN_ARGS);
     call->scan_end = 0;
     if (owns_all(coord) || !scan_read_cursor(call->args[1], &cursor))
-        return scan_here(coord, call);
-    if (coord->op == NULL && coord->asker.client != NULL)
-        return begin_scan(coord, call, cursor);
-    if (coord->op != NULL &&
-        (coord->op->parts != NULL ||
-         (coord->asker.parent != NULL && coord->asker.parent->cross != NULL)))
-        return begin_scan(coord, call, cursor);
+        return scan_here(coord, routing, call);
+    if (routing->op == NULL && routing->asker.client != NULL)
+        return begin_scan(coord, routing, call, cursor);
+    if (routing->op != NULL &&
+        (routing->op->parts != NULL || (routing->asker.parent != NULL &&
+                                        routing->asker.parent->cross != NULL)))
+        return begin_scan(coord, routing, call, cursor);
     slot = (uint32_t)(store_scan_position(coord->store, cursor) >> 32);
-    if (slot >= coord->view->slot_count) return execute_local(coord, call);
+    if (slot >= coord->view->slot_count)
+        return execute_local(coord, routing, call);
     call->scan_end = whole_until(coord, cluster_foreign_slots(call), slot);
     if (call->scan_end > slot) {
-        call->scan_end = finishing_first_slot(coord, slot, call->scan_end);
-        return call->scan_end > slot ? scan_here(coord, call)
-                                     : finishing_wait(coord, call);
+        call->scan_end =
+            finishing_first_slot(coord, routing->op, slot, call->scan_end);
+        return call->scan_end > slot ? scan_here(coord, routing, call)
+                                     : finishing_wait(coord, routing, call);
     }
     number = route_primary(coord, slot);
     if (number == RING_NOBODY || !coord_link_is_usable(coord, number) ||
-        number == coord->view->self || !route_may_pass_on(coord)) {
-        return route_wait(coord, call);
+        number == coord->view->self || !route_may_pass_on(coord, routing)) {
+        return route_wait(coord, routing, call);
     }
-    return forward_call(coord, call, number);
+    return forward_call(coord, op_for_call(coord, routing, call), call, number);
 }

@@ -13,12 +13,15 @@
 
 /* Run a command with CMD_ROUTE_READ_ALL. */
 WARN_UNUSED struct outcome keyspace_read(struct coord *coord,
+                                         struct routing *routing,
                                          struct cmd_call *call);
 WARN_UNUSED struct outcome keyspace_scan(struct coord *coord,
+                                         struct routing *routing,
                                          struct cmd_call *call);
 /* Serve a command with CMD_ROUTE_PEER_READ for the slots that this node leads.
  */
 WARN_UNUSED struct outcome keyspace_serve(struct coord *coord,
+                                          struct routing *routing,
                                           struct cmd_call *call);
 
 #endif

@@ -18,10 +18,10 @@
 /* Find or add the part for the slot's set. Return NULL at the limit of parts.
  */
 static struct part *
-part_for(const struct coord *coord, struct parts *parts,
+part_for(const struct coord *coord, const struct op *op, struct parts *parts,
          const struct cmd_call *call, uint32_t slot)
 {
-    bool is_shared = coord->op == NULL || !op_has(coord->op, OP_KEY_BY_KEY);
+    bool is_shared = op == NULL || !op_has(op, OP_KEY_BY_KEY);
     uint64_t set = sets_id(coord->ordered.sets, slot);
     struct part *part;
 
@@ -44,7 +44,7 @@ split_join(const struct cmd_spec *spec)
 
 /* Return NULL if there would be too many parts. */
 static struct parts *
-split(struct coord *coord, const struct cmd_call *call)
+split(struct coord *coord, struct op *op, const struct cmd_call *call)
 {
     struct parts *parts =
         parts_new(split_join(call->spec), call->client->proto);
@@ -56,7 +56,8 @@ split(struct coord *coord, const struct cmd_call *call)
     parts->part_of =
         mem_must_array(NULL, call->key_count, sizeof(*parts->part_of));
     for (i = 0; i < call->key_count; i++) {
-        struct part *part = part_for(coord, parts, call, call->keys[i].slot);
+        struct part *part =
+            part_for(coord, op, parts, call, call->keys[i].slot);
 
         if (part == NULL) {
             parts_free(parts);
@@ -69,7 +70,7 @@ split(struct coord *coord, const struct cmd_call *call)
 
 /* Return false if part `at` of coord->op cannot join a batch. */
 static bool
-batch_part(struct coord *coord, const struct cmd_call *call,
+batch_part(struct coord *coord, struct op *op, const struct cmd_call *call,
            const struct parts *parts, uint32_t at)
 {
     uint32_t step = (uint32_t)call->spec->key_step;
@@ -90,17 +91,17 @@ batch_part(struct coord *coord, const struct cmd_call *call,
         for (uint32_t k = 0; k < step; k++)
             args[one.arg_count++] = call->args[call->key_args[i] + k];
     }
-    return batch_put_part(coord, &one, coord->op, at, 0);
+    return batch_put_part(coord, &one, op, at, 0);
 }
 
 /* Start the first parts in batches, and give the others their arguments. */
 static void
-fill_parts(struct coord *coord, const struct cmd_call *call,
+fill_parts(struct coord *coord, struct op *op, const struct cmd_call *call,
            struct parts *parts)
 {
-    if (coord->op->asker.item != NULL && !op_has(coord->op, OP_KEY_BY_KEY)) {
+    if (op->asker.item != NULL && !op_has(op, OP_KEY_BY_KEY)) {
         while (parts->next < parts->count &&
-               batch_part(coord, call, parts, parts->next))
+               batch_part(coord, op, call, parts, parts->next))
             parts->next++;
     }
     for (uint32_t i = 0; i < call->key_count; i++) {
@@ -114,7 +115,7 @@ fill_parts(struct coord *coord, const struct cmd_call *call,
 }
 
 static struct outcome
-run_split(struct coord *coord, struct cmd_call *call)
+run_split(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
     size_t start = call->reply->out.used;
     struct parts *parts;
@@ -123,20 +124,20 @@ run_split(struct coord *coord, struct cmd_call *call)
         reply_errorf(call->reply,
                      "ERR wrong number of arguments for '%s' command",
                      call->spec->name);
-        return execute_finish(coord, call, start);
+        return execute_finish(coord, routing, call, start);
     }
-    parts = split(coord, call);
-    if (!op_keep_call(coord, call)) {
+    parts = split(coord, routing->op, call);
+    if (!op_keep_call(coord, routing, call)) {
         parts_free(parts);
-        return op_error(coord, coord->op, "ERR out of memory");
+        return op_error(coord, routing->op, "ERR out of memory");
     }
-    op_note_slots(coord->op, call);
-    if (parts == NULL || !split_writes_admit(coord, coord->op)) {
+    op_note_slots(routing->op, call);
+    if (parts == NULL || !split_writes_admit(coord, routing->op)) {
         parts_free(parts);
-        return outcome_wait(coord->op, RETRY_MS);
+        return outcome_wait(routing->op, RETRY_MS);
     }
-    fill_parts(coord, call, parts);
-    return op_scatter(coord, coord->op, parts);
+    fill_parts(coord, routing->op, call, parts);
+    return op_scatter(coord, routing->op, parts);
 }
 
 static bool
@@ -148,13 +149,14 @@ may_split(const struct coord *coord, const struct cmd_call *call)
 }
 
 struct outcome
-multi_key_run(struct coord *coord, struct cmd_call *call)
+multi_key_run(struct coord *coord, struct routing *routing,
+              struct cmd_call *call)
 {
-    if (may_split(coord, call)) return run_split(coord, call);
+    if (may_split(coord, call)) return run_split(coord, routing, call);
     if (attempt_is_grouped(call))
-        return execute_refuse(coord, call, ATTEMPT_REGROUP);
+        return execute_refuse(coord, routing, call, ATTEMPT_REGROUP);
     /* The set of a branch has been split since it was staged. */
     return call->lease_owner != 0 || call->spec->route == CMD_ROUTE_COMMIT
-               ? execute_refuse_branch(coord, call, BRANCH_LOST)
-               : cross_run(coord, call);
+               ? execute_refuse_branch(coord, routing, call, BRANCH_LOST)
+               : cross_run(coord, routing, call);
 }

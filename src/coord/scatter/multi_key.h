@@ -10,6 +10,7 @@
 #include "coord/state.h"
 
 WARN_UNUSED struct outcome multi_key_run(struct coord *coord,
+                                         struct routing *routing,
                                          struct cmd_call *call);
 
 #endif

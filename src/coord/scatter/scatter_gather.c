@@ -80,7 +80,8 @@ new_part(struct coord *coord, struct op *parent, uint32_t at,
          struct cmd_call *call)
 {
     struct part *part = &parent->parts->part[at];
-    struct asker *asker = &coord->asker;
+    struct routing routing = {0};
+    struct asker *asker = &routing.asker;
     const struct cmd_spec *spec = NULL;
     struct op *op;
 
@@ -104,8 +105,7 @@ new_part(struct coord *coord, struct op *parent, uint32_t at,
     if (asker->deadline_ms > parent->asker.deadline_ms &&
         !has_own_deadline(parent->parts))
         asker->deadline_ms = parent->asker.deadline_ms;
-    coord->op = NULL;
-    op = op_for_call(coord, call);
+    op = op_for_call(coord, &routing, call);
     buf_deinit(&op->args);
     op->args = part->args; /* moved */
     op->arg_count = part->arg_count;
@@ -154,7 +154,7 @@ scatter_gather_start_next(struct coord *coord, struct op *op)
     if (!parts_is_remote(op->parts, at, coord_self(coord)))
         return proxy_run_op(coord, part);
     if (coord_link_is_usable(coord, number))
-        return forward_call(coord, &call, number);
+        return forward_call(coord, part, &call, number);
     if (part->is_write) return outcome_of(part, OUTCOME_FAILED);
     op_set_reply(part, PARTS_UNANSWERED);
     return outcome_of(part, OUTCOME_DONE);

@@ -135,9 +135,10 @@ add_marks(const struct coord *coord, struct await *await)
 }
 
 struct outcome
-wait_replicas_serve(struct coord *coord, struct cmd_call *call)
+wait_replicas_serve(struct coord *coord, struct routing *routing,
+                    struct cmd_call *call)
 {
-    struct op *op = op_for_call(coord, call);
+    struct op *op = op_for_call(coord, routing, call);
     struct outcome outcome;
 
     op_set_step(coord, op, STEP_AWAIT);
@@ -277,7 +278,7 @@ add_primaries(const struct coord *coord, struct parts *parts,
 }
 
 static struct outcome
-ask_all(struct coord *coord, struct cmd_call *call,
+ask_all(struct coord *coord, struct routing *routing, struct cmd_call *call,
         const struct client_wrote *wrote, uint32_t wanted, int64_t ms)
 {
     struct parts *parts = parts_new(JOIN_LEAST, call->client->proto);
@@ -286,37 +287,38 @@ ask_all(struct coord *coord, struct cmd_call *call,
         add_all_primaries(coord, parts, wanted, ms);
     else
         add_primaries(coord, parts, wrote, wanted, ms);
-    (void)op_keep_call(coord, call);
-    return op_scatter(coord, coord->op, parts);
+    (void)op_keep_call(coord, routing, call);
+    return op_scatter(coord, routing->op, parts);
 }
 
 struct outcome
-wait_replicas_run(struct coord *coord, struct cmd_call *call)
+wait_replicas_run(struct coord *coord, struct routing *routing,
+                  struct cmd_call *call)
 {
-    struct client *client = wait_track_client(&coord->asker);
+    struct client *client = wait_track_client(&routing->asker);
     size_t start = call->reply->out.used;
     int64_t wanted, timeout_ms, now_ms = coord_now(coord), left;
     uint32_t most;
 
     if (client == NULL || !number_parse_int(call->args[1], &wanted) ||
         !number_parse_int(call->args[2], &timeout_ms) || timeout_ms < 0) {
-        return execute_local(coord, call); /* for its error */
+        return execute_local(coord, routing, call); /* for its error */
     }
     most = most_of(coord, &client->wrote, false);
     if (client->wrote.slot_count == 0 && !client->wrote.is_more_slots) {
         reply_int(call->reply, most);
-        return execute_finish(coord, call, start);
+        return execute_finish(coord, routing, call, start);
     }
     wanted = copies_meant(coord, client, wanted, timeout_ms);
     if (timeout_ms == 0 || timeout_ms > FOR_EVER_MS) timeout_ms = FOR_EVER_MS;
-    if (coord->asker.parent != NULL || wanted <= 0) timeout_ms = 0;
+    if (routing->asker.parent != NULL || wanted <= 0) timeout_ms = 0;
     if (wanted > most) wanted = most;
-    if (coord->op == NULL)
-        coord->asker.deadline_ms = now_ms + timeout_ms + SPARE_MS;
-    left = coord->asker.deadline_ms - SPARE_MS - now_ms;
-    if (coord->asker.parent != NULL || left < 0) left = 0;
+    if (routing->op == NULL)
+        routing->asker.deadline_ms = now_ms + timeout_ms + SPARE_MS;
+    left = routing->asker.deadline_ms - SPARE_MS - now_ms;
+    if (routing->asker.parent != NULL || left < 0) left = 0;
     if (left > coord->timeout_ms / 2) left = coord->timeout_ms / 2;
-    return ask_all(coord, call, &client->wrote,
+    return ask_all(coord, routing, call, &client->wrote,
                    wanted > 0 ? (uint32_t)wanted : 0, left);
 }
 

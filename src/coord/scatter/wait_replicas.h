@@ -15,6 +15,7 @@
 
 /* Start a round of `WAIT numreplicas timeout`. */
 WARN_UNUSED struct outcome wait_replicas_run(struct coord *coord,
+                                             struct routing *routing,
                                              struct cmd_call *call);
 /* A round has ended. Return true if `least` is the final answer. */
 bool wait_replicas_is_answered(struct coord *coord, struct op *op,
@@ -22,6 +23,7 @@ bool wait_replicas_is_answered(struct coord *coord, struct op *op,
 
 /* Serve `kula.wait wanted ms led [slot ...]`. */
 WARN_UNUSED struct outcome wait_replicas_serve(struct coord *coord,
+                                               struct routing *routing,
                                                struct cmd_call *call);
 /* Finish an op in STEP_AWAIT if enough owners count or its time is up. */
 WARN_UNUSED struct outcome wait_replicas_poll(struct coord *coord,

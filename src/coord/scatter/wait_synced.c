@@ -130,9 +130,10 @@ wait_synced_poll(struct coord *coord, struct op *op)
 }
 
 struct outcome
-wait_synced_serve(struct coord *coord, struct cmd_call *call)
+wait_synced_serve(struct coord *coord, struct routing *routing,
+                  struct cmd_call *call)
 {
-    struct op *op = op_for_call(coord, call);
+    struct op *op = op_for_call(coord, routing, call);
     struct sync_await *await;
     int64_t ms, epoch;
 
@@ -197,28 +198,30 @@ read_timeout(const struct coord *coord, const struct cmd_call *call,
 }
 
 struct outcome
-wait_synced_run(struct coord *coord, struct cmd_call *call)
+wait_synced_run(struct coord *coord, struct routing *routing,
+                struct cmd_call *call)
 {
     struct sets *sets = coord->ordered.sets;
     int64_t timeout_ms, left_ms, now_ms = coord_now(coord);
     struct parts *parts = NULL;
 
-    if (coord->asker.parent != NULL || !read_timeout(coord, call, &timeout_ms))
-        return execute_local(coord, call);
+    if (routing->asker.parent != NULL ||
+        !read_timeout(coord, call, &timeout_ms))
+        return execute_local(coord, routing, call);
     if (timeout_ms == 0 || timeout_ms > FOR_EVER_MS) timeout_ms = FOR_EVER_MS;
-    if (coord->op == NULL)
-        coord->asker.deadline_ms = now_ms + timeout_ms + SPARE_MS;
-    left_ms = coord->asker.deadline_ms - SPARE_MS - now_ms;
+    if (routing->op == NULL)
+        routing->asker.deadline_ms = now_ms + timeout_ms + SPARE_MS;
+    left_ms = routing->asker.deadline_ms - SPARE_MS - now_ms;
     if (left_ms < 0) left_ms = 0;
     if (left_ms > coord->timeout_ms / 2) left_ms = coord->timeout_ms / 2;
     waiting_lock(coord);
     if (sets->present.table != NULL)
         parts = ask_owners(sets->present.table, left_ms, call->client->proto);
     sets_leave(sets);
-    if (parts == NULL) return execute_local(coord, call);
-    (void)op_keep_call(coord, call);
-    if (coord->op->parts != NULL) parts->synced = coord->op->parts->synced;
-    return op_scatter(coord, coord->op, parts);
+    if (parts == NULL) return execute_local(coord, routing, call);
+    (void)op_keep_call(coord, routing, call);
+    if (routing->op->parts != NULL) parts->synced = routing->op->parts->synced;
+    return op_scatter(coord, routing->op, parts);
 }
 
 /* Count the synced owners of the set with the fewest. Set *most to the size of

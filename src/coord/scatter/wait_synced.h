@@ -20,6 +20,7 @@ bool wait_synced_is_for(const struct cmd_spec *spec);
 
 /* Start a round of `WAITAOF numlocal numreplicas timeout`. */
 WARN_UNUSED struct outcome wait_synced_run(struct coord *coord,
+                                           struct routing *routing,
                                            struct cmd_call *call);
 /* A round has ended: reply, or start another. */
 WARN_UNUSED struct outcome wait_synced_join(struct coord *coord, struct op *op);
@@ -27,6 +28,7 @@ WARN_UNUSED struct outcome wait_synced_join(struct coord *coord, struct op *op);
 /* Serve `kula.waitaof milliseconds epoch`. The reply is that epoch if this node
  * has synced its sets of that generation, and otherwise 0. */
 WARN_UNUSED struct outcome wait_synced_serve(struct coord *coord,
+                                             struct routing *routing,
                                              struct cmd_call *call);
 WARN_UNUSED struct outcome wait_synced_poll(struct coord *coord, struct op *op);
 

@@ -23,6 +23,7 @@
 #include "coord/one_set/waiting.h"
 #include "coord/op_outbox.h"
 #include "coord/queue/abandoned.h"
+#include "coord/queue/client_order.h"
 #include "coord/queue/queue_item.h"
 #include "coord/quorum.h"
 #include "coord/route.h"
@@ -589,40 +590,36 @@ cross_timer(struct coord *coord, struct op *op)
 
 /* A node that is loading leaves it to a peer. */
 static struct outcome
-pass_on(struct coord *coord, struct cmd_call *call)
+pass_on(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
     uint32_t number = coord_link_pick(coord, 0);
 
-    if (number != RING_NOBODY && !op_has(coord->op, OP_OWNS_CLIENT))
-        return forward_call(coord, call, number);
-    return execute_refuse(coord, call, "LOADING this node is starting; retry");
-}
-
-/* The session keeps waiting commands more cheaply. */
-static void
-stop_pipeline(const struct op *op)
-{
-    if (op->asker.client != NULL) op->asker.client->flags |= CLIENT_BARRIER;
+    if (number != RING_NOBODY && !op_has(routing->op, OP_OWNS_CLIENT))
+        return forward_call(coord, op_for_call(coord, routing, call), call,
+                            number);
+    return execute_refuse(coord, routing, call,
+                          "LOADING this node is starting; retry");
 }
 
 struct outcome
-cross_run(struct coord *coord, struct cmd_call *call)
+cross_run(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
-    bool has_args = op_keep_call(coord, call);
-    struct op *op = coord->op;
+    bool has_args = op_keep_call(coord, routing, call);
+    struct op *op = routing->op;
 
     if (!has_args) return op_error(coord, op, "ERR out of memory");
     op_mark(op, OP_CROSS);
     op_note_slots(op, call);
     op->order.shown = (struct position){0};
+    /* The session keeps waiting commands more cheaply than the queue. */
     if (!op_is_plain_exec(op) && !queue_item_may_overlap(op->asker.item))
-        stop_pipeline(op);
+        client_order_stop(op->asker.client);
     if (!coord_is_alone(coord) && ring_view_map(coord->view) == NULL) {
-        stop_pipeline(op);
-        return pass_on(coord, call);
+        client_order_stop(op->asker.client);
+        return pass_on(coord, routing, call);
     }
     if (coord->cross_count == CROSSES_MAX) {
-        stop_pipeline(op);
+        client_order_stop(op->asker.client);
         op_mark(op, OP_WAS_BEHIND);
         op->set.delayed_ms = coord_now(coord);
         return outcome_wait(op, RETRY_MS);

@@ -14,8 +14,8 @@
 #include "coord/state.h"
 
 /* Start the call as a transaction, once its client's earlier commands allow. */
-WARN_UNUSED struct outcome cross_run(struct coord *coord,
-                                     struct cmd_call *call);
+WARN_UNUSED struct outcome
+cross_run(struct coord *coord, struct routing *routing, struct cmd_call *call);
 /* All parts of the round have finished. */
 WARN_UNUSED struct outcome cross_resume(struct coord *coord, struct op *op);
 /* The op's timer has fired. */

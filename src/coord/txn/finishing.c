@@ -15,10 +15,7 @@ finishing_begin(struct coord *coord, struct parts *round, const struct op *exec,
     struct cmd_call call = {.client = &nobody, .spec = cmd_find(&name, 1)};
     struct op *op;
 
-    coord->asker =
-        (struct asker){.deadline_ms = coord_now(coord) + coord->timeout_ms};
-    coord->op = NULL;
-    op = op_for_call(coord, &call);
+    op = op_for_node(coord, &call);
     op_mark(op, OP_FINISHES);
     buf_must_add(&op->args, &outcome, sizeof(outcome));
     op_set_timer(coord, op_scatter(coord, op, round).op, 0);
@@ -64,7 +61,7 @@ has_short_prepare(const struct ledger *ledger, int64_t from_ms, int64_t to_ms)
 }
 
 bool
-finishing_is_awaited(const struct coord *coord)
+finishing_is_awaited(const struct coord *coord, const struct op *op)
 {
     struct sets *sets = coord->ordered.sets;
     int64_t arrived_ms = coord_now(coord) + 1; /* both clocks are rounded */
@@ -72,8 +69,8 @@ finishing_is_awaited(const struct coord *coord)
     bool is_awaited = false;
 
     if (sets->ledgers.prepares == 0) return false;
-    if (coord->op != NULL)
-        arrived_ms -= coord_wall(coord) - (int64_t)(coord->op->began_us / 1000);
+    if (op != NULL)
+        arrived_ms -= coord_wall(coord) - (int64_t)(op->began_us / 1000);
     waiting_lock(coord);
     for (uint32_t at = 0; !is_awaited && (local = sets_next_local(sets, &at));)
         is_awaited = has_short_prepare(
@@ -83,9 +80,10 @@ finishing_is_awaited(const struct coord *coord)
 }
 
 uint32_t
-finishing_first_slot(const struct coord *coord, uint32_t slot, uint32_t end)
+finishing_first_slot(const struct coord *coord, const struct op *op,
+                     uint32_t slot, uint32_t end)
 {
-    if (!finishing_is_awaited(coord)) return end;
+    if (!finishing_is_awaited(coord, op)) return end;
     waiting_lock(coord);
     while (slot < end && coord->ordered.sets->ledgers.locks[slot] == 0)
         slot++;
@@ -94,11 +92,12 @@ finishing_first_slot(const struct coord *coord, uint32_t slot, uint32_t end)
 }
 
 struct outcome
-finishing_wait(struct coord *coord, struct cmd_call *call)
+finishing_wait(struct coord *coord, struct routing *routing,
+               struct cmd_call *call)
 {
-    struct outcome outcome = route_wait(coord, call);
+    struct outcome outcome = route_wait(coord, routing, call);
 
-    coord->op->set.delayed_ms = coord_now(coord);
+    routing->op->set.delayed_ms = coord_now(coord);
     outcome.delay_ms = 1;
     return outcome;
 }

@@ -24,12 +24,13 @@ WARN_UNUSED struct outcome finishing_join(struct coord *coord, struct op *op);
 bool finishing_is_complete(const struct parts *round);
 /* Return true if this node has a prepare that may have been acknowledged before
  * the present command arrived, and whose FINISH is not overdue. */
-bool finishing_is_awaited(const struct coord *coord);
+bool finishing_is_awaited(const struct coord *coord, const struct op *op);
 /* Return the first slot of a range that such a prepare may write, or `end`. */
-uint32_t finishing_first_slot(const struct coord *coord, uint32_t slot,
-                              uint32_t end);
+uint32_t finishing_first_slot(const struct coord *coord, const struct op *op,
+                              uint32_t slot, uint32_t end);
 /* Run the call again shortly. */
 WARN_UNUSED struct outcome finishing_wait(struct coord *coord,
+                                          struct routing *routing,
                                           struct cmd_call *call);
 
 #endif

@@ -79,10 +79,8 @@ set_locks_are_claimed(const struct local_set *local,
 /* ---- Waiting ---- */
 
 static void
-await_unlock(struct coord *coord)
+await_unlock(struct coord *coord, struct op *op)
 {
-    struct op *op = coord->op;
-
     op->set.delayed_ms = coord_now(coord);
     coord->ordered.sets->ledgers.waiting_workers |= UINT64_C(1)
                                                     << coord->env->worker;
@@ -125,9 +123,9 @@ set_locks_retry(struct coord *coord)
 }
 
 static int64_t
-waited_ms(const struct coord *coord)
+waited_ms(const struct coord *coord, const struct op *op)
 {
-    return coord_wall(coord) - (int64_t)(coord->op->began_us / 1000);
+    return coord_wall(coord) - (int64_t)(op->began_us / 1000);
 }
 
 /* Short commits wait only for older ones, and no other transaction waits for a
@@ -148,14 +146,14 @@ may_wait_for(const struct branch_head *head, const struct ledger_record *holder)
 
 /* Its commands run at the time when it began, so it does not wait for long. */
 bool
-set_locks_refuse_short(struct coord *coord, const struct local_set *local,
-                       struct cmd_call *call)
+set_locks_refuse_short(struct coord *coord, struct op *op,
+                       const struct local_set *local, struct cmd_call *call)
 {
     const struct ledger_record *holder = set_locks_holder(local, call);
     struct branch_head head;
     bool may_wait =
         branch_read_head(call->args[1], &head) &&
-        waited_ms(coord) < coord->timeout_ms / 4 &&
+        waited_ms(coord, op) < coord->timeout_ms / 4 &&
         flush_hold_of(local) == NULL &&
         !(cmd_keys_are_moving(coord->env->shared) && cmd_is_held(call));
 
@@ -169,8 +167,8 @@ set_locks_refuse_short(struct coord *coord, const struct local_set *local,
         execute_reply_branch(call, BRANCH_CONFLICT);
         return true;
     }
-    op_mark(coord->op, OP_MAY_PARK);
-    if (holder != NULL) await_unlock(coord);
+    op_mark(op, OP_MAY_PARK);
+    if (holder != NULL) await_unlock(coord, op);
     return false;
 }
 
@@ -187,12 +185,12 @@ is_stuck(const struct coord *coord, const struct ledger_record *holder)
 
 /* A branch must not wait, because it may hold what the other one needs. */
 static bool
-refuse(struct coord *coord, struct cmd_call *call,
+refuse(struct coord *coord, struct op *op, struct cmd_call *call,
        const struct ledger_record *holder)
 {
     if (holder == NULL) return false;
     if (call->lease_owner != 0 ||
-        waited_ms(coord) > coord_now(coord) - holder->since_ms + 1)
+        waited_ms(coord, op) > coord_now(coord) - holder->since_ms + 1)
         claim(coord, holder, call);
     if (is_stuck(coord, holder)) {
         reply_error(call->reply,
@@ -201,21 +199,22 @@ refuse(struct coord *coord, struct cmd_call *call,
     } else if (call->lease_owner != 0) {
         execute_reply_branch(call, BRANCH_LOCKED);
     } else {
-        await_unlock(coord);
+        await_unlock(coord, op);
         return false;
     }
     return true;
 }
 
 bool
-set_locks_refuse(struct coord *coord, const struct local_set *local,
-                 struct cmd_call *call)
+set_locks_refuse(struct coord *coord, struct op *op,
+                 const struct local_set *local, struct cmd_call *call)
 {
-    return refuse(coord, call, set_locks_holder(local, call));
+    return refuse(coord, op, call, set_locks_holder(local, call));
 }
 
 bool
-set_locks_refuse_stage(struct coord *coord, struct cmd_call *call)
+set_locks_refuse_stage(struct coord *coord, struct op *op,
+                       struct cmd_call *call)
 {
     struct sets *sets = coord->ordered.sets;
     const struct ledger_record *oldest = NULL;
@@ -238,7 +237,7 @@ set_locks_refuse_stage(struct coord *coord, struct cmd_call *call)
         oldest = older(oldest, flush_live_hold_of(local));
         oldest = older(oldest, ledger_holder(&local->ledger, key->hash));
     }
-    is_refused = refuse(coord, call, oldest);
+    is_refused = refuse(coord, op, call, oldest);
     sets_leave(sets);
     return is_refused;
 }

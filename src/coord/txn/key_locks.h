@@ -30,11 +30,12 @@ bool set_locks_allow_sloppy(const struct local_set *local,
 
 /* For a call that could not run. Return true if it has met a lock and now has a
  * reply: BRANCH_LOCKED, or BUSY if the lock is old. */
-bool set_locks_refuse(struct coord *coord, const struct local_set *local,
-                      struct cmd_call *call);
+bool set_locks_refuse(struct coord *coord, struct op *op,
+                      const struct local_set *local, struct cmd_call *call);
 /* The same for PREPARE or DECIDE of a short commit, which may also have met a
  * lease. */
-bool set_locks_refuse_short(struct coord *coord, const struct local_set *local,
+bool set_locks_refuse_short(struct coord *coord, struct op *op,
+                            const struct local_set *local,
                             struct cmd_call *call);
 bool set_locks_are_claimed(const struct local_set *local,
                            const struct cmd_call *call);
@@ -49,6 +50,7 @@ bool set_locks_are_due(const struct coord *coord);
 void set_locks_retry(struct coord *coord);
 
 /* As set_locks_refuse() for KULA.STAGE, whose keys may be in several sets. */
-bool set_locks_refuse_stage(struct coord *coord, struct cmd_call *call);
+bool set_locks_refuse_stage(struct coord *coord, struct op *op,
+                            struct cmd_call *call);
 
 #endif

@@ -57,13 +57,14 @@ renew(const struct coord *coord, struct branch *branch)
 }
 
 static struct branch *
-begin(struct coord *coord, uint64_t transaction, uint64_t set)
+begin(struct coord *coord, struct routing *routing, uint64_t transaction,
+      uint64_t set)
 {
     struct branch *branch = mem_must_zero(sizeof(*branch));
 
     branch->transaction = transaction;
     branch->set = set;
-    branch->link = coord->asker.link;
+    branch->link = routing->asker.link;
     branch->next = coord->branches;
     branch->back = &coord->branches;
     if (branch->next != NULL) branch->next->back = &branch->next;
@@ -170,8 +171,8 @@ take_leases(struct coord *coord, struct op *op, struct branch *branch,
 /* A relay keeps to the primary that it has chosen, which has the staged keys.
  */
 static struct branch *
-find_or_begin(struct coord *coord, const struct cmd_call *call,
-              const struct branch_head *head)
+find_or_begin(struct coord *coord, struct routing *routing,
+              const struct cmd_call *call, const struct branch_head *head)
 {
     uint32_t slot = call->keys[0].slot, onward = RING_NOBODY;
     bool is_relayed = (head->flags & BRANCH_RELAYED) && !coord_is_alone(coord);
@@ -181,21 +182,22 @@ find_or_begin(struct coord *coord, const struct cmd_call *call,
     if (branch != NULL)
         return branch->onward != RING_NOBODY || leads_all(coord, call) ? branch
                                                                        : NULL;
-    if (!(head->flags & BRANCH_FIRST) || op_has(coord->op, OP_HAS_BRANCH) ||
+    if (!(head->flags & BRANCH_FIRST) || op_has(routing->op, OP_HAS_BRANCH) ||
         coord->branch_index.count == BRANCHES_MAX)
         return NULL;
     if (!leads_all(coord, call)) {
-        if (is_relayed && coord->asker.hops == 1)
+        if (is_relayed && routing->asker.hops == 1)
             onward = route_primary(coord, slot);
         if (onward == RING_NOBODY || onward == coord_self(coord)) return NULL;
     }
-    branch = begin(coord, head->transaction, set);
+    branch = begin(coord, routing, head->transaction, set);
     branch->onward = onward;
     return branch;
 }
 
 struct outcome
-participant_stage(struct coord *coord, struct cmd_call *call)
+participant_stage(struct coord *coord, struct routing *routing,
+                  struct cmd_call *call)
 {
     size_t start = call->reply->out.used;
     struct branch_head head;
@@ -205,41 +207,42 @@ participant_stage(struct coord *coord, struct cmd_call *call)
     bool offers_copies, has_room;
 
     if (!branch_read_head(call->args[1], &head) || call->key_count == 0)
-        return execute_refuse(coord, call,
+        return execute_refuse(coord, routing, call,
                               "ERR malformed request from another node");
-    if (!op_keep_call(coord, call))
-        return op_error(coord, coord->op, "ERR out of memory");
-    op = coord->op;
+    if (!op_keep_call(coord, routing, call))
+        return op_error(coord, routing->op, "ERR out of memory");
+    op = routing->op;
     if (cmd_keys_are_moving(coord->env->shared) && cmd_is_held(call))
-        return execute_refuse_branch(coord, call, BRANCH_LOST);
-    branch = find_or_begin(coord, call, &head);
+        return execute_refuse_branch(coord, routing, call, BRANCH_LOST);
+    branch = find_or_begin(coord, routing, call, &head);
     if (branch == NULL || (branch->onward != RING_NOBODY &&
                            !coord_link_is_usable(coord, branch->onward)))
-        return execute_refuse_branch(coord, call, BRANCH_LOST);
+        return execute_refuse_branch(coord, routing, call, BRANCH_LOST);
     if (!op_has(op, OP_HAS_BRANCH)) op_note_slots(op, call);
     op_mark(op, OP_HAS_BRANCH);
     renew(coord, branch);
     if (branch->onward != RING_NOBODY)
-        return forward_call(coord, call, branch->onward);
+        return forward_call(coord, op, call, branch->onward);
     /* Other keys of its slots must not wait for a holder that is down. */
-    if (!set_stubs_stage(coord, call)) return outcome_wait(op, RETRY_MS);
+    if (!set_stubs_stage(coord, op, call)) return outcome_wait(op, RETRY_MS);
     if (!take_leases(coord, op, branch, &head)) {
         return head.flags & BRANCH_MAY_WAIT
                    ? outcome_wait(op, RETRY_MS)
-                   : execute_refuse_branch(coord, call, BRANCH_CONFLICT);
+                   : execute_refuse_branch(coord, routing, call,
+                                           BRANCH_CONFLICT);
     }
-    if (set_locks_refuse_stage(coord, call) ||
+    if (set_locks_refuse_stage(coord, op, call) ||
         ((head.flags & BRANCH_NEEDS_ROOM) && !cmd_check_room(call)) ||
         ((head.flags & BRANCH_WRITES) && !cmd_check_log(call)))
-        return execute_finish(coord, call, start);
+        return execute_finish(coord, routing, call, start);
     offers_copies = (head.flags & BRANCH_SCRIPT) && head.limits.has_level_5;
     has_room =
         offers_copies && (head.flags & BRANCH_WRITES) && gates_has_room(call);
     /* From now on the leases keep the values here. */
-    if (!set_stubs_stage(coord, call)) return outcome_wait(op, RETRY_MS);
+    if (!set_stubs_stage(coord, op, call)) return outcome_wait(op, RETRY_MS);
     call->stage = &branch->staged;
     execution_begin_branch(coord->env->worker);
-    outcome = execute_local(coord, call);
+    outcome = execute_local(coord, routing, call);
     execution_end_branch();
     if (outcome.kind != OUTCOME_DONE ||
         !branch_result_is(buf_bytes(&op->reply), BRANCH_OK))

@@ -26,6 +26,7 @@ struct branch_news {
 
 /* Run KULA.STAGE. */
 WARN_UNUSED struct outcome participant_stage(struct coord *coord,
+                                             struct routing *routing,
                                              struct cmd_call *call);
 /* Renew or end a transaction's branch at a member, or here (RING_NOBODY). */
 void participant_tell(struct coord *coord, uint32_t number,

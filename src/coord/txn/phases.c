@@ -73,9 +73,9 @@ phases_check_node(struct cmd_call *call)
 }
 
 bool
-phases_admit(struct coord *coord, struct cmd_call *call)
+phases_admit(struct execution *exec, struct cmd_call *call)
 {
-    struct local_set *local = coord->ordered.local;
+    struct local_set *local = exec->local;
     enum branch_result result = BRANCH_OK;
     struct branch_head head;
 
@@ -127,7 +127,7 @@ write_prepare(struct buf *out, struct ledger_note note,
 }
 
 void
-phases_note(struct coord *coord, const struct cmd_call *call,
+phases_note(struct execution *exec, const struct cmd_call *call,
             struct bytes reply, struct buf *out)
 {
     struct ledger_note note = {.kind = LEDGER_REMOVAL};
@@ -141,12 +141,12 @@ phases_note(struct coord *coord, const struct cmd_call *call,
     if (head.phase != PHASE_FINISH) {
         note.kind = LEDGER_OUTCOME;
         note.slot = call->keys[0].slot;
-        note.copies = coord->exec.quorum.w;
+        note.copies = exec->quorum.w;
         note.sets = head.others;
         if (head.flags & BRANCH_SHORT)
             note.head = bytes_of(call->args[1].data, 1);
-    } else if (is_prepared(coord->ordered.local, head.transaction)) {
-        set_locks_wake(coord);
+    } else if (is_prepared(exec->local, head.transaction)) {
+        set_locks_wake(exec->coord);
     } else {
         return;
     }
@@ -159,8 +159,7 @@ phases_note(struct coord *coord, const struct cmd_call *call,
 }
 
 struct screen {
-    struct coord *coord;
-    const struct local_set *local;
+    struct execution *exec;
     struct key_set prepared; /* or finished, earlier in the batch */
 };
 
@@ -168,7 +167,7 @@ static bool
 may_run_in_batch(void *self, const struct cmd_call *one)
 {
     struct screen *screen = self;
-    const struct local_set *local = screen->local;
+    const struct local_set *local = screen->exec->local;
     struct branch_head head;
 
     if (!branch_read_head(one->args[1], &head) || head.set != local->set->id ||
@@ -191,19 +190,19 @@ may_run_in_batch(void *self, const struct cmd_call *one)
 static bool
 screen_one(void *self, const struct cmd_call *one)
 {
-    struct coord *coord = ((struct screen *)self)->coord;
-    struct sets *sets = coord->ordered.sets;
+    struct execution *exec = ((struct screen *)self)->exec;
+    struct sets *sets = exec->sets;
     bool was_taken = execution_lock(sets);
     bool may_run = may_run_in_batch(self, one);
 
     execution_unlock(sets, was_taken);
-    return may_run && !parallel_must_wait(coord, one);
+    return may_run && !parallel_must_wait(exec, one);
 }
 
 bool
-phases_screen_batch(struct coord *coord, struct cmd_call *call)
+phases_screen_batch(struct execution *exec, struct cmd_call *call)
 {
-    struct screen screen = {.coord = coord, .local = coord->ordered.local};
+    struct screen screen = {.exec = exec};
     bool may_run = cmd_batch_screen(call, screen_one, &screen);
 
     key_set_deinit(&screen.prepared);
@@ -211,7 +210,7 @@ phases_screen_batch(struct coord *coord, struct cmd_call *call)
 }
 
 void
-phases_note_batch(struct coord *coord, const struct cmd_call *call,
+phases_note_batch(struct execution *exec, const struct cmd_call *call,
                   struct bytes reply, struct buf *out)
 {
     struct cmd_batch_result results[CMD_BATCH_MAX];
@@ -219,25 +218,26 @@ phases_note_batch(struct coord *coord, const struct cmd_call *call,
     struct cmd_call one = *call;
 
     if (!cmd_batch_read_results(reply, count, results)) return;
-    buf_must_reserve(out, coord->op->args.used * 5 / 4);
-    ledger_write_removals(&coord->ordered.local->ledger, out);
+    buf_must_reserve(out, exec->op->args.used * 5 / 4);
+    ledger_write_removals(&exec->local->ledger, out);
     for (uint32_t i = 0; i < count; i++) {
         if (results[i].bytes == 0) continue;
         cmd_batch_focus(&one, call, i);
-        phases_note(coord, &one,
+        phases_note(exec, &one,
                     bytes_of(reply.data + results[i].at, results[i].bytes),
                     out);
     }
 }
 
 bool
-phases_delay_flush(const struct coord *coord, struct local_set *local)
+phases_delay_flush(const struct coord *coord, struct op *op,
+                   struct local_set *local)
 {
     if (local->ledger.prepares == 0) return false;
     local->flush_ms = coord_now(coord) + FLUSH_WAIT_MS;
     /* A silent coordinator's transactions are resolved after two timeouts. */
-    if (coord_wall(coord) - (int64_t)(coord->op->began_us / 1000) <
+    if (coord_wall(coord) - (int64_t)(op->began_us / 1000) <
         4 * coord->timeout_ms)
-        coord->op->set.delayed_ms = coord_now(coord);
+        op->set.delayed_ms = coord_now(coord);
     return true;
 }

@@ -31,17 +31,18 @@ phases_needs_keys(const struct cmd_call *call)
 /* Check memory and the log for such a call, without the sets' lock. Return
  * false if it has its reply. */
 bool phases_check_node(struct cmd_call *call);
-/* Before the call executes in coord->ordered.local. Return false if it has its
+/* Before the call executes in exec->local. Return false if it has its
  * reply, and is not to execute. */
-bool phases_admit(struct coord *coord, struct cmd_call *call);
+bool phases_admit(struct execution *exec, struct cmd_call *call);
 /* Write the note that goes with that reply, if any. */
-void phases_note(struct coord *coord, const struct cmd_call *call,
+void phases_note(struct execution *exec, const struct cmd_call *call,
                  struct bytes reply, struct buf *out);
 /* The same two for a batch. It skips each phase that would be refused. */
-bool phases_screen_batch(struct coord *coord, struct cmd_call *call);
-void phases_note_batch(struct coord *coord, const struct cmd_call *call,
+bool phases_screen_batch(struct execution *exec, struct cmd_call *call);
+void phases_note_batch(struct execution *exec, const struct cmd_call *call,
                        struct bytes reply, struct buf *out);
 /* Return true if a flush must wait for prepares. New ones are refused then. */
-bool phases_delay_flush(const struct coord *coord, struct local_set *local);
+bool phases_delay_flush(const struct coord *coord, struct op *op,
+                        struct local_set *local);
 
 #endif

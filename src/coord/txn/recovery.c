@@ -84,10 +84,7 @@ begin_attempt(struct coord *coord, const struct local_set *local,
     }
     record->resolve_ms = INT64_MAX;
     coord->recovery_count++;
-    coord->asker =
-        (struct asker){.deadline_ms = coord_now(coord) + coord->timeout_ms};
-    coord->op = NULL;
-    op = op_for_call(coord, &call);
+    op = op_for_node(coord, &call);
     set_round(op, head_for(coord, note->transaction, local->set->id, phase));
     return op_scatter(coord, op, parts);
 }

@@ -20,21 +20,22 @@
 #define ABORTED "EXECABORT Transaction discarded because of: "
 
 struct outcome
-transaction_watch(struct coord *coord, struct cmd_call *call)
+transaction_watch(struct coord *coord, struct routing *routing,
+                  struct cmd_call *call)
 {
     const struct bytes name = BYTES_LIT("kula.watch");
     struct parts *parts;
 
     /* Not left to the handler, which would first wait for leased keys. */
     if (call->client->flags & CLIENT_MULTI)
-        return execute_refuse(coord, call, MULTI_WATCH_TEXT);
-    if (!op_keep_call(coord, call))
-        return op_error(coord, coord->op, "ERR out of memory");
-    call->client->flags |= CLIENT_BARRIER;
+        return execute_refuse(coord, routing, call, MULTI_WATCH_TEXT);
+    if (!op_keep_call(coord, routing, call))
+        return op_error(coord, routing->op, "ERR out of memory");
+    client_order_stop(call->client);
     parts = parts_new(JOIN_WATCH, call->client->proto);
     parts_add_command(parts, RING_NOBODY, call->client->db, &name, 1);
     parts_put_args(parts->part, call->args + 1, call->arg_count - 1);
-    return op_scatter(coord, coord->op, parts);
+    return op_scatter(coord, routing->op, parts);
 }
 
 /* Return false if the reply is an error. */
@@ -88,10 +89,11 @@ transaction_watch_read(struct coord *coord, struct op *op)
 }
 
 static struct outcome
-abort_exec(struct coord *coord, struct cmd_call *call, const char *text)
+abort_exec(struct coord *coord, struct routing *routing, struct cmd_call *call,
+           const char *text)
 {
     multi_discard(call->client);
-    return execute_refuse(coord, call, text);
+    return execute_refuse(coord, routing, call, text);
 }
 
 static bool
@@ -103,14 +105,14 @@ refuses_spanning(const struct coord *coord)
 
 /* Run a transaction that one node cannot run as one command. */
 static struct outcome
-run_spanning(struct coord *coord, struct cmd_call *call,
-             struct cmd_call *packed, bool is_mixed)
+run_spanning(struct coord *coord, struct routing *routing,
+             struct cmd_call *call, struct cmd_call *packed, bool is_mixed)
 {
     struct client *client = call->client;
     struct outcome outcome;
 
     if (!coord_is_alone(coord) && refuses_spanning(coord)) {
-        return abort_exec(coord, call,
+        return abort_exec(coord, routing, call,
                           ABORTED
                           "keys with different owners (exec-spanning refuse)");
     }
@@ -118,24 +120,26 @@ run_spanning(struct coord *coord, struct cmd_call *call,
     call->is_taken = true;
     if (!is_mixed && !(packed->spec->flags & CMD_ANY_KEYS) &&
         cmd_has_level(coord->env->shared, FEATURE_LEVEL_5)) {
-        outcome = client_order_take(coord, packed) ? outcome_none()
-                                                   : cross_run(coord, packed);
+        outcome = client_order_take(coord, routing, packed)
+                      ? outcome_none()
+                      : cross_run(coord, routing, packed);
         packed_leave(call);
         return outcome;
     }
-    if (!op_keep_call(coord, packed)) {
-        outcome = op_error(coord, coord->op, "ERR out of memory");
+    if (!op_keep_call(coord, routing, packed)) {
+        outcome = op_error(coord, routing->op, "ERR out of memory");
     } else {
-        op_mark(coord->op, OP_OWNS_CLIENT);
-        outcome = cross_run(coord, packed);
+        op_mark(routing->op, OP_OWNS_CLIENT);
+        outcome = cross_run(coord, routing, packed);
     }
-    client->flags |= CLIENT_BARRIER;
+    client_order_stop(client);
     multi_discard(client);
     return outcome;
 }
 
 static struct outcome
-run_packed(struct coord *coord, struct cmd_call *call, bool is_mixed)
+run_packed(struct coord *coord, struct routing *routing, struct cmd_call *call,
+           bool is_mixed)
 {
     struct cmd_call packed = *call;
     char *numbers;
@@ -145,19 +149,20 @@ run_packed(struct coord *coord, struct cmd_call *call, bool is_mixed)
     packed.args = args;
     packed.wire = bytes_of(NULL, 0);
     packed.spec = cmd_find(args, packed.arg_count);
-    coord->asker.deadline_ms += op_extra_ms(&packed);
+    routing->asker.deadline_ms += op_extra_ms(&packed);
     if (!cmd_locate(&packed, false)) {
-        outcome = abort_exec(coord, call, ABORTED "out of memory");
+        outcome = abort_exec(coord, routing, call, ABORTED "out of memory");
     } else if (is_mixed ||
                (!coord_is_alone(coord) &&
                 !route_has_one_set(coord, packed.keys, packed.key_count))) {
-        outcome = run_spanning(coord, call, &packed, is_mixed);
+        outcome = run_spanning(coord, routing, call, &packed, is_mixed);
     } else {
-        outcome = client_order_take(coord, &packed) ? outcome_none()
-                                                    : keyed_run(coord, &packed);
+        outcome = client_order_take(coord, routing, &packed)
+                      ? outcome_none()
+                      : keyed_run(coord, routing, &packed);
         call->is_taken = packed.is_taken;
         if (packed.is_taken && (packed.spec->flags & CMD_NESTS))
-            call->client->flags |= CLIENT_BARRIER;
+            client_order_stop(call->client);
         packed_leave(call);
     }
     mem_free(args);
@@ -166,24 +171,26 @@ run_packed(struct coord *coord, struct cmd_call *call, bool is_mixed)
 }
 
 struct outcome
-transaction_exec(struct coord *coord, struct cmd_call *call)
+transaction_exec(struct coord *coord, struct routing *routing,
+                 struct cmd_call *call)
 {
     const struct client *client = call->client;
     enum packed_kind kind;
 
     if (!(client->flags & CLIENT_MULTI) || (client->flags & CLIENT_DIRTY_EXEC))
-        return execute_local(coord, call); /* for its error */
+        return execute_local(coord, routing, call); /* for its error */
     kind = packed_kind(client);
-    if (kind == PACKED_HERE) return execute_local(coord, call);
+    if (kind == PACKED_HERE) return execute_local(coord, routing, call);
     if (!coord_is_alone(coord)) call_stats_note(call);
     call->is_counted = false;
-    return run_packed(coord, call, kind == PACKED_MIXED);
+    return run_packed(coord, routing, call, kind == PACKED_MIXED);
 }
 
 struct outcome
-transaction_run_local(struct coord *coord, struct cmd_call *call)
+transaction_run_local(struct coord *coord, struct routing *routing,
+                      struct cmd_call *call)
 {
-    struct op *exec = coord->asker.parent;
+    struct op *exec = routing->asker.parent;
     size_t start = call->reply->out.used;
 
     call->is_in_exec = true;
@@ -194,5 +201,5 @@ transaction_run_local(struct coord *coord, struct cmd_call *call)
     (void)cmd_execute(call, false);
     if (exec->asker.client != NULL && call->client == exec->asker.client)
         op_take_over(exec, call->client);
-    return execute_finish(coord, call, start);
+    return execute_finish(coord, routing, call, start);
 }

@@ -12,15 +12,18 @@
 
 /* Read the keys' tokens with a quorum, so that later reads see no less. */
 WARN_UNUSED struct outcome transaction_watch(struct coord *coord,
+                                             struct routing *routing,
                                              struct cmd_call *call);
 /* That read has finished. */
 WARN_UNUSED struct outcome transaction_watch_read(struct coord *coord,
                                                   struct op *op);
 WARN_UNUSED struct outcome transaction_exec(struct coord *coord,
+                                            struct routing *routing,
                                             struct cmd_call *call);
 /* Run a keyless part of a sequential EXEC. It may concern the connection
  * (CLIENT, HELLO), so it runs as the client if that is still connected. */
 WARN_UNUSED struct outcome transaction_run_local(struct coord *coord,
+                                                 struct routing *routing,
                                                  struct cmd_call *call);
 
 #endif

@@ -554,8 +554,12 @@ send_attempt(struct blocked *blocked, struct listing_group *group,
     };
 
     if (blocked->pass.step == TAKING && !cmd_check_log(&call)) return ANSWERED;
-    if (env->router == NULL && cmd_execute(&call, false)) return ANSWERED;
-    if (call.is_fetching) return FETCHING;
+    if (env->router == NULL) {
+        enum cmd_result result = cmd_execute(&call, false);
+
+        if (result == CMD_DONE) return ANSWERED;
+        if (result == CMD_FETCHING) return FETCHING;
+    }
     client->flags &= ~silent; /* or the router would drop the reply */
     env->coordinator->run(env->coordinator->self, &call, false);
     client->flags |= was_silent;
@@ -693,7 +697,7 @@ start_alone(struct cmd_call *call, bool has_key)
     bool has_run;
 
     call->attempt = &attempt;
-    has_run = cmd_execute(call, has_key);
+    has_run = cmd_execute(call, has_key) == CMD_DONE;
     call->attempt = NULL;
     if (has_run && attempt.is_blocked && !reply->is_broken &&
         reply->out.data[start] != '-') {
@@ -734,7 +738,7 @@ blocked_start(struct cmd_call *call, bool has_key)
         return false;
     if (call->env->router == NULL) {
         start_alone(call, has_key);
-        if (!call->is_refused) return true; /* else a slot is leased */
+        if (call->result < CMD_REFUSED) return true; /* else a slot is leased */
     }
     /* Malformed arguments give no keys; the handler has the error for them. */
     if (!cmd_locate(call, has_key) || call->key_count == 0) return false;

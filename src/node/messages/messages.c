@@ -147,7 +147,7 @@ messages_gate(struct cmd_call *call)
         return "LOADING this node does not know the ring's subscribers yet";
     hub_activate(hub_of(worker));
     inside_postpone(worker, inside_session(call));
-    call->is_fetching = true;
+    cmd_defer(call, CMD_FETCHING);
     return NULL;
 }
 

@@ -336,7 +336,7 @@ run_attempt(const struct bytes *command, uint32_t count, size_t header_size)
     args[1].size = header_size;
     reply_init(&reply);
     reply_raw(&reply, args[1]);
-    cr_assert(cmd_execute(&call, false));
+    cr_assert(cmd_execute(&call, false) == CMD_DONE);
     return reply.out;
 }
 

@@ -154,8 +154,7 @@ earned_with(enum quorum_scope scope)
 
     atomic_store(&coord->view->scope, (uint8_t)scope);
     coord->admission.earned = 0;
-    coord->op = NULL;
-    op_end(coord, op_for_call(coord, &call));
+    op_end(coord, op_for_node(coord, &call));
     return coord->admission.earned;
 }
 

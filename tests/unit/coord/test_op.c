@@ -12,14 +12,12 @@ new_op(const char *name, uint32_t slot)
     struct cmd_call call = {.client = &client,
                             .spec = cmd_find_name(bytes_str(name)),
                             .key = {.slot = slot}};
+    struct routing routing = {.asker.deadline_ms = INT64_MAX};
     struct op *op;
 
-    coord->asker = (struct asker){.deadline_ms = INT64_MAX};
-    coord->op = NULL;
-    op = op_for_call(coord, &call);
-    cr_assert(call.is_taken && op_for_call(coord, &call) == op);
+    op = op_for_call(coord, &routing, &call);
+    cr_assert(call.is_taken && op_for_call(coord, &routing, &call) == op);
     op_note_slots(op, &call);
-    coord->op = NULL;
     return op;
 }
 
@@ -108,13 +106,12 @@ CASE(op, waiting_ops_are_counted_in_their_slot)
     op = new_op("set", 7);
     dispatch(coord, outcome_wait(op, 5));
     cr_expect(eq(i64, coord->retry_ms, coord_now(coord) + 5));
-    cr_expect(slot_waits_has_others(coord, 7));
-    cr_expect(not(slot_waits_has_others(coord, 8)));
-    coord->op = op; /* it does not wait for itself */
-    cr_expect(not(slot_waits_has_others(coord, 7)));
-    coord->op = NULL;
+    cr_expect(slot_waits_has_others(coord, NULL, 7));
+    cr_expect(not(slot_waits_has_others(coord, NULL, 8)));
+    /* It does not wait for itself. */
+    cr_expect(not(slot_waits_has_others(coord, op, 7)));
     op_set_step(coord, op, STEP_FORWARDED);
-    cr_expect(not(slot_waits_has_others(coord, 7)));
+    cr_expect(not(slot_waits_has_others(coord, NULL, 7)));
     cr_expect(eq(u32, coord->waiting_count, 0));
     bed_end();
 }

@@ -1,17 +1,19 @@
 // valkey-glide with zone affinity. It writes and reads 40 keys.
 //
-//     node zones-glide.js cluster|list ZONE PORT...
+//     node zones-glide.js cluster|list|default ZONE PORT...
+//
+// `default` is a cluster client without affinity.
 'use strict';
 const assert = require('node:assert/strict');
-const { GlideClient, GlideClusterClient } = require('@valkey/valkey-glide');
+const { ClusterScanCursor, GlideClient, GlideClusterClient } = require('@valkey/valkey-glide');
 
 const KEYS = 40;
 
 async function main([kind, zone, ...ports]) {
-  const isCluster = kind === 'cluster';
+  const isCluster = kind !== 'list';
   const client = await (isCluster ? GlideClusterClient : GlideClient).createClient({
     addresses: ports.map((port) => ({ host: '127.0.0.1', port: Number(port) })),
-    readFrom: isCluster ? 'AZAffinity' : 'AZAffinityReplicasAndPrimary',
+    readFrom: { cluster: 'AZAffinity', list: 'AZAffinityReplicasAndPrimary' }[kind],
     clientAz: zone,
     requestTimeout: 60000,
     advancedConfiguration: { connectionTimeout: 60000 },
@@ -25,6 +27,13 @@ async function main([kind, zone, ...ports]) {
   assert.equal(await client.dbsize(), KEYS);
   if (isCluster) {
     assert.deepEqual(await client.pubsubNumSub(['news']), [{ channel: 'news', numSub: 1 }]);
+    await client.customCommand(['CLUSTER', 'INFO'], { route: 'allNodes' });
+    const found = new Set();
+    for (let cursor = new ClusterScanCursor(), keys; !cursor.isFinished();) {
+      [cursor, keys] = await client.scan(cursor);
+      keys.forEach((key) => found.add(key));
+    }
+    assert.equal(found.size, KEYS);
   }
   client.close();
 }

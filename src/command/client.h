@@ -27,9 +27,9 @@ enum client_flag {
     CLIENT_AUTHENTICATED = 1 << 11,
     CLIENT_KILLED = 1 << 12,     /* close now, unsent output is dropped */
     CLIENT_BLOCKED = 1 << 14,    /* WAITING for a key to get an element */
-    CLIENT_CLUSTER = 1 << 15,    /* came over cluster-client-port */
+    CLIENT_CLUSTER = 1 << 15,    /* came over a cluster port */
     CLIENT_READONLY = 1 << 16,   /* reads of this node's copies are not MOVED */
-    CLIENT_ASKING = 1 << 17,     /* nor is the next command */
+    CLIENT_AT_REPLICA = 1 << 17, /* a cluster client that sees a replica */
     CLIENT_PIPELINED = 1 << 18,  /* it has sent several commands at once */
     CLIENT_SENTINEL = 1 << 19,   /* came over sentinel-port */
     CLIENT_SUBSCRIBED = 1 << 20, /* to a channel or pattern */
@@ -66,13 +66,15 @@ struct client_wrote {
     bool is_more_slots; /* than these */
 };
 
-/* What cluster_compat.c remembers of a cluster client. */
+/* What is remembered of a cluster client, mostly by cluster_compat.c. */
 struct client_redirects {
-    int64_t reloaded_ms;        /* when it was last sent to an alias */
+    int64_t reloaded_ms;        /* when it was last made to reload */
+    uint64_t net_in, arrived;   /* bytes in all, and since the last command */
     uint16_t slot;              /* of the last MOVED */
     uint8_t repeats;            /* MOVED in a row for that slot */
     bool is_info, follows_info; /* this command is INFO; the last one was */
-    bool is_at_replica;         /* see cluster_compat_adopt() */
+    bool has_sent_info;
+    bool is_asking; /* the next command is not redirected */
 };
 
 enum moves_mode { MOVES_OFF, MOVES_ENDPOINT, MOVES_NO_ENDPOINT };

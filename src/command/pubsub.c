@@ -217,8 +217,7 @@ run_channels(struct cmd_call *call)
 static void
 reply_share(struct cmd_call *call, uint64_t count)
 {
-    reply_int(call->reply,
-              call->client->redirects.is_at_replica ? 0 : (int64_t)count);
+    reply_int(call->reply, cluster_is_at_replica(call) ? 0 : (int64_t)count);
 }
 
 static void

@@ -275,13 +275,15 @@ X(PLANNED_MOVES, "planned-moves", ENUM, WORKS, F_FIXED, "auto", 0, 0, PLANNED_MO
 
 #define DIRECTIVES_CLUSTER(X) \
 X(CLUSTER_CLIENT_PORT, "cluster-client-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
+X(CLUSTER_REPLICA_PORT, "cluster-replica-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
+X(CLUSTER_REPLICA_ANNOUNCE_PORT, "cluster-replica-announce-port", INT, WORKS, 0, "0", 0, 65535, NONE, NONE) \
 X(CLUSTER_REDIRECTS, "cluster-redirects", BOOL, WORKS, 0, "yes", 0, 1, NONE, NONE) \
 X(CLUSTER_ALIASES, "cluster-aliases", BOOL, WORKS, 0, "no", 0, 1, NONE, NONE) \
 X(CLUSTER_ZONE_REPLICAS, "cluster-zone-replicas", BOOL, WORKS, 0, "no", 0, 1, NONE, NONE) \
 X(CLUSTER_ENABLED, "cluster-enabled", BOOL, REFUSED, F_FIXED, "no", 0, 1, NONE, CLUSTER_PORT) \
 X(CLUSTER_CONFIG_FILE, "cluster-config-file", TEXT, KEPT, F_FIXED, "nodes.conf", 0, 0, NONE, NO_CLUSTER) \
 X(CLUSTER_ANNOUNCE_HOSTNAME, "cluster-announce-hostname", HOST_NAME, KEPT, 0, "", 0, 0, NONE, NO_CLUSTER) \
-X(CLUSTER_ANNOUNCE_PORT, "cluster-announce-port", INT, KEPT, 0, "0", 0, 65535, NONE, NO_CLUSTER) \
+X(CLUSTER_ANNOUNCE_PORT, "cluster-announce-port", INT, WORKS, 0, "0", 0, 65535, NONE, NONE) \
 X(CLUSTER_ANNOUNCE_TLS_PORT, "cluster-announce-tls-port", INT, KEPT, 0, "0", 0, 65535, NONE, NO_CLUSTER) \
 X(CLUSTER_ANNOUNCE_BUS_PORT, "cluster-announce-bus-port", INT, KEPT, 0, "0", 0, 65535, NONE, NO_CLUSTER) \
 X(CLUSTER_PREFERRED_ENDPOINT_TYPE, "cluster-preferred-endpoint-type", ENUM, KEPT, 0, "ip", 0, 0, ENDPOINT, NO_CLUSTER) \

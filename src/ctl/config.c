@@ -24,7 +24,7 @@ static const char *const individual[] = {
     "bind*",
     "bus-*",
     "client-announce-*",
-    "cluster-client-port",
+    "cluster-*-port",
     "datacenter",
     "dir",
     "io-threads",

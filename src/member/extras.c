@@ -38,6 +38,13 @@ members_set_zone(struct members *members, struct bytes zone)
 }
 
 void
+members_set_cluster(struct members *members,
+                    const struct member_cluster *cluster)
+{
+    members->self->extras.cluster = *cluster;
+}
+
+void
 members_decline_slots(struct members *members, bool declines)
 {
     members->self->extras.declines_slots = declines;
@@ -54,7 +61,21 @@ members_set_gauges(struct members *members,
 }
 
 static void
-put_entry(struct buf *out, const struct member *member, uint64_t version)
+put_cluster(struct buf *out, const struct member *member, uint64_t version)
+{
+    const struct member_cluster *cluster = &member->extras.cluster;
+
+    if (cluster->port == 0 && cluster->replica_port == 0) return;
+    wire_put_varint(out, member->number);
+    wire_put_varint(out, version);
+    wire_put_bytes(out, bytes_str(cluster->host));
+    wire_put_u16(out, cluster->port);
+    wire_put_u16(out, cluster->replica_port);
+}
+
+static void
+put_entry(struct buf *out, struct buf *clusters, const struct member *member,
+          uint64_t version)
 {
     uint32_t i;
 
@@ -77,24 +98,30 @@ put_entry(struct buf *out, const struct member *member, uint64_t version)
     wire_put_u8(out, MEMBER_GAUGES);
     for (i = 0; i < MEMBER_GAUGES; i++)
         wire_put_varint(out, member->extras.gauges[i]);
+    put_cluster(clusters, member, version);
 }
 
 void
 extras_put(struct members *members, struct buf *out, uint32_t others)
 {
     size_t place = codec_section(out, SECTION_EXTRAS);
+    struct buf clusters = {0};
     uint32_t i;
 
-    put_entry(out, members->self, members->self->pulse->heartbeat);
+    put_entry(out, &clusters, members->self, members->self->pulse->heartbeat);
     for (i = 0; i < members->count && others > 0; i++) {
         const struct member *row =
             members->rows[members->extras_at++ % members->count];
 
         if (row == members->self || !rows_is_live(row)) continue;
-        put_entry(out, row, row->extras_version);
+        put_entry(out, &clusters, row, row->extras_version);
         others--;
     }
     codec_section_end(out, place);
+    place = codec_section(out, SECTION_CLUSTER);
+    wire_put_raw(out, buf_bytes(&clusters));
+    codec_section_end(out, place);
+    buf_deinit(&clusters);
 }
 
 bool
@@ -137,6 +164,33 @@ extras_take(struct members *members, struct bytes body)
             saved_soon(members);
         member->extras = extras;
         member->extras_version = version;
+    }
+    return true;
+}
+
+/* An entry completes the extras of the same version. */
+bool
+extras_take_cluster(struct members *members, struct bytes body)
+{
+    struct wire_reader reader = wire_reader(body);
+
+    while (!wire_is_done(&reader)) {
+        uint64_t number = wire_varint(&reader);
+        uint64_t version = wire_varint(&reader);
+        struct bytes host = wire_bytes(&reader);
+        struct member_cluster cluster = {.port = wire_u16(&reader)};
+        struct member *member;
+
+        cluster.replica_port = wire_u16(&reader);
+        if (reader.is_bad || number >= RING_NUMBERS ||
+            host.size > MEMBER_ADDRESS_MAX)
+            return false;
+        member = members->by_number[number];
+        if (member == NULL || member == members->self ||
+            version != member->extras_version)
+            continue;
+        if (host.size > 0) memcpy(cluster.host, host.data, host.size);
+        member->extras.cluster = cluster;
     }
     return true;
 }

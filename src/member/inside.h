@@ -364,6 +364,7 @@ enum section {
     SECTION_ROLE_PORTS = 16,
     SECTION_CONDITION = 17,
     SECTION_SUBNETS = 20,
+    SECTION_CLUSTER = 24,
 };
 enum news_kind { NEWS_SUSPECT = 1, NEWS_DOWN = 2 };
 struct head {
@@ -403,6 +404,7 @@ uint64_t codec_unzigzag(uint64_t base, uint64_t coded);
 /* Append the section EXTRAS: this node's, and those of `others` rows in turn.
  */
 void extras_put(struct members *members, struct buf *out, uint32_t others);
+bool extras_take_cluster(struct members *members, struct bytes body);
 bool extras_take(struct members *members, struct bytes body);
 
 /* ---- endpoints.c ---- */

@@ -330,6 +330,7 @@ layout_gossip_load(struct members *members, struct bytes saved)
         struct wire_reader reader = wire_reader(body);
 
         if (tag == SECTION_EXTRAS) (void)extras_take(members, body);
+        if (tag == SECTION_CLUSTER) (void)extras_take_cluster(members, body);
         if (tag == SECTION_LAYOUT) (void)take_layout(members, body);
         if (tag != SECTION_VOTE) continue;
         members->vote.promised = wire_u64(&reader);

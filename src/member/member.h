@@ -72,6 +72,13 @@ struct member_facts {
 
 enum { MEMBER_GAUGES = 8 };
 
+/* Further addresses for cluster clients; all zero below feature level 7. */
+struct member_cluster {
+    char host[MEMBER_ADDRESS_MAX + 1]; /* "": that of its facts */
+    uint16_t port;                     /* 0: its cluster_port */
+    uint16_t replica_port;             /* 0: none */
+};
+
 /* Facts in a gossip section of their own, which older releases skip. */
 struct member_extras {
     char name[MEMBER_NAME_MAX + 1]; /* node-name, or "" */
@@ -81,6 +88,7 @@ struct member_extras {
     uint16_t tls_port;              /* of clients; 0: none */
     uint16_t cluster_port;          /* cluster-client-port; 0: none */
     uint64_t gauges[MEMBER_GAUGES]; /* load figures, opaque to this module */
+    struct member_cluster cluster;
 };
 
 enum endpoint_state {
@@ -264,6 +272,8 @@ void members_set_profile(struct members *members, struct bytes name,
                          uint16_t cluster_port);
 /* A longer name than MEMBER_NAME_MAX is not announced. */
 void members_set_zone(struct members *members, struct bytes zone);
+void members_set_cluster(struct members *members,
+                         const struct member_cluster *cluster);
 void members_decline_slots(struct members *members, bool declines);
 void members_set_gauges(struct members *members,
                         const uint64_t gauges[MEMBER_GAUGES]);

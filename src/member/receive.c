@@ -177,6 +177,7 @@ take_section(struct members *members, const struct node_id *from,
     if (tag == SECTION_DIGEST) return exchange_digest(members, from, body);
     if (tag == SECTION_WANTS) return exchange_wants(members, from, body);
     if (tag == SECTION_EXTRAS) return extras_take(members, body);
+    if (tag == SECTION_CLUSTER) return extras_take_cluster(members, body);
     if (tag == SECTION_ENDPOINTS)
         return endpoints_take(members, (uint32_t)head->number, body);
     if (tag == SECTION_ROLE_PORTS)

@@ -473,6 +473,8 @@ worker_open(struct worker *worker, const struct open_info *info,
     session->client.fd = info->fd;
     session->client.sees_roles = info->is_role;
     if (info->is_cluster) session->client.flags |= CLIENT_CLUSTER;
+    if (info->is_replica)
+        session->client.flags |= CLIENT_CLUSTER | CLIENT_AT_REPLICA;
     if (info->is_sentinel) sentinel_open(&session->client);
     if (info->is_unix) session->client.flags |= CLIENT_UNIX;
     access_open(worker, &session->client, info);

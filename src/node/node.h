@@ -173,6 +173,7 @@ bool node_awaits_calls(const struct node *node);
 struct open_info {
     int fd;           /* for CLIENT LIST */
     bool is_cluster;  /* came over cluster-client-port */
+    bool is_replica;  /* came over cluster-replica-port */
     bool is_sentinel; /* came over sentinel-port */
     bool is_role;     /* came over role-port */
     bool is_unix;

@@ -23,6 +23,7 @@ enum {
     LEAVE_WAIT_MS = 60000,
     LONG_ABSENCE_MS = 10000,
     BACKOFF_MAX_MS = 30000, /* Lettuce's */
+    RELOADED_MS = 500,      /* between clearings of shards.reloaded */
 };
 
 struct shard_view {
@@ -31,6 +32,7 @@ struct shard_view {
     int64_t latest_ms;               /* of redirect_ms; 0: all have passed */
     int64_t quiet_ms;                /* when the clients count as gone */
     int64_t decline_ms;              /* until then, it declines slots */
+    int64_t clear_ms;                /* when shards.reloaded is next cleared */
     int64_t redirect_ms[SLOT_COUNT]; /* from when clients are redirected */
     uint16_t masters[SLOT_COUNT];    /* the next table's */
 };
@@ -46,9 +48,45 @@ struct roster {
     bool declines[RING_NUMBERS];
     uint16_t active[RING_NUMBERS]; /* those of them that may be primaries */
     uint32_t active_count;
+    uint16_t index_of[RING_NUMBERS]; /* in `nodes`; 0 for this node */
 };
 
 /* ---- nodes ---- */
+
+/* Release 0.4 ignores client-announce-address here, so it applies only with an
+ * announced port. */
+static struct member_cluster
+own_addresses(const struct cmd_shared *shared)
+{
+    const struct settings *settings = shared->settings;
+    int64_t replica = settings_int(settings, SETTING_CLUSTER_REPLICA_PORT);
+    int64_t mapped =
+        settings_int(settings, SETTING_CLUSTER_REPLICA_ANNOUNCE_PORT);
+    struct member_cluster own = {0};
+
+    if (!cmd_has_level(shared, FEATURE_LEVEL_7)) return own;
+    own.port = (uint16_t)settings_int(settings, SETTING_CLUSTER_ANNOUNCE_PORT);
+    own.replica_port =
+        (uint16_t)(replica != 0 && mapped != 0 ? mapped : replica);
+    if (own.port != 0) {
+        char *host = settings_text(settings, SETTING_CLIENT_ANNOUNCE_ADDRESS);
+
+        (void)snprintf(own.host, sizeof(own.host), "%s", host);
+        mem_free(host);
+    }
+    return own;
+}
+
+static void
+set_addresses(struct shard_node *node, uint16_t port,
+              const struct member_cluster *cluster)
+{
+    node->port = cluster->port != 0 ? cluster->port : port;
+    node->replica_port = cluster->replica_port;
+    node->is_announced = cluster->host[0] != '\0';
+    if (node->is_announced)
+        memcpy(node->host, cluster->host, sizeof(node->host));
+}
 
 static void
 describe(struct shard_node *to, const struct member_view *view)
@@ -62,6 +100,12 @@ describe(struct shard_node *to, const struct member_view *view)
     to->ordinary_port = view->extras != NULL && view->extras->tls_port != 0
                             ? view->extras->tls_port
                             : view->facts->port;
+    if (view->extras != NULL && view->extras->cluster.port != 0 &&
+        view->endpoint != NULL) {
+        to->ordinary_port = view->endpoint->tls_port != 0
+                                ? view->endpoint->tls_port
+                                : view->endpoint->port;
+    }
 }
 
 static uint32_t
@@ -91,11 +135,12 @@ takes_clients(const struct member_view *view, bool is_tls)
 static void
 add_peer(struct roster *roster, const struct member_view *view)
 {
-    struct shard_node *node = &roster->nodes[roster->count++];
+    struct shard_node *node = &roster->nodes[roster->count];
 
+    roster->index_of[view->number] = (uint16_t)roster->count++;
     describe(node, view);
-    node->number = (uint16_t)view->number;
-    node->port = view->extras->cluster_port;
+    node->number = node->follows = (uint16_t)view->number;
+    set_addresses(node, view->extras->cluster_port, &view->extras->cluster);
     memcpy(node->zone, view->extras->zone, sizeof(node->zone));
     roster->declines[view->number] = node->declines_slots =
         view->extras->declines_slots;
@@ -106,7 +151,8 @@ add_peer(struct roster *roster, const struct member_view *view)
 }
 
 static void
-list_members(struct ring *ring, struct roster *roster, const char *zone)
+list_members(struct ring *ring, struct roster *roster, const char *zone,
+             const struct member_cluster *own)
 {
     bool is_tls = ring_setting(ring, SETTING_TLS_PORT) != 0;
     bool declines = ring->node->shard_view->decline_ms != 0;
@@ -115,6 +161,7 @@ list_members(struct ring *ring, struct roster *roster, const char *zone)
 
     lock_take(&ring->lock);
     members_set_zone(ring->members, bytes_str(zone));
+    members_set_cluster(ring->members, own);
     members_decline_slots(ring->members, declines);
     roster->view = ring->view;
     roster->sets = ring->sets;
@@ -140,13 +187,14 @@ static struct roster *
 roster_new(struct node *node)
 {
     struct roster *roster = mem_must_zero(sizeof(*roster));
+    struct member_cluster own = own_addresses(&node->shared);
     /* Not the rack: go-redis rejects a zone in CLUSTER SHARDS. */
     char *zone =
         settings_text(node->shared.settings, SETTING_AVAILABILITY_ZONE);
 
     roster->count = 1;
     if (node->ring != NULL) {
-        list_members(node->ring, roster, zone);
+        list_members(node->ring, roster, zone, &own);
     } else {
         roster->nodes = mem_must_zero(sizeof(*roster->nodes));
     }
@@ -154,8 +202,10 @@ roster_new(struct node *node)
         memcpy(roster->nodes[0].zone, zone, strlen(zone));
     mem_free(zone);
     roster->nodes[0].is_reachable = true;
-    roster->nodes[0].port = (uint16_t)settings_int(node->shared.settings,
-                                                   SETTING_CLUSTER_CLIENT_PORT);
+    set_addresses(&roster->nodes[0],
+                  (uint16_t)settings_int(node->shared.settings,
+                                         SETTING_CLUSTER_CLIENT_PORT),
+                  &own);
     return roster;
 }
 
@@ -237,25 +287,38 @@ lend_slots(uint16_t *masters, const struct roster *roster,
     }
 }
 
+static struct shard_node *
+node_of(const struct roster *roster, uint32_t number)
+{
+    return &roster->nodes[roster->index_of[number]];
+}
+
+/* Return the replica's index, or replica_count if the master lacks it. */
+static uint32_t
+find_replica(const struct shard_node *master, uint16_t number)
+{
+    uint32_t at = 0;
+
+    while (at < master->replica_count && master->replicas[at] != number)
+        at++;
+    return at;
+}
+
 static void
 add_replica(struct shard_node *master, uint16_t number)
 {
-    if (number == master->number || master->replica_count == SHARD_REPLICAS_MAX)
-        return;
-    for (uint32_t i = 0; i < master->replica_count; i++) {
-        if (master->replicas[i] == number) return;
-    }
-    master->replicas[master->replica_count++] = number;
+    uint32_t at = find_replica(master, number);
+
+    if (at == SHARD_REPLICAS_MAX) return;
+    if (at == master->replica_count) master->replica_count++;
+    master->replicas[at] = number;
+    master->replica_slots[at]++;
 }
 
 static void
 find_replicas(const uint16_t *masters, const struct roster *roster,
               const struct ring_map *map)
 {
-    uint16_t index_of[RING_NUMBERS] = {0};
-
-    for (uint32_t i = 0; i < roster->count; i++)
-        index_of[roster->nodes[i].number] = (uint16_t)i;
     for (uint32_t slot = 0; slot < ring_map_slot_count(map); slot++) {
         const struct ring_list *list = ring_map_list(map, slot);
 
@@ -265,10 +328,44 @@ find_replicas(const uint16_t *masters, const struct roster *roster,
             if (!roster->is_usable[number] ||
                 (health_of(roster, number) & PEER_PASSIVE))
                 continue;
-            add_replica(&roster->nodes[index_of[masters[slot]]],
-                        number == roster->self ? SHARD_SELF : number);
+            add_replica(node_of(roster, masters[slot]),
+                        node_of(roster, number)->number);
         }
     }
+}
+
+/* Give each replica the other master from which it takes most reads. */
+static void
+choose_followed(const struct roster *roster)
+{
+    uint16_t followers[RING_NUMBERS] = {0};
+
+    for (uint32_t i = 0; i < roster->active_count; i++) {
+        struct shard_node *node = node_of(roster, roster->active[i]);
+        uint32_t most = 0;
+
+        if (node->replica_port == 0) continue;
+        for (uint32_t k = 0; k < roster->active_count; k++) {
+            const struct shard_node *master =
+                node_of(roster, roster->active[k]);
+            uint32_t at = find_replica(master, node->number), share;
+
+            if (master == node || at == master->replica_count) continue;
+            share =
+                master->replica_slots[at] / (1U + followers[master->number]);
+            if (share <= most) continue;
+            most = share;
+            node->follows = master->number;
+        }
+        followers[node->follows]++;
+    }
+}
+
+static bool
+is_replicated_here(const struct shard_node *master)
+{
+    return master->number == SHARD_SELF ||
+           find_replica(master, SHARD_SELF) < master->replica_count;
 }
 
 static void
@@ -278,7 +375,7 @@ assign_slots(struct shard_view *view, const struct roster *roster,
     const struct ring_map *map =
         roster->view != NULL ? ring_view_map(roster->view) : NULL;
     uint32_t count = map != NULL ? ring_map_slot_count(map) : 0, slot;
-    uint64_t owned = 0;
+    uint64_t owned = 0, unreplicated = 0;
 
     memset(view->masters, 0, sizeof(view->masters));
     for (slot = 0; slot < count; slot++)
@@ -287,6 +384,7 @@ assign_slots(struct shard_view *view, const struct roster *roster,
     if (count > 0) {
         lend_slots(view->masters, roster, map);
         find_replicas(view->masters, roster, map);
+        choose_followed(roster);
     }
     for (slot = 0; slot < count; slot++) {
         const struct ring_list *list = ring_map_list(map, slot);
@@ -297,15 +395,19 @@ assign_slots(struct shard_view *view, const struct roster *roster,
             atomic_store(&view->shards.changed_ms, now_ms);
         }
         owned |= (uint64_t)ring_list_owns(list, roster->self) << slot % 64;
+        if (!is_replicated_here(node_of(roster, view->masters[slot])))
+            unreplicated |= UINT64_C(1) << slot % 64;
         if (slot % 64 < 63) continue;
         atomic_store(&view->shards.owned[slot / 64], owned);
-        owned = 0;
+        atomic_store(&view->shards.unreplicated[slot / 64], unreplicated);
+        owned = unreplicated = 0;
     }
 }
 
 static void
 publish_bitmaps(struct shard_view *view, int64_t now_ms)
 {
+    bool has_changed = false;
     uint32_t word, bit;
 
     for (word = 0; word < SLOT_COUNT / 64; word++) {
@@ -318,8 +420,11 @@ publish_bitmaps(struct shard_view *view, int64_t now_ms)
             settled |= (uint64_t)(view->redirect_ms[slot] <= now_ms) << bit;
         }
         atomic_store(&view->shards.foreign[word], foreign);
-        atomic_store(&view->shards.redirected[word], foreign & settled);
+        has_changed |=
+            atomic_exchange(&view->shards.redirected[word],
+                            foreign & settled) != (foreign & settled);
     }
+    if (has_changed) view->shards.version++;
     if (view->latest_ms <= now_ms) view->latest_ms = 0;
 }
 
@@ -392,6 +497,15 @@ has_same_nodes(const struct shard_table *table, const struct roster *roster)
     return is_same;
 }
 
+static void
+clear_reloaded(struct shard_view *view, int64_t now_ms)
+{
+    if (now_ms < view->clear_ms) return;
+    view->clear_ms = now_ms + RELOADED_MS;
+    for (uint32_t word = 0; word < SLOT_COUNT / 64; word++)
+        atomic_store(&view->shards.reloaded[word], 0);
+}
+
 void
 shard_view_tick(struct node *node, int64_t now_ms)
 {
@@ -405,6 +519,7 @@ shard_view_tick(struct node *node, int64_t now_ms)
     if (now_ms >= view->decline_ms || !may_decline(node, roster))
         view->decline_ms = 0;
     note_clients(view, roster, now_ms);
+    clear_reloaded(view, now_ms);
     if (epoch != view->ring_epoch ||
         !has_same_nodes(&view->shards.table, roster)) {
         view->ring_epoch = epoch;

@@ -58,6 +58,7 @@ open_session(struct loop *loop, const struct arrival *arrival, struct tls *tls)
     struct session *session;
 
     info.is_cluster = arrival->listener->is_cluster;
+    info.is_replica = arrival->listener->is_replica;
     info.is_sentinel = arrival->listener->is_sentinel;
     info.is_role = arrival->listener->is_role;
     if (info.is_unix) {

@@ -44,6 +44,7 @@ includes(const struct socket_listener *wide,
     return !wide->is_unix && is_kind(narrow, wide->is_bus) &&
            wide->is_tls == narrow->is_tls &&
            wide->is_cluster == narrow->is_cluster &&
+           wide->is_replica == narrow->is_replica &&
            wide->is_sentinel == narrow->is_sentinel &&
            wide->is_role == narrow->is_role &&
            socket_covers(&wide->end, &narrow->end);
@@ -110,11 +111,14 @@ listeners_open(struct loops *loops, const char *word, uint16_t port,
                                         ends, ARRAY_LEN(ends), why);
     listener.is_bus = kind == LISTENER_BUS;
     listener.is_tls = kind == LISTENER_TLS || kind == LISTENER_CLUSTER_TLS ||
+                      kind == LISTENER_REPLICA_TLS ||
                       kind == LISTENER_SENTINEL_TLS ||
                       kind == LISTENER_ROLE_TLS;
     listener.is_role = kind == LISTENER_ROLE || kind == LISTENER_ROLE_TLS;
     listener.is_sentinel =
         kind == LISTENER_SENTINEL || kind == LISTENER_SENTINEL_TLS;
+    listener.is_replica =
+        kind == LISTENER_REPLICA || kind == LISTENER_REPLICA_TLS;
     listener.is_cluster =
         kind == LISTENER_CLUSTER || kind == LISTENER_CLUSTER_TLS;
     if (end_count == 0) return report(&listener, is_optional, why);

@@ -152,7 +152,7 @@ socket_listen_unix(struct socket_listener *listener, const char *path,
     (void)snprintf(listener->name, sizeof(listener->name), "%s", path);
     listener->is_unix = true;
     listener->is_bus = listener->is_tls = listener->is_cluster = false;
-    listener->is_sentinel = listener->is_role = false;
+    listener->is_sentinel = listener->is_role = listener->is_replica = false;
     if (is_answered(&address)) {
         errno = EADDRINUSE;
         return fail(why, "bind", -1);

@@ -32,6 +32,7 @@ struct socket_listener {
     bool is_bus;                 /* of other nodes, not of clients */
     bool is_tls;                 /* requires TLS of clients */
     bool is_cluster;             /* of cluster-client-port */
+    bool is_replica;             /* of cluster-replica-port */
     bool is_sentinel;            /* of sentinel-port */
     bool is_role;                /* of role-port */
     char name[SOCKET_NAME_ROOM]; /* "127.0.0.1:6379", or the path */

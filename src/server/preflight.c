@@ -295,7 +295,7 @@ check_admin(struct preflight *check)
         report(check, SETTING_ADMIN_PORT, "must differ from port");
 }
 
-/* For cluster-client-port, sentinel-port and role-port. */
+/* For the cluster ports, sentinel-port and role-port. */
 static void
 check_extra_port(struct preflight *check, enum setting id)
 {
@@ -318,6 +318,11 @@ check_extra_port(struct preflight *check, enum setting id)
     } else if (id != SETTING_CLUSTER_CLIENT_PORT &&
                port == settings_int(settings, SETTING_CLUSTER_CLIENT_PORT)) {
         report(check, id, "must differ from cluster-client-port");
+    } else if (id == SETTING_CLUSTER_REPLICA_PORT) {
+        if (settings_int(settings, SETTING_CLUSTER_CLIENT_PORT) == 0)
+            report(check, id, "needs cluster-client-port too");
+    } else if (port == settings_int(settings, SETTING_CLUSTER_REPLICA_PORT)) {
+        report(check, id, "must differ from cluster-replica-port");
     } else if (id == SETTING_ROLE_PORT &&
                port == settings_int(settings, SETTING_SENTINEL_PORT)) {
         report(check, id, "must differ from sentinel-port");
@@ -422,6 +427,7 @@ preflight_config(const struct settings *settings, struct buf *problems)
     if (has_bus(settings)) check_bus(&check);
     check_min_replicas(&check);
     check_extra_port(&check, SETTING_CLUSTER_CLIENT_PORT);
+    check_extra_port(&check, SETTING_CLUSTER_REPLICA_PORT);
     check_extra_port(&check, SETTING_SENTINEL_PORT);
     check_extra_port(&check, SETTING_ROLE_PORT);
     if (settings_int(settings, SETTING_ADMIN_PORT) != 0) check_admin(&check);

@@ -240,6 +240,11 @@ prepare_listeners(const struct settings *settings, struct loops *loops)
         err = listen_tcp(settings, loops, SETTING_CLUSTER_CLIENT_PORT,
                          has_tls ? LISTENER_CLUSTER_TLS : LISTENER_CLUSTER);
     }
+    if (err == ERR_OK &&
+        settings_int(settings, SETTING_CLUSTER_REPLICA_PORT) != 0) {
+        err = listen_tcp(settings, loops, SETTING_CLUSTER_REPLICA_PORT,
+                         has_tls ? LISTENER_REPLICA_TLS : LISTENER_REPLICA);
+    }
     if (err == ERR_OK && settings_int(settings, SETTING_SENTINEL_PORT) != 0) {
         err = listen_tcp(settings, loops, SETTING_SENTINEL_PORT,
                          has_tls ? LISTENER_SENTINEL_TLS : LISTENER_SENTINEL);

@@ -806,6 +806,7 @@ announce(struct server *server)
              settings_int(server->settings, SETTING_PORT));
     announce_port(server, SETTING_TLS_PORT, "TLS");
     announce_port(server, SETTING_CLUSTER_CLIENT_PORT, "Cluster clients");
+    announce_port(server, SETTING_CLUSTER_REPLICA_PORT, "Cluster replica");
     announce_port(server, SETTING_SENTINEL_PORT, "Sentinel clients");
     announce_port(server, SETTING_ROLE_PORT, "Master and replica roles");
 }

@@ -34,6 +34,12 @@ def enable(*nodes):
     return nodes[0]
 
 
+def enable_replica(*nodes):
+    for node in nodes:
+        node.replica_port = free_port()
+        node.options += ["--cluster-replica-port", node.replica_port]
+
+
 def connect(node):
     """Return a function that sends commands and returns unparsed replies."""
     connection = redis.Redis(

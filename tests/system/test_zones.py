@@ -4,6 +4,7 @@ import os
 
 import pytest
 import redis
+from redis.crc import key_slot
 
 from harness import lasting_ring, pairs, run, wait_for
 from ports import free_port
@@ -94,7 +95,7 @@ def test_bad_subnets_are_refused(ring):
 def test_racks_alone_change_nothing_for_cluster_clients(ring):
     wire = glide_wire(ring[0].cluster_port)
     for entry in wire.call("CLUSTER", "SLOTS"):
-        assert entry[3:] == [entry[2]]
+        assert entry[3:] == []
     assert "availability-zone" not in str(wire.call("CLUSTER", "SHARDS"))
     standalone = glide_wire(ring[0].port)
     assert standalone.call("READONLY").startswith("-ERR")
@@ -112,6 +113,20 @@ def test_only_glide_gets_replicas(ring, replicas):
     assert {replica.call("GET", f"none:{i}") for i in range(50)} == {None}
 
 
+def test_a_zone_replica_scans_its_masters_slots(ring, replicas):
+    keys = {f"scanned:{index}" for index in range(100)}
+    ring[0].client().mset(dict.fromkeys(keys, 1))
+    first, last, *nodes = max(
+        glide_wire(ring[0].cluster_port).call("CLUSTER", "SLOTS"),
+        key=lambda row: row[1] - row[0])
+    wanted = {key for key in keys if first <= key_slot(key.encode()) <= last}
+    for _, port, *_ in nodes:
+        wire = glide_wire(port)
+        assert "cluster_state:ok" in wire.call("CLUSTER", "INFO")
+        assert set(wire.call("SCAN", 0, "COUNT", 1000)[1]) >= wanted != set()
+    ring[0].call("DEL", *keys)
+
+
 def test_bytes_between_racks_are_counted(ring):
     shared, lone = ring[0].info("ring"), ring[2].info("ring")
     assert 0 < shared["cross_rack_input_bytes"] < shared["bus_input_bytes"]
@@ -122,7 +137,7 @@ def test_bytes_between_racks_are_counted(ring):
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("kind", ["cluster", "list"])
+@pytest.mark.parametrize("kind", ["cluster", "list", "default"])
 def test_glide_reads_in_its_zone(ring, replicas, kind):
     def gets(node):
         return node.info("commandstats").get("cmdstat_get", {}).get("calls", 0)
@@ -137,8 +152,9 @@ def test_glide_reads_in_its_zone(ring, replicas, kind):
                      for node in ring),
                    env={**os.environ, "NODE_PATH": NPM_FOLDER / "node_modules"})
         assert done.returncode == 0, done.stderr
-        assert {node.zone for node, count in zip(ring, before)
-                if gets(node) > count} == {zone}
+        assert kind == "default" or {
+            node.zone for node, count in zip(ring, before)
+            if gets(node) > count} == {zone}
 
 
 @pytest.mark.full

@@ -18,6 +18,7 @@ enum { NO_SLOT = SLOT_COUNT, FEW_ARGS = 64, FALLBACK_NODES = 3 };
 bool
 cluster_is_enabled(struct cmd_call *call)
 {
+    cluster_compat_adopt(call);
     if (cluster_is_client(call)) return true;
     reply_error(call->reply, "ERR This instance has cluster support disabled");
     return false;
@@ -57,7 +58,9 @@ struct host {
 static struct host
 host_of(const struct cmd_call *call, const struct shard_node *node)
 {
-    struct bytes route = client_route(call->client, node->host);
+    struct bytes route = node->is_announced
+                             ? bytes_str(node->host)
+                             : client_route(call->client, node->host);
     struct host host = {""};
 
     memcpy(host.text, route.data, route.size);
@@ -68,6 +71,67 @@ static const char *
 id_of(const struct cmd_call *call, const struct shard_node *node)
 {
     return node->id[0] != '\0' ? node->id : call->env->shared->facts.run_id;
+}
+
+/* Return the node at its replica port, where its id differs in the last digit.
+ */
+static struct shard_node
+replica_of(const struct cmd_call *call, const struct shard_node *node)
+{
+    struct shard_node replica = *node;
+    char *last = &replica.id[SHARD_ID_BYTES - 1];
+
+    memcpy(replica.id, id_of(call, node), SHARD_ID_BYTES);
+    *last = *last == '1' ? '0' : '1';
+    replica.port = node->replica_port;
+    return replica;
+}
+
+static bool
+follows(const struct shard_node *node, const struct shard_node *master)
+{
+    return node->replica_port != 0 && node->follows == master->number;
+}
+
+/* With cluster-zone-replicas, a replica has no identity of its own. */
+static bool
+sees_replica(const struct cmd_call *call, const struct shard_table *table)
+{
+    return cluster_is_at_replica(call) && table->nodes[0].replica_port != 0;
+}
+
+static struct node_address
+address_of(const struct cmd_call *call, const struct shard_node *node,
+           uint16_t port)
+{
+    struct node_address address = {.port = port};
+    struct host host = host_of(call, node);
+
+    memcpy(address.host, host.text, sizeof(address.host));
+    return address;
+}
+
+void
+cluster_role(const struct cmd_call *call, struct role *role)
+{
+    struct shards *shards = call->env->shared->shards;
+    const struct shard_table *table = &shards->table;
+    const struct shard_node *master;
+
+    lock_take(&shards->lock);
+    role->is_replica = sees_replica(call, table);
+    master = node_of(table, table->nodes[0].follows);
+    role->master = address_of(call, master, master->port);
+    for (uint32_t i = 0; !role->is_replica && i < table->node_count; i++) {
+        const struct shard_node *node = &table->nodes[i];
+
+        if (!follows(node, &table->nodes[0])) continue;
+        role->replicas = mem_must_array(role->replicas, role->replica_count + 1,
+                                        sizeof(*role->replicas));
+        role->replicas[role->replica_count++] =
+            address_of(call, node, node->replica_port);
+    }
+    lock_drop(&shards->lock);
 }
 
 /* ---- redirection ---- */
@@ -104,60 +168,103 @@ slot_of_call(const struct cmd_call *call)
 }
 
 static bool
-write_moved(const struct cmd_call *call, uint32_t slot, bool is_reload,
-            char error[CLUSTER_MOVED_ROOM])
+write_moved(const struct cmd_call *call, uint32_t slot,
+            enum cluster_reload reload, char error[CLUSTER_MOVED_ROOM])
 {
     struct shards *shards = call->env->shared->shards;
-    struct shard_node target, self;
-    struct host host;
+    struct shard_node master, self;
+    struct node_address to;
 
     lock_take(&shards->lock);
-    target = *master_of(&shards->table, slot);
+    master = *master_of(&shards->table, slot);
     self = shards->table.nodes[0];
     lock_drop(&shards->lock);
-    host = host_of(call, &self);
-    if (is_reload && cluster_compat_alias(host.text)) {
-        target = self;
-    } else if (target.number == SHARD_SELF) {
-        return false;
-    } else {
-        host = host_of(call, &target);
+    to = address_of(call, &self, self.port);
+    if (reload == RELOAD_AT_REPLICA && self.replica_port != 0) {
+        to.port = self.replica_port;
+    } else if (reload != RELOAD_AT_ALIAS || !cluster_compat_alias(to.host)) {
+        if (master.number == SHARD_SELF && reload != RELOAD_AT_MASTER &&
+            !cluster_is_at_replica(call))
+            return false;
+        to = address_of(call, &master, master.port);
     }
-    (void)snprintf(error, CLUSTER_MOVED_ROOM, "MOVED %u %s:%u", slot, host.text,
-                   target.port);
+    (void)snprintf(error, CLUSTER_MOVED_ROOM, "MOVED %u %s:%u", slot, to.host,
+                   to.port);
     return true;
+}
+
+bool
+cluster_channel_has_moved(const struct cmd_shared *shared,
+                          const struct client *client, struct bytes channel)
+{
+    uint32_t slot = slot_of(channel);
+
+    return (client->flags & CLIENT_CLUSTER) &&
+           shards_has(shared->shards->redirected, slot) &&
+           (!(client->flags & CLIENT_AT_REPLICA) ||
+            shards_has(shared->shards->unreplicated, slot)) &&
+           settings_int(shared->settings, SETTING_CLUSTER_REDIRECTS) &&
+           cluster_compat_resubscribes(shared, client);
+}
+
+static bool
+redirects_subscription(const struct cmd_call *call,
+                       char error[CLUSTER_MOVED_ROOM])
+{
+    const struct cmd_shared *shared = call->env->shared;
+
+    return strcmp(call->spec->name, "ssubscribe") == 0 &&
+           cluster_compat_has_replica_port(shared) &&
+           cluster_channel_has_moved(shared, call->client, call->args[1]) &&
+           write_moved(call, slot_of(call->args[1]), RELOAD_NONE, error);
+}
+
+static bool
+is_misdirected(const struct cmd_call *call, uint32_t slot)
+{
+    const struct shards *shards = call->env->shared->shards;
+    bool is_readonly = (call->client->flags & CLIENT_READONLY) != 0;
+
+    if (cluster_is_at_replica(call)) {
+        /* No master redirects to a replica twice, so this cannot loop. */
+        if (call->spec->flags & CMD_WRITE) return true;
+        /* With cluster-zone-replicas, it serves every read. */
+        if (!cluster_compat_has_replica_port(call->env->shared)) return false;
+        if (!is_readonly) return true;
+        if (!shards_has(shards->unreplicated, slot)) return false;
+    } else if (is_readonly && (call->spec->flags & CMD_READONLY) &&
+               shards_has(shards->owned, slot)) {
+        return false;
+    }
+    return shards_has(shards->redirected, slot);
 }
 
 bool
 cluster_redirects(struct cmd_call *call, char error[CLUSTER_MOVED_ROOM])
 {
     struct shards *shards = call->env->shared->shards;
-    uint32_t flags = call->client->flags, slot;
+    struct client *client = call->client;
+    bool must_serve = client->redirects.is_asking ||
+                      (client->flags & CLIENT_MULTI) ||
+                      client->watched_count > 0;
+    enum cluster_reload reload;
+    uint32_t slot;
 
-    call->client->flags &= ~(uint32_t)CLIENT_ASKING;
+    client->redirects.is_asking = false;
     cluster_compat_note(call);
-    if (call->spec->key_shape == CMD_KEYS_NONE) return false;
+    if (call->spec->key_shape == CMD_KEYS_NONE)
+        return !must_serve && redirects_subscription(call, error);
     if (!atomic_load_explicit(&shards->is_used, memory_order_relaxed))
         atomic_store(&shards->is_used, true);
-    if ((flags & (CLIENT_ASKING | CLIENT_MULTI)) ||
-        call->client->watched_count > 0)
-        return false;
+    if (must_serve) return false;
     slot = slot_of_call(call);
     if (slot == NO_SLOT ||
         !settings_int(call->env->shared->settings, SETTING_CLUSTER_REDIRECTS))
         return false;
-    /* It takes the owners of any of a master's slots for replicas of all. */
-    if (call->client->redirects.is_at_replica &&
-        !(call->spec->flags & CMD_WRITE))
-        return false;
-    if ((flags & CLIENT_READONLY) && (call->spec->flags & CMD_READONLY) &&
-        shards_has(shards->owned, slot))
-        return false;
-    if (cluster_compat_reloads(call))
-        return write_moved(call, slot, true, error);
-    return shards_has(shards->redirected, slot) &&
-           cluster_compat_redirects(call, slot) &&
-           write_moved(call, slot, false, error);
+    reload = cluster_compat_reloads(call, slot);
+    return (reload != RELOAD_NONE || (is_misdirected(call, slot) &&
+                                      cluster_compat_redirects(call, slot))) &&
+           write_moved(call, slot, reload, error);
 }
 
 static void
@@ -171,13 +278,14 @@ set_flags(struct cmd_call *call, uint32_t set, uint32_t clear)
 void
 cluster_asking(struct cmd_call *call)
 {
-    set_flags(call, CLIENT_ASKING, 0);
+    if (!cluster_is_enabled(call)) return;
+    call->client->redirects.is_asking = true;
+    reply_ok(call->reply);
 }
 
 void
 cluster_readonly(struct cmd_call *call)
 {
-    cluster_compat_adopt(call);
     set_flags(call, CLIENT_READONLY, 0);
 }
 
@@ -291,44 +399,71 @@ put_endpoint(struct cmd_call *call, const struct shard_node *node,
     put_zone(call->reply, node);
 }
 
-/* The range's replicas are the aliases of its master and of `fallbacks`. */
-static void
-put_range(struct cmd_call *call, const struct range *range,
-          const struct shard_node *const *fallbacks, uint32_t count)
-{
-    size_t place = reply_defer(call->reply);
-    int64_t size = 4;
-    uint32_t i;
+/* What one client's CLUSTER SLOTS lists besides the replica ports. See
+ * cluster_compat.h. */
+struct extra_replicas {
+    bool has_ordinary_ports, needs_one;
+    const struct shard_node *fallbacks[FALLBACK_NODES];
+    uint32_t fallback_count; /* 0: no aliases */
+};
 
-    reply_int(call->reply, range->first);
-    reply_int(call->reply, range->last);
-    put_endpoint(call, range->master, false);
-    put_endpoint(call, range->master, count > 0);
-    for (i = 0; i < count; i++) {
-        if (fallbacks[i] == range->master) continue;
-        put_endpoint(call, fallbacks[i], true);
-        size++;
+/* These return how many endpoints they wrote. */
+static uint32_t
+put_replica(struct cmd_call *call, const struct shard_node *node,
+            uint16_t other_port)
+{
+    struct shard_node replica =
+        node->replica_port != 0 ? replica_of(call, node) : *node;
+
+    if (node->replica_port == 0) replica.port = other_port;
+    if (replica.port == 0) return 0;
+    put_endpoint(call, &replica, false);
+    return 1;
+}
+
+static uint32_t
+put_aliases(struct cmd_call *call, const struct shard_node *master,
+            const struct extra_replicas *extra)
+{
+    uint32_t count = 1;
+
+    put_endpoint(call, master, true);
+    for (uint32_t i = 0; i < extra->fallback_count; i++) {
+        if (extra->fallbacks[i] == master) continue;
+        put_endpoint(call, extra->fallbacks[i], true);
+        count++;
     }
-    reply_set_array(call->reply, place, size);
+    return count;
 }
 
 static void
-put_replicated_range(struct cmd_call *call, const struct range *range,
-                     const struct shard_table *table)
+put_range(struct cmd_call *call, const struct shard_table *table,
+          const struct range *range, const struct extra_replicas *extra,
+          bool is_first)
 {
     const struct shard_node *master = range->master;
+    size_t place = reply_defer(call->reply);
+    uint32_t count = 0;
 
-    reply_array(call->reply, 4 + master->replica_count);
     reply_int(call->reply, range->first);
     reply_int(call->reply, range->last);
     put_endpoint(call, master, false);
-    put_endpoint(call, master, false);
     for (uint32_t i = 0; i < master->replica_count; i++) {
-        struct shard_node replica = *node_of(table, master->replicas[i]);
+        const struct shard_node *node = node_of(table, master->replicas[i]);
 
-        replica.port = replica.ordinary_port;
-        put_endpoint(call, &replica, false);
+        if (node == master) continue;
+        count += put_replica(
+            call, node, extra->has_ordinary_ports ? node->ordinary_port : 0);
     }
+    if (is_first && extra->fallback_count > 0)
+        count += put_aliases(call, master, extra);
+    /* The master's own zone needs a replica too. */
+    count += put_replica(call, master,
+                         extra->has_ordinary_ports ||
+                                 (extra->needs_one && count == 0)
+                             ? master->port
+                             : 0);
+    reply_set_array(call->reply, place, 3 + (int64_t)count);
 }
 
 /* Find the first masters of the reply. Return how many there are. */
@@ -346,31 +481,27 @@ find_fallbacks(const struct topology_view *view,
     return count;
 }
 
-/* Each master is also named as its own replica. phpredis 5.3 crashes when a
- * master without one redirects it to a new node.
- *
- * phpredis takes a master's replicas from its first range. When the master is
+/* phpredis takes a master's replicas from its first range. When the master is
  * lost, it tries the others in the order of this reply, so that range has the
  * aliases of the first ones. See cluster_compat.c. */
 static void
 write_slots(struct cmd_call *call, struct topology_view *view)
 {
-    const struct shard_node *fallbacks[FALLBACK_NODES] = {NULL};
+    struct extra_replicas extra = {
+        .has_ordinary_ports = cluster_compat_lists_replicas(call),
+        .needs_one = cluster_compat_needs_replica(call),
+    };
     bool *is_listed = mem_must_zero(view->table.node_count * sizeof(bool));
-    bool has_replicas = cluster_compat_lists_replicas(call);
-    uint32_t count = 0, i;
+    uint32_t i;
 
     if (cluster_compat_lists_aliases(call))
-        count = find_fallbacks(view, fallbacks);
+        extra.fallback_count = find_fallbacks(view, extra.fallbacks);
     reply_array(call->reply, view->range_count);
     for (i = 0; i < view->range_count; i++) {
         const struct range *range = &view->ranges[i];
         ptrdiff_t master = range->master - view->table.nodes;
 
-        if (has_replicas)
-            put_replicated_range(call, range, &view->table);
-        else
-            put_range(call, range, fallbacks, is_listed[master] ? 0 : count);
+        put_range(call, &view->table, range, &extra, !is_listed[master]);
         is_listed[master] = true;
     }
     mem_free(is_listed);
@@ -384,7 +515,8 @@ put_text(struct reply *reply, const char *name, const char *text)
 }
 
 static void
-put_shard_node(struct cmd_call *call, const struct shard_node *node)
+put_shard_node(struct cmd_call *call, const struct shard_node *node,
+               const char *role)
 {
     bool is_tls = settings_int(call->env->shared->settings, SETTING_TLS_PORT);
     struct host host = host_of(call, node);
@@ -395,10 +527,29 @@ put_shard_node(struct cmd_call *call, const struct shard_node *node)
     admin_pair_int(reply, is_tls ? "tls-port" : "port", node->port);
     put_text(reply, "ip", host.text);
     put_text(reply, "endpoint", host.text);
-    put_text(reply, "role", "master");
+    put_text(reply, "role", role);
     admin_pair_int(reply, "replication-offset", 0);
     put_text(reply, "health", node->is_reachable ? "online" : "fail");
     put_zone(reply, node);
+}
+
+static void
+put_shard_nodes(struct cmd_call *call, const struct shard_table *table,
+                const struct shard_node *master)
+{
+    size_t place = reply_defer(call->reply);
+    int64_t count = 1;
+
+    put_shard_node(call, master, "master");
+    for (uint32_t i = 0; i < table->node_count; i++) {
+        struct shard_node replica;
+
+        if (!follows(&table->nodes[i], master)) continue;
+        replica = replica_of(call, &table->nodes[i]);
+        put_shard_node(call, &replica, "replica");
+        count++;
+    }
+    reply_set_array(call->reply, place, count);
 }
 
 static void
@@ -421,17 +572,29 @@ write_shards(struct cmd_call *call, struct topology_view *view)
             reply_int(reply, view->ranges[at].last);
         }
         reply_bulk_str(reply, "nodes");
-        reply_array(reply, 1);
-        put_shard_node(call, node);
+        put_shard_nodes(call, &view->table, node);
     }
 }
 
-static const char *
-flags_of(const struct shard_node *node)
+/* Append a line of CLUSTER NODES, up to its slots. */
+static void
+print_node(struct buf *text, const struct cmd_call *call,
+           const struct shard_table *table, const struct shard_node *node,
+           bool is_replica)
 {
-    if (node->number == SHARD_SELF) return "myself,master";
-    if (node->is_reachable) return "master";
-    return node->is_down ? "master,fail" : "master,fail?";
+    struct shard_node shown = is_replica ? replica_of(call, node) : *node;
+    bool is_myself =
+        node->number == SHARD_SELF && is_replica == sees_replica(call, table);
+    const char *failure = node->is_down ? ",fail" : ",fail?";
+
+    buf_must_printf(
+        text, "%s %s:%u@%u %s%s%s %s 0 %" PRId64 " %" PRIu64 " %s",
+        id_of(call, &shown), host_of(call, node).text, shown.port,
+        node->bus_port, is_myself ? "myself," : "",
+        is_replica ? "slave" : "master", node->is_reachable ? "" : failure,
+        is_replica ? id_of(call, node_of(table, node->follows)) : "-",
+        node->is_reachable ? call->wall_ms : 0, table->epoch,
+        node->is_reachable ? "connected" : "disconnected");
 }
 
 /* Lettuce redials every listed node, with pauses that grow to 30 s. If it saw a
@@ -455,17 +618,15 @@ write_nodes(struct cmd_call *call, struct topology_view *view)
         uint32_t end = end_of_group(view, node, at);
 
         if (!node->is_reachable && is_lettuce_refresh(call->client)) continue;
-        buf_must_printf(&text, "%s %s:%u@%u %s - 0 %" PRId64 " %" PRIu64 " %s",
-                        id_of(call, node), host_of(call, node).text, node->port,
-                        node->bus_port, flags_of(node),
-                        node->is_reachable ? call->wall_ms : 0,
-                        view->table.epoch,
-                        node->is_reachable ? "connected" : "disconnected");
+        print_node(&text, call, &view->table, node, false);
         for (; at < end; at++) {
             buf_must_printf(&text, " %u", view->ranges[at].first);
             if (view->ranges[at].last > view->ranges[at].first)
                 buf_must_printf(&text, "-%u", view->ranges[at].last);
         }
+        buf_must_add(&text, "\n", 1);
+        if (node->replica_port == 0) continue;
+        print_node(&text, call, &view->table, node, true);
         buf_must_add(&text, "\n", 1);
     }
     reply_verbatim(call->reply, "txt", buf_bytes(&text));
@@ -477,8 +638,10 @@ write_info(struct cmd_call *call, struct topology_view *view)
 {
     bool is_ok = !atomic_load(&call->env->shared->is_unavailable);
     struct buf text = {0};
-    uint32_t size = 1, i;
+    uint32_t size = 1, known = 0, i;
 
+    for (i = 0; i < view->table.node_count; i++)
+        known += view->table.nodes[i].replica_port != 0 ? 2 : 1;
     group_ranges(view);
     for (i = 1; i < view->range_count; i++)
         size += view->ranges[i].master != view->ranges[i - 1].master;
@@ -491,8 +654,8 @@ write_info(struct cmd_call *call, struct topology_view *view)
                     "cluster_stats_messages_sent:0\r\n"
                     "cluster_stats_messages_received:0\r\n",
                     is_ok ? "ok" : "fail", SLOT_COUNT, is_ok ? SLOT_COUNT : 0,
-                    is_ok ? 0 : SLOT_COUNT, view->table.node_count, size,
-                    view->table.epoch, view->table.epoch);
+                    is_ok ? 0 : SLOT_COUNT, known, size, view->table.epoch,
+                    view->table.epoch);
     reply_verbatim(call->reply, "txt", buf_bytes(&text));
     buf_deinit(&text);
 }
@@ -500,18 +663,55 @@ write_info(struct cmd_call *call, struct topology_view *view)
 static void
 write_myid(struct cmd_call *call, struct topology_view *view)
 {
-    reply_bulk_str(call->reply, id_of(call, &view->table.nodes[0]));
+    struct shard_node self = view->table.nodes[0];
+
+    if (sees_replica(call, &view->table)) self = replica_of(call, &self);
+    reply_bulk_str(call->reply, id_of(call, &self));
+}
+
+static void
+write_myshardid(struct cmd_call *call, struct topology_view *view)
+{
+    const struct shard_node *node = &view->table.nodes[0];
+
+    if (sees_replica(call, &view->table))
+        node = node_of(&view->table, node->follows);
+    reply_bulk_str(call->reply, id_of(call, node));
+}
+
+static void
+put_followers(struct cmd_call *call, const struct shard_table *table,
+              const struct shard_node *master)
+{
+    size_t place = reply_defer(call->reply);
+    int64_t count = 0;
+
+    for (uint32_t i = 0; i < table->node_count; i++) {
+        struct buf line = {0};
+
+        if (!follows(&table->nodes[i], master)) continue;
+        print_node(&line, call, table, &table->nodes[i], true);
+        reply_bulk(call->reply, buf_bytes(&line));
+        buf_deinit(&line);
+        count++;
+    }
+    reply_set_array(call->reply, place, count);
 }
 
 static void
 write_replicas(struct cmd_call *call, struct topology_view *view)
 {
-    uint32_t i;
+    for (uint32_t i = 0; i < view->table.node_count; i++) {
+        const struct shard_node *node = &view->table.nodes[i];
+        struct shard_node replica = replica_of(call, node);
 
-    for (i = 0; i < view->table.node_count; i++) {
-        if (bytes_equal(call->args[2],
-                        bytes_str(id_of(call, &view->table.nodes[i])))) {
-            reply_array(call->reply, 0);
+        if (bytes_equal(call->args[2], bytes_str(id_of(call, node)))) {
+            put_followers(call, &view->table, node);
+            return;
+        }
+        if (replica.port != 0 &&
+            bytes_equal(call->args[2], bytes_str(replica.id))) {
+            reply_error(call->reply, "ERR The specified node is not a master");
             return;
         }
     }
@@ -522,7 +722,6 @@ write_replicas(struct cmd_call *call, struct topology_view *view)
 void
 cluster_slots(struct cmd_call *call)
 {
-    cluster_compat_adopt(call);
     reply_with_view(call, write_slots);
 }
 
@@ -548,6 +747,12 @@ void
 cluster_myid(struct cmd_call *call)
 {
     reply_with_view(call, write_myid);
+}
+
+void
+cluster_myshardid(struct cmd_call *call)
+{
+    reply_with_view(call, write_myshardid);
 }
 
 void

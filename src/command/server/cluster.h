@@ -1,5 +1,5 @@
 /*
- * cluster.h - the Redis Cluster protocol, for clients of cluster-client-port.
+ * cluster.h - the Redis Cluster protocol, for clients of the cluster ports.
  *
  * The handlers refuse other clients, as Redis does with cluster mode off.
  */
@@ -7,6 +7,7 @@
 #define COMMAND_SERVER_CLUSTER_H
 
 #include "command/command.h"
+#include "command/server/role.h"
 #include "command/server/shards.h"
 
 enum { CLUSTER_MOVED_ROOM = MEMBER_ADDRESS_MAX + 32 };
@@ -17,20 +18,36 @@ cluster_is_client(const struct cmd_call *call)
     return (call->client->flags & CLIENT_CLUSTER) != 0;
 }
 
+static inline bool
+cluster_is_at_replica(const struct cmd_call *call)
+{
+    return (call->client->flags & CLIENT_AT_REPLICA) != 0;
+}
+
 /* Return a bitmap of the slots that SCAN, KEYS, DBSIZE and RANDOMKEY leave to
  * other nodes, or NULL if they cover the whole ring, as CLUSTERSCAN does. */
 static inline const _Atomic uint64_t *
 cluster_foreign_slots(const struct cmd_call *call)
 {
-    return cluster_is_client(call) &&
-                   strcmp(call->spec->name, "clusterscan") != 0
-               ? call->env->shared->shards->foreign
-               : NULL;
+    const struct shards *shards = call->env->shared->shards;
+
+    if (!cluster_is_client(call) ||
+        strcmp(call->spec->name, "clusterscan") == 0)
+        return NULL;
+    return cluster_is_at_replica(call) ? shards->unreplicated : shards->foreign;
 }
 
 /* The gate of a cluster client's command. Return true, and write the MOVED
  * error, if the client should send the command to another node. */
 bool cluster_redirects(struct cmd_call *call, char error[CLUSTER_MOVED_ROOM]);
+
+/* Return true if the client should subscribe to this shard channel at another
+ * node. */
+bool cluster_channel_has_moved(const struct cmd_shared *shared,
+                               const struct client *client,
+                               struct bytes channel);
+/* Fill in the role that a cluster client sees. */
+void cluster_role(const struct cmd_call *call, struct role *role);
 
 /* Both reply with an error when they return false: unless this is the cluster
  * port, and in a transaction, which may hold other slots' locks. */
@@ -44,6 +61,7 @@ void cluster_help(struct cmd_call *call);
 void cluster_info(struct cmd_call *call);
 void cluster_keyslot(struct cmd_call *call);
 void cluster_myid(struct cmd_call *call);
+void cluster_myshardid(struct cmd_call *call);
 void cluster_nodes(struct cmd_call *call);
 void cluster_readonly(struct cmd_call *call);
 void cluster_readwrite(struct cmd_call *call);

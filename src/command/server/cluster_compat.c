@@ -8,11 +8,15 @@
  *     at another node for as long as that answers MOVED;
  *   - it fails when a node that it knows only from MOVED names a new node.
  *
- * Every Kula node is a master, so the replica has to be an alias: another
- * spelling of a node's host. CLUSTER SLOTS lists aliases, and after each change
- * a connection gets a MOVED that names one, even for a slot of this node: a new
- * primary may have all slots. Another client may take the alias for
- * one more master, so this needs cluster-aliases.
+ * So after each change, a connection gets a MOVED that names this node's
+ * replica port, even for a slot of this node: a new primary may have all slots.
+ * Another client takes that for a failover, which the replica's MOVED undoes.
+ *
+ * Without that port the replica has to be an alias: another spelling of a
+ * node's host. Another client may take it for one more master, so this needs
+ * cluster-aliases.
+ *
+ * go-redis reloads after any MOVED, but not when a connection is refused.
  */
 #include "command/server/cluster_compat.h"
 
@@ -21,6 +25,17 @@
 /* After so many MOVED in a row for one slot, the client evidently cannot reach
  * the master. */
 enum { FUTILE_REDIRECTS = 16 };
+
+/* Shorter than a TCP segment or a client's write buffer. */
+enum { SHORT_INPUT_BYTES = 1024 };
+
+/* Libraries append their wrapper or language to the name. */
+static bool
+is_library(const struct client *client, const char *name)
+{
+    return client->lib_name != NULL &&
+           strncmp(client->lib_name, name, strlen(name)) == 0;
+}
 
 static bool
 is_upper(char c)
@@ -46,6 +61,13 @@ has_aliases(const struct cmd_call *call)
     return settings_int(call->env->shared->settings, SETTING_CLUSTER_ALIASES);
 }
 
+bool
+cluster_compat_has_replica_port(const struct cmd_shared *shared)
+{
+    return settings_int(shared->settings, SETTING_CLUSTER_REPLICA_PORT) != 0 &&
+           cmd_has_level(shared, FEATURE_LEVEL_7);
+}
+
 void
 cluster_compat_note(const struct cmd_call *call)
 {
@@ -54,24 +76,82 @@ cluster_compat_note(const struct cmd_call *call)
     state->follows_info = state->is_info;
     state->is_info = call->spec->key_shape == CMD_KEYS_NONE &&
                      strcmp(call->spec->name, "info") == 0;
+    state->has_sent_info |= state->is_info;
+    state->arrived = call->client->net_in - state->net_in;
+    state->net_in = call->client->net_in;
 }
 
-bool
-cluster_compat_reloads(const struct cmd_call *call)
+/* The size of "$12\r\n". */
+static size_t
+header_bytes(size_t number)
+{
+    size_t size = 4;
+
+    for (; number >= 10; number /= 10)
+        size++;
+    return size;
+}
+
+/* Redirecting one command of a pipeline would reorder it. */
+static bool
+arrived_alone(const struct cmd_call *call)
+{
+    size_t size = header_bytes(call->arg_count);
+
+    for (uint32_t i = 0; i < call->arg_count; i++)
+        size += header_bytes(call->args[i].size) + call->args[i].size + 2;
+    return size <= SHORT_INPUT_BYTES && size == call->client->redirects.arrived;
+}
+
+/* The retry may come over another old connection of the pool, and go-redis
+ * gives up at the fourth MOVED. */
+static bool
+claim_slot(struct shards *shards, uint32_t slot)
+{
+    uint64_t bit = UINT64_C(1) << slot % 64;
+
+    return !(atomic_fetch_or(&shards->reloaded[slot / 64], bit) & bit);
+}
+
+/* Return false if a later command of the connection may suit better. */
+static bool
+choose_reload(const struct cmd_call *call, uint32_t slot,
+              enum cluster_reload *reload)
+{
+    const struct cmd_shared *shared = call->env->shared;
+
+    if (is_library(call->client, "go-redis")) {
+        *reload = RELOAD_AT_MASTER;
+        return arrived_alone(call) && claim_slot(shared->shards, slot);
+    }
+    if (!may_be_phpredis(call) || (call->client->flags & CLIENT_AT_REPLICA))
+        return true;
+    if (has_aliases(call)) {
+        *reload = RELOAD_AT_ALIAS;
+    } else if (cluster_compat_has_replica_port(shared)) {
+        *reload = RELOAD_AT_REPLICA;
+        return !shards_has(shared->shards->unreplicated, slot);
+    }
+    return true;
+}
+
+enum cluster_reload
+cluster_compat_reloads(const struct cmd_call *call, uint32_t slot)
 {
     struct client_redirects *state = &call->client->redirects;
     int64_t changed_ms = atomic_load(&call->env->shared->shards->changed_ms);
     int64_t settled_ms = changed_ms + SHARD_SETTLE_MS;
+    enum cluster_reload reload = RELOAD_NONE;
 
     /* It may have connected here only because its master had gone. The
      * connections that it opens for the reload are younger than that. */
     if (call->client->created_ms >= settled_ms ||
         call->env->now_ms < settled_ms || state->reloaded_ms > changed_ms ||
-        !may_be_phpredis(call))
-        return false;
+        !choose_reload(call, slot, &reload))
+        return RELOAD_NONE;
     state->reloaded_ms = call->env->now_ms;
     state->repeats = 0;
-    return has_aliases(call);
+    return reload;
 }
 
 bool
@@ -91,6 +171,26 @@ cluster_compat_redirects(const struct cmd_call *call, uint32_t slot)
     return true;
 }
 
+/* go-redis and redis-py would lose the subscription, and so would ioredis
+ * without shardedSubscribers, which has one connection for all channels. */
+bool
+cluster_compat_resubscribes(const struct cmd_shared *shared,
+                            const struct client *client)
+{
+    if (is_library(client, "ioredis"))
+        return client->name == NULL ||
+               strstr(client->name, "(subscriber)") == NULL;
+    return is_library(client, "node-redis") ||
+           (cluster_compat_has_replica_port(shared) &&
+            !is_library(client, "go-redis") && !is_library(client, "redis-py"));
+}
+
+bool
+cluster_compat_needs_replica(const struct cmd_call *call)
+{
+    return may_be_phpredis(call);
+}
+
 /* redis-py 4 sends INFO first. It would keep an alias as a master for good. */
 bool
 cluster_compat_lists_aliases(const struct cmd_call *call)
@@ -99,15 +199,28 @@ cluster_compat_lists_aliases(const struct cmd_call *call)
            !call->client->redirects.follows_info;
 }
 
+static bool
+has_zone_replicas(const struct cmd_call *call)
+{
+    const struct cmd_shared *shared = call->env->shared;
+
+    return is_library(call->client, "Glide") &&
+           cmd_has_level(shared, FEATURE_LEVEL_6) &&
+           settings_int(shared->settings, SETTING_CLUSTER_ZONE_REPLICAS);
+}
+
+/* Only with zone affinity does the management connection send INFO. With
+ * default options, the other connections send no READONLY, so an ordinary port
+ * could not tell them from a standalone client's. */
 bool
 cluster_compat_lists_replicas(const struct cmd_call *call)
 {
-    const struct cmd_shared *shared = call->env->shared;
-    const char *name = call->client->lib_name;
+    const struct client *client = call->client;
 
-    return name != NULL && strncmp(name, "Glide", 5) == 0 &&
-           cmd_has_level(shared, FEATURE_LEVEL_6) &&
-           settings_int(shared->settings, SETTING_CLUSTER_ZONE_REPLICAS);
+    return has_zone_replicas(call) &&
+           (client->redirects.has_sent_info ||
+            (client->flags & CLIENT_AT_REPLICA) || client->name == NULL ||
+            strcmp(client->name, "glide_management_connection") != 0);
 }
 
 void
@@ -116,11 +229,9 @@ cluster_compat_adopt(const struct cmd_call *call)
     struct client *client = call->client;
 
     if ((client->flags & CLIENT_CLUSTER) || client->sees_roles ||
-        call->env->shared->shards == NULL ||
-        !cluster_compat_lists_replicas(call))
+        call->env->shared->shards == NULL || !has_zone_replicas(call))
         return;
-    client->flags |= CLIENT_CLUSTER;
-    client->redirects.is_at_replica = true;
+    client->flags |= CLIENT_CLUSTER | CLIENT_AT_REPLICA;
 }
 
 /* Names and IPv6 addresses ignore case. An IPv4 address is mapped to IPv6,

@@ -145,7 +145,7 @@ const struct cmd_spec cmd_cluster_table[] = {
     {.name = "cluster|myshardid", .group = "cluster",
      .args_min = 2, .args_max = 2,
      .flags = CMD_STALE,
-     .run = cluster_myid, .acl = "slow",
+     .run = cluster_myshardid, .acl = "slow",
      .tips = "nondeterministic_output",
      .since = "7.2.0", .complexity = "O(1)",
      .summary = "The id of this node's shard.",

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "command/server/admin.h"
+#include "command/server/cluster.h"
 
 static struct role
 role_of(const struct cmd_call *call)
@@ -12,6 +13,7 @@ role_of(const struct cmd_call *call)
     struct role role = {.is_replica = false};
 
     if (call->client->sees_roles) call->env->shared->host->role(call, &role);
+    if (cluster_is_client(call)) cluster_role(call, &role);
     return role;
 }
 

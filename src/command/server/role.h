@@ -1,8 +1,8 @@
 /*
  * role.h - the replication role that a client sees in ROLE, INFO and HELLO.
  *
- * Every node is a master without replicas, except on role-port. The role only
- * steers clients: a replica runs writes too.
+ * Every node is a master without replicas, except on role-port and with
+ * cluster-replica-port. The role only steers clients.
  */
 #ifndef COMMAND_SERVER_ROLE_H
 #define COMMAND_SERVER_ROLE_H

@@ -5,6 +5,9 @@
  * is the slots that clients should send to it. The table only steers clients:
  * any node can run any command, so a stale entry costs a hop and nothing else.
  *
+ * Clients allow an address one role. So a node is a replica at a second one,
+ * its cluster-replica-port, and is one of every master whose slots it owns.
+ *
  * Worker 0 writes the table (node/shard_view.h). Any worker may read it, even
  * with slots locked.
  */
@@ -26,13 +29,18 @@ enum {
 struct shard_node {
     uint16_t number;
     uint16_t port, bus_port;
+    uint16_t replica_port;  /* 0: none */
     uint16_t ordinary_port; /* port or tls-port */
     bool is_reachable, is_down, declines_slots;
-    char id[SHARD_ID_BYTES + 1];       /* "": use the process's run id */
+    bool is_announced;           /* the operator gave the host: use it as is */
+    char id[SHARD_ID_BYTES + 1]; /* "": use the process's run id */
     char host[MEMBER_ADDRESS_MAX + 1]; /* may be "" */
     char zone[MEMBER_NAME_MAX + 1];    /* likewise */
-    /* Derived from the map: the other active owners of its slots, by number. */
+    /* Derived from the map: the active owners of its slots, by number, and how
+     * many of those slots each has. */
     uint16_t replica_count, replicas[SHARD_REPLICAS_MAX];
+    uint16_t replica_slots[SHARD_REPLICAS_MAX];
+    uint16_t follows; /* its replica's master, where only one can be named */
 };
 
 struct shard_table {
@@ -47,10 +55,15 @@ struct shards {
     struct shard_table table;
     _Atomic int64_t changed_ms; /* when a master last changed */
     _Atomic bool is_used; /* any worker sets it for a command that has keys */
+    _Atomic uint32_t version; /* rises when `redirected` changes */
     /* Bitmaps of slots. */
     _Atomic uint64_t foreign[SLOT_COUNT / 64];    /* another node is master */
     _Atomic uint64_t redirected[SLOT_COUNT / 64]; /* and has been for a while */
     _Atomic uint64_t owned[SLOT_COUNT / 64];      /* this node has a copy */
+    /* This node is not a replica of the master. */
+    _Atomic uint64_t unreplicated[SLOT_COUNT / 64];
+    /* A MOVED has lately made a client reload. Any worker sets these. */
+    _Atomic uint64_t reloaded[SLOT_COUNT / 64];
 };
 
 static inline bool

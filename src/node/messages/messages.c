@@ -436,6 +436,7 @@ messages_tick(struct worker *worker)
 {
     struct node *node = worker->node;
 
+    pushes_end_moved(worker);
     if (worker->index != 0) return;
     read_events(node);
     hub_trim_tracked(node->shared.hub,

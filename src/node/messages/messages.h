@@ -17,6 +17,7 @@ struct messages {
     struct chain confirming; /* subscribers, by ticket */
     struct buf items;        /* the queue, while it is delivered */
     bool may_confirm;
+    uint32_t shards_version; /* as last seen */
     /* worker 0 */
     uint64_t ring_view; /* changes with the members and their health */
     int64_t ship_ms;

@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "bus/wire.h"
+#include "command/server/cluster.h"
 #include "command/subscriber.h"
 #include "node/inside.h"
 
@@ -102,6 +103,46 @@ subscriber_at(struct chain *link)
 {
     return CONTAINER_OF(INTEREST_IN_TOPIC(link)->holder, struct subscriber,
                         topics);
+}
+
+/* ---- shard channels ---- */
+
+static void
+end_moved(struct pusher *pusher, struct client *client)
+{
+    struct cmd_env *env = pusher->worker->env;
+    struct chain *link, *next;
+
+    CHAIN_FOR_SAFE(link, next, &client->subscriber->topics.interests) {
+        struct interest *interest = INTEREST_IN_HOLDER(link);
+        struct bytes name = interest->topic->name;
+
+        if (interest->topic->kind != TOPIC_SHARD ||
+            !cluster_channel_has_moved(env->shared, client, name))
+            continue;
+        reply_bulk(begin(pusher, client->proto, 3, "sunsubscribe"), name);
+        subscriber_remove(env, client, interest);
+        reply_int(&pusher->text, subscriber_count(client, TOPIC_SHARD));
+        push(pusher, client);
+    }
+}
+
+void
+pushes_end_moved(struct worker *worker)
+{
+    const struct shards *shards = worker->env->shared->shards;
+    struct pusher pusher = {.worker = worker};
+
+    if (shards == NULL || shards->version == worker->messages.shards_version)
+        return;
+    worker->messages.shards_version = shards->version;
+    reply_init(&pusher.text);
+    for (struct session *each = worker->first; each != NULL;
+         each = each->next) {
+        if (subscriber_count(&each->client, TOPIC_SHARD) > 0)
+            end_moved(&pusher, &each->client);
+    }
+    reply_deinit(&pusher.text);
 }
 
 /* ---- invalidations ---- */

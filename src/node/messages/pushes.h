@@ -15,5 +15,8 @@ void pushes_deliver(struct worker *worker, struct bytes items,
 /* Push complete frames to a client, between turns. */
 void pushes_send(struct worker *worker, struct session *session,
                  const struct reply *text);
+/* After slots have moved, end cluster clients' subscriptions to their shard
+ * channels, and push `sunsubscribe`. Call it between turns. */
+void pushes_end_moved(struct worker *worker);
 
 #endif

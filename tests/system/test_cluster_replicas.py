@@ -1,0 +1,170 @@
+"""cluster-replica-port, announced addresses, and what follows a change."""
+
+import pytest
+from redis.crc import key_slot
+
+from harness import SERVER, lasting_ring, pairs, run, wait_for
+from releases import LEVEL6, old_server
+from sentinels import Wire
+from test_cluster_clients import (DATA, agree, enable, enable_replica, join,
+                                  key_at)
+
+
+def wire(port, library="any", *commands):
+    connection = Wire(port)
+    for command in f"CLIENT SETINFO LIB-NAME {library}", *commands:
+        assert connection.call(*command.split()) == "OK"
+    return connection
+
+
+def slots(node, library="any"):
+    return wire(node.cluster_port, library).call("CLUSTER", "SLOTS")
+
+
+def moved(key, port, host="127.0.0.1"):
+    return f"-MOVED {key_slot(key.encode())} {host}:{port}"
+
+
+def lists_replicas(ring):
+    views = [*map(slots, ring)]
+    return views.count(views[0]) == len(ring) and {
+        each[1] for row in views[0] for each in row[3:]} == {
+        node.replica_port for node in ring}
+
+
+@pytest.fixture(scope="module")
+def ring(tmp_path_factory):
+    with lasting_ring(tmp_path_factory.mktemp("replicas"), 4) as ring:
+        enable(*ring), enable_replica(*ring)
+        agree(ring.start())
+        wait_for(lambda: lists_replicas(ring), "the replicas")
+        ring[0].client().mset(DATA)
+        yield ring
+
+
+def test_the_port_is_checked():
+    for options in ([], ["--cluster-client-port", 7000],
+                    ["--cluster-client-port", 7001, "--role-port", 7000]):
+        result = run(SERVER, "--check-config", "--cluster-replica-port", 7000,
+                     *options)
+        assert result.returncode == 2
+        assert "cluster-replica-port" in result.stdout + result.stderr
+
+
+@pytest.mark.sanitize
+def test_a_lone_node_announces_its_ports(make_node):
+    node = enable(make_node("--client-announce-address", "127.0.0.9"))
+    enable_replica(node)
+    node.start()
+    wait_for(lambda: [each[:2] for each in slots(node)[0][2:]] == [
+        [node.host, node.cluster_port], [node.host, node.replica_port]])
+    node.call("CONFIG", "SET", "cluster-announce-port", 1,
+              "cluster-replica-announce-port", 2)
+    wait_for(lambda: [each[:2] for each in slots(node)[0][2:]] == [
+        ["127.0.0.9", 1], ["127.0.0.9", 2]])
+    call = wire(node.replica_port).call
+    assert call("SET", "key", 1) == moved("key", 1, "127.0.0.9")
+    assert call("ROLE")[:3] == ["slave", "127.0.0.9", 1]
+    name = call("CLUSTER", "MYID")
+    assert "not a master" in call("CLUSTER", "REPLICAS", name)
+
+
+def test_each_replica_has_one_master_in_nodes_and_shards(ring):
+    call = wire(ring[0].cluster_port).call
+    shards = [[*map(pairs, pairs(shard)["nodes"])]
+              for shard in call("CLUSTER", "SHARDS")]
+    for node in ring:
+        own = wire(node.replica_port).call
+        name = own("CLUSTER", "MYID")
+        master, = (first for first, *rest in shards
+                   if name in [each["id"] for each in rest])
+        assert own("ROLE")[2] == master["port"] != node.cluster_port
+        assert own("CLUSTER", "MYSHARDID") == master["id"]
+        assert f"myself,slave {master['id']}" in own("CLUSTER", "NODES")
+        assert name in str(call("CLUSTER", "REPLICAS", master["id"]))
+    check = run("redis-cli", "--cluster", "check",
+                f"127.0.0.1:{ring[0].replica_port}")
+    assert check.returncode == 0 and "All nodes agree" in check.stdout
+
+
+def test_a_replica_reads_and_scans_its_masters_slots(ring):
+    for node in ring:
+        call = wire(node.replica_port, "any", "READONLY").call
+        master_of = {slot: row[2][1] for row in slots(node)
+                     if node.replica_port in [each[1] for each in row[3:]]
+                     for slot in range(row[0], row[1] + 1)}
+        keys = [key for key in DATA if key_slot(key.encode()) in master_of]
+        scanned, cursor = set(), None
+        while cursor != "0":
+            cursor, some = call("SCAN", cursor or 0, "COUNT", 50)
+            scanned.update(some)
+        assert scanned >= set(keys) == set(call("KEYS", "*"))
+        for key in keys[:10]:
+            error = moved(key, master_of[key_slot(key.encode())])
+            assert ring[0].call("INCR", key) == int(call("GET", key))
+            assert call("INCR", key) == error
+        call("READWRITE")
+        assert call("GET", key) == error
+
+
+def test_a_shard_subscriber_is_redirected_and_counts_once(ring):
+    key = key_at(agree(ring), ring[1])
+    wait_for(lambda: wire(ring[0].cluster_port).call("SSUBSCRIBE", key)
+             == moved(key, ring[1].cluster_port))
+    listener = wire(ring[1].replica_port)
+    assert listener.call("SSUBSCRIBE", key) == ["ssubscribe", key, 1]
+    assert [wire(port).call("PUBSUB", "SHARDNUMSUB", key)[1] for port
+            in (ring[1].cluster_port, ring[1].replica_port)] == [1, 0]
+
+
+def test_clients_are_told_of_a_change(make_ring):
+    ring = make_ring(3)
+    enable(*ring)
+    before = agree(ring.start())
+    assert {len(row) for row in slots(ring[0], "node-redis")} == {3}
+    node = max(ring, key=lambda each: before.count(each.cluster_port))
+    port = node.cluster_port
+    told = [wire(port, "ioredis"), wire(port, "node-redis")]
+    kept = [wire(port),
+            wire(port, "ioredis", "CLIENT SETNAME ioredis-cluster(subscriber)")]
+    pool = [wire(port, "go-redis(,go1.26)") for _ in range(8)]
+    channels = [key for key in DATA
+                if before[key_slot(key.encode())] == port][:30]
+    for listener in told + kept:
+        for channel in channels:
+            listener.call("SSUBSCRIBE", channel)
+    join(ring)
+    for listener in told:
+        kind, channel, count = listener.read()
+        assert (kind, count) == ("sunsubscribe", len(channels) - 1)
+    wait_for(lambda: node.call("SPUBLISH", channel, "text") == len(kept))
+    for listener in kept:
+        assert listener.read() == ["smessage", channel, "text"]
+
+    # go-redis reloads after a MOVED. Neither its retries nor a part of a
+    # pipeline may get one.
+    def redirected_key():
+        key = key_at(agree(ring), node)
+        return pool[0].call("GET", key) == moved(key, port) and key
+
+    key = wait_for(redirected_key, "MOVED")
+    assert None in [each.call("GET", key) for each in pool[2:]]
+    for other in {key_at(agree(ring), node), *channels[:5]}:
+        pool[1].socket.sendall(
+            f"*2\r\n$3\r\nget\r\n${len(other)}\r\n{other}\r\n".encode() * 2)
+        assert pool[1].read() == pool[1].read()
+
+
+@pytest.mark.full
+def test_replicas_wait_for_feature_level_7(make_ring):
+    ring = make_ring(3)
+    for node in ring:
+        enable(node).server = old_server(LEVEL6)
+    for node in ring.start():
+        enable_replica(node)
+        node.server = SERVER
+        node.restart()
+        ring.wait_healthy()
+        assert {len(row) for row in slots(node)} == {3}
+    wait_for(lambda: ring[0].call("KULA.FEATURE", "RAISE"))
+    wait_for(lambda: lists_replicas(ring), "the replicas")

@@ -228,6 +228,7 @@ frame_is_known(uint8_t type)
     case FRAME_RELEASE:
     case FRAME_ASK_TENURE:
     case FRAME_TENURE:
+    case FRAME_READS:
     case FRAME_LEASE:
     case FRAME_MONITOR:
     case FRAME_EVICT:

@@ -97,6 +97,10 @@ bool cmd_batch_screen(struct cmd_call *call,
 /* The handlers of KULA.BATCH and KULA.BATCH_RO. */
 void cmd_batch_run_writes(struct cmd_call *call);
 void cmd_batch_run_reads(struct cmd_call *call);
+/* Count the further askers of a read that has just run, also towards its key's
+ * frequency. `hits` and `misses` are the keyspace counters from before it. */
+void cmd_batch_repeat(struct cmd_call *one, uint32_t repeats, uint64_t hits,
+                      uint64_t misses);
 
 struct cmd_batch_result {
     uint32_t at, bytes;

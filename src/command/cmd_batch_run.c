@@ -236,10 +236,16 @@ cmd_batch_run_writes(struct cmd_call *call)
     call->reply->most = start + most;
 }
 
-/* Further askers of a read count towards its key's frequency. */
-static void
-touch_again(struct cmd_call *one, uint32_t repeats)
+void
+cmd_batch_repeat(struct cmd_call *one, uint32_t repeats, uint64_t hits,
+                 uint64_t misses)
 {
+    struct metrics *metrics = &one->env->metrics;
+
+    metric_add(&metrics->keyspace_hits,
+               (metric_get(&metrics->keyspace_hits) - hits) * repeats);
+    metric_add(&metrics->keyspace_misses,
+               (metric_get(&metrics->keyspace_misses) - misses) * repeats);
     if ((one->client->flags & (CLIENT_LFU | CLIENT_NO_TOUCH)) != CLIENT_LFU)
         return;
     store_lock(one->store, one->key.slot);
@@ -269,13 +275,7 @@ run_read(struct cmd_call *one, uint32_t repeats, size_t most)
         reply->is_broken = false;
         return (struct cmd_batch_result){.spent = CMD_BATCH_ALONE};
     }
-    if (repeats > 0) {
-        metric_add(&metrics->keyspace_hits,
-                   (metric_get(&metrics->keyspace_hits) - hits) * repeats);
-        metric_add(&metrics->keyspace_misses,
-                   (metric_get(&metrics->keyspace_misses) - misses) * repeats);
-        touch_again(one, repeats);
-    }
+    if (repeats > 0) cmd_batch_repeat(one, repeats, hits, misses);
     return (struct cmd_batch_result){
         .bytes = (uint32_t)(reply->out.used - start),
         .spent = call_stats_units(one->env, one->spent_ticks)};

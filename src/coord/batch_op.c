@@ -61,20 +61,6 @@ take_failure(struct coord *coord, const struct op *op, struct queue_item *item)
                : op_quorum_error(coord, item->is_write, true, 1);
 }
 
-/* A part that starts again is routed by an op of its own. */
-static NOINLINE struct outcome
-end_part(struct coord *coord, struct queue_item *item, struct bytes reply,
-         uint32_t spent)
-{
-    struct outcome outcome;
-
-    if (reply.size == 0) return outcome_wait(op_for_item(coord, item), 0);
-    outcome = scatter_gather_collect(item->parent, (uint32_t)item->serial,
-                                     reply, spent);
-    queue_item_free(coord, item);
-    return outcome;
-}
-
 static void
 note_writes(const struct queue_item *item)
 {
@@ -106,13 +92,14 @@ batch_op_take(struct coord *coord, const struct batch_end *end)
         op->batch->first = item->next_member;
         item->batch = NULL;
         if (item->queue == NULL) {
-            outcome = end_part(coord, item, reply, spent);
+            outcome = scatter_gather_end_item(coord, item, reply, spent);
         } else if (UNLIKELY(reply.size == 0)) {
             if (end->has_results)
                 batch_note_skipped(coord, item, spent != CMD_BATCH_LATER);
             stat_add(&coord->stats.retries);
             client_queue_return(coord, item);
-        } else if (!op->is_write && !client_order_accepts(item, op)) {
+        } else if (!op->is_write &&
+                   !client_order_accepts(item, &op->order, op->batch)) {
             client_queue_return(coord, item);
         } else {
             if (item->is_write) note_writes(item);

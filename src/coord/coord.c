@@ -21,6 +21,9 @@
 #include "coord/queue/batching.h"
 #include "coord/queue/client_order.h"
 #include "coord/queue/client_queue.h"
+#include "coord/reads/answers.h"
+#include "coord/reads/choice.h"
+#include "coord/reads/serve.h"
 #include "coord/replies.h"
 #include "coord/scatter/wait_replicas.h"
 #include "coord/script_monitor.h"
@@ -102,7 +105,14 @@ router_run(void *self, struct cmd_call *call, bool has_key)
         reply_error(call->reply, "ERR out of memory");
         return;
     }
-    if (leased_read_may_apply(call) && leased_read_run(coord, call)) return;
+    if (leased_read_may_apply(call) &&
+        (call->client->ops == NULL || (leased_read_has_leases(coord, call) &&
+                                       client_order_lets_run(coord, call))) &&
+        leased_read_run(coord, call, NULL)) {
+        stat_add(&coord->stats.ops_local);
+        stat_add(&coord->stats.latency[0].counts[0]);
+        return;
+    }
     start_for_client(coord, call);
     client_order_note_started(call);
 }
@@ -246,6 +256,7 @@ coord_free(struct coord *coord)
     mem_free(coord->short_history);
     buf_deinit(&coord->lock_waiters);
     mem_free(coord->awaits);
+    mem_free(coord->reads.choices);
     mem_free(coord->args);
     buf_deinit(&coord->scratch);
     reply_deinit(&coord->reply);
@@ -282,7 +293,7 @@ void
 coord_link_open(struct coord *coord, struct link *link, uint32_t number)
 {
     coord_link_attach(coord, link, number);
-    coord->is_changed = true;
+    coord_changed(coord);
 }
 
 bool
@@ -313,14 +324,14 @@ coord_is_idle(const struct coord *coord)
             return false;
     }
     return coord->parked == NULL && coord->branches == NULL &&
-           !batching_is_due(coord);
+           coord->reads.unanswered == 0 && !batching_is_due(coord);
 }
 
 void
 coord_link_silent(struct coord *coord, const struct link *link)
 {
     participant_link_lost(coord, link);
-    coord->is_changed = true;
+    coord_changed(coord);
 }
 
 void
@@ -337,8 +348,9 @@ coord_link_lost(struct coord *coord, struct link *link)
     participant_link_lost(coord, link);
     op_outbox_link_lost(coord, coord_link_of(link)->number);
     replies_link_lost(coord, link);
+    read_answers_link_lost(coord, link);
     coord_link_detach(coord, link);
-    coord->is_changed = true;
+    coord_changed(coord);
 }
 
 static struct outcome
@@ -346,7 +358,12 @@ handle_frame(struct coord *coord, struct link *link, const struct frame *frame)
 {
     switch (frame->type) {
     case FRAME_REQUEST: return proxy_request(coord, link, frame);
-    case FRAME_REPLY: return forward_answer(coord, link, frame);
+    case FRAME_READS: read_serve(coord, link, frame); break;
+    case FRAME_REPLY:
+        if (!read_answers_match(frame))
+            return forward_answer(coord, link, frame);
+        read_answers_take(coord, link, frame);
+        break;
     case FRAME_TENURE: return direct_read_take_tenure(coord, link, frame);
     case FRAME_ASK_TENURE: direct_read_answer(coord, link, frame); break;
     case FRAME_RELEASE: release_frame(coord, link, frame); break;
@@ -383,6 +400,7 @@ void
 coord_changed(struct coord *coord)
 {
     coord->is_changed = true;
+    read_choice_reset(coord);
 }
 
 static void
@@ -405,8 +423,12 @@ coord_turn(struct coord *coord)
         recover_transactions(coord);
         if (set_locks_are_due(coord)) set_locks_retry(coord);
     }
+    if (coord->reads.unanswered > 0 &&
+        coord->reads.overdue_ms <= coord_now(coord))
+        read_answers_check_overdue(coord);
     if (coord->oldest != NULL) timers_turn(coord);
     if (batching_is_due(coord)) batching_submit(coord);
+    coord->reads.turn++;
     op_outbox_turn(coord);
     if (UNLIKELY(coord->parked != NULL)) replies_turn(coord);
     if (coord->await_count > 0) timers_poll_awaits(coord);
@@ -437,6 +459,8 @@ coord_deadline_ms(const struct coord *coord)
         return 0;
     if (coord->deadline_ms < at) at = coord->deadline_ms;
     if (coord->oldest == NULL) at = INT64_MAX;
+    if (coord->reads.unanswered > 0 && coord->reads.overdue_ms < at)
+        at = coord->reads.overdue_ms;
     if (coord->branches != NULL && coord->branches_ms < at)
         at = coord->branches_ms;
     return await_ms < at ? await_ms : at;

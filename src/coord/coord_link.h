@@ -12,6 +12,8 @@ struct set_route;
 
 /* Unsent bytes above which a link gets no more requests or replies. */
 enum { BACKLOG_BYTES = 4 * LINK_OUT_SOFT };
+/* Reads soon return to a slow owner, since the others are in other racks. */
+enum { NEARBY_AVOIDED_MS = 500 };
 
 struct coord_link {
     struct coord_link *next, *prev; /* all links of this worker */
@@ -20,9 +22,10 @@ struct coord_link {
     size_t owed;     /* bytes of replies that are waiting to be sent to it */
     int64_t loading_until_ms; /* it had no map, and is not asked before then */
     int64_t asked_ms;         /* when the last request was sent on it */
-    int64_t avoided_until_ms; /* by one_set/direct_read.c */
-    int64_t leased_until_ms;  /* likewise */
+    int64_t avoided_until_ms; /* by reads, because it was slow */
+    int64_t leased_until_ms;  /* one_set/direct_read.c */
     uint64_t monitored_request; /* script_monitor.h */
+    struct link_reads reads;
 };
 
 static inline struct coord_link *

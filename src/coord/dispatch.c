@@ -129,10 +129,11 @@ dispatch_apply(struct coord *coord, struct outcome outcome)
         switch (outcome.kind) {
         case OUTCOME_NONE: return;
         case OUTCOME_DONE:
-            outcome = op->is_write || op->asker.item == NULL ||
-                              client_order_accepts(op->asker.item, op)
-                          ? finish(coord, op)
-                          : return_item(coord, op);
+            outcome =
+                op->is_write || op->asker.item == NULL ||
+                        client_order_accepts(op->asker.item, &op->order, NULL)
+                    ? finish(coord, op)
+                    : return_item(coord, op);
             break;
         case OUTCOME_FAILED: outcome = op_fail(coord, op); break;
         case OUTCOME_WAIT:

@@ -39,10 +39,8 @@ time_left(const struct coord *coord, const struct op *op)
 static uint8_t
 flags_of(const struct op *op)
 {
-    uint8_t flags = op->flags & CLIENT_NO_TOUCH ? REQUEST_NO_TOUCH : 0;
+    uint8_t flags = request_flags_of(op->flags);
 
-    if (op->flags & CLIENT_LFU) flags |= REQUEST_LFU;
-    if (op->flags & CLIENT_IMPORT_SOURCE) flags |= REQUEST_IMPORT_SOURCE;
     if (op->own.mode == MODE_SLOPPY) flags |= REQUEST_SLOPPY;
     if (op->own.mode == MODE_STRICT) flags |= REQUEST_STRICT;
     if (UNLIKELY(op->user != NULL)) flags |= REQUEST_USER;
@@ -64,13 +62,9 @@ send_request(struct coord *coord, const struct op *op, struct link *link)
         script_monitor_ask(coord, op, link);
     place = link_begin(link, &frame, coord_wall(coord));
     request_put_set(&link->out, &op->set);
-    wire_put_u8(&link->out, op->asker.hops);
-    wire_put_u8(&link->out, op->proto);
-    wire_put_u8(&link->out, op->db);
-    wire_put_u8(&link->out, flags);
-    wire_put_u8(&link->out, op->own.r);
-    wire_put_u8(&link->out, op->own.w);
-    wire_put_varint(&link->out, op->arg_count);
+    request_put_head(&link->out, (struct request_head){
+                                     op->asker.hops, op->proto, op->db, flags,
+                                     op->own.r, op->own.w, op->arg_count});
     if (UNLIKELY(flags & REQUEST_USER)) {
         wire_put_bytes(&link->out, op->user->name);
         wire_put_bytes(&link->out, user_rights(op->user));

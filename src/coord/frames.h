@@ -12,6 +12,7 @@
 #define COORD_FRAMES_H
 
 #include "bus/wire.h"
+#include "command/client.h"
 
 /* The reply to a request that its receiver does not know. Nothing has run. */
 #define REQUEST_UNKNOWN_ERROR                                                  \
@@ -45,6 +46,36 @@ struct request_head {
     uint8_t hops, proto, db, flags, r, w;
     uint64_t arg_count;
 };
+
+static inline uint8_t
+request_flags_of(uint32_t client_flags)
+{
+    if (LIKELY(client_flags == 0)) return 0;
+    return (uint8_t)((client_flags & CLIENT_NO_TOUCH ? REQUEST_NO_TOUCH : 0) |
+                     (client_flags & CLIENT_LFU ? REQUEST_LFU : 0) |
+                     (client_flags & CLIENT_IMPORT_SOURCE
+                          ? REQUEST_IMPORT_SOURCE
+                          : 0));
+}
+
+static inline uint32_t
+request_client_flags(uint8_t flags)
+{
+    if (LIKELY(flags == 0)) return 0;
+    return (flags & REQUEST_NO_TOUCH ? CLIENT_NO_TOUCH : 0) |
+           (flags & REQUEST_LFU ? CLIENT_LFU : 0) |
+           (flags & REQUEST_IMPORT_SOURCE ? CLIENT_IMPORT_SOURCE : 0);
+}
+
+static inline void
+request_put_head(struct buf *out, struct request_head head)
+{
+    const uint8_t bytes[] = {head.hops,  head.proto, head.db,
+                             head.flags, head.r,     head.w};
+
+    buf_must_add(out, bytes, sizeof(bytes));
+    wire_put_varint(out, head.arg_count);
+}
 
 static inline struct request_head
 request_read_head(struct wire_reader *reader)

@@ -40,6 +40,16 @@ src_libkula_a_SOURCES += \
 	src/coord/proxy.h \
 	src/coord/quorum.c \
 	src/coord/quorum.h \
+	src/coord/reads/answers.c \
+	src/coord/reads/answers.h \
+	src/coord/reads/choice.c \
+	src/coord/reads/choice.h \
+	src/coord/reads/format.h \
+	src/coord/reads/send.c \
+	src/coord/reads/send.h \
+	src/coord/reads/serve.c \
+	src/coord/reads/serve.h \
+	src/coord/reads/state.h \
 	src/coord/replies.c \
 	src/coord/replies.h \
 	src/coord/route.c \

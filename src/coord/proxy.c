@@ -22,17 +22,7 @@
 #include "coord/start.h"
 #include "coord/state.h"
 
-static void
-set_proxy(struct coord *coord, uint8_t proto, uint32_t db, uint32_t flags,
-          struct quorum own)
-{
-    coord->proxy.proto = proto;
-    coord->proxy.db = db;
-    coord->proxy.flags = CLIENT_AUTHENTICATED | CLIENT_PROXY | flags;
-    coord->proxy.quorum = own;
-}
-
-/* After set_proxy(). Takes the reference. */
+/* After coord_set_proxy(). Takes the reference. */
 static NOINLINE void
 restrict_proxy(struct coord *coord, struct user *user)
 {
@@ -44,7 +34,7 @@ restrict_proxy(struct coord *coord, struct user *user)
 void
 proxy_assume(struct coord *coord, const struct op *op, uint32_t db)
 {
-    set_proxy(coord, op->proto, db, op->flags, op->own);
+    coord_set_proxy(coord, op->proto, db, op->flags, op->own);
     if (UNLIKELY(op->user != NULL))
         restrict_proxy(coord, user_retain(op->user));
 }
@@ -204,14 +194,6 @@ take_set(struct op_set *set, const struct request_set *from)
     set->direct.set = from->direct_id;
 }
 
-static uint32_t
-client_flags(uint8_t flags)
-{
-    return (flags & REQUEST_NO_TOUCH ? CLIENT_NO_TOUCH : 0) |
-           (flags & REQUEST_LFU ? CLIENT_LFU : 0) |
-           (flags & REQUEST_IMPORT_SOURCE ? CLIENT_IMPORT_SOURCE : 0);
-}
-
 struct outcome
 proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
 {
@@ -243,7 +225,8 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     if (head.flags & REQUEST_SLOPPY) own.mode = MODE_SLOPPY;
     if (head.flags & REQUEST_STRICT) own.mode = MODE_STRICT;
     own.scope = head.flags >> REQUEST_SCOPE_SHIFT & REQUEST_SCOPE_MASK;
-    set_proxy(coord, head.proto, head.db, client_flags(head.flags), own);
+    coord_set_proxy(coord, head.proto, head.db,
+                    request_client_flags(head.flags), own);
     if (UNLIKELY(frame->request_id == coord_link_of(link)->monitored_request))
         coord->proxy.flags |= CLIENT_MONITORED;
     if (UNLIKELY(head.flags & REQUEST_USER))

@@ -12,6 +12,7 @@
 #include "coord/op.h"
 #include "coord/queue/admission.h"
 #include "coord/queue/queue_item.h"
+#include "coord/reads/state.h"
 #include "coord/slot_waits.h"
 #include "pubsub/hash_index.h"
 #include "store/write_context.h"
@@ -95,6 +96,7 @@ struct coord {
     uint32_t expected_count, expected_at;
 
     struct ordered ordered; /* one_set/ */
+    struct reads reads;     /* reads/ */
 
     /* proxy.c */
     struct client proxy; /* runs commands for peers, parts and retries */
@@ -141,6 +143,17 @@ static inline uint32_t
 coord_self(const struct coord *coord)
 {
     return coord->view != NULL ? coord->view->self : RING_NOBODY;
+}
+
+/* Make coord->proxy look like a connection. `flags` are as in struct op. */
+static inline void
+coord_set_proxy(struct coord *coord, uint8_t proto, uint32_t db, uint32_t flags,
+                struct quorum own)
+{
+    coord->proxy.proto = proto;
+    coord->proxy.db = db;
+    coord->proxy.flags = CLIENT_AUTHENTICATED | CLIENT_PROXY | flags;
+    coord->proxy.quorum = own;
 }
 
 /* Limit a reply as the client's own node would, and to what a frame holds. */

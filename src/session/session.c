@@ -248,36 +248,29 @@ parse_batch(struct session *session, struct cmd_env *env, struct batch *batch,
     } while (batch->count < limit && !is_last(parser, batch));
 }
 
-/* In a ring only leased reads run at once. Return true if all may be such. */
-static bool
-announce_batch(const struct cmd_router *router, const struct batch *batch)
-{
-    bool is_local = true;
-
-    for (uint32_t i = 0; i < batch->count; i++)
-        is_local &= batch->commands[i].has_key &&
-                    router->expect(router->self, batch->commands[i].key.slot);
-    return is_local;
-}
-
+/* In a ring only leased reads run at once. */
 static inline void
 prefetch_batch(const struct cmd_env *env, const struct batch *batch)
 {
+    const struct cmd_router *router = env->router;
     const struct store *store = env->shared->store;
-    uint32_t i;
+    const struct store_key *keys[SESSION_BATCH_MAX];
+    uint32_t count = 0, i;
 
     for (i = 0; i < batch->count; i++) {
-        if (batch->commands[i].has_key)
-            store_prefetch_slot(store, &batch->commands[i].key);
+        const struct parsed *next = &batch->commands[i];
+
+        if (!next->has_key ||
+            (router != NULL && (!router->expect(router->self, next->key.slot) ||
+                                (next->spec->flags & CMD_WRITE))))
+            continue;
+        keys[count++] = &next->key;
+        store_prefetch_slot(store, &next->key);
     }
-    for (i = 0; i < batch->count; i++) {
-        if (batch->commands[i].has_key)
-            store_prefetch_bucket(store, &batch->commands[i].key);
-    }
-    for (i = 0; i < batch->count; i++) {
-        if (batch->commands[i].has_key)
-            store_prefetch_object(store, &batch->commands[i].key);
-    }
+    for (i = 0; i < count; i++)
+        store_prefetch_bucket(store, keys[i]);
+    for (i = 0; i < count; i++)
+        store_prefetch_object(store, keys[i]);
 }
 
 /* ---- run ---- */
@@ -540,7 +533,6 @@ run_bytes(struct session *session, struct cmd_env *env, struct reply *reply,
     batch.turn_ends =
         ticks_now() + (uint64_t)(int64_t)(ticks_per_us * SESSION_TURN_US);
     for (;;) {
-        const struct cmd_router *router = env->router;
         enum outcome outcome;
         size_t at = 0;
 
@@ -555,8 +547,7 @@ run_bytes(struct session *session, struct cmd_env *env, struct reply *reply,
         parse_batch(session, env, &batch, data + done, size - done);
         if (batch.count > 1) {
             client->flags |= CLIENT_PIPELINED;
-            if (router == NULL || announce_batch(router, &batch))
-                prefetch_batch(env, &batch);
+            prefetch_batch(env, &batch);
         }
         outcome = run_batch(session, env, reply, &batch, &at);
         if (outcome == STOPPED) {

@@ -46,6 +46,22 @@ tests_fuzz_fuzz_acl_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_acl_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_reads
+tests_fuzz_replay_reads_SOURCES = \
+	tests/fuzz/fuzz_reads.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_reads_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_reads_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/reads
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_reads
+tests_fuzz_fuzz_reads_SOURCES = tests/fuzz/fuzz_reads.c
+tests_fuzz_fuzz_reads_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_reads_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_reads_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_glob
 tests_fuzz_replay_glob_SOURCES = \
 	tests/fuzz/fuzz_glob.c \

@@ -64,6 +64,9 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_flush.c \
 	tests/sim/stories/ring_stories_flush_cost.c \
 	tests/sim/stories/ring_stories_forget.c \
+	tests/sim/stories/coord_probe.c \
+	tests/sim/stories/coord_probe.h \
+	tests/sim/stories/ring_stories_holders.c \
 	tests/sim/stories/ring_stories_keys.c \
 	tests/sim/stories/ring_stories_lean.c \
 	tests/sim/stories/ring_stories_leases.c \

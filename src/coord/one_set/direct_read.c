@@ -7,10 +7,9 @@
 #include "coord/quorum.h"
 
 enum {
-    OVERDUE_MS = 50,         /* after the primary's reply */
-    AVOIDED_MS = 2000,       /* a follower that was of no use */
-    NEARBY_AVOIDED_MS = 500, /* the others are in other racks */
-    LEASED_MS = 200,         /* a primary that had a lease is asked alone */
+    OVERDUE_MS = 50,   /* after the primary's reply */
+    AVOIDED_MS = 2000, /* a follower that was of no use */
+    LEASED_MS = 200,   /* a primary that had a lease is asked alone */
 };
 
 /* Return the link to a follower that is no farther away than the primary.

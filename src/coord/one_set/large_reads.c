@@ -48,17 +48,18 @@ count_replies(struct coord *coord, struct buf *list)
     return bytes;
 }
 
-static bool
-is_large(const struct coord *coord, const struct cmd_call *call)
+bool
+large_reads_reach(const struct coord *coord, const struct cmd_call *call,
+                  size_t least)
 {
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
     size_t bytes = 0;
 
     if (call->spec->flags & (CMD_HEAD | CMD_INTERNAL)) return false;
-    for (uint32_t i = 0; i < count && bytes < BUFFER_BUDGET_FROM; i++)
+    for (uint32_t i = 0; i < count && bytes < least; i++)
         bytes += large_values_peek(coord->store, &keys[i]);
-    return bytes >= BUFFER_BUDGET_FROM;
+    return bytes >= least;
 }
 
 bool
@@ -76,7 +77,7 @@ large_reads_must_wait(struct coord *coord, struct op *op,
 
     if (op->serial == reads->held_serial) reads->held_until_ms = 0;
     if (LIKELY(!is_link_full && !is_spent && !is_behind) ||
-        !is_large(coord, call))
+        !large_reads_reach(coord, call, BUFFER_BUDGET_FROM))
         return false;
     if (!is_link_full && !is_behind) {
         reads->held_serial = op->serial;

@@ -30,5 +30,8 @@ bool large_reads_must_wait(struct coord *coord, struct op *op,
                            const struct cmd_call *call);
 /* Call it when a read has got its reply. */
 void large_reads_note(struct coord *coord, const struct op *op);
+/* Return true if the strings that a located call reads have so many bytes. */
+bool large_reads_reach(const struct coord *coord, const struct cmd_call *call,
+                       size_t least);
 
 #endif

@@ -11,17 +11,34 @@
 
 enum { KEYS_MAX = 256 };
 
+struct leased_read {
+    const struct sets *sets;
+    struct peer_read *peer;
+};
+
 /* The turn's time will not do: the process may have stood still since then. */
 static bool
 enter(void *self, struct cmd_call *call)
 {
-    const struct sets *sets = self;
-    int64_t now_ms = read_leases_now_ms(sets);
+    const struct leased_read *read = self;
+    const struct sets *sets = read->sets;
+    int64_t now_ms =
+        read->peer != NULL ? read->peer->arrived_ms : read_leases_now_ms(sets);
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
     for (uint32_t i = 0; i < count; i++) {
         if (!read_leases_cover(sets, keys[i].slot, now_ms)) return false;
+    }
+    if (read->peer != NULL) {
+        uint64_t id = sets->ids[keys->slot];
+        const struct shown_lease *lease = read_leases_of(sets, id);
+        uint64_t commit = lease->commit;
+
+        /* Another thread may just have begun the next generation. */
+        read->peer->shown = lease->id == id
+                                ? (struct position){ring_set_epoch(id), commit}
+                                : (struct position){0};
     }
     lock_yield();
     return true;
@@ -53,37 +70,52 @@ needs_no_transaction(const struct coord *coord, const struct cmd_call *call)
             route_has_one_set(coord, call->keys, call->key_count));
 }
 
-/* Other workers make way only for a slow command that has been admitted. */
-static bool
-is_worth_trying(const struct coord *coord, const struct cmd_call *call)
+static inline bool
+has_leases(const struct coord *coord, const struct cmd_call *call)
 {
-    const struct sets *sets = coord->ordered.sets;
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
 
     if (coord_is_alone(coord)) return false;
     for (uint32_t i = 0; i < count; i++) {
-        if (!read_leases_may_cover(sets, keys[i].slot) ||
-            own_writes_are_in(sets, keys[i].slot) ||
-            (sets->config.workers > 1 &&
-             (!(call->spec->flags & CMD_FAST) ||
-              store_is_locked(call->store, keys[i].slot))))
+        if (!read_leases_may_cover(coord->ordered.sets, keys[i].slot) ||
+            own_writes_are_in(coord->ordered.sets, keys[i].slot))
+            return false;
+    }
+    return !cmd_keys_are_moving(coord->env->shared) &&
+           store_external_count(call->store) == 0;
+}
+
+bool
+leased_read_has_leases(const struct coord *coord, const struct cmd_call *call)
+{
+    return has_leases(coord, call);
+}
+
+/* Other workers make way only for a slow command that has been admitted. */
+static bool
+is_worth_trying(const struct coord *coord, const struct cmd_call *call)
+{
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    for (uint32_t i = 0; coord->ordered.sets->config.workers > 1 && i < count;
+         i++) {
+        if (!(call->spec->flags & CMD_FAST) ||
+            store_is_locked(call->store, keys[i].slot))
             return false;
     }
     return (count == 1 || needs_no_transaction(coord, call)) &&
            call->client->op_largest < BUFFER_BUDGET_FROM / 2 &&
-           !cmd_keys_are_moving(coord->env->shared) &&
-           store_external_count(call->store) == 0 &&
            quorum_allows_lease(coord, call);
 }
 
-bool
-leased_read_run(struct coord *coord, struct cmd_call *call)
+static NOINLINE bool
+execute(struct coord *coord, struct cmd_call *call, struct peer_read *peer)
 {
-    const struct cmd_guard guard = {.enter = enter,
-                                    .leave = leave,
-                                    .self = coord->ordered.sets,
-                                    .lost = lost};
+    struct leased_read read = {coord->ordered.sets, peer};
+    const struct cmd_guard guard = {
+        .enter = enter, .leave = leave, .self = &read, .lost = lost};
     struct cmd_env *env = call->env;
     struct reply *reply = call->reply;
     size_t start = reply->out.used, most = reply->most,
@@ -94,11 +126,16 @@ leased_read_run(struct coord *coord, struct cmd_call *call)
 
     if (!is_worth_trying(coord, call)) return false;
     reply->most = min_u64(most, start + BUFFER_BUDGET_FROM);
+    if (call->spec->route == CMD_ROUTE_SPLIT) {
+        store_prefetch(call->store, call->keys, call->key_count);
+        call->is_in_batch = true; /* so that its keys are not hashed again */
+    }
     call->guard = &guard;
     execution_begin_leased(env->worker);
     has_run = cmd_execute(call, true) == CMD_DONE;
     execution_end_leased();
     call->guard = NULL;
+    call->is_in_batch = false;
     reply->most = most;
     if (UNLIKELY(!has_run)) {
         env->metrics.keyspace_hits = hits;
@@ -109,9 +146,16 @@ leased_read_run(struct coord *coord, struct cmd_call *call)
         call->result = CMD_DONE;
         return false;
     }
-    stat_add(&coord->stats.ops_local);
+    if (peer != NULL && peer->repeats > 0)
+        cmd_batch_repeat(call, peer->repeats, hits, misses);
     stat_add(&coord->stats.reads);
     stat_add(&coord->stats.local_reads);
-    stat_add(&coord->stats.latency[0].counts[0]);
     return true;
+}
+
+bool
+leased_read_run(struct coord *coord, struct cmd_call *call,
+                struct peer_read *peer)
+{
+    return has_leases(coord, call) && execute(coord, call, peer);
 }

@@ -101,16 +101,20 @@ scope_in(const struct execution *exec, const struct local_set *local,
     return (struct rset_scope){0};
 }
 
-static bool
-can_lease_nearby(const struct coord *coord, const struct cmd_call *call,
-                 const struct ring_set *set, uint32_t r)
+bool
+set_scope_can_lease(const struct coord *coord, const struct ring_set *set,
+                    uint32_t slot, uint32_t r, uint32_t scope)
 {
-    uint64_t dc = ring_view_dc(coord->view, coord_self(coord));
+    const struct ring_list *list = owners_of(coord, slot);
+    const struct ring_view *view = coord->view;
     uint32_t near = 0;
 
     for (uint32_t i = 0; i < set->member_count; i++)
-        near += ring_view_dc(coord->view, set->members[i]) == dc;
-    return set->quorum > 1 && near >= r && quorum_allows_lease(coord, call);
+        near += ring_view_dc(view, set->members[i]) ==
+                ring_view_dc(view, view->self);
+    return set->quorum > 1 && r > 1 && near >= r &&
+           (scope == SCOPE_LOCAL ||
+            r >= ring_view_overlap(list->count, ring_view_w(view, list)));
 }
 
 /* Return true if a follower is likely to answer alone, and no less up to date
@@ -119,39 +123,46 @@ static bool
 suits_follower(const struct coord *coord, const struct op *op,
                const struct cmd_call *call, const struct set_route *route)
 {
-    const struct ring_list *list = owners_of(coord, op->touched->slot);
-    const struct ring_view *view = coord->view;
     struct quorum quorum = quorum_of_call(coord, call);
 
     if (quorum.r == 1)
         return quorum.scope != SCOPE_EACH && !op_is_watching(call) &&
                (op_is_batch(op) || !(call->spec->flags & CMD_INTERNAL));
-    return (quorum.scope == SCOPE_LOCAL ||
-            quorum.r >=
-                ring_view_overlap(list->count, ring_view_w(view, list))) &&
-           can_lease_nearby(coord, call, &route->set, quorum.r);
+    return quorum_allows_lease(coord, call) &&
+           set_scope_can_lease(coord, &route->set, op->touched->slot, quorum.r,
+                               quorum.scope);
 }
 
-static uint32_t
-follower_in_rack(const struct coord *coord, const struct op *op,
-                 const struct set_route *route)
+uint32_t
+set_scope_nearest(const struct coord *coord, const struct set_route *route,
+                  uint32_t slot, struct coord_link **links)
 {
-    const struct ring_list *list = owners_of(coord, op->touched->slot);
-    const struct ring_map *map = ring_view_map(coord->view);
-    uint32_t self = coord_self(coord);
+    const struct ring_list *list = owners_of(coord, slot);
+    const struct ring_view *view = coord->view;
+    bool has_neighbour = false;
+    uint32_t count = 0;
 
-    if (ring_map_share_rack(map, self, route->primary)) return RING_NOBODY;
     for (uint32_t i = 0; i < list->count; i++) {
-        uint32_t number = list->owners[(self + i) % list->count];
+        uint32_t number = list->owners[(view->self + i) % list->count];
+        bool is_neighbour =
+            ring_map_share_rack(ring_view_map(view), view->self, number);
+        struct coord_link *link;
 
-        if (number != self && ring_map_share_rack(map, self, number) &&
-            !(ring_view_health(coord->view, number) & PEER_PASSIVE) &&
-            coord_link_is_usable(coord, number) &&
-            coord_link_of(coord_link_to(coord, number))->avoided_until_ms <=
-                coord_now(coord))
-            return number;
+        if (number == view->self || (has_neighbour && !is_neighbour) ||
+            ring_view_dc(view, number) != ring_view_dc(view, view->self) ||
+            (ring_view_health(view, number) & PEER_PASSIVE) ||
+            !coord_link_is_usable(coord, number))
+            continue;
+        link = coord_link_of(coord_link_to(coord, number));
+        if (link->avoided_until_ms > coord_now(coord)) continue;
+        if (is_neighbour && !has_neighbour) count = 0;
+        has_neighbour = is_neighbour;
+        links[count++] = link;
+        if (number != route->primary) continue;
+        links[count - 1] = links[0];
+        links[0] = link;
     }
-    return RING_NOBODY;
+    return count;
 }
 
 uint32_t
@@ -161,16 +172,19 @@ set_scope_reader(struct coord *coord, struct op *op,
     const struct ring_set *set = &route->set;
     uint32_t self = coord_self(coord);
     uint64_t dc = ring_view_dc(coord->view, self);
-    uint32_t nearby;
+    const struct ring_map *map = ring_view_map(coord->view);
+    struct coord_link *nearest[RING_OWNERS_MAX];
 
     if (route->primary == RING_NOBODY || ring_set_member_index(set, self) >= 0)
         return route->primary;
     if (!op_has(op, OP_WAS_NEARBY) && op->touched_count > 0 &&
-        (nearby = follower_in_rack(coord, op, route)) != RING_NOBODY &&
-        suits_follower(coord, op, call, route)) {
+        suits_follower(coord, op, call, route) &&
+        !ring_map_share_rack(map, self, route->primary) &&
+        set_scope_nearest(coord, route, op->touched->slot, nearest) > 0 &&
+        ring_map_share_rack(map, self, nearest[0]->number)) {
         op_mark(op, OP_WAS_NEARBY);
         op->set.direct.is_nearby = true;
-        return nearby;
+        return nearest[0]->number;
     }
     if (ring_view_dc(coord->view, route->primary) == dc ||
         quorum_of_call(coord, call).scope != SCOPE_LOCAL)

@@ -14,7 +14,9 @@
 
 #include "coord/op.h"
 
+struct coord_link;
 struct local_set;
+struct ring_set;
 struct set_route;
 
 /* Return true if the failure detector has given up on owners that the scope of
@@ -27,6 +29,16 @@ bool set_scope_is_lost(const struct coord *coord, const struct op *op,
 uint32_t set_scope_reader(struct coord *coord, struct op *op,
                           const struct cmd_call *call,
                           const struct set_route *route);
+/* Return true if a member in this data centre can hold a lease that replaces a
+ * round of `r` copies of the slot. */
+bool set_scope_can_lease(const struct coord *coord, const struct ring_set *set,
+                         uint32_t slot, uint32_t r, uint32_t scope);
+/* List the slot's other healthy owners in this rack, or else in this data
+ * centre, with the primary first. `links` has room for all. Return their
+ * number. */
+uint32_t set_scope_nearest(const struct coord *coord,
+                           const struct set_route *route, uint32_t slot,
+                           struct coord_link **links);
 
 /* The others need the sets' lock. These two give the op the scope of
  * exec->quorum. The second returns false if it cannot be met now. */

@@ -299,16 +299,16 @@ batch_put(struct coord *coord, struct queue_item *item,
     return true;
 }
 
-bool
-batch_put_part(struct coord *coord, const struct cmd_call *call,
-               struct op *parent, uint32_t at, uint8_t phase)
+struct queue_item *
+batch_new_part(struct coord *coord, const struct cmd_call *call,
+               struct op *parent, uint32_t at)
 {
     struct client *client = wait_track_client(&parent->asker);
     struct queue_item *item;
 
     if (op_args_bytes(call) > COMMAND_BYTES_MAX ||
         (item = batch_new_item(coord, call)) == NULL)
-        return false;
+        return NULL;
     for (uint32_t i = 0; item->is_write && client && i < call->key_count; i++)
         wait_track_note_slot(&client->wrote, call->keys[i].slot);
     item->parent = parent;
@@ -316,6 +316,16 @@ batch_put_part(struct coord *coord, const struct cmd_call *call,
     item->keys = &item->one;
     item->one.slot = call->key.slot;
     item->kind.set = sets_id(coord->ordered.sets, call->key.slot);
+    return item;
+}
+
+bool
+batch_put_part(struct coord *coord, const struct cmd_call *call,
+               struct op *parent, uint32_t at, uint8_t phase)
+{
+    struct queue_item *item = batch_new_part(coord, call, parent, at);
+
+    if (item == NULL) return false;
     item->kind.phase = phase;
     return batch_put(coord, item, &(struct predecessor){0});
 }

@@ -38,6 +38,10 @@ struct predecessor {
 /* Return an item for a located call, or NULL without memory. */
 struct queue_item *batch_new_item(struct coord *coord,
                                   const struct cmd_call *call);
+/* The same for part `at` of an op. Return NULL if it is too large, too. */
+struct queue_item *batch_new_part(struct coord *coord,
+                                  const struct cmd_call *call,
+                                  struct op *parent, uint32_t at);
 /* Send a waiting item in a shared or private batch for item->kind.set. Return
  * false if none can follow its predecessor. */
 bool batch_put(struct coord *coord, struct queue_item *item,

@@ -8,6 +8,7 @@
 #include "coord/proxy.h"
 #include "coord/queue/batch.h"
 #include "coord/queue/client_order.h"
+#include "coord/reads/send.h"
 
 enum { TWINS = 64, READS_BYTES = 2048 };
 
@@ -137,6 +138,7 @@ batching_submit(struct coord *coord)
         if (*at == NULL) coord->ordered.last_unsent = kept;
         send_batch(coord, batch);
     }
+    read_send_all(coord); /* a read in a batch may have passed one of these */
     for (batch = batch_close_all(coord); batch != NULL; batch = kept) {
         kept = batch->next;
         send_batch(coord, batch);

@@ -13,7 +13,8 @@
 static inline bool
 batching_is_due(const struct coord *coord)
 {
-    return coord->items.ready != NULL || coord->ordered.unsent != NULL;
+    return coord->items.ready != NULL || coord->ordered.unsent != NULL ||
+           coord->reads.unsent != NULL;
 }
 
 void batching_submit(struct coord *coord);

@@ -13,6 +13,8 @@
 #include "coord/one_set/sequences.h"
 #include "coord/queue/batch.h"
 #include "coord/queue/ranking.h"
+#include "coord/reads/choice.h"
+#include "coord/reads/send.h"
 #include "replication/host/sets.h"
 
 enum { QUEUE_ITEMS_MAX = 1024, QUEUE_BYTES_MAX = 16 << 20 };
@@ -316,7 +318,8 @@ static bool
 is_consistent(const struct client_queue *queue)
 {
     for (const struct queue_item *item = queue->open; item; item = item->next) {
-        int carriers = (item->batch != NULL) + (item->op != NULL);
+        int carriers =
+            (item->batch != NULL) + (item->op != NULL) + (item->asked != NULL);
 
         if (item->state == QUEUE_SENT && carriers != 1) return false;
         if (item->state == QUEUE_WAITING &&
@@ -358,9 +361,9 @@ client_order_turn(struct coord *coord)
 {
     struct queue_items *items = &coord->items;
 
-    items->turn++;
     for (; items->ready != NULL; items->ready = items->ready->next_ready)
         send_from_cursor(coord, items->ready);
+    items->turn++;
 }
 
 static bool
@@ -433,6 +436,48 @@ becomes_read(struct coord *coord, struct queue_item *item,
 }
 
 bool
+client_order_lets_run(const struct coord *coord, const struct cmd_call *call)
+{
+    const struct client_queue *queue = call->client->ops;
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    if (queue->open == NULL) return true;
+    for (uint32_t i = 0; i < count; i++) {
+        if (queue_item_is_on_slot(coord, queue, keys[i].slot)) return false;
+    }
+    /* After a move, an earlier item may have one of the keys in another slot.
+     */
+    return queue->open->serial > max_u64(queue->fence, queue->may_move) &&
+           queue->move_era == coord->env->shared->move_era &&
+           !(queue->ranks & rank_follows(call->spec->rank));
+}
+
+/* Return true if a new read has left for the holder of a lease. */
+static inline bool
+leaves_for_holder(struct coord *coord, struct queue_item *item,
+                  const struct cmd_call *call)
+{
+    struct predecessor after = {0};
+    const struct queue_key *earlier;
+    struct coord_link *link;
+
+    if (item->is_write || item->follows != 0 ||
+        !read_send_takes(coord, call, item) ||
+        (item->kind.set = set_of(coord, item)) == 0)
+        return false;
+    link = read_choice_of(coord, item->kind.set, item->keys->slot)->link;
+    if (link == NULL || !may_leave(coord, NULL, item, &after) ||
+        after.sequence != 0)
+        return false;
+    /* On another way it could arrive first, and would have to run again. */
+    if ((earlier = queue_key_neighbour(item->keys, false)) != NULL)
+        link = earlier->item->asked;
+    if (link != NULL) read_send_item(coord, link, item);
+    return link != NULL;
+}
+
+bool
 client_order_take(struct coord *coord, struct routing *routing,
                   struct cmd_call *call)
 {
@@ -454,6 +499,7 @@ client_order_take(struct coord *coord, struct routing *routing,
     if (UNLIKELY((era & 1) || era != queue->move_era ||
                  queue->open->serial <= queue->may_move))
         fence_moved_keys(item, era);
+    if (leaves_for_holder(coord, item, call)) return true;
     if (!(UNLIKELY(call->spec->flags & (CMD_NESTS | CMD_INTERNAL)) &&
           becomes_read(coord, item, call)) &&
         (item->is_alone || count > 1) && start_at_once(coord, routing, item))
@@ -464,16 +510,17 @@ client_order_take(struct coord *coord, struct routing *routing,
 
 /* The reads of one batch run in their order. */
 bool
-client_order_accepts(struct queue_item *item, const struct op *op)
+client_order_accepts(struct queue_item *item, const struct read_order *order,
+                     const struct set_batch *batch)
 {
-    struct position shown = op->order.shown;
+    struct position shown = order->shown;
     const struct queue_key *next;
 
     if (item->key_count != 1) return true;
     if (item->has_passed) {
         struct position earliest = shown;
 
-        earliest.index -= min_u64(op->order.span, earliest.index);
+        earliest.index -= min_u64(order->span, earliest.index);
         if (queue_key_neighbour(item->keys, false) != NULL ||
             position_less(earliest, item->least)) {
             item->is_patient = true;
@@ -481,7 +528,7 @@ client_order_accepts(struct queue_item *item, const struct op *op)
         }
     }
     next = queue_key_neighbour(item->keys, true);
-    if (next != NULL && (op->batch == NULL || next->item->batch != op->batch))
+    if (next != NULL && (batch == NULL || next->item->batch != batch))
         next->item->least = shown.index != 0
                                 ? shown
                                 : (struct position){UINT64_MAX, UINT64_MAX};

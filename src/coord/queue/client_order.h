@@ -29,13 +29,20 @@ void client_order_stop(struct client *client);
 /* After a client's call: note which commands must wait for it. */
 void client_order_note_started(const struct cmd_call *call);
 
+/* The client has commands under way. Return true if its located read may take
+ * effect ahead of them, without an item. */
+bool client_order_lets_run(const struct coord *coord,
+                           const struct cmd_call *call);
 /* Queue a client's located call. Return false if the caller is to start it now.
  * If it has keys in a ring, routing->op then carries its item. */
 bool client_order_take(struct coord *coord, struct routing *routing,
                        struct cmd_call *call);
 /* Put the items that may leave into batches. */
 void client_order_turn(struct coord *coord);
-/* `op` has a read's reply. Return false if that read must run again. */
-bool client_order_accepts(struct queue_item *item, const struct op *op);
+/* A read has its reply, from `batch` unless that is NULL. Return false if it
+ * must run again. */
+bool client_order_accepts(struct queue_item *item,
+                          const struct read_order *order,
+                          const struct set_batch *batch);
 
 #endif

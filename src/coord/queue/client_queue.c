@@ -80,8 +80,11 @@ client_queue_behind(void *self, struct client *client, struct bytes text)
     struct client_queue *queue = client->ops;
 
     if (queue->last->spec != NULL) {
+        uint8_t turn = queue->last->turn;
+
         queue->last = queue->last->next = queue_item_new(self);
         queue->last->spec = NULL;
+        queue->last->turn = turn;
         queue->last->state = QUEUE_ANSWERED;
         queue->last->serial = queue->serial;
     }
@@ -120,15 +123,16 @@ detach(struct coord *coord, struct client *client)
     if (queue->first == NULL && !queue->is_due) mem_free(queue);
 }
 
-/* Replies wait for those of batches that left with them, to share a packet. */
+/* Replies wait for those of commands that left with them, to share a packet. */
 static bool
 has_replies(const struct client_queue *queue)
 {
     const struct queue_item *first = queue->first, *open = queue->open;
 
-    return first != open && (open == NULL || open->batch == NULL ||
-                             first->op != NULL || open->turn != first->turn ||
-                             open->serial - first->serial >= GROUP_MAX);
+    return first != open &&
+           (open == NULL || (open->batch == NULL && open->asked == NULL) ||
+            first->op != NULL || open->turn != first->turn ||
+            open->serial - first->serial >= GROUP_MAX);
 }
 
 /* A paused pipeline goes on while its later waves are still under way. A few

@@ -78,16 +78,28 @@ queue_item_append(struct coord *coord, struct queue_item *item,
 }
 
 static inline struct queue_key **
-chain_of(struct coord *coord, const struct queue_item *item, uint32_t slot)
+chain_of(const struct coord *coord, const struct client_queue *queue,
+         uint32_t slot)
 {
-    return &coord->items.newest[(slot + item->queue->salt) % SLOT_COUNT];
+    return &coord->items.newest[(slot + queue->salt) % SLOT_COUNT];
+}
+
+bool
+queue_item_is_on_slot(const struct coord *coord,
+                      const struct client_queue *queue, uint32_t slot)
+{
+    const struct queue_key *key = *chain_of(coord, queue, slot);
+
+    while (key != NULL && key->item->queue != queue)
+        key = key->older;
+    return key != NULL;
 }
 
 static inline void
 link_key(struct coord *coord, struct queue_item *item, struct queue_key *key,
          const struct store_key *from)
 {
-    struct queue_key **newest = chain_of(coord, item, from->slot);
+    struct queue_key **newest = chain_of(coord, item->queue, from->slot);
     struct queue_key *older = *newest;
 
     *key = (struct queue_key){.hash = from->hash, .slot = from->slot};
@@ -131,7 +143,8 @@ queue_item_unlink(struct coord *coord, struct queue_item *item)
         if (key->item == NULL) continue;
         if (key->older != NULL) key->older->newer = key->newer;
         *(key->newer != NULL ? &key->newer->older
-                             : chain_of(coord, item, key->slot)) = key->older;
+                             : chain_of(coord, item->queue, key->slot)) =
+            key->older;
     }
     if (item->key_count > 1) mem_free(item->keys);
     item->key_count = 0;

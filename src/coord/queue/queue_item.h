@@ -3,8 +3,8 @@
  *
  *     WAITING <--> SENT --> ANSWERED
  *
- * A sent item is a member of a batch, or has an op to itself. The parts of MGET
- * and of short commits are items too, but are in no queue.
+ * A sent item is in a batch or a READS frame, or has an op to itself. The parts
+ * of MGET and of short commits are items too, but are in no queue.
  */
 #ifndef COORD_QUEUE_QUEUE_ITEM_H
 #define COORD_QUEUE_QUEUE_ITEM_H
@@ -45,14 +45,16 @@ struct queue_item {
     uint64_t fence;  /* all items up to this serial must be answered first */
     struct position least; /* of a read: what the one before it has shown */
     struct queue_item *next_member;
+    uint32_t number; /* among the reads of `asked` */
 
     /* The rest starts as zero. */
     struct queue_item *next;
     struct client_queue *queue;
     struct op *parent; /* of a part */
     struct set_batch *batch;
-    struct op *op;     /* has the arguments, and keeps the reply */
-    struct user *user; /* as in struct op */
+    struct coord_link *asked; /* see reads/send.h */
+    struct op *op;            /* has the arguments, and keeps the reply */
+    struct user *user;        /* as in struct op */
     const struct cmd_spec
         *sent_as; /* by its client, if one_set/read_only.h has changed `spec` */
     uint32_t script; /* a hash of its name or source */
@@ -125,8 +127,22 @@ void queue_item_append(struct coord *coord, struct queue_item *item,
 void queue_item_link(struct coord *coord, struct queue_item *item,
                      const struct store_key *keys, uint32_t count);
 void queue_item_unlink(struct coord *coord, struct queue_item *item);
+/* Return true if an unanswered item of the queue has the slot. */
+bool queue_item_is_on_slot(const struct coord *coord,
+                           const struct client_queue *queue, uint32_t slot);
 /* Have this turn check if the waiting item, or any later one, may leave. */
 void queue_item_wake(struct coord *coord, struct queue_item *item);
+
+/* Return the size of the largest reply that the item's client has had lately.
+ */
+static inline size_t
+queue_item_expected(const struct queue_item *item)
+{
+    const struct client *client =
+        item->queue != NULL ? item->queue->client : item->parent->asker.client;
+
+    return client != NULL ? client->op_largest : 0;
+}
 
 /* Return true for a script that its declared keys keep in order, so that its
  * connection can go on while it runs across sets. `item` may be NULL. */

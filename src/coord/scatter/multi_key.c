@@ -1,38 +1,50 @@
 /*
- * A small part is an item, and joins a batch at once. Other parts are
- * ordinary commands, and are routed again when they start.
+ * A command has one part for each set. A leased read has one for each node
+ * instead, which still keeps the keys of a set together.
+ *
+ * A small part is an item, and leaves at once. Other parts are ordinary
+ * commands, and are routed again when they start.
  */
 #include "coord/scatter/multi_key.h"
 
 #include "command/attempt.h"
+#include "command/outbox.h"
 #include "coord/execute.h"
+#include "coord/one_set/leased_read.h"
 #include "coord/op.h"
+#include "coord/op_stats.h"
 #include "coord/outcome.h"
 #include "coord/queue/batch.h"
 #include "coord/quorum.h"
+#include "coord/reads/choice.h"
+#include "coord/reads/send.h"
+#include "coord/route.h"
 #include "coord/scatter/parts.h"
 #include "coord/scatter/split_writes.h"
 #include "coord/txn/cross.h"
 #include "replication/host/sets.h"
 
-/* Find or add the part for the slot's set. Return NULL at the limit of parts.
- */
-static struct part *
-part_for(const struct coord *coord, const struct op *op, struct parts *parts,
-         const struct cmd_call *call, uint32_t slot)
+/* Return the node that reads the set's keys under its lease, or RING_NOBODY. */
+static inline uint32_t
+holder_of(struct coord *coord, uint64_t set, uint32_t slot)
 {
-    bool is_shared = op == NULL || !op_has(op, OP_KEY_BY_KEY);
-    uint64_t set = sets_id(coord->ordered.sets, slot);
-    struct part *part;
+    const struct read_choice *choice = read_choice_of(coord, set, slot);
 
-    for (uint32_t i = 0; is_shared && i < parts->count; i++) {
-        if (parts->part[i].set == set) return &parts->part[i];
-    }
-    part = parts_add(parts, RING_NOBODY);
-    if (part == NULL) return NULL;
-    part->set = set;
-    part->db = (uint8_t)call->client->db;
-    return part;
+    if (choice->link != NULL) return choice->link->number;
+    return choice->is_local ? coord_self(coord) : RING_NOBODY;
+}
+
+/* Return parts->count if neither the holder nor the set has a part yet. */
+static inline uint32_t
+find_part(const struct parts *parts, uint64_t set, uint32_t holder)
+{
+    uint32_t at = 0;
+
+    while (at < parts->count &&
+           (holder != RING_NOBODY ? parts->part[at].number != holder
+                                  : parts->part[at].set != set))
+        at++;
+    return at;
 }
 
 static enum join
@@ -48,6 +60,10 @@ split(struct coord *coord, struct op *op, const struct cmd_call *call)
 {
     struct parts *parts =
         parts_new(split_join(call->spec), call->client->proto);
+    bool is_shared = op == NULL || !op_has(op, OP_KEY_BY_KEY);
+    bool is_leased = is_shared && op != NULL && op->asker.item != NULL &&
+                     op->asker.item->key_count > 0 &&
+                     read_send_takes(coord, call, op->asker.item);
     uint32_t i;
 
     for (i = 0; i < call->key_count; i++)
@@ -56,21 +72,69 @@ split(struct coord *coord, struct op *op, const struct cmd_call *call)
     parts->part_of =
         mem_must_array(NULL, call->key_count, sizeof(*parts->part_of));
     for (i = 0; i < call->key_count; i++) {
-        struct part *part =
-            part_for(coord, op, parts, call, call->keys[i].slot);
+        uint32_t slot = call->keys[i].slot;
+        uint64_t set = sets_id(coord->ordered.sets, slot);
+        uint32_t holder = is_leased ? holder_of(coord, set, slot) : RING_NOBODY;
+        uint32_t at = is_shared ? find_part(parts, set, holder) : i;
 
-        if (part == NULL) {
+        if (at == parts->count && parts_add(parts, holder) == NULL) {
             parts_free(parts);
             return NULL;
         }
-        parts->part_of[i] = (uint16_t)(part - parts->part);
+        parts->part[at].set = set;
+        parts->part[at].db = (uint8_t)call->client->db;
+        parts->part_of[i] = (uint16_t)at;
     }
     return parts;
 }
 
-/* Return false if part `at` of coord->op cannot join a batch. */
+/* It runs as the proxy, so that only the whole command is counted. */
 static bool
-batch_part(struct coord *coord, struct op *op, const struct cmd_call *call,
+read_here(struct coord *coord, struct op *op, struct cmd_call call,
+          struct part *part)
+{
+    struct buf *out = &call.reply->out;
+    size_t start = out->used, events = outbox_mark(call.env);
+
+    coord_set_proxy(coord, op->proto, op->db, op->flags, op->own);
+    call.client = &coord->proxy;
+    if (!leased_read_run(coord, &call, NULL)) return false;
+    buf_must_add(&part->reply, out->data + start, out->used - start);
+    out->used = start;
+    if (UNLIKELY(outbox_mark(call.env) > events))
+        outbox_take(call.env, events, &op->outbox);
+    op->spent += op_stats_spent(&call);
+    op->parts->left--;
+    return true;
+}
+
+/* Return false if the call, which is part `at`, cannot be an item. */
+static bool
+send_part(struct coord *coord, struct op *op, const struct cmd_call *call,
+          uint32_t at)
+{
+    struct part *part = &op->parts->part[at];
+    struct queue_item *item;
+    struct link *link;
+
+    if (part->number == RING_NOBODY)
+        return batch_put_part(coord, call, op, at, 0);
+    if (part->number == coord_self(coord) && read_here(coord, op, *call, part))
+        return true;
+    if ((item = batch_new_part(coord, call, op, at)) == NULL) return false;
+    if (part->number != coord_self(coord) &&
+        (link = coord_link_to(coord, part->number)) != NULL) {
+        item->kind.set = part->set;
+        read_send_item(coord, coord_link_of(link), item);
+        return true;
+    }
+    if (!route_has_one_set(coord, call->keys, call->key_count))
+        item->kind.set = 0; /* its op splits it again */
+    return batch_put(coord, item, &(struct predecessor){0});
+}
+
+static bool
+start_part(struct coord *coord, struct op *op, const struct cmd_call *call,
            const struct parts *parts, uint32_t at)
 {
     uint32_t step = (uint32_t)call->spec->key_step;
@@ -91,20 +155,21 @@ batch_part(struct coord *coord, struct op *op, const struct cmd_call *call,
         for (uint32_t k = 0; k < step; k++)
             args[one.arg_count++] = call->args[call->key_args[i] + k];
     }
-    return batch_put_part(coord, &one, op, at, 0);
+    return send_part(coord, op, &one, at);
 }
 
-/* Start the first parts in batches, and give the others their arguments. */
+/* Start the first parts as items, and give the others their arguments. */
 static void
 fill_parts(struct coord *coord, struct op *op, const struct cmd_call *call,
            struct parts *parts)
 {
     if (op->asker.item != NULL && !op_has(op, OP_KEY_BY_KEY)) {
         while (parts->next < parts->count &&
-               batch_part(coord, op, call, parts, parts->next))
+               start_part(coord, op, call, parts, parts->next))
             parts->next++;
     }
-    for (uint32_t i = 0; i < call->key_count; i++) {
+    for (uint32_t i = 0; parts->next < parts->count && i < call->key_count;
+         i++) {
         struct part *part = &parts->part[parts->part_of[i]];
 
         if (parts->part_of[i] < parts->next) continue;
@@ -118,6 +183,7 @@ static struct outcome
 run_split(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
     size_t start = call->reply->out.used;
+    struct outcome outcome;
     struct parts *parts;
 
     if ((call->arg_count - 1) % (uint32_t)call->spec->key_step != 0) {
@@ -136,8 +202,9 @@ run_split(struct coord *coord, struct routing *routing, struct cmd_call *call)
         parts_free(parts);
         return outcome_wait(routing->op, RETRY_MS);
     }
+    outcome = op_scatter(coord, routing->op, parts);
     fill_parts(coord, routing->op, call, parts);
-    return op_scatter(coord, routing->op, parts);
+    return outcome;
 }
 
 static bool

@@ -165,25 +165,26 @@ join_any(const struct parts *parts, uint64_t dice, struct buf *out)
 static size_t
 element_bytes(struct bytes text, size_t at)
 {
-    const char *from = text.data + at, *end;
-    int64_t size;
+    enum { DIGITS_MAX = 10 };
+    size_t end = at + 1, size = 0;
 
-    if (at >= text.size) return 0;
-    end = memchr(from, '\n', text.size - at);
-    if (end == NULL || end - from < 2) return 0;
-    if (from[0] == '_') return (size_t)(end - from) + 1;
-    if (from[0] != '$') return 0;
-    if (!number_parse_int(bytes_of(from + 1, (size_t)(end - from) - 2), &size))
+    if (at + 3 > text.size) return 0;
+    if (text.data[at] == '_') return 3;
+    if (text.data[at] != '$') return 0;
+    if (text.data[end] == '-') return at + 5 <= text.size ? 5 : 0;
+    for (; end < text.size && end - at <= DIGITS_MAX &&
+           (uint8_t)(text.data[end] - '0') <= 9;
+         end++)
+        size = size * 10 + (size_t)(text.data[end] - '0');
+    if (end == at + 1 || end + size + 4 > text.size || text.data[end] != '\r')
         return 0;
-    if (size < 0) return (size_t)(end - from) + 1;
-    if ((uint64_t)size + 2 > text.size - at - (size_t)(end - from) - 1)
-        return 0;
-    return (size_t)(end - from) + 1 + (size_t)size + 2;
+    return end + size + 4 - at;
 }
 
 static void
 join_values(struct parts *parts, struct buf *out)
 {
+    size_t bytes = 0;
     uint32_t i;
 
     for (i = 0; i < parts->count; i++) {
@@ -192,7 +193,9 @@ join_values(struct parts *parts, struct buf *out)
 
         parts->part[i].at =
             end != NULL ? (size_t)(end - reply->data) + 1 : reply->used;
+        bytes += reply->used;
     }
+    buf_must_reserve(out, bytes);
     buf_must_printf(out, "*%u\r\n", parts->key_count);
     for (i = 0; i < parts->key_count; i++) {
         struct part *part = &parts->part[parts->part_of[i]];

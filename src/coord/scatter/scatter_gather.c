@@ -177,6 +177,19 @@ scatter_gather_collect(struct op *parent, uint32_t at, struct bytes reply,
     return outcome_none();
 }
 
+struct outcome
+scatter_gather_end_item(struct coord *coord, struct queue_item *item,
+                        struct bytes reply, uint32_t spent)
+{
+    struct outcome outcome;
+
+    if (reply.size == 0) return outcome_wait(op_for_item(coord, item), 0);
+    outcome = scatter_gather_collect(item->parent, (uint32_t)item->serial,
+                                     reply, spent);
+    queue_item_free(coord, item);
+    return outcome;
+}
+
 static struct outcome
 join_failed(struct op *op, const struct part *failed)
 {

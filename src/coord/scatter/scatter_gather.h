@@ -19,6 +19,12 @@ WARN_UNUSED struct outcome scatter_gather_collect(struct op *parent,
                                                   uint32_t at,
                                                   struct bytes reply,
                                                   uint32_t spent);
+/* The same for a part that is an item, and free that. Without a reply, it
+ * starts again with an op of its own. */
+WARN_UNUSED struct outcome scatter_gather_end_item(struct coord *coord,
+                                                   struct queue_item *item,
+                                                   struct bytes reply,
+                                                   uint32_t spent);
 /* All parts have finished: reply, fail, or wait for another round. */
 WARN_UNUSED struct outcome scatter_gather_join(struct coord *coord,
                                                struct op *op);

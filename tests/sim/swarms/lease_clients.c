@@ -19,6 +19,7 @@ enum kind {
     EXEC_GET,
     GET_FLUSHED,
     INCR,
+    INCR_AND_GET,
     EXEC_INCR,
     SET_OR_FLUSH
 };
@@ -28,15 +29,16 @@ static const struct request {
     const char *text;
     uint32_t weight, keys;
 } requests[] = {
-    [GET] = {"get A\n", 44, 1},
-    [GET_TWICE] = {"get A\nget A\n", 5, 2},
+    [GET] = {"get A\n", 39, 1},
+    [GET_TWICE] = {"get A\nget A\n", 10, 2},
     [MGET] = {"mget A B\n", 12, 2},
     [SCRIPT] = {"eval_ro \"return redis.call('get', 'A')\" 1 B\n", 1, 1},
     [STRICT_GET] = {"kula.quorum mode strict\nget A\nreset\n", 2, 1},
     [WATCHED_GET] = {"watch B\nget A\nunwatch\n", 2, 1},
     [EXEC_GET] = {"multi\nget A\nexec\n", 2, 1},
     [GET_FLUSHED] = {"select 1\nget flushed\nselect 0\n", 22, 1},
-    [INCR] = {"incr A\n", 8, 1},
+    [INCR] = {"incr A\n", 6, 1},
+    [INCR_AND_GET] = {"incr A\nget A\n", 2, 2},
     [EXEC_INCR] = {"multi\nincr A\nincr B\nexec\n", 2, 2},
     [SET_OR_FLUSH] = {"", 0, 1},
 };
@@ -47,6 +49,18 @@ roll(const struct lease_clients *all, uint32_t below)
     return (uint32_t)rng_below(sim_rng(all->world->sim), below);
 }
 
+static bool
+repeats_key(uint32_t kind)
+{
+    return kind == GET_TWICE || kind == INCR_AND_GET;
+}
+
+static bool
+writes_key(uint32_t kind, uint32_t at)
+{
+    return kind >= INCR && (kind != INCR_AND_GET || at == 0);
+}
+
 /* ---- The oracle ---- */
 
 static void
@@ -54,14 +68,16 @@ check_version(struct lease_client *client, uint32_t at, uint64_t version)
 {
     struct lease_clients *all = client->all;
     struct lease_key *key = &all->keys[client->keys[at]];
-    uint64_t least = client->least[at] + (client->kind >= INCR);
+    uint64_t least = client->least[at] + writes_key(client->kind, at);
 
     if (client->kind == GET_FLUSHED && version == 0)
         version = least + least % 2;
     if (version >= least && version <= key->sent) {
         key->shown = max_u64(key->shown, version);
-        if (client->kind == GET_TWICE) client->least[1] = version;
-    } else if (all->has_clock_fault && !client->is_strict) {
+        if (repeats_key(client->kind)) client->least[1] = version;
+    } else if (all->has_clock_fault &&
+               (!client->is_strict ||
+                (client->kind == INCR_AND_GET && at == 1))) {
         all->stale++;
     } else {
         ordered_fail(all->world,
@@ -141,11 +157,11 @@ choose_request(struct lease_client *client)
         kind = GET;
     keys[0] = roll(all, LEASE_COUNTERS);
     keys[1] = (keys[0] + 1 + roll(all, LEASE_COUNTERS - 1)) % LEASE_COUNTERS;
-    if (kind == GET_TWICE) keys[1] = keys[0];
+    if (repeats_key(kind)) keys[1] = keys[0];
     if (kind == GET_FLUSHED || kind == SET_OR_FLUSH) keys[0] = FLUSHED;
     for (uint32_t i = 0; i < requests[kind].keys; i++) {
         client->least[i] = all->keys[keys[i]].shown;
-        all->keys[keys[i]].sent += kind >= INCR;
+        all->keys[keys[i]].sent += writes_key(kind, i);
     }
     client->kind = kind;
     client->is_strict = kind >= STRICT_GET && kind != GET_FLUSHED;

@@ -1,0 +1,183 @@
+#include "coord/reads/answers.h"
+
+#include "coord/dispatch.h"
+#include "coord/op_stats.h"
+#include "coord/queue/client_order.h"
+#include "coord/queue/client_queue.h"
+#include "coord/reads/choice.h"
+#include "coord/reads/send.h"
+#include "coord/replies.h"
+#include "coord/scatter/scatter_gather.h"
+#include "resp/quorum_error.h"
+
+enum { POSTPONED_MAX = 1024 }; /* on a link; each reply searches them */
+
+/* Remove the item after `previous`, or the first if that is NULL. */
+static inline struct queue_item *
+remove_item(struct coord *coord, struct read_list *list,
+            struct queue_item *previous)
+{
+    struct queue_item **at = previous ? &previous->next_member : &list->first;
+    struct queue_item *item = *at;
+
+    *at = item->next_member;
+    if (*at == NULL) list->last = previous;
+    if (previous == NULL) list->since_ms = coord_now(coord);
+    list->count--;
+    coord->reads.unanswered--;
+    return item;
+}
+
+/* Without a reply, the item is returned. */
+static inline void
+end_item(struct op_tally *tally, struct queue_item *item,
+         const struct read_answer *answer)
+{
+    const struct read_order order = {.shown = answer->shown};
+    struct coord *coord = tally->coord;
+
+    ASSERT(item->state == QUEUE_SENT && item->asked != NULL);
+    item->asked = NULL;
+    if (item->queue == NULL) {
+        dispatch(coord, scatter_gather_end_item(coord, item, answer->reply,
+                                                answer->spent));
+    } else if (answer->reply.size == 0 ||
+               !client_order_accepts(item, &order, NULL)) {
+        stat_add(&coord->stats.retries);
+        client_queue_return(coord, item);
+    } else {
+        op_stats_count_item(tally, item, answer->reply, answer->spent);
+        client_queue_answer(coord, item, answer->reply);
+    }
+}
+
+/* Return false if the answers are malformed. */
+static bool
+take_frame(struct op_tally *tally, struct coord_link *from, uint32_t number,
+           struct wire_reader *in)
+{
+    struct link_reads *reads = &from->reads;
+    struct read_list *asked = &reads->asked, *postponed = &reads->postponed;
+    struct coord *coord = tally->coord;
+    struct read_answer answer;
+
+    for (; !wire_is_done(in); number++) {
+        if (!read_take_answer(in, &answer) ||
+            (int32_t)(reads->number - reads->frame_reads - number) <= 0)
+            return false;
+        while (asked->first != NULL && asked->first->number == number) {
+            struct queue_item *item = remove_item(coord, asked, NULL);
+
+            if (asked->first != NULL) PREFETCH_WRITE(asked->first->next_member);
+            if (answer.fate == READ_UNLEASED)
+                read_choice_drop(coord, item->kind.set, from);
+            if (answer.fate == READ_DONE || answer.fate == READ_RETURNED ||
+                postponed->count >= POSTPONED_MAX) {
+                end_item(tally, item, &answer);
+            } else {
+                read_send_list(coord, postponed, postponed->last, item);
+            }
+        }
+    }
+    return true;
+}
+
+/* Only a reply with a quorum stands. This node may reach owners that the other
+ * does not, and may have written there. */
+static bool
+take_postponed(struct op_tally *tally, struct read_list *list, uint32_t number,
+               uint8_t status, struct read_answer answer)
+{
+    struct queue_item *previous = NULL, *item = list->first, *next;
+    size_t bytes = 0;
+
+    if (status == SET_READ &&
+        !replies_take_position(&answer.reply, &answer.shown))
+        return false;
+    if ((status != SET_READ && status != REPLY_DONE) ||
+        reply_is_quorum_error(answer.reply))
+        answer.reply.size = 0;
+    for (; item != NULL && item->number != number; item = item->next_member)
+        previous = item;
+    for (; item != NULL && item->number == number; item = next) {
+        next = item->next_member;
+        end_item(tally, remove_item(tally->coord, list, previous), &answer);
+        /* Each asker gets a copy, so a large value is read in turns. */
+        bytes += answer.reply.size;
+        if (bytes > READ_REPLIES_BYTES_MAX) answer.reply.size = 0;
+    }
+    return true;
+}
+
+void
+read_answers_take(struct coord *coord, struct link *link,
+                  const struct frame *frame)
+{
+    struct wire_reader in = wire_reader(frame->payload);
+    uint32_t number = (uint32_t)(frame->request_id >> 32);
+    struct coord_link *from = coord_link_of(link);
+    uint8_t status = wire_u8(&in);
+    struct op_tally tally;
+    bool is_valid;
+
+    if (status == REPLY_WAITING) return;
+    op_stats_begin(coord, &tally);
+    is_valid =
+        (uint32_t)frame->request_id == READ_ID_FRAME
+            ? take_frame(&tally, from, number, &in)
+            : take_postponed(&tally, &from->reads.postponed, number, status,
+                             (struct read_answer){.spent = frame->duration,
+                                                  .reply = wire_rest(&in)});
+    op_stats_end(&tally);
+    if (!is_valid) link_break(link, "malformed reply to a READS frame");
+}
+
+static void
+return_all(struct coord *coord, struct read_list *list)
+{
+    struct op_tally tally;
+
+    read_send_all(coord); /* an open frame refers to its items */
+    read_choice_reset(coord);
+    op_stats_begin(coord, &tally);
+    while (list->first != NULL)
+        end_item(&tally, remove_item(coord, list, NULL),
+                 &(struct read_answer){.fate = READ_RETURNED});
+}
+
+/* The time counts from the list's last progress. A node that only has a long
+ * queue must not get its reads a second time. */
+static void
+check_list(struct coord *coord, struct coord_link *link, struct read_list *list)
+{
+    int64_t due_ms = list->since_ms + READ_OVERDUE_MS;
+
+    if (list->first == NULL) return;
+    if (due_ms <= coord_now(coord)) {
+        stat_add(&coord->stats.hedged_reads);
+        link->avoided_until_ms = coord_now(coord) + NEARBY_AVOIDED_MS;
+        return_all(coord, list);
+    } else if (due_ms < coord->reads.overdue_ms) {
+        coord->reads.overdue_ms = due_ms;
+    }
+}
+
+void
+read_answers_check_overdue(struct coord *coord)
+{
+    coord->reads.overdue_ms = coord_now(coord) + READ_OVERDUE_MS;
+    for (struct coord_link *link = coord->links; link; link = link->next) {
+        check_list(coord, link, &link->reads.postponed);
+        check_list(coord, link, &link->reads.asked);
+    }
+}
+
+void
+read_answers_link_lost(struct coord *coord, struct link *link)
+{
+    struct link_reads *reads = &coord_link_of(link)->reads;
+
+    return_all(coord, &reads->postponed);
+    return_all(coord, &reads->asked);
+    buf_deinit(&reads->frame);
+}

@@ -1,0 +1,61 @@
+/*
+ * state.h - what this folder adds to a coordinator and to its links.
+ */
+#ifndef COORD_READS_STATE_H
+#define COORD_READS_STATE_H
+
+#include "base/buf.h"
+#include "ring/map.h"
+
+/* Items in the order of their numbers. Equal reads share a number. */
+struct read_list {
+    struct queue_item *first, *last;
+    uint32_t count;
+    int64_t since_ms; /* when `first` became the first */
+};
+
+struct link_reads {
+    struct read_list asked, postponed;
+    uint64_t turn;   /* in which this node was last chosen */
+    uint32_t number; /* of the next read */
+
+    /* The frame that is being filled. */
+    struct buf frame;
+    uint64_t frame_serial; /* unique in the worker */
+    uint32_t frame_reads;
+    size_t frame_bytes; /* with the expected replies */
+    struct coord_link *next_unsent;
+};
+
+/* Where the leased reads of one set go. */
+struct read_choice {
+    uint64_t set, turn;
+    struct coord_link *link;  /* in that turn; NULL: to no other node */
+    bool is_member, is_local; /* this node is one, and has a lease */
+    uint8_t recent_turns;     /* with reads */
+    uint8_t holder_count;
+    struct coord_link *holders[RING_OWNERS_MAX]; /* the default is first */
+    uint64_t era;                                /* in which they were found */
+    int64_t found_ms;
+};
+
+struct reads {
+    /* choice.c */
+    struct read_choice *choices; /* owned; by the set's index */
+    uint32_t choice_count;
+    uint64_t turn, era;
+
+    /* send.c */
+    struct coord_link *unsent;
+    uint64_t frames;
+    struct read_twin { /* the latest read of some slots */
+        uint64_t frame_serial;
+        struct queue_item *item;
+        size_t at; /* in that frame */
+    } twins[256];
+
+    uint32_t unanswered; /* items in all lists */
+    int64_t overdue_ms;  /* no list is overdue earlier */
+};
+
+#endif

@@ -1,0 +1,20 @@
+#include "sim/stories/coord_probe.h"
+
+#include "coord/coord_link.h"
+
+uint64_t
+coord_probe_ops_used(const struct coord *coord)
+{
+    uint64_t sum = 0;
+
+    for (uint32_t i = 0; i < coord->pool_count; i++)
+        sum += coord->pool[i]->id >> 32;
+    return sum;
+}
+
+void
+coord_probe_end_avoidance(struct coord *coord)
+{
+    for (struct coord_link *to = coord->links; to != NULL; to = to->next)
+        to->avoided_until_ms = 0;
+}

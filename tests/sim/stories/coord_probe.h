@@ -1,0 +1,15 @@
+/*
+ * coord_probe.h - look inside a coordinator. A story cannot include its state,
+ * whose names clash with those of ring_client.h.
+ */
+#ifndef SIM_COORD_PROBE_H
+#define SIM_COORD_PROBE_H
+
+#include "coord/coord.h"
+
+/* Return a number that grows with each use of an op. */
+uint64_t coord_probe_ops_used(const struct coord *coord);
+/* Let reads return to nodes that were slow. */
+void coord_probe_end_avoidance(struct coord *coord);
+
+#endif

@@ -180,12 +180,26 @@ CASE(holders, large_values_arrive_whole)
 CASE(holders, a_late_answer_is_given_to_no_other_read)
 {
     begin(8207);
-    sim_pause(sim, holder, sim_now_ms(sim) + 200);
+    sim_slow(sim, holder, asker, 80);
     sim_say(sim, asker, 0, "GET key\r\n");
     hears(1, OLD);
     coord_probe_end_avoidance(coord_of(asker));
-    (void)sim_run_for(sim, 110);
+    coord_changed(coord_of(asker));
     sim_say(sim, asker, 0, "GET {key}2\r\n");
     hears(1, NIL);
+    sim_free(sim);
+}
+
+/* The holder returns the large GET, which then sees a later write. */
+CASE(holders, a_read_does_not_go_back_behind_a_returned_one)
+{
+    begin(8208);
+    SAYS(sim, owners[0], "SETRANGE key 1999999 x", ":2000000\r\n");
+    earn_leases("STRLEN key");
+    sim_slow(sim, asker, holder, 15);
+    sim_say(sim, asker, 0, "GET key\r\nSTRLEN key\r\n");
+    (void)sim_run_for(sim, 22);
+    SAYS(sim, owners[0], "SET key new", "+OK\r\n");
+    hears(2, NEW ":3\r\n");
     sim_free(sim);
 }

@@ -180,7 +180,7 @@ CASE(holders, large_values_arrive_whole)
 CASE(holders, a_late_answer_is_given_to_no_other_read)
 {
     begin(8207);
-    sim_slow(sim, holder, asker, 80);
+    sim_slow(sim, holder, asker, 60);
     sim_say(sim, asker, 0, "GET key\r\n");
     hears(1, OLD);
     coord_probe_end_avoidance(coord_of(asker));

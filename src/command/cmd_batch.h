@@ -97,8 +97,11 @@ bool cmd_batch_screen(struct cmd_call *call,
 /* The handlers of KULA.BATCH and KULA.BATCH_RO. */
 void cmd_batch_run_writes(struct cmd_call *call);
 void cmd_batch_run_reads(struct cmd_call *call);
-/* Count the further askers of a read that has just run, also towards its key's
- * frequency. `hits` and `misses` are the keyspace counters from before it. */
+/* Count the further askers of a read that has just run. `hits` and `misses` are
+ * the keyspace counters from before it. */
+void cmd_batch_count_repeats(struct metrics *metrics, uint32_t repeats,
+                             uint64_t hits, uint64_t misses);
+/* The same, and also towards its key's frequency. It locks the slot. */
 void cmd_batch_repeat(struct cmd_call *one, uint32_t repeats, uint64_t hits,
                       uint64_t misses);
 

@@ -237,15 +237,20 @@ cmd_batch_run_writes(struct cmd_call *call)
 }
 
 void
-cmd_batch_repeat(struct cmd_call *one, uint32_t repeats, uint64_t hits,
-                 uint64_t misses)
+cmd_batch_count_repeats(struct metrics *metrics, uint32_t repeats,
+                        uint64_t hits, uint64_t misses)
 {
-    struct metrics *metrics = &one->env->metrics;
-
     metric_add(&metrics->keyspace_hits,
                (metric_get(&metrics->keyspace_hits) - hits) * repeats);
     metric_add(&metrics->keyspace_misses,
                (metric_get(&metrics->keyspace_misses) - misses) * repeats);
+}
+
+void
+cmd_batch_repeat(struct cmd_call *one, uint32_t repeats, uint64_t hits,
+                 uint64_t misses)
+{
+    cmd_batch_count_repeats(&one->env->metrics, repeats, hits, misses);
     if ((one->client->flags & (CLIENT_LFU | CLIENT_NO_TOUCH)) != CLIENT_LFU)
         return;
     store_lock(one->store, one->key.slot);

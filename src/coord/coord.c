@@ -357,7 +357,7 @@ static struct outcome
 handle_frame(struct coord *coord, struct link *link, const struct frame *frame)
 {
     switch (frame->type) {
-    case FRAME_REQUEST: return proxy_request(coord, link, frame);
+    case FRAME_REQUEST: return proxy_request(coord, link, frame, 0);
     case FRAME_READS: read_serve(coord, link, frame); break;
     case FRAME_REPLY:
         if (!read_answers_match(frame))

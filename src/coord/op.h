@@ -48,6 +48,7 @@ struct asker {
     struct op *parent; /* the op that this one is a part of */
     uint32_t part;
     uint8_t hops;      /* how often the command was forwarded */
+    uint8_t repeats;   /* further clients of that peer that share a read */
     int64_t rested_ms; /* see route_may_pass_on() */
     int64_t deadline_ms;
 };

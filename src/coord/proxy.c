@@ -195,7 +195,8 @@ take_set(struct op_set *set, const struct request_set *from)
 }
 
 struct outcome
-proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
+proxy_request(struct coord *coord, struct link *link, const struct frame *frame,
+              uint8_t repeats)
 {
     struct wire_reader reader = wire_reader(frame->payload);
     struct request_set set = request_read_set(&reader);
@@ -246,6 +247,7 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame)
     routing.asker = (struct asker){
         .link = link,
         .request_id = frame->request_id,
+        .repeats = repeats,
         .hops = (uint8_t)(head.hops + 1),
         .rested_ms = coord_now(coord) + HOPS_REST_MS,
         .deadline_ms = coord_now(coord) + frame->timeout_ms - age,

@@ -15,8 +15,10 @@ bool proxy_make_call(struct coord *coord, uint32_t arg_count,
                      struct cmd_call *call);
 /* Start the op's command from its kept arguments. */
 WARN_UNUSED struct outcome proxy_run_op(struct coord *coord, struct op *op);
-/* Handle REQUEST. A malformed frame breaks the link. */
+/* Handle REQUEST. A malformed frame breaks the link. `repeats` is as in struct
+ * asker. */
 WARN_UNUSED struct outcome proxy_request(struct coord *coord, struct link *link,
-                                         const struct frame *frame);
+                                         const struct frame *frame,
+                                         uint8_t repeats);
 
 #endif

@@ -142,6 +142,9 @@ static enum cmd_result
 execute(struct execution *exec, struct cmd_call *call)
 {
     const struct cmd_guard guard = {enter, leave, exec, lost, extend, true};
+    struct metrics *metrics = &call->env->metrics;
+    uint64_t hits = metric_get(&metrics->keyspace_hits);
+    uint64_t misses = metric_get(&metrics->keyspace_misses);
     enum cmd_result result;
 
     if (!op_is_batch(exec->op)) {
@@ -154,6 +157,9 @@ execute(struct execution *exec, struct cmd_call *call)
     call->guard = &guard;
     result = cmd_execute(call, true);
     call->guard = NULL;
+    /* The sets are locked again, so the key cannot be touched for them. */
+    if (exec->op->asker.repeats > 0)
+        cmd_batch_count_repeats(metrics, exec->op->asker.repeats, hits, misses);
     return result;
 }
 

@@ -65,7 +65,7 @@ struct queue_item {
     uint8_t rank;    /* enum rank */
     uint8_t follows; /* a bit for each rank that it must not overtake */
     bool rides; /* it left before the replies of those, behind their request */
-    bool is_extra; /* admission.h does not count it: one_set/ranking.h */
+    bool is_extra; /* admission.h does not count it: ranking.h */
     bool is_write, is_silent;
     bool is_alone;     /* it needs a private batch */
     bool was_held;     /* behind an earlier item */
@@ -80,7 +80,7 @@ struct client_queue {
     struct queue_item *open;       /* the first that is not answered */
     struct queue_item *held;       /* the first that has had to wait */
     struct queue_item *cursor;     /* the first that may be able to leave now */
-    struct queue_item *unlocks[2]; /* latest first; one_set/ranking.c */
+    struct queue_item *unlocks[2]; /* latest first; ranking.c */
     uint64_t last_script;          /* a hash of its name */
     struct client_queue *next_ready, *next_due;
     uint64_t serial, fence; /* of the last item */
@@ -103,7 +103,7 @@ struct client_queue {
 struct queue_items {
     struct queue_key **newest; /* owned; of each chain */
     struct queue_item *spare;  /* owned */
-    uint32_t *locks;           /* owned; one_set/ranking.c; NULL until needed */
+    uint32_t *locks;           /* owned; ranking.c; NULL until needed */
     size_t spare_bytes;
     int64_t spare_until_ms;
     uint32_t unanswered; /* in all queues */

@@ -11,6 +11,7 @@
 #include "resp/quorum_error.h"
 
 enum { POSTPONED_MAX = 1024 }; /* on a link; each reply searches them */
+enum { OVERDUE_CHECKS = 5 };
 
 /* Remove the item after `previous`, or the first if that is NULL. */
 static inline struct queue_item *
@@ -22,7 +23,7 @@ remove_item(struct coord *coord, struct read_list *list,
 
     *at = item->next_member;
     if (*at == NULL) list->last = previous;
-    if (previous == NULL) list->since_ms = coord_now(coord);
+    if (previous == NULL) list->checks = 0;
     list->count--;
     coord->reads.unanswered--;
     return item;
@@ -70,7 +71,7 @@ take_frame(struct op_tally *tally, struct coord_link *from, uint32_t number,
 
             if (asked->first != NULL) PREFETCH_WRITE(asked->first->next_member);
             if (answer.fate == READ_UNLEASED)
-                read_choice_drop(coord, item->kind.set, from);
+                read_choice_drop(coord, answer.shown.index, from);
             if (answer.fate == READ_DONE || answer.fate == READ_RETURNED ||
                 postponed->count >= POSTPONED_MAX) {
                 end_item(tally, item, &answer);
@@ -145,30 +146,26 @@ return_all(struct coord *coord, struct read_list *list)
                  &(struct read_answer){.fate = READ_RETURNED});
 }
 
-/* The time counts from the list's last progress. A node that only has a long
- * queue must not get its reads a second time. */
-static void
-check_list(struct coord *coord, struct coord_link *link, struct read_list *list)
+/* A node that only has a long queue must not get its reads a second time, so
+ * progress ends the count. A long turn of this worker is only one check. */
+static bool
+returns_overdue(struct coord *coord, struct read_list *list)
 {
-    int64_t due_ms = list->since_ms + READ_OVERDUE_MS;
-
-    if (list->first == NULL) return;
-    if (due_ms <= coord_now(coord)) {
-        stat_add(&coord->stats.hedged_reads);
-        link->avoided_until_ms = coord_now(coord) + NEARBY_AVOIDED_MS;
-        return_all(coord, list);
-    } else if (due_ms < coord->reads.overdue_ms) {
-        coord->reads.overdue_ms = due_ms;
-    }
+    if (list->first == NULL || ++list->checks < OVERDUE_CHECKS) return false;
+    stat_add(&coord->stats.hedged_reads);
+    return_all(coord, list);
+    return true;
 }
 
 void
 read_answers_check_overdue(struct coord *coord)
 {
-    coord->reads.overdue_ms = coord_now(coord) + READ_OVERDUE_MS;
+    coord->reads.overdue_ms = coord_now(coord) + READ_CHECK_MS;
     for (struct coord_link *link = coord->links; link; link = link->next) {
-        check_list(coord, link, &link->reads.postponed);
-        check_list(coord, link, &link->reads.asked);
+        /* These may only wait for a key, which says nothing of the node. */
+        (void)returns_overdue(coord, &link->reads.postponed);
+        if (returns_overdue(coord, &link->reads.asked))
+            link->avoided_until_ms = coord_now(coord) + NEARBY_AVOIDED_MS;
     }
 }
 

@@ -92,9 +92,10 @@ void
 read_choice_drop(struct coord *coord, uint64_t set,
                  const struct coord_link *link)
 {
-    struct read_choice *choice = &coord->reads.choices[ring_set_index(set)];
+    struct read_choice *choice;
 
-    ASSERT(ring_set_index(set) < coord->reads.choice_count);
+    if (ring_set_index(set) >= coord->reads.choice_count) return;
+    choice = &coord->reads.choices[ring_set_index(set)];
     for (uint32_t i = 0; i < choice->holder_count; i++) {
         if (choice->holders[i] != link) continue;
         choice->holders[i] = choice->holders[--choice->holder_count];

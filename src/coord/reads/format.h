@@ -29,7 +29,7 @@ enum { READ_REPLIES_BYTES_MAX = 1 << 20 };
 enum read_fate {
     READ_DONE,
     READ_POSTPONED, /* its slot is busy, or its reply is large */
-    READ_UNLEASED,  /* postponed too, and the set's next reads would be */
+    READ_UNLEASED,  /* the same for lack of a lease; the index is that set */
     READ_RETURNED,  /* it has not run, and gets no further reply */
 };
 

@@ -74,15 +74,11 @@ void
 read_send_list(struct coord *coord, struct read_list *list,
                struct queue_item *previous, struct queue_item *item)
 {
-    struct queue_item **at = &list->first;
+    struct queue_item **at =
+        list->count++ > 0 ? &previous->next_member : &list->first;
 
-    if (list->count++ > 0) {
-        at = &previous->next_member;
-    } else {
-        list->since_ms = coord_now(coord);
-    }
     if (coord->reads.unanswered++ == 0)
-        coord->reads.overdue_ms = coord_now(coord) + READ_OVERDUE_MS;
+        coord->reads.overdue_ms = coord_now(coord) + READ_CHECK_MS;
     item->next_member = *at;
     *at = item;
     if (item->next_member == NULL) list->last = item;

@@ -6,8 +6,7 @@
 
 #include "coord/coord_link.h"
 
-/* Reads leave a node that has answered none for so long. */
-enum { READ_OVERDUE_MS = 50 };
+enum { READ_CHECK_MS = 10 }; /* for overdue reads */
 
 /* Return true if the located call may go in READS. `item` was made of it. */
 bool read_send_takes(const struct coord *coord, const struct cmd_call *call,

@@ -81,6 +81,16 @@ take_group(const struct coord *coord, struct wire_reader *in,
     return true;
 }
 
+static uint64_t
+unleased_set(const struct sets *sets, const struct cmd_call *call)
+{
+    for (uint32_t i = 0; i < call->key_count; i++) {
+        if (!read_leases_may_cover(sets, call->keys[i].slot))
+            return sets->ids[call->keys[i].slot];
+    }
+    return sets->ids[call->key.slot];
+}
+
 static enum read_fate
 run(struct coord *coord, struct service *service,
     const struct read_request *read)
@@ -105,7 +115,9 @@ run(struct coord *coord, struct service *service,
         return READ_RETURNED;
     service->postponed[service->postponed_count++] =
         (struct postponed){*read, service->count};
-    return leased_read_has_leases(coord, call) ? READ_POSTPONED : READ_UNLEASED;
+    if (leased_read_has_leases(coord, call)) return READ_POSTPONED;
+    service->peer.shown.index = unleased_set(coord->ordered.sets, call);
+    return READ_UNLEASED;
 }
 
 static void
@@ -151,7 +163,7 @@ start_postponed(struct coord *coord, struct link *link,
                                READ_ID_POSTPONED);
     frame.timeout_ms = (uint32_t)coord->timeout_ms;
     frame.payload = buf_bytes(&payload);
-    dispatch(coord, proxy_request(coord, link, &frame));
+    dispatch(coord, proxy_request(coord, link, &frame, read->repeats));
     buf_deinit(&payload);
 }
 

@@ -11,7 +11,7 @@
 struct read_list {
     struct queue_item *first, *last;
     uint32_t count;
-    int64_t since_ms; /* when `first` became the first */
+    uint32_t checks; /* for overdue reads, since `first` became the first */
 };
 
 struct link_reads {
@@ -55,7 +55,7 @@ struct reads {
     } twins[256];
 
     uint32_t unanswered; /* items in all lists */
-    int64_t overdue_ms;  /* no list is overdue earlier */
+    int64_t overdue_ms;  /* when to check them next */
 };
 
 #endif

@@ -124,7 +124,6 @@ send_part(struct coord *coord, struct op *op, const struct cmd_call *call,
     if ((item = batch_new_part(coord, call, op, at)) == NULL) return false;
     if (part->number != coord_self(coord) &&
         (link = coord_link_to(coord, part->number)) != NULL) {
-        item->kind.set = part->set;
         read_send_item(coord, coord_link_of(link), item);
         return true;
     }

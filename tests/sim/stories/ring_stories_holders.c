@@ -91,7 +91,7 @@ CASE(holders, a_read_keeps_its_database_and_protocol)
 /* The other follower has a lease too, so the write waits for it. */
 CASE(holders, a_read_of_a_busy_slot_is_sent_once)
 {
-    uint64_t ops, holder_ops;
+    uint64_t ops, holder_ops, hits;
 
     begin(8203);
     for (uint32_t i = 0; i < 8; i++)
@@ -102,10 +102,13 @@ CASE(holders, a_read_of_a_busy_slot_is_sent_once)
     (void)sim_run_for(sim, 8);
     ops = ops_used(asker);
     holder_ops = ops_used(holder);
+    hits = sim_node(sim, holder)->workers->env->metrics.keyspace_hits;
     sim_say(sim, asker, 0, "GET key\r\nGET key\r\n");
     hears(2, NEW NEW);
     cr_expect(ops_used(asker) == ops);
     cr_expect(ops_used(holder) == holder_ops + 1);
+    cr_expect(sim_node(sim, holder)->workers->env->metrics.keyspace_hits ==
+              hits + 2);
     sim_free(sim);
 }
 
@@ -201,5 +204,18 @@ CASE(holders, a_read_does_not_go_back_behind_a_returned_one)
     (void)sim_run_for(sim, 22);
     SAYS(sim, owners[0], "SET key new", "+OK\r\n");
     hears(2, NEW ":3\r\n");
+    sim_free(sim);
+}
+
+CASE(holders, a_stalled_asker_does_not_blame_the_holder)
+{
+    begin(8209);
+    sim_slow(sim, asker, holder, 4);
+    sim_pause(sim, holder, sim_now_ms(sim) + 70);
+    sim_say(sim, asker, 0, "GET key\r\n");
+    (void)sim_run_for(sim, 5);
+    sim_pause(sim, asker, sim_now_ms(sim) + 60);
+    hears(1, OLD);
+    cr_expect(coord_stats(coord_of(asker))->hedged_reads == 0);
     sim_free(sim);
 }

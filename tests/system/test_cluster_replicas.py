@@ -1,5 +1,7 @@
 """cluster-replica-port, announced addresses, and what follows a change."""
 
+import itertools
+
 import pytest
 from redis.crc import key_slot
 
@@ -34,8 +36,10 @@ def lists_replicas(ring):
 
 @pytest.fixture(scope="module")
 def ring(tmp_path_factory):
-    with lasting_ring(tmp_path_factory.mktemp("replicas"), 4) as ring:
+    with lasting_ring(tmp_path_factory.mktemp("replicas"), 5) as ring:
         enable(*ring), enable_replica(*ring)
+        for index, node in enumerate(ring):
+            node.options += ["--rack", f"z{index % 3}"]
         agree(ring.start())
         wait_for(lambda: lists_replicas(ring), "the replicas")
         ring[0].client().mset(DATA)
@@ -105,6 +109,17 @@ def test_a_replica_reads_and_scans_its_masters_slots(ring):
             assert call("INCR", key) == error
         call("READWRITE")
         assert call("GET", key) == error
+
+
+def test_another_masters_replica_redirects_reads(ring):
+    port, row = next((node.replica_port, row) for row in slots(ring[0])
+                     for node in ring
+                     if node.replica_port not in [each[1] for each in row[3:]])
+    key = next(key for key in map(str, itertools.count())
+               if row[0] <= key_slot(key.encode()) <= row[1])
+    wait_for(lambda: wire(port, "any", "READONLY").call("GET", key)
+             == moved(key, row[2][1]))
+    assert wire(port, "redis-py", "READONLY").call("GET", key) is None
 
 
 def test_a_shard_subscriber_is_redirected_and_counts_once(ring):

@@ -9,7 +9,7 @@
  *   - it fails when a node that it knows only from MOVED names a new node.
  *
  * So after each change, a connection gets a MOVED that names this node's
- * replica port, even for a slot of this node: a new primary may have all slots.
+ * replica port, for one of its own slots.
  * Another client takes that for a failover, which the replica's MOVED undoes.
  *
  * Without that port the replica has to be an alias: another spelling of a
@@ -130,7 +130,7 @@ choose_reload(const struct cmd_call *call, uint32_t slot,
         *reload = RELOAD_AT_ALIAS;
     } else if (cluster_compat_has_replica_port(shared)) {
         *reload = RELOAD_AT_REPLICA;
-        return !shards_has(shared->shards->unreplicated, slot);
+        return !shards_has(shared->shards->foreign, slot);
     }
     return true;
 }
@@ -154,6 +154,30 @@ cluster_compat_reloads(const struct cmd_call *call, uint32_t slot)
     return reload;
 }
 
+static bool
+has_slots(const struct shards *shards)
+{
+    for (uint32_t word = 0; word < SLOT_COUNT / 64; word++) {
+        if (atomic_load(&shards->foreign[word]) != UINT64_MAX) return true;
+    }
+    return false;
+}
+
+/* If a MOVED names the master that redis-py already has for the slot, older
+ * versions demote it, and SCAN skips it. So a former replica forwards their
+ * reads, unless it is about to go. Version 4 gives no name. */
+static bool
+may_demote_master(const struct cmd_call *call)
+{
+    const struct client *client = call->client;
+
+    return (client->flags & CLIENT_AT_REPLICA) &&
+           (client->flags & CLIENT_READONLY) &&
+           !(call->spec->flags & CMD_WRITE) &&
+           (client->lib_name == NULL || is_library(client, "redis-py")) &&
+           has_slots(call->env->shared->shards);
+}
+
 bool
 cluster_compat_redirects(const struct cmd_call *call, uint32_t slot)
 {
@@ -161,6 +185,7 @@ cluster_compat_redirects(const struct cmd_call *call, uint32_t slot)
     int64_t changed_ms = atomic_load(&call->env->shared->shards->changed_ms);
     int64_t now_ms = call->env->now_ms;
 
+    if (may_demote_master(call)) return false;
     if (!may_be_phpredis(call)) return true;
     /* The node from which it would reload may not know of the change yet. */
     if (has_aliases(call) && now_ms < changed_ms + SHARD_SETTLE_MS)

@@ -158,6 +158,7 @@ check_replicas(const struct bytes *words, uint32_t count,
         return bad(why, ERR_SYNTAX, bytes_of("", 0),
                    "is not a number of copies");
     }
+    if (count == 1 && bytes_is_nocase(words[0], "auto")) return ERR_OK;
     has_names =
         count > 1 || (words[0].size > 0 &&
                       memchr(words[0].data, ':', words[0].size) != NULL);

@@ -8,14 +8,16 @@ struct copies {
     int64_t total, most; /* in all data centres, and in one */
 };
 
-/* Each word of `replicas` ends with a count of one digit. */
+/* Each word of `replicas` ends with a count of one digit. `auto` counts as 3.
+ */
 static struct copies
 count_copies(const struct settings *settings)
 {
     char *text = settings_text(settings, SETTING_REPLICAS);
+    bool is_auto = bytes_is_nocase(bytes_str(text), "auto");
     struct copies copies = {0};
 
-    for (const char *at = text; *at != '\0'; at++) {
+    for (const char *at = is_auto ? "3" : text; *at != '\0'; at++) {
         if (at[1] != ' ' && at[1] != '\0') continue;
         copies.total += *at - '0';
         if (*at - '0' > copies.most) copies.most = *at - '0';

@@ -22,6 +22,14 @@ ring_quorum(const struct ring_view *view)
     };
 }
 
+static inline struct quorum
+meant_by(const struct ring_view *view, struct quorum as_set)
+{
+    as_set.r = ring_view_meant(view, as_set.r);
+    as_set.w = ring_view_meant(view, as_set.w);
+    return as_set;
+}
+
 /* Whose conditional-writes setting applies to a command's keys. */
 struct safety {
     bool by_ring; /* the ring's, to some key */
@@ -31,17 +39,18 @@ struct safety {
 /* Return the strictest quorum of the keys. */
 static struct quorum
 prefix_quorum(const struct prefixes *prefixes, const struct cmd_call *call,
-              struct quorum ring, struct safety *safety)
+              const struct ring_view *view, struct safety *safety)
 {
     uint32_t count, i;
     const struct store_key *keys = cmd_located_keys(call, &count);
-    struct quorum all = ring;
+    struct quorum ring = ring_quorum(view), all = ring;
 
     safety->by_ring = false;
     for (i = 0; i < count; i++) {
         const struct prefix_rule *rule = prefixes_find(prefixes, keys[i].name);
         struct quorum one =
-            rule != NULL ? quorum_over(rule->quorum, ring) : ring;
+            rule != NULL ? quorum_over(meant_by(view, rule->quorum), ring)
+                         : ring;
 
         all = i == 0 ? one : quorum_strictest(all, one);
         safety->by_ring |=
@@ -84,8 +93,8 @@ quorum_of_call(const struct coord *coord, const struct cmd_call *call)
     struct safety safety = {.by_ring = true};
 
     if (UNLIKELY(prefixes != NULL))
-        quorum = prefix_quorum(prefixes, call, quorum, &safety);
-    quorum = quorum_over(call->client->quorum, quorum);
+        quorum = prefix_quorum(prefixes, call, coord->view, &safety);
+    quorum = quorum_over(meant_by(coord->view, call->client->quorum), quorum);
     if (((is_safe && safety.by_ring) || safety.by_rule) &&
         (call->spec->flags & CMD_WRITE) &&
         write_class_of(call->spec, call->args, call->arg_count) ==

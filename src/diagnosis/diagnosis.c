@@ -301,6 +301,7 @@ is_indispensable(const struct diagnosis_input *input,
     uint32_t live = 0, i;
 
     if (!is_failed_owner(input, member)) return false;
+    if (replicas->is_auto) wanted = RING_AUTO_COPIES;
     for (i = 0; i < replicas->dc_count; i++)
         if (replicas->dcs[i].dc == member->dc) wanted = replicas->dcs[i].count;
     for (i = 0; i < input->member_count; i++) {
@@ -617,8 +618,8 @@ check_quorums(struct writer *writer)
     uint32_t slots = ring_map_slot_count(input->map);
 
     if (quorums->w < 2 || copies < 2) return;
-    if (input->replicas->dc_count <= 1 && quorums->r > 1 &&
-        quorums->r + quorums->w <= copies) {
+    if (input->replicas->dc_count <= 1 && !input->replicas->is_auto &&
+        quorums->r > 1 && quorums->r + quorums->w <= copies) {
         buf_must_printf(&writer->text,
                         "With %u copies, read-quorum %u and write-quorum %u do "
                         "not overlap, so a read can miss an acknowledged "

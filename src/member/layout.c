@@ -11,6 +11,7 @@ enum {
     FLAG_LEAVING = 2,
     FLAG_TARGET_RANGES = 4,
     FLAG_PRIOR_RANGES = 8,
+    COUNT_IS_AUTO = 64, /* added to N */
 };
 
 static void
@@ -171,7 +172,8 @@ put_replicas(struct buf *out, const struct ring_replicas *replicas)
 {
     uint32_t i;
 
-    wire_put_u8(out, (uint8_t)replicas->count);
+    wire_put_u8(out, (uint8_t)(replicas->count |
+                               (replicas->is_auto ? COUNT_IS_AUTO : 0)));
     wire_put_u8(out, (uint8_t)replicas->dc_count);
     for (i = 0; i < replicas->dc_count; i++) {
         wire_put_u64(out, replicas->dcs[i].dc);
@@ -284,10 +286,13 @@ take_between(struct wire_reader *reader, uint32_t least, uint32_t most)
 static void
 take_replicas(struct wire_reader *reader, struct ring_replicas *replicas)
 {
-    uint32_t total, i;
+    uint32_t count = wire_u8(reader), total, i;
 
-    replicas->count = take_between(reader, 0, RING_OWNERS_MAX);
-    replicas->dc_count = take_between(reader, 0, RING_DCS_MAX);
+    replicas->is_auto = count >= COUNT_IS_AUTO + RING_AUTO_COPIES;
+    replicas->count = replicas->is_auto ? count - COUNT_IS_AUTO : count;
+    reader->is_bad |= replicas->count > RING_OWNERS_MAX;
+    replicas->dc_count =
+        take_between(reader, 0, replicas->is_auto ? 0 : RING_DCS_MAX);
     for (i = 0; i < replicas->dc_count; i++) {
         replicas->dcs[i].dc = wire_u64(reader);
         replicas->dcs[i].count = take_between(reader, 1, RING_OWNERS_MAX);

@@ -70,7 +70,7 @@ struct member_facts {
     uint64_t keys, memory_bytes, ops_per_s;
 };
 
-enum { MEMBER_GAUGES = 8 };
+enum { MEMBER_GAUGES = 10 };
 
 /* Further addresses for cluster clients; all zero below feature level 7. */
 struct member_cluster {

@@ -40,6 +40,8 @@ struct ring_view {
 
     /* Settings, as in effect. */
     _Atomic uint32_t read_quorum, write_quorum;
+    /* With `replicas auto`, the most owners that a slot has; otherwise 0. */
+    _Atomic uint32_t auto_copies;
     /* read-lease-ms, or 0 below level 6 or with an explicit read-quorum */
     _Atomic uint32_t lease_ms;
     _Atomic bool is_strict;           /* quorum-mode strict */
@@ -79,6 +81,25 @@ ring_view_may_inherit(const struct ring_view *view, uint32_t number)
 {
     return (ring_view_health(view, number) &
             (PEER_REACHABLE | PEER_RETURNING)) == PEER_REACHABLE;
+}
+
+/* With `replicas auto`, an R or W is set as for three copies: 2 is a majority,
+ * and more is all. Return the copies that it means now. 0 stays 0. */
+static inline uint8_t
+ring_view_meant(const struct ring_view *view, uint32_t as_set)
+{
+    uint32_t copies = as_set < 2 ? 0 : view->auto_copies;
+
+    if (copies <= RING_AUTO_COPIES) return (uint8_t)as_set;
+    return (uint8_t)(as_set == 2 ? copies / 2 + 1 : copies);
+}
+
+/* The reverse, for a request that names its own R or W. */
+static inline uint8_t
+ring_view_as_set(const struct ring_view *view, uint32_t meant)
+{
+    return (uint8_t)(meant > 2 && meant <= ring_view_meant(view, 2) ? 2
+                                                                    : meant);
 }
 
 /* Cap a quorum at the number of owners. */

@@ -207,7 +207,8 @@ spares_key(const void *context, struct bytes key)
     const struct prefix_rule *rule =
         w > 0 && prefixes != NULL ? prefixes_find(prefixes, key) : NULL;
 
-    return rule != NULL && rule->quorum.w != 0 && rule->quorum.w <= w;
+    return rule != NULL && rule->quorum.w != 0 &&
+           ring_view_meant(ring->view, rule->quorum.w) <= w;
 }
 
 /* Return the largest W below the ring's that the silent members can meet. */

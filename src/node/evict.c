@@ -498,7 +498,9 @@ evict_tick(struct worker *worker)
 
     for (i = 1; i < evictions->fellow_end; i++)
         evictions->fellows[i].credit /= 2;
-    store_step_limit(worker->node->shared.store);
+    /* A division may meet a lowered limit without any eviction. */
+    if (!worker->node->shared.awaits_division)
+        store_step_limit(worker->node->shared.store);
     warn_of_low_limit(worker->node->ring);
     if (atomic_load(&evictions->stale_ticks) > 0)
         atomic_fetch_sub(&evictions->stale_ticks, 1);

@@ -432,9 +432,11 @@ struct ring {
     _Atomic bool is_changed; /* members have: make a new map */
     _Atomic bool is_active;  /* workers coordinate; stays */
     _Atomic bool has_old_prefixes;
-    _Atomic bool is_twin;    /* another process has this id; stays */
-    _Atomic uint32_t epoch;  /* rises with the map and with anybody's health */
-    _Atomic uint32_t roster; /* rises with the members */
+    _Atomic bool has_surplus; /* see topology/crowding.h */
+    _Atomic uint8_t crowding; /* this node's level, as last reported */
+    _Atomic bool is_twin;     /* another process has this id; stays */
+    _Atomic uint32_t epoch;   /* rises with the map and with anybody's health */
+    _Atomic uint32_t roster;  /* rises with the members */
     _Atomic uint32_t calls[RING_NUMBERS]; /* links that it has dialled */
     _Atomic uint32_t active_count;        /* workers whose coord/ is active */
     _Atomic uint64_t ceiling;             /* as saved */

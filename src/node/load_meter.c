@@ -146,6 +146,25 @@ count_space(uint64_t *gauges, uint64_t used, uint64_t capacity)
         max_u64(gauges[SCALE_MEMORY], min_u64(100, used * 100 / capacity));
 }
 
+/* Free cells count as room. They are what a division leaves behind, and the
+ * store gathers them before it evicts. */
+struct crowding_memory
+load_meter_memory(const struct cmd_shared *shared)
+{
+    const struct store *store = shared->store;
+    int64_t limit = settings_int(shared->settings, SETTING_MAXMEMORY);
+    int64_t data = store_data_bytes(store);
+    int64_t room = limit - (store_used_bytes(store) - data);
+    struct store_stats stats;
+
+    store_stats(store, &stats);
+    data -= (int64_t)(stats.heap_bytes - stats.object_bytes);
+    if (room < 1) room = 1;
+    return (struct crowding_memory){
+        .held_bytes = (data > 0 ? (uint64_t)data : 0) + store_disk_bytes(store),
+        .room_bytes = limit > 0 ? (uint64_t)room : 0};
+}
+
 /*
  * Memory pressure is how close the node is to refusing writes. A node that
  * evicts, or can move values to disk, fills any amount of memory by design, so
@@ -158,10 +177,14 @@ measure_storage(const struct cmd_shared *shared, uint64_t *gauges)
     bool evicts = policy_evicts_some(store);
     bool has_log = atomic_load(&shared->log) != NULL;
     uint64_t disk = disk_limit_capacity(shared->settings), on_disk;
+    struct crowding_memory memory = load_meter_memory(shared);
     struct store_stats stats;
 
     if (store_is_overfull(store)) gauges[GAUGE_FLAGS] |= FLAG_OVERFULL;
     store_stats(store, &stats);
+    gauges[GAUGE_HELD] = memory.held_bytes;
+    gauges[GAUGE_ROOM] = memory.room_bytes;
+    if (stats.evicted > 0) gauges[GAUGE_FLAGS] |= FLAG_HAS_EVICTED;
     gauges[GAUGE_DATA] = stats.object_bytes + stats.table_bytes;
     gauges[GAUGE_PAYLOAD] =
         has_log ? info_live_bytes(store) : stats.object_bytes;

@@ -4,8 +4,9 @@
 #ifndef NODE_LOAD_METER_H
 #define NODE_LOAD_METER_H
 
-#include "base/base.h"
+#include "topology/crowding.h"
 
+struct cmd_shared;
 struct worker;
 
 /* All zero is the initial state. */
@@ -18,5 +19,7 @@ struct load_meter {
 /* Fill in the gauges of CPU, traffic and storage. Worker 0, once a second. */
 void load_meter_read(struct load_meter *meter, const struct worker *worker,
                      uint64_t *gauges);
+/* Cheap enough for every turn of any worker. */
+struct crowding_memory load_meter_memory(const struct cmd_shared *shared);
 
 #endif

@@ -784,7 +784,8 @@ paused_until_ms(const struct worker *worker)
         atomic_load_explicit(&shared->pause_until_ms, memory_order_relaxed);
 
     if (until_ms > worker->env->now_ms) return until_ms;
-    if (messages_holds_back(worker) || readiness_is_reconnecting(worker))
+    if (shared->awaits_division || messages_holds_back(worker) ||
+        readiness_is_reconnecting(worker))
         return worker->env->now_ms + 1;
     /* its thread may be done with the next segment at any time */
     return log != NULL && (log_delays_writes(log) || log_makes_room(log) ||

@@ -118,6 +118,7 @@ ring_turn_end(struct worker *worker)
     }
     bus_check(worker);
     catch_up(worker);
+    topology_host_turn(worker);
     if (worker->index == 0) {
         evict_ship(worker);
         sickness_host_turn(worker);

@@ -67,9 +67,13 @@ read_config(const struct ring *ring)
         .has_trials = cmd_has_level(&ring->node->shared, FEATURE_LEVEL_6),
         .min_nodes = (uint32_t)max_u64(
             (uint64_t)ring_setting(ring, SETTING_SCALE_MIN_NODES),
-            ring_replicas_total(&ring->replicas)),
+            ring->replicas.is_auto ? RING_AUTO_COPIES
+                                   : ring_replicas_total(&ring->replicas)),
         .max_nodes = (uint32_t)ring_setting(ring, SETTING_SCALE_MAX_NODES),
         .copies = ring_replicas_total(&ring->replicas),
+        .is_auto = ring->replicas.is_auto,
+        .undivided_sizes =
+            copies_by_size(ring->members, topology_load(ring->topology)),
         .window_ms = ring_setting(ring, SETTING_SCALE_WINDOW) * 1000,
         .cooldown_ms = ring_setting(ring, SETTING_SCALE_COOLDOWN) * 1000,
         .hook_timeout_ms =

@@ -268,9 +268,24 @@ majority_with(const struct ring *ring, const struct ring_map *map)
     const struct layout *layout = members_layout(ring->members);
     uint64_t most = majority_of_replicas(&ring->replicas);
 
+    if (layout != NULL && layout->replicas.dc_count == 0 &&
+        layout->prior_replicas.dc_count == 0)
+        return majority_of_map(map, &layout->replicas);
     if (layout != NULL)
         most = max_u64(most, majority_of_replicas(&layout->prior_replicas));
     return (uint32_t)min_u64(most, majority_of_map(map, &ring->replicas));
+}
+
+/* Quorums keep the meaning of `auto` until a change to a number has ended. */
+static uint32_t
+auto_copies_with(const struct ring *ring, const struct ring_map *map)
+{
+    const struct layout *layout = members_layout(ring->members);
+
+    if (layout == NULL ||
+        !(layout->replicas.is_auto || layout->prior_replicas.is_auto))
+        return 0;
+    return majority_span(map, &layout->replicas);
 }
 
 /* Step 3. False: there is none. */
@@ -280,7 +295,7 @@ take_map(struct worker *worker, const struct standing *now)
     struct ring *ring = worker->node->ring;
     struct ring_view *view = ring->view;
     struct ring_map *from = atomic_load(&view->map), *to;
-    uint32_t majority = ring->majority;
+    uint32_t majority = ring->majority, auto_copies = 0;
 
     if (from == NULL) set_first_phase(worker, now->is_alone);
     ring_enter(worker, NULL);
@@ -289,12 +304,17 @@ take_map(struct worker *worker, const struct standing *now)
      * could reach quorums that do not overlap theirs. */
     if (to != NULL && from != NULL && ring_map_hash(from) != ring_map_hash(to))
         members_flush(ring->members);
-    if (to != NULL) ring->majority = majority_with(ring, to);
+    if (to != NULL) {
+        ring->majority = majority_with(ring, to);
+        auto_copies = auto_copies_with(ring, to);
+    }
     ring_leave(worker);
     if (to == NULL) return from != NULL;
     /* No command may see more owners together with the smaller quorums. */
+    if (auto_copies > view->auto_copies) quorums_follow_auto(ring, auto_copies);
     if (ring->majority > majority) quorums_apply(ring);
     atomic_store_explicit(&view->map, to, memory_order_release);
+    if (auto_copies < view->auto_copies) quorums_follow_auto(ring, auto_copies);
     ring_retire_map(ring, from);
     placement_host_follow(worker);
     sets_host_follow(worker);

@@ -5,13 +5,18 @@
 
 #include "base/memory.h"
 #include "member/layout.h"
+#include "node/admin/control.h"
 #include "node/admin/events.h"
 #include "node/colocation/placement_host.h"
 #include "node/inside.h"
+#include "node/load_meter.h"
 #include "node/sentinel_host.h"
 #include "node/sets_host.h"
 #include "node/settings/quorums.h"
 #include "node/shard_view.h"
+#include "replication/host/sets.h"
+
+#include <stdio.h>
 
 static void
 record_event(void *self, enum topology_source source, const char *action,
@@ -57,6 +62,16 @@ log_text(void *self, const char *line)
     ring_log(self, line);
 }
 
+/* A node that is loading has no tick that would end the delay. */
+static void
+delay_writes(void *self, bool is_on)
+{
+    struct cmd_shared *shared = &((struct ring *)self)->node->shared;
+
+    is_on = is_on && !shared->is_loading;
+    if (shared->awaits_division != is_on) shared->awaits_division = is_on;
+}
+
 /* Once there is a layout, it overrides the `replicas` directive. */
 static void
 adopt_replicas(struct ring *ring)
@@ -71,8 +86,9 @@ adopt_replicas(struct ring *ring)
 void
 topology_host_start(struct ring *ring)
 {
-    const struct topology_effects effects = {record_event, log_text, ring,
-                                             record_placement, rouse_mover};
+    const struct topology_effects effects = {record_event, log_text,
+                                             ring,         record_placement,
+                                             rouse_mover,  delay_writes};
     char *name = settings_text(ring->node->shared.settings, SETTING_NODE_NAME);
 
     members_set_profile(
@@ -106,6 +122,84 @@ has_local_quorums(const struct ring *ring)
            (scope == SCOPE_LOCAL && atomic_load(&ring->home_dc) != 0);
 }
 
+/* A surplus lasts until the division has ended and its keys are freed. */
+static bool
+has_surplus(const struct ring *ring)
+{
+    const struct layout *layout = members_layout(ring->members);
+
+    if (layout == NULL || !layout->replicas.is_auto) return false;
+    return ring->view->auto_copies > RING_AUTO_COPIES ||
+           layout->replicas.count > RING_AUTO_COPIES ||
+           (ring->has_surplus &&
+            (layout->current != NULL || sets_status(ring->sets)->has_strays));
+}
+
+static void
+report_memory(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct crowding_memory memory = load_meter_memory(&worker->node->shared);
+
+    ring->crowding = (uint8_t)crowding_level_of(memory);
+    topology_note_memory(ring->topology, memory, ring->has_surplus,
+                         worker->env->now_ms);
+}
+
+void
+topology_host_turn(struct worker *worker)
+{
+    const struct ring *ring = worker->node->ring;
+
+    if (!ring->has_surplus || crowding_level_of(load_meter_memory(
+                                  &worker->node->shared)) <= ring->crowding)
+        return;
+    ring_enter(worker, NULL);
+    report_memory(worker);
+    ring_leave(worker);
+}
+
+void
+topology_host_explain(const struct ring *ring, const struct layout *layout,
+                      char text[TOPOLOGY_TEXT_BYTES])
+{
+    const struct copies_load *load = topology_load(ring->topology);
+
+    text[0] = '\0';
+    if (layout == NULL || !cmd_has_level(&ring->node->shared, FEATURE_LEVEL_7))
+        return;
+    if (layout->replicas.is_auto) {
+        struct copies_choice choice =
+            copies_choose(ring->members, layout, load);
+
+        (void)snprintf(text, TOPOLOGY_TEXT_BYTES, "%s%s",
+                       choice.count != layout->replicas.count
+                           ? "waiting to change to "
+                           : "",
+                       copies_explain(choice.reason));
+    } else if (copies_would_help(ring->members, layout, load)) {
+        (void)snprintf(text, TOPOLOGY_TEXT_BYTES,
+                       "a copy on every node would serve more of this traffic; "
+                       "run 'kula-ctl replicas auto'");
+    }
+}
+
+void
+topology_host_status(struct ring *ring, struct reply *reply)
+{
+    char text[TOPOLOGY_TEXT_BYTES] = "";
+    bool is_auto = false;
+
+    if (ring != NULL) {
+        lock_take(&ring->lock);
+        is_auto = ring->replicas.is_auto;
+        topology_host_explain(ring, members_layout(ring->members), text);
+        lock_drop(&ring->lock);
+    }
+    control_put_text(reply, "replicas_mode", is_auto ? "auto" : "fixed");
+    control_put_text(reply, "replicas_note", text);
+}
+
 void
 topology_host_tick(struct worker *worker)
 {
@@ -115,7 +209,8 @@ topology_host_tick(struct worker *worker)
         .now_ms = worker->env->now_ms,
         .replace_after_ms = ring_setting(ring, SETTING_REPLACE_AFTER) * 1000,
         .node_timeout_ms = ring->node_timeout_ms,
-        .read_quorum = atomic_load(&ring->view->read_quorum),
+        .r_as_set = (uint32_t)ring_setting(ring, SETTING_READ_QUORUM),
+        .w_as_set = (uint32_t)ring_setting(ring, SETTING_WRITE_QUORUM),
         .write_quorum = atomic_load(&ring->view->write_quorum),
         .home_dc = atomic_load(&ring->home_dc),
         .has_local_quorums = has_local_quorums(ring),
@@ -124,11 +219,16 @@ topology_host_tick(struct worker *worker)
         .is_safe_by_majority = quorums_are_safe(ring, 1) &&
                                !quorums_are_safe(ring, RING_OWNERS_MAX),
         .may_use_ranges = cmd_has_level(&worker->node->shared, FEATURE_LEVEL_5),
+        .may_choose_copies =
+            cmd_has_level(&worker->node->shared, FEATURE_LEVEL_7),
         .is_stopping = node_is_stopping(worker->node),
     };
     bool is_busy;
 
     if (map == NULL || atomic_load(&worker->node->shared.is_loading)) return;
+    if (ring_setting(ring, SETTING_AUTOSCALE) == AUTOSCALE_YES)
+        input.load.memory_high =
+            (uint64_t)ring_setting(ring, SETTING_SCALE_MEMORY_HIGH);
     input.map_epoch = ring_map_epoch(map);
     ring_enter(worker, NULL);
     is_busy = topology_is_busy(ring->topology);
@@ -136,6 +236,8 @@ topology_host_tick(struct worker *worker)
     if (is_busy && input.map_epoch != 0)
         input.progress = measure_progress(ring, input.now_ms);
     ring_enter(worker, NULL);
+    ring->has_surplus = has_surplus(ring);
+    report_memory(worker);
     topology_tick(ring->topology, &input);
     adopt_replicas(ring);
     ring_leave(worker);

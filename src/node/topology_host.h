@@ -7,6 +7,7 @@
 #include "topology/topology.h"
 
 struct node;
+struct reply;
 struct ring;
 struct worker;
 
@@ -14,6 +15,14 @@ struct worker;
 void topology_host_start(struct ring *ring);
 /* Call on worker 0 in every tick, without the ring lock. */
 void topology_host_tick(struct worker *worker);
+/* Call on every worker at the end of a turn, likewise. */
+void topology_host_turn(struct worker *worker);
+/* Say what `replicas auto` has chosen and why, or recommend it for the layout.
+ * The text may be empty. Needs the ring lock. */
+void topology_host_explain(const struct ring *ring, const struct layout *layout,
+                           char text[TOPOLOGY_TEXT_BYTES]);
+/* Add the two pairs of KULA.STATUS about that. `ring` may be NULL. */
+void topology_host_status(struct ring *ring, struct reply *reply);
 /* Return true if the ring has removed this node. Call after the workers end. */
 bool topology_host_is_removed(const struct node *node);
 

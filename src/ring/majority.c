@@ -36,8 +36,7 @@ most_in_one_dc(const struct ring_map *map, const struct ring_list *list)
 }
 
 uint32_t
-majority_of_map(const struct ring_map *map,
-                const struct ring_replicas *replicas)
+majority_span(const struct ring_map *map, const struct ring_replicas *replicas)
 {
     uint64_t most = 0;
 
@@ -49,5 +48,12 @@ majority_of_map(const struct ring_map *map,
             max_u64(most, replicas->dc_count == 0 ? list->count
                                                   : most_in_one_dc(map, list));
     }
-    return majority_of(most);
+    return (uint32_t)most;
+}
+
+uint32_t
+majority_of_map(const struct ring_map *map,
+                const struct ring_replicas *replicas)
+{
+    return majority_of(majority_span(map, replicas));
 }

@@ -16,5 +16,8 @@ uint32_t majority_of_replicas(const struct ring_replicas *replicas);
  * falls only after the surplus ones have gone. */
 uint32_t majority_of_map(const struct ring_map *map,
                          const struct ring_replicas *replicas);
+/* The most owners that any slot has in one data centre. */
+uint32_t majority_span(const struct ring_map *map,
+                       const struct ring_replicas *replicas);
 
 #endif

@@ -196,8 +196,34 @@ put_primary_first(const struct ring_map *map, uint32_t token,
     }
 }
 
+/* With `replicas auto`, surplus owners leave before any enters. Further owners
+ * enter where their rack has the fewest, and last in the primary's rack: four
+ * members can commit without two, but cannot elect. */
 static void
-fill_lists(struct ring_map *map, const struct ring_list *current)
+choose_pending(const struct ring_map *map, const struct ring_list *target,
+               struct ring_list *list)
+{
+    uint32_t least = UINT32_MAX;
+
+    if (list->count > target->count) list->pending = RING_NOBODY;
+    for (uint32_t i = 0; list->count < target->count && i < target->count;
+         i++) {
+        uint32_t risk = 0;
+
+        if (ring_list_owns(list, target->owners[i])) continue;
+        for (uint32_t k = 0; k < list->count; k++) {
+            if (ring_map_share_rack(map, list->owners[k], target->owners[i]))
+                risk += k == 0 ? 3 : 2;
+        }
+        if (risk >= least) continue;
+        least = risk;
+        list->pending = target->owners[i];
+    }
+    list->hash = hash_of(list);
+}
+
+static void
+fill_lists(struct ring_map *map, const struct ring_list *current, bool is_auto)
 {
     struct circle *circle = &map->circle;
     uint32_t slot, token = 0;
@@ -228,6 +254,7 @@ fill_lists(struct ring_map *map, const struct ring_list *current)
             map->of_slot[slot] = map->of_slot[slot - 1];
         } else if (current != NULL) {
             ring_list_toward(&current[slot], &map->lists[final], &list);
+            if (is_auto) choose_pending(map, &map->lists[final], &list);
             map->of_slot[slot] = keep_list(map, &finder, &list);
         } else if (circle->joining_count > 0) {
             make_list(circle, slot, token, &target, &list);
@@ -260,7 +287,7 @@ ring_map_agreed(const struct ring_member *members, uint32_t count,
     map->tallies = mem_must_zero((size_t)(count + 1) * sizeof(*map->tallies));
     for (uint32_t i = 0; i < count; i++)
         note_primaries(map, &members[i]);
-    fill_lists(map, current);
+    fill_lists(map, current, replicas->is_auto);
     map->lists =
         mem_must_array(map->lists, map->list_count, sizeof(*map->lists));
     map->open =

@@ -24,8 +24,9 @@
 #include "ring/slot.h"
 
 enum {
-    RING_NUMBERS = 4096, /* node numbers: 0 is nobody's */
-    RING_OWNERS_MAX = 8, /* N, in all data centres together */
+    RING_NUMBERS = 4096,  /* node numbers: 0 is nobody's */
+    RING_OWNERS_MAX = 8,  /* N, in all data centres together */
+    RING_AUTO_COPIES = 3, /* of a divided ring with `replicas auto` */
     RING_DCS_MAX = 8,
     RING_VNODES_MAX = 4096,
     /* New rings then have few sets, and older ones 64 tokens per weight. */
@@ -59,6 +60,7 @@ struct ring_replicas {
         uint64_t dc;
         uint32_t count;
     } dcs[RING_DCS_MAX];
+    bool is_auto; /* the planner chooses `count`; in a layout from level 7 */
 };
 
 /* N, summed over all data centres. */
@@ -105,7 +107,7 @@ struct ring_map *ring_map_new(const struct ring_member *members, uint32_t count,
  * The map of an agreed layout, whose epoch is above 0. `members` give the
  * target owners. `current` has the present owners of each slot, or is NULL if
  * they are the target. The first target owner that a list lacks is its
- * `pending`.
+ * `pending`; the README has the order under `replicas auto`.
  */
 struct ring_map *
 ring_map_agreed(const struct ring_member *members, uint32_t count,
@@ -206,7 +208,7 @@ uint32_t ring_pick_tokens(const struct ring_member *members,
                           const struct ring_shape *shape, struct rng *rng,
                           uint16_t *out);
 
-/* "3", or "dc1:3 dc2:2". ERR_SYNTAX, ERR_RANGE (a count of 0 or above
+/* "3", "auto" or "dc1:3 dc2:2". ERR_SYNTAX, ERR_RANGE (a count of 0 or above
  * RING_OWNERS_MAX in all). Names are hashed by ring_name_hash. */
 WARN_UNUSED int ring_replicas_parse(struct bytes text,
                                     struct ring_replicas *replicas);

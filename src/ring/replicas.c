@@ -64,6 +64,11 @@ ring_replicas_parse(struct bytes text, struct ring_replicas *replicas)
 
     *replicas = (struct ring_replicas){0};
     if (!next_word(&rest, &word)) return ERR_SYNTAX;
+    if (bytes_is_nocase(word, "auto")) {
+        *replicas =
+            (struct ring_replicas){.count = RING_AUTO_COPIES, .is_auto = true};
+        return next_word(&rest, &word) ? ERR_SYNTAX : ERR_OK;
+    }
     if (memchr(word.data, ':', word.size) == NULL) {
         int err = parse_count(word, &replicas->count);
 

@@ -401,7 +401,8 @@ fill_members(struct ring_setup *setup, const struct settings *settings,
     show(settings, SETTING_REPLICAS, &text);
     if (err == ERR_OK &&
         ring_replicas_parse(buf_bytes(&text), &member->replicas) != ERR_OK) {
-        err = refuse("replicas: 'N', or 'DATACENTER:N ...', 8 in all at most");
+        err = refuse(
+            "replicas: 'N', 'auto' or 'DATACENTER:N ...', 8 in all at most");
     }
     buf_deinit(&text);
     return err;
@@ -468,6 +469,9 @@ ring_setup_init(struct ring_setup *setup, const struct settings *settings,
         err = ERR_RANGE;
     }
     if (err == ERR_OK) sort_words(link->replicas);
+    /* Both give the same owners until a layout is agreed. */
+    if (bytes_is_nocase(bytes_str(link->replicas), "auto"))
+        memcpy(link->replicas, "3", sizeof("3"));
     memcpy(link->self.bytes, identity->node_id, NODE_ID_BYTES);
     if (err == ERR_OK) err = load_saved(setup);
     if (err == ERR_OK)

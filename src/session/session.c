@@ -296,14 +296,16 @@ is_held_back(struct session *session, const struct cmd_call *call)
     return true;
 }
 
-/* The disk is slower than its writers: they wait a moment for it. */
+/* Writers wait a moment for a slow disk, or for the ring to divide. */
 static inline bool
-waits_for_disk(struct session *session, const struct cmd_call *call)
+waits_for_space(struct session *session, const struct cmd_call *call)
 {
     const struct log *log =
         atomic_load_explicit(&call->env->shared->log, memory_order_acquire);
 
-    if (LIKELY(log == NULL) || LIKELY(!cmd_waits_for_log(call))) return false;
+    if (LIKELY(!call->env->shared->awaits_division || !cmd_may_write(call)) &&
+        LIKELY(log == NULL || !cmd_waits_for_log(call)))
+        return false;
     session->is_postponed = true;
     return true;
 }
@@ -458,7 +460,7 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
             is_held_back(session, &call)) {
             return STOPPED;
         }
-        if (waits_for_disk(session, &call)) return STOPPED;
+        if (waits_for_space(session, &call)) return STOPPED;
         if (UNLIKELY(next->spec == NULL) && is_http(next->args)) {
             kill_now(session);
             return STOPPED;

@@ -15,6 +15,9 @@ enum {
     GAUGE_FLAGS,
     GAUGE_PAYLOAD,
     GAUGE_TRAFFIC,
+    /* Release 0.4 skips these two. The memory that all its data needs: */
+    GAUGE_HELD,
+    GAUGE_ROOM, /* what maxmemory leaves for that; 0: there is no limit */
 };
 enum {
     FLAG_VALID = 1,
@@ -23,6 +26,7 @@ enum {
     FLAG_IN_HOOK = 8,
     FLAG_NO_EVICTION = 16,
     FLAG_OVERFULL = 32, /* store_is_overfull() */
+    FLAG_HAS_EVICTED = 64,
 };
 
 static inline uint64_t

@@ -43,7 +43,7 @@ first_sets(const struct members *members, const struct topology_input *input)
 {
     const struct layout *old = members_layout(members);
     struct layout *layout =
-        members_is_alone(members) ? NULL : members_draft(members);
+        members_is_alone(members) ? NULL : plan_draft(members, input);
     struct ring_map *map;
 
     if (layout == NULL) return NULL;

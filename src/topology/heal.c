@@ -4,6 +4,8 @@
  */
 #include "topology/heal.h"
 
+#include "topology/gauges.h"
+
 #include <stdio.h>
 
 static bool
@@ -17,6 +19,15 @@ has_tokens(const struct members *members, const struct member_view *view)
     return member != NULL && member->target.token_count > 0;
 }
 
+/* The choice of copies needs a new node's memory, which it reports within a
+ * second. */
+static bool
+awaits_gauges(const struct members *members, const struct member_view *view)
+{
+    return members_shape(members).replicas->is_auto &&
+           !(view->extras->gauges[GAUGE_FLAGS] & FLAG_VALID);
+}
+
 /* Return the number of a live node that has taken the member's place, or 0. */
 static uint32_t
 find_successor(const struct members *members, const struct member_view *dead)
@@ -25,7 +36,9 @@ find_successor(const struct members *members, const struct member_view *dead)
     uint32_t i;
 
     for (i = 0; members_at(members, i, &view); i++) {
-        if (view.health != MEMBER_UP || view.number == 0) continue;
+        if (view.health != MEMBER_UP || view.number == 0 ||
+            awaits_gauges(members, &view))
+            continue;
         /* A change that drains the member would wait for it for ever. */
         if (!members_is_newcomer(members, dead) &&
             !members_is_newcomer(members, &view) &&
@@ -98,10 +111,12 @@ heal_admissions(const struct members *members, const uint8_t *progress,
     for (i = 0; members_at(members, i, &view) &&
                 request->node_count < TOPOLOGY_NODES_MAX;
          i++) {
-        if (view.health == MEMBER_UP && progress[view.number] != 0 &&
-            members_is_newcomer(members, &view) &&
-            !members_predecessor(members, &view, &old))
-            request->nodes[request->node_count++] = (uint16_t)view.number;
+        if (view.health != MEMBER_UP || progress[view.number] == 0 ||
+            !members_is_newcomer(members, &view) ||
+            members_predecessor(members, &view, &old))
+            continue;
+        if (awaits_gauges(members, &view)) return false;
+        request->nodes[request->node_count++] = (uint16_t)view.number;
     }
     return request->node_count > 0;
 }

@@ -1,6 +1,10 @@
 src_libkula_a_SOURCES += \
 	src/topology/autoscale.c \
 	src/topology/autoscale.h \
+	src/topology/copies.c \
+	src/topology/copies.h \
+	src/topology/crowding.c \
+	src/topology/crowding.h \
 	src/topology/gauges.h \
 	src/topology/generations.c \
 	src/topology/generations.h \

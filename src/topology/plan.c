@@ -34,6 +34,7 @@ struct planner {
     bool removes_dead;
     bool discards_data; /* of a dead member that could still return */
     bool has_heir;      /* an empty node takes all of a dead member's slots */
+    const char *choice; /* of `replicas auto`, if it is news; or NULL */
     char *why;
 };
 
@@ -240,9 +241,8 @@ quorums_with(const struct topology_input *input,
 {
     uint32_t majority = majority_of_replicas(replicas);
 
-    return (struct quorums){input->r_follows_n ? majority : input->read_quorum,
-                            input->w_follows_n ? majority
-                                               : input->write_quorum};
+    return (struct quorums){input->r_follows_n ? majority : input->r_as_set,
+                            input->w_follows_n ? majority : input->w_as_set};
 }
 
 static bool
@@ -306,14 +306,47 @@ check_quorums(struct planner *planner, const struct ring_replicas *from,
 }
 
 static bool
+check_auto(struct planner *planner)
+{
+    const struct layout *draft = planner->draft;
+
+    if (!planner->input->may_choose_copies)
+        return refuse(planner,
+                      "replicas auto needs feature level 7; upgrade all "
+                      "nodes, then run 'kula-ctl upgrade finalize'");
+    for (uint32_t i = 1; i < draft->count; i++) {
+        if (draft->members[i].dc != draft->members[0].dc)
+            return refuse(planner, "replicas auto is for one data centre; name "
+                                   "the copies of each instead");
+    }
+    return true;
+}
+
+/* With `auto`, choose_copies() starts from the present copies if they are three
+ * or on every node. */
+static bool
 set_replicas(struct planner *planner)
 {
     const struct topology_request *request = planner->request;
+    const struct ring_sets *sets = planner->draft->sets;
+    struct ring_replicas from = planner->draft->replicas;
 
+    if (request->replicas.is_auto && from.is_auto) {
+        planner->moves_slots = false;
+        return true;
+    }
+    if (request->replicas.is_auto && !check_auto(planner)) return false;
+    if (from.is_auto) from.count = RING_AUTO_COPIES; /* as R and W are read */
     if (!request->is_forced &&
-        !check_quorums(planner, &planner->draft->replicas, &request->replicas))
+        !check_quorums(planner, &from, &request->replicas))
         return false;
     planner->draft->replicas = request->replicas;
+    if (request->replicas.is_auto &&
+        (from.count == RING_AUTO_COPIES ||
+         (from.count > RING_AUTO_COPIES && sets != NULL && sets->count == 1))) {
+        planner->draft->replicas.count = from.count;
+        planner->moves_slots = false;
+    }
     return true;
 }
 
@@ -322,7 +355,9 @@ replicas_equal(const struct ring_replicas *a, const struct ring_replicas *b)
 {
     uint32_t i;
 
-    if (a->count != b->count || a->dc_count != b->dc_count) return false;
+    if (a->count != b->count || a->is_auto != b->is_auto ||
+        a->dc_count != b->dc_count)
+        return false;
     for (i = 0; i < a->dc_count; i++) {
         if (a->dcs[i].dc != b->dcs[i].dc || a->dcs[i].count != b->dcs[i].count)
             return false;
@@ -352,6 +387,10 @@ cancel(struct planner *planner)
 
     if (layout == NULL || layout->current == NULL)
         return refuse(planner, "no change is in progress");
+    if (layout->kind == TOPOLOGY_REPLICAS &&
+        layout->source == TOPOLOGY_AUTOSCALE)
+        return refuse(planner, "replicas auto has chosen this change; set "
+                               "replicas to a number instead");
     draft->replicas = draft->prior_replicas;
     for (i = 0; i < draft->count; i++) {
         struct layout_member *member = &draft->members[i];
@@ -419,8 +458,26 @@ edit(struct planner *planner)
     return true;
 }
 
+static void
+choose_copies(struct planner *planner)
+{
+    struct layout *draft = planner->draft;
+    struct copies_choice choice =
+        copies_choose(planner->members, draft, &planner->input->load);
+
+    if (choice.count != draft->replicas.count) {
+        planner->moves_slots = true;
+        planner->copies_tokens = false;
+    } else if (planner->request->kind != TOPOLOGY_REPLICAS) {
+        return;
+    }
+    draft->replicas.count = choice.count;
+    planner->choice = copies_explain(choice.reason);
+}
+
 /* ---- safety checks ---- */
 
+/* Count the copies that a change must keep. */
 static uint32_t
 target_copies(const struct layout *layout)
 {
@@ -428,7 +485,9 @@ target_copies(const struct layout *layout)
     uint32_t copies = ring_map_copies(map);
 
     ring_map_free(map);
-    return copies;
+    return layout->replicas.is_auto
+               ? (uint32_t)min_u64(copies, RING_AUTO_COPIES)
+               : copies;
 }
 
 /* Count the members that hold data and are down. `*last` is one of them. */
@@ -553,6 +612,14 @@ check_joins(struct planner *planner)
     return true;
 }
 
+/* It must go ahead with a node down, and when memory is short. */
+static bool
+is_automatic_choice(const struct topology_request *request)
+{
+    return request->kind == TOPOLOGY_REPLICAS &&
+           request->source == TOPOLOGY_AUTOSCALE;
+}
+
 static bool
 edit_and_check(struct planner *planner)
 {
@@ -564,11 +631,12 @@ edit_and_check(struct planner *planner)
 
     if (!edit(planner) || !check_majority(planner) || !check_joins(planner))
         return false;
+    if (planner->draft->replicas.is_auto) choose_copies(planner);
     left = target_copies(planner->draft);
     if (left == 0)
         return refuse(planner, "no node would be left to hold the data");
     if (planner->request->is_forced || kind == TOPOLOGY_JOIN ||
-        kind == TOPOLOGY_PROMOTE)
+        kind == TOPOLOGY_PROMOTE || is_automatic_choice(planner->request))
         return true;
     if (kind == TOPOLOGY_CANCEL) {
         /* A removal may have relied on the node whose join is cancelled. */
@@ -577,7 +645,9 @@ edit_and_check(struct planner *planner)
         if (left >= copies || !is_rebuilding(planner->draft)) return true;
     }
     if (kind == TOPOLOGY_REPLICAS)
-        copies = ring_replicas_total(&planner->draft->replicas);
+        copies = planner->draft->replicas.is_auto
+                     ? left
+                     : ring_replicas_total(&planner->draft->replicas);
     if (left < copies)
         return refuse(planner,
                       "too few nodes: keys would have %u of %u copies; add a "
@@ -659,7 +729,43 @@ check_room(struct planner *planner)
 
     return planner->request->is_forced || planner->has_heir ||
            kind == TOPOLOGY_CANCEL || kind == TOPOLOGY_JOIN ||
-           kind == TOPOLOGY_PROMOTE || all_have_room(planner);
+           kind == TOPOLOGY_PROMOTE || is_automatic_choice(planner->request) ||
+           all_have_room(planner);
+}
+
+/* Return the map whose target the placement starts from. A ring that divides
+ * before it has all its copies returns to the owners that it had. */
+static struct ring_map *
+starting_map(const struct planner *planner)
+{
+    const struct members *members = planner->members;
+    const struct layout *layout = members_layout(members);
+    struct ring_map *map;
+    struct layout *prior;
+
+    if (planner->copies_tokens) return layout_map(planner->draft);
+    if (layout == NULL || !layout->replicas.is_auto ||
+        layout->replicas.count == RING_AUTO_COPIES ||
+        layout->prior_replicas.count != RING_AUTO_COPIES)
+        return members_map(members, members_shape(members).replicas);
+    prior = layout_copy(layout);
+    prior->replicas = prior->prior_replicas;
+    for (uint32_t i = 0; i < prior->count; i++)
+        layout_share_copy(&prior->members[i].target, &prior->members[i].prior);
+    map = layout_map(prior);
+    layout_free(prior);
+    return map;
+}
+
+static void
+find_down(const struct members *members, const struct layout *layout,
+          bool is_down[RING_NUMBERS])
+{
+    for (uint32_t i = 0; i < layout->count; i++) {
+        uint32_t number = layout->members[i].number;
+
+        is_down[number] = !plan_is_up(members, number);
+    }
 }
 
 /* Tokens that were copied stay as they are, if they still form ranges. */
@@ -668,25 +774,19 @@ place_ranges(struct planner *planner)
 {
     const struct members *members = planner->members;
     struct layout *draft = planner->draft;
-    struct ring_map *before =
-        planner->copies_tokens
-            ? layout_map(draft)
-            : members_map(members, members_shape(members).replicas);
+    struct ring_map *before = starting_map(planner);
     bool is_down[RING_NUMBERS] = {false};
     struct ranges_input input = {before, is_down, planner->input->home_dc,
                                  COPYSETS_BALANCED};
 
     if (planner->request->kind == TOPOLOGY_REBALANCE)
         input.aim = COPYSETS_FEWEST;
-    for (uint32_t i = 0; i < draft->count; i++) {
-        uint32_t number = draft->members[i].number;
-
-        is_down[number] = !plan_is_up(members, number);
-    }
+    find_down(members, draft, is_down);
     if (planner->copies_tokens ? !ranges_are_intact(draft, before)
                                : planner->moves_slots) {
         ranges_place(draft, &input);
-        if (input.aim == COPYSETS_BALANCED && !all_have_room(planner)) {
+        if (input.aim == COPYSETS_BALANCED && planner->choice == NULL &&
+            !all_have_room(planner)) {
             input.aim = COPYSETS_DIRECT;
             ranges_place(draft, &input);
         }
@@ -714,7 +814,10 @@ describe_replicas(const struct members *members,
 {
     uint32_t i;
 
-    if (replicas->dc_count == 0) buf_must_printf(text, " %u", replicas->count);
+    if (replicas->is_auto)
+        buf_must_printf(text, " auto");
+    else if (replicas->dc_count == 0)
+        buf_must_printf(text, " %u", replicas->count);
     for (i = 0; i < replicas->dc_count; i++) {
         buf_must_printf(text, " %s:%u",
                         datacenter_name(members, replicas->dcs[i].dc),
@@ -724,7 +827,7 @@ describe_replicas(const struct members *members,
 
 static void
 describe(const struct members *members, const struct topology_request *request,
-         char out[LAYOUT_TEXT_BYTES])
+         const char *choice, char out[LAYOUT_TEXT_BYTES])
 {
     struct buf text = {0};
     uint32_t i;
@@ -744,8 +847,20 @@ describe(const struct members *members, const struct topology_request *request,
     if (request->is_forced) buf_must_printf(&text, " (forced)");
     if (request->reason[0] != '\0')
         buf_must_printf(&text, ": %s", request->reason);
+    if (choice != NULL) buf_must_printf(&text, "; %s", choice);
     (void)snprintf(out, LAYOUT_TEXT_BYTES, "%.*s", (int)text.used, text.data);
     buf_deinit(&text);
+}
+
+struct layout *
+plan_draft(const struct members *members, const struct topology_input *input)
+{
+    struct layout *draft = members_draft(members);
+
+    if (draft != NULL && members_layout(members) == NULL &&
+        !input->may_choose_copies)
+        draft->replicas.is_auto = draft->prior_replicas.is_auto = false;
+    return draft;
 }
 
 struct layout *
@@ -760,7 +875,7 @@ plan_change(const struct members *members, const struct topology_input *input,
                               .moves_slots = request->node_count == 0,
                               .why = why};
 
-    if (input->refusal == NULL) planner.draft = members_draft(members);
+    if (input->refusal == NULL) planner.draft = plan_draft(members, input);
     if (planner.draft == NULL) {
         (void)refuse(&planner, "%s",
                      input->refusal != NULL ? input->refusal
@@ -785,7 +900,7 @@ plan_change(const struct members *members, const struct topology_input *input,
     }
     planner.draft->kind = (uint8_t)request->kind;
     planner.draft->source = (uint8_t)request->source;
-    describe(members, request, planner.draft->description);
+    describe(members, request, planner.choice, planner.draft->description);
     return planner.draft;
 }
 
@@ -826,11 +941,26 @@ plan_are_live_members_ready(const struct members *members,
     return true;
 }
 
+static bool
+has_live_majority(const struct layout *layout, const struct ring_list *list,
+                  const bool *is_down)
+{
+    int32_t lead = 0;
+    bool has_down = false;
+
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (layout_is_removed(layout, list->owners[i])) continue;
+        lead += is_down[list->owners[i]] ? -1 : 1;
+        has_down |= is_down[list->owners[i]];
+    }
+    return lead > 0 || !has_down;
+}
+
 struct layout *
 plan_step(const struct members *members, const uint8_t *progress)
 {
     const struct layout *layout = members_layout(members);
-    bool is_ready = true, has_arrived = true;
+    bool is_ready = true, has_arrived = true, is_down[RING_NUMBERS] = {false};
     struct layout *next;
     struct ring_map *map;
     uint32_t i;
@@ -841,13 +971,22 @@ plan_step(const struct members *members, const uint8_t *progress)
     map = layout_map(layout);
     next = layout_copy(layout);
     next->epoch++;
+    find_down(members, layout, is_down);
     for (i = 0; i < layout->slot_count; i++) {
         const struct ring_list *now = ring_map_list(map, i);
+        const struct ring_list *target = ring_map_target(map, i);
 
         if (now->pending != RING_NOBODY && !plan_is_up(members, now->pending))
             is_ready = false;
-        has_arrived &= ring_list_same_owners(now, ring_map_target(map, i));
-        next->current[i] = steps_next(layout, now, ring_map_target(map, i));
+        has_arrived &= ring_list_same_owners(now, target);
+        if (i > 0 && ring_map_run(map, i - 1) > 1) {
+            next->current[i] = next->current[i - 1];
+        } else if (steps_divide_at_once(layout, now, target)) {
+            next->current[i] = steps_divide(layout, now, target, is_down);
+            is_ready &= has_live_majority(layout, &next->current[i], is_down);
+        } else {
+            next->current[i] = steps_next(layout, now, target);
+        }
     }
     ring_map_free(map);
     for (i = 0; has_arrived && i < layout->count; i++) {

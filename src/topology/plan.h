@@ -7,6 +7,9 @@
 #include "member/layout.h"
 #include "topology/topology.h"
 
+/* As members_draft(). Below level 7, the directive `auto` counts as 3. */
+struct layout *plan_draft(const struct members *members,
+                          const struct topology_input *input);
 /* Return the layout whose target fulfils the request, or NULL and the reason.
  */
 struct layout *plan_change(const struct members *members,

@@ -9,12 +9,18 @@
  */
 #include "topology/scale_forecast.h"
 
+#include "ring/map.h"
+
 #include <math.h>
 #include <stdio.h>
 
 /* Relative to reading and answering a client's request. */
 #define MESSAGE_WORK 0.5 /* a request between nodes, at each end */
 #define KEY_WORK 0.1
+/* A single log has large batches, and encodes them once. So a follower beyond
+ * the second costs its primary only this part of a message. */
+#define FURTHER_COPY 0.15
+#define DEMAND_WEIGHT 0.3 /* of the newest second */
 
 #define WORTHWHILE 0.25 /* of the relief that an even division would give */
 #define HARMFUL 1.05
@@ -25,6 +31,15 @@ static double
 sets_reached(double slots, double sets)
 {
     return sets * (1 - pow(1 - 1 / sets, slots));
+}
+
+/* The messages of the only primary for one write. */
+static double
+one_set_messages(double nodes)
+{
+    double further = fmax(0, nodes - RING_AUTO_COPIES);
+
+    return (1 - 1 / nodes) + (nodes - 1 - further) + further * FURTHER_COPY;
 }
 
 /* These return the busiest node's work for one request to the ring. */
@@ -44,10 +59,96 @@ write_work(double slots, double nodes, double copies)
     double entries = 2 * sets_reached(slots, nodes) - pow(nodes, 1 - slots);
 
     if (nodes <= copies) /* one primary */
-        return 1 / nodes + slots * KEY_WORK + messages * MESSAGE_WORK;
+        return 1 / nodes + slots * KEY_WORK +
+               one_set_messages(nodes) * MESSAGE_WORK;
     return (1 + slots * copies * KEY_WORK +
             entries * messages * 2 * MESSAGE_WORK) /
            nodes;
+}
+
+/* ---- three copies, or one on every node ---- */
+
+void
+scale_forecast_fade(struct scale_demand *demand)
+{
+    const double kept = 1 - DEMAND_WEIGHT;
+
+    *demand = (struct scale_demand){
+        demand->reads * kept,        demand->writes * kept,
+        demand->gathers * kept,      demand->transactions * kept,
+        demand->gather_slots * kept, demand->transaction_slots * kept};
+}
+
+void
+scale_forecast_add(struct scale_demand *demand, uint64_t ops,
+                   struct scale_mix mix)
+{
+    double part = DEMAND_WEIGHT * (double)ops / SCALE_MIX_WHOLE;
+
+    if (mix.gather_slots == 0 || mix.transaction_slots == 0) return;
+    demand->reads += part * fmax(0, SCALE_MIX_WHOLE - mix.writes - mix.gathers -
+                                        mix.transactions);
+    demand->writes += part * mix.writes;
+    demand->gathers += part * mix.gathers;
+    demand->transactions += part * mix.transactions;
+    demand->gather_slots += part * mix.gathers * mix.gather_slots;
+    demand->transaction_slots +=
+        part * mix.transactions * mix.transaction_slots;
+}
+
+double
+scale_forecast_commands(const struct scale_demand *demand)
+{
+    return demand->reads + demand->writes + demand->gathers +
+           demand->transactions;
+}
+
+static double
+all_read_work(const struct scale_demand *demand, double nodes, double copies)
+{
+    double slots =
+        demand->gathers > 0 ? demand->gather_slots / demand->gathers : 1;
+
+    return demand->reads * read_work(1, nodes, copies) +
+           demand->gathers * read_work(slots, nodes, copies);
+}
+
+static double
+all_write_work(const struct scale_demand *demand, double nodes, double copies)
+{
+    double slots = demand->transactions > 0
+                       ? demand->transaction_slots / demand->transactions
+                       : 1;
+
+    return demand->writes * write_work(1, nodes, copies) +
+           demand->transactions * write_work(slots, nodes, copies);
+}
+
+/* Any node with a copy serves reads. So one set is limited by its primary's
+ * writes or by the mean work of all nodes, whichever is more. */
+double
+scale_forecast_gain(const struct scale_demand *demand, uint32_t nodes)
+{
+    double divided = all_read_work(demand, nodes, RING_AUTO_COPIES) +
+                     all_write_work(demand, nodes, RING_AUTO_COPIES);
+    double mean = all_read_work(demand, nodes, nodes) +
+                  (demand->writes + demand->transaction_slots) * KEY_WORK +
+                  (demand->writes + demand->transactions) *
+                      (1 + one_set_messages(nodes) * 2 * MESSAGE_WORK) / nodes;
+    double whole = fmax(mean, all_write_work(demand, nodes, nodes));
+
+    return whole > 0 ? divided / whole : 1;
+}
+
+/* ---- other ring sizes ---- */
+
+static double
+copies_at(const struct scale_config *config, uint32_t nodes)
+{
+    if (!config->is_auto) return fmin(config->copies, nodes);
+    if (nodes <= RING_OWNERS_MAX && (config->undivided_sizes >> nodes & 1))
+        return nodes;
+    return fmin(RING_AUTO_COPIES, nodes);
 }
 
 /* The busiest node's part of the present traffic. */
@@ -57,9 +158,8 @@ struct burden {
 };
 
 static struct burden
-burden_at(const struct scale_view *view, double nodes)
+burden_at(const struct scale_view *view, double nodes, double copies)
 {
-    double copies = fmin(view->config.copies, nodes);
     struct burden sum = {.work = 1 / nodes};
 
     for (uint32_t i = 0; i < view->node_count; i++) {
@@ -92,7 +192,10 @@ static double
 cpu_at(const struct scale_view *view, double nodes, struct burden now,
        double peak)
 {
-    struct burden then = peak > 0 ? burden_at(view, nodes) : now;
+    struct burden then =
+        peak > 0
+            ? burden_at(view, nodes, copies_at(&view->config, (uint32_t)nodes))
+            : now;
     double executing = fmin(peak, now.execution);
     double cpu = (peak - executing) * then.work / now.work;
 
@@ -106,7 +209,8 @@ scale_forecast_update(struct scale_policy *policy,
 {
     double owners = fmax(1, policy->owners), peak = 0, commands = 0;
     double fewest = fmax(1, view->config.min_nodes);
-    struct burden now = burden_at(view, owners);
+    struct burden now =
+        burden_at(view, owners, fmin(view->config.copies, owners));
 
     for (uint32_t i = 0; i < view->node_count; i++) {
         const struct scale_node *node = &view->nodes[i];
@@ -118,6 +222,12 @@ scale_forecast_update(struct scale_policy *policy,
     policy->commands += weight * (commands - policy->commands);
     policy->smallest +=
         weight * (cpu_at(view, fewest, now, peak) - policy->smallest);
+    policy->fewer +=
+        weight * (cpu_at(view, fmax(1, owners - 1), now, peak) - policy->fewer);
+    policy->could_copy =
+        !view->config.is_auto && view->config.copies == RING_AUTO_COPIES &&
+        policy->owners < RING_OWNERS_MAX &&
+        view->config.undivided_sizes >> (policy->owners + 1) != 0;
     for (uint32_t added = 0; added <= SCALE_STEP_MAX; added++) {
         double cpu = cpu_at(view, owners + added, now, peak);
 
@@ -165,6 +275,7 @@ scale_forecast_advise(const struct scale_policy *policy, uint32_t added,
     (void)snprintf(
         text, SCALE_ADVICE_BYTES,
         "with this traffic, the busiest of %u nodes needs about %.1f times the "
-        "CPU of the busiest of %u; give the nodes more cores%s",
-        policy->owners + added, ratio(policy, added), policy->owners, other);
+        "CPU of the busiest of %u; give the nodes more cores%s%s",
+        policy->owners + added, ratio(policy, added), policy->owners, other,
+        policy->could_copy ? ", or run 'kula-ctl replicas auto'" : "");
 }

@@ -6,7 +6,22 @@
 
 #include "topology/scale_policy.h"
 
-enum { SCALE_ADVICE_BYTES = 200 };
+enum { SCALE_ADVICE_BYTES = 240 };
+
+/* The ring's commands per second by kind, smoothed. */
+struct scale_demand {
+    double reads, writes, gathers, transactions;
+    double gather_slots, transaction_slots; /* sums over those commands */
+};
+
+/* Once a second, fade the demand, and then add the load of each live node. */
+void scale_forecast_fade(struct scale_demand *demand);
+void scale_forecast_add(struct scale_demand *demand, uint64_t ops,
+                        struct scale_mix mix);
+double scale_forecast_commands(const struct scale_demand *demand);
+/* Return the capacity of so many nodes with a copy on each, over their capacity
+ * with three copies. */
+double scale_forecast_gain(const struct scale_demand *demand, uint32_t nodes);
 
 /* Move the policy's forecasts and commands by `weight` towards this view. */
 void scale_forecast_update(struct scale_policy *policy,

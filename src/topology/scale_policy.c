@@ -5,6 +5,7 @@
  */
 #include "topology/scale_policy.h"
 
+#include "ring/map.h"
 #include "topology/scale_forecast.h"
 #include "topology/scale_obstacle.h"
 
@@ -166,6 +167,13 @@ is_high(struct scale_policy *policy, const struct scale_config *config,
     return worst > 1;
 }
 
+/* No node gains data when another one leaves such a ring. */
+static bool
+has_all_copies(const struct scale_config *config)
+{
+    return config->is_auto && config->copies > RING_AUTO_COPIES;
+}
+
 static bool
 is_low(struct scale_policy *policy, const struct scale_config *config)
 {
@@ -177,6 +185,12 @@ is_low(struct scale_policy *policy, const struct scale_config *config)
         double peak = reading->peak, projected = reading->projected;
 
         if (config->high[signal] == 0) continue;
+        has_signal = true;
+        if (signal == SCALE_MEMORY && has_all_copies(config)) continue;
+        /* The racks of the smaller ring may make it divide. */
+        if (signal == SCALE_CPU && has_all_copies(config) &&
+            policy->fewer > projected)
+            projected = policy->fewer;
         /* Split requests can make the smallest ring the least busy. For the
          * last step, the forecast replaces the even division. */
         if (signal == SCALE_CPU && policy->smallest < peak) {
@@ -188,7 +202,6 @@ is_low(struct scale_policy *policy, const struct scale_config *config)
         if (peak >= (double)config->low[signal] ||
             projected * 100 > (double)config->high[signal] * PROJECTED_PERCENT)
             return false;
-        has_signal = true;
     }
     (void)snprintf(
         policy->reason, sizeof(policy->reason),
@@ -331,7 +344,9 @@ scale_policy_surplus(const struct scale_view *view, uint32_t leader,
     }
     /* With racks or hash tags, a single node may inherit all of the data. */
     if (!scale_policy_fits(view, best->identity.number,
-                           is_undo ? 1 : max_u64(best->load.data_bytes, 1))) {
+                           is_undo || has_all_copies(&view->config)
+                               ? 1
+                               : max_u64(best->load.data_bytes, 1))) {
         *refusal = "the remaining nodes lack the free space to keep all data";
         return NULL;
     }

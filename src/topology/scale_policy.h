@@ -61,6 +61,8 @@ struct scale_config {
     bool is_enabled, is_dry_run;
     bool has_trials; /* the feature level allows struct scale_trial */
     uint32_t min_nodes, max_nodes, copies;
+    bool is_auto;                 /* `replicas auto` */
+    uint32_t undivided_sizes;     /* from copies_by_size(), also without it */
     uint64_t high[SCALE_SIGNALS]; /* 0: the signal is ignored */
     uint64_t low[SCALE_SIGNALS];
     int64_t window_ms, cooldown_ms, hook_timeout_ms, node_timeout_ms;
@@ -91,6 +93,8 @@ struct scale_policy {
     /* The busiest owner's CPU with so many more owners, smoothed. */
     double forecast[SCALE_STEP_MAX + 1];
     double smallest; /* likewise, with config.min_nodes owners */
+    double fewer;    /* and with one owner fewer than now */
+    bool could_copy; /* `replicas auto` would leave a larger ring undivided */
     double commands; /* per second at all nodes, smoothed */
     bool is_for_cpu; /* SCALE_OUT is worth it only if it relieves the CPU */
     uint32_t owners, spares;    /* spares: only the live ones */

@@ -12,6 +12,51 @@ leaving_rank(const struct layout *layout, uint32_t owner, uint32_t pending)
     return old->rack == next->rack ? 2 : 1;
 }
 
+/* A removed owner goes first, then one that is down, and then one of the rack
+ * with the most owners. */
+static uint32_t
+surplus_rank(const struct layout *layout, const struct ring_list *list,
+             uint32_t owner, const bool *is_down)
+{
+    uint32_t rank = 0;
+
+    if (layout_is_removed(layout, owner)) return UINT32_MAX;
+    if (is_down != NULL && is_down[owner]) return UINT32_MAX - 1;
+    for (uint32_t i = 0; i < list->count; i++)
+        rank += leaving_rank(layout, owner, list->owners[i]) == 2;
+    return rank;
+}
+
+bool
+steps_divide_at_once(const struct layout *layout, const struct ring_list *now,
+                     const struct ring_list *target)
+{
+    return (layout->replicas.is_auto || layout->prior_replicas.is_auto) &&
+           now->pending == RING_NOBODY && now->count > target->count;
+}
+
+struct ring_list
+steps_divide(const struct layout *layout, const struct ring_list *now,
+             const struct ring_list *target, const bool *is_down)
+{
+    struct ring_list next = *now;
+
+    while (next.count > target->count) {
+        uint32_t surplus = 0, best = 0;
+
+        for (uint32_t i = 0; i < next.count; i++) {
+            uint32_t rank =
+                surplus_rank(layout, &next, next.owners[i], is_down);
+
+            if (ring_list_owns(target, next.owners[i]) || rank < best) continue;
+            best = rank;
+            surplus = i;
+        }
+        next.owners[surplus] = next.owners[--next.count];
+    }
+    return ring_list_same_owners(&next, target) ? *target : next;
+}
+
 struct ring_list
 steps_next(const struct layout *layout, const struct ring_list *now,
            const struct ring_list *target)
@@ -50,7 +95,9 @@ list_after(const struct layout *draft, const struct ring_map *map,
     struct ring_list list = *ring_map_list(map, slot);
 
     for (; steps > 0; steps--) {
-        struct ring_list next = steps_next(draft, &list, target);
+        struct ring_list next = steps_divide_at_once(draft, &list, target)
+                                    ? steps_divide(draft, &list, target, NULL)
+                                    : steps_next(draft, &list, target);
 
         ring_list_toward(&next, target, &list);
     }

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "topology/colocation/mover.h"
+#include "topology/gauges.h"
 #include "topology/generations.h"
 #include "topology/heal.h"
 #include "topology/stop_permit.h"
@@ -24,6 +25,8 @@ enum {
     ORPHAN_MS = 2000, /* then an accepted layout's proposer is presumed dead */
     STALL_MS = 1000,
     COMPLAINT_MS = 60000,
+    REVIEW_MS = 1000,
+    MESSAGE_CROWDING = 14,
     REPORTED = 128, /* added to the bits of enum topology_progress */
 };
 
@@ -35,12 +38,15 @@ struct topology {
     struct vote vote;
     struct stop_permit permit;
     struct mover mover;
+    struct crowding crowding;
+    struct copies_pace pace;
+    int64_t next_review_ms;
     /* reset by each new layout */
     uint64_t epoch;
     uint8_t progress[RING_NUMBERS];
     uint32_t rounds;
     int64_t next_round_ms, next_report_ms, unvoted_ms;
-    bool is_round_extended;
+    bool is_round_extended, are_copies_due;
 
     int64_t unstable_ms; /* this node last stalled or missed a majority */
     int64_t next_heal_ms, next_complaint_ms;
@@ -71,6 +77,7 @@ notice_layout(struct topology *topology)
     topology->epoch = layout->epoch;
     memset(topology->progress, 0, sizeof(topology->progress));
     topology->rounds = 0;
+    topology->are_copies_due = false;
     topology->next_round_ms = 0;
     topology->unvoted_ms = topology->input.now_ms;
     for (i = 0; i < LAYOUT_CHANGES && topology->outcome != TOPOLOGY_NONE; i++) {
@@ -119,12 +126,35 @@ commit(void *self, struct layout *layout)
         layout->description);
 }
 
+static void
+apply_crowding(struct topology *topology, int64_t now_ms)
+{
+    enum crowding_level level = crowding_of_ring(&topology->crowding, now_ms);
+
+    topology->input.load.is_crowded = level != CROWDING_NONE;
+    if (topology->effects.delay_writes != NULL)
+        topology->effects.delay_writes(topology->effects.self,
+                                       level == CROWDING_FULL);
+}
+
+static bool
+take_crowding(struct topology *topology, uint8_t level)
+{
+    if (level > CROWDING_FULL) return false;
+    crowding_note(&topology->crowding, (enum crowding_level)level,
+                  topology->input.now_ms);
+    apply_crowding(topology, topology->input.now_ms);
+    return true;
+}
+
 static bool
 receive(void *self, uint32_t from, struct bytes message)
 {
     struct topology *topology = self;
 
     notice_layout(topology);
+    if (message.size == 2 && message.data[0] == MESSAGE_CROWDING)
+        return take_crowding(topology, (uint8_t)message.data[1]);
     if (message.size > 0 && (uint8_t)message.data[0] >= MOVER_ASK) {
         if (topology->effects.rouse != NULL)
             topology->effects.rouse(topology->effects.self);
@@ -335,12 +365,31 @@ heal(struct topology *topology)
            submit_automatic(topology, &request);
 }
 
+/* Return true if a vote has started. */
+static bool
+change_copies(struct topology *topology)
+{
+    const struct layout *layout = members_layout(topology->members);
+    struct topology_request request = {.kind = TOPOLOGY_REPLICAS,
+                                       .source = TOPOLOGY_AUTOSCALE};
+    char why[TOPOLOGY_TEXT_BYTES];
+
+    if (layout == NULL || !layout->replicas.is_auto) return false;
+    if (topology->input.load.is_crowded
+            ? layout->replicas.count == RING_AUTO_COPIES
+            : !topology->are_copies_due)
+        return false;
+    topology->are_copies_due = false;
+    request.replicas = layout->replicas;
+    return submit(topology, &request, rng_next(&topology->rng) | 1, why);
+}
+
 static void
 lead(struct topology *topology)
 {
     struct layout *next;
 
-    if (heal(topology)) return;
+    if (change_copies(topology) || heal(topology)) return;
     next = generations_step(topology->members, &topology->input,
                             topology->progress);
     if (next != NULL) put_to_vote(topology, next);
@@ -381,6 +430,58 @@ continue_joining(struct topology *topology, const struct member_view *self)
         members_set_phase(members, MEMBER_NORMAL);
 }
 
+/* Every node follows the traffic, because any may plan or come to lead. */
+static void
+review_copies(struct topology *topology)
+{
+    const struct layout *layout = members_layout(topology->members);
+    struct copies_load *load = &topology->input.load;
+    struct member_view view;
+    uint32_t chosen;
+
+    topology->next_review_ms = topology->input.now_ms + REVIEW_MS;
+    scale_forecast_fade(&load->demand);
+    for (uint32_t i = 0; members_at(topology->members, i, &view); i++) {
+        const uint64_t *gauges = view.extras->gauges;
+
+        if (view.health == MEMBER_UP)
+            scale_forecast_add(
+                &load->demand, gauges[SCALE_OPS],
+                gauges_unpack_traffic(gauges[GAUGE_TRAFFIC]).mix);
+    }
+    if (layout == NULL || !layout->replicas.is_auto) {
+        topology->pace = (struct copies_pace){0};
+        return;
+    }
+    chosen = copies_choose(topology->members, layout, load).count;
+    /* Only a division interrupts another change. */
+    topology->are_copies_due =
+        copies_are_due(&topology->pace, layout->replicas.count, chosen,
+                       topology->input.now_ms) &&
+        (chosen < layout->replicas.count || !topology_is_busy(topology));
+}
+
+void
+topology_note_memory(struct topology *topology, struct crowding_memory memory,
+                     bool has_surplus, int64_t now_ms)
+{
+    struct members *members = topology->members;
+    const struct crowding_input input = {
+        memory, has_surplus && vote_has_majority(members),
+        members_epoch(members), now_ms, topology->input.node_timeout_ms};
+    uint8_t message[2] = {MESSAGE_CROWDING,
+                          (uint8_t)crowding_step(&topology->crowding, &input)};
+    struct member_view view;
+
+    apply_crowding(topology, now_ms);
+    if (message[1] == CROWDING_NONE) return;
+    for (uint32_t i = 0; members_at(members, i, &view); i++) {
+        if (!view.is_self && view.number != 0 && view.health == MEMBER_UP)
+            members_tell(members, view.number,
+                         bytes_of(message, sizeof(message)));
+    }
+}
+
 void
 topology_tick(struct topology *topology, const struct topology_input *input)
 {
@@ -389,6 +490,7 @@ topology_tick(struct topology *topology, const struct topology_input *input)
     bool has_majority = vote_has_majority(members);
     uint32_t leader = find_leader(topology);
     int64_t gap_ms = input->now_ms - topology->input.now_ms;
+    struct scale_demand demand = topology->input.load.demand;
     struct member_view self;
 
     if (!has_majority || gap_ms > STALL_MS)
@@ -402,7 +504,10 @@ topology_tick(struct topology *topology, const struct topology_input *input)
         topology->next_round_ms += gap_ms;
     }
     topology->input = *input;
+    topology->input.load.demand = demand;
     notice_layout(topology);
+    apply_crowding(topology, input->now_ms);
+    if (input->now_ms >= topology->next_review_ms) review_copies(topology);
     if (members_self_is_removed(members) ||
         !members_by_number(members, members_self_number(members), &self)) {
         topology->input.refusal = "this node is not a member of the ring";
@@ -474,6 +579,12 @@ topology_seek_permit(struct topology *topology, int64_t now_ms)
 }
 
 /* ---- queries ---- */
+
+const struct copies_load *
+topology_load(const struct topology *topology)
+{
+    return &topology->input.load;
+}
 
 enum topology_outcome
 topology_outcome(const struct topology *topology, const char **why)

@@ -8,6 +8,8 @@
 #define TOPOLOGY_TOPOLOGY_H
 
 #include "member/member.h"
+#include "topology/copies.h"
+#include "topology/crowding.h"
 
 enum { TOPOLOGY_NODES_MAX = 64, TOPOLOGY_TEXT_BYTES = 256 };
 
@@ -63,7 +65,8 @@ enum topology_progress {
 /* What the node tells the state machine on every tick. */
 struct topology_input {
     int64_t now_ms, replace_after_ms, node_timeout_ms;
-    uint32_t read_quorum, write_quorum;
+    uint32_t write_quorum;         /* in effect */
+    uint32_t r_as_set, w_as_set;   /* see ring_view_meant() */
     bool r_follows_n, w_follows_n; /* see ring/majority.h */
     uint64_t home_dc;              /* as in struct ring_set_rules */
     bool has_local_quorums;        /* scope each, or scope local with a home */
@@ -73,7 +76,9 @@ struct topology_input {
     uint64_t map_epoch;      /* of the layout that `progress` refers to */
     uint8_t progress;
     bool is_stopping;
-    bool may_use_ranges; /* the feature level allows few sets */
+    bool may_use_ranges;     /* the feature level allows few sets */
+    bool may_choose_copies;  /* and `replicas auto` */
+    struct copies_load load; /* the node sets only its memory_high */
 };
 
 struct placement;
@@ -88,6 +93,8 @@ struct topology_effects {
     void (*placed)(void *self, const struct placement *placement);
     /* Optional. The mover has had a message. */
     void (*rouse)(void *self);
+    /* Optional. Start or stop delaying clients' writes (crowding.h). */
+    void (*delay_writes)(void *self, bool is_on);
 };
 
 struct topology;
@@ -129,6 +136,13 @@ void topology_seek_permit(struct topology *topology, int64_t now_ms);
  * and fills in the input's last two fields. */
 struct mover *topology_mover(struct topology *topology);
 void topology_move(struct topology *topology, struct mover_input input);
+/* Report this node's memory in every tick, and when its crowding_level rises.
+ * `has_surplus` is as in struct crowding_input. */
+void topology_note_memory(struct topology *topology,
+                          struct crowding_memory memory, bool has_surplus,
+                          int64_t now_ms);
+/* For the functions of copies.h. */
+const struct copies_load *topology_load(const struct topology *topology);
 const char *topology_kind_name(enum topology_kind kind);
 
 #endif

@@ -99,7 +99,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .kind = TOPOLOGY_WEIGHT, .nodes = {2}, .node_count = 1, .weight = 2};
     struct topology_input input = {.now_ms = NOW_MS,
                                    .node_timeout_ms = TIMEOUT_MS,
-                                   .read_quorum = 1,
+                                   .r_as_set = 1,
+                                   .w_as_set = 2,
                                    .write_quorum = 2};
     struct members *node = start_member(1), *peer = start_member(2);
     struct topology *topology = topology_new(node, &effects);

@@ -98,7 +98,7 @@ batch_new_item(struct coord *coord, const struct cmd_call *call)
             ? (uint8_t)write_class_of(call->spec, call->args, call->arg_count)
             : WRITE_OVERWRITE;
     if (!item->is_write && must_name_r(coord, call, item))
-        item->kind.own.r = item->kind.quorum.r;
+        item->kind.own.r = ring_view_as_set(coord->view, item->kind.quorum.r);
     if (UNLIKELY(call->spec->flags & CMD_NESTS) && !item->is_alone)
         note_script(coord, item, call->args[1]);
     return item;

@@ -243,7 +243,8 @@ may_reply_first(const struct cross *cross)
     const struct coord *coord = cross->coord;
 
     return cross->is_short && cross_is_running(cross) &&
-           cross->op->own.w <= coord->view->write_quorum &&
+           ring_view_meant(coord->view, cross->op->own.w) <=
+               coord->view->write_quorum &&
            !(notify_listening(coord->env) & HUB_TRACKING) &&
            coord_now(coord) - cross->began_ms < coord->timeout_ms * 3 / 4;
 }
@@ -286,10 +287,11 @@ static void
 run_phases(const struct commit *commit, uint8_t w)
 {
     struct cross *cross = commit->cross;
+    const struct ring_view *view = cross->coord->view;
     uint8_t own_w = cross->op->own.w;
     enum decision decision;
 
-    cross->op->own.w = w;
+    cross->op->own.w = ring_view_as_set(view, w);
     prepare(commit);
     decision = decide(commit);
     cross->has_committed |= decision != DECISION_NO;
@@ -298,7 +300,7 @@ run_phases(const struct commit *commit, uint8_t w)
 
         cross_sites(cross)[commit->decider].is_settled = is_finished;
     } else if (decision == DECISION_NO) {
-        cross->op->own.w = (uint8_t)cross->coord->view->write_quorum;
+        cross->op->own.w = ring_view_as_set(view, view->write_quorum);
         (void)finish(commit, false);
     }
     cross->op->own.w = own_w;

@@ -141,7 +141,7 @@ phases_note(struct execution *exec, const struct cmd_call *call,
     if (head.phase != PHASE_FINISH) {
         note.kind = LEDGER_OUTCOME;
         note.slot = call->keys[0].slot;
-        note.copies = exec->quorum.w;
+        note.copies = ring_view_as_set(exec->coord->view, exec->quorum.w);
         note.sets = head.others;
         if (head.flags & BRANCH_SHORT)
             note.head = bytes_of(call->args[1].data, 1);

@@ -71,9 +71,10 @@ begin_attempt(struct coord *coord, const struct local_set *local,
     struct parts *parts = parts_new(JOIN_TRANSACTION, 2);
     struct op *op;
 
-    nobody.quorum.w = phase == PHASE_POLL && !transactions_are_draining(local)
-                          ? note->copies
-                          : (uint8_t)coord->view->write_quorum;
+    nobody.quorum.w =
+        phase == PHASE_POLL && !transactions_are_draining(local)
+            ? note->copies
+            : ring_view_as_set(coord->view, coord->view->write_quorum);
     for (uint32_t i = 0; i < ledger_set_count(note); i++) {
         struct branch_head head =
             head_for(coord, note->transaction, ledger_set_at(note, i), phase);

@@ -411,6 +411,10 @@ put_quorums(const struct status *status, struct buf *out)
                     (long long)value_int(first, "read_quorum"),
                     (long long)value_int(first, "write_quorum"),
                     value_text(first, "quorum_mode"));
+    if (value_text(first, "replicas_note")[0] != '\0')
+        buf_must_printf(out, "Replicas (%s): %s.\n",
+                        value_text(first, "replicas_mode"),
+                        value_text(first, "replicas_note"));
     /* A node without a ring has no level yet. */
     if (!value_bool(first, "loading") &&
         value_int(status->feature, "level") <
@@ -589,6 +593,9 @@ write_json(const struct status *status, struct buf *out)
     json_bool(&json, "enabled", value_bool(first, "enabled"));
     for (i = 0; i < ARRAY_LEN(numbers); i++)
         json_int(&json, numbers[i], value_int(first, numbers[i]));
+    json_text(&json, "replicas_mode",
+              value_is(first, "replicas_mode", "auto") ? "auto" : "fixed");
+    json_text(&json, "replicas_note", value_text(first, "replicas_note"));
     json_text(&json, "quorum_mode", value_text(first, "quorum_mode"));
     json_text(&json, "map_hash", value_text(first, "map_hash"));
     status_dc_write_json(&status->gather, &json);

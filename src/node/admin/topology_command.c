@@ -15,6 +15,7 @@
 #include "node/scaler.h"
 #include "node/settings/primaries.h"
 #include "node/settings/quorums.h"
+#include "node/topology_host.h"
 #include "topology/gauges.h"
 #include "topology/topology.h"
 
@@ -121,7 +122,7 @@ parse_change(const struct cmd_call *call, struct topology_request *request,
         request->node_count--;
         if (ring_replicas_parse(last, &request->replicas) != ERR_OK)
             return "ERR replicas must be 'N' or 'DATACENTER:N ...', from 1 to "
-                   "8 in total";
+                   "8 in total, or 'auto'";
     }
     return NULL;
 }
@@ -258,22 +259,32 @@ run_status(struct reply *reply, const struct ring *ring)
     put_nodes(reply, ring, &movement, NULL);
 }
 
+/* Return the replicas for which R and W are set. */
+static struct ring_replicas
+nominal(struct ring_replicas replicas)
+{
+    if (replicas.is_auto) replicas.count = RING_AUTO_COPIES;
+    return replicas;
+}
+
 /* Say what the ring gives up when W stops being a majority of N, when the
  * racks become uneven, or when more nodes mean more work. */
 static void
 put_warnings(struct reply *reply, const struct ring *ring,
              const struct layout *plan, const struct movement *movement)
 {
-    uint32_t before = ring_replicas_total(&ring->replicas);
-    uint32_t after = ring_replicas_total(&plan->replicas);
-    uint32_t w = quorums_w_with(ring, &plan->replicas);
+    struct ring_replicas from = nominal(ring->replicas),
+                         to = nominal(plan->replicas);
+    uint32_t before = ring_replicas_total(&from),
+             after = ring_replicas_total(&to);
+    uint32_t w = quorums_w_with(ring, &to);
     bool is_strict = atomic_load(&ring->view->is_strict);
     bool is_safe = quorums_are_safe(ring, after);
     bool loses_locks = !is_safe && quorums_are_safe(ring, before);
     bool needs_more =
         (is_safe || is_strict) && after > before && 2 * w <= after;
     uint32_t count = (uint32_t)loses_locks + needs_more, owners = 0;
-    char advice[SCALE_ADVICE_BYTES];
+    char advice[SCALE_ADVICE_BYTES], copies[TOPOLOGY_TEXT_BYTES];
     size_t place;
 
     reply_bulk_str(reply, "warnings");
@@ -305,6 +316,11 @@ put_warnings(struct reply *reply, const struct ring *ring,
         owners += movement->target[number] > 0;
     if (scaler_warns(ring, owners, advice)) {
         reply_bulk_str(reply, advice);
+        count++;
+    }
+    topology_host_explain(ring, plan, copies);
+    if (!to.is_auto && copies[0] != '\0') {
+        reply_bulk_str(reply, copies);
         count++;
     }
     count += findings_reply_for_plan(ring, plan, reply);

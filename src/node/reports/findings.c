@@ -109,10 +109,11 @@ ring_quorums(const struct ring *ring)
 }
 
 static struct impact_quorums
-rule_quorums(struct impact_quorums quorums, const struct prefix_rule *rule)
+rule_quorums(const struct ring_view *view, struct impact_quorums quorums,
+             const struct prefix_rule *rule)
 {
-    if (rule->quorum.r != 0) quorums.r = rule->quorum.r;
-    if (rule->quorum.w != 0) quorums.w = rule->quorum.w;
+    if (rule->quorum.r != 0) quorums.r = ring_view_meant(view, rule->quorum.r);
+    if (rule->quorum.w != 0) quorums.w = ring_view_meant(view, rule->quorum.w);
     if (rule->quorum.mode != MODE_NOT_SAID)
         quorums.is_strict = rule->quorum.mode == MODE_STRICT;
     if (rule->quorum.scope != SCOPE_UNSET)
@@ -186,7 +187,8 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
     input->is_conditional_auto =
         ring_setting(ring, SETTING_CONDITIONAL_WRITES) == CONDITIONAL_AUTO;
     for (i = 0; prefixes != NULL && i < prefixes->count; i++) {
-        rules[i] = rule_quorums(input->quorums, &prefixes->rules[i]);
+        rules[i] =
+            rule_quorums(ring->view, input->quorums, &prefixes->rules[i]);
         /* With a commit log, every owner keeps the values. */
         if (atomic_load(&shared->log) == NULL)
             rules[i].holders = prefixes->rules[i].copies;

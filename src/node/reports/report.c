@@ -19,6 +19,7 @@
 #include "node/reports/findings.h"
 #include "node/reports/timing.h"
 #include "node/reports/vitals.h"
+#include "node/topology_host.h"
 #include "replication/host/summary.h"
 #include "store/eviction/policy.h"
 #include "store/shed.h"
@@ -385,6 +386,19 @@ copies(const struct report *report)
     return total;
 }
 
+/* Copies that `replicas auto` has yet to add are not missing. */
+static uint32_t
+copies_wanted(const struct report *report)
+{
+    uint32_t present;
+
+    if (report->map == NULL) return 1;
+    present = report->view->auto_copies;
+    return (uint32_t)min_u64(ring_map_copies(report->map),
+                             present >= RING_AUTO_COPIES ? present
+                                                         : RING_OWNERS_MAX);
+}
+
 static const char *
 ring_name(const struct report *report)
 {
@@ -707,7 +721,7 @@ put_status(struct report *report)
     struct buf policy = {0};
 
     if (report->ring == NULL) report->least = report->most = 1;
-    reply_map(report->reply, FACT_PAIRS + 22 + DATACENTERS_PAIRS);
+    reply_map(report->reply, FACT_PAIRS + 24 + DATACENTERS_PAIRS);
     put_facts(report);
     put_bool(report, "enabled", report->ring != NULL);
     put_text(report, "standing", state);
@@ -717,8 +731,7 @@ put_status(struct report *report)
     put_int(report, "number", report->self);
     put_int(report, "members", member_count(report));
     put_int(report, "majority", majority);
-    put_int(report, "copies_wanted",
-            report->map != NULL ? ring_map_copies(report->map) : 1);
+    put_int(report, "copies_wanted", copies_wanted(report));
     put_int(report, "copies_least", report->least);
     put_int(report, "copies_most", report->most);
     put_int(report, "pending", report->pending_slots);
@@ -745,6 +758,7 @@ put_status(struct report *report)
     findings_reply(report->node, refuses, report->reply);
     reply_bulk_str(report->reply, "vitals");
     vitals_reply(report->node, report->reply);
+    topology_host_status(report->ring, report->reply);
 }
 
 /* ---- INFO ---- */

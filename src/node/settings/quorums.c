@@ -16,7 +16,7 @@ quorums_w_with(const struct ring *ring, const struct ring_replicas *replicas)
 {
     return quorums_follow_n(ring, SETTING_WRITE_QUORUM)
                ? majority_of_replicas(replicas)
-               : atomic_load(&ring->view->write_quorum);
+               : (uint32_t)ring_setting(ring, SETTING_WRITE_QUORUM);
 }
 
 bool
@@ -34,11 +34,13 @@ static uint32_t
 resolve(struct ring *ring, enum setting id)
 {
     uint32_t majority =
-        ring->defaults >= DEFAULTS_FOLLOW_N ? ring->majority : 0;
+        ring->defaults >= DEFAULTS_FOLLOW_N && ring->view->auto_copies == 0
+            ? ring->majority
+            : 0;
 
     settings_derive(ring->node->shared.settings, id,
                     (int64_t)max_u64(majority, MAJORITY_LEAST));
-    return (uint32_t)ring_setting(ring, id);
+    return ring_view_meant(ring->view, (uint32_t)ring_setting(ring, id));
 }
 
 void
@@ -61,6 +63,16 @@ quorums_apply(struct ring *ring)
     quorums_apply_lease(ring);
     atomic_store(&view->read_quorum, resolve(ring, SETTING_READ_QUORUM));
     atomic_store(&view->write_quorum, resolve(ring, SETTING_WRITE_QUORUM));
-    atomic_store(&view->is_conditional_safe,
-                 quorums_are_safe(ring, ring_replicas_total(&ring->replicas)));
+    atomic_store(
+        &view->is_conditional_safe,
+        quorums_are_safe(ring, ring->replicas.is_auto
+                                   ? RING_AUTO_COPIES
+                                   : ring_replicas_total(&ring->replicas)));
+}
+
+void
+quorums_follow_auto(struct ring *ring, uint32_t auto_copies)
+{
+    atomic_store(&ring->view->auto_copies, auto_copies);
+    quorums_apply(ring);
 }

@@ -27,6 +27,8 @@ uint32_t quorums_w_with(const struct ring *ring,
 bool quorums_are_safe(const struct ring *ring, uint32_t copies);
 /* Put the settings and ring->majority in force. Call on worker 0. */
 void quorums_apply(struct ring *ring);
+/* Likewise, with a new ring_view.auto_copies. */
+void quorums_follow_auto(struct ring *ring, uint32_t auto_copies);
 /* Only read-lease-ms, which also depends on the feature level. */
 void quorums_apply_lease(struct ring *ring);
 

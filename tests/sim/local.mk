@@ -51,6 +51,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_busy.c \
 	tests/sim/stories/ring_stories_cold.c \
 	tests/sim/stories/ring_stories_commit.c \
+	tests/sim/stories/ring_stories_copies.c \
 	tests/sim/stories/ring_stories_copy.c \
 	tests/sim/stories/ring_stories_counters.c \
 	tests/sim/stories/ring_stories_datacenters.c \
@@ -223,6 +224,12 @@ tests_sim_lease_swarm_SOURCES = tests/sim/swarms/lease_swarm.c \
 	tests/sim/ordered_world.c tests/sim/ordered_world.h
 tests_sim_lease_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_lease_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+check_PROGRAMS += tests/sim/copies_swarm
+tests_sim_copies_swarm_SOURCES = tests/sim/swarms/copies_swarm.c \
+	tests/sim/swarms/lease_clients.c tests/sim/swarms/lease_clients.h \
+	tests/sim/ordered_world.c tests/sim/ordered_world.h
+tests_sim_copies_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_copies_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/outage_swarm
 unsanitized_programs += tests/sim/outage_swarm
 tests_sim_outage_swarm_SOURCES = tests/sim/swarms/outage_swarm.c \

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 enum {
-    CLIENTS = 2 * ORDERED_NODES_MAX,
+    CLIENTS = 14,
     COUNTERS = 3,
     MIXED_MAX = 8, /* commands of any kind in a pipeline */
     RUN_MAX = 7,

@@ -6,7 +6,7 @@
 
 #include "sim/threads.h"
 
-enum { ORDERED_NODES_MAX = 7 };
+enum { ORDERED_NODES_MAX = 9 };
 
 struct ordered_world {
     struct sim *sim;

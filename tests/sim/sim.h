@@ -38,6 +38,7 @@ enum { SIM_VNODES = 8 }; /* of such a run */
 /* A ring of all nodes; sim_config.ring == NULL: each node is alone. */
 struct sim_ring {
     uint32_t replicas, read_quorum, write_quorum;
+    bool is_auto; /* `replicas auto`; set replicas to 3 */
     bool is_strict;
     bool keeps_siblings;     /* conflict-policy */
     uint32_t vnodes;         /* tokens of a node; 0: the default placement */

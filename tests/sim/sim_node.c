@@ -228,7 +228,7 @@ ring_settings(struct sim_node *node, const struct sim_ring *ring)
     char text[16];
 
     (void)snprintf(text, sizeof(text), "%u", ring->replicas);
-    set_named(node->settings, "replicas", text);
+    set_named(node->settings, "replicas", ring->is_auto ? "auto" : text);
     (void)snprintf(text, sizeof(text), "%u", ring->read_quorum);
     /* Naming the default would turn read leases off. Some large seeds do. */
     if (ring->read_quorum != 0 &&
@@ -262,6 +262,7 @@ set_datacenters(const struct sim_node *node, struct member_config *member)
             (void)snprintf(member->facts.dc, sizeof(member->facts.dc), "%s",
                            name);
     }
+    member->replicas.is_auto = ring->is_auto;
     member->replicas.dc_count = ring->datacenters;
     member->replicas.count =
         ring->replicas * (uint32_t)max_u64(ring->datacenters, 1);

@@ -1,0 +1,278 @@
+/*
+ * `replicas auto`: its choices, its quorums, and the writes that wait for it.
+ */
+#include "member/layout.h"
+#include "node/inside.h"
+#include "node/load_meter.h"
+#include "sim/inside.h"
+#include "sim/stories/story.h"
+#include "topology/topology.h"
+
+#include <stdio.h>
+
+enum { LIMIT_BYTES = 1 << 20, VALUE_BYTES = 4000, STEP_MS = 100 };
+
+static const struct layout *
+layout_of(struct sim *sim)
+{
+    return members_layout(sim_members(sim, 0));
+}
+
+static void
+await_copies(struct sim *sim, uint32_t members, uint32_t copies)
+{
+    int64_t until_ms = sim_now_ms(sim) + QUIET_MS;
+
+    while (layout_of(sim) == NULL || layout_of(sim)->count != members ||
+           layout_of(sim)->replicas.count != copies ||
+           topology_is_busy(sim_node(sim, 0)->ring->topology)) {
+        cr_assert(sim_now_ms(sim) < until_ms, "no %u copies", copies);
+        (void)sim_run_for(sim, STEP_MS);
+    }
+    (void)sim_run_for(sim, 2000); /* for the gauges */
+}
+
+/* One more node can join. Only one such ring may exist at a time. */
+static struct sim *
+auto_ring(uint32_t nodes, uint32_t racks, uint32_t copies)
+{
+    static struct sim_ring ring;
+    struct sim *sim;
+
+    ring = (struct sim_ring){.replicas = 3,
+                             .is_auto = true,
+                             .started = nodes,
+                             .seeds = nodes,
+                             .racks = racks,
+                             .net_delay_ms = 1};
+    sim = sim_new(&(struct sim_config){
+        .seed = 1, .nodes = nodes + 1, .workers = 1, .ring = &ring});
+    sim_set_setting(sim, SETTING_MAXMEMORY, "1mb");
+    await_copies(sim, nodes, copies);
+    return sim;
+}
+
+static void
+limit(struct sim *sim, uint32_t node, const char *size)
+{
+    const struct bytes value = bytes_str(size);
+    char why[SETTING_WHY_BYTES];
+
+    cr_assert(settings_set(sim->nodes[node].settings, SETTING_MAXMEMORY, &value,
+                           1, why) == 0);
+}
+
+static void
+explains(struct sim *sim, const char *reason)
+{
+    cr_assert(strstr(sim_call(sim, 0, "KULA.STATUS"), reason) != NULL, "%s",
+              reason);
+}
+
+/* Store so many percent of LIMIT_BYTES. Return the most that node 1 held. */
+static uint64_t
+fill(struct sim *sim, uint32_t percent)
+{
+    char line[VALUE_BYTES + 32];
+    uint64_t most = 0;
+
+    for (uint32_t i = 0; i < LIMIT_BYTES / 100 * percent / VALUE_BYTES; i++) {
+        (void)snprintf(line, sizeof(line), "SET key%u %0*u", i, VALUE_BYTES, i);
+        SAYS(sim, 0, line, "+OK\r\n");
+        most = max_u64(most,
+                       load_meter_memory(&sim_node(sim, 1)->shared).held_bytes);
+    }
+    return most;
+}
+
+CASE(copies, racks_weights_and_limits_rule_out_all_copies)
+{
+    struct sim *sim = auto_ring(4, 3, 3);
+
+    explains(sim, "one rack has at least half");
+    sim_start(sim, 4);
+    await_copies(sim, 5, 5);
+    cr_assert(layout_of(sim)->kind == TOPOLOGY_JOIN);
+    limit(sim, 2, "0");
+    await_copies(sim, 5, 3);
+    explains(sim, "no maxmemory");
+    limit(sim, 2, "1mb");
+    await_copies(sim, 5, 5);
+    (void)sim_call(sim, 0, "KULA.TOPOLOGY APPLY WEIGHT 2 2");
+    await_copies(sim, 5, 3);
+    explains(sim, "weights differ");
+    sim_free(sim);
+}
+
+CASE(copies, a_ninth_or_small_node_divides_the_ring_first)
+{
+    for (uint32_t nodes = 5; nodes <= 8; nodes += 3) {
+        struct sim *sim = auto_ring(nodes, 3, nodes);
+
+        (void)fill(sim, 40);
+        (void)sim_run_for(sim, 3000);
+        if (nodes < 8) limit(sim, nodes, "500kb");
+        sim_start(sim, nodes);
+        for (uint32_t i = 0; i < 500; i++) {
+            const struct ring_map *map = ring_view_map(sim_ring_view(sim, 0));
+
+            for (uint32_t slot = 0; slot < ring_map_slot_count(map); slot++)
+                cr_assert(ring_map_list(map, slot)->count == 3 ||
+                          ring_map_list(map, slot)->pending == RING_NOBODY);
+            (void)sim_run_for(sim, 20);
+        }
+        await_copies(sim, nodes + 1, 3);
+        cr_assert(layout_of(sim)->kind == TOPOLOGY_JOIN);
+        sim_free(sim);
+    }
+}
+
+CASE(copies, writes_wait_for_the_smallest_node_with_another_down)
+{
+    struct sim *sim = auto_ring(6, 3, 6);
+
+    sim_set_setting(sim, SETTING_MAXMEMORY, "1gb");
+    limit(sim, 1, "1mb");
+    sim_crash(sim, 5, false);
+    cr_assert(fill(sim, 140) < LIMIT_BYTES);
+    await_copies(sim, 6, 3);
+    explains(sim, "too little memory");
+    sim_free(sim);
+}
+
+/* Of the three pairs, at least one shares a set of the divided ring. */
+CASE(copies, writes_go_on_if_a_division_would_lose_a_quorum)
+{
+    uint32_t stuck = 0;
+
+    for (uint32_t other = 2; other < 5; other++) {
+        struct sim *sim = auto_ring(6, 3, 6);
+
+        sim_crash(sim, 5, false);
+        sim_crash(sim, other, false);
+        (void)sim_run_for(sim, 6000);
+        stuck += fill(sim, 120) > LIMIT_BYTES;
+        sim_start(sim, other);
+        await_copies(sim, 6, 3);
+        sim_free(sim);
+    }
+    cr_assert(stuck > 0 && stuck < 3);
+}
+
+CASE(copies, quorums_are_set_as_for_three_copies)
+{
+    struct sim *sim = auto_ring(6, 3, 6);
+
+    SAYS(sim, 0, "CONFIG SET write-quorum 2 quorum-mode strict", "+OK\r\n");
+    SAYS(sim, 0, "KULA.PREFIX SET all: w 3", "+OK\r\n");
+    await_copies(sim, 6, 6);
+    cr_assert(sim_ring_view(sim, 3)->write_quorum == 4);
+    REFUSES(sim, 0, "CONFIG SET min-replicas-to-write 2", "-ERR");
+    sim_say(sim, 0, 1, "KULA.QUORUM W 3\r\nSET all:1 1\r\nWAIT 7 0\r\n");
+    cr_assert(strstr(sim_hear(sim, 0, 1, 3), "+OK\r\n:5\r\n") != NULL);
+    sim_crash(sim, 5, false);
+    (void)sim_run_for(sim, 6000);
+    REFUSES(sim, 0, "SET all:1 2", "-NOQUORUM");
+    cr_assert(sim_call_on(sim, 0, 1, "SET other 1")[0] == '-');
+    sim_crash(sim, 2, false); /* the rest of its rack */
+    SAYS(sim, 0, "SET other 2", "+OK\r\n");
+    sim_free(sim);
+}
+
+/* 500 commands a second. Return how often the copies changed. */
+static uint32_t
+offer(struct sim *sim, uint32_t write_percent, uint32_t seconds)
+{
+    uint32_t changes = 0;
+
+    for (uint32_t step = 0; step < seconds * 5; step++) {
+        uint32_t copies = layout_of(sim)->replicas.count;
+        int64_t until_ms = sim_now_ms(sim) + 200;
+        struct buf lines = {0};
+
+        for (uint32_t i = 0; i < 100; i++)
+            buf_must_printf(
+                &lines, i < write_percent ? "SET k%u 1\r\n" : "GET k%u\r\n", i);
+        buf_must_add(&lines, "", 1);
+        sim_say(sim, 1, 1, lines.data);
+        cr_assert(strstr(sim_hear(sim, 1, 1, 100), "\n-") == NULL);
+        buf_deinit(&lines);
+        (void)sim_run(sim, until_ms);
+        changes += layout_of(sim)->replicas.count != copies;
+    }
+    return changes;
+}
+
+CASE(copies, steady_traffic_changes_the_ring_at_most_once)
+{
+    struct sim *sim = auto_ring(6, 3, 6);
+
+    cr_assert(offer(sim, 10, 25) == 0);
+    cr_assert(offer(sim, 100, 25) == 1);
+    explains(sim, "writes need more primaries");
+    cr_assert(offer(sim, 22, 40) == 0);
+    cr_assert(offer(sim, 10, 45) == 1);
+    cr_assert(offer(sim, 20, 25) == 0);
+    sim_free(sim);
+}
+
+CASE(copies, the_forecast_divides_only_for_plain_writes)
+{
+    static const struct scale_demand undivided[] = {
+        {.reads = 1},
+        {.reads = 9, .writes = 1},
+        {.gathers = 1, .gather_slots = 20},
+        {.transactions = 1, .transaction_slots = 5}};
+
+    for (uint32_t nodes = 4; nodes <= RING_OWNERS_MAX; nodes++) {
+        for (size_t i = 0; i < ARRAY_LEN(undivided); i++)
+            cr_assert(scale_forecast_gain(&undivided[i], nodes) > 1.1);
+        cr_assert(scale_forecast_gain(&(struct scale_demand){.writes = 1},
+                                      nodes) < 0.7);
+    }
+}
+
+/* Both the prior and the target count are then below the present owners. */
+CASE(copies, a_majority_outlasts_the_cancellation_of_more_copies)
+{
+    struct sim *sim = auto_ring(6, 3, 6);
+    const struct ring_view *view = sim_ring_view(sim, 0);
+    bool is_cancelled = false;
+
+    (void)sim_call(sim, 0, "KULA.TOPOLOGY APPLY REPLICAS 3");
+    await_copies(sim, 6, 3);
+    (void)sim_call(sim, 0, "KULA.TOPOLOGY APPLY REPLICAS 6");
+    for (uint32_t i = 0; i < 500; i++) {
+        uint32_t owners = ring_map_list(ring_view_map(view), 0)->count;
+
+        cr_assert(2 * view->write_quorum > owners);
+        if (owners == 5 && !is_cancelled)
+            is_cancelled =
+                sim_call(sim, 0, "KULA.TOPOLOGY APPLY CANCEL")[0] == '*';
+        (void)sim_run_for(sim, 20);
+    }
+    await_copies(sim, 6, 3);
+    sim_free(sim);
+}
+
+CASE(copies, the_autoscaler_skips_a_size_that_would_divide)
+{
+    const struct scale_node node = {
+        .is_up = true,
+        .load = {.signals = {80, 10000},
+                 .traffic.mix = {.gathers = SCALE_MIX_WHOLE,
+                                 .gather_slots = 20,
+                                 .transaction_slots = 1}}};
+    const struct scale_node nodes[] = {node, node, node};
+    struct scale_view view = {.config = {.copies = 3, .is_auto = true},
+                              .nodes = nodes,
+                              .node_count = 3};
+    struct scale_policy policy = {.owners = 3};
+    struct sim *sim = auto_ring(3, 3, 3);
+
+    view.config.undivided_sizes =
+        copies_by_size(sim_members(sim, 0), &(struct copies_load){0});
+    scale_forecast_update(&policy, &view, 1);
+    cr_assert(scale_forecast_step(&policy, 1) == 2);
+    sim_free(sim);
+}

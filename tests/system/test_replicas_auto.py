@@ -1,0 +1,163 @@
+"""`replicas auto` on real servers: bulk loads, traffic and what is reported."""
+
+import json
+import os
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from harness import pairs, wait_for
+from releases import LEVEL6, old_server
+
+MAXMEMORY, VALUE = 96 << 20, os.urandom(4000)
+
+
+@pytest.fixture
+def six(make_ring):
+    def start(replicas, *options):
+        ring = make_ring(6, "--replicas", replicas, "--maxmemory", MAXMEMORY,
+                         *options)
+        for index, node in enumerate(ring):
+            node.options += ["--rack", f"zone{index % 3}"]
+        await_copies(ring.start(), 6 if replicas == "auto" else replicas)
+        return ring
+    return start
+
+
+def status(ring):
+    return pairs(ring[0].call("KULA.STATUS"))
+
+
+def has_copies(ring, count):
+    state = pairs(ring[0].call("KULA.TOPOLOGY", "STATUS"))
+    return state["replicas"] == count and not state["busy"]
+
+
+def await_copies(ring, count):
+    wait_for(lambda: has_copies(ring, count), f"{count} copies")
+
+
+def load(nodes, size):
+    """Store `size` bytes through all the nodes at once. Errors raise."""
+    batches = int(size) // len(VALUE) // len(nodes) // 100
+
+    def send(node):
+        pipeline = node.client().pipeline(transaction=False)
+        for batch in range(batches):
+            for i in range(100):
+                pipeline.set(f"{node.port}:{batch}:{i}", VALUE)
+            pipeline.execute()
+
+    with ThreadPoolExecutor(len(nodes)) as pool:
+        list(pool.map(send, nodes))
+    return batches * 100 * len(nodes)
+
+
+def evicted(ring):
+    return sum(node.info("stats")["evicted_keys"] for node in ring)
+
+
+def test_status_and_events_give_the_choice(start_ring):
+    ring = start_ring(4, "--maxmemory", MAXMEMORY, "--io-threads", 1)
+    assert status(ring)["replicas_mode"] == "fixed"
+    assert ring[0].ctl("replicas", "auto", "--yes").returncode == 0
+    await_copies(ring, 4)
+    reason = "a copy on every node, because the data fits"
+    assert f"Replicas (auto): {reason}." in ring[0].ctl("status").stdout
+    wait_for(lambda: reason in ring[0].ctl("events").stdout)
+    report = json.loads(ring[0].ctl("status", "--json").stdout)
+    assert (report["replicas"], report["replicas_mode"]) == (4, "auto")
+
+
+def test_min_replicas_is_checked_against_three(make_node):
+    node = make_node("--replicas", "auto", "--min-replicas-to-write", 2)
+    assert node.start(wait=False).process.wait() != 0
+    assert "min-replicas-to-write must be less" in node.log()
+
+
+@pytest.mark.full
+def test_ring_of_the_previous_release_keeps_three_copies(make_ring):
+    ring = make_ring(1)
+    ring[0].server = old_server(LEVEL6)
+    ring.start()[0].call("SET", "key", 1)
+    for node in ring.add(2):
+        node.options += ["--replicas", "auto"]
+    ring.start()
+    assert status(ring[1:])["replicas_mode"] == "fixed"
+    assert "feature level 7" in ring[1].ctl("replicas", "auto", "--yes").stderr
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("options", [
+    "--maxmemory-policy noeviction", "--maxmemory-policy allkeys-lru",
+    "--appendonly yes --disk-max-bytes 1gb"])
+def test_bulk_load_divides_in_time(six, options):
+    ring = six("auto", *options.split())
+    watcher = ring[1].client().pipeline()
+    watcher.watch("watched")
+    # Six nodes hold twice what one does, less their overhead and imbalance.
+    keys = load(ring, 1.4 * MAXMEMORY)
+    assert (ring[0].call("DBSIZE"), evicted(ring)) == (keys, 0)
+    print([node.info()["used_memory"] >> 20 for node in ring])
+    await_copies(ring, 3)
+    watcher.multi()
+    assert watcher.set("watched", 1).execute() == [True]
+    ring[0].call("FLUSHALL")
+    await_copies(ring, 6)
+
+
+@pytest.mark.full
+def test_full_cache_holds_as_much_as_with_three_copies(six):
+    held = {}
+    for replicas in 3, "auto":
+        ring = six(replicas, "--maxmemory-policy", "allkeys-lru")
+        load(ring, 3 * MAXMEMORY)
+        await_copies(ring, 3)
+        held[replicas] = ring[0].call("DBSIZE")
+        for node in ring:
+            node.kill()
+    print(held)
+    assert held["auto"] >= 0.95 * held[3]
+
+
+@pytest.mark.full
+def test_lowered_maxmemory_divides_instead_of_evicting(six):
+    ring = six("auto", "--maxmemory-policy", "allkeys-lru",
+               "--maxmemory", 3 * MAXMEMORY)
+    keys = load(ring, MAXMEMORY)
+    assert has_copies(ring, 6)
+    ring[3].call("CONFIG", "SET", "maxmemory", MAXMEMORY)
+    await_copies(ring, 3)
+    assert (ring[0].call("DBSIZE"), evicted(ring)) == (keys, 0)
+
+
+@pytest.mark.full
+def test_copies_follow_the_traffic(six):
+    def await_under(commands, condition):
+        def offer():
+            pipeline = ring[2].client().pipeline(transaction=False)
+            while not done.wait(0.02):
+                for command in commands:
+                    pipeline.execute_command(*command)
+                pipeline.execute()
+
+        done = threading.Event()
+        with ThreadPoolExecutor() as pool:
+            client = pool.submit(offer)
+            try:
+                wait_for(condition)
+            finally:
+                done.set()
+            client.result()
+
+    ring = six(3)
+    sets = [("SET", key, 1) for key in range(20)]
+    await_under([("MGET", *range(20))] * 20,
+                lambda: "replicas auto" in status(ring)["replicas_note"])
+    ring[0].call("KULA.TOPOLOGY", "APPLY", "REPLICAS", "auto")
+    await_copies(ring, 6)
+    await_under(sets, lambda: has_copies(ring, 3))
+    assert "writes need more primaries" in status(ring)["replicas_note"]
+    await_under([("MULTI",), *sets[:5], ("EXEC",)] * 2,
+                lambda: has_copies(ring, 6))

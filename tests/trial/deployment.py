@@ -65,11 +65,13 @@ class Deployment:
         if "upgrade" in events:
             for node in self.ring:
                 node.server = old_server(LEVEL6)
+                node.options += ["--replicas", 3]  # it does not know auto
 
     def _options(self):
         # With a low transfer-rate, a small data set stands for a large one.
         options = ["--maxmemory", self.maxmemory, "--transfer-rate", "8mb",
-                   "--planned-moves", "no"]
+                   "--planned-moves", "no",
+                   "--replicas", self.choice["replicas"]]
         if self.evicts:
             options += ["--maxmemory-policy", self.choice["memory"]]
             for db in PROGRAM_DB, JOBS_DB:

@@ -37,6 +37,8 @@ def upgrade(trial):
         restart_node(trial, node)
         trial.site.ctl("status", f"--wait={TIMEOUT}")
     trial.site.ctl("upgrade", "finalize", "--yes")
+    if trial.choice["replicas"] == "auto":
+        trial.site.ctl("replicas", "auto", "--yes", f"--wait={TIMEOUT}")
 
 
 def lose_zone(trial):

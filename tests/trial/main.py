@@ -26,6 +26,7 @@ from trial.run import Trial
 DIMENSIONS = {
     "program": list(PROGRAMS),
     "nodes": ["3", "5", "6"],
+    "replicas": ["3", "auto"],
     "storage": ["memory", "log", "tier"],
     "memory": ["roomy", "noeviction", "allkeys-lru", "allkeys-lfu",
                "volatile-lru", "volatile-ttl"],

@@ -200,6 +200,30 @@ topology_host_status(struct ring *ring, struct reply *reply)
     control_put_text(reply, "replicas_note", text);
 }
 
+uint32_t
+topology_host_copies(struct ring *ring)
+{
+    uint32_t total;
+
+    if (ring == NULL) return 1;
+    lock_take(&ring->lock);
+    total = ring_replicas_total(&ring->replicas);
+    lock_drop(&ring->lock);
+    return total;
+}
+
+/* Copies that `replicas auto` has yet to add are not missing. */
+uint32_t
+topology_host_copies_wanted(const struct ring *ring, const struct ring_map *map)
+{
+    uint32_t present;
+
+    if (ring == NULL || map == NULL) return 1;
+    present = ring->view->auto_copies;
+    if (present < RING_AUTO_COPIES) return ring_map_copies(map);
+    return (uint32_t)min_u64(ring_map_copies(map), present);
+}
+
 void
 topology_host_tick(struct worker *worker)
 {

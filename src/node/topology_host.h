@@ -23,6 +23,11 @@ void topology_host_explain(const struct ring *ring, const struct layout *layout,
                            char text[TOPOLOGY_TEXT_BYTES]);
 /* Add the two pairs of KULA.STATUS about that. `ring` may be NULL. */
 void topology_host_status(struct ring *ring, struct reply *reply);
+/* N, and the copies that each slot should have now. The arguments may be NULL.
+ */
+uint32_t topology_host_copies(struct ring *ring);
+uint32_t topology_host_copies_wanted(const struct ring *ring,
+                                     const struct ring_map *map);
 /* Return true if the ring has removed this node. Call after the workers end. */
 bool topology_host_is_removed(const struct node *node);
 

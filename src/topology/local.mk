@@ -17,6 +17,7 @@ src_libkula_a_SOURCES += \
 	src/topology/colocation/mover.h \
 	src/topology/plan.c \
 	src/topology/plan.h \
+	src/topology/plan_step.c \
 	src/topology/ranges.c \
 	src/topology/ranges.h \
 	src/topology/colocation/rule_plan.c \

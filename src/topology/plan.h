@@ -25,6 +25,9 @@ struct layout *plan_step(const struct members *members,
 bool plan_is_spare(const struct members *members,
                    const struct member_view *view);
 bool plan_is_up(const struct members *members, uint32_t number);
+/* Mark the layout's members that are not up. */
+void plan_find_down(const struct members *members, const struct layout *layout,
+                    bool is_down[RING_NUMBERS]);
 /* Return true if all live members with slots are filled and in sync. */
 bool plan_are_live_members_ready(const struct members *members,
                                  const uint8_t *progress);

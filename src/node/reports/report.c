@@ -374,31 +374,6 @@ put_nodes(struct report *report)
 
 /* ---- the map ---- */
 
-static uint32_t
-copies(const struct report *report)
-{
-    uint32_t total;
-
-    if (report->ring == NULL) return 1;
-    lock_take(&report->ring->lock);
-    total = ring_replicas_total(&report->ring->replicas);
-    lock_drop(&report->ring->lock);
-    return total;
-}
-
-/* Copies that `replicas auto` has yet to add are not missing. */
-static uint32_t
-copies_wanted(const struct report *report)
-{
-    uint32_t present;
-
-    if (report->map == NULL) return 1;
-    present = report->view->auto_copies;
-    return (uint32_t)min_u64(ring_map_copies(report->map),
-                             present >= RING_AUTO_COPIES ? present
-                                                         : RING_OWNERS_MAX);
-}
-
 static const char *
 ring_name(const struct report *report)
 {
@@ -418,7 +393,7 @@ put_facts(struct report *report)
 
     put_text(report, "name", ring_name(report));
     put_int(report, "slots", store_slot_count(report->call->store));
-    put_int(report, "replicas", copies(report));
+    put_int(report, "replicas", topology_host_copies(report->ring));
     put_int(report, "read_quorum",
             view != NULL ? load_32(&view->read_quorum) : 1);
     put_int(report, "write_quorum",
@@ -731,7 +706,8 @@ put_status(struct report *report)
     put_int(report, "number", report->self);
     put_int(report, "members", member_count(report));
     put_int(report, "majority", majority);
-    put_int(report, "copies_wanted", copies_wanted(report));
+    put_int(report, "copies_wanted",
+            topology_host_copies_wanted(report->ring, report->map));
     put_int(report, "copies_least", report->least);
     put_int(report, "copies_most", report->most);
     put_int(report, "pending", report->pending_slots);
@@ -957,7 +933,7 @@ info_replica(struct report *report)
     line(report, "ring_unsettled", figures.unsettled);
     line(report, "ring_partial_slots", partial_slots(report));
     line(report, "ring_dirty_slots", figures.dirty);
-    line(report, "replication_n", copies(report));
+    line(report, "replication_n", topology_host_copies(report->ring));
     line(report, "replication_r",
          view != NULL ? load_32(&view->read_quorum) : 1);
     line(report, "replication_w",

@@ -1,0 +1,103 @@
+/*
+ * Moves the slots' current owners towards the target, and ends the change.
+ */
+#include "topology/plan.h"
+
+#include "base/memory.h"
+#include "topology/steps.h"
+
+static void
+finish(struct layout *layout)
+{
+    uint32_t i;
+
+    mem_free(layout->current);
+    layout->current = NULL;
+    layout->prior_replicas = layout->replicas;
+    for (i = layout->count; i > 0; i--) {
+        struct layout_member *member = &layout->members[i - 1];
+
+        layout_share_copy(&member->prior, &member->target);
+        member->is_active = member->target.token_count > 0;
+        if (member->is_leaving) layout_remove(layout, member->number);
+    }
+}
+
+bool
+plan_are_live_members_ready(const struct members *members,
+                            const uint8_t *progress)
+{
+    const struct layout *layout = members_layout(members);
+    const uint8_t ready = TOPOLOGY_FILLED | TOPOLOGY_IN_SYNC;
+    uint32_t i;
+
+    for (i = 0; i < layout->count; i++) {
+        uint32_t number = layout->members[i].number;
+
+        if (layout->members[i].is_active && plan_is_up(members, number) &&
+            (progress[number] & ready) != ready)
+            return false;
+    }
+    return true;
+}
+
+static bool
+has_live_majority(const struct layout *layout, const struct ring_list *list,
+                  const bool *is_down)
+{
+    int32_t lead = 0;
+    bool has_down = false;
+
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (layout_is_removed(layout, list->owners[i])) continue;
+        lead += is_down[list->owners[i]] ? -1 : 1;
+        has_down |= is_down[list->owners[i]];
+    }
+    return lead > 0 || !has_down;
+}
+
+struct layout *
+plan_step(const struct members *members, const uint8_t *progress)
+{
+    const struct layout *layout = members_layout(members);
+    bool is_ready = true, has_arrived = true, is_down[RING_NUMBERS] = {false};
+    struct layout *next;
+    struct ring_map *map;
+    uint32_t i;
+
+    if (layout == NULL || layout->current == NULL ||
+        !plan_are_live_members_ready(members, progress))
+        return NULL;
+    map = layout_map(layout);
+    next = layout_copy(layout);
+    next->epoch++;
+    plan_find_down(members, layout, is_down);
+    for (i = 0; i < layout->slot_count; i++) {
+        const struct ring_list *now = ring_map_list(map, i);
+        const struct ring_list *target = ring_map_target(map, i);
+
+        if (now->pending != RING_NOBODY && !plan_is_up(members, now->pending))
+            is_ready = false;
+        has_arrived &= ring_list_same_owners(now, target);
+        if (i > 0 && ring_map_run(map, i - 1) > 1) {
+            next->current[i] = next->current[i - 1];
+        } else if (steps_divide_at_once(layout, now, target)) {
+            next->current[i] = steps_divide(layout, now, target, is_down);
+            is_ready &= has_live_majority(layout, &next->current[i], is_down);
+        } else {
+            next->current[i] = steps_next(layout, now, target);
+        }
+    }
+    ring_map_free(map);
+    for (i = 0; has_arrived && i < layout->count; i++) {
+        const struct layout_member *member = &layout->members[i];
+
+        if (member->is_active && member->target.token_count == 0 &&
+            !(progress[member->number] & TOPOLOGY_DRAINED))
+            is_ready = false;
+    }
+    if (has_arrived) finish(next);
+    if (is_ready) return next;
+    layout_free(next);
+    return NULL;
+}

@@ -17,6 +17,7 @@
 enum {
     ROOM_STEP = 64 * 1024,    /* first room for an unfinished frame */
     ROOM_KEPT = 64 * 1024,    /* more is given back when it is empty */
+    ROOM_BUSY = LINK_OUT_SOFT, /* the same for output, while it is needed */
     SKEW_EASE_MS = 10 * 1000, /* time in which skew_ms rises by 1 */
     CLOCK_STEP_MS = 1000,     /* a wall clock that moves by more was set */
 };
@@ -333,6 +334,16 @@ ping(struct link *link, int64_t now_ms, int64_t wall_ms)
     link->last_ask_ms = last_ask_ms;
 }
 
+/* Growing the buffer anew in each turn would copy every large value again. */
+static void
+release_output(struct link *link)
+{
+    if (link->out.used == 0 &&
+        link->out.room > max_u64(ROOM_KEPT, 4 * link->out_peak))
+        buf_deinit(&link->out);
+    link->out_peak = 0;
+}
+
 void
 link_tick(struct link *link, int64_t now_ms, int64_t wall_ms)
 {
@@ -348,6 +359,7 @@ link_tick(struct link *link, int64_t now_ms, int64_t wall_ms)
         link->refusal = LINK_REFUSED_TIME;
         return;
     }
+    release_output(link);
     quiet_ms = is_awaiting(link, now_ms) ? LINK_PING_MS : LINK_IDLE_PING_MS;
     /* the peer's own PINGs are heard, but owe no answer */
     if (now_ms - link->heard_ms < quiet_ms &&
@@ -428,8 +440,9 @@ link_sent(struct link *link, size_t bytes)
     link->out_at += bytes;
     if (link->out_at == out->used) {
         link->out_at = link->out_largest = 0;
+        link->out_peak = max_u64(link->out_peak, out->used);
         out->used = 0;
-        if (out->room > ROOM_KEPT) buf_deinit(out);
+        if (out->room > ROOM_BUSY) buf_deinit(out);
     } else if (link->out_at > ROOM_KEPT && link->out_at >= out->used / 2) {
         /* moves no more bytes than were sent since the last move */
         out->used -= link->out_at;
@@ -631,6 +644,36 @@ finish(struct link *link, const struct link_events *events, struct bytes bytes,
     link->in.used = 0;
     if (link->in.room > ROOM_KEPT) buf_deinit(&link->in);
     return bytes;
+}
+
+/* Return the size of the frame that begins there, or 0 if it is not known. */
+static size_t
+frame_size(const struct link *link, struct bytes bytes)
+{
+    struct frame frame;
+    size_t size;
+
+    bytes.size = min_u64(bytes.size, FRAME_HEAD_BYTES - 1); /* no checksum */
+    return frame_read(bytes, payload_max(link), &frame, &size) == FRAME_MORE
+               ? size
+               : 0;
+}
+
+size_t
+link_lacks(const struct link *link, struct bytes bytes)
+{
+    size_t end = frame_size(link, buf_bytes(&link->in));
+
+    if (end < link->in.used) return 0;
+    end -= link->in.used;
+    while (end < bytes.size) {
+        size_t size =
+            frame_size(link, bytes_of(bytes.data + end, bytes.size - end));
+
+        if (size == 0) return 0;
+        end += size;
+    }
+    return end - bytes.size;
 }
 
 void

@@ -116,6 +116,7 @@ struct link {
     enum link_switch tls_switch;
     size_t plain_unsent; /* output up to and including TLS_SWITCH */
     size_t out_largest;  /* frame since all was sent */
+    size_t out_peak;     /* of out.used, since the last tick */
     int64_t grace_ms; /* added to the limits on silence and on the handshake */
     int64_t patient_ms; /* monotonic: until then the peer may be busy with what
                          * it was sent, and silence says nothing */
@@ -173,6 +174,9 @@ struct link_events {
 };
 void link_input(struct link *link, const struct link_events *events,
                 struct bytes bytes, int64_t now_ms, int64_t wall_ms);
+/* Return what the last frame would still lack after link_input of `bytes`, or 0
+ * if that is not known. Receiving it first saves a copy of the frame. */
+size_t link_lacks(const struct link *link, struct bytes bytes);
 
 /*
  * Writing frames to an OPEN link: the payload goes to link->out between begin

@@ -97,14 +97,23 @@ unsent_to(void *context, struct sets_link which, uint16_t node)
 
 static void
 send_to(void *context, struct sets_link which, uint16_t node, uint8_t type,
-        struct bytes payload)
+        const struct bytes *parts, uint32_t count)
 {
-    struct bus_link *link = find_link(context, which, node);
+    struct bus_link *found = find_link(context, which, node);
+    struct worker *worker = worker_of(context, which.worker);
+    struct link *link;
+    size_t place, size = 0;
 
-    sickness_host_note_bytes(context, payload.size);
-    if (link != NULL)
-        bus_write(worker_of(context, which.worker), link,
-                  &(struct frame){.type = type, .payload = payload}, true);
+    if (found == NULL) return;
+    link = &found->link;
+    place = link_begin(link, &(struct frame){.type = type}, worker->env->wall_ms);
+    for (uint32_t i = 0; i < count; i++) {
+        wire_put_raw(&link->out, parts[i]);
+        size += parts[i].size;
+    }
+    link_end(link, place, true, worker->env->now_ms);
+    bus_wake(worker, link);
+    sickness_host_note_bytes(context, size);
 }
 
 static void

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/rng.h"
 #include "replication/log/byte_queue.h"
+#include "replication/log/channel.h"
 #include "replication/log/table.h"
 #include "support/plain.h"
 
@@ -13,8 +14,7 @@ enum {
     NODES = 5,
     SETS = 10,
     OWNERS = 3,
-    FRAME_MAX = 1000,
-    FRAME_HEADER_MAX = 30,
+    FRAME_MAX = 8000, /* some entries get a frame of their own */
     MESSAGE_MAX = 200000,
     BACKLOG_MAX = 20000,
 };
@@ -43,13 +43,17 @@ static uint64_t last_tenure, frames, largest_frame;
 static char payload[MESSAGE_MAX];
 
 static void
-on_frame(void *context, uint16_t node, struct bytes frame)
+on_frame(void *context, uint16_t node, const struct bytes *parts)
 {
     struct host *host = context;
+    struct buf frame = {0};
 
+    for (uint32_t i = 0; i < CHANNEL_FRAME_PARTS; i++)
+        buf_must_add(&frame, parts[i].data, parts[i].size);
     frames++;
-    largest_frame = max_u64(largest_frame, frame.size);
-    byte_queue_push(&host->links[node], 0, frame, bytes_of(NULL, 0));
+    largest_frame = max_u64(largest_frame, frame.used);
+    byte_queue_push(&host->links[node], 0, buf_bytes(&frame), bytes_of(NULL, 0));
+    buf_deinit(&frame);
 }
 
 static uint64_t
@@ -245,7 +249,7 @@ end(void)
     settle();
     for (uint32_t id = 0; id < SETS; id++)
         check_set(id);
-    PLAIN_CHECK(&tally, largest_frame <= FRAME_MAX + FRAME_HEADER_MAX, "size");
+    PLAIN_CHECK(&tally, largest_frame <= FRAME_MAX + CHANNEL_HEAD_MAX, "size");
     for (uint32_t i = 0; i < NODES; i++) {
         rset_table_free(hosts[i].table);
         for (uint32_t to = 0; to < NODES; to++)

@@ -80,7 +80,7 @@ take_over(struct sets *sets, struct sets_peer *peer, uint32_t worker)
     if (!is_held_up) return;
     sets->status.takeovers++;
     links->send(links->context, peer->link, peer->node, FRAME_CARRIER,
-                bytes_of(NULL, 0));
+                NULL, 0);
 }
 
 /* A new stream would overtake the message, which nobody sends again. */

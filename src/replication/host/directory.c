@@ -378,5 +378,5 @@ directory_tell(struct sets *sets, struct sets_peer *peer)
     if (peer->told == sets->announced) return;
     peer->told = sets->announced;
     links->send(links->context, peer->link, peer->node, FRAME_PRIMARIES,
-                buf_bytes(&sets->announcement));
+                (struct bytes[]){buf_bytes(&sets->announcement)}, 1);
 }

@@ -29,21 +29,28 @@ has_work(struct sets *sets, const struct sets_peer *peer)
            rset_table_has_output(sets->table, peer->node);
 }
 
-/* Return false if the frames must be written now, as before an announcement. */
+/* Return false if the frames must be written now, as before an announcement.
+ * `unsent` is the link's, and is kept up to date. */
 static bool
-take_parcel(struct sets *sets, const struct sets_peer *peer, size_t budget)
+take_parcel(struct sets *sets, const struct sets_peer *peer, size_t *unsent)
 {
+    const struct sets_links *links = &sets->config.links;
     struct parcels *parcels = &sets->parcels[peer->link.worker];
     struct parcel *parcel = parcels->all + parcels->count;
+    bool is_taken;
 
     if (sets->config.workers == 1 || peer->told != sets->announced ||
-        parcels->count == ARRAY_LEN(parcels->all) ||
-        !rset_table_take(sets->table, peer->node, budget, &parcel->channel))
+        parcels->count == ARRAY_LEN(parcels->all))
         return false;
+    is_taken = rset_table_take(sets->table, peer->node, UNSENT_MAX - *unsent,
+                               &parcel->channel);
+    *unsent = links->unsent(links->context, peer->link, peer->node);
+    if (!is_taken) return false;
+    parcel->links = links;
     parcel->link = peer->link;
     parcel->node = peer->node;
     parcels->count++;
-    if (channel_unsent(&parcel->channel) >= budget)
+    if (min_u64(*unsent, UNSENT_MAX) + channel_unsent(&parcel->channel) >= UNSENT_MAX)
         sets_call_again(sets, sets->time.now_ms + POLL_MS);
     return true;
 }
@@ -61,7 +68,7 @@ serve_peer(struct sets *sets, struct sets_peer *peer, uint32_t worker)
     }
     if (!sets->is_calm)
         sets_call_again(sets, repairs_serve(sets, peer, unsent));
-    if (unsent < UNSENT_MAX && take_parcel(sets, peer, UNSENT_MAX - unsent))
+    if (unsent < UNSENT_MAX && take_parcel(sets, peer, &unsent))
         return;
     while (unsent < UNSENT_MAX && rset_table_flush(sets->table, peer->node))
         unsent = links->unsent(links->context, peer->link, peer->node);
@@ -88,23 +95,27 @@ sending_begin(struct sets *sets, uint32_t worker, bool has_news)
     }
 }
 
+static void
+send_from_parcel(void *context, uint16_t node, const struct bytes *parts)
+{
+    const struct parcel *parcel = context;
+
+    parcel->links->send(parcel->links->context, parcel->link, node, FRAME_SETS,
+                        parts, CHANNEL_FRAME_PARTS);
+}
+
 void
 sending_end(struct sets *sets, uint32_t worker)
 {
-    const struct sets_links *links = &sets->config.links;
     struct parcels *parcels = &sets->parcels[worker];
 
     for (uint32_t i = 0; i < parcels->count; i++) {
         struct parcel *parcel = &parcels->all[i];
         size_t size = min_u64(channel_unsent(&parcel->channel), SPARE_MAX);
+        const struct channel_sink sink = {send_from_parcel, parcel, parcel->node, SENDING_FRAME_BYTES};
 
-        while (channel_unsent(&parcel->channel) > 0) {
-            parcels->frame.used = 0;
-            channel_write_frame(&parcel->channel, SENDING_FRAME_BYTES,
-                                &parcels->frame);
-            links->send(links->context, parcel->link, parcel->node, FRAME_SETS,
-                        buf_bytes(&parcels->frame));
-        }
+        while (channel_unsent(&parcel->channel) > 0)
+            channel_send_frame(&parcel->channel, &sink);
         /* It returns to a channel, where it would grow under the lock. */
         buf_must_reserve(&parcel->channel.out.bytes, 2 * size);
     }
@@ -126,7 +137,6 @@ sending_deinit(struct sets *sets)
 
         for (size_t k = 0; k < ARRAY_LEN(parcels->all); k++)
             channel_deinit(&parcels->all[k].channel);
-        buf_deinit(&parcels->frame);
     }
     mem_free(sets->parcels);
 }

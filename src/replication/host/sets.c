@@ -35,12 +35,12 @@ enum {
 };
 
 static void
-send_frame(void *context, uint16_t node, struct bytes frame)
+send_frame(void *context, uint16_t node, const struct bytes *parts)
 {
     const struct sets_links *links = &((struct sets *)context)->config.links;
 
     links->send(links->context, directory_peer(context, node)->link, node,
-                FRAME_SETS, frame);
+                FRAME_SETS, parts, CHANNEL_FRAME_PARTS);
 }
 
 static bool

@@ -33,7 +33,7 @@ struct sets_links {
     /* Return the link's unsent bytes, or SIZE_MAX if it is lost. */
     size_t (*unsent)(void *context, struct sets_link link, uint16_t node);
     void (*send)(void *context, struct sets_link link, uint16_t node,
-                 uint8_t type, struct bytes payload);
+                 uint8_t type, const struct bytes *parts, uint32_t count);
     void *context;
 };
 

@@ -269,11 +269,11 @@ struct set_execution {
 struct parcels {
     struct parcel {
         struct channel channel;
+        const struct sets_links *links;
         struct sets_link link;
         uint16_t node;
     } all[4];
     uint32_t count;
-    struct buf frame;
 };
 
 struct sets {

@@ -6,7 +6,11 @@
 /* An offset that no frame has, so that the rest of a stream is ignored. */
 #define BROKEN UINT64_MAX
 
-enum { KEPT_BYTES_MAX = 64 * 1024 };
+enum {
+    KEPT_BYTES_MAX = 64 * 1024,
+    PREFIX_BYTES = 16,      /* of a message: its set and size */
+    AHEAD_BYTES = 1 << 20, /* reserved for a message before they arrive */
+};
 
 static void
 discard(struct channel_end *end, uint64_t next_offset)
@@ -44,13 +48,19 @@ channel_reset(struct channel *channel)
     discard(&channel->out, 0);
 }
 
+static void
+put_head(struct buf *out, uint64_t set, struct bytes head, size_t body_size)
+{
+    wire_put_u64(out, set);
+    wire_put_u64(out, head.size + body_size);
+    wire_put_raw(out, head);
+}
+
 void
 channel_put(struct channel *channel, uint64_t set, struct bytes head,
             struct bytes body)
 {
-    wire_put_u64(&channel->out.bytes, set);
-    wire_put_u64(&channel->out.bytes, head.size + body.size);
-    wire_put_raw(&channel->out.bytes, head);
+    put_head(&channel->out.bytes, set, head, body.size);
     wire_put_raw(&channel->out.bytes, body);
 }
 
@@ -67,20 +77,41 @@ channel_unsent(const struct channel *channel)
     return channel->out.bytes.used - channel->out.taken;
 }
 
-void
-channel_write_frame(struct channel *channel, size_t size, struct buf *frame)
+static void
+send_frame(struct channel_end *out, struct bytes tail,
+           const struct channel_sink *sink)
 {
-    struct channel_end *out = &channel->out;
+    char room[CHANNEL_HEAD_MAX];
+    struct buf head = {.data = room, .room = sizeof(room)};
     struct bytes part = buf_rest(&out->bytes, out->taken);
 
-    part.size = min_u64(part.size, size);
-    wire_put_varint(frame, out->run);
-    wire_put_varint(frame, out->stream);
-    wire_put_varint(frame, out->offset);
-    wire_put_raw(frame, part);
-    out->offset += part.size;
+    part.size = min_u64(part.size, sink->frame_max);
+    wire_put_varint(&head, out->run);
+    wire_put_varint(&head, out->stream);
+    wire_put_varint(&head, out->offset);
+    sink->send(sink->context, sink->node,
+               (struct bytes[]){buf_bytes(&head), part, tail});
+    out->offset += part.size + tail.size;
     out->taken += part.size;
     compact(out);
+}
+
+void
+channel_send_frame(struct channel *channel, const struct channel_sink *sink)
+{
+    send_frame(&channel->out, bytes_of(NULL, 0), sink);
+}
+
+bool
+channel_put_through(struct channel *channel, uint64_t set, struct bytes head,
+                    struct bytes body, const struct channel_sink *sink)
+{
+    if (channel_unsent(channel) + PREFIX_BYTES + head.size + body.size >
+        sink->frame_max)
+        return false;
+    put_head(&channel->out.bytes, set, head, body.size);
+    send_frame(&channel->out, body, sink);
+    return true;
 }
 
 void
@@ -105,6 +136,7 @@ channel_add_frame(struct channel *channel, struct bytes frame)
     uint64_t offset = wire_varint(&reader);
     struct bytes part = wire_rest(&reader);
 
+    ASSERT(channel->arrived.size == 0);
     if (reader.is_bad || offset == BROKEN) return ERR_SYNTAX;
     if (run > in->run || (run == in->run && stream > in->stream)) {
         in->run = run;
@@ -113,33 +145,75 @@ channel_add_frame(struct channel *channel, struct bytes frame)
     }
     if (run != in->run || stream != in->stream || offset != in->offset)
         return ERR_OK;
-    if (buf_add(&in->bytes, part.data, part.size) != ERR_OK) {
-        discard(in, BROKEN);
-        return ERR_MEMORY;
-    }
+    channel->arrived = part;
     in->offset += part.size;
     return ERR_OK;
+}
+
+static void
+skip(struct bytes *bytes, size_t size)
+{
+    *bytes = bytes_of(bytes->data + size, bytes->size - size);
+}
+
+static int
+break_stream(struct channel *channel, int error)
+{
+    discard(&channel->in, BROKEN);
+    channel->arrived.size = 0;
+    return error;
+}
+
+/* Keep what has arrived of a message's first `size` bytes. Return 1 if that is
+ * all of them, else 0 or an error. */
+static int
+gather(struct channel *channel, size_t size)
+{
+    struct buf *kept = &channel->in.bytes;
+    size_t more;
+
+    if (kept->used >= size) return 1;
+    more = min_u64(size - kept->used, channel->arrived.size);
+    if (buf_reserve(kept, min_u64(size - kept->used, more + AHEAD_BYTES)) !=
+        ERR_OK)
+        return break_stream(channel, ERR_MEMORY);
+    buf_must_add(kept, channel->arrived.data, more);
+    skip(&channel->arrived, more);
+    return kept->used == size;
+}
+
+static NOINLINE int
+take_split(struct channel *channel, size_t size_max, uint64_t *set,
+           struct bytes *message)
+{
+    struct channel_end *in = &channel->in;
+    int result = gather(channel, PREFIX_BYTES);
+    uint64_t size;
+
+    if (result != 1) return result;
+    *set = bytes_little(in->bytes.data, 8);
+    size = bytes_little(in->bytes.data + 8, 8);
+    if (size > min_u64(size_max, SIZE_MAX - PREFIX_BYTES))
+        return break_stream(channel, ERR_LIMIT);
+    result = gather(channel, PREFIX_BYTES + size);
+    if (result != 1) return result;
+    *message = buf_rest(&in->bytes, PREFIX_BYTES);
+    in->taken = in->bytes.used;
+    return 1;
 }
 
 int
 channel_take(struct channel *channel, size_t size_max, uint64_t *set,
              struct bytes *message)
 {
-    struct channel_end *in = &channel->in;
-    struct wire_reader reader = wire_reader(buf_rest(&in->bytes, in->taken));
-    uint64_t size;
+    struct wire_reader reader = wire_reader(channel->arrived);
 
+    if (channel->in.taken > 0) compact(&channel->in);
+    if (channel->arrived.size == 0) return 0;
     *set = wire_u64(&reader);
-    size = wire_u64(&reader);
-    if (size > size_max) {
-        discard(in, BROKEN);
-        return ERR_LIMIT;
-    }
-    *message = wire_take(&reader, size);
-    if (reader.is_bad) {
-        compact(in);
-        return 0;
-    }
-    in->taken = (size_t)(reader.at - in->bytes.data);
+    *message = wire_take(&reader, wire_u64(&reader));
+    if (channel->in.bytes.used > 0 || reader.is_bad || message->size > size_max)
+        return take_split(channel, size_max, set, message);
+    skip(&channel->arrived, PREFIX_BYTES + message->size);
     return 1;
 }

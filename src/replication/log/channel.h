@@ -5,7 +5,7 @@
  *     stream   { u64 set, u64 size, message } ...
  *
  * After a reset the sender starts a new stream, and the receiver drops what it
- * has of the old one.
+ * has of the old one. Messages that lie whole in a frame are read there.
  */
 #ifndef REPLICATION_LOG_CHANNEL_H
 #define REPLICATION_LOG_CHANNEL_H
@@ -22,6 +22,17 @@ struct channel_end {
 /* Zero it, and set out.run. */
 struct channel {
     struct channel_end out, in;
+    struct bytes arrived; /* the unread part of the last frame; borrowed */
+};
+
+enum { CHANNEL_FRAME_PARTS = 3, CHANNEL_HEAD_MAX = 30 };
+
+/* Gets each frame as CHANNEL_FRAME_PARTS borrowed parts. */
+struct channel_sink {
+    void (*send)(void *context, uint16_t node, const struct bytes *parts);
+    void *context;
+    uint16_t node;
+    size_t frame_max; /* bytes of the stream */
 };
 
 void channel_deinit(struct channel *channel);
@@ -29,18 +40,22 @@ void channel_reset(struct channel *channel);
 
 void channel_put(struct channel *channel, uint64_t set, struct bytes head,
                  struct bytes body);
+/* The same, but send it with all that waits, which saves a copy of the body.
+ * Return false, and do nothing, if that takes more than one frame. */
+bool channel_put_through(struct channel *channel, uint64_t set,
+                         struct bytes head, struct bytes body,
+                         const struct channel_sink *sink);
 /* Return false if there is no memory for a message of this size. */
 bool channel_reserve(struct channel *channel, size_t size);
 size_t channel_unsent(const struct channel *channel);
-/* Append a frame with at most `size` bytes of the stream to `frame`. */
-void channel_write_frame(struct channel *channel, size_t size,
-                         struct buf *frame);
+void channel_send_frame(struct channel *channel,
+                        const struct channel_sink *sink);
 
-/* Frames of an older stream, or after a gap, are ignored. Call channel_take()
- * until it has no message before adding the next frame. */
+/* Frames of an older stream, or after a gap, are ignored. The frame is borrowed
+ * until channel_take() has no message, which must precede the next frame. */
 WARN_UNUSED int channel_add_frame(struct channel *channel, struct bytes frame);
 /* Return 1 with a message that is valid until the next call, 0 if none is
- * complete, or ERR_LIMIT if the next is larger than `size_max`. */
+ * complete, ERR_MEMORY, or ERR_LIMIT if the next is larger than `size_max`. */
 WARN_UNUSED int channel_take(struct channel *channel, size_t size_max,
                              uint64_t *set, struct bytes *message);
 

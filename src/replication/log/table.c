@@ -5,10 +5,14 @@
 #include "replication/log/channel.h"
 #include "ring/map.h"
 
+enum { OWN_FRAME_BYTES = 4096 }; /* a frame costs less than copying these */
+
 struct peer {
+    struct channel_sink sink;
     struct channel channel;
     struct buf due; /* uint64_t ids of the sets to flush, in turn */
     bool is_reachable;
+    bool may_send; /* the host is flushing to it */
 };
 
 struct row {
@@ -29,7 +33,6 @@ struct rset_table {
     struct peer **peers; /* by node number; NULL until first used */
     size_t peer_count;
     struct buf changed; /* uint64_t ids */
-    struct buf frame;   /* scratch space for rset_table_flush() */
     size_t backlog_bytes;
 };
 
@@ -83,6 +86,7 @@ peer_of(struct rset_table *table, uint16_t node)
     if (table->peers[node] == NULL) {
         table->peers[node] = mem_must_zero(sizeof(struct peer));
         table->peers[node]->channel.out.run = table->options.run;
+        table->peers[node]->sink = (struct channel_sink){table->options.send, table->options.context, node, table->options.frame_max};
     }
     return table->peers[node];
 }
@@ -100,9 +104,11 @@ static void
 on_send(void *context, uint32_t to, struct bytes head, struct bytes body)
 {
     struct row *row = context;
+    struct peer *peer = peer_of(row->table, row->members[to]);
 
-    channel_put(&peer_of(row->table, row->members[to])->channel, row->id, head,
-                body);
+    if (body.size < OWN_FRAME_BYTES || !peer->may_send ||
+        !channel_put_through(&peer->channel, row->id, head, body, &peer->sink))
+        channel_put(&peer->channel, row->id, head, body);
     make_due(row, to); /* it may have more */
 }
 
@@ -152,7 +158,6 @@ rset_table_free(struct rset_table *table)
         mem_free(table->peers[i]);
     }
     buf_deinit(&table->changed);
-    buf_deinit(&table->frame);
     mem_free(table->peers);
     mem_free(table->rows);
     mem_free(table);
@@ -294,15 +299,19 @@ rset_table_send(struct rset_table *table, uint16_t node, struct bytes message)
     channel_put(&peer_of(table, node)->channel, 0, bytes_of(NULL, 0), message);
 }
 
-/* Flush due sets until the channel has `size` bytes. A set that has sent
+/* Flush due sets until `size` bytes wait or have left. A set that has sent
  * something is due again, behind the others. */
 static void
 fill_channel(struct rset_table *table, struct peer *peer, uint16_t node,
-             size_t size)
+             size_t size, bool may_send)
 {
+    const struct channel *channel = &peer->channel;
     size_t frame_max = table->options.frame_max, at = 0;
+    uint64_t end = channel->out.offset + size;
 
-    while (at < peer->due.used && channel_unsent(&peer->channel) < size) {
+    peer->may_send = may_send;
+    while (at < peer->due.used &&
+           channel->out.offset + channel_unsent(channel) < end) {
         struct row *row;
         uint32_t owner;
         uint64_t id;
@@ -315,6 +324,7 @@ fill_channel(struct rset_table *table, struct peer *peer, uint16_t node,
         row->is_due[owner] = false;
         rset_flush(row->set, owner, frame_max);
     }
+    peer->may_send = false;
     peer->due.used -= at;
     if (peer->due.used > 0)
         memmove(peer->due.data, peer->due.data + at, peer->due.used);
@@ -325,7 +335,7 @@ rset_table_has_output(struct rset_table *table, uint16_t node)
 {
     struct peer *peer = peer_of(table, node);
 
-    if (channel_unsent(&peer->channel) == 0) fill_channel(table, peer, node, 1);
+    if (channel_unsent(&peer->channel) == 0) fill_channel(table, peer, node, 1, false);
     return channel_unsent(&peer->channel) > 0;
 }
 
@@ -333,14 +343,12 @@ bool
 rset_table_flush(struct rset_table *table, uint16_t node)
 {
     struct peer *peer = peer_of(table, node);
-    struct buf *frame = &table->frame;
+    uint64_t offset = peer->channel.out.offset;
 
-    fill_channel(table, peer, node, table->options.frame_max);
-    if (channel_unsent(&peer->channel) == 0) return false;
-    frame->used = 0;
-    channel_write_frame(&peer->channel, table->options.frame_max, frame);
-    table->options.send(table->options.context, node, buf_bytes(frame));
-    return true;
+    fill_channel(table, peer, node, table->options.frame_max, true);
+    if (channel_unsent(&peer->channel) > 0)
+        channel_send_frame(&peer->channel, &peer->sink);
+    return peer->channel.out.offset != offset;
 }
 
 bool
@@ -350,7 +358,7 @@ rset_table_take(struct rset_table *table, uint16_t node, size_t budget,
     struct peer *peer = peer_of(table, node);
     size_t size;
 
-    fill_channel(table, peer, node, budget);
+    fill_channel(table, peer, node, budget, true);
     size = channel_unsent(&peer->channel);
     if (size == 0 || size > 2 * budget) return false;
     channel_hand_over(&peer->channel, parcel);

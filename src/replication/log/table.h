@@ -14,9 +14,9 @@ struct channel;
 struct rset_table;
 
 struct rset_table_options {
-    /* Deliver a frame to rset_table_receive() at `node`, in order. Call
-     * rset_table_link_reset() if any may have been lost. */
-    void (*send)(void *context, uint16_t node, struct bytes frame);
+    /* Deliver a frame to rset_table_receive() at `node`, in order; see
+     * channel_sink. Call rset_table_link_reset() if any may have been lost. */
+    void (*send)(void *context, uint16_t node, const struct bytes *parts);
     /* Optional. Take a message of rset_table_send(); false: it is malformed. */
     bool (*receive)(void *context, uint16_t node, struct bytes message);
     /* Optional. Return true to keep a message, and every later one of that
@@ -62,11 +62,11 @@ void rset_table_send(struct rset_table *table, uint16_t node,
                      struct bytes message);
 /* Return true if rset_table_flush() has something to send. */
 bool rset_table_has_output(struct rset_table *table, uint16_t node);
-/* Send at most one frame to `node`. Returns false if nothing was due. */
+/* Send about `frame_max` bytes to `node`. Returns false if nothing was due. */
 bool rset_table_flush(struct rset_table *table, uint16_t node);
 /* Move about `budget` bytes at most to `parcel` (channel_hand_over()), so that
- * the caller can frame them later. Returns false if nothing was due, or a
- * message is too large for that. */
+ * the caller can frame them later. Large entries may be sent at once instead.
+ * Returns false if nothing is left, or a message is too large for a parcel. */
 bool rset_table_take(struct rset_table *table, uint16_t node, size_t budget,
                      struct channel *parcel);
 

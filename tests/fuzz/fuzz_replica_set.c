@@ -1,13 +1,13 @@
 /*
  * One owner of a set of three reads a checkpoint, a logged entry and then any
- * number of messages and frames. None may break an invariant, and the owner's
- * own checkpoints must always load.
+ * number of messages, deltas and frames. None may break an invariant, and the
+ * owner's own checkpoints must always load.
  *
  *     u8 how it starts, bytes checkpoint, bytes entry, { u8 event, bytes } ...
  */
 #include "bus/wire.h"
 #include "replication/log/channel.h"
-#include "replication/log/set.h"
+#include "replication/log/message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -85,6 +85,7 @@ handle(struct rset *set, uint32_t event, struct bytes bytes)
     if (event == STOP) {
         rset_stop(set);
     } else if (event != WRITE) {
+        ASSERT(set_message_entries(bytes, 3).size <= bytes.size);
         if (rset_receive(set, event, bytes) != 0) rset_link_reset(set, event);
     } else if (rset_admit(set, &request, &reply, &ticket) == RSET_EXECUTE) {
         (void)rset_append(set, &request, bytes, bytes, bytes_of(NULL, 0));

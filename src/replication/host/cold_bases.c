@@ -62,14 +62,9 @@ static void
 read_for_message(struct store *store, uint32_t owners, struct bytes bytes,
                  struct buf *reads)
 {
-    struct set_message message;
-    struct wire_reader body;
+    struct wire_reader body = wire_reader(set_message_entries(bytes, owners));
     struct set_entry entry;
 
-    if (!set_message_read(bytes, owners, &message) ||
-        message.kind != SET_BODY_ENTRIES)
-        return;
-    body = wire_reader(message.body);
     while (!wire_is_done(&body) && set_entry_read(wire_bytes(&body), &entry))
         read_bases(store, entry.changes, reads);
 }

@@ -166,6 +166,92 @@ set_message_read(struct bytes bytes, uint32_t owners,
     return wire_is_done(&in);
 }
 
+enum { DELTA_RUN_AT = 1, DELTA_SEQUENCE_AT = 9, DELTA_STEPS_AT = 17 };
+
+static bool
+is_same_lease(const struct set_lease_status *a, const struct set_lease_status *b)
+{
+    return a->ask == b->ask && a->grant == b->grant &&
+           a->length_ms == b->length_ms && a->holders == b->holders &&
+           a->refused == b->refused && a->needs_commits == b->needs_commits;
+}
+
+bool
+set_delta_write(uint64_t run, uint64_t sequence, const struct set_status *before,
+                const struct set_status *status, struct buf *out)
+{
+    uint64_t position = status->position.index - before->position.index;
+    uint64_t synced = status->synced.index - before->synced.index;
+    uint64_t commit = status->commit - before->commit;
+    uint64_t trimmed = status->trimmed - before->trimmed;
+    uint64_t round = status->round - before->round;
+    uint64_t echo = status->echo - before->echo;
+    const uint8_t steps[SET_DELTA_BYTES - DELTA_STEPS_AT] = {(uint8_t)position, (uint8_t)synced, (uint8_t)commit, (uint8_t)trimmed, (uint8_t)round, (uint8_t)echo};
+    char *delta;
+
+    if ((position | synced | commit | trimmed | round | echo) > UINT8_MAX ||
+        status->promise != before->promise ||
+        status->position.tenure != before->position.tenure ||
+        status->synced.tenure != before->synced.tenure ||
+        !position_equal(status->floor, before->floor) ||
+        !set_status_has_same_flags(status, before) ||
+        !is_same_lease(&status->lease, &before->lease))
+        return false;
+    buf_must_reserve(out, SET_DELTA_BYTES);
+    delta = out->data + out->used;
+    out->used += SET_DELTA_BYTES;
+    delta[0] = 0;
+    bytes_put_little(delta + DELTA_RUN_AT, run, 8);
+    bytes_put_little(delta + DELTA_SEQUENCE_AT, sequence, 8);
+    memcpy(delta + DELTA_STEPS_AT, steps, sizeof(steps));
+    return true;
+}
+
+bool
+set_delta_follows(struct bytes delta, uint64_t run, uint64_t sequence)
+{
+    return bytes_little(delta.data + DELTA_RUN_AT, 8) == run &&
+           bytes_little(delta.data + DELTA_SEQUENCE_AT, 8) == sequence + 1;
+}
+
+static struct bytes
+body_of_delta(struct bytes delta)
+{
+    return bytes_of(delta.data + SET_DELTA_BYTES, delta.size - SET_DELTA_BYTES);
+}
+
+bool
+set_delta_read(struct bytes delta, const struct set_status *before,
+               struct set_message *message)
+{
+    const uint8_t *steps = (const uint8_t *)delta.data + DELTA_STEPS_AT;
+    struct set_status *status = &message->status;
+
+    *status = *before;
+    status->position.index += steps[0];
+    status->synced.index += steps[1];
+    status->commit += steps[2];
+    status->trimmed += steps[3];
+    status->round += steps[4];
+    status->echo += steps[5];
+    message->kind = SET_BODY_ENTRIES;
+    message->body = body_of_delta(delta);
+    return max_u64(status->position.index, status->synced.index) <= INDEX_MAX &&
+           max_u64(status->commit, status->trimmed) <= status->position.index;
+}
+
+struct bytes
+set_message_entries(struct bytes bytes, uint32_t owners)
+{
+    struct set_message message;
+
+    if (set_message_is_delta(bytes)) return body_of_delta(bytes);
+    return set_message_read(bytes, owners, &message) &&
+                   message.kind == SET_BODY_ENTRIES
+               ? message.body
+               : bytes_of(NULL, 0);
+}
+
 enum { HAS_NOTES = 8 }; /* added to an entry's kind */
 
 static bool

@@ -1,9 +1,15 @@
 /*
  * message.h - what the owners of a set send each other.
  *
- * Every message starts with its sender's whole status. That one record serves
+ * Every message starts with its sender's status. That one record serves
  * as request for votes, vote, acknowledgement and answer to a read, so nothing
  * but the latest one matters.
+ *
+ * From feature level 7, a message of entries is a delta if its status differs
+ * from that of the message before it only by small steps of these counters:
+ *
+ *     u8 0, u64 sender's run, u64 sequence,
+ *     u8 growth of each: position, synced, commit, trimmed, round, echo
  */
 #ifndef REPLICATION_LOG_MESSAGE_H
 #define REPLICATION_LOG_MESSAGE_H
@@ -40,6 +46,7 @@ struct set_status {
     uint64_t trimmed; /* its backlog starts after this index */
     uint64_t round;   /* a new number asks for a fresh status */
     uint64_t echo;    /* the receiver's last round */
+    /* From here to `awaited_rank`, the fields are compared as bytes. */
     enum set_role role;
     enum set_role
         leader; /* of the promise's holder, if reachable and at work */
@@ -53,6 +60,18 @@ struct set_status {
     uint8_t awaited_rank;  /* of another owner that it expects to stand */
     struct set_lease_status lease;
 };
+
+static inline bool
+set_status_has_same_flags(const struct set_status *a, const struct set_status *b)
+{
+    enum {
+        FROM = offsetof(struct set_status, role),
+        SIZE = offsetof(struct set_status, awaited_rank) + 1 - FROM
+    };
+
+    _Static_assert(SIZE == 2 * sizeof(enum set_role) + 10, "no padding");
+    return memcmp((const char *)a + FROM, (const char *)b + FROM, SIZE) == 0;
+}
 
 enum set_body {
     SET_BODY_ENTRIES, /* any number, each with its length */
@@ -69,6 +88,8 @@ struct set_message {
     enum set_body kind;
     struct bytes body;
 };
+
+enum { SET_DELTA_BYTES = 23 }; /* before its body */
 
 enum set_entry_kind {
     SET_ENTRY_FIRST,   /* of a tenure; empty */
@@ -96,6 +117,27 @@ void set_message_write(const struct set_message *message, uint32_t owners,
                        struct buf *out);
 WARN_UNUSED bool set_message_read(struct bytes bytes, uint32_t owners,
                                   struct set_message *message);
+
+/* No sequence is 0, so no other message begins like this. */
+static inline bool
+set_message_is_delta(struct bytes bytes)
+{
+    return bytes.size >= SET_DELTA_BYTES && bytes.data[0] == 0;
+}
+
+/* Return the entries in a message of either form; none if it is malformed. */
+struct bytes set_message_entries(struct bytes bytes, uint32_t owners);
+
+/* Return false, and write nothing, if a delta cannot express the change. */
+bool set_delta_write(uint64_t run, uint64_t sequence,
+                     const struct set_status *before,
+                     const struct set_status *status, struct buf *out);
+/* Return true if the delta comes right after that message of that run. */
+bool set_delta_follows(struct bytes delta, uint64_t run, uint64_t sequence);
+/* Fill in the status, kind and body. Return false if the status is invalid. */
+WARN_UNUSED bool set_delta_read(struct bytes delta,
+                                const struct set_status *before,
+                                struct set_message *message);
 
 /* An encoded entry is this header, followed by its changes. */
 void set_entry_write_header(const struct set_entry *entry, struct buf *out);

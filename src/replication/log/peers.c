@@ -3,6 +3,9 @@
  */
 #include "replication/log/state.h"
 
+#include "base/err.h"
+#include "base/feature_level.h"
+
 uint32_t
 set_peers_leader(const struct rset *set)
 {
@@ -122,15 +125,7 @@ set_peers_has_news(const struct rset *set, uint32_t to)
 
     if (owner->must_tell || told->round != owner->round ||
         told->echo != owner->status.round || told->promise != own->promise ||
-        told->role != own->role || told->leader != own->leader ||
-        told->may_have_lost != own->may_have_lost ||
-        told->is_repairing != own->is_repairing ||
-        told->is_damaged != own->is_damaged || told->disk != own->disk ||
-        told->is_stopping != own->is_stopping ||
-        told->is_forked != own->is_forked ||
-        told->is_withholding != own->is_withholding ||
-        told->wants_to_lead != own->wants_to_lead ||
-        told->awaited_rank != own->awaited_rank || has_lease_news(set, owner))
+        !set_status_has_same_flags(told, own) || has_lease_news(set, owner))
         return true;
     if (own->role == SET_PRIMARY) {
         if (told->commit != own->commit && !infers_commit(set, owner))
@@ -143,23 +138,39 @@ set_peers_has_news(const struct rset *set, uint32_t to)
            !position_equal(told->synced, own->synced);
 }
 
-static void
-write_head(struct rset *set, uint32_t to, enum set_body kind)
+static NOINLINE void
+write_whole_head(struct rset *set, uint64_t sequence,
+                 const struct set_status *status, enum set_body kind)
 {
-    struct set_owner *owner = &set->owners[to];
     struct set_message message = {
-        .sequence = ++owner->sent, .status = *set->own, .kind = kind};
+        .sequence = sequence, .status = *status, .kind = kind};
 
     for (uint32_t i = 0; i < set->options.owners; i++)
         message.runs[i] = set->owners[i].run;
-    message.status.round = owner->round;
-    message.status.echo = owner->status.round;
-    message.status.lease.ask = owner->holding.ask;
-    message.status.lease.grant = owner->grant;
-    owner->told = message.status;
-    owner->must_tell = false;
-    set->head.used = 0;
     set_message_write(&message, set->options.owners, &set->head);
+}
+
+static void
+write_head(struct rset *set, uint32_t to, enum set_body kind)
+{
+    const _Atomic uint32_t *level = set->options.feature_level;
+    struct set_owner *owner = &set->owners[to];
+    struct set_status status = *set->own;
+
+    status.round = owner->round;
+    status.echo = owner->status.round;
+    status.lease.ask = owner->holding.ask;
+    status.lease.grant = owner->grant;
+    set->head.used = 0;
+    owner->sent++;
+    if (!owner->takes_delta || owner->must_tell || kind != SET_BODY_ENTRIES ||
+        !set_delta_write(set->options.run, owner->sent, &owner->told, &status,
+                         &set->head)) {
+        write_whole_head(set, owner->sent, &status, kind);
+        owner->takes_delta = level == NULL || *level >= FEATURE_LEVEL_7;
+    }
+    owner->told = status;
+    owner->must_tell = false;
 }
 
 void
@@ -184,6 +195,7 @@ set_peers_send_entry(struct rset *set, uint32_t to, struct bytes entry)
     fits = entry.size < SET_LARGE_BYTES || links->reserve == NULL ||
            links->reserve(links->context, to, set->head.used + entry.size);
     if (fits) links->send(links->context, to, buf_bytes(&set->head), entry);
+    set->owners[to].takes_delta &= fits;
     return fits;
 }
 
@@ -208,11 +220,14 @@ learn_runs(struct rset *set, const uint64_t *runs)
                                     .round = owner->round};
         has_learned = true;
     }
-    if (has_learned) set_copy_save(set);
+    if (!has_learned) return;
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        set->owners[i].takes_delta = false;
+    set_copy_save(set);
 }
 
-bool
-set_peers_hear(struct rset *set, uint32_t from,
+static bool
+hear(struct rset *set, uint32_t from,
                const struct set_message *message)
 {
     struct set_owner *owner = &set->owners[from];
@@ -232,9 +247,32 @@ set_peers_hear(struct rset *set, uint32_t from,
             set->is_receiving = false;
     }
     owner->received = message->sequence;
-    owner->status = message->status;
     owner->is_heard = true;
+    return true;
+}
+
+/* A delta after a gap is as good as lost. The sender learns of the loss, and
+ * then sends a whole status. */
+int
+set_peers_receive(struct rset *set, uint32_t from, struct bytes bytes,
+                  struct set_message *message)
+{
+    struct set_owner *owner = &set->owners[from];
+
+    if (set_message_is_delta(bytes)) {
+        if (!owner->is_heard ||
+            !set_delta_follows(bytes, owner->run, owner->received))
+            return 0;
+        if (!set_delta_read(bytes, &owner->status, message)) return ERR_SYNTAX;
+        owner->received++;
+    } else if (!set_message_read(bytes, set->options.owners, message)) {
+        return ERR_SYNTAX;
+    } else if (!hear(set, from, message)) {
+        owner->takes_delta = false; /* it may not know the latest runs */
+        return 0;
+    }
+    owner->status = message->status;
     if (set_lease_status_is_used(&message->status.lease) || owner->grant != 0)
         set->leases.is_active = set->options.host->lease_clock_ms != NULL;
-    return true;
+    return 1;
 }

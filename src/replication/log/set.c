@@ -359,14 +359,15 @@ rset_receive(struct rset *set, uint32_t from, struct bytes bytes)
 {
     const struct set_owner *owner = &set->owners[from];
     struct set_message message;
-    int error = ERR_OK;
+    int error = ERR_OK, heard;
 
     ASSERT(is_peer(set, from));
     if (set_is_removed(set, from)) return ERR_OK;
-    if (!set_message_read(bytes, set->options.owners, &message))
-        return ERR_SYNTAX;
-    if (set_peers_hear(set, from, &message)) {
-        elect(set);
+    heard = set_peers_receive(set, from, bytes, &message);
+    if (heard < 0) return heard;
+    if (heard > 0) {
+        /* Only a whole status can bring a new primary for its entries. */
+        if (!set_message_is_delta(bytes)) elect(set);
         if (set_follow_is_primary(set, from)) {
             error = set_follow_receive(set, from, &message);
             if (set->pace == PACE_CATCHING_UP &&

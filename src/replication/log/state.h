@@ -61,6 +61,7 @@ struct set_owner {
 
     struct set_status told; /* the last status sent to it */
     bool must_tell;
+    bool takes_delta; /* it will have `told` and our runs, unless a link resets */
     uint64_t sent;  /* the sequence of our last message */
     uint64_t round; /* the last that we asked it to echo */
     struct set_stream stream;
@@ -265,9 +266,10 @@ void set_peers_send(struct rset *set, uint32_t to, enum set_body kind,
 /* Send one entry without copying it first. Return false if the link has no
  * memory for a large one. */
 bool set_peers_send_entry(struct rset *set, uint32_t to, struct bytes entry);
-/* Take the message's status. Returns false if the message must be ignored. */
-bool set_peers_hear(struct rset *set, uint32_t from,
-                    const struct set_message *message);
+/* Decode a message and take its status. Return 1, 0 if the message must be
+ * ignored, or ERR_SYNTAX. */
+int set_peers_receive(struct rset *set, uint32_t from, struct bytes bytes,
+                      struct set_message *message);
 
 /* ---- election.c ---- */
 

@@ -36,7 +36,7 @@ uint64_t
 hash_plain(struct bytes data)
 {
 #ifdef __x86_64__
-    enum { VECTOR_FROM = 1024 };
+    enum { VECTOR_FROM = XXH3_MIDSIZE_MAX + 1 };
 
     if (data.size >= VECTOR_FROM && __builtin_cpu_supports("avx2"))
         return hash_avx2(data);

@@ -15,11 +15,11 @@
 #include "bus/wire.h"
 
 enum {
-    ROOM_STEP = 64 * 1024,    /* first room for an unfinished frame */
-    ROOM_KEPT = 64 * 1024,    /* more is given back when it is empty */
+    ROOM_STEP = 64 * 1024,     /* first room for an unfinished frame */
+    ROOM_KEPT = 64 * 1024,     /* more is given back when it is empty */
     ROOM_BUSY = LINK_OUT_SOFT, /* the same for output, while it is needed */
-    SKEW_EASE_MS = 10 * 1000, /* time in which skew_ms rises by 1 */
-    CLOCK_STEP_MS = 1000,     /* a wall clock that moves by more was set */
+    SKEW_EASE_MS = 10 * 1000,  /* time in which skew_ms rises by 1 */
+    CLOCK_STEP_MS = 1000,      /* a wall clock that moves by more was set */
 };
 
 void

@@ -27,22 +27,13 @@ scatter(uint64_t bits)
     return (bits & 0x007f007f007f007f) | (bits << 1 & 0x7f007f007f007f00);
 }
 
-uint64_t
-wire_varint_slowly(struct wire_reader *reader)
+/* Read at most `most` bytes. */
+static ALWAYS_INLINE uint64_t
+read_varint(struct wire_reader *reader, size_t most)
 {
     const uint8_t *at = (const uint8_t *)reader->at;
-    size_t most = reader->is_bad ? 0 : (size_t)(reader->end - reader->at);
     uint64_t value = 0;
 
-    if (most > 8) {
-        uint64_t word = bytes_little(reader->at, 8);
-
-        if ((word & ALL_CONTINUE) == ALL_CONTINUE && at[8] != 0 &&
-            at[8] < 0x80) {
-            reader->at += 9;
-            return gather(word) | (uint64_t)at[8] << 56;
-        }
-    }
 #pragma GCC unroll 10
     for (uint32_t i = 0; i < VARINT_BYTES_MAX; i++) {
         uint64_t byte;
@@ -61,6 +52,26 @@ wire_varint_slowly(struct wire_reader *reader)
     return 0;
 }
 
+uint64_t
+wire_varint_slowly(struct wire_reader *reader)
+{
+    const uint8_t *at = (const uint8_t *)reader->at;
+    size_t left = (size_t)(reader->end - reader->at);
+    uint64_t word;
+
+    if (UNLIKELY(reader->is_bad)) return 0;
+    if (UNLIKELY(left < VARINT_BYTES_MAX)) return read_varint(reader, left);
+    if (at[0] >= 0x80 && (int8_t)at[1] > 0) {
+        reader->at += 2;
+        return (at[0] & 0x7fU) | (uint64_t)at[1] << 7;
+    }
+    word = bytes_little(reader->at, 8);
+    if ((word & ALL_CONTINUE) != ALL_CONTINUE || (int8_t)at[8] <= 0)
+        return read_varint(reader, VARINT_BYTES_MAX);
+    reader->at += 9;
+    return gather(word) | (uint64_t)at[8] << 56;
+}
+
 struct bytes
 wire_bytes_slowly(struct wire_reader *reader)
 {
@@ -77,28 +88,40 @@ wire_rest(struct wire_reader *reader)
     return wire_take(reader, (size_t)(reader->end - reader->at));
 }
 
+static ALWAYS_INLINE size_t
+write_varint(uint8_t *bytes, uint64_t value)
+{
+    uint8_t *at = bytes;
+
+    if (value >> 56 != 0) {
+        bytes_put_little((char *)at, scatter(value) | ALL_CONTINUE, 8);
+        value >>= 56;
+        at += 8;
+    }
+    for (; value >= 0x80; value >>= 7)
+        *at++ = (uint8_t)(value | 0x80);
+    *at++ = (uint8_t)value;
+    return (size_t)(at - bytes);
+}
+
+/* A buffer of exactly the right size must not grow. */
+static NOINLINE void
+put_varint_at_end(struct buf *out, uint64_t value)
+{
+    uint8_t spare[VARINT_BYTES_MAX];
+
+    buf_must_add(out, spare, write_varint(spare, value));
+}
+
 void
 wire_put_varint_slowly(struct buf *out, uint64_t value)
 {
-    uint8_t spare[VARINT_BYTES_MAX];
-    bool fits = out->room - out->used >= VARINT_BYTES_MAX;
-    uint8_t *bytes = fits ? (uint8_t *)out->data + out->used : spare;
-    size_t count = 0;
+    size_t used = out->used;
 
-    if (value >> 56 != 0) {
-        bytes_put_little((char *)bytes, scatter(value) | ALL_CONTINUE, 8);
-        value >>= 56;
-        count = 8;
-    }
-    while (value >= 0x80) {
-        bytes[count++] = (uint8_t)(value | 0x80);
-        value >>= 7;
-    }
-    bytes[count++] = (uint8_t)value;
-    if (fits) {
-        out->used += count;
+    if (UNLIKELY(out->room - used < VARINT_BYTES_MAX)) {
+        put_varint_at_end(out, value);
     } else {
-        buf_must_add(out, bytes, count);
+        out->used = used + write_varint((uint8_t *)out->data + used, value);
     }
 }
 

@@ -106,7 +106,8 @@ send_to(void *context, struct sets_link which, uint16_t node, uint8_t type,
 
     if (found == NULL) return;
     link = &found->link;
-    place = link_begin(link, &(struct frame){.type = type}, worker->env->wall_ms);
+    place =
+        link_begin(link, &(struct frame){.type = type}, worker->env->wall_ms);
     for (uint32_t i = 0; i < count; i++) {
         wire_put_raw(&link->out, parts[i]);
         size += parts[i].size;

@@ -37,7 +37,9 @@
 /* Marks the ticket of a seed lookup; the other bits are the seed's index. */
 #define SEED_TICKET (UINT64_C(1) << 63)
 
-enum { FRAME_REST_BYTES = 160 * 1024 }; /* enough for a batch, or for the sets */
+enum {
+    FRAME_REST_BYTES = 160 * 1024
+}; /* enough for a batch, or for the sets */
 
 static struct peer *
 peer_new(struct loop *loop, struct link *link, int fd)
@@ -404,7 +406,8 @@ receive(struct loop *loop, struct peer *peer)
     char *to;
 
     if (loop->peer_input == NULL)
-        loop->peer_input = mem_must(TLS_RECORD_BYTES + LOOP_PEER_BYTES + FRAME_REST_BYTES);
+        loop->peer_input =
+            mem_must(TLS_RECORD_BYTES + LOOP_PEER_BYTES + FRAME_REST_BYTES);
     to = loop->peer_input + TLS_RECORD_BYTES;
     got = recv(peer->source.fd, to, LOOP_PEER_BYTES, 0);
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
@@ -412,7 +415,8 @@ receive(struct loop *loop, struct peer *peer)
         peer_close(loop, peer);
         return;
     }
-    if (got == LOOP_PEER_BYTES && peer->tls == NULL) got += finish_frame(peer, to);
+    if (got == LOOP_PEER_BYTES && peer->tls == NULL)
+        got += finish_frame(peer, to);
     input = bytes_of(to, (size_t)got);
     atomic_store_explicit(&peer->heard_ms, loop->now_ms, memory_order_relaxed);
     if (peer->tls != NULL) {

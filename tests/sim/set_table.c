@@ -52,7 +52,8 @@ on_frame(void *context, uint16_t node, const struct bytes *parts)
         buf_must_add(&frame, parts[i].data, parts[i].size);
     frames++;
     largest_frame = max_u64(largest_frame, frame.used);
-    byte_queue_push(&host->links[node], 0, buf_bytes(&frame), bytes_of(NULL, 0));
+    byte_queue_push(&host->links[node], 0, buf_bytes(&frame),
+                    bytes_of(NULL, 0));
     buf_deinit(&frame);
 }
 

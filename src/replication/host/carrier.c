@@ -79,8 +79,7 @@ take_over(struct sets *sets, struct sets_peer *peer, uint32_t worker)
     (void)carrier_accept(sets, peer, worker);
     if (!is_held_up) return;
     sets->status.takeovers++;
-    links->send(links->context, peer->link, peer->node, FRAME_CARRIER,
-                NULL, 0);
+    links->send(links->context, peer->link, peer->node, FRAME_CARRIER, NULL, 0);
 }
 
 /* A new stream would overtake the message, which nobody sends again. */

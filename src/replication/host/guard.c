@@ -138,7 +138,8 @@ guard_commit(struct sets *sets)
             rset_elect(local->log);
         guard_note_progress(sets);
     }
-    if (durable_commit(sets)) guard_note_progress(sets);
+    if (sets->durable != NULL && durable_commit(sets))
+        guard_note_progress(sets);
 }
 
 void

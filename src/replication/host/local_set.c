@@ -423,7 +423,7 @@ local_set_refresh(struct local_set *local)
 void
 local_set_check(struct local_set *local)
 {
-    uint64_t later_run = rset_info(local->log).later_run;
+    uint64_t later_run = rset_later_run(local->log);
 
     if (!local->is_damaged && later_run == 0) return;
     if (later_run >> 63 != 0) return; /* no stamp is above it */
@@ -478,7 +478,7 @@ bool
 local_set_may_write(const struct local_set *local)
 {
     return rset_may_append(local->log) && !local->is_handed_over &&
-           rset_info(local->log).is_established;
+           rset_is_established(local->log);
 }
 
 bool

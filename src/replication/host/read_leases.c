@@ -56,7 +56,7 @@ void
 read_leases_note_keys(struct local_set *local, const struct store_key *keys,
                       uint32_t count)
 {
-    uint64_t index = rset_info(local->log).position.index + 1;
+    uint64_t index = rset_last_index(local->log) + 1;
 
     for (uint32_t i = 0; i < count; i++)
         note_slot(local, keys[i].slot, index);
@@ -66,7 +66,7 @@ read_leases_note_keys(struct local_set *local, const struct store_key *keys,
 void
 read_leases_note_changes(struct local_set *local, struct bytes changes)
 {
-    uint64_t index = rset_info(local->log).position.index + 1;
+    uint64_t index = rset_last_index(local->log) + 1;
     struct wire_reader reader = wire_reader(changes);
     struct change_item item;
 
@@ -188,7 +188,7 @@ read_leases_use(struct local_set *local, uint32_t copies, uint32_t count)
     if (demand->is_asking) rset_lease_ask(local->log, copies, 0);
     demand->copies = copies;
     demand->r = sets->config.view->read_quorum;
-    demand->index = rset_info(local->log).position.index;
+    demand->index = rset_last_index(local->log);
     schedule(sets, TICK_MS);
     return false;
 }

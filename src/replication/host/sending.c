@@ -50,7 +50,8 @@ take_parcel(struct sets *sets, const struct sets_peer *peer, size_t *unsent)
     parcel->link = peer->link;
     parcel->node = peer->node;
     parcels->count++;
-    if (min_u64(*unsent, UNSENT_MAX) + channel_unsent(&parcel->channel) >= UNSENT_MAX)
+    if (min_u64(*unsent, UNSENT_MAX) + channel_unsent(&parcel->channel) >=
+        UNSENT_MAX)
         sets_call_again(sets, sets->time.now_ms + POLL_MS);
     return true;
 }
@@ -68,9 +69,10 @@ serve_peer(struct sets *sets, struct sets_peer *peer, uint32_t worker)
     }
     if (!sets->is_calm)
         sets_call_again(sets, repairs_serve(sets, peer, unsent));
-    if (unsent < UNSENT_MAX && take_parcel(sets, peer, &unsent))
-        return;
-    while (unsent < UNSENT_MAX && rset_table_flush(sets->table, peer->node))
+    if (unsent < UNSENT_MAX && take_parcel(sets, peer, &unsent)) return;
+    while (unsent < UNSENT_MAX &&
+           !rset_table_is_idle(sets->table, peer->node) &&
+           rset_table_flush(sets->table, peer->node))
         unsent = links->unsent(links->context, peer->link, peer->node);
     if (unsent >= UNSENT_MAX)
         sets_call_again(sets, sets->time.now_ms + POLL_MS);
@@ -112,7 +114,8 @@ sending_end(struct sets *sets, uint32_t worker)
     for (uint32_t i = 0; i < parcels->count; i++) {
         struct parcel *parcel = &parcels->all[i];
         size_t size = min_u64(channel_unsent(&parcel->channel), SPARE_MAX);
-        const struct channel_sink sink = {send_from_parcel, parcel, parcel->node, SENDING_FRAME_BYTES};
+        const struct channel_sink sink = {send_from_parcel, parcel,
+                                          parcel->node, SENDING_FRAME_BYTES};
 
         while (channel_unsent(&parcel->channel) > 0)
             channel_send_frame(&parcel->channel, &sink);

@@ -6,7 +6,8 @@
 
 #include "replication/host/state.h"
 
-enum { SENDING_FRAME_BYTES = 128 * 1024 };
+/* The entry of a full batch of writes fits, and so is never split. */
+enum { SENDING_FRAME_BYTES = 156 * 1024 };
 
 /* With the lock. With `has_news`, wake the other carriers that have work. */
 void sending_begin(struct sets *sets, uint32_t worker, bool has_news);

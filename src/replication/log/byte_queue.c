@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 
-enum { FIRST_CAPACITY = 8, SMALL_MAX = 512, BLOCK_MAX = 4096 };
+enum { FIRST_CAPACITY = 8, SMALL_MAX = 512, BLOCK_MIN = 256, BLOCK_MAX = 4096 };
 
 /* Small items share blocks, which saves an allocation for each. */
 struct byte_queue_block {
@@ -18,14 +18,27 @@ is_small(size_t size)
     return size <= SMALL_MAX;
 }
 
+static void
+free_oldest(struct byte_queue *queue)
+{
+    struct byte_queue_block *block = queue->oldest;
+
+    queue->oldest = block->next;
+    if (queue->oldest == NULL) queue->newest = NULL;
+    mem_free(block);
+}
+
 /* Blocks grow with the queue, so that a short one stays small. */
 static NOINLINE struct byte_queue_block *
 add_block(struct byte_queue *queue, size_t words)
 {
     struct byte_queue_block *block;
     size_t room =
-        max_u64(words, min_u64(queue->bytes, BLOCK_MAX - sizeof(*block)) / 8);
+        max_u64(words, (min_u64(2 * queue->bytes + BLOCK_MIN, BLOCK_MAX) -
+                        sizeof(*block)) /
+                           8);
 
+    if (queue->oldest != NULL && queue->oldest->count == 0) free_oldest(queue);
     block = mem_must(sizeof(*block) + 8 * room);
     *block = (struct byte_queue_block){.room = (uint32_t)room};
     *(queue->newest != NULL ? &queue->newest->next : &queue->oldest) = block;
@@ -33,7 +46,7 @@ add_block(struct byte_queue *queue, size_t words)
     return block;
 }
 
-static struct byte_queue_item *
+static inline struct byte_queue_item *
 take_small(struct byte_queue *queue, size_t size)
 {
     struct byte_queue_block *block = queue->newest;
@@ -52,12 +65,12 @@ release_small(struct byte_queue *queue)
     struct byte_queue_block *block = queue->oldest;
 
     if (--block->count > 0) return;
-    queue->oldest = block->next;
-    if (queue->oldest == NULL) queue->newest = NULL;
-    mem_free(block);
+    block->used = 0;
+    if (block->next != NULL || 8 * block->room > 2 * BLOCK_MIN)
+        free_oldest(queue);
 }
 
-static void
+static NOINLINE void
 grow(struct byte_queue *queue)
 {
     size_t capacity = max_u64(2 * queue->capacity, FIRST_CAPACITY);
@@ -72,7 +85,7 @@ grow(struct byte_queue *queue)
     queue->head = 0;
 }
 
-static void
+static ALWAYS_INLINE void
 add(struct byte_queue *queue, struct byte_queue_item *item, uint64_t tag,
     struct bytes first, struct bytes second)
 {
@@ -116,11 +129,13 @@ byte_queue_try_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
 static void
 release_index(struct byte_queue *queue)
 {
+    mem_free(queue->oldest);
     mem_free(queue->items);
     *queue = (struct byte_queue){0};
 }
 
-/* A short queue keeps its index, since it is empty after most requests. */
+/* A short queue keeps its index and a small block, since it is empty after most
+ * requests. */
 void
 byte_queue_pop(struct byte_queue *queue)
 {

@@ -8,7 +8,7 @@
 
 enum {
     KEPT_BYTES_MAX = 64 * 1024,
-    PREFIX_BYTES = 16,      /* of a message: its set and size */
+    PREFIX_BYTES = 16,     /* of a message: its set and size */
     AHEAD_BYTES = 1 << 20, /* reserved for a message before they arrive */
 };
 
@@ -69,12 +69,6 @@ bool
 channel_reserve(struct channel *channel, size_t size)
 {
     return buf_reserve(&channel->out.bytes, size + KEPT_BYTES_MAX) == ERR_OK;
-}
-
-size_t
-channel_unsent(const struct channel *channel)
-{
-    return channel->out.bytes.used - channel->out.taken;
 }
 
 static void

@@ -47,7 +47,11 @@ bool channel_put_through(struct channel *channel, uint64_t set,
                          const struct channel_sink *sink);
 /* Return false if there is no memory for a message of this size. */
 bool channel_reserve(struct channel *channel, size_t size);
-size_t channel_unsent(const struct channel *channel);
+static inline size_t
+channel_unsent(const struct channel *channel)
+{
+    return channel->out.bytes.used - channel->out.taken;
+}
 void channel_send_frame(struct channel *channel,
                         const struct channel_sink *sink);
 

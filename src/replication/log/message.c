@@ -169,7 +169,8 @@ set_message_read(struct bytes bytes, uint32_t owners,
 enum { DELTA_RUN_AT = 1, DELTA_SEQUENCE_AT = 9, DELTA_STEPS_AT = 17 };
 
 static bool
-is_same_lease(const struct set_lease_status *a, const struct set_lease_status *b)
+is_same_lease(const struct set_lease_status *a,
+              const struct set_lease_status *b)
 {
     return a->ask == b->ask && a->grant == b->grant &&
            a->length_ms == b->length_ms && a->holders == b->holders &&
@@ -177,7 +178,8 @@ is_same_lease(const struct set_lease_status *a, const struct set_lease_status *b
 }
 
 bool
-set_delta_write(uint64_t run, uint64_t sequence, const struct set_status *before,
+set_delta_write(uint64_t run, uint64_t sequence,
+                const struct set_status *before,
                 const struct set_status *status, struct buf *out)
 {
     uint64_t position = status->position.index - before->position.index;
@@ -186,7 +188,9 @@ set_delta_write(uint64_t run, uint64_t sequence, const struct set_status *before
     uint64_t trimmed = status->trimmed - before->trimmed;
     uint64_t round = status->round - before->round;
     uint64_t echo = status->echo - before->echo;
-    const uint8_t steps[SET_DELTA_BYTES - DELTA_STEPS_AT] = {(uint8_t)position, (uint8_t)synced, (uint8_t)commit, (uint8_t)trimmed, (uint8_t)round, (uint8_t)echo};
+    const uint8_t steps[SET_DELTA_BYTES - DELTA_STEPS_AT] = {
+        (uint8_t)position, (uint8_t)synced, (uint8_t)commit,
+        (uint8_t)trimmed,  (uint8_t)round,  (uint8_t)echo};
     char *delta;
 
     if ((position | synced | commit | trimmed | round | echo) > UINT8_MAX ||

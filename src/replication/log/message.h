@@ -62,7 +62,8 @@ struct set_status {
 };
 
 static inline bool
-set_status_has_same_flags(const struct set_status *a, const struct set_status *b)
+set_status_has_same_flags(const struct set_status *a,
+                          const struct set_status *b)
 {
     enum {
         FROM = offsetof(struct set_status, role),

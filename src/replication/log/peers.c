@@ -227,8 +227,7 @@ learn_runs(struct rset *set, const uint64_t *runs)
 }
 
 static bool
-hear(struct rset *set, uint32_t from,
-               const struct set_message *message)
+hear(struct rset *set, uint32_t from, const struct set_message *message)
 {
     struct set_owner *owner = &set->owners[from];
 

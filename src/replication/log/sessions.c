@@ -67,10 +67,9 @@ static void
 add_reply(struct set_session *session, uint64_t sequence, uint64_t index,
           struct bytes reply)
 {
-    uint8_t head[SEQUENCE_BYTES];
+    char head[SEQUENCE_BYTES];
 
-    for (uint32_t i = 0; i < SEQUENCE_BYTES; i++)
-        head[i] = (uint8_t)(sequence >> 8 * i);
+    bytes_put_little(head, sequence, SEQUENCE_BYTES);
     byte_queue_push(&session->replies, index, bytes_of(head, sizeof(head)),
                     reply);
 }

@@ -500,7 +500,13 @@ static struct rset_ticket
 append(struct rset *set, struct set_entry *entry)
 {
     set_copy_append(set, entry);
-    set_commit_advance(set);
+    /* Otherwise no commit can follow until another owner has the entry. */
+    if (set->options.quorum == 1) {
+        set_commit_advance(set);
+    } else if (set->backlog.bytes > set->options.backlog_max ||
+               set->backlog.count == 0) {
+        set_commit_trim(set, set->options.backlog_max);
+    }
     report_change(set);
     return (struct rset_ticket){set->repairs, entry->position.index};
 }
@@ -562,6 +568,37 @@ rset_session(const struct rset *set, size_t index, struct rset_request *last)
     return true;
 }
 
+uint64_t
+rset_held_tenure(const struct rset *set)
+{
+    return set->own->role == SET_PRIMARY ? set->own->promise : 0;
+}
+
+bool
+rset_is_established(const struct rset *set)
+{
+    return set->own->role == SET_PRIMARY && set->own->leader == SET_PRIMARY &&
+           set->own->commit >= set->first_index;
+}
+
+bool
+rset_is_repairing(const struct rset *set)
+{
+    return set->own->is_repairing;
+}
+
+uint64_t
+rset_last_index(const struct rset *set)
+{
+    return set->own->position.index;
+}
+
+uint64_t
+rset_later_run(const struct rset *set)
+{
+    return set->later_run;
+}
+
 struct rset_info
 rset_info(const struct rset *set)
 {
@@ -571,9 +608,7 @@ rset_info(const struct rset *set)
         .primary =
             own->leader == SET_PRIMARY ? set_peers_leader(set) : RSET_NO_OWNER,
         .holds_tenure = own->role == SET_PRIMARY,
-        .is_established = own->role == SET_PRIMARY &&
-                          own->leader == SET_PRIMARY &&
-                          own->commit >= set->first_index,
+        .is_established = rset_is_established(set),
         .tenure = own->promise,
         .position = own->position,
         .commit = own->commit,

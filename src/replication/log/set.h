@@ -402,6 +402,12 @@ struct rset_info {
 };
 
 struct rset_info rset_info(const struct rset *set);
+/* Parts of that, which every write needs. */
+uint64_t rset_held_tenure(const struct rset *set); /* 0 unless `holds_tenure` */
+bool rset_is_established(const struct rset *set);
+bool rset_is_repairing(const struct rset *set);
+uint64_t rset_last_index(const struct rset *set);
+uint64_t rset_later_run(const struct rset *set);
 
 /* Another owner, as the primary sees it. */
 struct rset_follower {

@@ -61,9 +61,10 @@ struct set_owner {
 
     struct set_status told; /* the last status sent to it */
     bool must_tell;
-    bool takes_delta; /* it will have `told` and our runs, unless a link resets */
-    uint64_t sent;  /* the sequence of our last message */
-    uint64_t round; /* the last that we asked it to echo */
+    bool takes_delta; /* it will have `told` and our runs, unless a link resets
+                       */
+    uint64_t sent;    /* the sequence of our last message */
+    uint64_t round;   /* the last that we asked it to echo */
     struct set_stream stream;
 
     struct set_holding holding;

@@ -4,10 +4,9 @@
  */
 #include "replication/log/state.h"
 
-#include "base/memory.h"
-
 enum { CHECK_BEHIND_BYTES = 1 << 20 }; /* of unsent entries, at most */
 enum { SHORT_BYTES = 2048 }; /* a longer entry is not worth copying again */
+enum { BATCH_BYTES = 8192 };
 
 static bool
 needs_repair(const struct rset *set, const struct set_status *status)
@@ -100,26 +99,25 @@ entry_after(const struct rset *set, uint64_t index)
 }
 
 /* Send the next entries that are short, and return their size. */
-static size_t
+static NOINLINE size_t
 send_batch(struct rset *set, uint32_t to, size_t budget)
 {
     struct set_stream *stream = &set->owners[to].stream;
-    uint64_t end = stream->sent;
-    struct buf body = {0};
+    char
+        room[BATCH_BYTES + SHORT_BYTES + 2]; /* the last entry and its length */
+    struct buf body = {.data = room, .room = sizeof(room)};
     size_t size = 0;
 
-    /* Growing would copy the entries several times. */
-    while (end < set->own->position.index && size < budget &&
-           entry_after(set, end).size < SHORT_BYTES) {
-        size += entry_after(set, end++).size;
-        body.room += 10;
+    while (stream->sent < set->own->position.index && size < budget &&
+           body.used < BATCH_BYTES) {
+        struct bytes entry = entry_after(set, stream->sent);
+
+        if (entry.size >= SHORT_BYTES) break;
+        wire_put_bytes(&body, entry);
+        size += entry.size;
+        stream->sent++;
     }
-    body.room += size;
-    body.data = mem_must(body.room);
-    for (; stream->sent < end; stream->sent++)
-        wire_put_bytes(&body, entry_after(set, stream->sent));
     set_peers_send(set, to, SET_BODY_ENTRIES, buf_bytes(&body));
-    buf_deinit(&body);
     return size;
 }
 
@@ -136,8 +134,7 @@ send_entries(struct rset *set, uint32_t to, size_t budget)
 
         if (entry.size < SHORT_BYTES &&
             stream->sent + 1 < set->own->position.index) {
-            size +=
-                send_batch(set, to, min_u64(budget - size, SET_LARGE_BYTES));
+            size += send_batch(set, to, budget - size);
         } else if (set_peers_send_entry(set, to, entry)) {
             size += entry.size;
             stream->sent++;

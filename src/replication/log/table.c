@@ -75,19 +75,28 @@ owner_of(const struct row *row, uint16_t node)
     return RSET_NO_OWNER;
 }
 
-static struct peer *
-peer_of(struct rset_table *table, uint16_t node)
+static NOINLINE void
+add_peer(struct rset_table *table, uint16_t node)
 {
+    const struct rset_table_options *options = &table->options;
+    struct peer *peer = mem_must_zero(sizeof(*peer));
+
     if (node >= table->peer_count) {
         table->peers = mem_must_array(table->peers, node + 1U, sizeof(void *));
         while (table->peer_count <= node)
             table->peers[table->peer_count++] = NULL;
     }
-    if (table->peers[node] == NULL) {
-        table->peers[node] = mem_must_zero(sizeof(struct peer));
-        table->peers[node]->channel.out.run = table->options.run;
-        table->peers[node]->sink = (struct channel_sink){table->options.send, table->options.context, node, table->options.frame_max};
-    }
+    peer->channel.out.run = options->run;
+    peer->sink = (struct channel_sink){options->send, options->context, node,
+                                       options->frame_max};
+    table->peers[node] = peer;
+}
+
+static inline struct peer *
+peer_of(struct rset_table *table, uint16_t node)
+{
+    if (UNLIKELY(node >= table->peer_count || table->peers[node] == NULL))
+        add_peer(table, node);
     return table->peers[node];
 }
 
@@ -109,7 +118,7 @@ on_send(void *context, uint32_t to, struct bytes head, struct bytes body)
     if (body.size < OWN_FRAME_BYTES || !peer->may_send ||
         !channel_put_through(&peer->channel, row->id, head, body, &peer->sink))
         channel_put(&peer->channel, row->id, head, body);
-    make_due(row, to); /* it may have more */
+    if (!peer->may_send) make_due(row, to); /* it may have more */
 }
 
 static bool
@@ -299,8 +308,14 @@ rset_table_send(struct rset_table *table, uint16_t node, struct bytes message)
     channel_put(&peer_of(table, node)->channel, 0, bytes_of(NULL, 0), message);
 }
 
-/* Flush due sets until `size` bytes wait or have left. A set that has sent
- * something is due again, behind the others. */
+static uint64_t
+stream_end(const struct channel *channel)
+{
+    return channel->out.offset + channel_unsent(channel);
+}
+
+/* Flush due sets until `size` bytes wait or have left. A set that has used
+ * its budget is due again, behind the others. */
 static void
 fill_channel(struct rset_table *table, struct peer *peer, uint16_t node,
              size_t size, bool may_send)
@@ -310,11 +325,10 @@ fill_channel(struct rset_table *table, struct peer *peer, uint16_t node,
     uint64_t end = channel->out.offset + size;
 
     peer->may_send = may_send;
-    while (at < peer->due.used &&
-           channel->out.offset + channel_unsent(channel) < end) {
+    while (at < peer->due.used && stream_end(channel) < end) {
         struct row *row;
         uint32_t owner;
-        uint64_t id;
+        uint64_t id, before = stream_end(channel);
 
         memcpy(&id, peer->due.data + at, sizeof(id));
         at += sizeof(id);
@@ -323,6 +337,7 @@ fill_channel(struct rset_table *table, struct peer *peer, uint16_t node,
         if (row == NULL || owner == RSET_NO_OWNER) continue;
         row->is_due[owner] = false;
         rset_flush(row->set, owner, frame_max);
+        if (stream_end(channel) - before >= frame_max) make_due(row, owner);
     }
     peer->may_send = false;
     peer->due.used -= at;
@@ -331,11 +346,20 @@ fill_channel(struct rset_table *table, struct peer *peer, uint16_t node,
 }
 
 bool
+rset_table_is_idle(struct rset_table *table, uint16_t node)
+{
+    const struct peer *peer = peer_of(table, node);
+
+    return peer->due.used == 0 && channel_unsent(&peer->channel) == 0;
+}
+
+bool
 rset_table_has_output(struct rset_table *table, uint16_t node)
 {
     struct peer *peer = peer_of(table, node);
 
-    if (channel_unsent(&peer->channel) == 0) fill_channel(table, peer, node, 1, false);
+    if (channel_unsent(&peer->channel) == 0)
+        fill_channel(table, peer, node, 1, false);
     return channel_unsent(&peer->channel) > 0;
 }
 

@@ -60,6 +60,8 @@ bool rset_table_deliver(struct rset_table *table, uint16_t node, uint64_t id,
 /* Add a message of the host to the stream. */
 void rset_table_send(struct rset_table *table, uint16_t node,
                      struct bytes message);
+/* Return true if nothing waits for `node`, and none of its sets has changed. */
+bool rset_table_is_idle(struct rset_table *table, uint16_t node);
 /* Return true if rset_table_flush() has something to send. */
 bool rset_table_has_output(struct rset_table *table, uint16_t node);
 /* Send about `frame_max` bytes to `node`. Returns false if nothing was due. */

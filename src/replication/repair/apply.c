@@ -98,7 +98,7 @@ prefetch_keys(const struct store *store, const struct store_key *keys,
 {
     for (uint32_t i = 0; i < count; i++)
         store_prefetch_write(store, keys[i].slot);
-    store_prefetch(store, keys, count);
+    if (count > 1) store_prefetch(store, keys, count);
 }
 
 void
@@ -108,14 +108,8 @@ repair_prefetch(const struct store *store, const struct bytes *changes,
     struct store_key keys[ITEMS_KEPT];
     uint32_t found = 0;
 
-    for (uint32_t i = 0; i < count && found < ITEMS_KEPT; i++) {
-        struct wire_reader reader = wire_reader(changes[i]);
-        struct change_item item;
-
-        if (changes_read(&reader, store, &item) &&
-            item.key.slot < store_slot_count(store))
-            keys[found++] = item.key;
-    }
+    for (uint32_t i = 0; i < count && found < ITEMS_KEPT; i++)
+        found += changes_first_key(changes[i], store, &keys[found]);
     prefetch_keys(store, keys, found);
 }
 

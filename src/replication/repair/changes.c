@@ -161,6 +161,28 @@ changes_read(struct wire_reader *reader, const struct store *store,
 }
 
 bool
+changes_first_key(struct bytes changes, const struct store *store,
+                  struct store_key *key)
+{
+    struct wire_reader reader = wire_reader(changes);
+    uint8_t kind = wire_u8(&reader);
+    uint64_t slot = UINT64_MAX, db;
+    struct bytes name;
+
+    if (kind == RECORD_IN_SLOT) {
+        slot = wire_varint(&reader);
+        kind = wire_u8(&reader);
+    }
+    (void)wire_u8(&reader); /* the record's flags */
+    db = wire_varint(&reader);
+    name = wire_bytes(&reader);
+    if (reader.is_bad || kind > RECORD_EVICTED || db >= STORE_DBS) return false;
+    if (slot >= store_slot_count(store)) slot = plain_slot(store, name);
+    *key = store_key_in(store, (uint32_t)slot, (uint32_t)db, name);
+    return true;
+}
+
+bool
 changes_apply(struct store *store, const struct change_item *item,
               int64_t wall_ms)
 {

@@ -61,6 +61,10 @@ struct change_item {
  * the slot. */
 bool changes_read(struct wire_reader *reader, const struct store *store,
                   struct change_item *out);
+/* Guess the first item's key, for prefetching. Return false if there is none.
+ */
+bool changes_first_key(struct bytes changes, const struct store *store,
+                       struct store_key *key);
 /* The slot must be locked. Return false as overwrite_key() does. */
 WARN_UNUSED bool changes_apply(struct store *store,
                                const struct change_item *item, int64_t wall_ms);

@@ -141,8 +141,7 @@ oneway_receive_piece(struct oneway *oneway, uint32_t from, struct bytes piece,
 int
 oneway_apply(struct oneway *oneway, struct bytes changes, int64_t wall_ms)
 {
-    struct rset_info info = rset_info(oneway->set);
-    bool is_repairing = info.is_repairing;
+    bool is_repairing = rset_is_repairing(oneway->set);
     int error;
 
     if (is_repairing) order_exclude(oneway->scope.store);
@@ -151,7 +150,7 @@ oneway_apply(struct oneway *oneway, struct bytes changes, int64_t wall_ms)
         return repair_sink_apply(oneway->sink, changes, wall_ms) ? ERR_OK
                                                                  : ERR_SYNTAX;
     }
-    oneway->scope.entry = info.position.index + 1;
+    oneway->scope.entry = rset_last_index(oneway->set) + 1;
     error = repair_apply(&oneway->scope, changes, NULL, wall_ms);
     if (UNLIKELY(error == ERR_UNKNOWN)) {
         if (!is_repairing) rset_ask_for_repair(oneway->set);

@@ -810,3 +810,49 @@ CASE_ABORTS(link, nothing_is_written_before_it_is_open)
     pair_init(&pair);
     pair_send(&pair, &pair.caller, &frame, NOTHING, false);
 }
+
+CASE(link, a_large_send_buffer_stays_while_it_is_needed)
+{
+    static char value[200000];
+    struct frame frame = {.type = FRAME_SETS};
+    struct pair pair;
+
+    pair_init(&pair);
+    pair_open(&pair);
+    for (size_t tick = 0; tick < 3; tick++) {
+        bool is_large = tick < 2;
+
+        pair_send(&pair, &pair.caller, &frame,
+                  bytes_of(value, is_large ? sizeof(value) : 10), false);
+        link_sent(&pair.caller, link_output(&pair.caller).size);
+        link_tick(&pair.caller, pair.now_ms, PAIR_WALL_MS + pair.now_ms);
+        cr_assert((pair.caller.out.room > sizeof(value)) == is_large);
+    }
+    pair_deinit(&pair);
+}
+
+CASE(link, tells_what_the_last_frame_lacks)
+{
+    enum { SIZE = FRAME_HEAD_BYTES + 2, LENGTH_END = 8 };
+    struct frame frame = {.type = FRAME_SETS};
+    struct bytes all;
+    struct pair pair;
+
+    pair_init(&pair);
+    pair_open(&pair);
+    for (uint32_t i = 0; i < 3; i++)
+        pair_send(&pair, &pair.caller, &frame, BYTES_LIT("ab"), false);
+    all = link_output(&pair.caller);
+    for (size_t fed = 0; fed < SIZE; fed++) {
+        for (size_t end = fed + 1; end <= all.size; end++) {
+            bool is_known =
+                (fed == 0 || fed >= LENGTH_END) && end % SIZE >= LENGTH_END;
+            size_t lacks =
+                link_lacks(&pair.answerer, bytes_of(all.data + fed, end - fed));
+
+            cr_assert(eq(sz, lacks, is_known ? SIZE - end % SIZE : 0));
+        }
+        pair_feed(&pair, &pair.answerer, bytes_of(all.data + fed, 1));
+    }
+    pair_deinit(&pair);
+}

@@ -74,6 +74,7 @@ prefetch_ops(const struct coord *coord, const uint64_t *ids, size_t count)
     for (size_t i = 0; i < count; i++) {
         const struct op *op = coord->pool[(uint32_t)ids[i]];
 
+        if (op->is_write) continue;
         PREFETCH(op->args.data);
         if (op->touched_count == 1 && op->set.stage == STAGE_IN_ROUND)
             keys[found++] = (struct store_key){.slot = op->touched->slot,
@@ -82,27 +83,35 @@ prefetch_ops(const struct coord *coord, const uint64_t *ids, size_t count)
     store_prefetch(coord->store, keys, found);
 }
 
-/* An op that goes on waiting adds itself to the list again. */
+/* An op that goes on waiting adds itself to the list again. Most do, so the
+ * sets stay locked between them. */
 static void
 poll_waiting(struct coord *coord)
 {
     struct buf *waiting = &coord->ordered.waiting;
     size_t end = waiting->used, count = end / sizeof(uint64_t);
+    bool is_locked = false;
 
     for (size_t i = 0; i < count; i++) {
         const uint64_t *id = (uint64_t *)(void *)waiting->data + i;
         struct outcome outcome;
         struct op *op;
 
-        if (i % POLL_GROUP == 0)
+        if (i % POLL_GROUP == 0) {
+            if (is_locked) sets_leave(coord->ordered.sets);
+            is_locked = false;
             prefetch_ops(coord, id, min_u64(count - i, POLL_GROUP));
+        }
         op = op_find(coord, *id);
         if (op == NULL || op->step != STEP_IN_SET) continue;
-        waiting_lock(coord);
+        if (!is_locked) waiting_lock(coord);
         outcome = waiting_poll(coord, op);
+        is_locked = outcome.kind == OUTCOME_NONE;
+        if (is_locked) continue;
         sets_leave(coord->ordered.sets);
         dispatch(coord, outcome);
     }
+    if (is_locked) sets_leave(coord->ordered.sets);
     waiting->used -= end;
     memmove(waiting->data, waiting->data + end, waiting->used);
 }

@@ -8,6 +8,7 @@
 
 enum {
     OVERDUE_MS = 50,
+    FRESH_US = 5000,
     SLOW_BYTES = 256 * 1024, /* of entries, which may take long to send */
 };
 
@@ -110,6 +111,16 @@ is_in_unnoticed_outage(const struct coord *coord, const struct op *op,
                      ring_view_overlap(set->member_count, set->quorum);
 }
 
+/* Return true for a write of the present tenure that needs no excuse yet. */
+static bool
+is_fresh_write(const struct coord *coord, const struct op *op,
+               const struct local_set *local)
+{
+    return coord->env->wall_us - op->began_us < FRESH_US &&
+           op->set.tenure != 0 &&
+           op->set.tenure == rset_held_tenure(local->log);
+}
+
 struct outcome
 waiting_poll(struct coord *coord, struct op *op)
 {
@@ -138,9 +149,11 @@ waiting_poll(struct coord *coord, struct op *op)
     if (set->stage == STAGE_FOLLOWING) return poll_following(coord, op, local);
     ASSERT(set->stage != STAGE_NONE && set->stage != STAGE_CONFIRMED);
     if (set->stage == STAGE_COMMITTING) {
+        outcome = rset_outcome(local->log, set->ticket, set->copies);
+        if (outcome == RSET_PENDING && is_fresh_write(coord, op, local))
+            return waiting_go_on(coord, op);
         if (has_committed(coord, op, local))
             return verdict_apply(coord, op, set->verdict);
-        outcome = rset_outcome(local->log, set->ticket, set->copies);
     }
     info = rset_info(local->log);
     if (outcome == RSET_SUPERSEDED || !can_complete(op, &info))

@@ -405,7 +405,7 @@ run_locked(struct execution *exec, struct cmd_call *call, bool is_refused)
     struct bytes reply = {0};
 
     if (local != NULL && local->is_damaged) local_set_check(local);
-    if (local == NULL || !rset_info(local->log).holds_tenure)
+    if (local == NULL || rset_held_tenure(local->log) == 0)
         return verdict_apply(coord, op, SET_AGAIN);
     if (!waiting_has_all_slots(op, local)) {
         /* A first attempt has run nowhere, so it can go to the keys' new set.

@@ -409,10 +409,26 @@ read_tls(struct loop *loop, struct conn *conn)
     (void)conn_settle(loop, conn);
 }
 
+/* A request that arrives in one receive runs there, without a copy. A pipeline
+ * gets no longer receive, since what it cannot run at once is kept. */
+static void
+take_input(struct loop *loop, struct conn *conn, const char *data, size_t size)
+{
+    const struct session *session = conn->session;
+    uint64_t commands = session->client.commands;
+    bool is_start = session->query.used == 0;
+
+    conn->is_bulky = size > LOOP_BULK_BYTES;
+    conn_input(loop, conn, data, size);
+    if (is_start)
+        conn->is_long = size >= LOOP_INPUT_BYTES && !session->is_stalled &&
+                        session->client.commands - commands <= 1;
+}
+
 void
 conn_readable(struct loop *loop, struct conn *conn)
 {
-    size_t room = LOOP_INPUT_BYTES;
+    size_t room = conn->is_long ? LOOP_LONG_INPUT_BYTES : LOOP_INPUT_BYTES;
     uint32_t round;
     char *to;
 
@@ -436,8 +452,7 @@ conn_readable(struct loop *loop, struct conn *conn)
             conn->is_ended = true;
             break;
         }
-        conn->is_bulky = got > LOOP_BULK_BYTES;
-        conn_input(loop, conn, to, (size_t)got);
+        take_input(loop, conn, to, (size_t)got);
         if (!conn_flush(loop, conn)) return;
         if ((size_t)got < room) break;
         /* more at once only of a value: commands wait for the others' turn */

@@ -49,7 +49,7 @@ loop_init(struct loop *loop, struct loops *all, uint32_t index)
     loop->index = index;
     loop->now_ms = clock_mono_ms();
     handshake_init(loop);
-    loop->input = mem_must(LOOP_INPUT_BYTES);
+    loop->input = mem_must(LOOP_LONG_INPUT_BYTES);
     loop->load = mem_must(sizeof(*loop->load));
     loop->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     if (inbox_init(&loop->inbox) != ERR_OK || loop->epoll_fd < 0) {

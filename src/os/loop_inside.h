@@ -27,7 +27,8 @@
 
 enum {
     LOOP_EVENTS_MAX = 256,
-    LOOP_INPUT_BYTES = 64 * 1024, /* one receive; the buffer is shared */
+    LOOP_INPUT_BYTES = 64 * 1024,       /* one receive; the buffer is shared */
+    LOOP_LONG_INPUT_BYTES = 128 * 1024, /* the same, after a long request */
     LOOP_BULK_BYTES = 8 * 1024,
     LOOP_ROUNDS_MAX = 5,          /* receives of one large value in a turn */
     LOOP_ACCEPTS_MAX = 64,        /* connections accepted in a row */
@@ -70,6 +71,7 @@ struct conn {
     bool is_woken;
     bool is_full;  /* the socket took less than it was given */
     bool is_ended; /* the peer sends no more; it may still be reading */
+    bool is_long;  /* its last request may not fit in LOOP_INPUT_BYTES */
     bool is_bulky; /* its last request or reply was large: no use in a batch */
     int64_t lost_ms; /* see conn_lose(); 0: it is not lost */
     /* batch.c: taken from the session, not yet by the socket; owned */
@@ -158,7 +160,7 @@ struct loop {
     int64_t resolver_complained_ms;
     char *peer_input;          /* LOOP_PEER_BYTES; NULL until it is needed */
     struct batch *batch;       /* NULL: one system call each */
-    char *input;               /* LOOP_INPUT_BYTES */
+    char *input;               /* LOOP_LONG_INPUT_BYTES */
     struct value_reads *reads; /* NULL: none yet, or values are read at once */
     struct source reads_source;
     bool has_reads;              /* ever */

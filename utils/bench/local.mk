@@ -66,7 +66,8 @@ EXTRA_DIST += \
 	utils/bench/virtual_cores.py \
 	utils/bench/wide \
 	utils/bench/workers \
-	utils/bench/workloads
+	utils/bench/workloads \
+	utils/bench/writes
 
 noinst_PROGRAMS += utils/bench/kula-delay
 utils_bench_kula_delay_SOURCES = utils/bench/delay.c

@@ -837,6 +837,7 @@ CASE(link, tells_what_the_last_frame_lacks)
     struct frame frame = {.type = FRAME_SETS};
     struct bytes all;
     struct pair pair;
+    uint32_t wrong = 0;
 
     pair_init(&pair);
     pair_open(&pair);
@@ -850,9 +851,10 @@ CASE(link, tells_what_the_last_frame_lacks)
             size_t lacks =
                 link_lacks(&pair.answerer, bytes_of(all.data + fed, end - fed));
 
-            cr_assert(eq(sz, lacks, is_known ? SIZE - end % SIZE : 0));
+            wrong += lacks != (is_known ? SIZE - end % SIZE : 0);
         }
         pair_feed(&pair, &pair.answerer, bytes_of(all.data + fed, 1));
     }
+    cr_assert(eq(u32, wrong, 0));
     pair_deinit(&pair);
 }

@@ -64,13 +64,11 @@ run(size_t frame_max, size_t size_max)
         size_t size = message_of(id, space).size;
         struct bytes head = bytes_of(space, size / 4);
         struct bytes body = bytes_of(space + head.size, size - head.size);
+        bool is_sent = id % 3 == 0 &&
+                       channel_put_through(&pipe.from, id, head, body, &sink);
 
-        if (id % 3 == 0 &&
-            channel_put_through(&pipe.from, id, head, body, &sink)) {
-            cr_assert(pipe.last_tail == body.data);
-        } else {
-            channel_put(&pipe.from, id, head, body);
-        }
+        cr_assert(!is_sent || pipe.last_tail == body.data);
+        if (!is_sent) channel_put(&pipe.from, id, head, body);
         while (id % 5 == 4 && channel_unsent(&pipe.from) > 0)
             channel_send_frame(&pipe.from, &sink);
     }

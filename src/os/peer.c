@@ -254,11 +254,15 @@ loops_bus_connect(struct loops *all, uint32_t worker, struct link *link,
     }
 }
 
+/* Worker 0 dials every node, so the others have nothing to add. */
 static void
 complain(struct loop *loop, const struct resolver_answer *answer)
 {
+    enum { REPEAT_MS = 60 * 1000 };
+
+    if (loop->index != 0) return;
     if (loop->resolver_complained_ms != 0 &&
-        loop->now_ms - loop->resolver_complained_ms < LOOP_COMPLAINT_MS) {
+        loop->now_ms - loop->resolver_complained_ms < REPEAT_MS) {
         return;
     }
     loop->resolver_complained_ms = loop->now_ms;

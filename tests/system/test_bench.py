@@ -1,18 +1,73 @@
 """The benchmarks run as the manual shows them."""
 
 import os
+import re
+import shutil
+
+import pytest
 
 from harness import CTL, SERVER, TOP, free_port, run
 from test_applications import require
 
+LOAD = SERVER.parents[1] / "utils/bench/kula-load"
+
+
+def bench(name, *words):
+    first = free_port(30)
+    done = run(TOP / "utils/bench" / name, *words, timeout=300,
+               env={**os.environ, "REDIS_SERVER": "redis-server",
+                    "KULA_SERVER": str(SERVER), "KULA_CTL": str(CTL),
+                    "KULA_LOAD": str(LOAD),
+                    "KULA_TEST_PORTS": f"{first}-{first + 29}"})
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def row(output, title):
+    return re.search(f"^{title} (.*)", output, re.MULTILINE)[1].split()
+
+
+@pytest.fixture
+def virtual_cores():
+    if re.search(rb"__[at]san_init", SERVER.read_bytes()):
+        pytest.skip("a sanitizer replaces the same library functions")
+
 
 def test_a_peer_can_be_named_without_its_path():
     require("redis-server")
-    first = free_port(20)
-    done = run(TOP / "utils/bench/mixed", "--runs", 1, "--batches", 1,
-               "--threads", 2,
-               env={**os.environ, "REDIS_SERVER": "redis-server",
-                    "KULA_SERVER": str(SERVER), "KULA_CTL": str(CTL),
-                    "KULA_TEST_PORTS": f"{first}-{first + 19}"})
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert "Redis server v=" in done.stdout
+    assert "Redis server v=" in bench("mixed", "--runs", 1, "--batches", 1,
+                                      "--threads", 2)
+
+
+@pytest.mark.full
+def test_only_plain_clients_of_a_divided_ring_cost_packets(virtual_cores):
+    require("redis-server")
+    output = bench("scale", "4", "4:cluster", "3:peer", "--crowd", 4,
+                   "--cases", "get1", "--keys", 2000, "--rounds", 1)
+    plain, cluster, peer = (float(row(output, name)[-2])
+                            for name in ("4", "4:cluster", "3:peer"))
+    assert plain > max(cluster, peer)
+
+
+@pytest.mark.full
+@pytest.mark.skipif(not shutil.which("valgrind"), reason="needs valgrind")
+def test_leases_hold_under_callgrind(virtual_cores):
+    output = bench("instructions", "--nodes", 3, "--cases", "get1")
+    _, instructions, packets, leased = row(output, "Lone GET")
+    assert leased == "100.0%" and float(packets) < 0.01
+    assert int(instructions) > 1000  # the server's, not just the library's
+
+
+@pytest.mark.parametrize("text, error", [
+    ("", "slot 0 lacks a route"),
+    ("r 0 16383 0\nw 0 16382 0\n", "slot 16383 lacks a route"),
+    ("r 0 16384 0\n", "route 1 is invalid"),
+    ("r 0 1 0\nw 0 1 1\n", "route 2 is invalid"),
+    ("r 2 1 0\n", "route 1 is invalid"),
+    ("r 0 1\n", "route 1 is invalid"),
+    pytest.param("r 0 0 0\n" * 32, "route 32 is invalid", id="too many")])
+def test_the_generator_refuses_bad_routes(tmp_path, text, error):
+    (tmp_path / "routes").write_text(text)
+    done = run(LOAD, "--port", free_port(), "--users", 1, "--read", "GET KEY",
+               "--routes", tmp_path / "routes")
+    assert done.returncode == 1 and error in done.stderr

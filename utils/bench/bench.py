@@ -187,17 +187,21 @@ class Server:
             time.sleep(0.2)
 
     def call(self, *words):
-        """One command, one simple reply."""
+        """One command, one reply."""
         request = b"*%d\r\n" % len(words)
         for word in words:
             word = str(word).encode()
             request += b"$%d\r\n%s\r\n" % (len(word), word)
         with socket.create_connection(("127.0.0.1", self.port), 30) as link:
             link.sendall(request)
-            reply = link.makefile("rb")
-            line = reply.readline().rstrip(b"\r\n").decode()
-            if line[:1] == "$" and line != "$-1":
-                return reply.read(int(line[1:])).decode()
+            return self.read_reply(link.makefile("rb"), words)
+
+    def read_reply(self, reply, words):
+        line = reply.readline().rstrip(b"\r\n").decode()
+        if line[:1] == "$" and line != "$-1":
+            return reply.read(int(line[1:]) + 2)[:-2].decode()
+        if line[:1] == "*":
+            return [self.read_reply(reply, words) for _ in range(int(line[1:]))]
         if line[:1] == "-":
             raise Failure(f"{self.name}: {' '.join(map(str, words))}: {line}")
         if not line:

@@ -14,7 +14,6 @@ check_helpers += utils/bench/kula-load
 check_long_scripts += utils/bench/check
 EXTRA_DIST += \
 	utils/bench/README \
-	utils/bench/RESULTS.md \
 	utils/bench/autoscale \
 	utils/bench/bench.py \
 	utils/bench/check \
@@ -64,6 +63,7 @@ EXTRA_DIST += \
 	utils/bench/virtual/process.c utils/bench/virtual/process.h \
 	utils/bench/virtual/sockets.c \
 	utils/bench/virtual_cores.py \
+	utils/bench/virtual_systems.py \
 	utils/bench/wide \
 	utils/bench/workers \
 	utils/bench/workloads \

@@ -188,11 +188,12 @@ class Machine:
                 with link.makefile("rb") as reply:
                     yield reply.read(int(reply.readline()[1:])).decode()
 
-    def generate(self, **options: Any) -> dict[str, Any]:
-        """Run kula-load on all servers."""
+    def generate(self, servers: Servers | None = None,
+                 **options: Any) -> dict[str, Any]:
+        """Run kula-load on some servers, or on all."""
         done: dict[str, Any] = bench.load_without_errors(
-            self.servers, core=self.real_core, launcher=self.launcher(0),
-            **options)
+            servers or self.servers, core=self.real_core,
+            launcher=self.launcher(0), **options)
         self.step(0.002)  # the servers close its connections
         if done["hits"] < done["gets"]:
             raise bench.Failure("a stored key was not found")

@@ -202,6 +202,10 @@ def test_compose_serves_the_host(compose, host, tmp_path):
     compose.up()
     for kind, connect in compose.clients().items():
         assert connect().set(kind, "value")
+    reader = redis.RedisCluster("127.0.0.1", 7379, password=compose.password,
+                                read_from_replicas=True)
+    assert len(reader.get_replicas()) >= 2
+    assert all(reader.get("cluster") for _ in range(6))
     sentinel = redis.Sentinel([("127.0.0.1", 26380)])
     wait_for(lambda: len({*sentinel.discover_slaves("mymaster")}) == 2)
     for address in sentinel.discover_slaves("mymaster"):
@@ -210,6 +214,7 @@ def test_compose_serves_the_host(compose, host, tmp_path):
         status = json.loads(compose.ctl("-p", 6379 + i, "status", "--json",
                                         f"--wait={TIMEOUT}"))
         assert not status["single_view"] and not status["findings"]
+        assert status["replicas_mode"] == "auto"
         assert "Backed up 3 keys" in compose.ctl("-p", 6379 + i, "backup",
                                                  tmp_path / f"backup{i}")
         assert "<title>" in host.run("curl", f"127.0.0.1:{8379 + i}",
@@ -285,8 +290,10 @@ def cluster(image, tmp_path):
 def test_the_chart_on_a_real_kubelet(cluster):
     def wait_healthy(count):
         cluster("kubectl", "rollout", "status", "statefulset/kula")
-        cluster("kubectl", "exec", "kula-0", "--", "kula-ctl", "status",
-                "--nodes", count, f"--wait={2 * TIMEOUT}")
+        wait_for(lambda: json.loads(cluster(
+            "kubectl", "exec", "kula-0", "--", "kula-ctl", "status", "--json",
+            "--nodes", count, f"--wait={2 * TIMEOUT}"))["replicas"] == count,
+            "a copy on every node")
 
     def apply(count, values):
         cluster("helm", "upgrade", "--install", "kula", TOP / "utils/helm/kula",

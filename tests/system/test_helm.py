@@ -47,7 +47,8 @@ EVERYTHING = {
     "affinity": {"podAntiAffinity": {}},
     "fullnameOverride": "n" * 52, "nameOverride": "store",
     "commonLabels": {"team": "shop", "release": "other"},
-    "cluster": {"enabled": True}, "auth": {"usersSecret": "users"},
+    "cluster": {"enabled": True, "replicaReads": True},
+    "auth": {"usersSecret": "users"},
     "backup": {"enabled": True, "existingClaim": "backups"},
     "livenessProbe": {"tcpSocket": {"port": "client"}},
     "readinessProbe": {"periodSeconds": 1},
@@ -266,6 +267,21 @@ def test_an_upgrade_keeps_the_eviction_policy(plane, request, old, values,
     assert re.findall(r"maxmemory-policy (\S+)", rendered) == policies
 
 
+@pytest.mark.parametrize("name, old, copies, is_auto", [
+    ("new", None, "", True), ("fixed", None, 3, False),
+    ("upgraded", "FOUNDERS=3", "", False), ("asked", "", "auto", True),
+    ("kept", "AUTO_COPIES=true", "", True)])
+def test_only_a_new_ring_gets_auto_copies(plane, name, old, copies, is_auto):
+    plane.create_namespace(name)
+    if old is not None:
+        plane.api("POST", f"/api/v1/namespaces/{name}/configmaps", {
+            "metadata": {"name": "kula"}, "data": {"values.sh": old}})
+    rendered = plane.run(
+        "helm", "template", "kula", CHART, "-n", name, "--dry-run=server",
+        "--is-upgrade", "-f", "-", input=json.dumps({"copies": copies}))
+    assert ("AUTO_COPIES=true" in rendered) == is_auto
+
+
 def test_users_cluster_port_policy_and_backup(release):
     api, base = release.kubelet.plane.api, release.kubelet.base
     api("POST", f"{base}/secrets", {
@@ -300,8 +316,8 @@ def test_users_cluster_port_policy_and_backup(release):
 def test_a_pod_of_the_last_release_can_restart(release):
     """It sees the new ConfigMap, but has its old image and environment."""
     old = old_server(LEVEL6)
-    release.apply(replicaCount=1, copies=1)
-    pod, = release.wait_healthy(1)
+    release.apply()
+    pod = release.wait_healthy(3)[0]
     assert pod.client().config_get("role-port") == {
         "role-port": str(pod.engine.ports[9379])}
     pod.env = {name: pod.env[name] for name in (

@@ -30,11 +30,13 @@ services:
     command: >-
       /etc/kula/kula.conf --node-name kula1 --announce-address kula1
       ${KULA_HOST:+--client-announce-port 6379 --cluster-announce-port 7379
+      --cluster-replica-announce-port 7479
       --role-announce-port 9379 --sentinel-announce-port 26379}
     hostname: kula1
     ports:
       - ${KULA_HOST:-127.0.0.1}:6379:6379
       - ${KULA_HOST:-127.0.0.1}:7379:7379
+      - ${KULA_HOST:-127.0.0.1}:7479:7479
       - ${KULA_HOST:-127.0.0.1}:9379:9379
       - ${KULA_HOST:-127.0.0.1}:26379:26379
       - 127.0.0.1:8379:8379
@@ -44,11 +46,13 @@ services:
     command: >-
       /etc/kula/kula.conf --node-name kula2 --announce-address kula2
       ${KULA_HOST:+--client-announce-port 6380 --cluster-announce-port 7380
+      --cluster-replica-announce-port 7480
       --role-announce-port 9380 --sentinel-announce-port 26380}
     hostname: kula2
     ports:
       - ${KULA_HOST:-127.0.0.1}:6380:6379
       - ${KULA_HOST:-127.0.0.1}:7380:7379
+      - ${KULA_HOST:-127.0.0.1}:7480:7479
       - ${KULA_HOST:-127.0.0.1}:9380:9379
       - ${KULA_HOST:-127.0.0.1}:26380:26379
       - 127.0.0.1:8380:8379
@@ -58,11 +62,13 @@ services:
     command: >-
       /etc/kula/kula.conf --node-name kula3 --announce-address kula3
       ${KULA_HOST:+--client-announce-port 6381 --cluster-announce-port 7381
+      --cluster-replica-announce-port 7481
       --role-announce-port 9381 --sentinel-announce-port 26381}
     hostname: kula3
     ports:
       - ${KULA_HOST:-127.0.0.1}:6381:6379
       - ${KULA_HOST:-127.0.0.1}:7381:7379
+      - ${KULA_HOST:-127.0.0.1}:7481:7479
       - ${KULA_HOST:-127.0.0.1}:9381:9379
       - ${KULA_HOST:-127.0.0.1}:26381:26379
       - 127.0.0.1:8381:8379
@@ -77,6 +83,7 @@ configs:
       admin-bind *
       admin-port 8379
       cluster-client-port 7379
+      cluster-replica-port 7479
       role-port 9379
       sentinel-port 26379
       # Sentinel and cluster clients are sent here, or else to kula1 to kula3.

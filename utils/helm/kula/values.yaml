@@ -16,8 +16,9 @@ image:
 
 # Nodes in the ring. Change it to grow or shrink.
 replicaCount: 3
-# Copies of each key. On a running ring, use `kula-ctl replicas` first.
-copies: 3
+# Copies of each key: a number, or auto. Empty means auto for a new ring. On a running
+# ring, use `kula-ctl replicas` first.
+copies: ""
 
 # Empty means allkeys-lru for a new ring, and no change for an installed one.
 # Use noeviction for queues and locks.
@@ -64,6 +65,8 @@ tls:
 cluster:
   # Every node answers the Redis Cluster protocol on port 7379.
   enabled: false
+  # Every node is also a replica on port 7479, for clients that read from replicas.
+  replicaReads: false
 
 sentinel:
   # Every node answers the Sentinel protocol on port 26379, and has its role-port

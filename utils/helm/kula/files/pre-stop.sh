@@ -103,7 +103,7 @@ scale_down() {
 step() {
     role=$(query '[.nodes[] | select(.name == $pod and .number > 0)]
         | max_by(.number) | .role // "none"')
-    copies=$(query .replicas)
+    copies=$(query 'if .replicas_mode == "auto" then 3 else .replicas end')
     members=$(query '.nodes | length')
     if [ "$role" = none ] || [ "$members" -le 1 ]; then
         finish "no other node depends on this one"

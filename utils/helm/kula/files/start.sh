@@ -40,6 +40,9 @@ fi
 echo "ring-seeds $seeds" >/run/kula/private/pod.conf
 kula-server --version | grep -qF v=0.2. ||
     echo "role-port $ROLE_PORT" >>/run/kula/private/pod.conf
+if $AUTO_COPIES && ! kula-server --version | grep -q 'v=0\.[234]\.'; then
+    echo "replicas auto" >>/run/kula/private/pod.conf
+fi
 
 # Every byte of the password is escaped, so it can contain anything.
 (

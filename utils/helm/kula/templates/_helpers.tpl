@@ -77,6 +77,9 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 client: 6379
 {{- if (.Values.cluster).enabled }}
 cluster: 7379
+{{- if .Values.cluster.replicaReads }}
+cluster-replica: 7479
+{{- end }}
 {{- end }}
 {{- if .Values.sentinel.enabled }}
 sentinel: 26379
@@ -111,11 +114,27 @@ metadata:
 {{ .Values.tls.existingSecret | default (printf "%s-tls" (include "kula.name" .)) }}
 {{- end }}
 
+{{/* The least number of copies. */}}
+{{- define "kula.copies" -}}
+{{ int .Values.copies | default 3 }}
+{{- end }}
+
+{{/* Whether to use `replicas auto`. An installed ring keeps its choice. */}}
+{{- define "kula.isAuto" -}}
+{{- $live := lookup "v1" "ConfigMap" .Release.Namespace (include "kula.name" .) -}}
+{{- if .Values.copies -}}
+{{ eq (toString .Values.copies) "auto" }}
+{{- else -}}
+{{ or (not $live) (dig "data" "values.sh" "" $live | contains "AUTO_COPIES=true") }}
+{{- end -}}
+{{- end }}
+
 {{/* The size of a new ring. */}}
 {{- define "kula.size" -}}
 {{- $size := .Values.autoscaling.enabled | ternary .Values.autoscaling.minReplicas .Values.replicaCount | int -}}
-{{- if and (gt $size 0) (lt $size (int .Values.copies)) -}}
-{{- fail (printf "%d pods cannot hold %d copies of each key; add pods or lower `copies`" $size (int .Values.copies)) -}}
+{{- $copies := include "kula.copies" . | int -}}
+{{- if and (gt $size 0) (lt $size $copies) -}}
+{{- fail (printf "%d pods cannot hold %d copies of each key; add pods or lower `copies`" $size $copies) -}}
 {{- end -}}
 {{ $size }}
 {{- end }}
@@ -203,6 +222,9 @@ sentinel-master-names {{ join " " .Values.sentinel.masterNames }}
 {{- end }}
 {{- if (.Values.cluster).enabled }}
 cluster-client-port 7379
+{{- if .Values.cluster.replicaReads }}
+cluster-replica-port 7479
+{{- end }}
 {{- end }}
 {{- if .Values.auth.usersSecret }}
 aclfile /run/kula/users/users.acl
@@ -211,8 +233,8 @@ aclfile /run/kula/users/users.acl
 planned-moves {{ .Values.plannedMoves | ternary "yes" "no" }}
 ring-name {{ include "kula.name" . }}
 ring-secret-file /run/kula/secret/ring-secret
+replicas {{ include "kula.copies" . }}
 include /run/kula/private/pod.conf
-replicas {{ .Values.copies }}
 appendonly {{ .Values.persistence.enabled | ternary "yes" "no" }}
 {{- range $prefix, $policy := (.Values.eviction).prefixes }}
 eviction-policy-prefix {{ quote $prefix }} {{ $policy }}

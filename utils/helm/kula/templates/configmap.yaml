@@ -6,10 +6,11 @@ data:
     {{- include "kula.conf" . | nindent 4 }}
   {{- /* More than half of the pods, so that only one ring forms. */}}
   bootstrap.conf: |
-    bootstrap-expect {{ max .Values.copies (add1 (div (include "kula.size" .) 2)) }}
+    bootstrap-expect {{ max (include "kula.copies" .) (add1 (div (include "kula.size" .) 2)) }}
   values.sh: |
     NODES_HOST={{ include "kula.nodesHost" . }}
-    FOUNDERS={{ min .Values.copies 3 }}
+    FOUNDERS={{ min (include "kula.copies" .) 3 }}
+    AUTO_COPIES={{ include "kula.isAuto" . }}
     ROLE_PORT={{ .Values.sentinel.enabled | ternary 9379 0 }}
   {{- if .Values.autoscaling.enabled }}
   autoscaled: "pre-stop.sh may undo a scale-down"

@@ -60,6 +60,9 @@ lose_connection(struct peer *peer, const char *where)
                    peer->tls_hint != NULL ? peer->tls_hint : "");
     if (tls_error != NULL)
         (void)fails(peer, CTL_NO_CONNECTION, "TLS failed", tls_error);
+    else if (strstr(why, "got \"H\" as reply type") != NULL)
+        (void)fails(peer, CTL_NO_CONNECTION, "this port speaks HTTP",
+                    "use the node's client port, not its admin-port");
     else
         (void)fails(peer, is_late ? CTL_TIMED_OUT : CTL_NO_CONNECTION, where,
                     is_late ? "no answer in time" : why);
@@ -83,7 +86,10 @@ peer_call(struct peer *peer, int count, const char **words)
     if (reply->type != REDIS_REPLY_ERROR) return reply;
     if (starts_with(reply->str, "ERR unknown command")) {
         (void)fails(peer, CTL_NO_CONNECTION,
-                    "not a Kula server, or an older version", reply->str);
+                    strstr(reply->str, "on the Sentinel port") != NULL
+                        ? "use the node's client port, not its sentinel-port"
+                        : "not a Kula server, or an older version",
+                    reply->str);
     } else {
         (void)fails(peer, peer_code_of(reply->str), "", reply->str);
     }

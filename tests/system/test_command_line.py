@@ -74,6 +74,13 @@ def test_mistakes_get_advice():
     assert result.returncode == 2 and "$ kula-ctl ready" in result.stdout
 
 
+def test_another_port_of_the_node_is_named(start_node):
+    ports = {"sentinel-port": free_port(), "admin-port": free_port()}
+    start_node(*(f"--{name}={port}" for name, port in ports.items()))
+    for name, port in ports.items():
+        assert f"not its {name}" in refusal(CTL, "-p", port, "status", code=3)
+
+
 def test_usual_spellings(start_node, start_redis, tmp_path):
     node, source = start_node("--requirepass=a=b c"), start_redis()
     address = f"127.0.0.1:{node.port}"

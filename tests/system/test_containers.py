@@ -242,6 +242,20 @@ def test_compose_serves_other_containers(compose, host, address):
     compose.ctl("-h", address or "127.0.0.1", "status", f"--wait={TIMEOUT}")
 
 
+def test_status_names_a_firewall_in_either_direction(compose, host):
+    compose.up()
+    pid = host.run("podman", "inspect", "-f", "{{.State.Pid}}", "kula-kula3-1")
+    iptables = "nsenter", "--net", "--target", int(pid), "iptables"
+    for chain, text in (("INPUT", "Cannot connect to kula3"),
+                        ("OUTPUT", "At kula3: Cannot connect to kula1")):
+        host.run(*iptables, "-A", chain, "-ptcp", "--dport=16379", "-jDROP")
+        wait_for(lambda: re.search(
+            f"(?s:NOT HEALTHY.*){text}.*in the other direction",
+            host.attempt(CTL, "-a", compose.password, "status").stdout))
+        host.run(*iptables, "--flush")
+        compose.ctl("status", f"--wait={TIMEOUT}")
+
+
 def test_compose_loses_no_write(compose, host):
     compose.up()
     with Writers(compose.clients()).running() as writers:

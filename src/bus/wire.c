@@ -66,9 +66,11 @@ wire_varint_slowly(struct wire_reader *reader)
         return (at[0] & 0x7fU) | (uint64_t)at[1] << 7;
     }
     word = bytes_little(reader->at, 8);
-    if ((word & ALL_CONTINUE) != ALL_CONTINUE || (int8_t)at[8] <= 0)
+    if ((word & ALL_CONTINUE) != ALL_CONTINUE || at[8] == 0 ||
+        (at[8] >= 0x80 && at[9] != 1))
         return read_varint(reader, VARINT_BYTES_MAX);
-    reader->at += 9;
+    /* A tenth byte is 1, so the bit that announces it serves as bit 63. */
+    reader->at += 9 + (at[8] >> 7);
     return gather(word) | (uint64_t)at[8] << 56;
 }
 

@@ -1,6 +1,6 @@
 /*
  * rank.h - which earlier commands of its connection a command follows, when
- * their slots differ (utils/docs/pipelines.md).
+ * their slots differ (utils/docs/internals/ranks.md).
  */
 #ifndef COMMAND_RANK_H
 #define COMMAND_RANK_H

@@ -1,5 +1,5 @@
 /*
- * failing_classes() holds the rules of utils/docs/consistency.md. A set of
+ * failing_classes() holds the rules of reference/consistency.md. A set of
  * owners is a bitmap of their positions in the slot's list.
  */
 #include "diagnosis/impact.h"

@@ -1,6 +1,6 @@
 /*
  * sizing.c - what a node costs in a ring of a given size
- * (utils/docs/sizing.md).
+ * (utils/docs/internals/placement.md).
  *
  *     tests/sim/sizing [NODES VNODES]
  *

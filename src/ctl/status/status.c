@@ -338,7 +338,7 @@ check_majority(struct status *status)
     if (members == 0 || 2 * up > members) return;
     problem(status,
             "no majority (%u of %u members up), so no node can join or leave; "
-            "see \"Recover from a lost majority\" in membership.md",
+            "see \"Recover from a lost majority\" in reference/membership.md",
             up, members);
 }
 

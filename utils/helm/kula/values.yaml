@@ -1,4 +1,4 @@
-# The manual's page kubernetes.md explains these values.
+# The manual's page reference/kubernetes.md explains these values.
 
 # Objects are named RELEASE-NAME. NAME is the chart's name or alias, or nameOverride.
 # fullnameOverride replaces both parts. Choose before the first install.

@@ -138,6 +138,18 @@ def test_port_closed_towards_a_new_node(start_ring):
 
 
 @full
+def test_announced_name_does_not_resolve(start_ring):
+    """The firewall must not get the blame. No DNS server sees this name."""
+    ring = start_ring(2)
+    new, = ring.add()
+    set_seeds(new, *ring.seeds[:2])
+    new.options += ["--announce-address", "x" * 64 + ".invalid"]
+    new.start(wait=False)
+    assert "firewall" not in reports(
+        ring[0], "its name does not resolve. That node runs")["text"]
+
+
+@full
 def test_dead_member_and_its_return(start_ring):
     ring = start_ring(3)
     ring[2].kill()

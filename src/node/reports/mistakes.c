@@ -183,7 +183,10 @@ add_dial(struct mistakes *all, const char *whom, struct label address,
     const char *remedy = dial_texts[fault->cause].remedy;
 
     if (!is_new_address(all, &address)) return;
-    if (is_calling && !dial_texts[fault->cause].is_certain)
+    if (is_calling && fault->cause == DIAL_NO_NAME)
+        remedy = "That node runs. Unless DNS has yet to learn of its start, "
+                 "check its announce-address.";
+    else if (is_calling && !dial_texts[fault->cause].is_certain)
         remedy = "That node runs, and connects in the other direction. Open "
                  "the port in the firewalls of both, and check its bus-bind "
                  "and announce-address.";

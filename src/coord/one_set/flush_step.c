@@ -95,11 +95,12 @@ static void
 write_note(const struct execution *exec, const struct flush_step *step,
            struct buf *out)
 {
-    struct ledger_note note = {.kind = LEDGER_REMOVAL,
-                               .transaction = step->id,
-                               .slot = exec->local->slots[0],
-                               .copies = exec->quorum.w,
-                               .sets = step->others};
+    struct ledger_note note = {
+        .kind = LEDGER_REMOVAL,
+        .transaction = step->id,
+        .slot = exec->local->slots[0],
+        .copies = ring_view_as_set(exec->coord->view, exec->quorum.w),
+        .sets = step->others};
     struct buf keys = {0}, encoded = {0};
 
     if (step->phase == FLUSH_DECIDE) note.kind = LEDGER_OUTCOME;

@@ -87,6 +87,9 @@ order_note_dropped(const struct store *store, uint32_t slot, uint64_t hash,
     if (order != NULL) order->dropped(order->self, slot, hash, why);
 }
 
+/* Added to the slot in store_order.read if only eviction needs the read. */
+enum { ORDER_READ_REPEATED = 1 << 15 };
+
 /* Eviction needs every read, and key_use.h only the first of a lap. */
 static inline void
 order_note_read(const struct store *store, const struct store_key *key,
@@ -98,7 +101,9 @@ order_note_read(const struct store *store, const struct store_key *key,
         (is_first ||
          ((store->evictor.policy != POLICY_NOEVICTION || store->tier != NULL) &&
           store->evictor.max_bytes != 0)))
-        order->read(order->self, key->slot, key->hash);
+        order->read(order->self,
+                    key->slot | (is_first ? 0 : ORDER_READ_REPEATED),
+                    key->hash);
 }
 
 #endif

@@ -1,6 +1,7 @@
 #include "replication/host/upkeep.h"
 
 #include "bus/wire.h"
+#include "member/ring_view.h"
 #include "replication/host/durable.h"
 #include "replication/host/execution.h"
 #include "replication/host/local_set.h"
@@ -10,6 +11,7 @@
 #include "replication/repair/changes.h"
 #include "store/eviction/policy.h"
 #include "store/merge/traces.h"
+#include "store/order.h"
 
 enum {
     HORIZON_MS = 5000,
@@ -174,6 +176,12 @@ note_read(void *context, uint32_t slot, uint64_t hash)
     uint32_t worker = lock_order.worker & ~(uint32_t)EXECUTION_IN_BRANCH;
     struct local_set *local;
 
+    /* Such a ring divides before it evicts. Reports would make each of its
+     * nodes work for the reads of all. */
+    if ((slot & (ORDER_READ_REPEATED | STORE_READ_MISSED)) &&
+        sets->config.view->auto_copies > RING_AUTO_COPIES)
+        return;
+    slot &= ~(uint32_t)ORDER_READ_REPEATED;
     if (lock_order.sets == SETS_HOLD_EXECUTING ||
         (lock_order.worker & EXECUTION_IN_BRANCH)) {
         reads_keep(&sets->executions[worker], slot, hash);

@@ -4,6 +4,7 @@
 #include "member/layout.h"
 #include "node/inside.h"
 #include "node/load_meter.h"
+#include "replication/host/state.h"
 #include "sim/inside.h"
 #include "sim/stories/story.h"
 #include "topology/topology.h"
@@ -274,5 +275,65 @@ CASE(copies, the_autoscaler_skips_a_size_that_would_divide)
         copies_by_size(sim_members(sim, 0), &(struct copies_load){0});
     scale_forecast_update(&policy, &view, 1);
     cr_assert(scale_forecast_step(&policy, 1) == 2);
+    sim_free(sim);
+}
+
+/* Count the notes in the node's ledgers. A W of 3 there would mean all. */
+static uint32_t
+count_majority_notes(struct sim *sim, uint32_t node)
+{
+    const struct local_set *local;
+    uint32_t count = 0;
+
+    for (uint32_t at = 0;
+         (local = sets_next_local(sim_sets(sim, node), &at));) {
+        const struct ledger_record *record = ledger_next(&local->ledger, NULL);
+
+        if (record == NULL) continue;
+        cr_assert(record->note.copies <= 2);
+        count += sim_ring_view(sim, node)->write_quorum > 2;
+    }
+    return count;
+}
+
+CASE(copies, a_flush_needs_only_a_majority_while_copies_are_added)
+{
+    struct sim *sim = auto_ring(6, 3, 6);
+    uint32_t seen = 0;
+
+    (void)sim_call(sim, 0, "KULA.TOPOLOGY APPLY REPLICAS 3");
+    await_copies(sim, 6, 3);
+    (void)sim_call(sim, 0, "KULA.TOPOLOGY APPLY REPLICAS auto");
+    for (uint32_t i = 0; i < 1000; i++) {
+        if (i % 25 == 0) sim_say(sim, 0, 1, "MSET a 1 b 1 c 1\r\nFLUSHALL\r\n");
+        (void)sim_run_for(sim, 2);
+        seen += count_majority_notes(sim, 1);
+    }
+    cr_assert(seen > 0);
+    sim_free(sim);
+}
+
+CASE(copies, repeated_reads_of_a_cache_cost_other_nodes_nothing)
+{
+    enum { READS = 10000 }; /* a reported one takes nine bytes */
+    struct sim *sim = auto_ring(6, 3, 6);
+    const struct bus *bus = sim_node(sim, 2)->workers[0].bus;
+    struct buf line = {0};
+    uint64_t before;
+
+    for (uint32_t i = 0; i < 6; i++)
+        store_limit(sim_store(sim, i), 1 << 30, POLICY_ALLKEYS_LRU);
+    SAYS(sim, 1, "SET k 1", "+OK\r\n");
+    buf_must_printf(&line, "MGET");
+    for (uint32_t i = 0; i < 200; i++)
+        buf_must_printf(&line, " k");
+    buf_must_add(&line, "", 1);
+    before = bus->received_bytes;
+    for (uint32_t i = 0; i < READS / 200; i++) {
+        cr_assert(sim_call(sim, 1, line.data)[0] == '*');
+        (void)sim_run_for(sim, 5);
+    }
+    cr_assert(bus->received_bytes - before < 2 * (uint64_t)READS);
+    buf_deinit(&line);
     sim_free(sim);
 }

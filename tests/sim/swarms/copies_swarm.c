@@ -7,9 +7,11 @@
  * during the ring's change. "Automatic copies" in the README has the oracles.
  */
 #include "member/layout.h"
+#include "node/inside.h"
 #include "sim/swarms/lease_clients.h"
 #include "support/plain.h"
 #include "support/scaled.h"
+#include "topology/topology.h"
 
 #include <signal.h>
 
@@ -31,6 +33,7 @@ struct run {
     struct lease_clients clients;
     uint32_t members; /* a bit for each node */
     bool is_loaded, is_noisy;
+    bool is_hurried; /* an operator asks for more copies before they are due */
     uint32_t unanswered; /* writes of the loader */
     uint32_t owners;     /* of slot 0, at the last look */
     uint32_t divisions, spreads;
@@ -110,6 +113,21 @@ watch_owners(void *context)
 }
 
 static void
+wait_a_step(struct run *run)
+{
+    struct sim *sim = run->world.sim;
+    const struct ring *ring = sim_node(sim, 0)->ring;
+
+    (void)sim_run_for(sim, STEP_MS);
+    if (run->is_hurried && !run->is_loaded &&
+        !topology_is_busy(ring->topology) &&
+        copies_choose(ring->members, layout_of(run),
+                      topology_load(ring->topology))
+                .count > layout_of(run)->replicas.count)
+        (void)sim_call(sim, 0, "KULA.TOPOLOGY APPLY REPLICAS auto");
+}
+
+static void
 await_choice(struct run *run)
 {
     struct ordered_world *world = &run->world;
@@ -117,7 +135,7 @@ await_choice(struct run *run)
 
     while (layout_of(run)->replicas.count != expected_copies(run) &&
            sim_now_ms(world->sim) < until_ms)
-        (void)sim_run_for(world->sim, STEP_MS);
+        wait_a_step(run);
     if (ordered_settle(world) && run->owners != expected_copies(run))
         ordered_fail(world, "the ring keeps %u copies, not %u", run->owners,
                      expected_copies(run));
@@ -250,7 +268,7 @@ run_event(struct run *run)
         if (expected_copies(run) == run->owners) until_ms = 0;
     }
     while (layout_of(run)->current == NULL && sim_now_ms(world->sim) < until_ms)
-        (void)sim_run_for(world->sim, STEP_MS);
+        wait_a_step(run);
     run->clients.is_resting = false;
     (void)sim_run_for(world->sim, 100 + roll(run, 900));
     disturb(run, fault);
@@ -295,6 +313,7 @@ run_seed(struct run *run, uint64_t seed)
     uint32_t started = 4 + (uint32_t)(seed % 5), quorum = seed % 7 == 0 ? 2 : 0;
 
     running = seed;
+    run->is_hurried = seed % 8 != 1; /* idle time is most of a run's cost */
     run->members = (1U << started) - 1;
     world->nodes = started + 1;
     world->ring = (struct sim_ring){.replicas = 3,

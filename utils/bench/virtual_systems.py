@@ -17,8 +17,8 @@ PEER_COPIES = {"peer": 3, "shards": 1}
 KINDS = ["auto", "cluster", "baseline", *PEER_COPIES]
 FORMING_SECONDS = 60
 LIGHT_RATE = 400  # batches a second; `auto` ignores under 200 commands
-CHOOSE_SECONDS, CHOOSE_ROUNDS = 15, 8
-LEASE_SECONDS = 0.1
+CHOOSE_SECONDS, CHOOSE_ROUNDS = 8, 15
+BURST_SECONDS, LEASE_SECONDS = 0.05, 0.1
 
 
 class Shape(NamedTuple):
@@ -123,11 +123,14 @@ class System:
         rings = [self.machine.spawn_ring(command, own,
                                          others if kind == "cluster" else ())
                  for own, others in zip(ports, cluster_ports)]
-        for ring in rings:
-            with self.machine.running():
+        with self.machine.running():
+            for ring in rings:
                 bench.wait_for_ring(ring)
+        # Without reads, the preload alone would make `auto` divide the ring.
+        reads = 6 * self.args.keys if kind == "auto" else 0
+        for ring in rings:
             self.machine.generate(ring, keys=self.args.keys, preload=True,
-                                  requests=0)
+                                  requests=reads, pipeline=64)
         if kind == "cluster":
             self.options["port"] = ",".join(
                 str(port) for group in cluster_ports for port in group)
@@ -175,10 +178,13 @@ class System:
         self.machine.signal(signal.SIGSTOP)
 
     def await_choice(self, load: Load) -> None:
-        """The choice follows the mix of commands, so a light load will do."""
+        """The choice follows the mix of commands, so a light load will do.
+        A burst comes first, to outweigh the runs of the previous load."""
+        self.machine.load(load, self.args.users, seconds=BURST_SECONDS,
+                          **self.options)
         for _ in range(CHOOSE_ROUNDS):
             self.machine.generate(
-                seconds=CHOOSE_SECONDS, sleep=50,
+                seconds=CHOOSE_SECONDS, sleep=100,
                 rate=LIGHT_RATE * load.pipeline * len(self.rings),
                 connections=4 * len(self.machine.servers),
                 pipeline=load.pipeline, **load.options, **self.options)

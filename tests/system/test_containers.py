@@ -248,7 +248,8 @@ def test_status_names_a_firewall_in_either_direction(compose, host):
     iptables = "nsenter", "--net", "--target", int(pid), "iptables"
     for chain, text in (("INPUT", "Cannot connect to kula3"),
                         ("OUTPUT", "At kula3: Cannot connect to kula1")):
-        host.run(*iptables, "-A", chain, "-ptcp", "--dport=16379", "-jDROP")
+        host.run(*iptables, "-A", chain, "-p", "tcp", "--dport", 16379,
+                 "-j", "DROP")
         wait_for(lambda: re.search(
             f"(?s:NOT HEALTHY.*){text}.*in the other direction",
             host.attempt(CTL, "-a", compose.password, "status").stdout))

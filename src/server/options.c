@@ -111,7 +111,7 @@ options_help(void)
            "  --check-config  check the configuration and exit\n"
            "\n"
            "Signals: TERM and INT stop the server (a second one forces it);\n"
-           "USR1 reopens the log file.\n"
+           "HUP reloads the configuration; USR1 reopens the log file.\n"
            "\n"
            "Exit codes: 0 clean shutdown; 1 startup or shutdown failed\n"
            "(the log says why); 2 invalid usage or configuration.\n"

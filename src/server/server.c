@@ -803,7 +803,7 @@ announce(struct server *server)
              " MiB, port %" PRId64,
              server->worker_count, server->worker_count == 1 ? "" : "s",
              loops_api(server->loops), limit >> 20,
-             settings_int(server->settings, SETTING_PORT));
+             settings_main_port(server->settings));
     announce_port(server, SETTING_TLS_PORT, "TLS");
     announce_port(server, SETTING_CLUSTER_CLIENT_PORT, "Cluster clients");
     announce_port(server, SETTING_CLUSTER_REPLICA_PORT, "Cluster replica");

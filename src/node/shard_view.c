@@ -53,8 +53,8 @@ struct roster {
 
 /* ---- nodes ---- */
 
-/* Release 0.4 ignores client-announce-address here, so it applies only with an
- * announced port. */
+/* Release 0.4 ignores client-announce-address and cluster-announce-port here,
+ * so neither applies by itself. */
 static struct member_cluster
 own_addresses(const struct cmd_shared *shared)
 {
@@ -73,6 +73,7 @@ own_addresses(const struct cmd_shared *shared)
 
         (void)snprintf(own.host, sizeof(own.host), "%s", host);
         mem_free(host);
+        if (own.host[0] == '\0' && replica == 0) own.port = 0;
     }
     return own;
 }

@@ -3,6 +3,7 @@
 import itertools
 
 import pytest
+import redis
 from redis.crc import key_slot
 
 from harness import SERVER, lasting_ring, pairs, run, wait_for
@@ -73,6 +74,18 @@ def test_a_lone_node_announces_its_ports(make_node):
     assert "not a master" in call("CLUSTER", "REPLICAS", name)
 
 
+def test_tls_and_password_apply(make_node, authority):
+    node = enable(authority.secure(make_node("--requirepass", "secret")))
+    enable_replica(node)
+    address = node.start().host, node.replica_port
+    with pytest.raises(redis.AuthenticationError):
+        redis.Redis(*address, **node.client_options).ping()
+    with pytest.raises(redis.ConnectionError):
+        redis.Redis(*address, password="secret").ping()
+    assert redis.Redis(*address, password="secret",
+                       **node.client_options).ping()
+
+
 def test_each_replica_has_one_master_in_nodes_and_shards(ring):
     call = wire(ring[0].cluster_port).call
     shards = [[*map(pairs, pairs(shard)["nodes"])]
@@ -133,14 +146,19 @@ def test_a_shard_subscriber_is_redirected_and_counts_once(ring):
 
 
 def test_clients_are_told_of_a_change(make_ring):
-    ring = make_ring(3)
+    # By itself, this directive has no effect, as in release 0.4.
+    ring = make_ring(3, "--cluster-announce-port", 1)
     enable(*ring)
     before = agree(ring.start())
     assert {len(row) for row in slots(ring[0], "node-redis")} == {3}
     node = max(ring, key=lambda each: before.count(each.cluster_port))
     port = node.cluster_port
-    told = [wire(port, "ioredis"), wire(port, "node-redis")]
-    kept = [wire(port),
+    version = "CLIENT SETINFO LIB-VER "
+    told = [wire(port, "node-redis", version + "6.10.0"),
+            wire(port, "ioredis", version + "6.2.0",
+                 "CLIENT SETNAME ioredis-cluster(ssubscriber)")]
+    kept = [wire(port), wire(port, "node-redis", version + "5.9.0"),
+            wire(port, "ioredis", version + "6.2.0"),
             wire(port, "ioredis", "CLIENT SETNAME ioredis-cluster(subscriber)")]
     pool = [wire(port, "go-redis(,go1.26)") for _ in range(8)]
     channels = [key for key in DATA
@@ -168,6 +186,15 @@ def test_clients_are_told_of_a_change(make_ring):
         pool[1].socket.sendall(
             f"*2\r\n$3\r\nget\r\n${len(other)}\r\n{other}\r\n".encode() * 2)
         assert pool[1].read() == pool[1].read()
+
+
+@pytest.mark.full
+def test_status_names_a_copied_port(make_ring):
+    ring = make_ring(2, "--client-announce-address", "127.0.0.1",
+                     "--cluster-announce-port", 1)
+    for node in ring:
+        enable(node).start(wait=False)
+    wait_for(lambda: "cluster-announce-port" in ring[0].ctl("status").stdout)
 
 
 @pytest.mark.full

@@ -122,7 +122,7 @@ def test_a_zone_replica_scans_its_masters_slots(ring, replicas):
     wanted = {key for key in keys if first <= key_slot(key.encode()) <= last}
     for _, port, *_ in nodes:
         wire = glide_wire(port)
-        assert "cluster_state:ok" in wire.call("CLUSTER", "INFO")
+        assert wire.call("READONLY") == "OK"
         assert set(wire.call("SCAN", 0, "COUNT", 1000)[1]) >= wanted != set()
     ring[0].call("DEL", *keys)
 

@@ -18,7 +18,6 @@ enum { NO_SLOT = SLOT_COUNT, FEW_ARGS = 64, FALLBACK_NODES = 3 };
 bool
 cluster_is_enabled(struct cmd_call *call)
 {
-    cluster_compat_adopt(call);
     if (cluster_is_client(call)) return true;
     reply_error(call->reply, "ERR This instance has cluster support disabled");
     return false;
@@ -286,6 +285,7 @@ cluster_asking(struct cmd_call *call)
 void
 cluster_readonly(struct cmd_call *call)
 {
+    cluster_compat_adopt(call);
     set_flags(call, CLIENT_READONLY, 0);
 }
 
@@ -722,6 +722,7 @@ write_replicas(struct cmd_call *call, struct topology_view *view)
 void
 cluster_slots(struct cmd_call *call)
 {
+    cluster_compat_adopt(call);
     reply_with_view(call, write_slots);
 }
 

@@ -130,7 +130,10 @@ choose_reload(const struct cmd_call *call, uint32_t slot,
         *reload = RELOAD_AT_ALIAS;
     } else if (cluster_compat_has_replica_port(shared)) {
         *reload = RELOAD_AT_REPLICA;
-        return !shards_has(shared->shards->foreign, slot);
+        /* The replica must send it back. */
+        return !shards_has(shared->shards->foreign, slot) &&
+               (!(call->client->flags & CLIENT_READONLY) ||
+                (call->spec->flags & CMD_WRITE));
     }
     return true;
 }
@@ -196,18 +199,37 @@ cluster_compat_redirects(const struct cmd_call *call, uint32_t slot)
     return true;
 }
 
-/* go-redis and redis-py would lose the subscription, and so would ioredis
- * without shardedSubscribers, which has one connection for all channels. */
+/* Return false if the client gives no version. */
+static bool
+is_older(const struct client *client, uint32_t major, uint32_t minor)
+{
+    const char *at = client->lib_version;
+    uint32_t parts[2] = {0};
+
+    if (at == NULL) return false;
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        for (; *at >= '0' && *at <= '9' && parts[i] < UINT16_MAX; at++)
+            parts[i] = parts[i] * 10 + (uint32_t)(*at - '0');
+        if (*at == '.') at++;
+    }
+    return parts[0] != major ? parts[0] < major : parts[1] < minor;
+}
+
+/* go-redis, redis-py and older Node clients would lose the subscription. So
+ * would any connection of ioredis but those of shardedSubscribers. */
 bool
 cluster_compat_resubscribes(const struct cmd_shared *shared,
                             const struct client *client)
 {
-    if (is_library(client, "ioredis"))
-        return client->name == NULL ||
-               strstr(client->name, "(subscriber)") == NULL;
-    return is_library(client, "node-redis") ||
-           (cluster_compat_has_replica_port(shared) &&
-            !is_library(client, "go-redis") && !is_library(client, "redis-py"));
+    if (is_library(client, "ioredis")) {
+        return !is_older(client, 6, 0) &&
+               (client->name != NULL
+                    ? strstr(client->name, "(ssubscriber)") != NULL
+                    : client->lib_version == NULL);
+    }
+    if (is_library(client, "node-redis")) return !is_older(client, 6, 4);
+    return cluster_compat_has_replica_port(shared) &&
+           !is_library(client, "go-redis") && !is_library(client, "redis-py");
 }
 
 bool

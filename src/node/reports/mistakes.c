@@ -354,9 +354,13 @@ client_host_of(const struct member_view *view)
 
 /* Return the directive that would tell the two apart, or NULL. */
 static const char *
-find_shared_port(const struct member_endpoint *a,
-                 const struct member_endpoint *b, uint16_t *port)
+find_shared_port(const struct member_view *one, const struct member_view *other,
+                 uint16_t *port)
 {
+    const struct member_endpoint *a = one->endpoint, *b = other->endpoint;
+    const struct member_cluster *x = &one->extras->cluster,
+                                *y = &other->extras->cluster;
+    bool has_one_host = x->host[0] != '\0' && strcmp(x->host, y->host) == 0;
     const struct {
         uint16_t a, b;
         const char *directive;
@@ -365,6 +369,9 @@ find_shared_port(const struct member_endpoint *a,
         {a->port, b->port, "client-announce-port"},
         {a->role_port, b->role_port, "role-announce-port"},
         {a->sentinel_port, b->sentinel_port, "sentinel-announce-port"},
+        {has_one_host ? x->port : 0, y->port, "cluster-announce-port"},
+        {has_one_host ? x->replica_port : 0, y->replica_port,
+         "cluster-replica-announce-port"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(ports); i++) {
@@ -389,7 +396,7 @@ check_endpoint(struct mistakes *all, const struct member_view *self)
             !health_is_called(all->worker->node->ring, view.number) ||
             strcmp(client_host_of(&view), client_host_of(self)) != 0)
             continue;
-        directive = find_shared_port(self->endpoint, view.endpoint, &port);
+        directive = find_shared_port(self, &view, &port);
         if (directive == NULL) continue;
         add(all, "setup",
             "Several nodes announce the address %s to clients, which can reach "

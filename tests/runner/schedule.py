@@ -8,6 +8,7 @@ from typing import NamedTuple
 # Only Criterion programs and pytest files can have several.
 LONG = {
     "tests/model/check": 1,
+    "tests/system/test_client_table.py": 1,
     "tests/sim/ring_swarm": 1,
     "tests/sim/fresh-seeds": 1,
     "tests/sim/ring_stories": 4,

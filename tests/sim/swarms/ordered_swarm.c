@@ -18,6 +18,7 @@
  * seed has this option.
  */
 #include "base/feature_level.h"
+#include "member/inside.h"
 #include "node/inside.h"
 #include "sim/ordered_world.h"
 #include "support/plain.h"
@@ -168,6 +169,7 @@ raise_early(struct run *run, uint32_t node)
         ASSERT(line != NULL);
         line[name.size] = '0' + FEATURE_LEVEL_MAX;
     }
+    (void)saved_write(ring->members); /* as gossip does for new settings */
     ring->feature.settings_version = 0;
     run->is_raising = run->was_early = true;
 }

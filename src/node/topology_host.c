@@ -122,7 +122,17 @@ has_local_quorums(const struct ring *ring)
            (scope == SCOPE_LOCAL && atomic_load(&ring->home_dc) != 0);
 }
 
-/* A surplus lasts until the division has ended and its keys are freed. */
+static bool
+is_filling(const struct layout *layout, const struct ring_map *map)
+{
+    for (uint32_t i = 0; layout->sets != NULL && i < layout->count; i++) {
+        if (ring_map_pending(map, layout->members[i].number) > 0)
+            return ring_sets_match(layout->sets, map);
+    }
+    return false;
+}
+
+/* A surplus lasts until its keys are freed, or the change goes on to a fill. */
 static bool
 has_surplus(const struct ring *ring)
 {
@@ -132,6 +142,7 @@ has_surplus(const struct ring *ring)
     return ring->view->auto_copies > RING_AUTO_COPIES ||
            layout->replicas.count > RING_AUTO_COPIES ||
            (ring->has_surplus &&
+            !is_filling(layout, ring_view_map(ring->view)) &&
             (layout->current != NULL || sets_status(ring->sets)->has_strays));
 }
 

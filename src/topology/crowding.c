@@ -22,22 +22,17 @@ crowding_step(struct crowding *crowding, const struct crowding_input *input)
 {
     enum crowding_level level =
         input->has_surplus ? crowding_level_of(input->memory) : CROWDING_NONE;
-    bool has_given_up = input->now_ms - crowding->progress_ms >
-                        input->node_timeout_ms + PATIENCE_MS;
-    /* A few expired keys are no progress, and neither are evictions. */
-    bool has_shrunk = !has_given_up &&
-                      input->memory.held_bytes <
-                          crowding->least_bytes - crowding->least_bytes / 256;
 
-    if (!crowding->is_full || input->epoch != crowding->epoch || has_shrunk) {
-        crowding->epoch = input->epoch;
-        crowding->least_bytes = input->memory.held_bytes;
+    if (!crowding->is_full || input->epoch != crowding->epoch ||
+        (input->is_freeing && input->memory.held_bytes < crowding->held_bytes))
         crowding->progress_ms = input->now_ms;
-        has_given_up = false;
-    }
-    crowding->is_full =
-        level == CROWDING_FULL || (has_given_up && level == CROWDING_HIGH);
-    if (level == CROWDING_FULL && has_given_up) level = CROWDING_HIGH;
+    crowding->epoch = input->epoch;
+    crowding->held_bytes = input->memory.held_bytes;
+    /* Keys that expire during a delay must not restart the patience. */
+    if (level != CROWDING_HIGH) crowding->is_full = level == CROWDING_FULL;
+    if (level == CROWDING_FULL && input->now_ms - crowding->progress_ms >
+                                      input->node_timeout_ms + PATIENCE_MS)
+        level = CROWDING_HIGH;
     crowding_note(crowding, level, input->now_ms);
     return level;
 }

@@ -28,16 +28,16 @@ struct crowding_memory {
 struct crowding_input {
     struct crowding_memory memory;
     bool has_surplus; /* a division would free, or is freeing, memory here */
+    bool is_freeing;  /* the sets have divided, so slots are being dropped */
     uint64_t epoch;   /* of the layout */
     int64_t now_ms, node_timeout_ms;
 };
 
 /* All zero is the initial state. */
 struct crowding {
-    /* The last progress: a new layout, or less data than before. */
-    uint64_t epoch, least_bytes;
+    uint64_t epoch, held_bytes; /* at the last step */
     int64_t progress_ms;
-    bool is_full;
+    bool is_full; /* at some time since it was last not crowded */
     int64_t high_until_ms, full_until_ms; /* the requests of all nodes */
 };
 

@@ -380,16 +380,13 @@ cancel(struct planner *planner)
 {
     const struct layout *layout = members_layout(planner->members);
     struct layout *draft = planner->draft;
-    bool has_effect = !replicas_equal(&draft->replicas, &draft->prior_replicas);
-    bool moves_tokens = false;
+    bool changes_copies =
+        !replicas_equal(&draft->replicas, &draft->prior_replicas);
+    bool has_effect = false, moves_tokens = false;
     uint32_t i;
 
     if (layout == NULL || layout->current == NULL)
         return refuse(planner, "no change is in progress");
-    if (layout->kind == TOPOLOGY_REPLICAS &&
-        layout->source == TOPOLOGY_AUTOSCALE)
-        return refuse(planner, "replicas auto has chosen this change; set "
-                               "replicas to a number instead");
     draft->replicas = draft->prior_replicas;
     for (i = 0; i < draft->count; i++) {
         struct layout_member *member = &draft->members[i];
@@ -402,9 +399,14 @@ cancel(struct planner *planner)
         member->is_leaving = false;
         layout_share_copy(&member->target, &member->prior);
     }
+    if (!has_effect && layout->kind == TOPOLOGY_REPLICAS &&
+        layout->source == TOPOLOGY_AUTOSCALE)
+        return refuse(planner, "replicas auto has chosen this change; set "
+                               "replicas to a number instead");
     planner->has_ranges = layout_has_ranges(draft);
     planner->copies_tokens = true;
-    return has_effect || (moves_tokens && !has_broken_ranges(draft)) ||
+    return has_effect || changes_copies ||
+           (moves_tokens && !has_broken_ranges(draft)) ||
            refuse(
                planner,
                "the ring is restoring its copies, which cannot be cancelled");
@@ -464,6 +466,8 @@ choose_copies(struct planner *planner)
     struct copies_choice choice =
         copies_choose(planner->members, draft, &planner->input->load);
 
+    /* A dead owner would count towards the larger quorums. */
+    if (planner->removes_dead && choice.count > draft->replicas.count) return;
     if (choice.count != draft->replicas.count) {
         planner->moves_slots = true;
         planner->copies_tokens = false;

@@ -466,9 +466,13 @@ topology_note_memory(struct topology *topology, struct crowding_memory memory,
                      bool has_surplus, int64_t now_ms)
 {
     struct members *members = topology->members;
+    const struct layout *layout = members_layout(members);
+    bool is_freeing = layout != NULL && layout->sets != NULL &&
+                      layout->sets->count > 1 && layout->sets_before == NULL;
     const struct crowding_input input = {
-        memory, has_surplus && vote_has_majority(members),
-        members_epoch(members), now_ms, topology->input.node_timeout_ms};
+        memory,     has_surplus && vote_has_majority(members),
+        is_freeing, members_epoch(members),
+        now_ms,     topology->input.node_timeout_ms};
     uint8_t message[2] = {MESSAGE_CROWDING,
                           (uint8_t)crowding_step(&topology->crowding, &input)};
     struct member_view view;

@@ -300,6 +300,11 @@ put_warnings(struct reply *reply, const struct ring *ring,
                    "asks for; lower it on every node");
         count++;
     }
+    if (to.is_auto && !from.is_auto && w > 2) {
+        reply_bulkf(reply,
+                    "write-quorum %u will mean all copies; 2 is a majority", w);
+        count++;
+    }
     if (needs_more)
         reply_bulkf(
             reply, "%s will need %u of a key's %u owners to elect a primary",

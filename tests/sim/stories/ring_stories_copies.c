@@ -337,3 +337,32 @@ CASE(copies, repeated_reads_of_a_cache_cost_other_nodes_nothing)
     buf_deinit(&line);
     sim_free(sim);
 }
+
+CASE(copies, expiry_does_not_prolong_the_delay_of_a_blocked_division)
+{
+    struct crowding_input input = {.memory.room_bytes = 1000,
+                                   .has_surplus = true,
+                                   .node_timeout_ms = 3000};
+    struct crowding crowding = {0};
+
+    for (uint32_t i = 0; i < 100; i++, input.now_ms += STEP_MS) {
+        input.memory.held_bytes = i % 2 == 0 ? 810 : 790;
+        cr_assert((crowding_step(&crowding, &input) == CROWDING_FULL) ==
+                  (i % 2 == 0 && i <= 60));
+    }
+}
+
+CASE(copies, a_node_that_dies_while_it_joins_leaves_three_copies)
+{
+    struct sim *sim = auto_ring(4, 3, 3);
+
+    sim_start(sim, 4);
+    for (uint32_t i = 0; i < 2000 && layout_of(sim)->count < 5; i++)
+        (void)sim_run_for(sim, 10);
+    sim_crash(sim, 4, false);
+    await_copies(sim, 5, 3);
+    explains(sim, "a node is down");
+    sim_start(sim, 4);
+    await_copies(sim, 5, 5);
+    sim_free(sim);
+}

@@ -141,7 +141,7 @@ not_run(struct op *op, uint32_t self, uint32_t delay_ms)
 static void
 allow_for_transit(struct coord *coord, struct op *op)
 {
-    int64_t age_ms = coord_wall(coord) - (int64_t)(op->began_us / 1000);
+    int64_t age_ms = op_age_ms(coord, op);
 
     if (age_ms > 0 && age_ms < WAITING_TIMEOUTS_MAX * coord->timeout_ms)
         op_extend_now(coord, op,

@@ -6,8 +6,6 @@ src_libkula_a_SOURCES += \
 	src/coord/batch_op.h \
 	src/coord/queue/batching.c \
 	src/coord/queue/batching.h \
-	src/coord/capture.c \
-	src/coord/capture.h \
 	src/coord/queue/client_queue.c \
 	src/coord/queue/client_queue.h \
 	src/coord/coord.c \
@@ -63,8 +61,6 @@ src_libkula_a_SOURCES += \
 	src/coord/state.h \
 	src/coord/timers.c \
 	src/coord/timers.h \
-	src/coord/one_set/await.c \
-	src/coord/one_set/await.h \
 	src/coord/queue/batch.c \
 	src/coord/queue/batch.h \
 	src/coord/one_set/changes.c \
@@ -119,8 +115,6 @@ src_libkula_a_SOURCES += \
 	src/coord/one_set/write.h \
 	src/coord/scatter/atomic_flush.c \
 	src/coord/scatter/atomic_flush.h \
-	src/coord/scatter/broadcast.c \
-	src/coord/scatter/broadcast.h \
 	src/coord/scatter/flush_all.c \
 	src/coord/scatter/flush_all.h \
 	src/coord/scatter/flush_survey.c \
@@ -155,8 +149,6 @@ src_libkula_a_SOURCES += \
 	src/coord/txn/cross_dry.h \
 	src/coord/txn/cross_effects.c \
 	src/coord/txn/cross_effects.h \
-	src/coord/txn/cross_filter.c \
-	src/coord/txn/cross_filter.h \
 	src/coord/txn/cross_phases.c \
 	src/coord/txn/cross_phases.h \
 	src/coord/txn/cross_placement.c \

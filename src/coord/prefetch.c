@@ -68,7 +68,7 @@ prefetch_key(struct coord *coord, uint32_t db, struct bytes name)
     return store_key(coord->store, db, name);
 }
 
-void
+static void
 prefetch_slot(const struct coord *coord, uint32_t slot)
 {
     const struct ring_map *map = ring_view_map(coord->view);

@@ -10,7 +10,5 @@
 /* As store_key(), but reuses the hash if the name is in the current batch. */
 struct store_key prefetch_key(struct coord *coord, uint32_t db,
                               struct bytes name);
-/* Prefetch the coordinator's and the replica's state of a slot. */
-void prefetch_slot(const struct coord *coord, uint32_t slot);
 
 #endif

@@ -115,6 +115,12 @@ coord_wall(const struct coord *coord)
     return coord->env->wall_ms;
 }
 
+static inline int64_t
+op_age_ms(const struct coord *coord, const struct op *op)
+{
+    return coord_wall(coord) - (int64_t)(op->began_us / 1000);
+}
+
 /* The caller adds the quorum, and the copy once it has the sets' lock. */
 static inline struct execution
 execution_of(struct coord *coord, struct op *op, const struct cmd_call *call)

@@ -21,8 +21,7 @@ parallel_begin(struct execution *exec)
 
     exec->on_busy = BUSY_BLOCK;
     if (sets->executing != 0) {
-        int64_t age_ms =
-            coord_wall(exec->coord) - (int64_t)(op->began_us / 1000);
+        int64_t age_ms = op_age_ms(exec->coord, op);
 
         if (age_ms < YOUNG_MS) exec->on_busy = BUSY_PROBE;
         if (execution_may_be_slow(sets, age_ms - YOUNG_MS))

@@ -39,12 +39,6 @@ fetch_key(struct coord *coord, struct op *op, const struct cmd_call *call,
     return fetch == LEAN_IS_DOWN && may_be_absent;
 }
 
-static bool
-is_slow(const struct coord *coord, const struct op *op)
-{
-    return coord_wall(coord) - (int64_t)(op->began_us / 1000) > SLOW_MS;
-}
-
 bool
 set_stubs_fetch(struct execution *exec, struct cmd_call *call)
 {
@@ -63,7 +57,8 @@ set_stubs_fetch(struct execution *exec, struct cmd_call *call)
         is_ready &=
             fetch_key(exec->coord, exec->op, call, &keys[i], may_be_absent);
     for (uint32_t i = 0;
-         !is_ready && is_slow(exec->coord, exec->op) && i < count; i++)
+         !is_ready && op_age_ms(exec->coord, exec->op) > SLOW_MS && i < count;
+         i++)
         keep_warm(call, &keys[i]);
     return is_ready;
 }
@@ -79,7 +74,7 @@ set_stubs_stage(struct coord *coord, struct op *op, const struct cmd_call *call)
     for (uint32_t i = 0; i < call->key_count; i++) {
         store_lock(coord->store, call->keys[i].slot);
         is_ready &= fetch_key(coord, op, call, &call->keys[i], false);
-        if (is_slow(coord, op)) keep_warm(call, &call->keys[i]);
+        if (op_age_ms(coord, op) > SLOW_MS) keep_warm(call, &call->keys[i]);
         store_unlock(coord->store, call->keys[i].slot);
     }
     sets_leave(coord->ordered.sets);

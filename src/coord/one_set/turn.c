@@ -165,8 +165,7 @@ is_forgotten(const struct coord *coord, const struct op *op)
     const struct ordered *ordered = &coord->ordered;
     int64_t since_ms = coord_now(coord) - 2 * coord->timeout_ms;
 
-    return coord_wall(coord) - (int64_t)(op->began_us / 1000) >
-               PEER_TIMEOUTS_MAX * coord->timeout_ms &&
+    return op_age_ms(coord, op) > PEER_TIMEOUTS_MAX * coord->timeout_ms &&
            sets_status(ordered->sets)->disturbed_ms < since_ms &&
            ordered->stalled_ms < since_ms;
 }

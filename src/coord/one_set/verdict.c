@@ -1,6 +1,7 @@
 #include "coord/one_set/verdict.h"
 
 #include "coord/one_set/sequences.h"
+#include "coord/one_set/waiting.h"
 #include "coord/op_outbox.h"
 #include "coord/quorum.h"
 #include "coord/scatter/wait_track.h"
@@ -95,8 +96,7 @@ note_shown(const struct coord *coord, const struct op *op)
 {
     struct local_set *local;
 
-    sets_enter(coord->ordered.sets,
-               (struct sets_time){coord_now(coord), coord_wall(coord)});
+    waiting_lock(coord);
     local = sets_find(coord->ordered.sets, op->set.id);
     if (local != NULL && op->order.shown.tenure == ring_set_epoch(op->set.id) &&
         (op->order.shown.index > local->shown_index ||
@@ -114,8 +114,7 @@ verdict_finish(struct coord *coord, struct op *op)
 
     if (UNLIKELY(op_has(op, OP_LEFT_COPY))) note_shown(coord, op);
     if (UNLIKELY(op->set.shipment != NULL)) {
-        sets_enter(coord->ordered.sets,
-                   (struct sets_time){coord_now(coord), coord_wall(coord)});
+        waiting_lock(coord);
         sloppy_end(coord->ordered.sets, op->set.shipment);
         sets_leave(coord->ordered.sets);
         op->set.shipment = NULL;
@@ -140,7 +139,7 @@ doubted_members(const struct coord *coord, const struct ring_set *set)
     const struct local_set *local;
     uint32_t members = 0;
 
-    sets_enter(sets, (struct sets_time){coord_now(coord), coord_wall(coord)});
+    waiting_lock(coord);
     local = sets_find(sets, set->id);
     if (local != NULL) members = rset_doubted(local->log);
     sets_leave(sets);

@@ -70,8 +70,7 @@ poll_round(struct coord *coord, struct op *op, struct local_set *local)
     bool was_overdue = set->read.is_overdue;
     struct rset_ticket ticket;
 
-    set->read.is_overdue =
-        coord_wall(coord) - (int64_t)(op->began_us / 1000) > OVERDUE_MS;
+    set->read.is_overdue = op_age_ms(coord, op) > OVERDUE_MS;
     if (set->read.is_overdue && !was_overdue && !set->read.is_confirmed)
         stat_add(&coord->stats.hedged_reads);
     set_scope_poll_read(coord, op);
@@ -195,7 +194,7 @@ waiting_disturbed_until_ms(const struct coord *coord, const struct op *op)
     const struct ordered *ordered = &coord->ordered;
     const struct sets_status *status = sets_status(ordered->sets);
     int64_t since_ms = status->disturbed_ms, waited_ms = status->wait_ends_ms;
-    int64_t age_ms = coord_wall(coord) - (int64_t)(op->began_us / 1000);
+    int64_t age_ms = op_age_ms(coord, op);
 
     if (!has_asker(op) ||
         age_ms > WAITING_TIMEOUTS_MAX * coord->timeout_ms + status->wait_ms)

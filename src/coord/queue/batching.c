@@ -103,8 +103,7 @@ static bool
 has_waited_in_vain(const struct coord *coord, const struct op *op)
 {
     return op->asker.item != NULL && op->asker.item->queue->has_failed &&
-           coord_wall(coord) - (int64_t)(op->began_us / 1000) >
-               WAITING_TIMEOUTS_MAX * coord->timeout_ms;
+           op_age_ms(coord, op) > WAITING_TIMEOUTS_MAX * coord->timeout_ms;
 }
 
 static void

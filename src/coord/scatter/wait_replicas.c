@@ -7,13 +7,78 @@
 #include "base/number.h"
 #include "bus/wire.h"
 #include "coord/execute.h"
-#include "coord/one_set/await.h"
+#include "coord/one_set/waiting.h"
 #include "coord/op.h"
 #include "coord/outcome.h"
 #include "coord/route.h"
 #include "coord/scatter/parts.h"
 #include "coord/scatter/wait_track.h"
 #include "coord/state.h"
+#include "replication/log/set.h"
+
+/*
+ * WAIT at a primary: count the followers that have reached the
+ * positions at which its sets were when the question arrived.
+ */
+
+struct set_mark {
+    uint64_t set, run;
+    struct rset_ticket ticket;
+};
+
+/* Append a mark for the slot's set, unless `marks` has one. */
+static void
+mark_set(const struct coord *coord, uint32_t slot, struct buf *marks)
+{
+    const struct set_mark *known = (const void *)marks->data;
+    struct set_mark mark = {.set = sets_id(coord->ordered.sets, slot)};
+    const struct local_set *local;
+
+    for (size_t i = marks->used / sizeof(mark); i > 0; i--) {
+        if (known[i - 1].set == mark.set) return;
+    }
+    waiting_lock(coord);
+    local = sets_find(coord->ordered.sets, mark.set);
+    if (local != NULL && rset_info(local->log).is_established) {
+        struct rset_info info = rset_info(local->log);
+
+        mark.run = local->run;
+        mark.ticket = (struct rset_ticket){info.repairs, info.position.index};
+    }
+    sets_leave(coord->ordered.sets);
+    buf_must_add(marks, &mark, sizeof(mark));
+}
+
+/* The connection's own writes have committed, whatever has followed them. */
+static uint32_t
+count_followers(const struct local_set *local, const struct set_mark *mark)
+{
+    uint32_t copies;
+
+    if (local == NULL || local->run != mark->run) return 0;
+    copies = local->set->quorum;
+    while (rset_outcome(local->log, mark->ticket, copies + 1) == RSET_COMMITTED)
+        copies++;
+    return copies - 1;
+}
+
+/* Return the fewest followers that any of the sets has at its mark. */
+static uint32_t
+count_at_marks(const struct coord *coord, const struct set_mark *marks,
+               size_t count)
+{
+    struct sets *sets = coord->ordered.sets;
+    uint32_t least = RING_OWNERS_MAX;
+
+    waiting_lock(coord);
+    for (size_t i = 0; i < count; i++) {
+        least = (uint32_t)min_u64(
+            least, count_followers(sets_find(sets, marks[i].set), &marks[i]));
+    }
+    sets_await(sets, coord->env->worker);
+    sets_leave(sets);
+    return least;
+}
 
 enum {
     AWAIT_LOOK_MS = 20,             /* between two polls */
@@ -66,7 +131,7 @@ static uint32_t
 count_all(const struct coord *coord, const struct await *await)
 {
     if (await->led != 0 && !agrees_on_led(coord, await->led)) return 0;
-    return set_await_count(coord, await->marks, await->mark_count);
+    return count_at_marks(coord, await->marks, await->mark_count);
 }
 
 struct outcome
@@ -121,11 +186,11 @@ add_marks(const struct coord *coord, struct await *await)
     struct buf marks = {0};
 
     for (uint32_t i = 0; i < await->slot_count; i++)
-        set_await_mark(coord, await->slots[i], &marks);
+        mark_set(coord, await->slots[i], &marks);
     for (uint32_t slot = 0;
          await->slot_count == 0 && slot < coord->view->slot_count; slot++) {
         if (route_primary(coord, slot) == coord_self(coord))
-            set_await_mark(coord, slot, &marks);
+            mark_set(coord, slot, &marks);
     }
     await = mem_must_array(await, sizeof(*await) + marks.used, 1);
     await->mark_count = (uint32_t)(marks.used / sizeof(struct set_mark));

@@ -595,8 +595,7 @@ pass_on(struct coord *coord, struct routing *routing, struct cmd_call *call)
     uint32_t number = coord_link_pick(coord, 0);
 
     if (number != RING_NOBODY && !op_has(routing->op, OP_OWNS_CLIENT))
-        return forward_call(coord, op_for_call(coord, routing, call), call,
-                            number);
+        return forward_call(coord, routing->op, call, number);
     return execute_refuse(coord, routing, call,
                           "LOADING this node is starting; retry");
 }

@@ -1,3 +1,8 @@
+/*
+ * A command with its keys at one site is one step there. Any other is split by
+ * key, or runs at each site that it writes, on excerpts of the other keys. The
+ * steps are only collected here, unless planning needs their replies.
+ */
 #include "coord/txn/cross_plan.h"
 
 #include "base/err.h"
@@ -11,7 +16,6 @@
 #include "coord/one_set/waiting.h"
 #include "coord/txn/cross_commit.h"
 #include "coord/txn/cross_effects.h"
-#include "coord/txn/cross_filter.h"
 #include "coord/txn/cross_placement.h"
 #include "coord/txn/cross_preload.h"
 #include "coord/txn/cross_scan.h"
@@ -564,6 +568,44 @@ list_exports(struct cross *cross, const struct plan *plan, const bool *runs,
                                                  .range = planned->use.range};
     }
     return count;
+}
+
+/*
+ * A semi-join for intersections and differences, at level 6.
+ *
+ * If a small source has every member of the result, it goes to the primaries of
+ * the large ones. They send back only the members that they share with it.
+ */
+
+/* Return true if a source is worth filtering by one of `filter_bytes`.
+ * The filter travels there and back, and a round costs as much as 4 KB. */
+static bool
+cross_filter_pays(uint64_t source_bytes, uint64_t filter_bytes)
+{
+    return source_bytes > 4 * filter_bytes + 4096;
+}
+
+/* As cross_stage(), but filter large exports by the key `filter`. It takes one
+ * more round. Earlier commands of the transaction may have enlarged the filter.
+ */
+static void
+cross_filter_stage(struct cross *cross, uint32_t filter,
+                   struct cross_export *exports, uint32_t count)
+{
+    struct cross_export small = {.key = filter};
+    struct buf members = {0};
+
+    cross_stage(cross, &small, 1);
+    if (!cross_is_running(cross)) return;
+    (void)cross_keep(cross, &members, small.excerpt);
+    for (uint32_t i = 0; i < count; i++) {
+        if (cross_filter_pays(cross_keys(cross)[exports[i].key].bytes,
+                              members.used))
+            exports[i].range =
+                (struct excerpt_range){EXCERPT_FILTERED, buf_bytes(&members)};
+    }
+    cross_stage(cross, exports, count);
+    buf_deinit(&members);
 }
 
 /* Return the source by which to filter the others, or KEY_SET_NONE. If all

@@ -69,8 +69,7 @@ finishing_is_awaited(const struct coord *coord, const struct op *op)
     bool is_awaited = false;
 
     if (sets->ledgers.prepares == 0) return false;
-    if (op != NULL)
-        arrived_ms -= coord_wall(coord) - (int64_t)(op->began_us / 1000);
+    if (op != NULL) arrived_ms -= op_age_ms(coord, op);
     waiting_lock(coord);
     for (uint32_t at = 0; !is_awaited && (local = sets_next_local(sets, &at));)
         is_awaited = has_short_prepare(

@@ -122,12 +122,6 @@ set_locks_retry(struct coord *coord)
     buf_deinit(&coord->lock_waiters);
 }
 
-static int64_t
-waited_ms(const struct coord *coord, const struct op *op)
-{
-    return coord_wall(coord) - (int64_t)(op->began_us / 1000);
-}
-
 /* Short commits wait only for older ones, and no other transaction waits for a
  * lock. So there is no cycle. */
 static bool
@@ -153,7 +147,7 @@ set_locks_refuse_short(struct coord *coord, struct op *op,
     struct branch_head head;
     bool may_wait =
         branch_read_head(call->args[1], &head) &&
-        waited_ms(coord, op) < coord->timeout_ms / 4 &&
+        op_age_ms(coord, op) < coord->timeout_ms / 4 &&
         flush_hold_of(local) == NULL &&
         !(cmd_keys_are_moving(coord->env->shared) && cmd_is_held(call));
 
@@ -190,7 +184,7 @@ refuse(struct coord *coord, struct op *op, struct cmd_call *call,
 {
     if (holder == NULL) return false;
     if (call->lease_owner != 0 ||
-        waited_ms(coord, op) > coord_now(coord) - holder->since_ms + 1)
+        op_age_ms(coord, op) > coord_now(coord) - holder->since_ms + 1)
         claim(coord, holder, call);
     if (is_stuck(coord, holder)) {
         reply_error(call->reply,

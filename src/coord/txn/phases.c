@@ -236,8 +236,7 @@ phases_delay_flush(const struct coord *coord, struct op *op,
     if (local->ledger.prepares == 0) return false;
     local->flush_ms = coord_now(coord) + FLUSH_WAIT_MS;
     /* A silent coordinator's transactions are resolved after two timeouts. */
-    if (coord_wall(coord) - (int64_t)(op->began_us / 1000) <
-        4 * coord->timeout_ms)
+    if (op_age_ms(coord, op) < 4 * coord->timeout_ms)
         op->set.delayed_ms = coord_now(coord);
     return true;
 }

@@ -141,6 +141,8 @@ src_libkula_a_SOURCES += \
 	src/coord/scatter/wait_track.h \
 	src/coord/txn/cross.c \
 	src/coord/txn/cross.h \
+	src/coord/txn/cross_ahead.c \
+	src/coord/txn/cross_ahead.h \
 	src/coord/txn/cross_commit.c \
 	src/coord/txn/cross_commit.h \
 	src/coord/txn/cross_copies.c \

@@ -27,6 +27,7 @@
 #include "coord/queue/queue_item.h"
 #include "coord/quorum.h"
 #include "coord/route.h"
+#include "coord/txn/cross_ahead.h"
 #include "coord/txn/cross_commit.h"
 #include "coord/txn/cross_copies.h"
 #include "coord/txn/cross_dry.h"
@@ -95,9 +96,14 @@ script_run(struct nest *nest, struct cmd_call *call)
 
     give_way(cross, 1);
     cross_scan_lease_ahead(cross, call);
-    if (!locate(cross, call) || cross_dry_run(cross, call)) return;
+    if (!locate(cross, call) || cross_ahead_answer(cross, call) ||
+        cross_dry_run(cross, call))
+        return;
     cross_plan(cross, call);
-    if (!cross_copies_answer(cross, call)) cross_stage(cross, NULL, 0);
+    if (!cross_copies_answer(cross, call)) {
+        cross_stage(cross, NULL, 0);
+        cross_ahead_note_staged(cross, call);
+    }
     cross_reply(cross, call->reply);
     if (LIKELY(!cross_effects_are_due(cross))) return;
     cross_stage(cross, NULL, 0);
@@ -142,6 +148,7 @@ run_script(struct cross *cross, struct cmd_call *call)
     call->reply->errors = 0;
     call->env->ticks = ticks_now();
     nest_run_script(call);
+    cross_ahead_end(cross);
     if (cross_is_running(cross) && !cross->nest.is_dry)
         call_stats_note_nested(call);
 }
@@ -300,6 +307,7 @@ begin_attempt(struct cross *cross, uint8_t proto)
     cross->ending = CROSS_RUNNING;
     cross->nest.is_abandoned = cross->is_rolled_back = false;
     cross->nest.is_dry = false;
+    cross_ahead_begin(cross);
     cross_scan_forget(cross);
     cross->reply.out.used = cross->outbox.used = 0;
     cross->reply.is_broken = false;
@@ -434,6 +442,7 @@ cross_free(struct cross *cross)
     uint32_t i;
 
     cross_drop_copies(cross);
+    cross_ahead_free(cross);
     cross_scan_forget(cross);
     for (i = 0; i < ARRAY_LEN(buffers); i++)
         buf_deinit(buffers[i]);

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "command/outbox.h"
 #include "command/txn/packed.h"
+#include "coord/txn/cross_ahead.h"
 #include "coord/txn/cross_copies.h"
 #include "coord/txn/cross_short.h"
 #include "store/reclaim.h"
@@ -37,17 +38,24 @@ has_unleased_key(const struct cross *cross, const struct cmd_call *call)
     return false;
 }
 
+/* A contended key would restart the script anyway. */
+static bool
+has_missed_enough(struct cross *cross, const struct cmd_call *call)
+{
+    return has_unleased_key(cross, call) &&
+           (++cross->misses > 1 ||
+            cross_short_is_contended(cross->coord, call->key.hash));
+}
+
 /* A node with values on disk runs nothing on copies (trial.c). */
 static bool
 begin(struct cross *cross, const struct cmd_call *call)
 {
     if (!cross->has_level_6 || cross->has_committed ||
         cross->dry_runs == DRY_RUNS_MAX || coord_is_alone(cross->coord) ||
-        store_external_count(call->store) > 0 || !has_unleased_key(cross, call))
-        return false;
-    /* A contended key would restart the script anyway. */
-    if (++cross->misses == 1 &&
-        !cross_short_is_contended(cross->coord, call->key.hash))
+        store_external_count(call->store) > 0 ||
+        !(cross_ahead_is_looping(cross, call) ||
+          has_missed_enough(cross, call)))
         return false;
     cross->misses = 0;
     cross->dry_runs++;
@@ -148,7 +156,11 @@ cross_dry_run(struct cross *cross, struct cmd_call *call)
     if (count == 0) {
         run_keyless(cross, call);
     } else if (count > 1 || key == NULL || !run_on_copy(cross, call, key)) {
-        guess_reply(call, count);
+        if (count == 1 && cross_ahead_guess(cross, call)) {
+            spend(cross, WORK_OF_KEY);
+        } else {
+            guess_reply(call, count);
+        }
     }
     return true;
 }

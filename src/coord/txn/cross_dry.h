@@ -4,7 +4,8 @@
  * Each undeclared key costs a round trip. So at the second one, the attempt
  * releases its leases and goes on as a dry run, in which unknown keys are
  * absent. That sends no request and has no effect, except that it collects the
- * keys that the next attempt leases at once.
+ * keys that the next attempt leases at once. A loop over large values also
+ * starts a dry run, which predicts its commands (cross_ahead.h).
  */
 #ifndef COORD_TXN_CROSS_DRY_H
 #define COORD_TXN_CROSS_DRY_H

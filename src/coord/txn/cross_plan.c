@@ -821,9 +821,9 @@ always_replies_ok(const struct cmd_call *call)
 }
 
 /* A prepare runs its commands only if it needs one of their replies. */
-static void
-plan_one_key(struct cross *cross, const struct cmd_call *call,
-             const struct store_key *key)
+void
+cross_plan_step(struct cross *cross, const struct cmd_call *call,
+                const struct store_key *key)
 {
     const struct planned_key planned = {.key = cross_add_key(cross, key)};
     struct cross_step step;
@@ -866,6 +866,15 @@ plan_keyed(struct cross *cross, struct plan *plan)
 }
 
 void
+cross_plan_count(struct cross *cross, struct cmd_call *call)
+{
+    if ((call->spec->flags & CMD_ATTEMPT) || ++cross->planned <= cross->counted)
+        return;
+    cross->counted++;
+    call_stats_note_nested(call);
+}
+
+void
 cross_plan(struct cross *cross, struct cmd_call *call)
 {
     struct plan plan = {.call = call};
@@ -888,14 +897,10 @@ cross_plan(struct cross *cross, struct cmd_call *call)
         return;
     }
     is_simple = cross->is_short && count == 1;
-    if (is_simple) plan_one_key(cross, call, keys);
+    if (is_simple) cross_plan_step(cross, call, keys);
     for (i = 0; !is_simple && i < count; i++)
         plan_key(cross, &plan, &keys[i], span_key_use(call, i));
-    if (!(call->spec->flags & CMD_ATTEMPT) &&
-        ++cross->planned > cross->counted) {
-        cross->counted++;
-        call_stats_note_nested(call);
-    }
+    cross_plan_count(cross, call);
     if (!is_simple) plan_keyed(cross, &plan);
     buf_deinit(&plan.keys);
 }

@@ -101,6 +101,21 @@ struct cross_scan {
     uint32_t step; /* keys that each primary looks at */
 };
 
+/* What a script is expected to call: cross_ahead.h. */
+struct cross_ahead {
+    struct buf called, predicted; /* in this attempt; in the last dry run */
+    struct buf replies;           /* of the calls that were staged ahead */
+    struct wire_reader unused;    /* those that the script has yet to ask for */
+    uint32_t round_trips;         /* of predicted calls */
+    bool is_recording, is_given_up;
+    struct cross_repeat {
+        const struct cmd_spec *spec;
+        uint64_t hash;    /* of the key, when it was last staged */
+        struct buf reply; /* then */
+        uint32_t round_trips;
+    } repeats[4];
+};
+
 struct cross {
     struct nest nest; /* must be first */
     struct coord *coord;
@@ -141,6 +156,7 @@ struct cross {
     uint32_t dry_work; /* cross_dry.h */
     size_t copy_bytes;
     struct cross_scan scan;
+    struct cross_ahead ahead;
     int64_t began_ms;
     enum cross_ending ending;
     struct buf verdict;

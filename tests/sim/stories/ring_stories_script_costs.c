@@ -155,6 +155,75 @@ CASE(script_costs, values_without_a_copy_cost_at_most_two_dry_runs)
     end();
 }
 
+/* Make sorted sets z1 to z4, too large for copies, with members 1 to 400. */
+static void
+begin_with_large_keys(void)
+{
+    begin(5);
+    pipeline(1,
+             EVAL("for k = 1, 4 do for i = 1, 400 do "
+                  "redis.call('zadd','z'..k,i,i) end end",
+                  "4 z1 z2 z3 z4"),
+             "$-1\r\n");
+}
+
+#define FOR_EACH(count, action)                                                \
+    EVAL("local n = 0 for i = 1, " #count                                      \
+         " do for _, z in ipairs(KEYS) do " action " end end return n",        \
+         "4 z1 z2 z3 z4")
+
+CASE(script_costs, a_loop_over_large_keys_takes_few_round_trips)
+{
+    begin_with_large_keys();
+    cr_expect(le(i64,
+                 round_trips(FOR_EACH(100, "n = n + redis.call('zscore',z,i)"),
+                             ":20200\r\n"),
+                 15));
+    cr_expect(
+        le(i64,
+           round_trips(FOR_EACH(100,
+                                "if redis.call('zrem',z,i) == 1 then "
+                                "n = redis.call('rpush','q'..z,('x'):rep(200)) "
+                                "redis.call('publish','c',n) end"),
+                       ":100\r\n"),
+           20));
+    cr_expect(reports(0, "cmdstat_zrem:calls=400,"));
+    SAYS(sim, 2, "ZCARD z3", ":300\r\n");
+    SAYS(sim, 2, "LLEN qz1", ":100\r\n");
+    end();
+}
+
+#define AT_GAP(first, action)                                                  \
+    FOR_EACH(30, "if redis.call('zrem',z,i + " #first ") == 0 then " action    \
+                 " end")
+
+CASE(script_costs, a_wrong_prediction_has_no_effects)
+{
+    begin_with_large_keys();
+    SAYS(sim, 0, "ZREM z1 20 120 220 320", ":4\r\n");
+    pipeline(0, AT_GAP(0, "return i"), ":20\r\n");
+    SAYS(sim, 2, "ZCARD z2", ":381\r\n");
+    pipeline(0, AT_GAP(100, "n = redis.call('zcard','z2')"), ":362\r\n");
+    pipeline(0, AT_GAP(200, "n = #redis.call('zinter',2,'z2','z3')"),
+             ":332\r\n");
+    /* This would commit what has been staged. */
+    pipeline(0, AT_GAP(300, "return redis.call('dbsize')"), ":4\r\n");
+    SAYS(sim, 2, "ZCARD z2", ":302\r\n");
+    cr_expect(reports(0, "transaction_restarts:8\r"));
+    end();
+}
+
+CASE(script_costs, a_loop_that_only_a_reply_ends_is_not_predicted)
+{
+    begin_with_large_keys();
+    pipeline(0,
+             FOR_EACH(1, "while redis.call('zcard',z) > 380 do "
+                         "n = n + redis.call('zremrangebyrank',z,0,0) end"),
+             ":80\r\n");
+    cr_expect(reports(0, "transaction_restarts:1\r"));
+    end();
+}
+
 CASE(script_costs, a_dry_run_gets_past_large_strings_and_unions)
 {
     begin(3);

@@ -28,6 +28,8 @@ enum {
     "add(" to ", 0 + ARGV[1]) return 1"
 /* Two undeclared keys start a dry run, which sees the second account empty. */
 #define DETOUR_LUA "redis.call('exists', 'detour' .. ARGV[2]) "
+/* A loop over a large value has the transfer predicted, from old balances. */
+#define LOOP_LUA "for i = 1, 8 do redis.call('setrange', ARGV[3], 5000, i) end "
 #define AUDIT_LUA                                                              \
     "local r = {} for i = 1, ARGV[1] do "                                      \
     "r[i] = redis.call('hget', 'account' .. i - 1, ARGV[2]) end return r"
@@ -239,11 +241,12 @@ say_script(struct teller *teller, bool declares)
 
     if (declares) {
         say(teller,
-            "EVAL \"" TRANSFER_LUA("KEYS[1]",
-                                   "KEYS[2]") "\" 2 account%u "
-                                              "account%u %lld t%u b%u %u",
-            transfer->from, transfer->to, (long long)transfer->amount,
-            teller->transfer, teller->index, loops);
+            "EVAL \"%s" TRANSFER_LUA("KEYS[1]",
+                                     "KEYS[2]") "\" 2 account%u "
+                                                "account%u %lld t%u b%u %u",
+            teller->transfer % 4 == 0 ? LOOP_LUA : "", transfer->from,
+            transfer->to, (long long)transfer->amount, teller->transfer,
+            teller->index, loops);
     } else {
         say(teller,
             "EVAL \"%s" TRANSFER_LUA(

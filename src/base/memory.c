@@ -153,7 +153,8 @@ resize(void *old, size_t size)
     void *block;
 
     ASSERT(size > 0);
-    block = realloc(old, size);
+    /* Most buffers never grow, and only malloc has a fast path. */
+    block = old != NULL ? realloc(old, size) : malloc(size);
     if (block == NULL) return NULL;
     count((int64_t)malloc_usable_size(block) - before, old != NULL ? 0 : 1);
     return block;

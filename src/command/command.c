@@ -230,7 +230,8 @@ run_unlocked(struct cmd_call *call, bool has_key)
         run_spec(call);
     } else if (spec->route != CMD_ROUTE_BATCH) {
         run_many(call,
-                 has_key && (call->is_in_batch || (spec->flags & CMD_ATTEMPT)));
+                 has_key && (call->is_in_batch || (spec->flags & CMD_ATTEMPT) ||
+                             spec->route == CMD_ROUTE_COMMIT));
     } else if (spec->flags & CMD_WRITE) {
         run_many(call, has_key);
         /* A batch must not wait, because it has the commands of many clients.

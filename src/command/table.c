@@ -160,7 +160,9 @@ find_word(struct bytes word, uint32_t parent)
             entry->name.shape != name.shape) {
             continue;
         }
+        /* Nodes send their internal commands in lower case. */
         if (LIKELY(entry->is_plain) ||
+            (parent == 0 && bytes_equal(word, bytes_str(entry->spec->name))) ||
             bytes_is_nocase(word, last_word(entry->spec->name))) {
             return entry->spec;
         }

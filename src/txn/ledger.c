@@ -8,6 +8,10 @@
 void
 ledger_note_write(struct buf *out, const struct ledger_note *note)
 {
+    enum { FIELDS_BYTES = 48 };
+
+    buf_must_reserve(out, FIELDS_BYTES + note->sets.size + note->keys.size +
+                              note->head.size + note->commands.size);
     wire_put_u8(out, (uint8_t)note->kind);
     wire_put_u64(out, note->transaction);
     if (note->kind == LEDGER_REMOVAL) return;

@@ -3,29 +3,40 @@
 /* Far beyond any clock, and safe to add to. */
 #define WALL_MS_MAX (INT64_C(1) << 44)
 
+enum { BEFORE_LIMITS = 1 + 3 * 8, PHASE_AND_SET = 1 + 8 }; /* bytes */
+
 static bool
 has_more(const struct wire_reader *reader)
 {
     return !reader->is_bad && reader->at < reader->end;
 }
 
+/* Each step of a phase reads its head, so fields of fixed size share a check.
+ */
 bool
 branch_read_head(struct bytes bytes, struct branch_head *head)
 {
+    const char *at;
+
     *head = (struct branch_head){.keys = wire_reader(bytes)};
-    head->flags = wire_u8(&head->keys);
-    head->transaction = wire_u64(&head->keys);
-    head->wall_ms = (int64_t)wire_u64(&head->keys);
-    head->watch_ms = (int64_t)wire_u64(&head->keys);
+    at = wire_take(&head->keys, BEFORE_LIMITS).data;
+    if (at == NULL) return false;
+    head->flags = (uint8_t)at[0];
+    head->transaction = bytes_little(at + 1, 8);
+    head->wall_ms = (int64_t)bytes_little(at + 9, 8);
+    head->watch_ms = (int64_t)bytes_little(at + 17, 8);
     head->limits.maxmemory = wire_varint(&head->keys);
     head->limits.bulk_bytes = wire_varint(&head->keys);
     head->limits.has_level_5 = head->limits.bulk_bytes >> 63;
     head->limits.bulk_bytes &= INT64_MAX;
     if (head->flags & BRANCH_HAS_PHASE) {
-        uint8_t phase = wire_u8(&head->keys);
+        uint8_t phase;
 
-        head->set = wire_u64(&head->keys);
-        head->fence = wire_u64(&head->keys);
+        at = wire_take(&head->keys, PHASE_AND_SET + 8).data;
+        if (at == NULL) return false;
+        phase = (uint8_t)at[0];
+        head->set = bytes_little(at + 1, 8);
+        head->fence = bytes_little(at + PHASE_AND_SET, 8);
         head->others = wire_bytes(&head->keys);
         if (phase == PHASE_NONE || phase > PHASE_ASK || head->set == 0 ||
             head->others.size % 8 != 0 ||
@@ -78,7 +89,6 @@ branch_write_in_phase(struct buf *out, struct bytes head,
 void
 branch_set_fence(char *head, size_t size, uint64_t fence)
 {
-    enum { BEFORE_LIMITS = 1 + 3 * 8, PHASE_AND_SET = 1 + 8 };
     struct wire_reader reader = wire_reader(bytes_of(head, size));
 
     (void)wire_take(&reader, BEFORE_LIMITS);

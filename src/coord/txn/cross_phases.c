@@ -154,21 +154,21 @@ begin_request(const struct commit *commit, struct request *request,
     const struct cross_site *sites = cross_sites(commit->cross);
     uint64_t fence =
         phase == PHASE_FINISH ? sites[site].moment : sites[site].fence;
-    struct buf others = {0};
+    struct buf *others = &commit->cross->coord->scratch;
 
+    others->used = 0;
     if (phase == PHASE_PREPARE)
-        wire_put_u64(&others, sites[commit->decider].set);
+        wire_put_u64(others, sites[commit->decider].set);
     for (uint32_t i = 0;
          phase == PHASE_DECIDE && i < cross_site_count(commit->cross); i++) {
-        if (prepares(commit, i)) wire_put_u64(&others, sites[i].set);
+        if (prepares(commit, i)) wire_put_u64(others, sites[i].set);
     }
     request_begin(commit->cross, request,
                   (struct branch_head){.flags = flags_of(commit->cross, phase),
                                        .phase = phase,
                                        .set = sites[site].set,
                                        .fence = fence,
-                                       .others = buf_bytes(&others)});
-    buf_deinit(&others);
+                                       .others = buf_bytes(others)});
 }
 
 static void
@@ -196,6 +196,8 @@ prepare(const struct commit *commit)
         cross_short_note_reply(cross, i, reply);
         if (cross->limits.has_level_5)
             cross_sites(cross)[i].moment = branch_moment_of(reply);
+        /* It has no prepare, so the abort need not go there. */
+        if (request_was_refused(reply)) cross_sites(cross)[i].set = 0;
         at++;
     }
     for (uint32_t i = 0; i < count; i++) {

@@ -161,6 +161,7 @@ phases_note(struct execution *exec, const struct cmd_call *call,
 struct screen {
     struct execution *exec;
     struct key_set prepared; /* or finished, earlier in the batch */
+    struct key_set decided;
 };
 
 static bool
@@ -179,9 +180,16 @@ may_run_in_batch(void *self, const struct cmd_call *one)
                   !set_locks_allow(local, one))
         return false;
     for (uint32_t i = 0; i < one->key_count; i++) {
-        if (key_set_find(&screen->prepared, &one->keys[i]) != KEY_SET_NONE ||
-            (head.phase != PHASE_DECIDE &&
-             key_set_add(&screen->prepared, &one->keys[i]) == KEY_SET_NONE))
+        const struct store_key *key = &one->keys[i];
+
+        /* Locks take effect only with the entry. And a prepare tries its
+         * commands out, which must not mix with a key's real changes. */
+        if (key_set_find(&screen->prepared, key) != KEY_SET_NONE ||
+            (head.phase == PHASE_PREPARE &&
+             key_set_find(&screen->decided, key) != KEY_SET_NONE) ||
+            key_set_add(head.phase == PHASE_DECIDE ? &screen->decided
+                                                   : &screen->prepared,
+                        key) == KEY_SET_NONE)
             return false;
     }
     return true;
@@ -206,6 +214,7 @@ phases_screen_batch(struct execution *exec, struct cmd_call *call)
     bool may_run = cmd_batch_screen(call, screen_one, &screen);
 
     key_set_deinit(&screen.prepared);
+    key_set_deinit(&screen.decided);
     return may_run;
 }
 

@@ -207,8 +207,10 @@ remove_member(struct run *run, bool is_dead)
     world->disturbed |= 1U << node;
     run->members &= ~(1U << node);
     if (is_dead) sim_crash(world->sim, node, roll(run, 2));
-    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY %s %u",
-                   is_dead ? "REMOVE" : "LEAVE", number);
+    /* The planner rightly refuses to leave one node with all of the load. */
+    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY %s%s %u",
+                   run->is_loaded ? "FORCE " : "", is_dead ? "REMOVE" : "LEAVE",
+                   number);
     for (uint32_t i = 0; i < 200; i++) {
         if (ordered_is_dismissed(world, 0, number)) return;
         reply = sim_call(world->sim, 0, line);

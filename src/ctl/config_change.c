@@ -9,6 +9,8 @@
 #include "ctl/gather.h"
 #include "ctl/wait.h"
 
+#include <stdio.h>
+
 struct request {
     const char **words;
     uint32_t count, width; /* width: words per setting */
@@ -136,6 +138,19 @@ confirm(const struct ctl *ctl, const struct request *request)
     return code;
 }
 
+/* The node decides what is unknown, because it may be of a later release. */
+static void
+suggest_names(const struct request *request)
+{
+    for (uint32_t i = 1; i < request->count; i += request->width) {
+        struct bytes name = bytes_str(request->words[i]);
+        const char *meant = settings_suggest(name);
+
+        if (settings_find(name) < 0 && meant != NULL)
+            (void)fprintf(stderr, "kula-ctl: did you mean '%s'?\n", meant);
+    }
+}
+
 int
 config_change(struct ctl *ctl, uint32_t count, const char **words)
 {
@@ -149,6 +164,7 @@ config_change(struct ctl *ctl, uint32_t count, const char **words)
     command[0] = "KULA.CONFIG";
     memcpy(command + 1, words, count * sizeof(*command));
     code = peer_request(ctl, (int)count + 1, command, NULL);
+    if (code != CTL_OK && !ctl->is_json) suggest_names(&request);
     command[1] = "LIST";
     if (code == CTL_OK)
         code = peer_request(ctl, 2, command, &request.published);

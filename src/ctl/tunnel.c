@@ -182,9 +182,9 @@ shake_hands(struct tunnel *tunnel, const struct ctl_tls *options,
     case TLS_OK:
         return is_expected(tunnel->tls, options, host)
                    ? NULL
-                   : "hostname mismatch (add this host to the node's "
-                     "certificate, give the certificate's name with --sni, or "
-                     "use --no-host-check)";
+                   : "hostname mismatch (reissue the node's certificate with "
+                     "this host; if clients use another name, give it with "
+                     "--sni)";
     case TLS_WANTS_READ:
     case TLS_WANTS_WRITE: return "no answer in time; is this a TLS port?";
     case TLS_ENDED:

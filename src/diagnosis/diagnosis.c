@@ -268,6 +268,14 @@ is_unreachable(const struct diagnosis_input *input,
 }
 
 static bool
+is_one_way(const struct diagnosis_input *input,
+           const struct diagnosis_member *member)
+{
+    (void)input;
+    return !member->is_reachable && !member->is_failed && member->is_calling;
+}
+
+static bool
 is_failed(const struct diagnosis_input *input,
           const struct diagnosis_member *member)
 {
@@ -477,6 +485,10 @@ report_outage(struct writer *writer)
         buf_must_printf(&writer->command, "kula-ctl jobs --wait");
     } else if (are_heirs_stuck(input, unreachable)) {
         recommend_heirs(writer);
+    } else if (count_members(input, is_one_way) == unreachable) {
+        say(writer, "Restore the network from this node to ");
+        say_names(writer, is_one_way);
+        say(writer, ". Connections in the other direction are open.");
     } else {
         say(writer, "Restart ");
         say_names(writer, is_unreachable);

@@ -157,7 +157,9 @@ def test_the_master_and_the_directives(start_group, start_node, monkeypatch):
     assert result.stdout.splitlines()[2:] == [
         f"    sentinel-port {sentinel.port}", "    role-port 9379",
         "    sentinel-master-names mymaster shop",
-        "    requirepass <the master's password>"], result.stderr
+        "    requirepass <the master's password>",
+        "A password directive is needed only if clients log in without an ACL "
+        "user's name."], result.stderr
     assert PASSWORD not in result.stdout + result.stderr
     assert "EQUAL" in node.ctl("compare", group.url, NAME).stdout
 

@@ -110,6 +110,31 @@ def test_check_config_with_a_loopback_bus(tmp_path, seed, more, code, is_named):
     assert ("only on loopback" in result.stderr) == is_named
 
 
+@full
+def test_bus_bind_misses_the_own_seed(make_node):
+    node = make_node("--announce-address", "127.0.0.9")
+    node.options += ["--ring-seeds", f"127.0.0.9:{node.bus_port}",
+                     f"127.0.0.1:{free_port()}"]
+    reports(node.start(wait=False), "127.0.0.9", "this node's own address")
+
+
+def test_misspelt_setting(start_node):
+    result = start_node().ctl("config", "set", "maxmemroy", "1gb")
+    assert result.returncode != 0
+    assert "did you mean 'maxmemory'?" in result.stderr
+
+
+@full
+def test_running_peer_needs_no_restart(make_ring):
+    ring = make_ring(3, "--appendonly", "yes")
+    ring.start()
+    ring[2].kill()
+    ring[2].options += ["--bus-bind", "127.0.0.9",
+                        "--announce-address", "127.0.0.1"]
+    ring[2].start(wait=False)
+    wait_for(lambda: "Restore the network from" in ring[0].ctl("status").stdout)
+
+
 def test_loopback_bus(make_node):
     """0.0.0.0 is no loopback address, but leads nowhere else."""
     node = make_node("--ring-seeds", f"0.0.0.0:{free_port()}")

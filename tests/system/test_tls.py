@@ -494,6 +494,8 @@ def test_ctl_checks_host_names(make_ring, authority):
 
     serve(ring[0], "own2", "IP:127.0.0.2")
     assert mismatches() == 1, "the other node's is checked"
+    ring[0].ctl_options.remove("--no-host-check")
+    assert "Reissue" in ring[0].ctl("status").stdout.splitlines()[0]
     serve(ring[1], "own3", "IP:127.0.0.3")
     assert mismatches() == mismatches("-h", "127.0.0.2") == 0
     assert mismatches("--sni", "cache.test") == 1

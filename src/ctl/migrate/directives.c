@@ -81,7 +81,10 @@ directives_find(const struct source *source, const struct ctl *ring,
 void
 directives_write(struct bytes lines, struct buf *out)
 {
+    bool has_password;
+
     if (lines.size == 0) return;
+    has_password = memmem(lines.data, lines.size, "requirepass ", 12) != NULL;
     buf_must_printf(out, "For the Sentinels' clients, each node needs these "
                          "directives in kula.conf:\n");
     while (lines.size > 0) {
@@ -89,6 +92,9 @@ directives_write(struct bytes lines, struct buf *out)
 
         buf_must_printf(out, "    %.*s\n", (int)line.size, line.data);
     }
+    if (has_password)
+        buf_must_printf(out, "A password directive is needed only if clients "
+                             "log in without an ACL user's name.\n");
 }
 
 void

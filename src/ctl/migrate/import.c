@@ -302,7 +302,7 @@ advise(const struct import *import)
         return "the ring had keys before. Look for stale ones with 'kula-ctl "
                "compare' before clients switch";
     if (import->directives.used > 0)
-        return "add the directives below before clients switch";
+        return "add the directives below that clients need before they switch";
     return "clients can switch now";
 }
 

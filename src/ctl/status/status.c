@@ -116,6 +116,14 @@ check_state(struct status *status, const struct gathered *node)
 {
     struct table_text state = state_of(status, node);
 
+    if (!is_heard(status, node) &&
+        strstr(node->error, "hostname mismatch") != NULL) {
+        problem(status,
+                "%s (%s) runs, but its TLS certificate does not cover that "
+                "host. Reissue it with the host, and send the server SIGHUP",
+                LABEL(node), node->address);
+        return;
+    }
     /* on probation it has all its copies, and serves them */
     if (!is_normal(&state) && strcmp(state.text, "PROBATION") != 0) {
         problem(status, "%s (%s) is %s", LABEL(node), node->address,

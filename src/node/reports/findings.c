@@ -79,6 +79,7 @@ collect_members(const struct ring *ring, struct diagnosis_input *input)
             (ring_view_health(ring->view, view.number) & PEER_REACHABLE);
         member->is_returning = view.facts->phase == MEMBER_RETURNING;
         member->is_failed = !member->is_reachable && view.health != MEMBER_UP;
+        member->is_calling = health_is_called(ring, view.number);
         member->has_heir = member->is_failed && has_heir(ring->members, &view);
         member->sickness =
             sickness_text(members_condition(ring->members, view.number).cause);

@@ -125,8 +125,9 @@ static const struct {
                         "firewall blocks the port.",
                         false, false},
     [DIAL_NO_LISTENER] = {"the connection is refused",
-                          "Start that node. If it runs, check its bus-bind "
-                          "and bus-port, and the firewall.",
+                          "If that is this node or another that runs, check "
+                          "its bus-bind and bus-port, and the firewall. "
+                          "Otherwise start it.",
                           false, false},
     [DIAL_TLS] = {"TLS fails",
                   "Both nodes need the same tls-cluster, and valid "
@@ -175,6 +176,16 @@ is_new_address(struct mistakes *all, const struct label *address)
     return true;
 }
 
+static bool
+is_own_address(const struct ring *ring, const struct label *address)
+{
+    struct member_view self;
+
+    return members_find(ring->members, &ring->link.self, &self) &&
+           strcmp(address_of(self.facts->host, self.facts->bus_port).text,
+                  address->text) == 0;
+}
+
 static void
 add_dial(struct mistakes *all, const char *whom, struct label address,
          const struct dial_fault *fault, bool is_calling)
@@ -183,7 +194,10 @@ add_dial(struct mistakes *all, const char *whom, struct label address,
     const char *remedy = dial_texts[fault->cause].remedy;
 
     if (!is_new_address(all, &address)) return;
-    if (is_calling && fault->cause == DIAL_NO_NAME)
+    if (fault->cause == DIAL_NO_LISTENER &&
+        is_own_address(all->worker->node->ring, &address))
+        remedy = "That is this node's own address. Add it to bus-bind.";
+    else if (is_calling && fault->cause == DIAL_NO_NAME)
         remedy = "That node runs. Unless DNS has yet to learn of its start, "
                  "check its announce-address.";
     else if (is_calling && !dial_texts[fault->cause].is_certain)

@@ -316,7 +316,7 @@ def test_users_cluster_port_policy_and_backup(release):
 def test_a_pod_of_the_last_release_can_restart(release):
     """It sees the new ConfigMap, but has its old image and environment."""
     old = old_server(LEVEL6)
-    release.apply()
+    release.apply(cluster={"enabled": True, "replicaReads": True})
     pod = release.wait_healthy(3)[0]
     assert pod.client().config_get("role-port") == {
         "role-port": str(pod.engine.ports[9379])}

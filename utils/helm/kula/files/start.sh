@@ -40,9 +40,10 @@ fi
 echo "ring-seeds $seeds" >/run/kula/private/pod.conf
 kula-server --version | grep -qF v=0.2. ||
     echo "role-port $ROLE_PORT" >>/run/kula/private/pod.conf
-if $AUTO_COPIES && ! kula-server --version | grep -q 'v=0\.[234]\.'; then
-    echo "replicas auto" >>/run/kula/private/pod.conf
-fi
+if ! kula-server --version | grep -q 'v=0\.[234]\.'; then
+    if $AUTO_COPIES; then echo "replicas auto"; fi
+    if $REPLICA_READS; then echo "cluster-replica-port 7479"; fi
+fi >>/run/kula/private/pod.conf
 
 # Every byte of the password is escaped, so it can contain anything.
 (

@@ -222,9 +222,6 @@ sentinel-master-names {{ join " " .Values.sentinel.masterNames }}
 {{- end }}
 {{- if (.Values.cluster).enabled }}
 cluster-client-port 7379
-{{- if .Values.cluster.replicaReads }}
-cluster-replica-port 7479
-{{- end }}
 {{- end }}
 {{- if .Values.auth.usersSecret }}
 aclfile /run/kula/users/users.acl

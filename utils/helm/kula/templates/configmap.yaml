@@ -11,6 +11,7 @@ data:
     NODES_HOST={{ include "kula.nodesHost" . }}
     FOUNDERS={{ min (include "kula.copies" .) 3 }}
     AUTO_COPIES={{ include "kula.isAuto" . }}
+    REPLICA_READS={{ all (.Values.cluster).enabled (.Values.cluster).replicaReads }}
     ROLE_PORT={{ .Values.sentinel.enabled | ternary 9379 0 }}
   {{- if .Values.autoscaling.enabled }}
   autoscaled: "pre-stop.sh may undo a scale-down"

@@ -18,10 +18,10 @@ def find_programs(folder, programs, packages):
     def find_missing():
         return [name for name in programs if not shutil.which(name, path=path)]
 
-    why = "micromamba is not installed either"
     if find_missing() and shutil.which("micromamba"):
         why = run("micromamba", "create", "-y", "-q", "-p", prefix, "-c",
                   "conda-forge", *packages, timeout=600).stderr[-200:]
+        assert not find_missing(), why
     if find_missing():
-        pytest.skip(f"needs {', '.join(find_missing())}; {why}")
+        pytest.skip(f"needs {', '.join(find_missing())}, or micromamba")
     return path

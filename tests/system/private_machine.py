@@ -51,6 +51,13 @@ def parent_cgroups():
     return [group for group in groups if group.exists()]
 
 
+def remove_abandoned_groups(parent):
+    """A killed test leaves its groups. The kernel keeps any that is in use."""
+    for group in parent.glob("kula-test-*"):
+        if not Path("/proc", group.name.split("-")[2]).exists():
+            run("find", group, "-type", "d", "-delete")
+
+
 def join_network(file):
     assert ctypes.CDLL(None).setns(file.fileno(), 0) == 0
 
@@ -67,6 +74,7 @@ class Machine:
 
     def __enter__(self):
         for group in self.groups:
+            remove_abandoned_groups(group.parent)
             group.mkdir()
             for name in "cpuset.cpus", "cpuset.mems":
                 if (group / name).exists() and (group.parent / name).exists():

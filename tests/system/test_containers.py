@@ -11,6 +11,7 @@ import json
 import os
 import re
 import shutil
+import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -43,8 +44,6 @@ def image(tmp_path_factory):
 @pytest.fixture(scope="module")
 def docker_host(image, tmp_path_factory):
     with Machine(tmp_path_factory.mktemp("host")) as machine:
-        machine.env["PATH"] = find_programs("compose", ["docker-compose"],
-                                            ["docker-compose"])
         podman.configure(machine)
         machine.run("podman", "load", "-i", image)
         machine.run("podman", "tag", podman.IMAGE, *(
@@ -147,6 +146,8 @@ class Compose:
 
 @pytest.fixture
 def compose(host, tmp_path):
+    host.env["PATH"] = find_programs("compose", ["docker-compose"],
+                                     ["docker-compose"])
     return Compose(host, tmp_path)
 
 
@@ -189,6 +190,14 @@ class Writers:
     def check(self, client):
         for keys in self.acknowledged.values():
             assert client.mget(keys) == keys
+
+
+def test_make_env_keeps_an_existing_ring(tmp_path):
+    subprocess.run(shutil.copy(TOP / "utils/container/make-env", tmp_path),
+                   env={"KULA_PASSWORD": "a $b", "KULA_RING_SECRET": "old"},
+                   check=True)
+    assert {"KULA_PASSWORD='a $b'", "KULA_RING_SECRET='old'", "KULA_HOST=",
+            "KULA_REPLICAS=3"} < {*(tmp_path / ".env").read_text().splitlines()}
 
 
 def test_compose_serves_the_host(compose, host, tmp_path):

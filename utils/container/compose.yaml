@@ -5,6 +5,7 @@
 #
 # make-env writes the password and the other variables to the file .env. The
 # manual's deployment.md lists the ports. Needs Compose 2.23.1 or later.
+# Without KULA_HOST, the Sentinel and cluster ports get random host ports.
 name: kula
 
 x-node: &node
@@ -15,7 +16,7 @@ x-node: &node
     - source: kula
       target: /etc/kula/kula.conf
   environment:
-    REDISCLI_AUTH: ${KULA_PASSWORD:?run ./make-env}
+    REDISCLI_AUTH: ${KULA_PASSWORD:?export that of an existing ring, or run ./make-env}
   healthcheck:
     test: [CMD, kula-ctl, -p, "6379", ready]
     interval: 5s
@@ -35,10 +36,10 @@ services:
     hostname: kula1
     ports:
       - ${KULA_HOST:-127.0.0.1}:6379:6379
-      - ${KULA_HOST:-127.0.0.1}:7379:7379
-      - ${KULA_HOST:-127.0.0.1}:7479:7479
-      - ${KULA_HOST:-127.0.0.1}:9379:9379
-      - ${KULA_HOST:-127.0.0.1}:26379:26379
+      - ${KULA_HOST:-127.0.0.1}:${KULA_HOST:+7379}:7379
+      - ${KULA_HOST:-127.0.0.1}:${KULA_HOST:+7479}:7479
+      - ${KULA_HOST:-127.0.0.1}:${KULA_HOST:+9379}:9379
+      - ${KULA_HOST:-127.0.0.1}:${KULA_HOST:+26379}:26379
       - 127.0.0.1:8379:8379
     volumes: ["data1:/data"]
   kula2:
@@ -51,10 +52,10 @@ services:
     hostname: kula2
     ports:
       - ${KULA_HOST:-127.0.0.1}:6380:6379
-      - ${KULA_HOST:-127.0.0.1}:7380:7379
-      - ${KULA_HOST:-127.0.0.1}:7480:7479
-      - ${KULA_HOST:-127.0.0.1}:9380:9379
-      - ${KULA_HOST:-127.0.0.1}:26380:26379
+      - ${KULA_HOST:-127.0.0.1}:${KULA_HOST:+7380}:7379
+      - ${KULA_HOST:-127.0.0.1}:${KULA_HOST:+7480}:7479
+      - ${KULA_HOST:-127.0.0.1}:${KULA_HOST:+9380}:9379
+      - ${KULA_HOST:-127.0.0.1}:${KULA_HOST:+26380}:26379
       - 127.0.0.1:8380:8379
     volumes: ["data2:/data"]
   kula3:
@@ -67,10 +68,10 @@ services:
     hostname: kula3
     ports:
       - ${KULA_HOST:-127.0.0.1}:6381:6379
-      - ${KULA_HOST:-127.0.0.1}:7381:7379
-      - ${KULA_HOST:-127.0.0.1}:7481:7479
-      - ${KULA_HOST:-127.0.0.1}:9381:9379
-      - ${KULA_HOST:-127.0.0.1}:26381:26379
+      - ${KULA_HOST:-127.0.0.1}:${KULA_HOST:+7381}:7379
+      - ${KULA_HOST:-127.0.0.1}:${KULA_HOST:+7481}:7479
+      - ${KULA_HOST:-127.0.0.1}:${KULA_HOST:+9381}:9379
+      - ${KULA_HOST:-127.0.0.1}:${KULA_HOST:+26381}:26379
       - 127.0.0.1:8381:8379
     volumes: ["data3:/data"]
 
@@ -90,8 +91,8 @@ configs:
       client-announce-address '${KULA_HOST:-}'
       # Only the host or only other containers may be able to follow a move.
       planned-moves no
-      requirepass '${KULA_PASSWORD:?run ./make-env}'
-      ring-secret '${KULA_RING_SECRET:?run ./make-env}'
+      requirepass '${KULA_PASSWORD:?export that of an existing ring, or run ./make-env}'
+      ring-secret '${KULA_RING_SECRET:?export that of an existing ring, or run ./make-env}'
       ring-seeds kula1:16379 kula2:16379 kula3:16379
       replicas ${KULA_REPLICAS:-3}
       appendonly yes

@@ -296,6 +296,14 @@ is_held_back(struct session *session, const struct cmd_call *call)
     return true;
 }
 
+static NOINLINE bool
+may_add_data(const struct cmd_call *call)
+{
+    return cmd_may_write(call) &&
+           ((call->spec->flags & (CMD_DENYOOM | CMD_NESTS)) ||
+            call->spec->route == CMD_ROUTE_EXEC);
+}
+
 /* Writers wait a moment for a slow disk, or for the ring to divide. */
 static inline bool
 waits_for_space(struct session *session, const struct cmd_call *call)
@@ -303,7 +311,7 @@ waits_for_space(struct session *session, const struct cmd_call *call)
     const struct log *log =
         atomic_load_explicit(&call->env->shared->log, memory_order_acquire);
 
-    if (LIKELY(!call->env->shared->awaits_division || !cmd_may_write(call)) &&
+    if (LIKELY(!call->env->shared->awaits_division || !may_add_data(call)) &&
         LIKELY(log == NULL || !cmd_waits_for_log(call)))
         return false;
     session->is_postponed = true;

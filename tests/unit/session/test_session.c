@@ -491,3 +491,15 @@ CASE(session, a_browser_is_hung_up_on)
     cr_expect(peer->session == NULL);
     talk_end(&talk);
 }
+
+CASE(session, only_writes_that_add_data_wait_for_a_division)
+{
+    struct talk talk;
+    struct talk_peer *peer;
+
+    talk_start(&talk, 1);
+    peer = talk_open(&talk, 0);
+    talk.node->shared.awaits_division = true;
+    SAYS(peer, "DEL a\r\nPUBLISH news 1\r\nSET a 1\r\n", ":0\r\n:0\r\n");
+    talk_end(&talk);
+}

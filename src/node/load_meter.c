@@ -6,6 +6,7 @@
 #include "command/server/info.h"
 #include "node/inside.h"
 #include "node/storage/disk_limit.h"
+#include "store/compression.h"
 #include "store/eviction/policy.h"
 #include "store/eviction/pressure.h"
 #include "store/tier.h"
@@ -209,4 +210,8 @@ load_meter_read(struct load_meter *meter, const struct worker *worker,
 {
     measure_work(meter, worker, gauges);
     measure_storage(&worker->node->shared, gauges);
+    /* Further copies would arrive uncompressed, and divide the ring again. */
+    if (!worker->node->ring->has_surplus)
+        gauges[GAUGE_HELD] +=
+            compression_saved_bytes(worker->node->shared.store);
 }

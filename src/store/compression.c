@@ -163,12 +163,23 @@ should_compress(const struct store *store, struct place place)
            !(rules_for_key(store, name) & STORE_RULE_UNCOMPRESSED);
 }
 
+static uint64_t
+saving_of(const struct object *object)
+{
+    uint32_t size;
+
+    if ((object_form(object) | FORM_INLINE) != FORM_INLINE_COMPRESSED) return 0;
+    memcpy(&size, object_value(object).data, sizeof(size));
+    return size - min_u64(size, object_value(object).size);
+}
+
 /* Some buckets of the slot at the hand; returns how many entries it saw. */
 static uint32_t
 look_on(struct store *store, struct hand *hand, uint32_t *compresses)
 {
     uint32_t at = hand->slot, seen = 1, looked, i;
     struct slot *slot = &store->slots[at];
+    uint64_t saved = 0, gained = 0;
     struct table *table;
 
     if (!store_visit_slot(store, at)) return UINT32_MAX; /* ends the tick */
@@ -181,16 +192,24 @@ look_on(struct store *store, struct hand *hand, uint32_t *compresses)
 
             if (found.place.bucket->entry[i] == 0) continue;
             seen++;
+            saved += saving_of(place_object(found.place));
             if (!should_compress(store, found.place) ||
                 !is_compressible(place_object(found.place)))
                 continue;
             *compresses += effort(place_object(found.place)); /* in vain, too */
-            (void)compression_compress(store, &found);
+            if (compression_compress(store, &found))
+                gained += saving_of(place_object(found.place));
         }
         if (++hand->bucket == table->bucket_count) break;
     }
     if (slot_hand_table(slot, hand) == NULL) slot_hand_next(store, hand);
     store_unlock(store, at);
+    if (saved + gained > 0) {
+        store->saved_in_lap += saved + gained;
+        store->saved_bytes += gained;
+    }
+    if (hand->slot < at)
+        store->saved_bytes = atomic_exchange(&store->saved_in_lap, 0);
     return seen;
 }
 
@@ -207,6 +226,12 @@ compression_tick(struct store *store)
     while (left > 0 && compresses < TICK_PACKS)
         left -=
             min_u64(left, look_on(store, &store->compress_hand, &compresses));
+}
+
+uint64_t
+compression_saved_bytes(const struct store *store)
+{
+    return max_u64(store->saved_bytes, store->saved_in_lap);
 }
 
 void

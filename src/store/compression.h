@@ -4,7 +4,10 @@
 #ifndef STORE_COMPRESSION_H
 #define STORE_COMPRESSION_H
 
-#include "store/state.h"
+#include "base/bytes.h"
+
+struct found;
+struct store;
 
 /* Compress the entry's value. Return false if it is not eligible or would
  * shrink by less than an eighth. */
@@ -19,5 +22,8 @@ bool compression_decode(struct bytes packed, uint32_t check, char *room,
 bool compression_verify(struct bytes packed, uint32_t check);
 /* Advance the hand and compress some cold values. No lock may be held. */
 void compression_tick(struct store *store);
+/* Estimate how much larger the values would be if none were compressed. It lags
+ * by up to a lap of the hand. */
+uint64_t compression_saved_bytes(const struct store *store);
 
 #endif

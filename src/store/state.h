@@ -262,6 +262,8 @@ struct store {
     _Atomic int64_t held_after_ms, held_through_ms; /* store_hold_expired() */
     _Atomic uint32_t expire_now; /* the tick of the last store_expire() */
     struct hand compress_hand;
+    /* Bytes that compression saves: behind that hand, and in all. */
+    _Atomic uint64_t saved_in_lap, saved_bytes;
     struct lock preload_lock;
     struct preload *preloads; /* owned; see preload.h */
     _Atomic uint32_t preload_count;

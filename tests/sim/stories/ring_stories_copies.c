@@ -366,3 +366,46 @@ CASE(copies, a_node_that_dies_while_it_joins_leaves_three_copies)
     await_copies(sim, 5, 5);
     sim_free(sim);
 }
+
+CASE(copies, a_w_of_all_covers_every_reader_during_a_division)
+{
+    struct sim *sim = auto_ring(6, 3, 6);
+    uint32_t slow = primary_of(sim, 0, 6, "all:0") == 5 ? 4 : 5;
+
+    SAYS(sim, 0, "KULA.PREFIX SET all: r 1 w 3", "+OK\r\n");
+    (void)sim_run_for(sim, 1000);
+    for (uint32_t i = 0; i < 6; i++) {
+        if (i != slow) sim_slow(sim, i, slow, 20);
+    }
+    limit(sim, 1, "0"); /* it divides, and no write waits for that */
+    for (uint32_t i = 100; i < 700; i++) {
+        char line[32], reply[32];
+
+        (void)snprintf(line, sizeof(line), "SET all:%u %u", i % 7, i);
+        SAYS(sim, 0, line, "+OK\r\n");
+        (void)snprintf(line, sizeof(line), "GET all:%u", i % 7);
+        (void)snprintf(reply, sizeof(reply), "$3\r\n%u\r\n", i);
+        SAYS(sim, slow, line, reply);
+    }
+    cr_assert(layout_of(sim)->replicas.count == 3);
+    sim_free(sim);
+}
+
+CASE(copies, compression_does_not_bring_all_copies_back)
+{
+    struct sim *sim = auto_ring(6, 3, 6);
+
+    (void)fill(sim, 110);
+    await_copies(sim, 6, 3);
+    for (uint32_t i = 0; i < 6; i++)
+        store_compress_cold(sim_store(sim, i), true);
+    for (uint32_t i = 0; i < 400; i++) {
+        (void)sim_run_for(sim, STEP_MS);
+        cr_assert(layout_of(sim)->replicas.count == 3);
+    }
+    cr_assert(load_meter_memory(&sim_node(sim, 1)->shared).held_bytes <
+              LIMIT_BYTES / 10);
+    SAYS(sim, 0, "FLUSHALL", "+OK\r\n");
+    await_copies(sim, 6, 6);
+    sim_free(sim);
+}

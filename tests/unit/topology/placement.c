@@ -319,8 +319,11 @@ start_ring(const struct shape *shape, uint32_t nodes, uint64_t seed)
     ring->worst.emptiest = ring->worst.busiest = 1;
     ring->layout = mem_must_zero(sizeof(*ring->layout));
     ring->layout->slot_count = SLOT_COUNT;
-    ring->layout->replicas = (struct ring_replicas){
-        COPIES, shape->dcs > 1 ? shape->dcs : 0, {{1, COPIES}, {2, COPIES}}};
+    ring->layout->replicas =
+        (struct ring_replicas){COPIES,
+                               shape->dcs > 1 ? shape->dcs : 0,
+                               {{1, COPIES}, {2, COPIES}},
+                               false};
     add_node(ring);
     ring->map = layout_map(ring->layout);
     while (ring->layout->count < nodes)

@@ -5,6 +5,7 @@ from debian_root import NO_OPTIMISATION, Root, check
 SETTINGS = """
 [engine]
 cgroup_manager = "cgroupfs"
+compat_api_enforce_docker_hub = false
 events_logger = "file"
 runtime = "runc"
 [network]
@@ -15,7 +16,7 @@ network_config_dir = "/run/networks"
 CHECK_HEALTH = """while sleep 2; do
     podman ps --quiet | xargs -r -n 1 podman healthcheck run
 done"""
-IMAGE = "docker.io/library/kula:latest"
+IMAGE = "localhost/kula:latest"
 
 
 def configure(machine):
@@ -35,7 +36,7 @@ def import_base(machine):
     base, archive = Root(machine.root / "base"), machine.root / "base.tar"
     base.bootstrap().write(*NO_OPTIMISATION)
     check("tar", "-C", base.path, "-cf", archive, ".")
-    machine.run("podman", "import", archive, "docker.io/library/debian:12-slim")
+    machine.run("podman", "import", archive, "localhost/debian:12-slim")
     base.remove()
     archive.unlink()
 

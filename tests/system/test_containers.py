@@ -47,7 +47,7 @@ def docker_host(image, tmp_path_factory):
         podman.configure(machine)
         machine.run("podman", "load", "-i", image)
         machine.run("podman", "tag", podman.IMAGE, *(
-            f"docker.io/library/kula-{name}" for name in SERVICES))
+            f"localhost/kula-{name}" for name in SERVICES))
         podman.serve_docker_api(machine)
         yield machine
 
@@ -325,6 +325,7 @@ def test_the_chart_on_a_real_kubelet(cluster):
         wait_healthy(count)
 
     apply(3, "auth.password=secret,resources.requests.cpu=250m,"
+          "image.repository=localhost/kula,"
           "podLabels.app=ring,backup.enabled=true,backup.existingClaim=safe")
     cluster("helm", "test", "kula")
     client = redis.Redis(

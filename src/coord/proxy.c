@@ -194,6 +194,17 @@ take_set(struct op_set *set, const struct request_set *from)
     set->direct.set = from->direct_id;
 }
 
+static struct quorum
+quorum_in(const struct request_head *head)
+{
+    struct quorum own = {.r = head->r, .w = head->w};
+
+    if (head->flags & REQUEST_SLOPPY) own.mode = MODE_SLOPPY;
+    if (head->flags & REQUEST_STRICT) own.mode = MODE_STRICT;
+    own.scope = head->flags >> REQUEST_SCOPE_SHIFT & REQUEST_SCOPE_MASK;
+    return own;
+}
+
 struct outcome
 proxy_request(struct coord *coord, struct link *link, const struct frame *frame,
               uint8_t repeats)
@@ -201,7 +212,7 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame,
     struct wire_reader reader = wire_reader(frame->payload);
     struct request_set set = request_read_set(&reader);
     struct request_head head = request_read_head(&reader);
-    struct quorum own = {.r = head.r, .w = head.w};
+    struct quorum own = quorum_in(&head);
     uint32_t count = (uint32_t)head.arg_count, commands = 1;
     int64_t age = link_frame_age_ms(link, frame, coord_wall(coord));
     struct bytes wire, name = {0}, rights = {0};
@@ -223,9 +234,6 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame,
     /* Its sender may have given up, and told the client so. */
     if (age > (int64_t)frame->timeout_ms)
         return refuse(coord, link, frame, REPLY_LATE);
-    if (head.flags & REQUEST_SLOPPY) own.mode = MODE_SLOPPY;
-    if (head.flags & REQUEST_STRICT) own.mode = MODE_STRICT;
-    own.scope = head.flags >> REQUEST_SCOPE_SHIFT & REQUEST_SCOPE_MASK;
     coord_set_proxy(coord, head.proto, head.db,
                     request_client_flags(head.flags), own);
     if (UNLIKELY(frame->request_id == coord_link_of(link)->monitored_request))

@@ -182,14 +182,15 @@ class System:
         A burst comes first, to outweigh the runs of the previous load."""
         self.machine.load(load, self.args.users, seconds=BURST_SECONDS,
                           **self.options)
-        for _ in range(CHOOSE_ROUNDS):
+        for turn in range(CHOOSE_ROUNDS):
             self.machine.generate(
                 seconds=CHOOSE_SECONDS, sleep=100,
                 rate=LIGHT_RATE * load.pipeline * len(self.rings),
                 connections=4 * len(self.machine.servers),
                 pipeline=load.pipeline, **load.options, **self.options)
             with self.machine.running():
-                if not any(map(is_choosing, self.machine.servers)):
+                # In the first turn, the previous load may not have faded.
+                if turn > 0 and not any(map(is_choosing, self.machine.servers)):
                     return
         raise bench.Failure(f"{self.shape.name} has not chosen its copies")
 

@@ -19,6 +19,7 @@ enum {
     /* Fewer round trips are not worth the risk of a restart. */
     ROUND_TRIPS_LEAST = 6,
     RECORD_BYTES_MAX = 2 << 20,
+    CALL_HEAD_BYTES = 7, /* at most */
     GUESS_BYTES_MAX = 4096,
 };
 
@@ -192,7 +193,8 @@ record(struct cross *cross, const struct cmd_call *call, uint32_t key_count)
     size_t start = out->used;
 
     if (key_count != 1 || (call->spec->flags & (CMD_ANY_KEYS | CMD_OTHER_DB)) ||
-        start + op_args_bytes(call) > RECORD_BYTES_MAX) {
+        start + op_args_bytes(call) > RECORD_BYTES_MAX ||
+        buf_reserve(out, CALL_HEAD_BYTES + op_args_bytes(call)) != ERR_OK) {
         ahead->is_recording = false;
         return false;
     }

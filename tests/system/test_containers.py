@@ -144,10 +144,15 @@ class Compose:
                                                   **options)}
 
 
+@pytest.fixture(scope="module")
+def compose_path():
+    """Install it before `host` enters a network without a way out."""
+    return find_programs("compose", ["docker-compose"], ["docker-compose"])
+
+
 @pytest.fixture
-def compose(host, tmp_path):
-    host.env["PATH"] = find_programs("compose", ["docker-compose"],
-                                     ["docker-compose"])
+def compose(compose_path, host, tmp_path):
+    host.env["PATH"] = compose_path
     return Compose(host, tmp_path)
 
 

@@ -334,7 +334,7 @@ ping(struct link *link, int64_t now_ms, int64_t wall_ms)
     link->last_ask_ms = last_ask_ms;
 }
 
-/* Growing the buffer anew in each turn would copy every large value again. */
+/* Regrowing the buffer in each turn would copy every large value again. */
 static void
 release_output(struct link *link)
 {

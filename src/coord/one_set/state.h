@@ -149,7 +149,7 @@ struct ordered {
     uint64_t progress;  /* of the sets, when those were last polled */
     int64_t turn_ms, stalled_ms;
 
-    /* Buffers that each write fills anew. They are here to keep their memory.
+    /* Buffers that each write refills. They are here to keep their memory.
      */
     struct write_context context; /* the change sets of collections */
     struct buf written;           /* struct written_key */

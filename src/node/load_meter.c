@@ -210,6 +210,8 @@ load_meter_read(struct load_meter *meter, const struct worker *worker,
 {
     measure_work(meter, worker, gauges);
     measure_storage(&worker->node->shared, gauges);
+    meter->has_evicted |= (gauges[GAUGE_FLAGS] & FLAG_HAS_EVICTED) != 0;
+    if (meter->has_evicted) gauges[GAUGE_FLAGS] |= FLAG_HAS_EVICTED;
     /* Further copies would arrive uncompressed, and divide the ring again. */
     if (!worker->node->ring->has_surplus)
         gauges[GAUGE_HELD] +=

@@ -14,6 +14,8 @@ struct load_meter {
     double cores; /* that the load can use; 0: one for each worker */
     uint64_t cpu_us, command_ticks; /* totals at sampled_ms */
     int64_t sampled_ms;
+    bool has_evicted; /* in this run; CONFIG RESETSTAT clears the store's count
+                       */
 };
 
 /* Fill in the gauges of CPU, traffic and storage. Worker 0, once a second. */

@@ -73,6 +73,9 @@ widen_to_majority(const struct coord *coord, struct quorum quorum,
     uint8_t majority =
         (uint8_t)(map != NULL ? ring_map_copies(map) / 2 + 1 : 1);
 
+    /* The map also counts copies that are still to be filled. */
+    if (view->auto_copies >= RING_AUTO_COPIES)
+        majority = ring_view_meant(view, 2);
     if (!safety.by_rule && ring_quorum(view).w < majority &&
         settings_int(coord->env->shared->settings,
                      SETTING_CONDITIONAL_WRITES) == CONDITIONAL_AUTO)
@@ -202,6 +205,17 @@ quorum_survivors(const struct coord *coord, const uint16_t *numbers,
 
     for (i = 0; i < count; i++)
         survivors += quorum_is_survivor(coord, numbers[i]);
+    return survivors;
+}
+
+uint32_t
+quorum_surviving_voters(const struct coord *coord, const struct ring_set *set)
+{
+    uint32_t survivors = 0;
+
+    for (uint32_t i = 0; i < set->member_count; i++)
+        survivors += ring_set_is_voter(set, i) &&
+                     quorum_is_survivor(coord, set->members[i]);
     return survivors;
 }
 

@@ -49,7 +49,7 @@ static bool
 lists_equal(const struct ring_list *a, const struct ring_list *b)
 {
     return a->hash == b->hash && a->count == b->count &&
-           a->pending == b->pending &&
+           a->pending == b->pending && a->is_spreading == b->is_spreading &&
            memcmp(a->owners, b->owners, a->count * sizeof(a->owners[0])) == 0;
 }
 
@@ -116,9 +116,11 @@ make_list(struct circle *circle, uint32_t slot, uint32_t token,
 }
 
 static void
-count_list(struct ring_map *map, const struct ring_list *list, uint32_t slots)
+count_list(struct ring_map *map, uint32_t slot)
 {
-    uint32_t i;
+    const struct ring_list *list = &map->lists[map->of_slot[slot]];
+    const struct ring_list *target = ring_map_target(map, slot);
+    uint32_t slots = map->runs[slot], i;
 
     for (i = 0; i < list->count; i++) {
         uint16_t index = circle_find(&map->circle, list->owners[i]);
@@ -127,8 +129,11 @@ count_list(struct ring_map *map, const struct ring_list *list, uint32_t slots)
         map->tallies[index].owned += slots;
         if (i == 0) map->tallies[index].first += slots;
     }
-    if (list->pending != RING_NOBODY)
-        map->tallies[circle_find(&map->circle, list->pending)].pending += slots;
+    for (i = 0; i < target->count; i++) {
+        if (ring_map_is_pending(map, slot, target->owners[i]))
+            map->tallies[circle_find(&map->circle, target->owners[i])]
+                .pending += slots;
+    }
 }
 
 /* Neighbouring slots mostly have the same list, so they are counted in runs. */
@@ -146,7 +151,7 @@ count_lists(struct ring_map *map)
         map->runs[slot] = continues ? (uint16_t)(map->runs[slot + 1] + 1) : 1;
     }
     for (slot = 0; slot < count; slot += map->runs[slot])
-        count_list(map, &map->lists[map->of_slot[slot]], map->runs[slot]);
+        count_list(map, slot);
 }
 
 void
@@ -164,6 +169,7 @@ ring_list_toward(const struct ring_list *current,
         break;
     }
     list->pending = RING_NOBODY;
+    list->is_spreading = false;
     for (i = target->count; i > 0; i--) {
         if (!ring_list_owns(current, target->owners[i - 1]))
             list->pending = target->owners[i - 1];
@@ -196,25 +202,49 @@ put_primary_first(const struct ring_map *map, uint32_t token,
     }
 }
 
-/* With `replicas auto`, surplus owners leave before any enters. Further owners
- * enter where their rack has the fewest, and last in the primary's rack: four
- * members can commit without two, but cannot elect. */
+/* Return true if the slot has at least three owners, and none is leaving. */
+static bool
+may_spread(const struct circle *circle, const struct ring_list *list)
+{
+    for (uint32_t i = 0; i < list->count; i++) {
+        uint16_t index = circle_find(circle, list->owners[i]);
+
+        if (index == CIRCLE_NONE || circle->members[index].tokens == 0)
+            return false;
+    }
+    return list->count >= RING_AUTO_COPIES;
+}
+
+/* R and W follow the longest list, so all slots spread in the same step. */
+static bool
+may_all_spread(const struct circle *circle, const struct ring_list *current)
+{
+    for (uint32_t slot = 0; slot < circle->slot_count; slot++) {
+        if (!may_spread(circle, &current[slot])) return false;
+    }
+    return true;
+}
+
+/* With `replicas auto`, surplus owners leave before any enters. Until a slot
+ * may spread, it takes its next owner from the rack where the fewest stay. */
 static void
 choose_pending(const struct ring_map *map, const struct ring_list *target,
-               struct ring_list *list)
+               bool all_spread, struct ring_list *list)
 {
+    bool grows = list->count < target->count;
+    bool waits = grows && !all_spread && may_spread(&map->circle, list);
     uint32_t least = UINT32_MAX;
 
-    if (list->count > target->count) list->pending = RING_NOBODY;
-    for (uint32_t i = 0; list->count < target->count && i < target->count;
-         i++) {
+    list->is_spreading = grows && all_spread;
+    if (waits || list->count > target->count) list->pending = RING_NOBODY;
+    for (uint32_t i = 0; grows && !waits && i < target->count; i++) {
         uint32_t risk = 0;
 
         if (ring_list_owns(list, target->owners[i])) continue;
-        for (uint32_t k = 0; k < list->count; k++) {
-            if (ring_map_share_rack(map, list->owners[k], target->owners[i]))
-                risk += k == 0 ? 3 : 2;
-        }
+        for (uint32_t k = 0; k < list->count; k++)
+            risk +=
+                ring_list_owns(target, list->owners[k]) &&
+                ring_map_share_rack(map, list->owners[k], target->owners[i]);
         if (risk >= least) continue;
         least = risk;
         list->pending = target->owners[i];
@@ -232,6 +262,8 @@ fill_lists(struct ring_map *map, const struct ring_list *current, bool is_auto)
     struct ring_list list = {.count = 0};
     struct circle_owners target = {.count = 0};
     uint16_t final = 0;
+    bool all_spread =
+        is_auto && current != NULL && may_all_spread(circle, current);
 
     finder.places =
         mem_must_zero(((size_t)finder.mask + 1) * sizeof(*finder.places));
@@ -254,7 +286,8 @@ fill_lists(struct ring_map *map, const struct ring_list *current, bool is_auto)
             map->of_slot[slot] = map->of_slot[slot - 1];
         } else if (current != NULL) {
             ring_list_toward(&current[slot], &map->lists[final], &list);
-            if (is_auto) choose_pending(map, &map->lists[final], &list);
+            if (is_auto)
+                choose_pending(map, &map->lists[final], all_spread, &list);
             map->of_slot[slot] = keep_list(map, &finder, &list);
         } else if (circle->joining_count > 0) {
             make_list(circle, slot, token, &target, &list);
@@ -379,6 +412,16 @@ ring_map_will_own(const struct ring_map *map, uint32_t slot, uint32_t number)
     return ring_list_owns(ring_map_target(map, slot), number);
 }
 
+bool
+ring_map_is_pending(const struct ring_map *map, uint32_t slot, uint32_t number)
+{
+    const struct ring_list *list = &map->lists[map->of_slot[slot]];
+
+    if (!list->is_spreading) return list->pending == number;
+    return ring_map_will_own(map, slot, number) &&
+           !ring_list_owns(list, number);
+}
+
 static bool
 has_rack_of(const struct circle *circle, const struct ring_list *list,
             uint32_t number)
@@ -419,7 +462,7 @@ ring_map_holders(const struct ring_map *map, const struct ring_list *list,
 
 /* A walk for stand-ins: on the stack, as all workers share the map. */
 struct search {
-    const struct circle *circle;
+    const struct ring_map *map;
     const struct ring_list *list;
     uint32_t slot, met, count, room;
     uint16_t *out;
@@ -429,7 +472,7 @@ struct search {
 static void
 consider(struct search *search, uint16_t index)
 {
-    const struct circle_member *member = &search->circle->members[index];
+    const struct circle_member *member = &search->map->circle.members[index];
     uint64_t bit = UINT64_C(1) << index % 64;
 
     if (search->seen[index / 64] & bit) return;
@@ -437,7 +480,7 @@ consider(struct search *search, uint16_t index)
     search->met++;
     if (member->group == CIRCLE_NONE) return;
     if (!circle_serves(member, search->slot)) return;
-    if (member->number == search->list->pending) return;
+    if (ring_map_is_pending(search->map, search->slot, member->number)) return;
     if (ring_list_owns(search->list, member->number)) return;
     if (search->count < search->room)
         search->out[search->count++] = member->number;
@@ -448,7 +491,7 @@ ring_map_standins(const struct ring_map *map, uint32_t slot, uint16_t *out,
                   uint32_t room)
 {
     const struct circle *circle = &map->circle;
-    struct search search = {.circle = circle,
+    struct search search = {.map = map,
                             .list = ring_map_list(map, slot),
                             .slot = slot,
                             .room = room,

@@ -78,9 +78,10 @@ ring_replicas_total(const struct ring_replicas *replicas)
 struct ring_list {
     uint16_t owners[RING_OWNERS_MAX]; /* node numbers; all serve the slot */
     uint8_t count;                    /* N_eff: min(N, members that serve it) */
-    uint16_t pending; /* node number of the newcomer, or RING_NOBODY */
-    uint32_t hash;    /* over owners and pending: two nodes that compute
-                       * another hash have other facts */
+    bool is_spreading; /* every target owner that it lacks is pending */
+    uint16_t pending;  /* node number of the newcomer, or RING_NOBODY */
+    uint32_t hash;     /* over owners and pending: two nodes that compute
+                        * another hash have other facts */
 };
 
 struct ring_map; /* immutable */
@@ -129,6 +130,9 @@ const struct ring_list *ring_map_target(const struct ring_map *map,
 uint32_t ring_map_run(const struct ring_map *map, uint32_t slot);
 bool ring_map_will_own(const struct ring_map *map, uint32_t slot,
                        uint32_t number);
+/* Return true if the node is being filled to become an owner of the slot. */
+bool ring_map_is_pending(const struct ring_map *map, uint32_t slot,
+                         uint32_t number);
 void ring_map_free(struct ring_map *map); /* NULL is fine */
 
 /* Borrowed until the map is freed. */

@@ -62,7 +62,9 @@ find_candidates(const struct ring_set *set, const struct ring_map *map,
     uint32_t present = 0, at_home = 0;
 
     for (uint32_t i = 0; i < set->member_count; i++) {
-        if (!ring_map_has_member(map, set->members[i])) continue;
+        if (!ring_map_has_member(map, set->members[i]) ||
+            !ring_set_is_voter(set, i))
+            continue;
         present |= 1u << i;
         if (home_dc != 0 && ring_map_dc(map, set->members[i]) == home_dc)
             at_home |= 1u << i;

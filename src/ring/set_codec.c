@@ -26,7 +26,8 @@ ring_sets_encode(const struct ring_sets *table, struct buf *out)
 
         wire_put_varint(out, set->member_count);
         wire_put_varint(out, set->quorum);
-        wire_put_varint(out, set->preferred);
+        wire_put_varint(out, (uint64_t)set->learners * RING_OWNERS_MAX +
+                                 set->preferred);
         for (uint32_t j = 0; j < set->member_count; j++)
             wire_put_varint(out, set->members[j]);
     }
@@ -52,11 +53,16 @@ read_in_range(struct wire_reader *reader, uint64_t low, uint64_t high)
 static void
 read_set(struct wire_reader *reader, struct ring_set *set)
 {
-    uint64_t number = RING_NOBODY;
+    uint64_t number = RING_NOBODY, roles, everyone;
 
     set->member_count = (uint8_t)read_in_range(reader, 1, RING_OWNERS_MAX);
-    set->quorum = (uint8_t)read_in_range(reader, 1, set->member_count / 2U + 1);
-    set->preferred = (uint8_t)read_in_range(reader, 0, set->member_count - 1u);
+    everyone = (1U << set->member_count) - 1;
+    set->quorum = (uint8_t)read_in_range(reader, 1, RING_OWNERS_MAX);
+    roles = read_in_range(reader, 0, everyone * RING_OWNERS_MAX - 1);
+    set->learners = (uint8_t)(roles / RING_OWNERS_MAX);
+    set->preferred = (uint8_t)(roles % RING_OWNERS_MAX);
+    reader->is_bad |= set->preferred >= set->member_count ||
+                      set->quorum > ring_set_voters(set) / 2 + 1;
     for (uint32_t i = 0; i < set->member_count; i++) {
         number = read_in_range(reader, number + 1, RING_NUMBERS - 1);
         set->members[i] = (uint16_t)number;

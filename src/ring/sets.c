@@ -21,10 +21,11 @@ struct group {
 /* Compared as bytes, so it has no padding. */
 struct description {
     struct group group;
-    uint16_t quorum;
+    uint16_t quorum, learners;
     /* In a split: the previous set, and the members that the slot will keep. */
     uint16_t origin;
     struct group kept;
+    uint16_t kept_learners;
 };
 
 enum step {
@@ -95,8 +96,10 @@ wanted_members(const struct ring_sets *table, const struct ring_map *map,
     const struct ring_list *list = ring_map_list(map, slot);
     struct group group = {.count = 0};
 
-    if (list->pending != RING_NOBODY && table != NULL)
+    if (list->pending != RING_NOBODY && table != NULL) {
         add_member(&group, list->pending);
+        if (list->is_spreading) list = ring_map_target(map, slot);
+    }
     for (uint32_t leaving = 0; leaving < 2; leaving++) {
         for (uint32_t i = 0; i < list->count; i++) {
             if (ring_map_has_member(map, list->owners[i]) &&
@@ -124,6 +127,18 @@ kept_members(const struct group *present, const struct group *wanted)
     return kept.count > 0 ? kept : *present;
 }
 
+/* Return a bit for each member that a spreading slot is to gain. As voters,
+ * they would raise the quorums before they can help to meet them. */
+static uint16_t
+find_learners(const struct group *group, const struct ring_list *list)
+{
+    uint32_t learners = 0;
+
+    for (uint32_t i = 0; list->is_spreading && i < group->count; i++)
+        learners |= (uint32_t)!ring_list_owns(list, group->members[i]) << i;
+    return learners == (1U << group->count) - 1 ? 0 : (uint16_t)learners;
+}
+
 /* The first later slot that may differ in its owners or its set. */
 static uint32_t
 run_end(const struct ring_sets *table, const struct ring_map *map,
@@ -141,7 +156,7 @@ run_end(const struct ring_sets *table, const struct ring_map *map,
 static enum step
 choose_step(const struct ring_sets *previous, const struct ring_map *map)
 {
-    struct group *kept_by_set =
+    struct description *kept_by_set =
         mem_must_zero(previous->count * sizeof(*kept_by_set));
     bool is_mixed = false, drops = false, adds = false;
 
@@ -150,12 +165,16 @@ choose_step(const struct ring_sets *previous, const struct ring_map *map)
         struct group present = present_members(previous, slot);
         struct group wanted = wanted_members(previous, map, slot);
         struct group kept = kept_members(&present, &wanted);
-        struct group *of_set = &kept_by_set[previous->of_slot[slot]];
+        struct description *of_set = &kept_by_set[previous->of_slot[slot]];
+        uint16_t learners = find_learners(&kept, ring_map_list(map, slot));
 
-        is_mixed |= of_set->count > 0 && !is_same_group(of_set, &kept);
+        is_mixed |=
+            of_set->kept.count > 0 && (!is_same_group(&of_set->kept, &kept) ||
+                                       of_set->kept_learners != learners);
         drops |= !is_same_group(&kept, &present);
         adds |= !is_same_group(&kept, &wanted);
-        *of_set = kept;
+        of_set->kept = kept;
+        of_set->kept_learners = learners;
     }
     mem_free(kept_by_set);
     if (is_mixed) return STEP_SORT;
@@ -171,17 +190,26 @@ describe(const struct ring_sets *previous, const struct ring_map *map,
     struct group wanted = wanted_members(previous, map, slot);
     struct group kept =
         previous != NULL ? kept_members(&present, &wanted) : wanted;
+    const struct ring_list *list = ring_map_list(map, slot);
     struct description next = {.group = step == STEP_MERGE ? kept : present};
+    uint32_t voters;
 
-    next.quorum = (uint16_t)min_u64(write_quorum, next.group.count / 2U + 1);
+    next.learners = find_learners(&next.group, list);
+    voters = next.group.count - (uint32_t)__builtin_popcount(next.learners);
+    next.quorum = (uint16_t)min_u64(write_quorum, voters / 2 + 1);
     if (step == STEP_MERGE) return next;
-    /* A member that is about to be dropped may have no copy either. */
-    if (step == STEP_SORT)
-        next.quorum = ring_sets_of_slot(previous, slot)->quorum;
     next.origin = previous->of_slot[slot];
     next.kept = kept;
-    for (uint32_t i = 0; step == STEP_ADD && i < wanted.count; i++)
+    next.kept_learners = find_learners(&kept, list);
+    if (step == STEP_SORT) {
+        /* A member that is about to be dropped may have no copy either. */
+        next.quorum = ring_sets_of_slot(previous, slot)->quorum;
+        next.learners = ring_sets_of_slot(previous, slot)->learners;
+        return next;
+    }
+    for (uint32_t i = 0; i < wanted.count; i++)
         add_member(&next.group, wanted.members[i]);
+    next.learners = find_learners(&next.group, list);
     return next;
 }
 
@@ -226,6 +254,7 @@ group_slots(const struct description *of_slot, uint32_t slot_count)
         memcpy(set->members, all[i].group.members, sizeof(set->members));
         set->member_count = (uint8_t)all[i].group.count;
         set->quorum = (uint8_t)all[i].quorum;
+        set->learners = (uint8_t)all[i].learners;
         set->preferred = PRIMARY_UNCHOSEN;
     }
     for (uint32_t slot = 0; slot < slot_count; slot++) {
@@ -259,7 +288,7 @@ adopt_planned_primaries(struct ring_sets *table, const struct ring_map *map)
          slot = run_end(table, map, slot)) {
         const struct ring_list *target = ring_map_target(map, slot);
         struct ring_set *set = &table->sets[table->of_slot[slot]];
-        bool has_arrived = set->member_count == target->count;
+        bool has_arrived = ring_set_voters(set) == target->count;
 
         for (uint32_t i = 0; i < set->member_count; i++)
             has_arrived &= ring_list_owns(target, set->members[i]);
@@ -280,7 +309,7 @@ is_unchanged(const struct ring_sets *table, const struct ring_sets *previous)
         const struct ring_set *set = ring_sets_of_slot(table, slot);
         const struct ring_set *old = ring_sets_of_slot(previous, slot);
 
-        if (set->quorum != old->quorum ||
+        if (set->quorum != old->quorum || set->learners != old->learners ||
             memcmp(set->members, old->members, sizeof(set->members)) != 0)
             return false;
     }

@@ -12,7 +12,7 @@
 
 enum {
     /* The limit of an encoded table: a header, and one set and run per slot. */
-    RING_SETS_BYTES_MAX = 22 + SLOT_COUNT * (19 + 6),
+    RING_SETS_BYTES_MAX = 22 + SLOT_COUNT * (20 + 6),
     RING_SET_INDEX_BITS = 14,
 };
 
@@ -20,7 +20,8 @@ struct ring_set {
     uint64_t id; /* the table's epoch and the set's index; never 0 */
     uint16_t members[RING_OWNERS_MAX]; /* node numbers, ascending, then 0 */
     uint8_t member_count;
-    uint8_t quorum;    /* members that commit an entry */
+    uint8_t learners;  /* a bit for each member that counts in no quorum */
+    uint8_t quorum;    /* voters that commit an entry */
     uint8_t preferred; /* the preferred primary, as an index into members */
     uint32_t slot_count;
 };
@@ -77,6 +78,39 @@ static inline uint32_t
 ring_set_index(uint64_t id)
 {
     return id & ((1U << RING_SET_INDEX_BITS) - 1);
+}
+
+static inline bool
+ring_set_is_voter(const struct ring_set *set, uint32_t index)
+{
+    return !(set->learners >> index & 1);
+}
+
+static inline uint32_t
+ring_set_voters(const struct ring_set *set)
+{
+    if (LIKELY(set->learners == 0)) return set->member_count;
+    return set->member_count - (uint32_t)__builtin_popcount(set->learners);
+}
+
+/* The number of voters that meets every commit quorum. */
+static inline uint32_t
+ring_set_overlap(const struct ring_set *set)
+{
+    return ring_set_voters(set) - set->quorum + 1;
+}
+
+/* Return the voters that stand for so many of a slot's owners. Learners become
+ * owners one generation before they vote. */
+static inline uint32_t
+ring_set_copies(const struct ring_set *set, const struct ring_list *list,
+                uint32_t copies)
+{
+    uint32_t voters = ring_set_voters(set);
+
+    if (LIKELY(set->learners == 0)) return copies;
+    return (uint32_t)min_u64(
+        copies, copies > list->count / 2U + 1 ? voters : voters / 2 + 1);
 }
 
 /* Return NULL if the table is NULL or has no such set. */

@@ -12,6 +12,15 @@ rules_of(const struct topology_input *input)
         .home_dc = input->home_dc};
 }
 
+static bool
+has_learners(const struct ring_sets *sets)
+{
+    for (uint32_t i = 0; i < sets->count; i++) {
+        if (sets->sets[i].learners != 0) return true;
+    }
+    return false;
+}
+
 bool
 generations_are_changing(const struct members *members,
                          const struct topology_input *input)
@@ -21,6 +30,7 @@ generations_are_changing(const struct members *members,
 
     return layout != NULL && layout->sets != NULL &&
            (layout->current != NULL || layout->sets_before != NULL ||
+            has_learners(layout->sets) ||
             layout->sets->rules.write_quorum != rules.write_quorum ||
             layout->sets->rules.home_dc != rules.home_dc);
 }
@@ -74,10 +84,11 @@ has_live_quorums(const struct members *members, const struct layout *layout,
 {
     for (uint32_t i = 0; i < sets->count; i++) {
         const struct ring_set *set = &sets->sets[i];
-        uint32_t voters = are_new ? set->member_count - set->quorum + 1U : 0;
+        uint32_t voters = are_new ? ring_set_overlap(set) : 0;
         uint32_t remaining = 0, live = 0;
 
         for (uint32_t j = 0; j < set->member_count; j++) {
+            if (!ring_set_is_voter(set, j)) continue;
             remaining += !layout_is_removed(layout, set->members[j]);
             live += plan_is_up(members, set->members[j]);
         }

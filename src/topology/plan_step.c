@@ -56,6 +56,20 @@ has_live_majority(const struct layout *layout, const struct ring_list *list,
     return lead > 0 || !has_down;
 }
 
+static bool
+are_pending_up(const struct members *members, const struct ring_map *map,
+               uint32_t slot)
+{
+    const struct ring_list *target = ring_map_target(map, slot);
+
+    for (uint32_t i = 0; i < target->count; i++) {
+        if (ring_map_is_pending(map, slot, target->owners[i]) &&
+            !plan_is_up(members, target->owners[i]))
+            return false;
+    }
+    return true;
+}
+
 struct layout *
 plan_step(const struct members *members, const uint8_t *progress)
 {
@@ -76,8 +90,8 @@ plan_step(const struct members *members, const uint8_t *progress)
         const struct ring_list *now = ring_map_list(map, i);
         const struct ring_list *target = ring_map_target(map, i);
 
-        if (now->pending != RING_NOBODY && !plan_is_up(members, now->pending))
-            is_ready = false;
+        if (now->pending != RING_NOBODY)
+            is_ready &= are_pending_up(members, map, i);
         has_arrived &= ring_list_same_owners(now, target);
         if (i > 0 && ring_map_run(map, i - 1) > 1) {
             next->current[i] = next->current[i - 1];

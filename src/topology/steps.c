@@ -63,8 +63,12 @@ steps_next(const struct layout *layout, const struct ring_list *now,
 {
     struct ring_list next = *now;
     uint32_t surplus = now->count, best = 0, i;
+    uint32_t enough = target->count;
 
-    for (i = 0; i < now->count && now->count >= target->count; i++) {
+    if (now->is_spreading) return *target;
+    if (layout->replicas.is_auto)
+        enough = (uint32_t)min_u64(enough, RING_AUTO_COPIES);
+    for (i = 0; i < now->count && now->count >= enough; i++) {
         uint32_t rank;
 
         if (ring_list_owns(target, now->owners[i])) continue;

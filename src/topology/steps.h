@@ -17,7 +17,7 @@ struct ring_list steps_divide(const struct layout *layout,
                               const struct ring_list *now,
                               const struct ring_list *target,
                               const bool *is_down);
-/* Add the pending owner, and drop at most one that the target lacks. */
+/* Add the pending owners, and drop at most one that the target lacks. */
 struct ring_list steps_next(const struct layout *layout,
                             const struct ring_list *now,
                             const struct ring_list *target);

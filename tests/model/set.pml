@@ -19,6 +19,9 @@
 #ifndef Q
 #define Q 2 /* commit quorum */
 #endif
+#ifndef VOTERS
+#define VOTERS N /* the other owners are learners */
+#endif
 #ifndef TENURES
 #define TENURES 3
 #endif
@@ -43,7 +46,7 @@
 #define THREADS 0 /* other steps come between a write's admission and entry */
 #endif
 
-#define ELECTION (N - Q + 1) /* also the read quorum */
+#define ELECTION (VOTERS - Q + 1) /* also the read quorum */
 #define LENGTH (TENURES + REQUESTS + 1)
 #define NOBODY N
 
@@ -52,7 +55,17 @@
 #define DEL 2
 
 #define BIT(n) (1 << (n))
-#define COUNT(m) ((m & 1) + (m >> 1 & 1) + (m >> 2 & 1) + (m >> 3 & 1))
+#define BITS(m) ((m & 1) + (m >> 1 & 1) + (m >> 2 & 1) + (m >> 3 & 1))
+#ifdef LEARNER_VOTES
+#define COUNT(m) BITS(m)
+#else
+#define COUNT(m) BITS((m & (BIT(VOTERS) - 1)))
+#endif
+#ifdef LEARNER_COMMITS
+#define COMMITTERS N
+#else
+#define COMMITTERS VOTERS
+#endif
 
 /* An entry is tenure * 4 + request. Indexes start at 1. */
 #define ENTRY(t, i) logs[(t) * (LENGTH + 1) + (i)]
@@ -114,7 +127,7 @@ inline acknowledge(t, n)
     :: else
     fi;
     whole = 0;
-    for (k : 0 .. N - 1) {
+    for (k : 0 .. COMMITTERS - 1) {
         whole = whole + (ACK(t, k) >= INDEX(position[n]))
     }
     if

@@ -71,15 +71,17 @@ reaches_all(struct sim *sim, const struct network *network, uint32_t node,
 {
     for (uint32_t i = 0; table != NULL && i < table->count; i++) {
         const struct ring_set *set = &table->sets[i];
-        uint32_t electors = ring_view_overlap(set->member_count, set->quorum);
+        uint32_t electors = ring_set_overlap(set);
         uint32_t members = 0;
 
         for (uint32_t left = network->in_sync & network->links[node]; left != 0;
              left &= left - 1) {
             uint32_t other = (uint32_t)__builtin_ctz(left);
             uint32_t number = members_self_number(sim_members(sim, other));
+            int index = ring_set_member_index(set, number);
 
-            if (ring_set_member_index(set, number) >= 0) members |= 1U << other;
+            if (index >= 0 && ring_set_is_voter(set, (uint32_t)index))
+                members |= 1U << other;
         }
         if (!has_clique(network, members,
                         (uint32_t)max_u64(set->quorum, electors)))

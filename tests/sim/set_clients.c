@@ -29,8 +29,8 @@ begin_read(struct owner *node, struct reader *reader)
     const struct rset_options *options = &node->world->options;
 
     reader->state = READ_ASKING;
-    reader->read =
-        rset_begin_read(node->set, options->owners - options->quorum + 1);
+    reader->read = rset_begin_read(node->set, world_voters(node->world) -
+                                                  options->quorum + 1);
 }
 
 void

@@ -191,4 +191,11 @@ void check_owner(struct owner *node);
 /* The running owners have a primary and equal copies, and no client waits. */
 void check_converged(struct world *world);
 
+static inline uint32_t
+world_voters(const struct world *world)
+{
+    return world->options.owners -
+           (uint32_t)__builtin_popcount(world->options.learners);
+}
+
 #endif

@@ -31,7 +31,7 @@ early_reply_send(struct coord *coord, struct op *op,
 
     if (!needs_only_commit(op, local)) return;
     member = ring_set_member_index(local->set, coord_link_of(link)->number);
-    if (member < 0) return;
+    if (member < 0 || !ring_set_is_voter(local->set, (uint32_t)member)) return;
     follower = rset_follower(local->log, (uint32_t)member);
     info = rset_info(local->log);
     /* The other follower may commit it long before a lagging one has it. */

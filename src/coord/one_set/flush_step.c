@@ -166,7 +166,8 @@ leads_a_quorum(const struct coord *coord, const struct local_set *local)
     uint32_t usable = 0;
 
     for (uint32_t i = 0; i < local->set->member_count; i++)
-        usable += coord_link_is_usable(coord, local->set->members[i]);
+        usable += ring_set_is_voter(local->set, i) &&
+                  coord_link_is_usable(coord, local->set->members[i]);
     return usable >= local->set->quorum &&
            rset_info(local->log).is_established &&
            rset_outage(local->log).acting == RSET_NO_OWNER;

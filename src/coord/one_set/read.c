@@ -29,7 +29,8 @@ count_usable(const struct coord *coord, const struct ring_set *set,
     uint32_t usable = 0;
 
     for (uint32_t i = 0; i < set->member_count && usable < most; i++)
-        usable += coord_link_is_usable(coord, set->members[i]);
+        usable += ring_set_is_voter(set, i) &&
+                  coord_link_is_usable(coord, set->members[i]);
     return usable;
 }
 
@@ -46,8 +47,10 @@ plan_read(const struct execution *exec, const struct local_set *local,
     uint32_t r = ring_view_cap(exec->quorum.r, list);
     uint32_t least =
         ring_view_overlap(list->count, ring_view_w(exec->coord->view, list));
-    uint32_t overlap = ring_view_overlap(set->member_count, set->quorum);
-    struct read_plan plan = {.copies = (uint32_t)min_u64(r, set->member_count)};
+    uint32_t overlap = ring_set_overlap(set);
+    struct read_plan plan = {
+        .copies = (uint32_t)min_u64(ring_set_copies(set, list, r),
+                                    set->member_count)};
 
     if (r < least) {
         plan.is_local = r == 1;
@@ -252,6 +255,12 @@ can_serve(const struct coord *coord, const struct op *op,
         (plan.may_be_stale && info->position.index < local->shown_index))
         return false;
     if (info->primary == RSET_NO_OWNER) return plan.is_local;
+    /* The next generation's writes do not wait for a member that leaves. */
+    if (plan.may_be_stale &&
+        !ring_list_owns(
+            ring_map_list(ring_view_map(coord->view), op->touched->slot),
+            coord_self(coord)))
+        return false;
     if (!info->holds_tenure &&
         (info->may_lag || (!op_is_batch(op) && !set_locks_allow(local, call))))
         return false;
@@ -267,8 +276,7 @@ has_lease(const struct coord *coord, const struct op *op,
 {
     const struct ring_set *set = local->set;
 
-    if (plan.is_of_tenure)
-        plan.copies = ring_view_overlap(set->member_count, set->quorum);
+    if (plan.is_of_tenure) plan.copies = ring_set_overlap(set);
     return plan.copies > 1 && op->set.stage != STAGE_CONFIRMED &&
            quorum_allows_lease(coord, call) &&
            read_leases_use(local, plan.copies, count_commands(op, call));

@@ -89,7 +89,8 @@ scope_in(const struct execution *exec, const struct local_set *local,
         group_members(exec->coord, set->members, set->member_count,
                       owners_of(exec->coord, slot));
 
-    scope.copies = copies;
+    scope.copies =
+        (uint8_t)ring_set_copies(set, owners_of(exec->coord, slot), copies);
     if (exec->quorum.scope == SCOPE_EACH) return scope;
     for (uint32_t i = 0; i < scope.group_count; i++) {
         if (scope.groups[i] >> local->self & 1)

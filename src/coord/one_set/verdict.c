@@ -160,17 +160,15 @@ verdict_lacks_members(const struct coord *coord, const struct set_route *route,
                       uint32_t needed)
 {
     const struct ring_set *set = &route->set;
-    uint32_t survivors =
-        quorum_survivors(coord, set->members, set->member_count);
+    uint32_t survivors = quorum_surviving_voters(coord, set);
     uint32_t reliable = 0, doubted;
 
     if (survivors < needed) return true;
-    if (survivors == set->member_count || route->acting == RING_NOBODY)
+    if (survivors == ring_set_voters(set) || route->acting == RING_NOBODY)
         return false;
-    doubted = doubted_members(coord, set);
+    doubted = doubted_members(coord, set) | set->learners;
     for (uint32_t i = 0; i < set->member_count; i++)
         reliable +=
             !(doubted >> i & 1) && quorum_is_survivor(coord, set->members[i]);
-    return reliable <
-           min_u64(needed, ring_view_overlap(set->member_count, set->quorum));
+    return reliable < min_u64(needed, ring_set_overlap(set));
 }

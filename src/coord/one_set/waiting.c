@@ -106,8 +106,7 @@ is_in_unnoticed_outage(const struct coord *coord, const struct op *op,
         return false;
     return op->set.stage == STAGE_COMMITTING
                ? info->commit < op->set.ticket.index
-               : op->set.read.copies <=
-                     ring_view_overlap(set->member_count, set->quorum);
+               : op->set.read.copies <= ring_set_overlap(set);
 }
 
 /* Return true for a write of the present tenure that needs no excuse yet. */

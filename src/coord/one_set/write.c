@@ -263,6 +263,7 @@ copies_needed(const struct execution *exec, const struct ring_set *set,
     const struct ring_list *list = ring_map_list(ring_view_map(view), slot);
     uint32_t w = ring_view_cap(exec->quorum.w, list);
 
+    if (UNLIKELY(set->learners != 0)) return ring_set_copies(set, list, w);
     if (LIKELY(w < list->count) || view->auto_copies == 0 ||
         ring_view_as_set(view, exec->quorum.w) < RING_AUTO_COPIES)
         return w;
@@ -285,7 +286,8 @@ count_copies(struct execution *exec, const struct local_set *local)
     exec->op->set.copies = (uint8_t)w;
     if (w <= set->quorum) return true;
     for (uint32_t i = 0; i < set->member_count; i++) {
-        usable += coord_link_is_usable(exec->coord, set->members[i]) &&
+        usable += ring_set_is_voter(set, i) &&
+                  coord_link_is_usable(exec->coord, set->members[i]) &&
                   rset_follower(local->log, i).keeps_up;
     }
     if (usable >= w) return true;

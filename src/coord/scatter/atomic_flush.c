@@ -48,8 +48,7 @@ readiness_of(const struct coord *coord, uint64_t id, uint32_t w)
     if (route.acting != RING_NOBODY && usable >= w) return FORKED;
     if (usable >= max_u64(w, route.set.quorum)) return READY;
     if (route.is_waiting) return UNREACHABLE;
-    return quorum_survivors(coord, route.set.members, route.set.member_count) <
-                   route.set.quorum
+    return quorum_surviving_voters(coord, &route.set) < route.set.quorum
                ? LOST
                : UNREACHABLE;
 }

@@ -71,8 +71,7 @@ begin_reads(struct sets *sets, uint64_t epoch)
 
         await->reads[await->count] = (struct set_read){
             set->id, local->run,
-            rset_begin_read(local->log,
-                            ring_view_overlap(set->member_count, set->quorum))};
+            rset_begin_read(local->log, ring_set_overlap(set))};
     }
     sets_note_read(sets);
     return await;

@@ -84,8 +84,8 @@ check_slots(const struct ring *ring, const uint8_t *peers,
         bool is_owner = ring_list_owns(list, self);
 
         lost += is_owner && !keeps_quorum(ring, peers, list, &absent);
-        moving +=
-            is_owner ? list->pending != RING_NOBODY : list->pending == self;
+        moving += is_owner ? list->pending != RING_NOBODY
+                           : ring_map_is_pending(map, slot, self);
     }
     if (absent != RING_NOBODY)
         (void)snprintf(text, sizeof(text),

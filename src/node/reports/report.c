@@ -107,7 +107,12 @@ count_shares(struct report *report)
         }
         if (list->count > 0) report->shares[list->owners[0]].first += run;
         if (list->pending != RING_NOBODY) {
-            report->shares[list->pending].pending += run;
+            const struct ring_list *target = ring_map_target(report->map, slot);
+
+            for (i = 0; i < target->count; i++) {
+                if (ring_map_is_pending(report->map, slot, target->owners[i]))
+                    report->shares[target->owners[i]].pending += run;
+            }
             report->pending_slots += run;
         }
         if (there < report->least) report->least = there;

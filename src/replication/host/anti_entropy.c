@@ -172,7 +172,8 @@ end_step(struct local_set *local)
     struct comparison *comparison = &local->comparison;
 
     repair_outvoted(local);
-    if (size_of(comparison->answered) >= local->set->quorum ||
+    if (size_of(comparison->answered & ~local->set->learners) >=
+            local->set->quorum ||
         size_of(comparison->answered | local->removed) ==
             local->set->member_count)
         comparison->confirmed_ms = comparison->asked_wall_ms;

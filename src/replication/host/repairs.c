@@ -18,6 +18,7 @@ is_urgent(const struct local_set *local, uint32_t follower)
         int member = ring_set_member_index(local->set, sets->peers[i].node);
 
         others += member >= 0 && (uint32_t)member != follower &&
+                  ring_set_is_voter(local->set, (uint32_t)member) &&
                   sets->peers[i].is_reachable;
     }
     return others < local->set->quorum || sets->is_stopping ||

@@ -416,10 +416,10 @@ is_superfluous(const struct sets *sets, const struct set_view *view,
                const struct ring_map *map)
 {
     for (uint32_t i = 0; i < view->local->set->slot_count; i++) {
-        const struct ring_list *list =
-            ring_map_list(map, view->local->slots[i]);
+        uint32_t slot = view->local->slots[i];
 
-        if (list->pending == sets->self || ring_list_owns(list, sets->self))
+        if (ring_map_is_pending(map, slot, sets->self) ||
+            ring_list_owns(ring_map_list(map, slot), sets->self))
             return false;
     }
     return view->established_ms != 0;

@@ -38,7 +38,8 @@ copies_of(const struct rset *set, uint64_t index)
     uint32_t copies = 0;
 
     for (uint32_t i = 0; i < set->options.owners; i++)
-        copies += cap_by_holders(set, i, acknowledged(set, i)) >= index;
+        copies += set_is_voter(set, i) &&
+                  cap_by_holders(set, i, acknowledged(set, i)) >= index;
     return copies;
 }
 
@@ -48,7 +49,7 @@ quorum_index(const struct rset *set, bool heeds_holders)
     uint64_t indexes[RING_OWNERS_MAX], best = 0;
 
     for (uint32_t i = 0; i < set->options.owners; i++) {
-        indexes[i] = acknowledged(set, i);
+        indexes[i] = set_is_voter(set, i) ? acknowledged(set, i) : 0;
         if (heeds_holders) indexes[i] = cap_by_holders(set, i, indexes[i]);
     }
     for (uint32_t i = 0; i < set->options.owners; i++) {

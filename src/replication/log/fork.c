@@ -25,7 +25,7 @@ set_fork_able_owners(const struct rset *set)
             set_copy_continues(set, owner->status.position))
             able |= 1U << i;
     }
-    return able;
+    return able & ~set->options.learners;
 }
 
 static bool
@@ -73,7 +73,7 @@ rset_outage(const struct rset *set)
         outage.awaits_owner |=
             set->owners[i].is_reachable && !set->owners[i].is_heard;
         if (!is_present(&set->owners[i])) continue;
-        losses += status->may_have_lost;
+        losses += set_is_voter(set, i) && status->may_have_lost;
         if (outage.acting == RSET_NO_OWNER ||
             acts_before(status, &set->owners[outage.acting].status))
             outage.acting = i;

@@ -34,7 +34,9 @@ extend_to(int64_t *until_ms, int64_t at_ms)
 void
 rset_lease_allow(struct rset *set, uint32_t owners)
 {
-    set->leases.allowed = owners & ~(1U << set->options.self);
+    if (!set_is_voter(set, set->options.self)) return;
+    set->leases.allowed =
+        owners & ~set->options.learners & ~(1U << set->options.self);
 }
 
 void

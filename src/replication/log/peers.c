@@ -54,7 +54,8 @@ infers_commit(const struct rset *set, const struct set_owner *follower)
 {
     const struct set_status *own = set->own, *status = &follower->status;
 
-    return set->options.quorum <= 2 && !status->lease.needs_commits &&
+    return set->options.quorum <= 2 && set->options.learners == 0 &&
+           !status->lease.needs_commits &&
            follower->told.synced.tenure == own->promise &&
            follower->told.synced.index >= own->commit &&
            follower->stream.state == STREAM_ENTRIES &&

@@ -10,7 +10,7 @@ rset_begin_read(struct rset *set, uint32_t copies)
     ASSERT(copies >= 1 && copies <= set->options.owners);
     return (struct rset_read){
         .round = ++set->round,
-        .copies = (uint32_t)min_u64(copies, set_remaining(set))};
+        .copies = (uint32_t)min_u64(copies, set_remaining_voters(set))};
 }
 
 static bool
@@ -28,7 +28,7 @@ able_owners(const struct rset *set)
         if (set->owners[i].is_reachable && can_answer(&set->owners[i]))
             able |= 1U << i;
     }
-    return able;
+    return able & ~set->options.learners;
 }
 
 /* Return up to `count` of the `candidates`, the primary first. */
@@ -71,7 +71,7 @@ ask(struct rset *set, const struct rset_read *read)
         asked |= pick(set, able & ~asked & scope->groups[group],
                       set_scope_lacks(set, scope, group, asked, able));
     }
-    count = set_mask_count(asked);
+    count = set_count_voters(set, asked);
     if (count < read->copies)
         asked |= pick(set, able & ~asked, read->copies - count);
     for (asked &= ~self; asked != 0; asked &= asked - 1) {
@@ -92,7 +92,7 @@ confirm(struct rset *set, struct rset_read *read)
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_owner *owner = &set->owners[i];
 
-        if (!can_answer(owner) ||
+        if (!can_answer(owner) || !set_is_voter(set, i) ||
             (i != set->options.self && owner->status.echo < read->round))
             continue;
         answers++;

@@ -106,7 +106,10 @@ rset_new(const struct rset_options *options)
 
     ASSERT(options->owners <= RING_OWNERS_MAX);
     ASSERT(options->self < options->owners && options->run > 0);
-    ASSERT(options->quorum >= 1 && options->quorum <= options->owners / 2 + 1);
+    ASSERT(options->learners < (1U << options->owners) - 1);
+    ASSERT(options->quorum >= 1 &&
+           options->quorum <=
+               (options->owners - set_mask_count(options->learners)) / 2 + 1);
     set = mem_must_zero(sizeof(*set) + options->owners * sizeof(*self));
     set->options = *options;
     self = &set->owners[options->self];
@@ -280,7 +283,8 @@ rset_reachable(struct rset *set, uint32_t owner, bool is_reachable)
     advance(set);
 }
 
-/* With fewer owners left than the commit quorum, all of them commit. */
+/* With fewer voters left than the commit quorum, all of them commit. With none,
+ * the learners take their place. */
 void
 rset_remove(struct rset *set, uint32_t owner)
 {
@@ -293,10 +297,15 @@ rset_remove(struct rset *set, uint32_t owner)
                    .is_damaged = true},
     };
     /* Removed owners may hold leases from each other. */
-    if (set_remaining(set) < set->options.quorum && set->leases.allowed != 0)
+    if (set_remaining_voters(set) < set->options.quorum &&
+        set->leases.allowed != 0)
         rset_lease_recall(set, set_lease_now_ms(set));
     set->options.quorum =
-        (uint32_t)min_u64(set->options.quorum, set_remaining(set));
+        (uint32_t)min_u64(set->options.quorum, set_remaining_voters(set));
+    if (set->options.quorum == 0) {
+        set->options.learners = 0;
+        set->options.quorum = set_remaining(set);
+    }
     advance(set);
 }
 

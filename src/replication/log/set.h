@@ -84,7 +84,8 @@ struct rset_options {
     const struct rset_host *host;
     void *context;
     uint32_t owners;
-    uint32_t quorum; /* owners that commit an entry; at most a majority */
+    uint32_t quorum;   /* voters that commit an entry; at most a majority */
+    uint32_t learners; /* a bit for each owner that counts in no quorum */
     uint32_t self;
     uint64_t run;        /* greater than for any earlier rset_new() here */
     size_t backlog_max;  /* bytes of entries kept for followers */
@@ -391,7 +392,7 @@ struct rset_info {
     struct position seal; /* zero if the log has none */
     bool may_have_lost;
     bool is_repairing;
-    bool may_lag;  /* entries may be held back from it, or deferred */
+    bool may_lag;  /* it is a learner, or its entries may be delayed */
     bool is_whole; /* a prefix of the log, with all that it has acknowledged */
     uint64_t repairs;
     /* If not 0, others know this later run of ours and ignore us. The host must

@@ -121,6 +121,12 @@ set_is_removed(const struct rset *set, uint32_t owner)
     return set->removed >> owner & 1;
 }
 
+static inline bool
+set_is_voter(const struct rset *set, uint32_t owner)
+{
+    return !(set->options.learners >> owner & 1);
+}
+
 /* Return true if a primary keeps its role only for the writes that execute. */
 static inline bool
 set_is_deposed(const struct rset *set)
@@ -132,12 +138,14 @@ set_is_deposed(const struct rset *set)
     return false;
 }
 
-/* Return true at a follower whose entries may be held back or deferred. */
+/* Return true at a follower whose entries may be held back or deferred, or for
+ * which no write waits. */
 static inline bool
 set_may_lag(const struct rset *set)
 {
     return (set->own->disk != RSET_DISK_FREE || set->own->has_declined ||
-            set->pace != PACE_IN_STEP) &&
+            set->pace != PACE_IN_STEP ||
+            !set_is_voter(set, set->options.self)) &&
            set->own->role != SET_PRIMARY;
 }
 
@@ -157,11 +165,25 @@ set_remaining(const struct rset *set)
     return set->options.owners - set_mask_count(set->removed);
 }
 
-/* The owners that meet every commit quorum. */
+static inline uint32_t
+set_count_voters(const struct rset *set, uint32_t owners)
+{
+    return set_mask_count(owners & ~set->options.learners);
+}
+
+static inline uint32_t
+set_remaining_voters(const struct rset *set)
+{
+    return set->options.owners -
+           set_mask_count(set->removed | set->options.learners);
+}
+
+/* The voters that meet every commit quorum. */
 static inline uint32_t
 set_election_quorum(const struct rset *set)
 {
-    return set->options.owners - set->options.quorum + 1;
+    return set->options.owners - set_mask_count(set->options.learners) -
+           set->options.quorum + 1;
 }
 
 /* No entry that an owner has acknowledged is later than this, unless it may
@@ -185,6 +207,7 @@ set_scope_lacks(const struct rset *set, const struct rset_scope *scope,
                 uint32_t group, uint32_t have, uint32_t able)
 {
     uint32_t owners = scope->groups[group] & ~set->removed &
+                      ~set->options.learners &
                       (scope->is_preference ? able | have : UINT32_MAX);
     uint32_t needed = (uint32_t)min_u64(scope->copies, set_mask_count(owners));
     uint32_t found = set_mask_count(owners & have);
@@ -283,7 +306,7 @@ bool set_election_is_yielding(const struct rset *set);
 
 /* ---- fork.c: what happens without a quorum ---- */
 
-/* At the primary: the owners that can follow its backlog and acknowledge it. */
+/* At the primary: the voters that can follow its backlog and acknowledge it. */
 uint32_t set_fork_able_owners(const struct rset *set);
 
 /* ---- stream.c: the primary's side of replication and repair ---- */

@@ -46,7 +46,8 @@ may_overwrite(const struct rset *set, uint32_t follower)
 
     if (!set_status_is_whole(status) || set->own->commit >= lacks) return true;
     for (uint32_t i = 0; i < set->options.owners; i++)
-        others += i != follower && goes_before(set, i, follower);
+        others += i != follower && set_is_voter(set, i) &&
+                  goes_before(set, i, follower);
     return others < set->options.quorum;
 }
 
@@ -178,7 +179,8 @@ set_stream_spare(struct rset *set, uint32_t able)
         struct set_owner *owner = &set->owners[follower];
 
         full &= ~bit;
-        if (set_mask_count(able & ~bit) >= set->options.quorum) {
+        if (!set_is_voter(set, follower) ||
+            set_mask_count(able & ~bit) >= set->options.quorum) {
             able &= ~bit;
             set->spared |= bit;
             owner->stream.state = STREAM_NONE;

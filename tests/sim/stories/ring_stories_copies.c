@@ -7,6 +7,8 @@
 #include "replication/host/state.h"
 #include "sim/inside.h"
 #include "sim/stories/story.h"
+#include "store/replicate.h"
+#include "support/scaled.h"
 #include "topology/topology.h"
 
 #include <stdio.h>
@@ -407,5 +409,94 @@ CASE(copies, compression_does_not_bring_all_copies_back)
               LIMIT_BYTES / 10);
     SAYS(sim, 0, "FLUSHALL", "+OK\r\n");
     await_copies(sim, 6, 6);
+    sim_free(sim);
+}
+
+/* Lose a rack once the change has taken so many layouts. Return false if it has
+ * ended before. */
+static bool
+spreads_without_rack(uint32_t nodes, uint32_t rack, uint32_t layouts)
+{
+    struct sim *sim = auto_ring(nodes, 3, nodes);
+    uint64_t epoch;
+    bool is_changing;
+
+    (void)sim_call(sim, 0, "KULA.TOPOLOGY APPLY REPLICAS 3");
+    await_copies(sim, nodes, 3);
+    SAYS(sim, 0, "CONFIG SET quorum-mode strict conditional-writes safe",
+         "+OK\r\n");
+    if (layouts % 2 == 0) SAYS(sim, 0, "CONFIG SET scope local", "+OK\r\n");
+    (void)fill(sim, 20);
+    epoch = layout_of(sim)->epoch;
+    (void)sim_call(sim, 0, "KULA.TOPOLOGY APPLY REPLICAS auto");
+    for (uint32_t i = 0; i < 2000 && layout_of(sim)->epoch < epoch + layouts;
+         i++)
+        (void)sim_run_for(sim, 2);
+    is_changing = layout_of(sim)->current != NULL;
+    for (uint32_t i = rack; i < nodes; i += 3)
+        sim_crash(sim, i, false);
+    for (uint32_t i = 0; i < 50; i++) {
+        char line[32];
+
+        (void)snprintf(line, sizeof(line), "SETNX new%u 1", i);
+        SAYS(sim, i % 2 * 3, line, ":1\r\n");
+        (void)snprintf(line, sizeof(line), "STRLEN key%u", i);
+        SAYS(sim, i % 2 * 3, line, ":4000\r\n");
+        (void)sim_run_for(sim, 400);
+    }
+    for (uint32_t i = rack; i < nodes; i += 3)
+        sim_start(sim, i);
+    await_copies(sim, nodes, nodes);
+    sim_free(sim);
+    return is_changing;
+}
+
+CASE(copies, every_step_towards_all_copies_survives_a_rack)
+{
+    for (uint32_t nodes = 5; nodes <= (is_full_run() ? 8 : 5); nodes++) {
+        uint32_t layouts = 1;
+
+        while (spreads_without_rack(nodes, 2 - nodes % 2, layouts))
+            layouts++;
+        cr_assert(layouts > 3);
+    }
+}
+
+CASE(copies, a_ninth_node_is_replaced_before_the_ring_spreads)
+{
+    struct sim *sim = auto_ring(9, 3, 3);
+    char line[64];
+
+    (void)fill(sim, 20);
+    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY LEAVE %u",
+                   members_self_number(sim_members(sim, 8)));
+    (void)sim_call(sim, 0, line);
+    for (uint32_t i = 0; i < 500; i++) {
+        const struct ring_map *map = ring_view_map(sim_ring_view(sim, 0));
+        uint32_t owners = ring_map_list(map, 0)->count;
+
+        cr_assert(owners == 3 || owners == 8);
+        for (uint32_t slot = 0; slot < ring_map_slot_count(map); slot++)
+            cr_assert(ring_map_list(map, slot)->count == owners);
+        (void)sim_run_for(sim, 20);
+    }
+    await_copies(sim, 8, 8);
+    cr_assert(layout_of(sim)->kind == TOPOLOGY_LEAVE);
+    SAYS(sim, 0, "DBSIZE", ":52\r\n");
+    sim_free(sim);
+}
+
+CASE(copies, resetting_the_statistics_keeps_a_full_cache_divided)
+{
+    struct sim *sim = auto_ring(6, 3, 6);
+
+    (void)fill(sim, 110);
+    await_copies(sim, 6, 3);
+    store_count_drops(sim_store(sim, 1), 0, 1);
+    (void)sim_run_for(sim, 2000);
+    SAYS(sim, 0, "FLUSHALL", "+OK\r\n");
+    SAYS(sim, 1, "CONFIG RESETSTAT", "+OK\r\n");
+    (void)sim_run_for(sim, 5000);
+    explains(sim, "the cache has been full");
     sim_free(sim);
 }

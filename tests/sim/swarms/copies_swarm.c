@@ -3,8 +3,9 @@
  *
  *     copies_swarm [--seed N] [--count N] [--noisy 1]
  *
- * Each event changes the data's size or the members, and then disturbs one node
- * during the ring's change. "Automatic copies" in the README has the oracles.
+ * Each event changes the data's size or the members, and then disturbs a node
+ * or a rack during the ring's change. "Automatic copies" in the README has the
+ * oracles.
  */
 #include "member/layout.h"
 #include "node/inside.h"
@@ -26,13 +27,22 @@ enum {
     LOADER = 1,        /* a connection to node 0 */
 };
 
-enum fault { NONE, KILL, LONG_KILL, FREEZE, ISOLATE, CUT_ONE_WAY, FAULTS };
+enum fault {
+    NONE,
+    KILL,
+    LONG_KILL,
+    FREEZE,
+    ISOLATE,
+    CUT_ONE_WAY,
+    RACK,
+    FAULTS
+};
 
 struct run {
     struct ordered_world world;
     struct lease_clients clients;
     uint32_t members; /* a bit for each node */
-    bool is_loaded, is_noisy;
+    bool has_formed, is_loaded, is_noisy;
     bool is_hurried; /* an operator asks for more copies before they are due */
     uint32_t unanswered; /* writes of the loader */
     uint32_t owners;     /* of slot 0, at the last look */
@@ -105,6 +115,9 @@ watch_owners(void *context)
     if (owners < run->owners && owners > ring_map_target(map, 0)->count)
         ordered_fail(&run->world, "a division passes through %u copies",
                      owners);
+    if (run->owners >= 3 && owners > run->owners &&
+        owners < ring_map_target(map, 0)->count && run->has_formed)
+        ordered_fail(&run->world, "a spread passes through %u copies", owners);
     if (view->read_quorum + view->write_quorum <= owners)
         ordered_fail(&run->world, "quorums do not overlap among %u", owners);
     run->divisions += run->owners > 3 && owners == 3;
@@ -250,6 +263,29 @@ disturb(struct run *run, enum fault fault)
     if (!sim_is_up(sim, node)) sim_start(sim, node);
 }
 
+/* For longer than a command waits for a quorum. It needs all three racks. */
+static void
+lose_rack(struct run *run)
+{
+    const uint32_t first_rack = 0111; /* nodes 0, 3 and 6 */
+    struct ordered_world *world = &run->world;
+
+    if (world->ring.racks != 3 || !(run->members & first_rack << 1) ||
+        !(run->members & first_rack << 2))
+        return;
+    world->disturbed = run->members & first_rack << (1 + roll(run, 2));
+    for (uint32_t i = 0; i < world->nodes; i++) {
+        if (world->disturbed >> i & 1) sim_crash(world->sim, i, false);
+    }
+    run->clients.is_resting = false;
+    (void)sim_run_for(world->sim, 300);
+    run->clients.is_resting = true;
+    (void)sim_run_for(world->sim, 5000);
+    for (uint32_t i = 0; i < world->nodes; i++) {
+        if (world->disturbed >> i & 1) sim_start(world->sim, i);
+    }
+}
+
 static void
 run_event(struct run *run)
 {
@@ -273,7 +309,11 @@ run_event(struct run *run)
         wait_a_step(run);
     run->clients.is_resting = false;
     (void)sim_run_for(world->sim, 100 + roll(run, 900));
-    disturb(run, fault);
+    if (fault != RACK) {
+        disturb(run, fault);
+    } else if (world->disturbed == 0) { /* else owners may be replaced */
+        lose_rack(run);
+    }
     (void)sim_run_for(world->sim, 400);
     run->clients.is_resting = true;
     hear_loader(run);
@@ -282,30 +322,6 @@ run_event(struct run *run)
     (void)snprintf(keys, sizeof(keys), ":%d\r\n",
                    run->is_loaded ? ALL_VALUES : 0);
     expect(run, "DBSIZE", keys);
-}
-
-/* For longer than a command waits for a quorum. It needs all three racks. */
-static void
-lose_rack(struct run *run)
-{
-    const uint32_t first_rack = 0111; /* nodes 0, 3 and 6 */
-    struct ordered_world *world = &run->world;
-
-    if (world->ring.racks != 3 || !(run->members & first_rack << 1) ||
-        !(run->members & first_rack << 2))
-        return;
-    world->disturbed = run->members & first_rack << (1 + roll(run, 2));
-    for (uint32_t i = 0; i < world->nodes; i++) {
-        if (world->disturbed >> i & 1) sim_crash(world->sim, i, false);
-    }
-    run->clients.is_resting = false;
-    (void)sim_run_for(world->sim, 300);
-    run->clients.is_resting = true;
-    (void)sim_run_for(world->sim, 5000);
-    for (uint32_t i = 0; i < world->nodes; i++) {
-        if (world->disturbed >> i & 1) sim_start(world->sim, i);
-    }
-    await_choice(run);
 }
 
 static void
@@ -331,11 +347,12 @@ run_seed(struct run *run, uint64_t seed)
     expect(run, "SELECT 2", "+OK\r\n");
     watch_owners(run);
     await_choice(run);
-    run->clients.is_resting = true;
+    run->has_formed = run->clients.is_resting = true;
     lease_clients_start(&run->clients, world);
     for (uint32_t i = 0; i < EVENTS && world->failure[0] == '\0'; i++)
         run_event(run);
     lose_rack(run);
+    await_choice(run);
     lease_clients_end(&run->clients);
     ordered_check_copies(world);
     sim_free(world->sim);

@@ -47,6 +47,8 @@ choose_options(uint64_t seed)
     const uint32_t *size = sizes[seed % ARRAY_LEN(sizes)];
     struct rset_options options = {.owners = size[0], .quorum = size[1]};
 
+    if (size[0] > 3 && size[1] == 2 && seed / ARRAY_LEN(sizes) % 2 == 1)
+        options.learners = (1U << (size[0] - 3)) - 1;
     options.backlog_max = budgets[rng_below(&rng, ARRAY_LEN(budgets))];
     options.replies_max = budgets[rng_below(&rng, ARRAY_LEN(budgets))];
     options.waits_for_sync = rng_below(&rng, 3) == 0;
@@ -197,7 +199,7 @@ heal(struct world *world)
 static void
 fail_over(struct world *world, const struct plan *plan)
 {
-    uint32_t quorum = world->options.quorum, owners = world->options.owners;
+    uint32_t quorum = world->options.quorum, owners = world_voters(world);
     uint32_t spare = owners - (uint32_t)max_u64(quorum, owners - quorum + 1);
     struct owner *node;
 

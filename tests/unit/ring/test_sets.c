@@ -398,15 +398,18 @@ CASE(sets, malformed_tables_are_refused)
     static const struct {
         uint8_t at, value;
     } damage[] = {
-        {0, 0},  /* epoch 0 */
-        {9, 0},  /* W = 0 */
-        {10, 9}, /* more sets than slots */
-        {12, 3}, /* Q above a majority */
-        {13, 3}, /* the preferred primary is no member */
-        {15, 1}, /* a member twice */
-        {21, 4}, /* too many slots */
-        {24, 0}, /* a run that continues the one before */
-        {24, 2}, /* no such set */
+        {0, 0},      /* epoch 0 */
+        {9, 0},      /* W = 0 */
+        {10, 9},     /* more sets than slots */
+        {12, 3},     /* Q above a majority */
+        {13, 3},     /* the preferred primary is no member */
+        {13, 3 * 8}, /* Q above a majority of the voters */
+        {13, 7 * 8}, /* only learners */
+        {13, 8 * 8}, /* a learner that is no member */
+        {15, 1},     /* a member twice */
+        {21, 4},     /* too many slots */
+        {24, 0},     /* a run that continues the one before */
+        {24, 2},     /* no such set */
     };
     uint8_t bytes[sizeof(sample) + 1] = {0};
 

@@ -111,7 +111,7 @@ outcome_of(const struct sets *sets, const struct waiting_answer *answer)
         rset_outage(local->log).acting == local->self)
         return RSET_COMMITTED;
     if (answer->question.kind == CELLS_CONFIRM)
-        copies = min_u64(answer->question.copies, local->set->member_count);
+        copies = min_u64(answer->question.copies, ring_set_voters(local->set));
     return rset_outcome(local->log, answer->ticket, (uint32_t)copies);
 }
 

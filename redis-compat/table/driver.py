@@ -21,9 +21,15 @@ def connect() -> Any:
     if MODE == "sentinel":
         return redis.Sentinel(SEEDS).master_for("mymaster",
                                                 decode_responses=True)
+    # After one MOVED, version 4 can index past the slot's shortened list of
+    # nodes. Valkey's control escapes that only by the count of its MOVEDs.
+    options: dict[str, Any] = {}
+    if MODE == "replicas" and redis.__version__.startswith("4."):
+        options["reinitialize_steps"] = 1
     return redis.RedisCluster(
         startup_nodes=[redis.cluster.ClusterNode(*seed) for seed in SEEDS],
-        read_from_replicas=MODE == "replicas", decode_responses=True)
+        read_from_replicas=MODE == "replicas", decode_responses=True,
+        **options)
 
 
 def listen(verb: str, channel: str) -> None:

@@ -57,7 +57,7 @@ wire_varint_slowly(struct wire_reader *reader)
 {
     const uint8_t *at = (const uint8_t *)reader->at;
     size_t left = (size_t)(reader->end - reader->at);
-    uint64_t word;
+    uint64_t word, ends;
 
     if (UNLIKELY(reader->is_bad)) return 0;
     if (UNLIKELY(left < VARINT_BYTES_MAX)) return read_varint(reader, left);
@@ -66,8 +66,14 @@ wire_varint_slowly(struct wire_reader *reader)
         return (at[0] & 0x7fU) | (uint64_t)at[1] << 7;
     }
     word = bytes_little(reader->at, 8);
-    if ((word & ALL_CONTINUE) != ALL_CONTINUE || at[8] == 0 ||
-        (at[8] >= 0x80 && at[9] != 1))
+    if ((ends = ~word & ALL_CONTINUE) != 0) {
+        uint32_t last = (uint32_t)__builtin_ctzll(ends) / 8;
+
+        if (at[last] == 0) return read_varint(reader, VARINT_BYTES_MAX);
+        reader->at += last + 1;
+        return gather(word & (ends ^ (ends - 1)));
+    }
+    if (at[8] == 0 || (at[8] >= 0x80 && at[9] != 1))
         return read_varint(reader, VARINT_BYTES_MAX);
     /* A tenth byte is 1, so the bit that announces it serves as bit 63. */
     reader->at += 9 + (at[8] >> 7);

@@ -13,13 +13,44 @@
 
 enum { ERROR_BYTES_MAX = 1024 };
 
+/* Only the walk itself then waits for memory, once for each item. */
+static void
+prefetch_members(const struct set_batch *batch)
+{
+    for (const struct queue_item *item = batch->first; item != NULL;
+         item = item->next_member) {
+        queue_item_prefetch(item->next_member);
+        PREFETCH_WRITE(item->data.data);
+        if (item->queue == NULL) continue;
+        PREFETCH_WRITE(item->queue);
+        PREFETCH_WRITE(&item->queue->is_due);
+        if (item->next != NULL) PREFETCH(&item->next->state);
+    }
+}
+
+static void
+prefetch_clients(const struct coord *coord, const struct set_batch *batch)
+{
+    for (const struct queue_item *item = batch->first; item != NULL;
+         item = item->next_member) {
+        const struct client_queue *queue = item->queue;
+
+        if (queue == NULL || queue->client == NULL) continue;
+        queue_item_prefetch_chain(coord, queue->salt, item->keys->slot);
+        PREFETCH(&queue->client->wrote.is_more_slots);
+        PREFETCH_WRITE(&queue->client->op_bytes);
+    }
+}
+
 /* read_order.span follows the reply of a batch of reads. */
 void
-batch_op_open(struct op *op, struct batch_end *end)
+batch_op_open(const struct coord *coord, struct op *op, struct batch_end *end)
 {
     struct bytes reply = buf_bytes(&op->reply);
 
     ASSERT(op->set.request.sequence == 0);
+    prefetch_members(op->batch);
+    prefetch_clients(coord, op->batch);
     end->op = op;
     if (!op->is_write && reply.size >= sizeof(op->order.span)) {
         reply.size -= sizeof(op->order.span);

@@ -18,7 +18,8 @@ struct batch_end {
     struct cmd_batch_result results[CMD_BATCH_MAX];
 };
 
-void batch_op_open(struct op *op, struct batch_end *end);
+void batch_op_open(const struct coord *coord, struct op *op,
+                   struct batch_end *end);
 /* Take the members out of the batch until a part's parent has an outcome. After
  * the last one, free the batch and clear op->batch. */
 WARN_UNUSED struct outcome batch_op_take(struct coord *coord,

@@ -45,7 +45,7 @@ finish_members(struct coord *coord, struct op *op)
 {
     struct batch_end end;
 
-    batch_op_open(op, &end);
+    batch_op_open(coord, op, &end);
     while (op->batch != NULL)
         dispatch(coord, batch_op_take(coord, &end));
 }

@@ -487,6 +487,7 @@ client_order_take(struct coord *coord, struct routing *routing,
     struct queue_item *item;
 
     if (count == 0 || coord_is_alone(coord)) return false;
+    queue_item_prefetch_chain(coord, (uint32_t)call->client->id, keys->slot);
     if ((item = batch_new_item(coord, call)) == NULL) {
         reply_error(call->reply, "ERR out of memory");
         return true;

@@ -15,6 +15,8 @@ queue_item_new(struct coord *coord)
 
     if (UNLIKELY(item == NULL)) return mem_must_zero(sizeof(*item));
     coord->items.spare = item->next;
+    PREFETCH_WRITE(item->data.data);
+    queue_item_prefetch(item->next);
     coord->items.spare_bytes -= sizeof(*item) + item->data.room;
     memset(&item->next, 0, sizeof(*item) - offsetof(struct queue_item, next));
     item->data.used = 0;
@@ -82,6 +84,14 @@ chain_of(const struct coord *coord, const struct client_queue *queue,
          uint32_t slot)
 {
     return &coord->items.newest[(slot + queue->salt) % SLOT_COUNT];
+}
+
+void
+queue_item_prefetch_chain(const struct coord *coord, uint32_t salt,
+                          uint32_t slot)
+{
+    if (coord->items.newest != NULL)
+        PREFETCH_WRITE(&coord->items.newest[(slot + salt) % SLOT_COUNT]);
 }
 
 bool

@@ -126,12 +126,24 @@ void queue_item_append(struct coord *coord, struct queue_item *item,
 /* Chain the keys of a queue's last item. */
 void queue_item_link(struct coord *coord, struct queue_item *item,
                      const struct store_key *keys, uint32_t count);
+/* Prepare for linking or unlinking a key of the client with this salt. */
+void queue_item_prefetch_chain(const struct coord *coord, uint32_t salt,
+                               uint32_t slot);
 void queue_item_unlink(struct coord *coord, struct queue_item *item);
 /* Return true if an unanswered item of the queue has the slot. */
 bool queue_item_is_on_slot(const struct coord *coord,
                            const struct client_queue *queue, uint32_t slot);
 /* Have this turn check if the waiting item, or any later one, may leave. */
 void queue_item_wake(struct coord *coord, struct queue_item *item);
+
+/* The items of a batch are scattered among those of other sets, and a round
+ * trip has passed since their last use. `item` may be NULL. */
+static inline void
+queue_item_prefetch(const struct queue_item *item)
+{
+    for (size_t at = 0; item != NULL && at < sizeof(*item); at += 64)
+        PREFETCH_WRITE((const char *)item + at);
+}
 
 /* Return the size of the largest reply that the item's client has had lately.
  */

@@ -165,6 +165,19 @@ layout_map(const struct layout *layout)
     return map;
 }
 
+const struct ring_set *
+layout_learning_set(const struct layout *layout)
+{
+    const struct ring_sets *tables[] = {layout->sets_before, layout->sets};
+
+    for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
+        for (uint32_t k = 0; tables[i] != NULL && k < tables[i]->count; k++) {
+            if (tables[i]->sets[k].learners != 0) return &tables[i]->sets[k];
+        }
+    }
+    return NULL;
+}
+
 /* ---- encoding ---- */
 
 static void

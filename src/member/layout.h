@@ -75,6 +75,9 @@ bool layout_share_equal(const struct layout_share *a,
 struct ring_member layout_placement(const struct layout_member *member);
 /* The caller frees the map. */
 struct ring_map *layout_map(const struct layout *layout);
+/* Return a set of either generation that has learners, or NULL. Its quorum
+ * can be below the ring's W. */
+const struct ring_set *layout_learning_set(const struct layout *layout);
 
 /* ---- layout_gossip.c: what topology/ needs from the members ---- */
 

@@ -190,7 +190,7 @@ judge_memory(const struct survey *survey, const struct copies_load *load)
             return COPIES_MEMORY;
     }
     if (survey->was_full && !survey->is_keeping) return COPIES_WAS_FULL;
-    /* The change would wait for it, perhaps at four copies in three racks. */
+    /* The change would wait for it. */
     return has_absent && survey->is_spreading ? COPIES_ABSENT
                                               : COPIES_EVERYWHERE;
 }

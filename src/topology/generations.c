@@ -12,15 +12,6 @@ rules_of(const struct topology_input *input)
         .home_dc = input->home_dc};
 }
 
-static bool
-has_learners(const struct ring_sets *sets)
-{
-    for (uint32_t i = 0; i < sets->count; i++) {
-        if (sets->sets[i].learners != 0) return true;
-    }
-    return false;
-}
-
 bool
 generations_are_changing(const struct members *members,
                          const struct topology_input *input)
@@ -30,7 +21,7 @@ generations_are_changing(const struct members *members,
 
     return layout != NULL && layout->sets != NULL &&
            (layout->current != NULL || layout->sets_before != NULL ||
-            has_learners(layout->sets) ||
+            layout_learning_set(layout) != NULL ||
             layout->sets->rules.write_quorum != rules.write_quorum ||
             layout->sets->rules.home_dc != rules.home_dc);
 }

@@ -493,6 +493,15 @@ target_copies(const struct layout *layout)
                : copies;
 }
 
+/* Return the fewest copies that an acknowledged write can have. */
+static uint32_t
+fewest_confirming(const struct planner *planner)
+{
+    const struct ring_set *set = layout_learning_set(planner->draft);
+
+    return set != NULL ? set->quorum : planner->input->write_quorum;
+}
+
 /* Count the members that hold data and are down. `*last` is one of them. */
 static uint32_t
 count_down(const struct planner *planner, uint32_t *last)
@@ -631,6 +640,7 @@ edit_and_check(struct planner *planner)
     uint32_t down = count_down(planner, &absent);
     uint32_t missing = down + is_rebuilding(planner->draft);
     bool is_overdue = are_overdue(planner, copies);
+    uint32_t confirming = fewest_confirming(planner);
 
     if (!edit(planner) || !check_majority(planner) || !check_joins(planner))
         return false;
@@ -660,7 +670,7 @@ edit_and_check(struct planner *planner)
         return refuse(planner, "node %u is down; start or remove it first",
                       absent);
     if (planner->discards_data && !is_overdue && missing > 1 &&
-        missing >= planner->input->write_quorum)
+        missing >= confirming)
         return refuse(planner,
                       "%u members are down and may hold the only copies of "
                       "acknowledged writes; start them, or force the removal",

@@ -157,3 +157,21 @@ def test_copies_follow_the_traffic(six):
     assert "writes need more primaries" in status(ring)["replicas_note"]
     await_under([("MULTI",), *sets[:5], ("EXEC",)] * 2,
                 lambda: has_copies(ring, 6))
+
+
+def test_a_zone_can_fail_while_further_copies_are_filled(six):
+    ring = six(3, "--appendonly", "yes", "--quorum-mode", "strict")
+    count = load(ring.nodes, 8 << 20)
+    for node in ring:
+        node.call("CONFIG", "SET", "transfer-rate", "10kb")
+    ring[0].call("KULA.TOPOLOGY", "APPLY", "REPLICAS", "auto")
+    wait_for(lambda: all(node.info("ring")["ring_unsettled"] for node in ring))
+    client = ring[0].client()
+    assert client.pipeline(transaction=False).set("logged", 1).execute_command(
+        "WAITAOF", 1, 2, 0).execute() == [True, [1, 2]]
+    assert not has_copies(ring, 6)
+    for node in ring.nodes[1::3]:
+        node.kill()
+    assert all(client.setnx(f"new:{i}", i) for i in range(100))
+    await_copies(ring, 3)
+    assert client.dbsize() == count + 101

@@ -53,7 +53,7 @@ plan_read(const struct execution *exec, const struct local_set *local,
                                     set->member_count)};
 
     if (r < least) {
-        plan.is_local = r == 1;
+        plan.is_local = r == 1 && ring_set_is_voter(set, local->self);
         plan.may_be_stale = !is_primary;
     } else if (r == least && is_primary && set->quorum < overlap) {
         plan = (struct read_plan){.copies = set->quorum, .is_of_tenure = true};
@@ -254,13 +254,13 @@ can_serve(const struct coord *coord, const struct op *op,
     if (!info->is_whole || info->seal.index != 0 ||
         (plan.may_be_stale && info->position.index < local->shown_index))
         return false;
-    if (info->primary == RSET_NO_OWNER) return plan.is_local;
     /* The next generation's writes do not wait for a member that leaves. */
     if (plan.may_be_stale &&
         !ring_list_owns(
             ring_map_list(ring_view_map(coord->view), op->touched->slot),
             coord_self(coord)))
         return false;
+    if (info->primary == RSET_NO_OWNER) return plan.is_local;
     if (!info->holds_tenure &&
         (info->may_lag || (!op_is_batch(op) && !set_locks_allow(local, call))))
         return false;

@@ -96,7 +96,7 @@ scope_in(const struct execution *exec, const struct local_set *local,
         if (scope.groups[i] >> local->self & 1)
             return (struct rset_scope){.groups = {scope.groups[i]},
                                        .group_count = 1,
-                                       .copies = copies,
+                                       .copies = scope.copies,
                                        .is_preference = true};
     }
     return (struct rset_scope){0};

@@ -40,13 +40,16 @@ static enum readiness
 readiness_of(const struct coord *coord, uint64_t id, uint32_t w)
 {
     struct set_route route;
-    uint32_t usable = 0;
+    uint32_t usable = 0, voters = 0;
 
     if (!sets_route(coord->ordered.sets, id, &route)) return UNREACHABLE;
-    for (uint32_t i = 0; i < route.set.member_count; i++)
-        usable += coord_link_is_usable(coord, route.set.members[i]);
+    for (uint32_t i = 0; i < route.set.member_count; i++) {
+        if (!coord_link_is_usable(coord, route.set.members[i])) continue;
+        usable++;
+        voters += ring_set_is_voter(&route.set, i);
+    }
     if (route.acting != RING_NOBODY && usable >= w) return FORKED;
-    if (usable >= max_u64(w, route.set.quorum)) return READY;
+    if (usable >= w && voters >= route.set.quorum) return READY;
     if (route.is_waiting) return UNREACHABLE;
     return quorum_surviving_voters(coord, &route.set) < route.set.quorum
                ? LOST

@@ -47,7 +47,17 @@ can_read(const struct local_set *local)
            !local->is_handed_over && !local->is_damaged;
 }
 
-/* Return NULL if this node cannot vouch for all its sets of that epoch. */
+static bool
+votes_in(const struct sets *sets, uint32_t index)
+{
+    const struct ring_set *set = &sets->present.table->sets[index];
+
+    return ring_set_is_voter(set,
+                             (uint32_t)ring_set_member_index(set, sets->self));
+}
+
+/* Return NULL unless this node can vouch for all sets of that epoch in which it
+ * votes. */
 static struct sync_await *
 begin_reads(struct sets *sets, uint64_t epoch)
 {
@@ -58,20 +68,21 @@ begin_reads(struct sets *sets, uint64_t epoch)
         present->table->epoch != epoch)
         return NULL;
     for (uint32_t i = 0; i < present->own_count; i++) {
-        if (!can_read(present->views[present->own[i]].local)) return NULL;
+        if (votes_in(sets, present->own[i]) &&
+            !can_read(present->views[present->own[i]].local))
+            return NULL;
     }
     await = mem_must_zero(sizeof(*await) +
                           present->own_count * sizeof(*await->reads));
     await->epoch = epoch;
     await->logged_run = sets->logged_run;
-    for (; await->count < present->own_count; await->count++) {
-        struct local_set *local =
-            present->views[present->own[await->count]].local;
-        const struct ring_set *set = local->set;
+    for (uint32_t i = 0; i < present->own_count; i++) {
+        struct local_set *local = present->views[present->own[i]].local;
 
-        await->reads[await->count] = (struct set_read){
-            set->id, local->run,
-            rset_begin_read(local->log, ring_set_overlap(set))};
+        if (!votes_in(sets, present->own[i])) continue;
+        await->reads[await->count++] = (struct set_read){
+            local->set->id, local->run,
+            rset_begin_read(local->log, ring_set_overlap(local->set))};
     }
     sets_note_read(sets);
     return await;
@@ -245,9 +256,9 @@ count_synced(const struct ring_sets *table, const struct parts *parts,
         uint32_t count = 0;
 
         for (uint32_t at = 0; at < set->member_count; at++)
-            count += is_synced[set->members[at]];
+            count += ring_set_is_voter(set, at) && is_synced[set->members[at]];
         if (count < least) least = count;
-        if (set->member_count < *most) *most = set->member_count;
+        if (ring_set_voters(set) < *most) *most = ring_set_voters(set);
     }
     return least;
 }

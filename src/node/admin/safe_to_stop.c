@@ -8,6 +8,7 @@
  */
 #include "base/number.h"
 #include "diagnosis/impact.h"
+#include "member/layout.h"
 #include "node/admin/control.h"
 #include "node/inside.h"
 #include "replication/host/sets.h"
@@ -96,11 +97,24 @@ check_slots(const struct ring *ring, const uint8_t *peers,
     add(reasons, moving, "slots of this node are moving to a new owner");
 }
 
+static bool
+has_learners(struct worker *worker)
+{
+    const struct layout *layout;
+    bool has_any;
+
+    ring_enter(worker, NULL);
+    layout = members_layout(worker->node->ring->members);
+    has_any = layout != NULL && layout_learning_set(layout) != NULL;
+    ring_leave(worker);
+    return has_any;
+}
+
 /* With `peers` of a permit, members that have not agreed count as stopped. */
 static void
-check_node(const struct ring *ring, const uint8_t *peers,
-           struct reasons *reasons)
+check_node(struct worker *worker, const uint8_t *peers, struct reasons *reasons)
 {
+    const struct ring *ring = worker->node->ring;
     const struct ring_map *map = ring_view_map(ring->view);
 
     if (map == NULL) {
@@ -108,6 +122,9 @@ check_node(const struct ring *ring, const uint8_t *peers,
         return;
     }
     check_slots(ring, peers, map, reasons);
+    if (reasons->count == 0 && has_learners(worker))
+        add(reasons, ring_map_owned(map, ring->view->self),
+            "slots have new copies that do not count in quorums yet");
     add(reasons, sets_status(ring->sets)->hint_count,
         "hints on this node are not delivered yet");
     add(reasons, sets_status(ring->sets)->has_undelivered,
@@ -152,7 +169,7 @@ reserve(struct worker *worker, int64_t until_ms, struct reasons *reasons)
                        "node %u holds or is acquiring the permit to stop",
                        seen.rival);
     else
-        check_node(ring, seen.peers, reasons);
+        check_node(worker, seen.peers, reasons);
     ring_enter(worker, NULL);
     is_held =
         stop_permit_decide(permit, seen.round, reasons->count == 0, until_ms);
@@ -177,7 +194,7 @@ run_reserve(struct cmd_call *call)
         return;
     }
     /* A node that cannot stop anyway must not keep the permit from others. */
-    check_node(worker->node->ring, NULL, &reasons);
+    check_node(worker, NULL, &reasons);
     if (reasons.count == 0)
         is_pending =
             reserve(worker, worker->env->now_ms + seconds * 1000, &reasons);
@@ -190,7 +207,7 @@ control_check_safe(struct cmd_call *call)
 {
     struct reasons reasons = {0};
 
-    check_node(inside_worker(call)->node->ring, NULL, &reasons);
+    check_node(inside_worker(call), NULL, &reasons);
     if (reasons.count == 0) return true;
     reply_errorf(call->reply, "ERR Errors trying to SHUTDOWN. Not safe: %s",
                  reasons.texts[0]);
@@ -204,7 +221,7 @@ control_safetostop(struct cmd_call *call)
     struct reasons reasons = {0};
 
     if (call->arg_count == 1) {
-        check_node(worker->node->ring, NULL, &reasons);
+        check_node(worker, NULL, &reasons);
         put_verdict(call->reply, &reasons, 0);
     } else if (call->arg_count == 3 && cmd_arg_is(call, 1, "reserve")) {
         run_reserve(call);

@@ -118,15 +118,17 @@ static uint32_t
 outvoted(const struct local_set *local)
 {
     const struct comparison *comparison = &local->comparison;
-    uint32_t voters = local->set->member_count - size_of(local->removed);
+    /* A learner would only repeat the copy from which it was filled. */
+    uint32_t ignored = local->removed | local->set->learners;
+    uint32_t voters = local->set->member_count - size_of(ignored);
     uint32_t absent = 0;
 
     for (uint32_t i = 0; i < local->set->member_count; i++)
-        absent += !((comparison->answered | local->removed) >> i & 1);
+        absent += !((comparison->answered | ignored) >> i & 1);
     for (uint32_t i = 0; i < local->set->member_count; i++) {
-        uint32_t group = agreeing_with(comparison, i) & ~local->removed;
+        uint32_t equal = agreeing_with(comparison, i), group = equal & ~ignored;
 
-        if (!(group >> i & 1) || (group >> local->self & 1)) continue;
+        if (!(group >> i & 1) || (equal >> local->self & 1)) continue;
         if (2 * size_of(group) > voters) return 1U << local->self;
         if (2 * (size_of(group) + absent) > voters) return 0;
     }

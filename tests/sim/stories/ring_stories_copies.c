@@ -500,3 +500,67 @@ CASE(copies, resetting_the_statistics_keeps_a_full_cache_divided)
     explains(sim, "the cache has been full");
     sim_free(sim);
 }
+
+/* Return six nodes whose further copies are owners, but do not vote yet. */
+static struct sim *
+ring_before_promotion(void)
+{
+    struct sim *sim = auto_ring(6, 3, 6);
+
+    (void)sim_call(sim, 0, "KULA.TOPOLOGY APPLY REPLICAS 3");
+    await_copies(sim, 6, 3);
+    SAYS(sim, 0, "KULA.PREFIX SET all: r 1 w 3 mode strict", "+OK\r\n");
+    SAYS(sim, 0, "SET all:0 old", "+OK\r\n");
+    (void)sim_call(sim, 0, "KULA.TOPOLOGY APPLY REPLICAS auto");
+    for (uint32_t i = 0; i < 9000 && sim_ring_view(sim, 0)->auto_copies < 6;
+         i++)
+        (void)sim_run_for(sim, 1);
+    cr_assert(layout_learning_set(layout_of(sim)) != NULL);
+    return sim;
+}
+
+/* Return the first node after `node` that has this role for the key all:0. */
+static uint32_t
+next_with_role(struct sim *sim, uint32_t node, bool is_voter)
+{
+    const struct ring_set *set = ring_sets_of_slot(
+        layout_of(sim)->sets,
+        store_key(sim_store(sim, 0), 0, BYTES_LIT("all:0")).slot);
+    int index;
+
+    do
+        index = ring_set_member_index(
+            set, members_self_number(sim_members(sim, ++node)));
+    while (ring_set_is_voter(set, (uint32_t)index) != is_voter);
+    return node;
+}
+
+CASE(copies, learners_make_no_stop_or_removal_safe)
+{
+    struct sim *sim = ring_before_promotion();
+    uint32_t first = next_with_role(sim, 0, true);
+    char line[64];
+
+    cr_assert(strstr(sim_call(sim, 0, "KULA.SAFETOSTOP"), "safe\r\n:0") !=
+              NULL);
+    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY REMOVE %u",
+                   members_self_number(sim_members(sim, first)));
+    sim_crash(sim, next_with_role(sim, first, true), false);
+    sim_crash(sim, first, false);
+    (void)sim_run_for(sim, 9000);
+    cr_assert(strstr(sim_call(sim, 0, line), "may hold the only copies") !=
+              NULL);
+    sim_free(sim);
+}
+
+CASE(copies, a_learner_that_is_cut_off_answers_no_strict_read)
+{
+    struct sim *sim = ring_before_promotion();
+    uint32_t learner = next_with_role(sim, 0, false);
+
+    sim_partition(sim, 1U << learner, 077 & ~(1U << learner));
+    SAYS(sim, 0, "SET all:0 new", "+OK\r\n");
+    (void)sim_run_for(sim, 6000);
+    REFUSES(sim, learner, "GET all:0", "-NOQUORUM");
+    sim_free(sim);
+}

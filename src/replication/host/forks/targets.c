@@ -55,12 +55,13 @@ new_id(void *context)
 /* ---- Targets ---- */
 
 static uint32_t
-reachable_members(struct sets *sets, const struct ring_set *set)
+reachable_voters(struct sets *sets, const struct ring_set *set)
 {
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < set->member_count; i++)
-        count += unsent_to(sets, set->members[i]) != SIZE_MAX;
+        count += ring_set_is_voter(set, i) &&
+                 unsent_to(sets, set->members[i]) != SIZE_MAX;
     return count;
 }
 
@@ -92,8 +93,8 @@ executor_of(struct sets *sets, uint32_t slot, uint32_t copies)
         .set = set->id,
         .term = view->primary != RING_NOBODY ? view->tenure : 0,
         .node = view->primary,
-        .can_confirm =
-            reachable_members(sets, set) >= min_u64(copies, set->member_count)};
+        .can_confirm = reachable_voters(sets, set) >=
+                       min_u64(copies, ring_set_voters(set))};
 }
 
 static bool

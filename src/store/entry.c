@@ -216,8 +216,11 @@ is_borrowed(const struct draft *draft, const struct store_key *key,
         if (draft->parts[i].size > 0 && data >= from && data < from + old_bytes)
             return true;
     }
-    /* what follows the value comes from there, or is gathered anew */
-    return UNLIKELY(draft->tail != NULL);
+    if (LIKELY(draft->tail == NULL)) return false;
+    /* Vectors are common: hot keys keep one after a change of primary. */
+    return draft->tail->siblings.size > 0 ||
+           (draft->tail->vector.data >= from &&
+            draft->tail->vector.data < from + old_bytes);
 }
 
 /* Adds the entry of a key that is not there yet. */

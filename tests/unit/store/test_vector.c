@@ -96,6 +96,23 @@ CASE(vector_store, a_key_of_one_writer_stores_its_stamp_alone)
     store_free(a);
 }
 
+CASE(vector_store, a_key_with_a_vector_is_overwritten_in_place)
+{
+    struct store *a = ring_store(1, 1), *b = ring_store(1, 2);
+    struct store_key key = make_key(b, 0, "k");
+    const struct object *object;
+
+    put_text(a, "k", "one", WALL);
+    copy_key(a, b, "k", WALL, NULL);
+    put_text(b, "k", "two", WALL + 1);
+    object = store_get(b, &key, STORE_NO_TOUCH, WALL);
+    put_text(b, "k", "six", WALL + 2);
+    cr_assert(store_get(b, &key, STORE_NO_TOUCH, WALL) == object);
+    HAS(b, "k", "2@2 1@0");
+    store_free(a);
+    store_free(b);
+}
+
 CASE(vector_store, a_write_upon_anothers_names_it_whatever_kind_it_is)
 {
     struct store *a = ring_store(1, 1), *b = ring_store(1, 2);

@@ -23,6 +23,7 @@ prefetch_members(const struct set_batch *batch)
         PREFETCH_WRITE(item->data.data);
         if (item->queue == NULL) continue;
         PREFETCH_WRITE(item->queue);
+        PREFETCH_WRITE(&item->queue->released);
         PREFETCH_WRITE(&item->queue->is_due);
         if (item->next != NULL) PREFETCH(&item->next->state);
     }

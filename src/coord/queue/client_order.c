@@ -329,11 +329,24 @@ is_consistent(const struct client_queue *queue)
     return true;
 }
 
+/* The entries that this turn has applied have displaced the table of sets. */
+static void
+prefetch_sets(const struct coord *coord, const struct queue_item *item)
+{
+    enum { AHEAD = 16 };
+
+    for (uint32_t i = 0;
+         i < AHEAD && item != NULL && item->state == QUEUE_WAITING;
+         i++, item = item->next)
+        sets_prefetch(coord->ordered.sets, item->keys->slot);
+}
+
 static void
 send_from_cursor(struct coord *coord, struct client_queue *queue)
 {
     struct front front;
 
+    prefetch_sets(coord, queue->cursor);
     front_begin(&front, queue);
     if (queue->held == queue->cursor) queue->held = NULL;
     for (struct queue_item *item = queue->cursor; item; item = item->next) {

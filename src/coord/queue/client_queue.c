@@ -57,8 +57,10 @@ client_queue_answer(struct coord *coord, struct queue_item *item,
     queue_item_unlink(coord, item);
     coord->items.unanswered--;
     ranking_leave(coord, item);
-    while (queue->open != NULL && queue->open->state == QUEUE_ANSWERED)
+    while (queue->open != NULL && queue->open->state == QUEUE_ANSWERED) {
+        PREFETCH(queue->open->data.data); /* its reply can leave now */
         queue->open = queue->open->next;
+    }
     note_change(coord, queue);
 }
 

@@ -76,7 +76,14 @@ class Redis:
         return f"{name}-{info[name + '_version']}"
 
     def save(self):
-        self.call("SAVE")
+        """On a busy machine, SAVE of millions of keys outlasts a call."""
+        def state():
+            return self.call("INFO", "persistence")
+
+        wait_for(lambda: self.call("BGSAVE"), "a save to start")
+        wait_for(lambda: b"rdb_bgsave_in_progress:0" in state(), "the save",
+                 timeout=600)
+        assert b"rdb_last_bgsave_status:ok" in state()
         return self.file
 
     def close(self):

@@ -117,8 +117,9 @@ static NOINLINE void
 put_varint_at_end(struct buf *out, uint64_t value)
 {
     uint8_t spare[VARINT_BYTES_MAX];
+    size_t size = write_varint(spare, value);
 
-    buf_must_add(out, spare, write_varint(spare, value));
+    buf_must_add(out, spare, size);
 }
 
 void

@@ -67,6 +67,15 @@
 #define COMMITTERS VOTERS
 #endif
 
+/* The upper half of votes[] has promises. Only a learner needs them here. */
+#if VOTERS < N && !defined(WIN_WITHOUT_PROMISES)
+#define PROMISED(n) (16 << (n))
+#define HAS_PROMISES(m) (COUNT((m >> 4)) >= Q)
+#else
+#define PROMISED(n) 0
+#define HAS_PROMISES(m) true
+#endif
+
 /* An entry is tenure * 4 + request. Indexes start at 1. */
 #define ENTRY(t, i) logs[(t) * (LENGTH + 1) + (i)]
 #define TENURE_AT(t, i) (ENTRY(t, i) / 4)
@@ -120,8 +129,32 @@ inline replay(p)
     }
 }
 
+/* A message from n names the runs that n knows. Among so few owners, that
+ * matters only for a learner, because no recovery has to ask one. */
+#if VOTERS < N && !defined(MIX_RUNS)
+#define TRACKS_RUNS true
+byte restarted, uninformed; /* tenures that may still count its earlier run */
+
+inline learn_runs(t, n)
+{
+    if
+    :: (informed & BIT(n)) && (uninformed & BIT(t)) ->
+        uninformed = uninformed & ~BIT(t);
+        votes[t] = votes[t] & ~(BIT(restarted) | PROMISED(restarted));
+        ACK(t, restarted) = 0
+    :: else
+    fi
+}
+#define note_restart(n) restarted = n; uninformed = 255
+#else
+#define TRACKS_RUNS (orphaned != 0)
+#define learn_runs(t, n) skip
+#define note_restart(n) skip
+#endif
+
 inline acknowledge(t, n)
 {
+    learn_runs(t, n);
     if
     :: INDEX(position[n]) > ACK(t, n) -> ACK(t, n) = INDEX(position[n])
     :: else
@@ -161,8 +194,9 @@ inline append(t, n, request)
 
 inline stand(n, t)
 {
+    learn_runs(t, n);
     candidate[t] = n;
-    votes[t] = BIT(n);
+    votes[t] = BIT(n) | PROMISED(n);
     promise[n] = t;
     role[n] = CANDIDATE
 }
@@ -175,12 +209,13 @@ inline stand(n, t)
 
 inline hear_of_tenure(n, t)
 {
+    learn_runs(t, n);
     promise[n] = t;
     role[n] = FOLLOWER;
     if
-    :: promise[candidate[t]] == t && role[candidate[t]] == CANDIDATE &&
-       position[candidate[t]] >= VOTES_WITH(n) ->
-        votes[t] = votes[t] | BIT(n)
+    :: promise[candidate[t]] == t && role[candidate[t]] == CANDIDATE ->
+        votes[t] = votes[t] | PROMISED(n) |
+                   (position[candidate[t]] >= VOTES_WITH(n) -> BIT(n) : 0)
     :: else
     fi
 }
@@ -240,13 +275,14 @@ inline end_repair(n, t)
 inline lose(n)
 {
     losses++;
+    note_restart(n);
 #if THREADS
     executing[n] = 0;
 #endif
     for (i : 1 .. TENURES) {
         orphaned = orphaned | (candidate[i] == n -> BIT(i) : 0)
     }
-    informed = (orphaned != 0 -> BIT(n) : 0);
+    informed = (TRACKS_RUNS -> BIT(n) : 0);
     role[n] = FOLLOWER;
     promise[n] = 0;
     position[n] = 0;
@@ -268,7 +304,7 @@ inline confirm(other)
     :: else
     fi;
     confirmers = confirmers | BIT(other);
-    informed = (orphaned != 0 -> informed | BIT(other) : 0);
+    informed = (TRACKS_RUNS -> informed | BIT(other) : 0);
     if
     :: role[other] == PRIMARY -> confirmed_end = position[other]
     :: else
@@ -441,7 +477,8 @@ active [N] proctype owner()
     STEPS_WITH_OWNER(2)
     STEPS_WITH_OWNER(3)
 
-    STEP(role[n] == CANDIDATE && COUNT(votes[OWN]) >= ELECTION)
+    STEP(role[n] == CANDIDATE && COUNT(votes[OWN]) >= ELECTION &&
+         HAS_PROMISES(votes[OWN]))
         win(n, OWN) DONE
 #if THREADS
     STEP(role[n] == PRIMARY && executing[n] == 0)

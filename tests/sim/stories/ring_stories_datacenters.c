@@ -17,6 +17,7 @@ enum {
     DC2 = 0x2a,
     WAN_MS = 80, /* a round trip; jitter adds up to half */
     FAILOVER_MS = 5000,
+    SLOPPY_MS = 4000, /* sloppy-after-ms, and the time to notice a loss */
     DETECTED_MS = 8000,
 };
 
@@ -164,7 +165,7 @@ survives_loss(uint32_t lost, bool is_silent)
     (void)on_keys(sim, 0, "SET", "a", OK);
     (void)sim_run_for(sim, WAN_MS);
     crash_all(sim, lost, is_silent);
-    (void)sim_run_for(sim, FAILOVER_MS - 2000);
+    (void)sim_run_for(sim, SLOPPY_MS);
     IS_LOCAL(on_keys(sim, first, "GET", "", "$1\r\na"));
     for (node = first; node < NODES; node += 2)
         IS_LOCAL(on_keys(sim, node, "SET", "b", OK));

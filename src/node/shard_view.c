@@ -369,6 +369,19 @@ is_replicated_here(const struct shard_node *master)
            find_replica(master, SHARD_SELF) < master->replica_count;
 }
 
+/* Changes that follow each other within SHARD_SETTLE_MS count as one. */
+static void
+note_ceded(struct shards *shards, uint32_t slot, bool was_settled)
+{
+    uint64_t bit = UINT64_C(1) << slot % 64;
+
+    if (shards->table.masters[slot] == SHARD_SELF) {
+        atomic_fetch_or(&shards->ceded[slot / 64], bit);
+    } else if (was_settled) {
+        atomic_fetch_and(&shards->ceded[slot / 64], ~bit);
+    }
+}
+
 static void
 assign_slots(struct shard_view *view, const struct roster *roster,
              int64_t now_ms)
@@ -377,6 +390,7 @@ assign_slots(struct shard_view *view, const struct roster *roster,
         roster->view != NULL ? ring_view_map(roster->view) : NULL;
     uint32_t count = map != NULL ? ring_map_slot_count(map) : 0, slot;
     uint64_t owned = 0, unreplicated = 0;
+    bool was_settled = view->latest_ms == 0;
 
     memset(view->masters, 0, sizeof(view->masters));
     for (slot = 0; slot < count; slot++)
@@ -391,6 +405,7 @@ assign_slots(struct shard_view *view, const struct roster *roster,
         const struct ring_list *list = ring_map_list(map, slot);
 
         if (view->masters[slot] != view->shards.table.masters[slot]) {
+            note_ceded(&view->shards, slot, was_settled);
             view->redirect_ms[slot] = now_ms + SHARD_SETTLE_MS;
             view->latest_ms = view->redirect_ms[slot];
             atomic_store(&view->shards.changed_ms, now_ms);

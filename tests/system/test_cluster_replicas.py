@@ -1,14 +1,19 @@
 """cluster-replica-port, announced addresses, and what follows a change."""
 
+import contextlib
 import itertools
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import redis
 from redis.crc import key_slot
 
+from client_table import Program
 from harness import SERVER, lasting_ring, pairs, run, wait_for
 from releases import LEVEL6, old_server
 from sentinels import Wire
+from test_applications import require
 from test_cluster_clients import (DATA, agree, enable, enable_replica, join,
                                   key_at)
 
@@ -186,6 +191,76 @@ def test_clients_are_told_of_a_change(make_ring):
         pool[1].socket.sendall(
             f"*2\r\n$3\r\nget\r\n${len(other)}\r\n{other}\r\n".encode() * 2)
         assert pool[1].read() == pool[1].read()
+
+
+def settled_masters(nodes):
+    """Redirections begin two seconds after the last change."""
+    def epochs():
+        return [wire(node.cluster_port).call("CLUSTER", "INFO")
+                for node in nodes]
+
+    def stable():
+        before, ports = epochs(), agree(nodes)
+        time.sleep(2.5)
+        return epochs() == before and ports
+    return wait_for(stable, "stable masters")
+
+
+@pytest.mark.full
+def test_phpredis_learns_of_a_new_node_by_reloading(make_ring, tmp_path):
+    """It crashes if a node known only from MOVED names its replica."""
+    require("php-redis")
+    ring = make_ring(3)
+    enable(*ring), enable_replica(*ring)
+    before = settled_masters(ring.start())
+    old = max(ring, key=lambda node: before.count(node.cluster_port))
+    php = Program("old-phpredis", "default", tmp_path)
+    with contextlib.closing(php):
+        php.start([f"{old.host}:{old.cluster_port}"])
+        php.keys()
+        nameless = Wire(old.cluster_port)
+        new, = ring.add()
+        enable_replica(enable(new))
+        key = key_at(settled_masters(ring.start()), new)
+        assert php.call("incr", key) == 1
+        path = [each.call("GET", key)
+                for each in (nameless, Wire(old.replica_port), nameless)]
+        next(node for node in ring if node is not old).kill()
+        settled_masters([node for node in ring if node.is_running()])
+        assert php.call("incr", key) == 2
+    # redis-py 4 takes the first for a failover, which the second undoes.
+    assert path == [moved(key, port) for port in (
+        old.replica_port, old.cluster_port, new.cluster_port)]
+
+
+@pytest.mark.full
+def test_a_stopping_master_makes_phpredis_reload(make_ring, tmp_path):
+    def hand_over():
+        time.sleep(1)  # the node notices clients at its next tick
+        old.process.terminate()
+        settled_masters([node for node in ring if node is not old])
+
+    require("php-redis")
+    ring = make_ring(3, "--shutdown-timeout", 60)
+    enable(*ring), enable_replica(*ring)
+    ports = settled_masters(ring.start())
+    old = max(ring, key=lambda node: ports.count(node.cluster_port))
+    key = key_at(ports, old)
+    php = Program("old-phpredis", "default", tmp_path)
+    with contextlib.closing(php):
+        php.start([f"{node.host}:{node.cluster_port}" for node in ring])
+        php.keys()
+        # Traffic keeps the node running until every node redirects.
+        busy = wire(old.cluster_port)
+        with ThreadPoolExecutor() as pool:
+            stopping = pool.submit(hand_over)
+            while not stopping.done():
+                busy.call("GET", key)
+                time.sleep(0.05)
+            stopping.result()
+        assert php.call("incr", key) == 1
+        old.kill()
+        php.multi()
 
 
 @pytest.mark.full

@@ -185,7 +185,8 @@ write_moved(const struct cmd_call *call, uint32_t slot,
         if (master.number == SHARD_SELF && reload != RELOAD_AT_MASTER &&
             !cluster_is_at_replica(call))
             return false;
-        to = address_of(call, &master, master.port);
+        if (!cluster_compat_sends_back(call))
+            to = address_of(call, &master, master.port);
     }
     (void)snprintf(error, CLUSTER_MOVED_ROOM, "MOVED %u %s:%u", slot, to.host,
                    to.port);

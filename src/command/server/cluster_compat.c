@@ -6,10 +6,10 @@
  *   - MULTI fails, before anything is sent, on every slot of a lost node;
  *   - it never reconnects to a node that has restarted, and repeats the command
  *     at another node for as long as that answers MOVED;
- *   - it fails when a node that it knows only from MOVED names a new node.
+ *   - it crashes when a node that it knows only from MOVED names a new address.
  *
  * So after each change, a connection gets a MOVED that names this node's
- * replica port, for one of its own slots.
+ * replica port. That must come before any MOVED that names a new node.
  * Another client takes that for a failover, which the replica's MOVED undoes.
  *
  * Without that port the replica has to be an alias: another spelling of a
@@ -20,7 +20,7 @@
  */
 #include "command/server/cluster_compat.h"
 
-#include "command/server/shards.h"
+#include "command/server/cluster.h"
 
 /* After so many MOVED in a row for one slot, the client evidently cannot reach
  * the master. */
@@ -113,6 +113,22 @@ claim_slot(struct shards *shards, uint32_t slot)
     return !(atomic_fetch_or(&shards->reloaded[slot / 64], bit) & bit);
 }
 
+static bool
+needs_master(const struct cmd_call *call)
+{
+    return !(call->client->flags & CLIENT_READONLY) ||
+           (call->spec->flags & CMD_WRITE);
+}
+
+/* Return true if the client's map probably has this node's replica under the
+ * slot's master. Otherwise phpredis would add it as a master. */
+static bool
+is_known_replica(const struct shards *shards, uint32_t slot)
+{
+    return !shards_has(shards->foreign, slot) ||
+           shards_has(shards->ceded, slot) || shards_has(shards->owned, slot);
+}
+
 /* Return false if a later command of the connection may suit better. */
 static bool
 choose_reload(const struct cmd_call *call, uint32_t slot,
@@ -124,16 +140,13 @@ choose_reload(const struct cmd_call *call, uint32_t slot,
         *reload = RELOAD_AT_MASTER;
         return arrived_alone(call) && claim_slot(shared->shards, slot);
     }
-    if (!may_be_phpredis(call) || (call->client->flags & CLIENT_AT_REPLICA))
-        return true;
+    if (!may_be_phpredis(call) || cluster_is_at_replica(call)) return true;
     if (has_aliases(call)) {
         *reload = RELOAD_AT_ALIAS;
     } else if (cluster_compat_has_replica_port(shared)) {
         *reload = RELOAD_AT_REPLICA;
         /* The replica must send it back. */
-        return !shards_has(shared->shards->foreign, slot) &&
-               (!(call->client->flags & CLIENT_READONLY) ||
-                (call->spec->flags & CMD_WRITE));
+        return is_known_replica(shared->shards, slot) && needs_master(call);
     }
     return true;
 }
@@ -155,6 +168,13 @@ cluster_compat_reloads(const struct cmd_call *call, uint32_t slot)
     state->reloaded_ms = call->env->now_ms;
     state->repeats = 0;
     return reload;
+}
+
+bool
+cluster_compat_sends_back(const struct cmd_call *call)
+{
+    return cluster_is_at_replica(call) && needs_master(call) &&
+           call->spec->key_shape != CMD_KEYS_NONE && may_be_phpredis(call);
 }
 
 static bool
@@ -191,7 +211,10 @@ cluster_compat_redirects(const struct cmd_call *call, uint32_t slot)
     if (may_demote_master(call)) return false;
     if (!may_be_phpredis(call)) return true;
     /* The node from which it would reload may not know of the change yet. */
-    if (has_aliases(call) && now_ms < changed_ms + SHARD_SETTLE_MS)
+    if (now_ms < changed_ms + SHARD_SETTLE_MS &&
+        (has_aliases(call) ||
+         (cluster_compat_has_replica_port(call->env->shared) &&
+          !cluster_is_at_replica(call))))
         return false;
     if (state->repeats == FUTILE_REDIRECTS) return false;
     state->repeats = slot == state->slot ? state->repeats + 1 : 1;

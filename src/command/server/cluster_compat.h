@@ -27,6 +27,9 @@ enum cluster_reload {
 /* A connection gets at most one such MOVED after each change. */
 enum cluster_reload cluster_compat_reloads(const struct cmd_call *call,
                                            uint32_t slot);
+/* Return true if a replica's MOVED should name its own node, whichever is the
+ * slot's master, because the client may have followed RELOAD_AT_REPLICA. */
+bool cluster_compat_sends_back(const struct cmd_call *call);
 /* Return false to serve a command whose slot has another master. */
 bool cluster_compat_redirects(const struct cmd_call *call, uint32_t slot);
 

@@ -60,6 +60,8 @@ struct shards {
     _Atomic uint64_t foreign[SLOT_COUNT / 64];    /* another node is master */
     _Atomic uint64_t redirected[SLOT_COUNT / 64]; /* and has been for a while */
     _Atomic uint64_t owned[SLOT_COUNT / 64];      /* this node has a copy */
+    /* This node was the master before or during the slot's latest changes. */
+    _Atomic uint64_t ceded[SLOT_COUNT / 64];
     /* This node is not a replica of the master. */
     _Atomic uint64_t unreplicated[SLOT_COUNT / 64];
     /* A MOVED has lately made a client reload. Any worker sets these. */

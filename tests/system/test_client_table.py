@@ -224,8 +224,8 @@ def launch(program, servers):
         program.start(servers.seeds(program.mode))
 
 
-def run_table(title, servers, folder, control=None):
-    programs = [Program(client, mode, folder) for client in CHOSEN
+def run_table(title, servers, folder, control=None, clients=CHOSEN):
+    programs = [Program(client, mode, folder) for client in clients
                 for mode in servers.modes if mode not in CLIENTS[client]]
     failures = {}
     print(f"\n{title}")
@@ -271,13 +271,24 @@ def test_what_works_on_valkey_works_on_kula(control, tmp_path, count, replicas):
 
 
 @RELEASE
-def test_what_works_on_release_0_4_still_works(tmp_path_factory):
+@pytest.mark.parametrize("aliases", ["no", "yes"])
+def test_what_works_on_release_0_4_still_works(tmp_path_factory, aliases):
+    """phpredis needs aliases here, which harm other clients. Without them its
+    cells pass by chance on either release: it reconnects to a restarted node
+    only if the kill interrupted a command."""
+    clients = [client for client in CHOSEN
+               if client.endswith("phpredis") == (aliases == "yes")]
+    if not clients:
+        pytest.skip("KULA_CLIENTS names no such client")
     failures = None
     for server in old_server(LEVEL6), SERVER:
         folder = tmp_path_factory.mktemp("release")
-        with lasting_ring(folder, 3) as ring:
-            failures = run_table(server, Kula(ring, server, has_replicas=False),
-                                 folder, failures)
+        with lasting_ring(folder, 3, "--cluster-aliases", aliases) as ring:
+            kula = Kula(ring, server, has_replicas=False)
+            if aliases == "yes":
+                # A SCAN at a random replica may reach another master's alias.
+                kula.modes = ["default"]
+            failures = run_table(server, kula, folder, failures, clients)
         assert ("default", "start") not in [cell[1:3] for cell in failures]
 
 

@@ -522,7 +522,9 @@ take_reply(struct caller *client, const struct command *command,
         expect(client, "the sum of the accounts", sum_of(numbers, ACCOUNTS), 0);
         break;
     case COUNT_KEYS: expect(client, "DBSIZE", numbers[0], FIXED_KEYS); break;
-    case LIST_KEYS: expect(client, "the size of KEYS", count, FIXED_KEYS);
+    case LIST_KEYS:
+        expect(client, "the size of KEYS", count, FIXED_KEYS);
+        break;
     case UNCHECKED: break;
     }
 }

@@ -65,7 +65,8 @@ class Deployment:
         if "upgrade" in events:
             for node in self.ring:
                 node.server = old_server(LEVEL6)
-                node.options += ["--replicas", 3]  # it does not know auto
+                # It refuses `auto`, even if a later value overrides that.
+                node.options[node.options.index("--replicas") + 1] = 3
 
     def _options(self):
         # With a low transfer-rate, a small data set stands for a large one.

@@ -314,6 +314,7 @@ enum option {
     OPTION_FOLLOW,
     OPTION_SETTINGS,
     OPTION_PRUNE,
+    OPTION_KEEP_USERS,
     OPTION_METHOD,
     OPTION_VALKEY,
     OPTION_TARGET,
@@ -371,6 +372,7 @@ static const struct {
     {"--autoscale", OPTION_AUTOSCALE, NOTHING},
     {"--follow", OPTION_FOLLOW, NOTHING},
     {"--prune", OPTION_PRUNE, NOTHING},
+    {"--keep-users", OPTION_KEEP_USERS, NOTHING},
     {"--settings", OPTION_SETTINGS, NOTHING},
     {"--method", OPTION_METHOD, VALUE},
     {"--valkey", OPTION_VALKEY, NOTHING},
@@ -452,6 +454,7 @@ apply(struct parse *parse, enum option option, const char *value)
     case OPTION_AUTOSCALE: ctl->is_autoscale = true; return true;
     case OPTION_FOLLOW: ctl->is_following = true; return true;
     case OPTION_PRUNE: ctl->prunes = true; return true;
+    case OPTION_KEEP_USERS: ctl->keeps_users = true; return true;
     case OPTION_SETTINGS: ctl->copies_settings = true; return true;
     case OPTION_METHOD: return read_method(ctl, value);
     case OPTION_VALKEY: ctl->is_for_valkey = true; return true;

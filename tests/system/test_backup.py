@@ -157,6 +157,22 @@ def test_everything_is_restored_and_damage_is_refused(start_node, tmp_path):
     fail(target, 8, "not empty", "restore", backup)
 
 
+@pytest.mark.parametrize("options, password",
+                         [((), "old"), (("--keep-users",), "new")])
+def test_restore_can_keep_a_rotated_password(start_node, tmp_path, options,
+                                             password):
+    node = start_node()
+    for user in "app", "deleted":
+        node.call("ACL", "SETUSER", user, "on", ">old", "+ping")
+    succeed(node, "backup", tmp_path / "backup")
+    node.call("ACL", "SETUSER", "app", "resetpass", ">new")
+    node.call("ACL", "DELUSER", "deleted")
+    succeed(node, "restore", tmp_path / "backup", *options)
+    assert node.client(username="deleted", password="old").ping()
+    assert node.client(username="app", password=password).ping()
+    assert node.call("ACL", "LIST")[0].count("#") == 1  # that of app
+
+
 def test_users_are_restored_although_keys_are_evicted(start_node, tmp_path):
     source = start_node()
     target = start_node("--maxmemory", "32mb",

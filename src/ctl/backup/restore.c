@@ -83,6 +83,23 @@ set_user(struct restore *restore, struct bytes name, struct bytes rules)
     return restore->import.failure.code == CTL_OK;
 }
 
+static bool
+restore_user(struct restore *restore, struct bytes name, struct bytes rules)
+{
+    redisReply *reply;
+    bool is_missing;
+
+    if (!restore->import.ctl->keeps_users)
+        return set_user(restore, name, rules);
+    reply = pipeline_call(
+        &restore->import.ring, PIPELINE_ANY_DB,
+        PIPELINE_WORDS(BYTES_LIT("ACL"), BYTES_LIT("GETUSER"), name));
+    if (reply == NULL) return false;
+    is_missing = reply->type == REDIS_REPLY_NIL;
+    freeReplyObject(reply);
+    return !is_missing || set_user(restore, name, rules);
+}
+
 /* This connection's user comes last, since it may lose its rights. */
 static bool
 set_users(struct restore *restore)
@@ -98,7 +115,7 @@ set_users(struct restore *restore)
                          name = user_rules_next(&rules);
 
             if (bytes_equal(name, own) == (round == 1) &&
-                !set_user(restore, name, rules))
+                !restore_user(restore, name, rules))
                 return false;
         }
     }

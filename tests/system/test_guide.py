@@ -17,7 +17,7 @@ import pytest
 import redis
 from redis.sentinel import Sentinel
 
-from harness import SERVER, TIMEOUT, TOP, wait_for
+from harness import SERVER, TIMEOUT, TOP, run, wait_for
 from test_docs import DOCS, Addresses, code_blocks, root, shell  # noqa: F401
 from test_from_sentinel import start_group  # noqa: F401
 
@@ -93,7 +93,7 @@ class Reader(Addresses):
 def install(reader):
     reader.follow("Configure the ring")
     reader.follow("Configure the ring")
-    assert reader.follow("Start the ring").startswith("HEALTHY: ring shop, 3")
+    assert "\nHEALTHY: ring shop, 3" in reader.follow("Start the ring")
     assert not reader.accepts(None, None)
     login = base64.b64encode(f"metrics:{reader.password('metrics')}".encode())
     request = urllib.request.Request(
@@ -141,10 +141,10 @@ def change_the_nodes(reader):
     assert reader.follow("Check the ring").startswith("HEALTHY")
     assert len(re.findall("^HEALTHY", reader.follow("Restart"), re.M)) == 3
     reader.follow("Upgrade")
-    assert reader.follow("Add a node").startswith("HEALTHY: ring shop, 4")
+    assert "\nHEALTHY: ring shop, 4" in reader.follow("Add a node")
     assert greeting_at("10.0.0.4") == b"hello"
     assert "\nHEALTHY: ring shop, 3" in reader.follow("Remove a node")
-    assert reader.follow("Replace a host").startswith("HEALTHY: ring shop, 3")
+    assert "\nHEALTHY: ring shop, 3" in reader.follow("Replace a host")
     assert greeting_at("10.0.0.3") == b"hello"
 
 
@@ -198,6 +198,11 @@ def test_configuration_starts_a_secured_ring(root, monkeypatch):  # noqa: F811
     monkeypatch.chdir(reader.home / "kula")
     assert connect(reader).set("greeting", "hello")
 
+    with (reader.home / "kula/kula.conf").open("a") as config:
+        config.write("slowlog-maxlen 5\n")
+    deployed = run("sh", "deploy", cwd=reader.home, env=reader.env)
+    assert deployed.returncode == 1 and "slowlog-maxlen" in deployed.stderr
+
 
 @pytest.mark.full
 def test_variant_serves_unchanged_clients(root):  # noqa: F811
@@ -208,7 +213,7 @@ def test_variant_serves_unchanged_clients(root):  # noqa: F811
          .replace("rediss:", "redis:")) for heading, block in reader.remaining]
     reader.follow("Configure the ring")
     reader.follow("Configure the ring")
-    assert reader.follow("Start the ring").startswith("HEALTHY")
+    assert "\nHEALTHY" in reader.follow("Start the ring")
     sentinel = Sentinel([reader.localize("10.0.0.2:26379").split(":")])
     login = {"password": reader.password("admin")}
     assert sentinel.master_for("shop", **login).set("greeting", "hello")

@@ -50,7 +50,7 @@ open_link(struct link *link, int port)
     socklen_t size = sizeof(mine);
 
     link->fd = connect_to(port);
-    link->is_closed = false;
+    link->is_closed = link->has_skipped_flush = false;
     link->in.size = link->consumed = 0;
     if (getsockname(link->fd, (struct sockaddr *)&mine, &size) < 0) {
         die("getsockname: %s", strerror(errno));
@@ -143,9 +143,10 @@ skip_flush(struct link *link, size_t at, size_t size)
 {
     char *reply = link->in.data + at;
 
-    if (!link->skips_flushes || !piece_is((struct piece){reply, size},
-                                          ">2\r\n$10\r\ninvalidate\r\n_\r\n"))
+    if (!link->skips_flushes ||
+        !piece_is((struct piece){reply, size}, FLUSH_PUSH))
         return false;
+    link->has_skipped_flush = true;
     link->in.size -= size;
     memmove(reply, reply + size, link->in.size - at);
     return true;

@@ -10,10 +10,13 @@ enum side { REFERENCE, OURS, SIDES };
 
 enum { BATCH_MAX = 64 };
 
+/* The push that invalidates all keys. */
+#define FLUSH_PUSH ">2\r\n$10\r\ninvalidate\r\n_\r\n"
+
 struct link {
     int fd;
-    bool is_closed;     /* by the server */
-    bool skips_flushes; /* pushes that invalidate all keys */
+    bool is_closed; /* by the server */
+    bool skips_flushes, has_skipped_flush;
     struct sink in;
     size_t consumed; /* bytes of `in` that the last exchange returned */
     char id[24];

@@ -14,6 +14,8 @@
 #include <string.h>
 #include <time.h>
 
+enum { REPEATS_MAX = 3 };
+
 struct batch {
     const struct op *ops[BATCH_MAX];
     uint32_t count;
@@ -489,12 +491,25 @@ has_same_events(struct runner *runner, const struct op *op,
                   lists[OURS]);
 }
 
+/* A ring invalidates all keys if tracking begins while any earlier write still
+ * waits at its primary, which no client can rule out. It then tracks nothing,
+ * so the push that a group awaits does not come. */
+static bool
+met_extra_flush(const struct runner *runner, const struct pair *pair,
+                const struct finding *finding)
+{
+    return runner->rules.is_ring &&
+           (piece_is(finding->replies[OURS], FLUSH_PUSH) ||
+            (awaits_push(finding->op) && pair->links[OURS].has_skipped_flush));
+}
+
 bool
 run_ops(struct runner *runner, const struct op *const *ops, uint32_t count,
         struct arena *kept, struct finding *finding)
 {
     const struct timespec lag = {.tv_nsec = 200 * 1000 * 1000};
     struct batch batch;
+    uint32_t repeats = 0; /* of the present group */
 
     *finding = (struct finding){0};
     run_reset(runner);
@@ -519,9 +534,20 @@ run_ops(struct runner *runner, const struct op *const *ops, uint32_t count,
             is_same = has_same_events(runner, ops[at], leeway, kept, finding);
         arena_free(runner->arena);
         runner->arena = NULL;
-        if (!is_same) return false;
+        if (!is_same) {
+            if (!met_extra_flush(runner, pair, finding) ||
+                repeats++ == REPEATS_MAX)
+                return false;
+            *finding = (struct finding){0};
+            close_fresh(runner);
+            while (at > 0 && !ops[at - 1]->is_group_end)
+                at--;
+            continue;
+        }
         at += taken;
-        if (ops[at - 1]->is_group_end) close_fresh(runner);
+        if (!ops[at - 1]->is_group_end) continue;
+        close_fresh(runner);
+        repeats = 0;
     }
     return true;
 }

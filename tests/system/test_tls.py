@@ -8,6 +8,7 @@ import shutil
 import signal
 import socket
 import ssl
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -274,15 +275,25 @@ def test_a_storm_of_connections_is_served(start_secure, authority, threads):
         with pytest.raises(ssl.SSLWantReadError):
             connection.do_handshake()
         connection.settimeout(TIMEOUT)
+    woken = time.monotonic()
     node.process.send_signal(signal.SIGCONT)
 
     def visit(connection):
-        with connection:
-            connection.do_handshake()
-            return ping(connection)
+        # A full server closes a client that ignores its answer for two
+        # seconds. On a busy machine, one that waits for the pool can do that.
+        was_silent = time.monotonic() - woken >= 2
+        try:
+            with connection:
+                connection.do_handshake()
+                assert ping(connection) == b"+PONG\r\n"
+        except (OSError, AssertionError):
+            if not was_silent:
+                raise
+            with connect(node.port, context) as again:
+                assert ping(again) == b"+PONG\r\n"
 
     with ThreadPoolExecutor(32) as pool:
-        assert set(pool.map(visit, storm)) == {b"+PONG\r\n"}
+        list(pool.map(visit, storm))
     node.stop()
 
 

@@ -8,6 +8,7 @@ enum {
     REPORT_BYTES = 64 * 1024, /* further reads go unreported */
     SAMPLE_BYTES = 16 * 1024, /* likewise, at the primary */
     UNSENT_MAX = 256 * 1024,  /* on the link; likewise */
+    PREFETCH_KEYS = 32,
 };
 
 /* Return false if the report is full. */
@@ -94,6 +95,27 @@ reads_report(struct sets *sets)
     return INT64_MAX;
 }
 
+/* The key has only a slot and a hash. */
+static void
+apply_read(struct local_set *local, const struct store_key *key, bool is_miss,
+           bool is_primary)
+{
+    struct store *store = local->sets->config.store;
+
+    if (!store_try_lock(store, key->slot)) return;
+    if (is_miss) {
+        if (is_primary) store_note_miss(store, key->slot, key->hash);
+    } else if (is_primary) {
+        if (!cold_reads_warm(store, key->slot, key->hash))
+            store_note_read(store, key->slot, key->hash);
+        reads_note(local, key->slot, key->hash);
+    } else if (!cold_reads_warm(store, key->slot, key->hash)) {
+        store_note_copy_read(store, key->slot, key->hash);
+    }
+    store_unlock(store, key->slot);
+}
+
+/* The keys were read at another node, so none is in this core's cache. */
 bool
 reads_receive(struct local_set *local, struct bytes report)
 {
@@ -102,22 +124,22 @@ reads_receive(struct local_set *local, struct bytes report)
     bool is_primary = rset_info(local->log).holds_tenure;
 
     while (!wire_is_done(&reader)) {
-        uint64_t slot = wire_varint(&reader), hash = wire_u64(&reader);
-        bool is_miss = slot & STORE_READ_MISSED;
+        struct store_key keys[PREFETCH_KEYS];
+        bool is_miss[PREFETCH_KEYS];
+        uint32_t count = 0;
 
-        slot &= ~(uint64_t)STORE_READ_MISSED;
-        if (reader.is_bad || slot >= store_slot_count(store)) return false;
-        if (!store_try_lock(store, (uint32_t)slot)) continue;
-        if (is_miss) {
-            if (is_primary) store_note_miss(store, (uint32_t)slot, hash);
-        } else if (is_primary) {
-            if (!cold_reads_warm(store, (uint32_t)slot, hash))
-                store_note_read(store, (uint32_t)slot, hash);
-            reads_note(local, (uint32_t)slot, hash);
-        } else if (!cold_reads_warm(store, (uint32_t)slot, hash)) {
-            store_note_copy_read(store, (uint32_t)slot, hash);
+        for (; count < PREFETCH_KEYS && !wire_is_done(&reader); count++) {
+            uint64_t slot = wire_varint(&reader), hash = wire_u64(&reader);
+
+            is_miss[count] = slot & STORE_READ_MISSED;
+            slot &= ~(uint64_t)STORE_READ_MISSED;
+            if (reader.is_bad || slot >= store_slot_count(store)) return false;
+            keys[count] =
+                (struct store_key){.hash = hash, .slot = (uint32_t)slot};
         }
-        store_unlock(store, (uint32_t)slot);
+        store_prefetch(store, keys, count);
+        for (uint32_t i = 0; i < count; i++)
+            apply_read(local, &keys[i], is_miss[i], is_primary);
     }
     return true;
 }

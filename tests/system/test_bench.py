@@ -39,6 +39,15 @@ def test_a_peer_can_be_named_without_its_path():
                                       "--threads", 2)
 
 
+def test_a_port_is_not_given_out_twice():
+    first = free_port(30)
+    done = run("python3", "-Bc", "import bench\n"
+               "print(len({bench.free_port() for _ in range(25)}))",
+               cwd=TOP / "utils/bench",
+               env={**os.environ, "KULA_TEST_PORTS": f"{first}-{first + 29}"})
+    assert done.stdout == "25\n", done.stderr
+
+
 @pytest.mark.full
 def test_only_plain_clients_of_a_divided_ring_cost_packets(virtual_cores):
     require("redis-server")

@@ -6,6 +6,7 @@ ends with the script, however that ends. Standard library only.
 
 import argparse
 import ctypes
+import itertools
 import json
 import os
 import random
@@ -27,6 +28,9 @@ KEY_BYTES = 16
 FIRST_PORT, LAST_PORT = map(
     int, os.environ.get("KULA_TEST_PORTS", "7600-7799").split("-"))
 PORTS = range(FIRST_PORT, LAST_PORT + 1)
+# In random order, for two scripts that start together. In a cycle, because a
+# port stays free until its server has started.
+NEXT_PORTS = itertools.cycle(random.sample(PORTS, len(PORTS)))
 BUS_ABOVE = 10000
 START_SECONDS = 20
 
@@ -79,8 +83,7 @@ def is_free(port):
 
 
 def free_port():
-    # In random order, for the sake of two scripts that start together.
-    for port in random.sample(PORTS, len(PORTS)):
+    for port in itertools.islice(NEXT_PORTS, len(PORTS)):
         if is_free(port):
             return port
     raise Failure(f"no free port in {PORTS.start}-{PORTS.stop - 1}")

@@ -23,6 +23,10 @@
 #include <stdio.h>
 #include <string.h>
 
+/* Longer than a round trip, or two distant nodes that dial each other could
+ * restart each other's handshakes for ever. */
+enum { SILENT_HANDSHAKE_MS = 500 };
+
 /* ---- messages that wait for a link ---- */
 
 void
@@ -412,6 +416,19 @@ bus_dial_due(struct worker *worker)
     }
 }
 
+/* The peer's host may have been down when this attempt began, and TCP would try
+ * again only after a second. Or it failed during the handshake, and no reset
+ * comes to a caller that only waits. */
+static bool
+may_be_stuck(const struct bus_dial *dial, int64_t now_ms)
+{
+    const struct bus_link *link = dial->link;
+
+    if (link == NULL || bus_is_open(link)) return false;
+    return (link->link.state == LINK_NEW && dial->backoff_ms > 0) ||
+           now_ms - link->link.heard_ms >= SILENT_HANDSHAKE_MS;
+}
+
 /* It is there: do not wait. Its call may have come to another worker, which is
  * no reason for this one, and so for this node, to take it for gone for longer
  * than others do. */
@@ -423,16 +440,12 @@ bus_call_back(struct worker *worker)
 
     for (i = 0; i < bus->peer_count; i++) {
         struct bus_peer *peer = bus->peers[i];
-        struct bus_link *link = peer->dial.link;
         uint32_t calls = atomic_load(&worker->node->ring->calls[peer->number]);
 
         if (peer->calls == calls) continue;
         peer->calls = calls;
-        /* Its host may have been down when this attempt began, and TCP would
-         * try again only after a second. */
-        if (link != NULL && link->link.state == LINK_NEW &&
-            peer->dial.backoff_ms > 0)
-            bus_break(worker, link, "connecting again");
+        if (may_be_stuck(&peer->dial, worker->env->now_ms))
+            bus_break(worker, peer->dial.link, "connecting again");
         peer->dial.next_ms = worker->env->now_ms;
         peer->dial.backoff_ms = 0;
     }

@@ -41,6 +41,8 @@ static const uint64_t regression_seeds[] = {
     /* A write follows one that has ended as UNCERTAIN. */
     SIM_TOKENS + 241,
     SIM_TOKENS + 724,
+    /* A host is lost during a handshake, and is back before that times out. */
+    SIM_TOKENS + 47971847,
 };
 
 enum disturbance {

@@ -46,6 +46,7 @@ enum rule {
     RULE_LAG = 34,      /* and so do the counters of groups */
     RULE_UNUSED = 35,   /* XINFO omits the fields of unused features */
     RULE_EVENTS = 41,   /* keyspace events of a few commands */
+    RULE_PUSHES = 42,   /* a ring can invalidate more than it must */
     RULE_ACL_TEXT = 60, /* ACL refusals are worded as in Redis 7.2 */
 };
 

@@ -285,15 +285,16 @@ def test_a_storm_of_connections_is_served(start_secure, authority, threads):
         try:
             with connection:
                 connection.do_handshake()
-                assert ping(connection) == b"+PONG\r\n"
-        except (OSError, AssertionError):
-            if not was_silent:
-                raise
-            with connect(node.port, context) as again:
-                assert ping(again) == b"+PONG\r\n"
+                reply = ping(connection)
+        except (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError):
+            reply = b""
+        if reply or not was_silent:
+            return reply
+        with connect(node.port, context) as again:
+            return ping(again)
 
     with ThreadPoolExecutor(32) as pool:
-        list(pool.map(visit, storm))
+        assert set(pool.map(visit, storm)) == {b"+PONG\r\n"}
     node.stop()
 
 

@@ -141,13 +141,17 @@ def test_another_masters_replica_redirects_reads(ring):
 
 
 def test_a_shard_subscriber_is_redirected_and_counts_once(ring):
-    key = key_at(agree(ring), ring[1])
-    wait_for(lambda: wire(ring[0].cluster_port).call("SSUBSCRIBE", key)
-             == moved(key, ring[1].cluster_port))
-    listener = wire(ring[1].replica_port)
+    # A node that leads no set has one slot, which may have no key of DATA.
+    ports = agree(ring)
+    other, *_, master = sorted(
+        ring, key=lambda node: ports.count(node.cluster_port))
+    key = key_at(ports, master)
+    wait_for(lambda: wire(other.cluster_port).call("SSUBSCRIBE", key)
+             == moved(key, master.cluster_port))
+    listener = wire(master.replica_port)
     assert listener.call("SSUBSCRIBE", key) == ["ssubscribe", key, 1]
     assert [wire(port).call("PUBSUB", "SHARDNUMSUB", key)[1] for port
-            in (ring[1].cluster_port, ring[1].replica_port)] == [1, 0]
+            in (master.cluster_port, master.replica_port)] == [1, 0]
 
 
 def test_clients_are_told_of_a_change(make_ring):

@@ -1,6 +1,7 @@
-"""kula-ctl outside the ring's network, where one forwarded port leads in."""
+"""kula-ctl behind a forwarded port or a load balancer."""
 
 import contextlib
+import itertools
 import re
 import select
 import socket
@@ -15,10 +16,13 @@ from redis_peer import contents, fill
 
 
 @contextlib.contextmanager
-def published(node):
-    """Yield a port that is forwarded to the node."""
+def published(*nodes):
+    """Yield a port that forwards connections to the nodes in turn."""
+    turns = itertools.cycle(nodes)
+
     class Forward(socketserver.BaseRequestHandler):
         def handle(self):
+            node = next(turns)
             with contextlib.suppress(OSError), \
                     socket.create_connection((node.host, node.port)) as inner:
                 other = {inner: self.request, self.request: inner}
@@ -104,3 +108,21 @@ def test_backup(ring, start_node, tmp_path):
     assert contents(target) == expected
     assert target.call("FCALL", "answer", 0) == 42
     assert "saver" in target.call("ACL", "USERS")
+
+
+def test_backup_through_a_load_balancer(start_ring, tmp_path):
+    ring = start_ring(3)
+    ring[0].call("MSET", "a", 1, "b", 2)
+    with published(*ring) as port:
+        result = run(CTL, "-p", port, "backup", tmp_path, f"--wait={TIMEOUT}")
+    assert "Backed up 2 keys" in result.stdout, result.stderr
+
+
+def test_a_load_balancer_gives_no_permit_to_another_node(start_ring):
+    ring = start_ring(3)
+    with published(ring[0], *[ring[1]] * 1000) as port:
+        result = run(CTL, "-p", port, "safe-to-stop", "--reserve",
+                     f"--wait={TIMEOUT}")
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert ring[0].ctl("safe-to-stop", "--reserve").returncode == 0
+    assert ring[1].ctl("safe-to-stop", "--reserve").returncode != 0

@@ -247,8 +247,9 @@ contact_remaining_node(struct change *change)
     }
 }
 
+/* Only the node that proposed the change knows the outcome. */
 static int
-await_agreement(const struct ctl *ctl)
+await_agreement(struct peer *proposer, const struct ctl *ctl)
 {
     int64_t deadline_ms = wait_now_ms() + AGREEMENT_MS;
     redisReply *status = NULL;
@@ -257,8 +258,9 @@ await_agreement(const struct ctl *ctl)
     do {
         freeReplyObject(status);
         status = NULL;
-        code = peer_request(ctl, 2, (const char *[]){"KULA.TOPOLOGY", "STATUS"},
-                            &status);
+        code = peer_request_on(proposer, ctl, 2,
+                               (const char *[]){"KULA.TOPOLOGY", "STATUS"},
+                               &status);
     } while (value_is(status, "proposal", "pending") &&
              wait_pause(deadline_ms));
     if (value_is(status, "proposal", "failed")) {
@@ -312,6 +314,7 @@ static int
 apply(struct change *change)
 {
     struct ctl *ctl = change->ctl;
+    struct peer proposer = {0};
     int code = ctl_confirm(
         ctl, ctl->is_forced ? "A forced change can lose data. Apply this plan?"
                             : "Apply this plan?");
@@ -320,8 +323,10 @@ apply(struct change *change)
     contact_remaining_node(change);
     change->command[1] = "APPLY";
     change->outcome = STARTED;
-    code = peer_request(ctl, change->command_count, change->command, NULL);
-    if (code == CTL_OK) code = await_agreement(ctl);
+    code = peer_request_on(&proposer, ctl, change->command_count,
+                           change->command, NULL);
+    if (code == CTL_OK) code = await_agreement(&proposer, ctl);
+    peer_close(&proposer);
     if (code == CTL_OK && ctl->wait_ms >= 0) code = await_transfers(change);
     return code;
 }

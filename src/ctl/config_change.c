@@ -156,6 +156,7 @@ config_change(struct ctl *ctl, uint32_t count, const char **words)
 {
     struct request request = {words, count, !strcmp(words[0], "set") ? 2 : 1,
                               NULL};
+    struct peer publisher = {0};
     const char **command;
     int code;
 
@@ -163,11 +164,12 @@ config_change(struct ctl *ctl, uint32_t count, const char **words)
     command = mem_must_array(NULL, count + 1, sizeof(*command));
     command[0] = "KULA.CONFIG";
     memcpy(command + 1, words, count * sizeof(*command));
-    code = peer_request(ctl, (int)count + 1, command, NULL);
+    code = peer_request_on(&publisher, ctl, (int)count + 1, command, NULL);
     if (code != CTL_OK && !ctl->is_json) suggest_names(&request);
     command[1] = "LIST";
     if (code == CTL_OK)
-        code = peer_request(ctl, 2, command, &request.published);
+        code = peer_request_on(&publisher, ctl, 2, command, &request.published);
+    peer_close(&publisher);
     if (code == CTL_OK) code = confirm(ctl, &request);
     freeReplyObject(request.published);
     mem_free(command);

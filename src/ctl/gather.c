@@ -61,22 +61,6 @@ keep_error(struct gathered *node, const struct peer *peer)
     (void)snprintf(node->error, sizeof(node->error), "%s", peer->error);
 }
 
-/* A load balancer can lead each connection to another node. An error reply, as
- * from a node that is loading, shows nothing, and is left to the next call. */
-static bool
-leads_elsewhere(struct peer *peer, const struct gathered *node)
-{
-    redisReply *status;
-    bool is_other;
-
-    if (node->number == 0) return false; /* it has no ring */
-    status = peer_call(peer, 1, (const char *[]){"KULA.STATUS"});
-    is_other =
-        status != NULL && !value_bool(value_node(status, node->number), "self");
-    freeReplyObject(status);
-    return is_other;
-}
-
 bool
 gather_open(struct peer *peer, const struct ctl *ctl,
             const struct gathered *node)
@@ -86,9 +70,18 @@ gather_open(struct peer *peer, const struct ctl *ctl,
                              : OTHERS_TIMEOUT_MS;
 
     if (node->is_first) {
+        redisReply *status;
+        bool is_same;
+
         if (!peer_open_first(peer, ctl)) return false;
-        if (!leads_elsewhere(peer, node)) return peer->context != NULL;
-        peer_close(peer);
+        if (node->number == 0) return true; /* it has no ring */
+        /* A load balancer can lead each connection to another node. */
+        status = peer_call(peer, 1, (const char *[]){"KULA.STATUS"});
+        is_same = value_bool(value_node(status, node->number), "self");
+        if (!is_same) peer_close(peer);
+        if (status == NULL) return false;
+        freeReplyObject(status);
+        if (is_same) return true;
     }
     return peer_open(peer, ctl, host_to_dial(ctl, node),
                      port_to_dial(ctl, node), timeout_ms);

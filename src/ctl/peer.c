@@ -282,28 +282,18 @@ peer_abandon(struct peer *peer, int code, const char *why)
     peer_close(peer);
 }
 
-static redisReply *
-call_once(struct peer *peer, const struct ctl *ctl, int count,
-          const char **words)
-{
-    redisReply *reply = NULL;
-
-    if (peer_open_first(peer, ctl)) reply = peer_call(peer, count, words);
-    peer_close(peer);
-    return reply;
-}
-
 int
-peer_request(const struct ctl *ctl, int count, const char **words,
-             redisReply **reply)
+peer_request_on(struct peer *peer, const struct ctl *ctl, int count,
+                const char **words, redisReply **reply)
 {
-    struct peer peer;
-    redisReply *answer = call_once(&peer, ctl, count, words);
+    redisReply *answer = peer->context != NULL || peer_open_first(peer, ctl)
+                             ? peer_call(peer, count, words)
+                             : NULL;
 
     if (answer == NULL) {
         return ctl_fail(
-            ctl, peer.code == CTL_NEGATIVE ? CTL_REFUSED : peer.code, "%s",
-            peer.error + (starts_with(peer.error, "ERR ") ? 4 : 0));
+            ctl, peer->code == CTL_NEGATIVE ? CTL_REFUSED : peer->code, "%s",
+            peer->error + (starts_with(peer->error, "ERR ") ? 4 : 0));
     }
     if (reply != NULL) {
         *reply = answer;
@@ -313,12 +303,26 @@ peer_request(const struct ctl *ctl, int count, const char **words,
     return CTL_OK;
 }
 
+int
+peer_request(const struct ctl *ctl, int count, const char **words,
+             redisReply **reply)
+{
+    struct peer peer = {0};
+    int code = peer_request_on(&peer, ctl, count, words, reply);
+
+    peer_close(&peer);
+    return code;
+}
+
 redisReply *
 peer_try(const struct ctl *ctl, int count, const char **words)
 {
     struct peer peer;
+    redisReply *reply =
+        peer_open_first(&peer, ctl) ? peer_call(&peer, count, words) : NULL;
 
-    return call_once(&peer, ctl, count, words);
+    peer_close(&peer);
+    return reply;
 }
 
 /* ---- pipelines and replication ---- */

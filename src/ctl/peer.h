@@ -43,7 +43,11 @@ redisReply *peer_call(struct peer *peer, int count, const char **words);
  * frees *reply; `reply` may be NULL. */
 int peer_request(const struct ctl *ctl, int count, const char **words,
                  redisReply **reply);
-/* The same for optional information: returns NULL on any failure. */
+/* The same for commands that must reach one node, even behind a load balancer.
+ * Zero `peer` before the first, and close it after the last. */
+int peer_request_on(struct peer *peer, const struct ctl *ctl, int count,
+                    const char **words, redisReply **reply);
+/* As peer_request(), for optional information: returns NULL on any failure. */
 redisReply *peer_try(const struct ctl *ctl, int count, const char **words);
 
 /* The exit code for an error reply. */

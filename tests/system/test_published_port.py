@@ -118,6 +118,7 @@ def test_backup_through_a_load_balancer(start_ring, tmp_path):
     assert "Backed up 2 keys" in result.stdout, result.stderr
 
 
+@pytest.mark.full
 def test_a_load_balancer_gives_no_permit_to_another_node(start_ring):
     ring = start_ring(3)
     with published(ring[0], *[ring[1]] * 1000) as port:
@@ -126,3 +127,19 @@ def test_a_load_balancer_gives_no_permit_to_another_node(start_ring):
     assert result.returncode == 0, result.stdout + result.stderr
     assert ring[0].ctl("safe-to-stop", "--reserve").returncode == 0
     assert ring[1].ctl("safe-to-stop", "--reserve").returncode != 0
+
+
+def test_a_change_through_a_load_balancer_reports_its_outcome(start_ring):
+    ring = start_ring(3)
+    with published(*ring) as port:
+        result = run(CTL, "-p", port, "weight", 1, 2, "--yes")
+    assert result.returncode == 0, result.stdout + result.stderr
+
+
+@pytest.mark.full
+def test_a_setting_through_a_load_balancer_awaits_every_node(start_ring):
+    ring = start_ring(3, relay=True)
+    ring.partition([ring[0]])
+    with published(*ring) as port:
+        result = run(CTL, "-p", port, "config", "set", "maxclients", 999)
+    assert "Applied on 1 of 3" in result.stdout, result.stdout + result.stderr

@@ -525,7 +525,8 @@ def test_clients_follow_joins_leaves_and_crashes(make_ring, names):
         for _ in range(2):
             joiner = join(ring)
             assert clients.recover() == 0
-            assert "cmdstat_eval" in joiner.info()
+            # A round has one EVAL, whose key can be at any node.
+            wait_for(lambda: "cmdstat_eval" in joiner.info(), "an EVAL")
 
         leaver = first_listed(ring)
         ask_to_leave(ring, leaver)

@@ -414,6 +414,38 @@ CASE(ring_outages, a_committed_own_write_is_not_sought_in_a_fork)
     cr_assert(eq(u32, tried, 1));
 }
 
+/* The client's node reaches only a stand-in, which passes the write on to the
+ * lone owner. Then it finds the primary, before that owner does. */
+CASE(ring_outages, an_own_write_is_awaited_from_a_holder_out_of_reach)
+{
+    uint32_t tried = 0;
+
+    for (uint32_t i = 0; i < 2; i++) {
+        struct scene scene = scene_of(&SLOPPY, 817);
+        struct sim *sim = scene.sim;
+        uint32_t node = scene.others[i], other = scene.others[1 - i];
+
+        sim_partition(sim, 1U << scene.lone, 1U << node);
+        cut_for(&scene, LONG_MS);
+        SAYS(sim, node, "SET k new", "+OK\r\n");
+        if (ring_info(sim, scene.lone, "sloppy_writes") > 0) {
+            cr_assert(
+                lt(i64, timed(sim, node, "GET k", "$3\r\nnew"), AT_ONCE_MS));
+            sim_heal(sim);
+            sim_partition(sim, scene.away | 1U << node,
+                          1U << scene.lone | 1U << other);
+            await_quorum(&scene, node);
+            sim_say(sim, node, 0, "GET k\r\n");
+            (void)sim_run_for(sim, 500);
+            sim_heal(sim);
+            hears(sim, node, 1, "$3\r\nnew\r\n");
+            tried++;
+        }
+        sim_free(sim);
+    }
+    cr_assert(eq(u32, tried, 1));
+}
+
 /* The client's node sends its reads to the owner in its rack. That owner comes
  * into its reach before it has found the primary. */
 CASE(ring_outages, a_returning_owner_does_not_answer_from_its_fork)

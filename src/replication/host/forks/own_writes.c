@@ -17,6 +17,7 @@ struct write_holder {
     struct write_holder *next;
     uint16_t node;
     bool has_questions;
+    bool is_distant;   /* out of reach ever since it took the last write */
     uint64_t first_id; /* earlier questions do not cover all marked writes */
     uint8_t states[];  /* by slot */
 };
@@ -111,6 +112,7 @@ own_writes_mark(struct sets *sets, uint16_t node, uint32_t slot)
         own->holders = holder;
     }
     own->marked_wall_ms = sets->time.wall_ms;
+    holder->is_distant = !is_reachable(sets, node);
     /* The holder may have answered before it executed this write. */
     if (holder->states[slot] >= ASKED) void_questions(sets, holder);
     if (holder->states[slot] != UNMARKED) return;
@@ -149,9 +151,15 @@ own_writes_locate(struct sets *sets, uint32_t slot)
     if (sets->present.table == NULL) return place;
     for (struct write_holder *holder = sets->own_writes.holders; holder != NULL;
          holder = holder->next) {
-        if (!is_reachable(sets, holder->node)) unmark(sets, holder, slot);
+        bool is_near = is_reachable(sets, holder->node);
+
+        if (!is_near && !holder->is_distant) unmark(sets, holder, slot);
         if (holder->states[slot] == UNMARKED) continue;
-        if (lacks_members(sets, slot)) return OWN_WRITES_AT_STANDIN;
+        if (lacks_members(sets, slot)) {
+            if (is_near) return OWN_WRITES_AT_STANDIN;
+            /* The command takes the write's path, through a stand-in. */
+            if (!(view_of(sets, slot)->published & SLOT_IS_ORDERED)) continue;
+        }
         if (set_view_acting(view_of(sets, slot)) == holder->node) {
             if (place != OWN_WRITES_PENDING) place = holder->node;
             continue;
@@ -230,6 +238,7 @@ own_writes_tick(struct sets *sets)
         forget_all(sets);
     for (struct write_holder *holder = sets->own_writes.holders; holder != NULL;
          holder = holder->next) {
+        if (is_reachable(sets, holder->node)) holder->is_distant = false;
         if (holder->has_questions) age_questions(sets, holder);
     }
 }

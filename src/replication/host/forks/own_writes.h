@@ -9,7 +9,8 @@
  *     unmarked --write--> marked --command--> asked --answer--> unmarked
  *
  * If the answer names a node that acts for the set, the mark moves to that one.
- * Marks are given up if their holder is unreachable, or fails to deliver.
+ * Marks are given up if their holder is lost, or fails to deliver. One that
+ * took the write through a third node is awaited, although it is out of reach.
  *
  * The lock must be held, except where noted.
  */

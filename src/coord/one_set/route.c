@@ -188,6 +188,15 @@ run_read(struct coord *coord, struct op *op, struct cmd_call *call)
     return pass_on(coord, op, call, &route);
 }
 
+static bool
+has_several_slots(const struct op *op)
+{
+    for (uint32_t i = 1; i < op->touched_count; i++) {
+        if (op->touched[i].slot != op->touched->slot) return true;
+    }
+    return false;
+}
+
 /* Return true if the command goes on without a quorum. */
 static bool
 try_sloppy(struct coord *coord, struct op *op, struct cmd_call *call,
@@ -210,7 +219,11 @@ try_sloppy(struct coord *coord, struct op *op, struct cmd_call *call,
     if (executor == RING_NOBODY || op_is_batch(op)) return false;
     op_set_restart(&op->set);
     op->order.shown = (struct position){0};
-    if (executor == coord_self(coord)) {
+    if (route.acting == RING_NOBODY && has_several_slots(op)) {
+        /* Each slot has its own stand-ins, and a reply names one holder. */
+        op_mark(op, OP_KEY_BY_KEY);
+        *outcome = outcome_of(op, OUTCOME_RUN_AGAIN);
+    } else if (executor == coord_self(coord)) {
         *outcome = sloppy_run(coord, op, call, &route);
     } else if (op->asker.hops >= HOPS_MAX ||
                !coord_link_is_usable(coord, executor) ||

@@ -478,6 +478,54 @@ CASE(ring_outages, a_returning_owner_does_not_answer_from_its_fork)
     }
 }
 
+/* Return true if the keys have one set, but different first stand-ins. */
+static bool
+standins_differ(struct sim *sim, char keys[2][16])
+{
+    uint64_t sets[2];
+    uint16_t standins[2];
+
+    for (uint32_t i = 0; i < 2; i++) {
+        uint32_t slot =
+            store_key(sim_store(sim, 0), 0, bytes_str(keys[i])).slot;
+
+        sets[i] = sets_id(sim_sets(sim, 0), slot);
+        (void)ring_map_standins(ring_view_map(sim_ring_view(sim, 0)), slot,
+                                &standins[i], 1);
+    }
+    return sets[0] == sets[1] && standins[0] != standins[1];
+}
+
+CASE(ring_outages, an_mget_finds_own_writes_at_several_standins)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim *sim;
+    uint32_t owners[3], away, at = 0;
+    char keys[2][16], line[64];
+
+    ring.vnodes = SIM_VNODES;
+    ring.racks = 3;
+    sim = ring_of(&ring, NODES, 819);
+    do {
+        cr_assert(lt(u32, ++at, 10000));
+        (void)snprintf(keys[0], sizeof(*keys), "a%u", at);
+        (void)snprintf(keys[1], sizeof(*keys), "b%u", at);
+    } while (!standins_differ(sim, keys));
+    owners_of(sim, NODES, keys[0], owners);
+    away = 1U << owners[0] | 1U << owners[1] | 1U << owners[2];
+    (void)sim_run_for(sim, LONG_MS);
+    sim_partition(sim, away, ((1U << NODES) - 1) & ~away);
+    (void)sim_run_for(sim, LONG_MS);
+    for (uint32_t node = 0; node < NODES; node++) {
+        if (away >> node & 1) continue;
+        (void)snprintf(line, sizeof(line), "MSET %s a %s b", keys[0], keys[1]);
+        SAYS(sim, node, line, "+OK\r\n");
+        (void)snprintf(line, sizeof(line), "MGET %s %s", keys[0], keys[1]);
+        SAYS(sim, node, line, "*2\r\n$1\r\na\r\n$1\r\nb\r\n");
+    }
+    sim_free(sim);
+}
+
 /* A stand-in executes the write, and then an owner returns and acts. */
 CASE(ring_outages, no_slot_is_marked_before_level_7)
 {

@@ -19,6 +19,7 @@
 #include "coord/queue/abandoned.h"
 #include "coord/queue/batch.h"
 #include "coord/quorum.h"
+#include "coord/scatter/parts.h"
 #include "replication/host/transactions.h"
 
 enum {
@@ -188,9 +189,14 @@ run_read(struct coord *coord, struct op *op, struct cmd_call *call)
     return pass_on(coord, op, call, &route);
 }
 
+/* Each slot has its own stand-ins, and a reply names only one holder. A command
+ * that cannot be split goes whole, since its stand-in may reach an owner. */
 static bool
-has_several_slots(const struct op *op)
+needs_several_standins(const struct coord *coord, const struct op *op)
 {
+    if (op->touched_count > PARTS_MAX ||
+        settings_int(coord->env->shared->settings, SETTING_MULTI_KEY_ISOLATION))
+        return false;
     for (uint32_t i = 1; i < op->touched_count; i++) {
         if (op->touched[i].slot != op->touched->slot) return true;
     }
@@ -219,8 +225,7 @@ try_sloppy(struct coord *coord, struct op *op, struct cmd_call *call,
     if (executor == RING_NOBODY || op_is_batch(op)) return false;
     op_set_restart(&op->set);
     op->order.shown = (struct position){0};
-    if (route.acting == RING_NOBODY && has_several_slots(op)) {
-        /* Each slot has its own stand-ins, and a reply names one holder. */
+    if (route.acting == RING_NOBODY && needs_several_standins(coord, op)) {
         op_mark(op, OP_KEY_BY_KEY);
         *outcome = outcome_of(op, OUTCOME_RUN_AGAIN);
     } else if (executor == coord_self(coord)) {

@@ -7,8 +7,6 @@
 #include "bus/wire.h"
 #include "coord/op.h"
 
-enum { PARTS_MAX = 4096 };
-
 struct parts *
 parts_new(enum join join, uint8_t proto)
 {

@@ -9,6 +9,8 @@
 
 struct op;
 
+enum { PARTS_MAX = 4096 }; /* except in a transaction */
+
 /* How the parts run, and how their replies are merged. */
 enum join {
     /* In parallel, each routed by its keys. */

@@ -526,6 +526,32 @@ CASE(ring_outages, an_mget_finds_own_writes_at_several_standins)
     sim_free(sim);
 }
 
+/* Only the client's node is cut off from the owners. */
+CASE(ring_outages, a_standin_relays_an_isolated_mset)
+{
+    struct scene scene = scene_of(&SLOPPY, 820);
+    struct sim *sim = scene.sim;
+    uint32_t owners[3], all = scene.away | 1U << scene.lone, at = 0, served = 0;
+    char key[16], line[64];
+
+    do {
+        (void)snprintf(key, sizeof(key), "k%u", at++);
+        owners_of(sim, NODES, key, owners);
+    } while ((1U << owners[0] | 1U << owners[1] | 1U << owners[2]) != all);
+    (void)snprintf(line, sizeof(line), "MSET k a %s b", key);
+    sim_set_setting(sim, SETTING_MULTI_KEY_ISOLATION, "yes");
+    for (uint32_t i = 0; i < 2; i++) {
+        sim_heal(sim);
+        is_equal(sim, NODES);
+        sim_partition(sim, all, 1U << scene.others[i]);
+        (void)sim_run_for(sim, LONG_MS);
+        served += strcmp(sim_call(sim, scene.others[i], line), "+OK\r\n") == 0;
+    }
+    /* The first stand-in would execute it itself, and cannot isolate it. */
+    cr_assert(ge(u32, served, 1));
+    sim_free(sim);
+}
+
 /* A stand-in executes the write, and then an owner returns and acts. */
 CASE(ring_outages, no_slot_is_marked_before_level_7)
 {

@@ -280,11 +280,13 @@ def test_a_storm_of_connections_is_served(start_secure, authority, threads):
 
     def visit(connection):
         # A full server closes a client that ignores its answer for two
-        # seconds. On a busy machine, one that waits for the pool can do that.
-        was_silent = time.monotonic() - woken >= 2
+        # seconds. On a busy machine, one that waits for a core can do that.
         try:
             with connection:
-                connection.do_handshake()
+                try:
+                    connection.do_handshake()
+                finally:
+                    was_silent = time.monotonic() - woken >= 2
                 reply = ping(connection)
         except (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError):
             reply = b""

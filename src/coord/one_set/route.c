@@ -226,6 +226,8 @@ try_sloppy(struct coord *coord, struct op *op, struct cmd_call *call,
     op_set_restart(&op->set);
     op->order.shown = (struct position){0};
     if (route.acting == RING_NOBODY && needs_several_standins(coord, op)) {
+        /* A stand-in is chosen for no other command with several keys. */
+        ASSERT(call->spec->route == CMD_ROUTE_SPLIT);
         op_mark(op, OP_KEY_BY_KEY);
         *outcome = outcome_of(op, OUTCOME_RUN_AGAIN);
     } else if (executor == coord_self(coord)) {

@@ -4,6 +4,7 @@
  */
 #include "sim/stories/story.h"
 
+#include "replication/host/lean/lean_state.h"
 #include "store/tier.h"
 
 #include <stdio.h>
@@ -93,6 +94,22 @@ CASE(ring_lean, all_owners_serve_what_one_of_them_keeps)
     SAYS(sim, 0, "GETRANGE p:1 1 -1", "$5\r\nalues\r\n");
     SAYS(sim, 1, "EXISTS p:1", ":1\r\n");
     is_equal(sim, 3);
+    sim_free(sim);
+}
+
+CASE(ring_lean, an_idle_ring_does_not_rank_owners_again)
+{
+    struct sim *sim = ring_with(&STRICT, 1230, "KULA.PREFIX SET p: n 1");
+
+    are_thin(sim, 1);
+    for (uint32_t node = 0; node < 3; node++) {
+        const struct lean *lean = sim_sets(sim, node)->lean;
+        uint64_t before = lean->rankings;
+
+        cr_assert(gt(u64, before, 0));
+        (void)sim_run_for(sim, THINNED_MS);
+        cr_assert(eq(u64, lean->rankings, before), "node %u", node);
+    }
     sim_free(sim);
 }
 

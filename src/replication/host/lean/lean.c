@@ -39,18 +39,52 @@ lean_free(struct lean *lean)
     lean_exchange_deinit(lean);
     lean_retained_deinit(lean);
     buf_deinit(&lean->found);
-    mem_free(lean->checked);
+    mem_free(lean->slots);
     mem_free(lean);
+}
+
+/* ---- Ranks ---- */
+
+/* While owners change, the first ones of both lists keep a value. */
+static uint32_t
+rank_of(struct lean *lean, uint32_t slot, uint32_t node)
+{
+    struct ring_list now = lean_holders(lean, slot, false);
+    struct ring_list target = lean_holders(lean, slot, true);
+    uint32_t rank = 0;
+
+    while (rank < RING_OWNERS_MAX &&
+           !(rank < now.count && now.owners[rank] == node) &&
+           !(rank < target.count && target.owners[rank] == node))
+        rank++;
+    return rank;
+}
+
+/* Every tick visits all slots with the lock held. Ranking their owners would
+ * take milliseconds, so it is done once for each map. */
+static const struct lean_slot *
+ranked_slot(struct lean *lean, uint32_t slot)
+{
+    struct lean_slot *ranked = &lean->slots[slot];
+    uint32_t self = lean->sets->self;
+    uint64_t map = ring_map_hash(ring_view_map(lean->view)) + self;
+
+    if (ranked->map != map) {
+        ranked->map = map;
+        ranked->lists = lean_owner_lists(lean, slot);
+        ranked->rank = rank_of(lean, slot, self);
+    }
+    return ranked;
 }
 
 /* ---- Unchecked slots ---- */
 
 /* A slot can lack a value only after one of these has changed, or its rule. */
 static uint64_t
-conditions_of(const struct lean *lean, const struct local_set *local,
+conditions_of(struct lean *lean, const struct local_set *local,
               uint64_t repairs, uint32_t slot)
 {
-    return hash_mix(hash_mix(lean_owner_lists(lean, slot), local->run),
+    return hash_mix(hash_mix(ranked_slot(lean, slot)->lists, local->run),
                     2 * repairs + (lean->sets->durable != NULL)) |
            1;
 }
@@ -58,11 +92,13 @@ conditions_of(const struct lean *lean, const struct local_set *local,
 static bool
 is_unchecked(struct lean *lean, uint32_t slot, uint64_t conditions)
 {
-    if (lean->checked[slot] == conditions) return false;
+    uint64_t *checked = &lean->slots[slot].checked;
+
+    if (*checked == conditions) return false;
     store_lock(lean->store, slot);
-    if (stubs_in_slot(lean->store, slot) == 0) lean->checked[slot] = conditions;
+    if (stubs_in_slot(lean->store, slot) == 0) *checked = conditions;
     store_unlock(lean->store, slot);
-    return lean->checked[slot] != conditions;
+    return *checked != conditions;
 }
 
 uint32_t
@@ -72,7 +108,7 @@ lean_count_unchecked(struct local_set *local)
     uint64_t repairs;
     uint32_t count = 0;
 
-    if (lean->checked == NULL || !store_has_stubs(lean->store)) return 0;
+    if (lean->slots == NULL || !store_has_stubs(lean->store)) return 0;
     repairs = rset_info(local->log).repairs;
     for (uint32_t i = 0; i < local->set->slot_count; i++) {
         uint32_t slot = local->slots[i];
@@ -97,9 +133,8 @@ scan_table(struct lean *lean, struct lean_cursor *cursor, bool fills)
 {
     struct sets *sets = lean->sets;
     const struct stub_scan scan = {
-        .rank = sets->durable == NULL
-                    ? lean_rank(lean, cursor->slot, sets->self)
-                    : 0,
+        .rank =
+            sets->durable == NULL ? ranked_slot(lean, cursor->slot)->rank : 0,
         /* The fill runs too often to judge how warm a value is. */
         .least = fills ? UINT32_MAX : lean->view->lean_least,
         .wall_ms = sets->time.wall_ms,
@@ -119,7 +154,7 @@ scan_table(struct lean *lean, struct lean_cursor *cursor, bool fills)
             lean_exchange_offer(lean, &found[i]);
             continue;
         }
-        cursor->conditions = lean->checked[cursor->slot] = 0;
+        cursor->conditions = lean->slots[cursor->slot].checked = 0;
         if (fills) lean_exchange_fill(lean, &found[i]);
     }
     return entries;
@@ -142,7 +177,7 @@ advance(struct lean *lean, struct lean_cursor *cursor, bool fills)
     } else {
         entries = scan_table(lean, cursor, fills);
         if (cursor->hash == 0 && cursor->conditions == conditions)
-            lean->checked[slot] = conditions;
+            lean->slots[slot].checked = conditions;
     }
     if (cursor->hash == 0) cursor->slot = (slot + 1) % lean->view->slot_count;
     return entries;
@@ -181,9 +216,9 @@ lean_tick(struct lean *lean)
     if (!store_has_stubs(lean->store) &&
         (!is_lean || !stubs_are_allowed(lean->store)))
         return;
-    if (lean->checked == NULL) {
-        lean->checked =
-            mem_must_zero(lean->view->slot_count * sizeof(*lean->checked));
+    if (lean->slots == NULL) {
+        lean->slots =
+            mem_must_zero(lean->view->slot_count * sizeof(*lean->slots));
     }
     sweep(lean);
 }

@@ -19,14 +19,21 @@ struct lean_cursor {
                             value */
 };
 
+struct lean_slot {
+    uint64_t checked; /* the conditions of a scan that found every value */
+    uint64_t map;     /* identifies the map that the next two come from */
+    uint64_t lists;   /* lean_owner_lists() */
+    uint32_t rank;    /* of this node */
+};
+
 struct lean {
     struct sets *sets;
     struct store *store;
     const struct ring_view *view;
+    uint64_t rankings; /* calls of lean_holders(), for tests */
 
     /* lean.c */
-    uint64_t *checked; /* owned, by slot: the conditions of a scan that found
-                          every value */
+    struct lean_slot *slots; /* owned; NULL until the first scan */
     struct lean_cursor sweep, fill;
     bool is_filling; /* a slot is unchecked */
     int64_t fill_ms;
@@ -63,10 +70,11 @@ lean_settled_copy(const struct lean *lean, uint32_t slot)
 
 /* The slot's present or target owners, by rank. */
 static inline struct ring_list
-lean_holders(const struct lean *lean, uint32_t slot, bool is_target)
+lean_holders(struct lean *lean, uint32_t slot, bool is_target)
 {
     const struct ring_map *map = ring_view_map(lean->view);
 
+    lean->rankings++;
     return ring_map_holders(
         map, is_target ? ring_map_target(map, slot) : ring_map_list(map, slot),
         slot);
@@ -74,25 +82,10 @@ lean_holders(const struct lean *lean, uint32_t slot, bool is_target)
 
 /* Nodes agree on every rank in a slot if they agree on this. */
 static inline uint64_t
-lean_owner_lists(const struct lean *lean, uint32_t slot)
+lean_owner_lists(struct lean *lean, uint32_t slot)
 {
     return (uint64_t)lean_holders(lean, slot, false).hash << 32 |
            lean_holders(lean, slot, true).hash;
-}
-
-/* While owners change, the first ones of both lists keep a value. */
-static inline uint32_t
-lean_rank(const struct lean *lean, uint32_t slot, uint32_t node)
-{
-    struct ring_list now = lean_holders(lean, slot, false);
-    struct ring_list target = lean_holders(lean, slot, true);
-    uint32_t rank = 0;
-
-    while (rank < RING_OWNERS_MAX &&
-           !(rank < now.count && now.owners[rank] == node) &&
-           !(rank < target.count && target.owners[rank] == node))
-        rank++;
-    return rank;
 }
 
 static inline int64_t

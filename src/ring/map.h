@@ -153,7 +153,7 @@ ring_map_prefetch(const struct ring_map *map, uint32_t slot)
     PREFETCH(&of->of_slot[slot]);
 }
 uint32_t ring_map_slot_count(const struct ring_map *map);
-/* Hash over all lists: equal maps, equal hashes. */
+/* A hash of the present lists and the epoch, so it identifies an agreed map. */
 uint64_t ring_map_hash(const struct ring_map *map);
 /* The members behind the owners, in order, that are not in the list; writes at
  * most `room`, returns how many. */

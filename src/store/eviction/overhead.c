@@ -60,6 +60,24 @@ overhead_note_heap(struct overhead *overhead, uint64_t live_bytes,
     overhead->usual_bytes += (held - overhead->usual_bytes) / USUAL_TICKS;
 }
 
+static uint64_t
+lasting_bytes(const struct overhead *overhead, uint64_t bytes)
+{
+    for (uint32_t i = 0; i < OVERHEAD_SECONDS; i++)
+        bytes = min_u64(bytes, overhead->peaks[i]);
+    return bytes;
+}
+
+/* A running script's size is reported late. What its heap had added by then
+ * must not stay in the baseline, where it would become lasting. */
+static uint64_t
+baseline(const struct overhead *overhead, uint64_t script_bytes)
+{
+    return script_bytes >= TEMPORARY_LEAST && overhead->samples > 0
+               ? lasting_bytes(overhead, overhead->rest_bytes)
+               : overhead->rest_bytes;
+}
+
 /* The sizes are estimates, so they only ever explain growth. Freed memory needs
  * no space on the host, because the tick returns it. */
 uint64_t
@@ -67,7 +85,7 @@ overhead_exempt(struct overhead *overhead, uint64_t bytes, uint64_t max_bytes)
 {
     uint64_t clients = atomic_load(&overhead->client_bytes);
     uint64_t scripts = atomic_load(&overhead->script_bytes);
-    uint64_t growth = bytes - min_u64(bytes, overhead->rest_bytes);
+    uint64_t growth = bytes - min_u64(bytes, baseline(overhead, scripts));
     /* Lua's many small blocks are rounded up, and leave gaps. */
     uint64_t held = (scripts >= TEMPORARY_LEAST ? scripts + scripts / 2 : 0) +
                     clients - min_u64(clients, max_bytes / CLIENTS_SHARE);
@@ -108,19 +126,18 @@ overhead_charge(struct overhead *overhead, uint64_t bytes, uint64_t data_bytes,
 {
     /* What a starting node allocates will stay. */
     bool is_starting = overhead->samples == 0;
-    uint64_t lasting = bytes, burst;
+    uint64_t burst;
 
-    for (uint32_t i = 0; i < OVERHEAD_SECONDS; i++) {
-        if (is_starting &&
-            (data_bytes < EMPTY_BYTES || overhead->peaks[i] == 0))
+    for (uint32_t i = 0; is_starting && i < OVERHEAD_SECONDS; i++) {
+        if (data_bytes < EMPTY_BYTES || overhead->peaks[i] == 0)
             overhead->peaks[i] = bytes;
-        lasting = min_u64(lasting, overhead->peaks[i]);
     }
     if (is_starting && data_bytes < EMPTY_BYTES) return bytes;
     overhead->peak = max_u64(overhead->peak, bytes);
     if (atomic_load(&overhead->transfer_bytes) > 0)
         overhead->buffer_bytes = bytes;
-    burst = min_u64(bytes - lasting, RESIDENT_TIMES * overhead->buffer_bytes);
+    burst = min_u64(bytes - lasting_bytes(overhead, bytes),
+                    RESIDENT_TIMES * overhead->buffer_bytes);
     overhead->buffer_bytes -= overhead->buffer_bytes / DECAY_SHARE;
     if (++overhead->samples % OVERHEAD_SAMPLES_PER_SECOND == 0)
         end_second(overhead);

@@ -108,6 +108,17 @@ CASE(overhead, temporary_memory_never_becomes_lasting)
     }
 }
 
+CASE(overhead, a_heap_whose_size_is_reported_late_does_not_become_lasting)
+{
+    struct overhead overhead = {.host_bytes = MB(4000)};
+
+    (void)tick(&overhead, MB(20), MB(5), 0);
+    cr_expect(tick(&overhead, MB(30), MB(15), 0) == MB(21));
+    overhead.script_bytes = MB(60);
+    for (uint32_t i = 0; i < 100 * OVERHEAD_SAMPLES_PER_SECOND; i++)
+        cr_assert(tick(&overhead, MB(80), MB(65), 0) <= MB(21), "tick %u", i);
+}
+
 CASE(overhead, a_buffer_is_exempt_until_it_has_had_time_to_leave)
 {
     struct overhead overhead = {.host_bytes = MB(4000)};

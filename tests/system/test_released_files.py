@@ -110,10 +110,14 @@ def test_ring_whose_rule_was_ending_in_slices(make_ring, files):
         node.start(wait=False)
     wait_for(lambda: ring[0].call("MGET", *level6_data.RULED))
     level6_data.check_spreading_keys(ring[0])
-    assert 10 < level6_data.count_spread(ring[0]) < 90
+    spread = level6_data.count_spread(ring[0])
+    assert 10 < spread < 90
     ring[3].options += level6_data.FILE_RULE
     ring.start()
-    wait_for(lambda: level6_data.count_spread(ring[0]) > 95, "the last slice")
+    # Hundreds of slices sync the disk in turn, so only a stall is a failure.
+    for slots in range(spread, 96):
+        wait_for(lambda: level6_data.count_spread(ring[0]) > slots,
+                 f"more than {slots} slots")
     for node in ring:
         level6_data.check_spreading_keys(node)
         info = node.info()

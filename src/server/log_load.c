@@ -8,6 +8,9 @@
  *   thread 0    ------------------------>   slots 0, 2, 4 ...       removed
  *   thread 1    ------------------------>   slots 1, 3, 5 ...
  *
+ * Threads at distant positions would hold data that was never in memory at the
+ * same time, so one that is far ahead waits for the others.
+ *
  * With a disk tier the values of the older segments are left where they are.
  * Then the footer says all there is to know of a segment that has one.
  */
@@ -39,6 +42,8 @@ enum {
     PROGRESS_PERCENT = 10,    /* a line each ... */
     PROGRESS_EVERY_MS = 1000, /* ... but not more often */
     CUT_LEAST = 256 * 1024,   /* less is not worth a change */
+    LEAD_SHARE = 32,          /* of maxmemory; see keep_pace */
+    PACE_US = 100,
 };
 
 struct segment {
@@ -72,6 +77,8 @@ struct log_load {
     _Atomic bool has_discarded;
     uint32_t discarded_segments; /* the oldest ones, in all slots; thread 0 */
     uint32_t delay_us;
+    uint64_t max_bytes;       /* maxmemory; 0: none */
+    const struct part *parts; /* during log_load_run */
     _Atomic bool is_stopping;
     _Atomic uint64_t damages, lost_bytes;
 };
@@ -83,9 +90,11 @@ struct part {
     struct log_reader reader;
     struct log_frame frames[BATCH];
     uint32_t frame_count;
-    bool is_short;       /* they are of a footer */
-    uint64_t done_bytes; /* in the segments before */
-    size_t released;     /* offset of the last release of pages */
+    bool is_short;                  /* they are of a footer */
+    uint64_t done_bytes;            /* in the segments before */
+    size_t released;                /* offset of the last release of pages */
+    _Atomic uint64_t applied_bytes; /* its position in the whole log */
+    uint64_t allowed_bytes; /* how far it may go without a look at the others */
     uint64_t said_percent;
     int64_t said_ms;
     pthread_t thread;
@@ -359,6 +368,33 @@ rest(const struct part *part)
     }
 }
 
+static uint64_t
+least_applied(const struct part *parts)
+{
+    uint64_t least = UINT64_MAX;
+
+    for (uint32_t i = 0; i < parts->load.parts; i++)
+        least = min_u64(least, atomic_load(&parts[i].applied_bytes));
+    return least;
+}
+
+/* The last thread never waits. The others lead it by so little of the log that
+ * what they add from there is small beside maxmemory. */
+static void
+keep_pace(struct part *part)
+{
+    const struct log_load *load = part->all;
+    uint64_t at = part->done_bytes + part->reader.at;
+
+    if (load->max_bytes == 0) return;
+    atomic_store(&part->applied_bytes, at);
+    while (at > part->allowed_bytes && !atomic_load(&load->is_stopping)) {
+        part->allowed_bytes =
+            least_applied(load->parts) + load->max_bytes / LEAD_SHARE;
+        if (at > part->allowed_bytes) clock_rest(PACE_US);
+    }
+}
+
 static void
 finish_batch(struct part *part)
 {
@@ -369,6 +405,7 @@ finish_batch(struct part *part)
     atomic_fetch_add_explicit(&part->all->facts->frames,
                               part->load.frames - before, memory_order_relaxed);
     if (part->load.part == 0) tell_progress(part);
+    keep_pace(part);
 }
 
 /* Damage at `offset` may hide a deletion in `slot`, or in any slot. Drop what
@@ -622,6 +659,7 @@ thread_main(void *argument)
         if (atomic_load(&part->all->is_stopping)) break;
         read_segment(part, i);
     }
+    atomic_store(&part->applied_bytes, UINT64_MAX);
     crash_thread_end();
     return NULL;
 }
@@ -869,7 +907,8 @@ log_load_delay(struct log_load *load, uint32_t delay_us)
 
 int
 log_load_run(struct log_load *load, struct store *store,
-             struct load_facts *facts, uint32_t thread_count)
+             struct load_facts *facts, uint32_t thread_count,
+             uint64_t max_bytes)
 {
     struct part *parts = mem_must_zero(thread_count * sizeof(*parts));
     uint32_t started, i;
@@ -878,6 +917,8 @@ log_load_run(struct log_load *load, struct store *store,
     ASSERT(thread_count >= 1 && thread_count <= LOG_LOAD_THREADS_MAX);
     load->store = store;
     load->facts = facts;
+    load->max_bytes = max_bytes;
+    load->parts = parts;
     begin(load, thread_count);
     if (load->sets != NULL) find_prefix(load);
     for (started = 0; started < thread_count; started++) {

@@ -37,9 +37,11 @@ void log_load_delay(struct log_load *load, uint32_t delay_us);
  * Fills the store, which nobody else uses meanwhile (store_share), and cuts off
  * what the last life had prepared and not used. ERR_STATE: log_load_stop was
  * called; ERR_MEMORY: not all of it fits into memory; ERR_SYSTEM: errno.
+ * `max_bytes` is maxmemory, which limits how far apart the threads may be.
  */
 WARN_UNUSED int log_load_run(struct log_load *load, struct store *store,
-                             struct load_facts *facts, uint32_t thread_count);
+                             struct load_facts *facts, uint32_t thread_count,
+                             uint64_t max_bytes);
 void log_load_stop(struct log_load *load); /* any thread */
 
 /* After log_load_run: the segments that are there, ascending. *is_kept false:

@@ -48,7 +48,9 @@ load_all(struct log_setup *setup)
     log_load_delay(setup->load, (uint32_t)settings_int(setup->settings,
                                                        SETTING_KEY_LOAD_DELAY));
     recovery_begin(shared->store, threads);
-    err = log_load_run(setup->load, shared->store, &shared->loading, threads);
+    err = log_load_run(
+        setup->load, shared->store, &shared->loading, threads,
+        (uint64_t)settings_int(setup->settings, SETTING_MAXMEMORY));
     recovery_end(shared->store);
     store_share(shared->store, setup->worker_count > 1);
     tell_end(setup, err, clock_mono_ms() - began_ms);

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 import redis
 from harness import wait_for
+from redis.crc import key_slot
 
 MIB = 1024 * 1024
 KINDS = ("hash", "set", "zset", "list", "stream")
@@ -112,6 +113,27 @@ def test_collections_larger_than_memory_survive_a_kill(start_node):
     assert client.xpending("stream:300", "group")["pending"] == 7
     check(client, {"list:large0": 6000})
     assert node.info()["disk_read_errors"] == 0
+
+
+def test_a_restart_does_not_hold_lists_of_different_times(start_node):
+    """The thread with the last lists has nothing to do before them."""
+    node = start_node(*TIER, "--auto-aof-rewrite-percentage", 0)
+    if is_sanitized(node):
+        pytest.skip("a sanitizer's memory is not what the server asks for")
+    client = node.client()
+    # Neighbouring slots belong to different threads, however many there are.
+    tags = {key_slot(b"%d" % tag): tag for tag in range(1000)}
+    slot = next(slot for slot in tags if slot + 1 in tags)
+    for tag in tags[slot], tags[slot], tags[slot + 1]:
+        for key in client.keys():
+            client.delete(key)
+        sizes = {f"list:{{{tag}}}{i}": 6000 for i in range(7)}
+        fill(client, sizes)
+    node.kill()
+    client = node.start().client()
+    assert wait_for(client.dbsize) == len(sizes)
+    assert peak_bytes(node) < (64 + 15) * MIB
+    assert all(client.llen(key) == size for key, size in sizes.items())
 
 
 @pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru"])

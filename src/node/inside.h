@@ -298,6 +298,7 @@ struct bus_peer {
     int64_t gossip_ms; /* it said last what it thinks of this node; 0 */
     /* since when other workers have no link to it; 0: they have */
     int64_t unlinked_ms;
+    int64_t called_ms; /* since when it has a link to any worker; 0: none */
 };
 
 struct bus_seed {

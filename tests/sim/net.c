@@ -18,6 +18,7 @@
 
 #include "base/memory.h"
 #include "bus/busy.h"
+#include "node/links/dial_fault.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -402,7 +403,9 @@ on_connect(struct sim *sim, struct side *side)
     } else if (is_cut(sim, caller, side) || node->is_lost) {
         connect_again(sim, side, EVENT_BUS_CONNECT);
     } else if (node->node == NULL) {
-        tell_end(sim, caller); /* refused */
+        if (caller->link != NULL)
+            dial_fault_explain(caller->link, DIAL_NO_LISTENER, "");
+        tell_end(sim, caller);
     } else {
         push(sim, side, EVENT_BUS_ACCEPT, sim->now_ms);
         push(sim, caller, EVENT_BUS_STANDS,

@@ -65,6 +65,18 @@ find_callers(const struct bus *bus)
 
 /* Worker 0. */
 static void
+watch_calls(const struct worker *worker, struct bus_peer *peer)
+{
+    if (!peer->is_calling &&
+        (peer->number == RING_NOBODY ||
+         !health_is_called(worker->node->ring, peer->number)))
+        peer->called_ms = 0;
+    else if (peer->called_ms == 0)
+        peer->called_ms = worker->env->now_ms;
+}
+
+/* Worker 0. */
+static void
 watch_links(struct worker *worker, struct bus_peer *peer)
 {
     struct ring *ring = worker->node->ring;
@@ -195,6 +207,7 @@ health_update(struct worker *worker)
     for (i = 0; i < bus->peer_count; i++) {
         struct bus_peer *peer = bus->peers[i];
 
+        if (worker->index == 0) watch_calls(worker, peer);
         if (bus->by_number[peer->number] != peer) continue;
         publish_link(worker, peer);
         if (worker->index == 0) watch_links(worker, peer);

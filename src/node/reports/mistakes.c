@@ -209,6 +209,15 @@ add_dial(struct mistakes *all, const char *whom, struct label address,
         has_detail ? fault->detail : "", has_detail ? ")" : "", remedy);
 }
 
+/* A member that returns calls before it can be dialled again, and the fault is
+ * still that of its absence. */
+static bool
+keeps_calling(const struct mistakes *all, const struct bus_peer *peer)
+{
+    return peer->called_ms != 0 &&
+           all->worker->env->now_ms - peer->called_ms >= PATIENCE_MS;
+}
+
 static void
 check_members(struct mistakes *all)
 {
@@ -225,9 +234,7 @@ check_members(struct mistakes *all)
         address = address_of(view.facts->host, view.facts->bus_port);
         if (!bus_is_open(peer->dial.link) && is_lasting(all, &peer->dial.fault))
             add_dial(all, name_of(&view).text, address, &peer->dial.fault,
-                     peer->is_calling ||
-                         (peer->number != RING_NOBODY &&
-                          health_is_called(ring, peer->number)));
+                     keeps_calling(all, peer));
         else if (peer->is_up && peer->unlinked_ms != 0 &&
                  all->worker->env->now_ms - peer->unlinked_ms >= UNCALLED_MS &&
                  is_new_address(all, &address))

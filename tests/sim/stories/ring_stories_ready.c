@@ -2,7 +2,11 @@
  * Restarts that wait for nothing but readiness, and stops of a last holder.
  * A low transfer-rate stands for a large data set.
  */
+#include "base/memory.h"
+#include "diagnosis/diagnosis.h"
+#include "node/inside.h"
 #include "node/readiness.h"
+#include "node/reports/mistakes.h"
 #include "sim/stories/steady_load.h"
 #include "sim/stories/story.h"
 
@@ -346,4 +350,54 @@ CASE(ready, a_last_holder_does_not_fill_nodes_that_stop_too)
     /* Its links need some seconds for what they have queued. */
     cr_assert(lt(i64, stop_nodes(sim, 0x07), 8000));
     sim_free(sim);
+}
+
+static void
+count_refusal(void *self, const struct finding *finding)
+{
+    cr_assert(strstr(finding->text, "other direction") == NULL, "%s",
+              finding->text);
+    *(uint32_t *)self += strstr(finding->text, "is refused") != NULL;
+}
+
+static bool
+never_misses(void *self, const char *host)
+{
+    (void)self;
+    (void)host;
+    return false;
+}
+
+/* Run for so long, and return how often node 0 reported a refusal. */
+static uint32_t
+count_refusals(struct sim *sim, int64_t for_ms)
+{
+    uint32_t count = 0;
+
+    for (int64_t ms = 0; ms < for_ms; ms += 10) {
+        (void)sim_run_for(sim, 10);
+        mistakes_tick(sim_node(sim, 0));
+        mistakes_report(sim_node(sim, 0),
+                        &(struct diagnosis_sink){count_refusal, &count});
+    }
+    return count;
+}
+
+/* It calls some round trips before the call in return is answered. */
+CASE(ready, no_firewall_is_blamed_while_a_node_returns)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, SEED);
+    struct mistakes *mistakes = mistakes_start(
+        sim_node(sim, 0),
+        &(struct mistakes_host){.certificate_misses = never_misses});
+
+    sim_slow(sim, 0, 2, 50);
+    sim_slow(sim, 2, 0, 50);
+    sim_crash(sim, 2, false);
+    cr_assert(count_refusals(sim, DETECTED_MS) > 0);
+    sim_start(sim, 2);
+    (void)count_refusals(sim, DETECTED_MS);
+    cr_assert(eq(u32, count_refusals(sim, DETECTED_MS), 0));
+    sim_free(sim);
+    mem_free(mistakes);
 }

@@ -385,12 +385,12 @@ keep_pace(struct part *part)
 {
     const struct log_load *load = part->all;
     uint64_t at = part->done_bytes + part->reader.at;
+    uint64_t lead = max_u64(load->max_bytes / LEAD_SHARE, LOG_RELEASE_BYTES);
 
     if (load->max_bytes == 0) return;
     atomic_store(&part->applied_bytes, at);
     while (at > part->allowed_bytes && !atomic_load(&load->is_stopping)) {
-        part->allowed_bytes =
-            least_applied(load->parts) + load->max_bytes / LEAD_SHARE;
+        part->allowed_bytes = least_applied(load->parts) + lead;
         if (at > part->allowed_bytes) clock_rest(PACE_US);
     }
 }

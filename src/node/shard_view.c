@@ -35,6 +35,7 @@ struct shard_view {
     int64_t clear_ms;                /* when shards.reloaded is next cleared */
     int64_t redirect_ms[SLOT_COUNT]; /* from when clients are redirected */
     uint16_t masters[SLOT_COUNT];    /* the next table's */
+    bool has_followed[RING_NUMBERS]; /* see shards.unscanned */
 };
 
 /* The nodes of one update. */
@@ -389,7 +390,7 @@ assign_slots(struct shard_view *view, const struct roster *roster,
     const struct ring_map *map =
         roster->view != NULL ? ring_view_map(roster->view) : NULL;
     uint32_t count = map != NULL ? ring_map_slot_count(map) : 0, slot;
-    uint64_t owned = 0, unreplicated = 0;
+    uint64_t owned = 0, unreplicated = 0, unscanned = 0;
     bool was_settled = view->latest_ms == 0;
 
     memset(view->masters, 0, sizeof(view->masters));
@@ -400,6 +401,7 @@ assign_slots(struct shard_view *view, const struct roster *roster,
         lend_slots(view->masters, roster, map);
         find_replicas(view->masters, roster, map);
         choose_followed(roster);
+        view->has_followed[roster->nodes[0].follows] = true;
     }
     for (slot = 0; slot < count; slot++) {
         const struct ring_list *list = ring_map_list(map, slot);
@@ -411,12 +413,16 @@ assign_slots(struct shard_view *view, const struct roster *roster,
             atomic_store(&view->shards.changed_ms, now_ms);
         }
         owned |= (uint64_t)ring_list_owns(list, roster->self) << slot % 64;
-        if (!is_replicated_here(node_of(roster, view->masters[slot])))
+        if (!is_replicated_here(node_of(roster, view->masters[slot]))) {
             unreplicated |= UINT64_C(1) << slot % 64;
+            unscanned |= (uint64_t)!view->has_followed[view->masters[slot]]
+                         << slot % 64;
+        }
         if (slot % 64 < 63) continue;
         atomic_store(&view->shards.owned[slot / 64], owned);
         atomic_store(&view->shards.unreplicated[slot / 64], unreplicated);
-        owned = unreplicated = 0;
+        atomic_store(&view->shards.unscanned[slot / 64], unscanned);
+        owned = unreplicated = unscanned = 0;
     }
 }
 

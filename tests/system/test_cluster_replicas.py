@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import time
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -10,7 +11,7 @@ import redis
 from redis.crc import key_slot
 
 from client_table import Program
-from harness import SERVER, lasting_ring, pairs, run, wait_for
+from harness import SERVER, TIMEOUT, lasting_ring, pairs, run, wait_for
 from releases import LEVEL6, old_server
 from sentinels import Wire
 from test_applications import require
@@ -120,13 +121,41 @@ def test_a_replica_reads_and_scans_its_masters_slots(ring):
         while cursor != "0":
             cursor, some = call("SCAN", cursor or 0, "COUNT", 50)
             scanned.update(some)
-        assert scanned >= set(keys) == set(call("KEYS", "*"))
+        # It may have followed another master while the ring formed.
+        listed = set(call("KEYS", "*"))
+        assert scanned >= listed >= set(keys)
+        for other in ring:
+            share = set(wire(other.cluster_port).call("KEYS", "*"))
+            assert listed >= share or listed.isdisjoint(share)
         for key in keys[:10]:
             error = moved(key, master_of[key_slot(key.encode())])
             assert ring[0].call("INCR", key) == int(call("GET", key))
             assert call("INCR", key) == error
         call("READWRITE")
         assert call("GET", key) == error
+
+
+def test_a_replica_still_scans_a_master_that_it_has_left(make_ring):
+    """redis-rb scans one replica of each master, and MOVED renews no map."""
+    def keys_at(port):
+        return set(wire(port, "any", "READONLY").call("KEYS", "*"))
+
+    ring = make_ring(3)
+    enable(*ring), enable_replica(*ring)
+    agree(ring.start())
+    wait_for(lambda: lists_replicas(ring), "the replicas")
+    ring[0].client().mset(DATA)
+    rows = [line.split() for line in wire(
+        ring[0].cluster_port).call("CLUSTER", "NODES").splitlines()]
+    port_of = {row[0]: int(row[1].split("@")[0].split(":")[1]) for row in rows}
+    master_of = {port_of[row[0]]: port_of[row[3]] for row in rows
+                 if "slave" in row[2]}
+    assert len(master_of) == 3
+    done = ring[0].ctl("replicas", 1, "--yes", f"--wait={TIMEOUT}")
+    assert done.returncode == 0, done.stdout + done.stderr
+    wait_for(lambda: min(Counter(agree(ring)).values()) > 1, "three sets")
+    for replica, master in master_of.items():
+        assert keys_at(replica) >= keys_at(master) > set()
 
 
 def test_another_masters_replica_redirects_reads(ring):
@@ -138,6 +167,8 @@ def test_another_masters_replica_redirects_reads(ring):
     wait_for(lambda: wire(port, "any", "READONLY").call("GET", key)
              == moved(key, row[2][1]))
     assert wire(port, "redis-py", "READONLY").call("GET", key) is None
+    assert any(wire(node.replica_port).call("DBSIZE") < ring[0].call("DBSIZE")
+               for node in ring)
 
 
 def test_a_shard_subscriber_is_redirected_and_counts_once(ring):

@@ -34,7 +34,7 @@ cluster_foreign_slots(const struct cmd_call *call)
     if (!cluster_is_client(call) ||
         strcmp(call->spec->name, "clusterscan") == 0)
         return NULL;
-    return cluster_is_at_replica(call) ? shards->unreplicated : shards->foreign;
+    return cluster_is_at_replica(call) ? shards->unscanned : shards->foreign;
 }
 
 /* The gate of a cluster client's command. Return true, and write the MOVED

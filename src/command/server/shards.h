@@ -64,6 +64,9 @@ struct shards {
     _Atomic uint64_t ceded[SLOT_COUNT / 64];
     /* This node is not a replica of the master. */
     _Atomic uint64_t unreplicated[SLOT_COUNT / 64];
+    /* Nor has it ever followed that master. A client that keeps its old map
+     * would otherwise scan none of the master's slots. */
+    _Atomic uint64_t unscanned[SLOT_COUNT / 64];
     /* A MOVED has lately made a client reload. Any worker sets these. */
     _Atomic uint64_t reloaded[SLOT_COUNT / 64];
 };

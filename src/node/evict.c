@@ -329,10 +329,7 @@ evict_ship(struct worker *worker)
     if (!ring->is_joined || ring_view_map(ring->view) == NULL) return;
     if (UNLIKELY(atomic_load(&ring->evictions->stale_ticks) > 0))
         atomic_store(&worker->node->shared.has_overfull_slots, false);
-    if (UNLIKELY(worker->node->shared.awaits_division)) {
-        store_defer_eviction(ring->view->store, true); /* until a census */
-        return;
-    }
+    if (UNLIKELY(worker->node->shared.awaits_division)) return;
     pressure = store_relieve(ring->view->store, worker->env->wall_ms);
     if (pressure.evicted_bytes > 0) share_evictions(worker, &pressure);
     share_shortage(worker, pressure.short_bytes);

@@ -39,6 +39,7 @@ ring_tick(struct worker *worker)
     ring_members_tick(worker);
     sickness_host_tick(worker);
     sets_host_tick(worker);
+    topology_host_turn(worker); /* a division may spare this tick's eviction */
     upkeep_tick(worker);
     topology_host_tick(worker);
     readiness_update(worker);

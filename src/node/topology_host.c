@@ -15,6 +15,7 @@
 #include "node/settings/quorums.h"
 #include "node/shard_view.h"
 #include "replication/host/sets.h"
+#include "store/eviction/pressure.h"
 
 #include <stdio.h>
 
@@ -70,6 +71,7 @@ delay_writes(void *self, bool is_on)
 
     is_on = is_on && !shared->is_loading;
     if (shared->awaits_division != is_on) shared->awaits_division = is_on;
+    if (is_on) store_defer_eviction(shared->store, true); /* until a census */
 }
 
 /* Once there is a layout, it overrides the `replicas` directive. */

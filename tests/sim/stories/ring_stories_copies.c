@@ -7,6 +7,7 @@
 #include "replication/host/state.h"
 #include "sim/inside.h"
 #include "sim/stories/story.h"
+#include "store/eviction/pressure.h"
 #include "store/replicate.h"
 #include "support/scaled.h"
 #include "topology/topology.h"
@@ -140,6 +141,30 @@ CASE(copies, writes_wait_for_the_smallest_node_with_another_down)
     cr_assert(fill(sim, 140) < LIMIT_BYTES);
     await_copies(sim, 6, 3);
     explains(sim, "too little memory");
+    sim_free(sim);
+}
+
+CASE(copies, a_limit_that_is_lowered_just_before_a_tick_evicts_nothing)
+{
+    struct sim *sim = auto_ring(6, 3, 6);
+    struct store_stats stats;
+
+    sim_set_setting(sim, SETTING_MAXMEMORY, "1gb");
+    for (uint32_t node = 0; node < 6; node++) /* the same size classes */
+        store_limit(sim_store(sim, node), 20 * LIMIT_BYTES, POLICY_ALLKEYS_LRU);
+    (void)fill(sim, 1200);
+    for (uint32_t node = 0; node < 6; node++) {
+        limit(sim, node, "12mb");
+        store_approach_limit(sim_store(sim, node), 12 * LIMIT_BYTES,
+                             POLICY_ALLKEYS_LRU);
+        worker_tick(inside_turn(sim, node, 0), 0);
+        inside_turn_end(sim, node, 0);
+    }
+    await_copies(sim, 6, 3);
+    for (uint32_t node = 0; node < 6; node++) {
+        store_stats(sim_store(sim, node), &stats);
+        cr_assert(eq(u64, stats.evicted, 0), "node %u", node);
+    }
     sim_free(sim);
 }
 

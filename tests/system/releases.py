@@ -21,10 +21,11 @@ FIRST, PREVIOUS = "1b8e980", "cb986b6"  # both are release 0.1
 LEVEL4 = "65fb382"  # release 0.2
 LEVEL5 = "cf24b13"  # release 0.3
 LEVEL6 = "061cc2e"  # release 0.4
-HIGHEST_LEVEL = 7
+LEVEL7 = "5f9a9e3"  # release 0.5
+HIGHEST_LEVEL = 8
 VARIABLES = {FIRST: "KULA_RELEASED_SERVER", PREVIOUS: "KULA_PREVIOUS_SERVER",
              LEVEL4: "KULA_LEVEL4_SERVER", LEVEL5: "KULA_LEVEL5_SERVER",
-             LEVEL6: "KULA_LEVEL6_SERVER"}
+             LEVEL6: "KULA_LEVEL6_SERVER", LEVEL7: "KULA_LEVEL7_SERVER"}
 STRINGS = {f"key{i}": str(i) * (i % 20) for i in range(2000)}
 LIBRARY = """#!lua name=upgraded
 redis.register_function('answer', function() return 42 end)"""

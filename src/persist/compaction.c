@@ -20,6 +20,7 @@
 #include "store/lookup.h"
 #include "store/observer.h"
 #include "store/order.h"
+#include "store/reclaim.h"
 #include "store/shed.h"
 #include "store/slot.h"
 
@@ -221,7 +222,8 @@ compaction_keep(struct store *store, struct compaction *compaction,
                 const struct log_frame *frame, uint64_t place)
 {
     if (frame->slot < store->slot_count) {
-        compaction->is_blocked = !store_visit_slot(store, frame->slot);
+        compaction->is_blocked = !store_visit_within(
+            store, frame->slot, &compaction->reclaim_budget);
         if (compaction->is_blocked) return 0;
         store_unlock(store, frame->slot);
     }
@@ -286,6 +288,7 @@ step(struct store *store, struct compaction *compaction, struct bytes segment,
     }
     compaction->lacks_room = compaction->is_relogging = false;
     compaction->is_blocked = false;
+    compaction->reclaim_budget = RECLAIM_STEP_ENTRIES;
     if (!relog_step(store, bytes, &compaction->bytes)) return false;
     while (reader->at < until) {
         before = *reader;

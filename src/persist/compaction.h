@@ -28,13 +28,14 @@ struct compaction {
     bool awaits_nominees; /* pause at such a key instead of copying it */
     int64_t nominated_ms; /* set by the caller; 0: there were none */
     bool lacks_room;   /* the log cannot take a large value yet: retry later */
-    bool is_blocked;   /* by a slow command, or by a nominee */
+    bool is_blocked;   /* by a slow command, a nominee or flushed keys */
     bool is_relogging; /* a large collection is being written (relog.h) */
     bool
         is_damaged; /* something could not be read or copied: rewrite the log */
     uint64_t bytes; /* appended so far */
-    uint64_t loading_place; /* of the collection that is being read for it */
-    uint32_t loading_steps; /* that have waited for it */
+    uint64_t loading_place;  /* of the collection that is being read for it */
+    uint32_t loading_steps;  /* that have waited for it */
+    uint32_t reclaim_budget; /* flushed entries that this step may still free */
     /* For thinning.h: */
     uint64_t thinned_id; /* 0: it is the oldest segment */
     uint64_t cost;       /* bytes that the survey expects to append */

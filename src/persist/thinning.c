@@ -20,6 +20,7 @@
 #include "persist/set_format.h"
 #include "store/lookup.h"
 #include "store/order.h"
+#include "store/reclaim.h"
 #include "store/tier.h"
 
 #include <string.h>
@@ -165,7 +166,8 @@ thin_key(const struct pass *pass, const struct log_frame *frame, uint64_t place)
         pass->compaction->is_declined = true;
         return;
     }
-    if (!store_visit_slot(pass->store, key.slot)) {
+    if (!store_visit_within(pass->store, key.slot,
+                            &pass->compaction->reclaim_budget)) {
         pass->compaction->is_blocked = true;
         return;
     }
@@ -314,6 +316,7 @@ thinning_step(struct store *store, struct compaction *compaction,
     if (!compaction->has_begun) begin_pass(&pass, segment);
     compaction->lacks_room = compaction->is_relogging = compaction->is_blocked =
         false;
+    compaction->reclaim_budget = RECLAIM_STEP_ENTRIES;
     if (!relog_step(store, bytes, &compaction->bytes)) return false;
     for (until = reader->at + bytes;
          !compaction->is_declined && !reader->is_ended;) {

@@ -7,8 +7,6 @@
 #include "store/order.h"
 #include "store/slot.h"
 
-enum { STEP_ENTRIES = 5000 };
-
 static void
 flush_table(struct store *store, struct slot *slot, struct table *table,
             flush_filter *goes, const void *context, int64_t wall_ms)
@@ -161,9 +159,20 @@ store_visit_slot(struct store *store, uint32_t slot)
 }
 
 bool
+store_visit_within(struct store *store, uint32_t slot, uint32_t *budget)
+{
+    if (!store_visit_lazily(store, slot)) return false;
+    if (LIKELY(!store_is_reclaiming(store))) return true;
+    *budget = free_marked(store, slot, *budget);
+    if (!store->dbs[slot].has_flushed) return true;
+    store_unlock(store, slot);
+    return false;
+}
+
+bool
 store_reclaim_from(struct store *store, uint32_t *at)
 {
-    uint32_t budget = STEP_ENTRIES;
+    uint32_t budget = RECLAIM_STEP_ENTRIES;
 
     if (!store_is_reclaiming(store)) return true;
     for (; *at < store->slot_count; ++*at) {

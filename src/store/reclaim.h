@@ -11,6 +11,8 @@
 #include "ring/slot.h"
 #include "store/store.h"
 
+enum { RECLAIM_STEP_ENTRIES = 5000 }; /* freed between two turns */
+
 struct slot_bitmap {
     uint64_t words[SLOT_COUNT / 64];
 };
@@ -46,6 +48,10 @@ bool store_is_flushed(const struct store *store, uint32_t slot, uint32_t db);
 /* Reclaim some thousand entries from slot *at on, and advance *at. Return true
  * once none is left there. */
 bool store_reclaim_from(struct store *store, uint32_t *at);
+/* As store_visit_slot(), but charge the freed entries to *budget, and fail if
+ * it does not cover them. The next visit continues from there. */
+WARN_UNUSED bool store_visit_within(struct store *store, uint32_t slot,
+                                    uint32_t *budget);
 /* As store_visit_slot() and store_try_lock(), but flushed keys stay. */
 WARN_UNUSED bool store_visit_lazily(struct store *store, uint32_t slot);
 WARN_UNUSED bool store_try_lock_lazily(struct store *store, uint32_t slot);

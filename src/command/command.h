@@ -32,6 +32,7 @@
 #include "command/server/rates.h"
 #include "command/server/usage.h"
 #include "command/txn/effects.h"
+#include "command/txn/timeline.h"
 #include "command/write_class.h"
 #include "config/settings.h"
 #include "log/log.h"
@@ -328,6 +329,7 @@ struct cmd_guard {
     bool (*extend)(void *self, struct cmd_call *call);
     /* A long script loses much by starting again as a transaction. */
     bool is_patient;
+    struct timeline (*timeline)(void *self); /* NULL: TIMELINE_UNORDERED */
 };
 
 /* Facts about the process that the loop refreshes with each tick. */

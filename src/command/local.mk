@@ -219,6 +219,7 @@ src_libkula_a_SOURCES += \
 	src/command/txn/nest.h \
 	src/command/txn/nested.c \
 	src/command/txn/nested.h \
+	src/command/txn/timeline.h \
 	src/command/txn/packed.c \
 	src/command/txn/packed.h \
 	src/command/txn/span.c \

@@ -79,7 +79,9 @@ struct coord {
     /* cross.c */
     uint32_t cross_count;
     uint64_t last_serial;
-    struct fiber **fibers; /* owned; idle ones */
+    uint64_t last_timeline;
+    uint64_t idle_timeline; /* all its attempts have committed; 0: none */
+    struct fiber **fibers;  /* owned; idle ones */
     uint32_t fiber_count;
 
     /* cross_short.c */

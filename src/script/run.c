@@ -1,6 +1,8 @@
 /*
- * An interpreter keeps compiled scripts by their serial number, and the
- * callbacks of loaded libraries by the hash of their record.
+ * An interpreter keeps compiled scripts by their serial number, and libraries
+ * by the hash of their record. A library is a table of its compiled top level
+ * and, for each lane, a timeline's id and callbacks. Running the top level
+ * again gives new callbacks with fresh variables.
  */
 #include "script/run.h"
 
@@ -18,6 +20,8 @@ enum {
     STALE_SCRIPTS_MAX = 256, /* compiled, but no longer cached */
     HANDLER = 1,             /* place of the message handler on the stack */
 };
+
+enum { TOP_LEVEL = 1, FIRST_LANE }; /* places in a library's table */
 
 /* What vm_run() passes to a step. */
 struct step {
@@ -215,9 +219,16 @@ execute_script(lua_State *lua, void *self)
 
 /* ---- libraries ---- */
 
-/* Run the top level, and push the table of callbacks by name. */
 static bool
-load_library(lua_State *lua, struct run *run, struct bytes source)
+compile_library(lua_State *lua, const struct run *run, struct bytes source)
+{
+    return vm_compile(lua, shebang_skip(source), "@user_function") ||
+           fail(lua, run, "ERR Error compiling function: ");
+}
+
+/* Pop and run the top level, and push the table of callbacks by name. */
+static bool
+load_library(lua_State *lua, struct run *run)
 {
     struct vm *vm = run->interpreter->vm;
     int status;
@@ -225,8 +236,7 @@ load_library(lua_State *lua, struct run *run, struct bytes source)
     lua_newtable(lua);
     lua_pushvalue(lua, -1);
     lua_rawseti(lua, LUA_REGISTRYINDEX, VM_REGISTERED);
-    if (!vm_compile(lua, shebang_skip(source), "@user_function"))
-        return fail(lua, run, "ERR Error compiling function: ");
+    lua_insert(lua, -2);
     /* Every interpreter must load it to the same effect. */
     vm->random_state = 0;
     run->is_loading = true;
@@ -249,12 +259,13 @@ inspect_library(lua_State *lua, void *self)
 
     prepare(lua, step->run);
     clear_globals(lua);
-    (void)load_library(lua, step->run, step->source);
+    if (compile_library(lua, step->run, step->source))
+        (void)load_library(lua, step->run);
 }
 
 static bool
-push_callbacks(lua_State *lua, struct run *run,
-               const struct catalog_record *library)
+push_library(lua_State *lua, const struct run *run,
+             const struct catalog_record *library)
 {
     struct bytes key = bytes_of(&library->hash, sizeof(library->hash));
     struct wire_reader functions;
@@ -264,11 +275,33 @@ push_callbacks(lua_State *lua, struct run *run,
     lua_rawget(lua, -2);
     if (LIKELY(!lua_isnil(lua, -1))) return true;
     lua_pop(lua, 1);
-    if (!load_library(lua, run, functions_open(library->value, &functions)))
+    lua_newtable(lua);
+    if (!compile_library(lua, run, functions_open(library->value, &functions)))
         return false;
+    lua_rawseti(lua, -2, TOP_LEVEL);
     vm_push_bytes(lua, key);
     lua_pushvalue(lua, -2);
     lua_rawset(lua, -4);
+    return true;
+}
+
+/* The library is on top of the stack. */
+static bool
+push_callbacks(lua_State *lua, struct run *run)
+{
+    struct timeline timeline = nested_timeline(run->call);
+    int library = lua_gettop(lua), lane = FIRST_LANE + 2 * (int)timeline.lane;
+
+    vm_push_bytes(lua, bytes_of(&timeline.id, sizeof(timeline.id)));
+    lua_rawgeti(lua, library, lane);
+    if (UNLIKELY(!lua_rawequal(lua, -1, -2))) {
+        lua_pop(lua, 1);
+        lua_rawgeti(lua, library, TOP_LEVEL);
+        if (!load_library(lua, run)) return false;
+        lua_rawseti(lua, library, lane + 1);
+        lua_rawseti(lua, library, lane);
+    }
+    lua_rawgeti(lua, library, lane + 1);
     return true;
 }
 
@@ -279,7 +312,9 @@ execute_function(lua_State *lua, void *self)
 
     prepare(lua, step->run);
     clear_globals(lua);
-    if (!push_callbacks(lua, step->run, step->library)) return;
+    if (!push_library(lua, step->run, step->library) ||
+        !push_callbacks(lua, step->run))
+        return;
     vm_push_bytes(lua, step->run->name);
     lua_rawget(lua, -2);
     push_keys_and_arguments(lua, step->run);
@@ -363,11 +398,7 @@ run_end(struct run *run)
         stop = VM_OUT_OF_MEMORY;
         run->interpreter->vm->is_broken = true;
     }
-    if (UNLIKELY(nested_is_dry(call))) {
-        /* A library's variables would keep what the function has seen. */
-        run->interpreter->vm->is_broken |= run->is_function;
-        if (stop != VM_KILLED) stop = VM_ABANDONED;
-    }
+    if (UNLIKELY(nested_is_dry(call)) && stop != VM_KILLED) stop = VM_ABANDONED;
     if (LIKELY(stop == VM_RUNNING && result->out.used <= reply->most)) {
         if (UNLIKELY(result->errors > 0)) {
             reply->last_error = reply->out.used + result->last_error;
@@ -376,6 +407,7 @@ run_end(struct run *run)
         reply_raw(reply, buf_bytes(&result->out));
     } else if (stop == VM_RUNNING && call->is_in_batch &&
                (call->spec->flags & CMD_READONLY)) {
+        nested_roll_back(call);
         reply->is_broken = true; /* it runs again alone, with a higher limit */
     } else if (stop != VM_ABANDONED) {
         if (can_pause(run)) nested_roll_back(call);

@@ -54,6 +54,8 @@ struct local_nest {
     uint32_t declared; /* how many keys the command names */
     uint64_t work, started_ticks;
     bool has_room, has_written;
+    uint32_t lane; /* of this command; TIMELINE_LANES: it has run no function */
+    uint64_t undone[TIMELINE_LANES]; /* each undo begins a new timeline */
 };
 
 static struct local_nest *
@@ -107,6 +109,7 @@ roll_back(struct nest *nest)
     struct savepoint *point = &local->points[local->depth - 1];
     struct cmd_call *outer = local->outer;
 
+    if (local->lane < TIMELINE_LANES) local->undone[local->lane]++;
     saved_keys_restore(&point->keys, outer->store);
     outbox_discard(outer->env, point->outbox);
     if (outer->env->slot_count == 0) return;
@@ -319,7 +322,23 @@ run(struct nest *nest, struct cmd_call *call)
     if (!nest->is_abandoned) call_stats_note_nested(call);
 }
 
-static const struct nest_ops LOCAL_OPS = {run, admit, pause_nest, roll_back};
+static struct timeline
+find_timeline(struct nest *nest)
+{
+    struct local_nest *local = local_of(nest);
+    const struct cmd_guard *guard = local->outer->guard;
+    struct timeline timeline = {.lane = TIMELINE_UNORDERED};
+
+    if (guard != NULL && guard->timeline != NULL)
+        timeline = guard->timeline(guard->self);
+    ASSERT(timeline.lane < TIMELINE_LANES);
+    local->lane = timeline.lane;
+    timeline.id += local->undone[timeline.lane];
+    return timeline;
+}
+
+static const struct nest_ops LOCAL_OPS = {run, admit, pause_nest, roll_back,
+                                          find_timeline};
 
 static struct local_nest *
 local_for(struct cmd_env *env)
@@ -379,6 +398,7 @@ local_nest_run(struct cmd_call *call)
     local->nest.is_abandoned = false;
     local->has_written = false;
     local->has_room |= call->all_held;
+    local->lane = TIMELINE_LANES;
     local->work = 0;
     local->started_ticks = ticks_now();
     if (!admit_declared(local)) {

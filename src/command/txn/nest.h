@@ -20,6 +20,7 @@ struct nest_ops {
     void (*pause)(struct nest *nest, bool must_wait);
     /* Undo what the innermost script has done. */
     void (*roll_back)(struct nest *nest);
+    struct timeline (*timeline)(struct nest *nest);
 };
 
 /* The settings that limit the size of a value. */

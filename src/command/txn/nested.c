@@ -130,6 +130,12 @@ nested_roll_back(struct cmd_call *outer)
     if (!outer->nest->is_abandoned) outer->nest->ops->roll_back(outer->nest);
 }
 
+struct timeline
+nested_timeline(struct cmd_call *outer)
+{
+    return outer->nest->ops->timeline(outer->nest);
+}
+
 bool
 nested_is_dry(const struct cmd_call *outer)
 {

@@ -53,6 +53,8 @@ void nested_refuse_when_full(struct cmd_call *outer, uint32_t flags);
 /* Undo all effects of `outer` so far. The handler then replies with an error.
  */
 void nested_roll_back(struct cmd_call *outer);
+/* For a handler that keeps state between its calls. */
+struct timeline nested_timeline(struct cmd_call *outer);
 
 /* Return true if the handler goes on only to show which keys it uses. Its
  * commands get made-up replies, so it must neither log nor keep anything. */

@@ -246,8 +246,8 @@ static struct outcome
 run_read(struct execution *exec, struct cmd_call *call,
          const struct sloppy_site *site)
 {
-    const struct cmd_guard guard = {enter_read,     leave_read,  exec,
-                                    set_stubs_lost, extend_read, true};
+    const struct cmd_guard guard = {
+        enter_read, leave_read, exec, set_stubs_lost, extend_read, true, NULL};
     struct store *store = store_to_read(exec->coord, exec->op, site);
     enum cmd_result result =
         store != NULL ? execute(exec, call, store, &guard) : CMD_REFUSED;
@@ -296,8 +296,8 @@ static struct outcome
 run_write(struct execution *exec, struct cmd_call *call,
           const struct sloppy_site *site, const struct copy_plan *plan)
 {
-    const struct cmd_guard guard = {enter_write, leave_write,  exec,
-                                    NULL,        extend_write, true};
+    const struct cmd_guard guard = {enter_write,  leave_write, exec, NULL,
+                                    extend_write, true,        NULL};
     struct buf *changes = &exec->coord->ordered.changes;
     struct op *op = exec->op;
     struct store *store = sloppy_begin_write(site, op->args.used);

@@ -1,5 +1,6 @@
 #include "coord/one_set/waiting.h"
 
+#include "base/hash.h"
 #include "coord/one_set/scope.h"
 #include "coord/one_set/verdict.h"
 #include "coord/scatter/wait_track.h"
@@ -177,6 +178,24 @@ waiting_on_lost_value(void *self, bool is_stub)
 
     execution_unlock(sets, was_taken);
     return is_elsewhere ? CMD_LOST_ELSEWHERE : CMD_LOST;
+}
+
+/* A copy can lose entries only with its tenure, its run or a repair. */
+struct timeline
+waiting_timeline(void *self)
+{
+    const struct execution *exec = self;
+    const struct local_set *local = exec->local;
+    bool was_taken = execution_lock(exec->sets);
+    struct rset_info info = rset_info(local->log);
+    const uint64_t facts[] = {local->set->id, local->run, info.tenure,
+                              info.repairs};
+
+    execution_unlock(exec->sets, was_taken);
+    return (struct timeline){
+        TIMELINE_FIRST_SET +
+            (uint32_t)(facts[0] % (TIMELINE_LANES - TIMELINE_FIRST_SET)),
+        hash_plain(bytes_of(facts, sizeof(facts)))};
 }
 
 static bool

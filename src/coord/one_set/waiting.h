@@ -53,4 +53,7 @@ waiting_has_all_slots(const struct op *op, const struct local_set *local)
  */
 enum cmd_lost waiting_on_lost_value(void *self, bool is_stub);
 
+/* For struct cmd_guard. `self` is a struct execution. */
+struct timeline waiting_timeline(void *self);
+
 #endif

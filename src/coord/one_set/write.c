@@ -177,8 +177,9 @@ screen_batch(struct execution *exec, struct cmd_call *call, bool is_refused)
 static enum cmd_result
 execute_keyed(struct execution *exec, struct cmd_call *call, bool is_refused)
 {
-    const struct cmd_guard guard = {enter,  leave, exec, waiting_on_lost_value,
-                                    extend, true};
+    const struct cmd_guard guard = {
+        enter, leave,           exec, waiting_on_lost_value, extend,
+        true,  waiting_timeline};
     /* A batch never waits. Its commands start again one by one. */
     enum cmd_result result = op_is_batch(exec->op) ? CMD_SPANNING : CMD_REFUSED;
 

@@ -128,8 +128,25 @@ script_roll_back(struct nest *nest)
     cross_of(nest)->is_rolled_back = true;
 }
 
-static const struct nest_ops CROSS_OPS = {
-    .run = script_run, .pause = script_pause, .roll_back = script_roll_back};
+/* Attempts commit independently, so each has its timeline to itself. */
+static struct timeline
+script_timeline(struct nest *nest)
+{
+    struct cross *cross = cross_of(nest);
+    struct coord *coord = cross->coord;
+
+    if (cross->timeline == 0) {
+        cross->timeline = coord->idle_timeline != 0 ? coord->idle_timeline
+                                                    : ++coord->last_timeline;
+        coord->idle_timeline = 0;
+    }
+    return (struct timeline){TIMELINE_CROSS, cross->timeline};
+}
+
+static const struct nest_ops CROSS_OPS = {.run = script_run,
+                                          .pause = script_pause,
+                                          .roll_back = script_roll_back,
+                                          .timeline = script_timeline};
 
 const struct op *
 cross_op_of(struct nest *nest)
@@ -312,6 +329,7 @@ begin_attempt(struct cross *cross, uint8_t proto)
     cross->reply.out.used = cross->outbox.used = 0;
     cross->reply.is_broken = false;
     cross->planned = 0;
+    cross->timeline = 0;
     cross->reply.proto = cross->client.proto = proto;
     cross->client.db = cross->op->db;
     cross_reset(cross);
@@ -360,6 +378,8 @@ attempt(struct cross *cross)
     if (cross->nest.is_dry) cross_dry_end(cross);
     cross_commit(cross);
     cross_reply(cross, &cross->reply);
+    if (cross->timeline != 0 && cross_is_running(cross))
+        cross->coord->idle_timeline = cross->timeline;
 }
 
 static void

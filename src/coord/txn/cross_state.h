@@ -150,7 +150,8 @@ struct cross {
     struct nest_limits limits;
     uint8_t flags; /* enum branch_flag, of all its requests */
     bool needs_room, is_rolled_back;
-    bool is_short; /* it has taken no leases: cross_short.h */
+    uint64_t timeline; /* of this attempt; 0: it has run no function */
+    bool is_short;     /* it has taken no leases: cross_short.h */
     bool has_level_6;
     bool is_walking;   /* it waits for SCAN, KEYS or the like */
     uint32_t dry_work; /* cross_dry.h */

@@ -4,6 +4,7 @@
 #include "replication/host/guard.h"
 #include "replication/host/read_leases.h"
 #include "store/overwrite.h"
+#include "store/reclaim.h"
 #include "store/scrub.h"
 #include "store/tier.h"
 
@@ -109,7 +110,7 @@ static void
 scrub_slots(struct sets *sets)
 {
     struct store *store = sets->config.store;
-    uint32_t count = store_slot_count(store);
+    uint32_t count = store_slot_count(store), budget = RECLAIM_STEP_ENTRIES;
     uint64_t bytes = 0;
 
     for (uint32_t left = count / PASS_STEPS + 1; left > 0 && bytes < STEP_BYTES;
@@ -117,7 +118,8 @@ scrub_slots(struct sets *sets)
         uint32_t slot = sets->scrub_slot++ % count;
         struct local_set *local = repairable(sets, slot);
 
-        if (local == NULL || !store_visit_slot(store, slot)) continue;
+        if (local == NULL || !store_visit_within(store, slot, &budget))
+            continue;
         if ((is_suspect(local) ? store_scrub_slot : scrub_resident)(store, slot,
                                                                     &bytes))
             note_damage(local, slot, "corrupt");

@@ -1,6 +1,8 @@
 /* Compaction of a closed log, and of a value larger than a segment. */
 #include "journal_world.h"
 
+#include "store/reclaim.h"
+
 static struct bytes
 first_segment(const struct world *world)
 {
@@ -57,6 +59,59 @@ CASE(journal, a_value_larger_than_a_segment_is_cleaned_without_missing_it)
     cr_expect(eq(u32, (uint32_t)world.cleaned, 5));
     mem_free(value);
     world_end(&world);
+}
+
+static uint64_t
+unfreed_entries(const struct store *store)
+{
+    uint64_t count = 0;
+
+    for (uint32_t slot = 0; slot < SLOTS; slot++)
+        count += store->slots[slot].used;
+    return count;
+}
+
+/* Nothing else frees the keys here, so compaction must not just wait either. */
+static void
+compacts_after_a_flush(bool thins)
+{
+    struct compaction clean = {.thinned_id = thins};
+    struct buf remnant = {0};
+    struct world world;
+    bool is_over = false;
+    char name[16];
+
+    world_begin(&world, ALONE);
+    for (uint32_t i = 0; i < 8 * RECLAIM_STEP_ENTRIES; i++) {
+        struct store_key key;
+
+        (void)snprintf(name, sizeof(name), "%u", i);
+        key = make_key(world.store, 0, name);
+        cr_assert(store_put_plain(world.store, &key, BYTES_LIT("v"), WALL) ==
+                  ERR_OK);
+        if (i % 100 == 0) (void)disk_work(world.disk, world.log, world.now_ms);
+    }
+    store_flush_lazily(world.store, -1, WALL);
+    for (uint32_t step = 0; step < 100 && !is_over; step++) {
+        uint64_t before = unfreed_entries(world.store);
+        struct bytes segment = first_segment(&world);
+
+        is_over =
+            thins
+                ? thinning_step(world.store, &clean, segment, &remnant, SEGMENT)
+                : compaction_step(world.store, &clean, segment, SEGMENT);
+        cr_assert(before - unfreed_entries(world.store) <
+                  UINT64_C(2) * RECLAIM_STEP_ENTRIES);
+    }
+    cr_expect(is_over && clean.bytes == 0 && unfreed_entries(world.store) == 0);
+    buf_deinit(&remnant);
+    world_end(&world);
+}
+
+CASE(journal, a_step_frees_few_flushed_keys)
+{
+    compacts_after_a_flush(false);
+    compacts_after_a_flush(true);
 }
 
 CASE(journal, a_thinned_log_is_read_back_as_it_was)

@@ -1,5 +1,5 @@
-"""The files of releases 0.2 to 0.4 open whole. level4_data.py,
-level5_data.py and level6_data.py describe them."""
+"""The files of releases 0.2 to 0.5 open whole. level4_data.py to
+level7_data.py describe them."""
 
 import json
 import shutil
@@ -9,6 +9,7 @@ import pytest
 import redis
 
 import level6_data
+import level7_data
 from harness import TOP, wait_for
 from level4_data import (HINTED, check_keys, check_rules,
                          check_users_and_functions)
@@ -16,7 +17,7 @@ from level5_data import OPTIONS, TIER_OPTIONS, check_more, check_tier
 from releases import HIGHEST_LEVEL, finalize, level
 
 
-@pytest.fixture(scope="module", params=[4, 5, 6])
+@pytest.fixture(scope="module", params=[4, 5, 6, 7])
 def files(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("level") / str(request.param)
     with tarfile.open(TOP / f"tests/golden/level{folder.name}.tar.xz") as tar:
@@ -25,8 +26,8 @@ def files(request, tmp_path_factory):
     shutil.rmtree(folder)
 
 
-def only_level(number):
-    return pytest.mark.parametrize("files", [number], indirect=True)
+def only_level(*numbers):
+    return pytest.mark.parametrize("files", numbers, indirect=True)
 
 
 def check(node, files, has_rules=True):
@@ -38,7 +39,7 @@ def check(node, files, has_rules=True):
 
 def test_ring_with_undelivered_hints(make_ring, files):
     ring = make_ring(5, "--appendonly", "yes", *OPTIONS,
-                     *["--read-quorum", 3] * (files.name == "6"))
+                     *["--read-quorum", 3] * (int(files.name) >= 6))
     for node in ring:
         shutil.copytree(files / node.dir.name, node.dir, dirs_exist_ok=True)
     client = ring.start()[4].client()
@@ -48,7 +49,7 @@ def test_ring_with_undelivered_hints(make_ring, files):
         info = node.info()
         assert info["log_lost_segments"] == info["log_damaged_bytes"] == 0
     check(ring[2], files)
-    if files.name == "6":
+    if int(files.name) >= 6:
         level6_data.check_settings(ring[0])
     finalize(ring, int(files.name))
 
@@ -89,12 +90,12 @@ def test_disk_tier(make_node, files):
     check_tier(node.restart())
 
 
-@only_level(6)
+@only_level(6, 7)
 def test_disk_tier_with_changed_collections(make_node, files):
     node = make_node(*TIER_OPTIONS)
     shutil.copytree(files / "tier", node.dir, dirs_exist_ok=True)
     level6_data.check_tier(node.start())
-    finalize([node], 6)
+    finalize([node], int(files.name))
     level6_data.check_tier(node.restart())
 
 
@@ -123,6 +124,17 @@ def test_ring_whose_rule_was_ending_in_slices(make_ring, files):
         info = node.info()
         assert info["log_lost_segments"] == info["log_damaged_bytes"] == 0
     finalize(ring, 6)
+
+
+@only_level(7)
+def test_ring_with_automatic_copies(make_ring, files):
+    ring = make_ring(4, *level7_data.AUTO_OPTIONS)
+    for node in ring:
+        shutil.copytree(files / "auto" / node.dir.name, node.dir,
+                        dirs_exist_ok=True)
+    for node in ring.start():
+        level7_data.check_auto(node)
+    finalize(ring, 7)
 
 
 @only_level(5)

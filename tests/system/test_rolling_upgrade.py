@@ -1,4 +1,4 @@
-"""Rings that mix this build with the binary of release 0.4."""
+"""Rings that mix this build with the binary of release 0.5."""
 
 import contextlib
 import random
@@ -13,7 +13,7 @@ import pytest
 from harness import SERVER, TIMEOUT, TOP, wait_for
 from level4_data import (check_keys, check_rules, check_users_and_functions,
                          read_keys, write_keys, write_rules)
-from releases import HIGHEST_LEVEL, LEVEL6, finalize, level, old_server
+from releases import HIGHEST_LEVEL, LEVEL7, finalize, level, old_server
 from test_applications import application, require
 
 pytestmark = pytest.mark.full
@@ -28,17 +28,18 @@ return redis.call('INCRBY', KEYS[2], ARGV[1])"""
 
 @pytest.fixture(scope="module")
 def old():
-    return old_server(LEVEL6)
+    return old_server(LEVEL7)
 
 
 @pytest.fixture
 def old_ring(make_ring, old):
-    def start(count, *options, old_level=6):
+    def start(count, *options, old_level=7):
         ring = make_ring(count, *options)
         for node in ring:
             node.server = old
-        if old_level == 5:  # founded by release 0.3, and never finalized
-            with tarfile.open(TOP / "tests/golden/level5.tar.xz") as tar:
+        if old_level < 7:  # founded by an earlier release, and never finalized
+            archive = TOP / f"tests/golden/level{old_level}.tar.xz"
+            with tarfile.open(archive) as tar:
                 for name in "kula.node", "kula.members":
                     (ring[0].dir / name).write_bytes(
                         tar.extractfile(f"saved/{name}").read())
@@ -164,7 +165,7 @@ class Load(contextlib.ExitStack):
 
 
 @pytest.mark.parametrize("appendonly, old_level",
-                         [("no", 6), ("yes", 6), ("yes", 5)])
+                         [("no", 7), ("yes", 7), ("yes", 6)])
 def test_forward_back_and_forward_under_load(old_ring, old, appendonly,
                                              old_level):
     require("npm")
@@ -208,7 +209,7 @@ def wipe(node):
     node.dir.mkdir()
 
 
-@pytest.mark.parametrize("old_level", [5, 6])
+@pytest.mark.parametrize("old_level", [5, 6, 7])
 def test_a_mixed_ring_flushes(old_ring, old_level):
     ring = old_ring(4, old_level=old_level)
     keys = [f"key{i}" for i in range(100)]
@@ -231,7 +232,7 @@ def test_the_raise_needs_every_node_and_is_final(old_ring, old):
             assert (f":{ring[2].port}) runs an older release"
                     in result.stdout + result.stderr)
     switch(ring, ring[2], SERVER)
-    finalize(ring, 6)
+    finalize(ring, 7)
 
     ring[2].stop()
     ring[2].server = old
@@ -281,11 +282,11 @@ def test_an_empty_node_keeps_the_level_of_the_ring(old_ring, old, kind):
         for other in ring[1:]:
             other.resume()
     ring.start()
-    assert level(node) == 6
+    assert level(node) == 7
     switch(ring, node, old)
     assert node.call("GET", "key") == "value"
     for member in ring:
-        assert b"feature-level 6 " in (
+        assert b"feature-level 7 " in (
             member.dir / "kula.members").read_bytes()
 
 
@@ -293,8 +294,8 @@ def test_a_single_node_can_roll_back(start_node, old):
     node = start_node("--appendonly", "yes", server=old)
     for count, node.server in enumerate([SERVER, SERVER, old, SERVER], 1):
         assert node.restart().call("INCR", "starts") == count
-        assert level(node) == 6
-    finalize([node], 6)
+        assert level(node) == 7
+    finalize([node], 7)
 
 
 def test_a_thinned_log_can_roll_back(start_node, old):

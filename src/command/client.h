@@ -86,6 +86,14 @@ struct client_moves {
     int64_t told_ms;
 };
 
+/* Why a client has given up on its commands: coord/queue/abandoned.h. */
+enum late_cause { LATE_NONE, LATE_SUSPENSION, LATE_NO_QUORUM };
+
+struct lateness {
+    enum late_cause cause;
+    int64_t arrived_ms; /* monotonic; when its last command did */
+};
+
 struct client_queue;
 struct multi_state;
 struct sentinel_client;
@@ -120,7 +128,9 @@ struct client {
     size_t op_bytes;          /* of their arguments and replies */
     size_t op_largest;        /* reply lately */
     struct client_wrote wrote;
-    struct quorum quorum;          /* KULA.QUORUM: what it says itself */
+    struct lateness late;
+    struct buf late_keys; /* hashes of the keys that its late commands write */
+    struct quorum quorum; /* KULA.QUORUM: what it says itself */
     struct subscriber *subscriber; /* subscriber.h; NULL: never needed */
     struct hub_client in_hub;
     /* kept up to date by the session, for CLIENT LIST and INFO */

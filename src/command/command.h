@@ -302,6 +302,9 @@ struct cmd_router {
     /* Return true if the call must stay in its session until commands that the
      * client has under way are answered. call->spec may be NULL. */
     bool (*must_wait)(void *self, const struct cmd_call *call);
+    /* For a client that is late. Return false if the call is dropped, which
+     * kills the client. call->spec may be NULL. */
+    bool (*admits_late)(void *self, const struct cmd_call *call);
     /* Estimate how many of the client's commands it would take now. */
     uint64_t (*allowance)(void *self, const struct client *client);
     /* While this node loads: there is another that would run commands. */
@@ -710,6 +713,14 @@ cmd_has_arity(const struct cmd_spec *spec, uint32_t count)
 {
     return (int64_t)count >= spec->args_min &&
            (spec->args_max == CMD_ARGS_ANY || (int64_t)count <= spec->args_max);
+}
+
+/* Return true for a client's command, or an internal one that replaces it. */
+static inline bool
+cmd_stands_for_client(const struct cmd_spec *spec)
+{
+    return !(spec->flags & CMD_INTERNAL) || (spec->flags & CMD_ATTEMPT) ||
+           spec->classify == write_class_delete;
 }
 
 /* Return true for KEYS, SCAN, DBSIZE, RANDOMKEY and the flushes. */

@@ -210,8 +210,7 @@ static bool
 is_observed(const struct cmd_spec *spec)
 {
     return spec->key_shape != CMD_KEYS_NONE && !(spec->flags & CMD_NESTS) &&
-           (spec->flags & CMD_WRITE) &&
-           (spec->flags & (CMD_INTERNAL | CMD_ATTEMPT)) != CMD_INTERNAL;
+           (spec->flags & CMD_WRITE) && cmd_stands_for_client(spec);
 }
 
 void

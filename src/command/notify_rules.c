@@ -313,6 +313,7 @@ static const struct rule rules[] = {
     {"json.set", edits, EVENTS_MODULE, "json.set", NULL},
     {"json.strappend", edits, EVENTS_MODULE, "json.strappend", NULL},
     {"json.toggle", edits, EVENTS_MODULE, "json.toggle", NULL},
+    {"kula.late_del", replaces, EVENTS_GENERIC, NULL, NULL},
     {"kula.resolve", replaces, EVENTS_STRING, "set", NULL},
     {"kula.restore", edits, EVENTS_GENERIC, "restore", NULL},
     {"linsert", edits, EVENTS_LIST, "linsert", NULL},

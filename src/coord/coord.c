@@ -17,6 +17,7 @@
 #include "coord/op_outbox.h"
 #include "coord/outcome.h"
 #include "coord/proxy.h"
+#include "coord/queue/abandoned.h"
 #include "coord/queue/batch.h"
 #include "coord/queue/batching.h"
 #include "coord/queue/client_order.h"
@@ -225,6 +226,7 @@ coord_new(const struct coord_config *config)
         .collect = client_queue_collect,
         .forget = client_queue_forget,
         .must_wait = router_must_wait,
+        .admits_late = abandoned_admits,
         .allowance = router_allowance,
         .reaches_any = router_reaches_any,
         .self = coord,

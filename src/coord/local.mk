@@ -1,6 +1,8 @@
 src_libkula_a_SOURCES += \
 	src/coord/queue/abandoned.c \
 	src/coord/queue/abandoned.h \
+	src/coord/queue/late_delete.c \
+	src/coord/queue/late_delete.h \
 	src/coord/queue/admission.h \
 	src/coord/batch_op.c \
 	src/coord/batch_op.h \

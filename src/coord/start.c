@@ -109,7 +109,7 @@ start_command(struct coord *coord, struct routing *routing,
     if (routing->op != NULL && abandoned_may_be_op(coord, routing->op) &&
         !op_has(routing->op, OP_HAS_RUN) &&
         abandoned_may_cancel(coord, call, routing->op))
-        return outcome_of(routing->op, OUTCOME_FAILED);
+        return abandoned_restart(coord, call, routing->op);
     if (UNLIKELY(routing->op != NULL && op_has(routing->op, OP_CROSS)))
         return cross_run(coord, routing, call);
     if (UNLIKELY(spec->route == CMD_ROUTE_STAGE))

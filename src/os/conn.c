@@ -360,20 +360,26 @@ conn_decrypt(struct loop *loop, struct conn *conn, char *data, size_t size,
     return false;
 }
 
-static NOINLINE bool
-is_abandoned(struct loop *loop, const struct conn *conn)
+/* The alert that ends TLS counts as input, and hides how long the client has
+ * waited before it. */
+static NOINLINE void
+check_abandoned(struct loop *loop, const struct conn *conn)
 {
+    struct lateness *late = &conn->session->client.late;
     uint64_t ticks = ticks_now();
     int64_t now_ms = clock_mono_ms();
     int64_t resumed_ms = watchdog_resumed_ms(loop->all, now_ms), age_ms;
 
     if (resumed_ms == 0 || now_ms - resumed_ms > RESUMING_MS) {
         loop->awake_ticks = ticks;
-        return false;
+        return;
     }
+    if (late->cause != LATE_NONE) return;
     age_ms = socket_closed_input_age_ms(conn->source.fd);
-    return age_ms >= ABANDONED_MS &&
-           age_ms > clock_mono_ms() - resumed_ms + AGE_ERROR_MS;
+    now_ms = clock_mono_ms();
+    if ((age_ms >= ABANDONED_MS || (conn->tls != NULL && conn->is_ended)) &&
+        age_ms > now_ms - resumed_ms + AGE_ERROR_MS)
+        *late = (struct lateness){LATE_SUSPENSION, now_ms - age_ms};
 }
 
 /* A busy process is suspended within a turn, so the turn's time does not tell.
@@ -381,9 +387,8 @@ is_abandoned(struct loop *loop, const struct conn *conn)
 void
 conn_input(struct loop *loop, struct conn *conn, const char *data, size_t size)
 {
-    if (UNLIKELY(ticks_now() - loop->awake_ticks > AWAKE_TICKS) &&
-        is_abandoned(loop, conn))
-        conn->session->client.flags |= CLIENT_KILLED;
+    if (UNLIKELY(ticks_now() - loop->awake_ticks > AWAKE_TICKS))
+        check_abandoned(loop, conn);
     worker_input(loop->worker, conn->session, data, size);
 }
 

@@ -469,7 +469,9 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
             return STOPPED;
         }
         if (waits_for_space(session, &call)) return STOPPED;
-        if (UNLIKELY(next->spec == NULL) && is_http(next->args)) {
+        if ((UNLIKELY(next->spec == NULL) && is_http(next->args)) ||
+            (UNLIKELY(client->late.cause != LATE_NONE) &&
+             !env->coordinator->admits_late(env->coordinator->self, &call))) {
             kill_now(session);
             return STOPPED;
         }

@@ -32,7 +32,7 @@ def send_and_close(node, request):
 
 
 @pytest.mark.parametrize("loop", ["", "epoll"])
-def test_a_resumed_node_drops_abandoned_commands(start_node, monkeypatch, loop):
+def test_a_single_node_runs_abandoned_commands(start_node, monkeypatch, loop):
     monkeypatch.setenv("KULA_LOOP", loop)
     node = start_node("--io-threads", 2)
     patient, *impatient = (connect(node) for _ in range(20))
@@ -41,7 +41,7 @@ def test_a_resumed_node_drops_abandoned_commands(start_node, monkeypatch, loop):
     for sock in impatient:
         sock.sendall(b"INCR abandoned\r\n")
         sock.close()
-    send_and_close(node, b"INCR unaccepted\r\n")
+    send_and_close(node, b"SET unaccepted 1\r\n")
     time.sleep(0.6)
     node.resume()
     with patient:
@@ -49,7 +49,29 @@ def test_a_resumed_node_drops_abandoned_commands(start_node, monkeypatch, loop):
     send_and_close(node, b"INCR later\r\n")
     wait_for(lambda: node.call("GET", "later"))
     wait_for(lambda: node.info("clients")["connected_clients"] == 1)
-    assert sorted(node.call("KEYS", "*")) == ["later", "patient"]
+    assert node.call("MGET", "abandoned", "unaccepted") == ["19", "1"]
+
+
+def test_a_frozen_member_loses_no_invalidation(start_ring):
+    """Each node has its turn, so that one is frozen as the primary."""
+    ring = start_ring(3)
+    for index, node in enumerate(ring):
+        other, sock = ring[index - 1].client(), connect(node)
+        other.delete("count", "jobs")
+        other.mset(dict.fromkeys(["stale", "lock", "own", "kept", "last"], 0))
+        freeze(node)
+        with sock:
+            sock.sendall(b"INCR count\r\nRPUSH jobs a\r\nINCR own\r\n"
+                         b"UNLINK stale lock own\r\nSET kept 1\r\nDEL last\r\n")
+            time.sleep(0.6)
+        other.set("lock", "newer")
+        node.resume()
+        wait_for(lambda: not other.exists("stale"))
+        wait_for(lambda: other.exists("count", "jobs") == 2)
+        assert other.mget("count", "own", "lock", "kept", "last") == [
+            "1", None, "newer", "0", "0"]
+        assert node.info("ring")["abandoned_connections"] == 1
+        ring.wait_healthy()
 
 
 @pytest.mark.parametrize("behind", [b"", b"GET k\r\nDBSIZE\r\n"])

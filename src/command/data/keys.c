@@ -13,6 +13,7 @@
 #include "command/txn/large_copy.h"
 #include "store/collections/collection_view.h"
 #include "store/moving.h"
+#include "store/replicate.h"
 #include "store/write_context.h"
 
 /* ---- a few keys by name ---- */
@@ -27,6 +28,23 @@ run_del(struct cmd_call *call)
         struct store_key key = cmd_key(call, i);
 
         if (data_delete(call, &key)) deleted++;
+    }
+    reply_int(call->reply, deleted);
+}
+
+/* See coord/queue/late_delete.h. */
+static void
+run_late_del(struct cmd_call *call)
+{
+    int64_t deleted = 0, until_ms;
+
+    for (uint32_t i = 1; i + 1 < call->arg_count; i += 2) {
+        struct store_key key = cmd_key(call, i);
+
+        if (number_parse_int(call->args[i + 1], &until_ms) &&
+            stamp_wall_ms(store_newest(call->store, &key)) <= until_ms &&
+            data_delete(call, &key))
+            deleted++;
     }
     reply_int(call->reply, deleted);
 }
@@ -461,6 +479,18 @@ const struct cmd_spec cmd_keys_table[] = {
      .complexity = "O(N) for N keys",
      .summary = "Deletes keys; here the same as DEL.",
      .syntax = "key [key ...]"},
+    {.name = "kula.late_del", .group = "generic",
+     .level = FEATURE_LEVEL_8,
+     .args_min = 3, .args_max = CMD_ARGS_ANY,
+     .flags = CMD_HEAD | CMD_WRITE | CMD_INTERNAL | CMD_SKIP_MONITOR,
+     .key_first = 1, .key_last = -1, .key_step = 2,
+     .classify = write_class_delete,
+     .route = CMD_ROUTE_SPLIT, .merge = CMD_MERGE_SUM,
+     .run = run_late_del, .acl = "write slow",
+     .key_spec = "RM delete", .since = "1.0.0",
+     .complexity = "O(N) for N keys",
+     .summary = "Deletes the keys that have not been written after a time.",
+     .syntax = "key unix-ms [key unix-ms ...]"},
     {.name = "exists", .group = "generic",
      .args_min = 2, .args_max = CMD_ARGS_ANY,
      .flags = CMD_HEAD | CMD_READONLY | CMD_FAST,

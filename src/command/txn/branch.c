@@ -297,8 +297,7 @@ make_call(struct branch *branch, const struct branch_command *command,
     if (inner->spec == NULL || !cmd_has_arity(inner->spec, inner->arg_count) ||
         inner->spec->key_shape == CMD_KEYS_NONE ||
         (inner->spec->flags & (CMD_NESTS | CMD_IN_MULTI)) ||
-        (inner->spec->flags & (CMD_INTERNAL | CMD_ATTEMPT)) == CMD_INTERNAL ||
-        !locate_inner(branch, inner))
+        !cmd_stands_for_client(inner->spec) || !locate_inner(branch, inner))
         return false;
     keys = cmd_located_keys(inner, &count);
     for (i = 0; i < count; i++) {

@@ -144,7 +144,7 @@ run_write(struct coord *coord, struct op *op, struct cmd_call *call)
         op->set.must_cancel = true; /* an earlier attempt may still arrive */
     }
     /* If the first attempt has run, the primary still says so. Otherwise the
-     * commands start again, and the abandoned ones fail then. */
+     * commands start again, and the abandoned ones are judged then. */
     if (resends_abandoned(coord, call, op)) op->set.must_cancel = true;
     /* With its set gone, nobody can tell if a write in doubt has run. */
     if (!find_route(coord, op->set.id, &route)) {

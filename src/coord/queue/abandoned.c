@@ -3,7 +3,129 @@
 #include "command/txn/branch_format.h"
 #include "coord/one_set/waiting.h"
 #include "coord/queue/batch.h"
+#include "coord/queue/late_delete.h"
 #include "coord/txn/cross_state.h"
+
+/* ---- Which commands run ---- */
+
+static bool
+survives(const struct coord *coord, const struct cmd_spec *write,
+         enum late_cause cause)
+{
+    /* None of these replaces a value. */
+    static const char *const additions[] = {
+        "lpush",  "lpushx",   "rpush",        "rpushx",
+        "incr",   "incrby",   "incrbyfloat",  "decr",
+        "decrby", "hincrby",  "hincrbyfloat", "zincrby",
+        "expire", "expireat", "pexpire",      "pexpireat"};
+
+    if (write->classify == write_class_delete)
+        return cmd_has_level(coord->env->shared, FEATURE_LEVEL_8);
+    for (size_t i = 0; i < ARRAY_LEN(additions); i++) {
+        if (strcmp(write->name, additions[i]) == 0)
+            return cause == LATE_SUSPENSION;
+    }
+    return false;
+}
+
+static bool
+writes(const struct queue_item *item)
+{
+    return item->is_write || (item->op != NULL && item->op->is_write);
+}
+
+static void
+drop_from(struct coord *coord, struct client_queue *queue, uint64_t serial)
+{
+    if (queue->first_dropped == 0) stat_add(&coord->stats.abandoned);
+    if (queue->first_dropped == 0 || serial < queue->first_dropped)
+        queue->first_dropped = serial;
+    if (queue->client != NULL) queue->client->flags |= CLIENT_KILLED;
+}
+
+static bool
+must_fail(const struct queue_item *item)
+{
+    const struct client_queue *queue = item->queue;
+
+    return (queue->first_dropped != 0 &&
+            item->serial >= queue->first_dropped) ||
+           (queue->late.cause == LATE_NO_QUORUM && !writes(item));
+}
+
+static void
+begin_lateness(const struct coord *coord, struct client_queue *queue)
+{
+    struct client *client = queue->client;
+    struct buf keys = {0};
+
+    if (client != NULL && client->late.cause == LATE_NONE)
+        client->late.arrived_ms = client->last_ms;
+    queue->late.arrived_ms =
+        client != NULL ? client->late.arrived_ms : coord_now(coord);
+    for (struct queue_item *item = queue->open; item; item = item->next) {
+        if (item->state != QUEUE_ANSWERED)
+            late_delete_note_item(client != NULL ? &client->late_keys : &keys,
+                                  item);
+    }
+    buf_deinit(&keys);
+}
+
+/* Items start in any order, so the whole queue is judged at once. */
+static void
+raise_cause(struct coord *coord, struct client_queue *queue,
+            enum late_cause cause)
+{
+    if (cause <= queue->late.cause) return;
+    if (queue->late.cause == LATE_NONE) begin_lateness(coord, queue);
+    queue->late.cause = cause;
+    if (queue->client != NULL) queue->client->late.cause = cause;
+    for (const struct queue_item *item = queue->open; item; item = item->next) {
+        if (item->state != QUEUE_ANSWERED && writes(item) &&
+            !survives(coord, item->spec, cause)) {
+            drop_from(coord, queue, item->serial);
+            return;
+        }
+    }
+}
+
+/* An old setting or user can replace a newer one, as a SET can. */
+static bool
+changes_state(const struct cmd_call *call)
+{
+    return call->spec != NULL && !(call->spec->flags & CMD_PUBSUB) &&
+           ((call->spec->flags & CMD_ADMIN) || cmd_may_write(call));
+}
+
+bool
+abandoned_admits(void *self, const struct cmd_call *call)
+{
+    struct coord *coord = self;
+    const struct client *client = call->client;
+
+    ASSERT(client->late.cause != LATE_NONE);
+    if (coord_is_alone(coord)) return true;
+    if (client->ops != NULL)
+        raise_cause(coord, client->ops, client->late.cause);
+    if (client->flags & CLIENT_KILLED) return false;
+    if (!changes_state(call) || survives(coord, call->spec, client->late.cause))
+        return true;
+    if (client->ops != NULL) {
+        drop_from(coord, client->ops, client->ops->serial + 1);
+    } else {
+        stat_add(&coord->stats.abandoned);
+    }
+    return false;
+}
+
+void
+abandoned_note_failure(struct coord *coord, const struct queue_item *item)
+{
+    if (item->queue->late.cause != LATE_NONE && writes(item))
+        drop_from(coord, item->queue, item->serial);
+}
+
+/* ---- Whether a client has given up ---- */
 
 /* The command that a queue is judged by. */
 struct late_command {
@@ -28,8 +150,8 @@ has_lacked_quorum(const struct coord *coord, uint32_t slot, int64_t began_ms)
 
 /* The cheap tests come first, because the others take a system call and a lock.
  * A late read does no harm, but writes may wait behind it in its session. */
-static bool
-is_given_up(struct coord *coord, struct late_command command)
+static enum late_cause
+find_cause(struct coord *coord, struct late_command command)
 {
     const struct coord_effects *effects = &coord->effects;
     struct client *client = command.queue->client;
@@ -39,13 +161,15 @@ is_given_up(struct coord *coord, struct late_command command)
 
     if (!abandoned_is_old(coord, command.began_us) || coord_is_alone(coord) ||
         (!command.is_write && (client == NULL || client->query_used == 0)))
-        return false;
+        return LATE_NONE;
     was_suspended = effects->resumed_ms(effects->self) >= began_ms;
     if (!was_suspended &&
         sets_status(coord->ordered.sets)->outage_ms < began_ms)
-        return false;
-    return (client == NULL || effects->has_hung_up(effects->self, client)) &&
-           (was_suspended || has_lacked_quorum(coord, command.slot, began_ms));
+        return LATE_NONE;
+    if (client != NULL && !effects->has_hung_up(effects->self, client))
+        return LATE_NONE;
+    if (has_lacked_quorum(coord, command.slot, began_ms)) return LATE_NO_QUORUM;
+    return was_suspended ? LATE_SUSPENSION : LATE_NONE;
 }
 
 static bool
@@ -53,24 +177,38 @@ check(struct coord *coord, struct late_command command)
 {
     struct client_queue *queue = command.queue;
 
-    if (queue->is_abandoned) return true;
-    if (!is_given_up(coord, command)) return false;
-    queue->is_abandoned = true;
-    if (queue->client != NULL) queue->client->flags |= CLIENT_KILLED;
-    stat_add(&coord->stats.abandoned);
-    return true;
+    if (queue->late.cause != LATE_NO_QUORUM)
+        raise_cause(coord, queue, find_cause(coord, command));
+    return queue->late.cause != LATE_NONE && !coord_is_alone(coord);
 }
 
-bool
-abandoned_check_op(struct coord *coord, const struct op *op)
+static const struct op *
+root_of(const struct op *op)
 {
     while (op->asker.parent != NULL)
         op = op->asker.parent;
+    return op;
+}
+
+static bool
+check_root(struct coord *coord, const struct op *op)
+{
+    op = root_of(op);
     return op->asker.item != NULL &&
            check(coord, (struct late_command){
                             op->asker.item->queue, op->began_us,
                             op->touched_count > 0 ? op->touched->slot : 0,
                             op->is_write});
+}
+
+bool
+abandoned_check_op(struct coord *coord, const struct op *op)
+{
+    if (op_is_branch(op)) op = root_of(op);
+    return check_root(coord, op) &&
+           (must_fail(root_of(op)->asker.item) ||
+            late_delete_replaces(op->spec) ||
+            (op->is_write && op->own.mode != MODE_STRICT));
 }
 
 bool
@@ -80,7 +218,7 @@ abandoned_check_item(struct coord *coord, const struct queue_item *item)
                ? check(coord,
                        (struct late_command){item->queue, item->began_us,
                                              item->keys->slot, item->is_write})
-               : abandoned_check_op(coord, item->parent);
+               : check_root(coord, item->parent);
 }
 
 bool
@@ -102,7 +240,9 @@ is_optional(const struct cmd_call *call, const struct op *op)
     const struct op *parent = op->asker.parent;
 
     if (parent == NULL) return true;
-    if (parent->cross == NULL) return parent->spec->route == CMD_ROUTE_SPLIT;
+    if (parent->cross == NULL)
+        return parent->spec->route == CMD_ROUTE_SPLIT ||
+               parent->spec->route == CMD_ROUTE_READ_ALL;
     return !parent->cross->has_committed &&
            (call->spec->route != CMD_ROUTE_COMMIT ||
             branch_phase_of(call->args[1]) != PHASE_FINISH);
@@ -113,4 +253,21 @@ abandoned_may_cancel(struct coord *coord, const struct cmd_call *call,
                      const struct op *op)
 {
     return abandoned_check_op(coord, op) && is_optional(call, op);
+}
+
+struct outcome
+abandoned_restart(struct coord *coord, const struct cmd_call *call,
+                  struct op *op)
+{
+    const struct queue_item *item = root_of(op)->asker.item;
+
+    ASSERT(item->queue->late.cause != LATE_NONE && !op_has(op, OP_HAS_RUN));
+    /* A transaction can be adapted only as a whole, in its next attempt. */
+    if (must_fail(item) || op_is_branch(op))
+        return outcome_of(op, OUTCOME_FAILED);
+    if (late_delete_replaces(op->spec) &&
+        !late_delete_convert(coord, op, call, item))
+        return op_error(coord, op, "ERR out of memory");
+    op->own.mode = MODE_STRICT;
+    return outcome_of(op, OUTCOME_RUN_AGAIN);
 }

@@ -1,11 +1,20 @@
 /*
- * abandoned.h - drop the writes of a client that has given up on them.
+ * abandoned.h - the commands of a client that has given up on them.
  *
- * Such a client may have stored a newer value through another node, which the
- * old write would replace. But a client may also send a pipeline and close
- * without reading, and then expects it to run. So a queue is abandoned only if
- * one of its writes has waited for a quorum, or through a suspension of this
- * node. From then on, none of its commands starts.
+ * Such a client may have stored a newer value through another node, which an
+ * old SET would replace. But a client may also send a pipeline and close
+ * without reading, and then expects it to run. So a closed connection is late
+ * only if its commands have waited for a quorum, or through a suspension of
+ * this node. os/conn.c notices those that waited in their socket.
+ *
+ *                                after a suspension   after a wait for a quorum
+ *     DEL, UNLINK                late_delete.h        late_delete.h
+ *     pushes, increments, EXPIRE run                  are dropped
+ *     other writes               are dropped          are dropped
+ *     reads                      run                  fail, to let writes go on
+ *
+ * A dropped write takes all later commands with it. Late writes are strict,
+ * because a provisional one would win against newer writes of the majority.
  */
 #ifndef COORD_QUEUE_ABANDONED_H
 #define COORD_QUEUE_ABANDONED_H
@@ -22,22 +31,33 @@ abandoned_is_old(const struct coord *coord, uint64_t began_us)
                     began_us + UINT64_C(1000) * ABANDONED_AFTER_MS);
 }
 
-/* Return true if the command of this item or op, or of the op that it is a part
- * of, is abandoned. These may ask the host whether the client has gone. */
+/* For struct cmd_router. */
+bool abandoned_admits(void *self, const struct cmd_call *call);
+/* The item has got a quorum error. */
+void abandoned_note_failure(struct coord *coord, const struct queue_item *item);
+
+/* Return true if the command of this item, or of the op that it is a part of,
+ * is late. The checks may ask the host whether the client has gone. */
 bool abandoned_check_item(struct coord *coord, const struct queue_item *item);
-bool abandoned_check_op(struct coord *coord, const struct op *op);
 /* The same for any command in the op's batch. */
 bool abandoned_check_batch(struct coord *coord, const struct op *op);
 
+/* Return true if the op is late, and must not run as it is. */
+bool abandoned_check_op(struct coord *coord, const struct op *op);
 /* The same, but not for the steps that end a transaction or a flush. */
 bool abandoned_may_cancel(struct coord *coord, const struct cmd_call *call,
                           const struct op *op);
+/* Fail such an op, which has not run, or adapt it and run it again. */
+WARN_UNUSED struct outcome abandoned_restart(struct coord *coord,
+                                             const struct cmd_call *call,
+                                             struct op *op);
 
-/* Return false if those would, at less cost. */
+/* Return false if the checks would, at less cost. */
 static inline bool
 abandoned_may_be_item(const struct coord *coord, const struct queue_item *item)
 {
-    return item->queue == NULL || UNLIKELY(item->queue->is_abandoned) ||
+    return item->queue == NULL ||
+           UNLIKELY(item->queue->late.cause != LATE_NONE) ||
            abandoned_is_old(coord, item->began_us);
 }
 
@@ -45,7 +65,7 @@ static inline bool
 abandoned_may_be_op(const struct coord *coord, const struct op *op)
 {
     return op->asker.item != NULL
-               ? UNLIKELY(op->asker.item->queue->is_abandoned) ||
+               ? UNLIKELY(op->asker.item->queue->late.cause != LATE_NONE) ||
                      abandoned_is_old(coord, op->began_us)
                : op->asker.parent != NULL;
 }

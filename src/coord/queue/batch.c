@@ -203,8 +203,9 @@ open_batch(struct coord *coord, const struct search *search, bool is_shared)
     return batch;
 }
 
-/* Only an op of its own can wait for this node's provisional writes, or fail
- * for an abandoned client. A phase has been checked by its transaction. */
+/* Only an op of its own can wait for this node's provisional writes, or be
+ * dropped or adapted for an abandoned client. A phase has been checked by its
+ * transaction. */
 static inline bool
 needs_own_op(struct coord *coord, const struct queue_item *item)
 {

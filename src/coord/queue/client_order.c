@@ -12,6 +12,7 @@
 #include "coord/one_set/read_only.h"
 #include "coord/one_set/sequences.h"
 #include "coord/queue/batch.h"
+#include "coord/queue/late_delete.h"
 #include "coord/queue/ranking.h"
 #include "coord/reads/choice.h"
 #include "coord/reads/send.h"
@@ -510,6 +511,8 @@ client_order_take(struct coord *coord, struct routing *routing,
     queue_item_link(coord, item, keys, count);
     ranking_enter(coord, item, call);
     queue = item->queue;
+    if (UNLIKELY(queue->late.cause != LATE_NONE))
+        late_delete_note_item(&call->client->late_keys, item);
     if (UNLIKELY((era & 1) || era != queue->move_era ||
                  queue->open->serial <= queue->may_move))
         fence_moved_keys(item, era);

@@ -6,6 +6,7 @@
 
 #include "config/choices.h"
 #include "coord/op_outbox.h"
+#include "coord/queue/abandoned.h"
 #include "coord/queue/ranking.h"
 #include "resp/quorum_error.h"
 
@@ -46,6 +47,7 @@ client_queue_answer(struct coord *coord, struct queue_item *item,
     ASSERT(item->state == QUEUE_SENT); /* invariant 1 */
     item->state = QUEUE_ANSWERED;
     queue->has_failed = is_failure(reply);
+    if (UNLIKELY(queue->has_failed)) abandoned_note_failure(coord, item);
     if (client != NULL && item->op == NULL) {
         client->op_bytes += reply.size - item->data.used;
         item->data.used = 0;
@@ -194,7 +196,8 @@ client_queue_collect(void *self, struct client *client, struct buf *out,
 
         if (out->used >= most && reply.size >= SMALL_REPLY && most > 0) break;
         if (!(op != NULL ? op->is_silent : item->is_silent)) {
-            if (is_failure(reply) && disconnects(self, item->spec)) {
+            if (is_failure(reply) && queue->late.cause == LATE_NONE &&
+                disconnects(self, item->spec)) {
                 client->flags |= CLIENT_CLOSE;
                 client_queue_forget(self, client);
                 return true;

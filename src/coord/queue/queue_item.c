@@ -60,6 +60,7 @@ queue_item_append(struct coord *coord, struct queue_item *item,
         queue = client->ops = mem_must(sizeof(*queue));
         *queue = (struct client_queue){.client = client,
                                        .first = item,
+                                       .late = client->late,
                                        .move_era = coord->env->shared->move_era,
                                        .salt = (uint32_t)client->id};
         admission_add_client(&coord->admission);

@@ -32,6 +32,7 @@ struct queue_key {
     uint64_t hash;
     uint32_t slot;
     bool is_rewritten; /* a DEL's key that a later item stores again */
+    bool is_own; /* a late DEL's key that its connection has written before */
 };
 
 struct queue_item {
@@ -56,7 +57,7 @@ struct queue_item {
     struct op *op;            /* has the arguments, and keeps the reply */
     struct user *user;        /* as in struct op */
     const struct cmd_spec
-        *sent_as; /* by its client, if one_set/read_only.h has changed `spec` */
+        *sent_as;    /* by its client, if `spec` has been replaced */
     uint32_t script; /* a hash of its name or source */
     uint8_t state;   /* enum queue_state */
     uint8_t class;   /* enum write_class */
@@ -94,10 +95,11 @@ struct client_queue {
     uint8_t ranks;                /* a bit for each of those that is not 0 */
     bool is_throttled;
     uint32_t move_era;
-    uint32_t salt;     /* spreads the chains of different queues */
-    bool is_due;       /* it is in the list of client_queue.c */
-    bool has_failed;   /* its latest reply was a quorum error */
-    bool is_abandoned; /* see abandoned.h */
+    uint32_t salt;          /* spreads the chains of different queues */
+    bool is_due;            /* it is in the list of client_queue.c */
+    bool has_failed;        /* its latest reply was a quorum error */
+    struct lateness late;   /* see abandoned.h */
+    uint64_t first_dropped; /* a serial; 0: none */
 };
 
 struct queue_items {

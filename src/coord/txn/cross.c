@@ -24,6 +24,7 @@
 #include "coord/op_outbox.h"
 #include "coord/queue/abandoned.h"
 #include "coord/queue/client_order.h"
+#include "coord/queue/late_delete.h"
 #include "coord/queue/queue_item.h"
 #include "coord/quorum.h"
 #include "coord/route.h"
@@ -538,12 +539,21 @@ cross_new(struct coord *coord, struct op *op, const struct cmd_call *call)
     return true;
 }
 
+/* Return true for a DEL that was stopped so that start_command() adapts it. */
+static bool
+is_late_delete(const struct cross *cross)
+{
+    return !cross_is_running(cross) && !cross->has_committed &&
+           late_delete_replaces(cross->op->spec) &&
+           abandoned_check_op(cross->coord, cross->op);
+}
+
 static struct outcome
 conclude(struct coord *coord, struct op *op)
 {
     struct cross *cross = op->cross;
 
-    if (cross->ending == CROSS_NEEDLESS) {
+    if (cross->ending == CROSS_NEEDLESS || is_late_delete(cross)) {
         op->history &= (uint16_t)~OP_CROSS;
         op->set.delayed_ms = coord_now(coord);
         return outcome_wait(op, 0);

@@ -665,6 +665,109 @@ CASE(ring_outages, an_abandoned_write_is_not_sent_again)
     sim_free(sim);
 }
 
+/* The client of `node` gives up after the outage has lasted `sent_ms` and a
+ * second. `{k}lock` is then taken on the side with the quorum. */
+static void
+give_up_in_outage(const struct scene *scene, uint32_t node, const char *lines,
+                  int64_t sent_ms, int64_t rest_ms)
+{
+    struct sim *sim = scene->sim;
+    struct sim_conn *conn;
+
+    SAYS(sim, node, "MSET a 0 b 0 {k}lock 0 {k}last 0", "+OK\r\n");
+    cut_for(scene, sent_ms);
+    conn = send_unheard(sim, node, bytes_str(lines));
+    (void)sim_run_for(sim, 1000);
+    sim_disconnect(sim, conn);
+    for (uint32_t i = 0; i < NODES; i++) {
+        if (!(scene->left >> i & 1)) continue;
+        sim_reset_between(sim, i, scene->primary);
+        sim_reset_between(sim, i, scene->follower);
+    }
+    SAYS(sim, scene->primary, "SET {k}lock 1", "+OK\r\n");
+    (void)sim_run_for(sim, rest_ms);
+    sim_heal(sim);
+    (void)sim_run_for(sim, LONG_MS);
+    is_equal(sim, NODES);
+    SAYS(sim, node, "GET {k}lock", "$1\r\n1\r\n");
+    cr_assert(eq(long, ring_info(sim, node, "abandoned_connections"), 1));
+}
+
+#define DROPPED "INCR {k}last\r\nDEL {k}last\r\n"
+
+CASE(ring_outages, an_abandoned_delete_spares_newer_keys)
+{
+    static const char *const requests[] = {
+        "DEL a\r\nDEL k\r\nUNLINK {k}lock\r\nDEL b\r\n" DROPPED,
+        "GET k\r\nDEL a k {k}lock b\r\n" DROPPED,
+    };
+
+    for (uint32_t i = 0; i < 6; i++) {
+        struct scene scene = scene_of(&SLOPPY, 816);
+        uint32_t node = i % 3 == 0 ? scene.lone : scene.others[0];
+
+        if (i >= 4)
+            sim_set_setting(scene.sim, SETTING_MULTI_KEY_ISOLATION, "yes");
+        /* At first it is sent, and so is in doubt. */
+        give_up_in_outage(&scene, node, requests[i % 2], i < 2 ? 0 : 1000, 0);
+        SAYS(scene.sim, node, "EXISTS a b k", ":0\r\n");
+        SAYS(scene.sim, node, "GET {k}last", "$1\r\n0\r\n");
+        sim_free(scene.sim);
+    }
+}
+
+CASE(ring_outages, an_abandoned_delete_needs_a_quorum)
+{
+    struct scene scene = scene_of(&SLOPPY, 817);
+
+    give_up_in_outage(&scene, scene.lone, "DEL k {k}lock\r\n", 1000, LONG_MS);
+    SAYS(scene.sim, scene.lone, "GET k", "$3\r\nold\r\n");
+    sim_free(scene.sim);
+}
+
+/* The commands have been in their socket for a second. */
+static void
+runs_after_suspension(const char *isolation, int64_t primary_ahead_ms)
+{
+    struct scene scene = scene_of(&SLOPPY, 818);
+    struct sim *sim = scene.sim;
+    uint32_t node = scene.others[0];
+    struct sim_conn *conn = send_unheard(sim, node, BYTES_LIT("PING\r\n"));
+    struct client *client;
+
+    sim_set_setting(sim, SETTING_MULTI_KEY_ISOLATION, isolation);
+    SAYS(sim, node, "CONFIG SET notify-keyspace-events Kg", "+OK\r\n");
+    sim_clock_jump(sim, scene.primary, primary_ahead_ms);
+    sim_say(sim, scene.lone, 0, "SUBSCRIBE __keyspace@0__:k\r\n");
+    (void)sim_run_for(sim, LONG_MS);
+    SAYS(sim, node, "MSET a 0 b 0 k 0 own 0 kept 0", "+OK\r\n");
+    SAYS(sim, node, "HSET hash old 0", ":1\r\n");
+    sim_send(sim, conn, BYTES_LIT("PING\r\n"));
+    (void)sim_run_for(sim, 1000);
+    SAYS(sim, node, "INCR b", ":1\r\n");
+    SAYS(sim, node, "HSET hash new 1", ":1\r\n");
+    client = &sim_session(conn)->client;
+    client->late = (struct lateness){LATE_SUSPENSION, client->last_ms};
+    sim_send(sim, conn,
+             BYTES_LIT("INCR own\r\nLPUSH jobs a\r\nDBSIZE\r\n"
+                       "DEL a b k own hash\r\nEXPIRE kept 100\r\n"
+                       "FLUSHALL\r\nDEL kept\r\n"));
+    cr_assert(strstr(sim_hear(sim, scene.lone, 0, 2), "del") != NULL);
+    is_equal(sim, NODES);
+    SAYS(sim, node, "EXISTS a k own", ":0\r\n");
+    SAYS(sim, node, "EXISTS b hash jobs", ":3\r\n");
+    SAYS(sim, node, "PERSIST kept", ":1\r\n");
+    cr_assert(eq(long, ring_info(sim, node, "abandoned_connections"), 1));
+    sim_free(sim);
+}
+
+CASE(ring_outages, a_suspension_loses_no_invalidation)
+{
+    runs_after_suspension("no", 0);
+    runs_after_suspension("yes", 0);
+    runs_after_suspension("no", 200);
+}
+
 /* The write is older than 0.4 s by the time that its primary counts as failed.
  */
 CASE(ring_outages, a_closed_pipeline_runs_through_a_failover)

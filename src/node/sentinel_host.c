@@ -336,7 +336,8 @@ must_close(const struct visit *visit, const struct session *session)
     if (sentinel_is_subscribed(client)) return visit->is_unavailable;
     if (!visit->has_sentinel && !client->sees_roles) return false;
     if (!moves_is_application(client)) return false;
-    if (visit->is_unavailable) return true;
+    /* A late client has left already, and its deletes must still run. */
+    if (visit->is_unavailable) return client->late.cause == LATE_NONE;
     return client->created_ms <= visit->stopping_ms &&
            client->moves.mode == MOVES_OFF && is_between_requests(session);
 }

@@ -7,6 +7,7 @@ import time
 import pytest
 
 from harness import TIMEOUT, wait_for
+from ports import free_port
 
 
 def connect(node):
@@ -124,3 +125,21 @@ def test_a_ttl_counts_from_after_the_wait(start_node, threads):
         read_all(sock)
         expiry = node.call("PEXPIRETIME", f"{{a}}{index}")
         assert existed[index] == ":1" or expiry > halfway
+
+
+@pytest.mark.full
+def test_late_writes_wait_until_their_node_has_rejoined(make_ring):
+    """SELECT keeps the rest in the session, which Sentinel would close."""
+    ring = make_ring(3, "--sloppy-after-ms", 60000)
+    ring[0].options += ["--sentinel-port", free_port()]
+    ring.start()[0].call("SET", "stale", 1)
+    with connect(ring[0]) as sock:
+        for node in ring:
+            freeze(node)
+        sock.sendall(b"INCR count\r\nSELECT 0\r\nDEL stale\r\n")
+        time.sleep(0.6)
+    ring[0].resume()
+    time.sleep(2)
+    for node in ring[1:]:
+        node.resume()
+    wait_for(lambda: ring[1].call("MGET", "count", "stale") == ["1", None])

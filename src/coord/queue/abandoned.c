@@ -53,40 +53,29 @@ must_fail(const struct queue_item *item)
            (queue->late.cause == LATE_NO_QUORUM && !writes(item));
 }
 
+/* Items start in any order, so the whole queue is judged at once. */
 static void
-begin_lateness(const struct coord *coord, struct client_queue *queue)
+mark_late(struct coord *coord, struct client_queue *queue,
+          enum late_cause cause)
 {
     struct client *client = queue->client;
     struct buf keys = {0};
 
+    if (cause == LATE_NONE || queue->late.cause != LATE_NONE) return;
     if (client != NULL && client->late.cause == LATE_NONE)
-        client->late.arrived_ms = client->last_ms;
-    queue->late.arrived_ms =
-        client != NULL ? client->late.arrived_ms : coord_now(coord);
+        client->late = (struct lateness){cause, client->last_ms};
+    queue->late = client != NULL ? client->late
+                                 : (struct lateness){cause, coord_now(coord)};
     for (struct queue_item *item = queue->open; item; item = item->next) {
-        if (item->state != QUEUE_ANSWERED)
-            late_delete_note_item(client != NULL ? &client->late_keys : &keys,
-                                  item);
+        if (item->state == QUEUE_ANSWERED || !writes(item)) continue;
+        if (!survives(coord, item->spec, queue->late.cause)) {
+            drop_from(coord, queue, item->serial);
+            break;
+        }
+        late_delete_note_item(client != NULL ? &client->late_keys : &keys,
+                              item);
     }
     buf_deinit(&keys);
-}
-
-/* Items start in any order, so the whole queue is judged at once. */
-static void
-raise_cause(struct coord *coord, struct client_queue *queue,
-            enum late_cause cause)
-{
-    if (cause <= queue->late.cause) return;
-    if (queue->late.cause == LATE_NONE) begin_lateness(coord, queue);
-    queue->late.cause = cause;
-    if (queue->client != NULL) queue->client->late.cause = cause;
-    for (const struct queue_item *item = queue->open; item; item = item->next) {
-        if (item->state != QUEUE_ANSWERED && writes(item) &&
-            !survives(coord, item->spec, cause)) {
-            drop_from(coord, queue, item->serial);
-            return;
-        }
-    }
 }
 
 /* An old setting or user can replace a newer one, as a SET can. */
@@ -105,8 +94,7 @@ abandoned_admits(void *self, const struct cmd_call *call)
 
     ASSERT(client->late.cause != LATE_NONE);
     if (coord_is_alone(coord)) return true;
-    if (client->ops != NULL)
-        raise_cause(coord, client->ops, client->late.cause);
+    if (client->ops != NULL) mark_late(coord, client->ops, client->late.cause);
     if (client->flags & CLIENT_KILLED) return false;
     if (!changes_state(call) || survives(coord, call->spec, client->late.cause))
         return true;
@@ -168,8 +156,10 @@ find_cause(struct coord *coord, struct late_command command)
         return LATE_NONE;
     if (client != NULL && !effects->has_hung_up(effects->self, client))
         return LATE_NONE;
-    if (has_lacked_quorum(coord, command.slot, began_ms)) return LATE_NO_QUORUM;
-    return was_suspended ? LATE_SUSPENSION : LATE_NONE;
+    /* Finding its peers again is part of a node's suspension. */
+    if (was_suspended) return LATE_SUSPENSION;
+    return has_lacked_quorum(coord, command.slot, began_ms) ? LATE_NO_QUORUM
+                                                            : LATE_NONE;
 }
 
 static bool
@@ -177,8 +167,8 @@ check(struct coord *coord, struct late_command command)
 {
     struct client_queue *queue = command.queue;
 
-    if (queue->late.cause != LATE_NO_QUORUM)
-        raise_cause(coord, queue, find_cause(coord, command));
+    if (queue->late.cause == LATE_NONE)
+        mark_late(coord, queue, find_cause(coord, command));
     return queue->late.cause != LATE_NONE && !coord_is_alone(coord);
 }
 

@@ -20,7 +20,8 @@ client_deinit(struct client *client)
     multi_discard(client);
     user_release(client->user);
     client->user = NULL;
-    buf_deinit(&client->late_keys);
+    buf_deinit(&client->late_keys.written);
+    buf_deinit(&client->late_keys.spared);
     mem_free(client->name);
     mem_free(client->lib_name);
     mem_free(client->lib_version);

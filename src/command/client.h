@@ -94,6 +94,15 @@ struct lateness {
     int64_t arrived_ms; /* monotonic; when its last command did */
 };
 
+/* Hashes of the keys that late commands have met. */
+struct late_keys {
+    struct buf written, spared;
+};
+
+/* What a spared key adds to the reply of KULA.LATE_DEL. A deleted one adds 1.
+ */
+#define LATE_DEL_SPARED (INT64_C(1) << 32)
+
 struct client_queue;
 struct multi_state;
 struct sentinel_client;
@@ -129,8 +138,8 @@ struct client {
     size_t op_largest;        /* reply lately */
     struct client_wrote wrote;
     struct lateness late;
-    struct buf late_keys; /* hashes of the keys that its late commands write */
-    struct quorum quorum; /* KULA.QUORUM: what it says itself */
+    struct late_keys late_keys;
+    struct quorum quorum;          /* KULA.QUORUM: what it says itself */
     struct subscriber *subscriber; /* subscriber.h; NULL: never needed */
     struct hub_client in_hub;
     /* kept up to date by the session, for CLIENT LIST and INFO */

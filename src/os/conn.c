@@ -145,6 +145,27 @@ conn_bury(struct loop *loop)
     loop->dead = kept;
 }
 
+/* The first reply to a client that gave up during a suspension draws a reset,
+ * while the rest of its pipeline is still in the socket. No more can arrive. */
+static void
+take_unread(struct conn *conn)
+{
+    char *input = mem_must(LOOP_INPUT_BYTES), *to = input + TLS_RECORD_BYTES;
+    struct session *session = conn->session;
+    ssize_t got;
+
+    while ((got = recv(conn->source.fd, to, LOOP_INPUT_BYTES - TLS_RECORD_BYTES,
+                       0)) > 0) {
+        struct bytes plain = bytes_of(to, (size_t)got);
+
+        if ((conn->tls != NULL &&
+             tls_decrypt(conn->tls, to, (size_t)got, &plain) == TLS_FAILED) ||
+            !session_keep_input(session, plain))
+            break;
+    }
+    mem_free(input);
+}
+
 /* Return false if the connection has nothing left to run. A blocking command
  * that has to wait must take nothing, so it ends the connection too. */
 static bool
@@ -154,6 +175,7 @@ begin_lost(struct loop *loop, struct conn *conn)
 
     if (session->blocked != NULL) return false;
     if (conn->lost_ms != 0) return true;
+    if (session->client.late.cause != LATE_NONE) take_unread(conn);
     if ((!session->is_stalled && !session->wants_more) ||
         session->query.used == session->query_at)
         return false;
@@ -377,7 +399,7 @@ check_abandoned(struct loop *loop, const struct conn *conn)
     if (late->cause != LATE_NONE) return;
     age_ms = socket_closed_input_age_ms(conn->source.fd);
     now_ms = clock_mono_ms();
-    if ((age_ms >= ABANDONED_MS || (conn->tls != NULL && conn->is_ended)) &&
+    if ((age_ms >= ABANDONED_MS || conn->tls != NULL) &&
         age_ms > now_ms - resumed_ms + AGE_ERROR_MS)
         *late = (struct lateness){LATE_SUSPENSION, now_ms - age_ms};
 }

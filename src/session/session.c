@@ -693,6 +693,17 @@ session_input(struct session *session, struct cmd_env *env, struct reply *reply,
     account_buffers(session, env);
 }
 
+bool
+session_keep_input(struct session *session, struct bytes input)
+{
+    if (session->is_closing || session->is_draining ||
+        session->direct_set != NULL ||
+        buf_add(&session->query, input.data, input.size) != ERR_OK)
+        return false;
+    session->is_stalled = true;
+    return true;
+}
+
 /* ---- output ---- */
 
 /* A single reply is let go whole: reply.most has bounded it, and no command

@@ -165,4 +165,7 @@ bool session_fetched(struct session *session);
 void session_finish(struct session *session, struct cmd_env *env,
                     struct bytes text);
 
+/* Keep input for a later session_input(). Return false if it is not taken. */
+bool session_keep_input(struct session *session, struct bytes input);
+
 #endif

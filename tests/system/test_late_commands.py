@@ -1,13 +1,16 @@
 """Commands that run long after they were sent."""
 
+import contextlib
 import os
 import socket
+import ssl
 import time
 
 import pytest
 
 from harness import TIMEOUT, wait_for
 from ports import free_port
+from production_ring import production_ring
 
 
 def connect(node):
@@ -143,3 +146,29 @@ def test_late_writes_wait_until_their_node_has_rejoined(make_ring):
     for node in ring[1:]:
         node.resume()
     wait_for(lambda: ring[1].call("MGET", "count", "stale") == ["1", None])
+
+
+@pytest.mark.parametrize("count", [1, 3])
+def test_long_pipelines_of_deletes_over_tls(tmp_path, count):
+    """The first reply resets each connection, before the rest has been read.
+    Its closing alert arrives shortly before the node resumes."""
+    keys = [[f"{n}:{i:050}" for i in range(700)] for n in range(4)]
+    with production_ring(tmp_path, count, {"maxmemory": "64mb"}) as ring:
+        other = ring.start()[-1].app()
+        other.mset(dict.fromkeys(sum(keys, []), 1))
+        connections = [ring[0].app().connection for _ in keys]
+        freeze(ring[0])
+        for connection, names in zip(connections, keys):
+            connection.send_packed_command(connection.pack_commands(
+                [*(("DEL", name) for name in names), ("SET", "late", 1)]))
+        time.sleep(0.6)
+        for connection in connections:
+            connection._sock.setblocking(False)
+            with contextlib.suppress(ssl.SSLWantReadError):
+                connection._sock.unwrap()
+            connection.disconnect()
+        time.sleep(0.25)
+        ring[0].resume()
+        wait_for(lambda: ring[0].info("clients")["connected_clients"] <= 2)
+        wait_for(lambda: not other.exists(*sum(keys, [])))
+        assert other.exists("late") == (count == 1)

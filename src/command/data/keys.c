@@ -13,7 +13,6 @@
 #include "command/txn/large_copy.h"
 #include "store/collections/collection_view.h"
 #include "store/moving.h"
-#include "store/replicate.h"
 #include "store/write_context.h"
 
 /* ---- a few keys by name ---- */
@@ -32,21 +31,25 @@ run_del(struct cmd_call *call)
     reply_int(call->reply, deleted);
 }
 
-/* See coord/queue/late_delete.h. */
+/* See coord/queue/late_delete.h. A new expiry alone spares no key, or a sliding
+ * one would keep a stale value for good. */
 static void
 run_late_del(struct cmd_call *call)
 {
-    int64_t deleted = 0, until_ms;
+    int64_t sum = 0, until_ms;
 
     for (uint32_t i = 1; i + 1 < call->arg_count; i += 2) {
         struct store_key key = cmd_key(call, i);
+        const struct object *object = cmd_peek(call, &key);
 
-        if (number_parse_int(call->args[i + 1], &until_ms) &&
-            stamp_wall_ms(store_newest(call->store, &key)) <= until_ms &&
-            data_delete(call, &key))
-            deleted++;
+        if (!number_parse_int(call->args[i + 1], &until_ms) ||
+            (object != NULL && stamp_wall_ms(object->stamp) > until_ms)) {
+            sum += LATE_DEL_SPARED;
+        } else if (data_delete(call, &key)) {
+            sum++;
+        }
     }
-    reply_int(call->reply, deleted);
+    reply_int(call->reply, sum);
 }
 
 static void

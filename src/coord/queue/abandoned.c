@@ -59,7 +59,7 @@ mark_late(struct coord *coord, struct client_queue *queue,
           enum late_cause cause)
 {
     struct client *client = queue->client;
-    struct buf keys = {0};
+    struct late_keys keys = {0};
 
     if (cause == LATE_NONE || queue->late.cause != LATE_NONE) return;
     if (client != NULL && client->late.cause == LATE_NONE)
@@ -68,14 +68,14 @@ mark_late(struct coord *coord, struct client_queue *queue,
                                  : (struct lateness){cause, coord_now(coord)};
     for (struct queue_item *item = queue->open; item; item = item->next) {
         if (item->state == QUEUE_ANSWERED || !writes(item)) continue;
-        if (!survives(coord, item->spec, queue->late.cause)) {
+        if (!survives(coord, item->spec, queue->late.cause) ||
+            !late_delete_admit(client != NULL ? &client->late_keys : &keys,
+                               item)) {
             drop_from(coord, queue, item->serial);
             break;
         }
-        late_delete_note_item(client != NULL ? &client->late_keys : &keys,
-                              item);
     }
-    buf_deinit(&keys);
+    buf_deinit(&keys.written);
 }
 
 /* An old setting or user can replace a newer one, as a SET can. */
@@ -90,14 +90,20 @@ bool
 abandoned_admits(void *self, const struct cmd_call *call)
 {
     struct coord *coord = self;
-    const struct client *client = call->client;
+    struct client *client = call->client;
 
     ASSERT(client->late.cause != LATE_NONE);
     if (coord_is_alone(coord)) return true;
     if (client->ops != NULL) mark_late(coord, client->ops, client->late.cause);
     if (client->flags & CLIENT_KILLED) return false;
-    if (!changes_state(call) || survives(coord, call->spec, client->late.cause))
+    if (!changes_state(call)) return true;
+    if (survives(coord, call->spec, client->late.cause)) {
+        /* It depends on what the deletes before it spare. */
+        if (client->ops != NULL && client->ops->has_late_delete &&
+            !late_delete_replaces(call->spec))
+            client->flags |= CLIENT_BARRIER;
         return true;
+    }
     if (client->ops != NULL) {
         drop_from(coord, client->ops, client->ops->serial + 1);
     } else {
@@ -107,10 +113,22 @@ abandoned_admits(void *self, const struct cmd_call *call)
 }
 
 void
-abandoned_note_failure(struct coord *coord, const struct queue_item *item)
+abandoned_note_item(struct coord *coord, struct queue_item *item)
 {
-    if (item->queue->late.cause != LATE_NONE && writes(item))
+    if (!late_delete_admit(&item->queue->client->late_keys, item))
         drop_from(coord, item->queue, item->serial);
+}
+
+void
+abandoned_note_answer(struct coord *coord, const struct queue_item *item)
+{
+    struct client_queue *queue = item->queue;
+
+    if (queue->has_failed && writes(item))
+        drop_from(coord, queue, item->serial);
+    if (item->op != NULL && item->spec->classify == write_class_delete)
+        late_delete_finish(
+            queue->client != NULL ? &queue->client->late_keys : NULL, item);
 }
 
 /* ---- Whether a client has given up ---- */

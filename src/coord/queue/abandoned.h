@@ -33,8 +33,9 @@ abandoned_is_old(const struct coord *coord, uint64_t began_us)
 
 /* For struct cmd_router. */
 bool abandoned_admits(void *self, const struct cmd_call *call);
-/* The item has got a quorum error. */
-void abandoned_note_failure(struct coord *coord, const struct queue_item *item);
+/* An item has joined a late queue, or has its answer there. */
+void abandoned_note_item(struct coord *coord, struct queue_item *item);
+void abandoned_note_answer(struct coord *coord, const struct queue_item *item);
 
 /* Return true if the command of this item, or of the op that it is a part of,
  * is late. The checks may ask the host whether the client has gone. */

@@ -11,8 +11,8 @@
 #include "command/txn/packed.h"
 #include "coord/one_set/read_only.h"
 #include "coord/one_set/sequences.h"
+#include "coord/queue/abandoned.h"
 #include "coord/queue/batch.h"
-#include "coord/queue/late_delete.h"
 #include "coord/queue/ranking.h"
 #include "coord/reads/choice.h"
 #include "coord/reads/send.h"
@@ -512,7 +512,7 @@ client_order_take(struct coord *coord, struct routing *routing,
     ranking_enter(coord, item, call);
     queue = item->queue;
     if (UNLIKELY(queue->late.cause != LATE_NONE))
-        late_delete_note_item(&call->client->late_keys, item);
+        abandoned_note_item(coord, item);
     if (UNLIKELY((era & 1) || era != queue->move_era ||
                  queue->open->serial <= queue->may_move))
         fence_moved_keys(item, era);

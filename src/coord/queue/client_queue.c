@@ -47,7 +47,8 @@ client_queue_answer(struct coord *coord, struct queue_item *item,
     ASSERT(item->state == QUEUE_SENT); /* invariant 1 */
     item->state = QUEUE_ANSWERED;
     queue->has_failed = is_failure(reply);
-    if (UNLIKELY(queue->has_failed)) abandoned_note_failure(coord, item);
+    if (UNLIKELY(queue->late.cause != LATE_NONE))
+        abandoned_note_answer(coord, item);
     if (client != NULL && item->op == NULL) {
         client->op_bytes += reply.size - item->data.used;
         item->data.used = 0;

@@ -7,14 +7,14 @@
 #include "coord/coord_link.h"
 
 enum {
-    WRITTEN_MAX = 1024,    /* keys; then every key counts as written */
+    HASHES_MAX = 1024,     /* a full list counts as having every key */
     ARRIVAL_ERROR_MS = 10, /* the kernel counts a socket's times in ticks */
 };
 
 static bool
 has_hash(const struct buf *hashes, uint64_t hash)
 {
-    if (hashes->used == WRITTEN_MAX * sizeof(hash)) return true;
+    if (hashes->used == HASHES_MAX * sizeof(hash)) return true;
     for (size_t at = 0; at < hashes->used; at += sizeof(hash)) {
         if (bytes_little(hashes->data + at, sizeof(hash)) == hash) return true;
     }
@@ -27,16 +27,51 @@ add_hash(struct buf *hashes, uint64_t hash)
     if (!has_hash(hashes, hash)) wire_put_u64(hashes, hash);
 }
 
-void
-late_delete_note_item(struct buf *written, struct queue_item *item)
+static bool
+follows_delete(const struct queue_item *item)
 {
-    for (uint32_t i = 0; item->is_write && i < item->key_count; i++) {
-        if (late_delete_replaces(item->spec)) {
-            item->keys[i].is_own = has_hash(written, item->keys[i].hash);
-        } else {
-            add_hash(written, item->keys[i].hash);
+    for (const struct queue_item *other = item->queue->open; other != item;
+         other = other->next) {
+        if (other->state == QUEUE_ANSWERED ||
+            other->spec->classify != write_class_delete)
+            continue;
+        for (uint32_t i = 0; i < other->key_count; i++) {
+            if (other->keys[i].hash == item->keys->hash) return true;
         }
     }
+    return false;
+}
+
+bool
+late_delete_admit(struct late_keys *keys, struct queue_item *item)
+{
+    if (!item->is_write) return true;
+    if (late_delete_replaces(item->spec)) {
+        for (uint32_t i = 0; i < item->key_count; i++)
+            item->keys[i].is_own = has_hash(&keys->written, item->keys[i].hash);
+        item->queue->has_late_delete = true;
+        return true;
+    }
+    add_hash(&keys->written, item->keys->hash);
+    return !has_hash(&keys->spared, item->keys->hash) &&
+           !(item->queue->has_late_delete && follows_delete(item));
+}
+
+void
+late_delete_finish(struct late_keys *keys, const struct queue_item *item)
+{
+    struct buf *reply = &item->op->reply;
+    int64_t sum;
+
+    if (reply->used < 4 || reply->data[0] != ':' ||
+        !number_parse_int(bytes_of(reply->data + 1, reply->used - 3), &sum) ||
+        sum < LATE_DEL_SPARED)
+        return;
+    reply->used = 0;
+    buf_must_printf(reply, ":%u\r\n", (unsigned)(sum % LATE_DEL_SPARED));
+    /* The reply does not tell which of them it was. */
+    for (uint32_t i = 0; keys != NULL && i < item->key_count; i++)
+        add_hash(&keys->spared, item->keys[i].hash);
 }
 
 /* Return the latest time that a write before the item's arrival can have in its

@@ -95,9 +95,10 @@ struct client_queue {
     uint8_t ranks;                /* a bit for each of those that is not 0 */
     bool is_throttled;
     uint32_t move_era;
-    uint32_t salt;          /* spreads the chains of different queues */
-    bool is_due;            /* it is in the list of client_queue.c */
-    bool has_failed;        /* its latest reply was a quorum error */
+    uint32_t salt;   /* spreads the chains of different queues */
+    bool is_due;     /* it is in the list of client_queue.c */
+    bool has_failed; /* its latest reply was a quorum error */
+    bool has_late_delete;
     struct lateness late;   /* see abandoned.h */
     uint64_t first_dropped; /* a serial; 0: none */
 };

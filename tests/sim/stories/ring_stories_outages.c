@@ -746,16 +746,20 @@ runs_after_suspension(const char *isolation, int64_t primary_ahead_ms)
     (void)sim_run_for(sim, 1000);
     SAYS(sim, node, "INCR b", ":1\r\n");
     SAYS(sim, node, "HSET hash new 1", ":1\r\n");
+    SAYS(sim, node, "EXPIRE a 100", ":1\r\n");
     client = &sim_session(conn)->client;
     client->late = (struct lateness){LATE_SUSPENSION, client->last_ms};
     sim_send(sim, conn,
              BYTES_LIT("INCR own\r\nLPUSH jobs a\r\nDBSIZE\r\n"
                        "DEL a b k own hash\r\nEXPIRE kept 100\r\n"
-                       "FLUSHALL\r\nDEL kept\r\n"));
+                       "DEL jobs\r\nLPUSH jobs b\r\n"
+                       "INCR b\r\nDEL kept\r\n"));
     cr_assert(strstr(sim_hear(sim, scene.lone, 0, 2), "del") != NULL);
     is_equal(sim, NODES);
     SAYS(sim, node, "EXISTS a k own", ":0\r\n");
     SAYS(sim, node, "EXISTS b hash jobs", ":3\r\n");
+    SAYS(sim, node, "GET b", "$1\r\n1\r\n"); /* it was spared */
+    SAYS(sim, node, "RPOP jobs", "$1\r\nb\r\n");
     SAYS(sim, node, "PERSIST kept", ":1\r\n");
     cr_assert(eq(long, ring_info(sim, node, "abandoned_connections"), 1));
     sim_free(sim);

@@ -225,7 +225,6 @@ ring_new(struct node *node, const struct node_config *config)
     ring->evictions = evict_new();
     ring->dead_keys = dead_keys_new();
     ring->sickness = sickness_host_new();
-    memcpy(ring->hash_seed, config->store.hash_seed, sizeof(ring->hash_seed));
     ring->view = ring_view_new(node->shared.store);
     ring->view->self = config->store.node;
     upkeep_start(ring, config);
@@ -233,6 +232,9 @@ ring_new(struct node *node, const struct node_config *config)
     atomic_store(&node->shared.is_loading, true);
     ring->is_stale = true;
     ring_members_start(ring, config);
+    /* With its own seed, a member would take its ring for another one. */
+    members_hash_seed(ring->members, ring->hash_seed);
+    store_rekey(node->shared.store, ring->hash_seed);
     if (members_count(ring->members) > 1)
         ring->readiness.reconnect_until_ms =
             from->now_ms + READINESS_RECONNECT_MS;

@@ -226,10 +226,6 @@ ring_recall(struct ring *ring)
     struct store *store = ring->node->shared.store;
     struct standing now = look(worker);
 
-    if (memcmp(now.hash_seed, ring->hash_seed, sizeof(ring->hash_seed)) != 0) {
-        store_rekey(store, now.hash_seed);
-        memcpy(ring->hash_seed, now.hash_seed, sizeof(ring->hash_seed));
-    }
     if (now.number != 0 && now.number != ring->view->self) {
         store_set_node(store, now.number,
                        ring_life_ms(ring, worker->env->wall_ms));

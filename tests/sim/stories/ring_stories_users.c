@@ -93,3 +93,23 @@ CASE(users, the_later_change_wins_after_a_partition)
     }
     sim_free(sim);
 }
+
+/* Only the founder's own hash seed is that of the ring, and any may be it. */
+CASE(users, a_deletion_survives_restarts_without_a_log)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 77);
+
+    for (uint32_t absent = 0; absent < 3; absent++) {
+        SAYS(sim, absent, "ACL SETUSER former", "+OK\r\n");
+        sim_crash(sim, absent, true);
+        SAYS(sim, (absent + 1) % 3, "ACL DELUSER former", ":1\r\n");
+        for (uint32_t i = 1; i < 3; i++)
+            sim_crash(sim, (absent + i) % 3, true);
+        for (uint32_t i = 1; i <= 3; i++) {
+            sim_start(sim, (absent + i) % 3);
+            (void)sim_run_for(sim, ROUNDS_MS);
+        }
+        SAYS(sim, absent, "ACL USERS", "*1\r\n$7\r\ndefault\r\n");
+    }
+    sim_free(sim);
+}

@@ -109,7 +109,8 @@ write_text(const struct request *request, const struct gather *gather,
     buf_must_printf(out, "Applied on %u of %u nodes.%s\n", applied,
                     gather->count,
                     needs_restart(request)
-                        ? " Each keeps its current value until it restarts."
+                        ? " Each keeps its current value until it restarts or "
+                          "reloads."
                         : "");
 }
 

@@ -118,6 +118,8 @@ src_libkula_a_SOURCES += \
 	src/node/settings/eviction_rules.h \
 	src/node/settings/feature.c \
 	src/node/settings/feature.h \
+	src/node/settings/overrides.c \
+	src/node/settings/overrides.h \
 	src/node/settings/pairs.c \
 	src/node/settings/pairs.h \
 	src/node/settings/pinned.c \

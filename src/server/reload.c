@@ -6,6 +6,7 @@
 #include "command/acl/login.h"
 #include "command/acl/user_file.h"
 #include "config/derived.h"
+#include "diagnosis/diagnosis.h"
 #include "node/reports/own_call.h"
 #include "node/settings/access.h"
 #include "os/clock.h"
@@ -22,6 +23,7 @@ struct changes {
     struct bytes args[2 + 2 * SETTING_COUNT];
     uint32_t arg_count;
     struct buf values[SETTING_COUNT];
+    enum override overrides[SETTING_COUNT];
     bool has_password; /* requirepass differs */
 };
 
@@ -38,9 +40,10 @@ remember(struct reload *reload, const struct settings *settings, bool is_start)
 
     for (id = 0; id < SETTING_COUNT; id++) {
         if (!is_start && needs_restart(id)) continue;
-        reload->values[id].used = 0;
+        reload->values[id].text.used = 0;
+        reload->values[id].is_named = settings_is_set(settings, id);
         if (!settings_is_derived(settings, id))
-            settings_show(settings, id, &reload->values[id]);
+            settings_show(settings, id, &reload->values[id].text);
     }
 }
 
@@ -62,7 +65,7 @@ reload_deinit(struct reload *reload)
     enum setting id;
 
     for (id = 0; id < SETTING_COUNT; id++)
-        buf_deinit(&reload->values[id]);
+        buf_deinit(&reload->values[id].text);
     mem_free(reload->directory);
 }
 
@@ -109,7 +112,9 @@ find_changes(const struct reload *reload, const struct settings *settings,
         buf_must_reserve(value, 1);
         if (!settings_is_derived(settings, id))
             settings_show(settings, id, value);
-        if (bytes_equal(buf_bytes(value), buf_bytes(&reload->values[id])))
+        if (changes->overrides[id] == OVERRIDE_ACTIVE) continue;
+        if (changes->overrides[id] != OVERRIDE_ENDED &&
+            bytes_equal(buf_bytes(value), buf_bytes(&reload->values[id].text)))
             continue;
         if (needs_restart(id) || settings_is_derived(settings, id)) {
             log_line(LOG_LEVEL_WARNING, "reload: changing %s needs a restart",
@@ -168,13 +173,17 @@ apply_settings(struct reload *reload, const struct settings *settings,
     enum setting id;
     bool is_ok;
 
+    overrides_find(node, changes->overrides);
     find_changes(reload, settings, node_shared(node), changes);
     is_ok = apply_changes(node_worker(node, 0), changes, problems);
     if (is_ok && changes->has_password)
         apply_password(node, buf_bytes(&changes->values[SETTING_REQUIREPASS]));
     if (is_ok) remember(reload, settings, false);
-    for (id = 0; id < SETTING_COUNT; id++)
+    for (id = 0; id < SETTING_COUNT; id++) {
+        if (is_ok && changes->overrides[id] == OVERRIDE_ENDED)
+            overrides_forget(node, id);
         buf_deinit(&changes->values[id]);
+    }
     mem_free(changes);
     return is_ok;
 }
@@ -190,6 +199,14 @@ log_problems(struct buf *problems)
     while ((line = strtok_r(rest, "\n", &rest)) != NULL)
         log_line(LOG_LEVEL_WARNING, "reload: %s", line);
     log_line(LOG_LEVEL_WARNING, "reload failed; no setting was changed");
+}
+
+static void
+log_finding(void *self, const struct finding *finding)
+{
+    (void)self;
+    log_line(LOG_LEVEL_WARNING, "reload: %s %s", finding->text,
+             finding->command);
 }
 
 static bool
@@ -217,11 +234,23 @@ reload_apply(struct reload *reload, struct node *node)
 
     lock_take(&reload->lock);
     settings = read_again(reload, &problems);
-    if (settings != NULL && apply_all(reload, settings, node, &problems))
+    if (settings != NULL && apply_all(reload, settings, node, &problems)) {
+        overrides_report(node, reload->values,
+                         &(struct diagnosis_sink){log_finding, NULL});
         log_line(LOG_LEVEL_NOTICE, "configuration reloaded");
-    else
+    } else {
         log_problems(&problems);
+    }
     lock_drop(&reload->lock);
     settings_free(settings);
     buf_deinit(&problems);
+}
+
+void
+reload_report(struct reload *reload, struct node *node,
+              const struct diagnosis_sink *sink)
+{
+    lock_take(&reload->lock);
+    overrides_report(node, reload->values, sink);
+    lock_drop(&reload->lock);
 }

@@ -3,20 +3,21 @@
  *
  * The files are compared with their previous contents, not with the running
  * values. A directive that was not edited therefore keeps a value that CONFIG
- * SET or the ring has given it.
+ * SET has given it. A ring-wide value wins over the files, as after a restart.
  */
 #ifndef SERVER_RELOAD_H
 #define SERVER_RELOAD_H
 
 #include "base/lock.h"
 #include "node/node.h"
+#include "node/settings/overrides.h"
 #include "server/options.h"
 
 struct reload {
-    const struct options *options;    /* borrowed */
-    char *directory;                  /* where relative file names start */
-    struct lock lock;                 /* guards values */
-    struct buf values[SETTING_COUNT]; /* as last read */
+    const struct options *options; /* borrowed */
+    char *directory;               /* where relative file names start */
+    struct lock lock;              /* guards values */
+    struct file_value values[SETTING_COUNT]; /* as last read */
 };
 
 /* Call it after prepare_defaults, before the directory changes. */
@@ -28,5 +29,8 @@ void reload_deinit(struct reload *reload);
 void reload_apply(struct reload *reload, struct node *node);
 /* CONFIG REWRITE has changed the files. Any thread. */
 void reload_note_rewrite(struct reload *reload);
+/* On worker 0: report where the node does not run as its files say. */
+void reload_report(struct reload *reload, struct node *node,
+                   const struct diagnosis_sink *sink);
 
 #endif

@@ -506,10 +506,11 @@ certificate_misses(void *loops, const char *host)
 }
 
 struct mistakes *
-ring_setup_watch(struct node *node, struct loops *loops)
+ring_setup_watch(struct node *node, struct loops *loops, struct reload *reload)
 {
     const struct mistakes_host host = {listeners_public_bus(loops) == NULL,
-                                       certificate_misses, loops};
+                                       certificate_misses, loops, reload_report,
+                                       reload};
 
     return mistakes_start(node, &host);
 }

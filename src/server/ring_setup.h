@@ -15,6 +15,7 @@
 #include "node/node.h"
 #include "os/loop.h"
 #include "server/identity.h"
+#include "server/reload.h"
 
 enum { RING_SETUP_MEMBERS_MAX = 64 << 20 }; /* bytes of kula.members */
 
@@ -51,7 +52,9 @@ bool ring_setup_save(struct ring_setup *setup, enum node_file file,
  * workers (1 for 2), in quarters, from 0.25 to 16. */
 double ring_setup_weight(uint64_t memory_bytes, uint32_t worker_count);
 
-/* Call mistakes_start() with what the listeners and certificates tell. */
-struct mistakes *ring_setup_watch(struct node *node, struct loops *loops);
+/* Call mistakes_start() with what the listeners, certificates and files tell.
+ */
+struct mistakes *ring_setup_watch(struct node *node, struct loops *loops,
+                                  struct reload *reload);
 
 #endif

@@ -928,7 +928,8 @@ start_and_serve(struct server *server)
     if (err == ERR_OK) {
         make_node(server);
         if (node_has_ring(server->node)) server->saver.node = server->node;
-        server->mistakes = ring_setup_watch(server->node, server->loops);
+        server->mistakes =
+            ring_setup_watch(server->node, server->loops, &server->reload);
         err = http_start(&server->http, server->node, server->loops);
         if (err == ERR_OK) err = start_pause_meter(server);
         if (err == ERR_OK) err = begin_log(server);

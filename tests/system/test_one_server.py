@@ -185,8 +185,7 @@ def test_the_policy_is_ring_wide_and_maxmemory_is_not(make_ring, tmp_path):
         assert node.info()["maxmemory_policy"] == "volatile-ttl"
     file.write_text("maxmemory-policy allkeys-lfu\n")
     ring[2].process.send_signal(signal.SIGHUP)
-    wait_for(lambda: ring[2].info()["maxmemory_policy"] == "allkeys-lfu")
-    ring[1].call("CONFIG", "SET", "maxmemory-policy", "volatile-ttl")
+    wait_for(lambda: "overrides the configured 'allkeys-lfu'" in ring[2].log())
     assert ring[2].info()["maxmemory_policy"] == "volatile-ttl"
     ring[1].call("CONFIG", "SET", "maxmemory", "1mb")
     number = next(member["number"] for member in

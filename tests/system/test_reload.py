@@ -108,3 +108,68 @@ def test_a_quorum_is_set_even_to_its_default(make_node, tmp_path):
     log = reload(node)
     assert "write-quorum" in log and "read-quorum needs a restart" in log
     assert setting(node, "read-quorum") == "3"
+
+
+def test_a_ring_wide_value_wins_until_it_is_unset(make_ring, tmp_path):
+    ring, name = make_ring(2), "maxmemory-policy"
+    for node in ring:
+        path = use_file(node, tmp_path, f"{name} noeviction\n")
+    ring.start()
+    ring[0].call("CONFIG", "SET", name, "volatile-lru")
+    wait_for(lambda: f"config unset {name}" in ring[0].ctl("status").stdout)
+    path.write_text(f"{name} allkeys-lru\ntimeout 100\n")
+    for node in ring:
+        assert f"kula-ctl config unset {name}" in reload(node)
+        assert setting(node, name) == "volatile-lru"
+        assert setting(node, "timeout") == "100"
+    ring[0].restart()
+    ring.wait_healthy()
+    assert setting(ring[0], name) == "volatile-lru"
+    assert ("'volatile-lru' overrides the configured 'allkeys-lru'"
+            in ring[0].ctl("status").stdout)
+
+    assert ring[0].ctl("config", "unset", name).returncode == 0
+    wait_for(lambda: "It was unset" in ring[0].ctl("status").stdout)
+    for node in ring:
+        assert f"changed {name}" in reload(node)
+        assert setting(node, name) == "allkeys-lru"
+    wait_for(lambda: name not in ring[0].ctl("status").stdout)
+
+
+def test_config_set_outlasts_a_former_ring_wide_value(make_node, tmp_path):
+    node = make_node()
+    use_file(node, tmp_path, "timeout 100\n")
+    assert node.start().ctl("config", "set", "timeout", 200).returncode == 0
+    assert node.ctl("config", "unset", "timeout").returncode == 0
+    node.call("CONFIG", "SET", "timeout", 300)
+    reload(node)
+    assert setting(node, "timeout") == "300"
+
+
+@pytest.mark.parametrize("name, first, second, third", [
+    ("notify-keyspace-events", "gE", "xE", "lE"),
+    ("node-timeout-ms", "7000", "8000", "9000")])
+def test_an_edit_of_a_shared_setting_outlasts_a_restart(
+        make_node, tmp_path, name, first, second, third):
+    node = make_node()
+    path = use_file(node, tmp_path, f"{name} {first}\n")
+    assert node.start().ctl("config", "set", name, second).returncode == 0
+    assert f"overrides the configured '{first}'" in reload(node)
+    path.write_text(f"{name} {third}\n")
+    assert "overrides" not in reload(node).split("changed")[1]
+    node.restart().ctl("status", "--wait")
+    assert setting(node, name) == third
+
+
+def test_the_log_names_changed_users(make_node, tmp_path):
+    node = make_node()
+    path = use_file(node, tmp_path, "".join(
+        f"user {name} on >first\n" for name in ("same", "app", "job", "old")))
+    node.start().call("ACL", "SETUSER", "job", "+get")
+    path.write_text("user same on >first\n" + "".join(
+        f"user {name} on >second\n" for name in ("app", "job", "new")))
+    log = reload(node)
+    for text in ("changed user app\n", "changed user job; this discards",
+                 "added user new\n", "removed user old\n"):
+        assert text in log
+    assert "same" not in log and "second" not in log

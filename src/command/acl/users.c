@@ -1,6 +1,7 @@
 #include "command/acl/users.h"
 
 #include "base/hash.h"
+#include "base/log_line.h"
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "command/acl/rules.h"
@@ -360,6 +361,24 @@ is_noted(struct bytes noted, const struct user *user)
     return false;
 }
 
+/* Another node may have made the same change already. */
+static void
+log_edit(struct users *users, struct bytes noted, const struct user *user)
+{
+    struct user *old = users_find(users, user->name);
+    bool discards =
+        old != NULL && hash_of(old) != hash_of(user) && !is_noted(noted, old);
+
+    log_line(
+        discards ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
+        "configuration: %s user %.*s%s", old != NULL ? "changed" : "added",
+        (int)user->name.size, user->name.data,
+        discards
+            ? "; this discards rules from ACL SETUSER or another node's file"
+            : "");
+    user_release(old);
+}
+
 void
 users_adopt_file(struct users *users, const struct user_list *file,
                  int64_t wall_ms)
@@ -379,15 +398,18 @@ users_adopt_file(struct users *users, const struct user_list *file,
 
         if (is_noted(buf_bytes(&noted), user)) continue;
         is_edited = true;
-        if (!is_redundant(user) || has_record(users, user->name))
-            users_put(users, &change, user, wall_ms);
+        if (is_redundant(user) && !has_record(users, user->name)) continue;
+        log_edit(users, buf_bytes(&noted), user);
+        users_put(users, &change, user, wall_ms);
     }
     while (next_noted(&reader, &name, &hash)) {
         if (user_list_find(file, name) != NULL) continue;
         is_edited = true;
         /* Without its record, the default user would be open to anybody. */
-        if (!bytes_equal(name, DEFAULT_NAME))
-            users_delete(users, &change, name, wall_ms);
+        if (bytes_equal(name, DEFAULT_NAME)) continue;
+        log_line(LOG_LEVEL_NOTICE, "configuration: removed user %.*s",
+                 (int)name.size, name.data);
+        users_delete(users, &change, name, wall_ms);
     }
     if (is_edited) users_note_file(users, &change, file, wall_ms);
     /* The file is within the limits, and merges may exceed them. */

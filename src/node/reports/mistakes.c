@@ -21,6 +21,7 @@ enum {
     FINDINGS_MAX = 16,
     DIALS_MAX = 8, /* of those, about addresses that fail */
     TEXT_BYTES = 1024,
+    COMMAND_BYTES = 256,
     LOOK_MS = 1000,     /* while there is no finding; otherwise in each tick */
     PATIENCE_MS = 2000, /* a shorter failure may be a node that starts */
     UNCALLED_MS = 5000,
@@ -31,7 +32,7 @@ struct list {
     uint32_t count;
     struct {
         const char *kind;
-        char text[TEXT_BYTES];
+        char text[TEXT_BYTES], command[COMMAND_BYTES];
     } items[FINDINGS_MAX];
 };
 
@@ -64,12 +65,24 @@ add(struct mistakes *all, const char *kind, const char *format, ...)
 
     if (list->count == FINDINGS_MAX) return;
     list->items[list->count].kind = kind;
+    list->items[list->count].command[0] = '\0';
     text = list->items[list->count++].text;
     va_start(arguments, format);
     (void)vsnprintf(text, TEXT_BYTES, format, arguments);
     va_end(arguments);
     for (; *text != '\0'; text++)
         if (*text < ' ' || *text > '~') *text = '?';
+}
+
+static void
+add_finding(void *self, const struct finding *finding)
+{
+    struct mistakes *all = self;
+
+    if (all->found.count == FINDINGS_MAX) return;
+    add(all, finding->kind, "%s", finding->text);
+    (void)snprintf(all->found.items[all->found.count - 1].command,
+                   COMMAND_BYTES, "%s", finding->command);
 }
 
 struct label {
@@ -499,10 +512,13 @@ look(struct mistakes *all)
     }
     check_certificate(all, announced[0] != '\0' ? announced : host);
     mem_free(announced);
+    if (all->host.files != NULL)
+        all->host.report_files(all->host.files, node,
+                               &(struct diagnosis_sink){add_finding, all});
 }
 
 static void
-log_once(struct mistakes *all, const char *text)
+log_once(struct mistakes *all, const char *text, const char *command)
 {
     uint64_t hash = hash_plain(bytes_str(text));
     int64_t now_ms = all->worker->env->now_ms;
@@ -516,7 +532,8 @@ log_once(struct mistakes *all, const char *text)
     }
     if (all->logged[at].hash != hash ||
         now_ms - all->logged[at].seen_ms >= LOG_AGAIN_MS)
-        log_line(LOG_LEVEL_WARNING, "%s", text);
+        log_line(LOG_LEVEL_WARNING, "%s%s%s", text,
+                 command[0] != '\0' ? " " : "", command);
     all->logged[at].hash = hash;
     all->logged[at].seen_ms = now_ms;
 }
@@ -546,7 +563,7 @@ mistakes_tick(struct node *node)
            all->found.count * sizeof(*all->found.items));
     lock_drop(&all->lock);
     for (uint32_t i = 0; i < all->found.count; i++)
-        log_once(all, all->found.items[i].text);
+        log_once(all, all->found.items[i].text, all->found.items[i].command);
 }
 
 void
@@ -559,7 +576,7 @@ mistakes_report(const struct node *node, const struct diagnosis_sink *sink)
     for (uint32_t i = 0; i < all->published.count; i++) {
         struct finding finding = {.kind = all->published.items[i].kind,
                                   .text = all->published.items[i].text,
-                                  .command = ""};
+                                  .command = all->published.items[i].command};
 
         sink->take(sink->self, &finding);
     }

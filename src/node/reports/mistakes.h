@@ -12,6 +12,7 @@
 
 struct diagnosis_sink;
 struct node;
+struct reload;
 
 /* What only the server can tell. */
 struct mistakes_host {
@@ -19,6 +20,10 @@ struct mistakes_host {
     /* Return true if clients would reject the certificate for this host. */
     bool (*certificate_misses)(void *self, const char *host);
     void *self;
+    /* About the configuration files; see server/reload.h. */
+    void (*report_files)(struct reload *files, struct node *node,
+                         const struct diagnosis_sink *sink);
+    struct reload *files; /* NULL: the node has none */
 };
 
 /* Before the workers start. The host is copied. Release the result with

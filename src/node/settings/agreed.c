@@ -385,7 +385,7 @@ agreed_adopt(struct worker *worker, enum setting id, struct bytes lines)
     line = ring_config_value(news, id, &value);
     ring_enter(worker, NULL);
     pairs_take(pairs, buf_bytes(&ring->agreed_text));
-    /* The version in force counts too: a reload may have overridden it. */
+    /* The version in force counts too: the node may have another value. */
     is_news = line != NULL && is_of_this_ring(ring) &&
               line->version >= pairs_version(pairs, line->name) &&
               (ring_config_claim(ring, id, line) ||

@@ -20,16 +20,18 @@
 #include "bus/handshake.h"
 
 #include "bus/proof.h"
+#include "bus/secrets.h"
 #include "bus/wire.h"
-#include "config/text_file.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
 
-/* Handshake versions. Only a node that has link_keys offers the one with more
+/* Handshake versions. A node with link_keys or secrets offers the one with more
  * keys. Versions 1 to 3 belong to release 0.1, which cannot share a ring. */
 enum { VERSION_LOWEST = 4, VERSION_MORE_KEYS = 5 };
 enum key { KEY_SECRET, KEY_SEED, KEY_PASSWORD, KEY_COUNT };
+_Static_assert((int)KEY_COUNT == SECRETS_COUNT,
+               "secrets take the keys' places");
 enum role { ROLE_CALLER = 1, ROLE_ANSWERER = 2 };
 
 static const char proof_label[] = "kula bus";
@@ -48,7 +50,9 @@ static const struct node_id nobody;
 static uint8_t
 highest_version(const struct link *link)
 {
-    return link->ring->keys != NULL ? VERSION_MORE_KEYS : VERSION_LOWEST;
+    return link->ring->keys != NULL || link->ring->secrets != NULL
+               ? VERSION_MORE_KEYS
+               : VERSION_LOWEST;
 }
 
 static uint32_t
@@ -133,24 +137,14 @@ put_life(struct buf *out, const struct node_life *life)
     wire_put_u64(out, life->nonce);
 }
 
-/* Ignore what editors add to a secret. */
-static struct bytes
-secret_key(const struct link *link, char buffer[LINK_SECRET_MAX])
-{
-    struct bytes exact = bytes_of(link->ring->secret, link->ring->secret_bytes);
-    struct bytes normal = text_file_normalize(exact, buffer);
-
-    /* A secret of blanks must not match a node that has no secret. */
-    return normal.size > 0 ? normal : exact;
-}
-
 static struct bytes
 proof_key(const struct link *link, enum key key, char buffer[LINK_SECRET_MAX])
 {
     struct link_keys *keys = link->ring->keys;
     size_t size;
 
-    if (key == KEY_SECRET) return secret_key(link, buffer);
+    if (key == KEY_SECRET || keys == NULL)
+        return secrets_key(link->ring, key, buffer);
     size = key == KEY_SEED ? sizeof(keys->seed) : sizeof(keys->password);
     lock_take(&keys->lock);
     memcpy(buffer, key == KEY_SEED ? (void *)keys->seed : keys->password, size);
@@ -195,11 +189,11 @@ proved_key(const struct link *link, enum role role, struct bytes shown)
     enum key key;
 
     for (key = 0; key < key_count(link->version); key++) {
-        size_t at = role == ROLE_ANSWERER ? (size_t)key * PROOF_BYTES : 0;
-
-        if (make_proof(link, role, key, proof) &&
-            proof_equal(proof, (const uint8_t *)shown.data + at))
-            return key;
+        if (!make_proof(link, role, key, proof)) continue;
+        for (size_t at = 0; at < shown.size; at += PROOF_BYTES) {
+            if (proof_equal(proof, (const uint8_t *)shown.data + at))
+                return key;
+        }
     }
     return KEY_COUNT;
 }

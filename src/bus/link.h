@@ -62,8 +62,9 @@ struct link_ring {
     _Atomic bool has_agreed_replicas;     /* which override the setting */
     uint8_t secret[LINK_SECRET_MAX];
     uint32_t secret_bytes;
-    bool lacks_secret;      /* no ring secret is configured */
-    struct link_keys *keys; /* NULL: only `secret` is accepted */
+    bool lacks_secret;       /* no ring secret is configured */
+    struct link_keys *keys;  /* NULL if it has a ring secret */
+    struct secrets *secrets; /* bus/secrets.h; NULL: `secret` cannot change */
     struct node_id self;
     struct node_life life; /* of this process */
 };
@@ -106,6 +107,8 @@ struct link {
     bool expects_peer;
     struct node_life peer_life; /* known once OPEN */
     uint8_t own_nonce[LINK_NONCE_BYTES], peer_nonce[LINK_NONCE_BYTES];
+    uint64_t peer_secret; /* its last secrets_fingerprint(), or 0 */
+
     uint8_t versions[2]; /* lowest and highest that HELLO offered */
     bool is_challenged;  /* caller: PROOF is written */
     struct buf in;       /* the start of an unfinished frame */

@@ -8,5 +8,7 @@ src_libkula_a_SOURCES += \
 	src/bus/link.h \
 	src/bus/proof.c \
 	src/bus/proof.h \
+	src/bus/secrets.c \
+	src/bus/secrets.h \
 	src/bus/wire.c \
 	src/bus/wire.h

@@ -156,6 +156,14 @@ release_permit(const struct ctl *ctl, struct gathered *node)
     return CTL_OK;
 }
 
+/* An older release answers with an error, and cannot tell. */
+static bool
+has_bad_files(const struct ctl *ctl, struct gathered *node)
+{
+    gather_ask(node, ctl, 2, (const char *[]){"KULA.SAFETOSTOP", "FILES"});
+    return node->answer != NULL && !value_bool(node->answer, "safe");
+}
+
 static int
 check_safety(const struct ctl *ctl, struct gathered *node)
 {
@@ -166,6 +174,11 @@ check_safety(const struct ctl *ctl, struct gathered *node)
     const char *words[] = {"KULA.SAFETOSTOP", "RESERVE", seconds};
 
     (void)snprintf(seconds, sizeof(seconds), "%lld", (long long)ctl->reserve_s);
+    /* Waiting repairs no file, and the node must not take the permit. */
+    if (!ctl->is_forced && has_bad_files(ctl, node)) {
+        (void)print_safety(ctl, node);
+        return CTL_NEGATIVE;
+    }
     do {
         gather_ask(node, ctl, ctl->reserve_s > 0 ? 3 : 1, words);
     } while (!value_bool(node->answer, "safe") && !lacks_permits(node) &&

@@ -98,7 +98,7 @@ load(struct settings *settings, const char *path, uint32_t depth,
     int err;
 
     if (directory != NULL && !can_read_twice(path)) {
-        buf_must_printf(problems, "%s: not a regular file\n", name);
+        buf_must_printf(problems, "%s" CONFIG_FILE_IS_PIPE, name);
         return 1;
     }
     err = is_stdin ? read_all(STDIN_FILENO, &text) : read_file(path, &text);

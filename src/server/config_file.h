@@ -12,6 +12,9 @@
 
 enum { CONFIG_FILE_BYTES_MAX = 16 * 1024 * 1024 };
 
+/* The problem with a pipe or standard input in a reload. */
+#define CONFIG_FILE_IS_PIPE ": not a regular file\n"
+
 /*
  * Load the files of the command line, with all they include, and then its
  * directives. Return the number of problems; each is a line in `problems`.

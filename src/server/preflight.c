@@ -226,6 +226,7 @@ check_bus(struct preflight *check)
 {
     const struct settings *settings = check->settings;
     char why[SECRET_WHY_BYTES];
+    struct buf secret = {0};
 
     if (is_empty(check, SETTING_BUS_BIND))
         report(check, SETTING_BUS_BIND, "give at least one address");
@@ -233,18 +234,19 @@ check_bus(struct preflight *check)
             settings_main_port(settings) &&
         binds_overlap(settings))
         report(check, SETTING_BUS_PORT, "must differ from port");
-    if (is_empty(check, SETTING_RING_SECRET) &&
-        is_empty(check, SETTING_RING_SECRET_FILE) &&
+    if (!secret_is_configured(settings) &&
         probe(check, SETTING_BUS_BIND).has_external) {
         report(check, SETTING_BUS_BIND,
                "other machines can reach the bus and there is no secret; set "
                "the same ring-secret or ring-secret-file on all nodes, or set "
                "bus-bind to 127.0.0.1");
     }
-    if (check->dir_fd >= 0 && !secret_check(settings, check->dir_fd, why)) {
+    if (check->dir_fd >= 0 &&
+        !secret_peek(settings, check->dir_fd, &secret, why)) {
         buf_must_printf(check->problems, "%s\n", why);
         check->count++;
     }
+    buf_deinit(&secret);
 }
 
 /* A name that does not resolve here is not judged. */
@@ -349,7 +351,6 @@ check_users(struct preflight *check)
 {
     struct user_list users = {0};
 
-    cmd_table_init();
     check->count += acl_file_load(check->settings, check->settings,
                                   check->dir_fd, &users, check->problems);
     user_list_deinit(&users);
@@ -370,7 +371,6 @@ check_renames(struct preflight *check, const struct renames *all)
 {
     struct renames earlier = {.list = all->list};
 
-    cmd_table_init();
     for (; earlier.count < all->count; earlier.count++) {
         const struct rename *step = &all->list[earlier.count];
 
@@ -407,8 +407,8 @@ check_min_replicas(struct preflight *check)
     }
 }
 
-uint32_t
-preflight_config(const struct settings *settings, struct buf *problems)
+static uint32_t
+check_config(const struct settings *settings, struct buf *problems)
 {
     struct preflight check = begin(settings, problems);
 
@@ -436,8 +436,9 @@ preflight_config(const struct settings *settings, struct buf *problems)
     return finish(&check);
 }
 
-uint32_t
-preflight_listeners(const struct settings *settings, struct buf *problems)
+static uint32_t
+check_listeners(const struct settings *settings, bool resolves_seeds,
+                struct buf *problems)
 {
     struct preflight check = begin(settings, problems);
     char *path = settings_text(settings, SETTING_UNIXSOCKET);
@@ -447,7 +448,7 @@ preflight_listeners(const struct settings *settings, struct buf *problems)
         check_addresses(&check, SETTING_BIND);
     if (has_bus(settings)) {
         check_addresses(&check, SETTING_BUS_BIND);
-        check_bus_reach(&check);
+        if (resolves_seeds) check_bus_reach(&check);
     }
     if (settings_int(settings, SETTING_ADMIN_PORT) != 0)
         check_addresses(&check, SETTING_ADMIN_BIND);
@@ -456,4 +457,25 @@ preflight_listeners(const struct settings *settings, struct buf *problems)
         report(&check, SETTING_UNIXSOCKET, "File exists and is not a socket");
     mem_free(path);
     return finish(&check);
+}
+
+uint32_t
+preflight_config(const struct settings *settings, struct buf *problems)
+{
+    cmd_table_init();
+    return check_config(settings, problems);
+}
+
+uint32_t
+preflight_listeners(const struct settings *settings, struct buf *problems)
+{
+    return check_listeners(settings, true, problems);
+}
+
+uint32_t
+preflight_restart(const struct settings *settings, struct buf *problems)
+{
+    uint32_t count = check_config(settings, problems);
+
+    return count > 0 ? count : check_listeners(settings, false, problems);
 }

@@ -2,7 +2,7 @@
  * preflight.h - checks that involve several directives or the machine. They
  * change nothing, so they can run beside a live server.
  *
- * Both functions append one line per problem and return the number of problems.
+ * The functions append one line per problem and return the number of problems.
  */
 #ifndef SERVER_PREFLIGHT_H
 #define SERVER_PREFLIGHT_H
@@ -17,5 +17,8 @@ uint32_t preflight_config(const struct settings *settings,
  * later. A port that is in use is not reported. */
 uint32_t preflight_listeners(const struct settings *settings,
                              struct buf *problems);
+/* Both, inside a running server, whose command table must not be rebuilt. */
+uint32_t preflight_restart(const struct settings *settings,
+                           struct buf *problems);
 
 #endif

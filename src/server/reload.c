@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "bus/secrets.h"
 #include "command/acl/login.h"
 #include "command/acl/user_file.h"
 #include "config/derived.h"
@@ -12,7 +13,9 @@
 #include "os/clock.h"
 #include "server/acl_file.h"
 #include "server/config_file.h"
+#include "server/preflight.h"
 #include "server/prepare.h"
+#include "server/secret.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -49,12 +52,13 @@ remember(struct reload *reload, const struct settings *settings, bool is_start)
 
 void
 reload_init(struct reload *reload, const struct options *options,
-            const struct settings *settings)
+            const struct link_ring *link, const struct settings *settings)
 {
     char directory[PATH_MAX];
 
     if (getcwd(directory, sizeof(directory)) == NULL) directory[0] = '\0';
     reload->options = options;
+    reload->link = link;
     reload->directory = mem_must_text(directory, strlen(directory));
     remember(reload, settings, true);
 }
@@ -98,6 +102,37 @@ reload_note_rewrite(struct reload *reload)
     buf_deinit(&problems);
 }
 
+/* A ring without a secret has other keys, and cannot get one while it runs. */
+static bool
+can_rotate(const struct reload *reload, const struct settings *settings)
+{
+    return reload->link->secrets != NULL && secret_is_configured(settings);
+}
+
+static void
+rotate_secret(const struct reload *reload, const struct settings *settings,
+              struct node *node)
+{
+    static const enum setting ids[] = {SETTING_RING_SECRET,
+                                       SETTING_RING_SECRET_FILE};
+    char why[SECRET_WHY_BYTES];
+    struct buf secret = {0};
+
+    if (!secret_peek(settings, AT_FDCWD, &secret, why)) {
+        log_line(LOG_LEVEL_WARNING, "reload: the ring secret stays: %s", why);
+    } else if (secret.used > 0) {
+        /* CONFIG REWRITE must not bring the old secret back. */
+        struct settings_backup *values =
+            settings_backup(settings, ids, ARRAY_LEN(ids));
+
+        settings_restore(node_shared(node)->settings, values);
+        settings_forget(values);
+        if (secrets_add(reload->link, buf_bytes(&secret)))
+            log_line(LOG_LEVEL_NOTICE, "reload: changed ring-secret");
+    }
+    buf_deinit(&secret);
+}
+
 static void
 find_changes(const struct reload *reload, const struct settings *settings,
              struct cmd_shared *shared, struct changes *changes)
@@ -113,6 +148,9 @@ find_changes(const struct reload *reload, const struct settings *settings,
         if (!settings_is_derived(settings, id))
             settings_show(settings, id, value);
         if (changes->overrides[id] == OVERRIDE_ACTIVE) continue;
+        if ((id == SETTING_RING_SECRET || id == SETTING_RING_SECRET_FILE) &&
+            can_rotate(reload, settings))
+            continue;
         if (changes->overrides[id] != OVERRIDE_ENDED &&
             bytes_equal(buf_bytes(value), buf_bytes(&reload->values[id].text)))
             continue;
@@ -222,6 +260,8 @@ apply_all(struct reload *reload, const struct settings *settings,
 
     if (is_ok)
         node_adopt_users(node, &users, (int64_t)(clock_wall_us() / 1000));
+    if (is_ok && can_rotate(reload, settings))
+        rotate_secret(reload, settings, node);
     user_list_deinit(&users);
     return is_ok;
 }
@@ -250,7 +290,70 @@ void
 reload_report(struct reload *reload, struct node *node,
               const struct diagnosis_sink *sink)
 {
+    static const struct finding rotation = {
+        .kind = "setup",
+        .text =
+            "The ring secret has changed, and the old one is still accepted. "
+            "When all nodes have reloaded, restart them one at a time.",
+        .command = ""};
+
+    if (secrets_changes(reload->link) > 0) sink->take(sink->self, &rotation);
     lock_take(&reload->lock);
     overrides_report(node, reload->values, sink);
     lock_drop(&reload->lock);
+}
+
+/* The process has left the directory where a relative `dir` starts. */
+static void
+anchor_directory(const struct reload *reload, struct settings *settings)
+{
+    char *dir = settings_text(settings, SETTING_DIR);
+    struct buf path = {0};
+
+    if (dir[0] != '/') {
+        buf_must_printf(&path, "%s/%s", reload->directory, dir);
+        (void)!settings_compute(settings, SETTING_DIR, buf_bytes(&path));
+    }
+    buf_deinit(&path);
+    mem_free(dir);
+}
+
+/* With these changes the node would start, but its peers would refuse it. */
+static void
+check_admission(const struct reload *reload, const struct settings *settings,
+                struct buf *problems)
+{
+    const struct link_ring *link = reload->link;
+    char why[SECRET_WHY_BYTES];
+    struct buf secret = {0};
+    bool differs = secret_is_configured(settings) == link->lacks_secret;
+
+    if (!settings_text_is(settings, SETTING_RING_NAME, bytes_str(link->name)))
+        buf_must_printf(problems, "ring-name is no longer '%s'\n", link->name);
+    if (secret_peek(settings, AT_FDCWD, &secret, why) && secret.used > 0)
+        differs = !secrets_is_newest(link, buf_bytes(&secret));
+    if (differs)
+        buf_must_printf(
+            problems, "%s\n",
+            can_rotate(reload, settings)
+                ? "the ring secret has changed; reload all nodes first"
+                : "adding or removing the ring secret needs a restart of all "
+                  "nodes together");
+    buf_deinit(&secret);
+}
+
+void
+reload_check_restart(struct reload *reload, struct buf *problems)
+{
+    struct settings *settings = read_again(reload, problems);
+
+    if (settings != NULL) {
+        anchor_directory(reload, settings);
+        if (preflight_restart(settings, problems) == 0)
+            check_admission(reload, settings, problems);
+    } else if (memmem(problems->data, problems->used, CONFIG_FILE_IS_PIPE,
+                      strlen(CONFIG_FILE_IS_PIPE)) != NULL) {
+        problems->used = 0; /* the next start gets a new pipe */
+    }
+    settings_free(settings);
 }

@@ -15,6 +15,7 @@
 
 struct reload {
     const struct options *options; /* borrowed */
+    const struct link_ring *link;  /* borrowed */
     char *directory;               /* where relative file names start */
     struct lock lock;              /* guards values */
     struct file_value values[SETTING_COUNT]; /* as last read */
@@ -22,7 +23,7 @@ struct reload {
 
 /* Call it after prepare_defaults, before the directory changes. */
 void reload_init(struct reload *reload, const struct options *options,
-                 const struct settings *settings);
+                 const struct link_ring *link, const struct settings *settings);
 void reload_deinit(struct reload *reload);
 /* On worker 0: apply all changes to directives and users, or none, and log the
  * result. */
@@ -32,5 +33,8 @@ void reload_note_rewrite(struct reload *reload);
 /* On worker 0: report where the node does not run as its files say. */
 void reload_report(struct reload *reload, struct node *node,
                    const struct diagnosis_sink *sink);
+/* Append a line for each reason why the node could not return to its ring with
+ * the files as they are now. Any thread. */
+void reload_check_restart(struct reload *reload, struct buf *problems);
 
 #endif

@@ -459,6 +459,7 @@ ring_setup_init(struct ring_setup *setup, const struct settings *settings,
     if (err == ERR_OK) err = secret_load(link, settings);
     if (err == ERR_OK) err = check_secret(setup, &bus);
     if (err == ERR_OK) take_password(link, settings);
+    if (!link->lacks_secret) link->secrets = &setup->secrets;
     if (err == ERR_OK && !copy_setting(settings, SETTING_RING_NAME, link->name,
                                        sizeof(link->name))) {
         err = ERR_RANGE;
@@ -509,7 +510,10 @@ struct mistakes *
 ring_setup_watch(struct node *node, struct loops *loops, struct reload *reload)
 {
     const struct mistakes_host host = {listeners_public_bus(loops) == NULL,
-                                       certificate_misses, loops, reload_report,
+                                       certificate_misses,
+                                       loops,
+                                       reload_report,
+                                       reload_check_restart,
                                        reload};
 
     return mistakes_start(node, &host);

@@ -11,6 +11,7 @@
 #define SERVER_RING_SETUP_H
 
 #include "base/lock.h"
+#include "bus/secrets.h"
 #include "config/settings.h"
 #include "node/node.h"
 #include "os/loop.h"
@@ -21,6 +22,7 @@ enum { RING_SETUP_MEMBERS_MAX = 64 << 20 }; /* bytes of kula.members */
 
 struct ring_setup {
     struct node_ring ring;
+    struct secrets secrets;
     bool has_bus; /* false: no port for it; this node stays alone */
     struct buf saved, stopped, catalog;
     int dir_fd;        /* of the data directory at the start */

@@ -64,14 +64,17 @@ read_secret(const struct settings *settings, int dir_fd, bool skips_pipe,
 }
 
 bool
-secret_check(const struct settings *settings, int dir_fd,
-             char why[SECRET_WHY_BYTES])
+secret_peek(const struct settings *settings, int dir_fd, struct buf *secret,
+            char why[SECRET_WHY_BYTES])
 {
-    struct buf secret = {0};
-    bool is_ok = read_secret(settings, dir_fd, true, &secret, why);
+    return read_secret(settings, dir_fd, true, secret, why);
+}
 
-    buf_deinit(&secret);
-    return is_ok;
+bool
+secret_is_configured(const struct settings *settings)
+{
+    return !settings_is_default(settings, SETTING_RING_SECRET) ||
+           !settings_is_default(settings, SETTING_RING_SECRET_FILE);
 }
 
 /* These are not errors, because a secret may be any bytes. */

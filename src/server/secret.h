@@ -12,10 +12,11 @@
 
 enum { SECRET_WHY_BYTES = 512 };
 
-/* Check the secret without logging, and without consuming it if it comes from
- * a pipe. A relative path starts at `dir_fd`. On false, `why` has the cause. */
-bool secret_check(const struct settings *settings, int dir_fd,
-                  char why[SECRET_WHY_BYTES]);
+/* Read the secret without logging. A pipe is not consumed, and leaves `secret`
+ * empty. A relative path starts at `dir_fd`. On false, `why` has the cause. */
+bool secret_peek(const struct settings *settings, int dir_fd,
+                 struct buf *secret, char why[SECRET_WHY_BYTES]);
+bool secret_is_configured(const struct settings *settings);
 /* Fill link->secret, which stays empty if neither directive is set. Errors and
  * warnings are logged. */
 WARN_UNUSED int secret_load(struct link_ring *link,

@@ -988,7 +988,7 @@ server_run(struct settings *settings, const struct options *options)
     prepare_defaults(settings);
     server.worker_count = (uint32_t)min_u64(
         (uint64_t)settings_int(settings, SETTING_IO_THREADS), LOOP_WORKERS_MAX);
-    reload_init(&server.reload, options, settings);
+    reload_init(&server.reload, options, &server.ring.ring.link, settings);
     code = enter_and_serve(&server);
     start_errors_end(code != SERVER_OK);
     reload_deinit(&server.reload);

@@ -166,6 +166,9 @@ def change_the_configuration(reader):
     for host in ("10.0.0.1", "10.0.0.2", "10.0.0.3"):
         wait_for(reader.client(host, None, reader.password("admin")).ping)
     assert not reader.accepts(None, old)
+    reader.follow("Rotate the ring secret")
+    reader.remaining.insert(0, ("Restart", dict(procedures())["Restart"]))
+    assert len(re.findall("^HEALTHY", reader.follow("Restart"), re.M)) == 3
 
 
 @pytest.mark.full

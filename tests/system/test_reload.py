@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from harness import SERVER, wait_for
+from harness import SERVER, pairs, wait_for
 
 pytestmark = pytest.mark.sanitize
 
@@ -173,3 +173,31 @@ def test_the_log_names_changed_users(make_node, tmp_path):
                  "added user new\n", "removed user old\n"):
         assert text in log
     assert "same" not in log and "second" not in log
+
+
+def test_safe_to_stop_reads_the_files(make_ring, tmp_path):
+    ring = make_ring(3)
+    node = ring[0]
+    path = use_file(node, tmp_path, "")
+    node.options += ["--dir", os.path.relpath(node.dir, tmp_path)]
+    ring.start()
+    for line, cause in (("maxmemroy 1", "kula.conf:1"),
+                        ("requirepass hidden words", "kula.conf:1"),
+                        ("user app on >hidden +nothing", "kula.conf:1"),
+                        ("aclfile absent", "No such file"),
+                        ("tls-cluster yes", "tls-cert-file"),
+                        ("ring-secret hidden", "all nodes together"),
+                        ("ring-name other", "ring-name")):
+        path.write_text(line)
+        done = node.ctl("safe-to-stop", "--reserve", "--wait")
+        assert done.returncode == 1 and done.stdout.startswith("NOT SAFE")
+        assert cause in done.stdout and "hidden" not in done.stdout
+    assert node.ctl("safe-to-stop", "--force", "--wait").returncode == 0
+    path.write_text("timeout 100\n")
+    assert node.ctl("safe-to-stop", "--wait").returncode == 0
+    assert setting(node, "timeout") == "0"
+
+
+def test_standard_input_is_no_obstacle_to_a_restart(start_node):
+    node = start_node("--include", "/dev/stdin")
+    assert pairs(node.call("KULA.SAFETOSTOP", "FILES"))["safe"]

@@ -1,4 +1,9 @@
-"""The same secret, saved by different editors, forms one ring."""
+"""The ring secret: its forms in a file, and its rotation."""
+
+import pytest
+
+from harness import wait_for
+from test_reload import reload, setting, use_file
 
 
 def test_bom_blanks_and_line_endings_are_ignored(make_ring):
@@ -10,3 +15,52 @@ def test_bom_blanks_and_line_endings_are_ignored(make_ring):
     ring.start()
     ring[1].call("SET", "key", "value")
     assert ring[2].call("GET", "key") == "value"
+
+
+@pytest.mark.parametrize("name, form", [
+    ("kula.conf", "ring-secret {}\n"),
+    pytest.param("secret", "{}\n", marks=pytest.mark.full)])
+def test_rotation(make_ring, make_node, tmp_path, name, form):
+    ring = make_ring(3, "--quorum-mode", "strict")
+    for node in ring:
+        use_file(node, tmp_path, f"ring-secret-file {tmp_path}/secret\n")
+    (tmp_path / name).write_text(form.format("of-last-year"))
+    ring.start()
+
+    (tmp_path / name).write_text(form.format("of-this-year"))
+    assert "reload all nodes first" in ring[0].ctl("safe-to-stop").stdout
+    for node in ring[:2]:
+        log = reload(node)
+        assert "changed ring-secret" in log and "needs a restart" not in log
+    wait_for(lambda: ring[0].ctl("safe-to-stop").stdout.count(
+        "has not loaded the new ring secret") == 1)
+    reload(ring[2])
+    wait_for(lambda: "still accepted" in ring[0].ctl("status").stdout)
+    for count, node in enumerate(ring, 1):
+        assert node.ctl("safe-to-stop", "--reserve", "--wait").returncode == 0
+        node.restart()
+        ring.wait_healthy()
+        assert node.call("INCR", "restarts") == count
+        assert "wrong secret" not in node.log()
+        assert "-year" not in node.log()
+    assert "still accepted" not in ring[0].ctl("status").stdout
+
+    late = make_node("--ring-secret", "of-last-year", "--ring-seeds",
+                     *ring.seeds).start(wait=False)
+    wait_for(lambda: "it has another secret" in late.log())
+
+
+def test_only_a_valid_new_secret_is_kept(make_node, tmp_path):
+    node = make_node()
+    path = use_file(node, tmp_path, "ring-secret old\n")
+    node.start()
+    for text, message in (("ring-secret-file absent\n", "secret stays"),
+                          (f"ring-secret {'x' * 1025}\n", "1024"),
+                          ("", "needs a restart")):
+        path.write_text(text)
+        assert message in reload(node)
+        assert setting(node, "ring-secret") == "old"
+    path.write_text("ring-secret new\n")
+    reload(node)
+    node.call("CONFIG", "REWRITE")
+    assert setting(node.restart(), "ring-secret") == "new"

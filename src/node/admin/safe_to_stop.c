@@ -1,16 +1,19 @@
 /*
- * KULA.SAFETOSTOP [RESERVE seconds | RELEASE]
+ * KULA.SAFETOSTOP [RESERVE seconds | RELEASE | FILES]
  *
  * Would every key keep its quorums, and every acknowledged write its copies, if
  * this node stopped now? The answer uses the ring's R, W and scope. RESERVE
  * also needs the permit of topology/stop_permit.h. It does not block: the
- * client repeats it while the reply says `pending`.
+ * client repeats it while the reply says `pending`. FILES asks instead whether
+ * the node could return with its configuration files.
  */
 #include "base/number.h"
+#include "bus/secrets.h"
 #include "diagnosis/impact.h"
 #include "member/layout.h"
 #include "node/admin/control.h"
 #include "node/inside.h"
+#include "node/reports/mistakes.h"
 #include "replication/host/sets.h"
 #include "topology/stop_permit.h"
 #include "topology/topology.h"
@@ -18,7 +21,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { REASONS_MAX = 8, REASON_BYTES = 160, PERMIT_SECONDS_MAX = 3600 };
+enum { REASONS_MAX = 8, REASON_BYTES = 400, PERMIT_SECONDS_MAX = 3600 };
 
 struct reasons {
     char texts[REASONS_MAX][REASON_BYTES];
@@ -110,6 +113,26 @@ has_learners(struct worker *worker)
     return has_any;
 }
 
+/* After a restart, this node has only its newest secret. */
+static void
+check_secret(const struct worker *worker, struct reasons *reasons)
+{
+    if (secrets_changes(&worker->node->ring->link) == 0) return;
+    for (uint32_t i = 0;
+         i < worker->bus->peer_count && reasons->count < REASONS_MAX; i++) {
+        const struct bus_peer *peer = worker->bus->peers[i];
+        const struct bus_link *link =
+            bus_is_open(peer->dial.link) ? peer->dial.link : peer->answered;
+
+        if (peer->is_gone || !bus_is_open(link) ||
+            link->link.peer_secret == secrets_fingerprint(&link->link))
+            continue;
+        (void)snprintf(reasons->texts[reasons->count++], REASON_BYTES,
+                       "node %u (%s) has not loaded the new ring secret",
+                       peer->number, link->address);
+    }
+}
+
 /* With `peers` of a permit, members that have not agreed count as stopped. */
 static void
 check_node(struct worker *worker, const uint8_t *peers, struct reasons *reasons)
@@ -130,6 +153,7 @@ check_node(struct worker *worker, const uint8_t *peers, struct reasons *reasons)
     add(reasons, sets_status(ring->sets)->has_undelivered,
         "node has writes that were made without a quorum and have not "
         "committed");
+    check_secret(worker, reasons);
 }
 
 /* Write a map that has `more` further fields. */
@@ -202,6 +226,25 @@ run_reserve(struct cmd_call *call)
     control_put_int(call->reply, "pending", is_pending);
 }
 
+static void
+run_files(struct cmd_call *call)
+{
+    struct reasons reasons = {0};
+    struct buf lines = {0};
+
+    mistakes_check_files(inside_worker(call)->node, &lines);
+    for (size_t from = 0, to = 0;
+         to < lines.used && reasons.count < REASONS_MAX; to++) {
+        if (lines.data[to] != '\n') continue;
+        (void)snprintf(reasons.texts[reasons.count++], REASON_BYTES,
+                       "it could not return with its configuration: %.*s",
+                       (int)(to - from), lines.data + from);
+        from = to + 1;
+    }
+    put_verdict(call->reply, &reasons, 0);
+    buf_deinit(&lines);
+}
+
 bool
 control_check_safe(struct cmd_call *call)
 {
@@ -225,13 +268,16 @@ control_safetostop(struct cmd_call *call)
         put_verdict(call->reply, &reasons, 0);
     } else if (call->arg_count == 3 && cmd_arg_is(call, 1, "reserve")) {
         run_reserve(call);
+    } else if (call->arg_count == 2 && cmd_arg_is(call, 1, "files")) {
+        run_files(call);
     } else if (call->arg_count == 2 && cmd_arg_is(call, 1, "release")) {
         ring_enter(worker, NULL);
         stop_permit_release(topology_permit(worker->node->ring->topology));
         ring_leave(worker);
         reply_ok(call->reply);
     } else {
-        reply_error(call->reply,
-                    "ERR syntax: KULA.SAFETOSTOP [RESERVE seconds | RELEASE]");
+        reply_error(
+            call->reply,
+            "ERR syntax: KULA.SAFETOSTOP [RESERVE seconds | RELEASE | FILES]");
     }
 }

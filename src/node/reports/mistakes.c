@@ -582,3 +582,12 @@ mistakes_report(const struct node *node, const struct diagnosis_sink *sink)
     }
     lock_drop(&all->lock);
 }
+
+void
+mistakes_check_files(const struct node *node, struct buf *problems)
+{
+    const struct mistakes *all = node->mistakes;
+
+    if (all != NULL && all->host.files != NULL)
+        all->host.check_files(all->host.files, problems);
+}

@@ -10,6 +10,7 @@
 
 #include "base/base.h"
 
+struct buf;
 struct diagnosis_sink;
 struct node;
 struct reload;
@@ -23,6 +24,7 @@ struct mistakes_host {
     /* About the configuration files; see server/reload.h. */
     void (*report_files)(struct reload *files, struct node *node,
                          const struct diagnosis_sink *sink);
+    void (*check_files)(struct reload *files, struct buf *problems);
     struct reload *files; /* NULL: the node has none */
 };
 
@@ -35,5 +37,8 @@ void mistakes_tick(struct node *node);
 /* Report what the last tick found. Any thread. */
 void mistakes_report(const struct node *node,
                      const struct diagnosis_sink *sink);
+/* Append a line for each reason why the node could not return from a restart.
+ * The server reads its files for this. Any thread. */
+void mistakes_check_files(const struct node *node, struct buf *problems);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "bus/secrets.h"
 #include "command/acl/denials.h"
 #include "command/acl/login.h"
 #include "command/acl/requirepass.h"
@@ -173,23 +174,26 @@ version_of(struct node *node, enum catalog_kind kind)
 }
 
 static void
-put_announcement(struct node *node, struct buf *out)
+put_announcement(struct node *node, const struct link *link, struct buf *out)
 {
     uint64_t users = version_of(node, CATALOG_USERS);
     struct buf records = {0};
 
-    if (users == 0 &&
+    if (users == 0 && link->ring->secrets == NULL &&
         atomic_load(&node->shared.users.requirepass.announcement) == 0)
         return;
     wire_put_u64(out, users);
     wire_put_u64(out, version_of(node, CATALOG_RING_PASSWORD));
     requirepass_announce(&node->shared, &records);
     wire_put_bytes(out, buf_bytes(&records));
+    if (link->ring->secrets != NULL)
+        wire_put_u64(out, secrets_fingerprint(link));
     buf_deinit(&records);
 }
 
 static void
-take_announcement(struct node *node, struct bytes announcement)
+take_announcement(struct node *node, struct link *link,
+                  struct bytes announcement)
 {
     struct access *access = &node->access;
     struct wire_reader reader = wire_reader(announcement);
@@ -202,6 +206,7 @@ take_announcement(struct node *node, struct bytes announcement)
     if (!reader.is_bad) {
         access->heard_password = max_u64(access->heard_password, password);
         (void)catalog_merge(node->catalog.catalog, records);
+        link->peer_secret = wire_u64(&reader);
     }
     (void)update(node);
     lock_drop(&access->lock);
@@ -239,7 +244,7 @@ access_send_features(struct worker *worker, struct bus_link *link)
     struct buf payload = {0};
 
     wire_put_u8(&payload, FEATURE_LEVEL_MAX);
-    put_announcement(worker->node, &payload);
+    put_announcement(worker->node, &link->link, &payload);
     frame.payload = buf_bytes(&payload);
     if (link->peer_level == 0) link->peer_level = FEATURE_LEVEL_ORDERED;
     bus_write(worker, link, &frame, false);
@@ -255,12 +260,13 @@ access_take_features(struct worker *worker, struct bus_link *link,
     else
         link->peer_level = (uint8_t)frame->payload.data[0];
     if (frame->payload.size >= 9)
-        take_announcement(worker->node, bytes_of(frame->payload.data + 1,
-                                                 frame->payload.size - 1));
+        take_announcement(
+            worker->node, &link->link,
+            bytes_of(frame->payload.data + 1, frame->payload.size - 1));
 }
 
 /* The catalog does not reach a node that is still joining. So tell every link
- * when the passwords change. */
+ * when the passwords or the ring secret change. */
 static void
 announce_passwords(struct worker *worker)
 {
@@ -268,8 +274,9 @@ announce_passwords(struct worker *worker)
         atomic_load(&worker->node->shared.users.requirepass.announcement);
     struct bus_link *link;
 
-    if (worker->bus == NULL || announcement == worker->announced_passwords)
-        return;
+    if (worker->bus == NULL) return;
+    announcement += secrets_changes(&worker->node->ring->link);
+    if (announcement == worker->announced_passwords) return;
     worker->announced_passwords = announcement;
     set_bus_password(worker->node);
     for (link = worker->bus->links; link != NULL; link = link->next)

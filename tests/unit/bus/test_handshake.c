@@ -1,6 +1,7 @@
 #include "bus/link.h"
 
 #include "bus/handshake.h"
+#include "bus/secrets.h"
 #include "bus/wire.h"
 #include "golden.h"
 #include "pair.h"
@@ -502,6 +503,54 @@ CASE(handshake, without_a_ring_secret_any_one_key_is_enough)
             cr_expect(opens == (pair.answerer.state == LINK_OPEN), "%u", row);
             pair_deinit(&pair);
         }
+    }
+}
+
+/* Each letter is a secret: that of the start, and then those of reloads. */
+static void
+give_secrets(struct link_ring *ring, struct secrets *secrets,
+             const char *letters)
+{
+    ring->secret[0] = (uint8_t)*letters;
+    ring->secret_bytes = 1;
+    ring->secrets = secrets;
+    while (*++letters != '\0')
+        (void)secrets_add(ring, bytes_of(letters, 1));
+}
+
+CASE(handshake, a_rotation_needs_one_common_secret)
+{
+    static const struct {
+        const char *one, *other;
+        bool is_older, opens, has_same_newest;
+    } rows[] = {
+        {"a", "b", false, false, false},    {"ab", "a", false, true, false},
+        {"ab", "b", false, true, true},     {"ab", "cb", false, true, true},
+        {"ab", "c", false, false, false},   {"abccc", "b", false, true, false},
+        {"abcd", "b", false, false, false}, {"abcd", "a", false, true, false},
+        {"ab", "a", true, true, false},     {"b", "a", true, false, false},
+    };
+
+    for (uint32_t i = 0; i < 2 * ARRAY_LEN(rows); i++) {
+        struct secrets one = {0}, other = {0};
+        uint32_t row = i / 2;
+        struct pair pair;
+
+        pair_init(&pair);
+        give_secrets(i % 2 ? &pair.caller_ring : &pair.answerer_ring, &one,
+                     rows[row].one);
+        give_secrets(i % 2 ? &pair.answerer_ring : &pair.caller_ring,
+                     rows[row].is_older ? NULL : &other, rows[row].other);
+        link_start(&pair.caller, 0, PAIR_WALL_MS);
+        pair_carry(&pair);
+        cr_expect(rows[row].opens == (pair.caller.state == LINK_OPEN), "%u", i);
+        cr_expect(rows[row].opens == (pair.answerer.state == LINK_OPEN), "%u",
+                  i);
+        cr_expect(rows[row].has_same_newest ==
+                      (secrets_fingerprint(&pair.caller) ==
+                       secrets_fingerprint(&pair.answerer)),
+                  "%u", i);
+        pair_deinit(&pair);
     }
 }
 

@@ -83,8 +83,10 @@ remove_dead_surplus() {
     [ -z "$dead" ] || kula-ctl remove $dead --yes
 }
 
+# During an upgrade, the mounted configuration is meant for the next pod. So
+# --force leaves it unchecked.
 reserve() {
-    verdict=$(kula-ctl safe-to-stop --reserve 2>&1) && finish "$verdict"
+    verdict=$(kula-ctl safe-to-stop --reserve --force 2>&1) && finish "$verdict"
     say "$verdict"
 }
 

@@ -6,6 +6,8 @@ src_libkulaos_a_SOURCES += \
 	src/admin/document.c \
 	src/admin/document.h \
 	src/admin/embedded.h \
+	src/admin/health.c \
+	src/admin/health.h \
 	src/admin/history.c \
 	src/admin/history.h \
 	src/admin/http.c \

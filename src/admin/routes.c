@@ -1,6 +1,7 @@
 #include "admin/routes.h"
 
 #include "admin/embedded.h"
+#include "admin/health.h"
 #include "admin/prometheus.h"
 
 #include <stdlib.h>
@@ -84,6 +85,7 @@ send_reports(struct evhttp_request *request, const struct route *route,
     if (route->ring_reports != 0)
         (void)json_object_set_new(
             body, "nodes", document_answers(buf_bytes(&observation->answers)));
+    if (route->ring_reports & REPORT_STATUS) health_add(body);
     if ((route->reports & WITH_TRANSITIONS) == WITH_TRANSITIONS)
         (void)json_object_set_new(body, "transitions",
                                   recorder_transitions(recorder));
@@ -127,7 +129,7 @@ static const struct route routes[] = {
     {API "jobs", send_reports, 0, REPORT_JOBS, ROUTE_OPEN},
     {API "overview", send_reports,
      REPORT_STATUS | REPORT_TOPOLOGY | REPORT_EVENTS | REPORT_SCALE,
-     REPORT_BRIEF_INFO | REPORT_JOBS | REPORT_LATENCY | REPORT_FINDINGS,
+     REPORT_BRIEF_INFO | REPORT_JOBS | REPORT_LATENCY | REPORT_STATUS,
      ROUTE_OPEN},
     {API "history", send_history, REPORT_BRIEF_INFO, 0, ROUTE_OPEN},
     {API "slowlog", send_reports, 0, REPORT_SLOWLOG, ROUTE_PRIVATE},

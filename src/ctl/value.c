@@ -57,14 +57,7 @@ value_text(const redisReply *map, const char *name)
 const redisReply *
 value_node(const redisReply *map, int64_t number)
 {
-    const redisReply *nodes = value_find(map, "nodes");
-    size_t i;
-
-    for (i = 0; i < value_count(nodes); i++) {
-        if (value_int(nodes->element[i], "number") == number)
-            return nodes->element[i];
-    }
-    return NULL;
+    return datum_node(value_datum(map), number).value;
 }
 
 struct bytes
@@ -105,4 +98,43 @@ value_is_error(const redisReply *reply, const char *prefix)
 {
     return reply != NULL && reply->type == REDIS_REPLY_ERROR &&
            !strncmp(reply->str, prefix, strlen(prefix));
+}
+
+static const void *
+read_field(const void *map, const char *name)
+{
+    return value_find(map, name);
+}
+
+static const void *
+read_element(const void *array, size_t index)
+{
+    return value_at(array, index);
+}
+
+static size_t
+read_count(const void *array)
+{
+    return value_count(array);
+}
+
+static int64_t
+read_number(const void *value)
+{
+    return value_number(value);
+}
+
+static const char *
+read_text(const void *value)
+{
+    return value_bytes(value).data;
+}
+
+static const struct datum_reader reader = {read_field, read_element, read_count,
+                                           read_number, read_text};
+
+struct datum
+value_datum(const redisReply *reply)
+{
+    return (struct datum){&reader, reply};
 }

@@ -8,6 +8,7 @@
 #define CTL_VALUE_H
 
 #include "base/bytes.h"
+#include "diagnosis/datum.h"
 
 #include <hiredis/hiredis.h>
 
@@ -36,5 +37,7 @@ const redisReply *value_node(const redisReply *map, int64_t number);
 /* A field of INFO's reply; "" if it is not there. */
 struct bytes value_info(const redisReply *info, const char *name);
 int64_t value_info_int(const redisReply *info, const char *name);
+
+struct datum value_datum(const redisReply *reply);
 
 #endif

@@ -112,6 +112,9 @@ say_name(struct writer *writer, const struct diagnosis_member *member)
 {
     if (has_usable_name(writer->input, member))
         say(writer, member->name);
+    else if (member->address[0] != '\0')
+        buf_must_printf(&writer->text, "node %u (%s)", member->number,
+                        member->address);
     else
         buf_must_printf(&writer->text, "node %u", member->number);
 }

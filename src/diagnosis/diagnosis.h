@@ -6,7 +6,7 @@
 
 #include "diagnosis/impact.h"
 
-enum { DIAGNOSIS_NAME_BYTES = 65 };
+enum { DIAGNOSIS_NAME_BYTES = 65, DIAGNOSIS_ADDRESS_BYTES = 264 };
 
 /* A numbered member that has not been removed. */
 struct diagnosis_member {
@@ -14,6 +14,7 @@ struct diagnosis_member {
     uint32_t slots; /* that it owns once running changes have finished */
     uint64_t dc;    /* ring_name_hash */
     char name[DIAGNOSIS_NAME_BYTES], rack[DIAGNOSIS_NAME_BYTES];
+    char address[DIAGNOSIS_ADDRESS_BYTES]; /* HOST:PORT, or "" */
     bool is_self, is_spare, is_reachable, is_returning;
     bool is_failed;  /* SUSPECT or DOWN */
     bool is_awaited; /* by the oldest of `stuck_transactions` */

@@ -161,7 +161,8 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
     assert page.texts("#nodes .badge")[numbers.index(number)] == "down"
     wait_for(lambda: page.texts('#ring .arc.bad[d=""]'), "new primaries")
     assert page.text("#verdict") == "NOT HEALTHY"
-    assert "cache-4 is down." in page.texts("#problems li")
+    problem = f"cache-4 (127.0.0.1:{ring[4].port}) is DOWN"
+    assert problem in page.texts("#problems li")
     assert page.text("#findings").startswith("No command fails")
     assert page.texts("#findings code") == ["kula-ctl remove cache-4"]
     assert not re.search(r"[Nn]ode \d", page.text("body"))
@@ -171,7 +172,7 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
     page.emulate("light", 1280, 600)
     page.driver.execute_script("scrollTo(0, 10000)")
     assert page.top("#nodes") < 0 < page.top("#verdict") < 50
-    assert page.text("#reason") == "cache-4 is down."
+    assert page.text("#reason") == problem
     page.driver.get(f"http://{admin.address}/#node-{number}")
     page.wait_text("#node-memory", "does not answer")
     page.driver.get(f"http://{admin.address}/#")

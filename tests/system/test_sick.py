@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import time
 
 import pytest
@@ -59,7 +60,8 @@ def test_a_starved_primary_loses_its_slots_and_clients(make_ring):
     assert report["healthy"] and report["degraded"]
     number, = (row["number"] for row in report["nodes"]
                if row["id"] == sick.id())
-    assert f"\nnode {number} is starved of CPU." in status.stdout
+    assert re.search(rf"\nnode {number} \(\S+\) is starved of CPU\.",
+                     status.stdout)
 
 
 @pytest.mark.full

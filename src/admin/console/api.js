@@ -78,6 +78,8 @@
  * @property {number} time_ms
  * @property {Transition[]} transitions
  * @property {Status} status
+ * @property {{verdict: string, reason: string, problems: string[],
+ *     findings: Finding[]}} health As in kula-ctl status.
  * @property {NodeReport[]} nodes Those that answered.
  * @property {RingEvent[]} [events]
  * @property {{mode: string, state: string, nodes: number, spares: number,

@@ -4,7 +4,6 @@ import {ApiError, get} from "./api.js";
 import * as charts from "./charts.js";
 import {byId, fill, html} from "./dom.js";
 import * as format from "./format.js";
-import * as health from "./health.js";
 import * as model from "./model.js";
 import {labelOf, learnNames} from "./names.js";
 import {chosenNode, showNodeView} from "./node_view.js";
@@ -43,14 +42,20 @@ function showVerdict(tone, word, reason) {
     document.title = `${word} \u2013 Kula`;
 }
 
+/** What deserves a look, but does not change the verdict. */
+function remarks() {
+    return nodes.flatMap(node => [
+        node.state === "probation" ? `${labelOf(node)} is on probation.` : "",
+        node.activity?.refusals.length ? `${labelOf(node)} answers ` +
+            `${node.activity.refusals.join(" and ")}.` : "",
+    ]).filter(Boolean);
+}
+
 /** @param {Overview} overview */
-function showHealth(overview) {
-    const findings = health.findingsOf(overview, nodes);
-    const problems = health.problemsOf(overview, nodes);
-    const {word, reason} = health.verdictOf(problems, findings);
-    const lines = [...problems, ...health.remarksOf(nodes)];
+function showHealth({health}) {
+    const {verdict: word, findings} = health;
+    const lines = [...health.problems.map(format.visible), ...remarks()];
     const hidden = lines.splice(PROBLEMS_SHOWN).length;
-    const failed = nodes.filter(node => node.tone === "bad").length;
     const tone = word === "NOT HEALTHY" ? "bad" : "warn";
     const list = byId("problems");
 
@@ -60,8 +65,9 @@ function showHealth(overview) {
     byId("health").className = `notice shared ${tone}`;
     panels.showFindings(findings);
     fill(list, ...lines.map((text, index) =>
-        html("li", index < Math.max(failed, 1) ? "lead" : "", text)));
-    showVerdict(word === "HEALTHY" ? "good" : tone, word, reason);
+        html("li", index === 0 ? "lead" : "", text)));
+    showVerdict(word === "HEALTHY" ? "good" : tone, word,
+        format.visible(health.reason));
 }
 
 /** @param {Overview} overview */

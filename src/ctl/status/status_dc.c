@@ -36,14 +36,6 @@ status_dc_has_several(const struct gather *gather)
     return value_count(value_find(gather->status, "datacenters")) > 1;
 }
 
-bool
-status_dc_home_exists(const struct gather *gather)
-{
-    const char *home = value_text(gather->status, "home_datacenter");
-
-    return home[0] == '\0' || find(gather->status, home) != NULL;
-}
-
 void
 status_dc_write_text(const struct gather *gather, bool has_color,
                      struct buf *out)

@@ -10,8 +10,6 @@
 #include "ctl/json.h"
 
 bool status_dc_has_several(const struct gather *gather);
-/* Return true if the ring has no home, or a member is in it. */
-bool status_dc_home_exists(const struct gather *gather);
 /* Append the scope, the home and a table. Nothing if there is one data centre.
  */
 void status_dc_write_text(const struct gather *gather, bool has_color,

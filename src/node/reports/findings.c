@@ -87,6 +87,8 @@ collect_members(const struct ring *ring, struct diagnosis_input *input)
         member->clock_offset_ms = trip.clock_offset_ms;
         (void)snprintf(member->name, sizeof(member->name), "%s",
                        view.extras->name);
+        (void)snprintf(member->address, sizeof(member->address), "%s:%u",
+                       view.facts->host, view.facts->port);
         (void)snprintf(member->rack, sizeof(member->rack), "%s",
                        view.facts->rack);
     }

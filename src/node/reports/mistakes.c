@@ -138,9 +138,8 @@ static const struct {
                         "firewall blocks the port.",
                         false, false},
     [DIAL_NO_LISTENER] = {"the connection is refused",
-                          "If that is this node or another that runs, check "
-                          "its bus-bind and bus-port, and the firewall. "
-                          "Otherwise start it.",
+                          "Start that node. If it is running, check its "
+                          "bus-bind and bus-port, and the firewall.",
                           false, false},
     [DIAL_TLS] = {"TLS fails",
                   "Both nodes need the same tls-cluster, and valid "

@@ -22,6 +22,7 @@ static const struct report {
       "cpu", "persistence"},
      false},
     {REPORT_STATUS, "status", {"kula.status"}, false},
+    {REPORT_BRIEF_STATUS, "status", {"kula.status", "brief"}, false},
     {REPORT_MAP, "ring", {"kula.ring"}, false},
     {REPORT_HINTS, "hints", {"kula.hints"}, false},
     {REPORT_REPAIR, "repair", {"kula.repair", "status"}, false},
@@ -111,6 +112,9 @@ observe_answer(struct worker *worker, struct bytes question, struct buf *answer)
     uint32_t wanted = wire_u32(&reader);
     struct bytes key = wire_rest(&reader);
 
+    /* Full lists from all nodes would grow with the square of their number. */
+    if (wanted & REPORT_STATUS)
+        wanted = (wanted ^ REPORT_STATUS) | REPORT_BRIEF_STATUS;
     if (!reader.is_bad)
         (void)observe_run_reports(worker, NULL, wanted, key, answer);
 }

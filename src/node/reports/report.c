@@ -355,26 +355,26 @@ put_alone(struct report *report)
 static void
 put_nodes(struct report *report)
 {
-    struct members *members;
+    bool is_brief = report->call->arg_count > 1; /* REPORT_BRIEF_STATUS */
+    size_t place = reply_defer(report->reply);
     struct member_view view;
-    uint32_t count, i;
+    uint32_t count = 0;
 
     if (report->ring == NULL) {
-        reply_array(report->reply, 1);
         put_alone(report);
+        reply_set_array(report->reply, place, 1);
         return;
     }
     lock_take(&report->ring->lock);
-    members = report->ring->members;
-    count = members_count(members);
-    reply_array(report->reply, count);
-    for (i = 0; i < count; i++) {
-        bool is_there = members_at(members, i, &view);
-
-        ASSERT(is_there);
+    for (uint32_t i = 0; members_at(report->ring->members, i, &view); i++) {
+        if (is_brief && !view.is_self && view.health == MEMBER_UP &&
+            is_reachable(report, &view))
+            continue;
         put_member(report, &view);
+        count++;
     }
     lock_drop(&report->ring->lock);
+    reply_set_array(report->reply, place, count);
 }
 
 /* ---- the map ---- */

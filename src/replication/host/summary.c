@@ -98,8 +98,8 @@ add_set(struct summary *summary, const struct local_set *local)
         if (!sets_lag_is_dirty(local, i)) continue;
         row.dirty[row.dirty_count++] = set->members[i];
         summary->peers[set->members[i]].dirty_slots += set->slot_count;
-        summary->totals.dirty_slots += set->slot_count;
     }
+    if (row.dirty_count > 0) summary->totals.dirty_slots += set->slot_count;
     if (info.primary == RSET_NO_OWNER)
         summary->totals.leaderless += set->slot_count;
     if (rset_awaits_copy(local->log))

@@ -50,7 +50,7 @@ struct summary_prepares {
 
 struct summary_totals {
     struct summary_prepares prepares;
-    uint32_t dirty_slots; /* the sum over all peers */
+    uint32_t dirty_slots; /* for at least one peer */
     uint32_t leaderless;  /* slots of this node's sets without a primary */
     uint32_t stranded;    /* unsettled slots that need absent owners or space */
     bool awaits_copy;     /* see rset_awaits_copy() */

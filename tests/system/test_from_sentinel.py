@@ -3,6 +3,7 @@
 import contextlib
 import json
 import signal
+import subprocess
 import threading
 
 import pytest
@@ -174,7 +175,7 @@ def test_the_master_and_the_directives(start_group, start_node, monkeypatch):
         assert "name one of its masters" in message and "jobs" in message
     assert "not a Sentinel" in refusal(2, "import", group.master.url, NAME)
     monkeypatch.delenv("KULA_SOURCE_AUTH")
-    assert "is a Sentinel" in refusal(8, "export", group.url)
+    assert "name one of its masters" in refusal(2, "export", group.url)
     assert "the master's password" in refusal(4, "import", group.url, NAME)
     sentinel.call("ACL", "SETUSER", "default", ">other")
     assert "KULA_SENTINEL_AUTH" in refusal(4, "import", group.url, NAME)
@@ -239,3 +240,41 @@ def test_a_failover_that_cannot_be_followed(start_group, start_node,
     follower = follow(start_node(), group, "--method", "scan")
     group.fail_over()
     assert "failed over" in follower.cut_over(8)["error"]
+
+
+def test_both_ways_as_a_restricted_user(start_group, start_node, monkeypatch):
+    group, node = start_group(password=SENTINEL_PASSWORD), start_node()
+    address = f"127.0.0.1:{group.sentinels[0].port}"
+    group.sentinels[0].call(
+        "ACL", "SETUSER", "client", "on", f">{SENTINEL_PASSWORD}", "+role",
+        "+sentinel|master", "+sentinel|get-master-addr-by-name",
+        "+sentinel|sentinels")
+    monkeypatch.setenv("KULA_SENTINEL_USER", "client")
+    for words in [address, NAME], [f"redis://{address}"]:
+        group.master.call("SET", "key", "of redis")
+        done = node.ctl("import", *words, "--yes")
+        assert node.call("GETSET", "key", "of kula") == "of redis", done.stderr
+        done = node.ctl("export", *words, "--yes")
+        assert done.returncode == 0, done.stderr
+        assert group.master.call("GET", "key") == b"of kula"
+    assert f"masters: {NAME}" in node.ctl("export", address, "shpo").stderr
+    assert node.ctl("export", "dump.rdb", NAME).returncode == 2
+
+
+@pytest.mark.full
+def test_an_export_notices_a_failover(start_group, start_node, tmp_path):
+    group, node = start_group(1), start_node()
+    log = tmp_path / "export.log"
+    with log.open("w") as output, subprocess.Popen(
+            [CTL, "-p", str(node.port), "export", group.url, NAME, "--follow"],
+            stderr=output) as export:
+        try:
+            wait_for(lambda: "To cut over" in log.read_text())
+            group.fail_over()
+            node.call("SET", "key", "value")
+            export.send_signal(signal.SIGINT)
+            assert export.wait(TIMEOUT) == 8, log.read_text()
+        finally:
+            export.kill()
+    wait_for(lambda: node.ctl("export", group.url, "--yes").returncode == 0)
+    assert group.master.call("GET", "key") == b"value"

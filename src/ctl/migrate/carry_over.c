@@ -223,7 +223,9 @@ carry_user(struct carry_over *carry, struct bytes name, struct bytes rules,
         leave(carry, label, "",
               "it exists, but its rules or passwords may differ; see ACL LIST");
     } else if (!carry->copies) {
-        leave(carry, label, "", ADVICE);
+        leave(carry, label, "",
+              carry->to != NULL ? ADVICE
+                                : ADVICE ", unless the ring has that user");
     } else if (value_count(existing) == 0) {
         note_unreadable(carry, label);
     } else {

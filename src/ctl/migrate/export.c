@@ -515,7 +515,9 @@ export_run(struct ctl *ctl)
     bool is_ok;
     int code;
 
-    if (ctl->word_count != 1 || (ctl->prunes && !ctl->is_following))
+    if (ctl->word_count < 1 ||
+        ctl->word_count > (options_is_address(ctl->words[0]) ? 2 : 1) ||
+        (ctl->prunes && !ctl->is_following))
         return ctl_usage(ctl);
     export.path = ctl->words[0];
     if (!fetch_check_databases(ctl, &failure))
@@ -523,7 +525,7 @@ export_run(struct ctl *ctl)
     /* A name such as dump-12:30 looks like an address too. */
     if (options_is_address(export.path)) {
         if (strstr(export.path, "://") != NULL || ctl->is_following ||
-            ctl->copies_settings)
+            ctl->copies_settings || ctl->word_count == 2)
             return import_run_reversed(ctl);
         meter_note("writing a file named %s; for a server, write redis://%s",
                    export.path, export.path);

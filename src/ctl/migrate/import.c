@@ -402,6 +402,22 @@ confirm_scan(struct import *import, struct source *source)
                                         IMPORT_NO_CUT_OVER, doubt);
 }
 
+/* A former master takes writes until its Sentinels demote it, and loses them.
+ */
+static bool
+confirm_target(struct import *import)
+{
+    const char *doubt =
+        import->target != NULL
+            ? source_doubt_master(import->target, !import->ctl->is_forced)
+            : NULL;
+
+    return doubt == NULL ||
+           failure_set(&import->failure, CTL_REFUSED,
+                       "the target may lack keys, because %s; export again",
+                       doubt);
+}
+
 static void
 copy_server(struct import *import, struct source *source)
 {
@@ -415,7 +431,8 @@ copy_server(struct import *import, struct source *source)
     import->uses_scan |= import->ctl->method == METHOD_SCAN;
     if (!import->uses_scan && !follow_run(import, source)) return;
     if (import->uses_scan &&
-        !(scan_import_run(import, source) && confirm_scan(import, source)))
+        !(scan_import_run(import, source) && confirm_scan(import, source) &&
+          confirm_target(import)))
         return;
     find_directives(import);
     if (import->ctl->is_following &&
@@ -524,7 +541,7 @@ import_run_reversed(const struct ctl *ctl)
         ctl->method == METHOD_PSYNC)
         return ctl_usage(ctl);
     meter_init(&import.meter);
-    if (source_open_target(&target, ctl, ctl->words[0], &import.failure) &&
+    if (source_open_target(&target, ctl, &import.failure) &&
         check_target(&target, &import.failure))
         (void)source_open_ring(&ring, ctl, &import.failure);
     code = run_from(&import, NULL, &ring);

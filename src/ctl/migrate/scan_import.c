@@ -498,7 +498,7 @@ search_extra_keys(struct scan_import *scan)
     struct extra_search search = {.scan = scan};
     struct failure failure = {0};
 
-    if (source_open_target(&search.target, ctl, ctl->words[0], &failure))
+    if (source_open_target(&search.target, ctl, &failure))
         (void)source_scan(&search.target, report_extra_keys, &search);
     source_close(&search.target);
     scan->import->is_extra_unknown = failure.code != CTL_OK;

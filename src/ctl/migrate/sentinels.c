@@ -176,15 +176,20 @@ sentinels_confirm(struct sentinels *sentinels, bool needs_majority)
 
 /* ---- opening ---- */
 
-/* Return the reply to INFO, or NULL. */
+/* Return the reply to INFO or ROLE, or NULL. The user that Sentinel's manual
+ * recommends for clients has only the latter. */
 static redisReply *
 try_login(struct sentinels *sentinels, char *user, char *password)
 {
+    redisReply *info;
+
     sentinels->login.user = user;
     sentinels->login.password = password;
     peer_close(&sentinels->peer);
     if (!peer_open_first(&sentinels->peer, &sentinels->login)) return NULL;
-    return peer_call(&sentinels->peer, 2, (const char *[]){"INFO", "server"});
+    info = peer_call(&sentinels->peer, 2, (const char *[]){"INFO", "server"});
+    if (info != NULL || sentinels->peer.code != CTL_NO_AUTH) return info;
+    return peer_call(&sentinels->peer, 1, (const char *[]){"ROLE"});
 }
 
 /* Many Sentinels need no login, or take the master's. */
@@ -208,7 +213,8 @@ log_in(struct sentinels *sentinels, const struct ctl *url, bool *is_sentinel,
                            peer->code == CTL_NO_AUTH
                                ? " (put its password in KULA_SENTINEL_AUTH)"
                                : "");
-    *is_sentinel = sentinels_match_info(info);
+    *is_sentinel = sentinels_match_info(info) ||
+                   bytes_is_nocase(value_bytes(value_at(info, 0)), "sentinel");
     freeReplyObject(info);
     return *is_sentinel ||
            failure_set(failure, CTL_USAGE,
@@ -221,15 +227,23 @@ static bool
 choose_name(struct sentinels *sentinels, const char *wanted,
             struct failure *failure)
 {
-    redisReply *masters =
+    redisReply *reply =
         peer_call(&sentinels->peer, 2, (const char *[]){"SENTINEL", "MASTERS"});
+    const redisReply *masters = reply;
     struct buf names = {0};
 
-    if (masters == NULL)
+    /* That user may not list the masters, but ROLE has their names too. */
+    if (reply == NULL && sentinels->peer.code == CTL_NO_AUTH) {
+        reply = peer_call(&sentinels->peer, 1, (const char *[]){"ROLE"});
+        masters = value_at(reply, 1);
+    }
+    if (reply == NULL)
         return failure_set(failure, sentinels->peer.code, "Sentinel: %s",
                            sentinels->peer.error);
     for (size_t i = 0; i < value_count(masters); i++) {
-        const char *name = value_text(value_at(masters, i), "name");
+        const redisReply *row = value_at(masters, i);
+        const char *name = value_count(row) > 0 ? value_text(row, "name")
+                                                : value_bytes(row).data;
 
         buf_must_printf(&names, "%s%s", i > 0 ? ", " : "", name);
         if (wanted != NULL ? !strcmp(name, wanted) : value_count(masters) == 1)
@@ -243,7 +257,7 @@ choose_name(struct sentinels *sentinels, const char *wanted,
                           "masters: %.*s",
                           (int)names.used, names.data);
     buf_deinit(&names);
-    freeReplyObject(masters);
+    freeReplyObject(reply);
     return sentinels->name[0] != '\0';
 }
 

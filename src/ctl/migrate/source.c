@@ -390,7 +390,7 @@ source_doubt_master(struct source *source, bool needs_majority)
 
     if (!can_fail_over(source)) return NULL;
     doubt = sentinels_confirm(source->sentinels, needs_majority);
-    return is_at_master(source) ? doubt : "the source has failed over";
+    return is_at_master(source) ? doubt : "the master has failed over";
 }
 
 bool
@@ -537,9 +537,9 @@ connect_to_master(struct source *source, struct failure *failure)
     return false;
 }
 
-bool
-source_open(struct source *source, const struct ctl *ctl,
-            struct failure *failure)
+static bool
+open_as(struct source *source, const struct ctl *ctl, const char *role,
+        struct failure *failure)
 {
     const char *name = ctl->word_count > 1 ? ctl->words[1] : NULL;
     struct failure as_sentinel = {0};
@@ -548,7 +548,7 @@ source_open(struct source *source, const struct ctl *ctl,
     if (!read_url(source, ctl, ctl->words[0], failure)) return false;
     /* A Sentinel may refuse the master's login. */
     if (name == NULL) {
-        if (connect_as(source, "source", failure) && !source->is_sentinel)
+        if (connect_as(source, role, failure) && !source->is_sentinel)
             return true;
         if (!source->is_sentinel && failure->code != CTL_NO_AUTH) return false;
     }
@@ -563,14 +563,17 @@ source_open(struct source *source, const struct ctl *ctl,
 }
 
 bool
-source_open_target(struct source *source, const struct ctl *ctl,
-                   const char *url, struct failure *failure)
+source_open(struct source *source, const struct ctl *ctl,
+            struct failure *failure)
 {
-    return read_url(source, ctl, url, failure) &&
-           connect_as(source, "target", failure) &&
-           (!source->is_sentinel ||
-            failure_set(failure, CTL_REFUSED,
-                        "the target is a Sentinel; name its master's address"));
+    return open_as(source, ctl, "source", failure);
+}
+
+bool
+source_open_target(struct source *source, const struct ctl *ctl,
+                   struct failure *failure)
+{
+    return open_as(source, ctl, "target", failure);
 }
 
 bool

@@ -46,7 +46,7 @@ bool source_open(struct source *source, const struct ctl *ctl,
 bool source_open_ring(struct source *source, const struct ctl *ctl,
                       struct failure *failure);
 bool source_open_target(struct source *source, const struct ctl *ctl,
-                        const char *url, struct failure *failure);
+                        struct failure *failure);
 void source_close(struct source *source);
 
 /* While this is on, the source's address follows its Sentinels, if it has any.

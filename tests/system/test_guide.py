@@ -205,6 +205,22 @@ def test_configuration_starts_a_secured_ring(root, monkeypatch):  # noqa: F811
         config.write("slowlog-maxlen 5\n")
     deployed = run("sh", "deploy", cwd=reader.home, env=reader.env)
     assert deployed.returncode == 1 and "slowlog-maxlen" in deployed.stderr
+    assert ["slowlog-maxlen" in path.read_text()
+            for path in root.glob("*/etc/kula/kula.conf")] == [False] * 3
+
+
+def test_deploy_takes_names_and_an_untidy_list(root):  # noqa: F811
+    reader = Reader(root)
+    reader.follow("Configure the ring")
+    reader.follow("Configure the ring")
+    (reader.home / "hosts").write_text(
+        "# The ring\r\n127.0.2.1 zone-a\r\n\r\nlocalhost\tzone-b")
+    assert shell(". ./env; sh deploy; echo $HOSTS", cwd=reader.home,
+                 env=reader.env).endswith("\n127.0.2.1 localhost\n")
+    folder = root / "localhost/etc/kula"
+    assert (folder / "host.conf").read_text().endswith("rack zone-b\n")
+    assert "DNS:localhost" in shell("openssl x509 -in node.crt -text",
+                                    cwd=folder)
 
 
 @pytest.mark.full

@@ -8,6 +8,7 @@ import contextlib
 import itertools
 import os
 import re
+import ssl
 import subprocess
 import urllib.request
 
@@ -17,7 +18,10 @@ from harness import CRASH, SERVER, TIMEOUT, run
 from ports import BUS_ABOVE, free_port
 from private_hosts import hosts_preload
 
-HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+# Like a kubelet's probe, this does not verify certificates.
+HTTP = urllib.request.build_opener(
+    urllib.request.ProxyHandler({}),
+    urllib.request.HTTPSHandler(context=ssl._create_unverified_context()))
 
 
 class Container:
@@ -70,9 +74,9 @@ class Container:
     def run(self, *command):
         return run(*map(self.localize, command), **self.options())
 
-    def answers(self, path, port, headers=None):
+    def answers(self, path, port, headers=None, scheme="http"):
         request = urllib.request.Request(
-            f"http://{self.address}:{self.engine.ports[port]}{path}",
+            f"{scheme}://{self.address}:{self.engine.ports[port]}{path}",
             headers=headers or {})
         try:
             with HTTP.open(request, timeout=TIMEOUT):

@@ -196,4 +196,5 @@ def passes(container, spec, probe):
     request = spec[probe]["httpGet"]
     port, = (row["containerPort"] for row in spec["ports"]
              if row["name"] == request["port"])
-    return container.answers(request["path"], port)
+    return container.answers(request["path"], port,
+                             scheme=request["scheme"].lower())

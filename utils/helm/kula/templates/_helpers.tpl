@@ -87,11 +87,20 @@ role: 9379
 {{- end }}
 {{- end }}
 
-{{/* Takes a list of a path, the user's fields and the default fields. */}}
+{{/* yes or no: the last admin-tls line in `config`, or else tls.enabled. */}}
+{{- define "kula.adminTls" -}}
+{{- $isOn := .Values.tls.enabled -}}
+{{- range regexFindAll `(?im)^[ \t]*admin-tls[ \t]+\S+` (toString .Values.config) -1 -}}
+{{- $isOn = contains "yes" (lower .) -}}
+{{- end -}}
+{{ $isOn | ternary "yes" "no" }}
+{{- end }}
+
+{{/* Takes a list of a path, the user's fields, a scheme and the default fields. */}}
 {{- define "kula.probe" -}}
 {{- $probe := mergeOverwrite (last .) (index . 1 | default dict) -}}
 {{- if not (pick $probe "exec" "grpc" "tcpSocket") -}}
-{{- $probe = merge $probe (dict "httpGet" (dict "path" (first .) "port" "admin")) -}}
+{{- $probe = merge $probe (dict "httpGet" (dict "path" (first .) "port" "admin" "scheme" (index . 2))) -}}
 {{- end -}}
 {{ toJson $probe }}
 {{- end }}

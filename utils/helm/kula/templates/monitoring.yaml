@@ -13,6 +13,17 @@ spec:
       {{- include "kula.selector" . | nindent 6 }}
   endpoints:
     - port: admin
+      {{- if eq (include "kula.adminTls" .) "yes" }}
+      scheme: https
+      tlsConfig:
+        serverName: {{ include "kula.host" . }}
+        {{- if .Values.tls.enabled }}
+        ca:
+          secret: {name: {{ include "kula.tlsSecret" . }}, key: ca.crt}
+        {{- end }}
+      {{- else if .Values.tls.enabled }}
+      {{- fail "with admin-tls no in config, monitoring.serviceMonitor would send the password over HTTP; remove that line" }}
+      {{- end }}
       authorization:
         type: Bearer
         credentials: {name: {{ include "kula.secret" . }}, key: password}

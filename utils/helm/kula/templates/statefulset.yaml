@@ -1,4 +1,6 @@
 {{- $name := include "kula.name" . }}
+{{- $adminTls := include "kula.adminTls" . }}
+{{- $scheme := eq $adminTls "yes" | ternary "HTTPS" "HTTP" }}
 {{- $replicas := include "kula.size" . }}
 {{- if .Values.autoscaling.enabled }}
 {{- /* Keep the autoscaler's count. Without the field, it could fall to 1. */}}
@@ -45,6 +47,9 @@ spec:
           workingDir: /data
           command: [sh, /etc/kula/start.sh]
           args:
+            # Not in the ConfigMap, which changes before a pod's probes do.
+            - --admin-tls
+            - {{ quote $adminTls }}
             - --announce-address
             - $(POD_NAME).{{ include "kula.nodesHost" . }}
           env:
@@ -71,10 +76,10 @@ spec:
             - {name: bus, containerPort: 16379}
           {{- $liveness := dict "timeoutSeconds" 5 "failureThreshold" 6 "terminationGracePeriodSeconds" 30 }}
           {{- $readiness := dict "timeoutSeconds" 2 "periodSeconds" 2 }}
-          livenessProbe: {{ include "kula.probe" (list "/healthz" .Values.livenessProbe $liveness) }}
-          readinessProbe: {{ include "kula.probe" (list "/readyz" .Values.readinessProbe $readiness) }}
+          livenessProbe: {{ include "kula.probe" (list "/healthz" .Values.livenessProbe $scheme $liveness) }}
+          readinessProbe: {{ include "kula.probe" (list "/readyz" .Values.readinessProbe $scheme $readiness) }}
           {{- with .Values.startupProbe }}
-          startupProbe: {{ include "kula.probe" (list "/healthz" . dict) }}
+          startupProbe: {{ include "kula.probe" (list "/healthz" . $scheme dict) }}
           {{- end }}
           lifecycle:
             preStop:

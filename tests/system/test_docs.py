@@ -20,6 +20,7 @@ from harness import CTL, SERVER, TOP, run, wait_for
 from ports import BUS_ABOVE, free_port
 
 DOCS = TOP / "utils/docs"
+HAPROXY = shutil.which("haproxy", path=os.environ["PATH"] + ":/usr/sbin")
 # A busy machine must not turn a slow reply into NOQUORUM.
 PATIENCE = "--quorum-timeout-ms 30000"
 
@@ -114,8 +115,7 @@ class Addresses:
 
 
 def test_proxy_works_with_tls_and_users(root, make_node, authority):
-    haproxy = shutil.which("haproxy", path=os.environ["PATH"] + ":/usr/sbin")
-    if not haproxy:
+    if not HAPROXY:
         pytest.skip("haproxy is not installed")
     hosts = Addresses()
     directives, = code_blocks("reference/connecting.md", "A proxy", "conf")
@@ -131,7 +131,7 @@ def test_proxy_works_with_tls_and_users(root, make_node, authority):
     config, log = root / "haproxy.cfg", root / "haproxy.log"
     config.write_text(hosts.localize(block) + "    option log-health-checks\n")
     with log.open("w") as output, subprocess.Popen(
-            [haproxy, "-db", "-n", "100", "-f", config],
+            [HAPROXY, "-db", "-n", "100", "-f", config],
             stderr=output) as proxy:
         try:
             wait_for(lambda: "kula1 succeeded" in log.read_text(),
@@ -140,6 +140,27 @@ def test_proxy_works_with_tls_and_users(root, make_node, authority):
                      "the absent nodes to be avoided")
             assert redis.Redis("127.0.2.9", hosts.port, **node.client_options
                                ).get("greeting") == b"hello"
+        finally:
+            proxy.kill()
+
+
+def test_proxy_avoids_a_node_before_its_check_fails(root, make_node):
+    if not HAPROXY:
+        pytest.skip("haproxy is not installed")
+    hosts = Addresses()
+    block, = code_blocks("reference/connecting.md", "A proxy", "haproxy")
+    for host in "10.0.0.1", "10.0.0.2":
+        node = make_node("--bus-bind", hosts.localize(host))
+        node.host, node.port = hosts.localize(host), hosts.port
+        node.start()
+    config = root / "haproxy.cfg"
+    # Without checks, the absent third node always counts as up.
+    config.write_text(re.sub("default-server.*", "", hosts.localize(block)))
+    with subprocess.Popen([HAPROXY, "-db", "-n", "100", "-f", config]) as proxy:
+        try:
+            wait_for(redis.Redis("127.0.2.9", hosts.port).ping)
+            for _ in range(30):
+                assert redis.Redis("127.0.2.9", hosts.port).ping()
         finally:
             proxy.kill()
 

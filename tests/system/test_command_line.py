@@ -175,6 +175,18 @@ def test_entry_point_of_the_image(tmp_path):
     assert start("kula-ctl", "--version").stdout.startswith("kula-ctl ")
 
 
+def test_program_names_of_the_image(tmp_path):
+    recipe = (TOP / "utils/container/Dockerfile").read_text()
+    links = re.search(r"^RUN (ln (.*\\\n)*.*)", recipe, re.M)[1]
+    run("sh", "-c", links.replace("/usr/local/bin", str(tmp_path))
+        .replace("/usr/bin/kula-server", str(SERVER)), check=True)
+    for name, program in (("redis-server", "Kula"), ("valkey-server", "Kula"),
+                          ("valkey-cli", "redis-cli")):
+        assert run(TOP / "utils/container/kula-entrypoint", "/bin/sh", "-c",
+                   f"{name} --version", env={"PATH": str(tmp_path)}
+                   ).stdout.startswith(program)
+
+
 def test_completion():
     def offers(*words):
         return run("bash", "-c", """

@@ -24,6 +24,11 @@ RUN useradd --uid 10001 --user-group --no-create-home kula \
     && apt-get install -y --no-install-recommends /tmp/kula_*.deb \
         curl jq redis-tools \
     && rm -rf /tmp/kula_*.deb /var/lib/apt/lists/*
+# For command lines and health checks that were written for other images.
+RUN ln -s /usr/bin/kula-server /usr/local/bin/redis-server \
+    && ln -s /usr/bin/kula-server /usr/local/bin/valkey-server \
+    && ln -s /usr/bin/redis-cli /usr/local/bin/valkey-cli \
+    && ln -s /usr/bin/redis-benchmark /usr/local/bin/valkey-benchmark
 USER 10001:10001
 WORKDIR /data
 VOLUME /data

@@ -57,3 +57,17 @@ def test_a_single_node(make_node):
     admin = AdminPort(make_node())
     admin.node.start()
     agreed(admin, "HEALTHY")
+
+
+@pytest.mark.full
+def test_a_slot_is_dirty_once(start_ring):
+    ring = start_ring(5, "--replicas", 5)
+    ring[0].call("SET", "key", "before")
+    primary = wait_for(lambda: next(
+        (node for node in ring
+         if node.info("ring")["vitals"]["primary_slots"] == 16384), None))
+    for node in [node for node in ring if node is not primary][:2]:
+        node.kill()
+    wait_for(lambda: primary.ctl("status").stdout.count(" DOWN  ") == 2)
+    primary.call("SET", "key", "after")
+    assert wait_for(lambda: primary.info("ring")["ring_dirty_slots"]) == 16384

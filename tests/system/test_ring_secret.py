@@ -2,7 +2,9 @@
 
 import pytest
 
+from admin_port import start_with_admin
 from harness import wait_for
+from releases import LEVEL7, old_server
 from test_reload import reload, setting, use_file
 
 
@@ -64,3 +66,23 @@ def test_only_a_valid_new_secret_is_kept(make_node, tmp_path):
     reload(node)
     node.call("CONFIG", "REWRITE")
     assert setting(node.restart(), "ring-secret") == "new"
+
+
+@pytest.mark.full
+def test_the_last_release_connects_but_cannot_rotate(make_ring, tmp_path):
+    ring = make_ring(3, "--ring-secret-file", tmp_path / "secret")
+    (tmp_path / "secret").write_text("old")
+    new = ring[0].server
+    for node in ring:
+        node.server = old_server(LEVEL7)
+    admins = start_with_admin(ring)
+    assert ring[0].ctl("safe-to-stop", "--wait").returncode == 0
+    ring[0].server = new
+    ring[0].restart()
+    ring.wait_healthy()
+    wait_for(lambda: admins[0].api("overview")["health"]["verdict"] ==
+             "HEALTHY")
+    (tmp_path / "secret").write_text("new")
+    for node in ring:
+        reload(node)
+    assert "has not loaded" in ring[0].ctl("safe-to-stop").stdout

@@ -54,7 +54,7 @@ find_one(const struct ring *ring, const struct pairs *pairs, enum setting id,
         buf_must_add(value, text.data, text.size);
     } else if (agreed_has_setting(id) &&
                ring_config_find(pairs, settings_name(id)) != NULL) {
-        /* A value that a reload has just set is published in the next tick. */
+        /* A value of CONFIG SET is published in the next tick. */
         settings_show(ring->node->shared.settings, id, value);
     } else {
         return OVERRIDE_NONE;
@@ -95,6 +95,13 @@ overrides_forget(struct node *node, enum setting id)
     lock_take(&node->ring->lock);
     node->ring->applied[id].hash = 0;
     lock_drop(&node->ring->lock);
+}
+
+void
+overrides_publish(struct node *node)
+{
+    if (node->ring != NULL && !atomic_load(&node->shared.is_loading))
+        upkeep_take_settings(&node->workers[0]);
 }
 
 struct quoted {

@@ -233,6 +233,11 @@ ring_new(struct node *node, const struct node_config *config)
     atomic_store(&node->shared.is_loading, true);
     ring->is_stale = true;
     ring_members_start(ring, config);
+    /* Otherwise a return to the saved ring would count as joining another. */
+    if (!ring->is_first_run) {
+        members_hash_seed(ring->members, ring->hash_seed);
+        store_rekey(node->shared.store, ring->hash_seed);
+    }
     if (members_count(ring->members) > 1)
         ring->readiness.reconnect_until_ms =
             from->now_ms + READINESS_RECONNECT_MS;

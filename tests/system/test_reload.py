@@ -201,3 +201,17 @@ def test_safe_to_stop_reads_the_files(make_ring, tmp_path):
 def test_standard_input_is_no_obstacle_to_a_restart(start_node):
     node = start_node("--include", "/dev/stdin")
     assert pairs(node.call("KULA.SAFETOSTOP", "FILES"))["safe"]
+
+
+def test_a_restart_without_a_log_applies_an_edited_user(make_ring, tmp_path):
+    """One of the nodes is not the founder. Its return is not a join."""
+    ring = make_ring(2)
+    for node in ring:
+        path = use_file(node, tmp_path, "user app on >first\n")
+    ring.start()
+    for index, node in enumerate(ring):
+        path.write_text(f"user app on >password{index}\n")
+        node.restart()
+        ring.wait_healthy()
+        wait_for(lambda: ring[1 - index].call(
+            "AUTH", "app", f"password{index}"))

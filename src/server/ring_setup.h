@@ -11,15 +11,18 @@
 #define SERVER_RING_SETUP_H
 
 #include "base/lock.h"
+#include "bus/secrets.h"
 #include "config/settings.h"
 #include "node/node.h"
 #include "os/loop.h"
 #include "server/identity.h"
+#include "server/reload.h"
 
 enum { RING_SETUP_MEMBERS_MAX = 64 << 20 }; /* bytes of kula.members */
 
 struct ring_setup {
     struct node_ring ring;
+    struct secrets secrets;
     bool has_bus; /* false: no port for it; this node stays alone */
     struct buf saved, stopped, catalog;
     int dir_fd;        /* of the data directory at the start */
@@ -51,7 +54,9 @@ bool ring_setup_save(struct ring_setup *setup, enum node_file file,
  * workers (1 for 2), in quarters, from 0.25 to 16. */
 double ring_setup_weight(uint64_t memory_bytes, uint32_t worker_count);
 
-/* Call mistakes_start() with what the listeners and certificates tell. */
-struct mistakes *ring_setup_watch(struct node *node, struct loops *loops);
+/* Call mistakes_start() with what the listeners, certificates and files tell.
+ */
+struct mistakes *ring_setup_watch(struct node *node, struct loops *loops,
+                                  struct reload *reload);
 
 #endif

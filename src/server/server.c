@@ -928,7 +928,8 @@ start_and_serve(struct server *server)
     if (err == ERR_OK) {
         make_node(server);
         if (node_has_ring(server->node)) server->saver.node = server->node;
-        server->mistakes = ring_setup_watch(server->node, server->loops);
+        server->mistakes =
+            ring_setup_watch(server->node, server->loops, &server->reload);
         err = http_start(&server->http, server->node, server->loops);
         if (err == ERR_OK) err = start_pause_meter(server);
         if (err == ERR_OK) err = begin_log(server);
@@ -987,7 +988,7 @@ server_run(struct settings *settings, const struct options *options)
     prepare_defaults(settings);
     server.worker_count = (uint32_t)min_u64(
         (uint64_t)settings_int(settings, SETTING_IO_THREADS), LOOP_WORKERS_MAX);
-    reload_init(&server.reload, options, settings);
+    reload_init(&server.reload, options, &server.ring.ring.link, settings);
     code = enter_and_serve(&server);
     start_errors_end(code != SERVER_OK);
     reload_deinit(&server.reload);

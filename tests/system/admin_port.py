@@ -17,14 +17,16 @@ def basic(user, password):
 class AdminPort:
     """Give a node that has not started an admin port.
 
-    With the SSLContext `tls`, it uses HTTPS.
+    With the SSLContext `tls`, it uses HTTPS. `port` is one that it has already.
     """
 
-    def __init__(self, node, tls=None):
+    def __init__(self, node, tls=None, port=None):
         self.node = node
         self.tls = tls
-        self.port = free_port()
+        self.port = port or free_port()
         self.address = f"127.0.0.1:{self.port}"
+        if port:
+            return
         node.options += ["--admin-port", self.port]
         if tls:
             node.options += ["--admin-tls", "yes"]

@@ -69,12 +69,15 @@ class Node:
         self.clients = []
         self.client_options, self.ctl_options = {}, []
 
+    def command_line(self):
+        return [self.server, "--port", self.port, "--dir", self.dir,
+                "--bind", self.host, "--io-threads", 2,
+                "--enable-debug-command", "yes", *self.options]
+
     def start(self, wait=True, **popen_options):
         """Start the process and, if `wait`, wait until it answers PING."""
         assert not self.is_running()
-        command = [self.server, "--port", self.port, "--dir", self.dir,
-                   "--bind", self.host, "--io-threads", 2,
-                   "--enable-debug-command", "yes", *self.options]
+        command = self.command_line()
         with self.log_path.open("ab") as log:
             self.process = subprocess.Popen(
                 list(map(str, command)), stdin=subprocess.DEVNULL, stdout=log,

@@ -5,6 +5,7 @@ ends with the script, however that ends. Standard library only.
 """
 
 import argparse
+import contextlib
 import ctypes
 import itertools
 import json
@@ -20,6 +21,8 @@ import tempfile
 import threading
 import time
 from pathlib import Path
+
+import guide_ring
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
@@ -110,6 +113,7 @@ class Server:
     """A running server; use it in a `with` statement."""
 
     protocol = "resp"
+    cli_options = ()  # for kula-ctl and redis-cli
 
     def __init__(self, name, command, port, folder, cores=(0,)):
         self.name, self.port, self.folder = name, port, folder
@@ -189,13 +193,16 @@ class Server:
                 return history[-1]
             time.sleep(0.2)
 
+    def connect(self) -> socket.socket:
+        return socket.create_connection(("127.0.0.1", self.port), 30)
+
     def call(self, *words):
         """One command, one reply."""
         request = b"*%d\r\n" % len(words)
         for word in words:
-            word = str(word).encode()
+            word = word if isinstance(word, bytes) else str(word).encode()
             request += b"$%d\r\n%s\r\n" % (len(word), word)
-        with socket.create_connection(("127.0.0.1", self.port), 30) as link:
+        with self.connect() as link:
             link.sendall(request)
             return self.read_reply(link.makefile("rb"), words)
 
@@ -217,6 +224,27 @@ class Server:
 
     def key_count(self):
         return self.call("DBSIZE")
+
+
+class ProductionNode(Server):
+    """call() logs in as the administrator. `ports` are by directive."""
+
+    def __init__(self, files: guide_ring.Files, program: str, port: int,
+                 own: guide_ring.Directives, cores: tuple[int, ...]) -> None:
+        self.files, self.cli_options = files, files.cli_options()
+        self.ports = files.ports(port, free_port)
+        folder = tempfile.mkdtemp(dir=files.folder)
+        config = Path(folder, "kula.conf")
+        files.write(config, program, {**self.ports, "dir": f'"{folder}"',
+                                      "bus-port": port + BUS_ABOVE, **own})
+        super().__init__("kula", [program, config], port, folder, cores)
+
+    def connect(self) -> socket.socket:
+        link = self.files.tls.wrap_socket(super().connect(),
+                                          server_hostname="127.0.0.1")
+        link.sendall(f"AUTH {self.files.passwords['admin']}\r\n".encode())
+        self.read_reply(link.makefile("rb"), ["AUTH"])
+        return link
 
 
 class Memcached(Server):
@@ -329,9 +357,31 @@ def start_ring(stack, read, write, address_of=None, count=3, options=(),
     return nodes
 
 
+def start_production_ring(
+        stack: contextlib.ExitStack, count: int = 3,
+        directives: guide_ring.Directives | None = None,
+        cores: tuple[int, ...] = (0,),
+        program: str | None = None) -> list[ProductionNode]:
+    """The guide's ring in three zones, healthy, which ends with the stack."""
+    program = program or find_binary("KULA_SERVER", "src/kula-server")
+    files = guide_ring.Files(Path(stack.enter_context(
+        tempfile.TemporaryDirectory(prefix="kula-bench-"))))
+    ports, nodes = free_pairs(count), []
+    seeds = " ".join(f"127.0.0.1:{port + BUS_ABOVE}" for port in ports)
+    for number, port in enumerate(ports):
+        nodes.append(ProductionNode(
+            files, program, port, {"ring-seeds": seeds, "maxmemory": "2gb",
+                                   "rack": f"zone{number % 3}",
+                                   **(directives or {})}, cores))
+        stack.callback(nodes[-1].__exit__)
+    wait_for_ring(nodes)
+    return nodes
+
+
 def wait_for_ring(nodes: list[Server]) -> None:
     done = subprocess.run(
         [find_binary("KULA_CTL", "src/kula-ctl"), "-p", str(nodes[0].port),
+         *nodes[0].cli_options,
          "status", "--nodes", str(len(nodes)), "--wait=120"],
         capture_output=True, text=True, check=False)
     if done.returncode != 0:

@@ -25,6 +25,7 @@ EXTRA_DIST += \
 	utils/bench/full-ring \
 	utils/bench/growth \
 	utils/bench/growth.table \
+	utils/bench/guide_ring.py \
 	utils/bench/hitratio \
 	utils/bench/instructions \
 	utils/bench/documents \
@@ -58,6 +59,7 @@ EXTRA_DIST += \
 	utils/bench/tls-storm \
 	utils/bench/publish \
 	utils/bench/types \
+	utils/bench/values.py \
 	utils/bench/virtual/machine.c utils/bench/virtual/machine.h \
 	utils/bench/virtual/network.c utils/bench/virtual/network.h \
 	utils/bench/virtual/process.c utils/bench/virtual/process.h \

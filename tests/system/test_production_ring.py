@@ -1,0 +1,84 @@
+"""The ring that trials and benchmarks share is the one of install.md."""
+
+import json
+import os
+import zlib
+
+import pytest
+import redis
+
+from guide_ring import GUIDE, Files
+from harness import CTL, SERVER, TOP, free_port, run
+from production_ring import production_ring
+from values import read_command, value_of, write_commands
+
+
+def files_with(folder, line):
+    """Return the Files of a guide that has one more directive."""
+    guide = folder / "install.md"
+    guide.write_text(GUIDE.read_text().replace("\nring-name ",
+                                               f"\n{line}\nring-name "))
+    return Files(folder, tls=False, guide=guide)
+
+
+def test_every_node_serves_applications(tmp_path):
+    expected = {"appendonly": "yes", "io-threads": "4", "tls-cluster": "yes",
+                "port": "0", "bus-bind": "127.0.0.1", "maxclients": "500"}
+    with production_ring(tmp_path, 3, {"maxclients": 500}) as ring:
+        apps = [node.app(decode_responses=False) for node in ring.start()]
+        for number in range(30):
+            key, value = f"key{number}", value_of(number)
+            for command in write_commands(key, value, 3600):
+                apps[number % 3].execute_command(*command)
+            assert apps[number % 2].execute_command(
+                *read_command(key, value)) == value
+        for node, app in zip(ring, apps):
+            assert not node.omitted
+            assert node.client().config_get(*expected) == expected
+            assert node.admin.status("/readyz") == 200
+            with pytest.raises(redis.exceptions.NoPermissionError):
+                app.flushall()
+
+
+def test_only_unknown_directives_are_omitted(tmp_path):
+    files = files_with(tmp_path, "of-next-release yes\nmaxclients many")
+    file = tmp_path / "kula.conf"
+    assert files.write(file, SERVER, files.ports(free_port(), free_port)) == \
+        ["of-next-release yes\n"]
+    assert file.read_text().startswith("maxclients many\nring-name ")
+
+
+@pytest.mark.parametrize("line", [
+    "node-name $(hostname)", "announce-address 127.0.0.9", "dir /var/lib/kula"])
+def test_a_directive_about_the_guides_hosts_is_refused(tmp_path, line):
+    with pytest.raises(ValueError, match=line.split()[0]):
+        files_with(tmp_path, line)
+
+
+def test_most_values_compress():
+    values = [*map(value_of, range(200))]
+    assert values == [*map(value_of, range(200))]
+    assert json.loads(values[0])["results"]
+    ratios = [len(zlib.compress(value, 1)) / len(value)
+              for value in values if isinstance(value, bytes)]
+    assert len(ratios) == 160
+    assert sum(ratio >= 1 for ratio in ratios) == 20
+    assert sum(ratio < 0.5 for ratio in ratios) > 120
+
+
+@pytest.mark.full
+def test_benchmarks_can_start_it():
+    first = free_port(30)
+    done = run("python3", "-Bc", """if True:
+        import bench, contextlib, values
+        with contextlib.ExitStack() as stack:
+            nodes = bench.start_production_ring(stack, 3, {"io-threads": 2})
+            nodes[0].call(*values.write_commands("a", b"\\xff\\0", 600)[0])
+            print(nodes[1].call("STRLEN", "a"),
+                  *(nodes[2].call("CONFIG", "GET", name)[1]
+                    for name in ("tls-cluster", "io-threads")))""",
+               cwd=TOP / "utils/bench",
+               env={**os.environ, "KULA_SERVER": str(SERVER),
+                    "KULA_CTL": str(CTL),
+                    "KULA_TEST_PORTS": f"{first}-{first + 29}"})
+    assert done.stdout == "2 yes 2\n", done.stderr

@@ -63,6 +63,12 @@ call_stats_units(const struct cmd_env *env, uint64_t ticks)
         UINT32_MAX);
 }
 
+static inline uint64_t
+call_stats_ticks(uint32_t units)
+{
+    return (uint64_t)(units * ticks_per_us / CALL_STATS_UNITS_PER_US);
+}
+
 /* Count a command that has just run. It began at env->ticks. */
 static inline void
 call_stats_note(struct cmd_call *call)

@@ -86,6 +86,9 @@ struct client_moves {
     int64_t told_ms;
 };
 
+/* KULA.VIEW. A client with VIEW_PART stands for one that asks all nodes. */
+enum client_view { VIEW_DEFAULT, VIEW_NODE, VIEW_RING, VIEW_PART };
+
 struct client_queue;
 struct multi_state;
 struct sentinel_client;
@@ -129,6 +132,8 @@ struct client {
     struct client_redirects redirects;
     struct client_moves moves;
     struct sentinel_client *sentinel; /* sentinel/sentinel.h; or NULL */
+    uint64_t attempt_ticks;           /* spent on its blocking command */
+    uint8_t view;                     /* enum client_view */
 };
 
 void client_init(struct client *client, uint64_t id, int64_t now_ms);

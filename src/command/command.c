@@ -253,6 +253,8 @@ cmd_execute(struct cmd_call *call, bool has_key)
         call->spent_ticks = call_stats_lap(call->env);
     } else if (LIKELY(!(call->spec->flags & CMD_INTERNAL))) {
         call_stats_note(call);
+    } else if (call->spec->flags & CMD_ATTEMPT) {
+        call->client->attempt_ticks += call_stats_lap(call->env);
     }
     return CMD_DONE;
 }

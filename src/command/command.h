@@ -106,6 +106,7 @@ enum cmd_start {
 };
 
 struct asker;
+struct census_slots;
 struct cmd_call;
 struct cmd_env;
 struct role;
@@ -154,6 +155,9 @@ struct cmd_spec {
         batch_level;    /* from which cmd_batch.h takes it, or 0; set by init */
     bool is_repeatable; /* equal calls may share a reply; set by init */
     uint8_t rank;       /* enum rank (command/rank.h); set by init */
+    enum cmd_view view;
+    /* With a view: the row's handler, which view_run() replaces; set by init */
+    void (*run_here)(struct cmd_call *call);
 };
 
 enum cmd_key_shape { CMD_KEYS_NONE, CMD_KEYS_ONE, CMD_KEYS_MANY };
@@ -176,6 +180,7 @@ struct client_query {
     /* With is_kill: end a blocking command instead of the connection. */
     enum { UNBLOCK_NONE, UNBLOCK_TIMEOUT, UNBLOCK_ERROR } unblock;
     bool skip_me;
+    bool counts_writers; /* instead: paused clients with a write under way */
 };
 
 /* What cmd_host.ring tells. */
@@ -262,6 +267,9 @@ struct cmd_host {
     /* For a client of role-port: see server/role.h. */
     void (*role)(const struct cmd_call *call, struct role *role);
     uint16_t (*node_number)(const struct cmd_call *call);
+    /* Run a command in the ring's view: server/view.h. */
+    void (*relay)(struct cmd_call *call);
+    void (*own_slots)(const struct cmd_env *env, struct census_slots *slots);
     /* Query the other nodes. The client's reply waits for the query to end,
      * except inside EXEC. */
     void (*ask_peers)(struct cmd_call *call, const struct peer_query *query);
@@ -422,10 +430,10 @@ struct cmd_shared {
     _Atomic uint64_t reserved_bytes; /* see effects_reserve() */
     _Atomic uint64_t lent_bytes;     /* those of them that are loans */
     _Atomic uint32_t feature_level;  /* of the ring; 0: there is no ring */
-    _Atomic uint32_t monitor_count;
-    _Atomic uint32_t move_era;      /* odd while keys may change their slots */
-    struct lock parser_lock;        /* see effects_begin_parse() */
-    _Atomic int64_t pause_until_ms; /* monotonic; 0: not paused */
+    _Atomic uint32_t monitor_count;  /* clients here, and nodes that have any */
+    _Atomic uint32_t move_era;       /* odd while keys may change their slots */
+    struct lock parser_lock;         /* see effects_begin_parse() */
+    _Atomic int64_t pause_until_ms;  /* monotonic; 0: not paused */
     _Atomic bool pause_only_writes;
     _Atomic bool awaits_division; /* writes wait: topology/crowding.h */
     _Atomic bool is_loading;      /* not yet one of its ring: LOADING */

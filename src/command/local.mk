@@ -175,6 +175,8 @@ src_libkula_a_SOURCES += \
 	src/command/server/introspect.c \
 	src/command/server/introspect_docs.c \
 	src/command/server/introspect_table.c \
+	src/command/server/key_census.c \
+	src/command/server/key_census.h \
 	src/command/server/kula.c \
 	src/command/server/kula_control.c \
 	src/command/server/kula_quorum.c \
@@ -205,6 +207,10 @@ src_libkula_a_SOURCES += \
 	src/command/server/syntax.h \
 	src/command/server/usage.c \
 	src/command/server/usage.h \
+	src/command/server/view.c \
+	src/command/server/view.h \
+	src/command/server/view_merge.c \
+	src/command/server/view_merge.h \
 	src/command/txn/branch.c \
 	src/command/txn/branch_format.c \
 	src/command/txn/branch_format.h \

@@ -77,4 +77,17 @@ enum cmd_merge {
     CMD_MERGE_ANY,    /* any reply that is not null; not for CMD_ROUTE_SPLIT */
 };
 
+/* How a server command covers the ring; see server/view.h. */
+enum cmd_view {
+    CMD_VIEW_NONE, /* the default: it concerns one node */
+    CMD_VIEW_SUM,  /* add integers */
+    CMD_VIEW_LOG,  /* the newest entries of all nodes; a RESET is a change */
+    CMD_VIEW_HOT_KEYS, /* add totals and rankings */
+    CMD_VIEW_CLIENTS,  /* join lines, or add counts */
+    CMD_VIEW_MONITOR,
+    CMD_VIEW_CHANGE,   /* from here on: every live node must succeed */
+    CMD_VIEW_PAUSE,    /* also wait for the writes under way */
+    CMD_VIEW_SETTINGS, /* node/view/config_plan.h */
+};
+
 #endif

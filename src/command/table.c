@@ -15,6 +15,7 @@
 #include "command/cmd_batch.h"
 #include "command/families.h"
 #include "command/rank.h"
+#include "command/server/view.h"
 
 enum { NAMES_BITS = 11, NAMES_SIZE = 1 << NAMES_BITS };
 
@@ -242,6 +243,8 @@ cmd_table_init(void)
             copy->is_repeatable = cmd_batch_is_repeatable(copy);
             copy->rank = (uint8_t)rank_of_row(copy);
             copy->parent = NULL;
+            copy->run_here = row->run;
+            if (row->view != CMD_VIEW_NONE) copy->run = view_run;
             if ((row->flags & (CMD_NESTS | CMD_READONLY)) == CMD_NESTS)
                 copy->flags |= CMD_WRITE;
         }

@@ -42,6 +42,7 @@
     X(RING_ROLE, "member", "spare")                                            \
     X(PLANNED_MOVES, "auto", "yes", "no")                                      \
     X(AUTOSCALE, "no", "yes", "dry-run")                                       \
+    X(SERVER_VIEW, "node", "ring")                                             \
     X(DISCONNECT, "none", "blocking", "all")                                   \
     X(ORDER, "loose", "strict", "none")
 
@@ -105,6 +106,9 @@ enum conditional_choice {
 
 /* exec-spanning: MULTI and its like over the slots of several nodes */
 enum spanning_choice { SPANNING_RUN, SPANNING_REFUSE };
+
+/* server-view: what MONITOR, CLIENT LIST and their like cover */
+enum server_view_choice { SERVER_VIEW_NODE, SERVER_VIEW_RING };
 
 /* pipeline-order: of one client's commands on different keys */
 enum order_choice { ORDER_LOOSE, ORDER_STRICT, ORDER_NONE };

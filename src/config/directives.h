@@ -174,6 +174,7 @@ X(PROPAGATION_ERROR_BEHAVIOR, "propagation-error-behavior", ENUM, KEPT, 0, "igno
 X(ADMIN_PORT, "admin-port", INT, WORKS, F_FIXED, "0", 0, 65535, NONE, NONE) \
 X(ADMIN_BIND, "admin-bind", WORDS, WORKS, F_FIXED, "127.0.0.1", 0, 16, NONE, NONE) \
 X(ADMIN_TLS, "admin-tls", BOOL, WORKS, F_FIXED, "no", 0, 1, NONE, NONE) \
+X(SERVER_VIEW, "server-view", ENUM, WORKS, 0, "node", 0, 0, SERVER_VIEW, NONE) \
 X(SLOWLOG_LOG_SLOWER_THAN, "slowlog-log-slower-than", INT, WORKS, 0, "10000", -1, LONG_TOP, NONE, NONE) \
 X(SLOWLOG_MAX_LEN, "slowlog-max-len", INT, WORKS, 0, "128", 0, LONG_TOP, NONE, NONE) \
 X(LATENCY_MONITOR_THRESHOLD, "latency-monitor-threshold", INT, WORKS, 0, "0", 0, LONG_TOP, NONE, NONE) \

@@ -189,6 +189,19 @@ router_expect(void *self, uint32_t slot)
     return read_leases_may_cover(coord->ordered.sets, slot);
 }
 
+bool
+coord_is_writing(const struct client *client)
+{
+    const struct queue_item *item =
+        client->ops != NULL ? client->ops->open : NULL;
+
+    for (; item != NULL; item = item->next) {
+        if (item->state != QUEUE_ANSWERED && (item->spec->flags & CMD_WRITE))
+            return true;
+    }
+    return false;
+}
+
 void
 coord_show_script_line(struct coord *coord, const struct cmd_call *call,
                        struct bytes line)

@@ -48,6 +48,8 @@ struct coord *coord_new(const struct coord_config *config);
 /* Call it after all sessions are closed and all links are lost. */
 void coord_free(struct coord *coord);
 
+/* Return true if the client has a write that is not yet answered. */
+bool coord_is_writing(const struct client *client);
 /* Pass MONITOR's line for a script's command to the node of its client. */
 void coord_show_script_line(struct coord *coord, const struct cmd_call *call,
                             struct bytes line);

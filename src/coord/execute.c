@@ -20,12 +20,22 @@ execute_check_reply(const struct cmd_call *call, size_t start)
     reply_error(reply, reply_limit_error(call->spec->flags & CMD_WRITE));
 }
 
+/* The coordinator serves some calls itself, such as a node's share of KEYS or
+ * of a flush. cmd_execute() has not timed those. */
+static inline uint32_t
+spent_on(const struct cmd_call *call)
+{
+    if (LIKELY(call->spent_ticks > 0 || call->is_counted))
+        return op_stats_spent(call);
+    return call_stats_units(call->env, call_stats_lap(call->env));
+}
+
 void
 execute_take_reply(struct op *op, const struct cmd_call *call, size_t start)
 {
     execute_check_reply(call, start);
     op_set_reply(op, buf_rest(&call->reply->out, start));
-    op->spent += op_stats_spent(call);
+    op->spent += spent_on(call);
     if (call->is_counted) op->is_uncounted = false;
     if (UNLIKELY(op->reply.used >= call->env->limits.large_bytes) &&
         call->is_counted && op->asker.client != NULL)
@@ -54,7 +64,7 @@ execute_finish(struct coord *coord, struct routing *routing,
         stat_add(&coord->stats.ops_local);
     } else {
         replies_send(coord, asker->link, asker->request_id, REPLY_DONE,
-                     buf_rest(&call->reply->out, start), op_stats_spent(call));
+                     buf_rest(&call->reply->out, start), spent_on(call));
         call->reply->out.used = start;
     }
     return outcome_none();

@@ -34,12 +34,6 @@ count_queued(const struct cmd_call *packed, uint64_t ticks)
     }
 }
 
-static uint64_t
-ticks_of(uint32_t spent)
-{
-    return (uint64_t)(spent * ticks_per_us / CALL_STATS_UNITS_PER_US);
-}
-
 void
 op_stats_begin(struct coord *coord, struct op_tally *tally)
 {
@@ -62,7 +56,7 @@ count_plain(struct op_tally *tally, const struct cmd_spec *spec,
                  reply.size == 0 || reply.data[0] == '-' ||
                  spent / CALL_STATS_UNITS_PER_US + 1 >= limits->slow_us))
         return false;
-    call_stats_add(&tally->call, ticks_of(spent));
+    call_stats_add(&tally->call, call_stats_ticks(spent));
     return true;
 }
 
@@ -84,7 +78,7 @@ count_in_full(const struct op_tally *tally, struct client *client,
         args[0].size != strlen(call.spec->name))
         args[0] = bytes_str(call.spec->name); /* see queue_item.sent_as */
     if (call.spec->run != packed_run) {
-        call_stats_add(&call, ticks_of(spent));
+        call_stats_add(&call, call_stats_ticks(spent));
         if (text.size >= call.env->limits.large_bytes)
             call_stats_note_large(&call, 0, text.size);
     } else if (reply.errors > 0) {
@@ -93,7 +87,7 @@ count_in_full(const struct op_tally *tally, struct client *client,
     } else if (text.size > 1 && text.data[0] == '*' && text.data[1] != '-') {
         if (memchr(text.data, '-', text.size) != NULL)
             packed_count_errors(&call, text, is_mixed);
-        count_queued(&call, ticks_of(spent));
+        count_queued(&call, call_stats_ticks(spent));
     }
     mem_free(args);
 }
@@ -109,8 +103,11 @@ op_stats_count(struct coord *coord, const struct op *op)
 {
     struct op_tally tally;
 
-    if (op->spec->flags & CMD_ATTEMPT)
-        return; /* node/blocked/blocked.c counts it */
+    if (op->spec->flags & CMD_ATTEMPT) { /* node/blocked/blocked.c counts it */
+        if (op->asker.client != NULL)
+            op->asker.client->attempt_ticks += call_stats_ticks(op->spent);
+        return;
+    }
     op_stats_begin(coord, &tally);
     if (!count_plain(&tally, spec_to_count(op->asker.item, op->spec),
                      buf_bytes(&op->reply), op->spent))

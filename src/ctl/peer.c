@@ -69,8 +69,8 @@ lose_connection(struct peer *peer, const char *where)
     peer_close(peer);
 }
 
-redisReply *
-peer_call(struct peer *peer, int count, const char **words)
+static redisReply *
+call(struct peer *peer, int count, const char **words)
 {
     redisContext *context = peer->context;
     redisReply *reply;
@@ -95,6 +95,48 @@ peer_call(struct peer *peer, int count, const char **words)
     }
     freeReplyObject(reply);
     return NULL;
+}
+
+/* Of the commands that kula-ctl sends. It asks each node itself. */
+static bool
+depends_on_view(int count, const char **words)
+{
+    static const char *const commands[][2] = {
+        {"CLIENT", "LIST"}, {"CLIENT", "PAUSE"},  {"CLIENT", "UNPAUSE"},
+        {"CONFIG", "SET"},  {"INFO", "keyspace"}, {"SLOWLOG", "GET"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(commands) && count > 1; i++) {
+        if (strcmp(words[0], commands[i][0]) == 0 &&
+            strcmp(words[1], commands[i][1]) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A server that lacks KULA.VIEW has the node's view anyway. */
+static bool
+choose_node_view(struct peer *peer)
+{
+    redisReply *reply = call(peer, 2, (const char *[]){"KULA.VIEW", "NODE"});
+
+    if (reply == NULL && strstr(peer->error, "ERR unknown command") == NULL &&
+        strstr(peer->error, "feature level") == NULL)
+        return false;
+    freeReplyObject(reply);
+    peer->has_view = true;
+    peer->code = CTL_OK;
+    peer->error[0] = '\0';
+    return true;
+}
+
+redisReply *
+peer_call(struct peer *peer, int count, const char **words)
+{
+    if (!peer->has_view && depends_on_view(count, words) &&
+        !choose_node_view(peer))
+        return NULL;
+    return call(peer, count, words);
 }
 
 /* These errors say nothing about the credentials. */
@@ -165,6 +207,7 @@ take(struct peer *peer, const struct ctl *ctl, redisContext *context,
     if (context == NULL)
         return fails(peer, CTL_NO_CONNECTION, where, "no memory");
     peer->context = context;
+    peer->has_view = ctl->is_source;
     if (context->err != 0) {
         char why[256];
 

@@ -18,6 +18,7 @@ struct peer {
     struct tunnel *tunnel; /* owned; NULL without TLS */
     const char *tls_hint;  /* for a plain connection, until its first reply */
     char ends[PEER_ENDS_BYTES]; /* as in CLIENT INFO; "" if not TCP */
+    bool has_view;              /* KULA.VIEW NODE need not be sent */
     int code;                   /* of the last failure; CTL_OK: none */
     char error[CTL_ERROR_MAX];
 };

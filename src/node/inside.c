@@ -46,6 +46,7 @@ clients_job_deinit(struct clients_job *job)
     mem_free(job->ids);
     mem_free(job->texts);
     buf_deinit(&job->lines);
+    buf_deinit(&job->letter);
 }
 
 struct message **

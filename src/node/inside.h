@@ -49,10 +49,12 @@ struct clients_job {
     uint64_t *ids;      /* owned */
     char *texts;        /* owned: the tests */
     uint64_t client_id; /* who asked */
-    uint64_t killed;
-    bool kills_asker; /* who is closed once the answer is there */
-    bool is_too_much; /* the list passes the output limit; its asker, too */
+    uint64_t count;     /* of the clients that were not listed, but acted on */
+    bool is_too_much;   /* the list passes the output limit; its asker, too */
     struct buf lines;
+    /* For a relayed command: the start of the answer, and its address. */
+    struct buf letter;
+    struct mail_address to;
 };
 
 struct message {
@@ -62,6 +64,7 @@ struct message {
     uint32_t to;
     struct clients_job clients; /* MESSAGE_CLIENTS */
     struct buf line;            /* MESSAGE_MONITOR, MESSAGE_MAIL */
+    bool is_relayed;            /* MESSAGE_MONITOR: from another node */
     enum setting setting;       /* MESSAGE_CONFIG */
 
     struct observation *observation; /* MESSAGE_OBSERVE; borrowed */
@@ -158,6 +161,15 @@ struct upkeep_log {
     uint64_t was_live;      /* at the last tick */
 };
 
+/* The nodes that get this one's MONITOR lines. */
+struct watchers {
+    struct lock lock; /* for changes; taken last */
+    struct watcher {
+        _Atomic uint16_t node; /* 0: unused */
+        int64_t until_ms;
+    } list[64];
+};
+
 struct node {
     struct cmd_shared shared;
     struct node_effects effects;
@@ -176,6 +188,7 @@ struct node {
     uint64_t told_unreadable;   /* log.c: store_unreadable() */
     int64_t tell_unreadable_ms; /* not again before */
     struct pinned pinned;
+    struct watchers watchers;
     struct vitals *vitals;         /* owned */
     struct mistakes *mistakes;     /* the server's; may be NULL */
     struct shard_view *shard_view; /* owned; NULL: no cluster-client-port */
@@ -200,11 +213,34 @@ void ring_rouse_waiters(struct worker *worker);
 /* clients.c */
 void clients_ask(struct cmd_call *call, const struct client_query *query);
 void clients_deliver(struct worker *worker, struct message *message);
+/* As clients_ask(), but append the answer to `letter` and mail it. */
+void clients_ask_for(struct cmd_call *call, const struct client_query *query,
+                     struct mail_address to, struct bytes letter);
+void clients_copy_query(struct clients_job *job,
+                        const struct client_query *query);
+/* Reply with the sum of several such answers. */
+void clients_merge(const struct worker *worker, struct clients_job *job,
+                   const struct bytes *parts, uint32_t count,
+                   struct reply *reply);
+/* Return what this node adds to a new client's id, to make it unique. */
+uint64_t clients_id_prefix(struct worker *worker);
+/* Return false if the query's ids rule out that node. */
+bool clients_may_be_at(const struct client_query *query, uint16_t node);
+struct session *clients_find(const struct worker *worker, uint64_t id);
 
 /* monitor.c */
 void monitor_feed(struct cmd_call *call);
 void monitor_show(void *worker, struct bytes line); /* on all workers */
-void monitor_push(struct worker *worker, struct bytes line);
+void monitor_push(struct worker *worker, struct bytes line, bool is_relayed);
+void monitor_start(struct cmd_call *call);
+/* RESET and the end of the connection end monitoring. */
+void monitor_drop(struct worker *worker, struct session *session);
+/* Return true if a monitor of this worker has the ring's view. */
+bool monitor_wants_ring(const struct worker *worker);
+/* Send lines to a node for some seconds. Return false if too many get them. */
+bool monitor_subscribe(struct worker *worker, uint16_t node);
+void monitor_receive(struct worker *worker, struct bytes line);
+void monitor_tick(struct worker *worker);
 
 /* disk_limit.c: each tick, worker 0; the log, and what lives in it */
 void disk_limit_tick(struct worker *worker, const struct log_stats *stats,

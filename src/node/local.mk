@@ -80,6 +80,8 @@ src_libkula_a_SOURCES += \
 	src/node/links/peers.c \
 	src/node/links/round_trips.c \
 	src/node/links/round_trips.h \
+	src/node/messages/letters.c \
+	src/node/messages/letters.h \
 	src/node/messages/mail.c \
 	src/node/messages/mail.h \
 	src/node/messages/messages.c \
@@ -89,6 +91,12 @@ src_libkula_a_SOURCES += \
 	src/node/messages/pushes.h \
 	src/node/messages/queries.c \
 	src/node/messages/queries.h \
+	src/node/view/config_plan.c \
+	src/node/view/config_plan.h \
+	src/node/view/part.c \
+	src/node/view/part.h \
+	src/node/view/relay.c \
+	src/node/view/relay.h \
 	src/node/reports/datacenters.c \
 	src/node/reports/datacenters.h \
 	src/node/reports/findings.c \

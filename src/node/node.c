@@ -15,6 +15,7 @@
 #include "command/acl/login.h"
 #include "command/buffer_budget.h"
 #include "command/server/info.h"
+#include "command/server/key_census.h"
 #include "command/server/latency.h"
 #include "command/server/slowlog.h"
 #include "command/txn/multi.h"
@@ -34,6 +35,7 @@
 #include "node/shard_view.h"
 #include "node/storage/backup_relay.h"
 #include "node/storage/rdb_sync.h"
+#include "node/view/relay.h"
 #include "pubsub/hub.h"
 #include "pubsub/waiters.h"
 #include "script/scripts.h"
@@ -63,24 +65,6 @@ static const char protected_text[] =
     "'protected-mode no' into each node's kula.conf and reload it.";
 
 /* ---- what commands ask of the process ---- */
-
-static void
-host_monitor(struct cmd_call *call)
-{
-    struct worker *worker = inside_worker(call);
-
-    struct session *session = inside_session(call);
-    uint32_t count = atomic_load(&worker->monitor_count);
-
-    session->client.flags |= CLIENT_MONITOR;
-    atomic_fetch_add(&call->env->shared->monitor_count, 1);
-    if (session->is_monitor) return; /* a RESET before it in the same turn */
-    session->is_monitor = true;
-    worker->monitors = mem_must_array(worker->monitors, (size_t)count + 1,
-                                      sizeof(struct session *));
-    worker->monitors[count] = session;
-    atomic_store(&worker->monitor_count, count + 1);
-}
 
 static void
 host_sleep(struct cmd_call *call, int64_t until_ms)
@@ -196,9 +180,28 @@ host_node_number(const struct cmd_call *call)
     return mail_own_node(inside_worker(call));
 }
 
+static void
+host_own_slots(const struct cmd_env *env, struct census_slots *slots)
+{
+    const struct node *node = env->shared->host_self;
+    const struct ring *ring = node->ring;
+    const struct ring_map *map =
+        ring != NULL ? ring_view_map(ring->view) : NULL;
+    uint32_t end = store_slot_count(env->shared->store);
+
+    slots->owned_count =
+        map != NULL ? ring_map_owned(map, ring->view->self) : end;
+    for (uint32_t slot = 0; slot < end; slot++) {
+        if (map != NULL && ring_primary(ring, slot) != ring->view->self)
+            continue;
+        slots->led[slot / 64] |= UINT64_C(1) << slot % 64;
+        slots->led_count++;
+    }
+}
+
 static const struct cmd_host host = {
-    .clients = clients_ask,
-    .monitor = host_monitor,
+    .clients = relay_clients,
+    .monitor = monitor_start,
     .pause = host_pause,
     .sleep = host_sleep,
     .retire_rdb = host_retire_rdb,
@@ -228,6 +231,8 @@ static const struct cmd_host host = {
     .sentinel = failover_host_sentinel,
     .role = failover_host_role,
     .node_number = host_node_number,
+    .relay = relay_run,
+    .own_slots = host_own_slots,
     .ask_peers = queries_ask_peers,
     .await_peers = queries_await_peers,
     .tell_peers = queries_tell_peers,
@@ -244,7 +249,7 @@ worker_deliver(struct worker *worker, struct message *message)
         clients_deliver(worker, message); /* takes it */
         return;
     case MESSAGE_MONITOR:
-        monitor_push(worker, buf_bytes(&message->line));
+        monitor_push(worker, buf_bytes(&message->line), message->is_relayed);
         break;
     case MESSAGE_MAIL:
         blocked_read_mail(worker, buf_bytes(&message->line));
@@ -521,19 +526,6 @@ backlog_add(struct worker *worker, struct session *session)
     session->is_in_backlog = true;
 }
 
-/* RESET and the end of the connection end monitoring. */
-static void
-drop_monitor(struct worker *worker, struct session *session)
-{
-    uint32_t last = atomic_load(&worker->monitor_count) - 1, i = 0;
-
-    session->is_monitor = false;
-    while (worker->monitors[i] != session)
-        i++;
-    worker->monitors[i] = worker->monitors[last];
-    atomic_store(&worker->monitor_count, last);
-}
-
 void
 worker_close(struct worker *worker, struct session *session)
 {
@@ -545,7 +537,7 @@ worker_close(struct worker *worker, struct session *session)
     if (session->blocked != NULL) blocked_forget(session);
     messages_close(worker, session);
     sentinel_close(&session->client);
-    if (session->is_monitor) drop_monitor(worker, session);
+    if (session->is_monitor) monitor_drop(worker, session);
     if (session->client.flags & CLIENT_MONITOR)
         atomic_fetch_sub(&worker->env->shared->monitor_count, 1);
     if (session->sleep_until_ms != 0) worker->sleeper_count--;
@@ -646,7 +638,7 @@ worker_input(struct worker *worker, struct session *session, const char *data,
         worker->postponed_count++;
     if (UNLIKELY(session->is_monitor &&
                  !(session->client.flags & CLIENT_MONITOR))) {
-        drop_monitor(worker, session);
+        monitor_drop(worker, session);
     }
     if (UNLIKELY(session->wants_more)) backlog_add(worker, session);
 }
@@ -917,6 +909,7 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     blocked_tick(worker);
     scripts_tick(env);
     queries_tick(worker);
+    relay_tick(worker);
     messages_tick(worker);
     failover_host_tick(worker); /* sees a leave before the ring ends it */
     if (worker->bus != NULL) ring_tick(worker);
@@ -927,6 +920,7 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     if (atomic_load(&worker->sync_waits.has_any)) wait_sync_tick(worker);
     if (worker->index != 0) return;
     shard_view_tick(worker->node, env->now_ms);
+    monitor_tick(worker);
     vitals_tick(worker);
     mem_decay();
     /* A ring's buffers are not measured, so they may explain any growth. */

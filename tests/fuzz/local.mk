@@ -62,6 +62,22 @@ tests_fuzz_fuzz_reads_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_reads_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_view
+tests_fuzz_replay_view_SOURCES = \
+	tests/fuzz/fuzz_view.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_view_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_view_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/view
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_view
+tests_fuzz_fuzz_view_SOURCES = tests/fuzz/fuzz_view.c
+tests_fuzz_fuzz_view_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_view_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_view_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_glob
 tests_fuzz_replay_glob_SOURCES = \
 	tests/fuzz/fuzz_glob.c \

@@ -97,6 +97,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_tracking.c \
 	tests/sim/stories/ring_stories_types.c \
 	tests/sim/stories/ring_stories_versions.c \
+	tests/sim/stories/ring_stories_view.c \
 	tests/sim/stories/ring_stories_watch.c \
 	tests/sim/stories/ring_stories_whole.c \
 	tests/sim/stories/steady_load.c \

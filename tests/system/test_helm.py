@@ -216,6 +216,12 @@ def test_without_a_cluster_the_service_suits_older_ones(plane):
     assert "trafficDistribution: PreferClose" in rendered
 
 
+def test_the_server_view_is_set_only_on_request(plane):
+    assert "server-view" not in plane.run("helm", "template", CHART)
+    assert "    server-view ring\n" in plane.run(
+        "helm", "template", CHART, "--set", "serverView=ring")
+
+
 def test_the_users_affinity_is_kept(plane):
     field = "preferredDuringSchedulingIgnoredDuringExecution"
     own = {"nodeAffinity": {field: []}, "podAntiAffinity": {field: [

@@ -42,6 +42,7 @@ dist_reference_DATA = \
 	utils/docs/reference/release-notes.md \
 	utils/docs/reference/scripting.md \
 	utils/docs/reference/security.md \
+	utils/docs/reference/server-view.md \
 	utils/docs/reference/sizing.md \
 	utils/docs/reference/transactions.md
 

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "command/server/admin.h"
 #include "command/server/client_line.h"
+#include "command/server/view.h"
 
 enum {
     GROUP_ENTRIES = 10,
@@ -18,7 +19,7 @@ struct denial {
     struct denial *newer, *older;
     struct denial_facts facts; /* its bytes follow the structure */
     struct buf client;         /* the CLIENT LIST line of the last one */
-    uint64_t id, count;
+    uint64_t id, serial, count;
     int64_t created_ms, updated_ms;
 };
 
@@ -91,6 +92,7 @@ new_entry(struct denials *log, const struct denial_facts *facts,
     entry->facts.object.data = text;
     entry->facts.user.data = text + object.size;
     entry->id = log->next_id++;
+    entry->serial = view_next_serial(&log->last_serial, wall_ms);
     entry->created_ms = wall_ms;
     return entry;
 }
@@ -132,10 +134,15 @@ put_text(struct reply *reply, const char *name, struct bytes value)
 }
 
 static void
-put_entry(struct reply *reply, const struct denial *entry, int64_t wall_ms)
+put_entry(const struct cmd_call *call, const struct denial *entry)
 {
-    int64_t age_ms = wall_ms - entry->updated_ms;
+    struct reply *reply = call->reply;
+    int64_t age_ms = call->wall_ms - entry->updated_ms, id = (int64_t)entry->id;
 
+    if (view_is_part(call)) {
+        reply_int(reply, entry->updated_ms);
+        id = view_entry_id(call, entry->serial);
+    }
     reply_map(reply, 10);
     admin_pair_int(reply, "count", (int64_t)entry->count);
     put_text(reply, "reason", bytes_str(entry->facts.reason));
@@ -145,7 +152,7 @@ put_entry(struct reply *reply, const struct denial *entry, int64_t wall_ms)
     reply_bulk_str(reply, "age-seconds");
     reply_double(reply, age_ms > 0 ? (double)age_ms / 1000 : 0);
     put_text(reply, "client-info", buf_bytes(&entry->client));
-    admin_pair_int(reply, "entry-id", (int64_t)entry->id);
+    admin_pair_int(reply, "entry-id", id);
     admin_pair_int(reply, "timestamp-created", entry->created_ms);
     admin_pair_int(reply, "timestamp-last-updated", entry->updated_ms);
 }
@@ -155,11 +162,11 @@ denials_reply(struct cmd_call *call, uint64_t most)
 {
     struct denials *log = &call->env->shared->denials;
     const struct denial *entry;
+    uint64_t count;
 
     lock_take(&log->lock);
-    most = min_u64(most, log->count);
-    reply_array(call->reply, (int64_t)most);
-    for (entry = log->newest; most > 0; entry = entry->older, most--)
-        put_entry(call->reply, entry, call->wall_ms);
+    count = view_begin_log(call, most, log->count);
+    for (entry = log->newest; count > 0; entry = entry->older, count--)
+        put_entry(call, entry);
     lock_drop(&log->lock);
 }

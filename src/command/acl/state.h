@@ -42,7 +42,7 @@ struct users {
 struct denials {
     struct lock lock;
     struct denial *newest, *oldest;
-    uint64_t count, next_id;
+    uint64_t count, next_id, last_serial;
 };
 
 #endif

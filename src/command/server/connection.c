@@ -269,6 +269,7 @@ admin_reset(struct cmd_call *call)
     client->proto = 2;
     client->quorum = (struct quorum){0};
     client->moves.mode = MOVES_OFF;
+    client->view = VIEW_DEFAULT;
     call->reply->proto = 2;
     admin_set_text(&client->name, bytes_of(NULL, 0));
     reply_status(call->reply, "RESET");

@@ -6,6 +6,7 @@
 #include "command/data/arguments.h"
 #include "command/server/admin.h"
 #include "command/server/cluster.h"
+#include "command/server/view.h"
 
 enum { KEYS_DEFAULT = 10, KEYS_MAX = 64, DURATION_MAX_S = 1000000 };
 
@@ -274,7 +275,11 @@ run_get(struct cmd_call *call)
         size_t place;
 
         if (is_running) copy->end = usage_times(call->env);
-        reply_array(call->reply, 1);
+        reply_array(call->reply, 1 + view_is_part(call));
+        if (view_is_part(call)) {
+            reply_int(call->reply, copy->key_count);
+            copy->key_count = HOT_KEYS;
+        }
         place = reply_defer(call->reply);
         reply_set_map(call->reply, place,
                       reply_run(call->reply, copy, is_running));
@@ -296,16 +301,16 @@ const struct cmd_spec cmd_hotkeys_table[] = {
     {.name = "hotkeys|start", .group = "server",
      .args_min = 2, .args_max = CMD_ARGS_ANY,
      .flags = CMD_ADMIN | CMD_NOSCRIPT,
-     .run = run_start, .acl = "admin slow dangerous",
+     .run = run_start, .view = CMD_VIEW_CHANGE, .acl = "admin slow dangerous",
      .tips = "request_policy:special",
      .since = "8.6.0", .complexity = "O(1)",
-     .summary = "Starts measuring the commands of this node's clients.",
+     .summary = "Starts measuring the clients' commands.",
      .syntax = "METRICS count [CPU] [NET] [COUNT k] [DURATION seconds] "
                "[SAMPLE ratio] [SLOTS count slot [slot ...]]"},
     {.name = "hotkeys|stop", .group = "server",
      .args_min = 2, .args_max = 2,
      .flags = CMD_ADMIN | CMD_NOSCRIPT,
-     .run = run_stop, .acl = "admin slow dangerous",
+     .run = run_stop, .view = CMD_VIEW_CHANGE, .acl = "admin slow dangerous",
      .tips = "request_policy:special",
      .since = "8.6.0", .complexity = "O(1)",
      .summary = "Stops measuring, and keeps the results.",
@@ -313,7 +318,7 @@ const struct cmd_spec cmd_hotkeys_table[] = {
     {.name = "hotkeys|get", .group = "server",
      .args_min = 2, .args_max = 2,
      .flags = CMD_ADMIN | CMD_NOSCRIPT,
-     .run = run_get, .acl = "admin slow dangerous",
+     .run = run_get, .view = CMD_VIEW_HOT_KEYS, .acl = "admin slow dangerous",
      .tips = "nondeterministic_output,request_policy:special,"
              "response_policy:special",
      .since = "8.6.0", .complexity = "O(1)",
@@ -322,7 +327,7 @@ const struct cmd_spec cmd_hotkeys_table[] = {
     {.name = "hotkeys|reset", .group = "server",
      .args_min = 2, .args_max = 2,
      .flags = CMD_ADMIN | CMD_NOSCRIPT,
-     .run = run_reset, .acl = "admin slow dangerous",
+     .run = run_reset, .view = CMD_VIEW_CHANGE, .acl = "admin slow dangerous",
      .tips = "request_policy:special",
      .since = "8.6.0", .complexity = "O(1)",
      .summary = "Drops the results.",

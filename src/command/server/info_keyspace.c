@@ -1,9 +1,14 @@
 /*
- * The query's context is: bitmap | bytes text before the lines | text after
+ * The query's context is, in each view:
+ *
+ *     node   bitmap | bytes text before the lines | text after
+ *     ring   bytes text before | bytes text after | bytes answer ...
  */
 #include "command/server/info_keyspace.h"
 
 #include "bus/wire.h"
+#include "command/server/key_census.h"
+#include "command/server/view.h"
 
 #include <inttypes.h>
 
@@ -52,12 +57,52 @@ finish(struct cmd_env *env, struct bytes context, uint64_t sum,
     buf_deinit(&out);
 }
 
+static void
+finish_ring(struct cmd_env *env, struct bytes context, uint64_t sum,
+            struct reply *reply)
+{
+    struct wire_reader reader = wire_reader(context);
+    struct bytes before = wire_bytes(&reader), after = wire_bytes(&reader);
+    struct buf out = {0};
+
+    (void)sum;
+    wire_put_raw(&out, before);
+    key_census_print(wire_rest(&reader), store_slot_count(env->shared->store),
+                     &out);
+    wire_put_raw(&out, after);
+    reply_verbatim(reply, "txt", buf_bytes(&out));
+    buf_deinit(&out);
+}
+
+static void
+reply_ring(struct cmd_call *call, struct bytes text, size_t at)
+{
+    struct buf context = {0}, own = {0};
+
+    key_census_answer(call->env, &own);
+    wire_put_bytes(&context, bytes_of(text.data, at));
+    wire_put_bytes(&context, bytes_of(text.data + at, text.size - at));
+    wire_put_bytes(&context, buf_bytes(&own));
+    call->env->shared->host->ask_peers(
+        call, &(struct peer_query){.topic = TOPIC_KEY_CENSUS,
+                                   .timeout_ms = TIMEOUT_MS,
+                                   .merge = wire_put_bytes,
+                                   .finish = finish_ring,
+                                   .context = buf_bytes(&context)});
+    buf_deinit(&context);
+    buf_deinit(&own);
+}
+
 void
 info_keyspace_reply(struct cmd_call *call, struct bytes text, size_t at)
 {
     struct cmd_env *env = call->env;
     struct buf context = {0};
 
+    if (!call->is_in_exec && view_is_ring(env->shared, call->client)) {
+        reply_ring(call, text, at);
+        return;
+    }
     info_keyspace_answer(env->shared->store, &context);
     wire_put_bytes(&context, bytes_of(text.data, at));
     wire_put_raw(&context, bytes_of(text.data + at, text.size - at));

@@ -10,6 +10,7 @@
 
 #include "base/hash.h"
 #include "base/number.h"
+#include "command/server/view.h"
 #include "store/merge/sibling_set.h"
 #include "store/replicate.h"
 #include "types/image.h"
@@ -349,6 +350,13 @@ const struct cmd_spec cmd_kula_table[] = {
      .since = "0.1.0", .complexity = "O(1)",
      .summary = "Quorums of this connection's requests.",
      .syntax = "[DEFAULT | RESET | [R r] [W w] [MODE mode]]"},
+    {.name = "kula.view", .group = "connection",
+     .args_min = 1, .args_max = CMD_ARGS_ANY, .level = FEATURE_LEVEL_8,
+     .flags = CMD_LOADING | CMD_STALE | CMD_FAST | CMD_NO_MULTI | CMD_NOSCRIPT,
+     .run = view_command, .acl = "fast connection",
+     .since = "0.6.0", .complexity = "O(1)",
+     .summary = "Whether this connection's server commands cover the ring.",
+     .syntax = "[NODE | RING]"},
     {.name = "kula.prefixmemory", .group = "server",
      .args_min = 1, .args_max = 1, .flags = SHOWS,
      .run = prefix_memory_command, .acl = "admin slow dangerous",

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "command/server/admin.h"
+#include "command/server/view.h"
 
 #include <stdio.h>
 
@@ -16,7 +17,8 @@ enum { ARGS_MAX = 32, ARG_BYTES_MAX = 128, ARG_NOTE_BYTES = 40 };
 struct entry {
     struct entry *newer, *older;
     int64_t id, wall_s;
-    uint64_t amount; /* microseconds or bytes */
+    uint64_t serial, turn_us; /* for merging the logs of a ring */
+    uint64_t amount;          /* microseconds or bytes */
     char address[112];
     char *client_name; /* owned */
     uint32_t arg_count;
@@ -29,7 +31,7 @@ struct entry {
 struct history {
     struct lock lock;
     struct entry *newest, *oldest;
-    uint64_t count;
+    uint64_t count, last_serial;
     int64_t next_id;
 };
 
@@ -146,6 +148,7 @@ entry_new(const struct cmd_call *call, uint64_t amount)
     char note[ARG_NOTE_BYTES];
 
     entry->wall_s = call->wall_ms / 1000;
+    entry->turn_us = call->env->wall_us;
     entry->amount = amount;
     memcpy(entry->address, client->address, sizeof(entry->address));
     if (client->name != NULL) {
@@ -204,6 +207,7 @@ note(const struct cmd_call *call, enum kind kind, uint64_t amount)
     entry = entry_new(call, amount);
     lock_take(&history->lock);
     entry->id = history->next_id++;
+    entry->serial = view_next_serial(&history->last_serial, call->wall_ms);
     entry->older = history->newest;
     if (history->newest != NULL) {
         history->newest->newer = entry;
@@ -232,12 +236,18 @@ slowlog_note_large(const struct cmd_call *call, uint64_t request_bytes,
 }
 
 static void
-reply_entry(struct reply *reply, const struct entry *entry)
+reply_entry(const struct cmd_call *call, const struct entry *entry)
 {
+    struct reply *reply = call->reply;
+    int64_t id = entry->id;
     uint32_t i;
 
+    if (view_is_part(call)) {
+        reply_int(reply, (int64_t)entry->turn_us);
+        id = view_entry_id(call, entry->serial);
+    }
     reply_array(reply, 6);
-    reply_int(reply, entry->id);
+    reply_int(reply, id);
     reply_int(reply, entry->wall_s);
     reply_int(reply, (int64_t)entry->amount);
     reply_array(reply, entry->arg_count);
@@ -280,20 +290,17 @@ parse_count(struct cmd_call *call, int64_t *count)
 }
 
 static void
-reply_entries(struct reply *reply, struct history *history, int64_t count)
+reply_entries(const struct cmd_call *call, struct history *history,
+              int64_t wanted)
 {
-    size_t place = reply_defer(reply);
     const struct entry *entry;
-    int64_t sent = 0;
+    uint64_t count;
 
     lock_take(&history->lock);
-    for (entry = history->newest; entry != NULL && sent != count;
-         entry = entry->older) {
-        reply_entry(reply, entry);
-        sent++;
-    }
+    count = view_begin_log(call, (uint64_t)wanted, history->count);
+    for (entry = history->newest; count > 0; entry = entry->older, count--)
+        reply_entry(call, entry);
     lock_drop(&history->lock);
-    reply_set_array(reply, place, sent);
 }
 
 static void
@@ -328,7 +335,7 @@ admin_slowlog_get(struct cmd_call *call)
     if (call->arg_count > 3) {
         admin_usage_error(call);
     } else if (call->arg_count == 2 || parse_count(call, &count)) {
-        reply_entries(call->reply, history_of(call, SLOW), count);
+        reply_entries(call, history_of(call, SLOW), count);
     }
 }
 
@@ -352,7 +359,7 @@ admin_commandlog_get(struct cmd_call *call)
     struct history *history =
         parse_count(call, &count) ? named_history(call) : NULL;
 
-    if (history != NULL) reply_entries(call->reply, history, count);
+    if (history != NULL) reply_entries(call, history, count);
 }
 
 void

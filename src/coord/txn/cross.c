@@ -89,13 +89,18 @@ locate(struct cross *cross, struct cmd_call *call)
     return cross_is_running(cross);
 }
 
-static void
-script_run(struct nest *nest, struct cmd_call *call)
+/* Return the execution time on all nodes, without the waits between them. */
+static uint32_t
+spent_so_far(const struct cross *cross)
 {
-    struct cross *cross = cross_of(nest);
+    return cross->op->spent +
+           call_stats_units(cross->coord->env,
+                            ticks_now() - cross->resumed_ticks);
+}
 
-    give_way(cross, 1);
-    cross_scan_lease_ahead(cross, call);
+static void
+answer_script(struct cross *cross, struct cmd_call *call)
+{
     if (!locate(cross, call) || cross_ahead_answer(cross, call) ||
         cross_dry_run(cross, call))
         return;
@@ -109,6 +114,23 @@ script_run(struct nest *nest, struct cmd_call *call)
     cross_stage(cross, NULL, 0);
     cross_snapshot(cross);
     cross_effects_compact(cross);
+}
+
+static void
+script_run(struct nest *nest, struct cmd_call *call)
+{
+    struct cross *cross = cross_of(nest);
+    uint32_t before;
+
+    give_way(cross, 1);
+    cross_scan_lease_ahead(cross, call);
+    before = spent_so_far(cross);
+    cross->is_count_due = false;
+    answer_script(cross, call);
+    if (!cross->is_count_due || !cross_is_running(cross) ||
+        !cross_plan_is_new(cross))
+        return;
+    call_stats_add(call, call_stats_ticks(spent_so_far(cross) - before));
 }
 
 static void
@@ -566,13 +588,13 @@ struct outcome
 cross_resume(struct coord *coord, struct op *op)
 {
     struct cross *cross = op->cross;
-    uint64_t began = ticks_now();
     struct outcome outcome;
     bool is_done;
 
+    cross->resumed_ticks = ticks_now();
     keep_alive(coord, cross);
     is_done = fiber_resume(cross->fiber);
-    op->spent += call_stats_units(coord->env, ticks_now() - began);
+    op->spent = spent_so_far(cross);
     if (is_done) {
         outcome = conclude(coord, op);
         cross_free(cross);

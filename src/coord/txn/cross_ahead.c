@@ -241,7 +241,6 @@ cross_ahead_answer(struct cross *cross, struct cmd_call *call)
     if (!cross_is_running(cross)) return true;
     if (!has_unused_replies(cross)) return false;
     reply_raw(call->reply, wire_bytes(&ahead->unused));
-    call->env->ticks = ticks_now();
     cross_plan_count(cross, call);
     return true;
 }

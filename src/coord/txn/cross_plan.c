@@ -286,7 +286,7 @@ answer_scan(struct cross *cross, struct cmd_call *call)
     if (has_page) {
         add_answered(cross, call, buf_bytes(&page.out), BYTES_LIT(""));
         call->env->ticks = ticks_now();
-        call_stats_note_nested(call);
+        cross_plan_count(cross, call);
     }
     reply_deinit(&page);
     return has_page;
@@ -323,6 +323,8 @@ run_across_ring(struct cross *cross, struct cmd_call *call)
         if (cross_round(cross, parts))
             add_answered(cross, call, buf_bytes(&parts->part[0].reply),
                          BYTES_LIT(""));
+        /* On a single node, the part has counted itself. */
+        if (!coord_is_alone(cross->coord)) cross_plan_count(cross, call);
     }
     cross->is_walking = false;
     if (is_split) lease_after_split(cross);
@@ -865,13 +867,22 @@ plan_keyed(struct cross *cross, struct plan *plan)
     add_result(cross, call, first, false);
 }
 
+bool
+cross_plan_is_new(struct cross *cross)
+{
+    if (++cross->planned <= cross->counted) return false;
+    cross->counted++;
+    return true;
+}
+
 void
 cross_plan_count(struct cross *cross, struct cmd_call *call)
 {
-    if ((call->spec->flags & CMD_ATTEMPT) || ++cross->planned <= cross->counted)
-        return;
-    cross->counted++;
-    call_stats_note_nested(call);
+    if (call->is_in_script) {
+        cross->is_count_due = true;
+    } else if (!(call->spec->flags & CMD_ATTEMPT) && cross_plan_is_new(cross)) {
+        call_stats_note_nested(call);
+    }
 }
 
 void

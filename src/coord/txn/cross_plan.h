@@ -21,10 +21,13 @@
 /* Add a command. It must not be a script, and call->reply is not used. */
 void cross_plan(struct cross *cross, struct cmd_call *call);
 /* Its halves, for a command with one key: add its step, and count it in the
- * statistics unless an earlier attempt has. */
+ * statistics unless an earlier attempt has. A script's command is only marked
+ * as due, because its time is known once it is answered. */
 void cross_plan_step(struct cross *cross, const struct cmd_call *call,
                      const struct store_key *key);
 void cross_plan_count(struct cross *cross, struct cmd_call *call);
+/* Pass a command, and return true if no earlier attempt has counted it. */
+bool cross_plan_is_new(struct cross *cross);
 /* Append the replies of the commands so far. All steps must be answered. */
 void cross_reply(struct cross *cross, struct reply *reply);
 

@@ -136,6 +136,8 @@ struct cross {
     struct buf spare_head, spare_commands; /* of cross_request.c */
     struct buf transfers;                  /* of cross_preload.c */
     uint64_t planned, counted; /* commands: in this attempt, and in any */
+    uint64_t resumed_ticks;    /* op->spent lacks the fiber's time since then */
+    bool is_count_due;         /* for the script's current command */
     uint32_t attempts, dry_runs;
     uint32_t misses;    /* commands on undeclared keys since the last dry run */
     bool has_guesses;   /* a dry run has added keys since the last leases */

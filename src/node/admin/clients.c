@@ -8,18 +8,58 @@
  * The client that asked waits meanwhile (CLIENT_WAITING); if it is gone when
  * the job returns, the answer is dropped. With one worker, and inside EXEC
  * (which must not wait), only the worker's own clients are asked, at once.
+ * A job for a relayed command (view/part.h) ends with a letter instead.
  */
 #include "node/inside.h"
 
 #include "base/err.h"
+#include "base/hash.h"
 #include "base/memory.h"
 #include "command/server/client_filter.h"
 #include "command/server/client_line.h"
+#include "command/server/view_merge.h"
+#include "coord/coord.h"
 #include "resp/reply_limit.h"
 
 #include <stdlib.h>
 
 enum { IDS_FEW = 64 };
+
+/* A client may connect before its node has joined and got a number. Its id then
+ * has this bit, and random ones that set it apart from other nodes' clients. */
+enum { EARLY_BIT = HUB_CLIENT_ID_BITS - 1, EARLY_RANDOM_BITS = 20 };
+
+uint64_t
+clients_id_prefix(struct worker *worker)
+{
+    uint64_t node = atomic_load(&worker->node->own_number), random;
+
+    if (node > 0) return (node - 1) << HUB_CLIENT_ID_BITS;
+    if (worker->bus == NULL || worker->bus->seed_count == 0) return 0;
+    random = hash_mix(worker->env->rng.state, 0) >> (64 - EARLY_RANDOM_BITS);
+    return UINT64_C(1) << EARLY_BIT | random << (EARLY_BIT - EARLY_RANDOM_BITS);
+}
+
+bool
+clients_may_be_at(const struct client_query *query, uint16_t node)
+{
+    for (uint32_t i = 0; i < query->id_count; i++) {
+        if ((query->ids[i] >> HUB_CLIENT_ID_BITS) + 1 == node ||
+            query->ids[i] >> EARLY_BIT == 1)
+            return true;
+    }
+    return query->id_count == 0;
+}
+
+struct session *
+clients_find(const struct worker *worker, uint64_t id)
+{
+    struct session *session = worker->first;
+
+    while (session != NULL && session->client.id != id)
+        session = session->next;
+    return session;
+}
 
 /* Many ids of a list are picked from all lines at the end: sort_lines(). */
 static bool
@@ -65,8 +105,14 @@ visit(struct worker *worker, struct clients_job *job)
     for (session = worker->first; session != NULL; session = session->next) {
         struct client *client = &session->client;
 
+        if (job->query.counts_writers) {
+            job->count +=
+                worker->env->shared->pause_until_ms > worker->env->now_ms &&
+                coord_is_writing(client);
+            continue;
+        }
         if (!matches(job, client, worker->env->now_ms)) continue;
-        if (job->query.is_old_style && job->killed > 0) return;
+        if (job->query.is_old_style && job->count > 0) return;
         if (!job->query.is_kill) {
             if (is_over_limit(worker, job)) return;
             client_line(client, worker->env->now_ms, &job->lines);
@@ -74,13 +120,13 @@ visit(struct worker *worker, struct clients_job *job)
             continue;
         }
         if (job->query.unblock != UNBLOCK_NONE) {
-            job->killed +=
+            job->count +=
                 blocked_unblock(session, job->query.unblock == UNBLOCK_ERROR);
             continue;
         }
-        job->killed++;
+        job->count++;
         if (client->id == job->client_id) {
-            job->kills_asker = true;
+            client->flags |= CLIENT_CLOSE; /* after its reply */
         } else {
             client->flags |= CLIENT_KILLED;
             inside_wake(worker, session);
@@ -106,6 +152,19 @@ compare_lines(const void *a, const void *b)
     return x->id < y->id ? -1 : x->id > y->id;
 }
 
+/* The line may be another node's, so nothing is read beyond its end. */
+static uint64_t
+id_of_line(const char *from, const char *end)
+{
+    uint64_t id = 0;
+
+    for (; from < end && *from != ' '; from++) {
+        if (*from >= '0' && *from <= '9')
+            id = id * 10 + (uint64_t)(*from - '0');
+    }
+    return id;
+}
+
 static struct lines
 find_lines(const struct buf *text)
 {
@@ -123,7 +182,7 @@ find_lines(const struct buf *text)
                 mem_must_array(lines.line, count * 2 + 2, sizeof(*lines.line));
         }
         lines.line[count] =
-            (struct line){.id = strtoull(from + sizeof("id=") - 1, NULL, 10),
+            (struct line){.id = id_of_line(from, end),
                           .text = bytes_of(from, (size_t)(end - from) + 1)};
         at += (size_t)(end - from) + 1;
     }
@@ -184,11 +243,11 @@ answer(const struct clients_job *job, struct reply *reply)
 {
     if (job->is_too_much) {
         reply_error(reply, reply_limit_error(false));
-    } else if (!job->query.is_kill) {
+    } else if (!job->query.is_kill && !job->query.counts_writers) {
         reply_verbatim(reply, "txt", buf_bytes(&job->lines));
     } else if (!job->query.is_old_style) {
-        reply_int(reply, (int64_t)job->killed);
-    } else if (job->killed > 0) {
+        reply_int(reply, (int64_t)job->count);
+    } else if (job->count > 0) {
         reply_ok(reply);
     } else {
         reply_error(reply, "ERR No such client");
@@ -196,8 +255,8 @@ answer(const struct clients_job *job, struct reply *reply)
 }
 
 /* Copies what the query borrows from the call. */
-static void
-copy_query(struct clients_job *job, const struct client_query *query)
+void
+clients_copy_query(struct clients_job *job, const struct client_query *query)
 {
     struct client_query *copy = &job->query;
 
@@ -217,7 +276,6 @@ void
 clients_ask(struct cmd_call *call, const struct client_query *query)
 {
     struct worker *worker = inside_worker(call);
-    struct message *message;
 
     if (worker->node->worker_count == 1 || call->is_in_exec) {
         struct clients_job job = {.query = *query,
@@ -226,33 +284,70 @@ clients_ask(struct cmd_call *call, const struct client_query *query)
         visit(worker, &job);
         sort_lines(&job, lines_most(worker));
         answer(&job, call->reply);
-        if (job.kills_asker) call->client->flags |= CLIENT_CLOSE;
         clients_job_deinit(&job);
         return;
     }
-    message = mem_must_zero(sizeof(*message));
+    clients_ask_for(call, query, (struct mail_address){0}, BYTES_LIT(""));
+}
+
+void
+clients_ask_for(struct cmd_call *call, const struct client_query *query,
+                struct mail_address to, struct bytes letter)
+{
+    struct worker *worker = inside_worker(call);
+    struct message *message = mem_must_zero(sizeof(*message));
+
     message->kind = MESSAGE_CLIENTS;
     message->origin = worker->index;
     message->clients.client_id = call->client->id;
-    copy_query(&message->clients, query);
+    message->clients.to = to;
+    wire_put_raw(&message->clients.letter, letter);
+    clients_copy_query(&message->clients, query);
     visit(worker, &message->clients);
     call->client->flags |= CLIENT_WAITING;
     inside_post(worker, (worker->index + 1) % worker->node->worker_count,
                 message);
 }
 
+/* The answer is a count or a bulk string. The client's node sorts the lines. */
+static void
+send_part(struct worker *worker, struct clients_job *job)
+{
+    struct reply reply;
+
+    reply_init(&reply);
+    reply_raw(&reply, buf_bytes(&job->letter));
+    job->query.is_old_style = false;
+    answer(job, &reply);
+    if (!reply.is_broken)
+        (void)mail_send(worker, job->to, MAIL_ANSWER, buf_bytes(&reply.out));
+    reply_deinit(&reply);
+}
+
+void
+clients_merge(const struct worker *worker, struct clients_job *job,
+              const struct bytes *parts, uint32_t count, struct reply *reply)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        struct bytes lines = view_merge_string(parts[i]);
+
+        job->count += view_merge_number(parts[i]);
+        if (lines.size > 0 && lines.data[lines.size - 1] == '\n')
+            wire_put_raw(&job->lines, lines);
+    }
+    sort_lines(job, lines_most(worker));
+    answer(job, reply);
+}
+
 /* Back at the origin: the client gets its answer, if it is still there. */
 static void
 finish(struct worker *worker, struct clients_job *job)
 {
-    struct session *session = worker->first;
+    struct session *session = clients_find(worker, job->client_id);
     struct reply reply;
 
-    while (session != NULL && session->client.id != job->client_id)
-        session = session->next;
     if (session == NULL || !(session->client.flags & CLIENT_WAITING)) return;
     sort_lines(job, lines_most(worker));
-    if (job->kills_asker) session->client.flags |= CLIENT_CLOSE;
     reply_init(&reply);
     reply.proto = session->client.proto;
     answer(job, &reply);
@@ -265,7 +360,8 @@ void
 clients_deliver(struct worker *worker, struct message *message)
 {
     if (message->origin == worker->index) {
-        finish(worker, &message->clients);
+        (message->clients.letter.used > 0 ? send_part
+                                          : finish)(worker, &message->clients);
         message_free(message);
         return;
     }

@@ -30,7 +30,7 @@
 #include "node/blocked/stream_replies.h"
 #include "node/blocked/wakeups.h"
 #include "node/inside.h"
-#include "node/storage/backup_relay.h"
+#include "node/messages/letters.h"
 #include "pubsub/chain.h"
 #include "replication/host/sets.h"
 #include "resp/quorum_error.h"
@@ -68,7 +68,7 @@ struct blocked {
     int64_t deadline_ms; /* 0: the command has not asked to block */
     enum ending ending;
     bool is_due, is_woken;
-    bool is_key_by_key;
+    bool is_key_by_key, is_uncounted;
     struct listing listings[]; /* by key */
 };
 
@@ -151,6 +151,30 @@ unlist(struct blocked *blocked, uint32_t key)
                    command->args[command->first_key + key]);
 }
 
+/* Describe the client's own command, for those that only look at it. */
+static struct cmd_call
+call_of(const struct blocked *blocked)
+{
+    return (struct cmd_call){.env = blocked->worker->env,
+                             .client = &blocked->session->client,
+                             .spec = blocked->command.spec,
+                             .args = blocked->command.args,
+                             .arg_count = blocked->command.arg_count,
+                             .wall_ms = blocked->worker->env->wall_ms};
+}
+
+/* As on a single node, a command is charged what it does before it blocks. */
+static void
+count_once(struct blocked *blocked)
+{
+    struct cmd_call call = call_of(blocked);
+
+    if (!blocked->is_uncounted) return;
+    blocked->is_uncounted = false;
+    call.reply = &(struct reply){0};
+    call_stats_add(&call, call.client->attempt_ticks);
+}
+
 static void
 blocked_free(struct blocked *blocked)
 {
@@ -158,6 +182,7 @@ blocked_free(struct blocked *blocked)
     struct client *client = &blocked->session->client;
     uint32_t i;
 
+    count_once(blocked);
     for (i = 0; i < blocked->command.key_count; i++)
         unlist(blocked, i);
     if (is_retry(blocked))
@@ -171,18 +196,6 @@ blocked_free(struct blocked *blocked)
     stream_replies_deinit(&blocked->gathered);
     buf_deinit(&blocked->verdict);
     mem_free(blocked);
-}
-
-/* Describe the client's own command, for those that only look at it. */
-static struct cmd_call
-call_of(const struct blocked *blocked)
-{
-    return (struct cmd_call){.env = blocked->worker->env,
-                             .client = &blocked->session->client,
-                             .spec = blocked->command.spec,
-                             .args = blocked->command.args,
-                             .arg_count = blocked->command.arg_count,
-                             .wall_ms = blocked->worker->env->wall_ms};
 }
 
 /* The client's reply is in `reply` from `start` on. */
@@ -335,6 +348,7 @@ park(struct blocked *blocked, int64_t delay_ms)
 {
     struct cmd_env *env = blocked->worker->env;
 
+    count_once(blocked);
     if (!is_retry(blocked)) metric_add(&env->metrics.clients_blocked, 1);
     blocked->session->client.flags |= CLIENT_BLOCKED;
     blocked->pass.step = PARKED;
@@ -586,6 +600,7 @@ send_wave(struct blocked *blocked, struct reply *reply)
     size_t start = reply->out.used;
     struct listing_group group;
 
+    blocked->worker->env->ticks = ticks_now();
     pass->oldest = pass->untried;
     do {
         enum sending result = send_attempt(blocked, &group, reply);
@@ -723,10 +738,11 @@ start_in_ring(struct cmd_call *call)
 {
     struct blocked *blocked;
 
-    cmd_feed_monitors(call);
-    call_stats_note(call);
+    if (call->env->router != NULL) cmd_feed_monitors(call);
+    call->client->attempt_ticks = 0;
     blocked = blocked_new(call, next_serial(inside_worker(call)));
     if (blocked == NULL) return;
+    blocked->is_uncounted = true;
     begin_first_pass(blocked);
     run_pass(blocked, call->reply);
 }
@@ -897,19 +913,7 @@ blocked_read_mail(struct worker *worker, struct bytes letters)
     struct letter letter;
 
     while (mail_next(worker, &reader, &letter)) {
-        if (letter.kind == MAIL_QUESTION || letter.kind == MAIL_ANSWER) {
-            queries_on_letter(worker, &letter);
-            continue;
-        }
-        if (letter.kind == MAIL_BACKUP_STEP ||
-            letter.kind == MAIL_BACKUP_REPLY) {
-            backup_relay_on_letter(worker, &letter);
-            continue;
-        }
-        if (letter.kind == MAIL_RENEW || letter.kind == MAIL_RENEWED) {
-            renewals_on_letter(worker, &letter);
-            continue;
-        }
+        if (letters_dispatch(worker, &letter)) continue;
         if (!wakeups_decode(letter.payload, &wakeup)) continue;
         if (letter.kind == MAIL_WAKE) on_wake(worker, &wakeup);
         if (letter.kind == MAIL_CANCEL) wakeups_on_cancel(worker, &wakeup);

@@ -22,6 +22,7 @@ enum mail_kind {
     MAIL_RENEWED = 4,   /* renewals.h */
     MAIL_QUESTION = 80, /* queries.h */
     MAIL_ANSWER = 81,
+    MAIL_MONITOR = 82,     /* a line, as RESP: monitor.c */
     MAIL_BACKUP_STEP = 90, /* storage/backup_relay.h */
     MAIL_BACKUP_REPLY = 91,
 };

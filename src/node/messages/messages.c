@@ -71,9 +71,8 @@ void
 messages_open(struct worker *worker, struct session *session)
 {
     struct client *client = &session->client;
-    uint64_t node = atomic_load(&worker->node->own_number);
 
-    if (node > 1) client->id |= (node - 1) << HUB_CLIENT_ID_BITS;
+    client->id += clients_id_prefix(worker);
     client->in_hub.id = client->id;
     client->in_hub.worker = worker->index;
     hub_add_client(hub_of(worker), &client->in_hub);

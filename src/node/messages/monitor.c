@@ -6,6 +6,10 @@
  * Lines for the monitors of other workers travel as messages; what does not
  * fit into an inbox is lost, and so is a line that there is no memory for: a
  * client chooses its size. Passwords are left out.
+ *
+ * A node whose monitors have the ring's view subscribes to the others at each
+ * tick, and they mail it their lines. It reads those however slow its monitors
+ * are. A line is dropped long before its link would hold back replication.
  */
 #include "node/inside.h"
 
@@ -13,9 +17,46 @@
 #include "base/memory.h"
 #include "command/server/admin.h"
 #include "command/server/slowlog.h"
+#include "command/server/view.h"
 #include "coord/coord.h"
+#include "resp/count.h"
 
 #include <inttypes.h>
+
+enum {
+    SUBSCRIPTION_MS = 3000,
+    RELAY_BYTES_MAX =
+        LINK_OUT_SOFT / 4, /* of a line, and of a link's backlog */
+};
+
+void
+monitor_start(struct cmd_call *call)
+{
+    struct worker *worker = inside_worker(call);
+    struct session *session = inside_session(call);
+    uint32_t count = atomic_load(&worker->monitor_count);
+
+    session->client.flags |= CLIENT_MONITOR;
+    atomic_fetch_add(&call->env->shared->monitor_count, 1);
+    if (session->is_monitor) return; /* a RESET before it in the same turn */
+    session->is_monitor = true;
+    worker->monitors = mem_must_array(worker->monitors, (size_t)count + 1,
+                                      sizeof(struct session *));
+    worker->monitors[count] = session;
+    atomic_store(&worker->monitor_count, count + 1);
+}
+
+void
+monitor_drop(struct worker *worker, struct session *session)
+{
+    uint32_t last = atomic_load(&worker->monitor_count) - 1, i = 0;
+
+    session->is_monitor = false;
+    while (worker->monitors[i] != session)
+        i++;
+    worker->monitors[i] = worker->monitors[last];
+    atomic_store(&worker->monitor_count, last);
+}
 
 /* The most that a line may be: every byte as \xff. */
 static size_t
@@ -85,7 +126,7 @@ make_line(const struct cmd_call *call, struct buf *line)
 }
 
 void
-monitor_push(struct worker *worker, struct bytes line)
+monitor_push(struct worker *worker, struct bytes line, bool is_relayed)
 {
     uint32_t count = atomic_load(&worker->monitor_count), i;
 
@@ -93,6 +134,8 @@ monitor_push(struct worker *worker, struct bytes line)
         struct session *session = worker->monitors[i];
 
         if (!(session->client.flags & CLIENT_MONITOR)) continue; /* RESET */
+        if (is_relayed && !view_is_ring(worker->env->shared, &session->client))
+            continue;
         if (session == worker->current) {
             /* behind the replies of its own turn */
             reply_raw(&worker->reply, line);
@@ -103,10 +146,9 @@ monitor_push(struct worker *worker, struct bytes line)
     }
 }
 
-void
-monitor_show(void *self, struct bytes line)
+static void
+show_here(struct worker *worker, struct bytes line, bool is_relayed)
 {
-    struct worker *worker = self;
     struct node *node = worker->node;
     uint32_t i;
 
@@ -115,17 +157,124 @@ monitor_show(void *self, struct bytes line)
 
         if (atomic_load(&node->workers[i].monitor_count) == 0) continue;
         if (i == worker->index) {
-            monitor_push(worker, line);
+            monitor_push(worker, line, is_relayed);
             continue;
         }
         message = mem_must_zero(sizeof(*message));
         message->kind = MESSAGE_MONITOR;
         message->origin = worker->index;
+        message->is_relayed = is_relayed;
         if (buf_add(&message->line, line.data, line.size) != ERR_OK) {
             message_free(message);
             continue;
         }
         inside_post(worker, i, message);
+    }
+}
+
+/* ---- other nodes ---- */
+
+bool
+monitor_wants_ring(const struct worker *worker)
+{
+    for (uint32_t i = 0; i < atomic_load(&worker->monitor_count); i++) {
+        if (view_is_ring(worker->env->shared, &worker->monitors[i]->client))
+            return true;
+    }
+    return false;
+}
+
+bool
+monitor_subscribe(struct worker *worker, uint16_t node)
+{
+    struct watchers *watchers = &worker->node->watchers;
+    struct watcher *found = NULL;
+
+    if (node == 0) return false;
+    lock_take(&watchers->lock);
+    for (size_t i = 0; i < ARRAY_LEN(watchers->list); i++) {
+        struct watcher *one = &watchers->list[i];
+
+        if (one->node == node || (one->node == 0 && found == NULL)) found = one;
+    }
+    if (found != NULL) {
+        found->until_ms = worker->env->now_ms + SUBSCRIPTION_MS;
+        if (atomic_exchange(&found->node, node) == 0)
+            atomic_fetch_add(&worker->env->shared->monitor_count, 1);
+    }
+    lock_drop(&watchers->lock);
+    return found != NULL;
+}
+
+void
+monitor_tick(struct worker *worker)
+{
+    struct watchers *watchers = &worker->node->watchers;
+
+    if (atomic_load(&worker->env->shared->monitor_count) == 0) return;
+    lock_take(&watchers->lock);
+    for (size_t i = 0; i < ARRAY_LEN(watchers->list); i++) {
+        struct watcher *one = &watchers->list[i];
+
+        if (one->until_ms <= worker->env->now_ms &&
+            atomic_exchange(&one->node, 0) != 0)
+            atomic_fetch_sub(&worker->env->shared->monitor_count, 1);
+    }
+    lock_drop(&watchers->lock);
+}
+
+void
+monitor_receive(struct worker *worker, struct bytes line)
+{
+    if (resp_count(line) == 1 && line.data[0] == '+')
+        show_here(worker, line, true);
+}
+
+/* End the line inside an argument and between escapes, so that it parses. */
+static void
+shorten(struct bytes line, struct buf *out)
+{
+    size_t at = 0;
+    bool is_quoted = false;
+
+    while (at < RELAY_BYTES_MAX - 64 ||
+           (!is_quoted && at < RELAY_BYTES_MAX - 8)) {
+        is_quoted ^= line.data[at] == '"';
+        at += line.data[at] != '\\' ? 1 : line.data[at + 1] == 'x' ? 4 : 2;
+    }
+    buf_must_add(out, line.data, at);
+    buf_must_printf(out, "... (truncated)\"\r\n");
+}
+
+static void
+send_line(struct worker *worker, uint16_t node, struct bytes line)
+{
+    const struct link *link = bus_link_to(worker, node);
+    struct buf cut = {0};
+
+    if (link == NULL || link_unsent(link) > RELAY_BYTES_MAX) return;
+    if (line.size > RELAY_BYTES_MAX) {
+        shorten(line, &cut);
+        line = buf_bytes(&cut);
+    }
+    (void)mail_send(worker, (struct mail_address){node, MAIL_ANY_WORKER},
+                    MAIL_MONITOR, line);
+    buf_deinit(&cut);
+}
+
+/* ---- this node's commands ---- */
+
+void
+monitor_show(void *self, struct bytes line)
+{
+    struct worker *worker = self;
+    const struct watchers *watchers = &worker->node->watchers;
+
+    show_here(worker, line, false);
+    for (size_t i = 0; i < ARRAY_LEN(watchers->list); i++) {
+        uint16_t node = watchers->list[i].node;
+
+        if (node != 0) send_line(worker, node, line);
     }
 }
 

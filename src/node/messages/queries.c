@@ -2,12 +2,14 @@
 
 #include "base/memory.h"
 #include "command/server/info_keyspace.h"
+#include "command/server/key_census.h"
 #include "command/txn/nested.h"
 #include "node/inside.h"
 #include "node/reports/observe.h"
 #include "node/sentinel_host.h"
 #include "node/settings/catalog_sync.h"
 #include "node/settings/config_set.h"
+#include "node/view/part.h"
 #include "script/sharing.h"
 
 /* Beyond these, a query is sent where it can be, but nobody waits for it. */
@@ -94,6 +96,8 @@ answer(struct worker *worker, enum peer_topic topic, struct bytes question,
         failover_host_take_name(worker->node, question);
     } else if (topic == TOPIC_DATABASES) {
         info_keyspace_answer(worker->env->shared->store, out);
+    } else if (topic == TOPIC_KEY_CENSUS) {
+        key_census_answer(worker->env, out);
     } else if (topic == TOPIC_SETTING) {
         config_set_adopt(worker, question);
     } else if (topic == TOPIC_REPORTS) {
@@ -121,8 +125,11 @@ take(struct worker *worker, const struct head *head, struct bytes body)
 /* ---- a query's life ---- */
 
 static bool
-is_reachable(const struct worker *worker, uint32_t node)
+is_awaited(const struct worker *worker, const struct query *query,
+           uint32_t node)
 {
+    if (query->gathering.awaits != NULL)
+        return query->gathering.awaits(query->gathering.self, (uint16_t)node);
     return node != mail_own_node(worker) &&
            (ring_view_health(worker->node->ring->view, node) & PEER_REACHABLE);
 }
@@ -134,12 +141,16 @@ list_peers(const struct worker *worker, struct query *query)
     uint32_t i;
 
     if (bus == NULL) return;
-    query->peers = mem_must_array(NULL, bus->peer_count, sizeof(struct peer));
+    query->peers =
+        mem_must_array(NULL, bus->peer_count + 1, sizeof(struct peer));
+    if (is_awaited(worker, query, mail_own_node(worker)))
+        query->peers[query->peer_count++] =
+            (struct peer){mail_own_node(worker), false};
     for (i = 0; i < bus->peer_count; i++) {
         const struct bus_peer *peer = bus->peers[i];
 
         if (peer->number != 0 && !peer->is_gone &&
-            is_reachable(worker, peer->number))
+            is_awaited(worker, query, peer->number))
             query->peers[query->peer_count++] =
                 (struct peer){(uint16_t)peer->number, false};
     }
@@ -162,17 +173,19 @@ send_unsent(struct worker *worker, struct query *query)
 }
 
 static struct query *
-send_query(struct worker *worker, const struct peer_query *request, uint64_t id)
+send_query(struct worker *worker, const struct peer_query *request, uint64_t id,
+           const struct gathering *gathering)
 {
     struct query *query = mem_must_zero(sizeof(*query));
 
     query->id = id;
     query->request = *request;
+    if (gathering != NULL) query->gathering = *gathering;
     list_peers(worker, query);
     if (query->peer_count > 0) {
         put_head(worker, &query->letter, id, request->topic);
         wire_put_raw(&query->letter, request->question);
-        send_unsent(worker, query);
+        if (!query->gathering.is_delayed) send_unsent(worker, query);
     }
     return query;
 }
@@ -186,6 +199,13 @@ free_query(struct query *query)
     mem_free(query);
 }
 
+bool
+queries_have_room(const struct worker *worker)
+{
+    return worker->queries.count < OPEN_MAX &&
+           worker->queries.bytes <= OPEN_BYTES_MAX;
+}
+
 /* Return false if there is nothing to wait for, or no room to. */
 static bool
 keep_open(struct worker *worker, struct query *query)
@@ -193,8 +213,8 @@ keep_open(struct worker *worker, struct query *query)
     struct queries *queries = &worker->queries;
     const struct cmd_env *env = worker->env;
 
-    if (query->peer_count == 0 || queries->count == OPEN_MAX ||
-        queries->bytes > OPEN_BYTES_MAX)
+    if (query->gathering.awaits == NULL &&
+        (query->peer_count == 0 || !queries_have_room(worker)))
         return false;
     wire_put_raw(&query->context, query->request.context);
     query->deadline_ms =
@@ -232,7 +252,7 @@ begin_query(struct worker *worker, struct peer_query request,
         struct query *query;
 
         sum = request.includes_self ? ask_self(worker, &request) : 0;
-        query = send_query(worker, &request, next_id(worker));
+        query = send_query(worker, &request, next_id(worker), NULL);
         query->sum = sum;
         query->session = session;
         if (!keep_open(worker, query)) {
@@ -279,6 +299,10 @@ close_query(struct worker *worker, struct query *query)
     worker->queries.bytes -= query->letter.used + query->context.used;
     if (query->is_done != NULL) *query->is_done = true;
     if (query->session != NULL) reply_to_session(worker, query);
+    for (uint32_t i = 0; i < query->peer_count; i++) {
+        if (query->gathering.miss != NULL)
+            query->gathering.miss(query->gathering.self, query->peers[i].node);
+    }
     if (query->gathering.end != NULL)
         query->gathering.end(query->gathering.self);
     free_query(query);
@@ -323,7 +347,7 @@ queries_advance(struct worker *worker)
 
         next = link->next;
         for (i = 0; i < query->peer_count; i++) {
-            if (is_reachable(worker, query->peers[i].node))
+            if (is_awaited(worker, query, query->peers[i].node))
                 query->peers[kept++] = query->peers[i];
         }
         query->peer_count = kept;
@@ -350,7 +374,7 @@ bool
 queries_await_peers(struct cmd_call *call, const struct peer_query *request)
 {
     struct worker *worker = inside_worker(call);
-    struct query *query = send_query(worker, request, next_id(worker));
+    struct query *query = send_query(worker, request, next_id(worker), NULL);
     enum nested_result result = NESTED_DONE;
     bool is_done = false;
     uint64_t turns;
@@ -395,7 +419,7 @@ queries_tell_peers(struct cmd_call *call, enum peer_topic topic,
 {
     const struct peer_query request = {.topic = topic, .question = question};
 
-    free_query(send_query(inside_worker(call), &request, 0));
+    free_query(send_query(inside_worker(call), &request, 0, NULL));
 }
 
 void
@@ -404,10 +428,11 @@ queries_gather(struct worker *worker, enum peer_topic topic,
                const struct gathering *gathering)
 {
     const struct peer_query request = {.topic = topic, .question = question};
-    struct query *query = send_query(worker, &request, next_id(worker));
+    struct query *query =
+        send_query(worker, &request, next_id(worker), gathering);
 
     if (keep_open(worker, query)) {
-        query->gathering = *gathering;
+        worker->queries.has_unsent |= query->peer_count == 0; /* to end it */
         query->deadline_ms = worker->env->now_ms + timeout_ms;
     } else {
         free_query(query);
@@ -434,10 +459,15 @@ static void
 on_question(struct worker *worker, const struct head *head, struct bytes body)
 {
     struct buf letter = {0};
+    bool is_answered = true;
 
     put_head(worker, &letter, head->id, head->topic);
-    answer(worker, head->topic, body, &letter);
-    if (head->id != 0)
+    if (head->topic == TOPIC_COMMAND) {
+        is_answered = part_answer(worker, head->from, body, &letter);
+    } else {
+        answer(worker, head->topic, body, &letter);
+    }
+    if (is_answered && head->id != 0)
         (void)mail_send(worker, head->from, MAIL_ANSWER, buf_bytes(&letter));
     buf_deinit(&letter);
 }
@@ -453,8 +483,11 @@ count_answer(struct worker *worker, struct query *query, uint16_t node,
     if (i == query->peer_count) return;
     query->peers[i] = query->peers[--query->peer_count];
     query->sum += number;
-    if (query->request.merge != NULL)
+    if (query->request.merge != NULL) {
+        worker->queries.bytes -= query->context.used;
         query->request.merge(&query->context, body);
+        worker->queries.bytes += query->context.used;
+    }
     if (query->gathering.take != NULL)
         query->gathering.take(query->gathering.self, node, body);
     if (query->peer_count == 0 || (query->request.ends_at_first && number > 0))

@@ -41,13 +41,22 @@ struct gathering {
     void (*take)(void *self, uint16_t node, struct bytes answer);
     void (*end)(void *self);
     void *self;
+    /* Return true while a node's answer is wanted, also for this node. NULL:
+     * those of the other reachable nodes. */
+    bool (*awaits)(void *self, uint16_t node);
+    /* Called before `end` for each awaited node that was silent. May be NULL.
+     */
+    void (*miss)(void *self, uint16_t node);
+    bool is_delayed; /* the question need not leave before the next tick */
 };
 
 /* Query the other nodes for no client. `end` is called exactly once, possibly
- * before this returns. */
+ * before this returns. With `awaits` it is always called later, and the caller
+ * must keep to queries_have_room(). */
 void queries_gather(struct worker *worker, enum peer_topic topic,
                     struct bytes question, int64_t timeout_ms,
                     const struct gathering *gathering);
+bool queries_have_room(const struct worker *worker);
 
 void queries_on_letter(struct worker *worker, const struct letter *letter);
 /* The session is closing. */

@@ -95,7 +95,8 @@ observe_self(struct worker *worker, struct client *client,
 static void
 observe_peers(struct worker *worker, struct observation *observation)
 {
-    const struct gathering gathering = {keep_answer, finish, observation};
+    const struct gathering gathering = {
+        .take = keep_answer, .end = finish, .self = observation};
     struct buf question = {0};
 
     wire_put_u32(&question, observation->ring_reports);

@@ -23,6 +23,9 @@ copies: ""
 # Empty means allkeys-lru for a new ring, and no change for an installed one.
 # Use noeviction for queues and locks.
 maxmemoryPolicy: ""
+# With ring, MONITOR, CLIENT LIST, CONFIG SET and their like cover all pods.
+# Empty means node.
+serverView: ""
 # More lines of kula.conf. A change restarts the pods one at a time.
 config: ""
 

@@ -1,0 +1,192 @@
+/*
+ * Server commands in the ring's view, while nodes and links fail.
+ */
+#include "sim/stories/story.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define OK "+OK\r\n"
+#define HAS(node, line, text)                                                  \
+    do {                                                                       \
+        const char *reply = sim_call(sim, node, line);                         \
+        cr_assert(strstr(reply, text) != NULL, "%s: %s", line, reply);         \
+    } while (0)
+
+enum { NODES = 3, OTHER = 1, SETTLE_MS = 10 * 1000 };
+
+static struct sim *sim;
+
+static void
+begin(uint32_t workers)
+{
+    sim = sim_new(&(struct sim_config){.seed = 2000000000 + workers,
+                                       .nodes = NODES,
+                                       .workers = workers,
+                                       .ring = &SLOPPY});
+    becomes_quiet(sim, NODES, UP_MS);
+    sim_set_setting(sim, SETTING_SERVER_VIEW, "ring");
+}
+
+static const struct cmd_shared *
+shared_of(uint32_t node)
+{
+    return node_shared(sim_node(sim, node));
+}
+
+static uint32_t
+nodes_with(enum setting id, int64_t value)
+{
+    uint32_t count = 0;
+
+    for (uint32_t node = 0; node < NODES; node++)
+        count += sim_is_up(sim, node) &&
+                 settings_int(shared_of(node)->settings, id) == value;
+    return count;
+}
+
+CASE(view, a_change_is_everywhere_before_its_reply)
+{
+    begin(2);
+    sim_slow(sim, 0, 2, 50);
+    SAYS(sim, 0, "CONFIG SET timeout 900 replace-after 7200", OK);
+    cr_assert(nodes_with(SETTING_TIMEOUT, 900) == NODES);
+    cr_assert(nodes_with(SETTING_REPLACE_AFTER, 7200) == NODES);
+    REFUSES(sim, 0, "CONFIG SET timeout 800 replace-after x",
+            "-ERR CONFIG SET");
+    cr_assert(nodes_with(SETTING_TIMEOUT, 900) == NODES);
+    sim_free(sim);
+}
+
+CASE(view, a_change_names_a_live_node_that_it_cannot_reach)
+{
+    char name[32];
+
+    begin(2);
+    (void)snprintf(name, sizeof(name), "-ERR node %u (",
+                   sim_ring_view(sim, 2)->self);
+    sim_partition(sim, 1U << 0, 1U << 2);
+    HAS(0, "CONFIG SET timeout 900", name);
+    cr_assert(nodes_with(SETTING_TIMEOUT, 900) == 2);
+    HAS(0, "CONFIG SET maxmemory 1gb", "nothing has changed");
+    cr_assert(nodes_with(SETTING_MAXMEMORY, 1 << 30) == 0);
+    HAS(0, "CLIENT KILL NAME nobody", name);
+    HAS(0, "ACL LOG RESET", name);
+    HAS(0, "CONFIG SET requirepass secret", name);
+    sim_free(sim);
+}
+
+CASE(view, a_change_does_without_a_node_that_has_just_crashed)
+{
+    begin(1);
+    sim_crash(sim, 2, true);
+    SAYS(sim, 0, "CONFIG SET timeout 900", OK);
+    cr_assert(nodes_with(SETTING_TIMEOUT, 900) == 2);
+    sim_free(sim);
+}
+
+CASE(view, reads_need_no_quorum_and_do_not_wait_long)
+{
+    begin(1);
+    set_keys(sim, 0, 100, "value");
+    becomes_quiet(sim, NODES, QUIET_MS);
+    SAYS(sim, 0, "CLIENT SETNAME last", OK);
+    for (uint32_t node = 1; node < NODES; node++) {
+        int64_t began_ms = sim_now_ms(sim);
+
+        sim_crash(sim, node, true);
+        HAS(0, "INFO keyspace", "db0:keys=100,");
+        HAS(0, "CLIENT LIST", " name=last ");
+        SAYS(sim, 0, "SLOWLOG LEN", ":0\r\n");
+        cr_assert(sim_now_ms(sim) - began_ms < 1500);
+        (void)sim_run_for(sim, SETTLE_MS);
+        HAS(0, "INFO keyspace", "db0:keys=100,");
+    }
+    sim_free(sim);
+}
+
+CASE(view, a_pause_waits_for_the_writes_under_way)
+{
+    uint32_t owners[NODES];
+
+    begin(2);
+    owners_of(sim, NODES, "k", owners);
+    sim_slow(sim, owners[1], owners[0], 150);
+    sim_say(sim, owners[1], OTHER, "INCR k\r\n");
+    (void)sim_run_for(sim, 10);
+    SAYS(sim, owners[2], "CLIENT PAUSE 60000 WRITE", OK);
+    SAYS(sim, owners[0], "GET k", "$1\r\n1\r\n");
+    sim_say(sim, owners[1], OTHER, "INCR k\r\n");
+    (void)sim_run_for(sim, SETTLE_MS);
+    SAYS(sim, owners[0], "GET k", "$1\r\n1\r\n");
+    SAYS(sim, owners[0], "CLIENT UNPAUSE", OK);
+    SAYS_SOON(sim, owners[0], "GET k", "$1\r\n2\r\n");
+    sim_free(sim);
+}
+
+CASE(view, a_monitor_follows_a_restart_and_leaves_no_cost_behind)
+{
+    begin(2);
+    cr_assert(strcmp(sim_call_on(sim, 0, OTHER, "MONITOR"), OK) == 0);
+    sim_crash(sim, 2, false);
+    sim_start(sim, 2);
+    (void)sim_run_for(sim, SETTLE_MS);
+    (void)sim_call(sim, 2, "ECHO back");
+    cr_assert(strstr(sim_hear(sim, 0, OTHER, 1), "\"back\"") != NULL);
+    (void)sim_call_on(sim, 0, OTHER, "RESET");
+    (void)sim_run_for(sim, SETTLE_MS);
+    for (uint32_t node = 0; node < NODES; node++)
+        cr_assert(shared_of(node)->monitor_count == 0);
+    sim_free(sim);
+}
+
+CASE(view, lines_for_a_monitor_do_not_fill_a_link)
+{
+    struct buf lines = {0};
+
+    begin(1);
+    (void)sim_call_on(sim, 0, OTHER, "MONITOR");
+    sim_throttle(sim, 1, 0);
+    for (uint32_t i = 0; i < 100; i++)
+        buf_must_printf(&lines, "SELECT %060000d\r\n", 0);
+    buf_must_add(&lines, "", 1);
+    sim_say(sim, 1, 0, lines.data);
+    (void)sim_hear(sim, 1, 0, 100);
+    cr_assert(sim_unsent_most(sim) > LINK_OUT_SOFT / 8);
+    cr_assert(sim_unsent_most(sim) < LINK_OUT_SOFT / 2);
+    buf_deinit(&lines);
+    sim_free(sim);
+}
+
+CASE(view, a_client_that_came_before_the_ring_has_an_id_of_its_own)
+{
+    uint64_t ids[NODES];
+    char line[64];
+
+    sim = sim_new(&(struct sim_config){
+        .seed = 2000000000, .nodes = NODES, .ring = &SLOPPY});
+    for (uint32_t node = 0; node < NODES; node++)
+        sim_say(sim, node, OTHER, "CLIENT ID\r\n");
+    for (uint32_t node = 0; node < NODES; node++)
+        ids[node] = strtoull(sim_hear(sim, node, OTHER, 1) + 1, NULL, 10);
+    becomes_quiet(sim, NODES, UP_MS);
+    for (uint32_t node = 0; node < NODES; node++) {
+        (void)snprintf(line, sizeof(line), "CLIENT KILL ID %" PRIu64,
+                       ids[node]);
+        SAYS(sim, 0, line, ":1\r\n");
+    }
+    sim_free(sim);
+}
+
+CASE(view, a_command_may_outlive_its_client_and_its_node)
+{
+    begin(2);
+    (void)sim_call_on(sim, 0, OTHER, "CLIENT SETNAME asker");
+    sim_slow(sim, 2, 0, 200);
+    sim_say(sim, 0, OTHER, "CONFIG SET maxmemory 1gb\r\n");
+    SAYS(sim, 1, "CLIENT KILL NAME asker", ":1\r\n");
+    sim_say(sim, 0, 0, "CLIENT LIST\r\n");
+    (void)sim_run_for(sim, 20);
+    sim_free(sim); /* the case fails on a leak */
+}

@@ -25,6 +25,7 @@
 #include "node/colocation/placement_host.h"
 #include "node/direct_set.h"
 #include "node/lone.h"
+#include "node/messages/letters.h"
 #include "node/reports/observe.h"
 #include "node/reports/report.h"
 #include "node/reports/vitals.h"
@@ -251,9 +252,7 @@ worker_deliver(struct worker *worker, struct message *message)
     case MESSAGE_MONITOR:
         monitor_push(worker, buf_bytes(&message->line), message->is_relayed);
         break;
-    case MESSAGE_MAIL:
-        blocked_read_mail(worker, buf_bytes(&message->line));
-        break;
+    case MESSAGE_MAIL: letters_read(worker, buf_bytes(&message->line)); break;
     case MESSAGE_OBSERVE: observe_start(worker, message->observation); break;
     case MESSAGE_RESUME: resume(worker); break;
     case MESSAGE_CONFIG:
@@ -885,6 +884,7 @@ worker_turn_end(struct worker *worker)
         worker->synced_seen = log_synced(worker->strict_log);
     if (UNLIKELY(worker->rdb_sync != NULL)) rdb_sync_advance(worker);
     if (UNLIKELY(worker->intake.queued != NULL)) intake_turn_end(worker);
+    letters_turn_end(worker);
     blocked_turn_end(worker);
     if (UNLIKELY(worker->queries.has_unsent)) queries_advance(worker);
     (worker->bus != NULL ? ring_turn_end : lone_turn_end)(worker);

@@ -206,6 +206,16 @@ def test_config_set(ring):
     assert all("timeout 800" in node.config.read_text() for node in ring)
 
 
+@pytest.mark.full
+def test_save_rules_can_be_removed_at_once(start_ring):
+    ring = start_ring(2, "--io-threads", 1)
+    pipeline = ring[0].client().pipeline(transaction=False)
+    for rules in ["60 1", ""] * 5:
+        pipeline.config_set("save", rules)
+    assert all(pipeline.execute())
+    wait_for(lambda: values(ring, "appendonly") == ["no"] * 2)
+
+
 def test_keyspace_counts_keys_not_copies(common_ring):
     client = common_ring[0].client(db=3)
     pipeline = client.pipeline(transaction=False)

@@ -282,7 +282,9 @@ apply(struct cmd_call *call, const struct settings_backup *backup,
       struct bytes old_sentinel_password)
 {
     struct cmd_shared *shared = call->env->shared;
-    bool wants_log = settings_int(shared->settings, SETTING_APPENDONLY) != 0;
+    /* Removing the save rules turns off a log that they had implied. */
+    bool wants_log = find_value(call, ids, count, SETTING_APPENDONLY) != NULL &&
+                     settings_int(shared->settings, SETTING_APPENDONLY) != 0;
     const struct bytes *password =
         find_value(call, ids, count, SETTING_REQUIREPASS);
     const struct bytes *sentinel_password =

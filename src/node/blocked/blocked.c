@@ -30,7 +30,6 @@
 #include "node/blocked/stream_replies.h"
 #include "node/blocked/wakeups.h"
 #include "node/inside.h"
-#include "node/messages/letters.h"
 #include "pubsub/chain.h"
 #include "replication/host/sets.h"
 #include "resp/quorum_error.h"
@@ -906,18 +905,13 @@ on_wake(struct worker *worker, const struct wakeup *wake)
 }
 
 void
-blocked_read_mail(struct worker *worker, struct bytes letters)
+blocked_on_letter(struct worker *worker, const struct letter *letter)
 {
-    struct wire_reader reader = wire_reader(letters);
     struct wakeup wakeup;
-    struct letter letter;
 
-    while (mail_next(worker, &reader, &letter)) {
-        if (letters_dispatch(worker, &letter)) continue;
-        if (!wakeups_decode(letter.payload, &wakeup)) continue;
-        if (letter.kind == MAIL_WAKE) on_wake(worker, &wakeup);
-        if (letter.kind == MAIL_CANCEL) wakeups_on_cancel(worker, &wakeup);
-    }
+    if (!wakeups_decode(letter->payload, &wakeup)) return;
+    if (letter->kind == MAIL_WAKE) on_wake(worker, &wakeup);
+    if (letter->kind == MAIL_CANCEL) wakeups_on_cancel(worker, &wakeup);
 }
 
 void
@@ -926,14 +920,6 @@ blocked_turn_end(struct worker *worker)
     struct timer_heap *timers = &worker->blocked.timers;
     struct timer *timer;
 
-    if (waiters_has_touched(worker->env->shared->waiters)) wakeups_send(worker);
-    if (worker->mailbag.filled != 0) {
-        struct buf own;
-
-        mail_flush(worker, &own);
-        blocked_read_mail(worker, buf_bytes(&own));
-        buf_deinit(&own);
-    }
     while ((timer = timer_heap_first(timers)) != NULL &&
            timer->due_ms <= worker->env->now_ms) {
         timer_heap_cancel(timers, timer);

@@ -10,6 +10,7 @@
 #include "pubsub/timer_heap.h"
 #include "session/session.h"
 
+struct letter;
 struct worker;
 
 struct blocked_clients {
@@ -31,9 +32,9 @@ void blocked_forget(struct session *session);
 /* CLIENT UNBLOCK. Return false if the session is not blocked. */
 bool blocked_unblock(struct session *session, bool is_error);
 
-/* Handle letters from mail.h. */
-void blocked_read_mail(struct worker *worker, struct bytes letters);
-/* Send wake-ups and other letters, and fire timers. */
+/* Handle MAIL_WAKE or MAIL_CANCEL. */
+void blocked_on_letter(struct worker *worker, const struct letter *letter);
+/* Fire timers. */
 void blocked_turn_end(struct worker *worker);
 void blocked_tick(struct worker *worker);
 /* Return INT64_MAX if nothing is due. */

@@ -11,6 +11,7 @@
 #include "coord/coord.h"
 #include "node/dead_keys.h"
 #include "node/links/busy.h"
+#include "node/messages/letters.h"
 #include "node/sets_host.h"
 #include "node/sickness_host.h"
 
@@ -152,7 +153,7 @@ on_frame(void *self, struct link *base, const struct frame *frame)
         return;
     }
     if (frame->type == FRAME_MAIL) {
-        if (link->number != 0) blocked_read_mail(worker, frame->payload);
+        if (link->number != 0) letters_read(worker, frame->payload);
         return;
     }
     if (frame->type >= 48 && frame->type < 64) {

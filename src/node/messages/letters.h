@@ -6,7 +6,8 @@
 
 #include "node/messages/mail.h"
 
-/* Return false for a wake-up of a blocked client, or an unknown kind. */
-bool letters_dispatch(struct worker *worker, const struct letter *letter);
+void letters_read(struct worker *worker, struct bytes letters);
+/* Post the turn's letters and wake-ups, and read the worker's own. */
+void letters_turn_end(struct worker *worker);
 
 #endif

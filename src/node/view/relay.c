@@ -95,9 +95,13 @@ awaits(void *self, uint16_t node)
         return relay->spec->view == CMD_VIEW_CLIENTS ||
                (relay->spec->view == CMD_VIEW_PAUSE &&
                 relay->round == ROUND_CONFIRM);
-    return clients_may_be_at(&relay->clients.query, node) &&
-           ((health & PEER_REACHABLE) ||
-            (relay->is_change && !(health & PEER_DOWN)));
+    if (!clients_may_be_at(&relay->clients.query, node)) return false;
+    if (health & PEER_REACHABLE) return true;
+    /* A ring-wide value reaches the node later. Applications set one as they
+     * start, which must work during an outage. */
+    if (relay->spec->view == CMD_VIEW_SETTINGS && relay->round == ROUND_CONFIRM)
+        return false;
+    return relay->is_change && !(health & (PEER_DOWN | PEER_RETURNING));
 }
 
 static void

@@ -73,7 +73,9 @@ CASE(view, a_change_names_a_live_node_that_it_cannot_reach)
     cr_assert(nodes_with(SETTING_MAXMEMORY, 1 << 30) == 0);
     HAS(0, "CLIENT KILL NAME nobody", name);
     HAS(0, "ACL LOG RESET", name);
-    HAS(0, "CONFIG SET requirepass secret", name);
+    SAYS(sim, 0, "CONFIG SET replace-after 7200", OK);
+    (void)sim_run_for(sim, SETTLE_MS);
+    cr_assert(nodes_with(SETTING_REPLACE_AFTER, 7200) == NODES);
     sim_free(sim);
 }
 

@@ -6,6 +6,7 @@
 #include "base/rng.h"
 #include "command/attempt.h"
 #include "node/blocked/blocked.h"
+#include "node/messages/letters.h"
 #include "unit/bus/golden.h"
 
 #define POPPED(key, value) "*2\r\n$1\r\n" key "\r\n$1\r\n" value "\r\n"
@@ -392,12 +393,12 @@ CASE(blocking, a_cancel_letter_withdraws_a_waiter_and_junk_does_not)
         at = 1 + rng_below(&rng, letter.used - 1);
         junk[at] ^= (char)(1 + rng_below(&rng, 255));
         junk[0] = (char)(i % 2 ? rng_below(&rng, 256) : 0);
-        blocked_read_mail(talk->worker, bytes_of(junk, letter.used));
-        blocked_read_mail(talk->worker, bytes_of(letter.data, at));
+        letters_read(talk->worker, bytes_of(junk, letter.used));
+        letters_read(talk->worker, bytes_of(letter.data, at));
         worker_turn_end(talk->worker);
     }
     ANSWER_HAS(talk, "INFO clients", "total_blocking_keys:1\r\n");
-    blocked_read_mail(talk->worker, buf_bytes(&letter));
+    letters_read(talk->worker, buf_bytes(&letter));
     ANSWER_HAS(talk, "INFO clients", "total_blocking_keys:0\r\n");
     buf_deinit(&letter);
     buf_deinit(&reply);

@@ -24,7 +24,7 @@
 
 enum {
     READ_MS = 1000,
-    CHANGE_MS = 4500, /* by default, a crashed node is DOWN before that */
+    CHANGE_MAX_MS = 20 * 1000,
     REQUEST_BYTES_MAX = 1 << 20,
 };
 
@@ -255,6 +255,16 @@ finish(struct relay *relay, struct session *session)
 
 static void end_round(void *self);
 
+/* Long enough for a node that has just crashed to be declared DOWN. */
+static int64_t
+change_timeout_ms(const struct relay *relay)
+{
+    int64_t timeout_ms = 2 * settings_int(relay->worker->env->shared->settings,
+                                          SETTING_NODE_TIMEOUT_MS);
+
+    return timeout_ms < CHANGE_MAX_MS ? timeout_ms : CHANGE_MAX_MS;
+}
+
 static void
 begin_round(struct relay *relay, enum round round, const struct buf *question)
 {
@@ -264,7 +274,7 @@ begin_round(struct relay *relay, enum round round, const struct buf *question)
                                         .awaits = awaits,
                                         .miss = miss,
                                         .is_delayed = relay->differing != 0};
-    int64_t timeout_ms = relay->is_change ? CHANGE_MS : READ_MS;
+    int64_t timeout_ms = relay->is_change ? change_timeout_ms(relay) : READ_MS;
 
     if (relay->differing == 0)
         relay->deadline_ms = relay->worker->env->now_ms + timeout_ms;

@@ -134,6 +134,7 @@ CASE(view, a_monitor_follows_a_restart_and_leaves_no_cost_behind)
     sim_crash(sim, 2, false);
     sim_start(sim, 2);
     (void)sim_run_for(sim, SETTLE_MS);
+    sim_say(sim, 0, OTHER, "\r\n"); /* discards the OK */
     (void)sim_call(sim, 2, "ECHO back");
     cr_assert(strstr(sim_hear(sim, 0, OTHER, 1), "\"back\"") != NULL);
     (void)sim_call_on(sim, 0, OTHER, "RESET");

@@ -54,7 +54,9 @@ def logged(calls, name):
             if entry[3][0] == name]
 
 
-@pytest.mark.parametrize("route", COMMANDS)
+@pytest.mark.parametrize("route", [
+    pytest.param(route, marks=[pytest.mark.full] * ("split" in route))
+    for route in COMMANDS])
 def test_plain_queued_and_scripted(calls, route):
     command = COMMANDS[route]
     for call in calls[:2]:  # at most one of them is the primary

@@ -216,6 +216,7 @@ def test_save_rules_can_be_removed_at_once(start_ring):
     wait_for(lambda: values(ring, "appendonly") == ["no"] * 2)
 
 
+@pytest.mark.full
 def test_keyspace_counts_keys_not_copies(common_ring):
     client = common_ring[0].client(db=3)
     pipeline = client.pipeline(transaction=False)
@@ -246,7 +247,7 @@ def run_away(connection):
             connection.read_response()
 
 
-@pytest.mark.parametrize("live", [3, 2])
+@pytest.mark.parametrize("live", [3, pytest.param(2, marks=pytest.mark.full)])
 def test_operator_stops_a_runaway_client_at_one_address(ring, live):
     for node in ring[live:]:
         node.kill()

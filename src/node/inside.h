@@ -50,6 +50,7 @@ struct clients_job {
     char *texts;        /* owned: the tests */
     uint64_t client_id; /* who asked */
     uint64_t count;     /* of the clients that were not listed, but acted on */
+    bool kills_asker;   /* who is closed once the answer is there */
     bool is_too_much;   /* the list passes the output limit; its asker, too */
     struct buf lines;
     /* For a relayed command: the start of the answer, and its address. */

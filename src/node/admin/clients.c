@@ -126,7 +126,9 @@ visit(struct worker *worker, struct clients_job *job)
         }
         job->count++;
         if (client->id == job->client_id) {
-            client->flags |= CLIENT_CLOSE; /* after its reply */
+            job->kills_asker = true;
+            /* A relayed job's answer is only a count. */
+            if (job->letter.used > 0) client->flags |= CLIENT_CLOSE;
         } else {
             client->flags |= CLIENT_KILLED;
             inside_wake(worker, session);
@@ -284,6 +286,7 @@ clients_ask(struct cmd_call *call, const struct client_query *query)
         visit(worker, &job);
         sort_lines(&job, lines_most(worker));
         answer(&job, call->reply);
+        if (job.kills_asker) call->client->flags |= CLIENT_CLOSE;
         clients_job_deinit(&job);
         return;
     }
@@ -348,6 +351,7 @@ finish(struct worker *worker, struct clients_job *job)
 
     if (session == NULL || !(session->client.flags & CLIENT_WAITING)) return;
     sort_lines(job, lines_most(worker));
+    if (job->kills_asker) session->client.flags |= CLIENT_CLOSE;
     reply_init(&reply);
     reply.proto = session->client.proto;
     answer(job, &reply);

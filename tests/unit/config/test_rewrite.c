@@ -140,6 +140,7 @@ change(struct settings *settings, enum setting id)
         "siblings",
         "safe",
         "spare",
+        "ring",
         "cn",
         "AnKE",
         "1 noeviction",

@@ -12,6 +12,7 @@
 #include "command/scripting.h"
 #include "command/server/cluster.h"
 #include "command/server/save_rules.h"
+#include "command/server/view.h"
 #include "command/tracking.h"
 #include "command/txn/multi.h"
 #include "command/txn/nested.h"
@@ -491,7 +492,8 @@ passes_slowly(struct cmd_call *call)
     if ((call->client->flags & CLIENT_RESTRICTED) && !passes_acl(call))
         return false;
     if (is_loading(call) && !passes_loading(call)) return false;
-    if (!cmd_has_level(call->env->shared, spec->level)) {
+    if (!cmd_has_level(call->env->shared, spec->level) &&
+        !view_is_narrowing(spec, call->args, call->arg_count)) {
         reject(call, CMD_LEVEL_ERROR);
         return false;
     }

@@ -120,8 +120,7 @@ choose_node_view(struct peer *peer)
 {
     redisReply *reply = call(peer, 2, (const char *[]){"KULA.VIEW", "NODE"});
 
-    if (reply == NULL && strstr(peer->error, "ERR unknown command") == NULL &&
-        strstr(peer->error, "feature level") == NULL)
+    if (reply == NULL && strstr(peer->error, "ERR unknown command") == NULL)
         return false;
     freeReplyObject(reply);
     peer->has_view = true;

@@ -218,7 +218,7 @@ def test_without_a_cluster_the_service_suits_older_ones(plane):
 
 def test_the_server_view_is_set_only_on_request(plane):
     assert "server-view" not in plane.run("helm", "template", CHART)
-    assert "    server-view ring\n" in plane.run(
+    assert "- --server-view\n            - ring\n" in plane.run(
         "helm", "template", CHART, "--set", "serverView=ring")
 
 

@@ -95,7 +95,7 @@ configs:
       ring-secret '${KULA_RING_SECRET:?export that of an existing ring, or run ./make-env}'
       ring-seeds kula1:16379 kula2:16379 kula3:16379
       replicas ${KULA_REPLICAS:-3}
-      server-view ${KULA_SERVER_VIEW:-node}
+      ${KULA_SERVER_VIEW:+server-view} ${KULA_SERVER_VIEW:-}
       appendonly yes
       maxmemory-policy allkeys-lru
 

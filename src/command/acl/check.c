@@ -44,22 +44,16 @@ allows_first_arg(const struct selector *selector, const struct request *request)
     return false;
 }
 
-/* KULA.VIEW NODE only narrows what a client sees, and kula-ctl sends it. */
-static bool
-needs_no_permission(const struct request *request)
-{
-    return (request->spec->flags & CMD_NO_AUTH) ||
-           (request->spec->run == view_command && request->arg_count == 2 &&
-            bytes_is_nocase(request->args[1], "node"));
-}
-
 static bool
 allows_command(const struct selector *selector, const struct request *request)
 {
     uint32_t index = request->spec->index;
 
     return (selector->commands[index / 64] >> index % 64 & 1) ||
-           needs_no_permission(request) || allows_first_arg(selector, request);
+           (request->spec->flags & CMD_NO_AUTH) ||
+           view_is_narrowing(request->spec, request->args,
+                             request->arg_count) ||
+           allows_first_arg(selector, request);
 }
 
 /* ---- keys ---- */

@@ -50,12 +50,32 @@ count_slot(struct store *store, uint32_t slot, struct tally *tally)
         LOOKS_PER_SLOT, true, tally->wall_ms, sample, tally);
 }
 
+/* Visit the slots of `counted`. If it is NULL, only collect enough samples. */
 static void
-put_tally(const struct store *store, const struct tally *tally, bool leads,
+walk(struct store *store, const uint64_t *counted, struct tally *tallies,
+     uint32_t count)
+{
+    uint32_t end = store_slot_count(store);
+    bool needs_more = count > 0;
+
+    for (uint32_t slot = 0; slot < end && needs_more; slot++) {
+        if (counted != NULL && !(counted[slot / 64] >> slot % 64 & 1)) continue;
+        needs_more = counted != NULL;
+        store_lock_lazily(store, slot);
+        for (uint32_t i = 0; i < count; i++) {
+            count_slot(store, slot, &tallies[i]);
+            needs_more |= tallies[i].looks_left > 0;
+        }
+        store_unlock(store, slot);
+    }
+}
+
+static void
+put_tally(const struct store *store, const struct tally *tally, uint64_t keys,
           struct buf *answer)
 {
     wire_put_varint(answer, tally->db);
-    wire_put_varint(answer, leads ? tally->keys : 0);
+    wire_put_varint(answer, keys);
     wire_put_varint(answer, store_count(store, tally->db));
     wire_put_varint(answer, store_count_expires(store, tally->db));
     wire_put_varint(answer, tally->samples > 0
@@ -70,6 +90,7 @@ key_census_answer(const struct cmd_env *env, struct buf *answer)
     struct census_slots slots = {0};
     struct tally tallies[STORE_DBS];
     uint32_t count = 0, end = store_slot_count(store);
+    bool leads_all;
 
     if (env->shared->is_loading || env->shared->loading.is_on) return;
     env->shared->host->own_slots(env, &slots);
@@ -80,19 +101,17 @@ key_census_answer(const struct cmd_env *env, struct buf *answer)
             .looks_left = store_count_expires(store, db) > 0 ? LOOKS_MAX : 0,
             .wall_ms = env->wall_ms};
     }
-    /* Without a quorum no node leads a slot, but TTLs still need samples. */
-    for (uint32_t slot = 0; slot < end && count > 0; slot++) {
-        if (slots.led_count > 0 && !(slots.led[slot / 64] >> slot % 64 & 1))
-            continue;
-        store_lock_lazily(store, slot);
-        for (uint32_t i = 0; i < count; i++)
-            count_slot(store, slot, &tallies[i]);
-        store_unlock(store, slot);
-    }
+    leads_all = slots.led_count == end && !store_is_reclaiming(store) &&
+                !cmd_keys_are_moving(env->shared);
+    walk(store, slots.led_count > 0 && !leads_all ? slots.led : NULL, tallies,
+         count);
     wire_put_varint(answer, slots.led_count);
     wire_put_varint(answer, slots.owned_count);
-    for (uint32_t i = 0; i < count; i++)
-        put_tally(store, &tallies[i], slots.led_count > 0, answer);
+    for (uint32_t i = 0; i < count; i++) {
+        if (leads_all) tallies[i].keys = store_count(store, tallies[i].db);
+        put_tally(store, &tallies[i], slots.led_count > 0 ? tallies[i].keys : 0,
+                  answer);
+    }
 }
 
 /* ---- adding up ---- */

@@ -57,6 +57,14 @@ view_command(struct cmd_call *call)
     }
 }
 
+bool
+view_is_narrowing(const struct cmd_spec *spec, const struct bytes *args,
+                  uint32_t arg_count)
+{
+    return spec->run == view_command && arg_count == 2 &&
+           bytes_is_nocase(args[1], "node");
+}
+
 uint64_t
 view_begin_log(const struct cmd_call *call, uint64_t wanted, uint64_t length)
 {

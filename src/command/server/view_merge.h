@@ -4,8 +4,8 @@
  * A part is RESP in the client's protocol, and is not an error. For a client
  * with VIEW_PART, two kinds of commands add what the merge needs:
  *
- *     a log         [entries wanted, time, entry, time, entry ...], newest
- * first HOTKEYS GET   [keys wanted, map], with all keys that the node follows
+ *     a log         [entries wanted, time, newest entry, time, entry ...]
+ *     HOTKEYS GET   [keys wanted, map with all keys that the node follows]
  *
  * Whatever the parts contain, exactly one value is written.
  */

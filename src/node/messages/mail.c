@@ -54,7 +54,7 @@ send_here(struct worker *worker, uint8_t to, enum mail_kind kind,
 }
 
 static struct link *
-usable_link(struct worker *worker, uint32_t node)
+usable_link(struct worker *worker, uint32_t node, size_t backlog_max)
 {
     const struct ring *ring = worker->node->ring;
     struct link *link;
@@ -63,7 +63,7 @@ usable_link(struct worker *worker, uint32_t node)
         !(ring_view_health(ring->view, node) & PEER_REACHABLE))
         return NULL;
     link = bus_link_to(worker, node);
-    return link != NULL && link_output(link).size < LINK_OUT_SOFT ? link : NULL;
+    return link != NULL && link_output(link).size < backlog_max ? link : NULL;
 }
 
 bool
@@ -75,7 +75,10 @@ mail_send(struct worker *worker, struct mail_address to, enum mail_kind kind,
 
     if (to.node == mail_own_node(worker))
         return send_here(worker, to.worker, kind, payload);
-    link = usable_link(worker, to.node);
+    /* An answer is sent only once, and matters most when clients fill the link.
+     */
+    link = usable_link(worker, to.node,
+                       kind == MAIL_ANSWER ? LINK_OUT_HARD / 2 : LINK_OUT_SOFT);
     if (link == NULL) return false;
     place = link_begin(link, &(struct frame){.type = FRAME_MAIL},
                        worker->env->wall_ms);

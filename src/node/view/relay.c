@@ -24,6 +24,7 @@
 
 enum {
     READ_MS = 1000,
+    PAUSE_LATE_MS = 250,
     CHANGE_MAX_MS = 20 * 1000,
     REQUEST_BYTES_MAX = 1 << 20,
 };
@@ -37,7 +38,8 @@ struct relay {
     bool is_change;
     enum round round;
     int64_t deadline_ms;
-    struct buf own; /* the question for this node; empty: it gets plan.run */
+    int64_t late_ms; /* from then on, a pause must be renewed; 0: never */
+    struct buf own;  /* the question for this node; empty: it gets plan.run */
     struct relay_plan plan;
     struct buf expected; /* the answer to CHECK or CONFIRM */
     struct buf parts;    /* the answers to RUN, one after the other */
@@ -290,11 +292,24 @@ begin_round(struct relay *relay, enum round round, const struct buf *question)
                    timeout_ms, &gathering);
 }
 
+/* A pause can run out while a crashed node is awaited. It then starts once
+ * more, so that it lasts as long after the OK as the client has asked. */
+static void
+renew_late_pause(struct relay *relay)
+{
+    if (relay->round != ROUND_CONFIRM || relay->differing != 0 ||
+        relay->late_ms == 0 || relay->worker->env->now_ms < relay->late_ms)
+        return;
+    relay->late_ms = 0;
+    relay->round = ROUND_CHECK;
+}
+
 /* Begin the round after relay->round. Return false if there is none. */
 static bool
 advance(struct relay *relay)
 {
     if (relay->failures > 0) return false;
+    renew_late_pause(relay);
     if (relay->round == ROUND_CHECK) {
         if (relay->differing != 0) return false;
         if (relay->own.used > 0) answer_here(relay, &relay->own, &relay->parts);
@@ -384,8 +399,10 @@ make_plan(struct relay *relay, struct cmd_call *call)
     put_command(&relay->own, call);
     if (view == CMD_VIEW_SETTINGS) return config_plan_make(call, &relay->plan);
     put_command(&relay->plan.run, call);
-    if (view == CMD_VIEW_PAUSE)
+    if (view == CMD_VIEW_PAUSE) {
         part_begin(&relay->plan.confirm, PART_WRITERS, 2, 0);
+        relay->late_ms = call->env->now_ms + PAUSE_LATE_MS;
+    }
     return true;
 }
 

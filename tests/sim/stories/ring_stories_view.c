@@ -127,6 +127,18 @@ CASE(view, a_pause_waits_for_the_writes_under_way)
     sim_free(sim);
 }
 
+CASE(view, a_pause_outlasts_the_wait_for_a_crashed_node)
+{
+    begin(1);
+    sim_crash(sim, 2, true);
+    SAYS(sim, 0, "CLIENT PAUSE 3000 WRITE", OK);
+    sim_say(sim, 1, OTHER, "INCR k\r\n");
+    (void)sim_run_for(sim, 2500);
+    SAYS(sim, 0, "EXISTS k", ":0\r\n");
+    SAYS_SOON(sim, 0, "EXISTS k", ":1\r\n");
+    sim_free(sim);
+}
+
 CASE(view, a_monitor_follows_a_restart_and_leaves_no_cost_behind)
 {
     begin(2);

@@ -239,9 +239,6 @@ eviction-policy-prefix {{ quote $prefix }} {{ $policy }}
 {{- range $db, $policy := (.Values.eviction).databases }}
 eviction-policy-database {{ $db }} {{ $policy }}
 {{- end }}
-{{- with .Values.serverView }}
-server-view {{ . }}
-{{- end }}
 include /etc/kula/bootstrap.conf
 include /run/kula/private/password.conf
 {{ .Values.config }}

@@ -47,6 +47,10 @@ spec:
           args:
             - --announce-address
             - $(POD_NAME).{{ include "kula.nodesHost" . }}
+            {{- with .Values.serverView }}
+            - --server-view
+            - {{ . }}
+            {{- end }}
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

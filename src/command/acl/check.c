@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "command/acl/category.h"
 #include "command/key_specs.h"
+#include "command/server/view.h"
 
 enum { ARGS_FEW = 32 };
 
@@ -50,6 +51,8 @@ allows_command(const struct selector *selector, const struct request *request)
 
     return (selector->commands[index / 64] >> index % 64 & 1) ||
            (request->spec->flags & CMD_NO_AUTH) ||
+           view_is_narrowing(request->spec, request->args,
+                             request->arg_count) ||
            allows_first_arg(selector, request);
 }
 

@@ -127,15 +127,18 @@ sweep(struct store *store, int64_t elapsed_ms)
     int64_t now_s = use->now_ms / 1000;
     int64_t lap =
         store->table_bytes / (int64_t)sizeof(struct bucket) + store->slot_count;
-    uint8_t aged[LEVELS * MARKS];
 
+    _Static_assert(sizeof(use->aged) / LEVELS >= MARKS, "a byte per code");
     use->credit += lap * elapsed_ms;
     if (use->credit > STEP_BUCKETS_MAX * bucket_cost)
         use->credit = STEP_BUCKETS_MAX * bucket_cost;
-    for (uint32_t code = 0; code < ARRAY_LEN(aged); code++)
-        aged[code] = age_code(code, now_s);
+    if (use->aged_until_s != now_s + 1) {
+        use->aged_until_s = now_s + 1;
+        for (uint32_t code = 0; code < LEVELS * MARKS; code++)
+            use->aged[code] = age_code(code, now_s);
+    }
     while (use->credit > 0 && !store_is_reclaiming(store)) {
-        use->credit -= sweep_table(store, aged) * bucket_cost;
+        use->credit -= sweep_table(store, use->aged) * bucket_cost;
         if (use->slot < store->slot_count) continue;
         use->slot = 0;
         use->lap_s = (use->now_ms - use->lap_began_ms) / 1000;

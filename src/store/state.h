@@ -95,6 +95,8 @@ struct use_times {
     uint32_t slot; /* where the sweep continues */
     uint64_t hash;
     int64_t lap_began_ms, credit;
+    int64_t aged_until_s; /* the second after the one that `aged` is for */
+    uint8_t aged[256];    /* what the sweep turns each code into */
 };
 
 /* policy.h */

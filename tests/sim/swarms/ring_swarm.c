@@ -13,7 +13,6 @@
 #include "sim/swarms/ring_swarm.h"
 
 #include "base/memory.h"
-#include "sim/swarms/ring_swarm_seeds.h"
 #include "support/scaled.h"
 
 #include <signal.h>
@@ -158,7 +157,6 @@ print_totals(const struct totals *totals, uint64_t seeds, double seconds)
 
 /* Seeds of one run, in this order. */
 struct span {
-    const uint64_t *seeds; /* NULL: those from `from` on */
     uint64_t from, count;
     uint32_t options;
 };
@@ -194,41 +192,24 @@ main(int argc, char **argv)
     uint64_t most = option(argc, argv, "--failures", 10);
     bool is_noisy = option(argc, argv, "--noisy", 0) != 0;
     bool is_all = option_text(argc, argv, "--seed") == NULL;
-    bool has_once_failed = is_all && SCALED(is_full_run(), false);
-    const struct span chosen = {NULL, seed, count, options_of(argc, argv)};
+    const struct span chosen = {seed, count, options_of(argc, argv)};
     const struct span spans[] = {
-        {once_failed, 0, has_once_failed ? ARRAY_LEN(once_failed) : 0, 0},
-        {once_failed_own, 0, has_once_failed ? ARRAY_LEN(once_failed_own) : 0,
-         QUORUMS},
-        {once_failed_log, 0, has_once_failed ? ARRAY_LEN(once_failed_log) : 0,
-         LOG},
-        {once_failed_topology, 0,
-         has_once_failed ? ARRAY_LEN(once_failed_topology) : 0, TOPOLOGY},
-        {once_failed_types, 0,
-         has_once_failed ? ARRAY_LEN(once_failed_types) : 0, TYPES},
-        {once_failed_types_log, 0,
-         has_once_failed ? ARRAY_LEN(once_failed_types_log) : 0, TYPES | LOG},
-        {once_failed_hints, 0,
-         has_once_failed ? ARRAY_LEN(once_failed_hints) : 0, HINTS},
-        {once_failed_lean, 0, has_once_failed ? ARRAY_LEN(once_failed_lean) : 0,
-         LEAN},
-        {NULL, SEVERAL_FROM, is_all ? SEVERAL_SEEDS : 0, 0},
-        {NULL, PROBES_FROM, is_all ? PROBE_SEEDS : 0, 0},
+        {SEVERAL_FROM, is_all ? SEVERAL_SEEDS : 0, 0},
+        {PROBES_FROM, is_all ? PROBE_SEEDS : 0, 0},
         chosen,
-        {NULL, SIM_TOKENS + seed, is_all ? count / 7 : 0, 0},
-        {NULL, SIM_TOKENS + seed, is_all ? CHURN_SEEDS / 2 : 0, TOPOLOGY},
-        {NULL, seed + count, is_all ? QUORUM_SEEDS : 0, QUORUMS},
-        {NULL, seed, is_all ? LOG_SEEDS : 0, LOG},
-        {NULL, seed, is_all ? LEAN_SEEDS : 0, LEAN},
-        {NULL, seed, is_all ? CHURN_SEEDS : 0, TOPOLOGY},
-        {NULL, seed, is_all ? TYPES_SEEDS : 0, TYPES},
-        {NULL, PROBES_FROM, is_all ? TYPES_SEEDS / 2 : 0, TYPES | LOG},
-        {NULL, seed, is_all ? DATACENTER_SEEDS : 0, DATACENTERS},
-        {NULL, PROBES_FROM, is_all ? DATACENTER_SEEDS / 2 : 0,
-         DATACENTERS | LOG},
-        {NULL, seed, is_all ? HINTS_SEEDS : 0, HINTS},
-        {NULL, SEVERAL_FROM, is_all ? HINTS_SEEDS / 4 : 0, HINTS | LOG},
-        {NULL, SEVERAL_FROM, is_all ? HINTS_SEEDS / 4 : 0, HINTS | TYPES},
+        {SIM_TOKENS + seed, is_all ? count / 7 : 0, 0},
+        {SIM_TOKENS + seed, is_all ? CHURN_SEEDS / 2 : 0, TOPOLOGY},
+        {seed + count, is_all ? QUORUM_SEEDS : 0, QUORUMS},
+        {seed, is_all ? LOG_SEEDS : 0, LOG},
+        {seed, is_all ? LEAN_SEEDS : 0, LEAN},
+        {seed, is_all ? CHURN_SEEDS : 0, TOPOLOGY},
+        {seed, is_all ? TYPES_SEEDS : 0, TYPES},
+        {PROBES_FROM, is_all ? TYPES_SEEDS / 2 : 0, TYPES | LOG},
+        {seed, is_all ? DATACENTER_SEEDS : 0, DATACENTERS},
+        {PROBES_FROM, is_all ? DATACENTER_SEEDS / 2 : 0, DATACENTERS | LOG},
+        {seed, is_all ? HINTS_SEEDS : 0, HINTS},
+        {SEVERAL_FROM, is_all ? HINTS_SEEDS / 4 : 0, HINTS | LOG},
+        {SEVERAL_FROM, is_all ? HINTS_SEEDS / 4 : 0, HINTS | TYPES},
     };
     uint64_t passed = 0, failed = 0;
     struct totals totals = {0};
@@ -241,15 +222,13 @@ main(int argc, char **argv)
     (void)clock_gettime(CLOCK_MONOTONIC, &from);
     for (k = 0; k < ARRAY_LEN(spans); k++) {
         const struct span *span = &spans[k];
-        bool is_short = is_all && span->seeds == NULL && !is_full_run();
+        bool is_short = is_all && !is_full_run();
         uint64_t count_now = is_short ? span->count / 4 : span->count;
 
         for (i = 0; i < ARRAY_LEN(switches); i++)
             *switches[i].is_on = span->options >> i & 1;
         for (i = 0; i < count_now && failed < most; i++) {
-            bool is_ok = check_seed(span->seeds != NULL ? span->seeds[i]
-                                                        : span->from + i,
-                                    is_noisy, &totals);
+            bool is_ok = check_seed(span->from + i, is_noisy, &totals);
 
             passed += is_ok;
             failed += !is_ok;

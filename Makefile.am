@@ -5,7 +5,7 @@
 #                     process, compatibility
 #   make check-core   of those, the programs: unit, sim, fuzz corpora
 #   make check-servers   of those, the scripts: tests of real servers
-#   make check-unsanitized  the programs that check-sanitize leaves out or shortens
+#   make check-unsanitized  the programs that utils/test runs in its gcc build
 #   make check-sanitize  for a build with AddressSanitizer
 #   make check-threads   for a build with ThreadSanitizer
 #   make check-bugs   the simulator must find planted bugs
@@ -16,6 +16,7 @@
 #   make deb          the Debian package, in the build folder
 #   make archive      the programs with their libraries, for any Linux
 #   make lint         layers, symbols, cycles, format, static analysis, scripts
+#   make compile_commands.json   for clangd and editors
 #
 # What a fragment may add to:
 #   src_libkula_a_SOURCES, src_libkulaos_a_SOURCES   the two libraries
@@ -160,18 +161,32 @@ $(untracked_objects): untracked
 
 RUN_TESTS = KULA_TOP_SRCDIR='$(abs_top_srcdir)' \
 	KULA_TOP_BUILDDIR='$(abs_top_builddir)' \
-	$(top_srcdir)/tests/run $(RUN_FLAGS)
+	$(top_srcdir)/tests/run $(RUN_FLAGS) $(addprefix --unbuilt=,$(unbuilt))
 
-# $(call full_only,TESTS): what to leave out unless KULA_FULL=1.
-full_only = $(if $(filter 1,$(KULA_FULL)),,$(1))
-scripts = $(filter-out $(call full_only,tests/sim/ordered_log_short), \
-	$(check_scripts))
-# By default, utils/test builds each program only once. The exception is
-# ring_swarm, which runs few seeds under a sanitizer.
-sanitize_programs = $(filter-out $(call full_only,$(unsanitized_programs)), \
-	$(check_PROGRAMS))
-plain_programs = $(filter-out $(call full_only,$(sanitize_programs)), \
-	$(check_PROGRAMS)) tests/sim/ring_swarm
+if !HAVE_CRITERION
+unbuilt = $(foreach program,$(check_PROGRAMS),$(if $(findstring TEST_LDADD, \
+	$(value $(subst /,_,$(program))_LDADD)),$(program)))
+endif
+
+# $(call from_GATE,TESTS): TESTS in that gate of utils/test and in longer ones.
+from_ci = $(if $(filter 1,$(KULA_QUICK)),,$(1))
+from_full = $(if $(filter 1,$(KULA_FULL)),$(1))
+from_release = $(if $(filter 1,$(KULA_RELEASE)),$(1))
+
+quick_scripts = tests/system/% tests/process/test_config.py \
+	tests/process/test_process.py tests/process/test_save.py \
+	redis-compat/run-differ-ring redis-compat/run-clients-ring \
+	redis-compat/check-score
+scripts = $(filter $(quick_scripts),$(check_scripts)) \
+	$(call from_ci,$(filter-out tests/sim/ordered_log_short,$(check_scripts))) \
+	$(call from_full,$(check_scripts))
+# Before --full, a swarm or a fuzz corpus runs in one build only. The exception
+# is ring_swarm, which runs few seeds under a sanitizer.
+plain_programs = $(filter tests/unit/% %_stories,$(check_PROGRAMS)) \
+	$(call from_ci,$(unsanitized_programs) tests/sim/ring_swarm) \
+	$(call from_full,$(check_PROGRAMS))
+sanitize_programs = $(filter-out $(unsanitized_programs),$(check_PROGRAMS)) \
+	$(call from_release,$(check_PROGRAMS))
 
 # Optimising instrumented code takes five times as long as compiling it. If
 # CFLAGS has no -O, only the code in which tests spend their time is optimised.
@@ -183,10 +198,10 @@ $(hot_objects) src/config/line.o tests/support/%.o: AM_CFLAGS += -O1
 thread_programs = $(filter $(check_PROGRAMS) $(check_helpers), \
 	$(thread_tests) $(check_helpers))
 
-check-programs: $(check_PROGRAMS) $(check_helpers)
+check-programs: $(filter-out $(unbuilt),$(check_PROGRAMS)) $(check_helpers)
 server-programs: $(bin_PROGRAMS) $(check_helpers)
-unsanitized-programs: $(plain_programs)
-sanitize-programs: $(bin_PROGRAMS) $(sanitize_programs) $(check_helpers)
+unsanitized-programs: $(filter-out $(unbuilt),$(plain_programs))
+sanitize-programs: server-programs $(filter-out $(unbuilt),$(sanitize_programs))
 thread-programs: $(bin_PROGRAMS) $(thread_programs)
 
 check-local: src/kula-server $(check_helpers)
@@ -201,8 +216,8 @@ check-unsanitized: unsanitized-programs
 check-core: check-programs
 	@$(RUN_TESTS) $(check_PROGRAMS)
 
-# The long cases of the slow programs run under a sanitizer only for a release.
-shortened = $(if $(filter 1,$(KULA_RELEASE)),,$(unsanitized_programs))
+# Long swarms run under a sanitizer only for a release.
+shortened = $(if $(call from_release,1),,$(filter tests/sim/%,$(check_PROGRAMS)))
 
 check-sanitize: sanitize-programs
 	@$(RUN_TESTS) --marker=sanitize $(addprefix --short=,$(shortened)) \
@@ -236,6 +251,14 @@ check-long: src/kula-server check-programs
 lint: all
 	@KULA_TOP_BUILDDIR='$(abs_top_builddir)' CC='$(CC)' \
 	$(top_srcdir)/utils/lint/all $(RUN_FLAGS)
+
+all_objects = $(sort $(foreach name,$(filter %_OBJECTS,$(.VARIABLES)),$($(name))))
+CLEANFILES += compile_commands.json
+
+compile_commands.json: Makefile
+	$(AM_V_GEN)$(MAKE) -n V=1 'untracked_objects=$$(all_objects)' \
+	    all-am check-programs | \
+	    $(top_srcdir)/utils/lint/compile-commands >$@.new && mv $@.new $@
 
 clean-local:
 	rm -rf tests/logs

@@ -97,11 +97,11 @@ def has_ring(client):
 class Server:
     """A server in a directory of its own."""
 
-    def __init__(self, *options, port=None, dir=None, wait=True):
+    def __init__(self, *options, port=None, dir=None, wait=True, prefix=()):
         self.port = free_port() if port is None else port
         self.dir = dir or tempfile.mkdtemp(dir=root)
         self.process = subprocess.Popen(
-            [SERVER, "--port", str(self.port), "--dir", self.dir,
+            [*prefix, SERVER, "--port", str(self.port), "--dir", self.dir,
              *map(str, options)],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT)
@@ -293,11 +293,11 @@ def test_identity():
 
 
 def test_read_only_directory():
-    if os.geteuid() == 0:
-        skip("root may write anywhere")
+    # Without this capability, root obeys a directory's permissions.
+    drop = "setpriv", "--bounding-set=-dac_override", "--inh-caps=-dac_override"
     dir = tempfile.mkdtemp(dir=root)
     os.chmod(dir, 0o500)
-    server = Server(dir=dir)
+    server = Server(dir=dir, prefix=drop if os.geteuid() == 0 else ())
     check("this run only" in server.log(), "a notice", server.log())
     server.stop()
 

@@ -552,7 +552,9 @@ def test_start_script():
     shutil.copy(os.path.join(source, "src/ctl/local.mk"), tree + "/src/ctl")
     os.symlink(base.SERVER, tree + "/src/kula-server")
     os.symlink(rings.CTL, tree + "/src/kula-ctl")
-    for name, text in (("config.status", ""), ("deps/install", "#!/bin/sh\n"),
+    # The installer fails, as it does without root.
+    for name, text in (("config.status", ""),
+                       ("deps/install", "#!/bin/sh\nexit 1\n"),
                        ("Makefile", "src/kula-server src/kula-ctl:\n")):
         with open(os.path.join(tree, name), "w") as file:
             file.write(text)

@@ -1,18 +1,19 @@
 """Schedule tests, run each in its own process group, and print progress."""
 
 import contextlib
+import functools
 import os
 import signal
 import subprocess
 import sys
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 from pathlib import Path
 
 from ports import free_port
 
-from . import results, schedule
+from . import results, resume, schedule
 
 SOURCE = Path(os.environ.get("KULA_TOP_SRCDIR", ".")).resolve()
 BUILD = Path(os.environ.get("KULA_TOP_BUILDDIR", ".")).resolve()
@@ -39,6 +40,7 @@ ENVIRONMENT = {
     # its allocator lock, and the child hangs.
     "CRITERION_JOBS": "1",
     **os.environ,
+    "KULA_TEST_PRINT_CPU": "1",
     "LC_ALL": "C",
     "KULA_TOP_SRCDIR": str(SOURCE),
     "KULA_TOP_BUILDDIR": str(BUILD),
@@ -54,6 +56,10 @@ def kind_of(test):
     compute = ("tests/unit/", "tests/sim/", "tests/fuzz/", "tests/model/",
                "utils/lint/")
     return "compute" if test.startswith(compute) else "servers"
+
+
+def name_of(test):
+    return test.removeprefix("tests/")
 
 
 def address_layout_prefix():
@@ -73,15 +79,34 @@ def signal_group(leader, number):
 
 def excerpt(output, log):
     lines = [line for line in output.splitlines()
-             if not line.startswith("case passed: ")]
+             if line.startswith("case failed") or not line.startswith("case ")]
     if len(lines) > 100:
         lines[40:-60] = ["..."]
     return "".join(f"    | {line}\n" for line in lines) + f"    log: {log}\n"
 
 
+@functools.cache
+def has_pytest():
+    with contextlib.suppress(OSError):
+        return 0 == subprocess.call(
+            [ENVIRONMENT["KULA_PYTHON"], "-c", "import pytest, redis"],
+            stderr=subprocess.DEVNULL)
+    return False
+
+
+def idle_seconds():
+    """Return the idle time of the cores that this process may use."""
+    cores = {f"cpu{core}" for core in os.sched_getaffinity(0)}
+    rows = map(str.split, Path("/proc/stat").read_text().splitlines())
+    return (sum(int(row[4]) for row in rows if row[0] in cores)
+            / os.sysconf("SC_CLK_TCK"))
+
+
 class Runner:
-    def __init__(self, marker, short):
-        self.marker, self.short = marker, short
+    def __init__(self, options):
+        self.options, self.marker = options, options.marker
+        self.passes = resume.Passes(SOURCE, BUILD)
+        self.keys, self.cases = {}, []
         # timeout also makes itself the leader of a new process group.
         self.prefix = ["timeout", "--kill-after=20",
                        ENVIRONMENT["KULA_TEST_TIMEOUT"],
@@ -90,21 +115,59 @@ class Runner:
         self.running = set()
         self.is_interrupted = False
 
-    def run_all(self, tests, serial):
-        LOGS.mkdir(parents=True, exist_ok=True)
+    def run_all(self, tests):
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             if number != signal.SIGHUP or not signal.getsignal(number):
                 signal.signal(number, self.interrupt)  # nohup stays in effect
-        pools = dict.fromkeys(KINDS, ThreadPoolExecutor(1)) if serial else {
-            "servers": ThreadPoolExecutor(JOBS + 2),
-            "compute": ThreadPoolExecutor(JOBS)}
-        jobs = schedule.jobs_of(list(filter(self.may_match, tests)), SOURCE)
-        futures = [pools[kind_of(job.tests[0])].submit(self.run_one, job)
-                   for job in jobs]
-        cases = [case for future in futures for case in future.result()]
+        for test in filter(self.may_match, tests):
+            if missing := self.missing_for(test):
+                self.record([results.Case(
+                    "skipped", name_of(test), note=f"needs {missing}")])
+            else:
+                self.keys[test] = self.passes.key_of(
+                    test, self.environment_of(test))
+        jobs = list(schedule.jobs_of(list(self.keys), SOURCE))
+        if self.options.serial:
+            self.run_jobs(jobs, 1, 1)
+        else:
+            servers, compute = ([job for job in jobs
+                                 if kind_of(job.tests[0]) == kind]
+                                for kind in KINDS)
+            with ThreadPoolExecutor() as pool:
+                other = pool.submit(self.run_jobs, compute, JOBS, JOBS)
+                self.run_jobs(servers, JOBS + 2, 4 * JOBS)
+                other.result()
         if self.is_interrupted:
-            cases.append(results.Case("failed", "interrupted"))
-        return cases
+            self.record([results.Case("failed", "interrupted")])
+        return self.cases
+
+    def run_jobs(self, jobs, usual, most):
+        """Run `usual` jobs at once, or up to `most` while a core is idle."""
+        futures = []
+        with ThreadPoolExecutor(most) as pool:
+            for job in jobs:
+                while len(busy := wait(futures, 0).not_done) >= usual:
+                    before = idle_seconds()
+                    wait(busy, 1, FIRST_COMPLETED)
+                    if len(busy) < most and idle_seconds() - before > 0.5:
+                        break
+                futures.append(pool.submit(self.run_one, job))
+        for future in futures:
+            future.result()
+
+    def missing_for(self, test):
+        if schedule.is_pytest(test) and not has_pytest():
+            return "pytest and redis-py"
+        return "Criterion" if test in self.options.unbuilt else None
+
+    def record(self, cases, text=""):
+        cases = [case._replace(build=BUILD.name) for case in cases]
+        with self.lock:
+            self.cases += cases
+            if self.options.record:
+                results.append(self.options.record, cases)
+            sys.stdout.write(text)
+            sys.stdout.flush()
 
     def interrupt(self, *_):
         self.is_interrupted = True
@@ -118,7 +181,7 @@ class Runner:
                 or f"mark.{self.marker}" in (SOURCE / test).read_text())
 
     def pytest_command(self, tests, junit):
-        return [ENVIRONMENT["KULA_PYTHON"], "-m", "pytest",
+        return [ENVIRONMENT["KULA_PYTHON"], "-m", "pytest", "-rfE",
                 *(SOURCE / test for test in tests), f"--junitxml={junit}",
                 *(["-m", self.marker] if self.marker else [])]
 
@@ -136,27 +199,73 @@ class Runner:
         process.returncode = os.waitstatus_to_exitcode(status)
         return process.returncode, usage.ru_utime + usage.ru_stime
 
+    def environment_of(self, test):
+        environment = dict(ENVIRONMENT)
+        if test in self.options.short:
+            environment["KULA_FULL"] = "0"
+        if test.startswith(("tests/sim/", "tests/unit/store/test_")):
+            environment.setdefault("MALLOC_CONF", SIMULATOR_MALLOC)
+        return environment
+
     def run_one(self, job):
+        """A job is resumed as a whole, and a pytest file also case by case."""
         if self.is_interrupted:
-            return []
+            return
+        files = list(filter(schedule.is_pytest, job.tests))
+        selection = files and [self.marker, *map(ENVIRONMENT.get, resume.GATE)]
+        key = resume.digest([self.keys[test] for test in job.tests],
+                            job.options, selection)
+        cases, earlier, text = [], [], "  resumed\n"
+        if self.options.resume:
+            cases = self.passes.load(key)
+            earlier = [case for file in files
+                       for case in self.passes.load(self.keys[file])]
+        if not cases:
+            cases, text = self.run_job(job, earlier)
+            if self.is_interrupted:
+                return
+            self.remember(key, files, cases)
+        if cases:
+            self.record(cases, f"  {BUILD.name:8}"
+                        f"{name_of(job.tests[0]) + job.suffix:36}"
+                        f"{results.totals(cases):>21}{text}")
+
+    def remember(self, key, files, cases):
+        is_done = all(case.outcome in ("passed", "deferred") for case in cases)
+        self.passes.save(key, cases if is_done else [])
+        failed = {case.name for case in cases if case.outcome == "failed"}
+        # Any case may have caused a sanitizer report or a fixture's failure.
+        is_suspect = failed & set(map(name_of, files)) or any(
+            case.note.startswith("failed on teardown") for case in cases)
+        with self.lock:
+            for file in files:
+                passed = {case.name: case
+                          for case in self.passes.load(self.keys[file]) + cases
+                          if case.outcome == "passed" and not is_suspect
+                          and case.name not in failed
+                          and case.name.startswith(f"{name_of(file)} ")}
+                self.passes.save(self.keys[file], list(passed.values()))
+
+    def run_job(self, job, earlier):
+        """Return the cases and the report. Does not repeat `earlier` cases."""
         test = job.tests[0]
-        name = test.removeprefix("tests/")
-        log = LOGS / f"{name.replace('/', '.')}{job.suffix}.log"
+        log = LOGS / f"{name_of(test).replace('/', '.')}{job.suffix}.log"
         junit = log.with_suffix(".xml")
         junit.unlink(missing_ok=True)
         path = BUILD / test if (BUILD / test).exists() else SOURCE / test
         is_pytest = schedule.is_pytest(test)
         command = self.pytest_command(job.tests, junit) if is_pytest else [path]
         command += job.options
+        passed = {case.name: case for case in earlier}
+        if passed:
+            log.with_suffix(".passed").write_text("\n".join(passed))
+            command.append(f"--passed={log.with_suffix('.passed')}")
         if "KULA_EMULATOR" in ENVIRONMENT and not is_pytest:
             command.insert(0, ENVIRONMENT["KULA_EMULATOR"])
-        environment = {**ENVIRONMENT, "CRITERION_OUTPUTS": f"xml:{junit}"}
-        if test in self.short:
-            environment["KULA_FULL"] = "0"
+        environment = self.environment_of(test)
+        environment["CRITERION_OUTPUTS"] = f"xml:{junit}"
         if kind_of(test) == "compute":
             command = ["nice", "-n", "5", *command]
-        if test.startswith(("tests/sim/", "tests/unit/store/test_")):
-            environment.setdefault("MALLOC_CONF", SIMULATOR_MALLOC)
         if test.startswith("redis-compat/"):
             environment["KULA_PORTS"] = str(free_port(COMPAT_PORTS))
 
@@ -166,18 +275,14 @@ class Runner:
         if is_pytest and status == PYTEST_SELECTED_NOTHING:
             status = 0
         output = log.read_text(errors="replace")
-        cases = results.cases_of(name, status, output, junit, seconds)
-        cases = list(filter(job.owns, cases))
-        if not cases:
-            return []
-        text = (f"  {BUILD.name:8}{name + job.suffix:36}"
-                f"{results.totals(cases):>21}"
-                f"{seconds:5.0f} s, CPU {cpu:.0f} s\n")
+        cases = [passed[case.name] if case.note == "passed earlier" else case
+                 for case in results.cases_of(name_of(test), status, output,
+                                              junit, seconds, cpu)
+                 if job.owns(case)]
+        text = f"{seconds:5.0f} s, CPU {cpu:.0f} s\n"
         text += "".join(f"    {line}\n" for line in output.splitlines()
                         if line.startswith("note: "))
-        if any(case.outcome == "failed" for case in cases):
+        if failed := [case for case in cases if case.outcome == "failed"]:
+            text += "".join(f"    FAILED {case.name}\n" for case in failed)
             text += excerpt(output, log)
-        with self.lock:
-            sys.stdout.write(text)
-            sys.stdout.flush()
-        return [case._replace(build=BUILD.name) for case in cases]
+        return cases, text

@@ -5,7 +5,7 @@ import string
 from typing import NamedTuple
 
 # The long tests, longest first, and the number of shards of each under --full.
-# Only Criterion programs and pytest files can have several.
+# Stories always have shards. Only Criterion programs and pytest files can.
 LONG = {
     "tests/model/check": 1,
     "tests/system/test_client_table.py": 1,
@@ -16,6 +16,9 @@ LONG = {
     "tests/fuzz/replay_commands": 1,
     "tests/unit/store/test_store": 2,
     "tests/system/test_migration_memory.py": 2,
+    "tests/system/test_big_data.py": 2,
+    "tests/system/test_trial.py": 1,
+    "tests/system/test_standby.py": 1,
     "tests/system/test_backup.py": 1,
     "tests/system/test_replication.py": 1,
     "tests/system/test_cluster_clients.py": 1,
@@ -37,6 +40,7 @@ LONG = {
 NAME_ENDINGS = string.ascii_letters + string.digits + "_"
 # pytest takes as long to start as a short file takes to run.
 FILES_PER_JOB = 6
+FULL_FILES_PER_JOB = 2
 
 
 def is_pytest(test):
@@ -74,15 +78,17 @@ class Job(NamedTuple):
 
 def jobs_of(tests, source):
     is_full = os.environ.get("KULA_FULL") == "1"
-    others = [test for test in tests if test not in LONG]
+    long = [test for test in LONG
+            if test in tests and (is_full or not is_pytest(test))]
+    others = [test for test in tests if test not in long]
     sharing = [test for test in filter(is_pytest, others)
                if "common_ring" in (source / test).read_text()]
     short = [test for test in filter(is_pytest, others) if test not in sharing]
     if sharing:
         yield Job(sharing)
-    for test in filter(tests.__contains__, LONG):
-        shards = LONG[test] if is_full else 1
+    for test in long:
+        shards = LONG[test] if is_full or test.endswith("_stories") else 1
         yield from (Job([test], shard, shards) for shard in range(shards))
-    size = 1 if is_full else FILES_PER_JOB
+    size = FULL_FILES_PER_JOB if is_full else FILES_PER_JOB
     yield from (Job(short[at:at + size]) for at in range(0, len(short), size))
     yield from (Job([test]) for test in others if not is_pytest(test))

@@ -15,6 +15,7 @@
 #include "support/scaled.h"
 
 #include <signal.h>
+#include <time.h>
 
 /* A test runs once: its assertions take longer to optimise than that saves. */
 #ifdef __clang__
@@ -43,6 +44,16 @@ mbedtls_x509_crt_parse_path(void *chain, const char *path)
     return 0;
 }
 
+/* Criterion reports only elapsed time. Each case is a process of its own. */
+static inline void
+case_end(const char *name, uint64_t live_before)
+{
+    if (getenv("KULA_TEST_PRINT_CPU") != NULL)
+        (void)dprintf(1, "case cpu: %s %.2f\n", name,
+                      (double)clock() / CLOCKS_PER_SEC);
+    cr_assert(mem_live_count() == live_before, "blocks still allocated");
+}
+
 #define CASE(suite, name)                                                      \
     static void suite##_##name##_body(void);                                   \
     Test(suite, name)                                                          \
@@ -50,7 +61,7 @@ mbedtls_x509_crt_parse_path(void *chain, const char *path)
         uint64_t before = mem_live_count();                                    \
                                                                                \
         suite##_##name##_body();                                               \
-        cr_assert(mem_live_count() == before, "blocks still allocated");       \
+        case_end(#suite "/" #name, before);                                    \
     }                                                                          \
     static void suite##_##name##_body(void)
 
@@ -63,12 +74,20 @@ mbedtls_x509_crt_parse_path(void *chain, const char *path)
     }                                                                          \
     static void suite##_##name##_body(void)
 
+/* Criterion's report has no reason for a skip. */
+static inline void
+case_defer(const char *name)
+{
+    (void)dprintf(1, "case skipped: %s # needs --full\n", name);
+    cr_skip_test("needs --full");
+}
+
 /* A slow case, which runs only under utils/test --full. */
 #define FULL_CASE(suite, name)                                                 \
     static void suite##_##name##_in_full(void);                                \
     CASE(suite, name)                                                          \
     {                                                                          \
-        if (!is_full_run()) cr_skip_test("needs --full");                      \
+        if (!is_full_run()) case_defer(#suite "/" #name);                      \
         suite##_##name##_in_full();                                            \
     }                                                                          \
     static void suite##_##name##_in_full(void)

@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 struct plain {
     uint64_t passed, failed;
@@ -37,8 +38,13 @@ static inline void
 plain_report(const struct plain *tally, uint64_t failed_before,
              const char *name)
 {
-    printf("case %s: %s\n", tally->failed > failed_before ? "failed" : "passed",
-           name);
+    static clock_t reported;
+    clock_t used = clock() - reported;
+
+    reported += used;
+    printf("case %s: %s (CPU %.2f s)\n",
+           tally->failed > failed_before ? "failed" : "passed", name,
+           (double)used / CLOCKS_PER_SEC);
     (void)fflush(stdout);
 }
 

@@ -2,13 +2,14 @@
 
 import shutil
 import sys
+from pathlib import Path
 
 import pytest
 
 # redis-py uses this parser if it is installed, and then refuses some replies.
 sys.modules["hiredis"] = None
 
-from cases import FULL  # noqa: E402
+from cases import GATES, cpu_seconds  # noqa: E402
 from certificates import Authority  # noqa: E402
 from harness import CRASH, SERVER, Node, Ring, lasting_ring  # noqa: E402
 from redis_peer import REDIS, Redis  # noqa: E402
@@ -17,6 +18,8 @@ from redis_peer import REDIS, Redis  # noqa: E402
 def pytest_addoption(parser):
     parser.addoption("--shard", default="0/1", metavar="INDEX/COUNT",
                      help="run only this part of the cases")
+    parser.addoption("--passed", default="/dev/null", metavar="FILE",
+                     help="skip the cases that FILE names, for --resume")
 
 
 def pytest_collection_modifyitems(config, items):
@@ -26,13 +29,33 @@ def pytest_collection_modifyitems(config, items):
                      len(items) * (index + 1) // count]
     # The common ring then runs no longer than it is needed.
     items.sort(key=lambda item: "common_ring" in item.fixturenames)
+    asked = config.option.markexpr.split()[:1]  # as in `-m full`
+    passed = Path(config.getoption("passed")).read_text().splitlines()
+    for item in items:
+        gate = next(filter(item.get_closest_marker, GATES), None)
+        if gate and not GATES[gate] and gate not in asked:
+            item.add_marker(pytest.mark.skipif(True, reason=f"needs --{gate}"),
+                            append=False)
+        elif f"system/{item.path.name} {item.name}" in passed:
+            item.add_marker(pytest.mark.skip("passed earlier"))
 
 
-def pytest_runtest_setup(item):
-    """Skip `full` tests unless KULA_FULL=1 or `-m full` asks for them."""
-    if (item.get_closest_marker("full") and not FULL
-            and "full" not in item.config.option.markexpr):
-        pytest.skip("needs --full")
+def pytest_runtest_protocol(item):
+    item.cpu_before = cpu_seconds()
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item, call):
+    """Report a case's CPU time, and skip it if a program is not in PATH."""
+    if call.when == "teardown":
+        item.user_properties.append(
+            ("cpu", round(cpu_seconds() - item.cpu_before, 2)))
+    report = (yield).get_result()
+    if (call.excinfo and call.excinfo.type is FileNotFoundError
+            and call.excinfo.traceback[-1].name == "_execute_child"
+            and "/" not in str(program := call.excinfo.value.filename)):
+        report.outcome = "skipped"
+        report.longrepr = str(item.path), 0, f"{program} is not installed"
 
 
 @pytest.fixture

@@ -1,7 +1,8 @@
 """The servers of earlier releases, and a data set to upgrade.
 
 The environment variables below name the kula-server of each commit. Without
-them, the `full` tests build it from git, once, into $KULA_TEST_CACHE/releases.
+them, it is built from git, once, into $KULA_TEST_CACHE/releases. Tests that
+need an older one than LATEST run only under --release.
 
 tests/golden/ring-*.tar.xz hold what write_all() writes. Do not alter that.
 """
@@ -14,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from cases import GATES
 from harness import TIMEOUT, TOP, pairs, run, wait_for
 from sample_data import FAR_MS, change, dump, fill
 
@@ -22,6 +24,7 @@ LEVEL4 = "65fb382"  # release 0.2
 LEVEL5 = "cf24b13"  # release 0.3
 LEVEL6 = "061cc2e"  # release 0.4
 LEVEL7 = "5f9a9e3"  # release 0.5
+LATEST = LEVEL7
 HIGHEST_LEVEL = 8
 VARIABLES = {FIRST: "KULA_RELEASED_SERVER", PREVIOUS: "KULA_PREVIOUS_SERVER",
              LEVEL4: "KULA_LEVEL4_SERVER", LEVEL5: "KULA_LEVEL5_SERVER",
@@ -56,6 +59,9 @@ def build(commit, target):
 def old_server(commit):
     if os.environ.get(VARIABLES[commit]):
         return Path(os.environ[VARIABLES[commit]]).resolve()
+    if (commit != LATEST and not GATES["release"]
+            and "PYTEST_CURRENT_TEST" in os.environ):
+        pytest.skip("needs --release")
     cache = os.environ.get("KULA_TEST_CACHE") or Path(
         os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kula")
     server = Path(cache, "releases", commit, "kula-server").resolve()

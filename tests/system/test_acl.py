@@ -102,6 +102,7 @@ def test_rules_hold_on_one_node(start_node):
     check_open_connections(node, node)
 
 
+@pytest.mark.ci
 def test_rules_hold_on_every_node(start_ring):
     ring = start_ring(4)
     setuser(ring[0], "app", *APP)
@@ -341,6 +342,7 @@ def secure(make_node, authority):
     return node.start()
 
 
+@pytest.mark.ci
 def test_redis_cli_and_redis_py_over_tls(secure, authority):
     def cli(*command):
         return run("redis-cli", "-p", secure.port, *authority.cli_options(),
@@ -372,6 +374,7 @@ def test_ioredis_over_tls(secure, authority, tmp_path):
     assert result.returncode == 0, result.stderr
 
 
+@pytest.mark.ci
 def test_certificate_names_the_user(make_node, authority):
     node = authority.secure(make_node("--tls-auth-clients-user", "CN")).start()
     assert node.call("ACL", "WHOAMI") == "default"

@@ -90,6 +90,7 @@ def test_metrics_equal_info_and_a_scrape_is_not_traffic(start_admin):
     wait_for(lambda: admin.metrics()["kula_accepts_writes"] == 0)
 
 
+@pytest.mark.ci
 def test_ring_reports_follow_a_crash(make_ring):
     ring = make_ring(4, "--appendonly", "yes", "--node-timeout-ms", 2000,
                      "--slowlog-log-slower-than", 0)

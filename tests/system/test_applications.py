@@ -94,7 +94,7 @@ def cases(programs, db, *marks):
 
 @pytest.mark.parametrize("command, package, db", [
     *cases(QUICK, 0), *cases(SLOW, 0, FULL),
-    *cases(QUICK + SLOW, PINNED, FULL)])
+    *cases(QUICK, PINNED, FULL), *cases(SLOW, PINNED, pytest.mark.release)])
 def test_application(ring, command, package, db):
     require(package)
     ring[0].call("FLUSHALL")

@@ -62,6 +62,7 @@ def check_licences(top):
     assert all((folder / row[1]).stat().st_size > 0 for row in rows)
 
 
+@pytest.mark.release
 def test_ring_in_an_empty_root(root, make_node, start_node, authority):
     check_licences(root / "any place")
     identity = authority.issue("archive", hosts=",".join(

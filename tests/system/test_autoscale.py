@@ -91,6 +91,7 @@ def with_spares(ring, count):
     return ring.start()
 
 
+@pytest.mark.ci
 def test_traffic_promotes_and_retires_a_spare(start_ring):
     ring = with_spares(start_ring(3, *BY_TRAFFIC), 2)
 
@@ -215,6 +216,7 @@ def test_full_cache_shrinks_and_does_not_grow(start_ring):
     assert len(events(ring[0], "scale-out")) == 1
 
 
+@pytest.mark.ci
 def test_keys_without_a_ttl_are_pressure(start_ring):
     [node] = start_ring(1, *QUICK, *ONE_COPY, "--maxmemory", "64mb",
                         "--io-threads", 1, "--scale-memory-high", 60,
@@ -286,7 +288,7 @@ def test_events_list_operator_and_self_healing_changes(start_ring):
         assert wait_event(node, "remove")["source"] == "self-healing"
 
 
-@pytest.mark.full
+@pytest.mark.release
 def test_demo_scales_out_and_in(tmp_path):
     output = tmp_path / "output"
     with output.open("w") as file, subprocess.Popen(

@@ -78,6 +78,7 @@ def check_bank(client):
     assert int(client.get(TWINS[0])) - steps[-1] in (0, 1)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("appendonly, rounds", [
     ("no", 2),
     pytest.param("yes", 25, marks=pytest.mark.full)])
@@ -127,6 +128,7 @@ def everything(node):
             node.client(db=3).keys())
 
 
+@pytest.mark.ci
 def test_everything_is_restored_and_damage_is_refused(start_node, tmp_path):
     source, target, backup = start_node(), start_node(), tmp_path / "backup"
     file = backup / "backup.rdb"
@@ -173,6 +175,7 @@ def test_restore_can_keep_a_rotated_password(start_node, tmp_path, options,
     assert node.call("ACL", "LIST")[0].count("#") == 1  # that of app
 
 
+@pytest.mark.ci
 def test_users_are_restored_although_keys_are_evicted(start_node, tmp_path):
     source = start_node()
     target = start_node("--maxmemory", "32mb",
@@ -186,6 +189,7 @@ def test_users_are_restored_although_keys_are_evicted(start_node, tmp_path):
     assert "app" in target.call("ACL", "USERS")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("size", [1, pytest.param(5, marks=pytest.mark.full)])
 def test_eviction_rules_protect_restored_keys(start_node, start_ring, tmp_path,
                                               size):
@@ -331,7 +335,7 @@ def test_values_with_fewer_copies(start_ring, start_node, tmp_path):
                                                        lean.KEYS))
 
 
-@pytest.mark.full
+@pytest.mark.release
 @pytest.mark.parametrize("name", ["key:%d", "{one slot}:%d"])
 def test_the_disk_tier_in_bounded_memory(start_node, tmp_path, name):
     options = ("--maxmemory", "32mb", "--disk-max-bytes", "2gb")
@@ -388,6 +392,7 @@ def test_a_new_directory_is_made_durable(start_node, tmp_path):
     assert f"<{tmp_path}>)" in trace and f"<{tmp_path}/new>)" in trace
 
 
+@pytest.mark.ci
 def test_a_skipped_filter_leaves_the_old_key(start_node):
     source = start_node()
     target = start_node("--maxmemory", "32mb", "--proto-max-bulk-len", "1mb")

@@ -33,6 +33,7 @@ def virtual_cores():
         pytest.skip("a sanitizer replaces the same library functions")
 
 
+@pytest.mark.ci
 def test_a_peer_can_be_named_without_its_path():
     require("redis-server")
     assert "Redis server v=" in bench("mixed", "--runs", 1, "--batches", 1,
@@ -58,7 +59,7 @@ def test_only_plain_clients_of_a_divided_ring_cost_packets(virtual_cores):
     assert plain > max(cluster, peer)
 
 
-@pytest.mark.full
+@pytest.mark.release
 @pytest.mark.skipif(not shutil.which("valgrind"), reason="needs valgrind")
 def test_leases_hold_under_callgrind(virtual_cores):
     output = bench("instructions", "--nodes", 3, "--cases", "get1")

@@ -49,6 +49,7 @@ def by_role(ring):
     return sorted(ring, key=lambda node: -node.info()["replica_sets_led"])
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("disks", [
     (64, 128, 48),
     pytest.param((48, 128, 128), marks=pytest.mark.full),
@@ -71,6 +72,7 @@ def test_a_full_disk_evicts_as_much_as_it_takes_in(make_ring, disks):
     assert all(node.info()["evicted_keys"] > 0 for node in ring)
 
 
+@pytest.mark.ci
 def test_a_slow_primary_costs_a_full_follower_no_extra_keys(make_ring):
     ring = make_ring(2, *tier(), "--maxmemory-policy", "allkeys-lru",
                      "--ring-weight", 1)
@@ -216,7 +218,7 @@ def test_a_follower_that_cannot_evict_refuses_growth(make_ring):
         raise_on_error=False) == [True])
 
 
-@pytest.mark.full
+@pytest.mark.release
 @pytest.mark.parametrize("count", [1, 3])
 def test_a_disk_smaller_than_memory_stays_full(start_ring, count):
     ring = start_ring(count, *tier(48), "--maxmemory", "256mb",
@@ -242,6 +244,7 @@ def slow_reads(start_node, tmp_path):
     return dict(os.environ, LD_PRELOAD=str(shim))
 
 
+@pytest.mark.ci
 def test_no_worker_waits_for_the_disk(make_ring, slow_reads):
     ring = make_ring(2, *tier(), "--io-threads", 2)
     for node in ring:
@@ -302,6 +305,7 @@ def test_delayed_entries_apply_once_across_a_failover(make_ring, slow_reads):
                                for other in others))) == {b"4"}
 
 
+@pytest.mark.ci
 def test_hot_values_are_in_memory_after_a_failover(start_ring):
     primary, *others = by_role(start_ring(3, *tier()))
     client, reads = connect(primary), [("GET", key) for key in range(100)]
@@ -325,6 +329,7 @@ def segments(node):
     return sorted(node.dir.glob("appendonlydir/*.log"))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("count, kills", [
     (1, 1), pytest.param(1, 8, marks=pytest.mark.full),
     pytest.param(3, 4, marks=pytest.mark.full)])

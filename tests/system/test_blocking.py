@@ -127,6 +127,7 @@ def test_one_node_with_four_threads(start_node, threads):
     check_all([start_node("--io-threads", 4)], threads)
 
 
+@pytest.mark.ci
 def test_five_nodes_and_a_failover(start_ring, threads):
     ring = start_ring(5)
     check_all(ring.nodes, threads)

@@ -16,6 +16,7 @@ def refusal(node, *change):
     return ""
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("remedy", [("maxmemory", "256mb"),
                                     ("maxmemory-policy", "allkeys-lru")])
 def test_change_needs_room(start_ring, remedy):

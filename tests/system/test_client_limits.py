@@ -26,6 +26,7 @@ def test_large_request(make_node, loop, option, error):
     wait_for(lambda: node.info("clients")["connected_clients"] == 1)
 
 
+@pytest.mark.ci
 def test_earlier_replies_arrive_and_later_commands_do_not_run(start_ring):
     node = start_ring(3, "--client-query-buffer-limit 1mb")[0]
     with socket.create_connection((node.host, node.port), TIMEOUT) as sock:
@@ -38,6 +39,7 @@ def test_earlier_replies_arrive_and_later_commands_do_not_run(start_ring):
     assert node.call("GET", "n") == "50"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("loop", ["", "epoll"])
 def test_commands_of_a_client_that_reads_no_reply_run(start_ring, monkeypatch,
                                                       loop):
@@ -99,6 +101,7 @@ def test_pipeline_that_fills_both_buffers(start_ring, size):
     assert last.startswith("-ERR the pipeline is too large")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("size", [1, pytest.param(4, marks=pytest.mark.full)])
 def test_the_defaults_allow_large_requests_and_replies(start_ring, size):
     client = start_ring(size)[0].client()
@@ -108,6 +111,7 @@ def test_the_defaults_allow_large_requests_and_replies(start_ring, size):
     assert drain.execute() == [events, 1]
 
 
+@pytest.mark.ci
 def test_more_than_a_million_arguments(start_node):
     node, count = start_node(), 1_100_000
     with socket.create_connection((node.host, node.port), TIMEOUT) as sock:
@@ -116,7 +120,7 @@ def test_more_than_a_million_arguments(start_node):
         assert sock.recv(100) == b":0\r\n"
 
 
-@pytest.mark.full
+@pytest.mark.release
 def test_the_defaults_allow_a_large_unread_pipeline(start_node):
     node = start_node("--io-threads", 1, "--maxmemory", "4gb")
     value = b"x" * 100_000

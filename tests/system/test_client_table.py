@@ -24,7 +24,7 @@ from test_cluster_clients import (agree, ask_to_leave, enable, enable_replica,
 
 pytestmark = pytest.mark.full
 IS_RELEASE = os.environ.get("KULA_RELEASE") == "1"
-RELEASE = pytest.mark.skipif(not IS_RELEASE, reason="needs --release")
+RELEASE = pytest.mark.release
 CHOSEN = (os.environ.get("KULA_CLIENTS", "").split()
           or list(CLIENTS)[:None if IS_RELEASE else 3])
 EVENTS = ("start", "kill", "restart", "join", "leave", "stop")
@@ -260,9 +260,9 @@ def control(tmp_path_factory):
     return failures
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("count, replicas", [
-    (3, 3), *(pytest.param(*case, marks=RELEASE)
-              for case in [(6, 3), (3, "auto"), (6, "auto")])])
+    (3, 3), (6, 3), (3, "auto"), (6, "auto")])
 def test_what_works_on_valkey_works_on_kula(control, tmp_path, count, replicas):
     with lasting_ring(tmp_path, count, "--replicas", replicas,
                       "--maxmemory", "256mb") as ring:

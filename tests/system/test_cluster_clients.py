@@ -188,6 +188,7 @@ def test_tls_and_password_apply(make_node, authority):
         redis.Redis(node.host, node.cluster_port, password="secret").ping()
 
 
+@pytest.mark.ci
 def test_slots_shards_and_nodes_name_the_primaries(ring):
     ports, call = agree(ring), connect(ring[1])
     port_of = {}
@@ -348,7 +349,7 @@ def ask_to_leave(ring, node):
     assert result.returncode == 0, result.stdout + result.stderr
 
 
-@pytest.mark.full
+@pytest.mark.release
 def test_redis_benchmark_runs_through_a_join_and_a_leave(make_ring):
     ring = make_ring(4)
     enable(*ring)
@@ -461,6 +462,7 @@ def first_listed(ring):
     return next(node for node in ring if node.cluster_port == port)
 
 
+@pytest.mark.ci
 def test_a_new_master_of_all_slots_makes_phpredis_reload(make_ring):
     ring = make_ring(3)
     enable(*ring)
@@ -499,6 +501,7 @@ def test_a_node_gets_no_slots_while_clients_back_off_from_it(make_ring):
     agree(ring)
 
 
+@pytest.mark.ci
 def test_clients_survive_a_crash_and_a_return(make_ring):
     ring = make_ring(3)
     enable(*ring)

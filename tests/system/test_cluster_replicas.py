@@ -135,6 +135,7 @@ def test_a_replica_reads_and_scans_its_masters_slots(ring):
         assert call("GET", key) == error
 
 
+@pytest.mark.ci
 def test_a_replica_still_scans_a_master_that_it_has_left(make_ring):
     """redis-rb scans one replica of each master, and MOVED renews no map."""
     def keys_at(port):
@@ -185,6 +186,7 @@ def test_a_shard_subscriber_is_redirected_and_counts_once(ring):
             in (master.cluster_port, master.replica_port)] == [1, 0]
 
 
+@pytest.mark.ci
 def test_clients_are_told_of_a_change(make_ring):
     # By itself, this directive has no effect, as in release 0.4.
     ring = make_ring(3, "--cluster-announce-port", 1)

@@ -23,6 +23,7 @@ def check_copies(ring, expected):
         wait_for(lambda: dump(client) == expected, f"{node.dir.name}'s data")
 
 
+@pytest.mark.ci
 def test_log_and_snapshot_keep_every_type(start_node, make_node):
     node = start_node("--appendonly", "yes", "--appendfsync", "always")
     fill(node.client())
@@ -50,6 +51,7 @@ def test_a_small_write_logs_little(start_node):
     assert 0 < log_bytes(node) - before < 20 * len(KEYS) * 1000
 
 
+@pytest.mark.ci
 def test_owners_catch_up_and_move(start_ring):
     ring = start_ring(4, "--appendonly", "yes")
     client = ring[0].client()
@@ -68,6 +70,7 @@ def test_owners_catch_up_and_move(start_ring):
     check_copies(ring, expected)
 
 
+@pytest.mark.ci
 def test_an_empty_owner_is_filled_while_keys_change(start_ring):
     ring = start_ring(3)
     client = ring[0].client()
@@ -79,6 +82,7 @@ def test_an_empty_owner_is_filled_while_keys_change(start_ring):
     check_copies(ring, dump(client))
 
 
+@pytest.mark.ci
 def test_both_sides_of_a_partition_keep_their_elements(start_ring):
     ring = start_ring(3, relay=True)
     alone, other = ring[0].client(), ring[1].client()
@@ -100,6 +104,7 @@ def test_both_sides_of_a_partition_keep_their_elements(start_ring):
         wait_for(lambda: client.exists("list") == 0)
 
 
+@pytest.mark.ci
 def test_collections_are_evicted_within_maxmemory(start_node):
     node = start_node("--maxmemory", "32mb", "--maxmemory-policy",
                       "allkeys-lru")
@@ -139,6 +144,7 @@ def test_expired_fields_are_freed_as_fast_as_they_are_added(start_node):
     assert client.memory_usage("hash") < 2 * client.memory_usage("one batch")
 
 
+@pytest.mark.ci
 def test_sampling_beside_an_expired_field_does_not_hang(start_node):
     client = start_node().client()
     client.hset("hash", mapping=dict.fromkeys(range(150000), "value"))

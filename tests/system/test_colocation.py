@@ -32,6 +32,7 @@ def has_all_keys(node):
     return node.client().mget(list(KEYS)) == list(KEYS.values())
 
 
+@pytest.mark.ci
 def test_rules_are_added_learned_and_deleted(make_ring):
     ring = make_ring(4)
     admin = start_with_admin(ring)[0]
@@ -92,6 +93,7 @@ def add_backlog(node, queue, count, size):
     pipe.execute()
 
 
+@pytest.mark.ci
 def test_a_pattern_gathers_queues_and_no_cache(start_ring):
     node = start_ring(4)[0]
     client = node.client()

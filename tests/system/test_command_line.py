@@ -34,6 +34,7 @@ def test_overview_has_all_verbs_in_groups():
         assert word in text and "\\" not in text
 
 
+@pytest.mark.ci
 def test_each_verb_explains_its_options_and_has_valid_examples(tmp_path):
     nobody = f"127.0.0.1:{free_port()}"
     for verb in VERBS:
@@ -128,6 +129,7 @@ def test_a_word_that_fits_two_nodes_is_refused(make_ring):
     assert f":{ring[0].port})" in ring[1].ctl("safe-to-stop", 0).stdout
 
 
+@pytest.mark.ci
 def test_server_arguments(tmp_path):
     def check(words, code=2):
         return refusal(SERVER, *words.split(), "--check-config", code=code,

@@ -84,6 +84,7 @@ def sent_bytes(nodes):
     return sum(node.info("ring")["repair_record_bytes"] for node in nodes)
 
 
+@pytest.mark.ci
 def test_throttled_join_then_leave(start_ring):
     ring = start_ring(3, *OPTIONS)
     first = ring[0]
@@ -137,6 +138,7 @@ def test_usage_errors_and_a_ring_of_one(start_ring):
     assert level["level"] == level["supported"] > 1
 
 
+@pytest.mark.ci
 def test_status_explains_a_lost_majority(start_ring):
     first, second = ring = start_ring(2, *OPTIONS)
 

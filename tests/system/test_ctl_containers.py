@@ -38,6 +38,7 @@ def test_a_node_without_its_ring_is_not_ready(make_ring):
     assert node.ctl("ready", "--wait=0").returncode == 5
 
 
+@pytest.mark.ci
 def test_tls_options_from_the_environment(make_node, authority, stranger):
     node = authority.secure(make_node()).start()
     usual = {"KULA_URL": f"rediss://{node.host}:{node.port}",

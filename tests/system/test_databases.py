@@ -32,6 +32,7 @@ def check(node, dbs=DBS):
         wait_for(lambda: pipe.dbsize().execute() == [4 * (db in dbs)])
 
 
+@pytest.mark.ci
 @pytest.mark.sanitize
 @pytest.mark.parametrize("log", ["yes", "no"])
 def test_keys_and_flushes_survive_a_restart(start_node, log):

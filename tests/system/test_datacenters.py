@@ -62,6 +62,7 @@ def lags(node):
     return {dc["name"]: dc["lag_ms"] for dc in status(node)["datacenters"]}
 
 
+@pytest.mark.ci
 def test_settings_and_lag_are_reported(make_ring):
     ring, (east,), (west,) = start_two(make_ring, 1, "--write-quorum", 1)
     port = free_port()
@@ -122,6 +123,7 @@ def test_a_founder_outside_replicas_gives_up_its_slots(make_ring):
     wait_for(lambda: east.call("SET", "key", "value"))
 
 
+@pytest.mark.ci
 def test_adding_one_as_the_manual_says(start_ring):
     ring = start_ring(1, "--replicas", 1, "--read-quorum", 1,
                       "--write-quorum", 1, "--bootstrap-expect", 1)
@@ -185,7 +187,7 @@ def test_either_serves_when_the_other_is_lost(sites, lose_home):
     assert for_keys(lost[0], "GET") == ["after"] * KEYS
 
 
-@pytest.mark.full
+@pytest.mark.release
 def test_a_partition_converges_and_counters_add_up(sites):
     ring, east, west = sites
     ring.partition(east)

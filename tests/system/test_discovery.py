@@ -61,6 +61,7 @@ def assert_one_ring(nodes):
     assert sum(node.log().count("founded ring") for node in nodes) == 1
 
 
+@pytest.mark.ci
 def test_one_seed_name_gives_one_ring(make_node):
     pods, addresses = make_pods(make_node)
     for index, pod in enumerate(pods):
@@ -69,6 +70,7 @@ def test_one_seed_name_gives_one_ring(make_node):
     assert_one_ring(pods)
 
 
+@pytest.mark.ci
 def test_bootstrap_expect_waits_for_dns(make_node):
     pods, addresses = make_pods(make_node, "--bootstrap-expect", 3)
     for pod in pods:
@@ -101,6 +103,7 @@ def test_ring_reunites_after_every_address_changes(make_node):
     assert_one_ring(pods)
 
 
+@pytest.mark.ci
 def test_dual_stack_seed_names_with_an_ipv4_bus(make_node):
     nodes = [make_node() for _ in range(2)]
     seeds = [f"localhost:{node.bus_port}" for node in nodes]
@@ -111,6 +114,7 @@ def test_dual_stack_seed_names_with_an_ipv4_bus(make_node):
     assert_one_ring(nodes)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("more", [[], ["127.0.0.1"], ["*"]])
 def test_bind_uses_every_address_of_a_name(make_node, ipv6, more):
     node = make_node("--bind", "localhost", *more, "--bus-bind", "localhost")
@@ -148,6 +152,7 @@ def test_bind_source_addr(make_node):
         wait_for(lambda: next_source() == "127.0.0.1")
 
 
+@pytest.mark.ci
 def test_a_node_is_not_ready_while_dns_has_its_old_address(make_node):
     first, second, moved = nodes = [make_node() for _ in range(3)]
     moved.options += ["--announce-address", "pod.test",

@@ -79,6 +79,7 @@ def is_sanitized(node):
     return node.info()["mem_allocator"] == "libc"
 
 
+@pytest.mark.ci
 def test_collections_larger_than_memory_survive_a_kill(start_node):
     node = start_node(*TIER)
     if is_sanitized(node):
@@ -115,6 +116,7 @@ def test_collections_larger_than_memory_survive_a_kill(start_node):
     assert node.info()["disk_read_errors"] == 0
 
 
+@pytest.mark.ci
 def test_a_restart_does_not_hold_lists_of_different_times(start_node):
     """The thread with the last lists has nothing to do before them."""
     node = start_node(*TIER, "--auto-aof-rewrite-percentage", 0)
@@ -136,6 +138,7 @@ def test_a_restart_does_not_hold_lists_of_different_times(start_node):
     assert all(client.llen(key) == size for key, size in sizes.items())
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru"])
 def test_a_restart_above_the_limit_costs_no_key_or_write(start_node, policy):
     """Recovery cannot write, so changed collections stay in memory."""

@@ -112,6 +112,7 @@ def test_ordinary_patterns_are_not_refused(start_node):
                          f'$[?(@ =~ "{pattern}")]') == [508]
 
 
+@pytest.mark.ci
 def test_mset_across_primaries_is_small_and_atomic(five):
     node, keys = five[0], [f"product:{i}" for i in range(12)]
     client = node.client()

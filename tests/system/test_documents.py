@@ -193,6 +193,7 @@ def test_a_fork_delivers_whole_values(start_ring):
     wait_for(lambda: all(ring[2].call("BF.MEXISTS", "filter", "fork", *ITEMS)))
 
 
+@pytest.mark.ci
 def test_disk_tier_snapshots_and_rdb_files(start_node, make_node, tmp_path):
     node = start_node(*TIER)
     expected = fill(node)
@@ -216,6 +217,7 @@ def test_disk_tier_snapshots_and_rdb_files(start_node, make_node, tmp_path):
     assert partial.returncode == 1 and 'key "filter"' in partial.stderr
 
 
+@pytest.mark.ci
 def test_events_categories_expiry_and_eviction(start_node):
     node = start_node("--maxmemory", "32mb", "--maxmemory-policy",
                       "allkeys-lru", "--notify-keyspace-events", "Ed")

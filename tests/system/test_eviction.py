@@ -26,6 +26,7 @@ def assert_evicts(ring, size):
         wait_for(lambda: node.info()["used_memory"] <= LIMIT, "eviction")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("policy", [
     "allkeys-lru", pytest.param("volatile-lru", marks=pytest.mark.full)])
 @pytest.mark.parametrize("count", [3, pytest.param(5, marks=pytest.mark.full)])
@@ -34,6 +35,7 @@ def test_large_values_are_evicted(start_ring, count, policy):
     assert_evicts(ring, 50000)
 
 
+@pytest.mark.ci
 def test_a_full_ring_can_start_evicting(start_ring):
     ring = start_ring(3, *OPTIONS, "--maxmemory-policy", "noeviction")
     assert "OOM" in write(ring[0], 4000, 4 * LIMIT).stderr
@@ -42,6 +44,7 @@ def test_a_full_ring_can_start_evicting(start_ring):
     assert_evicts(ring, 4000)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("policy", [
     "allkeys-lru", pytest.param("noeviction", marks=pytest.mark.full)])
 def test_a_lower_limit_evicts_only_the_excess(start_ring, policy):

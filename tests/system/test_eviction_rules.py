@@ -34,6 +34,7 @@ def refused(text):
     return pytest.raises(redis.ResponseError, match=text)
 
 
+@pytest.mark.ci
 def test_rules_protect_existing_keys(start_node):
     node = start_node(*CACHE)
     cache, queue = node.client(), node.client(db=1)
@@ -141,6 +142,7 @@ def await_policy(nodes, policy):
         == policy for node in nodes), f"the policy {policy}", 2 * TIMEOUT)
 
 
+@pytest.mark.ci
 def test_one_file_protects_the_ring(make_ring):
     ring = make_ring(3, *CACHE)
     ring[2].options += ["--eviction-policy-prefix", "bull:", "noeviction"]

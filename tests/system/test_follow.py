@@ -156,6 +156,7 @@ def migrate_under_writes(follow, source, ring, fault=lambda: None):
     return result
 
 
+@pytest.mark.ci
 def test_live_migration_loses_its_node(follow, start_redis, start_ring):
     source = start_redis("--repl-backlog-size", "50mb")
     ring = start_ring(3)
@@ -279,6 +280,7 @@ def test_migration_through_a_partition(follow, start_redis, start_ring):
     assert stable_contents(ring[1]) == stable_contents(source)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("method", ["psync", "scan"])
 def test_cut_over_waits_for_the_writers(follow, start_redis, start_node,
                                         method):
@@ -293,6 +295,7 @@ def test_cut_over_waits_for_the_writers(follow, start_redis, start_node,
     assert source.call("CONFIG", "GET", EVENTS)[1] == b""
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("method", ["psync", "scan"])
 def test_source_above_maxmemory(follow, start_redis, start_node, method):
     source, node = start_redis("--repl-diskless-sync", "no"), start_node()
@@ -324,6 +327,7 @@ def test_key_that_changes_while_it_is_copied(follow, start_redis, start_node):
 
 # ---- without PSYNC ----
 
+@pytest.mark.ci
 @pytest.mark.parametrize("program", [
     REDIS, *(pytest.param(peer, marks=pytest.mark.full) for peer in PEERS)])
 def test_scan_under_writes(follow, start_redis, start_ring, program):
@@ -348,6 +352,7 @@ def test_scan_under_writes(follow, start_redis, start_ring, program):
         assert contents(ring[2], False) == contents(source, False)
 
 
+@pytest.mark.ci
 def test_cut_over_repairs_silent_changes(follow, start_redis, start_node):
     source, node = start_redis(*NO_PSYNC), start_node()
     fill(source, 6000, functions=True)
@@ -368,6 +373,7 @@ def test_cut_over_repairs_silent_changes(follow, start_redis, start_node):
     assert source.call("CONFIG", "GET", EVENTS)[1] == b""
 
 
+@pytest.mark.ci
 def test_cut_over_waits_for_silent_writers(follow, start_redis, start_node):
     source, node = start_redis(*NO_PSYNC), start_node()
     fill(source)
@@ -384,6 +390,7 @@ def test_cut_over_waits_for_silent_writers(follow, start_redis, start_node):
     assert contents(node) == contents(source)
 
 
+@pytest.mark.ci
 @pytest.mark.sanitize
 def test_scan_deletes_only_its_own_keys(follow, start_redis, start_node):
     source = start_redis(*NO_PSYNC, "--databases", 200)
@@ -449,6 +456,7 @@ def test_scan_of_a_replica_emptied_without_a_link(follow, start_redis,
     assert node.call("GET", "key") == "1"
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("event", ["first replica", "promotion"])
 def test_scan_accepts_a_new_id_for_the_same_data(follow, start_redis,
                                                  start_node, event):
@@ -478,6 +486,7 @@ def test_scan_leaves_the_keys_of_a_later_import(follow, start_redis,
     assert node.call("KEYS", "*") == ["foreign"]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("is_replica", [False, True])
 def test_scan_cut_over_waits_for_deletions(follow, start_redis, start_node,
                                            is_replica):
@@ -500,6 +509,7 @@ def test_scan_cut_over_waits_for_deletions(follow, start_redis, start_node,
     assert node.call("DBSIZE") == primary.call("DBSIZE")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("kind", ["primary", "replica", "hash fields"])
 def test_scan_cut_over_ignores_expiry(follow, start_redis, start_node, kind):
     node = start_node()
@@ -538,6 +548,7 @@ def test_cut_over_warns_of_a_lost_primary(follow, start_redis, start_node,
     assert "link to its primary is down" in follower.log_path.read_text()
 
 
+@pytest.mark.ci
 @pytest.mark.sanitize
 def test_scan_without_config(follow, start_redis, start_node):
     node = start_node()
@@ -598,6 +609,7 @@ def test_more_changes_than_fit_in_memory(follow, start_redis, start_node):
     assert follower.cut_over()["passes"] == 2
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("is_previous", [
     False, pytest.param(True, marks=pytest.mark.full)])
 def test_follow_another_ring(follow, make_ring, start_node, start_ring,

@@ -42,6 +42,7 @@ def assert_whole(node, expected):
     assert info["log_lost_segments"] == info["log_damaged_bytes"] == 0
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name, expected", [
     ("appendonlydir", LATEST), ("snapshot", SAVED)])
 @pytest.mark.parametrize("source", ["single", "member"])

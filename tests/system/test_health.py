@@ -51,6 +51,7 @@ def haproxy(ring, path):
             process.kill()
 
 
+@pytest.mark.ci
 @pytest.mark.skipif(not HAPROXY, reason="haproxy is not installed")
 def test_haproxy_avoids_an_isolated_node(start_ring, tmp_path):
     ring = start_ring(3, relay=True)
@@ -67,6 +68,7 @@ def test_haproxy_avoids_an_isolated_node(start_ring, tmp_path):
         wait_for(lambda: states() == ["UP"] * 3)
 
 
+@pytest.mark.ci
 def test_role_follows_the_quorums(start_ring):
     node, other = start_ring(2)
     other.kill()

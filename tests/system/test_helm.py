@@ -18,12 +18,12 @@ from containers import running_engine
 from control_plane import ControlPlane
 from harness import TIMEOUT, TOP, pairs, wait_for
 from kubelet import HOSTS, Kubelet, passes
-from releases import LEVEL6, old_server
+from releases import LATEST, old_server
 from steady_load import SteadyLoad
 
 pytestmark = pytest.mark.full
 soak = pytest.mark.skipif(not os.environ.get("KULA_LONG"),
-                          reason="run by tests/process/helm_long")
+                          reason="needs utils/test soak")
 CHART = TOP / "utils/helm/kula"
 AS_IN_A_CLUSTER = "--api-versions", "v1/Service"
 KEYS = {f"key:{i}": f"value:{i}" for i in range(2000)}
@@ -315,7 +315,7 @@ def test_users_cluster_port_policy_and_backup(release):
 
 def test_a_pod_of_the_last_release_can_restart(release):
     """It sees the new ConfigMap, but has its old image and environment."""
-    old = old_server(LEVEL6)
+    old = old_server(LATEST)
     release.apply(cluster={"enabled": True, "replicaReads": True})
     pod = release.wait_healthy(3)[0]
     assert pod.client().config_get("role-port") == {
@@ -327,6 +327,7 @@ def test_a_pod_of_the_last_release_can_restart(release):
     assert result.returncode == 0, result.stderr
 
 
+@pytest.mark.release
 def test_the_replica_count_grows_and_shrinks_the_ring(release):
     release.apply()
     first = release.wait_healthy(3)

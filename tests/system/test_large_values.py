@@ -44,6 +44,7 @@ def all_at_once(nodes, work, count=100):
         return all(pool.map(work, clients))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("count", [1, pytest.param(5, marks=pytest.mark.full)])
 def test_readers_and_writers_leave_the_cache(start_node, start_ring, count):
     nodes = start_ring(count, *CACHE) if count > 1 else [start_node(*CACHE)]
@@ -56,6 +57,7 @@ def test_readers_and_writers_leave_the_cache(start_node, start_ring, count):
     assert nodes[0].call("DBSIZE") >= 0.95 * before - len(VALUE) // 8000
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("count", [1, pytest.param(5, marks=pytest.mark.full)])
 def test_a_large_write_evicts_only_what_it_adds(start_ring, count):
     # A thread's first large request would add lasting memory of its own.
@@ -80,6 +82,7 @@ TEMPORARY = {
 }
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("count, options", [
     (1, ("--io-threads", 1)),
     pytest.param(1, ("--io-threads", 4), marks=pytest.mark.full),
@@ -162,6 +165,7 @@ def test_a_slow_backup_leaves_the_cache(start_ring):
     assert node.call("DBSIZE") >= 0.95 * before
 
 
+@pytest.mark.ci
 def test_backup_and_restore_leave_the_cache(start_ring, tmp_path):
     node = start_ring(3, *CACHE)[0]
     before = fill(node)
@@ -184,6 +188,7 @@ def test_writers_outlast_the_quorum_timeout(make_ring):
     assert all_at_once(ring, lambda client: client.set("large", VALUE))
 
 
+@pytest.mark.ci
 @pytest.mark.sanitize
 @pytest.mark.parametrize("tls", [False, True])
 def test_slow_readers_share_a_value_that_is_replaced(make_node, authority,

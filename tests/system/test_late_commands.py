@@ -52,6 +52,7 @@ def test_a_resumed_node_drops_abandoned_commands(start_node, monkeypatch, loop):
     assert sorted(node.call("KEYS", "*")) == ["later", "patient"]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("behind", [b"", b"GET k\r\nDBSIZE\r\n"])
 def test_a_write_that_waits_for_a_quorum_ends_with_its_client(
         start_ring, behind):

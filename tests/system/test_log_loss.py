@@ -83,6 +83,7 @@ def test_an_unfinished_append_is_no_damage(start_node):
     assert check_with(64, bytes(16)) == 7
 
 
+@pytest.mark.ci
 @pytest.mark.sanitize
 @pytest.mark.parametrize("damage, index", [
     *((damage, 1) for damage in DAMAGE), ("removed", 0), ("removed", 2)])
@@ -133,6 +134,7 @@ def test_damaged_manifest_is_rebuilt(start_node):
     assert check(node) == {}
 
 
+@pytest.mark.ci
 def test_no_false_alarm(start_node):
     node = start_node(*LOGGED)
     write_history(node)
@@ -202,6 +204,7 @@ def corrupt(segment, key, in_header):
     segment.write_bytes(data)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("in_header", [False, True])
 def test_corrupt_deletion_is_not_undone(make_ring, in_header):
     ring = make_ring(1, *LOGGED, "--write-quorum", 3)
@@ -216,6 +219,7 @@ def test_corrupt_deletion_is_not_undone(make_ring, in_header):
     assert not list(segment.parent.glob("*.unread"))
 
 
+@pytest.mark.ci
 def test_torn_writes_on_all_owners_keep_earlier_keys(start_ring):
     ring = start_ring(2, *LOGGED)
     for key in "early", "torn", "late":

@@ -46,6 +46,7 @@ def test_bus_error_falls_back_to_plain_writes(start_node):
     assert node.start().call("GET", "key") == value
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("asked", [0, 1])
 def test_ring_member_answers_after_a_write_error(start_ring, asked):
     ring = start_ring(3, "--appendonly", "yes", "--appendfsync", "always")
@@ -143,7 +144,7 @@ def test_full_copy_on_write_disk(btrfs_node, policy, shared, recover):
     assert node.info()["log_lost_segments"] == 0
 
 
-@pytest.mark.full
+@pytest.mark.release
 def test_paged_keys_on_a_full_copy_on_write_disk(btrfs_node):
     node = btrfs_node
     node.options += ["--maxmemory", "34mb", "--disk-max-bytes", "1gb",

@@ -42,6 +42,7 @@ def round_trip(start_redis, source, ring, **options):
     return exported
 
 
+@pytest.mark.ci
 def test_redis_to_five_nodes_to_redis(start_redis, start_ring):
     source, ring = start_redis(), start_ring(5)
     fill(source, LARGE, functions=True)
@@ -88,6 +89,7 @@ def test_files_of_every_version(start_node):
         node.call("FLUSHALL")
 
 
+@pytest.mark.ci
 @pytest.mark.sanitize
 @pytest.mark.parametrize("flags, magic", [
     ((), b"REDIS0012"),
@@ -222,6 +224,7 @@ def test_compare_counts_what_it_does_not_name(start_node, start_redis):
     assert "and 30 more" in result.stderr
 
 
+@pytest.mark.ci
 def test_compare_never_takes_an_unread_key_as_equal(start_node, start_redis):
     node = start_node()
     primary, replica, empty = (start_redis("--cluster-enabled", "yes",
@@ -296,6 +299,7 @@ def test_export_under_writes(start_node, start_redis):
     assert all(target.call("SMISMEMBER", "set", *range(count)))
 
 
+@pytest.mark.ci
 def test_import_survives_the_loss_of_its_node(start_redis, start_ring):
     source, ring = start_redis(), start_ring(3)
     source.call("RPUSH", "list", *(os.urandom(100) for _ in range(30000)))
@@ -350,6 +354,7 @@ def test_a_bad_payload_changes_nothing(start_node):
 
 # ---- dump.rdb ----
 
+@pytest.mark.ci
 @pytest.mark.sanitize
 @pytest.mark.parametrize("appendonly", ["yes", "no"])
 def test_a_new_node_loads_dump_rdb_once(make_node, start_redis, appendonly):
@@ -442,6 +447,7 @@ def test_a_loaded_node_can_grow_into_a_ring(make_node):
 # ---- memory ----
 
 
+@pytest.mark.ci
 def test_settings_are_named_or_copied(start_redis, start_ring):
     settings = {"maxmemory-policy": "allkeys-lru",
                 "notify-keyspace-events": "xE"}

@@ -102,6 +102,7 @@ def slow_link(port):
         listener.shutdown(socket.SHUT_RDWR)
 
 
+@pytest.mark.ci
 def test_snapshot_outlasts_the_sources_last_write(start_redis, start_node):
     source, node = start_redis(), start_node()
     for index in range(25):

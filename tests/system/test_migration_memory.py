@@ -22,7 +22,7 @@ def peak_memory_kib(*command):
                 pass
 
 
-@pytest.mark.full
+@pytest.mark.release
 @pytest.mark.parametrize("count, most", [(1, 10 ** 7), (5, 3 * 10 ** 6)])
 def test_memory_stays_flat(start_redis, start_ring, tmp_path, count, most):
     source, peaks = start_redis("--enable-debug-command", "yes"), []

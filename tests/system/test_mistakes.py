@@ -43,6 +43,7 @@ def set_seeds(node, *addresses):
         node.options += ["--ring-seeds", *addresses]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("directive, cause", [
     ("ring-secret", "it has another secret"),
     ("requirepass", "it has another secret"),
@@ -211,6 +212,7 @@ def test_another_rings_secret_leaves_that_ring_healthy(make_node, start_node):
     assert status(member)["findings"] == []
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("has_sentinel",
                          [True, pytest.param(False, marks=full)])
 def test_certificate_misses_a_node(make_ring, authority, has_sentinel):
@@ -267,6 +269,7 @@ def test_certificate_expires_in_service(make_node, authority, tmp_path):
     assert verdict(node) == ("DEGRADED", 0)
 
 
+@pytest.mark.ci
 def test_two_nodes_announce_one_address(make_ring):
     ring = make_ring(2, "--client-announce-address", "cache.example",
                      "--role-announce-port", 7000)

@@ -226,6 +226,7 @@ def test_a_write_during_migrate_is_not_lost(start_node):
     assert node.call("GET", "k") == "new"
 
 
+@pytest.mark.ci
 def test_cluster_port_shows_zones_slots_and_all_keys(make_ring):
     ring = make_ring(4)
     ports = [free_port() for _ in ring]
@@ -264,6 +265,7 @@ def test_lrm_does_not_count_reads(start_node):
     assert client.object("freq", "k") > unread
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("policy", [
     "allkeys-lrm", pytest.param("volatile-lrm", marks=pytest.mark.full)])
 def test_lrm_evicts_keys_that_are_only_read(start_node, policy):
@@ -286,6 +288,7 @@ def test_lrm_evicts_keys_that_are_only_read(start_node, policy):
     assert (client.exists(*lasting) == 10) == (policy == "volatile-lrm")
 
 
+@pytest.mark.ci
 def test_a_cancelled_save_leaves_no_snapshot(start_node):
     node = start_node()
     client = connect(node)

@@ -200,6 +200,7 @@ def test_the_policy_is_ring_wide_and_maxmemory_is_not(make_ring, tmp_path):
     wait_for(lambda: f"'maxmemory'. Full: node {number}" in error())
 
 
+@pytest.mark.ci
 def test_status_warns_of_settings_that_differ(start_ring):
     ring = start_ring(2, "--maxmemory", "1gb")
 

@@ -59,6 +59,7 @@ def test_the_whole_ring_is_killed(start_ring):
     check_kill(start_ring(3, *LOGGED))
 
 
+@pytest.mark.ci
 def test_the_log_of_a_disk_tier_is_kept_from_now_on(start_ring):
     ring = start_ring(3, "--disk-max-bytes", "1gb")
     for value in "first", "second":

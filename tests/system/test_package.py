@@ -30,7 +30,7 @@ TESTS = """
     lint/format lint/layers lint/cycles
 """.split()
 # Any other reason to skip a test means that a package is missing.
-HARMLESS_SKIP = re.compile("--full|root may write|IPv6|io_uring|file system")
+HARMLESS_SKIP = re.compile("IPv6|io_uring|file system")
 BUILD = """deps/install --yes --group build,deb
 autoreconf -fi
 ./configure
@@ -146,7 +146,7 @@ def share_npm_settings(root):
 
 def test_test_command(clone):
     share_npm_settings(clone)
-    clone.run("utils/test", "/kula", KULA_ONLY="|".join(TESTS), CI="true",
+    clone.run("utils/test --ci", "/kula", KULA_ONLY="|".join(TESTS), CI="true",
               MAKEFLAGS=f"check_PROGRAMS={PROGRAM}",
               KULA_TEST_PORTS=f"{FIRST}-{LAST}")
     results = clone.file("/kula/build/test.results").read_text().splitlines()

@@ -67,6 +67,7 @@ def test_a_new_ring_has_one_set_for_each_node(common_ring):
     assert not re.search("^vnodes", (TOP / "utils/kula.conf").read_text(), re.M)
 
 
+@pytest.mark.ci
 def test_a_ring_with_vnodes_converts_on_command(start_ring):
     ring = start_ring(5, "--vnodes", 64, "--ring-weight", 1)
     assert {pairs(row)["tokens"] for row in ring[0].call("KULA.NODES")} == {64}
@@ -121,7 +122,7 @@ def test_a_join_takes_no_memory_from_the_old_nodes(start_ring):
     wait_for(has_joined, "the join")
 
 
-@pytest.mark.full
+@pytest.mark.release
 def test_a_nearly_full_ring_moves_copies_directly(start_ring):
     ring = start_ring(8, "--io-threads", 1, "--replicas", 2)
     ring[0].client().mset({i: os.urandom(4000) for i in range(12_000)})

@@ -110,6 +110,7 @@ def test_backup(ring, start_node, tmp_path):
     assert "saver" in target.call("ACL", "USERS")
 
 
+@pytest.mark.ci
 def test_backup_through_a_load_balancer(start_ring, tmp_path):
     ring = start_ring(3)
     ring[0].call("MSET", "a", 1, "b", 2)

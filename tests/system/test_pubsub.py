@@ -110,6 +110,7 @@ def check_tracking(ring):
         pass
 
 
+@pytest.mark.ci
 def test_five_nodes_act_as_one_server(start_ring):
     ring = start_ring(5)
     check_results(ring)

@@ -74,6 +74,7 @@ def test_a_ring_at_one_moment(start_ring, start_redis, rounds):
     wait_for(lambda: not leftovers(ring[:4]))
 
 
+@pytest.mark.ci
 @pytest.mark.sanitize
 def test_the_file_is_a_backup(start_node, tmp_path):
     source, target, file = start_node(), start_node(), tmp_path / "file"
@@ -105,6 +106,7 @@ def test_a_smaller_snapshot_over_an_older_one(start_node, tmp_path):
     assert node.ctl("restore", file, "--dry-run").returncode == 7
 
 
+@pytest.mark.ci
 def test_simultaneous_backups(start_ring, tmp_path):
     ring = start_ring(3, "--io-threads", 2)
     ring[0].client().mset({n: n for n in range(100)})
@@ -153,6 +155,7 @@ def test_refusals(start_node, tmp_path):
     assert "disabled" in fetch(closed, file).stderr
 
 
+@pytest.mark.ci
 @pytest.mark.sanitize
 def test_transfers_that_do_not_finish(start_node):
     node = start_node()

@@ -8,7 +8,7 @@ import pytest
 from admin_port import start_with_admin
 from harness import TIMEOUT, wait_for
 from ports import free_port
-from releases import LEVEL6, old_server
+from releases import LATEST, old_server
 
 KEYS = {f"key{i}": os.urandom(1000).hex() for i in range(2000)}
 
@@ -22,6 +22,7 @@ def wait_ready(node):
     assert result.returncode == 0, result.stderr
 
 
+@pytest.mark.ci
 def test_an_empty_node_serves_but_is_not_ready(make_ring):
     ring = make_ring(3)
     admin, node = start_with_admin(ring)[0], ring[0]
@@ -55,7 +56,7 @@ def test_nodes_restart_in_turn(make_ring, count, has_volumes, upgrades):
     for node in ring:
         node.options += ["--node-name", node.dir.name]
         if upgrades:
-            node.server = old_server(LEVEL6)
+            node.server = old_server(LATEST)
     ring.start()
     wait_ready(ring[0])
     ring[0].client().mset(KEYS)

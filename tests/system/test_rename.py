@@ -80,6 +80,7 @@ LARGE_CASES = [
 ]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("count", [
     1, pytest.param(3, marks=pytest.mark.full), 5])
 def test_values_in_pieces_survive_a_crash(start_node, start_ring, count):

@@ -159,6 +159,7 @@ def test_copies_follow_the_traffic(six):
                 lambda: has_copies(ring, 6))
 
 
+@pytest.mark.ci
 def test_a_zone_can_fail_while_further_copies_are_filled(six):
     ring = six(3, "--appendonly", "yes", "--quorum-mode", "strict")
     count = load(ring.nodes, 8 << 20)

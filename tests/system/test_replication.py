@@ -120,7 +120,7 @@ def test_a_primary_is_killed_and_frozen(start_ring):
     run_faults(*start_with_home(start_ring, 3), [kill, freeze])
 
 
-@pytest.mark.full
+@pytest.mark.release
 @pytest.mark.parametrize("count", [3, 5])
 @pytest.mark.parametrize("faults", [
     10 * [kill, freeze, restart] + 5 * [join_and_leave], 10 * [reset_links]])
@@ -129,6 +129,7 @@ def test_many_faults(start_ring, count, faults):
     print("longest pauses in seconds:", run_faults(ring, home, faults))
 
 
+@pytest.mark.ci
 def test_pipelined_writes_with_large_replies(start_ring):
     ring, _ = start_with_home(start_ring, 3)
     element = "x" * (1 << 20)
@@ -155,6 +156,7 @@ def test_partitioned_replica_catches_up(start_ring):
     wait_for(lambda: local_value(ring[2], "key") == "value", "the repair")
 
 
+@pytest.mark.ci
 def test_killed_replica_catches_up(start_ring):
     ring = start_ring(3)
     ring[2].kill()

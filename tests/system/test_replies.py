@@ -48,6 +48,7 @@ def ask(connection, *commands):
     return replies
 
 
+@pytest.mark.ci
 @pytest.mark.sanitize
 def test_every_command_gets_one_reply(start_ring):
     ring = start_ring(4)

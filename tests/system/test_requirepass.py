@@ -63,6 +63,7 @@ def start(ring, *passwords):
     return ring
 
 
+@pytest.mark.ci
 def test_config_set_reaches_every_node(make_ring):
     ring = start(make_ring(3), None, None, None)
     ring[2].stop()
@@ -83,6 +84,7 @@ def test_config_set_reaches_every_node(make_ring):
     assert call(configured, None, "CONFIG", "GET", "requirepass")[1] == ""
 
 
+@pytest.mark.ci
 def test_config_set_with_another_directive_that_waits_for_peers(make_ring):
     ring = start(make_ring(2), None, None)
     client = ring[0].client()
@@ -95,6 +97,7 @@ def test_config_set_with_another_directive_that_waits_for_peers(make_ring):
         client = ring[0].client(password=password or None)
 
 
+@pytest.mark.ci
 def test_replaced_password_stays_invalid_after_restarts(make_ring):
     """There is no ring secret, so the password also authenticates nodes."""
     ring = start(make_ring(3), "a", "a", "a")
@@ -113,6 +116,7 @@ def test_replaced_password_stays_invalid_after_restarts(make_ring):
     expect([ring[2].restart()], None)
 
 
+@pytest.mark.ci
 def test_rolling_rotation_through_files(make_ring):
     ring = start(make_ring(3), "a", "a", "a")
     configure(ring[0], "b")
@@ -142,6 +146,7 @@ def edit(nodes, password):
         reload(node)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("own", [
     "a", *(pytest.param(own, marks=pytest.mark.full)
            for own in ("c", None, "b"))])
@@ -167,6 +172,7 @@ def test_joining_node_does_not_revive_a_retired_password(make_ring, own):
     expect(ring, "a", "a", "c" if own == "c" else "a")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("own", [
     pytest.param("c", marks=pytest.mark.full), "b"])
 def test_replacement_does_not_revive_a_retired_password(make_ring, own):
@@ -183,6 +189,7 @@ def test_replacement_does_not_revive_a_retired_password(make_ring, own):
     expect(ring, "c")
 
 
+@pytest.mark.ci
 @pytest.mark.sanitize
 def test_node_without_a_password_is_never_open(make_ring):
     ring = start(make_ring(2, *SECRET), "a", "a")
@@ -235,6 +242,7 @@ def test_bus_without_a_secret_is_open_after_a_removal(make_ring):
     assert "wrong secret" not in new.log()
 
 
+@pytest.mark.ci
 def test_ctl_config_follows_the_password_in_force(make_ring):
     ring = start(make_ring(2, *SECRET), "a", None)
 

@@ -21,6 +21,7 @@ def value(node, name):
     return node.client().config_get(name)[name]
 
 
+@pytest.mark.ci
 def test_absent_nodes_catch_up_and_config_set_stays_local(start_ring):
     ring = start_ring(3)
     first, second, absent = ring
@@ -45,6 +46,7 @@ def test_absent_nodes_catch_up_and_config_set_stays_local(start_ring):
     assert value(second, slow) == "-1"
 
 
+@pytest.mark.ci
 def test_unsetting_the_read_quorum_brings_leases_back(start_ring):
     ring = start_ring(3, "--read-quorum", 3)
     config(ring[0], "set", "read-quorum", 1)
@@ -64,6 +66,7 @@ def test_unsetting_the_read_quorum_brings_leases_back(start_ring):
     wait_for(lambda: value(ring[0], "read-quorum") == "3")
 
 
+@pytest.mark.ci
 def test_values_take_effect_and_apply_before_the_log_loads(start_ring):
     node, = start_ring(1, "--appendonly", "yes", "--maxmemory", "32mb",
                        "--maxmemory-policy", "allkeys-lru")

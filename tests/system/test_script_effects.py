@@ -34,6 +34,7 @@ def nodes(request, start_node, start_ring):
     assert max(map(peak_megabytes, started)) <= 100 + 16 + 8
 
 
+@pytest.mark.ci
 def test_effects_stay_within_the_limits(nodes):
     client = nodes[0].client()
     assert client.eval(loop("redis.call('SET', KEYS[1], v .. i)"), 1, "k") == 1
@@ -178,6 +179,7 @@ def test_a_transaction_logs_a_rewritten_key_once(start_node):
     assert client.execute_command("PEXPIRETIME", "copy") == 4000000000001
 
 
+@pytest.mark.ci
 def test_the_limit_never_refuses_only_a_part_of_a_commit(start_ring):
     ring = start_ring(4, "--appendonly", "yes", "--script-max-memory", "1mb",
                       "--client-query-buffer-limit", "1mb")
@@ -203,6 +205,7 @@ def test_a_message_reaches_who_subscribes_before_the_commit(start_node):
     assert subscriber.get_message(timeout=90)["data"] == "yes"
 
 
+@pytest.mark.ci
 def test_a_value_above_the_limit_can_still_be_moved(start_ring):
     ring = start_ring(4, "--script-max-memory", "1mb", "--appendonly", "yes")
     client = ring[0].client()

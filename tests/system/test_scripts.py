@@ -123,6 +123,7 @@ def test_functions_survive_a_crash_and_are_in_the_snapshot(make_node):
     assert "kula.catalog is damaged" in node.log()
 
 
+@pytest.mark.ci
 def test_scripts_on_five_nodes(start_ring, background):
     ring = start_ring(5)
     clients = [node.client() for node in ring]

@@ -46,6 +46,7 @@ def start_sentinel(make_node):
     return start
 
 
+@pytest.mark.ci
 def test_nodes_agree_and_spread_clients(ring):
     answers = [{master_of(node, source) for node in ring} for source in SOURCES]
     assert all(len(answer) == 1 for answer in answers)
@@ -226,6 +227,7 @@ def movable(node, *setup, kind="internal-ip", tls=None, source="127.0.0.1"):
     return wire
 
 
+@pytest.mark.ci
 def test_moving_precedes_a_stop(ring):
     node = ring[0]
     plain, null = movable(node), movable(node, kind="none")

@@ -45,6 +45,7 @@ def block_saves(node):
     return path
 
 
+@pytest.mark.ci
 @pytest.mark.sanitize
 def test_a_rule_saves_and_a_start_loads(start_node):
     node = start_node("--save", "1 2")

@@ -61,6 +61,7 @@ CHANGES = f"""
 """.strip().splitlines()
 
 
+@pytest.mark.ci
 @pytest.mark.sanitize
 def test_large_collections_are_patched(export, target, start_node):
     node, names = start_node(), long_names(300)
@@ -93,6 +94,7 @@ def test_large_collections_are_patched(export, target, start_node):
     follower.cut_over()
 
 
+@pytest.mark.ci
 def test_verifying_a_list_does_not_copy_it(export, target, start_node):
     node = start_node()
     node.call("RPUSH", "queue", *long_names(1200))

@@ -82,6 +82,7 @@ def test_timeout_is_extended_while_dump_rdb_is_read(make_node, systemd):
     assert systemd.receive() == "STOPPING=1\n"
 
 
+@pytest.mark.ci
 def test_timeout_is_extended_while_the_log_is_replayed(slow_node, systemd):
     node = slow_node.start(wait=False, env=systemd.env)
     systemd.skip_until("STATUS=Loading data: ")

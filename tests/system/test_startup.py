@@ -59,6 +59,7 @@ def test_warnings_from_standard_input_are_shown():
     assert "'x' has no effect" in result.stderr
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("options, code, cause", [
     (["--dir missing"], 2, "No such file"),
     (["--logfile missing/log"], 2, "No such file"),
@@ -106,6 +107,7 @@ def test_secret_from_a_pipe_is_read_once(make_node):
     os.close(reader)
 
 
+@pytest.mark.ci
 def test_renamed_commands_in_a_ring(start_ring):
     ring = start_ring(
         3, "--rename-command", "FLUSHALL", "", "--rename-command SET tmp",
@@ -136,6 +138,7 @@ def test_closed_standard_descriptors(make_node):
     node.stop()
 
 
+@pytest.mark.ci
 def test_file_size_limit_is_reported(start_node):
     node = start_node("--appendonly yes")
     client = node.client()

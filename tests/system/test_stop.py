@@ -10,6 +10,7 @@ def is_safe(node):
     return pairs(node.call("KULA.SAFETOSTOP"))["safe"]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("nodes, restarts, appendonly", [
     (3, 3, "no"),
     pytest.param(3, 20, "no", marks=pytest.mark.full),
@@ -54,6 +55,7 @@ def test_clean_restart_keeps_conditional_writes(start_ring):
     assert not second.call("SET", "lock", "second", "NX")
 
 
+@pytest.mark.ci
 def test_stopping_every_node_needs_no_timeout(start_ring):
     first, *others = ring = start_ring(3, "--shutdown-timeout", 100 * TIMEOUT)
     first.client().shutdown()

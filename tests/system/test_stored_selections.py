@@ -59,6 +59,7 @@ def outcome(node, line, key, is_multi):
             node.call("ZINTERCARD", 1, key)]
 
 
+@pytest.mark.ci
 @pytest.mark.sanitize
 def test_results_equal_those_of_one_node(five, start_node):
     single = start_node()

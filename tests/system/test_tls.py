@@ -108,6 +108,7 @@ class ManualClient:
 
 # ---- clients ----
 
+@pytest.mark.ci
 @LOOPS
 @pytest.mark.sanitize
 def test_concurrent_clients_with_all_value_sizes(start_secure, loop):
@@ -249,6 +250,7 @@ def few_descriptors():
     resource.setrlimit(resource.RLIMIT_NOFILE, (256, 256))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("start", [b"", b"\x16\x03"])
 def test_silent_connections_lock_nobody_out(start_secure, authority, start):
     node = start_secure("--io-threads", 1, preexec_fn=few_descriptors)
@@ -262,6 +264,7 @@ def test_silent_connections_lock_nobody_out(start_secure, authority, start):
     node.stop()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("threads", [1, 2])
 def test_a_storm_of_connections_is_served(start_secure, authority, threads):
     """More clients than descriptors have said hello when the server wakes."""
@@ -531,6 +534,7 @@ def test_import_over_tls(start_secure, start_redis, authority):
     assert node.call("MGET", "small", "large") == ["1", value]
 
 
+@pytest.mark.ci
 @pytest.mark.sanitize
 def test_ring_with_only_tls(make_ring, authority):
     ring = make_ring(3, "--tls-replication", "yes")

@@ -6,6 +6,7 @@ import sys
 
 import pytest
 
+from conda_forge import find_programs
 from harness import TOP, run
 
 
@@ -33,7 +34,9 @@ def runner(tmp_path):
     ("echo 'case passed: a'; kill -9 $$", 1, 1, 0),
     ("echo 'ERROR: LeakSanitizer'", 0, 1, 0),
     ("exit 77", 0, 0, 1),
-], ids=["checks", "bad-checks", "cases", "bad-case", "crash", "leak", "skip"])
+    ("echo 'needs --full'; exit 77", 0, 0, 0),
+], ids=["checks", "bad-checks", "cases", "bad-case", "crash", "leak", "skip",
+        "later-gate"])
 def test_counting(runner, tmp_path, script, passed, failed, skipped):
     write_script(tmp_path / "test", f"#!/bin/sh\n{script}")
     assert runner("test") == (
@@ -66,6 +69,65 @@ def test_shards_and_groups_run_each_case_once(runner, tmp_path):
     assert len(list(tmp_path.glob("tests/logs/*.xml"))) == 3
     assert len((tmp_path / "all").read_text().splitlines()) == 9
     assert runner("--summary", "all") == (1, "6 passed, 3 failed, 0 skipped")
+
+
+def test_a_skip_can_be_a_failure(runner, tmp_path):
+    write_script(tmp_path / "test", "#!/bin/sh\nexit 77")
+    assert runner("--no-skips", "test") == (1, "0 passed, 1 failed, 0 skipped")
+
+
+def take_trace(folder):
+    """Return the words that tests have written since the last call."""
+    trace = folder / "tests/logs/trace"
+    words = trace.read_text().split()
+    trace.write_text("")
+    return words
+
+
+def test_resume_after_an_interruption_and_a_change(runner, tmp_path):
+    write_script(tmp_path / "a", "#!/bin/sh\necho a >>tests/logs/trace")
+    write_script(tmp_path / "b", """#!/bin/sh
+        echo b >>tests/logs/trace
+        [ -z "$STOP" ] || { kill $(cut -d' ' -f4 /proc/$PPID/stat); sleep 600; }
+        """)
+    arguments = "--resume", "--serial", "a", "b"
+    assert runner(*arguments, STOP="1") == (1, "1 passed, 1 failed, 0 skipped")
+    assert runner(*arguments) == (0, "2 passed, 0 failed, 0 skipped")
+    assert take_trace(tmp_path) == ["a", "b", "b"]
+    for changed, repeated in (("utils/docs/a.md", []), ("tests/data", ["a"]),
+                              ("src/kula-server", ["a"])):
+        write_script(tmp_path / changed, "new")
+        runner("--resume", "a")
+        assert take_trace(tmp_path) == repeated
+
+
+@pytest.mark.ci
+def test_resume_in_a_longer_gate(runner, tmp_path):
+    file = "tests/system/test_a.py"
+    write_script(tmp_path / file, """import os, pytest, subprocess
+def trace(word): print(word, file=open("tests/logs/trace", "a"), flush=True)
+def test_quick(): trace("quick")
+def test_flaky(): trace("flaky"); assert "FAIL" not in os.environ
+def test_program(): subprocess.run("kula-no-such-program")
+@pytest.mark.ci
+def test_slow(): trace("slow"); sum(range(10 ** 7))""")
+    shutil.copy(TOP / "tests/system/conftest.py", tmp_path / "tests/system")
+    path = f"{TOP}/tests/system:{TOP}/tests/process"
+    assert runner(file, PYTHONPATH=path, KULA_QUICK="1", FAIL="1") == (
+        1, "1 passed, 1 failed, 1 skipped")
+    runner(file, "--resume", "--record", "all", PYTHONPATH=path)
+    assert runner("--summary", "all") == (0, "3 passed, 0 failed, 1 skipped")
+    assert take_trace(tmp_path) == ["quick", "flaky", "flaky", "slow"]
+    cpu_of_slow = (tmp_path / "all").read_text().split()[-1]
+    assert float(cpu_of_slow) > 0
+
+
+@pytest.mark.full
+def test_hosted_workflow():
+    path = find_programs("actionlint", ["actionlint"], ["actionlint"])
+    done = run("actionlint", TOP / ".github/workflows/ci.yml",
+               env={"PATH": path})
+    assert done.returncode == 0, done.stdout + done.stderr
 
 
 def test_lint_is_repeated_when_an_input_changes(tmp_path):

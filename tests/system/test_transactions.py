@@ -69,6 +69,7 @@ def write_and_read_all(node, rounds):
         assert client.exists(*ACCOUNTS) in (0, len(ACCOUNTS))
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("count", [pytest.param(3, marks=pytest.mark.full), 5])
 def test_multi_key_isolation(start_ring, count):
     ring = start_ring(count, "--multi-key-isolation", "yes")
@@ -81,6 +82,7 @@ def test_multi_key_isolation(start_ring, count):
     assert pipe.execute() == [True, 2, ["2", "1", "1"]]
 
 
+@pytest.mark.ci
 def test_five_nodes_act_as_one(start_ring):
     ring = start_ring(5)
     with ThreadPoolExecutor(len(ring)) as pool:

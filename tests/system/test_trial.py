@@ -14,6 +14,7 @@ def trial(words, *more, server=SERVER):
                env={**os.environ, "KULA_SERVER": str(server)})
 
 
+@pytest.mark.ci
 def test_a_seed_covers_all_pairs():
     plan = trial("--seed 1 --count 130 --list").stdout
     rows = [line.split() for line in plan.splitlines()]

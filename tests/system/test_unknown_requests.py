@@ -60,6 +60,7 @@ def send(client, *commands):
             for reply in pipeline.execute(raise_on_error=False)]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("count", [1, 5], ids=["alone", "batch"])
 @pytest.mark.parametrize("command", [
     "YCARD {}", "YSETNX {} field 1", "YZPOPMIN {} 0"],

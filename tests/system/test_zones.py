@@ -70,6 +70,7 @@ def replicas(ring):
         node.call("CONFIG", "SET", "cluster-zone-replicas", "no")
 
 
+@pytest.mark.ci
 def test_sentinels_agree_on_a_master_in_the_clients_rack(ring):
     for zone, network in NETWORKS.items():
         wait_for(lambda: is_in_zone(ring, masters(ring, network), zone))

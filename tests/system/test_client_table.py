@@ -1,5 +1,5 @@
 """Real clients do the same work through the same events, on Kula and on Valkey
-Cluster. `pytest -s` prints the tables, which cluster-clients.md summarizes.
+Cluster. `pytest -s -m release` prints the tables of cluster-clients.md.
 
 A cell is a client, a mode, an event and a kind of work. It passes if the work
 succeeds again after the event, with the same client object.

@@ -34,6 +34,9 @@ def code_blocks(page, heading, language):
 
 def shell(script, **options):
     result = run("bash", "-ec", script, **options)
+    for program in "redis-cli", "openssl":
+        if program in script and not shutil.which(program):
+            pytest.skip(f"{program} is not installed")
     assert result.returncode == 0, script + result.stdout + result.stderr
     return result.stdout
 

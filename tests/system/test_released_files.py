@@ -36,7 +36,6 @@ def check(node, files, has_rules=True):
         check_more(node, has_rules)
 
 
-@pytest.mark.ci
 def test_ring_with_undelivered_hints(make_ring, files):
     ring = make_ring(5, "--appendonly", "yes", *OPTIONS,
                      *["--read-quorum", 3] * (files.name == "6"))
@@ -67,7 +66,6 @@ def test_single_node_keeps_its_level_until_it_is_raised(make_node, files):
     check(node, files)
 
 
-@pytest.mark.ci
 @pytest.mark.sanitize
 def test_snapshot_of_a_log(make_node, files):
     node = make_node("--appendonly", "yes", *OPTIONS)
@@ -75,7 +73,6 @@ def test_snapshot_of_a_log(make_node, files):
     check(node.start(), files, has_rules=False)
 
 
-@pytest.mark.ci
 def test_backup(start_node, files):
     node = start_node(*OPTIONS)
     result = node.ctl("restore", files / "backup")

@@ -57,6 +57,7 @@ def test_pytest_cases_are_counted(runner, tmp_path):
         1, "1 passed, 1 failed, 1 skipped")
 
 
+@pytest.mark.ci
 def test_shards_and_groups_run_each_case_once(runner, tmp_path):
     files = [f"tests/system/test_{name}.py" for name in ("follow", "a", "b")]
     for file in files:
@@ -94,7 +95,7 @@ def test_resume_after_an_interruption_and_a_change(runner, tmp_path):
     assert runner(*arguments, STOP="1") == (1, "1 passed, 1 failed, 0 skipped")
     assert runner(*arguments) == (0, "2 passed, 0 failed, 0 skipped")
     assert take_trace(tmp_path) == ["a", "b", "b"]
-    for changed, repeated in (("utils/docs/a.md", []), ("tests/data", ["a"]),
+    for changed, repeated in (("utils/docs/page", []), ("tests/data", ["a"]),
                               ("src/kula-server", ["a"])):
         write_script(tmp_path / changed, "new")
         runner("--resume", "a")

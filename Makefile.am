@@ -175,6 +175,7 @@ from_release = $(if $(filter 1,$(KULA_RELEASE)),$(1))
 
 quick_scripts = tests/system/% tests/process/test_config.py \
 	tests/process/test_process.py tests/process/test_save.py \
+	tests/process/test_log.py tests/process/test_ring.py \
 	redis-compat/run-differ-ring redis-compat/run-clients-ring \
 	redis-compat/check-score
 scripts = $(filter $(quick_scripts),$(check_scripts)) \
@@ -186,6 +187,7 @@ plain_programs = $(filter tests/unit/% %_stories,$(check_PROGRAMS)) \
 	$(call from_ci,$(unsanitized_programs) tests/sim/ring_swarm) \
 	$(call from_full,$(check_PROGRAMS))
 sanitize_programs = $(filter-out $(unsanitized_programs),$(check_PROGRAMS)) \
+	$(call from_full,$(filter-out tests/sim/%,$(check_PROGRAMS))) \
 	$(call from_release,$(check_PROGRAMS))
 
 # Optimising instrumented code takes five times as long as compiling it. If
@@ -216,8 +218,9 @@ check-unsanitized: unsanitized-programs
 check-core: check-programs
 	@$(RUN_TESTS) $(check_PROGRAMS)
 
-# Long swarms run under a sanitizer only for a release.
-shortened = $(if $(call from_release,1),,$(filter tests/sim/%,$(check_PROGRAMS)))
+# The long cases of the slow programs run under a sanitizer only for a release.
+shortened = $(if $(call from_release,1),, \
+	$(unsanitized_programs) $(filter tests/sim/%,$(check_PROGRAMS)))
 
 check-sanitize: sanitize-programs
 	@$(RUN_TESTS) --marker=sanitize $(addprefix --short=,$(shortened)) \

@@ -15,5 +15,4 @@ jobs:
       options: --init --privileged --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
       - uses: actions/checkout@v4
-      # Tests run as the owner of the clone, and some need root.
-      - run: chown -R root:root . && .ci/run
+      - run: .ci/run

@@ -89,7 +89,8 @@ def cases_of(test, status, output, junit, seconds, cpu):
         except ElementTree.ParseError:
             problem = problem or "unreadable JUnit report"
     if problem:
-        if not any(case.outcome == "failed" for case in cases):
+        if problem == "sanitizer report" or not any(
+                case.outcome == "failed" for case in cases):
             if check := FAILED_CHECK.search(output):
                 problem += f": {check[1]}"
             cases.append(Case("failed", test, seconds, problem))

@@ -14,19 +14,17 @@ GENERATED = {".git", "build", "autom4te.cache", "node_modules", "__pycache__",
 # A script depends on the whole source tree, except for these paths. Each counts
 # only if the script, or a module that it imports, matches the second pattern.
 RARE_INPUTS = {
-    r"src/": r'"src/(?!kula-)|src/command|tests/sim',
+    r"src/(?!.*\.mk$)": r'"src/(?!kula-)|src/command|tests/sim',
     r"tests/(sim/|unit/|support/.*\.h$)": r"tests/sim",
-    r"tests/run|utils/(test|common|lint/)|\.|deps/|Makefile"
-    r"|.*\.mk$": r'"tests/run|utils/lint|debootstrap|archive/',
     r"tests/trial/|utils/(trial|bench/)": r"trial|bench\b",
     r"utils/docs/|.*README$": r'docs|README"|trial|bench\b',
-    r"tests/(system/test_\w+|process/\w+)\.py$": r"utils/trial",
+    r"tests/(system/test_\w+|process/\w+)\.py$": r"utils/trial|^#!/bin/",
 }
 IMPORT = re.compile(r"^\s*(?:from|import) (\w+)", re.M)
 READS_GATE = re.compile(r"KULA_(FULL|RELEASE)|cases\.FULL|cases import.*FULL")
 GATE = ("KULA_QUICK", "KULA_FULL", "KULA_RELEASE")
 # These select tests or give them resources, and do not change what they check.
-NEUTRAL = re.compile(r"KULA_(ONLY|TEST_|PORTS|LEVEL\d+_SERVER)")
+NEUTRAL = re.compile(r"KULA_(ONLY|TEST_|PORTS)")
 
 
 def digest(*parts):
@@ -88,13 +86,14 @@ class Passes:
         code = program.read_bytes() if program.is_file() else b""
         if code.startswith(b"\x7fELF"):
             inputs = [file_digest(program), self.tree_digest(
-                r"tests/(golden|fuzz/corpus)/|redis-compat/|utils/kula")]
+                r"tests/(golden|fuzz/corpus)/|redis-compat/|utils/kula"
+                r"|tests/runner/")]
             is_scaled = b"KULA_FULL" in code
         else:
             inputs, is_scaled = self.script_inputs(test, environment)
         settings = [(name, value, file_digest(Path(value[:255])))
                     for name, value in sorted(environment.items())
-                    if name.startswith(("KULA_", "SIM_"))
+                    if name.startswith(("KULA_", "SIM_", "ASAN_", "TSAN_"))
                     and name not in GATE and not NEUTRAL.match(name)]
         scale = [is_scaled and environment.get(name) == "1"
                  for name in ("KULA_FULL", "KULA_RELEASE")]

@@ -10,7 +10,7 @@ from pathlib import Path
 from .results import Case
 
 GENERATED = {".git", "build", "autom4te.cache", "node_modules", "__pycache__",
-             "logs"}
+             "logs", ".cache", ".mypy_cache", ".pytest_cache"}
 # A script depends on the whole source tree, except for these paths. Each counts
 # only if the script, or a module that it imports, matches the second pattern.
 RARE_INPUTS = {

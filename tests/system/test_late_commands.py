@@ -78,6 +78,7 @@ def test_a_frozen_member_loses_no_invalidation(start_ring):
         ring.wait_healthy()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("behind", [b"", b"GET k\r\nDBSIZE\r\n"])
 def test_a_write_that_waits_for_a_quorum_ends_with_its_client(
         start_ring, behind):

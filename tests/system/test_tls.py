@@ -4,11 +4,11 @@ import contextlib
 import json
 import os
 import resource
+import selectors
 import shutil
 import signal
 import socket
 import ssl
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -262,6 +262,22 @@ def test_silent_connections_lock_nobody_out(start_secure, authority, start):
     node.stop()
 
 
+def when_readable(call):
+    while True:
+        try:
+            return call()
+        except ssl.SSLWantReadError:
+            yield selectors.EVENT_READ
+
+
+def visit(connection):
+    """Shake hands and PING without blocking. Yield to wait for input."""
+    yield from when_readable(connection.do_handshake)
+    connection.sendall(b"PING\r\n")
+    reply = yield from when_readable(connection.recv)
+    assert reply == b"+PONG\r\n"
+
+
 @pytest.mark.parametrize("threads", [1, 2])
 def test_a_storm_of_connections_is_served(start_secure, authority, threads):
     """More clients than descriptors have said hello when the server wakes."""
@@ -270,33 +286,19 @@ def test_a_storm_of_connections_is_served(start_secure, authority, threads):
     node.process.send_signal(signal.SIGSTOP)
     storm = [connect(node.port, context, do_handshake_on_connect=False)
              for _ in range(300)]
-    for connection in storm:
-        connection.setblocking(False)
-        with pytest.raises(ssl.SSLWantReadError):
-            connection.do_handshake()
-        connection.settimeout(TIMEOUT)
-    woken = time.monotonic()
-    node.process.send_signal(signal.SIGCONT)
-
-    def visit(connection):
-        # A full server closes a client that ignores its answer for two
-        # seconds. On a busy machine, one that waits for a core can do that.
-        try:
-            with connection:
-                try:
-                    connection.do_handshake()
-                finally:
-                    was_silent = time.monotonic() - woken >= 2
-                reply = ping(connection)
-        except (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError):
-            reply = b""
-        if reply or not was_silent:
-            return reply
-        with connect(node.port, context) as again:
-            return ping(again)
-
-    with ThreadPoolExecutor(32) as pool:
-        assert set(pool.map(visit, storm)) == {b"+PONG\r\n"}
+    with selectors.DefaultSelector() as waiting:
+        for connection in storm:
+            connection.setblocking(False)
+            steps = visit(connection)
+            waiting.register(connection, next(steps), steps)
+        node.process.send_signal(signal.SIGCONT)
+        # One loop answers all, so no client is silent for lack of a thread.
+        while waiting.get_map():
+            ready = waiting.select(TIMEOUT)
+            assert ready, f"{len(waiting.get_map())} clients are not served"
+            for key, _ in ready:
+                if not next(key.data, None):
+                    waiting.unregister(key.fileobj).fileobj.close()
     node.stop()
 
 

@@ -259,6 +259,8 @@ run_epoch(struct differ *differ, uint64_t epoch)
 
 /* ---- the end ---- */
 
+enum { REPEATS_FREE = 2, SENT_PER_REPEAT = 50000 };
+
 static int
 by_name(const void *a, const void *b)
 {
@@ -287,6 +289,20 @@ check_coverage(const struct differ *differ)
         broken++;
     }
     return broken;
+}
+
+/* A needless invalidation takes a rare race. Frequent ones would empty clients'
+ * caches, and repeating the groups must not hide that. */
+static bool
+has_too_many_repeats(const struct runner *runner, uint64_t sent)
+{
+    uint64_t most = REPEATS_FREE + sent / SENT_PER_REPEAT;
+
+    if (runner->rules.is_ring) {
+        printf("%llu repeats after needless invalidations; the limit is %llu\n",
+               (unsigned long long)runner->repeats, (unsigned long long)most);
+    }
+    return runner->repeats > most;
 }
 
 static int
@@ -323,6 +339,7 @@ summary(struct differ *differ)
     if (!differ->is_replay && differ->only_row == NULL) {
         failed += check_coverage(differ);
     }
+    failed += has_too_many_repeats(&differ->runner, sent);
     printf("seed %llu\n", (unsigned long long)differ->seed);
     printf("%llu passed, %llu failed\n",
            (unsigned long long)differ->runner.passed,

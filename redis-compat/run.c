@@ -539,6 +539,7 @@ run_ops(struct runner *runner, const struct op *const *ops, uint32_t count,
                 repeats++ == REPEATS_MAX)
                 return false;
             runner->rules.used[RULE_PUSHES]++;
+            runner->repeats += runner->is_counting;
             *finding = (struct finding){0};
             close_fresh(runner);
             while (at > 0 && !ops[at - 1]->is_group_end)

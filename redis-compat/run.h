@@ -21,6 +21,7 @@ struct runner {
     struct arena *arena;  /* trees of one batch */
     bool is_counting;     /* off while a difference is shrunk */
     uint64_t passed;
+    uint64_t repeats; /* of groups that met a needless invalidation */
     int64_t reset_s;
     int patience_ms;
 };

@@ -193,11 +193,13 @@ def is_required(control, cell):
     return control is not None and cell not in control
 
 
-def run_event(servers, event, programs, control):
+def run_event(servers, event, programs, control, idle):
     """Return the reason for each failed cell. A program that fails is replaced,
     so that the next event's cells still say something."""
     def take_part(program):
         cell = program.client, program.mode, event
+        if program.client in idle:
+            is_over.wait()
         program.keep_busy(is_over)
         failures = program.check(
             lambda work: TIMEOUT if is_required(control, (*cell, work))
@@ -224,7 +226,8 @@ def launch(program, servers):
         program.start(servers.seeds(program.mode))
 
 
-def run_table(title, servers, folder, control=None, clients=CHOSEN):
+def run_table(title, servers, folder, control=None, clients=CHOSEN, idle=()):
+    """The clients in `idle` send nothing while an event is under way."""
     programs = [Program(client, mode, folder) for client in clients
                 for mode in servers.modes if mode not in CLIENTS[client]]
     failures = {}
@@ -234,7 +237,7 @@ def run_table(title, servers, folder, control=None, clients=CHOSEN):
             stack.callback(program.close)
             launch(program, servers)
         for event in EVENTS:
-            failed = run_event(servers, event, programs, control)
+            failed = run_event(servers, event, programs, control, idle)
             failures.update(failed)
             for cell, why in failed.items():
                 print("REQUIRED" if is_required(control, cell) else "failed",
@@ -273,11 +276,11 @@ def test_what_works_on_valkey_works_on_kula(control, tmp_path, count, replicas):
 @RELEASE
 @pytest.mark.parametrize("aliases", ["no", "yes"])
 def test_what_works_on_release_0_4_still_works(tmp_path_factory, aliases):
-    """phpredis needs aliases here, which harm other clients. Without them its
-    cells pass by chance on either release: it reconnects to a restarted node
-    only if the kill interrupted a command."""
-    clients = [client for client in CHOSEN
-               if client.endswith("phpredis") == (aliases == "yes")]
+    """Aliases are only for phpredis. Without them, on either release, it
+    reconnects to a restarted node only if the kill interrupted a command. It
+    then rests during events, so that no cell passes by chance."""
+    php = [client for client in CHOSEN if client.endswith("phpredis")]
+    clients, idle = (php, []) if aliases == "yes" else (CHOSEN, php)
     if not clients:
         pytest.skip("KULA_CLIENTS names no such client")
     failures = None
@@ -288,7 +291,7 @@ def test_what_works_on_release_0_4_still_works(tmp_path_factory, aliases):
             if aliases == "yes":
                 # A SCAN at a random replica may reach another master's alias.
                 kula.modes = ["default"]
-            failures = run_table(server, kula, folder, failures, clients)
+            failures = run_table(server, kula, folder, failures, clients, idle)
         assert ("default", "start") not in [cell[1:3] for cell in failures]
 
 

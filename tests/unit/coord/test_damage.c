@@ -77,16 +77,12 @@ damage_batches(struct buf *bytes)
 /* Several of these share a batch. */
 #define INCR "*2\r\n$4\r\nINCR\r\n$2\r\ns#\r\n"
 
+/* Each # becomes a random digit. */
 static void
-send_any(struct pump_client *client)
+send_command(struct pump_client *client, const char *command)
 {
-    static const char *const commands[] = {
-        "SET s# # EX 100", "INCRBY s# #",      "DEL s# h#",
-        "MGET s# s#",      "RENAME s# s#",     "HSET h# f# value",
-        "HGET h# f#",      INCR INCR INCR INCR};
     char line[128];
-    int size = snprintf(line, sizeof(line), "%s\r\n",
-                        commands[below(ARRAY_LEN(commands))]);
+    int size = snprintf(line, sizeof(line), "%s\r\n", command);
 
     for (int i = 0; i < size; i++) {
         if (line[i] == '#') line[i] = (char)('0' + below(8));
@@ -104,10 +100,33 @@ is_all_answered(struct pump *pump)
     return true;
 }
 
-CASE(damage, every_command_is_still_answered)
+static void
+send_any(struct pump *pump)
 {
-    const uint32_t expected =
-        1u << FRAME_REQUEST | 1u << FRAME_REPLY | 1u << FRAME_LEASE;
+    static const char *const commands[] = {
+        "SET s# # EX 100", "INCRBY s# #",      "DEL s# h#",
+        "MGET s# s#",      "RENAME s# s#",     "HSET h# f# value",
+        "HGET h# f#",      INCR INCR INCR INCR};
+    struct pump_client *client = &pump->clients[below(PUMP_NODES)];
+
+    send_command(client, commands[below(ARRAY_LEN(commands))]);
+}
+
+/* Only steady reads, with no write before them, travel in READS frames. */
+static void
+send_reads(struct pump *pump)
+{
+    static const char *const commands[] = {"GET s#", "HGET h# f#",
+                                           "MGET s# s# s#"};
+
+    for (uint32_t i = 0; i < PUMP_NODES; i++)
+        send_command(&pump->clients[i], commands[below(ARRAY_LEN(commands))]);
+}
+
+/* `expected` has the types of frames that must have been damaged. */
+static void
+run_seeds(void (*send_round)(struct pump *pump), uint32_t expected)
+{
     uint32_t seeds = is_full_run() ? SCALED(100, 20) : 3;
     struct pump pump;
 
@@ -122,7 +141,7 @@ CASE(damage, every_command_is_still_answered)
         pump_time(&pump, 3000);
         pump.alter = damage_batches;
         for (uint32_t i = 0; i < ROUNDS; i++) {
-            send_any(&pump.clients[below(PUMP_NODES)]);
+            send_round(&pump);
             pump_step(&pump);
         }
         pump.alter = NULL;
@@ -131,4 +150,15 @@ CASE(damage, every_command_is_still_answered)
         pump_end(&pump);
     }
     cr_expect(eq(u32, damaged_types & expected, expected));
+}
+
+CASE(damage, every_command_is_still_answered)
+{
+    run_seeds(send_any,
+              1u << FRAME_REQUEST | 1u << FRAME_REPLY | 1u << FRAME_LEASE);
+}
+
+CASE(damage, every_read_at_a_lease_holder_is_still_answered)
+{
+    run_seeds(send_reads, 1u << FRAME_READS | 1u << FRAME_REPLY);
 }

@@ -259,7 +259,7 @@ run_epoch(struct differ *differ, uint64_t epoch)
 
 /* ---- the end ---- */
 
-enum { REPEATS_FREE = 2, SENT_PER_REPEAT = 50000 };
+enum { REPEATS_FREE = 3, SENT_PER_REPEAT = 25000 };
 
 static int
 by_name(const void *a, const void *b)

@@ -15,9 +15,9 @@ def trial(words, *more, server=SERVER):
 
 
 def test_a_seed_covers_all_pairs():
-    plan = trial("--seed 1 --count 130 --list").stdout
+    plan = trial("--seed 1 --count 190 --list").stdout
     rows = [line.split() for line in plan.splitlines()]
-    assert len(rows) == 130
+    assert len(rows) == 190
     for one, other in itertools.combinations(zip(*rows), 2):
         assert set(zip(one, other)) == set(itertools.product(one, other))
     again = trial("--seed 1 --count 3 --list").stdout

@@ -5,21 +5,23 @@ import random
 import re
 import shutil
 import subprocess
+import time
 from pathlib import Path
 
 import redis
 from redis.sentinel import Sentinel
 
-from admin_port import AdminPort
-from certificates import Authority
-from harness import SERVER, TIMEOUT, Node, Ring, run
+from harness import TIMEOUT, run
 from ports import free_port
-from releases import LEVEL6, old_server
-from sentinels import Wire, enable_sentinel
+from production_ring import ProductionRing
+from releases import LEVEL7, old_server
+from sentinels import Wire
 
 MB = 1 << 20
-SMALL, ROOMY = 64 * MB, 512 * MB
+SMALL, ROOMY = 80 * MB, 512 * MB
 PROGRAM_DB, CACHE_DB, JOBS_DB, OTHER_DB = range(4)
+# A node looks at each of a trial's keys about this often, to compress it.
+LAP_SECONDS = 15
 HAPROXY = shutil.which("haproxy") or "/usr/sbin/haproxy"
 HAPROXY_CONFIG = """global
     maxconn 400
@@ -45,68 +47,55 @@ class Deployment:
         self.evicts = choice["memory"] not in ("roomy", "noeviction")
         self.maxmemory = ROOMY if choice["memory"] == "roomy" else SMALL
         events = [choice["event"], choice["then"]]
-        self.has_relay = "blip" in events
-        self.authority = Authority(folder) if choice["tls"] == "yes" else None
-        if self.authority and self.has_relay:
-            self.authority.node = self.authority.issue("node", hosts=",".join(
-                ["IP:127.0.0.1", *(f"IP:127.0.1.{n}" for n in range(1, 9))]))
-        self.tls = self.authority and self.authority.context(
-            self.authority.user)
+        self.is_upgraded = "upgrade" in events
         self.haproxy, self.haproxy_port = None, free_port()
         self.peak_memory = 0
 
+        self.ring = ProductionRing(folder, self._directives(),
+                                   choice["tls"] == "yes", "blip" in events)
+        self.files, self.tls = self.ring.files, self.ring.files.tls
+        self.login = {"username": "app",
+                      "password": self.files.passwords["app"]}
         members = self.size + events.count("leave")
-        self.ring = Ring(self._make_node, self._options(), self.has_relay)
         self.ring.add(members)
         self.newcomers = [self.ring.add()[0]
                           for _ in range(events.count("join"))]
         self.nodes = list(self.ring)
         del self.ring.nodes[members:]
-        if "upgrade" in events:
-            for node in self.ring:
-                node.server = old_server(LEVEL6)
-                # It refuses `auto`, even if a later value overrides that.
-                node.options[node.options.index("--replicas") + 1] = 3
+        for index, node in enumerate(self.nodes):
+            node.zone = index % 3 if self.size == 6 else index
+            node.options += ["--rack", f"zone{node.zone}",
+                             "--node-name", node.dir.name]
+            node.pooled = node.client(single_connection_client=False)
+            if self.is_upgraded and index < members:
+                node.server = old_server(LEVEL7)
 
-    def _options(self):
+    def _directives(self):
+        """Return what differs from the guide."""
         # With a low transfer-rate, a small data set stands for a large one.
-        options = ["--maxmemory", self.maxmemory, "--transfer-rate", "8mb",
-                   "--planned-moves", "no",
-                   "--replicas", self.choice["replicas"]]
+        changes = {"maxmemory": self.maxmemory, "transfer-rate": "8mb",
+                   "planned-moves": "no", "replicas": self.choice["replicas"]}
         if self.evicts:
-            options += ["--maxmemory-policy", self.choice["memory"]]
-            for db in PROGRAM_DB, JOBS_DB:
-                options += ["--eviction-policy-database", db, "noeviction"]
-        if self.choice["storage"] != "memory":
-            options += ["--appendonly", "yes"]
+            changes["maxmemory-policy"] = self.choice["memory"]
+            changes["eviction-policy-database"] = [
+                f"{db} noeviction" for db in (PROGRAM_DB, JOBS_DB)]
+        if self.choice["storage"] == "memory":
+            changes["appendonly"] = "no"
         if self.has_tier:
-            options += ["--disk-max-bytes", "1gb"]
-        if self.tls and not self.has_relay:  # which reads who is calling
-            options += ["--tls-cluster", "yes"]
-        return options
-
-    def _make_node(self, *options):
-        index = len(self.ring)
-        node = Node(self.folder / f"node{index}", options, SERVER)
-        node.zone = index % 3 if self.size == 6 else index
-        node.options += ["--rack", f"zone{node.zone}",
-                         "--node-name", node.dir.name]
-        node.admin = AdminPort(node)
-        if self.choice["entry"] == "sentinel":
-            enable_sentinel(node)
-        if self.tls:
-            self.authority.secure(node)
-        node.pooled = node.client(single_connection_client=False)
-        return node
+            changes["disk-max-bytes"] = "1gb"
+        if self.choice["entry"] == "address":
+            changes["sentinel-port"] = changes["role-port"] = []
+        return changes
 
     def start(self):
         self.ring.start()
         if self.choice["entry"] == "address":
             config = self.folder / "haproxy.cfg"
+            check = f' check-ssl ca-file "{self.files.ca}"' if self.tls else ""
             config.write_text(
                 HAPROXY_CONFIG.format(self.haproxy_port) + "".join(
                     f"    server {node.dir.name} 127.0.0.1:{node.port} "
-                    f"port {node.admin.port}\n" for node in self.nodes))
+                    f"port {node.admin.port}{check}\n" for node in self.nodes))
             with config.with_suffix(".log").open("w") as log:
                 self.haproxy = subprocess.Popen([HAPROXY, "-db", "-f", config],
                                                 stdout=log, stderr=log)
@@ -128,19 +117,38 @@ class Deployment:
             return self.haproxy_port
         master = Wire(random.choice(self.running()).sentinel_port,
                       f"127.0.0.{random.randint(1, 250)}", self.tls).call(
-            "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+            "SENTINEL", "GET-MASTER-ADDR-BY-NAME", self.files.name)
         if not isinstance(master, list):
             raise ConnectionError(master)
         return int(master[1])
 
     def client(self, db):
         """Return a client that fails over as the manual describes."""
-        options = {"socket_timeout": TIMEOUT, **self.nodes[0].client_options}
+        options = {"socket_timeout": TIMEOUT, **self.nodes[0].tls_options}
         if self.haproxy:
-            return redis.Redis("127.0.0.1", self.haproxy_port, db, **options)
+            return redis.Redis("127.0.0.1", self.haproxy_port, db, **options,
+                               **self.login)
         return Sentinel([(node.host, node.sentinel_port) for node in self.ring],
                         sentinel_kwargs=options, **options).master_for(
-            "mymaster", db=db)
+            self.files.name, db=db, **self.login)
+
+    def used_memory(self):
+        """Return that of the fullest node."""
+        return max(node.pooled.info("memory")["used_memory"]
+                   for node in self.ring)
+
+    def age(self, enough=0):
+        """Wait while idle values shrink, or until `enough` bytes are reached.
+
+        Return whether they were reached."""
+        least, since = self.used_memory(), time.monotonic()
+        while (used := self.used_memory()) > enough:
+            if used < least - MB:
+                least, since = used, time.monotonic()
+            if time.monotonic() > since + LAP_SECONDS:
+                return False
+            time.sleep(0.5)
+        return True
 
     def sample_memory(self):
         """Leave out the log's cached pages, as maxmemory does."""

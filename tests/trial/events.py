@@ -4,11 +4,15 @@ import contextlib
 import functools
 import time
 
+from fake_clock import FakeClock
 from harness import SERVER, TIMEOUT, Node, run, wait_for
+from trial.baseline import differences, settings_of
 from trial.deployment import CACHE_DB, JOBS_DB, OTHER_DB
-from trial.tenants import NOISE, Counters, Loop, session
+from trial.tenants import NOISE, Counters, Loop, read_sessions
 
 BLIP_SECONDS = (0.5, 1, 1.5, 2)
+AHEAD_SECONDS = 7 * 86400  # beyond the sessions' TTL, but not a certificate's
+KEPT_BY_READS = 0.95  # in a full cache, the readers' buffers displace keys
 
 
 def await_ready(trial, node):
@@ -17,10 +21,11 @@ def await_ready(trial, node):
     trial.sidecar.admit(node)
 
 
-def restart_node(trial, node):
+def restart_node(trial, node, **popen_options):
     trial.sidecar.drain(node)
+    trial.check_refusals()  # before the node forgets them
     node.stop()
-    node.start(wait=False)
+    node.start(wait=False, **popen_options)
     await_ready(trial, node)
 
 
@@ -37,8 +42,6 @@ def upgrade(trial):
         restart_node(trial, node)
         trial.site.ctl("status", f"--wait={TIMEOUT}")
     trial.site.ctl("upgrade", "finalize", "--yes")
-    if trial.choice["replicas"] == "auto":
-        trial.site.ctl("replicas", "auto", "--yes", f"--wait={TIMEOUT}")
 
 
 def lose_zone(trial):
@@ -115,6 +118,7 @@ def slow_node(trial):
 
 def join(trial):
     node = trial.site.newcomers.pop(0)
+    trial.sidecar.drain(node)
     trial.site.ring.nodes.append(node.start())
     await_ready(trial, node)
 
@@ -155,9 +159,8 @@ def backup(trial):
             list(map(str, results.values())), "the backup lacks results"
         assert not copy.client(db=JOBS_DB).exists(*reports), \
             "the backup has deleted keys"
-        keys, values = zip(*map(session, cached))
-        assert copy.client(db=CACHE_DB, decode_responses=False).mget(keys) == \
-            list(values), "the backup lacks sessions"
+        reader = copy.client(db=CACHE_DB, decode_responses=False)
+        assert not read_sessions(reader, cached), "the backup lacks sessions"
 
 
 def flushes(trial):
@@ -191,6 +194,62 @@ def large_values(trial):
         client.connection_pool.disconnect()
 
 
+def wrong_clock(trial):
+    """A host boots with its clock ahead. It is corrected, and jumps again."""
+    node = max(trial.site.ring,
+               key=lambda node: node.pooled.info("ring")["replica_sets_led"])
+    clock = FakeClock(trial.folder, node.dir.name)
+    clock.set(AHEAD_SECONDS)
+    restart_node(trial, node, env=clock.env)
+    for seconds in 0, AHEAD_SECONDS, 0:
+        time.sleep(5)
+        trial.check_cache()
+        trial.advance()
+        clock.set(seconds)
+
+
+def read_all(trial):
+    """A crawler reads every session once, through all nodes."""
+    ring, before = trial.site.ring, sorted(trial.sessions.census()[0])
+    for index, node in enumerate(ring):
+        trial.sessions.read(node.app(db=CACHE_DB, decode_responses=False),
+                            before[index::len(ring)])
+    after = trial.sessions.census()[0]
+    if len(after) < KEPT_BY_READS * len(before):
+        trial.fault("reads", f"reading {len(before)} keys left {len(after)}")
+
+
+def deploy(ring, directives):
+    """Edit every node's file, and reload it."""
+    ring.files.directives.update(directives)
+    for node in ring:
+        logged = len(node.log())
+        node.reload()
+        wait_for(lambda: "configuration reloaded" in node.log()[logged:],
+                 f"{node.dir.name} to reload")
+
+
+def reload(trial):
+    """An operator edits two directives, restarts a node, and undoes the edit.
+
+    One also has a ring-wide value, as after an import. That or the file may
+    win, but the same one before and after the restart."""
+    ring, policy, length = trial.site.ring, "maxmemory-policy", "acllog-max-len"
+    old = ring[0].pooled.config_get(policy, length)
+    trial.site.ctl("config", "set", policy, old[policy])
+    deploy(ring, {policy: "volatile-lfu", length: 500})
+    trial.advance()
+    reloaded = settings_of(ring)
+    assert {each[length] for each in reloaded.values()} == {"500"}, \
+        f"the reload did not change {length}"
+    restart_node(trial, trial.dice.choice(ring))
+    trial.advance()
+    if changed := differences(reloaded, settings_of(ring)):
+        trial.fault("reverted by a restart", changed)
+    deploy(ring, old)
+
+
 EVENTS = {"restart": restart, "upgrade": upgrade, "zone": lose_zone,
           "blip": blip, "slow": slow_node, "join": join, "leave": leave,
-          "backup": backup, "flushes": flushes, "large": large_values}
+          "backup": backup, "flushes": flushes, "large": large_values,
+          "clock": wrong_clock, "read-all": read_all, "reload": reload}

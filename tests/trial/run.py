@@ -8,15 +8,16 @@ import traceback
 
 from harness import CRASH, pairs
 from redis_peer import Redis
+from trial.baseline import Baseline
 from trial.deployment import MB, Deployment
 from trial.events import EVENTS
 from trial.programs import Program
 from trial.sidecar import Sidecar
-from trial.tenants import SESSION_BYTES, Jobs, Loop, Sessions
+from trial.tenants import Jobs, Loop, Sessions, Visitors
 
 PAUSE_MS = 500
 LEAST_KEPT, LEAST_RECENT = 0.75, 0.9
-LEAST_FILLED = 0.4  # an empty node already uses over a quarter of its 64 MB
+LEAST_FILLED = 0.4  # an empty node already uses 34 of its 80 MB
 RECENCY_POLICIES = ("allkeys-lru", "volatile-lru", "volatile-ttl")
 # Redis gives these too: after a restart, and when Bottleneck is a second late.
 RETRIED = ("NOSCRIPT", "UNKNOWN_CLIENT")
@@ -32,7 +33,7 @@ class Trial:
         self.dice = random.Random(str(choice))
         self.phase, self.faults, self.figures = "start", {}, []
         self.site = Deployment(choice, folder)
-        self.sidecar = Sidecar(self.site.locate, self.site.tls)
+        self.sidecar = Sidecar(self.site.locate, self.site.tls, self.site.login)
         self.cleanup = contextlib.ExitStack()
         self.loops, self.kept, self.least_kept = [], 1, LEAST_KEPT
 
@@ -66,10 +67,18 @@ class Trial:
         if share < least:
             self.fault("cache", f"{share:.2%} of the keys were kept")
 
+    def check_refusals(self):
+        """In the guide's ring, clients see these only as lost connections."""
+        for node in self.site.running():
+            info = node.pooled.info("ring")
+            for name in "quorum_failures", "uncertain_writes":
+                if info[name]:
+                    self.fault(name, f"{info[name]} at {node.dir.name}")
+
     def _check_capacity(self):
-        site = self.site
-        share = (3 * self.cached * SESSION_BYTES
-                 / (site.maxmemory * len(site.ring)))
+        site, sessions = self.site, self.sessions
+        each = sessions.bytes / sessions.end / sessions.compression
+        share = 3 * self.cached * each / (site.maxmemory * len(site.ring))
         text = f"sessions filled {share:.0%} of the memory"
         self.figures.append(text)
         if share < LEAST_FILLED:
@@ -116,11 +125,18 @@ class Trial:
         self.loops.append(self._own(Loop(self.sessions.step, 1, self.fault)))
         self.loops += [self._own(Loop(Jobs(site).step, 1, self.fault))
                        for _ in range(2)]
+        self.loops.append(self._own(Loop(
+            Visitors(site, self.sidecar.drained).step, 1, self.fault)))
+        baseline = Baseline(site, self.sessions)
         for self.phase in choice["event"], choice["then"]:
+            site.age()
+            baseline.record()
             EVENTS[self.phase](self)
             site.ring.wait_healthy()
             self.advance()
             self.check_cache()
+            self.check_refusals()
+            self.figures.append(f"{self.phase}: {baseline.check(self.fault)}")
         self.phase = "end"
         results = self.program.finish()
         for loop in self.loops:

@@ -58,6 +58,10 @@ class Session:
                 reader, writer = await asyncio.open_connection(
                     "127.0.0.1", await asyncio.to_thread(self.sidecar.locate),
                     ssl=self.sidecar.tls)
+                if login := self.sidecar.login:
+                    writer.write(encode(b"AUTH", login["username"].encode(),
+                                        login["password"].encode()))
+                    await read(reader, [], [])
                 writer.write(encode(b"CLIENT", b"INFO"))
                 number, port = map(int, re.search(
                     rb"id=(\d+) .*laddr=\S+:(\d+)",
@@ -159,8 +163,9 @@ class Session:
 class Sidecar:
     """`locate` returns the port for a new connection to the servers."""
 
-    def __init__(self, locate, tls=None):
+    def __init__(self, locate, tls=None, login=None):
         self.locate, self.tls, self.port = locate, tls, free_port()
+        self.login = login
         self.sessions, self.drained = set(), set()
         self.errors = {}  # (command, error code): the last such error
         self.round_trips, self.longest = 0, (0, "")

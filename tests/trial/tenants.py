@@ -1,4 +1,4 @@
-"""The ring's other users: a session cache, a job queue and counters.
+"""The ring's other users: a session cache, a job queue, visitors and counters.
 
 They connect without the sidecar, so their connections break with their node."""
 
@@ -11,9 +11,10 @@ import redis
 
 from harness import wait_for
 from trial.deployment import CACHE_DB, JOBS_DB, MB
+from values import read_command, size_of, value_of, write_commands
 
 NOISE = random.Random(0).randbytes(MB)
-SESSION_BYTES = 8000
+COMPRESSION = 2.5  # LZ4 shrinks the sessions by a little more than this
 
 
 class Loop(threading.Thread):
@@ -48,10 +49,24 @@ class Loop(threading.Thread):
         self.stopping.set()
 
 
-def session(number):
-    """Return a session's key and its incompressible value."""
-    start = number * 61 % (len(NOISE) - SESSION_BYTES)
-    return f"session:{number}", NOISE[start:start + SESSION_BYTES]
+def key_of(number):
+    return f"session:{number}"
+
+
+def read_sessions(client, numbers):
+    """Return those of the sessions that are missing. None may be wrong."""
+    numbers, missing = list(numbers), set()
+    for first in range(0, len(numbers), 50):
+        values = {n: value_of(n) for n in numbers[first:first + 50]}
+        pipeline = client.pipeline(transaction=False)
+        for number, value in values.items():
+            pipeline.execute_command(*read_command(key_of(number), value))
+        for number, found in zip(values, pipeline.execute()):
+            if found in (None, {}):
+                missing.add(number)
+            else:
+                assert found == values[number], f"{key_of(number)} is wrong"
+    return missing
 
 
 class Sessions:
@@ -60,43 +75,65 @@ class Sessions:
     def __init__(self, site):
         self.site, self.client = site, site.client(CACHE_DB)
         self.may_evict = site.evicts and not site.has_tier
-        self.first = self.end = 0
+        # A tier compresses nothing. Release 0.5 loses keys in a restart if
+        # they fit only when compressed.
+        self.compression = \
+            1 if site.has_tier or site.is_upgraded else COMPRESSION
+        self.first = self.end = self.bytes = 0
         self.lock = threading.Lock()
 
     def _write(self, client, count):
-        pipeline = client.pipeline(transaction=False)
+        pipeline, size = client.pipeline(transaction=False), 0
         for number in range(self.end, self.end + count):
-            pipeline.set(*session(number), ex=86400 + number)
+            value = value_of(number)
+            size += size_of(value)
+            for words in write_commands(key_of(number), value, 86400 + number):
+                pipeline.execute_command(*words)
         pipeline.execute()
-        self.end += count
+        self.end, self.bytes = self.end + count, self.bytes + size
 
     def fill(self):
+        """A real cache fills slowly, so its older values are compressed."""
         site = self.site
         if site.choice["memory"] == "roomy":
             total = 15 * MB * site.size
         elif site.evicts or site.has_tier:
-            total = site.maxmemory * len(site.ring)
+            total = site.maxmemory * len(site.ring) * self.compression
         else:  # as full as it can be if no write is to be refused
-            total = 22 * MB * site.size
-        client = site.ring[0].client(db=CACHE_DB)
-        while 3 * self.end * SESSION_BYTES < total:
-            self._write(client, 25)
+            total = 22 * MB * site.size * self.compression
+        clients = itertools.cycle([node.app(db=CACHE_DB) for node in site.ring])
+        may_shrink = self.compression > 1
+        while 3 * self.bytes < total:
+            client = next(clients)
+            self._write(client, 50)
             # Users come back once, a little after their login.
             earlier = self.end - 300 * site.size
-            client.touch(*(f"session:{earlier - n}" for n in range(25)))
-            time.sleep(0.05)
+            client.touch(*(key_of(earlier - n) for n in range(50)))
+            time.sleep(0.03)
+            if self.end % 250:
+                continue
+            if may_shrink and site.used_memory() > 0.85 * site.maxmemory:
+                may_shrink = site.age(enough=0.7 * site.maxmemory)
+            # More would only replace the aged values with fresh ones.
+            if self.may_evict and 3 * self._evicted() > self.end:
+                break
+
+    def _evicted(self):
+        return sum(node.pooled.info()["primary_evicted_keys"]
+                   for node in self.site.ring)
+
+    def read(self, client, numbers):
+        missing = read_sessions(client, numbers)
+        lost = [number for number in missing if number >= self.first]
+        assert self.may_evict or not lost, f"{key_of(lost[0])} is lost"
 
     def step(self):
         with self.lock:
             self._write(self.client, 2)
-            key, value = session(random.randrange(self.first, self.end))
-            found = self.client.get(key)
-            assert found == value or found is None and self.may_evict, \
-                f"{key} is {'wrong' if found else 'lost'}"
+            self.read(self.client, [random.randrange(self.first, self.end)])
             if not self.may_evict:
                 self.first += 2
-                self.client.delete(*(f"session:{self.first - n}"
-                                     for n in (1, 2)))
+                self.client.delete(*(key_of(self.first - n) for n in (1, 2)))
 
     def census(self):
         """Return the numbers of the sessions that exist, and of all written."""
@@ -138,11 +175,30 @@ class Jobs:
         self.worker.delete(job, queue)
 
 
+class Visitors:
+    """A client at each node in service reads what it has just written."""
+
+    def __init__(self, site, drained):
+        self.ring, self.drained = site.ring, drained
+        self.numbers = itertools.count()
+        self.clients = {
+            node: node.app(db=JOBS_DB, single_connection_client=False)
+            for node in site.nodes}
+
+    def step(self):
+        for node in list(self.ring):
+            if node.port not in self.drained:
+                number = str(next(self.numbers))
+                self.clients[node].set(f"visit{number}", number, ex=600)
+                assert self.clients[node].get(f"visit{number}") == number, \
+                    f"{node.dir.name} hides a client's own write"
+
+
 class Counters:
     """Clients of given nodes share counters. None may lose its connection."""
 
     def __init__(self, nodes):
-        self.clients = [node.client(db=JOBS_DB) for node in nodes]
+        self.clients = [node.app(db=JOBS_DB) for node in nodes]
         self.keys = [f"{number}counter" for number in range(24)]
         self.clients[0].delete(*self.keys)
         self.results = {key: [0] for key in self.keys}

@@ -58,6 +58,22 @@ def read_to_end(connection):
     return data
 
 
+def when_readable(call):
+    while True:
+        try:
+            return call()
+        except ssl.SSLWantReadError:
+            yield selectors.EVENT_READ
+
+
+def visit(connection):
+    """Shake hands and PING without blocking. Yield to wait for input."""
+    yield from when_readable(connection.do_handshake)
+    connection.sendall(b"PING\r\n")
+    reply = yield from when_readable(connection.recv)
+    assert reply == b"+PONG\r\n"
+
+
 def ping(connection):
     connection.sendall(b"PING\r\n")
     return connection.recv(100)
@@ -260,22 +276,6 @@ def test_silent_connections_lock_nobody_out(start_secure, authority, start):
     assert read_to_end(idle[0]) == b""
     assert "too many unfinished handshakes" in node.log()
     node.stop()
-
-
-def when_readable(call):
-    while True:
-        try:
-            return call()
-        except ssl.SSLWantReadError:
-            yield selectors.EVENT_READ
-
-
-def visit(connection):
-    """Shake hands and PING without blocking. Yield to wait for input."""
-    yield from when_readable(connection.do_handshake)
-    connection.sendall(b"PING\r\n")
-    reply = yield from when_readable(connection.recv)
-    assert reply == b"+PONG\r\n"
 
 
 @pytest.mark.parametrize("threads", [1, 2])

@@ -44,6 +44,7 @@ def failed_trial(tmp_path, options):
     for package in "haproxy", "python3-django-redis":
         require(package)
     server = tmp_path / "kula-server"
+    options += " --io-threads 2"  # four would leave no memory for data
     server.write_text(f'#!/bin/sh\nexec "{SERVER}" "$@" {options}\n')
     server.chmod(0o755)
     server.with_name("kula-ctl").symlink_to(SERVER.with_name("kula-ctl"))

@@ -209,11 +209,10 @@ def wrong_clock(trial):
 
 
 def read_all(trial):
-    """A crawler reads every session once, through all nodes."""
-    ring, before = trial.site.ring, sorted(trial.sessions.census()[0])
-    for index, node in enumerate(ring):
-        trial.sessions.read(node.app(db=CACHE_DB, decode_responses=False),
-                            before[index::len(ring)])
+    """A crawler reads every session once, at one node."""
+    node = trial.dice.choice(trial.site.ring)
+    before = trial.sessions.census()[0]
+    trial.sessions.read(node.app(db=CACHE_DB, decode_responses=False), before)
     after = trial.sessions.census()[0]
     if len(after) < KEPT_BY_READS * len(before):
         trial.fault("reads", f"reading {len(before)} keys left {len(after)}")

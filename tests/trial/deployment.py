@@ -56,6 +56,10 @@ class Deployment:
         self.files, self.tls = self.ring.files, self.ring.files.tls
         self.login = {"username": "app",
                       "password": self.files.passwords["app"]}
+        if choice["program"] == "rq":  # its workers start with CLIENT LIST
+            self.files.directives["user"] = [
+                line + " +client|list" * line.startswith("app ")
+                for line in self.files.directives["user"]]
         members = self.size + events.count("leave")
         self.ring.add(members)
         self.newcomers = [self.ring.add()[0]
@@ -75,6 +79,8 @@ class Deployment:
         # With a low transfer-rate, a small data set stands for a large one.
         changes = {"maxmemory": self.maxmemory, "transfer-rate": "8mb",
                    "planned-moves": "no", "replicas": self.choice["replicas"]}
+        # With `all`, a NOQUORUM would look like the stop of a tenant's node.
+        changes["quorum-error-disconnect"] = "blocking"
         if self.evicts:
             changes["maxmemory-policy"] = self.choice["memory"]
             changes["eviction-policy-database"] = [

@@ -23,7 +23,6 @@ def await_ready(trial, node):
 
 def restart_node(trial, node, **popen_options):
     trial.sidecar.drain(node)
-    trial.check_refusals()  # before the node forgets them
     node.stop()
     node.start(wait=False, **popen_options)
     await_ready(trial, node)

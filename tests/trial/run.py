@@ -67,14 +67,6 @@ class Trial:
         if share < least:
             self.fault("cache", f"{share:.2%} of the keys were kept")
 
-    def check_refusals(self):
-        """In the guide's ring, clients see these only as lost connections."""
-        for node in self.site.running():
-            info = node.pooled.info("ring")
-            for name in "quorum_failures", "uncertain_writes":
-                if info[name]:
-                    self.fault(name, f"{info[name]} at {node.dir.name}")
-
     def _check_capacity(self):
         site, sessions = self.site, self.sessions
         each = sessions.bytes / sessions.end / sessions.compression
@@ -135,7 +127,6 @@ class Trial:
             site.ring.wait_healthy()
             self.advance()
             self.check_cache()
-            self.check_refusals()
             self.figures.append(f"{self.phase}: {baseline.check(self.fault)}")
         self.phase = "end"
         results = self.program.finish()

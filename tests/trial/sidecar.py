@@ -58,14 +58,18 @@ class Session:
                 reader, writer = await asyncio.open_connection(
                     "127.0.0.1", await asyncio.to_thread(self.sidecar.locate),
                     ssl=self.sidecar.tls)
+                errors = []
                 if login := self.sidecar.login:
                     writer.write(encode(b"AUTH", login["username"].encode(),
                                         login["password"].encode()))
-                    await read(reader, [], [])
+                    await read(reader, [], errors)
                 writer.write(encode(b"CLIENT", b"INFO"))
+                info = await read(reader, [], errors)
+                if errors and errors[0].startswith("LOADING"):
+                    writer.close()  # it has just started, and is still drained
+                    raise ConnectionError(errors[0])
                 number, port = map(int, re.search(
-                    rb"id=(\d+) .*laddr=\S+:(\d+)",
-                    await read(reader, [], [])).groups())
+                    rb"id=(\d+) .*laddr=\S+:(\d+)", info).groups())
                 if port != self.port and port not in self.sidecar.drained:
                     return reader, writer, number, port
                 writer.close()

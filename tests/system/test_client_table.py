@@ -6,6 +6,7 @@ succeeds again after the event, with the same client object.
 """
 
 import contextlib
+import itertools
 import os
 import socket
 import threading
@@ -193,13 +194,11 @@ def is_required(control, cell):
     return control is not None and cell not in control
 
 
-def run_event(servers, event, programs, control, idle):
+def run_event(servers, event, programs, control):
     """Return the reason for each failed cell. A program that fails is replaced,
     so that the next event's cells still say something."""
     def take_part(program):
         cell = program.client, program.mode, event
-        if program.client in idle:
-            is_over.wait()
         program.keep_busy(is_over)
         failures = program.check(
             lambda work: TIMEOUT if is_required(control, (*cell, work))
@@ -226,8 +225,7 @@ def launch(program, servers):
         program.start(servers.seeds(program.mode))
 
 
-def run_table(title, servers, folder, control=None, clients=CHOSEN, idle=()):
-    """The clients in `idle` send nothing while an event is under way."""
+def run_table(title, servers, folder, control=None, clients=CHOSEN):
     programs = [Program(client, mode, folder) for client in clients
                 for mode in servers.modes if mode not in CLIENTS[client]]
     failures = {}
@@ -237,7 +235,7 @@ def run_table(title, servers, folder, control=None, clients=CHOSEN, idle=()):
             stack.callback(program.close)
             launch(program, servers)
         for event in EVENTS:
-            failed = run_event(servers, event, programs, control, idle)
+            failed = run_event(servers, event, programs, control)
             failures.update(failed)
             for cell, why in failed.items():
                 print("REQUIRED" if is_required(control, cell) else "failed",
@@ -276,11 +274,13 @@ def test_what_works_on_valkey_works_on_kula(control, tmp_path, count, replicas):
 @RELEASE
 @pytest.mark.parametrize("aliases", ["no", "yes"])
 def test_what_works_on_release_0_4_still_works(tmp_path_factory, aliases):
-    """Aliases are only for phpredis. Without them, on either release, it
-    reconnects to a restarted node only if the kill interrupted a command. It
-    then rests during events, so that no cell passes by chance."""
+    """Aliases are only for phpredis. Without them it never reloads its map, on
+    either release. After the loss of a node, its MULTI and SCAN then pass by
+    chance, so those cells are not required. All its others are."""
     php = [client for client in CHOSEN if client.endswith("phpredis")]
-    clients, idle = (php, []) if aliases == "yes" else (CHOSEN, php)
+    clients = php if aliases == "yes" else CHOSEN
+    by_chance = [] if aliases == "yes" else list(itertools.product(
+        php, MODES, ("kill", "restart", "leave", "stop"), ("multi", "scan")))
     if not clients:
         pytest.skip("KULA_CLIENTS names no such client")
     failures = None
@@ -291,8 +291,9 @@ def test_what_works_on_release_0_4_still_works(tmp_path_factory, aliases):
             if aliases == "yes":
                 # A SCAN at a random replica may reach another master's alias.
                 kula.modes = ["default"]
-            failures = run_table(server, kula, folder, failures, clients, idle)
+            failures = run_table(server, kula, folder, failures, clients)
         assert ("default", "start") not in [cell[1:3] for cell in failures]
+        failures = {*failures, *by_chance}
 
 
 def publish_port(stack, host, port, delay):

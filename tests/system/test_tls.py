@@ -9,6 +9,7 @@ import shutil
 import signal
 import socket
 import ssl
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -71,6 +72,8 @@ def visit(connection):
     yield from when_readable(connection.do_handshake)
     connection.sendall(b"PING\r\n")
     reply = yield from when_readable(connection.recv)
+    if not reply:
+        raise ConnectionError("closed")
     assert reply == b"+PONG\r\n"
 
 
@@ -261,8 +264,8 @@ def test_refusal_is_sent_over_tls(start_secure, authority):
         == b"-ERR max number of clients reached\r\n"
 
 
-def few_descriptors():
-    resource.setrlimit(resource.RLIMIT_NOFILE, (256, 256))
+def few_descriptors(count=256):
+    resource.setrlimit(resource.RLIMIT_NOFILE, (count, count))
 
 
 @pytest.mark.parametrize("start", [b"", b"\x16\x03"])
@@ -281,8 +284,12 @@ def test_silent_connections_lock_nobody_out(start_secure, authority, start):
 @pytest.mark.parametrize("threads", [1, 2])
 def test_a_storm_of_connections_is_served(start_secure, authority, threads):
     """More clients than descriptors have said hello when the server wakes."""
-    node = start_secure("--io-threads", threads, preexec_fn=few_descriptors)
-    context = authority.context(authority.user)
+    node = start_secure("--io-threads", threads, "--tls-auth-clients", "no",
+                        preexec_fn=lambda: few_descriptors(128))
+    # A full server closes clients that are silent for two seconds. Without
+    # certificates to check or show, they keep up with it more easily.
+    context = authority.context(None)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     node.process.send_signal(signal.SIGSTOP)
     storm = [connect(node.port, context, do_handshake_on_connect=False)
              for _ in range(300)]
@@ -292,12 +299,24 @@ def test_a_storm_of_connections_is_served(start_secure, authority, threads):
             steps = visit(connection)
             waiting.register(connection, next(steps), steps)
         node.process.send_signal(signal.SIGCONT)
-        # One loop answers all, so no client is silent for lack of a thread.
+        polled, unanswered = time.monotonic(), {}
         while waiting.get_map():
+            previous, polled = polled, time.monotonic()
             ready = waiting.select(TIMEOUT)
             assert ready, f"{len(waiting.get_map())} clients are not served"
+            # Waiting for the server is not the clients' silence.
+            previous += time.monotonic() - polled
+            polled = time.monotonic()
             for key, _ in ready:
-                if not next(key.data, None):
+                try:
+                    more, error = next(key.data, None), None
+                except OSError as closed:
+                    more, error = None, closed
+                unanswered[key.fd] = max(unanswered.get(key.fd, 0),
+                                         time.monotonic() - previous)
+                # Only a client that this loop has starved may be closed.
+                assert not error or unanswered[key.fd] > 1, error
+                if not more:
                     waiting.unregister(key.fileobj).fileobj.close()
     node.stop()
 

@@ -36,6 +36,7 @@ def test_every_node_serves_applications(tmp_path):
             assert not node.omitted
             assert node.client().config_get(*expected) == expected
             assert node.admin.status("/readyz") == 200
+            assert app.client_list()  # RQ's workers start with this
             with pytest.raises(redis.exceptions.NoPermissionError):
                 app.flushall()
 

@@ -47,7 +47,6 @@ class Deployment:
         self.evicts = choice["memory"] not in ("roomy", "noeviction")
         self.maxmemory = ROOMY if choice["memory"] == "roomy" else SMALL
         events = [choice["event"], choice["then"]]
-        self.is_upgraded = "upgrade" in events
         self.haproxy, self.haproxy_port = None, free_port()
         self.peak_memory = 0
 
@@ -56,10 +55,6 @@ class Deployment:
         self.files, self.tls = self.ring.files, self.ring.files.tls
         self.login = {"username": "app",
                       "password": self.files.passwords["app"]}
-        if choice["program"] == "rq":  # its workers start with CLIENT LIST
-            self.files.directives["user"] = [
-                line + " +client|list" * line.startswith("app ")
-                for line in self.files.directives["user"]]
         members = self.size + events.count("leave")
         self.ring.add(members)
         self.newcomers = [self.ring.add()[0]
@@ -71,7 +66,7 @@ class Deployment:
             node.options += ["--rack", f"zone{node.zone}",
                              "--node-name", node.dir.name]
             node.pooled = node.client(single_connection_client=False)
-            if self.is_upgraded and index < members:
+            if "upgrade" in events and index < members:
                 node.server = old_server(LEVEL7)
 
     def _directives(self):

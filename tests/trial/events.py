@@ -199,7 +199,10 @@ def wrong_clock(trial):
                key=lambda node: node.pooled.info("ring")["replica_sets_led"])
     clock = FakeClock(trial.folder, node.dir.name)
     clock.set(AHEAD_SECONDS)
+    logged = len(node.log())
     restart_node(trial, node, env=clock.env)
+    wait_for(lambda: "clock-skew-max-ms" in node.log()[logged:],
+             f"{node.dir.name} to notice its clock")
     for seconds in 0, AHEAD_SECONDS, 0:
         time.sleep(5)
         trial.check_cache()
@@ -230,8 +233,8 @@ def deploy(ring, directives):
 def reload(trial):
     """An operator edits two directives, restarts a node, and undoes the edit.
 
-    One also has a ring-wide value, as after an import. That or the file may
-    win, but the same one before and after the restart."""
+    One also has a ring-wide value, as after an import. That must win, both
+    before and after the restart."""
     ring, policy, length = trial.site.ring, "maxmemory-policy", "acllog-max-len"
     old = ring[0].pooled.config_get(policy, length)
     trial.site.ctl("config", "set", policy, old[policy])
@@ -240,11 +243,14 @@ def reload(trial):
     reloaded = settings_of(ring)
     assert {each[length] for each in reloaded.values()} == {"500"}, \
         f"the reload did not change {length}"
+    if {each[policy] for each in reloaded.values()} != {old[policy]}:
+        trial.fault("reload", f"the file replaced the ring-wide {policy}")
     restart_node(trial, trial.dice.choice(ring))
     trial.advance()
     if changed := differences(reloaded, settings_of(ring)):
         trial.fault("reverted by a restart", changed)
     deploy(ring, old)
+    trial.site.ctl("config", "unset", policy)
 
 
 EVENTS = {"restart": restart, "upgrade": upgrade, "zone": lose_zone,

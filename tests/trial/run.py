@@ -6,7 +6,7 @@ import random
 import time
 import traceback
 
-from harness import CRASH, pairs
+from harness import CRASH, pairs, wait_for
 from redis_peer import Redis
 from trial.baseline import Baseline
 from trial.deployment import MB, Deployment
@@ -76,6 +76,12 @@ class Trial:
         if share < LEAST_FILLED:
             self.fault("capacity", text)
 
+    def _await_compression(self):
+        plain = self.cached * self.sessions.bytes / self.sessions.end
+        wait_for(lambda: time.sleep(0.5) or all(
+            node.pooled.info("memory")["used_memory_dataset"] < 0.7 * plain
+            for node in self.site.ring), "idle sessions to be compressed")
+
     def _check_recency(self):
         found, written = self.sessions.census()
         newest = written[-len(found) // 4:]
@@ -119,6 +125,8 @@ class Trial:
                        for _ in range(2)]
         self.loops.append(self._own(Loop(
             Visitors(site, self.sidecar.drained).step, 1, self.fault)))
+        if not site.has_tier:
+            self._await_compression()
         baseline = Baseline(site, self.sessions)
         for self.phase in choice["event"], choice["then"]:
             site.age()

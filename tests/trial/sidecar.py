@@ -68,6 +68,7 @@ class Session:
                 if errors and errors[0].startswith("LOADING"):
                     writer.close()  # it has just started, and is still drained
                     raise ConnectionError(errors[0])
+                assert not errors, errors[0]
                 number, port = map(int, re.search(
                     rb"id=(\d+) .*laddr=\S+:(\d+)", info).groups())
                 if port != self.port and port not in self.sidecar.drained:

@@ -75,10 +75,7 @@ class Sessions:
     def __init__(self, site):
         self.site, self.client = site, site.client(CACHE_DB)
         self.may_evict = site.evicts and not site.has_tier
-        # A tier compresses nothing. Release 0.5 loses keys in a restart if
-        # they fit only when compressed.
-        self.compression = \
-            1 if site.has_tier or site.is_upgraded else COMPRESSION
+        self.compression = 1 if site.has_tier else COMPRESSION
         self.first = self.end = self.bytes = 0
         self.lock = threading.Lock()
 

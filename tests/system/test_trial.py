@@ -2,6 +2,7 @@
 
 import itertools
 import os
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -33,10 +34,22 @@ def test_a_repeated_dimension_is_refused():
 def test_a_few_trials_pass(tmp_path):
     for package in "haproxy", "ruby-sidekiq", "python3-django-redis":
         require(package)
-    done = trial("--seed 1 --count 2 --jobs 2 program=sidekiq,django nodes=3 "
-                 "memory=roomy event=restart,join then=backup --dir", tmp_path)
-    assert done.stdout.endswith("\n2 passed, 0 failed\n"), \
-        done.stdout + done.stderr
+    plans = {
+        "read-all": "then=backup program=django memory=allkeys-lru "
+                    "tls=yes entry=sentinel",
+        "clock": "then=reload program=sidekiq memory=roomy "
+                 "tls=yes entry=sentinel",
+        "restart": "then=join program=sidekiq memory=noeviction "
+                   "tls=no entry=address"}
+    with ThreadPoolExecutor(len(plans)) as pool:  # they mostly wait
+        results = pool.map(
+            lambda event: trial(f"event={event} {plans[event]} nodes=3 "
+                                "replicas=auto storage=log --dir",
+                                tmp_path / event),
+            plans)
+    failures = [done.stdout + done.stderr for done in results
+                if not done.stdout.endswith("\n1 passed, 0 failed\n")]
+    assert not failures, "\n".join(failures)
 
 
 def failed_trial(tmp_path, options):

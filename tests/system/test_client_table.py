@@ -6,6 +6,7 @@ succeeds again after the event, with the same client object.
 """
 
 import contextlib
+import itertools
 import os
 import socket
 import threading
@@ -273,11 +274,13 @@ def test_what_works_on_valkey_works_on_kula(control, tmp_path, count, replicas):
 @RELEASE
 @pytest.mark.parametrize("aliases", ["no", "yes"])
 def test_what_works_on_release_0_4_still_works(tmp_path_factory, aliases):
-    """phpredis needs aliases here, which harm other clients. Without them its
-    cells pass by chance on either release: it reconnects to a restarted node
-    only if the kill interrupted a command."""
-    clients = [client for client in CHOSEN
-               if client.endswith("phpredis") == (aliases == "yes")]
+    """Aliases are only for phpredis. Without them it never reloads its map, on
+    either release. After the loss of a node, its MULTI and SCAN then pass by
+    chance, so those cells are not required. All its others are."""
+    php = [client for client in CHOSEN if client.endswith("phpredis")]
+    clients = php if aliases == "yes" else CHOSEN
+    by_chance = [] if aliases == "yes" else list(itertools.product(
+        php, MODES, ("kill", "restart", "leave", "stop"), ("multi", "scan")))
     if not clients:
         pytest.skip("KULA_CLIENTS names no such client")
     failures = None
@@ -290,6 +293,7 @@ def test_what_works_on_release_0_4_still_works(tmp_path_factory, aliases):
                 kula.modes = ["default"]
             failures = run_table(server, kula, folder, failures, clients)
         assert ("default", "start") not in [cell[1:3] for cell in failures]
+        failures = {*failures, *by_chance}
 
 
 def publish_port(stack, host, port, delay):

@@ -56,6 +56,7 @@ def test_a_single_node_runs_abandoned_commands(start_node, monkeypatch, loop):
     assert node.call("MGET", "abandoned", "unaccepted") == ["19", "1"]
 
 
+@pytest.mark.ci
 def test_a_frozen_member_loses_no_invalidation(start_ring):
     """Each node has its turn, so that one is frozen as the primary."""
     ring = start_ring(3)
@@ -149,6 +150,7 @@ def test_late_writes_wait_until_their_node_has_rejoined(make_ring):
     wait_for(lambda: ring[1].call("MGET", "count", "stale") == ["1", None])
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("count", [1, 3])
 def test_long_pipelines_of_deletes_over_tls(tmp_path, count):
     """The first reply resets each connection, before the rest has been read.

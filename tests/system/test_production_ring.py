@@ -21,6 +21,7 @@ def files_with(folder, line):
     return Files(folder, tls=False, guide=guide)
 
 
+@pytest.mark.ci
 def test_every_node_serves_applications(tmp_path):
     expected = {"appendonly": "yes", "io-threads": "4", "tls-cluster": "yes",
                 "port": "0", "bus-bind": "127.0.0.1", "maxclients": "500"}
@@ -36,6 +37,7 @@ def test_every_node_serves_applications(tmp_path):
             assert not node.omitted
             assert node.client().config_get(*expected) == expected
             assert node.admin.status("/readyz") == 200
+            assert app.client_list()  # RQ's workers start with this
             with pytest.raises(redis.exceptions.NoPermissionError):
                 app.flushall()
 

@@ -92,9 +92,11 @@ def test_slow_monitor_is_disconnected_and_replication_goes_on(ring):
 def test_user_without_permission_learns_nothing(ring):
     admin = ring[0].client()
     admin.execute_command("ACL", "SETUSER", "nobody", "on", ">word")
+    admin.execute_command("ACL", "SETUSER", "plain", "on", ">word", "+@all",
+                          "-@admin")
     victim = admin.client_id()
     for node in ring:
-        app = raw(node.app())
+        app = raw(node.client(username="plain", password="word"))
         assert app("KULA.VIEW", "RING") == "OK"
         for line in ("MONITOR", "SLOWLOG GET", "COMMANDLOG GET 1 slow",
                      "ACL LOG", "HOTKEYS GET", "CLIENT LIST", "CLIENT PAUSE 1",

@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import resource
+import selectors
 import shutil
 import signal
 import socket
@@ -56,6 +57,24 @@ def read_to_end(connection):
         while chunk := connection.recv(1 << 16):
             data += chunk
     return data
+
+
+def when_readable(call):
+    while True:
+        try:
+            return call()
+        except ssl.SSLWantReadError:
+            yield selectors.EVENT_READ
+
+
+def visit(connection):
+    """Shake hands and PING without blocking. Yield to wait for input."""
+    yield from when_readable(connection.do_handshake)
+    connection.sendall(b"PING\r\n")
+    reply = yield from when_readable(connection.recv)
+    if not reply:
+        raise ConnectionError("closed")
+    assert reply == b"+PONG\r\n"
 
 
 def ping(connection):
@@ -246,8 +265,8 @@ def test_refusal_is_sent_over_tls(start_secure, authority):
         == b"-ERR max number of clients reached\r\n"
 
 
-def few_descriptors():
-    resource.setrlimit(resource.RLIMIT_NOFILE, (256, 256))
+def few_descriptors(count=256):
+    resource.setrlimit(resource.RLIMIT_NOFILE, (count, count))
 
 
 @pytest.mark.ci
@@ -268,38 +287,40 @@ def test_silent_connections_lock_nobody_out(start_secure, authority, start):
 @pytest.mark.parametrize("threads", [1, 2])
 def test_a_storm_of_connections_is_served(start_secure, authority, threads):
     """More clients than descriptors have said hello when the server wakes."""
-    node = start_secure("--io-threads", threads, preexec_fn=few_descriptors)
-    context = authority.context(authority.user)
+    node = start_secure("--io-threads", threads, "--tls-auth-clients", "no",
+                        preexec_fn=lambda: few_descriptors(128))
+    # A full server closes clients that are silent for two seconds. Without
+    # certificates to check or show, they keep up with it more easily.
+    context = authority.context(None)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     node.process.send_signal(signal.SIGSTOP)
     storm = [connect(node.port, context, do_handshake_on_connect=False)
              for _ in range(300)]
-    for connection in storm:
-        connection.setblocking(False)
-        with pytest.raises(ssl.SSLWantReadError):
-            connection.do_handshake()
-        connection.settimeout(TIMEOUT)
-    woken = time.monotonic()
-    node.process.send_signal(signal.SIGCONT)
-
-    def visit(connection):
-        # A full server closes a client that ignores its answer for two
-        # seconds. On a busy machine, one that waits for a core can do that.
-        try:
-            with connection:
+    with selectors.DefaultSelector() as waiting:
+        for connection in storm:
+            connection.setblocking(False)
+            steps = visit(connection)
+            waiting.register(connection, next(steps), steps)
+        node.process.send_signal(signal.SIGCONT)
+        polled, unanswered = time.monotonic(), {}
+        while waiting.get_map():
+            previous, polled = polled, time.monotonic()
+            ready = waiting.select(TIMEOUT)
+            assert ready, f"{len(waiting.get_map())} clients are not served"
+            # Waiting for the server is not the clients' silence.
+            previous += time.monotonic() - polled
+            polled = time.monotonic()
+            for key, _ in ready:
                 try:
-                    connection.do_handshake()
-                finally:
-                    was_silent = time.monotonic() - woken >= 2
-                reply = ping(connection)
-        except (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError):
-            reply = b""
-        if reply or not was_silent:
-            return reply
-        with connect(node.port, context) as again:
-            return ping(again)
-
-    with ThreadPoolExecutor(32) as pool:
-        assert set(pool.map(visit, storm)) == {b"+PONG\r\n"}
+                    more, error = next(key.data, None), None
+                except OSError as closed:
+                    more, error = None, closed
+                unanswered[key.fd] = max(unanswered.get(key.fd, 0),
+                                         time.monotonic() - previous)
+                # Only a client that this loop has starved may be closed.
+                assert not error or unanswered[key.fd] > 1, error
+                if not more:
+                    waiting.unregister(key.fileobj).fileobj.close()
     node.stop()
 
 

@@ -2,6 +2,7 @@
 
 import itertools
 import os
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -16,9 +17,9 @@ def trial(words, *more, server=SERVER):
 
 @pytest.mark.ci
 def test_a_seed_covers_all_pairs():
-    plan = trial("--seed 1 --count 130 --list").stdout
+    plan = trial("--seed 1 --count 190 --list").stdout
     rows = [line.split() for line in plan.splitlines()]
-    assert len(rows) == 130
+    assert len(rows) == 190
     for one, other in itertools.combinations(zip(*rows), 2):
         assert set(zip(one, other)) == set(itertools.product(one, other))
     again = trial("--seed 1 --count 3 --list").stdout
@@ -34,10 +35,22 @@ def test_a_repeated_dimension_is_refused():
 def test_a_few_trials_pass(tmp_path):
     for package in "haproxy", "ruby-sidekiq", "python3-django-redis":
         require(package)
-    done = trial("--seed 1 --count 2 --jobs 2 program=sidekiq,django nodes=3 "
-                 "memory=roomy event=restart,join then=backup --dir", tmp_path)
-    assert done.stdout.endswith("\n2 passed, 0 failed\n"), \
-        done.stdout + done.stderr
+    plans = {
+        "read-all": "then=backup program=django memory=allkeys-lru "
+                    "tls=yes entry=sentinel",
+        "clock": "then=reload program=sidekiq memory=roomy "
+                 "tls=yes entry=sentinel",
+        "restart": "then=join program=sidekiq memory=noeviction "
+                   "tls=no entry=address"}
+    with ThreadPoolExecutor(len(plans)) as pool:  # they mostly wait
+        results = pool.map(
+            lambda event: trial(f"event={event} {plans[event]} nodes=3 "
+                                "replicas=auto storage=log --dir",
+                                tmp_path / event),
+            plans)
+    failures = [done.stdout + done.stderr for done in results
+                if not done.stdout.endswith("\n1 passed, 0 failed\n")]
+    assert not failures, "\n".join(failures)
 
 
 def failed_trial(tmp_path, options):
@@ -45,6 +58,7 @@ def failed_trial(tmp_path, options):
     for package in "haproxy", "python3-django-redis":
         require(package)
     server = tmp_path / "kula-server"
+    options += " --io-threads 2"  # four would leave no memory for data
     server.write_text(f'#!/bin/sh\nexec "{SERVER}" "$@" {options}\n')
     server.chmod(0o755)
     server.with_name("kula-ctl").symlink_to(SERVER.with_name("kula-ctl"))

@@ -58,10 +58,19 @@ class Session:
                 reader, writer = await asyncio.open_connection(
                     "127.0.0.1", await asyncio.to_thread(self.sidecar.locate),
                     ssl=self.sidecar.tls)
+                errors = []
+                if login := self.sidecar.login:
+                    writer.write(encode(b"AUTH", login["username"].encode(),
+                                        login["password"].encode()))
+                    await read(reader, [], errors)
                 writer.write(encode(b"CLIENT", b"INFO"))
+                info = await read(reader, [], errors)
+                if errors and errors[0].startswith("LOADING"):
+                    writer.close()  # it has just started, and is still drained
+                    raise ConnectionError(errors[0])
+                assert not errors, errors[0]
                 number, port = map(int, re.search(
-                    rb"id=(\d+) .*laddr=\S+:(\d+)",
-                    await read(reader, [], [])).groups())
+                    rb"id=(\d+) .*laddr=\S+:(\d+)", info).groups())
                 if port != self.port and port not in self.sidecar.drained:
                     return reader, writer, number, port
                 writer.close()
@@ -159,8 +168,9 @@ class Session:
 class Sidecar:
     """`locate` returns the port for a new connection to the servers."""
 
-    def __init__(self, locate, tls=None):
+    def __init__(self, locate, tls=None, login=None):
         self.locate, self.tls, self.port = locate, tls, free_port()
+        self.login = login
         self.sessions, self.drained = set(), set()
         self.errors = {}  # (command, error code): the last such error
         self.round_trips, self.longest = 0, (0, "")

@@ -25,6 +25,7 @@
 #include "command/txn/nest.h"
 #include "persist/journal.h"
 #include "resp/count.h"
+#include "store/compression/compression.h"
 #include "store/moving.h"
 
 /* Return true if the handler has written the replies that it owes since
@@ -320,11 +321,23 @@ cmd_run(struct cmd_call *call, bool has_key)
     }
 }
 
+/* A script or transaction may read every key before it unlocks a slot. */
+static void
+drop_decoded_copies(const struct cmd_call *call)
+{
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    for (uint32_t i = 0; i < count; i++)
+        compression_drop_copies(call->store, keys[i].slot);
+}
+
 void
 cmd_run_located(struct cmd_call *call)
 {
     call->reply->errors = 0;
     run_whole(call);
+    if (call->is_in_exec || call->is_in_script) drop_decoded_copies(call);
 }
 
 void

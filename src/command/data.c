@@ -70,8 +70,12 @@ data_is_text(struct cmd_call *call, const struct object *object)
 }
 
 void
-data_mark_raw(struct object *object)
+data_mark_raw(struct cmd_call *call)
 {
+    /* What the command has read may be a decoded copy. */
+    struct object *object = store_get(
+        call->store, &call->key, STORE_NO_TOUCH | STORE_HEAD, call->wall_ms);
+
     object->flags = (uint16_t)(object->flags | OBJECT_RAW);
 }
 

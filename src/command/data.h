@@ -30,7 +30,7 @@ bool data_is_whole(struct cmd_call *call, const struct object *object);
 bool data_is_text(struct cmd_call *call, const struct object *object);
 /* Notes that a command unpacked the value to write parts of it, and wrote
  * nothing: only OBJECT ENCODING tells. */
-void data_mark_raw(struct object *object);
+void data_mark_raw(struct cmd_call *call);
 /* Return true if setting this expiry time deletes the key or field instead. */
 static inline bool
 data_has_passed(const struct cmd_call *call, int64_t at_ms)

@@ -1,6 +1,7 @@
 #include "command/splices.h"
 
 #include "base/memory.h"
+#include "store/compression/compression.h"
 #include "store/large_values.h"
 
 struct splice {
@@ -30,6 +31,7 @@ splices_reply(struct cmd_call *call, const struct object *object)
 
     if (!goes_to_socket(call) || splices->count == SPLICES_MAX ||
         !object_is_plain_string(object) || object == call->env->passing ||
+        compression_is_copy(object) ||
         !reply_bulk_hole(call->reply, value.size, &at))
         return false;
     if (splices->all == NULL)

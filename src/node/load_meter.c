@@ -6,7 +6,7 @@
 #include "command/server/info.h"
 #include "node/inside.h"
 #include "node/storage/disk_limit.h"
-#include "store/compression.h"
+#include "store/compression/compression.h"
 #include "store/eviction/policy.h"
 #include "store/eviction/pressure.h"
 #include "store/tier.h"
@@ -212,8 +212,10 @@ load_meter_read(struct load_meter *meter, const struct worker *worker,
     measure_storage(&worker->node->shared, gauges);
     meter->has_evicted |= (gauges[GAUGE_FLAGS] & FLAG_HAS_EVICTED) != 0;
     if (meter->has_evicted) gauges[GAUGE_FLAGS] |= FLAG_HAS_EVICTED;
-    /* Further copies would arrive uncompressed, and divide the ring again. */
-    if (!worker->node->ring->has_surplus)
+    /* Further copies that stay uncompressed would divide the ring again. */
+    if (!worker->node->ring->has_surplus &&
+        !(cmd_has_level(&worker->node->shared, FEATURE_LEVEL_8) &&
+          compression_is_on(worker->node->shared.store)))
         gauges[GAUGE_HELD] +=
             compression_saved_bytes(worker->node->shared.store);
 }

@@ -2,6 +2,8 @@ src_libkula_a_SOURCES += \
 	src/object/cells.h \
 	src/object/checksum.c \
 	src/object/checksum.h \
+	src/object/codec.c \
+	src/object/codec.h \
 	src/object/cold_head.h \
 	src/object/heap.c \
 	src/object/heap.h \

@@ -6,6 +6,7 @@
 #include "persist/compaction.h"
 
 #include "base/err.h"
+#include "object/codec.h"
 #include "persist/cold_reads.h"
 #include "persist/disk_tier.h"
 #include "persist/journal.h"
@@ -103,7 +104,7 @@ compaction_keep_entry(struct store *store, struct compaction *compaction,
     }
     if (!is_external) {
         observer_write(store, frame->slot, object);
-        return LOG_FRAME_BYTES + object_total_bytes(object);
+        return LOG_FRAME_BYTES + codec_logged_bytes(object);
     }
     bytes = disk_tier_relog(store, frame->slot, object, frame->payload);
     if (bytes == 0) compaction->is_damaged = true;

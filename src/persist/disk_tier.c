@@ -16,11 +16,11 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "object/checksum.h"
+#include "object/codec.h"
 #include "persist/journal.h"
 #include "persist/journal_format.h"
 #include "persist/relog.h"
 #include "store/collections/cold_collection.h"
-#include "store/compression.h"
 #include "store/counts.h"
 #include "store/entry.h"
 #include "store/eviction/heat.h"
@@ -311,9 +311,8 @@ static bool
 is_version_of(const struct object *object, const struct journal_image *image)
 {
     return is_head_of(object, image) &&
-           (image->is_compressed
-                ? compression_verify(image->value, object->check)
-                : checksum_of(image->value) == object->check);
+           (image->is_compressed ? codec_verify(image->value, object->check)
+                                 : checksum_of(image->value) == object->check);
 }
 
 bool
@@ -516,8 +515,8 @@ pass_value(const struct journal_image *image, uint32_t check,
     struct bytes value = image->value;
 
     if (image->is_compressed) {
-        return compression_decode(value, check, room->value,
-                                  sizeof(room->value), &room->value_bytes);
+        return codec_decode(value, check, room->value, sizeof(room->value),
+                            &room->value_bytes);
     }
     if (value.size > sizeof(room->value) || checksum_of(value) != check)
         return false;

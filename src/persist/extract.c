@@ -7,6 +7,7 @@
 #include "persist/set_format.h"
 #include "rdb/walker.h"
 #include "store/collections/collection_view.h"
+#include "store/compression/compression.h"
 #include "store/replicate.h"
 
 enum { SCAN_KEYS = 256 };
@@ -195,25 +196,22 @@ walk_value(struct walk *walk, const struct object *object)
     return is_ok;
 }
 
-/* A value is decompressed in the store, so it is deleted afterwards. */
 static enum extract_result
 walk_key(struct walk *walk, const struct store_key *key)
 {
     struct store *store = walk->extract->store;
     int64_t wall_ms = walk->extract->wall_ms;
     const struct object *object =
-        store_get(store, key, STORE_NO_TOUCH | STORE_HEAD, wall_ms);
-    bool was_compressed = object != NULL && !object_is_readable(object);
+        store_get(store, key, STORE_NO_TOUCH, wall_ms);
 
     if (object == NULL) return EXTRACT_OK;
-    if (was_compressed) object = store_get(store, key, STORE_NO_TOUCH, wall_ms);
-    if (object == NULL || !object_is_readable(object)) return EXTRACT_DAMAGED;
+    if (!object_is_readable(object)) return EXTRACT_DAMAGED;
     walk->key = (struct rdb_key){.name = key->name,
                                  .db = key->db,
                                  .expire_ms = store_key_expiry_ms(object)};
     if (!walk_value(walk, object))
         return walk->is_stopped ? EXTRACT_STOPPED : EXTRACT_NO_MEMORY;
-    if (was_compressed) (void)store_delete(store, key, wall_ms);
+    compression_drop_copies(store, key->slot);
     return EXTRACT_OK;
 }
 

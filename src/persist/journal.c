@@ -6,6 +6,7 @@
 #include "persist/journal.h"
 
 #include "base/memory.h"
+#include "object/codec.h"
 #include "persist/coalesce.h"
 #include "persist/journal_format.h"
 #include "store/collections/cold_collection.h"
@@ -433,18 +434,42 @@ on_change(struct store *store, uint32_t slot, const struct object *object,
 
 /* ---- observer callbacks ---- */
 
-static void
-on_write(struct store *store, uint32_t slot, struct object *object)
+static uint64_t
+append_object(struct store *store, uint32_t slot, const struct object *object)
 {
     const struct log_frame frame = {
         .slot = (uint16_t)slot,
         .kind = JOURNAL_OBJECT,
         .payload = bytes_of(object, object_bytes(object)),
     };
-    uint64_t place = UNLIKELY(object_is_indirect(object))
-                         ? append_image(store, slot, object)
-                         : journal_append(store, &frame);
 
+    return journal_append(store, &frame);
+}
+
+/* A damaged value is logged as it is, and recovery rejects it. */
+static NOINLINE uint64_t
+append_plain(struct store *store, uint32_t slot, const struct object *object)
+{
+    struct object *plain = mem_must(codec_plain_bytes(object));
+    uint64_t place = append_object(
+        store, slot, codec_expand(object, plain) ? plain : object);
+
+    mem_free(plain);
+    return place;
+}
+
+static void
+on_write(struct store *store, uint32_t slot, struct object *object)
+{
+    uint64_t place;
+
+    if (UNLIKELY(object_is_indirect(object))) {
+        place = append_image(store, slot, object);
+    } else if (codec_is_logged_plain(object)) {
+        place = append_plain(store, slot, object);
+    } else {
+        place = append_object(store, slot, object);
+    }
     if (object->flags & OBJECT_PLACED)
         memcpy(object_place_at(object), &place, 8);
 }
@@ -570,6 +595,8 @@ journal_has_room(const struct store *store, const struct object *object)
     if (object_is_cold_collection(object) && journal_is_long_copy(object)) {
         size = LOG_FRAME_BYTES + object_bytes(object) +
                cold_pieces_at(cold_pieces(object), 0).bytes;
+    } else if (codec_is_used(object)) {
+        size = LOG_FRAME_BYTES + codec_logged_bytes(object);
     } else if (object_is_stub(object)) {
         size -= object_external_bytes(object);
     } else if (object_is_indirect(object)) {

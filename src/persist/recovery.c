@@ -10,6 +10,7 @@
 #include "persist/collection_recovery.h"
 #include "persist/disk_tier.h"
 #include "persist/journal_format.h"
+#include "store/compression/compression.h"
 #include "store/databases.h"
 #include "store/entry.h"
 #include "store/flush.h"
@@ -42,6 +43,7 @@ recovery_end(struct store *store)
     uint32_t at, i;
 
     store->is_filling = false;
+    compression_expect(store, 0);
     heap_fill_end(store->heap);
     for (at = 0; at < store->slot_count; at++) {
         struct slot *slot = &store->slots[at];

@@ -4,6 +4,7 @@
  */
 #include "persist/rewrite.h"
 
+#include "object/codec.h"
 #include "persist/disk_tier.h"
 #include "persist/journal.h"
 #include "persist/journal_format.h"
@@ -68,7 +69,7 @@ write_one(void *context, struct object *object)
         return;
     }
     observer_write(writer->store, writer->slot, object);
-    writer->bytes += object_total_bytes(object);
+    writer->bytes += codec_logged_bytes(object);
 }
 
 /* A few entries of a table, by their tags; returns where the next begin. */

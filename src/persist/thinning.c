@@ -14,6 +14,7 @@
 
 #include "base/err.h"
 #include "log/mark.h"
+#include "object/codec.h"
 #include "persist/journal.h"
 #include "persist/journal_format.h"
 #include "persist/relog.h"
@@ -135,7 +136,7 @@ keep_needed(const struct pass *pass, const struct store_key *key,
 {
     struct compaction *compaction = pass->compaction;
     const struct object *object = place_object(found->place);
-    uint64_t bytes = object_total_bytes(object) + object_external_bytes(object);
+    uint64_t bytes = codec_logged_bytes(object) + object_external_bytes(object);
 
     if (!(object->flags & OBJECT_PLACED)) {
         compaction->is_declined = true;

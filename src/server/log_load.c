@@ -27,6 +27,7 @@
 #include "persist/recovery.h"
 #include "persist/set_format.h"
 #include "persist/set_recovery.h"
+#include "store/compression/compression.h"
 #include "store/replicate.h"
 #include "store/tier.h"
 
@@ -323,6 +324,8 @@ put_batch(struct part *part)
         store_prefetch_object(store, &keys[i]);
     /* the youngest values are those that stay in memory */
     part->load.leaves_values = store_tier_lacks(store, rest_bytes(part));
+    /* No hand can run here, since a thread allocates only for its own slots. */
+    compression_expect(store, rest_bytes(part));
     for (i = 0; i < part->frame_count; i++) {
         part->load.key = key_of[i];
         if (part->is_short) {

@@ -5,8 +5,10 @@
 #include "store/entry.h"
 
 #include "base/err.h"
+#include "object/codec.h"
 #include "object/pins.h"
 #include "store/clock.h"
+#include "store/compression/plain.h"
 #include "store/counts.h"
 #include "store/eviction/candidates.h"
 #include "store/eviction/heat.h"
@@ -352,6 +354,7 @@ take_cell(struct store *store, struct found *found, const struct store_key *key,
         if (object == NULL) return NULL;
     }
     found->slot->digest ^= entry_digest(key->hash, old->object);
+    if (codec_is_used(old->object)) plain_count_saving(store, old->object, -1);
     if (UNLIKELY(found->is_dead || is_tombstone ||
                  old->object->flags & OBJECT_TOMBSTONE) &&
         store->ring != NULL)
@@ -406,6 +409,24 @@ let_go(struct store *store, struct found *found, const struct store_key *key,
     free_object(store, old->object, old->bytes);
 }
 
+/* The entry has a new object of `bytes`. */
+static inline void
+note_encoding(struct store *store, const struct found *found,
+              const struct store_key *key, const struct object *object,
+              size_t bytes, const struct replaced *old)
+{
+    if (codec_is_used(object)) {
+        plain_count_saving(store, object, 1);
+    } else if (bytes < store->compression.least_bytes) {
+        return;
+    } else if (plain_is_tight(store, 0)) {
+        plain_note_arrival(store, key, found->place,
+                           (int64_t)bytes - (int64_t)old->bytes);
+    } else {
+        plain_require_lap(store);
+    }
+}
+
 struct object *
 entry_put(struct store *store, struct found *found, const struct store_key *key,
           const struct draft *draft)
@@ -423,6 +444,7 @@ entry_put(struct store *store, struct found *found, const struct store_key *key,
     fill_value(object, draft);
     if (UNLIKELY(draft->tail != NULL)) fill_tail(object, draft->tail);
     let_go(store, found, key, object, &old);
+    note_encoding(store, found, key, object, bytes, &old);
     settle_expiry(store, found, key,
                   draft->is_tombstone ? 0 : draft->expire_ms);
     if (UNLIKELY(draft->is_tombstone))
@@ -452,6 +474,7 @@ entry_put_image(struct store *store, struct found *found,
     if (object == NULL) return ERR_MEMORY;
     memcpy(object, image.data, image.size);
     let_go(store, found, key, object, &old);
+    note_encoding(store, found, key, object, image.size, &old);
     settle_expiry(store, found, key,
                   is_tombstone ? 0 : object_expiry_ms(object));
     if (is_tombstone) counts_add_tombstone(store, key->slot, object, 1);
@@ -656,6 +679,7 @@ entry_unlink(struct store *store, struct found *found, struct object *object,
     (void)wall_ms;
     listener_changed(store, hash);
     slot->digest ^= entry_digest(hash, object);
+    if (codec_is_used(object)) plain_count_saving(store, object, -1);
     slot->used--;
     slot->removed.bits = max_u64(slot->removed.bits, newest);
     if (removals != NULL)

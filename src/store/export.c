@@ -126,7 +126,7 @@ export_with_value(struct store *store, struct found *found, int64_t wall_ms,
 
     if (!object_is_readable(object) && !object_is_stub(object) &&
         !has_cold_header(object) && !store_is_expired(store, object, wall_ms)) {
-        object = fetch_object(store, found);
+        object = fetch_to_read(store, found);
     }
     if (object == NULL) return false;
     export_object(store, object, wall_ms, record);

@@ -1,8 +1,9 @@
 #include "store/fetch.h"
 
 #include "object/checksum.h"
+#include "object/codec.h"
 #include "store/collections/cold_collection.h"
-#include "store/compression.h"
+#include "store/compression/compression.h"
 #include "store/entry.h"
 #include "store/observer.h"
 #include "store/slot.h"
@@ -21,8 +22,16 @@ fetch_object(struct store *store, struct found *found)
     case LOCATION_OTHER_OWNERS: return NULL;
     }
     if (object != NULL && object_encoding(object) == ENCODING_COMPRESSED)
-        object = compression_decompress(store, found);
+        object = compression_expand(store, found);
     return object;
+}
+
+struct object *
+fetch_to_read(struct store *store, struct found *found)
+{
+    return codec_is_used(place_object(found->place))
+               ? compression_copy(store, found)
+               : fetch_object(store, found);
 }
 
 struct object *

@@ -2,7 +2,9 @@
 
 #include "base/memory.h"
 #include "object/checksum.h"
+#include "object/codec.h"
 #include "object/pins.h"
+#include "store/compression/compression.h"
 #include "store/lookup.h"
 #include "store/reclaim.h"
 #include "store/state.h"
@@ -13,7 +15,7 @@ _Static_assert((int)LARGE_VALUE_BYTES > (int)HEAP_CELL_MAX,
 void
 large_values_pin(struct store *store, const struct object *object)
 {
-    ASSERT(object_is_plain_string(object) &&
+    ASSERT(object_is_plain_string(object) && !compression_is_copy(object) &&
            object_value(object).size >= LARGE_VALUE_BYTES);
     pins_add(heap_pins(store->heap), object);
 }
@@ -67,7 +69,7 @@ large_values_peek(struct store *store, const struct store_key *key)
     if (!store_try_lock_lazily(store, key->slot)) return 0;
     place = lookup_key(store, key).place;
     if (place.bucket != NULL && object_type(place_object(place)) == TYPE_STRING)
-        size = object_total_bytes(place_object(place));
+        size = codec_plain_bytes(place_object(place));
     store_unlock(store, key->slot);
     return size;
 }

@@ -25,8 +25,12 @@ src_libkula_a_SOURCES += \
 	src/store/collections/collection_tidy.h \
 	src/store/collections/collection_view.c \
 	src/store/collections/collection_view.h \
-	src/store/compression.c \
-	src/store/compression.h \
+	src/store/compression/compression.c \
+	src/store/compression/compression.h \
+	src/store/compression/compressor.c \
+	src/store/compression/compressor.h \
+	src/store/compression/plain.c \
+	src/store/compression/plain.h \
 	src/store/counts.c \
 	src/store/counts.h \
 	src/store/databases.c \
@@ -85,6 +89,8 @@ src_libkula_a_SOURCES += \
 	src/store/collections/preload.c \
 	src/store/collections/preload.h \
 	src/store/eviction/pressure.h \
+	src/store/eviction/slabs.c \
+	src/store/eviction/slabs.h \
 	src/store/merge/provisional.c \
 	src/store/merge/provisional.h \
 	src/store/ranges.c \

@@ -1,5 +1,6 @@
 #include "store/moving.h"
 
+#include "object/codec.h"
 #include "store/lookup.h"
 #include "store/slot.h"
 
@@ -114,7 +115,7 @@ visit_table(struct walk *walk, uint64_t *from,
 static void
 weigh(struct survey *survey, const struct object *object)
 {
-    uint64_t bytes = object_total_bytes(object) + object_external_bytes(object);
+    uint64_t bytes = codec_plain_bytes(object) + object_external_bytes(object);
 
     if (object->flags & OBJECT_TOMBSTONE) return;
     survey->keys++;

@@ -5,6 +5,7 @@
 #include "store/collections/collection_changes.h"
 #include "store/collections/collection_entry.h"
 #include "store/collections/preload.h"
+#include "store/compression/compression.h"
 #include "store/entry.h"
 #include "store/fetch.h"
 #include "store/floors.h"
@@ -114,13 +115,17 @@ overwrite_export(struct store *store, uint32_t slot, uint64_t hash,
                  struct record *record)
 {
     struct found found = lookup_by_hash(store, slot, hash);
+    const struct object *object;
 
+    if (found.place.bucket == NULL) return false;
+    compression_drop_copies(store, slot);
+    object = place_object(found.place);
+    if (!object_is_stub(object)) object = fetch_to_read(store, &found);
     /* At time 0, nothing has expired. */
-    if (found.place.bucket == NULL ||
-        (!object_is_stub(place_object(found.place)) &&
-         fetch_object(store, &found) == NULL) ||
-        !store_head_of(store, slot, hash, 0, record))
+    if (object == NULL || !store_head_of(store, slot, hash, 0, record))
         return false;
+    if (record->lacks_value) record->value = object_value(object);
+    record->lacks_value = false;
     record->is_header = false;
     return true;
 }
@@ -276,7 +281,7 @@ share_elements(struct store *store, const struct copy_source *source,
     if (found.place.bucket == NULL ||
         object_version(place_object(found.place)) != source->version)
         return false;
-    object = fetch_object(store, &found);
+    object = fetch_to_read(store, &found);
     if (object == NULL || object_stored_type(object) != to->type) return false;
     collection_copy(to, collection_view_open(&view, store, object));
     collection_view_close(&view);

@@ -30,7 +30,8 @@ WARN_UNUSED bool overwrite_copy(struct store *store,
                                 const struct copy_source *source,
                                 struct bytes header);
 /* Export an entry for overwrite_key(): whole, and even if it has expired.
- * Return false if there is none, or its value cannot be loaded from disk. */
+ * Return false if there is none, or its value cannot be loaded from disk.
+ * It frees the slot's decoded copies, which earlier records may borrow. */
 bool overwrite_export(struct store *store, uint32_t slot, uint64_t hash,
                       struct record *record);
 /* Remove the entry, if any, without leaving a tombstone. */

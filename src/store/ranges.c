@@ -4,6 +4,7 @@
  */
 #include "store/state.h"
 
+#include "object/codec.h"
 #include "store/entry.h"
 #include "store/lookup.h"
 #include "store/replicate.h"
@@ -57,7 +58,7 @@ static uint32_t
 record_bytes(const struct object *object)
 {
     enum { HEAD = 48 }; /* kind, flags, lengths, stamps */
-    size_t size = object_key(object).size + object_value(object).size +
+    size_t size = object_key(object).size + codec_value_bytes(object) +
                   object_external_bytes(object) + object_siblings(object).size +
                   HEAD;
 

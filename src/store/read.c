@@ -3,6 +3,8 @@
  */
 #include "store/state.h"
 
+#include "object/codec.h"
+#include "store/compression/plain.h"
 #include "store/eviction/heat.h"
 #include "store/eviction/pressure.h"
 #include "store/expire.h"
@@ -15,6 +17,22 @@
 #include "store/slot.h"
 #include "store/store.h"
 #include "store/table.h"
+
+/* A value is stored plain again only where that costs no other key. */
+static NOINLINE struct object *
+fetch_for_client(struct store *store, struct found *found,
+                 enum store_touch touch)
+{
+    const struct object *object = place_object(found->place);
+    size_t size = codec_value_bytes(object);
+    bool expands = codec_is_used(object) && !(touch & STORE_NO_TOUCH) &&
+                   (!plain_is_tight(store, size) ||
+                    (plain_is_compressing(store) &&
+                     plain_may_stay(store, found->place, (int64_t)size) &&
+                     store_ask_spare_room(store, size)));
+
+    return expands ? fetch_object(store, found) : fetch_to_read(store, found);
+}
 
 struct object *
 store_get(struct store *store, const struct store_key *key,
@@ -41,7 +59,7 @@ store_get(struct store *store, const struct store_key *key,
         if (!(touch & STORE_NO_TOUCH) && !object_is_external(object))
             heat_touch(store, &found);
         if (touch & STORE_HEAD) return object;
-        object = fetch_object(store, &found);
+        object = fetch_for_client(store, &found, touch);
         if (object != NULL) /* see cold_apply_floor() */
             return object->flags & OBJECT_TOMBSTONE ? NULL : object;
         object = place_object(found.place);

@@ -1,5 +1,7 @@
 #include "store/reclaim.h"
 
+#include "store/compression/compression.h"
+#include "store/compression/plain.h"
 #include "store/databases.h"
 #include "store/entry.h"
 #include "store/flush.h"
@@ -122,6 +124,23 @@ store_lock_all(struct store *store)
 
     for (i = 0; i < store->slot_count; i++)
         store_lock(store, i);
+}
+
+void
+store_unlock(struct store *store, uint32_t slot)
+{
+    if (UNLIKELY(plain_notes(store, slot) != NULL))
+        compression_finish(store, slot);
+    if (!store->is_single) lock_drop(&store->slots[slot].lock);
+}
+
+void
+store_unlock_all(struct store *store)
+{
+    uint32_t i;
+
+    for (i = 0; i < store->slot_count; i++)
+        store_unlock(store, i);
 }
 
 /* ---- in the background ---- */

@@ -3,6 +3,7 @@
  */
 #include "store/scrub.h"
 
+#include "object/codec.h"
 #include "store/entry.h"
 #include "store/flush.h"
 #include "store/lookup.h"
@@ -52,6 +53,14 @@ is_lost(const struct object *object, uint64_t first)
            object_place(object) < first;
 }
 
+static bool
+is_intact(const struct object *object)
+{
+    return codec_is_used(object)
+               ? codec_verify(object_value(object), object->check)
+               : object->check == object_checksum(object);
+}
+
 struct scrub {
     const struct mapped_heap *spared; /* may be NULL */
     bool has_skipped;
@@ -80,11 +89,9 @@ scrub_table(struct store *store, struct slot *slot, struct table *table,
                 scrub->bytes += sizeof(*object);
                 continue;
             }
-            scrub->bytes += object_bytes(object);
-            if (object->check == object_checksum(object) &&
-                !is_lost(object, first)) {
-                continue;
-            }
+            scrub->bytes += codec_is_used(object) ? codec_plain_bytes(object)
+                                                  : object_bytes(object);
+            if (is_intact(object) && !is_lost(object, first)) continue;
             entry_unlink(store, &found, object,
                          lookup_object_hash(store, object),
                          stamp_wall_ms(slot->clock));

@@ -36,12 +36,6 @@ store_lock_lazily(struct store *store, uint32_t slot)
 }
 
 void
-store_unlock(struct store *store, uint32_t slot)
-{
-    if (!store->is_single) lock_drop(&store->slots[slot].lock);
-}
-
-void
 store_set_leased(struct store *store, uint32_t slot, bool is_leased)
 {
     atomic_store(&store->is_leased[slot], is_leased);
@@ -51,15 +45,6 @@ bool
 store_is_leased(const struct store *store, uint32_t slot)
 {
     return atomic_load(&store->is_leased[slot]);
-}
-
-void
-store_unlock_all(struct store *store)
-{
-    uint32_t i;
-
-    for (i = 0; i < store->slot_count; i++)
-        store_unlock(store, i);
 }
 
 uint64_t

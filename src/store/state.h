@@ -97,6 +97,32 @@ struct use_times {
     int64_t lap_began_ms, credit;
 };
 
+/*
+ * Hot values stay plain in memory that nothing else needs. They give it back
+ * before the first eviction, and before any refusal. A cache that evicts all
+ * the same keeps them plain, because it will always be full.
+ *
+ *     LENT --full--> REVOKED --an eviction--> KEPT --no candidates--> REVOKED
+ */
+enum hot_share { HOT_SHARE_LENT, HOT_SHARE_REVOKED, HOT_SHARE_KEPT };
+
+/* compression/plain.h */
+struct compression {
+    struct plain_slot *_Atomic slots; /* owned; NULL until needed */
+    _Atomic uint64_t expected_bytes;  /* see compression_expect() */
+    _Atomic uint32_t unswept_slots;   /* ahead of the hand */
+    size_t least_bytes;               /* of a value */
+    _Atomic bool is_on;
+    bool is_forced;
+    _Atomic uint8_t hot_share;
+    /* Every command reads the above, so what writes change is kept apart. */
+    _Alignas(64) _Atomic int64_t hot_bytes;
+    _Atomic int64_t saved_bytes, unlogged_saved_bytes;
+    _Atomic uint64_t wanted_bytes; /* by a hot value that found no space */
+    struct hand hand;              /* these two under the evictor's lock */
+    uint64_t evicted_at_revoking;
+};
+
 /* policy.h */
 struct policies {
     struct lock lock;                   /* for changes; taken last */
@@ -228,15 +254,18 @@ struct store {
     struct hash_key hash_key;
     struct pool pool; /* memory of indirect collections */
     bool is_held;     /* a stand-in's copies, which are always sent whole */
-    _Atomic bool *needs_tidying; /* per slot; see collection_tidy.h */
-    _Atomic bool *is_leased;     /* per slot; see store_set_leased() */
-    struct hand tidy_hand;
-    uint32_t expire_hand;  /* the slot where active expiry continues */
-    uint32_t expire_table; /* and the table in its directory */
+    _Atomic bool *needs_tidying;     /* per slot; see collection_tidy.h */
+    _Atomic bool *is_leased;         /* per slot; see store_set_leased() */
+    struct hand tidy_hand;           /* guarded by the evictor's lock */
+    _Atomic uint32_t untidied_slots; /* left in a hurried lap of that hand */
+    _Atomic uint64_t tidied_bytes; /* of the pool: its least since such a lap */
+    uint32_t expire_hand;          /* the slot where active expiry continues */
+    uint32_t expire_table;         /* and the table in its directory */
     struct candidates candidates;
     struct evictor evictor;
     struct defrag defrag;
     struct use_times use;
+    struct compression compression;
     /* databases.h: owned arrays by slot, NULL until they are needed. */
     struct db_marks *_Atomic db_marks[STORE_DBS / STORE_LOW_DBS];
     uint32_t *_Atomic db_keys[STORE_DBS];
@@ -257,13 +286,9 @@ struct store {
     struct lock unreadable_lock; /* of the next two; taken last */
     struct store_key unreadable_keys[UNREADABLE_KEYS_MAX];
     uint32_t unreadable_key_count;
-    _Atomic bool compresses;
     _Atomic bool is_expiry_paused;
     _Atomic int64_t held_after_ms, held_through_ms; /* store_hold_expired() */
     _Atomic uint32_t expire_now; /* the tick of the last store_expire() */
-    struct hand compress_hand;
-    /* Bytes that compression saves: behind that hand, and in all. */
-    _Atomic uint64_t saved_in_lap, saved_bytes;
     struct lock preload_lock;
     struct preload *preloads; /* owned; see preload.h */
     _Atomic uint32_t preload_count;

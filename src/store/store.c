@@ -4,8 +4,10 @@
 #include "store/store.h"
 
 #include "base/memory.h"
+#include "object/codec.h"
 #include "ring/slot.h"
 #include "store/collections/preload.h"
+#include "store/compression/compression.h"
 #include "store/databases.h"
 #include "store/flush.h"
 #include "store/observer.h"
@@ -32,6 +34,7 @@ store_new(const struct store_config *config)
     store->slot_count = config->slot_count;
     store->node = config->node;
     store->origin = store;
+    store->compression.least_bytes = CODEC_VALUE_MIN;
     store->is_single = config->is_single;
     hash_key_init(&store->hash_key, config->hash_seed);
     pool_init(&store->pool, &store->hash_key);
@@ -79,6 +82,7 @@ store_free(struct store *store)
     for (i = 0; i < store->slot_count; i++) {
         flush_entries(store, &store->slots[i], -1, STAMP_EPOCH_MS);
         slot_drop_directory(&store->slots[i]); /* if deletions emptied it */
+        compression_finish(store, i);
         if (store->ring != NULL) mem_free(store->ring->slots[i].floors);
     }
     if (store->ring != NULL) mem_free(store->ring->slots);
@@ -87,6 +91,7 @@ store_free(struct store *store)
         ;
     pool_deinit(&store->pool);
     mem_free(store->needs_tidying);
+    mem_free(store->compression.slots);
     mem_free(store->changes);
     mem_free(store->is_leased);
     mem_free(store->loss_contexts);

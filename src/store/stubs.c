@@ -10,6 +10,7 @@
 #include "store/stubs.h"
 
 #include "object/checksum.h"
+#include "object/codec.h"
 #include "store/entry.h"
 #include "store/eviction/heat.h"
 #include "store/fetch.h"
@@ -48,7 +49,7 @@ describe(const struct store *store, uint32_t slot, const struct object *object,
         .id = {lookup_object_hash(store, object), object->stamp, slot},
         .bytes = object_is_external(object)
                      ? object_external_bytes(object)
-                     : (uint32_t)object_value(object).size,
+                     : (uint32_t)codec_value_bytes(object),
         .copies = copies,
         .is_stub = object_is_stub(object),
     };
@@ -109,7 +110,7 @@ scan_entry(const struct store *store, uint32_t slot, struct place place,
         return;
     is_stub = object_is_stub(object);
     if (!is_stub && (!may_thin || !is_simple_string(object) ||
-                     object_value(object).size < scan->least))
+                     codec_value_bytes(object) < scan->least))
         return;
     copies = copies_of(store, object);
     is_kept = copies == 0 || scan->rank < copies;
@@ -177,7 +178,7 @@ stubs_find(struct store *store, struct value_id id, struct bytes *value)
     const struct object *object;
 
     if (state != VALUE_HERE || value == NULL) return state;
-    object = fetch_object(store, &found);
+    object = fetch_to_read(store, &found);
     if (object == NULL) return VALUE_OTHER;
     *value = object_value(object);
     return VALUE_HERE;
@@ -195,7 +196,7 @@ stubs_thin(struct store *store, struct value_id id)
     if (!stubs_are_allowed(store) || find(store, id, &found) != VALUE_HERE)
         return false;
     object = place_object(found.place);
-    stub[0] = (uint32_t)object_value(object).size;
+    stub[0] = (uint32_t)codec_value_bytes(object);
     stub[1] = object->check;
     return stub[0] > 0 && entry_convert(store, &found, FORM_EXTERNAL,
                                         bytes_of(stub, sizeof(stub))) != NULL;

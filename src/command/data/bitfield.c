@@ -322,7 +322,7 @@ bitfield(struct cmd_call *call, bool is_read_only)
         text = object_text(object, scratch);
     }
     if (size > 0 && size <= text.size && !would_change(call, text)) {
-        data_mark_raw(object);
+        data_mark_raw(call);
     } else if (size > 0) {
         if (!string_patch_begin(call, &call->key, object, size, &patch)) return;
         value = &patch;

@@ -58,7 +58,7 @@ run_setbit(struct cmd_call *call)
                                bytes_of(&value, 1)))
             return;
     } else {
-        data_mark_raw(object);
+        data_mark_raw(call);
     }
     reply_int(call->reply, old);
 }

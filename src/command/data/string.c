@@ -11,6 +11,7 @@
 #include "command/data/arguments.h"
 #include "command/data/string_inside.h"
 #include "command/splices.h"
+#include "store/compression/compression.h"
 #include "store/large_values.h"
 
 /* The last time option of SET or GETEX; those exclude each other. */
@@ -434,6 +435,7 @@ run_mget(struct cmd_call *call)
             reply_null(call->reply);
         } else if (data_is_whole(call, object)) {
             reply_stored(call, object);
+            compression_drop_copies(call->store, key.slot);
         } else {
             splices_cancel(call, start);
             string_drop_reply(call->reply, start, end);

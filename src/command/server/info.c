@@ -17,6 +17,7 @@
 #include "config/policy_name.h"
 #include "pubsub/hub.h"
 #include "pubsub/waiters.h"
+#include "store/compression/compression.h"
 #include "store/eviction/policy.h"
 #include "store/tier.h"
 
@@ -390,7 +391,7 @@ info_live_bytes(const struct store *store)
     for (db = 0; db < STORE_DBS; db++)
         keys += store_count(store, db);
     return stats.object_bytes + store_disk_bytes(store) +
-           keys * LOG_FRAME_BYTES;
+           compression_unlogged_bytes(store) + keys * LOG_FRAME_BYTES;
 }
 
 /* What the log itself knows. */

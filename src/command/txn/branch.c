@@ -23,6 +23,7 @@
 #include "command/txn/nest.h"
 #include "command/txn/span.h"
 #include "command/txn/trial.h"
+#include "object/codec.h"
 #include "persist/journal.h"
 #include "store/backdate.h"
 #include "store/collections/field_expiry.h"
@@ -191,7 +192,7 @@ describe_keys(const struct branch *branch)
         reply_number(call->reply, object != NULL ? object_version(object) : 0,
                      8);
         reply_number(call->reply,
-                     object != NULL ? object_total_bytes(object) : 0, 8);
+                     object != NULL ? codec_plain_bytes(object) : 0, 8);
     }
 }
 

@@ -6,6 +6,7 @@
 
 #include "command/notify.h"
 #include "command/outbox.h"
+#include "object/codec.h"
 #include "persist/journal.h"
 #include "store/entry_copy.h"
 #include "store/excerpt.h"
@@ -24,7 +25,7 @@ trial_write_copy(struct store *store, const struct store_key *key,
 
     if (object != NULL && (object_is_external(object) ||
                            object_stored_type(object) == TYPE_BYTES ||
-                           object_total_bytes(object) > TRIAL_BYTES_MAX))
+                           codec_plain_bytes(object) > TRIAL_BYTES_MAX))
         return false;
     if (excerpt_write(store, key, &(struct excerpt_range){0}, wall_ms, out) &&
         out->used - start <= TRIAL_BYTES_MAX)

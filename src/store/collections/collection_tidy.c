@@ -6,6 +6,7 @@
 
 #include "store/collections/collection_entry.h"
 #include "store/collections/preload.h"
+#include "store/compression/plain.h"
 #include "store/eviction/heat.h"
 #include "store/lookup.h"
 #include "store/slot.h"
@@ -17,6 +18,7 @@ enum {
     INLINE_COST = 8, /* in entries looked at */
     TICK_NODES = 16 * 1024,
     LOCK_BUCKETS = 32,
+    GROWTH_SHARE = 32, /* of maxmemory; see collection_tidy_is_due() */
 };
 
 static void
@@ -69,7 +71,11 @@ tidy_entry(struct store *store, struct found *found, int64_t wall_ms)
     collection = object_indirect(object).collection;
     if (collection->overlay != NULL && collection->elements.count > 0)
         tidy_overlay(store, slot, collection, wall_ms);
-    if (image_fits_inline(collection) && idle_ms > IDLE_MS) {
+    if (image_fits_inline(collection) &&
+        (idle_ms > IDLE_MS || store->untidied_slots > 0)) {
+        if (store->untidied_slots > 0)
+            store->tidied_bytes -=
+                min_u64(store->tidied_bytes, layout_memory(collection));
         store_inline(store, found, collection);
         return INLINE_COST;
     }
@@ -106,15 +112,12 @@ tidy_buckets(struct store *store, struct hand *hand, uint32_t *budget,
     return true;
 }
 
-void
-collection_tidy(struct store *store, int64_t wall_ms)
+static void
+advance(struct store *store, uint32_t budget, int64_t wall_ms)
 {
     struct hand *hand = &store->tidy_hand;
-    uint32_t budget = TICK_ENTRIES, left = store->slot_count;
+    uint32_t left = store->slot_count;
 
-    preload_tick(store);
-    if (pool_bytes(&store->pool) == 0 || store->is_filling) return;
-    (void)tree_sweep(&store->pool, TICK_NODES);
     while (budget > 0 && left > 0) {
         uint32_t slot = hand->slot;
         bool has_more = false;
@@ -127,5 +130,46 @@ collection_tidy(struct store *store, int64_t wall_ms)
         if (has_more) continue;
         slot_hand_next(store, hand);
         left--;
+        if (store->untidied_slots > 0 && --store->untidied_slots == 0) return;
     }
+}
+
+void
+collection_tidy(struct store *store, int64_t wall_ms)
+{
+    preload_tick(store);
+    if (store->is_filling) return;
+    if (pool_bytes(&store->pool) > 0)
+        (void)tree_sweep(&store->pool, TICK_NODES);
+    lock_take(&store->evictor.lock);
+    store->tidied_bytes =
+        min_u64(store->tidied_bytes, pool_bytes(&store->pool));
+    if (pool_bytes(&store->pool) > 0 || store->untidied_slots > 0)
+        advance(store, TICK_ENTRIES, wall_ms);
+    lock_drop(&store->evictor.lock);
+}
+
+bool
+collection_tidy_is_due(const struct store *store)
+{
+    return plain_is_compressing(store) &&
+           (store->untidied_slots > 0 ||
+            pool_bytes(&store->pool) >
+                store->tidied_bytes + store->evictor.max_bytes / GROWTH_SHARE);
+}
+
+uint64_t
+collection_tidy_hurry(struct store *store, uint64_t budget, int64_t wall_ms)
+{
+    enum { ENTRY_BYTES = 256 };
+    uint64_t before = pool_bytes(&store->pool);
+
+    if (!collection_tidy_is_due(store)) return 0;
+    if (store->untidied_slots == 0) {
+        store->untidied_slots = store->slot_count;
+        store->tidied_bytes = before;
+    }
+    advance(store, (uint32_t)min_u64(budget / ENTRY_BYTES, TICK_ENTRIES),
+            wall_ms);
+    return before - min_u64(before, pool_bytes(&store->pool));
 }

@@ -12,7 +12,8 @@
  * Free cells serve only their own size class. When whole slabs run short, the
  * sparsest slab of the class with most free cells is emptied by moving its
  * objects, and then collections are defragmented (collection_defrag.h). Only
- * when neither can free a slab is more evicted for it.
+ * when neither can free a slab, and nothing is left to compress, is more
+ * evicted for it.
  *
  * One call's work is bounded, so no client waits for a whole turn of a hand:
  * a search that has judged many entries in vain takes warmer ones, too, and
@@ -24,23 +25,19 @@
 #include "base/memory.h"
 #include "store/collections/collection_defrag.h"
 #include "store/collections/collection_tidy.h"
-#include "store/compression.h"
+#include "store/compression/compressor.h"
 #include "store/eviction/candidates.h"
 #include "store/eviction/evict.h"
 #include "store/eviction/policy.h"
 #include "store/eviction/pressure.h"
-#include "store/lookup.h"
+#include "store/eviction/slabs.h"
 #include "store/order.h"
 #include "store/reclaim.h"
 #include "store/replicate.h"
-#include "store/slot.h"
 #include "store/store.h"
-#include "store/table.h"
 #include "store/tier.h"
 #include "store/tombstone.h"
 #include "types/tree.h"
-
-#include <string.h>
 
 enum {
     RESERVE_MOST = 4 * 1024 * 1024,
@@ -70,60 +67,11 @@ enum {
     DESCENT_LEAST_SHARE = 256,          /* of the limit */
     SHARED_STEP_SHARE = 256,            /* of maxmemory: see awaits_peers */
     REUSE_FROM = 16 * HEAP_CHUNK_BYTES, /* least maxmemory: see has_reusable */
+    COMPRESS_TIMES = 64, /* of its size, a write looks at: see compress_step */
+    COMPRESS_LEAST = 32 * 1024,
+    HURRY_EIGHTHS = 5, /* of maxmemory: see compress_ahead */
+    AMPLE_EIGHTHS = 7,
 };
-
-/* ---- moving ---- */
-
-/* Moves the object in a cell elsewhere; its slot is locked. */
-static bool
-move_object(struct store *store, struct slot *slot, uint32_t slot_at,
-            struct object *object)
-{
-    uint64_t hash = lookup_object_hash(store, object);
-    struct table *table = slot_table_of(slot, hash);
-    uint32_t tag = hash_tag(hash, table->depth);
-    struct place place = table_find_object(table, tag, object);
-    size_t bytes = object_bytes(object);
-    void *cell;
-
-    ASSERT(place.bucket != NULL);
-    cell = heap_take(store->heap, bytes, slot_at);
-    if (cell == NULL) return false;
-    memcpy(cell, object, bytes);
-    place_set_object(place, cell);
-    heap_give(store->heap, object, bytes);
-    return true;
-}
-
-/* Empties the sparsest slab; false if that gained nothing. */
-static bool
-empty_a_slab(struct store *store)
-{
-    uint64_t before = heap_taken_bytes(store->heap);
-    struct heap_slab *slab = heap_drain_begin(store->heap);
-    uint32_t cells, i;
-
-    if (slab == NULL) return false;
-    cells = heap_slab_cells(slab);
-    for (i = 0; i < cells; i++) {
-        uint32_t at = heap_slab_owner(slab, i);
-
-        if (at == HEAP_OWNER_FREE) continue;
-        if (!store_visit_slot(store, at)) break;
-        /* it may have gone, even to another slot, before the lock was ours */
-        if (heap_slab_owner(slab, i) == at &&
-            move_object(store, &store->slots[at], at,
-                        heap_slab_cell(slab, i))) {
-            atomic_fetch_add_explicit(&store->relocations, 1,
-                                      memory_order_relaxed);
-        }
-        store_unlock(store, at);
-    }
-    heap_drain_end(store->heap, slab);
-    return heap_taken_bytes(store->heap) < before;
-}
-
-/* ---- room ---- */
 
 static inline int64_t
 data_bytes(const struct store *store)
@@ -152,7 +100,7 @@ defragment(struct store *store, uint32_t *steps)
 {
     enum { STEPS_MAX = 32 }; /* in one call; the tick continues the pass */
 
-    return empty_a_slab(store) ||
+    return slabs_empty_one(store) ||
            ((*steps)++ < STEPS_MAX &&
             collection_defrag_step(store, (uint64_t)data_bytes(store)));
 }
@@ -224,15 +172,19 @@ has_reusable(const struct store *store, uint64_t max_bytes, int64_t free_bytes,
                HEAP_CHUNK_BYTES + reserve_bytes(max_bytes) + (int64_t)bytes;
 }
 
-static struct room
-look_at_room(const struct store *store, uint64_t max_bytes, size_t bytes)
+/* As if an object of `added` bytes had been stored. */
+static inline struct room
+look_beyond(const struct store *store, uint64_t max_bytes, size_t bytes,
+            size_t added)
 {
     int64_t reserve = reserve_bytes(max_bytes);
     int64_t idle = (int64_t)heap_idle_bytes(store->heap);
     int64_t released = (int64_t)heap_released_bytes(store->heap);
     int64_t headroom = aim_bytes(max_bytes) + collection_defrag_credit(store) -
-                       used_bytes(store) - idle - released;
-    int64_t slack = idle + growth(store, headroom);
+                       used_bytes(store) - idle - released -
+                       (added > HEAP_CELL_MAX ? (int64_t)added : 0);
+    int64_t slack =
+        idle + growth(store, headroom) - (added > 0 ? HEAP_SLAB_BYTES : 0);
     int64_t cells = (int64_t)heap_free_cell_bytes(store->heap);
     /* A large write uses the reserve too. It may well replace as much as it
      * adds, and the next command restores the reserve if not. */
@@ -251,6 +203,27 @@ look_at_room(const struct store *store, uint64_t max_bytes, size_t bytes)
     room.is_enough = room.has_slabs && lacks <= 0;
     room.lacks = lacks > 0 ? (uint64_t)lacks : 0;
     return room;
+}
+
+/* Only writes evict for hot values; see store_ask_spare_room. */
+static struct room
+look_at_room(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    return look_beyond(store, max_bytes, bytes,
+                       store->compression.hot_share == HOT_SHARE_KEPT &&
+                               bytes > 0
+                           ? store->compression.wanted_bytes
+                           : 0);
+}
+
+bool
+store_ask_spare_room(struct store *store, size_t bytes)
+{
+    if (look_beyond(store, store->evictor.max_bytes, 0, bytes).is_enough)
+        return true;
+    if (bytes > store->compression.wanted_bytes)
+        store->compression.wanted_bytes = bytes;
+    return false;
 }
 
 /* The hands may run out of laps before enough values are cold, for example
@@ -395,6 +368,53 @@ awaits_peers(const struct store *store, uint64_t max_bytes, size_t bytes)
            fits_overshoot(store, max_bytes, bytes);
 }
 
+/* Return true if compression may yet make room, so that nothing is evicted or
+ * refused meanwhile. */
+static bool
+awaits_compression(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    return (compressor_is_due(store) || collection_tidy_is_due(store)) &&
+           fits_overshoot(store, max_bytes, bytes);
+}
+
+/*
+ * Compress for a write of `bytes` to a full store. Return true if that has
+ * paid. A lap over values that do not shrink takes seconds, so a write does
+ * only its part. The writes that are admitted during a lap add a 64th of the
+ * data.
+ */
+static bool
+compress_step(struct store *store, size_t bytes, int64_t wall_ms)
+{
+    uint64_t budget =
+        bytes == 0
+            ? STEP_BYTES
+            : COMPRESS_LEAST + COMPRESS_TIMES * min_u64(bytes, STEP_BYTES);
+
+    if (!plain_is_compressing(store)) return false;
+    compressor_note_full(store,
+                         evict_has_candidates(store, store->evictor.policy));
+    return compressor_hurry(store, budget) +
+               collection_tidy_hurry(store, budget, wall_ms) >
+           budget / COMPRESS_TIMES;
+}
+
+/* Hurry the hand well below the limit, so that writers seldom wait for it, and
+ * the ring does not take this node for full. */
+static void
+compress_ahead(struct store *store, uint64_t budget)
+{
+    uint64_t max_bytes = store->evictor.goal_bytes;
+
+    if (max_bytes == 0 ||
+        (uint64_t)used_bytes(store) <= max_bytes / 8 * HURRY_EIGHTHS ||
+        !compressor_is_due(store) || store_is_reclaiming(store))
+        return;
+    lock_take(&store->evictor.lock);
+    slabs_gather(store, 2 * compressor_hurry(store, budget));
+    lock_drop(&store->evictor.lock);
+}
+
 static NOINLINE int
 find_room(struct store *store, uint64_t max_bytes, size_t bytes,
           int64_t wall_ms)
@@ -402,6 +422,7 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
     uint32_t policy =
         atomic_load_explicit(&store->evictor.policy, memory_order_relaxed);
     bool has_tier = store->tier != NULL;
+    bool may_compress = true;
     uint32_t steps = 0;
     uint32_t round, batch = (uint32_t)min_u64(EVICT_BATCH + bytes / EVICT_EACH,
                                               EVICT_BATCH_MOST);
@@ -440,6 +461,10 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
             continue;
         }
         if (!room.has_slabs && defragment(store, &steps)) continue;
+        may_compress = may_compress && used_bytes(store) >= step_end &&
+                       compress_step(store, bytes, wall_ms);
+        if (may_compress) continue;
+        if (awaits_compression(store, max_bytes, bytes)) return ERR_OK;
         to_disk.enough = to_disk.bytes + bytes + BATCH_BYTES;
         search.enough =
             search.bytes +
@@ -476,6 +501,7 @@ fits_meanwhile(const struct store *store, uint64_t max_bytes, size_t bytes)
     return used_bytes(store) + (int64_t)bytes <= aim_bytes(max_bytes) ||
            (store->tier != NULL && !atomic_load(&store->is_tier_spent)) ||
            is_data_minor(store) ||
+           awaits_compression(store, max_bytes, bytes) ||
            (evict_has_candidates(store, atomic_load(&store->evictor.policy)) &&
             fits_overshoot(store, max_bytes, bytes));
 }
@@ -630,7 +656,8 @@ store_short_bytes(const struct store *store)
         return 0; /* values go to disk: nobody has to lose a key for that */
     }
     if (max_bytes == 0 || is_data_minor(store) ||
-        look_at_room(store, max_bytes, 0).is_enough)
+        look_at_room(store, max_bytes, 0).is_enough ||
+        awaits_compression(store, max_bytes, 0))
         return 0;
     over = used_bytes(store) + reserve_bytes(max_bytes) - aim_bytes(max_bytes);
     return over > 0 ? (uint64_t)over : (uint64_t)reserve_bytes(max_bytes);
@@ -643,13 +670,15 @@ store_relieve(struct store *store, int64_t wall_ms)
     struct store_pressure pressure = {.max_bytes =
                                           atomic_load(&evictor->max_bytes)};
 
-    if (atomic_load(&evictor->policy) == POLICY_NOEVICTION) {
+    compress_ahead(store, BATCH_BYTES);
+    if (atomic_load(&evictor->policy) == POLICY_NOEVICTION &&
+        !compressor_is_due(store) && !collection_tidy_is_due(store)) {
         store_tier_room(store, wall_ms);
         return pressure;
     }
     if ((store_make_room(store, 0, wall_ms) != ERR_OK ||
          atomic_load(&evictor->is_deferred)) &&
-        !store_is_disk_full(store))
+        !store_is_disk_full(store) && evictor->policy != POLICY_NOEVICTION)
         pressure.short_bytes = store_short_bytes(store);
     if (atomic_load(&evictor->pressure_bytes) > 0)
         pressure.evicted_bytes = atomic_exchange(&evictor->pressure_bytes, 0);
@@ -849,9 +878,13 @@ store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
         tombstone_purge(store, budget * PURGE_TIMES, wall_ms);
         order_end(order);
     }
-    if (store->tier == NULL) compression_tick(store);
+    compressor_tick(store);
+    compress_ahead(store, 2 * STEP_BYTES);
     collection_tidy(store, wall_ms);
     lock_take(&store->evictor.lock);
+    if ((uint64_t)used_bytes(store) < max_bytes / 8 * AMPLE_EIGHTHS)
+        compressor_note_space(store);
+    if (plain_is_compressing(store)) slabs_gather(store, STEP_BYTES);
     candidates_tick(store);
     evict_age(store, (uint64_t)data_bytes(store));
     collection_defrag_tick(store, (uint64_t)data_bytes(store));

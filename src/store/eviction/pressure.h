@@ -36,6 +36,11 @@ void store_approach_limit(struct store *store, uint64_t max_bytes,
                           enum store_policy policy);
 void store_step_limit(struct store *store);
 
+/* Return true if an object of `bytes` can be added without any eviction. If
+ * not, the writes to an evicting cache keep that space free from now on. A slot
+ * may be locked. */
+bool store_ask_spare_room(struct store *store, size_t bytes);
+
 /* Count the slot's keys, except those that rules protect. It must be locked. */
 uint32_t store_slot_candidates(const struct store *store, uint32_t slot);
 

@@ -3,8 +3,10 @@
  * trace of a write that supersedes it: a shed tombstone, or an element stamp
  * that was never written. provisional.h has the interface.
  */
+#include "object/codec.h"
 #include "store/collections/cold_collection.h"
 #include "store/collections/collection_view.h"
+#include "store/compression/compression.h"
 #include "store/eviction/policy.h"
 #include "store/lookup.h"
 #include "store/merge/join.h"
@@ -103,8 +105,8 @@ is_late(const struct cell *cell, const struct object *own, uint64_t shed)
 /* Return true if the record deletes or replaces a map that can no longer tell
  * which of its elements are older. Merging ignores such a record. */
 static bool
-is_late_deletion(struct store *store, const struct record *record,
-                 const struct object *own)
+is_late_deletion(struct store *store, const struct store_key *key,
+                 const struct record *record, const struct object *own)
 {
     uint64_t stamp = record->stamp.bits;
     struct collection_view view;
@@ -114,6 +116,13 @@ is_late_deletion(struct store *store, const struct record *record,
         !type_is_map(object_stored_type(own)) || record_is_collection(record) ||
         stamp > unmarked_at(own))
         return false;
+    if (codec_is_used(own)) {
+        struct found found = lookup_key(store, key);
+
+        compression_drop_copies(store, key->slot); /* so the entry stays put */
+        own = compression_copy(store, &found);
+        if (own == NULL) return true;
+    }
     if (object_is_cold_collection(own)) {
         summary = cold_summary(store, own);
     } else if (object_is_readable(own)) {
@@ -203,7 +212,7 @@ join_writes(struct store *store, const struct cell *cell, struct stamp since,
         (is_below_horizon(store, cell, since) &&
          is_late(cell, own, UINT64_MAX)))
         return true;
-    if (is_late_deletion(store, &cell->record, own)) {
+    if (is_late_deletion(store, &cell->key, &cell->record, own)) {
         if (may_evict(store, own)) {
             evict_key(store, &cell->key);
             return true;

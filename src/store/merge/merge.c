@@ -716,7 +716,7 @@ merge_count_replaced(struct store *store, const struct store_key *key,
 
     if (LIKELY(!stamp_is_provisional(object->stamp) &&
                !stamp_is_provisional(record->stamp)) ||
-        !object_is_readable(object) || object_is_collection(object) ||
+        object_is_external(object) || object_is_collection(object) ||
         record_is_collection(record))
         return;
     here = cells_of_object(object);

@@ -1,0 +1,154 @@
+/*
+ * The hand visits all entries about once a minute, and compresses the values
+ * that stayed cold since its last visit. While memory is tight it compresses
+ * all but the hot share. After one such lap nothing is left to gain, because
+ * new values are then compressed on arrival.
+ */
+#include "store/compression/compressor.h"
+
+#include "store/compression/compression.h"
+#include "store/counts.h"
+#include "store/eviction/heat.h"
+#include "store/slot.h"
+
+enum {
+    LAP_TICKS = 600,
+    TICK_ENTRIES_MIN = 256,
+    TICK_BYTES = 4 * 1024 * 1024, /* some milliseconds */
+    TICK_TRIES = 256,
+    LOCK_BUCKETS = 8,
+    LOCK_BYTES = 256 * 1024,
+    ENTRY_COST = 16, /* of looking at an entry or slot, in bytes compressed */
+};
+
+struct pass {
+    bool is_hurried;
+    uint64_t entries, tries, tried_bytes, saved_bytes;
+};
+
+/* Lower the entry's heat. Return true if it was cold already. */
+static bool
+has_stayed_cold(struct place place)
+{
+    uint32_t heat = place_heat(place);
+
+    if (heat == HEAT_WRITTEN) {
+        place_set_heat(place, HEAT_MAIN);
+        return false;
+    }
+    if (heat == HEAT_FRESH || (heat > HEAT_MAIN && heat <= HEAT_TOP)) {
+        place_set_heat(place, heat == HEAT_FRESH ? HEAT_AGED : heat - 1);
+        return false;
+    }
+    return heat == HEAT_AGED || heat == HEAT_MAIN;
+}
+
+static void
+visit_entry(struct store *store, struct found *found, struct pass *pass)
+{
+    /* Eviction ranks by heat, so only the passing of time may lower it. */
+    bool is_cold = !pass->is_hurried && has_stayed_cold(found->place);
+    const struct object *object = place_object(found->place);
+    size_t size = object_value(object).size;
+
+    pass->entries++;
+    if (!plain_is_compressible(store, object)) return;
+    if (!is_cold && !pass->is_hurried && !plain_is_tight(store, 0)) {
+        plain_require_lap(store);
+    } else if (plain_may_stay(store, found->place, (int64_t)size)) {
+        plain_charge(store, slot_index(store, found->slot), (int64_t)size);
+    } else {
+        pass->tries++;
+        pass->tried_bytes += size;
+        if (compression_compress(store, found))
+            pass->saved_bytes +=
+                size -
+                min_u64(size, object_value(place_object(found->place)).size);
+    }
+}
+
+/* Visit some buckets. Return false if a slow command has the slot. */
+static bool
+advance(struct store *store, struct pass *pass)
+{
+    struct hand *hand = &store->compression.hand;
+    uint64_t end_bytes = pass->tried_bytes + LOCK_BYTES;
+    uint32_t at = hand->slot;
+    struct slot *slot = &store->slots[at];
+    struct table *table;
+
+    if (!store_visit_slot(store, at)) return false;
+    pass->entries++;
+    if (hand->table == 0 && hand->bucket == 0)
+        plain_charge(store, at, INT64_MIN); /* it is counted again */
+    for (uint32_t n = 0; (table = slot_hand_table(slot, hand)) != NULL &&
+                         n < LOCK_BUCKETS && pass->tried_bytes < end_bytes;
+         n++, hand->bucket++) {
+        table_prefetch_objects(table, hand->bucket);
+        for (uint32_t i = 0; i < BUCKET_ENTRIES; i++) {
+            struct found found = {
+                slot, table, {&table->buckets[hand->bucket], i}, 0, false};
+
+            if (found.place.bucket->entry[i] != 0)
+                visit_entry(store, &found, pass);
+        }
+    }
+    if (table == NULL) {
+        slot_hand_next(store, hand);
+        if (store->compression.unswept_slots > 0)
+            store->compression.unswept_slots--;
+    }
+    store_unlock(store, at);
+    return true;
+}
+
+void
+compressor_tick(struct store *store)
+{
+    uint64_t entries =
+        (store->slot_count + counts_all_keys(store)) / LAP_TICKS +
+        TICK_ENTRIES_MIN;
+    bool may_go_on = plain_is_compressing(store);
+    struct pass pass = {0};
+
+    while (may_go_on && pass.entries < entries && pass.tries < TICK_TRIES &&
+           pass.tried_bytes < TICK_BYTES) {
+        lock_take(&store->evictor.lock);
+        may_go_on = advance(store, &pass);
+        lock_drop(&store->evictor.lock);
+    }
+}
+
+uint64_t
+compressor_hurry(struct store *store, uint64_t budget)
+{
+    struct pass pass = {.is_hurried = true};
+
+    while (compressor_is_due(store) &&
+           pass.tried_bytes + pass.entries * ENTRY_COST < budget &&
+           advance(store, &pass)) {
+    }
+    return pass.saved_bytes;
+}
+
+void
+compressor_note_full(struct store *store, bool can_evict)
+{
+    struct compression *compression = &store->compression;
+
+    if (compression->hot_share == HOT_SHARE_REVOKED) {
+        if (can_evict && store->evicted != compression->evicted_at_revoking)
+            compression->hot_share = HOT_SHARE_KEPT;
+    } else if (compression->hot_share == HOT_SHARE_LENT || !can_evict) {
+        compression->hot_share = HOT_SHARE_REVOKED;
+        compression->evicted_at_revoking = store->evicted;
+        if (compression->hot_bytes > 0) plain_require_lap(store);
+    }
+}
+
+void
+compressor_note_space(struct store *store)
+{
+    store->compression.hot_share = HOT_SHARE_LENT;
+    store->compression.wanted_bytes = 0;
+}

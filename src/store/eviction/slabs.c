@@ -1,0 +1,68 @@
+#include "store/eviction/slabs.h"
+
+#include "store/lookup.h"
+#include "store/slot.h"
+
+enum {
+    FREE_SHARE = 32, /* of the heap may be free cells, and this much more: */
+    FREE_BYTES = 1024 * 1024,
+};
+
+/* Moves the object in a cell elsewhere; its slot is locked. */
+static bool
+move_object(struct store *store, struct slot *slot, uint32_t slot_at,
+            struct object *object)
+{
+    uint64_t hash = lookup_object_hash(store, object);
+    struct table *table = slot_table_of(slot, hash);
+    uint32_t tag = hash_tag(hash, table->depth);
+    struct place place = table_find_object(table, tag, object);
+    size_t bytes = object_bytes(object);
+    void *cell;
+
+    ASSERT(place.bucket != NULL);
+    cell = heap_take(store->heap, bytes, slot_at);
+    if (cell == NULL) return false;
+    memcpy(cell, object, bytes);
+    place_set_object(place, cell);
+    heap_give(store->heap, object, bytes);
+    return true;
+}
+
+bool
+slabs_empty_one(struct store *store)
+{
+    uint64_t before = heap_taken_bytes(store->heap);
+    struct heap_slab *slab = heap_drain_begin(store->heap);
+    uint32_t cells, i;
+
+    if (slab == NULL) return false;
+    cells = heap_slab_cells(slab);
+    for (i = 0; i < cells; i++) {
+        uint32_t at = heap_slab_owner(slab, i);
+
+        if (at == HEAP_OWNER_FREE) continue;
+        if (!store_visit_slot(store, at)) break;
+        /* it may have gone, even to another slot, before the lock was ours */
+        if (heap_slab_owner(slab, i) == at &&
+            move_object(store, &store->slots[at], at,
+                        heap_slab_cell(slab, i))) {
+            atomic_fetch_add_explicit(&store->relocations, 1,
+                                      memory_order_relaxed);
+        }
+        store_unlock(store, at);
+    }
+    heap_drain_end(store->heap, slab);
+    return heap_taken_bytes(store->heap) < before;
+}
+
+void
+slabs_gather(struct store *store, uint64_t bytes)
+{
+    for (uint64_t done = 0; done < bytes; done += HEAP_SLAB_BYTES) {
+        if (heap_free_cell_bytes(store->heap) <=
+                FREE_BYTES + heap_taken_bytes(store->heap) / FREE_SHARE ||
+            !slabs_empty_one(store))
+            break;
+    }
+}

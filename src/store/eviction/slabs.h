@@ -1,0 +1,15 @@
+/*
+ * slabs.h - empty sparse slabs by moving their objects. The caller holds the
+ * evictor's lock, and no slot.
+ */
+#ifndef STORE_EVICTION_SLABS_H
+#define STORE_EVICTION_SLABS_H
+
+#include "store/state.h"
+
+/* Empty the sparsest slab. Return false if that gained nothing. */
+bool slabs_empty_one(struct store *store);
+/* Empty up to `bytes` of slabs, if much of the heap is free cells. */
+void slabs_gather(struct store *store, uint64_t bytes);
+
+#endif

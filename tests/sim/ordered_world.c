@@ -53,12 +53,14 @@ ordered_start(struct ordered_world *world, uint64_t seed, uint32_t workers,
               uint32_t started, bool is_noisy)
 {
     world->ring.started = world->ring.seeds = started;
-    world->sim = sim_new(&(struct sim_config){.seed = seed,
-                                              .nodes = world->nodes,
-                                              .workers = workers,
-                                              .delay_most_ms = 2,
-                                              .ring = &world->ring,
-                                              .log = world->log});
+    world->sim =
+        sim_new(&(struct sim_config){.seed = seed,
+                                     .nodes = world->nodes,
+                                     .workers = workers,
+                                     .delay_most_ms = 2,
+                                     .compresses = sim_seed_compresses(seed),
+                                     .ring = &world->ring,
+                                     .log = world->log});
     if (world->log != NULL)
         sim_set_setting(world->sim, SETTING_AUTO_AOF_REWRITE_MIN_SIZE, "200kb");
     if (world->has_threads) sim_interleave(world->sim, NULL, NULL);

@@ -79,9 +79,18 @@ struct sim_config {
     int64_t delay_most_ms; /* of a client's connection, each way */
     int64_t rouse_most_ms; /* a worker takes so long to hear another; 0: 2 */
     uint32_t cut_one_in;   /* a piece of bytes is cut this often; 0: never */
+    bool compresses;       /* see sim_seed_compresses() */
     const struct sim_ring *ring; /* borrowed, outlives the world */
     const struct sim_log *log;   /* likewise; NULL: memory alone */
 };
+
+/* In these seeds, a node compresses every value on arrival, whatever its size,
+ * in two of three process runs. So owners differ in their encodings. */
+static inline bool
+sim_seed_compresses(uint64_t seed)
+{
+    return seed % 5 < 2;
+}
 
 struct sim;
 struct sim_conn;

@@ -10,6 +10,7 @@
 #include "coord/state.h"
 #include "node/inside.h"
 #include "replication/host/state.h"
+#include "store/compression/compression.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -395,6 +396,8 @@ sim_start(struct sim *sim, uint32_t index)
     node->node = node_new(&config);
     mem_free(ring);
     if (node->node == NULL) abort();
+    if (sim->config.compresses && (index + node->life) % 3 != 0)
+        compression_force(node->node->shared.store);
     if (sim->net != NULL && sim->config.ring->lean_least > 0)
         node->node->ring->view->lean_least = sim->config.ring->lean_least;
     node_await_ceiling(node->node, sim->now_ms, config.store.wall_ms);

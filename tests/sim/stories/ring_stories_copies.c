@@ -7,6 +7,7 @@
 #include "replication/host/state.h"
 #include "sim/inside.h"
 #include "sim/stories/story.h"
+#include "store/compression/compression.h"
 #include "store/eviction/pressure.h"
 #include "store/replicate.h"
 #include "support/scaled.h"
@@ -418,22 +419,31 @@ CASE(copies, a_w_of_all_covers_every_reader_during_a_division)
     sim_free(sim);
 }
 
-CASE(copies, compression_does_not_bring_all_copies_back)
+CASE(copies, compression_brings_all_copies_back_only_if_they_arrive_compressed)
 {
     struct sim *sim = auto_ring(6, 3, 6);
 
     (void)fill(sim, 110);
     await_copies(sim, 6, 3);
-    for (uint32_t i = 0; i < 6; i++)
+    for (uint32_t i = 0; i < 6; i++) {
         store_compress_cold(sim_store(sim, i), true);
+        for (uint32_t tick = 0; tick < 20; tick++)
+            (void)store_tick(sim_store(sim, i), 0, 0, sim_wall_ms(sim, i));
+        store_compress_cold(sim_store(sim, i), false);
+    }
     for (uint32_t i = 0; i < 400; i++) {
         (void)sim_run_for(sim, STEP_MS);
         cr_assert(layout_of(sim)->replicas.count == 3);
     }
     cr_assert(load_meter_memory(&sim_node(sim, 1)->shared).held_bytes <
               LIMIT_BYTES / 10);
-    SAYS(sim, 0, "FLUSHALL", "+OK\r\n");
+    for (uint32_t i = 0; i < 6; i++)
+        compression_force(sim_store(sim, i));
     await_copies(sim, 6, 6);
+    for (uint32_t i = 0; i < 100; i++) {
+        (void)sim_run_for(sim, STEP_MS);
+        cr_assert(layout_of(sim)->replicas.count == 6);
+    }
     sim_free(sim);
 }
 

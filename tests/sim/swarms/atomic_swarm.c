@@ -510,6 +510,7 @@ run_seed(struct run *run, uint64_t number)
     plan(&world, run->nodes);
     if (number >= SIM_TOKENS) world.ring.vnodes = SIM_VNODES;
     if (has_threads) world.config.workers = sim_threads_of_seed(seed);
+    world.config.compresses = sim_seed_compresses(world.config.seed);
     world.sim = sim_new(&world.config);
     if (has_threads) sim_interleave(world.sim, NULL, NULL);
     if (run->is_noisy) sim_be_noisy(world.sim);

@@ -359,6 +359,7 @@ run_seed(struct plain *tally, uint64_t number, struct bank_config options,
     if (number >= SIM_TOKENS) ring.vnodes = SIM_VNODES;
     if (world.has_logs) config.log = &log;
     if (has_threads) config.workers = sim_threads_of_seed(seed);
+    config.compresses = sim_seed_compresses(config.seed);
     world.sim = sim_new(&config);
     if (has_threads) sim_interleave(world.sim, NULL, NULL);
     if (has_datacenters) /* W is not a majority */

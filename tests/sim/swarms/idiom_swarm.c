@@ -189,6 +189,7 @@ run_seed(struct plain *tally, uint64_t seed, struct idioms_config options,
     world.config.locks_keys = roll(&world, 2) == 0;
     world.config.spills = roll(&world, 2) == 0;
     if (world.config.spills) config.log = &log;
+    config.compresses = sim_seed_compresses(config.seed);
     world.sim = sim_new(&config);
     if (options.is_noisy) sim_be_noisy(world.sim);
     if (is_strict) sim_set_setting(world.sim, SETTING_PIPELINE_ORDER, "strict");

@@ -740,6 +740,7 @@ run_seed(uint64_t seed, bool is_noisy, uint64_t *trace, struct totals *totals)
     uint32_t i, key;
     bool is_ok;
 
+    config.compresses = sim_seed_compresses(config.seed);
     world->sim = sim_new(&config);
     world->policy = log.policy;
     world->has_trouble = log.trouble_one_in > 0;

@@ -428,6 +428,7 @@ swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
     totals->faults[SEVERAL_WORKERS] += config.workers > 1;
     totals->faults[NO_ROUNDS] += !world->plan.has_rounds;
     totals->faults[SIBLINGS] += world->plan.keeps_siblings;
+    config.compresses = sim_seed_compresses(config.seed);
     world->sim = sim_new(&config);
     if (with->threads) sim_interleave(world->sim, NULL, NULL);
     world->churn = (struct churn){.sim = world->sim,

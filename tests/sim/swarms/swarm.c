@@ -304,6 +304,7 @@ run_seed(uint64_t seed, bool is_noisy, uint64_t *trace, struct totals *totals)
     uint32_t i;
     bool is_ok;
 
+    config.compresses = sim_seed_compresses(config.seed);
     world->sim = sim_new(&config);
     world->is_noisy = is_noisy;
     world->workers = config.workers;

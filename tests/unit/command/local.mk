@@ -11,6 +11,7 @@ tests_unit_command_test_command_SOURCES = \
 	tests/unit/command/test_cluster_compat.c \
 	tests/unit/command/test_collection_memory.c \
 	tests/unit/command/test_command.c \
+	tests/unit/command/test_compressed.c \
 	tests/unit/command/test_connection.c \
 	tests/unit/command/test_expire.c \
 	tests/unit/command/test_geo.c \

@@ -8,7 +8,7 @@
 #include "persist/disk_tier.h"
 #include "persist/journal.h"
 #include "persist/rewrite.h"
-#include "store/compression.h"
+#include "store/compression/compression.h"
 #include "store/lookup.h"
 #include "support/disk.h"
 

@@ -9,6 +9,7 @@ tests_unit_store_test_store_SOURCES = \
 	tests/unit/store/make.h \
 	tests/unit/store/ring.h \
 	tests/unit/store/test_collections.c \
+	tests/unit/store/test_compression.c \
 	tests/unit/store/test_defrag.c \
 	tests/unit/store/test_eviction.c \
 	tests/unit/store/test_fault.c \
@@ -41,3 +42,11 @@ thread_tests += tests/unit/store/defrag_threads
 tests_unit_store_defrag_threads_SOURCES = tests/unit/store/defrag_threads.c
 tests_unit_store_defrag_threads_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_store_defrag_threads_LDADD = $(PLAIN_LDADD)
+
+check_PROGRAMS += tests/unit/store/compression_threads
+thread_tests += tests/unit/store/compression_threads
+tests_unit_store_compression_threads_SOURCES = \
+	tests/unit/store/compression_threads.c \
+	tests/unit/store/pages.h
+tests_unit_store_compression_threads_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_unit_store_compression_threads_LDADD = $(PLAIN_LDADD)

@@ -1,0 +1,159 @@
+"""Data that fits only when compressed keeps fitting through routine events."""
+
+import contextlib
+import itertools
+import random
+import re
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from harness import wait_for
+
+LIMIT = 80 << 20
+BATCH = 100
+NOISE = random.Random(1).randbytes(1 << 20).hex()
+
+
+def text(number, size):
+    """Return a string that shrinks to a third."""
+    start = number * 61 % (1 << 20)
+    return NOISE[start:start + size // 3].ljust(size, ".")
+
+
+def value(number):
+    """Return a hash or a string. A few strings are too large for a slab."""
+    if number % 2 == 0:
+        return {f"field{i}": text(number + i, 1200) for i in range(3)}
+    return text(number, 150_000 if number % 500 == 1 else 12_000)
+
+
+def write(client, first):
+    pipe = client.pipeline(transaction=False)
+    for number in range(first, first + BATCH):
+        if number % 2 == 0:
+            pipe.hset(number, mapping=value(number))
+        else:
+            pipe.set(number, value(number))
+    pipe.execute()
+
+
+def read_all(node, count):
+    pipe = node.client().pipeline(transaction=False)
+    for first in range(0, count, BATCH):
+        numbers = range(first, first + BATCH)
+        for number in numbers:
+            (pipe.get if number % 2 else pipe.hgetall)(number)
+        assert not [number for number, reply in zip(numbers, pipe.execute())
+                    if reply != value(number)]
+
+
+def fill(nodes):
+    """Write until the compressed data takes 85 %. Return the key count."""
+    client = nodes[0].client()
+    for count in itertools.count(BATCH, BATCH):
+        write(client, count - BATCH)
+        infos = [node.info("memory") for node in nodes]
+        if all(info["used_memory"] >= 0.85 * LIMIT for info in infos):
+            plain = count * 8000
+            wait_for(lambda: all(
+                node.info("memory")["used_memory_dataset"] < 0.42 * plain
+                for node in nodes), "compression")
+            if max(node.info("memory")["used_memory"]
+                   for node in nodes) >= 0.85 * LIMIT:
+                assert plain > 1.2 * LIMIT
+                return count
+
+
+def resident_bytes(node):
+    """Leave out the cached pages of a log or backup, as maxmemory does."""
+    with contextlib.suppress(OSError):
+        status = Path(f"/proc/{node.process.pid}/status").read_text()
+        for size in re.findall(r"RssAnon:\s*(\d+)", status):
+            return int(size) << 10
+    return 0
+
+
+@contextlib.contextmanager
+def repeating(action):
+    done = threading.Event()
+
+    def repeat():
+        while not done.wait(0.02):
+            action()
+
+    with ThreadPoolExecutor() as pool:
+        task = pool.submit(repeat)
+        try:
+            yield
+        finally:
+            done.set()
+        task.result()
+
+
+def writing(node):
+    """Rewrite strings meanwhile. A refusal raises."""
+    client, numbers = node.client(), itertools.cycle(range(1, 2000, 2))
+    return repeating(lambda: client.set(key := next(numbers), value(key)))
+
+
+@contextlib.contextmanager
+def keeping(ring, count):
+    """Require that the ring keeps its keys within its memory."""
+    sizes = []
+    with repeating(lambda: sizes.extend(
+            resident_bytes(node) for node in ring if node.process)):
+        yield
+    assert LIMIT / 2 < max(sizes) < 1.1 * LIMIT
+    assert not any(node.info("stats")["evicted_keys"] for node in ring)
+    assert ring[0].call("DBSIZE") == count
+
+
+def restart_each(ring, count):
+    for index, node in enumerate(ring):
+        with keeping(ring, count), writing(ring[index - 1]):
+            node.restart()
+            ring.wait_healthy()
+
+
+def test_a_node_replays_more_log_than_its_memory(start_node):
+    """The values are large enough to be sent without a copy, if plain."""
+    node = start_node("--maxmemory", "48mb", "--appendonly", "yes",
+                      "--maxmemory-policy", "noeviction")
+    pages = [text(number, 900).ljust(400_000) for number in range(150)]
+    client = node.client()
+    for number, page in enumerate(pages):
+        client.set(number, page)
+    node.restart()
+    client = node.client()
+    assert client.info("memory")["used_memory_dataset"] < 24 << 20
+    assert all(client.get(number) == page for number, page in enumerate(pages))
+    assert client.set("more", pages[0])
+
+
+@pytest.mark.full
+def test_what_fitted_keeps_fitting(start_ring, tmp_path):
+    options = ("--maxmemory", LIMIT, "--io-threads", 2)
+    ring = start_ring(3, *options, "--maxmemory-policy", "allkeys-lru")
+    count = fill(ring)
+    with keeping(ring, count), writing(ring[0]):
+        read_all(ring[1], count)
+    restart_each(ring, count)
+    with keeping(ring, count), writing(ring[0]):
+        saved = ring[0].ctl("backup", tmp_path / "backup")
+        assert saved.returncode == 0, saved.stderr
+    with keeping(ring, count), writing(ring[0]):
+        ring.add(3)
+        ring.start()
+    for node in ring:
+        node.kill()
+
+    ring = start_ring(3, *options, "--maxmemory-policy", "noeviction",
+                      "--appendonly", "yes")
+    with keeping(ring, count):
+        restored = ring[0].ctl("restore", tmp_path / "backup")
+        assert restored.returncode == 0, restored.stderr
+    restart_each(ring, count)
+    read_all(ring[2], count)

@@ -1,0 +1,312 @@
+/*
+ * Data that fits only when compressed is read, copied, logged and replayed.
+ */
+#include "object/codec.h"
+#include "pages.h"
+#include "persist/journal.h"
+#include "persist/recovery.h"
+#include "ring.h"
+#include "store/compression/compression.h"
+#include "store/compression/compressor.h"
+#include "store/eviction/pressure.h"
+#include "store/overwrite.h"
+#include "support/case.h"
+#include "support/disk.h"
+
+enum { SLOTS = 64, PAGES = 13000 }; /* three times the limit when plain */
+
+static struct store *
+limited(uint32_t node, enum store_policy policy)
+{
+    struct store *store = ring_store(SLOTS, node);
+
+    store_compress_cold(store, true);
+    store_limit(store, PAGES_LIMIT, policy);
+    return store;
+}
+
+static void
+write_pages(struct store *store, uint32_t first, uint32_t end, size_t noise)
+{
+    while (first < end && page_write(store, first, noise))
+        first++;
+    cr_assert(first == end, "page %u was refused", first);
+}
+
+static void
+read_pages(struct store *store, uint32_t end, uint32_t times,
+           enum store_touch touch)
+{
+    uint32_t wrong = 0;
+
+    for (uint32_t i = 0; i < end * times; i++)
+        wrong += !page_read(store, i / times, touch);
+    cr_assert(wrong == 0, "%u reads were wrong", wrong);
+}
+
+static const struct object *
+stored(struct store *store, uint32_t number)
+{
+    struct store_key key = page_key(store, &number);
+
+    return store_get(store, &key, STORE_HEAD | STORE_NO_TOUCH, WALL);
+}
+
+static uint32_t
+count_plain(struct store *store, uint32_t end)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < end; i++)
+        count += !codec_is_used(stored(store, i));
+    return count;
+}
+
+static void
+tick(struct store *store, uint32_t times)
+{
+    while (times-- > 0)
+        (void)store_tick(store, 0, 100, WALL);
+}
+
+/* As a repair does, which never asks for room. */
+static void
+copy_page(struct store *from, struct store *to, uint32_t number)
+{
+    struct store_key key = page_key(from, &number);
+    struct record record;
+
+    store_lock(from, key.slot);
+    store_lock(to, key.slot);
+    ASSERT(overwrite_export(from, key.slot, key.hash, &record) &&
+           overwrite_key(to, &key, &record, WALL));
+    store_unlock(to, key.slot);
+    store_unlock(from, key.slot);
+}
+
+static void
+finish(struct store *store)
+{
+    cr_expect(store_ok(store));
+    store_flush(store, -1, false, WALL);
+    tick(store, 10);
+    cr_expect(store->compression.saved_bytes == 0);
+    cr_expect(store->compression.unlogged_saved_bytes == 0);
+    store_free(store);
+}
+
+CASE(compression, reads_evict_nothing_and_keep_a_hot_share_plain)
+{
+    struct store *store = limited(1, POLICY_ALLKEYS_LRU);
+    uint32_t plain;
+
+    write_pages(store, 0, PAGES, PAGE_NOISE);
+    tick(store, 10);
+    read_pages(store, PAGES, 1, STORE_TOUCH);
+    cr_expect(count_plain(store, PAGES) == 0);
+    read_pages(store, 1000, 4, STORE_TOUCH);
+    plain = count_plain(store, PAGES);
+    cr_expect(plain > 100 && plain < PAGES_LIMIT / 16 / PAGE_BYTES, "%u",
+              plain);
+    tick(store, 10);
+    cr_expect(store_count(store, 0) == PAGES);
+    finish(store);
+}
+
+CASE(compression, all_is_compressed_before_the_first_eviction_or_refusal)
+{
+    for (uint32_t evicts = 0; evicts < 2; evicts++) {
+        struct store *store =
+            limited(1, evicts ? POLICY_ALLKEYS_LRU : POLICY_NOEVICTION);
+        uint32_t count = 100;
+
+        write_pages(store, 0, count, PAGE_NOISE);
+        read_pages(store, count, 4, STORE_TOUCH);
+        while (page_write(store, count, PAGE_NOISE) && store->evicted == 0)
+            count++;
+        cr_expect(count > PAGES, "%u", count);
+        for (uint32_t i = 0; i < count; i++)
+            ASSERT(stored(store, i) == NULL || codec_is_used(stored(store, i)));
+        finish(store);
+    }
+}
+
+CASE(compression, a_cache_that_evicts_anyway_keeps_hot_values_plain)
+{
+    struct store *store = limited(1, POLICY_ALLKEYS_LFU);
+    uint64_t evicted;
+
+    for (uint32_t first = 0; first < PAGES * 3 / 2; first += 100) {
+        write_pages(store, first, first + 100, PAGE_NOISE);
+        read_pages(store, 20, 1, STORE_TOUCH);
+    }
+    cr_expect(count_plain(store, 20) == 20);
+    tick(store, 1);
+    evicted = store->evicted;
+    for (uint32_t i = 0; i < 8000; i++)
+        (void)page_read(store, PAGES + i / 4, STORE_TOUCH);
+    tick(store, 1);
+    cr_expect(evicted > 0 && store->evicted == evicted);
+    finish(store);
+}
+
+CASE(compression, a_follower_holds_what_its_primary_holds)
+{
+    struct store *from = limited(1, POLICY_NOEVICTION);
+    struct store *to = limited(2, POLICY_NOEVICTION);
+    uint64_t saved;
+
+    write_pages(from, 0, PAGES, PAGE_NOISE);
+    saved = compression_saved_bytes(from);
+    for (uint32_t i = 0; i < PAGES; i++) {
+        copy_page(from, to, i);
+        if (i % 500 > 0) continue;
+        cr_assert(store_relieve(to, WALL).short_bytes == 0);
+        cr_assert(!store_is_over_maxmemory(to));
+    }
+    cr_expect(compression_saved_bytes(from) == saved);
+    for (uint32_t slot = 0; slot < SLOTS; slot++)
+        cr_expect(store_digest(from, slot) == store_digest(to, slot));
+    finish(from);
+    finish(to);
+}
+
+CASE(compression, with_free_memory_only_cold_values_are_compressed)
+{
+    struct store *store = limited(1, POLICY_ALLKEYS_LRU);
+    int64_t before;
+
+    write_pages(store, 0, 1500, PAGE_NOISE);
+    before = store_data_bytes(store);
+    cr_expect(count_plain(store, 1500) == 1500);
+    for (uint32_t i = 0; i < 30; i++) {
+        for (uint32_t k = 0; k < 1500; k += 10) /* some in every slab */
+            ASSERT(page_read(store, k, STORE_TOUCH));
+        tick(store, 1);
+    }
+    cr_expect(store_data_bytes(store) < before * 6 / 10);
+    read_pages(store, 1500, 1, STORE_NO_TOUCH);
+    cr_expect(count_plain(store, 1500) == 150);
+    read_pages(store, 1500, 1, STORE_TOUCH);
+    cr_expect(count_plain(store, 1500) == 1500);
+    finish(store);
+}
+
+CASE(compression, a_lower_limit_hurries_the_hand_without_cooling_keys)
+{
+    struct store *store = limited(1, POLICY_ALLKEYS_LFU);
+    uint32_t number = 0, heat;
+    struct store_key key = page_key(store, &number);
+
+    store_limit(store, 0, POLICY_ALLKEYS_LFU);
+    write_pages(store, 0, PAGES / 2, PAGE_NOISE);
+    read_pages(store, 1, 2, STORE_TOUCH);
+    heat = store_heat(store, &key);
+    store_limit(store, PAGES_LIMIT, POLICY_ALLKEYS_LFU);
+    write_pages(store, PAGES / 2, PAGES, PAGE_NOISE);
+    while (compressor_is_due(store))
+        (void)store_relieve(store, WALL);
+    cr_expect(store_count(store, 0) == PAGES &&
+              !store_is_over_maxmemory(store));
+    cr_expect(heat > 0 && store_heat(store, &key) == heat);
+    finish(store);
+}
+
+CASE(compression, no_write_waits_for_a_whole_lap_over_random_values)
+{
+    struct store *store = limited(1, POLICY_NOEVICTION);
+    uint32_t count = 0, helpers = 0, left = SLOTS + 1;
+
+    while (page_write(store, count++, PAGE_BYTES)) {
+        helpers += store->compression.unswept_slots < left;
+        left = store->compression.unswept_slots;
+    }
+    cr_expect(helpers > 20 && !compressor_is_due(store), "%u", helpers);
+    cr_expect(!store_is_over_maxmemory(store));
+    finish(store);
+}
+
+CASE(compression, copies_last_until_the_slot_is_unlocked)
+{
+    enum { KEYS = 1100 }; /* more than a slot keeps copies of */
+    struct store *store = ring_store(1, 1);
+    const struct object *copies[KEYS];
+    uint64_t text[PAGE_BYTES / 8];
+
+    compression_force(store);
+    write_pages(store, 0, KEYS, PAGE_NOISE);
+    store_lock(store, 0);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        struct store_key key = page_key(store, &i);
+
+        copies[i] = store_get(store, &key, STORE_TOUCH, WALL);
+        ASSERT(store_get(store, &key, STORE_TOUCH, WALL) == copies[i]);
+    }
+    for (uint32_t i = 0; i < KEYS; i++)
+        ASSERT(bytes_equal(object_value(copies[i]),
+                           page_text(i, PAGE_NOISE, text)));
+    store_unlock(store, 0);
+    cr_expect(count_plain(store, KEYS) == 0);
+    finish(store);
+}
+
+CASE(compression, the_scrub_finds_a_damaged_value)
+{
+    struct store *store = ring_store(1, 1);
+    uint32_t number = 1;
+    struct store_key key = page_key(store, &number);
+
+    compression_force(store);
+    write_pages(store, 0, 2, PAGE_NOISE);
+    cr_expect(!store_scrub_slot(store, 0, NULL));
+    cr_assert(store_damage_flip(store, &key));
+    cr_expect(!object_is_readable(store_get(store, &key, STORE_TOUCH, WALL)));
+    cr_expect(store_scrub_slot(store, 0, NULL) && store_count(store, 0) == 1);
+    finish(store);
+}
+
+static void
+replay_frame(void *store, const struct log_reader *reader,
+             const struct log_frame *frame)
+{
+    struct recovery recovery = {.parts = 1};
+
+    recovery_apply(store, &recovery, reader, frame, WALL);
+    cr_expect(recovery.unknown == 0);
+}
+
+CASE(compression, a_value_with_a_vector_is_compressed_but_logged_plain)
+{
+    struct store *first = limited(1, POLICY_NOEVICTION);
+    struct store *second = limited(2, POLICY_NOEVICTION);
+    struct store *replayed = limited(2, POLICY_NOEVICTION);
+    struct disk *disk = disk_new(1);
+    struct log *log = disk_log(disk, 1024 * 1024, LOG_SYNC_EVERYSEC);
+    uint32_t number = 0;
+    struct store_key key = page_key(first, &number);
+    struct disk_found found = {0};
+
+    write_pages(first, 0, 1, PAGE_NOISE);
+    copy_page(first, second, 0);
+    write_pages(second, 0, 1, PAGE_NOISE);
+    tick(second, 10);
+    cr_assert(codec_is_logged_plain(stored(second, 0)));
+    cr_expect(compression_unlogged_bytes(second) > PAGE_BYTES / 2);
+    (void)disk_work(disk, log, 100000);
+    journal_attach(second, log);
+    overwrite_log_remains(second, key.slot, key.hash);
+    journal_attach(second, NULL);
+    recovery_begin(replayed, 1);
+    compression_expect(replayed, PAGES_LIMIT);
+    disk_read(disk, &found, replay_frame, replayed);
+    recovery_end(replayed);
+    cr_expect(count_plain(replayed, 1) == 0 && !plain_is_tight(replayed, 0));
+    read_pages(replayed, 1, 1, STORE_TOUCH);
+    cr_expect(bytes_equal(object_vector(stored(replayed, 0)),
+                          object_vector(stored(second, 0))));
+    finish(first);
+    finish(second);
+    finish(replayed);
+    log_free(log);
+    disk_free(disk);
+}

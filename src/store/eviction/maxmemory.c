@@ -506,6 +506,17 @@ fits_meanwhile(const struct store *store, uint64_t max_bytes, size_t bytes)
             fits_overshoot(store, max_bytes, bytes));
 }
 
+/* A cheaper test than look_at_room(), for a store that is far from full. */
+static inline bool
+has_ample_room(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    enum { MARGIN = BUFFERS_MOST + RESERVE_MOST + 2 * HEAP_CHUNK_BYTES };
+
+    return (uint64_t)used_bytes(store) + heap_idle_bytes(store->heap) +
+               heap_released_bytes(store->heap) + bytes + MARGIN <
+           max_bytes;
+}
+
 int
 store_make_room(struct store *store, size_t bytes, int64_t wall_ms)
 {
@@ -514,7 +525,8 @@ store_make_room(struct store *store, size_t bytes, int64_t wall_ms)
     const struct store_order *order;
     int err;
 
-    if (max_bytes == 0) return ERR_OK;
+    if (max_bytes == 0 || has_ample_room(store, max_bytes, bytes))
+        return ERR_OK;
     if (LIKELY(look_at_room(store, max_bytes, bytes).is_enough)) return ERR_OK;
     if (lock_order.sets == SETS_HOLD_EXECUTING) {
         store_tier_room(store, wall_ms);

@@ -28,6 +28,7 @@ SMALL, MIDDLE, LARGE, HUGE = (1, 100), (100, 4000), (4000, 70_000), \
 PHASES = ((SMALL,), (MIDDLE,), (SMALL, MIDDLE), (LARGE,),
           (SMALL, MIDDLE, LARGE), (HUGE, SMALL), (SMALL,), (LARGE, MIDDLE),
           (SMALL, MIDDLE, LARGE, HUGE))
+NOISE = random.Random(0).randbytes(10_000)  # it must not compress
 
 
 def batch(rng, blob, sizes, keys, deletes):
@@ -164,7 +165,7 @@ FULL = (
 def fill(client, limit):
     """Writes until the server refuses; the names of what it took."""
     names, refused = [], None
-    value = b"v" * 10_000
+    value = NOISE
     while refused is None and len(names) * len(value) < 2 * limit:
         block = [f"fill:{len(names) + i}" for i in range(50)]
         client.sock.sendall(b"".join(command("SET", name, value)
@@ -205,7 +206,7 @@ def test_full(threads):
     for (args, want), got in zip(FULL, replies):
         check(got == want, f"{name}: {' '.join(args)}", got)
     with server.client() as client:
-        lost = sum(client("GET", one) != b"v" * 10_000 for one in names)
+        lost = sum(client("GET", one) != NOISE for one in names)
         check(lost == 0, f"{name}: all that was taken is there", lost)
         half = len(names) // 2
         check(client("DEL", *names[:half]) == half, f"{name}: DEL")
@@ -213,11 +214,11 @@ def test_full(threads):
               f"{name}: SET after DEL")
         again = 0
         for i in range(half):
-            took = client("SET", f"more:{i}", b"w" * 3000) == b"+OK"
+            took = client("SET", f"more:{i}", NOISE[:3000]) == b"+OK"
             again += not took
             # what is free is seen a few times a second
             if not took and not peer.wait_until(lambda: client(
-                    "SET", f"more:{i}", b"w" * 3000) == b"+OK"):
+                    "SET", f"more:{i}", NOISE[:3000]) == b"+OK"):
                 check(False, f"{name}: freed memory is used again", (i, half))
                 break
         check(again < 20, f"{name}: freed memory is used at once", again)

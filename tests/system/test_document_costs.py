@@ -66,7 +66,7 @@ def test_parsers_wait_for_each_other(start_node):
 
 
 def test_a_full_cache_takes_a_large_document(start_node):
-    node = start_node("--maxmemory", "64mb",
+    node = start_node("--maxmemory", "64mb", "--rdbcompression", "no",
                       "--maxmemory-policy", "allkeys-lru")
     for key in range(80):
         node.call("SET", key, "x" * MB)

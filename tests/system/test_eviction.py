@@ -1,5 +1,7 @@
 """Rings of real processes keep accepting writes at maxmemory."""
 
+import secrets
+
 import pytest
 import redis
 
@@ -10,12 +12,17 @@ LIMIT = 64 * 1024 * 1024
 OPTIONS = ("--maxmemory", LIMIT, "--node-timeout-ms", 30000)
 
 
+def noise(size):
+    """Return text that compression cannot shorten."""
+    return secrets.token_urlsafe(size)[:size]
+
+
 def write(node, size, total_bytes):
     """Run redis-benchmark, which fails at the first error reply."""
     return run("redis-benchmark", "-h", node.host, "-p", node.port, "--csv",
                "-c", 10, "-P", 1 + 16000 // size, "-n", total_bytes // size,
                "-r", 5 * LIMIT // size,
-               "SETEX", "key:__rand_int__", 9999, "x" * size)
+               "SETEX", "key:__rand_int__", 9999, noise(size))
 
 
 def assert_evicts(ring, size):
@@ -49,7 +56,7 @@ def test_a_lower_limit_evicts_only_the_excess(start_ring, policy):
                       "--maxmemory-policy", policy)
     client, keys = ring[0].client(), 30000
     for first in range(0, keys, 100):
-        client.mset({f"{{{first}}}{i}": "x" * 2000 for i in range(100)})
+        client.mset({f"{{{first}}}{i}": noise(2000) for i in range(100)})
     limits = [info["used_memory"] - info["used_memory_dataset"] // 4
               for info in (node.info() for node in ring)]
     for node, limit in zip(ring, limits):
@@ -90,7 +97,7 @@ def test_writes_are_accepted_as_soon_as_a_full_owner_may_evict(start_ring):
     ring = start_ring(3)
     small, client = ring[2], ring[0].client()
     for first in range(0, 6000, 100):
-        client.mset({f"{{{first}}}{i}": "x" * 8000 for i in range(100)})
+        client.mset({f"{{{first}}}{i}": noise(8000) for i in range(100)})
     small.call("CONFIG", "SET", "maxmemory", "48mb")
 
     def is_refused(node):

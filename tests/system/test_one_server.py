@@ -106,7 +106,7 @@ def fill(client):
 
 @pytest.mark.full
 def test_config_set_of_the_policy_cures_a_full_ring(start_ring):
-    ring = start_ring(5, *FULL)
+    ring = start_ring(5, *FULL, "--rdbcompression", "no")
     client = ring[0].client()
     assert re.search(r"> 'maxmemory'\. Full: node \d", fill(client))
     client.config_set("maxmemory-policy", "allkeys-lru")

@@ -49,7 +49,7 @@ def test_later_writes_win_and_locks_stay_exclusive(start_ring):
 
 @pytest.mark.full
 def test_a_fork_carries_load_at_maxmemory_and_converges(start_ring):
-    ring = start_ring(5, "--maxmemory", MAXMEMORY,
+    ring = start_ring(5, "--maxmemory", MAXMEMORY, "--rdbcompression", "no",
                       "--maxmemory-policy", "allkeys-lru")
     for node in ring[3:]:
         node.kill()

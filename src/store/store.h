@@ -63,6 +63,7 @@ bool store_has_rules(const struct store *store);
 uint32_t store_pinned_dbs(const struct store *store);
 uint32_t store_slot_count(const struct store *store);
 void store_lock(struct store *store, uint32_t slot);
+/* This may compress, and so move, the objects that were written. */
 void store_unlock(struct store *store, uint32_t slot);
 WARN_UNUSED bool store_try_lock(struct store *store, uint32_t slot);
 /* Lock a slot for background work, with no other slot locked. Return false if
@@ -96,7 +97,8 @@ enum store_touch { /* flags */
 
 /* Return the live object, or NULL. An expired key is dropped and counted. A
  * stub counts as absent. If the value cannot be loaded or decompressed, usually
- * for lack of memory, the object is returned but is not readable. */
+ * for lack of memory, the object is returned but is not readable. Without
+ * STORE_HEAD, it may be a decoded copy (compression/compression.h). */
 struct object *store_get(struct store *store, const struct store_key *key,
                          enum store_touch touch, int64_t wall_ms);
 
@@ -257,7 +259,7 @@ void store_age_key_use(struct store *store, int64_t now_ms, int64_t wall_ms);
  * missed. Call it from the same thread. */
 void store_forget_key_use(struct store *store);
 
-/* Turn compression of cold values on or off. It starts off. */
+/* Turn compression on or off. It starts off. */
 void store_compress_cold(struct store *store, bool compresses);
 
 /* Per-prefix overrides. */

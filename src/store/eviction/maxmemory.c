@@ -415,6 +415,16 @@ compress_ahead(struct store *store, uint64_t budget)
     lock_drop(&store->evictor.lock);
 }
 
+/* Return true if evicting every key would not be enough. */
+static bool
+can_never_fit(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    int64_t most = aim_bytes(max_bytes) - store->evictor.other_bytes;
+
+    return most > 0 && (int64_t)bytes > most &&
+           !(is_data_minor(store) && bytes < max_bytes / OVERSHOOT_SHARE);
+}
+
 static NOINLINE int
 find_room(struct store *store, uint64_t max_bytes, size_t bytes,
           int64_t wall_ms)
@@ -431,14 +441,8 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
     struct search to_disk = {
         .policy = POLICY_ALLKEYS_LRU, .wall_ms = wall_ms, .is_to_disk = true};
     int64_t step_end = used_bytes(store) - (int64_t)bytes - STEP_BYTES;
-    /* if all keys went */
-    int64_t most =
-        aim_bytes(max_bytes) -
-        atomic_load_explicit(&store->evictor.other_bytes, memory_order_relaxed);
 
-    if (most > 0 && (int64_t)bytes > most &&
-        !(is_data_minor(store) && bytes < max_bytes / OVERSHOOT_SHARE))
-        return ERR_MEMORY;
+    if (can_never_fit(store, max_bytes, bytes)) return ERR_MEMORY;
     for (round = 0; round < ROUNDS_MAX; round++) {
         struct room room = look_at_room(store, max_bytes, bytes);
 

@@ -208,7 +208,7 @@ const struct metric metric_table[] = {
      "status/datacenters/{datacenter=name}/lag_ms", 1000,
      "Age of the oldest change here that a data centre has not confirmed."},
     {"kula_clock_skew_seconds", GAUGE, "info/ring/clock_skew_ms_max", 1000,
-     "Largest clock difference to another node, including network delay."},
+     "Largest difference between this host's clock and another node's."},
     {"kula_link_round_trip_seconds", GAUGE,
      "status/vitals/links/{peer=number}/round_trip_us", 1000000,
      "Median of the last five round trips to a member."},

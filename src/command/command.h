@@ -417,7 +417,8 @@ struct cmd_shared {
     const struct scripting *scripting;
     const struct cmd_host *host;
     void *host_self;
-    uint64_t (*read_wall_us)(void); /* clock.h; NULL: a turn takes no time */
+    /* clock.h; NULL: a turn takes no time */
+    uint64_t (*read_wall_us)(void *host_self);
     _Atomic uint64_t next_client_id;
     _Atomic uint64_t reserved_bytes; /* see effects_reserve() */
     _Atomic uint64_t lent_bytes;     /* those of them that are loans */
@@ -529,9 +530,11 @@ struct cmd_env {
     const struct cmd_router *coordinator;
     uint32_t worker;
     bool marks_absent_deletes; /* see data_delete(); set by the coordinator */
+    bool awaits_time;          /* wall_ms may be far behind, so writers wait */
     int64_t now_ms;            /* monotonic, of this turn */
     int64_t wall_ms;           /* Unix milliseconds, of this turn */
     uint64_t wall_us;          /* Unix microseconds, of this turn */
+    int64_t host_ms;           /* wall_ms by the host's own clock */
     struct metrics metrics;    /* base/metrics.h */
     struct cmd_stats *stats;   /* owned; cmd_count() of them, by spec->index */
     struct error_stats errors; /* by first word */

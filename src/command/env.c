@@ -211,6 +211,7 @@ cmd_clock_read(struct cmd_env *env)
     lock_has_slept = false;
     env->clock_ticks = env->ticks;
     if (env->shared->read_wall_us == NULL) return env->wall_ms;
-    env->clock_us = max_u64(env->shared->read_wall_us(), env->wall_us);
+    env->clock_us = max_u64(env->shared->read_wall_us(env->shared->host_self),
+                            env->wall_us);
     return (int64_t)(env->clock_us / 1000);
 }

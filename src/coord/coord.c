@@ -210,8 +210,6 @@ coord_new(const struct coord_config *config)
     coord->env = config->env;
     coord->effects = config->effects;
     coord->ordered.sets = config->sets;
-    if (config->sets != NULL)
-        coord->ordered.run = sets_status(config->sets)->run;
     coord->retry_ms = coord->deadline_ms = INT64_MAX;
     coord->timeout_ms = TIMEOUT_MS;
     coord->proxy.flags = CLIENT_AUTHENTICATED | CLIENT_PROXY;

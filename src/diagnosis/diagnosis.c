@@ -612,8 +612,8 @@ check_clocks(struct writer *writer)
         buf_must_printf(&writer->text, " is %.2f s %s that of ",
                         (double)size_ms / 1000, ms > 0 ? "ahead of" : "behind");
         say_name(writer, reference);
-        say(writer, ". Keys and locks can expire early or late, so live keys "
-                    "can read as absent. Synchronize the clocks with NTP.");
+        say(writer, ". If more clocks go wrong, keys and locks can expire "
+                    "early or late. Synchronize the clocks with NTP.");
         emit(writer, "clock", 0, member->slots);
     }
 }

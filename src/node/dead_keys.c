@@ -64,7 +64,7 @@ next_bound(const struct worker *worker, uint64_t last_ms, uint64_t bytes,
 {
     struct stamp horizon = worker->node->ring->sets_committed_through;
     uint64_t from_ms = max_u64(last_ms, (uint64_t)stamp_wall_ms(horizon));
-    uint64_t wall_ms = (uint64_t)worker->env->wall_ms;
+    uint64_t wall_ms = (uint64_t)ring_time_stamp_ms(worker);
     uint64_t age_ms = wall_ms - min_u64(from_ms, wall_ms);
 
     if (bytes <= budget) return 0;
@@ -83,9 +83,9 @@ check_budget(const struct worker *worker, const struct shed_stats *stats)
     if (max_bytes == 0) return request;
     request.stops_shields = stats->shield_bytes > max_bytes / SHIELDS_SHARE;
     if (stats->dead_bytes <= max_bytes / TOMBSTONES_SHARE / 2)
-        dead->few_dead_ms = (uint64_t)worker->env->wall_ms;
+        dead->few_dead_ms = (uint64_t)ring_time_stamp_ms(worker);
     if (stats->deleted_bytes <= max_bytes / DELETIONS_SHARE / 2)
-        dead->few_deleted_ms = (uint64_t)worker->env->wall_ms;
+        dead->few_deleted_ms = (uint64_t)ring_time_stamp_ms(worker);
     request.wanted_ms =
         next_bound(worker, max_u64(dead->wanted_ms, dead->few_dead_ms),
                    stats->dead_bytes, max_bytes / TOMBSTONES_SHARE);
@@ -168,13 +168,14 @@ dead_keys_frame(struct worker *worker, uint32_t from, struct bytes payload)
     struct dead_keys *dead = worker->node->ring->dead_keys;
     struct confirmation message;
 
-    if (!confirmation_read(payload, (uint64_t)worker->env->wall_ms, &message) ||
+    if (!confirmation_read(payload, (uint64_t)ring_time_stamp_ms(worker),
+                           &message) ||
         from >= RING_NUMBERS)
         return false;
     lock_take(&dead->lock);
     dead->held_ms =
         max_u64(dead->held_ms,
-                min_u64(message.held_ms, (uint64_t)worker->env->wall_ms));
+                min_u64(message.held_ms, (uint64_t)ring_time_stamp_ms(worker)));
     dead->confirmed_ms[from] = message.confirmed_ms;
     add_request(&dead->heard, &message);
     lock_drop(&dead->lock);
@@ -271,8 +272,8 @@ plan_shedding(struct worker *worker, const struct shed_stats *stats)
     const struct cmd_env *env = worker->env;
     struct dead_keys *dead = ring->dead_keys;
     bool is_urgent = env->now_ms < dead->urgent_until_ms;
-    uint64_t replicated_ms =
-        (uint64_t)(env->wall_ms - 1 - (is_urgent ? 0 : status->lag_ms));
+    uint64_t replicated_ms = (uint64_t)(ring_time_stamp_ms(worker) - 1 -
+                                        (is_urgent ? 0 : status->lag_ms));
     struct shed_plan plan = {
         .hooks = &dead->hooks,
         .writes_receipts = cmd_has_level(env->shared, FEATURE_LEVEL_6),
@@ -294,7 +295,7 @@ plan_shedding(struct worker *worker, const struct shed_stats *stats)
         plan.deleted = stamp_of(min_u64(dead->deleted_ms, allowed_ms));
     }
     shed_set_plan(env->shared->store, &plan);
-    confirm(dead, status, (uint64_t)env->wall_ms, replicated_ms);
+    confirm(dead, status, (uint64_t)ring_time_stamp_ms(worker), replicated_ms);
 }
 
 void

@@ -28,6 +28,8 @@
 #include "node/storage/backup.h"
 #include "node/storage/save.h"
 #include "node/storage/wait_sync.h"
+#include "node/time/ring_time.h"
+#include "node/time/time_host.h"
 #include "persist/compaction.h"
 #include "persist/disk_tier.h"
 #include "persist/rewrite.h"
@@ -336,6 +338,7 @@ struct bus_link {
     enum link_close own_close, peer_close; /* this node stops; the peer does */
     char address[BUS_ADDRESS_MAX];
     struct round_trip_probe probe;
+    struct clock_probe clock;
 };
 
 /* One worker's share. */
@@ -453,8 +456,10 @@ struct ring {
     int64_t calls_due_ms;      /* when that wait ends; 0: it has not begun */
     _Atomic bool is_seed[RING_NUMBERS]; /* reached through a seed address */
     struct {
-        _Atomic int32_t us, clock_offset_ms;
+        _Atomic int32_t us;
+        _Atomic int64_t clock_offset_ms;
     } round_trips[RING_NUMBERS];
+    struct ring_time time;
     struct stop_state stop;
     struct readiness readiness;
     struct feature_state feature;
@@ -590,7 +595,7 @@ void ring_member_frame(struct worker *worker, struct bus_link *link,
 /* What a directive of type number or enum says now. */
 int64_t ring_setting(const struct ring *ring, enum setting id);
 uint64_t ring_key_count(const struct ring *ring);
-/* The wall time, or one above all stamps of the last life. */
+/* The stamps' time, or one above all stamps of the last life. */
 int64_t ring_life_ms(const struct ring *ring, int64_t wall_ms);
 /* Around a step of members. */
 void ring_enter(struct worker *worker, struct bus_link *answering);

@@ -37,6 +37,13 @@ src_libkula_a_SOURCES += \
 	src/node/sets_host.c \
 	src/node/sets_host.h \
 	src/node/settle.c \
+	src/node/time/clock_frame.h \
+	src/node/time/ring_clock.c \
+	src/node/time/ring_clock.h \
+	src/node/time/ring_time.c \
+	src/node/time/ring_time.h \
+	src/node/time/time_host.c \
+	src/node/time/time_host.h \
 	src/node/shard_view.c \
 	src/node/shard_view.h \
 	src/node/sickness_host.c \

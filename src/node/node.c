@@ -279,6 +279,7 @@ node_new(const struct node_config *config)
 {
     struct node *node = mem_must_zero(sizeof(*node));
     size_t envs_bytes = config->worker_count * sizeof(struct cmd_env);
+    struct store_config store = config->store;
     uint32_t i;
 
     ASSERT(config->worker_count >= 1 && config->worker_count <= 64);
@@ -287,7 +288,8 @@ node_new(const struct node_config *config)
     node->vitals = vitals_new();
     node->worker_count = config->worker_count;
     node->shared.settings = config->settings;
-    node->shared.store = store_new(&config->store);
+    if (config->ring != NULL) store.wall_ms = 0; /* the host may be wrong */
+    node->shared.store = store_new(&store);
     leases_init(&node->shared.leases, node->shared.store);
     node->shared.slowlog = slowlog_new();
     node->shared.latency = latency_new();
@@ -318,7 +320,7 @@ node_new(const struct node_config *config)
         worker->env = &node->shared.envs[i];
         cmd_env_init(worker->env, &node->shared, i);
         worker->env->rng.state = hash_mix(config->store.rng_seed, i);
-        worker->env->wall_ms = config->store.wall_ms;
+        worker->env->wall_ms = worker->env->host_ms = config->store.wall_ms;
         worker->env->wall_us = (uint64_t)config->store.wall_ms * 1000;
         reply_init(&worker->reply);
         queries_init(worker);
@@ -785,7 +787,7 @@ paused_until_ms(const struct worker *worker)
 
     if (until_ms > worker->env->now_ms) return until_ms;
     if (shared->awaits_division || messages_holds_back(worker) ||
-        readiness_is_reconnecting(worker))
+        worker->env->awaits_time || readiness_is_reconnecting(worker))
         return worker->env->now_ms + 1;
     /* its thread may be done with the next segment at any time */
     return log != NULL && (log_delays_writes(log) || log_makes_room(log) ||
@@ -794,15 +796,13 @@ paused_until_ms(const struct worker *worker)
                : 0;
 }
 
-void
-worker_turn(struct worker *worker, int64_t now_ms, uint64_t wall_us)
+int64_t
+worker_turn(struct worker *worker, int64_t now_ms, uint64_t host_us)
 {
     struct cmd_env *env = worker->env;
 
     env->now_ms = now_ms;
-    env->wall_us = wall_us;
-    env->clock_us = 0;
-    env->wall_ms = (int64_t)(wall_us / 1000);
+    ring_time_turn(worker, host_us);
     metric_add(&env->metrics.turns, 1);
     if (worker->bus != NULL) atomic_fetch_add(&worker->turns, 1);
     log_turn(worker);
@@ -810,6 +810,7 @@ worker_turn(struct worker *worker, int64_t now_ms, uint64_t wall_us)
     if (UNLIKELY(worker->postponed_count > 0) && paused_until_ms(worker) == 0)
         resume(worker);
     if (UNLIKELY(worker->outbox != NULL)) inside_post_again(worker);
+    return env->wall_ms;
 }
 
 /* A session's share of the housekeeping. */
@@ -933,8 +934,10 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     store_note_memory(env->shared->store, env->shared->facts.memory_limit_bytes,
                       env->router != NULL ? rss_bytes
                                           : buffer_budget_held(env->shared));
-    store_pause_expiry(env->shared->store,
-                       atomic_load(&env->shared->pause_until_ms) > env->now_ms);
+    store_pause_expiry(
+        env->shared->store,
+        atomic_load(&env->shared->pause_until_ms) > env->now_ms ||
+            (worker->bus != NULL && !worker->node->ring->time.is_ready));
     if (inside_is_reading(worker)) {
         note_expiry(worker, false);
         store_measure(env->shared->store, rss_bytes);

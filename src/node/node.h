@@ -33,6 +33,7 @@ enum node_file {
     NODE_FILE_CEILING, /* 8 bytes: a stamp above all that were minted */
     NODE_FILE_STOPPED, /* the record of a clean stop: restart.c */
     NODE_FILE_CATALOG, /* member/catalog.h */
+    NODE_FILE_LEAD,    /* 8 bytes: how far stamps may be ahead, in ms */
     NODE_FILES
 };
 
@@ -126,6 +127,7 @@ struct node_ring {
     struct member_config member;
     struct link_ring link;
     struct stamp ceiling; /* NODE_FILE_CEILING of the last run */
+    uint64_t lead_ms;     /* NODE_FILE_LEAD; 0 without one */
     struct bytes stopped; /* NODE_FILE_STOPPED; may be empty */
     int64_t now_ms;       /* monotonic, when node_new is called */
     int64_t repair_ms;    /* between rounds of anti-entropy; 0: 2 s */
@@ -156,8 +158,14 @@ uint64_t node_client_count(const struct node *node);
 void node_adopt_users(struct node *node, const struct user_list *users,
                       int64_t wall_ms);
 
-/* Starts a turn: the time until the next one. */
-void worker_turn(struct worker *worker, int64_t now_ms, uint64_t wall_us);
+/* Turn the host's Unix time into the ring's (time/README). Any thread. */
+uint64_t node_wall_us(const struct node *node, int64_t now_ms,
+                      uint64_t host_us);
+/* Return a time that has surely passed, by which to load keys. Any thread. */
+int64_t node_past_ms(const struct node *node, int64_t host_ms);
+
+/* Start a turn. Return its time, the ring's, in Unix milliseconds. */
+int64_t worker_turn(struct worker *worker, int64_t now_ms, uint64_t host_us);
 /* After worker_turn: the watchdog answered for this worker's links during
  * `busy_ms` of the previous turn (bus/busy.h). */
 void worker_was_busy(struct worker *worker, int64_t busy_ms);

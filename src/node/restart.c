@@ -44,6 +44,10 @@ node_stopped(struct node *node)
         ring_view_map(ring->view) == NULL)
         return;
     top_ms = stamp_wall_ms((struct stamp){highest_stamp(ring)});
+    /* An idle node's next run must also know how long this one lasted. */
+    if (top_ms < ring_time_stamp_ms(node->workers) - ABOVE_MS)
+        top_ms = ring_time_stamp_ms(node->workers) - ABOVE_MS;
+    ring_time_save_lead(node);
     wire_put_u64(&out, stamp_next(STAMP_NEVER, top_ms + ABOVE_MS, 0).bits);
     is_saved = effects->save(effects->self, NODE_FILE_CEILING, buf_bytes(&out));
     if (is_saved && !sets_have_log(ring->sets)) {
@@ -73,7 +77,10 @@ restart_tick(struct worker *worker)
     struct ring *ring = worker->node->ring;
 
     if (ring->ceiling_wait_ms == 0 ||
-        worker->env->now_ms < ring->ceiling_wait_ms)
+        (worker->env->now_ms < ring->ceiling_wait_ms &&
+         (ring->time.clock.source == TIME_UNSET ||
+          worker->env->wall_ms + ring->time.lead_ms <
+              stamp_wall_ms(ring->past))))
         return;
     ring->ceiling_wait_ms = 0;
     node_end_load(worker->node);

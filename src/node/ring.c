@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "node/settings/feature.h"
 #include "replication/host/sets.h"
+#include "store/stamp_time.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -202,6 +203,7 @@ ring_life_ms(const struct ring *ring, int64_t wall_ms)
 {
     int64_t past_ms = stamp_wall_ms(ring->past) + 1;
 
+    wall_ms = stamp_time_ms(ring->node->shared.store, wall_ms);
     return ring->past.bits != 0 && past_ms > wall_ms ? past_ms : wall_ms;
 }
 

@@ -34,6 +34,7 @@ ring_tick(struct worker *worker)
     sets_host_note_busy_peers(worker);
     rule_review_tick(worker);
     if (worker->index != 0) return;
+    time_host_update(worker);
     restart_tick(worker);
     if (inside_is_reading(worker)) return;
     ring_members_tick(worker);
@@ -121,6 +122,7 @@ ring_turn_end(struct worker *worker)
     catch_up(worker);
     topology_host_turn(worker);
     if (worker->index == 0) {
+        if (UNLIKELY(!ring->time.is_ready)) time_host_update(worker);
         evict_ship(worker);
         sickness_host_turn(worker);
         ring_members_send_letters(worker);
@@ -228,6 +230,7 @@ ring_new(struct node *node, const struct node_config *config)
     memcpy(ring->hash_seed, config->store.hash_seed, sizeof(ring->hash_seed));
     ring->view = ring_view_new(node->shared.store);
     ring->view->self = config->store.node;
+    ring_time_init(&ring->time, node->shared.store, config);
     upkeep_start(ring, config);
     sets_host_start(ring, config);
     atomic_store(&node->shared.is_loading, true);
@@ -265,6 +268,9 @@ ring_begin(struct node *node)
         coord_set_timeout(worker->coord,
                           ring_setting(node->ring, SETTING_QUORUM_TIMEOUT_MS));
     }
+    /* A single node has its time before it loads any key. */
+    node->workers[0].env->now_ms = node->ring->time.started_ms;
+    time_host_update(&node->workers[0]);
 }
 
 void

@@ -440,13 +440,13 @@ pass_on_limits(struct worker *worker)
     if (absent >= atomic_load(&view->write_quorum) ||
         (time.now_ms < ring->sets_forks_ms && absent == 0 &&
          stamp_wall_ms(ring->sets_committed_through) <
-             time.wall_ms - FORKS_LINGER_MS))
+             ring_time_stamp_ms(worker) - FORKS_LINGER_MS))
         ring->sets_forks_ms = time.now_ms + FORKS_LINGER_MS;
     sets_set_limits(ring->sets,
                     &(struct sets_limits){
                         .hints_max_bytes = atomic_load(&view->hints_max_bytes),
                         .wait_ms = quorum_wait_ms(ring),
-                        .horizon = horizon_of(ring, time.wall_ms),
+                        .horizon = horizon_of(ring, ring_time_stamp_ms(worker)),
                         .may_have_forks = time.now_ms < ring->sets_forks_ms,
                         .has_pressure = atomic_load(&view->has_pressure),
                         .leaves_traces =

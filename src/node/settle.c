@@ -2,7 +2,7 @@
  * What follows when the members have changed: worker 0, at the end of a turn.
  *
  *   1  identity    LOADING until nobody is in a command; store_rekey,
- *                  store_set_node
+ *                  store_set_node; then wait for the ring's time
  *   2  copies      store_join_ring; a ring of one that gets its second member:
  *                  all workers coordinate before the new map is there
  *   3  map         view->map and the sets; the old one is freed when every
@@ -181,6 +181,7 @@ take_identity(struct worker *worker, const struct standing *now)
         store_rekey(store, now->hash_seed);
         memcpy(ring->hash_seed, now->hash_seed, sizeof(ring->hash_seed));
         agreed_forget(ring);
+        if (atomic_load(&view->is_alone)) time_host_forget(worker);
         catalog_demote(ring->node->catalog.catalog);
         access_join(ring->node);
         /* the map of a ring that is no more says nothing of this one */
@@ -333,11 +334,14 @@ settle(struct worker *worker)
         atomic_store(&ring->is_twin, true);
         atomic_store(&ring->node->shared.is_twin, true);
     } else if (now.standing != MEMBERS_LOADING && now.number != 0) {
-        if (!take_identity(worker, &now) || !take_copies(worker, &now)) return;
-        /* no command is to run with quorums that the ring has changed */
-        if (atomic_load(&ring->node->shared.is_loading))
-            upkeep_take_settings(worker);
-        is_there = take_map(worker, &now);
+        if (!take_identity(worker, &now)) return;
+        if (time_host_allows_map(worker, now.standing == MEMBERS_CUT_OFF)) {
+            if (!take_copies(worker, &now)) return;
+            /* no command is to run with quorums that the ring has changed */
+            if (atomic_load(&ring->node->shared.is_loading))
+                upkeep_take_settings(worker);
+            is_there = take_map(worker, &now);
+        }
     }
     set_health(worker);
     readiness_update(worker);

@@ -4,7 +4,7 @@
  *
  * The ceiling is a stamp above all that were minted and promised in this life.
  * The next life begins above it, so it is close: three seconds ahead of the
- * wall clock, and saved anew when half of that is used up, by another thread;
+ * stamps' time, and saved anew when half of that is used up, by another thread;
  * not for ever only because time passes. A stamp that has passed it is saved
  * before anybody hears of it: at the end of the turn, before the links' output.
  */
@@ -21,12 +21,12 @@
 #include "node/settings/quorums.h"
 #include "replication/host/sets.h"
 #include "replication/host/summary.h"
+#include "store/stamp_time.h"
 
 #include <string.h>
 
 enum {
-    CEILING_AHEAD_MS = 3000,     /* saved so far ahead of the wall clock */
-    CEILING_ABOVE_MS = 1000,     /* and of what was minted */
+    CEILING_ABOVE_MS = 1000,     /* saved so far above what was minted */
     CEILING_LEAST_MS = 1500,     /* saved anew when less is left */
     CEILING_KEPT_MS = 30 * 1000, /* also without writes, after the last one */
     LOAD_MS = 1000,
@@ -87,7 +87,9 @@ node_save(struct node *node, int64_t wall_ms)
 
     atomic_store(&ring->is_save_asked, false);
     lock_take(&ring->ceiling_lock);
+    ring_time_save_lead(node);
     noted = store_noted(node->shared.store);
+    wall_ms = stamp_time_ms(node->shared.store, wall_ms);
     if (is_save_due(ring, noted, wall_ms)) save_ceiling(ring, noted, wall_ms);
     lock_drop(&ring->ceiling_lock);
 }
@@ -125,7 +127,8 @@ bound_of(const struct member_view *view, const struct cmd_env *env)
     int64_t told_ms;
 
     if (view->told_ms == INT64_MIN) return 0;
-    told_ms = env->wall_ms - (env->now_ms - view->told_ms);
+    told_ms = stamp_time_ms(env->shared->store, env->wall_ms) -
+              (env->now_ms - view->told_ms);
     return min_u64(view->facts->oldest_held, stamp_at(told_ms - HELD_MS).bits);
 }
 
@@ -299,6 +302,6 @@ upkeep_tick(struct worker *worker)
     scaler_poll_hook(worker);
     publish_load(worker);
     if (is_save_due(ring, store_noted(ring->node->shared.store),
-                    worker->env->wall_ms))
+                    ring_time_stamp_ms(worker)))
         save_soon(ring->node);
 }

@@ -9,7 +9,7 @@
 int64_t clock_mono_ms(void);
 uint64_t clock_mono_us(void);
 int64_t clock_boot_ms(void);  /* also counts while the machine is suspended */
-uint64_t clock_wall_us(void); /* Unix time */
+uint64_t clock_wall_us(void); /* Unix time of the host; see node_wall_us() */
 /* Compares the cycle counter with the clock for some milliseconds; before
  * threads start. */
 void clock_calibrate_ticks(void);

@@ -543,8 +543,7 @@ review_plain(struct loop *loop, struct peer *peer)
         peer_close(loop, peer);
     } else if (mode != BUS_TLS_NO && loop->now_ms >= peer->offer_ms) {
         peer->offer_ms = loop->now_ms + LOOP_TLS_OFFER_MS;
-        link_offer_tls(peer->link, loop->now_ms,
-                       (int64_t)(clock_wall_us() / 1000));
+        link_offer_tls(peer->link, loop->now_ms, loop->wall_ms);
         wake(loop, peer);
     }
 }

@@ -432,9 +432,8 @@ begin_turn(struct loop *loop)
     uint64_t wall_us = clock_wall_us();
 
     loop->now_ms = clock_mono_ms();
-    loop->wall_ms = (int64_t)(wall_us / 1000);
     atomic_store_explicit(&loop->turn_ms, loop->now_ms, memory_order_relaxed);
-    worker_turn(loop->worker, loop->now_ms, wall_us);
+    loop->wall_ms = worker_turn(loop->worker, loop->now_ms, wall_us);
     if (UNLIKELY(was_long(loop)))
         worker_was_busy(loop->worker, atomic_exchange(&loop->busy_ms, 0));
 }

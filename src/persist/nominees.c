@@ -4,6 +4,7 @@
 #include "store/eviction/heat.h"
 #include "store/lookup.h"
 #include "store/order.h"
+#include "store/stamp_time.h"
 
 enum { SAMPLES_MAX = 63 };
 
@@ -29,9 +30,9 @@ is_cold(struct place place)
 }
 
 static int64_t
-age_ms(struct place place, int64_t wall_ms)
+age_ms(struct place place, int64_t stamp_ms)
 {
-    int64_t age = wall_ms - stamp_wall_ms(place_object(place)->stamp);
+    int64_t age = stamp_ms - stamp_wall_ms(place_object(place)->stamp);
 
     return age > 0 ? age : 0;
 }
@@ -55,7 +56,7 @@ median_age_ms(struct store *store, struct bytes list, int64_t wall_ms)
             continue;
         found = lookup_by_hash(store, key.slot, key.hash);
         if (found.place.bucket != NULL) {
-            int64_t age = age_ms(found.place, wall_ms);
+            int64_t age = age_ms(found.place, stamp_time_ms(store, wall_ms));
             uint32_t i = count++;
 
             for (; i > 0 && ages[i - 1] > age; i--)
@@ -114,7 +115,7 @@ nominees_evict(struct store *store, struct bytes list, int64_t wall_ms)
         found = lookup_by_hash(store, key.slot, key.hash);
         if (is_repeated) repeat_removal(store, &key, &found);
         if (found.place.bucket != NULL && is_cold(found.place) &&
-            age_ms(found.place, wall_ms) >= least_ms)
+            age_ms(found.place, stamp_time_ms(store, wall_ms)) >= least_ms)
             (void)evict_external(store, &found, wall_ms);
         order_unlock(store, key.slot);
     }

@@ -53,6 +53,7 @@ src_libkulaos_a_SOURCES += \
 	src/server/tls_setup.h \
 	src/server/usable_cores.c \
 	src/server/usable_cores.h \
+	src/server/wall_time.h \
 	src/server/upgrade.c \
 	src/server/upgrade.h
 EXTRA_DIST += src/server/README

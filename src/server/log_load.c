@@ -894,9 +894,15 @@ begin(struct log_load *load, uint32_t thread_count)
         if (atomic_load(&load->segments[i].is_hurt))
             say_head_is_hurt(&load->files[i]);
     }
-    load->wall_ms = (int64_t)(clock_wall_us() / 1000);
     atomic_store(&load->facts->total_bytes, total);
-    atomic_store(&load->facts->start_wall_s, load->wall_ms / 1000);
+    atomic_store(&load->facts->start_wall_s,
+                 (int64_t)(clock_wall_us() / 1000000));
+}
+
+void
+log_load_set_time(struct log_load *load, int64_t wall_ms)
+{
+    load->wall_ms = wall_ms;
 }
 
 void

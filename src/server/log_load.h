@@ -32,6 +32,8 @@ void log_load_order(struct log_load *load, struct set_recovery *recovery,
 /* key-load-delay: microseconds for each entry, to see what happens meanwhile.
  */
 void log_load_delay(struct log_load *load, uint32_t delay_us);
+/* Before log_load_run: the time by which keys count as expired. */
+void log_load_set_time(struct log_load *load, int64_t wall_ms);
 
 /*
  * Fills the store, which nobody else uses meanwhile (store_share), and cuts off

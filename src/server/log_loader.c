@@ -8,6 +8,7 @@
 #include "os/process.h"
 #include "os/signals.h"
 #include "persist/recovery.h"
+#include "server/wall_time.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -48,6 +49,8 @@ load_all(struct log_setup *setup)
     log_load_delay(setup->load, (uint32_t)settings_int(setup->settings,
                                                        SETTING_KEY_LOAD_DELAY));
     recovery_begin(shared->store, threads);
+    log_load_set_time(setup->load,
+                      node_past_ms(setup->node, wall_time_ms(setup->node)));
     err = log_load_run(
         setup->load, shared->store, &shared->loading, threads,
         (uint64_t)settings_int(setup->settings, SETTING_MAXMEMORY));

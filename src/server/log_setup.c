@@ -13,11 +13,11 @@
 #include "command/server/info.h"
 #include "node/storage/log.h"
 #include "node/storage/save.h"
-#include "os/clock.h"
 #include "os/file_memory.h"
 #include "os/process.h"
 #include "os/snapshot_dir.h"
 #include "persist/set_recovery.h"
+#include "server/wall_time.h"
 
 #include <errno.h>
 #include <string.h>
@@ -181,12 +181,6 @@ retire(struct log_setup *setup)
     setup->temporary = NULL;
 }
 
-static int64_t
-wall_ms(void)
-{
-    return (int64_t)(clock_wall_us() / 1000);
-}
-
 static struct set_recovery *
 empty_recovery(void)
 {
@@ -223,11 +217,12 @@ log_setup_open(struct log_setup *setup, const struct log_disk_file *files,
     for (i = 0; i < count; i++)
         log_adopt(setup->log, files[i].id, files[i].bytes, files[i].has_end);
     if (setup->recovery != NULL) {
-        node_order_log(setup->node, setup->log, setup->recovery, wall_ms());
+        node_order_log(setup->node, setup->log, setup->recovery,
+                       wall_time_ms(setup->node));
         setup->recovery = NULL;
     } else if (setup->is_ordered) {
         node_begin_ordered_log(setup->node, setup->log, empty_recovery(),
-                               wall_ms());
+                               wall_time_ms(setup->node));
     }
     if (log_disk_start(log_setup_disk(setup), setup->log, moved, setup) !=
         ERR_OK) {
@@ -359,10 +354,10 @@ follow_order(struct log_setup *setup)
     if (!node_has_ring(setup->node) || setup->is_ordered == is_kept) return;
     setup->is_ordered = is_kept;
     if (!is_kept) {
-        node_end_ordered_log(setup->node, wall_ms());
+        node_end_ordered_log(setup->node, wall_time_ms(setup->node));
     } else if (log_setup_has_tier(setup) && setup->log != NULL) {
         node_begin_ordered_log(setup->node, setup->log, empty_recovery(),
-                               wall_ms());
+                               wall_time_ms(setup->node));
     }
 }
 

@@ -8,10 +8,10 @@
 #include "config/derived.h"
 #include "node/reports/own_call.h"
 #include "node/settings/access.h"
-#include "os/clock.h"
 #include "server/acl_file.h"
 #include "server/config_file.h"
 #include "server/prepare.h"
+#include "server/wall_time.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -157,7 +157,7 @@ apply_password(struct node *node, struct bytes password)
         settings_set(shared->settings, SETTING_REQUIREPASS, &password, 1,
                      why) == ERR_OK)
         log_line(LOG_LEVEL_NOTICE, "reload: changed requirepass");
-    access_reload_password(node, password, (int64_t)(clock_wall_us() / 1000));
+    access_reload_password(node, password, wall_time_ms(node));
 }
 
 static bool
@@ -203,8 +203,7 @@ apply_all(struct reload *reload, const struct settings *settings,
                   user_file_fits_level_4(&users, problems)) &&
                  apply_settings(reload, settings, node, problems);
 
-    if (is_ok)
-        node_adopt_users(node, &users, (int64_t)(clock_wall_us() / 1000));
+    if (is_ok) node_adopt_users(node, &users, wall_time_ms(node));
     user_list_deinit(&users);
     return is_ok;
 }

@@ -41,6 +41,7 @@ static const char *const file_names[] = {
     [NODE_FILE_CEILING] = "kula.ceiling",
     [NODE_FILE_STOPPED] = "kula.stopped",
     [NODE_FILE_CATALOG] = LOG_DISK_CATALOG,
+    [NODE_FILE_LEAD] = "kula.lead",
 };
 
 const char *
@@ -258,7 +259,7 @@ fill_facts(struct member_facts *facts, const struct settings *settings,
 static int
 load_saved(struct ring_setup *setup)
 {
-    struct buf ceiling = {0};
+    struct buf ceiling = {0}, lead = {0};
     char why[SMALL_FILE_WHY];
     int err;
 
@@ -275,6 +276,11 @@ load_saved(struct ring_setup *setup)
     if (small_file_load(setup->dir_fd, file_names[NODE_FILE_STOPPED],
                         STOPPED_BYTES_MAX, &setup->stopped, why) == ERR_OK)
         setup->ring.stopped = buf_bytes(&setup->stopped);
+    if (small_file_load(setup->dir_fd, file_names[NODE_FILE_LEAD],
+                        sizeof(uint64_t), &lead, why) == ERR_OK &&
+        lead.used == sizeof(uint64_t))
+        setup->ring.lead_ms = bytes_little(lead.data, sizeof(uint64_t));
+    buf_deinit(&lead);
     err = small_file_load(setup->dir_fd, file_names[NODE_FILE_CEILING],
                           CEILING_BYTES, &ceiling, why);
     if (err == ERR_OK && ceiling.used != CEILING_BYTES) {

@@ -2,7 +2,7 @@
 
 #include "node/sickness_host.h"
 #include "os/chore.h"
-#include "os/clock.h"
+#include "server/wall_time.h"
 
 static bool
 write_file(struct saver *saver, enum node_file file, struct bytes bytes)
@@ -33,7 +33,7 @@ run(void *self)
     struct saver *saver = self;
     struct buf members;
 
-    node_save(saver->node, (int64_t)(clock_wall_us() / 1000));
+    node_save(saver->node, wall_time_ms(saver->node));
     lock_take(&saver->members_lock);
     members = take_queued(saver);
     if (members.used > 0 &&

@@ -52,6 +52,7 @@
 #include "server/tls_setup.h"
 #include "server/upgrade.h"
 #include "server/usable_cores.h"
+#include "server/wall_time.h"
 #include "store/eviction/pressure.h"
 
 #include <errno.h>
@@ -209,7 +210,7 @@ apply_memory_limit(struct server *server)
                                                   SETTING_MAXMEMORY_POLICY);
 
     if (imports) cmd_expect_held_keys(node_shared(server->node));
-    store_hold_expired(store, imports, (int64_t)(clock_wall_us() / 1000));
+    store_hold_expired(store, imports, wall_time_ms(server->node));
     store_approach_limit(
         store, (uint64_t)settings_int(settings, SETTING_MAXMEMORY), policy);
     return atomic_exchange(&server->policy, policy) != policy &&
@@ -717,7 +718,7 @@ make_node(struct server *server)
     process_random(&config.store.rng_seed, sizeof(config.store.rng_seed));
     server->ring.ring.now_ms = clock_mono_ms();
     server->node = node_new(&config);
-    node_shared(server->node)->read_wall_us = clock_wall_us;
+    node_shared(server->node)->read_wall_us = wall_time_us;
     buf_deinit(&server->ring.catalog);
     (void)apply_memory_limit(server);
     apply_packing(server);

@@ -304,7 +304,7 @@ may_add_data(const struct cmd_call *call)
             call->spec->route == CMD_ROUTE_EXEC);
 }
 
-/* Writers wait a moment for a slow disk, or for the ring to divide. */
+/* Writers wait a moment for a slow disk, a division or the ring's time. */
 static inline bool
 waits_for_space(struct session *session, const struct cmd_call *call)
 {
@@ -312,6 +312,7 @@ waits_for_space(struct session *session, const struct cmd_call *call)
         atomic_load_explicit(&call->env->shared->log, memory_order_acquire);
 
     if (LIKELY(!call->env->shared->awaits_division || !may_add_data(call)) &&
+        (LIKELY(!call->env->awaits_time) || !cmd_may_write(call)) &&
         LIKELY(log == NULL || !cmd_waits_for_log(call)))
         return false;
     session->is_postponed = true;

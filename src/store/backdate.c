@@ -3,6 +3,7 @@
 #include "store/lookup.h"
 #include "store/overwrite.h"
 #include "store/replicate.h"
+#include "store/stamp_time.h"
 #include "store/state.h"
 
 struct saved_clock {
@@ -19,7 +20,7 @@ backdate_moment(const struct store *store, const struct store_key *keys,
     for (uint32_t i = 0; i < count; i++)
         newest.bits =
             max_u64(newest.bits, store_clock(store, keys[i].slot).bits);
-    return stamp_next(newest, wall_ms, store->node);
+    return stamp_next(newest, stamp_time_ms(store, wall_ms), store->node);
 }
 
 /* A key's new version must still be above its old one and its floor. */
@@ -31,6 +32,15 @@ learn_key(struct store *store, const struct store_key *key)
     store_learn(store, key->slot, store_floor(store, key->slot, key->db));
     if (found.place.bucket != NULL)
         store_learn(store, key->slot, object_newest(place_object(found.place)));
+}
+
+static void
+mark_slots(const struct backdate *backdate, bool is_backdated)
+{
+    for (uint32_t i = 0; i < backdate->count && backdate->store->ring != NULL;
+         i++)
+        backdate->store->ring->slots[backdate->keys[i].slot].is_backdated =
+            is_backdated;
 }
 
 void
@@ -48,6 +58,7 @@ backdate_begin(struct backdate *backdate)
     }
     for (uint32_t i = 0; backdate->clocks.used > 0 && i < backdate->count; i++)
         learn_key(store, &backdate->keys[i]);
+    mark_slots(backdate, true);
 }
 
 void
@@ -56,6 +67,7 @@ backdate_end(struct backdate *backdate)
     const struct saved_clock *saved = (const void *)backdate->clocks.data;
     struct store *store = backdate->store;
 
+    mark_slots(backdate, false);
     if (saved == NULL) return;
     for (size_t i = 0; i < backdate->clocks.used / sizeof(*saved); i++)
         store_learn(store, saved[i].slot, saved[i].clock);

@@ -2,6 +2,7 @@
 
 #include "store/order.h"
 #include "store/replicate.h"
+#include "store/stamp_time.h"
 #include "store/write_context.h"
 
 bool
@@ -27,9 +28,42 @@ marked(const struct store *store, const struct slot *slot)
                : slot->clock;
 }
 
+int64_t
+stamp_time_ms(const struct store *store, int64_t wall_ms)
+{
+    int64_t floor_ms = store->origin->stamp_floor_ms;
+    int64_t cap_ms = store->origin->stamp_cap_ms;
+
+    if (cap_ms != 0 && wall_ms > cap_ms) wall_ms = cap_ms;
+    return wall_ms > floor_ms ? wall_ms : floor_ms;
+}
+
+void
+stamp_time_raise(struct store *store, int64_t floor_ms)
+{
+    int64_t known_ms = store->stamp_floor_ms;
+
+    while (known_ms < floor_ms &&
+           !atomic_compare_exchange_weak(&store->stamp_floor_ms, &known_ms,
+                                         floor_ms)) {
+    }
+}
+
+void
+stamp_time_cap(struct store *store, int64_t cap_ms)
+{
+    store->stamp_cap_ms = cap_ms;
+}
+
 struct stamp
 clock_mint(struct store *store, struct slot *slot, int64_t wall_ms)
 {
+    int64_t floor_ms = store->origin->stamp_floor_ms;
+
+    if (UNLIKELY(wall_ms < floor_ms) &&
+        (store->ring == NULL ||
+         !store->ring->slots[slot - store->slots].is_backdated))
+        wall_ms = floor_ms;
     slot->clock.bits = max_u64(
         slot->clock.bits,
         atomic_load_explicit(&store->watches.mint_above, memory_order_relaxed));

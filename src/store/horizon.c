@@ -3,13 +3,16 @@
 #include "store/observer.h"
 #include "store/removals.h"
 #include "store/replicate.h"
+#include "store/stamp_time.h"
 
 /* What is newer must stay. */
 uint64_t
 horizon_purge_limit(const struct store *store, uint32_t slot, int64_t wall_ms)
 {
     uint64_t limit =
-        stamp_next(STAMP_NEVER, wall_ms - STORE_TOMBSTONE_MS, 0).bits;
+        stamp_next(STAMP_NEVER,
+                   stamp_time_ms(store, wall_ms) - STORE_TOMBSTONE_MS, 0)
+            .bits;
 
     limit = min_u64(limit, atomic_load_explicit(&store->ring->purge_bound,
                                                 memory_order_relaxed));

@@ -4,6 +4,7 @@
 #include "store/lookup.h"
 #include "store/reclaim.h"
 #include "store/slot.h"
+#include "store/stamp_time.h"
 
 enum {
     LAP_S = 6,
@@ -154,9 +155,9 @@ store_idle_s(struct store *store, const struct store_key *key, int64_t wall_ms)
     if (found.place.bucket == NULL || place_mark(found.place) == MARK_READ)
         return 0;
     code = code_of(found.table, found.place);
-    idle_s =
-        (wall_ms - stamp_wall_ms(object_newest(place_object(found.place)))) /
-        1000;
+    idle_s = (stamp_time_ms(store, wall_ms) -
+              stamp_wall_ms(object_newest(place_object(found.place)))) /
+             1000;
     if (use->now_ms != 0 && idle_s > now_s - use->known_since_ms / 1000)
         idle_s = now_s - use->known_since_ms / 1000;
     if (code != MARK_UNREAD) {
@@ -212,7 +213,7 @@ store_age_key_use(struct store *store, int64_t now_ms, int64_t wall_ms)
     int64_t before_ms = use->now_ms;
 
     use->now_ms = now_ms;
-    use->recent_ms = wall_ms - RECENT_MS;
+    use->recent_ms = stamp_time_ms(store, wall_ms) - RECENT_MS;
     use->present_mark = encode(now_ms / 1000, 0);
     if (before_ms == 0) use->lap_began_ms = before_ms = now_ms;
     if (use->known_since_ms == 0 ||

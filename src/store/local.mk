@@ -107,6 +107,7 @@ src_libkula_a_SOURCES += \
 	src/store/merge/sibling_set.h \
 	src/store/slot.c \
 	src/store/slot.h \
+	src/store/stamp_time.h \
 	src/store/state.h \
 	src/store/store.c \
 	src/store/store.h \

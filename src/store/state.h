@@ -148,6 +148,7 @@ struct ring_slot {
     uint32_t tombstones;
     uint32_t stubs;
     uint32_t receipts; /* among the tombstones */
+    bool is_backdated; /* backdate.h */
     struct kept_tombstones kept;
 };
 
@@ -212,6 +213,7 @@ struct store {
     struct stamp life;           /* when this process run began */
     _Atomic uint64_t stamp_mark; /* see store_watch_stamps */
     _Atomic uint64_t stamp_top;
+    _Atomic int64_t stamp_floor_ms, stamp_cap_ms; /* stamp_time.h */
     /* These three are owned, may be NULL, and change only under all locks. */
     struct ring *_Atomic ring;
     struct store_observer *observer; /* observer.h */

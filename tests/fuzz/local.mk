@@ -237,6 +237,22 @@ tests_fuzz_fuzz_confirmation_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_confirmation_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_clock
+tests_fuzz_replay_clock_SOURCES = \
+	tests/fuzz/fuzz_clock.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_clock_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_clock_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/clock
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_clock
+tests_fuzz_fuzz_clock_SOURCES = tests/fuzz/fuzz_clock.c
+tests_fuzz_fuzz_clock_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_clock_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_clock_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_permit
 tests_fuzz_replay_permit_SOURCES = \
 	tests/fuzz/fuzz_permit.c \

@@ -99,6 +99,7 @@ struct sim_node {
     uint64_t life; /* counts starts */
     int64_t offset_ms, drift_ppm;
     int64_t paused_until_ms;
+    int64_t missed_ms; /* by its monotonic clock; see sim_suspend() */
     struct {
         int64_t us, from_ms; /* it shows `us` until then, and runs afterwards */
         int64_t drift_ppm;

@@ -49,6 +49,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_blocking.c \
 	tests/sim/stories/ring_stories_blocking_groups.c \
 	tests/sim/stories/ring_stories_busy.c \
+	tests/sim/stories/ring_stories_clocks.c \
 	tests/sim/stories/ring_stories_cold.c \
 	tests/sim/stories/ring_stories_commit.c \
 	tests/sim/stories/ring_stories_copies.c \
@@ -224,6 +225,11 @@ tests_sim_lease_swarm_SOURCES = tests/sim/swarms/lease_swarm.c \
 	tests/sim/ordered_world.c tests/sim/ordered_world.h
 tests_sim_lease_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_lease_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+check_PROGRAMS += tests/sim/clock_swarm
+tests_sim_clock_swarm_SOURCES = tests/sim/swarms/clock_swarm.c \
+	tests/sim/ordered_world.c tests/sim/ordered_world.h
+tests_sim_clock_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_clock_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/copies_swarm
 tests_sim_copies_swarm_SOURCES = tests/sim/swarms/copies_swarm.c \
 	tests/sim/swarms/lease_clients.c tests/sim/swarms/lease_clients.h \

@@ -131,8 +131,9 @@ load_frame(void *self, const struct log_reader *reader,
         !set_recovery_read(node->log.sets, reader, frame))
         return;
     if (recovery_wants(store, &node->log.load, frame)) {
-        recovery_apply(store, &node->log.load, reader, frame,
-                       sim_wall_ms(node->sim, node->index));
+        recovery_apply(
+            store, &node->log.load, reader, frame,
+            node_past_ms(node->node, sim_wall_ms(node->sim, node->index)));
     }
 }
 

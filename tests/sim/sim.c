@@ -204,6 +204,7 @@ finish_turn(struct sim *sim)
     if (sim->net != NULL) net_flush(sim, turn.node, turn.worker);
     deadline = worker_deadline_ms(worker);
     if (deadline == INT64_MAX) return;
+    deadline += sim->nodes[turn.node].missed_ms;
     if (deadline <= sim->now_ms) deadline = sim->now_ms + 1;
     if (mine->deadline_ms > sim->now_ms && mine->deadline_ms <= deadline)
         return;
@@ -228,7 +229,8 @@ inside_turn(struct sim *sim, uint32_t node, uint32_t at)
 
     if (is_in_turn(sim, node, at)) return worker;
     if (sim->turn.is_open) finish_turn(sim);
-    worker_turn(worker, sim->now_ms, (uint64_t)sim_wall_ms(sim, node) * 1000);
+    worker_turn(worker, sim->now_ms - sim->nodes[node].missed_ms,
+                (uint64_t)sim_host_ms(sim, node) * 1000);
     if (sim->nodes[node].workers[at].busy_ms > 0) {
         worker_was_busy(worker, sim->nodes[node].workers[at].busy_ms);
         sim->nodes[node].workers[at].busy_ms = 0;

@@ -101,7 +101,10 @@ void sim_free(struct sim *sim);
 uint32_t sim_workers(const struct sim *sim); /* of a node */
 struct rng *sim_rng(struct sim *sim);
 int64_t sim_now_ms(const struct sim *sim);
-/* The civil time that a node's clock shows. */
+/* The civil time: the right one, that of a node's host, and the one that the
+ * node goes by, which is its ring's while it is up. */
+int64_t sim_true_ms(const struct sim *sim);
+int64_t sim_host_ms(const struct sim *sim, uint32_t node);
 int64_t sim_wall_ms(const struct sim *sim, uint32_t node);
 struct node *sim_node(struct sim *sim, uint32_t node);
 struct store *sim_store(struct sim *sim, uint32_t node);
@@ -170,6 +173,10 @@ void sim_pause(struct sim *sim, uint32_t node, int64_t until_ms);
 void sim_busy(struct sim *sim, uint32_t node, int64_t until_ms);
 bool sim_is_paused(const struct sim *sim, uint32_t node);
 void sim_clock_jump(struct sim *sim, uint32_t node, int64_t by_ms);
+/* Pause the node with its monotonic clock. If that is hidden from its kernel,
+ * the clock of read leases stops too. */
+void sim_suspend(struct sim *sim, uint32_t node, int64_t until_ms,
+                 bool is_hidden);
 /* The clock of read leases stands still until `from_ms`, as in a pause that a
  * hypervisor hides, and then runs at another rate. It runs during sim_pause().
  */

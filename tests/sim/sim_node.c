@@ -343,6 +343,8 @@ ring_config(struct sim_node *node, struct node_ring *out)
     out->repair_ms = ring->repair_ms;
     out->now_ms = sim->now_ms;
     out->stopped = buf_bytes(&node->files[NODE_FILE_STOPPED]);
+    if (node->files[NODE_FILE_LEAD].used > 0)
+        out->lead_ms = bytes_little(node->files[NODE_FILE_LEAD].data, 8);
     if (node->files[NODE_FILE_CEILING].used == sizeof(out->ceiling.bits)) {
         memcpy(&out->ceiling.bits, node->files[NODE_FILE_CEILING].data,
                sizeof(out->ceiling.bits));
@@ -382,6 +384,7 @@ sim_start(struct sim *sim, uint32_t index)
 
     ASSERT(node->node == NULL);
     node->life++;
+    node->missed_ms = 0;
     node->is_lost = false;
     memcpy(config.store.hash_seed, node->hash_seed, sizeof(node->hash_seed));
     if (sim->net != NULL) {
@@ -565,12 +568,39 @@ sim_clock_jump(struct sim *sim, uint32_t index, int64_t by_ms)
     sim->nodes[index].offset_ms += by_ms;
 }
 
+void
+sim_suspend(struct sim *sim, uint32_t index, int64_t until_ms, bool is_hidden)
+{
+    sim_finish_turns(sim, index);
+    sim_pause(sim, index, until_ms);
+    sim->nodes[index].missed_ms += until_ms - sim->now_ms;
+    if (is_hidden) sim_lease_clock(sim, index, until_ms, 0);
+}
+
+int64_t
+sim_true_ms(const struct sim *sim)
+{
+    return START_WALL_MS + sim->now_ms;
+}
+
 int64_t
 sim_wall_ms(const struct sim *sim, uint32_t index)
 {
     const struct sim_node *node = &sim->nodes[index];
+    int64_t host_ms = sim_host_ms(sim, index);
 
-    return START_WALL_MS + sim->now_ms + node->offset_ms +
+    if (node->node == NULL) return host_ms;
+    return (int64_t)node_wall_us(node->node, sim->now_ms - node->missed_ms,
+                                 (uint64_t)host_ms * 1000) /
+           1000;
+}
+
+int64_t
+sim_host_ms(const struct sim *sim, uint32_t index)
+{
+    const struct sim_node *node = &sim->nodes[index];
+
+    return sim_true_ms(sim) + node->offset_ms +
            sim->now_ms * node->drift_ppm / 1000000;
 }
 

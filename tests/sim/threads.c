@@ -376,10 +376,11 @@ threads_drive(struct sim *sim, void (*loop)(void *sim))
 }
 
 static uint64_t
-read_wall_us(void)
+read_wall_us(void *node)
 {
     const struct thread *thread = hooked->running;
 
+    (void)node;
     return thread != NULL
                ? (uint64_t)sim_wall_ms(hooked->sim, thread->node) * 1000
                : 0;

@@ -1,7 +1,6 @@
 """Finding a slow node, link, key or client, a wrong clock, and lost disks."""
 
 import json
-import os
 import shlex
 import shutil
 import threading
@@ -10,20 +9,8 @@ import time
 import pytest
 
 from admin_port import start_with_admin
+from fake_clock import FakeClock
 from harness import CTL, run, wait_for
-
-CLOCK_AHEAD = """
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
-int clock_gettime(clockid_t id, struct timespec *now) {
-    int result = syscall(SYS_clock_gettime, id, now);
-    if ((id == CLOCK_REALTIME || id == CLOCK_REALTIME_COARSE) &&
-        access("ahead", F_OK) == 0)
-        now->tv_sec += 120;
-    return result;
-}
-"""
 
 
 def named(ring):
@@ -111,14 +98,11 @@ def test_object_freq_shows_reads_through_any_node(start_ring):
 
 @pytest.mark.full
 def test_status_names_a_wrong_clock(make_ring, tmp_path):
-    shim = tmp_path / "clock.so"
-    built = run("cc", "-shared", "-fPIC", "-xc", "-", "-o", shim,
-                input=CLOCK_AHEAD)
-    assert built.returncode == 0, built.stderr
+    clock = FakeClock(tmp_path)
     ring = named(make_ring(3))
-    ring[1].start(wait=False, env=dict(os.environ, LD_PRELOAD=str(shim)))
+    ring[1].start(wait=False, env=clock.env)
     ring.start()
-    (ring[1].dir / "ahead").touch()
+    clock.set(120)
     for node in ring:
         wait_for(lambda: "exceeds clock-skew-max-ms" in node.log())
         wait_slowly(lambda: "The clock of cache-1 is 1" in

@@ -160,7 +160,7 @@ info_server(struct info *info)
     const struct cmd_env *env = info->call->env;
     const struct settings *settings = info->shared->settings;
     int64_t hz = settings_int(settings, SETTING_HZ);
-    int64_t up_s = (env->wall_ms - facts->start_wall_ms) / 1000;
+    int64_t up_s = (env->host_ms - facts->start_wall_ms) / 1000;
 
     if (up_s < 0) up_s = 0;
     put(info, "redis_version", KULA_REDIS_VERSION);

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "coord/state.h"
+#include "replication/host/sets.h"
 #include "ring/sets.h"
 
 enum { OPEN_MAX = 1 << 20, FIRST_ROOM = 16, ROOM_KEPT = 4096 };
@@ -42,6 +43,8 @@ sequences_of(struct coord *coord, uint64_t set)
     if (link != NULL) return CONTAINER_OF(link, struct sequences, by_set);
     sequences = mem_must_zero(sizeof(*sequences));
     sequences->set = set;
+    /* Not at the start, because sets_renew_run() comes later. */
+    if (ordered->run == 0) ordered->run = sets_status(ordered->sets)->run;
     sequences->next = ordered->sequences;
     ordered->sequences = sequences;
     hash_index_add(&ordered->sequences_by_set, &sequences->by_set, set);

@@ -363,7 +363,8 @@ bus_announce(struct worker *worker, struct bus_link *link)
     const struct bus_peer *peer = link->peer;
     bool is_caller = link->link.is_caller;
     bool is_one_of_us =
-        worker->bus->is_active && (link->is_ready || !is_caller);
+        worker->bus->is_active &&
+        (is_caller ? link->is_ready : worker->node->ring->time.is_ready);
     uint32_t number =
         is_one_of_us && peer != NULL && !peer->is_gone ? peer->number : 0;
 

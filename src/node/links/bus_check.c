@@ -46,7 +46,7 @@ judge(struct worker *worker, struct bus_peer *peer)
         link->is_silent || link->peer_close != CLOSE_NONE) {
         return;
     }
-    if (peer->is_doubted) return;
+    if (peer->is_doubted || !worker->node->ring->time.is_ready) return;
     if ((ring_view_health(view, peer->number) & PEER_DOWN) ||
         peer->gossip_ms < link->open_ms) {
         ring_exchange(worker, link, &peer->id);

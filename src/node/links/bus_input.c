@@ -83,6 +83,7 @@ on_open(void *self, struct link *base)
     if (!bus_meet(worker, link)) return;
     if (link->seed != NULL && !take_seed(worker, link)) return;
     access_send_features(worker, link);
+    time_host_ask(worker, link);
     if (link->seed != NULL) {
         bus_send_kept(worker, link, &link->seed->dial.kept);
     } else if (!base->is_caller) {
@@ -141,6 +142,10 @@ on_frame(void *self, struct link *base, const struct frame *frame)
     }
     if (frame->type >= FRAME_CARRIER && frame->type <= FRAME_PRIMARIES) {
         sets_host_frame(worker, link, frame);
+        return;
+    }
+    if (UNLIKELY(frame->type == FRAME_CLOCK)) {
+        time_host_frame(worker, link, frame);
         return;
     }
     if (UNLIKELY(inside_is_reading(worker))) {
@@ -295,8 +300,10 @@ worker_bus_input(struct worker *worker, struct link *link, struct bytes bytes)
     link_input(link, &events, bytes, env->now_ms, env->wall_ms);
     if (link->in.used > 0 && link->state == LINK_OPEN)
         note_progress(worker, link, heard_ms);
-    if (UNLIKELY(link->ponged_id != ponged_id))
+    if (UNLIKELY(link->ponged_id != ponged_id)) {
         round_trips_note_input(worker, of_link(link));
+        time_host_note_pong(worker, of_link(link));
+    }
     note_pong(worker, of_link(link));
     bus_look_at(worker, of_link(link));
     if (link->signs == signs) return;

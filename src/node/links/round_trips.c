@@ -3,7 +3,6 @@
 #include "base/ticks.h"
 #include "node/inside.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 enum { PERIOD_MS = 1000, SAMPLES_LEAST = 3 };
@@ -22,7 +21,6 @@ round_trips_tick(struct worker *worker, struct bus_link *link)
     /* Nothing was heard after the present, so this always sends a PING. */
     (void)link_confirm(&link->link, env->now_ms, env->now_ms, env->wall_ms);
     probe->sent_ms = env->now_ms;
-    probe->sent_wall_ms = env->wall_ms;
     probe->sent_ticks = ticks_now();
 }
 
@@ -51,33 +49,6 @@ saturate(int64_t positive)
     return (int32_t)min_u64((uint64_t)positive, INT32_MAX);
 }
 
-/* The peer read its clock between two readings of this node's. Only a time
- * outside them proves an offset, so a slow link never looks like one. */
-static int32_t
-proven_offset_ms(int64_t peer_ms, int64_t sent_ms, int64_t received_ms)
-{
-    if (peer_ms < sent_ms) return -saturate(sent_ms - peer_ms);
-    return peer_ms > received_ms ? saturate(peer_ms - received_ms) : 0;
-}
-
-static void
-publish_offset(struct ring *ring, uint32_t number, int32_t offset_ms)
-{
-    int64_t limit_ms = ring_setting(ring, SETTING_CLOCK_SKEW_MAX_MS);
-    int32_t before_ms =
-        atomic_exchange(&ring->round_trips[number].clock_offset_ms, offset_ms);
-    int32_t size_ms = offset_ms < 0 ? -offset_ms : offset_ms;
-    char line[160];
-
-    if (size_ms <= limit_ms || before_ms > limit_ms || before_ms < -limit_ms)
-        return;
-    (void)snprintf(line, sizeof(line),
-                   "bus: the clock of node %u is %d ms %s this node's, which "
-                   "exceeds clock-skew-max-ms; check NTP",
-                   number, size_ms, offset_ms > 0 ? "ahead of" : "behind");
-    ring_log(ring, line);
-}
-
 /* A PING's id is its time. One read can bring several PONGs, and the link keeps
  * only the last id. */
 void
@@ -93,13 +64,9 @@ round_trips_note_input(struct worker *worker, struct bus_link *link)
     ticks = max_u64(ticks_now(), probe->sent_ticks) - probe->sent_ticks;
     probe->sent_ticks = 0;
     probe->trips_us[at] = saturate((int64_t)((double)ticks / ticks_per_us) + 1);
-    probe->offsets_ms[at] =
-        proven_offset_ms(link->link.peer_wall_ms, probe->sent_wall_ms,
-                         probe->sent_wall_ms + probe->trips_us[at] / 1000 + 1);
     if (++probe->count < SAMPLES_LEAST || link->number == 0) return;
     atomic_store(&ring->round_trips[link->number].us,
                  median(probe->trips_us, probe->count));
-    publish_offset(ring, link->number, median(probe->offsets_ms, probe->count));
 }
 
 struct round_trip

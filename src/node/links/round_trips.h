@@ -17,17 +17,15 @@ enum { ROUND_TRIP_SAMPLES = 5 };
 
 /* One link's measurements. Zeroed memory is valid. */
 struct round_trip_probe {
-    int64_t sent_ms, sent_wall_ms; /* of the last timed PING */
-    uint64_t sent_ticks;           /* 0: it has been answered */
+    int64_t sent_ms;     /* of the last timed PING */
+    uint64_t sent_ticks; /* 0: it has been answered */
     uint64_t count;
-    int32_t trips_us[ROUND_TRIP_SAMPLES], offsets_ms[ROUND_TRIP_SAMPLES];
+    int32_t trips_us[ROUND_TRIP_SAMPLES];
 };
 
-/* Medians of the samples. */
 struct round_trip {
-    int32_t us; /* 0: unknown, or the member is unreachable */
-    int32_t
-        clock_offset_ms; /* its clock is at least this far ahead or behind */
+    int32_t us; /* the median; 0: unknown, or the member is unreachable */
+    int64_t clock_offset_ms; /* see ring_clock_host_skew_ms() */
 };
 
 /* Call after link_tick(), and after input on the link. */

@@ -443,7 +443,7 @@ check_certificate(struct mistakes *all, const char *host)
     const struct cmd_shared *shared = &all->worker->node->shared;
     int64_t expiry_s = atomic_load(&shared->facts.tls_expiry_s);
 
-    if (expiry_s != 0 && expiry_s < all->worker->env->wall_ms / 1000)
+    if (expiry_s != 0 && expiry_s < all->worker->env->host_ms / 1000)
         add(all,
             settings_int(shared->settings, SETTING_PORT) == 0 ? "unusable"
                                                               : "certificate",

@@ -324,7 +324,7 @@ put_alone(struct report *report)
     const struct cmd_shared *shared = report->call->env->shared;
     uint32_t slots = store_slot_count(report->call->store);
     struct figures figures = own_figures(report);
-    int64_t age_ms = report->call->wall_ms - shared->facts.start_wall_ms;
+    int64_t age_ms = report->call->env->host_ms - shared->facts.start_wall_ms;
     struct member_facts facts = {
         .port = (uint16_t)settings_main_port(shared->settings),
         .weight = 1,

@@ -46,19 +46,17 @@ put_latency(const struct node *node, bool is_write, struct buf *out)
                     waits.total_us);
 }
 
-/* The estimate includes the shortest network delay. */
+/* Between the hosts' clocks, because the ring's time hides a wrong one. */
 static uint64_t
-largest_skew_ms(const struct bus *bus)
+largest_skew_ms(const struct ring *ring, const struct bus *bus)
 {
     uint64_t largest = 0;
     uint32_t i;
 
     for (i = 0; bus != NULL && i < bus->peer_count; i++) {
-        const struct bus_link *dialled = bus->peers[i]->dial.link;
-        int64_t skew_ms;
+        int64_t skew_ms =
+            round_trips_get(ring, bus->peers[i]->number).clock_offset_ms;
 
-        if (!bus_is_open(dialled) || !dialled->link.has_skew) continue;
-        skew_ms = dialled->link.skew_ms;
         largest =
             max_u64(largest, (uint64_t)(skew_ms < 0 ? -skew_ms : skew_ms));
     }
@@ -95,5 +93,5 @@ timing_info(const struct worker *worker, struct buf *out)
     put_latency(worker->node, false, out);
     put_latency(worker->node, true, out);
     buf_must_printf(out, "clock_skew_ms_max:%" PRIu64 "\r\n",
-                    largest_skew_ms(worker->bus));
+                    largest_skew_ms(worker->node->ring, worker->bus));
 }

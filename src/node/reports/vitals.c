@@ -222,6 +222,7 @@ vitals_info(const struct node *node, struct buf *out)
                     atomic_load(&node->vitals->disk_total_bytes),
                     atomic_load(&node->vitals->backup_s));
     while (next_link(node->ring, &number, &trip))
-        buf_must_printf(out, "link_%u:round_trip_us=%d,clock_offset_ms=%d\r\n",
-                        number, trip.us, trip.clock_offset_ms);
+        buf_must_printf(out,
+                        "link_%u:round_trip_us=%d,clock_offset_ms=%lld\r\n",
+                        number, trip.us, (long long)trip.clock_offset_ms);
 }

@@ -171,7 +171,7 @@ guard_mint(struct sets *sets, uint64_t above)
 {
     struct stamp last = {max_u64(sets->stamp.bits, above)};
 
-    sets->stamp = stamp_next(last, sets->time.wall_ms, sets->self);
+    sets->stamp = stamp_next(last, sets_stamp_ms(sets), sets->self);
     store_note_stamp(sets->config.store, sets->stamp);
     return sets->stamp.bits;
 }

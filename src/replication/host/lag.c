@@ -59,7 +59,7 @@ sample_commit(struct local_set *local)
     }
     local->commit_probe.tenure = info.is_established ? info.tenure : 0;
     local->commit_probe.index = info.position.index;
-    local->commit_probe.wall_ms = local->sets->time.wall_ms;
+    local->commit_probe.wall_ms = sets_stamp_ms(local->sets);
 }
 
 int64_t

@@ -94,6 +94,16 @@ sets_new(const struct sets_config *config)
 }
 
 void
+sets_renew_run(struct sets *sets, struct sets_time time)
+{
+    guard_enter(sets, time);
+    sets->status.run = guard_mint(sets, 0);
+    if (sets->self == RING_NOBODY) sets->logged_run = sets->status.run;
+    rset_table_set_run(sets->table, sets->status.run);
+    guard_leave(sets);
+}
+
+void
 sets_free(struct sets *sets)
 {
     if (sets == NULL) return;

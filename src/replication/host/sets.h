@@ -70,6 +70,8 @@ struct sets_time {
 };
 
 struct sets *sets_new(const struct sets_config *config);
+/* Name this run by the present time. Call it before any peer is reachable. */
+void sets_renew_run(struct sets *sets, struct sets_time time);
 void sets_free(struct sets *sets); /* accepts NULL */
 
 /* ---- Events ---- */
@@ -165,7 +167,7 @@ bool sets_is_waiting(const struct sets *sets, uint32_t slot);
 bool sets_may_evict(const struct sets *sets, uint32_t slot);
 
 struct sets_status {
-    uint64_t run;
+    _Atomic uint64_t run;
     _Atomic uint64_t progress;  /* rises when a commit or a read may complete */
     _Atomic uint64_t epoch;     /* of the present generation */
     _Atomic uint64_t changes;   /* rises with any slot's set or primary */

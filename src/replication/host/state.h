@@ -14,6 +14,7 @@
 #include "replication/log/channel.h"
 #include "replication/log/table.h"
 #include "replication/repair/oneway.h"
+#include "store/stamp_time.h"
 #include "txn/ledger.h"
 
 /* The position that is being timed for one follower; see lag.h. */
@@ -405,6 +406,12 @@ sets_next_local(const struct sets *sets, uint32_t *at)
         if (local != NULL) return local;
     }
     return NULL;
+}
+
+static inline int64_t
+sets_stamp_ms(const struct sets *sets)
+{
+    return stamp_time_ms(sets->config.store, sets->time.wall_ms);
 }
 
 #endif

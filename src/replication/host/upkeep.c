@@ -225,7 +225,7 @@ raise_horizon(struct local_set *local)
     const struct sets_limits *limits = &sets->sloppy.limits;
     struct store *store = sets->config.store;
     struct stamp known = store_forgotten(store, local->slots[0]);
-    struct stamp horizon = stamp_next(STAMP_NEVER, sets->time.wall_ms, 0);
+    struct stamp horizon = stamp_next(STAMP_NEVER, sets_stamp_ms(sets), 0);
 
     if (local_set_may_write(local)) {
         horizon.bits = min_u64(horizon.bits, limits->horizon.bits);
@@ -237,7 +237,7 @@ raise_horizon(struct local_set *local)
     if (rset_info(local->log).position.index != local->horizon_index ||
         limits->has_pressure) {
         local->horizon_index = rset_info(local->log).position.index;
-        local->written_ms = sets->time.wall_ms + HORIZON_MS;
+        local->written_ms = sets_stamp_ms(sets) + HORIZON_MS;
     }
     if (horizon.bits > known.bits && stamp_wall_ms(known) <= local->written_ms)
         local_set_raise_horizon(local, horizon);

@@ -155,6 +155,15 @@ rset_table_new(const struct rset_table_options *options)
 }
 
 void
+rset_table_set_run(struct rset_table *table, uint64_t run)
+{
+    table->options.run = run;
+    for (size_t i = 0; i < table->peer_count; i++) {
+        if (table->peers[i] != NULL) table->peers[i]->channel.out.run = run;
+    }
+}
+
+void
 rset_table_free(struct rset_table *table)
 {
     if (table == NULL) return;

@@ -32,6 +32,8 @@ struct rset_table_options {
 
 struct rset_table *rset_table_new(const struct rset_table_options *options);
 void rset_table_free(struct rset_table *table);
+/* Replace options.run, before anything has been sent. */
+void rset_table_set_run(struct rset_table *table, uint64_t run);
 
 /* Create a set whose owners are the nodes `members`. The table supplies
  * options->links. The caller restores and starts the set, and then calls

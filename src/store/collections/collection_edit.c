@@ -10,6 +10,7 @@
 #include "store/eviction/policy.h"
 #include "store/lookup.h"
 #include "store/slot.h"
+#include "store/stamp_time.h"
 #include "store/write_context.h"
 #include "types/change_set.h"
 #include "types/overlay.h"
@@ -131,7 +132,9 @@ collection_edit_begin(struct collection_edit *edit, struct store *store,
     collection->now_ms = expiry_clock(store, wall_ms);
     is_indirect = collection != &edit->view.local;
     edit->started = collection->stamp;
-    edit->is_busy = wall_ms - stamp_wall_ms(collection->stamp) < BUSY_MS;
+    edit->is_busy =
+        stamp_time_ms(store, wall_ms) - stamp_wall_ms(collection->stamp) <
+        BUSY_MS;
     edit->has_undo = may_fail && is_indirect && type != TYPE_BYTES;
     if (edit->has_undo) layout_share(&edit->undo, collection);
     edit->operations.used = 0;

@@ -9,6 +9,7 @@
 #include "store/eviction/heat.h"
 #include "store/lookup.h"
 #include "store/slot.h"
+#include "store/stamp_time.h"
 #include "types/image.h"
 
 enum {
@@ -61,7 +62,8 @@ tidy_entry(struct store *store, struct found *found, int64_t wall_ms)
 {
     const struct object *object = place_object(found->place);
     uint32_t slot = slot_index(store, found->slot);
-    int64_t idle_ms = wall_ms - stamp_wall_ms(object->stamp);
+    int64_t idle_ms =
+        stamp_time_ms(store, wall_ms) - stamp_wall_ms(object->stamp);
     struct collection *collection;
 
     if (!object_is_indirect(object) || (object->flags & OBJECT_TOMBSTONE))

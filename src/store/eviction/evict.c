@@ -18,6 +18,7 @@
 #include "store/order.h"
 #include "store/replicate.h"
 #include "store/slot.h"
+#include "store/stamp_time.h"
 #include "store/store.h"
 #include "store/table.h"
 #include "store/tier.h"
@@ -63,7 +64,8 @@ is_in_use(const struct store *store, const struct object *object,
 {
     enum { LARGE_BYTES = 2 * 1024 * 1024, RECENT_MS = 1000 };
     uint64_t bytes = object_total_bytes(object);
-    int64_t idle_ms = search->wall_ms - stamp_wall_ms(object->stamp);
+    int64_t idle_ms =
+        stamp_time_ms(store, search->wall_ms) - stamp_wall_ms(object->stamp);
 
     return object_is_indirect(object) && bytes > LARGE_BYTES &&
            idle_ms > -RECENT_MS && idle_ms < RECENT_MS &&

@@ -51,6 +51,8 @@ struct world {
     struct swarm_options with;
     struct plan plan;
     struct sim *sim;
+    uint32_t wrong_clock; /* the node whose clock jumped last */
+    int64_t wrong_by_ms;
     struct rng dice; /* of the faults; not the world's */
     struct history history;
     struct ring_clients *clients;

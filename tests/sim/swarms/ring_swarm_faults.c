@@ -163,6 +163,7 @@ cut(struct world *world, struct totals *totals)
     totals->faults[which]++;
 }
 
+/* One clock at a time is wrong, so every bound on time still holds. */
 static void
 jump(struct world *world, struct totals *totals)
 {
@@ -171,8 +172,11 @@ jump(struct world *world, struct totals *totals)
 
     if (!world->plan.has_jumps) return;
     say(world, "clock jump", node);
-    sim_clock_jump(world->sim, node,
-                   (int64_t)rng_below(&world->dice, (uint64_t)most * 2) - most);
+    sim_clock_jump(world->sim, world->wrong_clock, -world->wrong_by_ms);
+    world->wrong_clock = node;
+    world->wrong_by_ms =
+        (int64_t)rng_below(&world->dice, (uint64_t)most * 2) - most;
+    sim_clock_jump(world->sim, node, world->wrong_by_ms);
     totals->faults[most > 400 ? JUMP_LARGE : JUMP_SMALL]++;
 }
 

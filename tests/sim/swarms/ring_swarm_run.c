@@ -80,13 +80,12 @@ rules_of(const struct plan *plan)
         .reads_are_linear = is_safe && !plan->has_stale_reads,
         .locks_are_exclusive = is_safe || !plan->keeps_siblings,
         .keeps_final_words = is_safe || !plan->keeps_siblings,
-        .keeps_last_write = is_safe || (plan->nodes <= 3 && !plan->has_jumps &&
-                                        !plan->keeps_siblings),
+        .keeps_last_write =
+            is_safe || (plan->nodes <= 3 && !plan->keeps_siblings),
         .keeps_siblings = plan->keeps_siblings,
         .keeps_words = is_safe,
         .slack_ms = is_safe ? 0 : SKEW_MS + 2 * OFFSET_MS,
-        .expiry_slack_ms =
-            plan->has_jumps ? INT64_MAX / 4 : SKEW_MS + 2 * OFFSET_MS,
+        .expiry_slack_ms = SKEW_MS + 2 * OFFSET_MS,
     };
 }
 
@@ -135,8 +134,7 @@ check_end(struct world *world)
                             bytes_str(reply), &world->verdict);
             }
             if (family != REGISTER || !rules->keeps_siblings) continue;
-            if (!world->plan.has_jumps)
-                check_versions_siblings(world->versions, key, &world->verdict);
+            check_versions_siblings(world->versions, key, &world->verdict);
             (void)snprintf(line, sizeof(line), "KULA.SIBLINGS %s", name);
             for (node = 0; node < world->plan.nodes; node++) {
                 check_siblings(&world->history, key,
@@ -166,9 +164,8 @@ start_probes(struct world *world, uint64_t seed, const struct sim_ring *ring)
         .seed = seed,
         .nodes = plan->nodes,
         .gap_ms = SKEW_MS,
-        .checks_order = !plan->has_flushes && !plan->has_evictions &&
-                        !plan->keeps_siblings &&
-                        (plan->is_strict || !plan->has_jumps),
+        .checks_order =
+            !plan->has_flushes && !plan->has_evictions && !plan->keeps_siblings,
         .checks_availability = ring->slow_links == 0 && !world->with.churn &&
                                !plan->has_evictions && !plan->has_flushes,
     });
@@ -257,9 +254,7 @@ start_types(struct world *world, uint64_t seed, const struct sim_ring *ring)
         .clients = plan->clients,
         .rules = {.is_safe = rules->reads_are_fresh,
                   .may_evict = plan->has_evictions,
-                  .slack_ms = plan->has_jumps && !plan->is_strict
-                                  ? INT64_MAX
-                                  : rules->slack_ms,
+                  .slack_ms = rules->slack_ms,
                   .expiry_slack_ms = rules->expiry_slack_ms},
         .availability = world->availability,
         .has_conditionals = !plan->writes_alone,
@@ -393,9 +388,8 @@ swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
     world->plan.policy = log.policy =
         seed % 4 == 1 ? LOG_SYNC_EVERYSEC : LOG_SYNC_ALWAYS;
     world->plan.has_flushes = with->types && seed % 7 == 2;
-    world->plan.has_evictions = with->types && seed % 11 == 5 &&
-                                world->plan.has_rounds &&
-                                !world->plan.has_jumps;
+    world->plan.has_evictions =
+        with->types && seed % 11 == 5 && world->plan.has_rounds;
     if (with->logs) config.log = &log;
     world->is_noisy = is_noisy;
     world->several = seed >= SEVERAL_FROM ? 4 : 0;

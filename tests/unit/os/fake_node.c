@@ -166,12 +166,12 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     loops_stop(worker->loops);
 }
 
-void
-worker_turn(struct worker *worker, int64_t now_ms, uint64_t wall_us)
+int64_t
+worker_turn(struct worker *worker, int64_t now_ms, uint64_t host_us)
 {
     (void)worker;
     (void)now_ms;
-    (void)wall_us;
+    return (int64_t)(host_us / 1000);
 }
 
 void

@@ -219,7 +219,7 @@ sets_handoff_tick(struct sets *sets)
 
     if (is_in_order(sets))
         sloppy->since =
-            stamp_next(STAMP_NEVER, sets->time.wall_ms - IN_FLIGHT_MS, 0);
+            stamp_next(STAMP_NEVER, sets_stamp_ms(sets) - IN_FLIGHT_MS, 0);
     sets->status.committed_through = sloppy->since.bits;
     forks_fold_tombstones(sets);
     own_writes_tick(sets);

@@ -111,7 +111,8 @@ own_writes_mark(struct sets *sets, uint16_t node, uint32_t slot)
         holder->next = own->holders;
         own->holders = holder;
     }
-    own->marked_wall_ms = sets->time.wall_ms;
+    own->marked_wall_ms = (int64_t)max_u64((uint64_t)sets->time.wall_ms,
+                                           (uint64_t)sets_stamp_ms(sets));
     holder->is_distant = !is_reachable(sets, node);
     /* The holder may have answered before it executed this write. */
     if (holder->states[slot] >= ASKED) void_questions(sets, holder);

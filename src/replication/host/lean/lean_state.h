@@ -91,7 +91,7 @@ lean_owner_lists(struct lean *lean, uint32_t slot)
 static inline int64_t
 lean_age_ms(const struct lean *lean, struct value_id id)
 {
-    return lean->sets->time.wall_ms - stamp_wall_ms(id.stamp);
+    return sets_stamp_ms(lean->sets) - stamp_wall_ms(id.stamp);
 }
 
 /* Removing a link can resize the index, so a visit lists them all first. */

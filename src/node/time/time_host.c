@@ -1,0 +1,335 @@
+#include "node/time/time_host.h"
+
+#include "base/feature_level.h"
+#include "base/memory.h"
+#include "bus/busy.h"
+#include "command/clock.h"
+#include "node/inside.h"
+#include "node/time/clock_frame.h"
+#include "replication/host/sets.h"
+#include "store/stamp_time.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum {
+    PERIOD_MS = 1000,
+    DELAY_MS = 100, /* a round trip may double, and grow by this much */
+    MAP_WAIT_MS = 3000,
+    CEILING_NEAR_MS = 2, /* as a clean stop leaves it */
+};
+
+/* ---- Starting ---- */
+
+/* What names this run was minted just above the ceiling. That is too low if the
+ * ceiling is from a backup, or if an earlier member had this number. */
+static void
+renew_run(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct store *store = ring->view->store;
+    const struct cmd_env *env = worker->env;
+
+    stamp_time_cap(store, 0);
+    store_lock_all(store);
+    store_set_node(store, ring->view->self, ring_life_ms(ring, env->wall_ms));
+    store_unlock_all(store);
+    sets_renew_run(ring->sets, (struct sets_time){env->now_ms, env->wall_ms});
+}
+
+/* Stamps from before the time was known may be far ahead of it. */
+static void
+note_first_time(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct ring_clock *clock = &ring->time.clock;
+    int64_t now_ms = worker->env->now_ms;
+    struct stamp top = {
+        max_u64(ring->past.bits, store_noted(ring->view->store).bits)};
+    int64_t stamp_ms = stamp_wall_ms(top) - CEILING_AHEAD_MS;
+
+    if (stamp_ms > now_ms + clock->offset_ms + clock->skew_ms)
+        ring_clock_raise_stamps(clock, stamp_ms, now_ms);
+    ring_time_publish(worker);
+    retired_note_turns(worker->node, ring->time.turns);
+    if (clock->offset_ms != clock->host_offset_ms) ring_rouse_all(worker);
+}
+
+/* restart.c has waited for the ceiling by the host's clock. If that was wrong,
+ * the wait goes on here, also for workers whose turn still has the old time. */
+static bool
+may_be_ready(const struct worker *worker)
+{
+    const struct ring *ring = worker->node->ring;
+    const struct ring_time *time = &ring->time;
+    const struct cmd_env *env = worker->env;
+
+    if (time->clock.source == TIME_UNSET || inside_is_reading(worker))
+        return false;
+    if (time->clock.offset_ms == time->clock.host_offset_ms) return true;
+    return retired_have_turned(worker->node, time->turns) &&
+           (env->now_ms - time->started_ms >= CEILING_AHEAD_MS ||
+            env->wall_ms + time->lead_ms + CEILING_NEAR_MS >=
+                stamp_wall_ms(ring->past));
+}
+
+static void
+advance_start(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct ring_time *time = &ring->time;
+
+    if (may_be_ready(worker)) {
+        renew_run(worker);
+        time->is_ready = true;
+        ring->is_changed = true;
+    } else if (!time->is_late && time->late_ms != 0 &&
+               worker->env->now_ms >= time->late_ms) {
+        time->is_late = true;
+        ring->is_changed = true;
+    }
+}
+
+/* A member that hears no clock needs its map to answer NOQUORUM. */
+bool
+time_host_allows_map(struct worker *worker, bool is_cut_off)
+{
+    struct ring_time *time = &worker->node->ring->time;
+
+    if (time->is_ready) return true;
+    if (time->late_ms == 0) time->late_ms = worker->env->now_ms + MAP_WAIT_MS;
+    time->is_late |= is_cut_off;
+    return time->is_late;
+}
+
+void
+time_host_forget(struct worker *worker)
+{
+    struct ring_time *time = &worker->node->ring->time;
+
+    time->clock.source = TIME_UNSET;
+    time->clock.guess_ms = time->late_ms = 0;
+    time->is_ready = time->is_late = false;
+}
+
+/* ---- Deciding ---- */
+
+static void
+add_peers(const struct worker *worker, bool are_numbered,
+          struct clock_poll *poll)
+{
+    for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
+        const struct bus_peer *peer = worker->bus->peers[i];
+        const struct bus_link *link = peer->dial.link;
+
+        if (peer->is_gone || peer->is_forgotten ||
+            (are_numbered ? peer->number == 0 : !bus_is_open(link)))
+            continue;
+        poll->members++;
+        if (bus_is_open(link) &&
+            ring_clock_counts(&worker->node->ring->time.clock,
+                              &link->clock.sample, worker->env->now_ms))
+            poll->samples[poll->count++] = link->clock.sample;
+    }
+}
+
+static bool
+is_only_member(struct ring *ring)
+{
+    bool is_only;
+
+    lock_take(&ring->lock);
+    is_only = members_is_alone(ring->members) ||
+              (ring->seed_count == 0 && members_count(ring->members) == 1);
+    lock_drop(&ring->lock);
+    return is_only;
+}
+
+/* A founder also asks the nodes that are about to join it. */
+static void
+decide(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct ring_time *time = &ring->time;
+    bool is_only = is_only_member(ring);
+    struct clock_poll poll = {
+        .samples = mem_must_array(NULL, (size_t)worker->bus->peer_count + 1,
+                                  sizeof(struct clock_sample)),
+        .members = 1,
+        .serves_alone =
+            time->is_late &&
+            (is_only || ring->view->write_quorum == 1 || ring->majority == 1)};
+
+    add_peers(worker, !is_only, &poll);
+    time->is_single = is_only && poll.members == 1;
+    if (is_only || poll.members > 1)
+        ring_clock_decide(&time->clock, poll, worker->env->now_ms);
+    mem_free(poll.samples);
+}
+
+static void
+log_correction(struct ring *ring)
+{
+    const struct ring_clock *clock = &ring->time.clock;
+    int64_t ms = clock->host_offset_ms - clock->offset_ms;
+    char line[160];
+
+    if (ring->time.is_corrected && ms == 0) {
+        ring->time.is_corrected = false;
+        ring_log(ring, "time: this host's clock agrees with the ring's again");
+    } else if (!ring->time.is_corrected &&
+               !ring_clock_is_near(ms, 0, clock->skew_ms)) {
+        ring->time.is_corrected = true;
+        (void)snprintf(line, sizeof(line),
+                       "time: this host's clock is %" PRId64
+                       " ms %s the ring's time, and is ignored; check NTP",
+                       ms < 0 ? -ms : ms, ms > 0 ? "ahead of" : "behind");
+        ring_log(ring, line);
+    }
+}
+
+void
+time_host_update(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+    struct ring_time *time = &ring->time;
+    bool was_unset = time->clock.source == TIME_UNSET;
+
+    ring_time_note_host(worker);
+    decide(worker);
+    if (was_unset && time->clock.source != TIME_UNSET)
+        note_first_time(worker);
+    else
+        ring_time_publish(worker);
+    log_correction(ring);
+    if (!time->is_ready) advance_start(worker);
+    if (time->lead_ms > atomic_load(&time->saved_lead_ms) &&
+        !atomic_exchange(&ring->is_save_asked, true))
+        worker->node->effects.save_soon(worker->node->effects.self);
+    for (struct bus_link *link = worker->bus->links; link != NULL;
+         link = link->next)
+        time_host_ask(worker, link);
+}
+
+/* ---- Sampling ---- */
+
+/* An earlier release skips the question, but its PONG has its host's time. */
+void
+time_host_ask(struct worker *worker, struct bus_link *link)
+{
+    const struct cmd_env *env = worker->env;
+    struct clock_probe *probe = &link->clock;
+
+    if (worker->index != 0 || !bus_is_open(link) || !link->link.is_caller ||
+        probe->is_waiting ||
+        (env->now_ms - probe->sample.asked_ms < PERIOD_MS &&
+         ring_clock_counts(&worker->node->ring->time.clock, &probe->sample,
+                           env->now_ms)))
+        return;
+    probe->is_waiting = true;
+    probe->asked_ms = env->now_ms;
+    bus_write(worker, link, &(struct frame){.type = FRAME_CLOCK}, false);
+    if (link->peer_level < FEATURE_LEVEL_8)
+        (void)link_confirm(&link->link, env->now_ms, env->now_ms, env->wall_ms);
+}
+
+static void
+report_skew(struct ring *ring, uint32_t number, int64_t ms)
+{
+    int64_t limit_ms = ring->time.clock.skew_ms;
+    int64_t before_ms =
+        atomic_exchange(&ring->round_trips[number].clock_offset_ms, ms);
+    char line[160];
+
+    if (ring_clock_is_near(ms, 0, limit_ms) ||
+        !ring_clock_is_near(before_ms, 0, limit_ms))
+        return;
+    (void)snprintf(line, sizeof(line),
+                   "bus: the clock of node %u is %" PRId64 " ms %s this "
+                   "node's, which exceeds clock-skew-max-ms; check NTP",
+                   number, ms < 0 ? -ms : ms, ms > 0 ? "ahead of" : "behind");
+    ring_log(ring, line);
+}
+
+/* Return how long this turn has lasted, or 0 if the time may have stepped. */
+static int64_t
+turn_age_ms(struct worker *worker)
+{
+    int64_t ms = cmd_clock_read(worker->env) - worker->env->wall_ms;
+
+    return ms < BUSY_STUCK_MS ? ms : 0;
+}
+
+/* One delayed answer would agree with almost any clock, so it is asked again.
+ * On a link that stays slow, the next one counts. */
+static void
+take_report(struct worker *worker, struct bus_link *link,
+            const struct clock_report *report)
+{
+    struct ring *ring = worker->node->ring;
+    struct ring_clock *clock = &ring->time.clock;
+    struct clock_probe *probe = &link->clock;
+    int64_t now_ms = worker->env->now_ms + turn_age_ms(worker);
+    int64_t usual_ms = 2 * probe->trip_ms + DELAY_MS;
+    bool had_sample;
+
+    probe->is_waiting = false;
+    probe->trip_ms = now_ms - probe->asked_ms;
+    ring_time_note_host(worker);
+    ring_clock_raise_stamps(clock, report->stamp_ms, now_ms);
+    if (probe->trip_ms > usual_ms || probe->asked_ms < clock->since_ms) {
+        time_host_ask(worker, link);
+        return;
+    }
+    had_sample = ring_clock_counts(clock, &probe->sample, now_ms);
+    probe->sample = (struct clock_sample){*report, probe->asked_ms, now_ms};
+    if (link->peer != NULL && link->peer->number != 0)
+        report_skew(ring, link->peer->number,
+                    ring_clock_host_skew_ms(clock, &probe->sample));
+    if (!had_sample) time_host_update(worker);
+}
+
+static void
+answer(struct worker *worker, struct bus_link *link)
+{
+    struct ring_time *time = &worker->node->ring->time;
+    int64_t age_ms = turn_age_ms(worker);
+    struct frame frame = {.type = FRAME_CLOCK};
+    struct clock_report report;
+    struct buf payload = {0};
+
+    lock_take(&time->lock);
+    report = ring_clock_report(&time->published, worker->env->now_ms + age_ms);
+    lock_drop(&time->lock);
+    report.host_ms = worker->env->host_ms + age_ms;
+    clock_frame_write(&report, &payload);
+    frame.payload = buf_bytes(&payload);
+    bus_write(worker, link, &frame, false);
+    buf_deinit(&payload);
+}
+
+void
+time_host_frame(struct worker *worker, struct bus_link *link,
+                const struct frame *frame)
+{
+    struct clock_report report;
+
+    if (frame->payload.size == 0)
+        answer(worker, link);
+    else if (!clock_frame_read(frame->payload, &report))
+        link_break(&link->link, "malformed CLOCK frame");
+    else if (link->clock.is_waiting)
+        take_report(worker, link, &report);
+}
+
+void
+time_host_note_pong(struct worker *worker, struct bus_link *link)
+{
+    int64_t ms = link->link.peer_wall_ms;
+
+    if (link->clock.is_waiting && link->peer_level < FEATURE_LEVEL_8 &&
+        link->link.ponged_id >= (uint64_t)link->clock.asked_ms &&
+        ms <= CLOCK_FRAME_MAX_MS)
+        take_report(worker, link,
+                    &(struct clock_report){.host_ms = ms, .ring_ms = ms});
+}

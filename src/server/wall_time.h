@@ -1,0 +1,22 @@
+/*
+ * wall_time.h - the ring's time, for code that runs outside a worker's turn.
+ */
+#ifndef SERVER_WALL_TIME_H
+#define SERVER_WALL_TIME_H
+
+#include "node/node.h"
+#include "os/clock.h"
+
+static inline uint64_t
+wall_time_us(void *node)
+{
+    return node_wall_us(node, clock_mono_ms(), clock_wall_us());
+}
+
+static inline int64_t
+wall_time_ms(struct node *node)
+{
+    return (int64_t)(wall_time_us(node) / 1000);
+}
+
+#endif

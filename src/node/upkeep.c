@@ -301,7 +301,8 @@ upkeep_tick(struct worker *worker)
     evict_tick(worker);
     scaler_poll_hook(worker);
     publish_load(worker);
-    if (is_save_due(ring, store_noted(ring->node->shared.store),
+    if (ring->time.lead_ms > ring->time.saved_lead_ms ||
+        is_save_due(ring, store_noted(ring->node->shared.store),
                     ring_time_stamp_ms(worker)))
         save_soon(ring->node);
 }

@@ -110,10 +110,16 @@ ring_time_note_host(struct worker *worker)
     struct ring_time *time = &worker->node->ring->time;
     const struct cmd_env *env = worker->env;
     int64_t slept_ms = effects->lease_clock_ms(effects->self) - env->now_ms;
+    struct clock_sample own;
 
     ring_clock_note_host(&time->clock, env->now_ms, env->host_ms,
                          slept_ms - time->slept_ms);
     time->slept_ms = slept_ms;
+    /* Its workers have followed the step already. */
+    if (time->is_single)
+        ring_clock_decide(&time->clock,
+                          (struct clock_poll){.samples = &own, .members = 1},
+                          env->now_ms);
 }
 
 /* The lead comes first, so that no thread's stamps go back with the time. */
@@ -126,14 +132,16 @@ ring_time_publish(struct worker *worker)
 
     lock_take(&time->lock);
     time->published = time->clock;
-    lock_drop(&time->lock);
-    if (now.source == TIME_UNSET) return;
     stamp_time_raise(env->shared->store, now.stamp_ms);
-    time->lead_ms = now.stamp_ms != 0 ? now.stamp_ms - now.ring_ms : 0;
+    if (now.source != TIME_UNSET) /* until then, the last run's lead stays */
+        time->lead_ms = now.stamp_ms != 0 ? now.stamp_ms - now.ring_ms : 0;
     time->stamp_offset_ms =
         now.stamp_ms != 0 ? now.stamp_ms - env->now_ms : RING_TIME_NONE;
-    time->offset_ms = time->is_single ? RING_TIME_NONE : time->clock.offset_ms;
+    time->offset_ms = time->is_single || now.source == TIME_UNSET
+                          ? RING_TIME_NONE
+                          : time->clock.offset_ms;
     time->judged_offset_ms = time->clock.judged_offset_ms;
+    lock_drop(&time->lock);
     if (!ring_clock_is_near(now.ring_ms, env->wall_ms, RING_CLOCK_JITTER_MS))
         set_wall(worker, (uint64_t)env->host_ms * 1000);
 }
@@ -148,7 +156,7 @@ ring_time_save_lead(struct node *node)
 
     if (lead_ms == time->saved_lead_ms) return;
     bytes_put_little(bytes, (uint64_t)lead_ms, sizeof(bytes));
-    if (node->effects.save(node->effects.self, NODE_FILE_LEAD,
-                           bytes_of(bytes, sizeof(bytes))))
-        time->saved_lead_ms = lead_ms;
+    (void)node->effects.save(node->effects.self, NODE_FILE_LEAD,
+                             bytes_of(bytes, sizeof(bytes)));
+    time->saved_lead_ms = lead_ms;
 }

@@ -109,28 +109,66 @@ time_host_forget(struct worker *worker)
 
     time->clock.source = TIME_UNSET;
     time->clock.guess_ms = time->late_ms = 0;
-    time->is_ready = time->is_late = false;
+    time->is_ready = time->is_late = time->is_single = false;
 }
 
 /* ---- Deciding ---- */
 
 static void
-add_peers(const struct worker *worker, bool are_numbered,
+add_voter(const struct worker *worker, const struct bus_link *link,
           struct clock_poll *poll)
+{
+    poll->members++;
+    if (bus_is_open(link) &&
+        ring_clock_counts(&worker->node->ring->time.clock, &link->clock.sample,
+                          worker->env->now_ms))
+        poll->samples[poll->count++] = link->clock.sample;
+}
+
+static void
+add_members(const struct worker *worker, struct clock_poll *poll)
 {
     for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
         const struct bus_peer *peer = worker->bus->peers[i];
-        const struct bus_link *link = peer->dial.link;
 
-        if (peer->is_gone || peer->is_forgotten ||
-            (are_numbered ? peer->number == 0 : !bus_is_open(link)))
-            continue;
-        poll->members++;
-        if (bus_is_open(link) &&
-            ring_clock_counts(&worker->node->ring->time.clock,
-                              &link->clock.sample, worker->env->now_ms))
-            poll->samples[poll->count++] = link->clock.sample;
+        if (peer->number != 0 && !peer->is_gone)
+            add_voter(worker, peer->dial.link, poll);
     }
+}
+
+static bool
+is_seed_link(const struct bus_link *link)
+{
+    return bus_is_open(link) && link->seed != NULL &&
+           (link->peer == NULL || !link->peer->is_gone);
+}
+
+/* A founder asks its seeds, which are about to join it. One node can have
+ * several of their addresses. */
+static void
+add_seeds(const struct worker *worker, struct clock_poll *poll)
+{
+    for (const struct bus_link *link = worker->bus->links; link != NULL;
+         link = link->next) {
+        bool counts = is_seed_link(link);
+
+        for (const struct bus_link *other = link->next; counts && other != NULL;
+             other = other->next)
+            counts = !is_seed_link(other) ||
+                     !node_id_equal(&other->link.peer, &link->link.peer);
+        if (counts) add_voter(worker, link, poll);
+    }
+}
+
+static size_t
+count_links(const struct bus *bus)
+{
+    size_t count = 0;
+
+    for (const struct bus_link *link = bus->links; link != NULL;
+         link = link->next)
+        count++;
+    return count;
 }
 
 static bool
@@ -145,7 +183,6 @@ is_only_member(struct ring *ring)
     return is_only;
 }
 
-/* A founder also asks the nodes that are about to join it. */
 static void
 decide(struct worker *worker)
 {
@@ -153,14 +190,14 @@ decide(struct worker *worker)
     struct ring_time *time = &ring->time;
     bool is_only = is_only_member(ring);
     struct clock_poll poll = {
-        .samples = mem_must_array(NULL, (size_t)worker->bus->peer_count + 1,
+        .samples = mem_must_array(NULL, count_links(worker->bus) + 1,
                                   sizeof(struct clock_sample)),
         .members = 1,
         .serves_alone =
             time->is_late &&
             (is_only || ring->view->write_quorum == 1 || ring->majority == 1)};
 
-    add_peers(worker, !is_only, &poll);
+    (is_only ? add_seeds : add_members)(worker, &poll);
     time->is_single = is_only && poll.members == 1;
     if (is_only || poll.members > 1)
         ring_clock_decide(&time->clock, poll, worker->env->now_ms);
@@ -203,9 +240,6 @@ time_host_update(struct worker *worker)
         ring_time_publish(worker);
     log_correction(ring);
     if (!time->is_ready) advance_start(worker);
-    if (time->lead_ms > atomic_load(&time->saved_lead_ms) &&
-        !atomic_exchange(&ring->is_save_asked, true))
-        worker->node->effects.save_soon(worker->node->effects.self);
     for (struct bus_link *link = worker->bus->links; link != NULL;
          link = link->next)
         time_host_ask(worker, link);
@@ -300,8 +334,9 @@ answer(struct worker *worker, struct bus_link *link)
 
     lock_take(&time->lock);
     report = ring_clock_report(&time->published, worker->env->now_ms + age_ms);
-    lock_drop(&time->lock);
     report.host_ms = worker->env->host_ms + age_ms;
+    if (time->offset_ms == RING_TIME_NONE) report.ring_ms = report.host_ms;
+    lock_drop(&time->lock);
     clock_frame_write(&report, &payload);
     frame.payload = buf_bytes(&payload);
     bus_write(worker, link, &frame, false);

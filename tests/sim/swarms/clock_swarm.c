@@ -128,8 +128,7 @@ work(struct run *run, int64_t ms)
             roll(run, 2) ? run->wrong_node : roll(run, run->members);
         uint32_t key = roll(run, KEYS);
 
-        if (!(run->world.disturbed >> node & 1) &&
-            readiness_obstacle(sim_node(sim, node)) == NULL) {
+        if (!(run->world.disturbed >> node & 1)) {
             if (key > 0 && (key % 2 == 1 || roll(run, 4) == 0))
                 write_key(run, node, key, 1000 + roll(run, 3000));
             read_key(run, node, key);
@@ -189,7 +188,12 @@ disturb(struct run *run, enum fault fault, uint32_t node)
         for (uint32_t i = 0; i < run->members; i++)
             stop(run, i);
         break;
-    case JOIN: sim_start(sim, run->members++); break;
+    case JOIN:
+        sim_start(sim, run->members++);
+        while (node_shared(sim_node(sim, node))->is_loading &&
+               sim_now_ms(sim) < until_ms + 10000)
+            (void)sim_run_for(sim, 10);
+        break;
     case STEP:
     case FAULTS: break;
     }

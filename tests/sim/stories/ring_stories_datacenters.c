@@ -547,6 +547,7 @@ CASE(datacenters, lag_ends_as_soon_as_the_home_has_caught_up)
     while (strstr(sim_call(sim, 1, "INFO ring"),
                   "dc1:nodes=3,reachable=3,dirty_slots=0,") == NULL)
         cr_assert(lt(i64, sim_now_ms(sim), until_ms));
+    (void)sim_run_for(sim, 200); /* until the lag is sampled again */
     cr_expect(lt(i64, lag_ms(sim, 1u << 1, "datacenter_dc1:"), 3 * WAN_MS));
     sim_free(sim);
 }

@@ -26,6 +26,14 @@ ring_time_init(struct ring_time *time, struct store *store,
 
 /* ---- Reading ---- */
 
+static inline bool
+is_host_time(int64_t offset_ms, int64_t now_ms, int64_t host_ms)
+{
+    return offset_ms == RING_TIME_NONE ||
+           ring_clock_is_near(now_ms + offset_ms, host_ms,
+                              RING_CLOCK_JITTER_MS);
+}
+
 /* Each reading is checked, so a step never shows before worker 0 accepts it. */
 uint64_t
 node_wall_us(const struct node *node, int64_t now_ms, uint64_t host_us)
@@ -33,9 +41,7 @@ node_wall_us(const struct node *node, int64_t now_ms, uint64_t host_us)
     int64_t offset_ms =
         node->ring != NULL ? node->ring->time.offset_ms : RING_TIME_NONE;
 
-    if (offset_ms == RING_TIME_NONE ||
-        ring_clock_is_near(now_ms + offset_ms, (int64_t)(host_us / 1000),
-                           RING_CLOCK_JITTER_MS))
+    if (is_host_time(offset_ms, now_ms, (int64_t)(host_us / 1000)))
         return host_us;
     return (uint64_t)(now_ms + offset_ms) * 1000;
 }
@@ -68,7 +74,7 @@ may_be_behind(const struct ring_time *time, const struct cmd_env *env)
            host_ms > env->now_ms + time->judged_offset_ms;
 }
 
-static inline void
+static void
 set_wall(struct worker *worker, uint64_t host_us)
 {
     struct cmd_env *env = worker->env;
@@ -76,8 +82,24 @@ set_wall(struct worker *worker, uint64_t host_us)
     env->wall_us = node_wall_us(worker->node, env->now_ms, host_us);
     env->wall_ms = (int64_t)(env->wall_us / 1000);
     env->clock_us = 0;
-    env->awaits_time = UNLIKELY(env->wall_us < host_us) &&
-                       may_be_behind(&worker->node->ring->time, env);
+    env->awaits_time = may_be_behind(&worker->node->ring->time, env);
+}
+
+static NOINLINE void
+correct_turn(struct worker *worker, uint64_t host_us)
+{
+    const struct ring_time *time = &worker->node->ring->time;
+    struct cmd_env *env = worker->env;
+    int64_t stamp_offset_ms = time->stamp_offset_ms;
+
+    set_wall(worker, host_us);
+    if (stamp_offset_ms != RING_TIME_NONE)
+        stamp_time_raise(env->shared->store, env->now_ms + stamp_offset_ms);
+    if (worker->index == 0 &&
+        !is_host_time(time->clock.host_offset_ms, env->now_ms, env->host_ms)) {
+        ring_time_note_host(worker); /* a suspension counts at once */
+        ring_time_publish(worker);
+    }
 }
 
 void
@@ -85,20 +107,15 @@ ring_time_turn(struct worker *worker, uint64_t host_us)
 {
     const struct ring *ring = worker->node->ring;
     struct cmd_env *env = worker->env;
-    int64_t stamp_offset_ms;
 
-    env->host_ms = (int64_t)(host_us / 1000);
-    set_wall(worker, host_us);
-    if (ring == NULL) return;
-    stamp_offset_ms = ring->time.stamp_offset_ms;
-    if (UNLIKELY(stamp_offset_ms != RING_TIME_NONE))
-        stamp_time_raise(env->shared->store, env->now_ms + stamp_offset_ms);
-    if (UNLIKELY(env->wall_us != host_us) && worker->index == 0 &&
-        !ring_clock_is_near(env->now_ms + ring->time.clock.host_offset_ms,
-                            env->host_ms, RING_CLOCK_JITTER_MS)) {
-        ring_time_note_host(worker); /* a suspension counts at once */
-        ring_time_publish(worker);
-    }
+    env->wall_us = host_us;
+    env->wall_ms = env->host_ms = (int64_t)(host_us / 1000);
+    env->clock_us = 0;
+    env->awaits_time = false;
+    if (ring != NULL && UNLIKELY(!is_host_time(ring->time.offset_ms,
+                                               env->now_ms, env->host_ms) ||
+                                 ring->time.stamp_offset_ms != RING_TIME_NONE))
+        correct_turn(worker, host_us);
 }
 
 /* ---- Changing ---- */

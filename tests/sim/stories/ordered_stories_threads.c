@@ -132,6 +132,11 @@ CASE(threads, a_slow_command_delays_only_its_worker_and_its_slot)
     for (uint32_t i = 0; i < 6; i++) {
         struct sim *sim = start(3, 2 + i / 2, i % 2 ? &QUICK : NULL);
 
+        /* Traffic spreads the channels. One that is moving cannot be taken
+         * over. */
+        for (uint32_t k = 0; k < 3 * sim_workers(sim); k++)
+            SAYS_ON(k % 3, k / 3, "SET b 1", "+OK\r\n");
+        (void)sim_run_for(sim, 200);
         for (uint32_t k = 0; k < 3 * sim_workers(sim); k++)
             write_beside(leader("a"), k % sim_workers(sim));
         takeovers += sets_status(sim_sets(sim, leader("a")))->takeovers;

@@ -655,8 +655,11 @@ CASE(ring_outages, an_abandoned_write_is_not_sent_again)
     sim_send_together(sim, false);
     (void)sim_run_for(sim, 1000);
     sim_disconnect(sim, conn);
-    sim_reset_between(sim, node, scene.primary);
-    sim_reset_between(sim, scene.lone, scene.primary); /* it has relayed them */
+    for (uint32_t i = 0; i < NODES; i++) { /* either follower may relay them */
+        if (!(scene.left >> i & 1)) continue;
+        sim_reset_between(sim, i, scene.primary);
+        sim_reset_between(sim, i, scene.follower);
+    }
     SAYS(sim, scene.primary, "SET k newer", "+OK\r\n");
     sim_heal(sim);
     hears(sim, node, 1, ":1\r\n");

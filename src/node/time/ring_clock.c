@@ -174,8 +174,9 @@ follow_majority(struct ring_clock *clock, const struct clock_poll *poll,
 
 /* ---- Without one ---- */
 
-/* Among the nodes with this source, return the earliest time that is not before
- * anybody's last run, or else the latest. Too early a time deletes no key. */
+/* Among the nodes with at least this source, return the earliest time that is
+ * not before anybody's last run, or else the latest. Too early a time deletes
+ * no key. */
 static struct range
 find_earliest(const struct clock_poll *poll, enum time_source source,
               int64_t now_ms)
@@ -191,7 +192,7 @@ find_earliest(const struct clock_poll *poll, enum time_source source,
         const struct clock_sample *sample = &poll->samples[i];
         struct range range = range_of(sample, sample->report.ring_ms);
 
-        if (sample->report.source != source) continue;
+        if (sample->report.source < source) continue;
         if (best.high_ms < least_ms
                 ? range.high_ms > best.high_ms
                 : range.high_ms >= least_ms && range.high_ms < best.high_ms)
@@ -221,12 +222,17 @@ follow_peers(struct ring_clock *clock, const struct clock_poll *poll,
 {
     enum time_source best = TIME_UNSET;
     int64_t offset_ms = clock->offset_ms;
+    uint32_t guesses = 0;
     struct range range;
 
     for (uint32_t i = 0; i < poll->count; i++) {
+        guesses += poll->samples[i].report.source == TIME_GUESSED;
         if (poll->samples[i].report.source > best)
             best = poll->samples[i].report.source;
     }
+    /* One node's guess is no better than a starting node's clock. */
+    if (best == TIME_GUESSED && guesses == 1 && clock->source == TIME_UNSET)
+        best = TIME_UNSET;
     if (best == TIME_UNSET && !may_guess(clock, poll, now_ms)) return;
     range = find_earliest(poll, best, now_ms);
     if (!ring_clock_is_near(nearest_in(range, offset_ms), offset_ms,

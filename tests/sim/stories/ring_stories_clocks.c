@@ -160,6 +160,13 @@ CASE(ring_clocks, a_member_that_may_serve_alone_trusts_its_host)
     becomes_quiet(sim, 2, UP_MS);
     all_are_off_by(sim, 0);
     SAYS(sim, 1, "GET key", VALUE);
+    stop_all(sim);
+    sim_start(sim, 1); /* now the wrong one is first */
+    (void)sim_run_for(sim, 5000);
+    sim_start(sim, 0);
+    becomes_quiet(sim, 2, UP_MS);
+    all_are_off_by(sim, 0);
+    SAYS(sim, 1, "GET key", VALUE);
     sim_free(sim);
 }
 

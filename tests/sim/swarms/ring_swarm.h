@@ -36,6 +36,7 @@ struct plan {
     uint32_t nodes, clients;
     uint32_t joiners; /* come while clients are at work */
     bool has_faults, is_strict, has_jumps, keeps_siblings;
+    bool keeps_jumps; /* so several clocks are wrong, and expiry has no bound */
     bool writes_alone; /* W = R = 1; then no memory is lost */
     bool heals_itself; /* replace-after is short; nothing else loses a copy */
     bool has_rounds;   /* of anti-entropy: else marks and hints must do */

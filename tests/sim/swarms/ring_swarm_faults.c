@@ -163,7 +163,6 @@ cut(struct world *world, struct totals *totals)
     totals->faults[which]++;
 }
 
-/* One clock at a time is wrong, so every bound on time still holds. */
 static void
 jump(struct world *world, struct totals *totals)
 {
@@ -172,7 +171,8 @@ jump(struct world *world, struct totals *totals)
 
     if (!world->plan.has_jumps) return;
     say(world, "clock jump", node);
-    sim_clock_jump(world->sim, world->wrong_clock, -world->wrong_by_ms);
+    if (!world->plan.keeps_jumps)
+        sim_clock_jump(world->sim, world->wrong_clock, -world->wrong_by_ms);
     world->wrong_clock = node;
     world->wrong_by_ms =
         (int64_t)rng_below(&world->dice, (uint64_t)most * 2) - most;

@@ -85,7 +85,8 @@ rules_of(const struct plan *plan)
         .keeps_siblings = plan->keeps_siblings,
         .keeps_words = is_safe,
         .slack_ms = is_safe ? 0 : SKEW_MS + 2 * OFFSET_MS,
-        .expiry_slack_ms = SKEW_MS + 2 * OFFSET_MS,
+        .expiry_slack_ms =
+            plan->keeps_jumps ? INT64_MAX / 4 : SKEW_MS + 2 * OFFSET_MS,
     };
 }
 
@@ -390,6 +391,9 @@ swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
     world->plan.has_flushes = with->types && seed % 7 == 2;
     world->plan.has_evictions =
         with->types && seed % 11 == 5 && world->plan.has_rounds;
+    world->plan.keeps_jumps = world->plan.has_jumps && world->plan.is_strict &&
+                              !world->plan.has_evictions &&
+                              !world->plan.keeps_siblings && seed % 2 == 0;
     if (with->logs) config.log = &log;
     world->is_noisy = is_noisy;
     world->several = seed >= SEVERAL_FROM ? 4 : 0;

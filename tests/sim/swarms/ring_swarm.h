@@ -36,6 +36,7 @@ struct plan {
     uint32_t nodes, clients;
     uint32_t joiners; /* come while clients are at work */
     bool has_faults, is_strict, has_jumps, keeps_siblings;
+    bool keeps_jumps; /* so several clocks are wrong, and expiry has no bound */
     bool writes_alone; /* W = R = 1; then no memory is lost */
     bool heals_itself; /* replace-after is short; nothing else loses a copy */
     bool has_rounds;   /* of anti-entropy: else marks and hints must do */
@@ -51,6 +52,8 @@ struct world {
     struct swarm_options with;
     struct plan plan;
     struct sim *sim;
+    uint32_t wrong_clock; /* the node whose clock jumped last */
+    int64_t wrong_by_ms;
     struct rng dice; /* of the faults; not the world's */
     struct history history;
     struct ring_clients *clients;

@@ -171,8 +171,12 @@ jump(struct world *world, struct totals *totals)
 
     if (!world->plan.has_jumps) return;
     say(world, "clock jump", node);
-    sim_clock_jump(world->sim, node,
-                   (int64_t)rng_below(&world->dice, (uint64_t)most * 2) - most);
+    if (!world->plan.keeps_jumps)
+        sim_clock_jump(world->sim, world->wrong_clock, -world->wrong_by_ms);
+    world->wrong_clock = node;
+    world->wrong_by_ms =
+        (int64_t)rng_below(&world->dice, (uint64_t)most * 2) - most;
+    sim_clock_jump(world->sim, node, world->wrong_by_ms);
     totals->faults[most > 400 ? JUMP_LARGE : JUMP_SMALL]++;
 }
 

@@ -12,6 +12,9 @@
 
 struct store;
 
+/* Its lead over the wall time shrinks by this part of the time that passes. */
+enum { LEAD_DECAY = 10 };
+
 int64_t stamp_time_ms(const struct store *store, int64_t wall_ms);
 /* From now on it is at least `floor_ms`. */
 void stamp_time_raise(struct store *store, int64_t floor_ms);

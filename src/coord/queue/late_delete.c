@@ -5,6 +5,7 @@
 
 #include "base/number.h"
 #include "coord/coord_link.h"
+#include "store/stamp_time.h"
 
 enum {
     HASHES_MAX = 1024,     /* a full list counts as having every key */
@@ -82,13 +83,16 @@ latest_before(const struct coord *coord, const struct queue_item *item)
     int64_t arrived_ms =
         coord_wall(coord) - (coord_now(coord) - item->queue->late.arrived_ms);
     int64_t queued_ms = (int64_t)(item->began_us / 1000), ahead_ms = 0;
+    int64_t lead_ms =
+        stamp_time_ms(coord->store, coord_wall(coord)) - coord_wall(coord);
 
     for (const struct coord_link *to = coord->links; to; to = to->next) {
         if (to->link->has_skew && -to->link->skew_ms > ahead_ms)
             ahead_ms = -to->link->skew_ms;
     }
-    return (queued_ms < arrived_ms ? queued_ms : arrived_ms) + ahead_ms +
-           ARRIVAL_ERROR_MS;
+    if (queued_ms < arrived_ms) arrived_ms = queued_ms;
+    if (lead_ms > 0) lead_ms += (coord_wall(coord) - arrived_ms) / LEAD_DECAY;
+    return arrived_ms + lead_ms + ahead_ms + ARRIVAL_ERROR_MS;
 }
 
 static void

@@ -4,11 +4,12 @@
  */
 #include "node/time/ring_clock.h"
 
+#include "store/stamp_time.h"
+
 enum {
     GUESS_AFTER_MS = 2000, /* every live member has been dialled by then */
     JUDGE_WITHIN_MS = 2000,
     CONFIRM_WITHIN_MS = 5000,
-    LEAD_DECAY = 10, /* a lead shrinks by this part of the time that passes */
 };
 
 struct range {

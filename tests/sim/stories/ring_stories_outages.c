@@ -730,7 +730,8 @@ CASE(ring_outages, an_abandoned_delete_needs_a_quorum)
 
 /* The commands have been in their socket for a second. */
 static void
-runs_after_suspension(const char *isolation, int64_t primary_ahead_ms)
+runs_after_suspension(const char *isolation, int64_t primary_ahead_ms,
+                      int64_t step_ms)
 {
     struct scene scene = scene_of(&SLOPPY, 818);
     struct sim *sim = scene.sim;
@@ -741,6 +742,8 @@ runs_after_suspension(const char *isolation, int64_t primary_ahead_ms)
     sim_set_setting(sim, SETTING_MULTI_KEY_ISOLATION, isolation);
     SAYS(sim, node, "CONFIG SET notify-keyspace-events Kg", "+OK\r\n");
     sim_clock_jump(sim, scene.primary, primary_ahead_ms);
+    for (uint32_t i = 0; i < NODES; i++)
+        sim_clock_jump(sim, i, step_ms);
     sim_say(sim, scene.lone, 0, "SUBSCRIBE __keyspace@0__:k\r\n");
     (void)sim_run_for(sim, LONG_MS);
     SAYS(sim, node, "MSET a 0 b 0 k 0 own 0 kept 0", "+OK\r\n");
@@ -770,9 +773,10 @@ runs_after_suspension(const char *isolation, int64_t primary_ahead_ms)
 
 CASE(ring_outages, a_suspension_loses_no_invalidation)
 {
-    runs_after_suspension("no", 0);
-    runs_after_suspension("yes", 0);
-    runs_after_suspension("no", 200);
+    runs_after_suspension("no", 0, 0);
+    runs_after_suspension("yes", 0, 0);
+    runs_after_suspension("no", 200, 0);
+    runs_after_suspension("no", 0, -3600000);
 }
 
 /* The write is older than 0.4 s by the time that its primary counts as failed.

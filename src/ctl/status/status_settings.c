@@ -89,8 +89,9 @@ status_settings_check(const struct gather *gather, const struct ctl *ctl,
                             words[i]);
     }
     if (found > 0)
-        buf_must_printf(warning, ". CONFIG SET changes only one node; "
-                                 "'kula-ctl config set' changes all.");
+        buf_must_printf(warning,
+                        ". CONFIG SET lasts until a restart; "
+                        "'kula-ctl config set' changes all nodes for good.");
     for (uint32_t i = 0; i < gather->count; i++)
         freeReplyObject(nodes[i].answer);
     mem_free(nodes);

@@ -160,13 +160,29 @@ check_state(struct judge *judge, const struct verdict_node *node)
     }
 }
 
+typedef bool finding_test(struct datum finding);
+
+static bool
+is_unusable(struct datum finding)
+{
+    return datum_is(finding, "kind", "unusable");
+}
+
+/* The other "failing" findings are estimates for an outage, and count slots. */
+static bool
+is_stuck_transaction(struct datum finding)
+{
+    return datum_is(finding, "kind", "failing") &&
+           datum_int(finding, "slots") == 0;
+}
+
 static const char *
-first_finding(const struct verdict_node *node, const char *kind)
+first_finding(const struct verdict_node *node, finding_test *test)
 {
     struct datum findings = datum_find(node->answer, "findings");
 
     for (size_t i = 0; i < datum_count(findings); i++) {
-        if (datum_is(datum_at(findings, i), "kind", kind))
+        if (test(datum_at(findings, i)))
             return datum_text(datum_at(findings, i), "text");
     }
     return NULL;
@@ -175,9 +191,9 @@ first_finding(const struct verdict_node *node, const char *kind)
 /* The problem is the finding's first sentence; its remedy is printed below. */
 static void
 check_finding(struct judge *judge, const struct verdict_node *node,
-              const char *kind)
+              finding_test *test)
 {
-    const char *text = first_finding(node, kind), *end;
+    const char *text = first_finding(node, test), *end;
 
     if (text == NULL) return;
     end = strstr(text, ". ");
@@ -395,7 +411,7 @@ check(struct judge *judge)
     uint32_t i;
 
     for (i = 0; i < judge->input->count; i++)
-        check_finding(judge, &judge->input->nodes[i], "unusable");
+        check_finding(judge, &judge->input->nodes[i], is_unusable);
     for (i = 0; i < judge->input->count; i++)
         check_state(judge, &judge->input->nodes[i]);
     check_ring(judge);
@@ -443,7 +459,7 @@ verdict_judge(const struct verdict_input *input)
     for (uint32_t i = 0; i < input->count; i++) {
         /* A stuck transaction fails commands although all nodes are up. */
         if (judge.verdict.problem_count == 0)
-            check_finding(&judge, &input->nodes[i], "failing");
+            check_finding(&judge, &input->nodes[i], is_stuck_transaction);
         judge.verdict.is_degraded |= reports_degradation(&input->nodes[i]);
     }
     return judge.verdict;

@@ -1,5 +1,6 @@
 #include "diagnosis/diagnosis.h"
 
+#include "admin/health.h"
 #include "base/buf.h"
 #include "support/case.h"
 
@@ -15,6 +16,7 @@ struct bed {
     struct diagnosis_input input;
     uint16_t primaries[SLOTS];
     char report[2048];
+    json_t *findings; /* if not NULL, receives them as in KULA.STATUS */
 };
 
 /* One letter per node: its rack. Upper case is a second data centre, and '-' is
@@ -58,6 +60,10 @@ take(void *self, const struct finding *finding)
     (void)snprintf(bed->report + used, sizeof(bed->report) - used, "%s%s%s\n",
                    finding->text, finding->command[0] != '\0' ? " " : "",
                    finding->command);
+    if (bed->findings == NULL) return;
+    json_array_append_new(
+        bed->findings, json_pack("{s:s,s:s,s:i}", "kind", finding->kind, "text",
+                                 finding->text, "slots", (int)finding->slots));
 }
 
 static const char *
@@ -308,4 +314,41 @@ CASE(diagnosis, removes_by_number_when_a_majority_came_back_empty)
     bed.members[2].has_heir = true;
     expect(&bed, "c1 and c2 came back without data");
     expect(&bed, "kula-ctl remove 2 3 --force");
+}
+
+/* Judge a status in which nothing is wrong but the bed's findings. */
+static void
+expect_verdict(struct bed *bed, const char *verdict, const char *reason)
+{
+    const char *word, *text;
+    json_t *overview;
+
+    bed->findings = json_array();
+    (void)diagnose(bed);
+    overview = json_pack("{s:{s:o,s:[{s:i,s:b,s:s,s:s}]}}", "status",
+                         "findings", bed->findings, "nodes", "number", 1,
+                         "self", 1, "health", "up", "phase", "normal");
+    bed->findings = NULL;
+    health_add(overview);
+    cr_assert_eq(json_unpack(overview, "{s:{s:s,s:s}}", "health", "verdict",
+                             &word, "reason", &text),
+                 0);
+    cr_assert_str_eq(word, verdict);
+    cr_assert(strstr(text, reason) != NULL, "%s", text);
+    json_decref(overview);
+}
+
+CASE(diagnosis, of_the_failures_only_a_stuck_transaction_decides_the_verdict)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abc");
+    expect_verdict(&bed, "HEALTHY", "");
+    bed.input.stuck_transactions = 1;
+    expect_verdict(&bed, "NOT HEALTHY", "1 prepared transaction is stuck");
+    bed.members[1].is_reachable = bed.members[2].is_reachable = false;
+    expect_verdict(&bed, "NOT HEALTHY", "1 prepared transaction is stuck");
+    bed.input.stuck_transactions = 0;
+    expect(&bed, "fail on all keys");
+    expect_verdict(&bed, "HEALTHY", "");
 }

@@ -6,6 +6,7 @@
 #include "bus/secrets.h"
 #include "command/acl/login.h"
 #include "command/acl/user_file.h"
+#include "config/choices.h"
 #include "config/derived.h"
 #include "diagnosis/diagnosis.h"
 #include "node/reports/own_call.h"
@@ -19,7 +20,10 @@
 
 #include <fcntl.h>
 #include <limits.h>
+#include <sys/stat.h>
 #include <unistd.h>
+
+enum { POLL_MS = 1000 };
 
 /* CONFIG SET for the directives that differ. */
 struct changes {
@@ -27,6 +31,7 @@ struct changes {
     uint32_t arg_count;
     struct buf values[SETTING_COUNT];
     enum override overrides[SETTING_COUNT];
+    bool is_edited[SETTING_COUNT];
     bool has_password; /* requirepass differs */
 };
 
@@ -43,6 +48,7 @@ remember(struct reload *reload, const struct settings *settings, bool is_start)
 
     for (id = 0; id < SETTING_COUNT; id++) {
         if (!is_start && needs_restart(id)) continue;
+        reload->is_pending[id] = false;
         reload->values[id].text.used = 0;
         reload->values[id].is_named = settings_is_set(settings, id);
         if (!settings_is_derived(settings, id))
@@ -59,6 +65,7 @@ reload_init(struct reload *reload, const struct options *options,
     if (getcwd(directory, sizeof(directory)) == NULL) directory[0] = '\0';
     reload->options = options;
     reload->link = link;
+    reload->running = settings;
     reload->directory = mem_must_text(directory, strlen(directory));
     remember(reload, settings, true);
 }
@@ -70,6 +77,7 @@ reload_deinit(struct reload *reload)
 
     for (id = 0; id < SETTING_COUNT; id++)
         buf_deinit(&reload->values[id].text);
+    buf_deinit(&reload->polled_secret);
     mem_free(reload->directory);
 }
 
@@ -109,28 +117,69 @@ can_rotate(const struct reload *reload, const struct settings *settings)
     return reload->link->secrets != NULL && secret_is_configured(settings);
 }
 
+/* Return false if an edit has made the secret unusable. The file in use may
+ * have been removed on purpose, which must not prevent reloads. */
+static bool
+read_secret(const struct reload *reload, const struct settings *settings,
+            struct buf *secret, struct buf *problems)
+{
+    char why[SECRET_WHY_BYTES], *path;
+    bool is_edited;
+
+    if (!can_rotate(reload, settings) ||
+        secret_peek(settings, AT_FDCWD, secret, why))
+        return true;
+    secret->used = 0;
+    path = settings_text(reload->running, SETTING_RING_SECRET_FILE);
+    is_edited =
+        !settings_is_default(settings, SETTING_RING_SECRET) ||
+        !settings_text_is(settings, SETTING_RING_SECRET_FILE, bytes_str(path));
+    mem_free(path);
+    if (is_edited)
+        buf_must_printf(problems, "%s\n", why);
+    else
+        log_line(LOG_LEVEL_WARNING, "reload: the ring secret stays: %s", why);
+    return !is_edited;
+}
+
 static void
 rotate_secret(const struct reload *reload, const struct settings *settings,
-              struct node *node)
+              struct node *node, struct bytes secret)
 {
     static const enum setting ids[] = {SETTING_RING_SECRET,
                                        SETTING_RING_SECRET_FILE};
-    char why[SECRET_WHY_BYTES];
+    /* CONFIG REWRITE must not bring the old secret back. */
+    struct settings_backup *values =
+        settings_backup(settings, ids, ARRAY_LEN(ids));
+
+    settings_restore(node_shared(node)->settings, values);
+    settings_forget(values);
+    if (secrets_add(reload->link, secret))
+        log_line(LOG_LEVEL_NOTICE, "reload: changed ring-secret");
+}
+
+void
+reload_poll_secret(struct reload *reload, int64_t now_ms)
+{
+    char why[SECRET_WHY_BYTES], *path;
     struct buf secret = {0};
+    struct stat status;
 
-    if (!secret_peek(settings, AT_FDCWD, &secret, why)) {
-        log_line(LOG_LEVEL_WARNING, "reload: the ring secret stays: %s", why);
-    } else if (secret.used > 0) {
-        /* CONFIG REWRITE must not bring the old secret back. */
-        struct settings_backup *values =
-            settings_backup(settings, ids, ARRAY_LEN(ids));
-
-        settings_restore(node_shared(node)->settings, values);
-        settings_forget(values);
-        if (secrets_add(reload->link, buf_bytes(&secret)))
-            log_line(LOG_LEVEL_NOTICE, "reload: changed ring-secret");
-    }
-    buf_deinit(&secret);
+    if (reload->link->secrets == NULL || now_ms - reload->polled_ms < POLL_MS)
+        return;
+    reload->polled_ms = now_ms;
+    path = settings_text(reload->running, SETTING_RING_SECRET_FILE);
+    /* A terminal would block. Two reads must agree, because a half-written
+     * file would give a weak secret. */
+    if (stat(path, &status) == 0 && S_ISREG(status.st_mode) &&
+        secret_peek(reload->running, AT_FDCWD, &secret, why) &&
+        secret.used > 0 &&
+        bytes_equal(buf_bytes(&secret), buf_bytes(&reload->polled_secret)) &&
+        secrets_add(reload->link, buf_bytes(&secret)))
+        log_line(LOG_LEVEL_NOTICE, "loaded a new secret from ring-secret-file");
+    buf_deinit(&reload->polled_secret);
+    reload->polled_secret = secret;
+    mem_free(path);
 }
 
 static void
@@ -147,12 +196,14 @@ find_changes(const struct reload *reload, const struct settings *settings,
         buf_must_reserve(value, 1);
         if (!settings_is_derived(settings, id))
             settings_show(settings, id, value);
+        changes->is_edited[id] =
+            reload->is_pending[id] ||
+            !bytes_equal(buf_bytes(value), buf_bytes(&reload->values[id].text));
         if (changes->overrides[id] == OVERRIDE_ACTIVE) continue;
         if ((id == SETTING_RING_SECRET || id == SETTING_RING_SECRET_FILE) &&
             can_rotate(reload, settings))
             continue;
-        if (changes->overrides[id] != OVERRIDE_ENDED &&
-            bytes_equal(buf_bytes(value), buf_bytes(&reload->values[id].text)))
+        if (changes->overrides[id] != OVERRIDE_ENDED && !changes->is_edited[id])
             continue;
         if (needs_restart(id) || settings_is_derived(settings, id)) {
             log_line(LOG_LEVEL_WARNING, "reload: changing %s needs a restart",
@@ -220,6 +271,8 @@ apply_settings(struct reload *reload, const struct settings *settings,
     for (id = 0; id < SETTING_COUNT; id++) {
         if (is_ok && changes->overrides[id] == OVERRIDE_ENDED)
             overrides_forget(node, id);
+        if (is_ok && changes->overrides[id] == OVERRIDE_ACTIVE)
+            reload->is_pending[id] = changes->is_edited[id];
         buf_deinit(&changes->values[id]);
     }
     mem_free(changes);
@@ -252,16 +305,19 @@ apply_all(struct reload *reload, const struct settings *settings,
           struct node *node, struct buf *problems)
 {
     struct user_list users = {0};
+    struct buf secret = {0};
     bool is_ok = acl_file_load(node_shared(node)->settings, settings, AT_FDCWD,
                                &users, problems) == 0 &&
                  (cmd_has_level(node_shared(node), FEATURE_LEVEL_5) ||
                   user_file_fits_level_4(&users, problems)) &&
+                 read_secret(reload, settings, &secret, problems) &&
                  apply_settings(reload, settings, node, problems);
 
     if (is_ok)
         node_adopt_users(node, &users, (int64_t)(clock_wall_us() / 1000));
-    if (is_ok && can_rotate(reload, settings))
-        rotate_secret(reload, settings, node);
+    if (is_ok && secret.used > 0)
+        rotate_secret(reload, settings, node, buf_bytes(&secret));
+    buf_deinit(&secret);
     user_list_deinit(&users);
     return is_ok;
 }
@@ -319,6 +375,28 @@ anchor_directory(const struct reload *reload, struct settings *settings)
     mem_free(dir);
 }
 
+static bool
+keeps_directory(const struct settings *settings)
+{
+    char *dir = settings_text(settings, SETTING_DIR);
+    struct stat next, current;
+    bool keeps = stat(dir, &next) == 0 && stat(".", &current) == 0 &&
+                 next.st_dev == current.st_dev && next.st_ino == current.st_ino;
+
+    mem_free(dir);
+    return keeps;
+}
+
+static bool
+flips_bus_tls(const struct reload *reload, const struct settings *settings)
+{
+    int64_t current = settings_int(reload->running, SETTING_TLS_CLUSTER);
+    int64_t next = settings_int(settings, SETTING_TLS_CLUSTER);
+
+    return next != current && next != BUS_TLS_OPTIONAL &&
+           current != BUS_TLS_OPTIONAL;
+}
+
 /* With these changes the node would start, but its peers would refuse it. */
 static void
 check_admission(const struct reload *reload, const struct settings *settings,
@@ -329,6 +407,12 @@ check_admission(const struct reload *reload, const struct settings *settings,
     struct buf secret = {0};
     bool differs = secret_is_configured(settings) == link->lacks_secret;
 
+    if (!keeps_directory(settings))
+        buf_must_printf(problems, "dir is not the directory with this node's "
+                                  "identity and data\n");
+    if (flips_bus_tls(reload, settings))
+        buf_must_printf(problems, "tls-cluster has changed; reload all nodes "
+                                  "with 'optional' first\n");
     if (!settings_text_is(settings, SETTING_RING_NAME, bytes_str(link->name)))
         buf_must_printf(problems, "ring-name is no longer '%s'\n", link->name);
     if (secret_peek(settings, AT_FDCWD, &secret, why) && secret.used > 0)

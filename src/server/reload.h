@@ -14,11 +14,15 @@
 #include "server/options.h"
 
 struct reload {
-    const struct options *options; /* borrowed */
-    const struct link_ring *link;  /* borrowed */
-    char *directory;               /* where relative file names start */
-    struct lock lock;              /* guards values */
+    const struct options *options;  /* borrowed */
+    const struct link_ring *link;   /* borrowed */
+    const struct settings *running; /* borrowed */
+    char *directory;                /* where relative file names start */
+    struct lock lock;               /* guards values and is_pending */
     struct file_value values[SETTING_COUNT]; /* as last read */
+    bool is_pending[SETTING_COUNT]; /* edited under a ring-wide value */
+    int64_t polled_ms;
+    struct buf polled_secret;
 };
 
 /* Call it after prepare_defaults, before the directory changes. */
@@ -28,6 +32,9 @@ void reload_deinit(struct reload *reload);
 /* On worker 0: apply all changes to directives and users, or none, and log the
  * result. */
 void reload_apply(struct reload *reload, struct node *node);
+/* On worker 0: load a changed ring-secret-file. Kubernetes updates a Secret
+ * without a signal, and a restarted pod has only the new one. */
+void reload_poll_secret(struct reload *reload, int64_t now_ms);
 /* CONFIG REWRITE has changed the files. Any thread. */
 void reload_note_rewrite(struct reload *reload);
 /* On worker 0: report where the node does not run as its files say. */

@@ -473,6 +473,7 @@ tick_tls(struct server *server, struct process_facts *facts)
     struct loop_tls_counts counts = loops_tls_counts(server->loops);
 
     tls_setup_tick(&server->tls, clock_mono_ms());
+    reload_poll_secret(&server->reload, clock_mono_ms());
     atomic_store(&facts->tls_expiry_s,
                  atomic_load(&server->tls.expiry.first_s));
     atomic_store(&facts->tls_failures, counts.failures);

@@ -5,6 +5,7 @@ import signal
 
 import pytest
 
+from certificates import Authority
 from harness import SERVER, pairs, wait_for
 
 pytestmark = pytest.mark.sanitize
@@ -146,6 +147,22 @@ def test_config_set_outlasts_a_former_ring_wide_value(make_node, tmp_path):
     assert setting(node, "timeout") == "300"
 
 
+def test_an_overridden_edit_is_applied_later(make_node, tmp_path):
+    node = make_node()
+    path = use_file(node, tmp_path, "timeout 100\n")
+    assert node.start().ctl("config", "set", "timeout", 200).returncode == 0
+    node.call("CONFIG", "SET", "timeout", 300)
+    path.write_text("timeout 400\n")
+    for _ in range(2):
+        assert "config unset timeout" in reload(node)
+    assert node.ctl("config", "unset", "timeout").returncode == 0
+    reload(node)
+    assert setting(node, "timeout") == "400"
+    node.call("CONFIG", "SET", "timeout", 500)
+    reload(node)
+    assert setting(node, "timeout") == "500"
+
+
 @pytest.mark.parametrize("name, first, second, third", [
     ("notify-keyspace-events", "gE", "xE", "lE"),
     ("node-timeout-ms", "7000", "8000", "9000")])
@@ -196,6 +213,33 @@ def test_safe_to_stop_reads_the_files(make_ring, tmp_path):
     path.write_text("timeout 100\n")
     assert node.ctl("safe-to-stop", "--wait").returncode == 0
     assert setting(node, "timeout") == "0"
+
+
+def obstacles(node):
+    return " ".join(pairs(node.call("KULA.SAFETOSTOP", "FILES"))["reasons"])
+
+
+def test_another_directory_is_an_obstacle_to_a_restart(make_node, tmp_path):
+    link = tmp_path / "link"
+    node = make_node("--dir", link)
+    link.symlink_to(node.dir)
+    assert obstacles(node.start()) == ""
+    link.unlink()
+    link.symlink_to(tmp_path)
+    assert "identity and data" in obstacles(node)
+
+
+def test_tls_cluster_must_change_by_way_of_optional(make_node, tmp_path):
+    node = make_node(*Authority(tmp_path).server_options())
+    path = use_file(node, tmp_path, "")
+    node.start()
+    for mode in ("yes", "no"):
+        path.write_text("tls-cluster optional\n")
+        assert obstacles(node) == ""
+        path.write_text(f"tls-cluster {mode}\n")
+        assert "tls-cluster has changed" in obstacles(node)
+        reload(node)
+        assert obstacles(node) == ""
 
 
 def test_standard_input_is_no_obstacle_to_a_restart(start_node):

@@ -128,7 +128,7 @@ check_secret(const struct worker *worker, struct reasons *reasons)
             link->link.peer_secret == secrets_fingerprint(&link->link))
             continue;
         (void)snprintf(reasons->texts[reasons->count++], REASON_BYTES,
-                       "node %u (%s) has not loaded the new ring secret",
+                       "node %u (bus %s) has not loaded the new ring secret",
                        peer->number, link->address);
     }
 }

@@ -209,6 +209,18 @@ def test_configuration_starts_a_secured_ring(root, monkeypatch):  # noqa: F811
             for path in root.glob("*/etc/kula/kula.conf")] == [False] * 3
 
 
+def test_deploy_reports_a_failed_reload(root):  # noqa: F811
+    reader = Reader(root)
+    reader.follow("Configure the ring")
+    reader.follow("Configure the ring")
+    (reader.home / "hosts").write_text("localhost zone-a\n")
+    (reader.home / "systemctl").symlink_to("/bin/false")
+    done = run("sh", "-c", "PATH=$PWD:$PATH sh deploy", cwd=reader.home,
+               env=reader.env)
+    assert done.returncode == 1 and "Failed: localhost" in done.stdout
+    assert (root / "localhost/etc/kula/kula.conf").exists()
+
+
 def test_deploy_takes_names_and_an_untidy_list(root):  # noqa: F811
     reader = Reader(root)
     reader.follow("Configure the ring")

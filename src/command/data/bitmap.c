@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "command/data.h"
 #include "command/data/string_patch.h"
+#include "store/compression/compression.h"
 
 /* The bit argument's offset, or the error. */
 static bool
@@ -340,6 +341,7 @@ measure_sources(struct cmd_call *call, size_t *longest)
         if (!data_is_text(call, object)) return false;
         size = object_text(object, scratch).size;
         if (size > *longest) *longest = size;
+        compression_drop_copies(call->store, key.slot);
     }
     return true;
 }
@@ -364,6 +366,7 @@ combine_sources(struct cmd_call *call, enum bit_operation operation,
                 : operation == BIT_AND && i == call->arg_count - 1)
             how = BIT_OR; /* into zeros, or into the union */
         combine(how, result, size, source);
+        compression_drop_copies(call->store, key.slot);
     }
 }
 

@@ -7,6 +7,7 @@
  */
 #include "command/data.h"
 #include "command/data/string_patch.h"
+#include "store/compression/compression.h"
 #include "types/hll.h"
 
 /* Return false after an error reply. An absent key gives an empty string. */
@@ -155,6 +156,7 @@ merge_keys(struct cmd_call *call, uint8_t *registers, bool *has_dense)
         if (sketch.size == 0) continue;
         if (!hll_merge(registers, sketch)) return check(call, HLL_CORRUPT);
         if (hll_is_dense(sketch)) *has_dense = true;
+        compression_drop_copies(call->store, key.slot);
     }
     return true;
 }

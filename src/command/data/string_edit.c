@@ -5,6 +5,7 @@
 #include "command/data.h"
 #include "command/data/string_inside.h"
 #include "command/data/string_patch.h"
+#include "object/codec.h"
 
 #include <math.h>
 
@@ -205,12 +206,36 @@ string_getrange(struct cmd_call *call)
                bytes_of(text.data + first, (size_t)(last - first + 1)));
 }
 
+/* A compressed string states its length, so read it as a CMD_HEAD command
+ * would. Return false for any other value. */
+static bool
+reply_compressed_length(struct cmd_call *call)
+{
+    const struct object *object = store_get(
+        call->store, &call->key, STORE_NO_TOUCH | STORE_HEAD, call->wall_ms);
+    const struct cmd_spec *spec = call->spec;
+    struct cmd_spec head;
+
+    if (object == NULL || !codec_is_used(object) ||
+        object_type(object) != TYPE_STRING)
+        return false;
+    head = *spec;
+    head.flags |= CMD_HEAD;
+    call->spec = &head;
+    object = cmd_read(call, &call->key);
+    call->spec = spec;
+    reply_int(call->reply,
+              object != NULL ? (int64_t)codec_value_bytes(object) : 0);
+    return true;
+}
+
 void
 string_strlen(struct cmd_call *call)
 {
     char scratch[OBJECT_TEXT_ROOM];
     struct bytes text;
 
+    if (call->env->passing == NULL && reply_compressed_length(call)) return;
     if (read_text(call, &text, scratch))
         reply_int(call->reply, (int64_t)text.size);
 }

@@ -7,6 +7,8 @@
 #include "command/buffer_budget.h"
 #include "command/scripting.h"
 #include "command/server/info.h"
+#include "object/codec.h"
+#include "object/heap.h"
 
 #include <stdio.h>
 
@@ -164,6 +166,17 @@ admin_memory_stats(struct cmd_call *call)
     reply_set_map(reply, place, pairs);
 }
 
+/* As store_usage(), as if the value were not compressed. */
+static size_t
+plain_usage(struct store *store, const struct object *object)
+{
+    size_t bytes = store_usage(store, object);
+
+    if (!codec_is_used(object)) return bytes;
+    return bytes - heap_cell_bytes(object_bytes(object)) +
+           heap_cell_bytes(codec_plain_bytes(object));
+}
+
 /* MEMORY USAGE key [SAMPLES count] */
 void
 admin_memory_usage(struct cmd_call *call)
@@ -183,9 +196,13 @@ admin_memory_usage(struct cmd_call *call)
             return;
         }
     }
-    object = store_get(call->store, &call->key, STORE_NO_TOUCH, call->wall_ms);
+    object = store_get(call->store, &call->key, STORE_NO_TOUCH | STORE_HEAD,
+                       call->wall_ms);
+    if (object != NULL && object_is_external(object))
+        object =
+            store_get(call->store, &call->key, STORE_NO_TOUCH, call->wall_ms);
     if (object != NULL) {
-        reply_int(call->reply, (int64_t)store_usage(call->store, object));
+        reply_int(call->reply, (int64_t)plain_usage(call->store, object));
     } else {
         reply_null(call->reply);
     }

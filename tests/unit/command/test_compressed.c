@@ -88,8 +88,7 @@ static size_t most_live_bytes;
 static bool
 note_live_bytes(size_t size)
 {
-    (void)size;
-    most_live_bytes = max_u64(most_live_bytes, mem_live_bytes());
+    most_live_bytes = max_u64(most_live_bytes, mem_live_bytes() + size);
     return false;
 }
 
@@ -105,9 +104,49 @@ CASE(compressed, a_script_holds_one_decoded_value_at_a_time)
         "$-1\r\n");
     before = mem_live_bytes();
     mem_set_fault(note_live_bytes);
-    ANSWERS(talk, "EVAL \"for i = 1, 100 do redis.call('STRLEN', i) end\" 0",
+    ANSWERS(talk, "EVAL \"for i = 1, 100 do redis.call('GETBIT', i, 0) end\" 0",
             "$-1\r\n");
     mem_set_fault(NULL);
     cr_expect(most_live_bytes > 0 && most_live_bytes < before + 2000000);
     talk_free(talk);
+}
+
+/* Return the most memory that a command takes on 100 values of 100 KB. */
+static size_t
+peak_bytes(const char *line, const char *answer)
+{
+    struct talk *talk = talk_new(NULL);
+    char fill[64];
+    size_t before;
+
+    compression_force(node_shared(talk->node)->store);
+    for (uint32_t i = 0; i < 100; i++) {
+        (void)snprintf(fill, sizeof(fill), "SETRANGE {k}%u 99999 x", i);
+        (void)talk_ask(talk, fill);
+        (void)snprintf(fill, sizeof(fill), "BITOP OR {k}%u {k}%u", i, i);
+        (void)talk_ask(talk, fill);
+    }
+    most_live_bytes = before = mem_live_bytes();
+    mem_set_fault(note_live_bytes);
+    (void)talk_ask(talk, line);
+    mem_set_fault(NULL);
+    cr_expect(strncmp(talk->answer, answer, strlen(answer)) == 0, "%s",
+              talk->answer);
+    talk_free(talk);
+    return most_live_bytes - before;
+}
+
+CASE(compressed, bitop_holds_one_decoded_value_at_a_time)
+{
+    char line[1000] = "BITOP OR {k}out";
+
+    for (uint32_t i = 0; i < 30; i++)
+        (void)snprintf(line + strlen(line), 16, " {k}%u", i);
+    cr_expect(peak_bytes(line, ":100000\r\n") < 1000000);
+}
+
+CASE(compressed, measuring_decodes_nothing)
+{
+    cr_expect(peak_bytes("MEMORY USAGE {k}1", ":1") < 100000);
+    cr_expect(peak_bytes("STRLEN {k}1", ":100000\r\n") < 100000);
 }

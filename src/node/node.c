@@ -38,6 +38,7 @@
 #include "pubsub/waiters.h"
 #include "script/scripts.h"
 #include "sentinel/sentinel.h"
+#include "store/compression/compression.h"
 #include "store/eviction/overhead.h"
 #include "store/reclaim.h"
 
@@ -939,6 +940,9 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
         note_expiry(worker, false);
         store_measure(env->shared->store, rss_bytes);
     } else {
+        compression_hold_back(env->shared->store,
+                              !cmd_has_level(env->shared, FEATURE_LEVEL_8),
+                              env->wall_ms);
         note_expiry(worker, store_tick(env->shared->store, rss_bytes,
                                        EXPIRE_BUDGET, env->wall_ms));
         store_age_key_use(env->shared->store, env->now_ms, env->wall_ms);

@@ -266,6 +266,7 @@ note_replaced(struct store *store, struct found *found,
         heat_init(store, found->place, key->hash);
     } else if (!was_tombstone && is_tombstone) {
         counts_add_key(store, key, -1);
+        plain_refund(store, key->slot, found->place);
         heat_release(store, found->place);
         place_set_heat(found->place, HEAT_TOMBSTONE);
     } else if (found->is_dead && !was_tombstone) {
@@ -680,6 +681,7 @@ entry_unlink(struct store *store, struct found *found, struct object *object,
     listener_changed(store, hash);
     slot->digest ^= entry_digest(hash, object);
     if (codec_is_used(object)) plain_count_saving(store, object, -1);
+    plain_refund(store, slot_index(store, slot), found->place);
     slot->used--;
     slot->removed.bits = max_u64(slot->removed.bits, newest);
     if (removals != NULL)

@@ -183,7 +183,10 @@ store_warm_copy(struct store *store, uint32_t slot, uint64_t hash)
 {
     struct found found;
 
-    if (!has_ranks(store)) return;
+    /* Heat also spares a key from being compressed after each write. */
+    if (!has_ranks(store) &&
+        !(plain_is_compressing(store) && plain_is_tight(store, 0)))
+        return;
     found = lookup_by_hash(store, slot, hash);
     if (found.place.bucket != NULL) warm(store, found);
 }

@@ -110,11 +110,13 @@ enum hot_share { HOT_SHARE_LENT, HOT_SHARE_REVOKED, HOT_SHARE_KEPT };
 struct compression {
     struct plain_slot *_Atomic slots; /* owned; NULL until needed */
     _Atomic uint64_t expected_bytes;  /* see compression_expect() */
+    _Atomic int64_t recent_ms;        /* see compression_hold_back(); 0: off */
     _Atomic uint32_t unswept_slots;   /* ahead of the hand */
     size_t least_bytes;               /* of a value */
     _Atomic bool is_on;
     bool is_forced;
     _Atomic uint8_t hot_share;
+    _Atomic bool is_in_vain; /* the last hurried step saved nothing */
     /* Every command reads the above, so what writes change is kept apart. */
     _Alignas(64) _Atomic int64_t hot_bytes;
     _Atomic int64_t saved_bytes, unlogged_saved_bytes;

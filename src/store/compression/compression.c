@@ -24,6 +24,24 @@ struct decoded_copy {
     uint64_t object[];
 };
 
+static size_t
+most_encoded_bytes(struct bytes value)
+{
+    return value.size - value.size / 8;
+}
+
+bool
+compression_would_pay(const struct object *object)
+{
+    struct bytes value = object_value(object);
+    char *out = mem_try(value.size);
+    bool pays =
+        out == NULL || codec_encode(value, out, most_encoded_bytes(value)) > 0;
+
+    mem_free(out);
+    return pays;
+}
+
 bool
 compression_compress(struct store *store, struct found *found)
 {
@@ -31,7 +49,7 @@ compression_compress(struct store *store, struct found *found)
     struct bytes value = object_value(object);
     char small[STACK_BYTES], *out = small;
     size_t size = store->compression.is_forced ? 2 * value.size + 32
-                                               : value.size - value.size / 8;
+                                               : most_encoded_bytes(value);
     bool is_compressed;
 
     if (!plain_is_compressible(store, object)) return false;
@@ -162,6 +180,23 @@ compression_expect(struct store *store, uint64_t bytes)
 {
     atomic_store_explicit(&store->compression.expected_bytes, bytes,
                           memory_order_relaxed);
+}
+
+void
+compression_hold_back(struct store *store, bool holds, int64_t wall_ms)
+{
+    enum { RECENT_MS = 120 * 1000 }; /* two laps of the hand */
+    int64_t since_ms = store->compression.recent_ms;
+
+    if (!holds) {
+        if (since_ms == 0) return;
+        store->compression.recent_ms = 0;
+        plain_require_lap(store);
+    } else if (since_ms == 0 || since_ms > wall_ms) {
+        store->compression.recent_ms = wall_ms;
+    } else if (since_ms < wall_ms - RECENT_MS) {
+        store->compression.recent_ms = wall_ms - RECENT_MS;
+    }
 }
 
 void

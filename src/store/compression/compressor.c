@@ -55,15 +55,17 @@ visit_entry(struct store *store, struct found *found, struct pass *pass)
     if (!plain_is_compressible(store, object)) return;
     if (!is_cold && !pass->is_hurried && !plain_is_tight(store, 0)) {
         plain_require_lap(store);
-    } else if (plain_may_stay(store, found->place, (int64_t)size)) {
-        plain_charge(store, slot_index(store, found->slot), (int64_t)size);
-    } else {
-        pass->tries++;
-        pass->tried_bytes += size;
-        if (compression_compress(store, found))
-            pass->saved_bytes +=
-                size -
-                min_u64(size, object_value(place_object(found->place)).size);
+        return;
+    }
+    if (!is_cold && plain_is_held_back(store, object)) return;
+    pass->tries++;
+    pass->tried_bytes += size;
+    if (plain_may_stay(store, found->place, (int64_t)size)) {
+        if (compression_would_pay(object))
+            plain_charge(store, slot_index(store, found->slot), (int64_t)size);
+    } else if (compression_compress(store, found)) {
+        pass->saved_bytes +=
+            size - min_u64(size, object_value(place_object(found->place)).size);
     }
 }
 
@@ -128,6 +130,8 @@ compressor_hurry(struct store *store, uint64_t budget)
            pass.tried_bytes + pass.entries * ENTRY_COST < budget &&
            advance(store, &pass)) {
     }
+    store->compression.is_in_vain =
+        pass.saved_bytes == 0 && compressor_is_due(store);
     return pass.saved_bytes;
 }
 

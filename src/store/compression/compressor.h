@@ -17,6 +17,13 @@ compressor_is_due(const struct store *store)
     return store->compression.unswept_slots > 0 && plain_is_compressing(store);
 }
 
+/* Return true if it is due, and its last step has saved something. */
+static inline bool
+compressor_is_gaining(const struct store *store)
+{
+    return compressor_is_due(store) && !store->compression.is_in_vain;
+}
+
 /* ---- These need the evictor's lock. ---- */
 
 /* While it is due, look at about `budget` bytes. Return the bytes saved. */

@@ -9,6 +9,7 @@
 enum {
     HOT_SHARE = 20,          /* of the data */
     HOT_HEAT = HEAT_TOP - 1, /* three accesses; survives a visit of the hand */
+    HOTTEST_PERCENT = 68,    /* of maxmemory; `replicas auto` divides at 70 */
     ARRIVALS_MAX = 8192,     /* in one slot; the hand finds any further ones */
 };
 
@@ -43,9 +44,20 @@ plain_is_compressible(const struct store *store, const struct object *object)
 
     return (object_form(object) | FORM_INLINE) == FORM_INLINE &&
            !(object->flags & (OBJECT_SIBLINGS | OBJECT_TOMBSTONE)) &&
+           !((object->flags & OBJECT_VECTOR) &&
+             store->compression.recent_ms != 0) &&
            size >= store->compression.least_bytes && size <= CODEC_VALUE_MAX &&
            !(rules_for_key(store, object_key(object)) &
              STORE_RULE_UNCOMPRESSED);
+}
+
+bool
+plain_is_held_back(const struct store *store, const struct object *object)
+{
+    int64_t recent_ms = store->compression.recent_ms;
+
+    return recent_ms != 0 && stamp_wall_ms(object->stamp) >= recent_ms &&
+           !store->compression.is_forced;
 }
 
 bool
@@ -56,6 +68,9 @@ plain_may_stay(const struct store *store, struct place place, int64_t more)
     return heat_of(place) >= HOT_HEAT && !compression->is_forced &&
            compression->hot_share != HOT_SHARE_REVOKED &&
            (more <= 0 ||
+            (heat_of(place) == HEAT_TOP &&
+             plain_used_bytes(store) + (uint64_t)more <
+                 store->evictor.goal_bytes / 100 * HOTTEST_PERCENT) ||
             compression->hot_bytes + more <=
                 (int64_t)(heap_taken_bytes(store->heap) / HOT_SHARE));
 }
@@ -73,6 +88,15 @@ plain_charge(struct store *store, uint32_t slot, int64_t bytes)
     counts_add(store, &store->compression.hot_bytes, bytes);
 }
 
+void
+plain_refund(struct store *store, uint32_t slot, struct place place)
+{
+    const struct object *object = place_object(place);
+
+    if (heat_of(place) >= HOT_HEAT && plain_is_compressible(store, object))
+        plain_charge(store, slot, -(int64_t)object_value(object).size);
+}
+
 NOINLINE void
 plain_note_arrival(struct store *store, const struct store_key *key,
                    struct place place, int64_t growth)
@@ -85,6 +109,7 @@ plain_note_arrival(struct store *store, const struct store_key *key,
         plain_charge(store, key->slot, growth);
         return;
     }
+    if (plain_is_held_back(store, place_object(place))) return;
     if (!plain_is_compressing(store)) {
         plain_require_lap(store);
         return;

@@ -2,8 +2,9 @@
  * plain.h - which compressible values may stay plain.
  *
  * Up to half of maxmemory, all may. Above it, memory is *tight*: only hot
- * values may, within a twentieth of the data. Any other new value is noted as
- * an *arrival*, and compressed when its slot is unlocked.
+ * values may, within a twentieth of the data. The hottest may exceed that up to
+ * two thirds of maxmemory. Any other new value is noted as an *arrival*,
+ * and compressed when its slot is unlocked.
  */
 #ifndef STORE_COMPRESSION_PLAIN_H
 #define STORE_COMPRESSION_PLAIN_H
@@ -28,17 +29,21 @@ plain_is_compressing(const struct store *store)
     return store->compression.is_on && store->tier == NULL;
 }
 
+static inline uint64_t
+plain_used_bytes(const struct store *store)
+{
+    return heap_taken_bytes(store->heap) + (uint64_t)store->table_bytes +
+           (uint64_t)store->evictor.other_bytes +
+           store->compression.expected_bytes;
+}
+
 /* Return true if memory is tight, or would be with `more` bytes. */
 static inline bool
 plain_is_tight(const struct store *store, uint64_t more)
 {
     uint64_t max_bytes = store->evictor.goal_bytes;
 
-    return (max_bytes > 0 && heap_taken_bytes(store->heap) +
-                                     (uint64_t)store->table_bytes +
-                                     (uint64_t)store->evictor.other_bytes +
-                                     store->compression.expected_bytes + more >
-                                 max_bytes / 2) ||
+    return (max_bytes > 0 && plain_used_bytes(store) + more > max_bytes / 2) ||
            store->compression.is_forced;
 }
 
@@ -54,11 +59,15 @@ plain_require_lap(struct store *store)
 /* Return true if the object's form, size and prefix allow compression. */
 bool plain_is_compressible(const struct store *store,
                            const struct object *object);
+/* Return true if it must be cold first; see compression_hold_back(). */
+bool plain_is_held_back(const struct store *store, const struct object *object);
 /* Return true if the entry is hot, and `more` bytes fit the hot share. */
 bool plain_may_stay(const struct store *store, struct place place,
                     int64_t more);
 /* Change the slot's part of the hot share, but not below zero. */
 void plain_charge(struct store *store, uint32_t slot, int64_t bytes);
+/* Return the part of an entry that is being deleted. */
+void plain_refund(struct store *store, uint32_t slot, struct place place);
 /* While memory is tight: an entry has a new object, `growth` bytes larger. */
 void plain_note_arrival(struct store *store, const struct store_key *key,
                         struct place place, int64_t growth);

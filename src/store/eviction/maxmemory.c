@@ -408,9 +408,9 @@ compress_ahead(struct store *store, uint64_t budget)
 
     if (max_bytes == 0 ||
         (uint64_t)used_bytes(store) <= max_bytes / 8 * HURRY_EIGHTHS ||
-        !compressor_is_due(store) || store_is_reclaiming(store))
+        !compressor_is_due(store) || store_is_reclaiming(store) ||
+        !lock_try(&store->evictor.lock))
         return;
-    lock_take(&store->evictor.lock);
     slabs_gather(store, 2 * compressor_hurry(store, budget));
     lock_drop(&store->evictor.lock);
 }
@@ -447,7 +447,8 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
         struct room room = look_at_room(store, max_bytes, bytes);
 
         if (room.is_enough) return ERR_OK;
-        if ((policy != POLICY_NOEVICTION || has_tier) &&
+        if ((policy != POLICY_NOEVICTION || has_tier ||
+             compressor_is_gaining(store)) &&
             used_bytes(store) < step_end) {
             return ERR_OK; /* on the way down */
         }
@@ -686,7 +687,8 @@ store_relieve(struct store *store, int64_t wall_ms)
     struct store_pressure pressure = {.max_bytes =
                                           atomic_load(&evictor->max_bytes)};
 
-    compress_ahead(store, BATCH_BYTES);
+    /* Values that do not shrink are left to the tick. */
+    if (compressor_is_gaining(store)) compress_ahead(store, BATCH_BYTES);
     if (atomic_load(&evictor->policy) == POLICY_NOEVICTION &&
         !compressor_is_due(store) && !collection_tidy_is_due(store)) {
         store_tier_room(store, wall_ms);
@@ -780,6 +782,9 @@ store_step_limit(struct store *store)
     uint64_t step = limit / DESCENT_LEAST_SHARE + 1;
 
     if (limit == goal || limit == 0 || goal == 0) return;
+    /* Compression may meet the goal without any eviction. */
+    if (compressor_is_gaining(store) && used_bytes(store) > (int64_t)goal)
+        return;
     if (limit > goal && !store_is_over_maxmemory(store))
         step = max_u64(step, (limit - goal) / DESCENT_SHARE);
     /* A limit that was set meanwhile stays. */

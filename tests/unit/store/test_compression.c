@@ -310,3 +310,122 @@ CASE(compression, a_value_with_a_vector_is_compressed_but_logged_plain)
     log_free(log);
     disk_free(disk);
 }
+
+CASE(compression, before_level_8_only_cold_values_make_room_for_clients)
+{
+    struct store *store = limited(1, POLICY_NOEVICTION);
+    uint32_t count = 0;
+
+    compression_hold_back(store, true, WALL - 1000);
+    while (page_write(store, count, PAGE_NOISE))
+        count++;
+    cr_assert(count > 0 && count_plain(store, count) == count);
+    tick(store, 60);
+    write_pages(store, count, count + 1000, PAGE_NOISE);
+    compression_hold_back(store, false, WALL);
+    write_pages(store, count + 1000, PAGES, PAGE_NOISE);
+    finish(store);
+}
+
+CASE(compression, before_level_8_a_restarted_node_holds_what_fitted)
+{
+    struct store *from = limited(1, POLICY_NOEVICTION);
+    struct store *to = limited(2, POLICY_NOEVICTION);
+
+    write_pages(from, 0, PAGES, PAGE_NOISE);
+    compression_hold_back(to, true, WALL + 5000);
+    for (uint32_t i = 0; i < PAGES; i++) {
+        copy_page(from, to, i);
+        if (i % 100 == 0) (void)store_relieve(to, WALL);
+    }
+    read_pages(to, PAGES, 1, STORE_TOUCH);
+    cr_expect(!store_is_over_maxmemory(to));
+    write_pages(to, 0, 1, PAGE_NOISE); /* which gives it a vector */
+    cr_expect(!plain_is_compressible(to, stored(to, 0)) &&
+              count_plain(to, 1) == 1);
+    finish(from);
+    finish(to);
+}
+
+/* Just above half full. The pages below 1000 are compressed. */
+static struct store *
+tight(void)
+{
+    struct store *store = limited(1, POLICY_NOEVICTION);
+
+    write_pages(store, 1000, 3100, PAGE_BYTES);
+    write_pages(store, 0, 1000, PAGE_NOISE);
+    cr_assert(count_plain(store, 1000) == 0);
+    return store;
+}
+
+CASE(compression, the_hottest_values_exceed_the_share_while_memory_is_ample)
+{
+    struct store *store = tight();
+
+    read_pages(store, 1000, 5, STORE_TOUCH);
+    cr_expect(count_plain(store, 250) == 250);
+    cr_expect(store_used_bytes(store) < PAGES_LIMIT / 10 * 7);
+    finish(store);
+}
+
+CASE(compression, deleted_and_random_values_take_none_of_the_hot_share)
+{
+    struct store *store = tight();
+    uint32_t number = 0;
+    struct store_key key = page_key(store, &number);
+
+    read_pages(store, 1, 5, STORE_TOUCH);
+    cr_assert(store->compression.hot_bytes > 0);
+    store_delete(store, &key, WALL);
+    cr_expect(store->compression.hot_bytes == 0);
+    for (uint32_t i = 0; i < 5; i++)
+        (void)page_read(store, 1000, STORE_TOUCH);
+    (void)compressor_hurry(store, UINT64_MAX);
+    cr_expect(store->compression.hot_bytes == 0);
+    finish(store);
+}
+
+CASE(compression, a_follower_that_never_evicts_keeps_rewritten_values_plain)
+{
+    struct store *store = tight();
+    uint32_t number = 0;
+    struct store_key key = page_key(store, &number);
+
+    for (uint32_t i = 0; i < 4; i++)
+        store_warm_copy(store, key.slot, key.hash);
+    write_pages(store, 0, 1, PAGE_NOISE);
+    cr_expect(count_plain(store, 1) == 1);
+    finish(store);
+}
+
+CASE(compression, turns_neither_wait_for_the_hand_nor_hurry_it_in_vain)
+{
+    struct store *store = limited(1, POLICY_NOEVICTION);
+
+    write_pages(store, 0, 2800, PAGE_BYTES);
+    lock_take(&store->evictor.lock);
+    (void)store_relieve(store, WALL);
+    lock_drop(&store->evictor.lock);
+    for (uint32_t i = 0; i < 100; i++)
+        (void)store_relieve(store, WALL);
+    cr_expect(store->compression.unswept_slots > SLOTS / 2);
+    tick(store, 10);
+    cr_expect(!compressor_is_due(store));
+    finish(store);
+}
+
+CASE(compression, a_much_lower_limit_waits_for_compression)
+{
+    struct store *store = limited(1, POLICY_NOEVICTION);
+
+    store_limit(store, 0, POLICY_NOEVICTION);
+    write_pages(store, 0, PAGES / 2, PAGE_NOISE);
+    store_limit(store, PAGES_LIMIT, POLICY_NOEVICTION);
+    store->evictor.max_bytes = 2 * PAGES_LIMIT; /* as during a ring's descent */
+    store_step_limit(store);
+    cr_expect(store->evictor.max_bytes == 2 * PAGES_LIMIT);
+    store_limit(store, PAGES_LIMIT, POLICY_NOEVICTION);
+    write_pages(store, PAGES / 2, PAGES, PAGE_NOISE);
+    finish(store);
+}

@@ -474,6 +474,7 @@ CASE(ordered, only_primaries_evict_and_every_copy_follows)
     for (uint32_t node = 0; node < 5; node++) {
         struct store_stats stats;
 
+        store_compress_cold(sim_store(sim, node), false); /* or all would fit */
         store_stats(sim_store(sim, node), &stats);
         store_limit(sim_store(sim, node), stats.used_bytes + (1 << 20),
                     POLICY_ALLKEYS_LRU);

@@ -9,6 +9,7 @@ src_libkulaos_a_SOURCES += \
 	src/os/chore.h \
 	src/os/clock.c \
 	src/os/clock.h \
+	src/os/clock_pair.h \
 	src/os/conn.c \
 	src/os/crash.c \
 	src/os/crash.h \

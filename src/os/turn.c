@@ -8,6 +8,7 @@
 #include "base/log_line.h"
 #include "os/batch.h"
 #include "os/clock.h"
+#include "os/clock_pair.h"
 #include "os/signals.h"
 
 #include <errno.h>
@@ -429,11 +430,12 @@ was_long(const struct loop *loop)
 static void
 begin_turn(struct loop *loop)
 {
-    uint64_t wall_us = clock_wall_us();
+    struct clock_pair pair = clock_pair_read(clock_wall_us, clock_mono_ms,
+                                             loop->wall_ms - loop->now_ms);
 
-    loop->now_ms = clock_mono_ms();
+    loop->now_ms = pair.now_ms;
     atomic_store_explicit(&loop->turn_ms, loop->now_ms, memory_order_relaxed);
-    loop->wall_ms = worker_turn(loop->worker, loop->now_ms, wall_us);
+    loop->wall_ms = worker_turn(loop->worker, loop->now_ms, pair.wall_us);
     if (UNLIKELY(was_long(loop)))
         worker_was_busy(loop->worker, atomic_exchange(&loop->busy_ms, 0));
 }

@@ -17,7 +17,7 @@ struct open_request {
 struct sequences {
     struct hash_link by_set;
     struct sequences *next;
-    uint64_t set;
+    uint64_t set, run;
     uint64_t answered, last;
     uint64_t idle_at;          /* `last`, at sequences_release_idle() */
     size_t reply_bytes;        /* since the last release */
@@ -43,8 +43,6 @@ sequences_of(struct coord *coord, uint64_t set)
     if (link != NULL) return CONTAINER_OF(link, struct sequences, by_set);
     sequences = mem_must_zero(sizeof(*sequences));
     sequences->set = set;
-    /* Not at the start, because sets_renew_run() comes later. */
-    if (ordered->run == 0) ordered->run = sets_status(ordered->sets)->run;
     sequences->next = ordered->sequences;
     ordered->sequences = sequences;
     hash_index_add(&ordered->sequences_by_set, &sequences->by_set, set);
@@ -69,7 +67,7 @@ last_request(const struct coord *coord, const struct sequences *sequences)
 {
     return (struct rset_request){
         .session = coord_self(coord) << 8 | coord->env->worker,
-        .run = coord->ordered.run,
+        .run = sequences->run,
         .sequence = sequences->last,
         .answered = sequences->answered,
     };
@@ -94,6 +92,8 @@ sequences_open(struct coord *coord, uint64_t set, struct rset_request *request,
     uint64_t count = sequences->last - sequences->answered;
 
     if (count == OPEN_MAX) return false;
+    /* sets_renew_run() can come late. Open requests must share one run. */
+    if (count == 0) sequences->run = sets_status(coord->ordered.sets)->run;
     if (count == sequences->room) grow(sequences);
     sequences->last++;
     *request_at(sequences, sequences->last) = (struct open_request){.users = 1};

@@ -4,6 +4,7 @@
  */
 #include "replication/host/sets.h"
 
+#include "base/hash.h"
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "replication/host/anti_entropy.h"
@@ -20,6 +21,7 @@
 #include "replication/host/lean/lean.h"
 #include "replication/host/lean/lean_exchange.h"
 #include "replication/host/lean/lean_message.h"
+#include "replication/host/lean/lean_state.h"
 #include "replication/host/local_set.h"
 #include "replication/host/read_leases.h"
 #include "replication/host/reads.h"
@@ -96,8 +98,15 @@ sets_new(const struct sets_config *config)
 void
 sets_renew_run(struct sets *sets, struct sets_time time)
 {
+    uint64_t old_run;
+
     guard_enter(sets, time);
+    old_run = sets->status.run;
     sets->status.run = guard_mint(sets, 0);
+    /* These ids derive from the run, and must not go back. */
+    sets->lean->last_id += sets->status.run - old_run;
+    if (sets->sloppy.last_id == hash_mix(old_run, 1))
+        sets->sloppy.last_id = hash_mix(sets->status.run, 1);
     if (sets->self == RING_NOBODY) sets->logged_run = sets->status.run;
     rset_table_set_run(sets->table, sets->status.run);
     guard_leave(sets);

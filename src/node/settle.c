@@ -176,12 +176,12 @@ take_identity(struct worker *worker, const struct standing *now)
         !retired_have_turned(ring->node, ring->quiet_turns)) {
         return false;
     }
+    if (atomic_load(&view->is_alone)) time_host_forget(worker);
     if (is_other_ring) {
         empty_store(ring);
         store_rekey(store, now->hash_seed);
         memcpy(ring->hash_seed, now->hash_seed, sizeof(ring->hash_seed));
         agreed_forget(ring);
-        if (atomic_load(&view->is_alone)) time_host_forget(worker);
         catalog_demote(ring->node->catalog.catalog);
         access_join(ring->node);
         /* the map of a ring that is no more says nothing of this one */

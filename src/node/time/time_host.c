@@ -37,6 +37,24 @@ renew_run(struct worker *worker)
     sets_renew_run(ring->sets, (struct sets_time){env->now_ms, env->wall_ms});
 }
 
+/* A new founder may yet join an older ring, where stamps from a fast clock
+ * would become everybody's lead. Only a write mints a stamp far above the cap.
+ */
+static bool
+is_unused_founder(const struct ring *ring)
+{
+    return ring->past.bits == 0 && ring->seed_count > 0 && !ring->is_active &&
+           stamp_wall_ms(store_noted(ring->view->store)) <
+               STAMP_EPOCH_MS + CEILING_AHEAD_MS &&
+           ring_key_count(ring) == 0;
+}
+
+static bool
+is_capped(const struct ring *ring)
+{
+    return stamp_time_ms(ring->view->store, INT64_MAX) != INT64_MAX;
+}
+
 /* Stamps from before the time was known may be far ahead of it. */
 static void
 note_first_time(struct worker *worker)
@@ -80,7 +98,7 @@ advance_start(struct worker *worker)
     struct ring_time *time = &ring->time;
 
     if (may_be_ready(worker)) {
-        renew_run(worker);
+        if (!is_unused_founder(ring)) renew_run(worker);
         time->is_ready = true;
         ring->is_changed = true;
     } else if (!time->is_late && time->late_ms != 0 &&
@@ -90,13 +108,29 @@ advance_start(struct worker *worker)
     }
 }
 
+static bool
+is_only_member(struct ring *ring)
+{
+    bool is_only;
+
+    lock_take(&ring->lock);
+    is_only = members_is_alone(ring->members) ||
+              (ring->seed_count == 0 && members_count(ring->members) == 1);
+    lock_drop(&ring->lock);
+    return is_only;
+}
+
 /* A member that hears no clock needs its map to answer NOQUORUM. */
 bool
 time_host_allows_map(struct worker *worker, bool is_cut_off)
 {
-    struct ring_time *time = &worker->node->ring->time;
+    struct ring *ring = worker->node->ring;
+    struct ring_time *time = &ring->time;
 
-    if (time->is_ready) return true;
+    if (time->is_ready) {
+        if (is_capped(ring) && !is_only_member(ring)) renew_run(worker);
+        return true;
+    }
     if (time->late_ms == 0) time->late_ms = worker->env->now_ms + MAP_WAIT_MS;
     time->is_late |= is_cut_off;
     return time->is_late;
@@ -171,18 +205,6 @@ count_links(const struct bus *bus)
     return count;
 }
 
-static bool
-is_only_member(struct ring *ring)
-{
-    bool is_only;
-
-    lock_take(&ring->lock);
-    is_only = members_is_alone(ring->members) ||
-              (ring->seed_count == 0 && members_count(ring->members) == 1);
-    lock_drop(&ring->lock);
-    return is_only;
-}
-
 static void
 decide(struct worker *worker)
 {
@@ -234,12 +256,18 @@ time_host_update(struct worker *worker)
 
     ring_time_note_host(worker);
     decide(worker);
+    /* It may be outvoted before it joins, and has no stamps to go on from. */
+    if (time->is_ready && ring->view->is_alone && is_unused_founder(ring))
+        time->clock.lead_stamp_ms = 0;
     if (was_unset && time->clock.source != TIME_UNSET)
         note_first_time(worker);
     else
         ring_time_publish(worker);
     log_correction(ring);
-    if (!time->is_ready) advance_start(worker);
+    if (!time->is_ready)
+        advance_start(worker);
+    else if (is_capped(ring) && !is_unused_founder(ring))
+        renew_run(worker);
     for (struct bus_link *link = worker->bus->links; link != NULL;
          link = link->next)
         time_host_ask(worker, link);
@@ -305,19 +333,22 @@ take_report(struct worker *worker, struct bus_link *link,
     struct clock_probe *probe = &link->clock;
     int64_t now_ms = worker->env->now_ms + turn_age_ms(worker);
     int64_t usual_ms = 2 * probe->trip_ms + DELAY_MS;
+    bool is_member = link->peer != NULL && link->peer->number != 0;
     bool had_sample;
 
     probe->is_waiting = false;
     probe->trip_ms = now_ms - probe->asked_ms;
     ring_time_note_host(worker);
-    ring_clock_raise_stamps(clock, report->stamp_ms, now_ms);
+    /* A starting node may not know its peers' numbers yet. */
+    if (is_member || !ring->time.is_ready)
+        ring_clock_raise_stamps(clock, report->stamp_ms, now_ms);
     if (probe->trip_ms > usual_ms || probe->asked_ms < clock->since_ms) {
         time_host_ask(worker, link);
         return;
     }
     had_sample = ring_clock_counts(clock, &probe->sample, now_ms);
     probe->sample = (struct clock_sample){*report, probe->asked_ms, now_ms};
-    if (link->peer != NULL && link->peer->number != 0)
+    if (is_member)
         report_skew(ring, link->peer->number,
                     ring_clock_host_skew_ms(clock, &probe->sample));
     if (!had_sample) time_host_update(worker);

@@ -2,6 +2,8 @@
  * The ring's time (src/node/time/README). clock_swarm.c has the common cases.
  */
 #include "node/inside.h"
+#include "replication/host/lean/lean_state.h"
+#include "replication/host/state.h"
 #include "sim/inside.h"
 #include "sim/stories/story.h"
 #include "store/shed.h"
@@ -313,5 +315,67 @@ CASE(ring_clocks, a_run_without_its_ceiling_still_follows_the_last_one)
     sim_start(sim, 0);
     becomes_quiet(sim, 3, UP_MS);
     SAYS(sim, 0, "INCR n", ":2\r\n");
+    sim_free(sim);
+}
+
+CASE(ring_clocks, an_only_seed_that_returns_empty_and_fast_brings_no_lead)
+{
+    struct sim_ring ring = SLOPPY;
+    struct sim *sim;
+
+    ring.seeds = 1;
+    sim = ring_of(&ring, 3, 15);
+    SAYS(sim, 1, "SET session v EX 3600", OK);
+    sim_crash(sim, 0, false);
+    sim_wipe(sim, 0);
+    step_hosts(sim, 1, HOUR_MS * 24 * 365);
+    sim_partition(sim, 1, 6);
+    sim_start(sim, 0);
+    (void)sim_run_for(sim, 5000);
+    SAYS(sim, 0, "GET session", NIL); /* it has founded a ring */
+    sim_heal(sim);
+    (void)sim_run_for(sim, 15000);
+    SAYS_SOON(sim, 0, "GET session", VALUE);
+    all_are_off_by(sim, 0);
+    for (uint32_t node = 0; node < 3; node++)
+        cr_expect(eq(i64, lead_ms(sim, node), 0));
+    sim_free(sim);
+}
+
+CASE(ring_clocks, a_founder_counts_idle_time_from_its_first_write)
+{
+    struct sim *sim = ring_with_spares(2, 1, 16);
+
+    SAYS(sim, 0, "SET k v", OK);
+    (void)sim_run_for(sim, 5000);
+    cr_expect(strtol(sim_call(sim, 0, "OBJECT IDLETIME k") + 1, NULL, 10) >= 4);
+    sim_free(sim);
+}
+
+CASE(ring_clocks, runs_that_start_cut_off_without_a_ceiling_share_no_ids)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 17);
+    uint64_t lean_id = 0, sloppy_id = 0;
+
+    for (uint32_t run = 0; run < 2; run++) {
+        const struct sets *sets;
+
+        SAYS(sim, 0, "INCR n", ":1\r\n");
+        sim_crash(sim, 0, false);
+        sim->nodes[0].files[NODE_FILE_CEILING].used = 0;
+        sim->nodes[0].files[NODE_FILE_STOPPED].used = 0;
+        sim_partition(sim, 1, 6);
+        sim_start(sim, 0);
+        (void)sim_run_for(sim, 5000);
+        REFUSES(sim, 0, "INCR n", "-NOQUORUM");
+        sim_heal(sim);
+        becomes_quiet(sim, 3, UP_MS);
+        SAYS(sim, 0, "DECR n", ":0\r\n");
+        sets = sim_node(sim, 0)->ring->sets;
+        cr_expect(sets->lean->last_id > lean_id);
+        cr_expect(sets->sloppy.last_id != sloppy_id);
+        lean_id = sets->lean->last_id;
+        sloppy_id = sets->sloppy.last_id;
+    }
     sim_free(sim);
 }

@@ -129,7 +129,6 @@ struct written_key {
 
 struct ordered {
     struct sets *sets; /* NULL: the node has no bus */
-    uint64_t run;      /* of this node's requests */
 
     /* batch.c */
     struct set_batch *unsent, *last_unsent; /* owned */

@@ -568,7 +568,8 @@ report_sick(struct writer *writer, const struct diagnosis_member *member)
 
 /* ---- clocks ---- */
 
-/* Return the member with the median clock, or NULL if all are close enough. */
+/* Return the member with the median clock, or NULL if all are close enough.
+ * The ring's time has half a vote, which decides between two clocks. */
 static const struct diagnosis_member *
 find_reference_clock(const struct diagnosis_input *input)
 {
@@ -578,7 +579,8 @@ find_reference_clock(const struct diagnosis_input *input)
     bool is_skewed = false;
 
     for (one = input->members; one < end; one++) {
-        uint64_t sum_ms = 0;
+        int64_t off_ms = one->clock_offset_ms - input->ring_offset_ms;
+        uint64_t sum_ms = (uint64_t)(off_ms < 0 ? -off_ms : off_ms) / 2;
 
         if (!one->has_clock) continue;
         for (other = input->members; other < end; other++) {

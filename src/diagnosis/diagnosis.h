@@ -38,6 +38,7 @@ struct diagnosis_input {
     const char *refuses_writes; /* why this node does, or NULL */
     uint32_t stuck_transactions;
     int64_t clock_skew_max_ms;
+    int64_t ring_offset_ms; /* of the ring's time, ahead of this node's clock */
 };
 
 struct finding {

@@ -161,6 +161,18 @@ put_finding(void *self, const struct finding *finding)
     }
 }
 
+static int64_t
+ring_offset_ms(struct ring_time *time)
+{
+    int64_t ms = 0;
+
+    lock_take(&time->lock);
+    if (time->published.source != TIME_UNSET)
+        ms = time->published.offset_ms - time->published.host_offset_ms;
+    lock_drop(&time->lock);
+    return ms;
+}
+
 static void
 diagnose(struct ring *ring, struct diagnosis_input *input,
          struct output *output)
@@ -184,6 +196,7 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
             ring_set_member_index(&prepares.awaited, members[i].number) >= 0;
     input->stuck_transactions = prepares.stuck;
     input->clock_skew_max_ms = ring_setting(ring, SETTING_CLOCK_SKEW_MAX_MS);
+    input->ring_offset_ms = ring_offset_ms(&ring->time);
     input->replicas = &replicas;
     input->primaries = primaries;
     input->quorums = ring_quorums(ring);

@@ -300,6 +300,10 @@ CASE(diagnosis, names_the_clock_that_differs_from_most)
     bed.members[1].clock_offset_ms = bed.members[2].clock_offset_ms = -120000;
     expect(&bed, "The clock of c0 is 120.00 s ahead of that of c1.");
     cr_assert(strstr(bed.report, "c2") == NULL);
+    bed.members[2].has_clock = false;
+    expect(&bed, "The clock of c1 is 120.00 s behind that of c0.");
+    bed.input.ring_offset_ms = -120000;
+    expect(&bed, "The clock of c0 is 120.00 s ahead of that of c1.");
 }
 
 CASE(diagnosis, removes_by_number_when_a_majority_came_back_empty)

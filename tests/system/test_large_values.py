@@ -159,9 +159,14 @@ def test_slow_readers_leave_the_cache(start_node, start_ring, count):
 def test_a_slow_backup_leaves_the_cache(start_ring):
     node = start_ring(3, *CACHE)[0]
     before, client = fill(node), node.client(decode_responses=False)
-    outlast_a_burst(lambda: client.execute_command("KULA.BACKUP", "BEGIN") and
-                    client.mset({f"page:{i}": VALUE[:8000]
-                                 for i in range(100)}))
+
+    def renew_and_write():
+        """Larger requests than fill()'s would add lasting buffers."""
+        client.execute_command("KULA.BACKUP", "BEGIN")
+        for first in range(0, 100, 10):
+            client.mset({f"page:{first + i}": VALUE[:8000] for i in range(10)})
+
+    outlast_a_burst(renew_and_write)
     assert node.call("DBSIZE") >= 0.95 * before
 
 

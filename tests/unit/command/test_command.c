@@ -183,7 +183,7 @@ pack(struct talk *talk)
 CASE(command, a_value_that_cannot_be_unpacked_is_an_error)
 {
     static const char *const lines[] = {
-        "GET a\r\n",        "MGET b a\r\n",      "STRLEN a\r\n",
+        "GET a\r\n",        "MGET b a\r\n",      "GETRANGE a 0 1\r\n",
         "APPEND a x\r\n",   "INCR a\r\n",        "GETSET a 1\r\n",
         "GETDEL a\r\n",     "SET a 1 GET\r\n",   "SETRANGE a 0 x\r\n",
         "SETBIT a 0 1\r\n", "BITOP NOT b a\r\n", "RENAME a b\r\n",
@@ -203,8 +203,9 @@ CASE(command, a_value_that_cannot_be_unpacked_is_an_error)
         SAYS(peer, lines[i],
              "-OOM command not allowed when used memory > 'maxmemory'.\r\n");
     SAYS(peer, "SETNX a 1\r\nEXISTS a b\r\n", ":0\r\n:1\r\n");
-    mem_set_fault(NULL);
     SAYS(peer, "STRLEN a\r\n", ":20000\r\n");
+    mem_set_fault(NULL);
+    SAYS(peer, "GETRANGE a -1 -1\r\n", "$1\r\nx\r\n");
     pack(&talk);
     mem_set_fault(is_large);
     SAYS(peer, "SET a 1\r\nGET a\r\n", "+OK\r\n$1\r\n1\r\n");

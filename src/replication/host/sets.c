@@ -77,7 +77,8 @@ sets_new(const struct sets_config *config)
     sets->primaries = mem_must_zero(slot_count * sizeof(*sets->primaries));
     sets->ledgers.slot_count = slot_count;
     sets->ledgers.locks = mem_must_zero(slot_count * sizeof(uint32_t));
-    sets->logged_run = sets->status.run = guard_mint(sets, 0);
+    sets->logged_run = guard_mint(sets, 0);
+    sets->status.run = sets->logged_run;
     sets->table = rset_table_new(&(struct rset_table_options){
         .send = send_frame,
         .receive = receive_message,

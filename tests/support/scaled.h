@@ -31,4 +31,12 @@ is_full_run(void)
     return full != NULL && full[0] == '1';
 }
 
+static inline bool
+is_release_run(void)
+{
+    const char *release = getenv("KULA_RELEASE");
+
+    return release != NULL && release[0] == '1';
+}
+
 #endif

@@ -182,6 +182,9 @@ void sim_pause(struct sim *sim, uint32_t node, int64_t until_ms);
 void sim_busy(struct sim *sim, uint32_t node, int64_t until_ms);
 bool sim_is_paused(const struct sim *sim, uint32_t node);
 void sim_clock_jump(struct sim *sim, uint32_t node, int64_t by_ms);
+/* In this run, the node follows its host's clock up to so far from the ring's.
+ */
+void sim_tolerate_skew(struct sim *sim, uint32_t node, int64_t ms);
 /* Pause the node with its monotonic clock. If that is hidden from its kernel,
  * the clock of read leases stops too. */
 void sim_suspend(struct sim *sim, uint32_t node, int64_t until_ms,

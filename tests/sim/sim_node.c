@@ -572,6 +572,12 @@ sim_clock_jump(struct sim *sim, uint32_t index, int64_t by_ms)
 }
 
 void
+sim_tolerate_skew(struct sim *sim, uint32_t index, int64_t ms)
+{
+    sim->nodes[index].node->ring->time.clock.skew_ms = ms;
+}
+
+void
 sim_suspend(struct sim *sim, uint32_t index, int64_t until_ms, bool is_hidden)
 {
     sim_finish_turns(sim, index);

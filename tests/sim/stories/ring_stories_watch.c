@@ -139,7 +139,13 @@ CASE(watch, a_write_between_two_moves_is_a_change)
 CASE(watch, a_write_is_seen_in_a_slot_whose_clock_is_behind)
 {
     begin(4);
-    sim_clock_jump(sim, primary_of(sim, 0, NODES, "job:"), -10000);
+    /* The ring must tolerate the skew. Stamps would not follow a step back. */
+    for (uint32_t i = 0; i < NODES; i++) {
+        sim_tolerate_skew(sim, i, 60000);
+        if (i != primary_of(sim, 0, NODES, "job:"))
+            sim_clock_jump(sim, i, 10000);
+    }
+    (void)sim_run_for(sim, ROUNDS_MS);
     set_keys(sim, 0, 200, "v"); /* these do not move */
     watch_all();
     SAYS(sim, 1, "KULA.COLOCATE ADD job:", OK);

@@ -1,11 +1,8 @@
 """kula-ctl config diff compares the Sentinel passwords that are in force."""
 
-import pytest
-
 from harness import wait_for
 
 
-@pytest.mark.full
 def test_sentinel_password(make_ring):
     ring = make_ring(2)
     ring[1].options += ["--sentinel-requirepass", "own"]

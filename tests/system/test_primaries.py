@@ -36,7 +36,6 @@ def test_primaries_stay_off_a_node_until_allowed(start_ring, size):
     assert other.ctl("primaries", "away", number).returncode == 2
 
 
-@pytest.mark.full
 def test_status_does_not_repeat_advice_that_was_taken(make_ring):
     ring = make_ring(3, relay=True)
     ring.start()

@@ -632,7 +632,7 @@ void ring_member_frame(struct worker *worker, struct bus_link *link,
 /* What a directive of type number or enum says now. */
 int64_t ring_setting(const struct ring *ring, enum setting id);
 uint64_t ring_key_count(const struct ring *ring);
-/* The stamps' time, or one above all stamps of the last life. */
+/* The stamps' time, or one above all stamps of the last run. */
 int64_t ring_life_ms(const struct ring *ring, int64_t wall_ms);
 /* Around a step of members. */
 void ring_enter(struct worker *worker, struct bus_link *answering);

@@ -4,7 +4,7 @@
  *
  * The ceiling is a stamp above all that were minted and promised in this life.
  * The next life begins above it, so it is close: three seconds ahead of the
- * stamps' time, and saved anew when half of that is used up, by another thread;
+ * stamps' time, and saved again when half of that is used, by another thread;
  * not for ever only because time passes. A stamp that has passed it is saved
  * before anybody hears of it: at the end of the turn, before the links' output.
  */

@@ -237,8 +237,7 @@ static void
 run(uint32_t trouble)
 {
     uint64_t many = is_release_run() ? 20000 : 4000;
-    uint64_t seeds = is_full_run() ? SCALED(many, 300) : SCALED(600, 100),
-             seed;
+    uint64_t seeds = is_full_run() ? SCALED(many, 300) : SCALED(600, 100), seed;
 
     for (seed = 1; seed <= seeds; seed++) {
         struct world world;

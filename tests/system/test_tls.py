@@ -72,8 +72,8 @@ def visit(connection):
     yield from when_readable(connection.do_handshake)
     connection.sendall(b"PING\r\n")
     reply = yield from when_readable(connection.recv)
-    if not reply:
-        raise ConnectionError("closed")
+    if not reply or reply.startswith(b"-ERR max number of clients"):
+        raise ConnectionError(reply)
     assert reply == b"+PONG\r\n"
 
 
@@ -286,14 +286,19 @@ def test_silent_connections_lock_nobody_out(start_secure, authority, start):
 @pytest.mark.ci
 @pytest.mark.parametrize("threads", [1, 2])
 def test_a_storm_of_connections_is_served(start_secure, authority, threads):
-    """More clients than descriptors have said hello when the server wakes."""
+    """More clients than descriptors have said hello when the server wakes.
+    Of two workers, one is slow to take those that the other has accepted."""
     node = start_secure("--io-threads", threads, "--tls-auth-clients", "no",
+                        "--enable-debug-command", "yes",
                         preexec_fn=lambda: few_descriptors(128))
     # A full server closes clients that are silent for two seconds. Without
     # certificates to check or show, they keep up with it more easily.
     context = authority.context(None)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    sleeper = connect(node.port, context)
+    assert ping(sleeper) == b"+PONG\r\n"
     node.process.send_signal(signal.SIGSTOP)
+    sleeper.sendall(b"DEBUG SLEEP 0.3\r\n")
     storm = [connect(node.port, context, do_handshake_on_connect=False)
              for _ in range(300)]
     with selectors.DefaultSelector() as waiting:
@@ -302,7 +307,7 @@ def test_a_storm_of_connections_is_served(start_secure, authority, threads):
             steps = visit(connection)
             waiting.register(connection, next(steps), steps)
         node.process.send_signal(signal.SIGCONT)
-        polled, unanswered = time.monotonic(), {}
+        polled, unanswered, errors = time.monotonic(), {}, []
         while waiting.get_map():
             previous, polled = polled, time.monotonic()
             ready = waiting.select(TIMEOUT)
@@ -317,10 +322,16 @@ def test_a_storm_of_connections_is_served(start_secure, authority, threads):
                     more, error = None, closed
                 unanswered[key.fd] = max(unanswered.get(key.fd, 0),
                                          time.monotonic() - previous)
-                # Only a client that this loop has starved may be closed.
-                assert not error or unanswered[key.fd] > 1, error
+                # A client that this loop has starved may be closed.
+                if error and unanswered[key.fd] <= 1:
+                    errors.append(error)
                 if not more:
                     waiting.unregister(key.fileobj).fileobj.close()
+    assert sleeper.recv() == b"+OK\r\n"
+    # So few descriptors leave a maxclients of about 40. More clients than that
+    # can finish their handshakes before this loop closes one.
+    assert len(errors) <= node.info("stats")["rejected_connections"], errors
+    assert "cannot accept a connection" not in node.log()
     node.stop()
 
 

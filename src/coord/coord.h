@@ -11,6 +11,7 @@
 
 #include "bus/link.h"
 #include "command/command.h"
+#include "coord/wait_reason.h"
 #include "member/ring_view.h"
 
 struct coord;
@@ -104,7 +105,12 @@ struct coord_latency {
     _Atomic uint64_t total_us, counts[COORD_BUCKETS];
 };
 
+struct coord_wait {
+    _Atomic uint64_t count, us;
+};
+
 struct coord_stats {
+    struct coord_wait waits[WAIT_REASON_COUNT];
     struct coord_latency latency[2]; /* reads, writes */
     _Atomic uint64_t ops_local, ops_remote, ops_served;
     _Atomic uint64_t throttled; /* pipelines paused by admission.h */

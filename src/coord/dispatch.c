@@ -137,7 +137,7 @@ dispatch_apply(struct coord *coord, struct outcome outcome)
             break;
         case OUTCOME_FAILED: outcome = op_fail(coord, op); break;
         case OUTCOME_WAIT:
-            outcome = parking_wait(coord, op, outcome.delay_ms);
+            outcome = parking_wait(coord, op, outcome.reason);
             break;
         case OUTCOME_RUN_AGAIN: outcome = run_again(coord, op); break;
         case OUTCOME_SCATTER: outcome = scatter(coord, op); break;

@@ -137,7 +137,7 @@ run_later(struct coord *coord, struct routing *routing, struct cmd_call *call,
     }
     if (has_lost_lease(call))
         return execute_refuse_branch(coord, routing, call, BRANCH_LOST);
-    return outcome_wait(op, RETRY_MS);
+    return outcome_wait(op, WAIT_KEY);
 }
 
 struct outcome

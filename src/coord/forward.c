@@ -127,12 +127,12 @@ is_clients_last(const struct op *op)
 /* The peer has not run the command. Route it again, unless it is a part that
  * only this peer could answer: then its parent decides. */
 static struct outcome
-not_run(struct op *op, uint32_t self, uint32_t delay_ms)
+not_run(struct op *op, uint32_t self, enum wait_reason reason)
 {
     const struct op *parent = op->asker.parent;
 
     if (parent == NULL || !parts_is_remote(parent->parts, op->asker.part, self))
-        return outcome_wait(op, delay_ms);
+        return outcome_wait(op, reason);
     op_set_reply(op, PARTS_UNANSWERED);
     return outcome_of(op, OUTCOME_DONE);
 }
@@ -210,7 +210,7 @@ forward_answer(struct coord *coord, struct link *link,
         status == SET_PROVISIONAL ? (uint16_t)position.index : RING_NOBODY;
     if (status == SET_PROVISIONAL) status = REPLY_DONE;
     if (UNLIKELY(own_reads_refuse_reply(coord, op, text)))
-        return outcome_wait(op, RETRY_MS);
+        return outcome_wait(op, WAIT_STANDIN);
     if (status == SET_READ_DIRECT) {
         text.size -= sizeof(uint64_t);
         op->order.shown = position;
@@ -241,7 +241,7 @@ forward_answer(struct coord *coord, struct link *link,
     } else if (ring_view_map(coord->view) == NULL) {
         coord_link_of(link)->loading_until_ms = coord_now(coord) + LOADING_MS;
     }
-    return not_run(op, coord->view->self, RETRY_MS);
+    return not_run(op, coord->view->self, WAIT_NO_PRIMARY);
 }
 
 struct outcome
@@ -250,5 +250,5 @@ forward_link_lost(struct coord *coord, struct op *op)
     if (op->set.id != 0) return verdict_apply(coord, op, SET_IN_DOUBT);
     /* Without a number, a second attempt could run it twice. */
     if (op->is_write) return outcome_of(op, OUTCOME_FAILED);
-    return not_run(op, coord->view->self, 0);
+    return not_run(op, coord->view->self, WAIT_TURN);
 }

@@ -62,6 +62,9 @@ src_libkula_a_SOURCES += \
 	src/coord/start.h \
 	src/coord/state.h \
 	src/coord/timers.c \
+	src/coord/wait_reason.h \
+	src/coord/waits.c \
+	src/coord/waits.h \
 	src/coord/timers.h \
 	src/coord/queue/batch.c \
 	src/coord/queue/batch.h \

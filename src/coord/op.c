@@ -18,6 +18,7 @@
 #include "coord/slot_waits.h"
 #include "coord/state.h"
 #include "coord/txn/lease_queue.h"
+#include "coord/waits.h"
 #include "replication/host/pause.h"
 #include "store/moving.h"
 
@@ -54,6 +55,15 @@ void
 op_set_step(struct coord *coord, struct op *op, enum op_step step)
 {
     ASSERT(op_may_change_step(op->step, step));
+    switch (step) {
+    case STEP_FORWARDED: waits_begin(coord, op, WAIT_PEER); break;
+    case STEP_IN_SET: waits_begin(coord, op, waits_in_set(op)); break;
+    case STEP_PARTS: waits_begin(coord, op, WAIT_PARTS); break;
+    case STEP_AWAIT: waits_begin(coord, op, WAIT_CATCH_UP); break;
+    case STEP_DONE: waits_end(coord, op); break;
+    case STEP_RETRY:
+    case STEP_FREE: break;
+    }
     if (op_waits(op, op->step)) coord->waiting_count--;
     if (UNLIKELY(op->waits_in != WAITS_ANYWHERE))
         slot_waits_leave(&coord->waits, op);
@@ -100,8 +110,10 @@ op_reset(struct coord *coord, struct op *op)
 }
 
 void
-op_wait(struct coord *coord, struct op *op, uint32_t delay_ms)
+op_wait(struct coord *coord, struct op *op, enum wait_reason reason)
 {
+    uint32_t delay_ms = waits_begin_retry(coord, op, reason);
+
     op_reset(coord, op);
     if (op->touched_count == 1) slot_waits_enter(&coord->waits, op);
     op_set_timer(coord, op, delay_ms);

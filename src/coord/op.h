@@ -91,6 +91,7 @@ struct op {
     int64_t retry_ms;  /* the step's timer; INT64_MAX: not set */
 
     uint64_t began_us; /* wall time */
+    uint64_t wait_us;  /* when its wait began; 0: it does not wait */
     uint32_t move_era; /* of struct cmd_shared, then */
     uint32_t switches; /* store_switches(), when it began to walk all slots */
 
@@ -106,6 +107,7 @@ struct op {
     /* State that outlives a step. All of it starts as zero. */
     uint16_t history;   /* enum op_history */
     bool is_uncounted;  /* a client's command: see op_stats.h */
+    uint8_t wait;       /* enum wait_reason: the latest */
     uint32_t spent;     /* executing it, in 100 ns */
     bool is_untracked;  /* it wrote before any client tracked keys */
     uint32_t arg_count; /* of args; 0: they were not kept */
@@ -371,7 +373,7 @@ struct bytes op_quorum_error(struct coord *coord, bool is_write,
 void op_reset(struct coord *coord, struct op *op);
 /* As op_reset(), and run again after a delay or when one of its slots is free.
  */
-void op_wait(struct coord *coord, struct op *op, uint32_t delay_ms);
+void op_wait(struct coord *coord, struct op *op, enum wait_reason reason);
 /* Enter STEP_DONE and wake the ops that waited for this one. */
 void op_end(struct coord *coord, struct op *op);
 /* Free the op if it is done and no client is still to collect the reply. */

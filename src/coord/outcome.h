@@ -8,6 +8,7 @@
 #define COORD_OUTCOME_H
 
 #include "base/base.h"
+#include "coord/wait_reason.h"
 
 struct op;
 
@@ -17,7 +18,7 @@ enum outcome_kind {
     OUTCOME_NONE,   /* it waits for an event, or was answered without an op */
     OUTCOME_DONE,   /* op->reply is complete */
     OUTCOME_FAILED, /* reply with NOQUORUM or UNCERTAIN */
-    OUTCOME_WAIT,   /* route and run the command again after delay_ms */
+    OUTCOME_WAIT,   /* route and run the command again after a delay */
     OUTCOME_RUN_AGAIN, /* the same, at once */
     OUTCOME_SCATTER,   /* start the parts that can start */
 };
@@ -25,26 +26,25 @@ enum outcome_kind {
 struct outcome {
     struct op *op; /* NULL with OUTCOME_NONE */
     enum outcome_kind kind;
-    uint32_t delay_ms;
+    enum wait_reason reason;
 };
 
 static inline struct outcome
 outcome_none(void)
 {
-    return (struct outcome){NULL, OUTCOME_NONE, 0};
+    return (struct outcome){NULL, OUTCOME_NONE, WAIT_TURN};
 }
 
 static inline struct outcome
 outcome_of(struct op *op, enum outcome_kind kind)
 {
-    return (struct outcome){op, kind, 0};
+    return (struct outcome){op, kind, WAIT_TURN};
 }
 
-/* A delay of 0 means the end of this turn. */
 static inline struct outcome
-outcome_wait(struct op *op, uint32_t delay_ms)
+outcome_wait(struct op *op, enum wait_reason reason)
 {
-    return (struct outcome){op, OUTCOME_WAIT, delay_ms};
+    return (struct outcome){op, OUTCOME_WAIT, reason};
 }
 
 #endif

@@ -274,6 +274,6 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame,
     }
     /* If it were refused, the client's next command could overtake it. */
     if (UNLIKELY(coord_link_is_backlogged(link)))
-        return route_wait(coord, &routing, &call);
+        return route_wait(coord, &routing, &call, WAIT_LINK_FULL);
     return run_call(coord, &routing, &call);
 }

@@ -50,10 +50,11 @@ route_has_whole_slot(const struct coord *coord, uint32_t slot)
 }
 
 struct outcome
-route_wait(struct coord *coord, struct routing *routing, struct cmd_call *call)
+route_wait(struct coord *coord, struct routing *routing, struct cmd_call *call,
+           enum wait_reason reason)
 {
     if (!op_keep_call(coord, routing, call))
         return outcome_of(routing->op, OUTCOME_FAILED);
     op_note_slots(routing->op, call);
-    return outcome_wait(routing->op, RETRY_MS);
+    return outcome_wait(routing->op, reason);
 }

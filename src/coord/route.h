@@ -24,7 +24,9 @@ bool route_has_whole_slot(const struct coord *coord, uint32_t slot);
 bool route_has_one_set(const struct coord *coord, const struct store_key *keys,
                        uint32_t count);
 /* Try the call again shortly. */
-WARN_UNUSED struct outcome
-route_wait(struct coord *coord, struct routing *routing, struct cmd_call *call);
+WARN_UNUSED struct outcome route_wait(struct coord *coord,
+                                      struct routing *routing,
+                                      struct cmd_call *call,
+                                      enum wait_reason reason);
 
 #endif

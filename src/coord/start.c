@@ -51,17 +51,13 @@ start_keyless(struct coord *coord, struct routing *routing,
         return execute_local(coord, routing, call);
     /* Other nodes may have switched to the next rules. */
     if (walks_all_slots(call->spec) && store_is_holding(coord->store))
-        return route_wait(coord, routing, call);
+        return route_wait(coord, routing, call, WAIT_OWNERSHIP);
     if (needs_finished_commits(call) &&
         finishing_is_awaited(coord, routing->op))
         return finishing_wait(coord, routing, call);
     if (walks_all_slots(call->spec) && !(call->spec->flags & CMD_WRITE) &&
-        atomic_flush_is_holding(coord)) {
-        struct outcome outcome = route_wait(coord, routing, call);
-
-        routing->op->set.delayed_ms = coord_now(coord);
-        return outcome;
-    }
+        atomic_flush_is_holding(coord))
+        return route_wait(coord, routing, call, WAIT_FLUSH);
     switch (call->spec->route) {
     case CMD_ROUTE_READ_ALL: return keyspace_read(coord, routing, call);
     case CMD_ROUTE_SCAN: return keyspace_scan(coord, routing, call);

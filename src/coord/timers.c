@@ -15,6 +15,7 @@
 #include "coord/slot_waits.h"
 #include "coord/state.h"
 #include "coord/txn/cross.h"
+#include "coord/waits.h"
 
 #include <stdlib.h>
 
@@ -74,8 +75,8 @@ fire(struct coord *coord, struct op *op)
     case STEP_RETRY:
         if (is_abandoned_attempt(op)) return outcome_of(op, OUTCOME_FAILED);
         if (coord_link_is_backlogged(op->asker.link)) {
-            op->set.delayed_ms = coord_now(coord);
-            return outcome_wait(op, RETRY_MS);
+            waits_stop_timeout(op, WAIT_LINK_FULL, coord_now(coord));
+            return outcome_wait(op, WAIT_LINK_FULL);
         }
         return outcome_of(op, OUTCOME_RUN_AGAIN);
     case STEP_PARTS:

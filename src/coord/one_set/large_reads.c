@@ -9,7 +9,7 @@
 enum {
     UNSENT_MAX = 1 << 20,
     OVERDUE_MS = 250, /* a set in trouble must not hold up the others */
-    HELD_MS = 2 * LARGE_READS_RETRY_MS,
+    HELD_MS = 2,      /* two retries of WAIT_REPLY_SPACE */
 };
 
 struct large_reply {
@@ -83,6 +83,5 @@ large_reads_must_wait(struct coord *coord, struct op *op,
         reads->held_serial = op->serial;
         reads->held_until_ms = coord_now(coord) + HELD_MS;
     }
-    op->set.delayed_ms = coord_now(coord);
     return true;
 }

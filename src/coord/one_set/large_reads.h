@@ -11,8 +11,6 @@
 
 #include "base/buf.h"
 
-enum { LARGE_READS_RETRY_MS = 1 };
-
 struct cmd_call;
 struct coord;
 struct op;

@@ -2,6 +2,7 @@
 
 #include "coord/one_set/flush_step.h"
 #include "coord/op.h"
+#include "coord/waits.h"
 #include "store/reclaim.h"
 
 enum { YOUNG_MS = 20 };
@@ -63,7 +64,7 @@ parallel_must_wait(struct execution *exec, const struct cmd_call *call)
                   ? store_visit_lazily
                   : store_try_lock_lazily)(call->store, keys[i].slot)) {
             exec->on_busy = BUSY_AVOID;
-            exec->op->set.delayed_ms = coord_now(exec->coord);
+            waits_stop_timeout(exec->op, WAIT_KEY, coord_now(exec->coord));
             return true;
         }
         store_unlock(call->store, keys[i].slot);

@@ -218,7 +218,7 @@ look_up(struct execution *exec, struct cmd_call *call, struct local_set *local,
         call->reply->is_broken = false;
         outbox_discard(call->env, events);
         op_set_restart(&op->set);
-        return outcome_wait(op, op_is_batch(op) ? 0 : RETRY_MS);
+        return outcome_wait(op, op_is_batch(op) ? WAIT_TURN : WAIT_OWNERSHIP);
     }
     if (result == CMD_SPANNING) {
         op_mark(op, OP_CROSS);
@@ -228,8 +228,7 @@ look_up(struct execution *exec, struct cmd_call *call, struct local_set *local,
         return waiting_go_on(coord, op);
     if (result != CMD_DONE && !execute_refuse_lost_lease(call) &&
         !set_locks_refuse(coord, op, local, call))
-        return outcome_wait(op,
-                            RETRY_MS); /* a lease, a lock, or a value on disk */
+        return outcome_wait(op, WAIT_KEY);
     execute_take_reply(op, call, start);
     large_reads_note(coord, op);
     if (op_is_batch(op)) wire_put_u32(&op->reply, op->order.span);
@@ -295,7 +294,7 @@ run_locked(struct execution *exec, struct cmd_call *call,
     if (local == NULL) return false;
     if (!waiting_has_all_slots(exec->op, local)) {
         op_set_restart(set);
-        *outcome = outcome_wait(exec->op, RETRY_MS);
+        *outcome = outcome_wait(exec->op, WAIT_OWNERSHIP);
         return true;
     }
     info = rset_info(local->log);
@@ -346,7 +345,7 @@ set_read_run(struct coord *coord, struct op *op, struct cmd_call *call,
 
     ASSERT(!op->is_write && op->step == STEP_RETRY);
     if (large_reads_must_wait(coord, op, call)) {
-        *outcome = outcome_wait(op, LARGE_READS_RETRY_MS);
+        *outcome = outcome_wait(op, WAIT_REPLY_SPACE);
         return true;
     }
     exec.quorum = quorum_of_call(coord, call);

@@ -20,12 +20,12 @@
 #include "coord/queue/batch.h"
 #include "coord/quorum.h"
 #include "coord/scatter/parts.h"
+#include "coord/waits.h"
 #include "replication/host/transactions.h"
 
 enum {
     HOPS_MAX = 2,
     /* A new primary wakes the ops, so thousands need not poll for it. */
-    OUTAGE_RETRY_MS = 50,
 };
 
 static bool
@@ -84,10 +84,11 @@ pass_on(struct coord *coord, struct op *op, struct cmd_call *call,
     if (route->primary == RING_NOBODY && is_hopeless(coord, op, call, route))
         return outcome_of(op, OUTCOME_FAILED);
     if (target == RING_NOBODY)
-        return outcome_wait(op, route->is_waiting ? OUTAGE_RETRY_MS : RETRY_MS);
+        return outcome_wait(op, route->is_waiting ? WAIT_NO_QUORUM
+                                                  : WAIT_NO_PRIMARY);
     if (coord_link_is_backlogged(coord_link_to(coord, target))) {
-        op->set.delayed_ms = coord_now(coord);
-        return outcome_wait(op, RETRY_MS);
+        waits_stop_timeout(op, WAIT_LINK_FULL, coord_now(coord));
+        return outcome_wait(op, WAIT_LINK_FULL);
     }
     /* The peer gets what remains of the deadline, and cannot know of delays. */
     until_ms = waiting_disturbed_until_ms(coord, op);
@@ -183,7 +184,7 @@ run_read(struct coord *coord, struct op *op, struct cmd_call *call)
     op_set_restart(&op->set);
     op->order.shown = (struct position){0};
     if (!find_route(coord, op->set.id, &route))
-        return outcome_wait(op, RETRY_MS);
+        return outcome_wait(op, WAIT_OWNERSHIP);
     if (!is_guest(op))
         route.primary = set_scope_reader(coord, op, call, &route);
     return pass_on(coord, op, call, &route);
@@ -219,7 +220,7 @@ try_sloppy(struct coord *coord, struct op *op, struct cmd_call *call,
     if (op->set.must_run_at != RING_NOBODY && op->set.must_run_at != executor) {
         *outcome = is_hopeless(coord, op, call, &route)
                        ? outcome_of(op, OUTCOME_FAILED)
-                       : outcome_wait(op, RETRY_MS);
+                       : outcome_wait(op, WAIT_STANDIN);
         return true;
     }
     if (executor == RING_NOBODY || op_is_batch(op)) return false;
@@ -235,7 +236,7 @@ try_sloppy(struct coord *coord, struct op *op, struct cmd_call *call,
     } else if (op->asker.hops >= HOPS_MAX ||
                !coord_link_is_usable(coord, executor) ||
                coord_link_is_backlogged(coord_link_to(coord, executor))) {
-        *outcome = outcome_wait(op, RETRY_MS);
+        *outcome = outcome_wait(op, WAIT_STANDIN);
     } else {
         op->set.id = 0; /* its reply is no verdict of the set */
         *outcome = forward_call(coord, op, call, executor);
@@ -285,7 +286,7 @@ run_unbound(struct coord *coord, struct op *op, struct cmd_call *call,
     return !set_move_holds(coord, op, call) &&
                    sequences_open(coord, id, &op->set.request, 0)
                ? run_write(coord, op, call)
-               : outcome_wait(op, RETRY_MS);
+               : outcome_wait(op, WAIT_OWNERSHIP);
 }
 
 struct outcome
@@ -302,8 +303,7 @@ set_route_run(struct coord *coord, struct routing *routing,
     if (UNLIKELY(own_writes_exist(coord->ordered.sets)) &&
         own_reads_must_wait(coord, call, op)) {
         op_set_restart(&op->set);
-        op->set.delayed_ms = coord_now(coord); /* that wait has its own limit */
-        return outcome_wait(op, RETRY_MS);
+        return outcome_wait(op, WAIT_OWN_WRITE);
     }
     /* Only the set that has its number can recognize a resend. */
     if (is_bound) return run_write(coord, op, call);
@@ -313,7 +313,7 @@ set_route_run(struct coord *coord, struct routing *routing,
         op_set_restart(&op->set);
         op->set.id = id;
     }
-    if (id == 0) return outcome_wait(op, RETRY_MS);
+    if (id == 0) return outcome_wait(op, WAIT_OWNERSHIP);
     if (set_scope_is_lost(coord, op, quorum_of_call(coord, call)))
         return outcome_of(op, OUTCOME_FAILED);
     op->order.shown = (struct position){0};

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "coord/state.h"
+#include "coord/waits.h"
 #include "replication/host/sets.h"
 #include "ring/sets.h"
 
@@ -141,8 +142,7 @@ sequences_close(struct coord *coord, struct op *op, bool is_void)
     if (sequences->reply_bytes % LARGE_BYTES < op->reply.used)
         sequences->large_ms = coord_now(coord);
     /* The log refuses requests while it keeps too many bytes of replies. */
-    if (is_void && op->set.delayed_ms < sequences->large_ms)
-        op->set.delayed_ms = sequences->large_ms;
+    if (is_void) waits_stop_timeout(op, WAIT_REFUSED, sequences->large_ms);
     while (sequences->answered < sequences->last &&
            request_at(sequences, sequences->answered + 1)->users == 0)
         sequences->answered++;

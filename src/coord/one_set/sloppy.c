@@ -212,7 +212,7 @@ take_reply(struct execution *exec, struct cmd_call *call)
 static struct outcome
 not_executed(struct op *op, enum cmd_result result)
 {
-    if (result != CMD_SPANNING) return outcome_wait(op, RETRY_MS);
+    if (result != CMD_SPANNING) return outcome_wait(op, WAIT_KEY);
     op_mark(op, OP_CROSS);
     return outcome_of(op, OUTCOME_RUN_AGAIN);
 }
@@ -368,7 +368,7 @@ run_locked(struct execution *exec, struct cmd_call *call,
         (route->acting != RING_NOBODY &&
          !sloppy_site_find(sets, route->set.id, &site)) ||
         (site.local != NULL && !waiting_has_all_slots(op, site.local)))
-        return outcome_wait(op, RETRY_MS);
+        return outcome_wait(op, WAIT_STANDIN);
     site.has_old_keys =
         site.has_old_keys && names_keys_of(coord, op, call, site.set);
     exec->lacks_keys = site.local == NULL && !site.has_old_keys;
@@ -384,7 +384,7 @@ run_locked(struct execution *exec, struct cmd_call *call,
     exec->local = site.local;
     if (!op->is_write) return run_read(exec, call, &site);
     if (is_refused && sloppy_allow_eviction(sets) && op->set.holds++ == 0)
-        return outcome_wait(op, 1);
+        return outcome_wait(op, WAIT_ADMISSION);
     if (is_refused) {
         execute_take_reply(op, call, exec->reply_start);
         return outcome_of(op, OUTCOME_DONE);

@@ -3,6 +3,7 @@
 #include "command/disk_values.h"
 #include "coord/one_set/waiting.h"
 #include "coord/quorum.h"
+#include "coord/waits.h"
 #include "replication/host/lean/lean_exchange.h"
 
 enum {
@@ -35,7 +36,7 @@ fetch_key(struct coord *coord, struct op *op, const struct cmd_call *call,
     execution_unlock(coord->ordered.sets, was_taken);
     set->awaits_value |= fetch <= LEAN_IS_SOUGHT;
     if (fetch == LEAN_IS_COMING && value.bytes >= LARGE_BYTES)
-        set->delayed_ms = coord_now(coord);
+        waits_stop_timeout(op, WAIT_VALUE, coord_now(coord));
     return fetch == LEAN_IS_DOWN && may_be_absent;
 }
 

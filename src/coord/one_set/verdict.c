@@ -6,12 +6,11 @@
 #include "coord/quorum.h"
 #include "coord/scatter/wait_track.h"
 #include "coord/state.h"
+#include "coord/waits.h"
 #include "replication/host/access.h"
 #include "replication/host/forks/sloppy.h"
 #include "replication/host/read_leases.h"
 #include "resp/quorum_error.h"
-
-enum { AGAIN_MS = 2 };
 
 static struct outcome
 pass_back(struct op *op, enum verdict_of_set verdict)
@@ -32,7 +31,7 @@ apply_to_read(struct op *op, enum verdict_of_set verdict)
     if (verdict == SET_DONE || verdict == SET_NOT_RUN)
         return outcome_of(op, OUTCOME_DONE);
     if (op->asker.link != NULL) return pass_back(op, SET_AGAIN);
-    return outcome_wait(op, verdict == SET_AGAIN ? AGAIN_MS : 0);
+    return outcome_wait(op, verdict == SET_AGAIN ? WAIT_REFUSED : WAIT_TURN);
 }
 
 _Static_assert((int)CMD_BATCH_PARTIAL == (int)RSET_REPLY_PARTIAL,
@@ -51,7 +50,8 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
     bool may_have_run = op_has(op, OP_HAS_RUN);
 
     op_set_restart(&op->set);
-    if (verdict == SET_IN_DOUBT) op->set.delayed_ms = coord_now(coord);
+    if (verdict == SET_IN_DOUBT)
+        waits_stop_timeout(op, WAIT_TURN, coord_now(coord));
     if (!op->is_write) return apply_to_read(op, verdict);
     op->set.has_committed = verdict == SET_DONE;
     /* Only the node that has numbered a request may close or resend it. */
@@ -76,16 +76,18 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
     case SET_AGAIN:
         /* In doubt it keeps its number, so that it runs at most once. */
         if (!may_have_run) sequences_close(coord, op, true);
-        return outcome_wait(op, AGAIN_MS);
+        return outcome_wait(op, WAIT_REFUSED);
     case SET_ONCE_COMMITTED:
-    case SET_IN_DOUBT: op_mark(op, OP_HAS_RUN); return outcome_wait(op, 0);
+    case SET_IN_DOUBT:
+        op_mark(op, OP_HAS_RUN);
+        return outcome_wait(op, WAIT_TURN);
     case SET_CANCELLED:
     case SET_SPANNING: break;
     }
     /* No attempt has run or will, which ends any doubt. */
     op->history &= (uint16_t)~OP_HAS_RUN;
     sequences_close(coord, op, true);
-    if (verdict == SET_CANCELLED) return outcome_wait(op, 1);
+    if (verdict == SET_CANCELLED) return outcome_wait(op, WAIT_ADMISSION);
     op_mark(op, OP_CROSS);
     return outcome_of(op, OUTCOME_RUN_AGAIN);
 }

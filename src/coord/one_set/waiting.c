@@ -4,6 +4,7 @@
 #include "coord/one_set/scope.h"
 #include "coord/one_set/verdict.h"
 #include "coord/scatter/wait_track.h"
+#include "coord/waits.h"
 #include "replication/host/forks/sloppy.h"
 #include "replication/host/scrub.h"
 
@@ -60,7 +61,7 @@ poll_following(struct coord *coord, struct op *op,
         return verdict_apply(coord, op, SET_DONE);
     if (info.primary == RSET_NO_OWNER || info.may_lag)
         return verdict_apply(coord, op, SET_IN_DOUBT);
-    set->delayed_ms = coord_now(coord);
+    waits_stop_timeout(op, WAIT_COMMIT, coord_now(coord));
     return waiting_go_on(coord, op);
 }
 
@@ -76,7 +77,8 @@ poll_round(struct coord *coord, struct op *op, struct local_set *local)
         stat_add(&coord->stats.hedged_reads);
     set_scope_poll_read(coord, op);
     /* A quorum has answered, and only the primary's entries are late. */
-    if (set->read.is_confirmed) set->delayed_ms = coord_now(coord);
+    if (set->read.is_confirmed)
+        waits_stop_timeout(op, WAIT_READ_QUORUM, coord_now(coord));
     if (!rset_poll_read(local->log, &set->read, &ticket))
         return waiting_go_on(coord, op);
     if (set->stage == STAGE_LOOKED) {
@@ -160,9 +162,9 @@ waiting_poll(struct coord *coord, struct op *op)
     if (info.backlog_bytes > SLOW_BYTES && info.is_established &&
         info.commit < set->ticket.index &&
         rset_outage(local->log).acting == RSET_NO_OWNER)
-        set->delayed_ms = coord_now(coord);
+        waits_stop_timeout(op, waits_in_set(op), coord_now(coord));
     if (is_in_unnoticed_outage(coord, op, local, &info))
-        set->delayed_ms = coord_now(coord);
+        waits_stop_timeout(op, waits_in_set(op), coord_now(coord));
     return set->stage == STAGE_COMMITTING ? waiting_go_on(coord, op)
                                           : poll_round(coord, op, local);
 }

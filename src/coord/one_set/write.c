@@ -24,11 +24,12 @@
 #include "coord/slot_waits.h"
 #include "coord/txn/key_locks.h"
 #include "coord/txn/phases.h"
+#include "coord/waits.h"
 #include "replication/host/forks/sloppy.h"
 #include "replication/host/pause.h"
 #include "replication/host/read_leases.h"
 
-enum { HOLD_MS = 1, HOLDS_MAX = 20 };
+enum { HOLDS_MAX = 20 };
 
 /* ---- Executing ---- */
 
@@ -212,7 +213,7 @@ execute(struct execution *exec, struct cmd_call *call, bool is_refused)
     /* A prepare is refused instead, so that its other sets let go of theirs. */
     if (sets_are_paused(exec->sets) && phase_of(call) == PHASE_NONE &&
         !is_batch_of_phases(exec) && !flush_step_ends_hold(call)) {
-        set->delayed_ms = coord_now(coord);
+        waits_stop_timeout(exec->op, WAIT_PAUSE, coord_now(coord));
         return;
     }
     if (!is_refused && call->spec->route == CMD_ROUTE_PEER_FLUSH) {
@@ -371,7 +372,7 @@ run_admitted(struct execution *exec, struct cmd_call *call,
     struct coord *coord = exec->coord;
     struct op *op = exec->op;
 
-    if (!local_set_may_write(local)) return outcome_wait(op, HOLD_MS);
+    if (!local_set_may_write(local)) return outcome_wait(op, WAIT_ADMISSION);
     if (is_refused && op->set.request.since == 0 && !op->set.must_cancel &&
         local_set_lacks_space(local)) {
         if (op_is_batch(op)) return verdict_apply(coord, op, SET_AGAIN);
@@ -387,8 +388,10 @@ run_admitted(struct execution *exec, struct cmd_call *call,
     execute(exec, call, is_refused);
     if (local->is_damaged && lock_order.sets != SETS_HOLD_RETURNED)
         local_set_check(local); /* another member runs it */
-    if (!exec->has_appended)    /* a lease, a lock, or a value elsewhere */
-        return outcome_wait(op, op->set.awaits_value ? HOLD_MS : RETRY_MS);
+    if (!exec->has_appended)
+        return outcome_wait(op, op->set.awaits_value          ? WAIT_VALUE
+                                : sets_are_paused(exec->sets) ? WAIT_PAUSE
+                                                              : WAIT_KEY);
     execute_take_reply(op, call, exec->reply_start);
     op_mark(op, OP_HAS_RUN);
     if (!ship_to_standins(exec, local)) return outcome_of(op, OUTCOME_FAILED);
@@ -466,13 +469,13 @@ run_locked(struct execution *exec, struct cmd_call *call, bool is_refused)
         return verdict_apply(coord, op, SET_AGAIN);
     case RSET_REFUSED:
         if (!is_congested(local)) break;
-        op->set.delayed_ms = coord_now(coord);
-        return outcome_wait(op, HOLD_MS);
+        waits_stop_timeout(op, WAIT_ADMISSION, coord_now(coord));
+        return outcome_wait(op, WAIT_ADMISSION);
     }
     /* Only its own node can send it again with a later `answered`. */
     if (op->set.holds == HOLDS_MAX) return verdict_apply(coord, op, SET_AGAIN);
     op->set.holds++;
-    return outcome_wait(op, HOLD_MS);
+    return outcome_wait(op, WAIT_ADMISSION);
 }
 
 struct outcome

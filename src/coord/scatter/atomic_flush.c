@@ -11,8 +11,7 @@
 #include "coord/quorum.h"
 #include "coord/scatter/flush_survey.h"
 #include "coord/scatter/reply_merge.h"
-
-enum { AGAIN_MS = 100 }; /* each attempt delays all commands */
+#include "coord/waits.h"
 
 struct flush_attempt {
     uint64_t id;
@@ -192,7 +191,7 @@ atomic_flush_start(struct coord *coord, struct op *op,
     sets_leave(coord->ordered.sets);
     if (readiness == UNREACHABLE || (readiness == FORKED && has_missed)) {
         mem_free(attempt);
-        *outcome = outcome_wait(op, RETRY_MS);
+        *outcome = outcome_wait(op, WAIT_NO_PRIMARY);
         return readiness == UNREACHABLE || !takes_forks;
     }
     attempt = mem_must_array(
@@ -225,7 +224,7 @@ next_round(struct coord *coord, struct op *op, enum flush_phase phase,
     attempt->phase = phase;
     attempt->from = from;
     attempt->until = until;
-    op_wait(coord, op, 0);
+    op_wait(coord, op, WAIT_TURN);
     return send_round(coord, op, attempt);
 }
 
@@ -264,8 +263,9 @@ try_again(const struct coord *coord, struct op *op)
         op_set_reply(op, bytes_of(attempt->error, attempt->error_size));
         return outcome_of(op, OUTCOME_DONE);
     }
-    if (!attempt->has_failed) op->set.delayed_ms = coord_now(coord);
-    return outcome_wait(op, AGAIN_MS);
+    if (!attempt->has_failed)
+        waits_stop_timeout(op, WAIT_FLUSH_RETRY, coord_now(coord));
+    return outcome_wait(op, WAIT_FLUSH_RETRY);
 }
 
 static struct outcome
@@ -306,7 +306,7 @@ atomic_flush_join(struct coord *coord, struct op *op)
         if (failed == NULL)
             return next_round(coord, op, first_phase(attempt), 0, 1);
         renew_deadline(coord, op);
-        return outcome_wait(op, 0);
+        return outcome_wait(op, WAIT_TURN);
     }
     if (phase == FLUSH_RELEASE) return try_again(coord, op);
     if (!read_floors(op->parts, attempt)) {

@@ -67,7 +67,7 @@ flush_all_run(struct coord *coord, struct routing *routing,
     }
     (void)op_keep_call(coord, routing, call);
     if (!split_writes_admit(coord, routing->op))
-        return outcome_wait(routing->op, RETRY_MS);
+        return outcome_wait(routing->op, WAIT_PAUSE);
     if (cmd_has_level(coord->env->shared, FEATURE_LEVEL_5) && from == 0 &&
         atomic_flush_start(coord, routing->op, call, db, &outcome))
         return outcome;

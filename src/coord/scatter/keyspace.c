@@ -582,7 +582,7 @@ keyspace_scan(struct coord *coord, struct routing *routing,
     number = route_primary(coord, slot);
     if (number == RING_NOBODY || !coord_link_is_usable(coord, number) ||
         number == coord->view->self || !route_may_pass_on(coord, routing)) {
-        return route_wait(coord, routing, call);
+        return route_wait(coord, routing, call, WAIT_NO_PRIMARY);
     }
     return forward_call(coord, op_for_call(coord, routing, call), call, number);
 }

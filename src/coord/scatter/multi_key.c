@@ -198,8 +198,10 @@ run_split(struct coord *coord, struct routing *routing, struct cmd_call *call)
     }
     op_note_slots(routing->op, call);
     if (parts == NULL || !split_writes_admit(coord, routing->op)) {
+        enum wait_reason reason = parts == NULL ? WAIT_OWNERSHIP : WAIT_PAUSE;
+
         parts_free(parts);
-        return outcome_wait(routing->op, RETRY_MS);
+        return outcome_wait(routing->op, reason);
     }
     outcome = op_scatter(coord, routing->op, parts);
     fill_parts(coord, routing->op, call, parts);

@@ -29,9 +29,8 @@
 #include "store/moving.h"
 
 enum {
-    WHOLE_WRITE_RETRY_MS = 100, /* each attempt writes all slots again */
-    STEPS_MOST = 64,            /* of a SCAN that finds nothing */
-    STEPS_HERE = 16,            /* of those, on this node */
+    STEPS_MOST = 64, /* of a SCAN that finds nothing */
+    STEPS_HERE = 16, /* of those, on this node */
 };
 
 /* ---- scattering ---- */
@@ -186,7 +185,8 @@ scatter_gather_end_item(struct coord *coord, struct queue_item *item,
 {
     struct outcome outcome;
 
-    if (reply.size == 0) return outcome_wait(op_for_item(coord, item), 0);
+    if (reply.size == 0)
+        return outcome_wait(op_for_item(coord, item), WAIT_TURN);
     outcome = scatter_gather_collect(item->parent, (uint32_t)item->serial,
                                      reply, spent);
     queue_item_free(coord, item);
@@ -261,18 +261,18 @@ merge_replies(struct coord *coord, struct op *op)
     op->reply.used = 0;
     if (parts->join == JOIN_WINDOW) /* or else the SCAN goes on in steps */
         return scan_window_join(coord, op) ? outcome_of(op, OUTCOME_DONE)
-                                           : outcome_wait(op, 0);
-    if (has_missed_keys(coord, op)) return outcome_wait(op, RETRY_MS);
+                                           : outcome_wait(op, WAIT_TURN);
+    if (has_missed_keys(coord, op)) return outcome_wait(op, WAIT_OWNERSHIP);
     if (parts->join == JOIN_KEYS && op->spec->route == CMD_ROUTE_SCAN) {
         /* If some node has too many keys, the SCAN goes on in steps. */
         if (failed != NULL || reply_merge_served(parts) != parts->slot_count)
-            return outcome_wait(op, 0);
+            return outcome_wait(op, WAIT_TURN);
         buf_must_printf(&op->reply, "*2\r\n$1\r\n0\r\n");
     }
     if (parts->join == JOIN_LEAST) {
         if (wait_synced_is_for(op->spec)) return wait_synced_join(coord, op);
         if (!wait_replicas_is_answered(coord, op, reply_merge_least(parts)))
-            return outcome_wait(op, RETRY_MS);
+            return outcome_wait(op, WAIT_REPLICAS);
     } else if (failed != NULL && !parts_is_sequential(parts)) {
         return join_failed(op, failed);
     }
@@ -283,14 +283,14 @@ merge_replies(struct coord *coord, struct op *op)
     }
     if (parts->join == JOIN_ALL) {
         if (!advance_flush(coord, op))
-            return outcome_wait(op, WHOLE_WRITE_RETRY_MS);
-        if (parts->flushed < slots) return outcome_wait(op, 0);
+            return outcome_wait(op, WAIT_FLUSH_RETRY);
+        if (parts->flushed < slots) return outcome_wait(op, WAIT_TURN);
     }
     if ((parts->join == JOIN_COUNT || parts->join == JOIN_KEYS) &&
         reply_merge_served(parts) != parts->slot_count)
-        return outcome_wait(op, RETRY_MS);
+        return outcome_wait(op, WAIT_OWNERSHIP);
     if (!reply_merge(parts, dice, &op->reply))
-        return outcome_wait(op, RETRY_MS);
+        return outcome_wait(op, WAIT_OWNERSHIP);
     return outcome_of(op, OUTCOME_DONE);
 }
 

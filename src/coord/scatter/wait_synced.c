@@ -12,7 +12,6 @@
 enum {
     FOR_EVER_MS = 1000 * 3600 * 24, /* stands for no timeout */
     SPARE_MS = 60 * 1000, /* added to the op's deadline, which means an error */
-    AGAIN_MS = 20,        /* between two rounds */
 };
 
 bool
@@ -283,7 +282,7 @@ wait_synced_join(struct coord *coord, struct op *op)
         (count < local || (replicas > 0 && count <= replicas)) &&
         op->asker.client != NULL &&
         coord_now(coord) < op->asker.deadline_ms - SPARE_MS)
-        return outcome_wait(op, AGAIN_MS);
+        return outcome_wait(op, WAIT_SYNC);
     buf_must_printf(&op->reply, "*2\r\n:%d\r\n:%u\r\n", count > 0,
                     count > 0 ? count - 1 : 0);
     return outcome_of(op, OUTCOME_DONE);

@@ -40,6 +40,7 @@
 #include "coord/txn/cross_short.h"
 #include "coord/txn/cross_snapshot.h"
 #include "coord/txn/cross_stage.h"
+#include "coord/waits.h"
 #include "resp/reply_limit.h"
 
 enum {
@@ -577,8 +578,8 @@ conclude(struct coord *coord, struct op *op)
 
     if (cross->ending == CROSS_NEEDLESS || is_late_delete(cross)) {
         op->history &= (uint16_t)~OP_CROSS;
-        op->set.delayed_ms = coord_now(coord);
-        return outcome_wait(op, 0);
+        waits_stop_timeout(op, WAIT_TURN, coord_now(coord));
+        return outcome_wait(op, WAIT_TURN);
     }
     if (cross->has_committed && !cross_is_running(cross))
         op_mark(op, OP_HAS_RUN);
@@ -681,8 +682,7 @@ cross_run(struct coord *coord, struct routing *routing, struct cmd_call *call)
     if (coord->cross_count == CROSSES_MAX) {
         client_order_stop(op->asker.client);
         op_mark(op, OP_WAS_BEHIND);
-        op->set.delayed_ms = coord_now(coord);
-        return outcome_wait(op, RETRY_MS);
+        return outcome_wait(op, WAIT_TXN_LIMIT);
     }
     if (!cross_new(coord, op, call))
         return op_error(coord, op, "ERR out of memory");

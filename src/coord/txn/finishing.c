@@ -94,9 +94,5 @@ struct outcome
 finishing_wait(struct coord *coord, struct routing *routing,
                struct cmd_call *call)
 {
-    struct outcome outcome = route_wait(coord, routing, call);
-
-    routing->op->set.delayed_ms = coord_now(coord);
-    outcome.delay_ms = 1;
-    return outcome;
+    return route_wait(coord, routing, call, WAIT_TXN_FINISH);
 }

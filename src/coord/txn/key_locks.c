@@ -4,6 +4,7 @@
 #include "coord/execute.h"
 #include "coord/one_set/flush_step.h"
 #include "coord/one_set/waiting.h"
+#include "coord/waits.h"
 
 enum {
     CLAIM_MS = 50,       /* at least */
@@ -81,7 +82,7 @@ set_locks_are_claimed(const struct local_set *local,
 static void
 await_unlock(struct coord *coord, struct op *op)
 {
-    op->set.delayed_ms = coord_now(coord);
+    waits_stop_timeout(op, WAIT_KEY, coord_now(coord));
     coord->ordered.sets->ledgers.waiting_workers |= UINT64_C(1)
                                                     << coord->env->worker;
     if (coord->lock_waiters.used < WAITERS_MAX * sizeof(op->id))

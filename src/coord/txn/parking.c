@@ -59,13 +59,13 @@ give_up(struct coord *coord, struct op *op, struct holder holder)
 }
 
 struct outcome
-parking_wait(struct coord *coord, struct op *op, uint32_t delay_ms)
+parking_wait(struct coord *coord, struct op *op, enum wait_reason reason)
 {
     bool wants_lease =
         op->waiter != NULL && leases_kind(op->waiter) == LEASE_TRANSACTION;
     struct holder holder;
 
-    op_wait(coord, op, delay_ms);
+    op_wait(coord, op, reason);
     if (!wants_lease && op->waiter == NULL && must_park(coord, op))
         op->waiter = lease_queue_enter(
             coord, op, (struct lease_request){.kind = LEASE_COMMAND});

@@ -13,6 +13,6 @@
 
 /* Carry out OUTCOME_WAIT, and park the op if that is needed. */
 WARN_UNUSED struct outcome parking_wait(struct coord *coord, struct op *op,
-                                        uint32_t delay_ms);
+                                        enum wait_reason reason);
 
 #endif

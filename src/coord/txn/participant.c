@@ -224,10 +224,10 @@ participant_stage(struct coord *coord, struct routing *routing,
     if (branch->onward != RING_NOBODY)
         return forward_call(coord, op, call, branch->onward);
     /* Other keys of its slots must not wait for a holder that is down. */
-    if (!set_stubs_stage(coord, op, call)) return outcome_wait(op, RETRY_MS);
+    if (!set_stubs_stage(coord, op, call)) return outcome_wait(op, WAIT_KEY);
     if (!take_leases(coord, op, branch, &head)) {
         return head.flags & BRANCH_MAY_WAIT
-                   ? outcome_wait(op, RETRY_MS)
+                   ? outcome_wait(op, WAIT_KEY)
                    : execute_refuse_branch(coord, routing, call,
                                            BRANCH_CONFLICT);
     }
@@ -239,7 +239,7 @@ participant_stage(struct coord *coord, struct routing *routing,
     has_room =
         offers_copies && (head.flags & BRANCH_WRITES) && gates_has_room(call);
     /* From now on the leases keep the values here. */
-    if (!set_stubs_stage(coord, op, call)) return outcome_wait(op, RETRY_MS);
+    if (!set_stubs_stage(coord, op, call)) return outcome_wait(op, WAIT_KEY);
     call->stage = &branch->staged;
     execution_begin_branch(coord->env->worker);
     outcome = execute_local(coord, routing, call);

@@ -3,6 +3,7 @@
 #include "coord/execute.h"
 #include "coord/one_set/parallel.h"
 #include "coord/txn/key_locks.h"
+#include "coord/waits.h"
 #include "replication/host/guard.h"
 #include "replication/host/pause.h"
 #include "replication/host/transactions.h"
@@ -246,6 +247,6 @@ phases_delay_flush(const struct coord *coord, struct op *op,
     local->flush_ms = coord_now(coord) + FLUSH_WAIT_MS;
     /* A silent coordinator's transactions are resolved after two timeouts. */
     if (op_age_ms(coord, op) < 4 * coord->timeout_ms)
-        op->set.delayed_ms = coord_now(coord);
+        waits_stop_timeout(op, WAIT_KEY, coord_now(coord));
     return true;
 }

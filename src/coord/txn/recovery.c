@@ -192,6 +192,6 @@ recovery_join(struct coord *coord, struct op *op)
         return outcome_of(op, OUTCOME_DONE);
     }
     set_round(op, head_for(coord, head.transaction, head.set, PHASE_FINISH));
-    op_wait(coord, op, 0);
+    op_wait(coord, op, WAIT_TURN);
     return op_scatter(coord, op, next);
 }

@@ -104,7 +104,7 @@ CASE(op, waiting_ops_are_counted_in_their_slot)
 
     coord = bed_begin();
     op = new_op("set", 7);
-    dispatch(coord, outcome_wait(op, 5));
+    dispatch(coord, outcome_wait(op, WAIT_KEY));
     cr_expect(eq(i64, coord->retry_ms, coord_now(coord) + 5));
     cr_expect(slot_waits_has_others(coord, NULL, 7));
     cr_expect(not(slot_waits_has_others(coord, NULL, 8)));
@@ -123,8 +123,8 @@ CASE(op, an_op_that_ends_wakes_only_its_own_slot)
     coord = bed_begin();
     same = new_op("set", 7);
     other = new_op("set", 8);
-    op_wait(coord, same, 5);
-    op_wait(coord, other, 5);
+    op_wait(coord, same, WAIT_KEY);
+    op_wait(coord, other, WAIT_KEY);
     slot_waits_wake(&coord->waits, new_op("set", 7));
     slot_waits_begin(&coord->waits);
     cr_expect(slot_waits_is_woken(&coord->waits, same));

@@ -9,7 +9,7 @@
 #   make check-sanitize  for a build with AddressSanitizer
 #   make check-threads   for a build with ThreadSanitizer
 #   make check-bugs   the simulator must find planted bugs
-#   make check-debian the installation instructions on a minimal Debian 12
+#   make check-debian the installation instructions on minimal Debian 12 and 13
 #   make check-container  the image, with real container runtimes
 #   make check-emulated  for a cross build: unit tests and a mixed ring
 #   make check-long   long versions: more seeds, longer streams

@@ -1,4 +1,4 @@
-"""Make a minimal Debian 12 system in a folder and run commands in it.
+"""Make a minimal Debian system in a folder and run commands in it.
 
 Each command has its own mount and process namespaces, so its mounts and its
 daemons end with it. No folder of the host is mounted inside.
@@ -47,10 +47,10 @@ class Root:
     def __init__(self, path):
         self.path = path
 
-    def bootstrap(self):
+    def bootstrap(self, suite="bookworm"):
         """Install the essential packages and apt, without package lists."""
         check("unshare", "--mount", "--pid", "--kill-child", "--mount-proc",
-              "debootstrap", "--variant=minbase", "bookworm", self.path)
+              "debootstrap", "--variant=minbase", suite, self.path)
         self.write("/etc/apt/apt.conf.d/90host", check(
             "apt-config", "dump", "--no-empty", "Acquire::http",
             "Acquire::Check-Date", "Acquire::Check-Valid-Until"))

@@ -137,7 +137,7 @@ def test_sentinel_clients_outlive_their_node(make_ring, start_program):
 
 
 def test_clients_that_check_roles_outlive_their_node(make_ring, start_program):
-    require("npm"), require("php-nrk-predis")
+    require("npm"), require("php-predis")
     ring = make_ring(3)
     enable_roles(*enable_sentinel(*ring))
     wait_agreed(ring.start())

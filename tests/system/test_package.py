@@ -1,4 +1,4 @@
-"""Follow the installation instructions on a minimal Debian 12.
+"""Follow the installation instructions on a minimal Debian 12 and 13.
 
 A developer's machine hides missing packages. So each test starts from its own
 copy of a debootstrap system, and has only what its commands install. It needs
@@ -51,8 +51,8 @@ TTYPath=/dev/ttyS0
 """
 
 
-@pytest.fixture(scope="module")
-def new_root(tmp_path_factory):
+@pytest.fixture(scope="module", params=["bookworm", "trixie"])
+def new_root(request, tmp_path_factory):
     """new_root() returns a fresh minimal system."""
     if os.geteuid() != 0 or not shutil.which("debootstrap"):
         pytest.skip("needs root and debootstrap")
@@ -64,7 +64,7 @@ def new_root(tmp_path_factory):
         return roots[-1]
 
     try:
-        roots[0].bootstrap().write(*NO_OPTIMISATION)
+        roots[0].bootstrap(request.param).write(*NO_OPTIMISATION)
         yield make
     finally:
         for root in roots:

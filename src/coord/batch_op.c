@@ -9,6 +9,7 @@
 #include "coord/scatter/wait_track.h"
 #include "resp/quorum_error.h"
 
+#include "coord/waits.h"
 #include <string.h>
 
 enum { ERROR_BYTES_MAX = 1024 };
@@ -81,7 +82,8 @@ take_failure(struct coord *coord, const struct op *op, struct queue_item *item)
         reply_is_error_of(error, "NOQUORUM ")) {
         if (error.size > 0 && coord_now(coord) >= op->asker.deadline_ms &&
             !waiting_is_disturbed(coord, op))
-            return op_quorum_error(coord, item->is_write, false, 1);
+            return op_quorum_error(coord, item->is_write, false, 1,
+                                   waits_reason_of(error));
         item->is_alone |=
             error.size > 0 || op_has(op, OP_CROSS) || item->was_returned;
         item->was_returned = true;
@@ -90,7 +92,8 @@ take_failure(struct coord *coord, const struct op *op, struct queue_item *item)
     return item->is_write && is_short_error(error) &&
                    !reply_is_quorum_error(error)
                ? error
-               : op_quorum_error(coord, item->is_write, true, 1);
+               : op_quorum_error(coord, item->is_write, true, 1,
+                                 waits_reason_of(error));
 }
 
 static void

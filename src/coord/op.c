@@ -536,27 +536,26 @@ op_error(struct coord *coord, struct op *op, const char *text)
 
 struct bytes
 op_quorum_error(struct coord *coord, bool is_write, bool may_have_run,
-                uint32_t count)
+                uint32_t count, enum wait_reason reason)
 {
     if (is_write && may_have_run) {
         metric_add(&coord->stats.uncertain, count);
-        return BYTES_LIT("-UNCERTAIN the write may have happened, too few "
-                         "owners have confirmed it\r\n");
+        return waits_error(reason, FAILED_IN_DOUBT);
     }
     metric_add(&coord->stats.noquorum, count);
-    if (is_write)
-        return BYTES_LIT("-NOQUORUM too few owners of the key can be reached, "
-                         "nothing was written\r\n");
-    return BYTES_LIT("-NOQUORUM too few owners of the key can be reached\r\n");
+    return waits_error(reason, is_write ? FAILED_WRITE : FAILED_READ);
 }
 
 struct outcome
 op_fail(struct coord *coord, struct op *op)
 {
     bool may_have_run = op_has(op, OP_HAS_RUN) || op->step == STEP_FORWARDED;
+    bool is_late =
+        op->wait_us != 0 && coord_now(coord) >= op->asker.deadline_ms;
 
     op_set_reply(op, op_quorum_error(coord, op->is_write, may_have_run,
-                                     op_is_batch(op) ? op->command_count : 1));
+                                     op_is_batch(op) ? op->command_count : 1,
+                                     is_late ? op->wait : WAIT_NO_TIMEOUT));
     return end_with_error(coord, op);
 }
 

@@ -368,7 +368,8 @@ int64_t op_extra_ms(const struct cmd_call *call);
 WARN_UNUSED struct outcome op_fail(struct coord *coord, struct op *op);
 /* Return that reply for so many commands, and count them. */
 struct bytes op_quorum_error(struct coord *coord, bool is_write,
-                             bool may_have_run, uint32_t count);
+                             bool may_have_run, uint32_t count,
+                             enum wait_reason reason);
 /* Return to STEP_RETRY and drop the reply. */
 void op_reset(struct coord *coord, struct op *op);
 /* As op_reset(), and run again after a delay or when one of its slots is free.

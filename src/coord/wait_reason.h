@@ -24,7 +24,7 @@
     X(NO_QUORUM,   "no_quorum",   50,   RUNS,     ROUTING,                     \
       "a quorum of owners to return")                                          \
     X(REFUSED,     "refused",     2,    MAY_STOP, ROUTING | FORWARDED | IN_SET,\
-      "a primary that accepts it")                                             \
+      "a primary with enough owners")                                             \
     X(ADMISSION,   "admission",   1,    MAY_STOP, ROUTING | FORWARDED | IN_SET,\
       "an earlier write, or space in the log")                                 \
     X(LINK_FULL,   "link_full",   5,    MAY_STOP, ROUTING,                     \
@@ -71,7 +71,8 @@ enum wait_reason {
 #define X(id, name, retry, timeout, from, text) WAIT_##id,
     WAIT_REASONS(X)
 #undef X
-        WAIT_REASON_COUNT
+        WAIT_REASON_COUNT,
+    WAIT_NO_TIMEOUT, /* for a request that fails before its deadline */
 };
 
 #endif

@@ -44,4 +44,11 @@ waits_in_set(const struct op *op)
     return op->is_write ? WAIT_COMMIT : WAIT_READ_QUORUM;
 }
 
+enum wait_failure { FAILED_READ, FAILED_WRITE, FAILED_IN_DOUBT, FAILED_KINDS };
+
+/* Return the reply of a request that has timed out in this wait. */
+struct bytes waits_error(enum wait_reason reason, enum wait_failure failure);
+/* The reverse, so that the commands of a batch get its reason. */
+enum wait_reason waits_reason_of(struct bytes error);
+
 #endif

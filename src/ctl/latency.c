@@ -1,8 +1,9 @@
 /*
- * The verb latency: nodes, links, keys, clients and slow commands on one page.
+ * The verb latency: nodes, links, keys, clients, slow commands and waits.
  */
 #include "ctl/ranking.h"
 #include "ctl/status/status_vitals.h"
+#include "ctl/waits.h"
 
 enum { DEFAULT_COUNT = 5 };
 
@@ -37,6 +38,7 @@ all_sections(struct ranking *ranking)
     } sections[] = {{"Hot keys", top_section},
                     {"Busiest clients", clients_section},
                     {"Slow commands", slowlog_section}};
+    struct wait_row *waits = waits_sample(ranking);
 
     nodes_section(ranking);
     for (size_t i = 0; i < ARRAY_LEN(sections); i++) {
@@ -44,6 +46,7 @@ all_sections(struct ranking *ranking)
             buf_must_printf(&ranking->out, "\n%s:\n", sections[i].title);
         sections[i].write(ranking);
     }
+    waits_section(ranking, waits);
 }
 
 int

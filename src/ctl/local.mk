@@ -137,6 +137,8 @@ src_kula_ctl_SOURCES = \
 	src/ctl/migrate/user_rules.h \
 	src/ctl/value.c \
 	src/ctl/value.h \
+	src/ctl/waits.c \
+	src/ctl/waits.h \
 	src/ctl/wait.c \
 	src/ctl/wait.h
 nodist_src_kula_ctl_SOURCES = src/ctl/manual_lines.c

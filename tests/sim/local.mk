@@ -100,6 +100,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_types.c \
 	tests/sim/stories/ring_stories_versions.c \
 	tests/sim/stories/ring_stories_view.c \
+	tests/sim/stories/ring_stories_waits.c \
 	tests/sim/stories/ring_stories_watch.c \
 	tests/sim/stories/ring_stories_whole.c \
 	tests/sim/stories/steady_load.c \
@@ -167,9 +168,9 @@ tests_sim_oneway_swarm_LDADD = $(PLAIN_LDADD)
 
 EXTRA_DIST += tests/sim/README tests/sim/check-bugs tests/sim/fresh-seeds \
 	tests/sim/log_long tests/sim/gossip_long tests/sim/bugs \
-	tests/sim/ordered_log_short tests/sim/threads_short
+	tests/sim/ordered_log_short tests/sim/threads_short tests/sim/every-wait
 check_scripts += tests/sim/fresh-seeds tests/sim/ordered_log_short \
-	tests/sim/threads_short
+	tests/sim/threads_short tests/sim/every-wait
 check_long_scripts += tests/sim/check-bugs tests/sim/log_long \
 	tests/sim/gossip_long
 

@@ -7,7 +7,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "bus/busy.h"
-#include "coord/state.h"
+#include "coord/waits.h"
 #include "node/inside.h"
 #include "replication/host/state.h"
 #include "store/compression/compression.h"
@@ -416,6 +416,27 @@ sim_start(struct sim *sim, uint32_t index)
     }
 }
 
+/* For every-wait. */
+static void
+record_waits(const struct node *node)
+{
+    const char *path = getenv("SIM_WAITS");
+    FILE *file = path != NULL ? fopen(path, "a") : NULL;
+
+    if (file == NULL) return;
+    for (enum wait_reason reason = 0; reason < WAIT_REASON_COUNT; reason++) {
+        bool is_reached = false;
+
+        for (uint32_t i = 0; i < node->worker_count; i++) {
+            const struct coord *coord = node->workers[i].coord;
+
+            is_reached |= coord != NULL && coord->stats.waits[reason].count > 0;
+        }
+        (void)fprintf(file, "%s %d\n", waits_name(reason), is_reached);
+    }
+    (void)fclose(file);
+}
+
 static void
 end(struct sim *sim, uint32_t index, bool silent)
 {
@@ -429,6 +450,7 @@ end(struct sim *sim, uint32_t index, bool silent)
     sim_finish_turns(sim, index); /* only to free their memory */
     inside_close_all(sim, index, silent);
     if (sim->net != NULL) net_node_gone(sim, index, silent);
+    record_waits(node->node);
     node_free(node->node);
     node->node = NULL;
     log_node_forget(sim, index);

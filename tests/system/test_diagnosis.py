@@ -49,6 +49,9 @@ def test_latency_names_the_link_node_key_and_client(make_ring):
         done.set()
         writer.join()
     assert report["ok"] and report["keys"][0]["key"] == "hot"
+    longest = report["waits"][0]
+    assert longest["reason"] in ("peer", "commit") and longest["count"] > 0
+    assert ring[2].info("ring")[f"waits_{longest['reason']}_usec"] > 0
     busiest = report["clients"][0]
     assert busiest["name"] == "greedy" and busiest["bytes_in_per_s"] > 0
     vitals = {row["number"]: row["vitals"] for row in report["nodes"]}

@@ -44,7 +44,6 @@
 #include "resp/reply_limit.h"
 
 enum {
-    CROSSES_MAX = 1024, /* per worker; further ones wait */
     FIBERS_KEPT = 256,
     FIRST_BYTES_MAX = 64 * 1024, /* of a buffer; it grows from there */
     SLICE_US = 2000,             /* of a script, before it gives way */

@@ -13,6 +13,8 @@
 
 #include "coord/state.h"
 
+enum { CROSSES_MAX = 1024 }; /* per worker; further ones wait */
+
 /* Start the call as a transaction, once its client's earlier commands allow. */
 WARN_UNUSED struct outcome
 cross_run(struct coord *coord, struct routing *routing, struct cmd_call *call);

@@ -1,5 +1,6 @@
 #include "node/reports/timing.h"
 
+#include "coord/waits.h"
 #include "node/inside.h"
 #include "replication/host/sets.h"
 #include "store/replicate.h"
@@ -44,6 +45,24 @@ put_latency(const struct node *node, bool is_write, struct buf *out)
     }
     buf_must_printf(out, "calls=%" PRIu64 ",usec=%" PRIu64 "\r\n", waits.calls,
                     waits.total_us);
+}
+
+static void
+put_wait(const struct node *node, enum wait_reason reason, struct buf *out)
+{
+    uint64_t count = 0, us = 0;
+
+    for (uint32_t i = 0; i < node->worker_count; i++) {
+        const struct coord *coord = node->workers[i].coord;
+
+        if (coord == NULL) continue;
+        count += metric_get(&coord_stats(coord)->waits[reason].count);
+        us += metric_get(&coord_stats(coord)->waits[reason].us);
+    }
+    if (count == 0) return;
+    buf_must_printf(out,
+                    "waits_%s:%" PRIu64 "\r\nwaits_%s_usec:%" PRIu64 "\r\n",
+                    waits_name(reason), count, waits_name(reason), us);
 }
 
 /* Between the hosts' clocks, because the ring's time hides a wrong one. */
@@ -92,6 +111,8 @@ timing_info(const struct worker *worker, struct buf *out)
 {
     put_latency(worker->node, false, out);
     put_latency(worker->node, true, out);
+    for (enum wait_reason reason = 0; reason < WAIT_REASON_COUNT; reason++)
+        put_wait(worker->node, reason, out);
     buf_must_printf(out, "clock_skew_ms_max:%" PRIu64 "\r\n",
                     largest_skew_ms(worker->node->ring, worker->bus));
 }

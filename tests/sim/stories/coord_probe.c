@@ -1,6 +1,8 @@
 #include "sim/stories/coord_probe.h"
 
 #include "coord/coord_link.h"
+#include "coord/txn/cross.h"
+#include "node/inside.h"
 
 uint64_t
 coord_probe_ops_used(const struct coord *coord)
@@ -17,4 +19,11 @@ coord_probe_end_avoidance(struct coord *coord)
 {
     for (struct coord_link *to = coord->links; to != NULL; to = to->next)
         to->avoided_until_ms = 0;
+}
+
+void
+coord_probe_fill_transactions(struct node *node, bool is_full)
+{
+    for (uint32_t i = 0; i < node->worker_count; i++)
+        node->workers[i].coord->cross_count = is_full ? CROSSES_MAX : 0;
 }

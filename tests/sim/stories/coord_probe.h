@@ -12,4 +12,8 @@ uint64_t coord_probe_ops_used(const struct coord *coord);
 /* Let reads return to nodes that were slow. */
 void coord_probe_end_avoidance(struct coord *coord);
 
+struct node;
+/* Occupy every place for a cross-node transaction, or free them again. */
+void coord_probe_fill_transactions(struct node *node, bool is_full);
+
 #endif

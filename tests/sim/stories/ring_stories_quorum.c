@@ -119,9 +119,10 @@ CASE(ring_quorum, it_keeps_its_place_in_a_pipeline)
     buf_must_add(&replies, "", 1);
     cr_expect(
         eq(str, replies.data,
-           (char *)(uintptr_t) "+OK\r\n+OK\r\n+OK\r\n-NOQUORUM too few "
-                               "owners of the key can be reached, nothing "
-                               "was written\r\n+OK\r\n+OK\r\n$1\r\n1\r\n"
+           (char *)(uintptr_t) "+OK\r\n+OK\r\n+OK\r\n-NOQUORUM nothing was "
+                               "written; timed out waiting for a primary with "
+                               "enough owners "
+                               "(refused)\r\n+OK\r\n+OK\r\n$1\r\n1\r\n"
                                "$1\r\n2\r\n"));
     sim_disconnect(sim, conn);
     buf_deinit(&replies);

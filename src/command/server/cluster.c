@@ -529,7 +529,7 @@ put_shard_node(struct cmd_call *call, const struct shard_node *node,
     put_text(reply, "ip", host.text);
     put_text(reply, "endpoint", host.text);
     put_text(reply, "role", role);
-    admin_pair_int(reply, "replication-offset", 0);
+    admin_pair_int(reply, "replication-offset", role_offset(call));
     put_text(reply, "health", node->is_reachable ? "online" : "fail");
     put_zone(reply, node);
 }

@@ -591,8 +591,9 @@ info_replication(struct info *info)
     put_fixed(info, "master_failover_state:no-failover\r\n");
     put(info, "master_replid", info->shared->facts.run_id);
     put_fixed(info, "master_replid2:"
-                    "0000000000000000000000000000000000000000\r\n"
-                    "master_repl_offset:0\r\nsecond_repl_offset:-1\r\n"
+                    "0000000000000000000000000000000000000000\r\n");
+    put_int(info, "master_repl_offset", role_offset(info->call));
+    put_fixed(info, "second_repl_offset:-1\r\n"
                     "repl_backlog_active:0\r\n");
     put_int(info, "repl_backlog_size",
             settings_int(info->shared->settings, SETTING_REPL_BACKLOG_SIZE));

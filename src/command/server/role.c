@@ -1,5 +1,5 @@
 /*
- * All offsets are 0. Reads use the ring's quorums at any node, so none lags.
+ * All offsets are equal. Reads use the ring's quorums, so no node lags.
  */
 #include "command/server/role.h"
 
@@ -26,8 +26,15 @@ role_is_replica(const struct cmd_call *call)
     return role.is_replica;
 }
 
+/* In Redis Cluster, 0 marks a replica that has never synchronized. */
+int
+role_offset(const struct cmd_call *call)
+{
+    return cluster_is_client(call) ? 1 : 0;
+}
+
 static void
-put_replica_info(const struct node_address *master, struct buf *out)
+put_replica_info(const struct node_address *master, int offset, struct buf *out)
 {
     bool is_up = master->port != 0;
 
@@ -35,11 +42,11 @@ put_replica_info(const struct node_address *master, struct buf *out)
                     "role:slave\r\nmaster_host:%s\r\nmaster_port:%u\r\n"
                     "master_link_status:%s\r\n"
                     "master_last_io_seconds_ago:%d\r\n"
-                    "master_sync_in_progress:0\r\nslave_read_repl_offset:0\r\n"
-                    "slave_repl_offset:0\r\nslave_priority:100\r\n"
+                    "master_sync_in_progress:0\r\nslave_read_repl_offset:%d\r\n"
+                    "slave_repl_offset:%d\r\nslave_priority:100\r\n"
                     "slave_read_only:0\r\nreplica_announced:1\r\n",
                     master->host, master->port, is_up ? "up" : "down",
-                    is_up ? 0 : -1);
+                    is_up ? 0 : -1, offset, offset);
 }
 
 void
@@ -51,15 +58,15 @@ role_info(const struct cmd_call *call, struct buf *out)
                           atomic_load(&call->env->shared->is_unavailable);
 
     if (role.is_replica)
-        put_replica_info(&role.master, out);
+        put_replica_info(&role.master, role_offset(call), out);
     else
         buf_must_printf(out, "role:%s\r\n",
                         is_unavailable ? "unavailable" : "master");
     buf_must_printf(out, "connected_slaves:%u\r\n", role.replica_count);
     for (uint32_t i = 0; i < role.replica_count; i++) {
-        buf_must_printf(out,
-                        "slave%u:ip=%s,port=%u,state=online,offset=0,lag=0\r\n",
-                        i, role.replicas[i].host, role.replicas[i].port);
+        buf_must_printf(
+            out, "slave%u:ip=%s,port=%u,state=online,offset=%d,lag=0\r\n", i,
+            role.replicas[i].host, role.replicas[i].port, role_offset(call));
     }
     mem_free(role.replicas);
 }
@@ -77,18 +84,18 @@ admin_role(struct cmd_call *call)
         reply_bulk_str(reply, role.master.host);
         reply_int(reply, role.master.port);
         reply_bulk_str(reply, role.master.port != 0 ? "connected" : "connect");
-        reply_int(reply, 0);
+        reply_int(reply, role_offset(call));
         return;
     }
     reply_array(reply, 3);
     reply_bulk_str(reply, "master");
-    reply_int(reply, 0);
+    reply_int(reply, role_offset(call));
     reply_array(reply, role.replica_count);
     for (uint32_t i = 0; i < role.replica_count; i++) {
         reply_array(reply, 3);
         reply_bulk_str(reply, role.replicas[i].host);
         reply_bulk_int(reply, role.replicas[i].port);
-        reply_bulk_int(reply, 0);
+        reply_bulk_int(reply, role_offset(call));
     }
     mem_free(role.replicas);
 }

@@ -24,6 +24,8 @@ struct role {
 };
 
 bool role_is_replica(const struct cmd_call *call);
+/* The replication offset of every node, as this client sees it. */
+int role_offset(const struct cmd_call *call);
 /* Append the first lines of INFO replication. */
 void role_info(const struct cmd_call *call, struct buf *out);
 

@@ -238,8 +238,8 @@ is_older(const struct client *client, uint32_t major, uint32_t minor)
     return parts[0] != major ? parts[0] < major : parts[1] < minor;
 }
 
-/* go-redis, redis-py and older Node clients would lose the subscription. So
- * would any connection of ioredis but those of shardedSubscribers. */
+/* Most libraries would lose the subscription, so it continues unless they are
+ * known to subscribe again. In ioredis, only shardedSubscribers does. */
 bool
 cluster_compat_resubscribes(const struct cmd_shared *shared,
                             const struct client *client)
@@ -252,7 +252,7 @@ cluster_compat_resubscribes(const struct cmd_shared *shared,
     }
     if (is_library(client, "node-redis")) return !is_older(client, 6, 4);
     return cluster_compat_has_replica_port(shared) &&
-           !is_library(client, "go-redis") && !is_library(client, "redis-py");
+           is_library(client, "Glide");
 }
 
 bool

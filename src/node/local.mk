@@ -44,6 +44,8 @@ src_libkula_a_SOURCES += \
 	src/node/time/ring_time.h \
 	src/node/time/time_host.c \
 	src/node/time/time_host.h \
+	src/node/shard_map.c \
+	src/node/shard_map.h \
 	src/node/shard_view.c \
 	src/node/shard_view.h \
 	src/node/sickness_host.c \

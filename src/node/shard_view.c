@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "command/server/shards.h"
 #include "node/inside.h"
+#include "node/shard_map.h"
 #include "replication/host/sets.h"
 
 #include <stdio.h>
@@ -29,6 +30,7 @@ enum {
 struct shard_view {
     struct shards shards;
     uint32_t ring_epoch;             /* as last seen */
+    bool has_anchors;                /* likewise */
     int64_t latest_ms;               /* of redirect_ms; 0: all have passed */
     int64_t quiet_ms;                /* when the clients count as gone */
     int64_t decline_ms;              /* until then, it declines slots */
@@ -42,14 +44,7 @@ struct shard_view {
 struct roster {
     const struct ring_view *view;
     const struct sets *sets;
-    uint32_t self;
-    struct shard_node *nodes; /* owned, until it is published */
-    uint32_t count;
-    bool is_usable[RING_NUMBERS]; /* listed and reachable */
-    bool declines[RING_NUMBERS];
-    uint16_t active[RING_NUMBERS]; /* those of them that may be primaries */
-    uint32_t active_count;
-    uint16_t index_of[RING_NUMBERS]; /* in `nodes`; 0 for this node */
+    struct shard_roster listed; /* owns its nodes, until they are published */
 };
 
 /* ---- nodes ---- */
@@ -110,19 +105,12 @@ describe(struct shard_node *to, const struct member_view *view)
     }
 }
 
-static uint32_t
-health_of(const struct roster *roster, uint32_t number)
-{
-    return ring_view_health(roster->view, number) |
-           (roster->declines[number] ? PEER_PROBATION : 0);
-}
-
 static void
-note_usable(struct roster *roster, uint32_t number)
+note_usable(struct roster *roster, uint32_t number, bool declines)
 {
-    roster->is_usable[number] = true;
-    if (!(health_of(roster, number) & PEER_PASSIVE))
-        roster->active[roster->active_count++] = (uint16_t)number;
+    shard_map_add_usable(&roster->listed, number,
+                         ring_view_health(roster->view, number) |
+                             (declines ? PEER_PROBATION : 0));
 }
 
 /* A client speaks TLS to all nodes or to none. */
@@ -137,19 +125,19 @@ takes_clients(const struct member_view *view, bool is_tls)
 static void
 add_peer(struct roster *roster, const struct member_view *view)
 {
-    struct shard_node *node = &roster->nodes[roster->count];
+    struct shard_node *node = &roster->listed.nodes[roster->listed.count];
 
-    roster->index_of[view->number] = (uint16_t)roster->count++;
+    roster->listed.index_of[view->number] = (uint16_t)roster->listed.count++;
     describe(node, view);
     node->number = node->follows = (uint16_t)view->number;
     set_addresses(node, view->extras->cluster_port, &view->extras->cluster);
     memcpy(node->zone, view->extras->zone, sizeof(node->zone));
-    roster->declines[view->number] = node->declines_slots =
-        view->extras->declines_slots;
+    node->declines_slots = view->extras->declines_slots;
     node->is_down = view->health == MEMBER_DOWN;
     node->is_reachable =
         (ring_view_health(roster->view, view->number) & PEER_REACHABLE) != 0;
-    if (node->is_reachable) note_usable(roster, view->number);
+    if (node->is_reachable)
+        note_usable(roster, view->number, node->declines_slots);
 }
 
 static void
@@ -167,16 +155,16 @@ list_members(struct ring *ring, struct roster *roster, const char *zone,
     members_decline_slots(ring->members, declines);
     roster->view = ring->view;
     roster->sets = ring->sets;
-    roster->self = members_self_number(ring->members);
-    roster->nodes = mem_must_zero((members_count(ring->members) + 1) *
-                                  sizeof(*roster->nodes));
-    roster->declines[roster->self] = roster->nodes[0].declines_slots = declines;
+    roster->listed.self = members_self_number(ring->members);
+    roster->listed.nodes = mem_must_zero((members_count(ring->members) + 1) *
+                                         sizeof(*roster->listed.nodes));
+    roster->listed.nodes[0].declines_slots = declines;
     for (i = 0; members_at(ring->members, i, &view); i++) {
-        if (view.is_self) describe(&roster->nodes[0], &view);
+        if (view.is_self) describe(&roster->listed.nodes[0], &view);
     }
     for (number = 1; number < RING_NUMBERS; number++) {
-        if (number == roster->self) {
-            note_usable(roster, number);
+        if (number == roster->listed.self) {
+            note_usable(roster, number, declines);
         } else if (members_by_number(ring->members, number, &view) &&
                    takes_clients(&view, is_tls)) {
             add_peer(roster, &view);
@@ -194,17 +182,18 @@ roster_new(struct node *node)
     char *zone =
         settings_text(node->shared.settings, SETTING_AVAILABILITY_ZONE);
 
-    roster->count = 1;
+    roster->listed.count = 1;
+    roster->listed.has_anchors = cmd_has_level(&node->shared, FEATURE_LEVEL_8);
     if (node->ring != NULL) {
         list_members(node->ring, roster, zone, &own);
     } else {
-        roster->nodes = mem_must_zero(sizeof(*roster->nodes));
+        roster->listed.nodes = mem_must_zero(sizeof(*roster->listed.nodes));
     }
     if (strlen(zone) <= MEMBER_NAME_MAX)
-        memcpy(roster->nodes[0].zone, zone, strlen(zone));
+        memcpy(roster->listed.nodes[0].zone, zone, strlen(zone));
     mem_free(zone);
-    roster->nodes[0].is_reachable = true;
-    set_addresses(&roster->nodes[0],
+    roster->listed.nodes[0].is_reachable = true;
+    set_addresses(&roster->listed.nodes[0],
                   (uint16_t)settings_int(node->shared.settings,
                                          SETTING_CLUSTER_CLIENT_PORT),
                   &own);
@@ -212,163 +201,6 @@ roster_new(struct node *node)
 }
 
 /* ---- slots ---- */
-
-/* Return the elected primary of a slot's replica set, if clients may use it. */
-static uint32_t
-elected_master(const struct roster *roster, uint32_t slot)
-{
-    uint32_t number = sets_primary(roster->sets, slot);
-
-    return roster->is_usable[number] &&
-                   !(health_of(roster, number) & PEER_PASSIVE)
-               ? number
-               : RING_NOBODY;
-}
-
-/* Until an election, guess the first reachable owner in the best condition. */
-static uint32_t
-likely_master(const struct roster *roster, const struct ring_list *list)
-{
-    uint32_t best = RING_NOBODY, best_rank = UINT32_MAX;
-
-    for (uint32_t i = 0; i < list->count; i++) {
-        uint32_t number = list->owners[i];
-        uint32_t health = health_of(roster, number);
-        uint32_t rank = health & PEER_RETURNING   ? 3
-                        : health & PEER_PROBATION ? 2
-                                                  : (health & PEER_AWAY) != 0;
-
-        if (roster->is_usable[number] && (health & PEER_REACHABLE) &&
-            rank < best_rank) {
-            best = number;
-            best_rank = rank;
-        }
-    }
-    return best;
-}
-
-/* Nodes with the same facts make the same choice. */
-static uint16_t
-choose_master(const struct roster *roster, uint32_t slot,
-              const struct ring_list *list)
-{
-    uint32_t number = elected_master(roster, slot);
-
-    if (number == RING_NOBODY) number = likely_master(roster, list);
-    if (number == RING_NOBODY && roster->active_count > 0)
-        number = roster->active[list->hash % roster->active_count];
-    return number == roster->self ? SHARD_SELF : (uint16_t)number;
-}
-
-/* Clients learn only of nodes that have a slot, and three nodes have a single
- * primary. A client that knew no other node would not survive its crash. So an
- * owner that leads nothing becomes the master of one slot, and forwards. */
-static void
-lend_slots(uint16_t *masters, const struct roster *roster,
-           const struct ring_map *map)
-{
-    uint32_t count = ring_map_slot_count(map);
-    uint16_t held[RING_NUMBERS] = {0};
-
-    for (uint32_t slot = 0; slot < count; slot++)
-        held[masters[slot]]++;
-    for (uint32_t i = 0; i < roster->active_count; i++) {
-        uint16_t number = roster->active[i];
-        uint16_t shown = number == roster->self ? SHARD_SELF : number;
-
-        for (uint32_t step = 0; step < count && held[shown] == 0; step++) {
-            uint32_t slot = count - 1 - (number + step) % count;
-
-            if (held[masters[slot]] < 2 ||
-                !ring_list_owns(ring_map_list(map, slot), number))
-                continue;
-            held[masters[slot]]--;
-            masters[slot] = shown;
-            held[shown]++;
-        }
-    }
-}
-
-static struct shard_node *
-node_of(const struct roster *roster, uint32_t number)
-{
-    return &roster->nodes[roster->index_of[number]];
-}
-
-/* Return the replica's index, or replica_count if the master lacks it. */
-static uint32_t
-find_replica(const struct shard_node *master, uint16_t number)
-{
-    uint32_t at = 0;
-
-    while (at < master->replica_count && master->replicas[at] != number)
-        at++;
-    return at;
-}
-
-static void
-add_replica(struct shard_node *master, uint16_t number)
-{
-    uint32_t at = find_replica(master, number);
-
-    if (at == SHARD_REPLICAS_MAX) return;
-    if (at == master->replica_count) master->replica_count++;
-    master->replicas[at] = number;
-    master->replica_slots[at]++;
-}
-
-static void
-find_replicas(const uint16_t *masters, const struct roster *roster,
-              const struct ring_map *map)
-{
-    for (uint32_t slot = 0; slot < ring_map_slot_count(map); slot++) {
-        const struct ring_list *list = ring_map_list(map, slot);
-
-        for (uint32_t i = 0; i < list->count; i++) {
-            uint16_t number = list->owners[i];
-
-            if (!roster->is_usable[number] ||
-                (health_of(roster, number) & PEER_PASSIVE))
-                continue;
-            add_replica(node_of(roster, masters[slot]),
-                        node_of(roster, number)->number);
-        }
-    }
-}
-
-/* Give each replica the other master from which it takes most reads. */
-static void
-choose_followed(const struct roster *roster)
-{
-    uint16_t followers[RING_NUMBERS] = {0};
-
-    for (uint32_t i = 0; i < roster->active_count; i++) {
-        struct shard_node *node = node_of(roster, roster->active[i]);
-        uint32_t most = 0;
-
-        if (node->replica_port == 0) continue;
-        for (uint32_t k = 0; k < roster->active_count; k++) {
-            const struct shard_node *master =
-                node_of(roster, roster->active[k]);
-            uint32_t at = find_replica(master, node->number), share;
-
-            if (master == node || at == master->replica_count) continue;
-            share =
-                master->replica_slots[at] / (1U + followers[master->number]);
-            if (share <= most) continue;
-            most = share;
-            node->follows = master->number;
-        }
-        followers[node->follows]++;
-    }
-}
-
-static bool
-is_replicated_here(const struct shard_node *master)
-{
-    return master->number == SHARD_SELF ||
-           find_replica(master, SHARD_SELF) < master->replica_count;
-}
 
 /* Changes that follow each other within SHARD_SETTLE_MS count as one. */
 static void
@@ -390,18 +222,15 @@ assign_slots(struct shard_view *view, const struct roster *roster,
     const struct ring_map *map =
         roster->view != NULL ? ring_view_map(roster->view) : NULL;
     uint32_t count = map != NULL ? ring_map_slot_count(map) : 0, slot;
-    uint64_t owned = 0, unreplicated = 0, unscanned = 0;
+    uint64_t owned = 0, unreplicated = 0, unscanned = 0, unfollowed = 0;
     bool was_settled = view->latest_ms == 0;
 
     memset(view->masters, 0, sizeof(view->masters));
     for (slot = 0; slot < count; slot++)
-        view->masters[slot] =
-            choose_master(roster, slot, ring_map_list(map, slot));
+        view->masters[slot] = (uint16_t)sets_primary(roster->sets, slot);
     if (count > 0) {
-        lend_slots(view->masters, roster, map);
-        find_replicas(view->masters, roster, map);
-        choose_followed(roster);
-        view->has_followed[roster->nodes[0].follows] = true;
+        shard_map_assign(&roster->listed, map, view->masters);
+        view->has_followed[roster->listed.nodes[0].follows] = true;
     }
     for (slot = 0; slot < count; slot++) {
         const struct ring_list *list = ring_map_list(map, slot);
@@ -412,8 +241,12 @@ assign_slots(struct shard_view *view, const struct roster *roster,
             view->latest_ms = view->redirect_ms[slot];
             atomic_store(&view->shards.changed_ms, now_ms);
         }
-        owned |= (uint64_t)ring_list_owns(list, roster->self) << slot % 64;
-        if (!is_replicated_here(node_of(roster, view->masters[slot]))) {
+        owned |= (uint64_t)ring_list_owns(list, roster->listed.self)
+                 << slot % 64;
+        unfollowed |=
+            (uint64_t)(view->masters[slot] != roster->listed.nodes[0].follows)
+            << slot % 64;
+        if (!shard_map_replicates(&roster->listed, view->masters[slot])) {
             unreplicated |= UINT64_C(1) << slot % 64;
             unscanned |= (uint64_t)!view->has_followed[view->masters[slot]]
                          << slot % 64;
@@ -422,7 +255,8 @@ assign_slots(struct shard_view *view, const struct roster *roster,
         atomic_store(&view->shards.owned[slot / 64], owned);
         atomic_store(&view->shards.unreplicated[slot / 64], unreplicated);
         atomic_store(&view->shards.unscanned[slot / 64], unscanned);
-        owned = unreplicated = unscanned = 0;
+        atomic_store(&view->shards.unfollowed[slot / 64], unfollowed);
+        owned = unreplicated = unscanned = unfollowed = 0;
     }
 }
 
@@ -461,10 +295,10 @@ publish_table(struct shard_view *view, struct roster *roster)
     table->epoch +=
         memcmp(table->masters, view->masters, sizeof(view->masters)) != 0;
     memcpy(table->masters, view->masters, sizeof(view->masters));
-    table->nodes = roster->nodes;
-    table->node_count = roster->count;
+    table->nodes = roster->listed.nodes;
+    table->node_count = roster->listed.count;
     lock_drop(&view->shards.lock);
-    roster->nodes = old;
+    roster->listed.nodes = old;
 }
 
 /* Clients are worth waiting for only if another node can take them. */
@@ -472,9 +306,9 @@ static void
 note_clients(struct shard_view *view, const struct roster *roster,
              int64_t now_ms)
 {
-    bool has_successor =
-        roster->active_count > 1 ||
-        (roster->active_count == 1 && roster->active[0] != roster->self);
+    bool has_successor = roster->listed.active_count > 1 ||
+                         (roster->listed.active_count == 1 &&
+                          roster->listed.active[0] != roster->listed.self);
 
     if (atomic_exchange(&view->shards.is_used, false))
         view->quiet_ms = now_ms + QUIET_MS;
@@ -486,8 +320,9 @@ static bool
 may_decline(const struct node *node, const struct roster *roster)
 {
     return node->shared.is_loading || ring_view_map(roster->view) == NULL ||
-           (ring_view_health(roster->view, roster->self) & PEER_PASSIVE) ||
-           (roster->active_count >= 2 &&
+           (ring_view_health(roster->view, roster->listed.self) &
+            PEER_PASSIVE) ||
+           (roster->listed.active_count >= 2 &&
             cmd_has_level(&node->shared, FEATURE_LEVEL_5));
 }
 
@@ -510,10 +345,10 @@ shard_view_delays_leave(const struct node *node, int64_t now_ms)
 static bool
 has_same_nodes(const struct shard_table *table, const struct roster *roster)
 {
-    bool is_same = roster->count == table->node_count;
+    bool is_same = roster->listed.count == table->node_count;
 
-    for (uint32_t i = 0; is_same && i < roster->count; i++) {
-        is_same = memcmp(&roster->nodes[i], &table->nodes[i],
+    for (uint32_t i = 0; is_same && i < roster->listed.count; i++) {
+        is_same = memcmp(&roster->listed.nodes[i], &table->nodes[i],
                          offsetof(struct shard_node, replica_count)) == 0;
     }
     return is_same;
@@ -543,15 +378,17 @@ shard_view_tick(struct node *node, int64_t now_ms)
     note_clients(view, roster, now_ms);
     clear_reloaded(view, now_ms);
     if (epoch != view->ring_epoch ||
+        view->has_anchors != roster->listed.has_anchors ||
         !has_same_nodes(&view->shards.table, roster)) {
         view->ring_epoch = epoch;
+        view->has_anchors = roster->listed.has_anchors;
         assign_slots(view, roster, now_ms);
         publish_bitmaps(view, now_ms);
         publish_table(view, roster);
     } else if (view->latest_ms != 0) {
         publish_bitmaps(view, now_ms);
     }
-    mem_free(roster->nodes);
+    mem_free(roster->listed.nodes);
     mem_free(roster);
 }
 

@@ -3,7 +3,7 @@
  * ring.
  *
  * A slot's master is its primary. If that has no cluster-client-port, it is
- * another owner, or else any node, that has one. So every slot has a master.
+ * another owner, or else any node, that has one. shard_map.h has the rules.
  */
 #ifndef NODE_SHARD_VIEW_H
 #define NODE_SHARD_VIEW_H

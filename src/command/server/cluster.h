@@ -34,7 +34,10 @@ cluster_foreign_slots(const struct cmd_call *call)
     if (!cluster_is_client(call) ||
         strcmp(call->spec->name, "clusterscan") == 0)
         return NULL;
-    return cluster_is_at_replica(call) ? shards->unscanned : shards->foreign;
+    if (!cluster_is_at_replica(call)) return shards->foreign;
+    /* A client can drop a repeated key, but cannot correct a sum. */
+    return strcmp(call->spec->name, "dbsize") == 0 ? shards->unfollowed
+                                                   : shards->unscanned;
 }
 
 /* The gate of a cluster client's command. Return true, and write the MOVED

@@ -67,6 +67,8 @@ struct shards {
     /* Nor has it ever followed that master. A client that keeps its old map
      * would otherwise scan none of the master's slots. */
     _Atomic uint64_t unscanned[SLOT_COUNT / 64];
+    /* This node's replica does not follow the master now. */
+    _Atomic uint64_t unfollowed[SLOT_COUNT / 64];
     /* A MOVED has lately made a client reload. Any worker sets these. */
     _Atomic uint64_t reloaded[SLOT_COUNT / 64];
 };

@@ -22,7 +22,8 @@ enum cmd_route {
     /* One part per node. The arguments must be groups of key_step words that
      * each begin with a key. */
     CMD_ROUTE_SPLIT,
-    CMD_ROUTE_READ_ALL, /* reads every slot, by sending peer_command */
+    CMD_ROUTE_READ_SLOT, /* reads the slot that it names */
+    CMD_ROUTE_READ_ALL,  /* reads every slot, by sending peer_command */
     CMD_ROUTE_SCAN,
     CMD_ROUTE_FLUSH_DB, /* both send peer_command to every primary */
     CMD_ROUTE_FLUSH_ALL,

@@ -283,6 +283,7 @@ op_for_call(struct coord *coord, struct routing *routing, struct cmd_call *call)
     /* so that transactions and scripts see the whole ring */
     if (UNLIKELY(client->flags & CLIENT_CLUSTER) &&
         (op->spec->route == CMD_ROUTE_READ_ALL ||
+         op->spec->route == CMD_ROUTE_READ_SLOT ||
          op->spec->route == CMD_ROUTE_SCAN))
         op->flags |= client->flags & (CLIENT_CLUSTER | CLIENT_AT_REPLICA);
     op->is_silent = client->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP);

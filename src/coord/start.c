@@ -83,6 +83,9 @@ start_keyless(struct coord *coord, struct routing *routing,
                    : wait_replicas_serve(coord, routing, call);
     case CMD_ROUTE_PEER_MOVE:
         return set_route_run(coord, routing, call, set_move_target(call));
+    case CMD_ROUTE_READ_SLOT:
+        if (routing->asker.parent != NULL) break;
+        return keyspace_read_slot(coord, routing, call);
     case CMD_ROUTE_BY_KEYS:
     case CMD_ROUTE_SPLIT:
     case CMD_ROUTE_BATCH:

@@ -17,7 +17,7 @@ from test_applications import application, require
 
 SLOTS = 16384
 DATA = {f"key{index}": str(index) for index in range(1000)}
-# An owner that leads no replica set is the master of one of the last slots.
+# Each master's anchor is one of the last slots.
 DATA.update(itertools.islice(
     ((key, key) for key in map("last{}".format, itertools.count())
      if key_slot(key.encode()) >= SLOTS - 5), 20))
@@ -276,6 +276,24 @@ def test_each_node_lists_its_own_shard(ring):
     call("MULTI"), call("DBSIZE")
     assert call("EXEC") == [len(DATA)]
     assert call("EVAL", "return #redis.call('KEYS', '*')", 0) == len(DATA)
+
+
+def test_a_master_lists_its_anchor_even_without_a_copy(ring):
+    """One of the four nodes is not an owner of the last slots."""
+    ports = agree(ring)
+    tags = {key_slot(key.encode()): key for key in DATA}
+    for slot in range(SLOTS - 5, SLOTS - 1):
+        keys = {f"{{{tags[slot]}}}{index}" for index in range(3)}
+        call, = (connect(node) for node in ring
+                 if node.cluster_port == ports[slot])
+        ring[0].client().mset(dict.fromkeys(keys, 1))
+        wait_for(lambda: call("CLUSTER", "COUNTKEYSINSLOT", slot) == 3)
+        for most in 0, 2, 2 ** 32:
+            listed = call("CLUSTER", "GETKEYSINSLOT", slot, most)
+            assert len(listed) == len(keys & set(listed)) == min(most, 3)
+        for words in (slot, -1), (-1, 1), (SLOTS, 1):
+            assert "Invalid" in error_of(call, "CLUSTER", "GETKEYSINSLOT", *words)
+    assert len(set(ports[-5:-1])) == 4
 
 
 def test_scripts_and_functions_are_sent_to_every_node(ring):

@@ -283,7 +283,8 @@ packed_count_errors(const struct cmd_call *call, struct bytes reply,
             left += skip_header(&in);
         if (in.is_bad || *start != '-' ||
             (is_mixed && command.spec->key_shape == CMD_KEYS_NONE &&
-             command.spec->route == CMD_ROUTE_BY_KEYS))
+             (command.spec->route == CMD_ROUTE_BY_KEYS ||
+              command.spec->route == CMD_ROUTE_READ_SLOT)))
             continue;
         metric_add(&env->stats[command.spec->index].failed, 1);
         metric_add(&env->metrics.error_replies, 1);

@@ -463,6 +463,40 @@ keyspace_read(struct coord *coord, struct routing *routing,
     return op_scatter(coord, routing->op, parts);
 }
 
+struct outcome
+keyspace_read_slot(struct coord *coord, struct routing *routing,
+                   struct cmd_call *call)
+{
+    const struct bytes args[] = {bytes_str(call->spec->peer_command),
+                                 BYTES_LIT("*")};
+    bool lists = call->spec->merge == CMD_MERGE_CONCAT;
+    uint32_t slots = coord->view->slot_count, number;
+    int64_t slot, most = 0;
+    struct parts *parts;
+    struct part *part;
+
+    if (!cluster_is_client(call) || !number_parse_int(call->args[2], &slot) ||
+        slot < 0 || slot >= slots ||
+        (lists && (!number_parse_int(call->args[3], &most) || most <= 0)) ||
+        shards_has(cluster_foreign_slots(call), (uint32_t)slot) ||
+        ring_list_owns(
+            ring_map_list(ring_view_map(coord->view), (uint32_t)slot),
+            coord->view->self))
+        return execute_local(coord, routing, call);
+    number = route_primary(coord, (uint32_t)slot);
+    if (number == RING_NOBODY) return route_wait(coord, routing, call);
+    parts = parts_new(join_of(call->spec), call->client->proto);
+    parts->slot_count = 1;
+    parts->key_count = (uint32_t)min_u64((uint64_t)most, UINT32_MAX);
+    part = parts_add(parts, number);
+    part->db = (uint8_t)call->client->db;
+    assign_begin(part, slots);
+    assign_add(&part->args, slots, (uint32_t)slot);
+    parts_put_args(part, args, lists ? 2 : 1);
+    (void)op_keep_call(coord, routing, call);
+    return op_scatter(coord, routing->op, parts);
+}
+
 /* ---- SCAN ---- */
 
 /* Return where a local step ends: at the first slot that is not complete here,

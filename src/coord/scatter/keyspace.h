@@ -15,6 +15,11 @@
 WARN_UNUSED struct outcome keyspace_read(struct coord *coord,
                                          struct routing *routing,
                                          struct cmd_call *call);
+/* Run CLUSTER COUNTKEYSINSLOT or GETKEYSINSLOT. A master that has no copy of
+ * the slot asks its primary. */
+WARN_UNUSED struct outcome keyspace_read_slot(struct coord *coord,
+                                              struct routing *routing,
+                                              struct cmd_call *call);
 WARN_UNUSED struct outcome keyspace_scan(struct coord *coord,
                                          struct routing *routing,
                                          struct cmd_call *call);

@@ -48,10 +48,10 @@ struct parts {
     enum join join;
     struct part *part; /* owned */
     uint32_t count, room;
-    uint32_t next;     /* the first that has not started */
-    uint32_t left;     /* how many have not finished */
-    uint16_t *part_of; /* owned; JOIN_VALUES: each key's part */
-    uint32_t key_count;
+    uint32_t next;      /* the first that has not started */
+    uint32_t left;      /* how many have not finished */
+    uint16_t *part_of;  /* owned; JOIN_VALUES: each key's part */
+    uint32_t key_count; /* JOIN_KEYS of one part: its limit, or 0 */
     uint8_t proto;
     bool is_starting;     /* the dispatcher is starting parts */
     bool has_gap;         /* a slot has no primary, so no part covers it */

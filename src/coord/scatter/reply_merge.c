@@ -182,6 +182,16 @@ element_bytes(struct bytes text, size_t at)
 }
 
 static void
+keep_elements(struct part *part, uint32_t count)
+{
+    size_t end = part->at;
+
+    for (uint32_t i = 0; i < count; i++)
+        end += element_bytes(buf_bytes(&part->reply), end);
+    part->reply.used = end;
+}
+
+static void
 join_values(struct parts *parts, struct buf *out)
 {
     size_t bytes = 0;
@@ -244,6 +254,10 @@ reply_merge(struct parts *parts, uint64_t dice, struct buf *out)
         break;
     case JOIN_KEYS:
         (void)unwrap_all(parts, &sum);
+        if (parts->key_count > 0 && sum > parts->key_count) {
+            keep_elements(&parts->part[0], parts->key_count);
+            sum = parts->key_count;
+        }
         concatenate(parts, sum, out);
         break;
     case JOIN_ANY: return join_any(parts, dice, out);

@@ -12,7 +12,7 @@ from redis.crc import key_slot
 
 from client_table import Program
 from harness import SERVER, TIMEOUT, lasting_ring, pairs, run, wait_for
-from releases import LEVEL6, old_server
+from releases import LEVEL6, LEVEL7, old_server
 from sentinels import Wire
 from test_applications import require
 from test_cluster_clients import (DATA, agree, enable, enable_replica, join,
@@ -110,6 +110,17 @@ def test_each_replica_has_one_master_in_nodes_and_shards(ring):
     assert check.returncode == 0 and "All nodes agree" in check.stdout
 
 
+def test_each_master_has_a_follower_with_its_offset_and_key_count(ring):
+    for shard in wire(ring[0].cluster_port).call("CLUSTER", "SHARDS"):
+        master, replica = map(pairs, pairs(shard)["nodes"])
+        offset = master["replication-offset"]
+        first, second = (wire(each["port"]).call for each in (master, replica))
+        assert first("ROLE")[1] == second("ROLE")[4] == offset > 0
+        for call in first, second:
+            assert f"master_repl_offset:{offset}\r" in call("INFO")
+        assert first("DBSIZE") == second("DBSIZE")
+
+
 def test_a_replica_reads_and_scans_its_masters_slots(ring):
     for node in ring:
         call = wire(node.replica_port, "any", "READONLY").call
@@ -178,8 +189,10 @@ def test_a_shard_subscriber_is_redirected_and_counts_once(ring):
     other, *_, master = sorted(
         ring, key=lambda node: ports.count(node.cluster_port))
     key = key_at(ports, master)
-    wait_for(lambda: wire(other.cluster_port).call("SSUBSCRIBE", key)
+    wait_for(lambda: wire(other.cluster_port, "GlideJS").call("SSUBSCRIBE", key)
              == moved(key, master.cluster_port))
+    # An unknown library might not subscribe again.
+    assert wire(other.cluster_port).call("SSUBSCRIBE", key)[0] == "ssubscribe"
     listener = wire(master.replica_port)
     assert listener.call("SSUBSCRIBE", key) == ["ssubscribe", key, 1]
     assert [wire(port).call("PUBSUB", "SHARDNUMSUB", key)[1] for port
@@ -322,3 +335,17 @@ def test_replicas_wait_for_feature_level_7(make_ring):
         assert {len(row) for row in slots(node)} == {3}
     wait_for(lambda: ring[0].call("KULA.FEATURE", "RAISE"))
     wait_for(lambda: lists_replicas(ring), "the replicas")
+
+
+@pytest.mark.full
+def test_anchors_wait_for_feature_level_8(make_ring):
+    """Nodes that disagreed on a master would redirect in a circle."""
+    ring = make_ring(4)
+    enable(*ring)
+    ring[0].server = old_server(LEVEL7)
+    agree(ring.start())
+    ring[0].server = SERVER
+    ring[0].restart()
+    ring.wait_healthy()
+    wait_for(lambda: ring[0].call("KULA.FEATURE", "RAISE"))
+    wait_for(lambda: len(set(agree(ring)[-5:-1])) == 4, "the anchors")

@@ -292,7 +292,8 @@ def test_a_master_lists_its_anchor_even_without_a_copy(ring):
             listed = call("CLUSTER", "GETKEYSINSLOT", slot, most)
             assert len(listed) == len(keys & set(listed)) == min(most, 3)
         for words in (slot, -1), (-1, 1), (SLOTS, 1):
-            assert "Invalid" in error_of(call, "CLUSTER", "GETKEYSINSLOT", *words)
+            error = error_of(call, "CLUSTER", "GETKEYSINSLOT", *words)
+            assert "Invalid slot" in error
     assert len(set(ports[-5:-1])) == 4
 
 

@@ -90,7 +90,7 @@ show(const struct history *history, const struct ring_map *map, uint16_t self,
         .self = self, .has_anchors = has_anchors, .nodes = nodes, .count = 1};
     struct shown shown = {0};
 
-    for (uint16_t number = 1; number < NUMBERS; number++) {
+    for (uint16_t number = 1; number < (uint16_t)NUMBERS; number++) {
         if (history->health[number] != 0)
             shard_map_add_usable(&roster, number, history->health[number]);
         if (number == self) continue;
@@ -148,7 +148,7 @@ check_map(struct history *history, const struct ring_map *map, uint16_t self)
             history->health[primary] == PEER_REACHABLE &&
             primary != shown.masters[slot];
     }
-    for (uint16_t number = 1; number < NUMBERS; number++) {
+    for (uint16_t number = 1; number < (uint16_t)NUMBERS; number++) {
         struct shown other;
 
         if (held[number] > 0) check_master(history, &shown, number);

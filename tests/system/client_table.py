@@ -33,6 +33,7 @@ CLIENTS = {
     "ioredis": (), "node-redis": (), "glide": ("sentinel",),
     "redis-py": ("sunsubscribe",), "go-redis": ("sunsubscribe",),
     "redis-rb": ("sunsubscribe",), "phpredis": ("pipeline", "sharded"),
+    "jedis": ("sunsubscribe", "replicas"),
     "old-phpredis": ("pipeline", "sharded", "sentinel"),
     "old-redis-py": ("multi", "sharded", "sentinel")}
 # One hash tag in each twelfth of the slots.
@@ -79,6 +80,10 @@ def newest_php():
 def command_of(client):
     if client == "go-redis":
         return [build_go_driver()]
+    if client == "jedis":
+        require("default-jdk-headless")
+        return ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp",
+                installed("jedis") / "*", DRIVERS / "Driver.java"]
     if client == "redis-rb":
         require("ruby-connection-pool")
         gems = installed("debian").glob("usr/share/rubygems-*/all/gems/*/lib")

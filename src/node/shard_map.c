@@ -1,6 +1,5 @@
 #include "node/shard_map.h"
 
-#include "base/memory.h"
 #include "member/ring_view.h"
 
 static bool
@@ -159,112 +158,31 @@ find_replicas(const uint16_t *masters, const struct shard_roster *roster,
     }
 }
 
-/* A bipartite matching of masters and replicas. Arrays are by `number`. */
-struct matching {
-    const struct shard_roster *roster;
-    bool allows_own; /* a replica may follow its own node */
-    bool is_master[RING_NUMBERS], is_taken[RING_NUMBERS];
-    struct shard_node *follower[RING_NUMBERS];
-    /* Of one search: the master that would take each replica. */
-    const struct shard_node *wanted_by[RING_NUMBERS];
-    uint16_t queue[RING_NUMBERS];
-};
-
-static bool
-is_untried(const struct matching *matching, const struct shard_node *replica)
-{
-    return replica->replica_port != 0 &&
-           matching->wanted_by[replica->number] == NULL;
-}
-
-/* Return the untried replica with most of the master's slots, or NULL. */
-static struct shard_node *
-next_candidate(const struct matching *matching, struct shard_node *master)
-{
-    struct shard_node *best =
-        matching->allows_own && is_untried(matching, master) ? master : NULL;
-    uint32_t most = 0;
-
-    for (uint32_t i = 0; i < master->replica_count; i++) {
-        struct shard_node *node =
-            node_of(matching->roster, master->replicas[i]);
-
-        if (node == master || !is_untried(matching, node) ||
-            master->replica_slots[i] <= most)
-            continue;
-        best = node;
-        most = master->replica_slots[i];
-    }
-    return best;
-}
-
-/* Each master on the search's path passes its follower to the one before. */
+/* Give each replica the other master from which it takes most reads. */
 static void
-take_replica(struct matching *matching, struct shard_node *replica)
+choose_followed(const struct shard_roster *roster)
 {
-    matching->is_taken[replica->number] = true;
-    while (replica != NULL) {
-        uint16_t master = matching->wanted_by[replica->number]->number;
-        struct shard_node *released = matching->follower[master];
+    uint16_t followers[RING_NUMBERS] = {0};
 
-        replica->follows = master;
-        matching->follower[master] = replica;
-        replica = released;
-    }
-}
+    for (uint32_t i = 0; i < roster->active_count; i++) {
+        struct shard_node *node = node_of(roster, roster->active[i]);
+        uint32_t most = 0;
 
-/* Search breadth first for an augmenting path. */
-static void
-find_follower(struct matching *matching, uint16_t first)
-{
-    uint32_t queued = 1;
+        if (node->replica_port == 0) continue;
+        for (uint32_t k = 0; k < roster->active_count; k++) {
+            const struct shard_node *master =
+                node_of(roster, roster->active[k]);
+            uint32_t at = find_replica(master, node->number), share;
 
-    memset(matching->wanted_by, 0, sizeof(matching->wanted_by));
-    matching->queue[0] = first;
-    for (uint32_t at = 0; at < queued; at++) {
-        struct shard_node *master =
-            node_of(matching->roster, matching->queue[at]);
-        struct shard_node *replica;
-
-        while ((replica = next_candidate(matching, master)) != NULL) {
-            matching->wanted_by[replica->number] = master;
-            if (!matching->is_taken[replica->number]) {
-                take_replica(matching, replica);
-                return;
-            }
-            ASSERT(queued < RING_NUMBERS);
-            matching->queue[queued++] = replica->follows;
+            if (master == node || at == master->replica_count) continue;
+            share =
+                master->replica_slots[at] / (1U + followers[master->number]);
+            if (share <= most) continue;
+            most = share;
+            node->follows = master->number;
         }
+        followers[node->follows]++;
     }
-}
-
-static void
-match_masters(struct matching *matching)
-{
-    for (uint32_t number = 1; number < RING_NUMBERS; number++) {
-        uint16_t shown =
-            number == matching->roster->self ? SHARD_SELF : (uint16_t)number;
-
-        if (matching->is_master[shown] && matching->follower[shown] == NULL)
-            find_follower(matching, shown);
-    }
-}
-
-/* Prefer followers on other nodes. The second round leaves no master out,
- * because every replica could follow its own node. */
-static void
-choose_followed(const uint16_t *masters, const struct shard_roster *roster,
-                uint32_t slot_count)
-{
-    struct matching *matching = mem_must_zero(sizeof(*matching));
-
-    matching->roster = roster;
-    for (uint32_t slot = 0; slot < slot_count; slot++)
-        matching->is_master[masters[slot]] = true;
-    match_masters(matching);
-    matching->allows_own = true;
-    match_masters(matching);
-    mem_free(matching);
 }
 
 void
@@ -282,7 +200,7 @@ shard_map_assign(const struct shard_roster *roster, const struct ring_map *map,
         lend_slots(masters, roster, map);
     }
     find_replicas(masters, roster, map);
-    choose_followed(masters, roster, count);
+    choose_followed(roster);
 }
 
 bool

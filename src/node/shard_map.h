@@ -12,8 +12,9 @@
  *     they are. Redis reshards gradually, so a client may close a master's
  *     connections for good when the last slot that it knew there goes.
  *  5. A replica follows one master, under which CLUSTER SLOTS lists it too.
- *  6. If all nodes have a replica port, every master has one reachable
- *     follower. So the followers' key counts add up.
+ *
+ * As in Redis, a master can lack a follower. Replicas go where the reads are:
+ * one for each master would leave an undivided ring with one useful replica.
  *
  * For 3 and 4, each master has an anchor: a slot that depends only on its node
  * number. It forwards that slot's commands if it is not the primary.

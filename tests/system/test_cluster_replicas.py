@@ -110,15 +110,18 @@ def test_each_replica_has_one_master_in_nodes_and_shards(ring):
     assert check.returncode == 0 and "All nodes agree" in check.stdout
 
 
-def test_each_master_has_a_follower_with_its_offset_and_key_count(ring):
-    for shard in wire(ring[0].cluster_port).call("CLUSTER", "SHARDS"):
-        master, replica = map(pairs, pairs(shard)["nodes"])
-        offset = master["replication-offset"]
-        first, second = (wire(each["port"]).call for each in (master, replica))
-        assert first("ROLE")[1] == second("ROLE")[4] == offset > 0
-        for call in first, second:
+def test_a_replica_has_its_masters_offset_and_key_count(ring):
+    shards = wire(ring[0].cluster_port).call("CLUSTER", "SHARDS")
+    offsets = {each["port"]: each["replication-offset"] for shard in shards
+               for each in map(pairs, pairs(shard)["nodes"])}
+    for node in ring:
+        replica = wire(node.replica_port).call
+        master = wire(replica("ROLE")[2]).call
+        offset = offsets[node.replica_port]
+        assert master("ROLE")[1] == replica("ROLE")[4] == offset > 0
+        for call in master, replica:
             assert f"master_repl_offset:{offset}\r" in call("INFO")
-        assert first("DBSIZE") == second("DBSIZE")
+        assert master("DBSIZE") == replica("DBSIZE")
 
 
 def test_a_replica_reads_and_scans_its_masters_slots(ring):

@@ -117,7 +117,7 @@ static void
 check_master(struct history *history, const struct shown *shown,
              uint16_t number)
 {
-    uint32_t kept = 0, followers = 0;
+    uint32_t kept = 0;
 
     REQUIRE(history, history->health[number] & PEER_REACHABLE);
     for (uint32_t slot = 0; slot < SLOTS; slot++) {
@@ -127,11 +127,9 @@ check_master(struct history *history, const struct shown *shown,
     REQUIRE(history, kept > 0);
     for (uint32_t other = 1; other < NUMBERS; other++) {
         if (shown->follows[other] != number) continue;
-        followers++;
         REQUIRE(history, history->health[other] & PEER_REACHABLE);
         REQUIRE(history, other == number || shown->lists[number][other]);
     }
-    REQUIRE(history, followers == 1);
 }
 
 static void
@@ -202,6 +200,27 @@ CASE(shard_map, an_undivided_ring_keeps_the_slots_of_level_7)
             memcmp(before.masters, after.masters, sizeof(after.masters)) == 0);
         for (uint32_t number = 1; number <= history.last_number; number++)
             cr_expect(after.follows[number] != number);
+        ring_map_free(map);
+    }
+    make_free(history.make);
+}
+
+/* Clients of CLUSTER NODES spread reads over a master's followers. They list
+ * keys at one follower of each master, so each followed master repeats them. */
+CASE(shard_map, the_other_nodes_of_an_undivided_ring_follow_its_primary)
+{
+    struct history history = {.make = make_new(SLOTS, RING_OWNERS_MAX, 1)};
+
+    while (history.last_number < RING_OWNERS_MAX) {
+        struct shown shown;
+        struct ring_map *map;
+
+        join(&history);
+        map = make_map(history.make);
+        shown = show(&history, map, 1, true);
+        for (uint32_t number = 1; number <= history.last_number; number++)
+            cr_expect(number == shown.masters[0] ||
+                      shown.follows[number] == shown.masters[0]);
         ring_map_free(map);
     }
     make_free(history.make);

@@ -48,13 +48,13 @@ AM_CPPFLAGS = -I$(top_srcdir)/src $(KULA_DEFINES) \
 	-DKULA_VERSION='"$(PACKAGE_VERSION)"' \
 	$(XXHASH_CFLAGS) $(LZ4_CFLAGS) $(JEMALLOC_CFLAGS) $(LIBURING_CFLAGS) \
 	$(CRYPTO_CFLAGS) $(SSL_CFLAGS) $(LUA_CFLAGS) $(LZF_CFLAGS) \
-	$(JSON_CFLAGS) \
+	$(JSON_CFLAGS) $(ZSTD_CFLAGS) \
 	$(WARN_STRICT) $(LTO_FLAGS)
 AM_CFLAGS = $(KULA_BASE_CFLAGS)
 AM_LDFLAGS = $(KULA_LDFLAGS) $(NO_LTO_FLAGS)
 KULA_LIBS = src/libkulaos.a src/libkula.a $(LIBURING_LIBS) $(LZ4_LIBS) \
 	$(JEMALLOC_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS) $(LUA_LIBS) $(LZF_LIBS) \
-	$(JSON_LIBS) -lm
+	$(JSON_LIBS) $(ZSTD_LIBS) -lm
 LDADD = $(KULA_LIBS)
 
 TEST_CPPFLAGS = -I$(top_srcdir)/src -I$(top_srcdir)/tests $(KULA_DEFINES) \
@@ -79,7 +79,8 @@ dist_doc_DATA = README COPYING utils/autoscale-local
 check_helpers =
 check_scripts =
 sanitize_scripts =
-unsanitized_programs = $(filter $(thread_tests),$(check_PROGRAMS))
+unsanitized_programs = $(filter-out tests/unit/store/retraining, \
+	$(filter $(thread_tests),$(check_PROGRAMS)))
 thread_tests =
 check_long_scripts =
 

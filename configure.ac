@@ -111,6 +111,7 @@ AS_IF([test "x$enable_checked" = xyes],
 dnl ---- libraries (deps/table has the same least versions) -----------------
 PKG_CHECK_MODULES([XXHASH], [libxxhash >= 0.8.0])
 PKG_CHECK_MODULES([LZ4], [liblz4 >= 1.9.0])
+PKG_CHECK_MODULES([ZSTD], [libzstd >= 1.5.0])
 PKG_CHECK_MODULES([LZF], [liblzf >= 3.6])
 PKG_CHECK_MODULES([CRYPTO], [libcrypto >= 3.0])
 PKG_CHECK_MODULES([SSL], [libssl >= 3.0])

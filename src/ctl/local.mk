@@ -144,7 +144,7 @@ src_kula_ctl_CPPFLAGS = $(AM_CPPFLAGS) $(HIREDIS_CFLAGS)
 thread-programs check-sanitize: src/kula-ctl
 src_kula_ctl_LDADD = src/libkulaos.a src/libkula.a \
 	$(HIREDIS_LIBS) $(LZF_LIBS) $(JEMALLOC_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS) \
-	$(JSON_LIBS) $(LZ4_LIBS) -lm
+	$(JSON_LIBS) $(LZ4_LIBS) $(ZSTD_LIBS) -lm
 endif
 dist_man_MANS += utils/kula-ctl.1
 EXTRA_DIST += utils/kula-ctl.bash-completion

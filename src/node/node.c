@@ -42,6 +42,7 @@
 #include "script/scripts.h"
 #include "sentinel/sentinel.h"
 #include "store/compression/compression.h"
+#include "store/compression/training.h"
 #include "store/eviction/overhead.h"
 #include "store/reclaim.h"
 
@@ -933,6 +934,8 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
         env->shared->store,
         atomic_load(&env->shared->pause_until_ms) > env->now_ms ||
             (worker->bus != NULL && !worker->node->ring->time.is_ready));
+    training_allow(env->shared->store,
+                   cmd_has_level(env->shared, FEATURE_LEVEL_8));
     if (inside_is_reading(worker)) {
         note_expiry(worker, false);
         store_measure(env->shared->store, rss_bytes);

@@ -5,6 +5,7 @@
 #include "object/checksum.h"
 
 enum { SIZE_BYTES = 4, LENGTHS_BYTES = 8 };
+enum { TAG_AT = 3, TAG_DICTIONARY = 0x80, TAG_INTERIM = 0x40 };
 
 size_t
 codec_encode(struct bytes value, char *out, size_t most)
@@ -17,6 +18,48 @@ codec_encode(struct bytes value, char *out, size_t most)
     return size > 0 ? SIZE_BYTES + size : 0;
 }
 
+size_t
+codec_encode_with(struct dictionaries *all, uint32_t number, struct bytes value,
+                  char *out, size_t most)
+{
+    size_t size;
+
+    ASSERT(value.size <= CODEC_VALUE_MAX && most > SIZE_BYTES);
+    size = dictionaries_encode(all, dictionaries_get(all, number), value,
+                               out + SIZE_BYTES, most - SIZE_BYTES);
+    bytes_put_little(out, value.size, TAG_AT);
+    out[TAG_AT] = (char)(TAG_DICTIONARY | number);
+    return size > 0 ? SIZE_BYTES + size : 0;
+}
+
+void
+codec_set_interim(char *encoded, bool is_interim)
+{
+    encoded[TAG_AT] = (char)((encoded[TAG_AT] & ~TAG_INTERIM) |
+                             (is_interim ? TAG_INTERIM : 0));
+}
+
+static uint32_t
+tag_of(struct bytes encoded)
+{
+    uint32_t tag =
+        encoded.size > SIZE_BYTES ? (uint8_t)encoded.data[TAG_AT] : 0;
+
+    return tag & TAG_DICTIONARY ? tag : 0;
+}
+
+uint32_t
+codec_dictionary(const struct object *object)
+{
+    return tag_of(object_value(object)) % DICTIONARY_NUMBERS;
+}
+
+bool
+codec_is_interim(const struct object *object)
+{
+    return tag_of(object_value(object)) & TAG_INTERIM;
+}
+
 /* Return 0 for a size that is damaged, so that nobody allocates it. */
 static uint32_t
 decoded_size(struct bytes encoded)
@@ -24,28 +67,38 @@ decoded_size(struct bytes encoded)
     uint64_t size =
         encoded.size > SIZE_BYTES ? bytes_little(encoded.data, SIZE_BYTES) : 0;
 
+    size -= (uint64_t)tag_of(encoded) << 8 * TAG_AT;
     return size <= CODEC_VALUE_MAX ? (uint32_t)size : 0;
 }
 
 bool
-codec_decode(struct bytes encoded, uint32_t check, char *out, uint32_t most,
-             uint32_t *size)
+codec_decode(struct dictionaries *all, struct bytes encoded, uint32_t check,
+             char *out, uint32_t most, uint32_t *size)
 {
+    uint32_t number = tag_of(encoded) % DICTIONARY_NUMBERS;
+    struct bytes body;
+    bool is_decoded;
+
     *size = decoded_size(encoded);
-    return *size > 0 && *size <= most &&
-           unpack_bytes(
-               bytes_of(encoded.data + SIZE_BYTES, encoded.size - SIZE_BYTES),
-               out, *size) &&
-           checksum_of(bytes_of(out, *size)) == check;
+    if (*size == 0 || *size > most || (number != 0 && all == NULL))
+        return false;
+    body = bytes_of(encoded.data + SIZE_BYTES, encoded.size - SIZE_BYTES);
+    is_decoded = number == 0
+                     ? unpack_bytes(body, out, *size)
+                     : dictionaries_decode(all, number, body, out, *size);
+    if (is_decoded && checksum_of(bytes_of(out, *size)) == check) return true;
+    /* The fault may be in zstd's tables, which no checksum covers. */
+    dictionaries_withdraw(all, number);
+    return false;
 }
 
 bool
-codec_verify(struct bytes encoded, uint32_t check)
+codec_verify(struct dictionaries *all, struct bytes encoded, uint32_t check)
 {
     uint32_t size = decoded_size(encoded);
     /* Lack of memory must not look like damage. */
     char *value = mem_must((size_t)size + 1);
-    bool is_ok = codec_decode(encoded, check, value, size, &size);
+    bool is_ok = codec_decode(all, encoded, check, value, size, &size);
 
     mem_free(value);
     return is_ok;
@@ -76,7 +129,8 @@ codec_plain_bytes(const struct object *object)
 }
 
 bool
-codec_expand(const struct object *object, struct object *out)
+codec_expand(struct dictionaries *all, const struct object *object,
+             struct object *out)
 {
     struct bytes value = object_value(object);
     const char *lead =
@@ -103,5 +157,5 @@ codec_expand(const struct object *object, struct object *out)
     at += value.data - lead;
     memcpy(at + size, tail,
            (size_t)((const char *)object + object_bytes(object) - tail));
-    return codec_decode(value, object->check, at, size, &size);
+    return codec_decode(all, value, object->check, at, size, &size);
 }

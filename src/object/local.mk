@@ -5,6 +5,8 @@ src_libkula_a_SOURCES += \
 	src/object/codec.c \
 	src/object/codec.h \
 	src/object/cold_head.h \
+	src/object/dictionary.c \
+	src/object/dictionary.h \
 	src/object/heap.c \
 	src/object/heap.h \
 	src/object/heap_check.c \

@@ -232,7 +232,7 @@ disk_tier_spill(struct store *store, struct found *found)
     if (store->tier == NULL) return false;
     if (object_is_indirect(object)) return spill_collection(store, found);
     if (!can_spill(object)) return false;
-    size = (uint32_t)object_bytes(object) + HEAD_SLACK;
+    size = (uint32_t)codec_logged_bytes(object) + HEAD_SLACK;
     return entry_convert(store, found, FORM_EXTERNAL, bytes_of(&size, 4)) !=
            NULL;
 }
@@ -311,8 +311,9 @@ static bool
 is_version_of(const struct object *object, const struct journal_image *image)
 {
     return is_head_of(object, image) &&
-           (image->is_compressed ? codec_verify(image->value, object->check)
-                                 : checksum_of(image->value) == object->check);
+           (image->is_compressed
+                ? codec_verify(NULL, image->value, object->check)
+                : checksum_of(image->value) == object->check);
 }
 
 bool
@@ -515,8 +516,8 @@ pass_value(const struct journal_image *image, uint32_t check,
     struct bytes value = image->value;
 
     if (image->is_compressed) {
-        return codec_decode(value, check, room->value, sizeof(room->value),
-                            &room->value_bytes);
+        return codec_decode(NULL, value, check, room->value,
+                            sizeof(room->value), &room->value_bytes);
     }
     if (value.size > sizeof(room->value) || checksum_of(value) != check)
         return false;

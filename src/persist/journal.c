@@ -452,7 +452,9 @@ append_plain(struct store *store, uint32_t slot, const struct object *object)
 {
     struct object *plain = mem_must(codec_plain_bytes(object));
     uint64_t place = append_object(
-        store, slot, codec_expand(object, plain) ? plain : object);
+        store, slot,
+        codec_expand(store->compression.dictionaries, object, plain) ? plain
+                                                                     : object);
 
     mem_free(plain);
     return place;

@@ -54,6 +54,8 @@ src_libkulaos_a_SOURCES += \
 	src/server/usable_cores.c \
 	src/server/usable_cores.h \
 	src/server/wall_time.h \
+	src/server/trainer.c \
+	src/server/trainer.h \
 	src/server/upgrade.c \
 	src/server/upgrade.h
 EXTRA_DIST += src/server/README

@@ -50,6 +50,7 @@
 #include "server/start_errors.h"
 #include "server/start_timer.h"
 #include "server/tls_setup.h"
+#include "server/trainer.h"
 #include "server/upgrade.h"
 #include "server/usable_cores.h"
 #include "server/wall_time.h"
@@ -74,6 +75,7 @@ struct server {
     struct ring_setup ring;
     struct saver saver;
     struct pause_meter *pause_meter;
+    struct chore *trainer;
     struct log_setup log;
     struct tls_setup tls;
     struct mistakes *mistakes;
@@ -634,17 +636,6 @@ make_saver(struct server *server)
     return ERR_SYSTEM;
 }
 
-static int
-start_pause_meter(struct server *server)
-{
-    if (!node_has_ring(server->node)) return ERR_OK;
-    server->pause_meter = pause_meter_start(server->node);
-    if (server->pause_meter != NULL) return ERR_OK;
-    log_line(LOG_LEVEL_WARNING,
-             "cannot start: failed to create the thread that measures pauses");
-    return ERR_SYSTEM;
-}
-
 /* Preflight has checked the files, but they may have changed since. */
 static int
 load_users(struct server *server)
@@ -898,6 +889,17 @@ report_errno(const char *action)
     return ERR_SYSTEM;
 }
 
+static int
+start_threads(struct server *server)
+{
+    server->trainer = trainer_start(server->node);
+    if (server->trainer == NULL ||
+        (node_has_ring(server->node) &&
+         (server->pause_meter = pause_meter_start(server->node)) == NULL))
+        return report_errno("create a thread");
+    return http_start(&server->http, server->node, server->loops);
+}
+
 /* Steps 2 to 6; the log is open. */
 static int
 start_and_serve(struct server *server)
@@ -907,9 +909,8 @@ start_and_serve(struct server *server)
     log_line(LOG_LEVEL_NOTICE, "Kula %s starts, pid %d%s%s", KULA_VERSION,
              (int)getpid(), server->config_file[0] != '\0' ? ", " : "",
              server->config_file);
-    if (settings_int(server->settings, SETTING_CRASH_LOG_ENABLED)) {
+    if (settings_int(server->settings, SETTING_CRASH_LOG_ENABLED))
         crash_install(log_file_descriptor(), KULA_VERSION);
-    }
     server->signal_fd = signals_open();
     if (server->signal_fd < 0) return report_errno("create the signal pipe");
     server->start_timer = start_timer_new();
@@ -932,8 +933,7 @@ start_and_serve(struct server *server)
         if (node_has_ring(server->node)) server->saver.node = server->node;
         server->mistakes =
             ring_setup_watch(server->node, server->loops, &server->reload);
-        err = http_start(&server->http, server->node, server->loops);
-        if (err == ERR_OK) err = start_pause_meter(server);
+        err = start_threads(server);
         if (err == ERR_OK) err = begin_log(server);
         if (err == ERR_OK) err = serve(server);
     }
@@ -945,6 +945,7 @@ start_and_serve(struct server *server)
     saver_stop(&server->saver);
     pause_meter_stop(server->pause_meter);
     http_stop(server->http);
+    chore_free(server->trainer);
     let_go(server->node);
     http_free(server->http);
     mem_free(server->mistakes);

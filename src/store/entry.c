@@ -296,6 +296,7 @@ struct replaced {
     size_t bytes;
     uint32_t external_bytes; /* 0: its value was in memory */
     bool was_stub;
+    uint8_t dictionary;            /* its number, or 0 */
     struct collection *collection; /* if it was indirect */
     uint32_t offered_check; /* of the new value, if it was offered; else 0 */
     uint64_t place;         /* if it was external */
@@ -355,7 +356,10 @@ take_cell(struct store *store, struct found *found, const struct store_key *key,
         if (object == NULL) return NULL;
     }
     found->slot->digest ^= entry_digest(key->hash, old->object);
-    if (codec_is_used(old->object)) plain_count_saving(store, old->object, -1);
+    if (codec_is_used(old->object)) {
+        plain_count_saving(store, old->object, -1);
+        old->dictionary = (uint8_t)codec_dictionary(old->object);
+    }
     if (UNLIKELY(found->is_dead || is_tombstone ||
                  old->object->flags & OBJECT_TOMBSTONE) &&
         store->ring != NULL)
@@ -418,9 +422,15 @@ note_encoding(struct store *store, const struct found *found,
 {
     if (codec_is_used(object)) {
         plain_count_saving(store, object, 1);
-    } else if (bytes < store->compression.least_bytes) {
-        return;
-    } else if (plain_is_tight(store, 0)) {
+        dictionaries_refer(store->compression.dictionaries,
+                           codec_dictionary(object), 1);
+    }
+    /* Only now, because the new object may have the same encoded value. */
+    if (UNLIKELY(old->dictionary != 0))
+        dictionaries_refer(store->compression.dictionaries, old->dictionary,
+                           -1);
+    if (bytes < store->compression.least_bytes || codec_is_used(object)) return;
+    if (plain_is_tight(store, 0)) {
         plain_note_arrival(store, key, found->place,
                            (int64_t)bytes - (int64_t)old->bytes);
     } else {
@@ -476,6 +486,7 @@ entry_put_image(struct store *store, struct found *found,
     memcpy(object, image.data, image.size);
     let_go(store, found, key, object, &old);
     note_encoding(store, found, key, object, image.size, &old);
+    if (codec_is_used(object)) plain_note_compressed(store, key, object);
     settle_expiry(store, found, key,
                   is_tombstone ? 0 : object_expiry_ms(object));
     if (is_tombstone) counts_add_tombstone(store, key->slot, object, 1);
@@ -680,7 +691,11 @@ entry_unlink(struct store *store, struct found *found, struct object *object,
     (void)wall_ms;
     listener_changed(store, hash);
     slot->digest ^= entry_digest(hash, object);
-    if (codec_is_used(object)) plain_count_saving(store, object, -1);
+    if (codec_is_used(object)) {
+        plain_count_saving(store, object, -1);
+        dictionaries_refer(store->compression.dictionaries,
+                           codec_dictionary(object), -1);
+    }
     plain_refund(store, slot_index(store, slot), found->place);
     slot->used--;
     slot->removed.bits = max_u64(slot->removed.bits, newest);

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "object/codec.h"
 #include "store/counts.h"
 #include "store/entry.h"
 #include "store/eviction/heat.h"
@@ -53,6 +54,10 @@ entry_copy_make(struct entry_copy *copy, struct store *store,
     object = place_object(found.place);
     if (buf_add(&copy->image, object, object_bytes(object)) != ERR_OK)
         return false;
+    if (codec_is_used(object)) {
+        copy->dictionaries = store->compression.dictionaries;
+        dictionaries_refer(copy->dictionaries, codec_dictionary(object), 1);
+    }
     if (collection == NULL) return true;
     layout_share(&copy->collection, collection);
     copy->is_indirect = true;
@@ -164,6 +169,11 @@ entry_copy_drop(struct entry_copy *copy)
     if (copy->patches != NULL)
         byte_string_end_undo(copy->collection.blob, copy->patches, false);
     if (copy->is_indirect) layout_deinit(&copy->collection);
+    if (UNLIKELY(copy->dictionaries != NULL))
+        dictionaries_refer(copy->dictionaries,
+                           codec_dictionary((const void *)copy->image.data),
+                           -1);
+    copy->dictionaries = NULL;
     if (UNLIKELY(copy->image.room > IMAGE_KEPT_BYTES)) buf_deinit(&copy->image);
     copy->patches = NULL;
     copy->is_indirect = false;

@@ -22,10 +22,12 @@ struct entry_copy {
     struct buf image; /* of the object; empty: the key had no entry */
     struct collection collection; /* a snapshot, if is_indirect */
     struct buf *patches;          /* owned; see struct blob */
-    struct stamp removed;         /* of the slot */
-    uint64_t last_removal;        /* of the key; see removals.h */
-    size_t staged_bytes;          /* see saved_keys_stage() */
-    uint8_t heat;                 /* see entry_copy_set_aside() */
+    /* Set while the image has a reference to one of them. */
+    struct dictionaries *dictionaries;
+    struct stamp removed;  /* of the slot */
+    uint64_t last_removal; /* of the key; see removals.h */
+    size_t staged_bytes;   /* see saved_keys_stage() */
+    uint8_t heat;          /* see entry_copy_set_aside() */
     bool is_indirect;
 };
 

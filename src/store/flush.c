@@ -2,6 +2,7 @@
 
 #include "store/clock.h"
 #include "store/collections/collection_merge.h"
+#include "store/compression/training.h"
 #include "store/databases.h"
 #include "store/entry.h"
 #include "store/lookup.h"
@@ -60,7 +61,9 @@ cut_table(struct store *store, struct slot *slot, struct table *table,
             }
         }
     }
-    if (has_gone) slot_shrink_table(store, table);
+    if (!has_gone) return;
+    slot_shrink_table(store, table);
+    training_note_flush(store, db);
 }
 
 /* Return true if the slot may have cells below a floor now. */
@@ -105,6 +108,7 @@ store_raise_floor_lazily(struct store *store, uint32_t slot, uint32_t db,
         store_raise_floor(store, slot, db, stamp, wall_ms);
     } else if (set_floors(store, slot, (int32_t)db, stamp)) {
         databases_mark(store, slot, (int32_t)db, false);
+        training_note_flush(store, (int32_t)db);
     }
 }
 
@@ -147,6 +151,7 @@ flush_slot(struct store *store, uint32_t at, int32_t db, int64_t wall_ms)
         if (db < 0 && store->db_end > STORE_LOW_DBS)
             (void)set_floors(store, at, STORE_ALL_HIGH_DBS, floor);
     }
+    training_note_flush(store, db);
     if (!databases_may_be_in(store, at, db)) return;
     if (store->ring == NULL) observer_wipe(store, at, db);
     databases_mark(store, at, db, true);

@@ -29,8 +29,16 @@ src_libkula_a_SOURCES += \
 	src/store/compression/compression.h \
 	src/store/compression/compressor.c \
 	src/store/compression/compressor.h \
+	src/store/compression/drift.c \
+	src/store/compression/drift.h \
+	src/store/compression/encoder.c \
+	src/store/compression/encoder.h \
 	src/store/compression/plain.c \
 	src/store/compression/plain.h \
+	src/store/compression/sample.c \
+	src/store/compression/sample.h \
+	src/store/compression/training.c \
+	src/store/compression/training.h \
 	src/store/counts.c \
 	src/store/counts.h \
 	src/store/databases.c \

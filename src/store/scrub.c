@@ -54,10 +54,11 @@ is_lost(const struct object *object, uint64_t first)
 }
 
 static bool
-is_intact(const struct object *object)
+is_intact(const struct store *store, const struct object *object)
 {
     return codec_is_used(object)
-               ? codec_verify(object_value(object), object->check)
+               ? codec_verify(store->compression.dictionaries,
+                              object_value(object), object->check)
                : object->check == object_checksum(object);
 }
 
@@ -91,7 +92,7 @@ scrub_table(struct store *store, struct slot *slot, struct table *table,
             }
             scrub->bytes += codec_is_used(object) ? codec_plain_bytes(object)
                                                   : object_bytes(object);
-            if (is_intact(object) && !is_lost(object, first)) continue;
+            if (is_intact(store, object) && !is_lost(object, first)) continue;
             entry_unlink(store, &found, object,
                          lookup_object_hash(store, object),
                          stamp_wall_ms(slot->clock));

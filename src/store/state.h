@@ -115,6 +115,9 @@ struct compression {
     _Atomic int64_t recent_ms;        /* see compression_hold_back(); 0: off */
     _Atomic uint32_t unswept_slots;   /* ahead of the hand */
     size_t least_bytes;               /* of a value */
+    /* Both are owned, and NULL without training_start(). */
+    struct training *training;
+    struct dictionaries *dictionaries;
     _Atomic bool is_on;
     bool is_forced;
     _Atomic uint8_t hot_share;
@@ -125,6 +128,7 @@ struct compression {
     _Atomic uint64_t wanted_bytes; /* by a hot value that found no space */
     struct hand hand;              /* these two under the evictor's lock */
     uint64_t evicted_at_revoking;
+    uint32_t idle_ticks; /* see slabs_return_saved() */
 };
 
 /* policy.h */

@@ -8,6 +8,7 @@
 #include "ring/slot.h"
 #include "store/collections/preload.h"
 #include "store/compression/compression.h"
+#include "store/compression/training.h"
 #include "store/databases.h"
 #include "store/flush.h"
 #include "store/observer.h"
@@ -92,6 +93,7 @@ store_free(struct store *store)
     pool_deinit(&store->pool);
     mem_free(store->needs_tidying);
     mem_free(store->compression.slots);
+    training_free(store);
     mem_free(store->changes);
     mem_free(store->is_leased);
     mem_free(store->loss_contexts);

@@ -11,6 +11,7 @@
 #include "node/inside.h"
 #include "replication/host/state.h"
 #include "store/compression/compression.h"
+#include "store/compression/training.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -399,8 +400,11 @@ sim_start(struct sim *sim, uint32_t index)
     node->node = node_new(&config);
     mem_free(ring);
     if (node->node == NULL) abort();
-    if (sim->config.compresses && (index + node->life) % 3 != 0)
+    if (sim->config.compresses && (index + node->life) % 3 != 0) {
         compression_force(node->node->shared.store);
+        training_start(node->node->shared.store, NULL, NULL);
+        training_force(node->node->shared.store);
+    }
     if (sim->net != NULL && sim->config.ring->lean_least > 0)
         node->node->ring->view->lean_least = sim->config.ring->lean_least;
     node_await_ceiling(node->node, sim->now_ms, config.store.wall_ms);

@@ -1,5 +1,6 @@
 """Data that fits only when compressed keeps fitting through routine events."""
 
+import base64
 import contextlib
 import itertools
 import random
@@ -14,19 +15,29 @@ from harness import wait_for
 
 LIMIT = 80 << 20
 BATCH = 100
-NOISE = random.Random(1).randbytes(1 << 20).hex()
+PHRASES = base64.b85encode(random.Random(1).randbytes(1 << 16)).decode()
+
+
+def noise(number, size):
+    return random.Random(number).randbytes(size // 2).hex()
 
 
 def text(number, size):
-    """Return a string that shrinks to a third."""
-    start = number * 61 % (1 << 20)
-    return NOISE[start:start + size // 3].ljust(size, ".")
+    """Return a string that LZ4 shrinks to less than a quarter."""
+    return noise(number, size // 5).ljust(size, ".")
+
+
+def record(number, size):
+    """Return one that needs a dictionary for that. The kind keeps changing."""
+    start = number // 5000 * 4000
+    return PHRASES[start:start + size * 2 // 3] + noise(number, size // 3)
 
 
 def value(number):
     """Return a hash or a string. A few strings are too large for a slab."""
     if number % 2 == 0:
-        return {f"field{i}": text(number + i, 1200) for i in range(3)}
+        whole = record(number, 3600)
+        return {f"field{i}": whole[i * 1200:][:1200] for i in range(3)}
     return text(number, 150_000 if number % 500 == 1 else 12_000)
 
 
@@ -59,7 +70,7 @@ def fill(nodes):
         if all(info["used_memory"] >= 0.85 * LIMIT for info in infos):
             plain = count * 8000
             wait_for(lambda: all(
-                node.info("memory")["used_memory_dataset"] < 0.42 * plain
+                node.info("memory")["used_memory_dataset"] < 0.27 * plain
                 for node in nodes), "compression")
             if max(node.info("memory")["used_memory"]
                    for node in nodes) >= 0.85 * LIMIT:
@@ -131,6 +142,27 @@ def test_a_node_replays_more_log_than_its_memory(start_node):
     assert client.info("memory")["used_memory_dataset"] < 24 << 20
     assert all(client.get(number) == page for number, page in enumerate(pages))
     assert client.set("more", pages[0])
+
+
+@pytest.mark.ci
+def test_a_node_relearns_its_dictionaries_from_the_log(start_node):
+    node = start_node("--maxmemory", "48mb", "--appendonly", "yes",
+                      "--maxmemory-policy", "noeviction", "--io-threads", 2)
+    batches = [{number: record(number, 3600)
+                for number in range(first, first + BATCH)}
+               for first in range(0, 14_000, BATCH)]
+    client = node.client()
+    for batch in batches:
+        client.mset(batch)
+    node.restart()
+    client = node.client()
+    info = client.info("memory")
+    assert info["compression_saved_bytes"] > 28 << 20
+    assert info["compression_dictionaries_trained"] >= 3
+    assert all(client.mget(*batch) == [*batch.values()] for batch in batches)
+    client.flushall()
+    wait_for(lambda: client.info("memory")["compression_dictionaries"] == 0,
+             "the dictionaries to be freed")
 
 
 @pytest.mark.full

@@ -79,6 +79,8 @@ function memory(node, info) {
         ["Resident", ...usage(info.memory.used_memory_rss,
             info.memory.maxmemory)],
         ["Data", format.bytes(info.memory.used_memory_dataset)],
+        ["Saved by compression",
+            format.bytes(info.memory.compression_saved_bytes || 0)],
         ["Keys", format.count(node.keys)],
         ["When full", `${info.memory.maxmemory_policy}`],
         ["Evicted", format.plural(info.stats.evicted_keys, "key")],

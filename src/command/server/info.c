@@ -18,6 +18,7 @@
 #include "pubsub/hub.h"
 #include "pubsub/waiters.h"
 #include "store/compression/compression.h"
+#include "store/compression/training.h"
 #include "store/eviction/policy.h"
 #include "store/tier.h"
 
@@ -241,6 +242,19 @@ info_memory_scripts(struct info *info)
 }
 
 static void
+info_compression(struct info *info)
+{
+    const struct store *store = info->shared->store;
+    struct dictionary_counts counts = training_counts(store);
+
+    put_int(info, "compression_saved_bytes",
+            (int64_t)compression_saved_bytes(store));
+    put_int(info, "compression_dictionaries", counts.kept);
+    put_int(info, "compression_dictionaries_trained", (int64_t)counts.added);
+    put_int(info, "compression_dictionaries_damaged", (int64_t)counts.damaged);
+}
+
+static void
 info_memory_used(struct info *info, const struct info_memory *memory)
 {
     uint64_t net =
@@ -327,6 +341,7 @@ info_memory_section(struct info *info)
     put(info, "mem_allocator", mem_allocator_name());
     put_fixed(info, "active_defrag_running:0\r\n"
                     "lazyfree_pending_objects:0\r\nlazyfreed_objects:0\r\n");
+    info_compression(info);
 }
 
 /* Redis's words, and percent as it has them. */

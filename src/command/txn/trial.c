@@ -86,7 +86,9 @@ is_cheap_to_set_aside(struct store *store, const struct store_key *key)
     const struct object *object =
         store_get(store, key, STORE_NO_TOUCH | STORE_HEAD, 0);
 
-    return object == NULL || object_bytes(object) <= VALUE_BYTES_MAX;
+    return object == NULL ||
+           (codec_is_used(object) ? codec_plain_bytes(object)
+                                  : object_bytes(object)) <= VALUE_BYTES_MAX;
 }
 
 bool

@@ -7,15 +7,17 @@
 
 #include "base/memory.h"
 #include "object/codec.h"
+#include "store/compression/encoder.h"
 #include "store/compression/plain.h"
 #include "store/databases.h"
 #include "store/entry.h"
 #include "store/lookup.h"
+#include "store/rules.h"
 #include "store/slot.h"
 
 enum {
-    STACK_BYTES = 16 * 1024,
-    COPIES_MAX = 1024, /* in one slot; further values are expanded in place */
+    GROWTH_EIGHTHS = 7, /* of maxmemory; see may_replace */
+    COPIES_MAX = 1024,  /* in one slot; further values are expanded in place */
 };
 
 struct decoded_copy {
@@ -23,44 +25,6 @@ struct decoded_copy {
     uint64_t id;
     uint64_t object[];
 };
-
-static size_t
-most_encoded_bytes(struct bytes value)
-{
-    return value.size - value.size / 8;
-}
-
-bool
-compression_would_pay(const struct object *object)
-{
-    struct bytes value = object_value(object);
-    char *out = mem_try(value.size);
-    bool pays =
-        out == NULL || codec_encode(value, out, most_encoded_bytes(value)) > 0;
-
-    mem_free(out);
-    return pays;
-}
-
-bool
-compression_compress(struct store *store, struct found *found)
-{
-    const struct object *object = place_object(found->place);
-    struct bytes value = object_value(object);
-    char small[STACK_BYTES], *out = small;
-    size_t size = store->compression.is_forced ? 2 * value.size + 32
-                                               : most_encoded_bytes(value);
-    bool is_compressed;
-
-    if (!plain_is_compressible(store, object)) return false;
-    if (size > sizeof(small)) out = mem_try(size);
-    if (out == NULL) return false;
-    size = codec_encode(value, out, size);
-    is_compressed = size > 0 && entry_convert(store, found, FORM_COMPRESSED,
-                                              bytes_of(out, size)) != NULL;
-    if (out != small) mem_free(out);
-    return is_compressed;
-}
 
 static struct object *
 object_in(struct decoded_copy *copy)
@@ -75,11 +39,94 @@ decode(struct store *store, const struct found *found)
     struct decoded_copy *copy =
         mem_try(sizeof(*copy) + codec_plain_bytes(object));
 
-    if (copy != NULL && codec_expand(object, object_in(copy))) return copy;
+    if (copy != NULL &&
+        codec_expand(store->compression.dictionaries, object, object_in(copy)))
+        return copy;
     mem_free(copy);
     store_note_unreadable(
         store, lookup_key_of(store, slot_index(store, found->slot), object));
     return NULL;
+}
+
+bool
+compression_would_pay(struct store *store, const struct object *object)
+{
+    struct encoded encoded;
+
+    encoder_encode(store, object, ENCODE_TO_MEASURE, &encoded);
+    encoder_release(store, &encoded);
+    return encoded.size > 0;
+}
+
+/* A value may grow a little, or it would be tried in every lap. To free a
+ * retired dictionary it may grow more, but not in a node that is nearly full.
+ */
+static bool
+may_replace(const struct store *store, const struct object *old, size_t size)
+{
+    uint64_t max_bytes = store->evictor.goal_bytes;
+    size_t had = object_value(old).size;
+
+    return size <= had + had / 8 || store->compression.is_forced ||
+           (encoder_is_retired(store, old) &&
+            (max_bytes == 0 ||
+             plain_used_bytes(store) + size < max_bytes / 8 * GROWTH_EIGHTHS));
+}
+
+static bool
+replace(struct store *store, struct found *found, enum object_form form,
+        struct bytes value)
+{
+    struct object *old = place_object(found->place);
+
+    if (may_replace(store, old, value.size))
+        return entry_convert(store, found, form, value) != NULL;
+    codec_set_interim(old->rest + (object_value(old).data - old->rest), false);
+    return false;
+}
+
+static bool
+compress_again(struct store *store, struct found *found)
+{
+    struct decoded_copy *copy = decode(store, found);
+    const struct object *plain;
+    struct encoded encoded;
+    bool is_replaced;
+
+    if (copy == NULL) return false;
+    plain = object_in(copy);
+    if (rules_for_key(store, object_key(plain)) & STORE_RULE_UNCOMPRESSED) {
+        is_replaced = replace(store, found, FORM_PLAIN, object_value(plain));
+    } else {
+        encoder_encode(store, plain, ENCODE_AGAIN, &encoded);
+        is_replaced =
+            encoded.size > 0
+                ? replace(store, found, FORM_COMPRESSED,
+                          bytes_of(encoded.data, encoded.size))
+                : replace(store, found, FORM_PLAIN, object_value(plain));
+        encoder_release(store, &encoded);
+    }
+    mem_free(copy);
+    return is_replaced;
+}
+
+bool
+compression_compress(struct store *store, struct found *found)
+{
+    const struct object *object = place_object(found->place);
+    struct encoded encoded;
+    bool is_compressed;
+
+    if (codec_is_used(object))
+        return encoder_is_outdated(store, object) &&
+               compress_again(store, found);
+    if (!plain_is_compressible(store, object)) return false;
+    encoder_encode(store, object, ENCODE_TO_STORE, &encoded);
+    is_compressed = encoded.size > 0 &&
+                    entry_convert(store, found, FORM_COMPRESSED,
+                                  bytes_of(encoded.data, encoded.size)) != NULL;
+    encoder_release(store, &encoded);
+    return is_compressed;
 }
 
 struct object *

@@ -2,11 +2,14 @@
  * The hand visits all entries about once a minute, and compresses the values
  * that stayed cold since its last visit. While memory is tight it compresses
  * all but the hot share. After one such lap nothing is left to gain, because
- * new values are then compressed on arrival.
+ * new values are then compressed on arrival. It also renews outdated
+ * encodings (encoder.h).
  */
 #include "store/compression/compressor.h"
 
+#include "object/codec.h"
 #include "store/compression/compression.h"
+#include "store/compression/encoder.h"
 #include "store/counts.h"
 #include "store/eviction/heat.h"
 #include "store/slot.h"
@@ -14,8 +17,8 @@
 enum {
     LAP_TICKS = 600,
     TICK_ENTRIES_MIN = 256,
-    TICK_BYTES = 4 * 1024 * 1024, /* some milliseconds */
-    TICK_TRIES = 256,
+    TICK_BYTES = 1024 * 1024, /* some milliseconds */
+    TICK_TRIES = 512,
     LOCK_BUCKETS = 8,
     LOCK_BYTES = 256 * 1024,
     ENTRY_COST = 16, /* of looking at an entry or slot, in bytes compressed */
@@ -44,6 +47,16 @@ has_stayed_cold(struct place place)
 }
 
 static void
+compress(struct store *store, struct found *found, struct pass *pass)
+{
+    size_t size = object_value(place_object(found->place)).size;
+
+    if (compression_compress(store, found))
+        pass->saved_bytes +=
+            size - min_u64(size, object_value(place_object(found->place)).size);
+}
+
+static void
 visit_entry(struct store *store, struct found *found, struct pass *pass)
 {
     /* Eviction ranks by heat, so only the passing of time may lower it. */
@@ -52,6 +65,12 @@ visit_entry(struct store *store, struct found *found, struct pass *pass)
     size_t size = object_value(object).size;
 
     pass->entries++;
+    if (codec_is_used(object) && encoder_is_outdated(store, object)) {
+        pass->tries++;
+        pass->tried_bytes += codec_value_bytes(object);
+        compress(store, found, pass);
+        return;
+    }
     if (!plain_is_compressible(store, object)) return;
     if (!is_cold && !pass->is_hurried && !plain_is_tight(store, 0)) {
         plain_require_lap(store);
@@ -61,11 +80,10 @@ visit_entry(struct store *store, struct found *found, struct pass *pass)
     pass->tries++;
     pass->tried_bytes += size;
     if (plain_may_stay(store, found->place, (int64_t)size)) {
-        if (compression_would_pay(object))
+        if (compression_would_pay(store, object))
             plain_charge(store, slot_index(store, found->slot), (int64_t)size);
-    } else if (compression_compress(store, found)) {
-        pass->saved_bytes +=
-            size - min_u64(size, object_value(place_object(found->place)).size);
+    } else {
+        compress(store, found, pass);
     }
 }
 

@@ -2,6 +2,8 @@
 
 #include "base/memory.h"
 #include "object/codec.h"
+#include "store/compression/encoder.h"
+#include "store/compression/training.h"
 #include "store/counts.h"
 #include "store/eviction/heat.h"
 #include "store/rules.h"
@@ -47,6 +49,8 @@ plain_is_compressible(const struct store *store, const struct object *object)
            !((object->flags & OBJECT_VECTOR) &&
              store->compression.recent_ms != 0) &&
            size >= store->compression.least_bytes && size <= CODEC_VALUE_MAX &&
+           (size >= CODEC_VALUE_MIN || store->compression.is_forced ||
+            training_wants(store, object)) &&
            !(rules_for_key(store, object_key(object)) &
              STORE_RULE_UNCOMPRESSED);
 }
@@ -97,19 +101,12 @@ plain_refund(struct store *store, uint32_t slot, struct place place)
         plain_charge(store, slot, -(int64_t)object_value(object).size);
 }
 
-NOINLINE void
-plain_note_arrival(struct store *store, const struct store_key *key,
-                   struct place place, int64_t growth)
+static void
+add_arrival(struct store *store, const struct store_key *key)
 {
     const size_t size = sizeof(key->hash);
     struct buf *arrivals;
 
-    if (!plain_is_compressible(store, place_object(place))) return;
-    if (plain_may_stay(store, place, growth)) {
-        plain_charge(store, key->slot, growth);
-        return;
-    }
-    if (plain_is_held_back(store, place_object(place))) return;
     if (!plain_is_compressing(store)) {
         plain_require_lap(store);
         return;
@@ -122,6 +119,28 @@ plain_note_arrival(struct store *store, const struct store_key *key,
                       size) != 0) {
         buf_must_add(arrivals, &key->hash, size);
     }
+}
+
+NOINLINE void
+plain_note_arrival(struct store *store, const struct store_key *key,
+                   struct place place, int64_t growth)
+{
+    if (!plain_is_compressible(store, place_object(place))) return;
+    if (plain_may_stay(store, place, growth)) {
+        plain_charge(store, key->slot, growth);
+        return;
+    }
+    if (plain_is_held_back(store, place_object(place))) return;
+    add_arrival(store, key);
+}
+
+void
+plain_note_compressed(struct store *store, const struct store_key *key,
+                      const struct object *object)
+{
+    if (!encoder_is_outdated(store, object) || !plain_is_tight(store, 0))
+        return;
+    add_arrival(store, key);
 }
 
 NOINLINE void

@@ -56,7 +56,8 @@ plain_require_lap(struct store *store)
         store->compression.unswept_slots = store->slot_count + 1;
 }
 
-/* Return true if the object's form, size and prefix allow compression. */
+/* Return true if the object's form, size and prefix allow compression. A
+ * value that is too short for LZ4 also needs training_wants(). */
 bool plain_is_compressible(const struct store *store,
                            const struct object *object);
 /* Return true if it must be cold first; see compression_hold_back(). */
@@ -71,6 +72,9 @@ void plain_refund(struct store *store, uint32_t slot, struct place place);
 /* While memory is tight: an entry has a new object, `growth` bytes larger. */
 void plain_note_arrival(struct store *store, const struct store_key *key,
                         struct place place, int64_t growth);
+/* An entry has arrived compressed, perhaps less well than it was in memory. */
+void plain_note_compressed(struct store *store, const struct store_key *key,
+                           const struct object *object);
 
 /* Return NULL if the slot has none. */
 static inline struct plain_notes *

@@ -26,6 +26,7 @@
 #include "store/collections/collection_defrag.h"
 #include "store/collections/collection_tidy.h"
 #include "store/compression/compressor.h"
+#include "store/compression/training.h"
 #include "store/eviction/candidates.h"
 #include "store/eviction/evict.h"
 #include "store/eviction/policy.h"
@@ -910,6 +911,8 @@ store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
     evict_age(store, (uint64_t)data_bytes(store));
     collection_defrag_tick(store, (uint64_t)data_bytes(store));
     lock_drop(&store->evictor.lock);
+    training_tick(store);
+    slabs_return_saved(store);
     give_back(store, rss_bytes, max_bytes);
     for (i = 0; max_bytes > 0 && i < TICK_STEPS; i++) {
         if (store_make_room(store, 0, wall_ms) != ERR_OK) break; /* as it is */

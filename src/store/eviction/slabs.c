@@ -1,5 +1,6 @@
 #include "store/eviction/slabs.h"
 
+#include "store/compression/plain.h"
 #include "store/lookup.h"
 #include "store/slot.h"
 
@@ -64,5 +65,22 @@ slabs_gather(struct store *store, uint64_t bytes)
                 FREE_BYTES + heap_taken_bytes(store->heap) / FREE_SHARE ||
             !slabs_empty_one(store))
             break;
+    }
+}
+
+/* A growing heap has up to one idle chunk, and a full one has its reserve.
+ * Returning those would only break up huge pages. */
+void
+slabs_return_saved(struct store *store)
+{
+    enum { IDLE_TICKS = 30, TICK_SLABS = 64 };
+    uint64_t idle = heap_idle_bytes(store->heap);
+    uint64_t max_bytes = store->evictor.goal_bytes;
+
+    if (idle <= HEAP_CHUNK_BYTES || store->compression.saved_bytes <= 0 ||
+        (max_bytes > 0 && plain_used_bytes(store) > max_bytes / 8 * 7)) {
+        store->compression.idle_ticks = 0;
+    } else if (++store->compression.idle_ticks > IDLE_TICKS) {
+        heap_trim(store->heap, TICK_SLABS);
     }
 }

@@ -11,5 +11,8 @@
 bool slabs_empty_one(struct store *store);
 /* Empty up to `bytes` of slabs, if much of the heap is free cells. */
 void slabs_gather(struct store *store, uint64_t bytes);
+/* For the tick: return the slabs that compression has freed to the system, once
+ * they have stayed idle for some seconds. */
+void slabs_return_saved(struct store *store);
 
 #endif

@@ -3,6 +3,7 @@
  */
 #include "base/memory.h"
 #include "store/compression/compression.h"
+#include "store/compression/training.h"
 #include "talk.h"
 
 static const char *const LINES[] = {
@@ -49,17 +50,22 @@ static const char *const LINES[] = {
 CASE(compressed, replies_do_not_depend_on_the_encoding)
 {
     struct talk *plain = talk_new(NULL), *compressed = talk_new(NULL);
+    struct store *store = node_shared(compressed->node)->store;
     struct rng rng = {1};
 
-    compression_force(node_shared(compressed->node)->store);
+    compression_force(store);
+    training_start(store, NULL, NULL);
     for (uint32_t i = 0; i < 4000; i++) {
         const char *line = LINES[rng_below(&rng, ARRAY_LEN(LINES))];
 
+        if (i == 2000) training_force(store);
+        training_tick(store);
         (void)talk_ask(plain, line);
         (void)talk_ask(compressed, line);
         cr_assert(memcmp(plain->answer, compressed->answer, 32768) == 0,
                   "%s: %s, not %s", line, compressed->answer, plain->answer);
     }
+    cr_expect(training_counts(store).added > 10);
     talk_free(plain);
     talk_free(compressed);
 }

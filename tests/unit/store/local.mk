@@ -50,3 +50,11 @@ tests_unit_store_compression_threads_SOURCES = \
 	tests/unit/store/pages.h
 tests_unit_store_compression_threads_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_store_compression_threads_LDADD = $(PLAIN_LDADD)
+
+check_PROGRAMS += tests/unit/store/retraining
+thread_tests += tests/unit/store/retraining
+tests_unit_store_retraining_SOURCES = \
+	tests/support/disk.c \
+	tests/unit/store/retraining.c
+tests_unit_store_retraining_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_unit_store_retraining_LDADD = $(PLAIN_LDADD)

@@ -1,0 +1,30 @@
+#include "server/trainer.h"
+
+#include "base/feature_level.h"
+#include "command/command.h"
+#include "node/node.h"
+#include "store/compression/training.h"
+
+static void
+train(void *store)
+{
+    training_run(store);
+}
+
+static void
+wake(void *chore)
+{
+    chore_ask(chore);
+}
+
+struct chore *
+trainer_start(struct node *node)
+{
+    const struct cmd_shared *shared = node_shared(node);
+    struct chore *chore = chore_new(train, shared->store);
+
+    if (chore == NULL) return NULL;
+    training_start(shared->store, wake, chore);
+    training_allow(shared->store, cmd_has_level(shared, FEATURE_LEVEL_8));
+    return chore;
+}

@@ -17,7 +17,9 @@
 #include <string.h>
 
 #define SCATTER_PRIME 2654435761u
-#define POOL_OFFSETS 65536u /* fits the second-level cache */
+#define POOL_OFFSETS (4u << 20) /* too many for a dictionary to learn */
+#define SHORT_OFFSETS 65536u    /* fit the second-level cache */
+#define SHORT_BYTES 64u         /* shorter values are never compressed */
 
 _Static_assert(KEYS_COUNT_MAX < SCATTER_PRIME, "the prime divides no count");
 
@@ -204,9 +206,12 @@ bool
 keys_pool_init(struct keys_pool *pool, size_t value_bytes_max, bool is_json)
 {
     struct keys source = {.random = 20261121};
-    size_t size = POOL_OFFSETS + value_bytes_max;
+    uint32_t offsets =
+        value_bytes_max < SHORT_BYTES ? SHORT_OFFSETS : POOL_OFFSETS;
+    size_t size = offsets + value_bytes_max;
     size_t at;
 
+    pool->mask = offsets - 1;
     pool->bytes = malloc(size);
     if (pool->bytes == NULL) return false;
     if (is_json) {
@@ -229,5 +234,5 @@ keys_pool_deinit(struct keys_pool *pool)
 const char *
 keys_value(const struct keys_pool *pool, uint32_t key)
 {
-    return pool->bytes + (key * SCATTER_PRIME >> 16) % POOL_OFFSETS;
+    return pool->bytes + (key * SCATTER_PRIME >> 16 & pool->mask);
 }

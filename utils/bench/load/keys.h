@@ -58,6 +58,7 @@ void keys_write(char *out, uint32_t key);
 
 /* The bytes from which all values are cut. */
 struct keys_pool {
+    uint32_t mask; /* for the offset of a value */
     char *bytes;
 };
 

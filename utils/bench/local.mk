@@ -38,6 +38,7 @@ EXTRA_DIST += \
 	utils/bench/limit \
 	utils/bench/many-keys \
 	utils/bench/memory \
+	utils/bench/memory_bill.py \
 	utils/bench/node \
 	utils/bench/mixed \
 	utils/bench/overload \

@@ -12,6 +12,7 @@
 #include "store/compression/encoder.h"
 #include "store/counts.h"
 #include "store/eviction/heat.h"
+#include "store/eviction/slabs.h"
 #include "store/slot.h"
 
 enum {
@@ -122,6 +123,18 @@ advance(struct store *store, struct pass *pass)
     return true;
 }
 
+/* slabs_gather() tolerates free cells, since writes reuse them. Those that cold
+ * values leave behind may never be used again. */
+static void
+gather(struct store *store, uint64_t bytes)
+{
+    lock_take(&store->evictor.lock);
+    for (uint64_t done = 0; done < bytes; done += HEAP_SLAB_BYTES) {
+        if (!slabs_empty_one(store)) break;
+    }
+    lock_drop(&store->evictor.lock);
+}
+
 void
 compressor_tick(struct store *store)
 {
@@ -137,6 +150,7 @@ compressor_tick(struct store *store)
         may_go_on = advance(store, &pass);
         lock_drop(&store->evictor.lock);
     }
+    if (pass.saved_bytes > 0) gather(store, 2 * pass.saved_bytes);
 }
 
 uint64_t

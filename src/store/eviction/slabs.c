@@ -75,9 +75,11 @@ slabs_return_saved(struct store *store)
 {
     enum { IDLE_TICKS = 30, TICK_SLABS = 64 };
     uint64_t idle = heap_idle_bytes(store->heap);
+    uint64_t kept = heap_away_bytes(store->heap) > 0 ? 2 * HEAP_SLAB_BYTES
+                                                     : HEAP_CHUNK_BYTES;
     uint64_t max_bytes = store->evictor.goal_bytes;
 
-    if (idle <= HEAP_CHUNK_BYTES || store->compression.saved_bytes <= 0 ||
+    if (idle <= kept || store->compression.saved_bytes <= 0 ||
         (max_bytes > 0 && plain_used_bytes(store) > max_bytes / 8 * 7)) {
         store->compression.idle_ticks = 0;
     } else if (++store->compression.idle_ticks > IDLE_TICKS) {

@@ -28,7 +28,12 @@ SMALL, MIDDLE, LARGE, HUGE = (1, 100), (100, 4000), (4000, 70_000), \
 PHASES = ((SMALL,), (MIDDLE,), (SMALL, MIDDLE), (LARGE,),
           (SMALL, MIDDLE, LARGE), (HUGE, SMALL), (SMALL,), (LARGE, MIDDLE),
           (SMALL, MIDDLE, LARGE, HUGE))
-NOISE = random.Random(0).randbytes(10_000)  # it must not compress
+FILL_BYTES = 10_000
+
+
+def noise(name, size=FILL_BYTES):
+    """Return a value that does not compress, even beside the others."""
+    return random.Random(name).randbytes(size)
 
 
 def batch(rng, blob, sizes, keys, deletes):
@@ -165,10 +170,9 @@ FULL = (
 def fill(client, limit):
     """Writes until the server refuses; the names of what it took."""
     names, refused = [], None
-    value = NOISE
-    while refused is None and len(names) * len(value) < 2 * limit:
+    while refused is None and len(names) * FILL_BYTES < 2 * limit:
         block = [f"fill:{len(names) + i}" for i in range(50)]
-        client.sock.sendall(b"".join(command("SET", name, value)
+        client.sock.sendall(b"".join(command("SET", name, noise(name))
                                      for name in block))
         for name in block:
             reply = client.reply()
@@ -206,7 +210,7 @@ def test_full(threads):
     for (args, want), got in zip(FULL, replies):
         check(got == want, f"{name}: {' '.join(args)}", got)
     with server.client() as client:
-        lost = sum(client("GET", one) != NOISE for one in names)
+        lost = sum(client("GET", one) != noise(one) for one in names)
         check(lost == 0, f"{name}: all that was taken is there", lost)
         half = len(names) // 2
         check(client("DEL", *names[:half]) == half, f"{name}: DEL")
@@ -214,11 +218,11 @@ def test_full(threads):
               f"{name}: SET after DEL")
         again = 0
         for i in range(half):
-            took = client("SET", f"more:{i}", NOISE[:3000]) == b"+OK"
+            took = client("SET", f"more:{i}", noise(i, 3000)) == b"+OK"
             again += not took
             # what is free is seen a few times a second
             if not took and not peer.wait_until(lambda: client(
-                    "SET", f"more:{i}", NOISE[:3000]) == b"+OK"):
+                    "SET", f"more:{i}", noise(i, 3000)) == b"+OK"):
                 check(False, f"{name}: freed memory is used again", (i, half))
                 break
         check(again < 20, f"{name}: freed memory is used at once", again)

@@ -31,7 +31,6 @@ def cache(ring, seconds):
     """What a cache does: read; what is not there is set. Hits and reads of the
     last third of the run."""
     rng = random.Random(1)
-    blob = rng.randbytes(64 * 1024)
     clients = [node.client() for node in ring.nodes]
     begin, hits, reads, largest = time.monotonic(), 0, 0, [0] * len(clients)
     refused, turn = [], 0
@@ -47,8 +46,7 @@ def cache(ring, seconds):
         missing = [key for key, value in zip(keys, found) if value is None]
         sets = []
         for key in missing:
-            at = rng.randrange(len(blob) - VALUE)
-            sets.append(("SET", key, blob[at:at + VALUE]))
+            sets.append(("SET", key, rng.randbytes(VALUE)))
         if sets:
             refused += [r for r in client.sure(sets) if r != "+OK"]
         if turn % 8 == 0:

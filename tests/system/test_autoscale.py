@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import secrets
 import shlex
 import signal
 import subprocess
@@ -318,7 +319,7 @@ def test_one_busy_thread_is_cpu_load(start_ring):
 def test_drain_is_cancelled_when_space_runs_short(start_ring):
     ring = with_spares(start_ring(3, *QUICK, "--scale-min-nodes", 4), 1)
     wait_size(ring[0], 4)
-    values = {f"big:{i}": os.urandom(2000).hex() for i in range(3000)}
+    values = {f"big:{i}": secrets.token_urlsafe(3000) for i in range(3000)}
     write(ring[0], values)
     ring[0].call("CONFIG", "SET", "transfer-rate", "10kb", "scale-min-nodes", 3)
     wait_event(ring[0], "retire")

@@ -207,7 +207,7 @@ def test_eviction_rules_protect_restored_keys(start_node, start_ring, tmp_path,
         source.client(db=db).mset(dict.fromkeys(jobs, value))
     cache = source.client()
     for number in range(4000):
-        cache.set(f"page:{number}", value)
+        cache.set(f"page:{number}", os.urandom(len(value)))
     succeed(source, "backup", tmp_path / "backup")
     fail(ring[0], 1, "evicted", "restore", tmp_path / "backup")
     for db in 0, 1:

@@ -44,7 +44,9 @@ def test_large_values_are_evicted(start_ring, count, policy):
 
 @pytest.mark.ci
 def test_a_full_ring_can_start_evicting(start_ring):
-    ring = start_ring(3, *OPTIONS, "--maxmemory-policy", "noeviction")
+    # redis-benchmark repeats one value, which a dictionary would learn.
+    ring = start_ring(3, *OPTIONS, "--maxmemory-policy", "noeviction",
+                      "--rdbcompression", "no")
     assert "OOM" in write(ring[0], 4000, 4 * LIMIT).stderr
     for node in ring:
         node.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")

@@ -1,7 +1,8 @@
 """maxmemory-policy for a prefix or a database."""
 
+import base64
+import hashlib
 import itertools
-import os
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -14,10 +15,16 @@ from test_applications import application, require
 
 MB = 1024 * 1024
 LIMIT = 64 * MB
-VALUE = os.urandom(8000).hex()
-FILLS = LIMIT // len(VALUE)
+VALUE_BYTES = 16000
+FILLS = LIMIT // VALUE_BYTES
 POLICY = "maxmemory-policy"
 CACHE = ("--maxmemory", LIMIT, "--maxmemory-policy", "allkeys-lru")
+
+
+def value_of(key):
+    """Return text that compression cannot shorten."""
+    data = hashlib.shake_128(str(key).encode()).digest(VALUE_BYTES * 3 // 4)
+    return base64.b64encode(data).decode()
 
 
 def write(client, prefix, count, **options):
@@ -25,7 +32,7 @@ def write(client, prefix, count, **options):
     for first in range(0, count, 20):
         pipeline = client.pipeline(transaction=False)
         for key in keys[first:first + 20]:
-            pipeline.set(key, VALUE, **options)
+            pipeline.set(key, value_of(key), **options)
         pipeline.execute()
     return keys
 
@@ -47,7 +54,7 @@ def test_rules_protect_existing_keys(start_node):
     assert cache.exists(*jobs) == queue.exists(*others) == 200
     assert cache.info()["maxmemory_policy"] == "allkeys-lru"
     assert queue.info()["maxmemory_policy"] == "noeviction"
-    wait_for(lambda: 400 <= node.info()["used_memory_protected"] / len(VALUE)
+    wait_for(lambda: 400 <= node.info()["used_memory_protected"] / VALUE_BYTES
              < 500)
     queue.set("lock", 1, px=1)
     wait_for(lambda: node.info()["expired_keys"] == 1)
@@ -194,7 +201,7 @@ def test_a_full_disk_tier_keeps_protected_keys(start_node):
     jobs = write(node.client(), "job", 500)
     write(node.client(), "page:", 4 * FILLS)
     assert node.info()["evicted_keys"] > 0
-    assert node.restart().call("MGET", *jobs) == [VALUE] * len(jobs)
+    assert node.restart().call("MGET", *jobs) == [*map(value_of, jobs)]
 
 
 @pytest.mark.full

@@ -10,7 +10,7 @@ import pytest
 from harness import pairs, wait_for
 from releases import LEVEL6, old_server
 
-MAXMEMORY, VALUE = 96 << 20, os.urandom(4000)
+MAXMEMORY, SIZE = 96 << 20, 4000
 
 
 @pytest.fixture
@@ -40,13 +40,13 @@ def await_copies(ring, count):
 
 def load(nodes, size):
     """Store `size` bytes through all the nodes at once. Errors raise."""
-    batches = int(size) // len(VALUE) // len(nodes) // 100
+    batches = int(size) // SIZE // len(nodes) // 100
 
     def send(node):
         pipeline = node.client().pipeline(transaction=False)
         for batch in range(batches):
             for i in range(100):
-                pipeline.set(f"{node.port}:{batch}:{i}", VALUE)
+                pipeline.set(f"{node.port}:{batch}:{i}", os.urandom(SIZE))
             pipeline.execute()
 
     with ThreadPoolExecutor(len(nodes)) as pool:

@@ -14,7 +14,7 @@ from harness import pairs, wait_for
 
 ROUND_S = 0.1
 OUTAGE_ROUNDS = 6000 if os.environ.get("KULA_LONG") else 300
-PAGE = os.urandom(4000).hex()
+PAGE_BYTES = 8000
 HASHES, FIELDS, WAITING_JOBS = 50, 20, 2000
 
 
@@ -35,7 +35,7 @@ class Application:
     def cache_pages(self, count):
         pipeline = self.pipeline()
         for _ in range(count):
-            pipeline.set(f"page:{next(self.serials)}", PAGE)
+            pipeline.set(f"page:{next(self.serials)}", os.urandom(PAGE_BYTES))
         assert all(pipeline.execute())
 
     def count_pages(self):

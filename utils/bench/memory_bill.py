@@ -40,7 +40,7 @@ def write(servers: list[bench.Server], number: int, size: int) -> int:
 def measure_ram(size: int, wait: int) -> list[int]:
     """Return the growth in MiB of three nodes, and of one peer."""
     with contextlib.ExitStack() as stack:
-        groups = [bench.start_ring(stack, None, None),
+        groups = [bench.start_ring(stack, None, 2),
                   [stack.enter_context(bench.start("redis"))]]
         empty = [sum(server.settled_rss_bytes() for server in group)
                  for group in groups]

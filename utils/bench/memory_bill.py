@@ -46,8 +46,8 @@ def measure_ram(size: int, wait: int) -> list[int]:
                  for group in groups]
         write([group[0] for group in groups], 0, size)
         time.sleep(wait)
-        return [(sum(server.rss_bytes() for server in group) - before) >> 20
-                for group, before in zip(groups, empty)]
+        full = [sum(server.rss_bytes() for server in group) for group in groups]
+    return [(after - before) >> 20 for before, after in zip(empty, full)]
 
 
 def measure_keys(size: int) -> list[int]:

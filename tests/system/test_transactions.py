@@ -183,3 +183,13 @@ def test_a_pinned_database_survives_restarts_and_growth(start_ring):
     for node in ring:
         assert node.client().pipeline().mget(ACCOUNTS).execute() == [["1"] * 8]
     assert crossings(ring) == 0
+
+
+@pytest.mark.full
+def test_a_script_that_keeps_using_new_keys_does_not_start_again(start_ring):
+    ring = start_ring(3, "--script-time-limit", "1300")
+    with pytest.raises(redis.ResponseError, match="script-time-limit"):
+        ring[0].call("EVAL", """
+            for i = 1, 100000 do redis.call('del', KEYS[1] .. i) end
+            while true do end""", 1, "{tag}")
+    assert crossings(ring) == 0

@@ -36,6 +36,10 @@ enum { LONG_US = 10 * 1000, WORK_LEAST = 1000, WORK_OF_PAUSE = 250 };
 enum { EFFECTS_MOST = 8 * 1024 * 1024 };
 /* A patient guard multiplies the time and the effects. */
 enum { PATIENT_TIME = 100, PATIENT_EFFECTS = 8 };
+/* The coordinator would take about KEY_US for each new key and each write, and
+ * then commit them all in one go. So they buy time, unless there is no end to
+ * them. */
+enum { KEY_US = 20, BOUGHT_US_MOST = 4000 * 1000, KEYS_MOST = 2000 * 1000 };
 
 /* A state that can be restored. */
 struct savepoint {
@@ -52,8 +56,8 @@ struct local_nest {
     struct savepoint points[2]; /* of the command; of a script in EXEC */
     uint32_t depth;
     uint32_t declared; /* how many keys the command names */
-    uint64_t work, started_ticks;
-    bool has_room, has_written;
+    uint64_t work, writes, started_ticks;
+    bool has_room;
     uint32_t lane; /* of this command; TIMELINE_LANES: it has run no function */
     uint64_t undone[TIMELINE_LANES]; /* each undo begins a new timeline */
 };
@@ -240,16 +244,30 @@ admit_keyless(struct local_nest *local, const struct cmd_spec *spec)
 
 /* ---- running ---- */
 
+static uint64_t
+patience_us(const struct local_nest *local)
+{
+    const uint64_t least_us = (uint64_t)PATIENT_TIME * LONG_US;
+    uint64_t keys = local->admitted.count, busy_ms, bought_us;
+
+    if (!is_patient(local->outer)) return LONG_US;
+    if (keys > KEYS_MOST) return least_us;
+    bought_us = min_u64((keys + local->writes) * KEY_US, BOUGHT_US_MOST);
+    /* From then on, other clients are owed an answer. */
+    busy_ms = (uint64_t)settings_int(local->outer->env->shared->settings,
+                                     SETTING_BUSY_REPLY_THRESHOLD);
+    return busy_ms == 0 || busy_ms > (least_us + bought_us) / 1000
+               ? least_us + bought_us
+               : max_u64(least_us, busy_ms * 1000);
+}
+
 static void
 add_work(struct local_nest *local, uint32_t work)
 {
-    double long_us =
-        is_patient(local->outer) ? PATIENT_TIME * LONG_US : LONG_US;
-
     local->work += work;
     if (LIKELY(local->work < WORK_LEAST) || !may_hand_over(local)) return;
-    if (ticks_off ||
-        (double)(ticks_now() - local->started_ticks) > long_us * ticks_per_us)
+    if (ticks_off || (double)(ticks_now() - local->started_ticks) >
+                         (double)patience_us(local) * ticks_per_us)
         hand_over(local);
 }
 
@@ -277,9 +295,9 @@ prepare_keys(struct local_nest *local, struct cmd_call *call)
     }
     /* As in Redis, a script that has begun to write may finish. */
     if (is_fine &&
-        (local->has_room || local->has_written || !call->is_in_script ||
+        (local->has_room || local->writes > 0 || !call->is_in_script ||
          !(call->spec->flags & local->nest.refused_when_full))) {
-        local->has_written |= is_write;
+        local->writes += is_write;
         return true;
     }
     data_no_memory(call);
@@ -396,10 +414,9 @@ local_nest_run(struct cmd_call *call)
 
     local->outer = call;
     local->nest.is_abandoned = false;
-    local->has_written = false;
     local->has_room |= call->all_held;
     local->lane = TIMELINE_LANES;
-    local->work = 0;
+    local->work = local->writes = 0;
     local->started_ticks = ticks_now();
     if (!admit_declared(local)) {
         data_no_memory(call);

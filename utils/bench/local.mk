@@ -44,6 +44,7 @@ EXTRA_DIST += \
 	utils/bench/packed \
 	utils/bench/pipelines \
 	utils/bench/production.py \
+	utils/bench/reads \
 	utils/bench/resize \
 	utils/bench/restart \
 	utils/bench/ring \

@@ -128,6 +128,8 @@ struct cmd_spec {
     uint32_t level;    /* the feature level that it needs; 0: any */
     int32_t key_first, key_last, key_step; /* as COMMAND INFO; 0: no keys */
     void (*run)(struct cmd_call *call);
+    /* Return true if the call shows an idle time. NULL: it never does. */
+    bool (*needs_key_use)(const struct cmd_call *call);
     write_classifier *classify; /* of a write; NULL: conditional */
     enum cmd_route route;       /* see command/routing.h */
     enum cmd_merge merge;
@@ -261,6 +263,9 @@ struct cmd_host {
     /* For a command that a loading node cannot run. Return true, with
      * CMD_FETCHING as its result, if it is postponed. */
     bool (*await_ring)(struct cmd_call *call);
+    /* Likewise, until the owners know of each other's reads. A command with a
+     * nest is suspended instead, and may then be abandoned. */
+    bool (*await_key_use)(struct cmd_call *call);
     /* Between a client's commands: send the outbox, append pushes. */
     void (*after_command)(struct cmd_env *env, struct client *client);
     /* Answer any request of a client with CLIENT_SENTINEL. */

@@ -518,6 +518,7 @@ passes_slowly(struct cmd_call *call)
         return false;
     }
     if ((spec->flags & CMD_PUBSUB) && !passes_pubsub(call)) return false;
+    if (gates_await_key_use(call)) return false;
     if (call->client->flags & CLIENT_TRACKING) tracking_note_command(call);
     return true;
 }
@@ -535,6 +536,7 @@ gates_pass(struct cmd_call *call)
             spec == NULL ||
             (spec->flags & (CMD_SUBCOMMANDS | CMD_INTERNAL | CMD_PUBSUB)) ||
             !arity_is_right(call) || is_loading(call) ||
+            spec->needs_key_use != NULL ||
             (spec->level != 0 &&
              !cmd_has_level(call->env->shared, spec->level)) ||
             (call->client->flags & watched) != CLIENT_AUTHENTICATED)) {

@@ -24,4 +24,13 @@ bool gates_has_room(struct cmd_call *call);
  * ran: without replicas, the write would not survive the process. */
 void gates_check_logged(struct cmd_call *call, size_t start, bool is_write);
 
+/* See await_key_use in struct cmd_host. */
+static inline bool
+gates_await_key_use(struct cmd_call *call)
+{
+    return UNLIKELY(call->spec->needs_key_use != NULL) &&
+           call->env->router != NULL && call->spec->needs_key_use(call) &&
+           call->env->shared->host->await_key_use(call);
+}
+
 #endif

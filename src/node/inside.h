@@ -193,6 +193,7 @@ struct node {
     struct pinned pinned;
     struct watchers watchers;
     struct vitals *vitals;         /* owned */
+    struct idle_times *idle_times; /* owned */
     struct mistakes *mistakes;     /* the server's; may be NULL */
     struct shard_view *shard_view; /* owned; NULL: no cluster-client-port */
     struct failover *failover;     /* owned; NULL: it directs no clients */

@@ -15,6 +15,8 @@ src_libkula_a_SOURCES += \
 	src/node/lone.h \
 	src/node/node.c \
 	src/node/node.h \
+	src/node/idle_times.c \
+	src/node/idle_times.h \
 	src/node/overfull.c \
 	src/node/overfull.h \
 	src/node/colocation/placement_host.c \

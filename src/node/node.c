@@ -24,6 +24,7 @@
 #include "node/admin/control.h"
 #include "node/colocation/placement_host.h"
 #include "node/direct_set.h"
+#include "node/idle_times.h"
 #include "node/lone.h"
 #include "node/messages/letters.h"
 #include "node/reports/observe.h"
@@ -228,6 +229,7 @@ static const struct cmd_host host = {
     .confirm = messages_confirm,
     .throttle = messages_throttle,
     .pubsub_gate = messages_gate,
+    .await_key_use = idle_times_await,
     .await_ring = readiness_await_ring,
     .after_command = messages_after_command,
     .sentinel = failover_host_sentinel,
@@ -291,6 +293,7 @@ node_new(const struct node_config *config)
     cmd_table_init();
     node->effects = config->effects;
     node->vitals = vitals_new();
+    node->idle_times = idle_times_new();
     node->worker_count = config->worker_count;
     node->shared.settings = config->settings;
     if (config->ring != NULL) store.wall_ms = 0; /* the host may be wrong */
@@ -401,6 +404,7 @@ node_free(struct node *node)
     mem_free(node->shared.envs);
     mem_free(node->workers);
     mem_free(node->vitals);
+    idle_times_free(node->idle_times);
     mem_free(node);
 }
 
@@ -779,7 +783,8 @@ paused_until_ms(const struct worker *worker)
 
     if (until_ms > worker->env->now_ms) return until_ms;
     if (shared->awaits_division || messages_holds_back(worker) ||
-        worker->env->awaits_time || readiness_is_reconnecting(worker))
+        worker->env->awaits_time || readiness_is_reconnecting(worker) ||
+        idle_times_hold_back(worker))
         return worker->env->now_ms + 1;
     /* its thread may be done with the next segment at any time */
     return log != NULL && (log_delays_writes(log) || log_makes_room(log) ||
@@ -924,6 +929,7 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
     shard_view_tick(worker->node, env->now_ms);
     monitor_tick(worker);
     vitals_tick(worker);
+    if (worker->bus != NULL) idle_times_tick(worker);
     mem_decay();
     /* A ring's buffers are not measured, so they may explain any growth. */
     store_note_memory(env->shared->store, env->shared->facts.memory_limit_bytes,

@@ -404,7 +404,7 @@ let_go(struct store *store, struct found *found, const struct store_key *key,
     if (UNLIKELY(old->collection != NULL) &&
         old->collection != collection_of(object))
         layout_destroy(old->collection);
-    if (old->object == NULL) key_use_init(store, found->place, object);
+    if (old->object == NULL) key_use_init(store, found, object);
     if (old->object == NULL || old->object == object) return;
     place_set_object(found->place, object);
     free_object(store, old->object, old->bytes);

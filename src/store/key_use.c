@@ -8,6 +8,10 @@
 
 enum {
     LAP_S = 6,
+    SLACK_S = 3 * LAP_S,
+    SKEW_S = 3, /* between owners' clocks, that counts as none */
+    BUCKET_CREDIT = LAP_S * 1000,
+    BUCKETS_PER_OBJECT = 4,   /* of equal cost */
     STEP_BUCKETS_MAX = 65536, /* laps get longer from 20 million keys on */
     STALL_MS = 5000,          /* without a tick; peers drop reports by then */
     RECENT_MS = 2000,
@@ -72,79 +76,111 @@ age_code(uint32_t code, int64_t now_s)
     if (code == MARK_UNREAD || next == LEVELS) return (uint8_t)code;
     time_s = decode(code, now_s);
     return now_s - round_up(time_s, next) * unit_s(next) >=
-                   unit_s(next) + 3 * (int64_t)LAP_S
+                   unit_s(next) + SLACK_S
                ? encode(time_s, next)
                : (uint8_t)code;
 }
 
+/* Return the highest level that age_code() may have begun to move a mark to. */
 static uint32_t
-code_of(const struct table *table, struct place place)
+due_level(int64_t since_s, int64_t now_s)
 {
-    return table_level(table, place) * MARKS + place_mark(place);
+    uint32_t next = 1;
+
+    while (next < LEVELS && (since_s - SLACK_S) / unit_s(next) !=
+                                (now_s - SLACK_S) / unit_s(next))
+        next++;
+    return next - 1;
 }
 
 static void
 age_table(struct table *table, const uint8_t *aged)
 {
+    uint32_t least = KEY_USE_CODES;
+
     for (uint32_t b = 0; b < table->bucket_count; b++) {
         for (uint32_t i = 0; i < BUCKET_ENTRIES; i++) {
             struct place place = {&table->buckets[b], i};
-            uint32_t code = code_of(table, place);
+            uint32_t code = key_use_code(table, place);
 
-            if (aged[code] != code && place.bucket->entry[i] != 0 &&
-                table_set_level(table, place, aged[code] / MARKS))
-                place_set_mark(place, aged[code] % MARKS);
+            if (code == MARK_UNREAD || place.bucket->entry[i] == 0) continue;
+            if (aged[code] != code &&
+                table_set_level(table, place, aged[code] / MARKS)) {
+                code = aged[code];
+                place_set_mark(place, code % MARKS);
+            }
+            if (code < least) least = code;
         }
     }
+    table->next_level =
+        least == KEY_USE_CODES ? KEY_USE_UNREAD : (uint8_t)(least / MARKS + 1);
 }
 
-/* Visit the sweep's next table, or skip a locked slot. Return the cost. */
+/* Pass the sweep's next table, or skip a locked slot. Return the number of
+ * buckets that were read. */
 static uint32_t
-sweep_table(struct store *store, const uint8_t *aged)
+sweep_table(struct store *store, uint32_t due)
 {
     struct use_times *use = &store->use;
     uint32_t buckets = 0;
+    bool is_due = false;
 
     if (store_try_lock(store, use->slot)) {
         struct table *table =
             slot_table_of(&store->slots[use->slot], use->hash);
 
-        age_table(table, aged);
+        is_due = table->next_level <= due;
+        if (is_due) age_table(table, use->aged);
         buckets = table->bucket_count;
         use->hash = (use->hash | UINT64_MAX >> table->depth) + 1;
         store_unlock(store, use->slot);
     } else {
         use->hash = 0;
+        use->has_skipped = true;
     }
     use->slot += use->hash == 0;
-    return buckets + (use->hash == 0);
+    use->credit -= (int64_t)(buckets + (use->hash == 0)) * BUCKET_CREDIT;
+    return is_due ? buckets : 0;
 }
 
 static void
+end_lap(struct use_times *use)
+{
+    if (!use->has_skipped) use->swept_ms = use->lap_began_ms;
+    use->has_skipped = false;
+    use->slot = 0;
+    use->lap_s = (use->now_ms - use->lap_began_ms) / 1000;
+    use->lap_began_ms = use->now_ms;
+}
+
+/* A late lap would spoil idle times. So this sweep takes its share of the
+ * budget from the others, but is not held to it. Its work dies away without
+ * reads. */
+static void
 sweep(struct store *store, int64_t elapsed_ms)
 {
-    const int64_t bucket_cost = (int64_t)LAP_S * 1000;
     struct use_times *use = &store->use;
     int64_t now_s = use->now_ms / 1000;
     int64_t lap =
         store->table_bytes / (int64_t)sizeof(struct bucket) + store->slot_count;
+    uint32_t due = due_level(use->swept_ms / 1000, now_s), buckets = 0;
 
-    _Static_assert(sizeof(use->aged) / LEVELS >= MARKS, "a byte per code");
+    _Static_assert(LEVELS * MARKS == KEY_USE_CODES &&
+                       sizeof(use->aged) >= KEY_USE_CODES,
+                   "a byte per code");
     use->credit += lap * elapsed_ms;
-    if (use->credit > STEP_BUCKETS_MAX * bucket_cost)
-        use->credit = STEP_BUCKETS_MAX * bucket_cost;
+    if (use->credit > (int64_t)STEP_BUCKETS_MAX * BUCKET_CREDIT)
+        use->credit = (int64_t)STEP_BUCKETS_MAX * BUCKET_CREDIT;
     if (use->aged_until_s != now_s + 1) {
         use->aged_until_s = now_s + 1;
-        for (uint32_t code = 0; code < LEVELS * MARKS; code++)
+        for (uint32_t code = 0; code < KEY_USE_CODES; code++)
             use->aged[code] = age_code(code, now_s);
     }
     while (use->credit > 0 && !store_is_reclaiming(store)) {
-        use->credit -= sweep_table(store, use->aged) * bucket_cost;
-        if (use->slot < store->slot_count) continue;
-        use->slot = 0;
-        use->lap_s = (use->now_ms - use->lap_began_ms) / 1000;
-        use->lap_began_ms = use->now_ms;
+        buckets += sweep_table(store, due);
+        if (use->slot == store->slot_count) end_lap(use);
     }
+    (void)sweep_allowance(store, SWEEP_KEY_USE, buckets / BUCKETS_PER_OBJECT);
 }
 
 int64_t
@@ -153,16 +189,19 @@ store_idle_s(struct store *store, const struct store_key *key, int64_t wall_ms)
     const struct use_times *use = &store->use;
     struct found found = lookup_key(store, key);
     int64_t now_s = use->now_ms / 1000, idle_s;
+    int64_t seen_s =
+        (use->now_ms - use->offset_ms) / 1000 - use->unseen_ms / 1000;
     uint32_t code;
 
     if (found.place.bucket == NULL || place_mark(found.place) == MARK_READ)
         return 0;
-    code = code_of(found.table, found.place);
+    code = key_use_code(found.table, found.place);
     idle_s = (stamp_time_ms(store, wall_ms) -
               stamp_wall_ms(object_newest(place_object(found.place)))) /
              1000;
     if (use->now_ms != 0 && idle_s > now_s - use->known_since_ms / 1000)
         idle_s = now_s - use->known_since_ms / 1000;
+    if (use->now_ms != 0 && idle_s > seen_s) idle_s = seen_s;
     if (code != MARK_UNREAD) {
         /* Another owner reports only its first read of each lap. */
         int64_t unread_s = now_s - decode(code, now_s) -
@@ -185,6 +224,42 @@ key_use_note_tag(struct store *store, uint32_t slot, uint64_t hash)
     struct table *table = slot_table_of(&store->slots[slot], hash);
 
     table_mark_tag(table, hash_tag(hash, table->depth), MARK_READ);
+}
+
+/* ---- other owners ---- */
+
+/* A code that was rounded up at each exchange would never grow old. So all
+ * owners' clocks start from Unix time, and a small skew is left to the lap that
+ * store_idle_s() subtracts. */
+void
+key_use_begin_import(const struct store *store, int64_t clock_ms,
+                     struct key_use_import *import)
+{
+    int64_t now_s = store->use.now_ms / 1000, skew_s = now_s - clock_ms / 1000;
+
+    if (skew_s >= -SKEW_S && skew_s <= SKEW_S) skew_s = 0;
+    for (uint32_t code = 0; code < KEY_USE_CODES; code++) {
+        int64_t time_s = decode(code, clock_ms / 1000) + skew_s;
+        bool is_new = code % MARKS == MARK_READ;
+
+        import->codes[code] = is_new || time_s >= now_s || time_s < 0
+                                  ? encode(now_s, 0)
+            : encode(time_s, code / MARKS);
+        import->times_s[code] = is_new ? INT64_MAX : decode(code, now_s);
+    }
+    import->times_s[MARK_UNREAD] = INT64_MIN;
+}
+
+void
+key_use_merge(const struct key_use_import *import, struct table *table,
+              struct place place, uint32_t code)
+{
+    code = import->codes[code];
+    if (import->times_s[code] <= import->times_s[key_use_code(table, place)])
+        return;
+    table_set_mark(table, place,
+                   table_set_level(table, place, code / MARKS) ? code % MARKS
+                                                               : MARK_READ);
 }
 
 /* ---- frequencies ---- */
@@ -215,6 +290,8 @@ store_age_key_use(struct store *store, int64_t now_ms, int64_t wall_ms)
     struct use_times *use = &store->use;
     int64_t before_ms = use->now_ms;
 
+    if (before_ms == 0) use->offset_ms = wall_ms - now_ms;
+    now_ms += use->offset_ms;
     use->now_ms = now_ms;
     use->recent_ms = stamp_time_ms(store, wall_ms) - RECENT_MS;
     use->present_mark = encode(now_ms / 1000, 0);

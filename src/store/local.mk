@@ -95,6 +95,8 @@ src_libkula_a_SOURCES += \
 	src/store/merge/provisional.h \
 	src/store/ranges.c \
 	src/store/read.c \
+	src/store/read_marks.c \
+	src/store/read_marks.h \
 	src/store/merge/receipts.c \
 	src/store/merge/receipts.h \
 	src/store/reclaim.c \

@@ -90,19 +90,15 @@ order_note_dropped(const struct store *store, uint32_t slot, uint64_t hash,
 /* Added to the slot in store_order.read if only eviction needs the read. */
 enum { ORDER_READ_REPEATED = 1 << 15 };
 
-/* Eviction needs every read, and key_use.h only the first of a lap. */
 static inline void
 order_note_read(const struct store *store, const struct store_key *key,
-                bool is_first)
+                bool is_for_key_use)
 {
     const struct store_order *order = order_of_store(store);
 
-    if (order != NULL &&
-        (is_first ||
-         ((store->evictor.policy != POLICY_NOEVICTION || store->tier != NULL) &&
-          store->evictor.max_bytes != 0)))
+    if (order != NULL)
         order->read(order->self,
-                    key->slot | (is_first ? 0 : ORDER_READ_REPEATED),
+                    key->slot | (is_for_key_use ? 0 : ORDER_READ_REPEATED),
                     key->hash);
 }
 

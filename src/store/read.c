@@ -34,6 +34,41 @@ fetch_for_client(struct store *store, struct found *found,
     return expands ? fetch_object(store, found) : fetch_to_read(store, found);
 }
 
+static bool
+has_ranks(const struct store *store)
+{
+    return atomic_load(&store->evictor.policy) != POLICY_NOEVICTION ||
+           store->tier != NULL;
+}
+
+static bool
+is_lfu(uint32_t policy)
+{
+    return policy == POLICY_ALLKEYS_LFU || policy == POLICY_VOLATILE_LFU;
+}
+
+/* All owners age their copies, so a read that changes no rank here would change
+ * none there. But LFU and the disk tier cool only the copy that they evict
+ * from. */
+static inline bool
+is_news_for_eviction(const struct store *store, struct place place)
+{
+    return store->evictor.max_bytes != 0 && has_ranks(store) &&
+           (place_heat(place) != HEAT_TOP || place_age(place) > 0 ||
+            store->tier != NULL || is_lfu(store->evictor.policy) ||
+            is_lfu(store->policies.fallback));
+}
+
+static inline void
+note_read(struct store *store, const struct store_key *key,
+          const struct found *found)
+{
+    bool is_for_key_use = key_use_note_read(found) && !store->use.is_private;
+
+    if (is_for_key_use || is_news_for_eviction(store, found->place))
+        order_note_read(store, key, is_for_key_use);
+}
+
 struct object *
 store_get(struct store *store, const struct store_key *key,
           enum store_touch touch, int64_t wall_ms)
@@ -53,8 +88,7 @@ store_get(struct store *store, const struct store_key *key,
         object = place_object(found.place);
         if (store_hides(store, object, wall_ms)) return NULL;
     }
-    if (!(touch & STORE_NO_TOUCH))
-        order_note_read(store, key, key_use_note_read(found.place));
+    if (!(touch & STORE_NO_TOUCH)) note_read(store, key, &found);
     if (!object_is_readable(object)) {
         if (!(touch & STORE_NO_TOUCH) && !object_is_external(object))
             heat_touch(store, &found);
@@ -126,7 +160,7 @@ store_note_read(struct store *store, uint32_t slot, uint64_t hash)
     struct found found = lookup_by_hash(store, slot, hash);
 
     if (found.place.bucket == NULL) return;
-    (void)key_use_note_read(found.place);
+    (void)key_use_note_read(&found);
     if (heat_of(found.place) <= HEAT_TOP) {
         heat_touch(store, &found);
     } else if (store->tier == NULL && heat_of(found.place) == HEAT_EXTERNAL) {
@@ -153,13 +187,6 @@ store_note_miss(struct store *store, uint32_t slot, uint64_t hash)
 {
     if (heat_ranks_by_age(store))
         heat_note_miss(store, lookup_by_hash(store, slot, hash).place, hash);
-}
-
-static bool
-has_ranks(const struct store *store)
-{
-    return atomic_load(&store->evictor.policy) != POLICY_NOEVICTION ||
-           store->tier != NULL;
 }
 
 static void
@@ -197,6 +224,6 @@ store_note_copy_read(struct store *store, uint32_t slot, uint64_t hash)
     struct found found = lookup_by_hash(store, slot, hash);
 
     if (found.place.bucket == NULL) return;
-    (void)key_use_note_read(found.place);
+    (void)key_use_note_read(&found);
     if (has_ranks(store)) warm(store, found);
 }

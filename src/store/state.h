@@ -18,6 +18,7 @@
 #include "store/eviction/demand.h"
 #include "store/eviction/overhead.h"
 #include "store/replicate.h"
+#include "store/sweep.h"
 #include "store/table.h"
 #include "store/tier.h"
 #include "types/layout.h"
@@ -87,7 +88,9 @@ struct evictor {
 
 /* key_use.h. Only the tick writes it, apart from `counts`. */
 struct use_times {
-    _Atomic int64_t now_ms, known_since_ms;
+    _Atomic bool is_private; /* no other owner needs this one's first reads */
+    _Atomic int64_t now_ms, known_since_ms; /* monotonic, plus offset_ms */
+    _Atomic int64_t offset_ms, unseen_ms;   /* see read_marks_set_sharing() */
     _Atomic int64_t recent_ms;         /* Unix time; older writes are copies */
     _Atomic int64_t lap_s;             /* how long the last lap took */
     struct use_counts *_Atomic counts; /* owned; NULL until needed */
@@ -95,6 +98,8 @@ struct use_times {
     uint32_t slot; /* where the sweep continues */
     uint64_t hash;
     int64_t lap_began_ms, credit;
+    int64_t swept_ms; /* when the last lap began that skipped no slot */
+    bool has_skipped;
     int64_t aged_until_s; /* the second after the one that `aged` is for */
     uint8_t aged[256];    /* what the sweep turns each code into */
 };
@@ -271,6 +276,7 @@ struct store {
     struct evictor evictor;
     struct defrag defrag;
     struct use_times use;
+    uint64_t sweep_demand[SWEEPS]; /* the tick's; see sweep_allowance() */
     struct compression compression;
     /* databases.h: owned arrays by slot, NULL until they are needed. */
     struct db_marks *_Atomic db_marks[STORE_DBS / STORE_LOW_DBS];

@@ -4,6 +4,27 @@
 #include "store/slot.h"
 #include "store/table.h"
 
+enum { TICK_BUDGET = 4096 }; /* about half a millisecond */
+
+/* Equal shares, and what one sweep leaves goes to the others. */
+uint64_t
+sweep_allowance(struct store *store, enum sweep_kind kind, uint64_t demand)
+{
+    uint64_t share = 0;
+
+    store->sweep_demand[kind] = demand;
+    for (uint32_t round = 0; round < SWEEPS; round++) {
+        uint64_t left = TICK_BUDGET, unmet = 0;
+
+        for (uint32_t i = 0; i < SWEEPS; i++) {
+            left -= min_u64(store->sweep_demand[i], share);
+            unmet += store->sweep_demand[i] > share;
+        }
+        if (unmet > 0) share += left / unmet;
+    }
+    return min_u64(demand, share);
+}
+
 struct visitor {
     int64_t wall_ms;
     store_visit *visit;

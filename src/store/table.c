@@ -55,14 +55,14 @@ copy_meta(struct table *table, struct place to, const struct table *source,
     place_set_candidate(to, place_is_candidate(from));
     if (source->levels != NULL &&
         !table_set_level(table, to, table_level(source, from)))
-        place_set_mark(to, MARK_READ);
+        table_set_mark(table, to, MARK_READ);
 }
 
 void
 table_copy_meta(struct table *table, struct place to,
                 const struct table *source, struct place from)
 {
-    place_set_mark(to, place_mark(from));
+    table_set_mark(table, to, place_mark(from));
     copy_meta(table, to, source, from);
 }
 
@@ -76,7 +76,7 @@ table_mark_tag(struct table *table, uint32_t tag, uint32_t mark)
 
         for (uint32_t i = 0; i < BUCKET_ENTRIES; i++) {
             if (entry_tag(bucket->entry[i]) == tag && bucket->entry[i] != 0)
-                place_set_mark((struct place){bucket, i}, mark);
+                table_set_mark(table, (struct place){bucket, i}, mark);
         }
         if (bucket_passed(bucket) == 0) break;
         if (++at == table->bucket_count) at = 0;

@@ -50,6 +50,8 @@ struct table {
     uint32_t bucket_count;
     uint32_t used;
     bool has_field_expiry; /* some may be due: field_expiry.h */
+    /* The lowest level that a mark can move to. 0: there may be new marks. */
+    uint8_t next_level;
     uint16_t depth;     /* leading hash bits that all its entries share; the tag
                            is the 16 bits after those */
     uint32_t expire_at; /* no entry expires before this (slot.h) */
@@ -108,6 +110,14 @@ static inline void
 place_set_mark(struct place place, uint32_t mark)
 {
     place.bucket->entry[place.at] ^= place_mark(place) ^ mark;
+}
+
+/* Outside the sweep, which must then visit the table. */
+static inline void
+table_set_mark(struct table *table, struct place place, uint32_t mark)
+{
+    place_set_mark(place, mark);
+    table->next_level = 0;
 }
 
 static inline uint32_t

@@ -110,6 +110,22 @@ tests_fuzz_fuzz_watch_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_watch_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
+check_PROGRAMS += tests/fuzz/replay_read_marks
+tests_fuzz_replay_read_marks_SOURCES = \
+	tests/fuzz/fuzz_read_marks.c \
+	tests/fuzz/replay.c \
+	tests/support/plain.h
+tests_fuzz_replay_read_marks_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_replay_read_marks_LDADD = $(PLAIN_LDADD)
+EXTRA_DIST += tests/fuzz/corpus/read_marks
+if FUZZ
+noinst_PROGRAMS += tests/fuzz/fuzz_read_marks
+tests_fuzz_fuzz_read_marks_SOURCES = tests/fuzz/fuzz_read_marks.c
+tests_fuzz_fuzz_read_marks_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_fuzz_fuzz_read_marks_LDADD = $(PLAIN_LDADD)
+tests_fuzz_fuzz_read_marks_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
+endif
+
 check_PROGRAMS += tests/fuzz/replay_json
 tests_fuzz_replay_json_SOURCES = \
 	tests/fuzz/fuzz_json.c \

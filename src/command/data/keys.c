@@ -421,6 +421,12 @@ run_object_freq(struct cmd_call *call)
     reply_int(call->reply, store_frequency(call->store, &call->key));
 }
 
+static bool
+shows_idle_time(const struct cmd_call *call)
+{
+    return !cmd_sees_lfu(call->env, call->client);
+}
+
 static void
 run_object_idletime(struct cmd_call *call)
 {
@@ -774,6 +780,7 @@ const struct cmd_spec cmd_keys_table[] = {
      .flags = CMD_HEAD | CMD_READONLY,
      .key_first = 2, .key_last = 2, .key_step = 1,
      .run = run_object_idletime, .acl = "keyspace read slow",
+     .needs_key_use = shows_idle_time,
      .start = CMD_START_WHEN_EMPTY,
      .tips = "nondeterministic_output",
      .key_spec = "RO", .since = "2.2.3",

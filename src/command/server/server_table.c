@@ -4,6 +4,12 @@
  */
 #include "command/server/admin.h"
 
+static bool
+is_debug_object(const struct cmd_call *call)
+{
+    return cmd_arg_is(call, 1, "object");
+}
+
 const struct cmd_spec cmd_server_table[] = {
     {.name = "info",
      .group = "server",
@@ -527,6 +533,7 @@ const struct cmd_spec cmd_server_table[] = {
      .args_max = CMD_ARGS_ANY,
      .flags = CMD_ADMIN | CMD_NOSCRIPT | CMD_LOADING | CMD_STALE,
      .run = admin_debug,
+     .needs_key_use = is_debug_object,
      .acl = "admin slow dangerous",
      .since = "1.0.0",
      .complexity = "Depends on subcommand.",

@@ -6,6 +6,7 @@
 #include "command/acl/check.h"
 #include "command/acl/permit.h"
 #include "command/data.h"
+#include "command/gates.h"
 #include "command/txn/nest.h"
 #include "persist/disk_tier.h"
 
@@ -89,6 +90,7 @@ nested_call(struct cmd_call *outer, const struct bytes *args, uint32_t count,
     if (UNLIKELY(call.client->flags & CLIENT_RESTRICTED) && error == NULL &&
         nested_is_script(outer->spec) && !nest->is_abandoned)
         error = denial_of(&call, &denial);
+    if (error == NULL) (void)gates_await_key_use(&call);
     if (error != NULL) {
         reply_error(&writer, error);
     } else if (!nest->is_abandoned) {

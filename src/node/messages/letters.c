@@ -2,6 +2,7 @@
 
 #include "node/blocked/renewals.h"
 #include "node/blocked/wakeups.h"
+#include "node/idle_times.h"
 #include "node/inside.h"
 #include "node/storage/backup_relay.h"
 
@@ -12,6 +13,7 @@ dispatch(struct worker *worker, const struct letter *letter)
     case MAIL_QUESTION:
     case MAIL_ANSWER: queries_on_letter(worker, letter); break;
     case MAIL_MONITOR: monitor_receive(worker, letter->payload); break;
+    case MAIL_IDLE_TIMES: idle_times_on_letter(worker, letter->payload); break;
     case MAIL_BACKUP_STEP:
     case MAIL_BACKUP_REPLY: backup_relay_on_letter(worker, letter); break;
     case MAIL_RENEW:

@@ -3,7 +3,8 @@
  *
  * Followers report to the primary, which alone evicts. It passes those reads
  * and its own on to the followers, because one of them evicts after a failover.
- * If nothing evicts, they report only the reads that store/key_use.h needs.
+ * Only news is reported: a read that changes the key's rank or, while idle
+ * times are in demand (node/idle_times.h), its first in a lap.
  * A report is a sequence of: varint slot | u64 key hash. From feature level 6,
  * followers also report misses, with STORE_READ_MISSED added to the slot.
  * Reports are not repeated if they are lost. The lock must be held.

@@ -123,6 +123,177 @@ CASE(ring_one_server, a_node_that_was_cut_off_calls_no_key_idle_since_then)
     sim_free(sim);
 }
 
+static long
+bus_bytes(struct sim *sim)
+{
+    static const char field[] = "\nbus_input_bytes:";
+    long sum = 0;
+
+    for (uint32_t node = 0; node < 3; node++)
+        sum += strtol(strstr(sim_call(sim, node, "INFO ring"), field) +
+                          strlen(field),
+                      NULL, 10);
+    return sum;
+}
+
+enum { MANY_KEYS = 1000 };
+
+/* Return what each hit costs more than a read that touches nothing. */
+static long
+reported_bytes(struct sim *sim)
+{
+    static const char *const verbs[] = {"TYPE", "TYPE", "GET"};
+    long bytes[ARRAY_LEN(verbs)];
+
+    for (uint32_t round = 0; round < ARRAY_LEN(verbs); round++) {
+        struct buf lines = {0};
+
+        for (uint32_t i = 0; i < MANY_KEYS; i++)
+            buf_must_printf(&lines, "%s key:%u\r\n", verbs[round], i);
+        buf_must_add(&lines, "", 1);
+        bytes[round] = -bus_bytes(sim);
+        sim_say(sim, 1, 0, lines.data);
+        (void)sim_hear(sim, 1, 0, MANY_KEYS);
+        sim_run_for(sim, 100);
+        bytes[round] += bus_bytes(sim);
+        buf_deinit(&lines);
+    }
+    return (bytes[2] - bytes[1]) / MANY_KEYS;
+}
+
+CASE(ring_one_server, reads_are_reported_only_while_idle_times_are_in_demand)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 5);
+
+    set_keys(sim, 0, MANY_KEYS, "value");
+    cr_expect(lt(long, reported_bytes(sim), 6));
+    SAYS(sim, 2, "OBJECT IDLETIME key:0", ":0\r\n");
+    sim_run_for(sim, 20000);
+    cr_expect(gt(long, reported_bytes(sim), 12));
+    sim_run_for(sim, 65000);
+    cr_expect(lt(long, reported_bytes(sim), 6));
+    SAYS(sim, 0, "OBJECT IDLETIME key:0", ":0\r\n");
+    sim_free(sim);
+}
+
+CASE(ring_one_server, lru_reports_only_reads_that_change_a_rank)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 6);
+
+    for (uint32_t node = 0; node < 3; node++)
+        store_limit(sim_store(sim, node), 1 << 30, POLICY_ALLKEYS_LRU);
+    set_keys(sim, 0, MANY_KEYS, "value");
+    cr_expect(gt(long, reported_bytes(sim), 12));
+    for (uint32_t i = 0; i < 4; i++)
+        (void)reported_bytes(sim);
+    cr_expect(lt(long, reported_bytes(sim), 6));
+    sim_free(sim);
+}
+
+/* Only the follower owners[1] knows that key:0 was read, after 40 s. */
+static struct sim *
+ring_with_private_read(uint32_t owners[3])
+{
+    struct sim *sim = ring_of(&SLOPPY, NODES, 7);
+
+    set_keys(sim, 0, KEYS, "value");
+    owners_of(sim, NODES, "key:0", owners);
+    sim_run_for(sim, 40000);
+    has_keys(sim, owners[1], 1, "value");
+    return sim;
+}
+
+static void
+first_answer_is_right(const char *lines, uint32_t replies)
+{
+    uint32_t owners[3];
+    struct sim *sim = ring_with_private_read(owners);
+    int64_t began_ms = sim_now_ms(sim);
+    const char *reply;
+
+    sim_say(sim, owners[2], 0, lines);
+    reply = sim_hear(sim, owners[2], 0, replies);
+    cr_expect(strstr(reply, ":0\r\n:4") != NULL, "%s", reply);
+    cr_expect(lt(i64, sim_now_ms(sim) - began_ms, 500));
+    sim_free(sim);
+}
+
+CASE(ring_one_server, the_first_idle_time_waits_for_the_other_owners)
+{
+    first_answer_is_right("OBJECT IDLETIME key:0\r\nOBJECT IDLETIME key:1\r\n",
+                          2);
+    first_answer_is_right("MULTI\r\nOBJECT IDLETIME key:0\r\nOBJECT IDLETIME "
+                          "key:1\r\nINCR n\r\nEXEC\r\n",
+                          5);
+    first_answer_is_right(
+        "EVAL return{redis.call([[object]],[[idletime]],KEYS[1]),"
+        "redis.call([[object]],[[idletime]],[[key:1]])} 1 key:0\r\n",
+        1);
+}
+
+static void
+is_idle(struct sim *sim, uint32_t node, long least_s, long most_s)
+{
+    const char *reply = sim_call(sim, node, "OBJECT IDLETIME key:0");
+    long idle_s = strtol(reply + 1, NULL, 10);
+
+    cr_expect(reply[0] == ':' && idle_s >= least_s && idle_s <= most_s, "%s",
+              reply);
+}
+
+CASE(ring_one_server, reads_that_are_lost_with_an_owner_still_count)
+{
+    uint32_t owners[3];
+    struct sim *sim = ring_with_private_read(owners);
+
+    sim_crash(sim, owners[1], true);
+    sim_run_for(sim, 20000);
+    is_idle(sim, owners[0], 10, 20);
+    sim_start(sim, owners[1]);
+    sim_run_for(sim, 10000);
+    is_idle(sim, owners[0], 5, 30);
+    sim_free(sim);
+}
+
+CASE(ring_one_server, reads_of_a_former_owner_still_count)
+{
+    uint32_t owners[3];
+    struct sim *sim = ring_with_private_read(owners);
+    char line[64];
+
+    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY LEAVE node%u:6379",
+                   owners[1]);
+    cr_assert(sim_call(sim, 0, line)[0] != '-');
+    sim_run_for(sim, 30000);
+    is_idle(sim, owners[0], 5, 30);
+    sim_free(sim);
+}
+
+CASE(ring_one_server, a_frozen_owner_delays_idle_times_briefly)
+{
+    uint32_t owners[3];
+    struct sim *sim = ring_with_private_read(owners);
+    int64_t began_ms = sim_now_ms(sim);
+
+    sim_pause(sim, owners[1], began_ms + 20000);
+    is_idle(sim, owners[0], 0, 3);
+    cr_expect(lt(i64, sim_now_ms(sim) - began_ms, 2500));
+    sim_free(sim);
+}
+
+CASE(ring_one_server, an_owner_behind_a_broken_link_may_still_be_reading)
+{
+    uint32_t owners[3];
+    struct sim *sim = ring_with_private_read(owners);
+
+    sim_cut(sim, owners[1], owners[2], true);
+    sim_cut(sim, owners[2], owners[1], true);
+    sim_run_for(sim, 30000);
+    has_keys(sim, owners[1], 1, "value");
+    is_idle(sim, owners[2], 0, 2);
+    sim_free(sim);
+}
+
 CASE(ring_one_server, info_keyspace_does_not_wait_long_for_a_frozen_node)
 {
     struct sim *sim = ring_of(&SLOPPY, NODES, 3);

@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "base/rng.h"
 #include "make.h"
+#include "store/read_marks.h"
 #include "store/state.h"
 #include "support/case.h"
 
@@ -164,6 +165,146 @@ CASE(key_use, a_key_with_an_old_stamp_is_idle_only_since_it_arrived)
     pass(&world, 100);
     check_idle(&world, 0, 1000000);
     store_free(world.store);
+}
+
+static void
+send_marks(const struct world *from, const struct world *to)
+{
+    for (uint32_t cursor = 0; cursor != READ_MARKS_END;) {
+        struct buf marks = {0};
+
+        cursor = read_marks_write(from->store, cursor, NULL, 0, &marks);
+        cr_assert(read_marks_merge(to->store, buf_bytes(&marks)));
+        buf_deinit(&marks);
+    }
+}
+
+/* Keys that have come and gone leave the tables split further. */
+static struct world
+owner_with(uint32_t keys, uint32_t gone)
+{
+    struct world world = begin(1);
+
+    for (uint32_t i = 0; i < keys + gone; i++)
+        write_key(&world, i);
+    for (uint32_t i = keys; i < keys + gone; i++) {
+        struct store_key key = key_of(&world, i);
+
+        cr_assert(store_delete(world.store, &key, WALL));
+    }
+    return world;
+}
+
+CASE(key_use, marks_reach_exactly_the_read_keys_of_another_owner)
+{
+    static const uint32_t shapes[][3] = {
+        {40000, 0, 0}, {1500, 6000, 0}, {1500, 0, 6000}};
+
+    for (uint32_t n = 0; n < ARRAY_LEN(shapes); n++) {
+        uint32_t keys = shapes[n][0];
+        struct world from = owner_with(keys, shapes[n][1]);
+        struct world to = owner_with(keys, shapes[n][2]);
+
+        pass(&from, 200);
+        for (uint32_t i = 0; i < keys; i += 2)
+            read_key(&from, i);
+        pass(&from, 100);
+        pass(&to, 300);
+        read_key(&to, 0);
+        send_marks(&from, &to);
+        cr_assert(eq(i64, idle_of(&to, 0), 0));
+        for (uint32_t i = 2; i < keys; i += 2) {
+            check_idle(&to, i, 200000);
+            cr_assert(ge(i64, idle_of(&to, i + 1), 299));
+        }
+        store_free(from.store);
+        store_free(to.store);
+    }
+}
+
+/* Its Unix time was wrong when it started. */
+static struct world
+skewed_owner(int64_t skew_ms)
+{
+    struct world world = {make_store(1, true), 0};
+
+    store_join_ring(world.store, 0);
+    store_age_key_use(world.store, BOOT_MS, WALL + skew_ms);
+    pass(&world, 1);
+    write_key(&world, 0);
+    pass(&world, 999);
+    return world;
+}
+
+CASE(key_use, a_mark_that_goes_back_and_forth_still_grows_old)
+{
+    struct world one = skewed_owner(0), other = skewed_owner(1500);
+
+    read_key(&one, 0);
+    for (uint32_t minute = 0; minute < 120; minute++) {
+        pass(&one, 61);
+        pass(&other, 61);
+        send_marks(&one, &other);
+        send_marks(&other, &one);
+        check_idle(&one, 0, 1000000);
+        check_idle(&other, 0, 1000000);
+    }
+    store_free(one.store);
+    store_free(other.store);
+}
+
+CASE(key_use, an_owner_with_a_wrong_clock_makes_no_key_more_idle)
+{
+    for (int64_t skew_s = -500; skew_s <= 500; skew_s += 71) {
+        struct world from = skewed_owner(skew_s * 1000), to = skewed_owner(0);
+
+        read_key(&from, 0);
+        pass(&from, 200);
+        pass(&to, 200);
+        send_marks(&from, &to);
+        cr_assert(idle_of(&to, 0) >= 50 && idle_of(&to, 0) <= 200);
+        store_free(from.store);
+        store_free(to.store);
+    }
+}
+
+static uint32_t
+count_busy_seconds(struct world *world, uint32_t seconds)
+{
+    uint32_t busy = 0;
+
+    for (; seconds > 0; seconds--) {
+        pass(world, 1);
+        busy += world->store->sweep_demand[SWEEP_KEY_USE] > 0;
+    }
+    return busy;
+}
+
+CASE(key_use, the_sweep_reads_only_tables_with_a_mark_that_is_due)
+{
+    struct world world = owner_with(1000, 0);
+
+    pass(&world, 10);
+    cr_expect(eq(u32, count_busy_seconds(&world, 600), 0));
+    read_key(&world, 0);
+    cr_expect(gt(u32, count_busy_seconds(&world, 3600), 0));
+    cr_expect(lt(u32, count_busy_seconds(&world, 3600), 10));
+    store_free(world.store);
+}
+
+CASE(key_use, sweeps_share_one_budget)
+{
+    enum { MANY = 1000000 };
+    struct store *store = make_store(1, true);
+    uint64_t all = sweep_allowance(store, SWEEP_SCRUB, MANY);
+
+    cr_expect(all > 1000 && all < 10000);
+    cr_expect(eq(u64, sweep_allowance(store, SWEEP_KEY_USE, 100), 100));
+    cr_expect(eq(u64, sweep_allowance(store, SWEEP_SCRUB, MANY), all - 100));
+    cr_expect(
+        eq(u64, sweep_allowance(store, SWEEP_COMPRESSION, all), all / 2 - 50));
+    cr_expect(eq(u64, sweep_allowance(store, SWEEP_SCRUB, MANY), all / 2 - 50));
+    store_free(store);
 }
 
 CASE(key_use, frequency_tells_hot_keys_apart_and_decays)

@@ -1,0 +1,362 @@
+#include "node/idle_times.h"
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "command/txn/nested.h"
+#include "node/inside.h"
+#include "store/read_marks.h"
+
+enum {
+    DEMAND_MS = 60 * 1000,  /* after a client's last command */
+    SERVICE_MS = 10 * 1000, /* after a peer's last letter */
+    TRUST_MS = SERVICE_MS - 1000,
+    RENEW_MS = 2000,
+    RETRY_MS = 20,
+    WAIT_MS = 2000,     /* of a command, at most */
+    HANDOVER_MS = 1000, /* for a former owner to learn of the new map */
+};
+
+enum kind { QUESTION, ANSWER, NOTICE };
+enum { FLAG_DEMAND = 1, FLAG_COMPLETE = 2 };
+
+struct peer {
+    uint64_t shared, next_shared; /* hashes of the common slots; 0: none */
+    uint64_t period;
+    uint32_t cursor, serial;
+    int64_t asked_ms, due_ms, trusted_until_ms;
+    int64_t started_ms, heard_ms;
+    uint8_t flags; /* of its last letter */
+};
+
+struct idle_times {
+    _Atomic int64_t demand_until_ms;
+    _Atomic int64_t open_ms; /* commands wait until then */
+    /* The rest is worker 0's. */
+    struct peer *peers; /* owned; by node number */
+    uint32_t peer_count;
+    uint64_t map_hash, period;
+    int64_t started_ms, handed_over_ms, fetch_until_ms, report_until_ms;
+    uint8_t flags;
+};
+
+struct idle_times *
+idle_times_new(void)
+{
+    return mem_must_zero(sizeof(struct idle_times));
+}
+
+void
+idle_times_free(struct idle_times *times)
+{
+    mem_free(times->peers);
+    mem_free(times);
+}
+
+/* Valid until the next call. */
+static struct peer *
+peer_of(struct idle_times *times, uint32_t node)
+{
+    if (node >= times->peer_count)
+        times->peers =
+            mem_must_array(times->peers, node + 1, sizeof(struct peer));
+    while (times->peer_count <= node)
+        times->peers[times->peer_count++] = (struct peer){0};
+    return &times->peers[node];
+}
+
+static struct buf
+begin_letter(const struct worker *worker, enum kind kind, uint8_t flags)
+{
+    struct buf letter = {0};
+
+    wire_put_u16(&letter, mail_own_node(worker));
+    wire_put_u8(&letter, (uint8_t)kind);
+    wire_put_u8(&letter, flags);
+    return letter;
+}
+
+/* Frees the letter. */
+static bool
+post(struct worker *worker, uint32_t node, struct buf letter)
+{
+    bool is_sent = mail_send(worker, (struct mail_address){(uint16_t)node, 0},
+                             MAIL_IDLE_TIMES, buf_bytes(&letter));
+
+    buf_deinit(&letter);
+    return is_sent;
+}
+
+/* ---- commands ---- */
+
+bool
+idle_times_hold_back(const struct worker *worker)
+{
+    const struct idle_times *times = worker->node->idle_times;
+
+    return worker->env->now_ms < times->open_ms &&
+           worker->env->now_ms < times->demand_until_ms;
+}
+
+/* The turn does not change if the nest cannot suspend its script. */
+static void
+suspend_script(struct worker *worker, struct cmd_call *call)
+{
+    uint64_t turns;
+
+    do {
+        turns = worker->turns;
+    } while (nested_wait(call) == NESTED_DONE && turns != worker->turns &&
+             idle_times_hold_back(worker));
+}
+
+bool
+idle_times_await(struct cmd_call *call)
+{
+    struct worker *worker = inside_worker(call);
+    _Atomic int64_t *until_ms = &worker->node->idle_times->demand_until_ms;
+    int64_t now_ms = call->env->now_ms;
+
+    if (worker->bus == NULL) return false;
+    if (atomic_exchange(until_ms, now_ms + DEMAND_MS) <= now_ms)
+        (void)post(worker, mail_own_node(worker),
+                   begin_letter(worker, NOTICE, 0));
+    if (!idle_times_hold_back(worker)) return false;
+    if (call->nest != NULL) {
+        suspend_script(worker, call);
+        return false;
+    }
+    /* The node's own calls have no session. */
+    if (worker->running == NULL || call->client != &worker->running->client)
+        return false;
+    inside_postpone(worker, worker->running);
+    cmd_defer(call, CMD_FETCHING);
+    return true;
+}
+
+/* ---- fetching ---- */
+
+/* A node that gives up a slot drops its marks with the keys. */
+static void
+follow_map(struct worker *worker, const struct ring_map *map)
+{
+    struct idle_times *times = worker->node->idle_times;
+    uint32_t self = mail_own_node(worker), slots = ring_map_slot_count(map);
+
+    times->map_hash = ring_map_hash(map);
+    for (uint32_t slot = 0; slot < slots; slot++) {
+        const struct ring_list *list = ring_map_list(map, slot);
+
+        if (!ring_list_owns(list, self)) continue;
+        for (uint32_t i = 0; i < list->count; i++)
+            peer_of(times, list->owners[i])->next_shared += hash_mix(slot, 1);
+    }
+    for (uint32_t node = 0; node < times->peer_count; node++) {
+        struct peer *peer = &times->peers[node];
+
+        if (peer->shared != peer->next_shared) {
+            if (peer->shared != 0 || node == self)
+                times->handed_over_ms = worker->env->now_ms + HANDOVER_MS;
+            *peer = (struct peer){.shared = peer->next_shared,
+                                  .serial = peer->serial + 1,
+                                  .heard_ms = worker->env->now_ms};
+        }
+        peer->next_shared = 0;
+    }
+}
+
+static bool
+has_marks_of(const struct peer *peer, int64_t now_ms)
+{
+    return peer->cursor == READ_MARKS_END && now_ms < peer->trusted_until_ms;
+}
+
+static void
+ask(struct worker *worker, uint32_t node, struct peer *peer)
+{
+    struct buf letter =
+        begin_letter(worker, QUESTION, worker->node->idle_times->flags);
+
+    wire_put_u32(&letter, ++peer->serial);
+    wire_put_u64(&letter, peer->period);
+    wire_put_u32(&letter, peer->cursor);
+    peer->asked_ms = worker->env->now_ms;
+    if (post(worker, node, letter)) peer->due_ms = peer->asked_ms + RENEW_MS;
+}
+
+/* Return the last time at which the peer may have read a key unnoticed. */
+static int64_t
+review_peer(struct peer *peer, uint32_t health, int64_t now_ms)
+{
+    if (!(health & PEER_REACHABLE)) { /* its reports are being lost */
+        peer->period = peer->cursor = peer->flags = 0;
+        peer->due_ms = 0;
+        peer->serial++;
+        if (health & (PEER_SILENT | PEER_DOWN)) return peer->heard_ms;
+    }
+    peer->heard_ms = now_ms;
+    return has_marks_of(peer, now_ms) ? peer->started_ms : INT64_MAX;
+}
+
+/* Tell the store what it lacks. Return true if nothing more can be fetched. */
+static bool
+review_owners(struct worker *worker)
+{
+    struct idle_times *times = worker->node->idle_times;
+    int64_t now_ms = worker->env->now_ms, unseen_ms = times->handed_over_ms;
+    bool is_complete = true;
+
+    for (uint32_t node = 0; node < times->peer_count; node++) {
+        struct peer *peer = &times->peers[node];
+        uint32_t health = ring_view_health(worker->node->ring->view, node);
+        int64_t read_ms = review_peer(peer, health, now_ms);
+
+        if (peer->shared == 0 || node == mail_own_node(worker)) continue;
+        if (read_ms > unseen_ms) unseen_ms = read_ms;
+        is_complete &= read_ms != INT64_MAX || !(health & PEER_REACHABLE);
+    }
+    read_marks_set_sharing(worker->node->shared.store,
+                           now_ms < times->report_until_ms, unseen_ms);
+    return is_complete;
+}
+
+/* Return true if all reachable nodes have their marks. `raised` has the flags
+ * that are new. */
+static bool
+write_to_peers(struct worker *worker, uint32_t raised)
+{
+    struct idle_times *times = worker->node->idle_times;
+    int64_t now_ms = worker->env->now_ms;
+    bool has_demand = times->flags & FLAG_DEMAND, are_complete = true;
+
+    for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
+        uint32_t node = worker->bus->peers[i]->number;
+        struct peer *peer = peer_of(times, node);
+
+        if (node == 0 || worker->bus->peers[i]->is_gone ||
+            !(ring_view_health(worker->node->ring->view, node) &
+              PEER_REACHABLE))
+            continue;
+        if (raised & FLAG_DEMAND) {
+            peer->flags &= FLAG_DEMAND;
+            peer->due_ms = 0;
+        }
+        if (now_ms >= peer->due_ms &&
+            (has_demand ||
+             (peer->shared != 0 && now_ms < times->fetch_until_ms))) {
+            ask(worker, node, peer);
+        } else if ((raised & FLAG_COMPLETE) && (peer->flags & FLAG_DEMAND)) {
+            (void)post(worker, node,
+                       begin_letter(worker, NOTICE, times->flags));
+        }
+        are_complete &= has_demand && (peer->flags & FLAG_COMPLETE);
+    }
+    return are_complete;
+}
+
+void
+idle_times_tick(struct worker *worker)
+{
+    struct idle_times *times = worker->node->idle_times;
+    const struct ring_map *map = ring_view_map(worker->node->ring->view);
+    int64_t now_ms = worker->env->now_ms;
+    uint32_t before = times->flags;
+
+    if (times->started_ms == 0) times->started_ms = now_ms;
+    if (map != NULL && ring_map_hash(map) != times->map_hash)
+        follow_map(worker, map);
+    if (!cmd_has_level(&worker->node->shared, FEATURE_LEVEL_8)) {
+        times->flags = FLAG_COMPLETE;
+        return;
+    }
+    times->flags = (now_ms < times->demand_until_ms ? FLAG_DEMAND : 0) |
+                   (review_owners(worker) ? FLAG_COMPLETE : 0);
+    if (write_to_peers(worker, times->flags & ~before) &&
+        (times->flags & FLAG_COMPLETE)) {
+        times->open_ms = 0;
+    } else if (!(times->flags & FLAG_DEMAND)) {
+        times->open_ms = INT64_MAX;
+    } else if (times->open_ms == 0 || times->open_ms == INT64_MAX) {
+        times->open_ms = now_ms + WAIT_MS;
+    }
+}
+
+/* ---- letters ---- */
+
+/* Reports begin before the marks are read, so that no read falls between. */
+static void
+on_question(struct worker *worker, uint32_t node, struct wire_reader *reader)
+{
+    struct idle_times *times = worker->node->idle_times;
+    int64_t now_ms = worker->env->now_ms;
+    uint32_t serial = wire_u32(reader);
+    uint64_t period = wire_u64(reader);
+    uint32_t cursor = wire_u32(reader);
+    const struct ring_map *map = ring_view_map(worker->node->ring->view);
+    struct buf marks = {0}, letter;
+
+    if (reader->is_bad) return;
+    if (now_ms >= times->report_until_ms)
+        times->period = hash_mix(times->period, (uint64_t)worker->env->wall_ms);
+    times->report_until_ms = now_ms + SERVICE_MS;
+    idle_times_tick(worker);
+    if (period != times->period) cursor = 0;
+    /* A node without a map has served no read, and may be loading its keys. */
+    cursor = read_marks_write(worker->node->shared.store,
+                              map != NULL ? cursor : READ_MARKS_END, map, node,
+                              &marks);
+    letter = begin_letter(worker, ANSWER, times->flags);
+    wire_put_u32(&letter, serial);
+    wire_put_u64(&letter, times->period);
+    wire_put_u32(&letter, cursor);
+    wire_put_u64(&letter, (uint64_t)(now_ms - times->started_ms));
+    wire_put_raw(&letter, buf_bytes(&marks));
+    buf_deinit(&marks);
+    (void)post(worker, node, letter);
+}
+
+static void
+on_answer(struct worker *worker, struct peer *peer, struct wire_reader *reader)
+{
+    int64_t now_ms = worker->env->now_ms;
+    uint32_t serial = wire_u32(reader);
+    uint64_t period = wire_u64(reader);
+    uint32_t next = wire_u32(reader);
+    uint64_t uptime_ms = wire_u64(reader);
+
+    if (reader->is_bad || serial != peer->serial) return;
+    if (period != peer->period) {
+        peer->period = period;
+        peer->cursor = 0;
+    }
+    peer->started_ms = now_ms - (int64_t)min_u64(uptime_ms, (uint64_t)now_ms);
+    peer->trusted_until_ms = peer->asked_ms + TRUST_MS;
+    if (peer->shared == 0) peer->cursor = READ_MARKS_END;
+    if (peer->cursor == READ_MARKS_END) return;
+    if (next > peer->cursor &&
+        read_marks_merge(worker->node->shared.store, wire_rest(reader))) {
+        peer->cursor = next;
+        if (next != READ_MARKS_END) peer->due_ms = now_ms;
+    } else {
+        peer->due_ms = now_ms + RETRY_MS;
+    }
+}
+
+void
+idle_times_on_letter(struct worker *worker, struct bytes letter)
+{
+    struct idle_times *times = worker->node->idle_times;
+    struct wire_reader reader = wire_reader(letter);
+    uint32_t node = wire_u16(&reader), kind = wire_u8(&reader);
+    uint8_t flags = wire_u8(&reader);
+
+    if (reader.is_bad || node >= RING_NUMBERS || worker->index != 0) return;
+    peer_of(times, node)->flags = flags;
+    if (flags & FLAG_DEMAND)
+        times->fetch_until_ms = worker->env->now_ms + SERVICE_MS;
+    if (kind == QUESTION) {
+        on_question(worker, node, &reader);
+        return;
+    }
+    if (kind == ANSWER) on_answer(worker, peer_of(times, node), &reader);
+    idle_times_tick(worker);
+}

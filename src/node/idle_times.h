@@ -1,0 +1,43 @@
+/*
+ * idle_times.h - collect the other owners' reads when OBJECT IDLETIME needs
+ * them.
+ *
+ * From feature level 8, a read only marks the key in its own node's copy. The
+ * first IDLETIME waits at its client's node, which tells all others. Each node
+ * then fetches the marks of the nodes that share slots with it. These also
+ * report their further reads (replication/host/reads.h) while the questions go
+ * on, which is until a minute after the last IDLETIME. So the command itself
+ * needs only one copy, in a pipeline, a transaction or a script.
+ *
+ * The wait only improves the answer. An owner whose marks are missing counts as
+ * having read every key when it was last heard of.
+ *
+ *     letter     u16 node | u8 kind | u8 flags | body
+ *     QUESTION   u32 serial | u64 period | u32 cursor
+ *     ANSWER     u32 serial | u64 period | u32 next cursor | u64 uptime in ms |
+ *                marks (store/read_marks.h)
+ *     NOTICE     no body
+ *
+ * A period is a time of unbroken reports. A question that names another one is
+ * answered from cursor 0. Letters can be lost. Worker 0 handles them all.
+ */
+#ifndef NODE_IDLE_TIMES_H
+#define NODE_IDLE_TIMES_H
+
+#include "base/bytes.h"
+
+struct cmd_call;
+struct worker;
+
+struct idle_times *idle_times_new(void);
+void idle_times_free(struct idle_times *times);
+
+/* See await_key_use in struct cmd_host. */
+bool idle_times_await(struct cmd_call *call);
+/* Return true while postponed commands must go on waiting. */
+bool idle_times_hold_back(const struct worker *worker);
+
+void idle_times_on_letter(struct worker *worker, struct bytes letter);
+void idle_times_tick(struct worker *worker);
+
+#endif

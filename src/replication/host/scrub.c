@@ -3,6 +3,7 @@
 #include "replication/host/durable.h"
 #include "replication/host/guard.h"
 #include "replication/host/read_leases.h"
+#include "store/counts.h"
 #include "store/overwrite.h"
 #include "store/reclaim.h"
 #include "store/scrub.h"
@@ -14,6 +15,7 @@ enum {
     STEP_MS = 100,
     PASS_STEPS = 512,     /* so a pass takes at least 50 s */
     STEP_BYTES = 2 << 20, /* read by one step */
+    STEP_ENTRIES_MIN = 256,
 };
 
 /* Return NULL unless other members can replace what this copy drops. */
@@ -111,20 +113,27 @@ scrub_slots(struct sets *sets)
 {
     struct store *store = sets->config.store;
     uint32_t count = store_slot_count(store), budget = RECLAIM_STEP_ENTRIES;
-    uint64_t bytes = 0;
+    uint64_t demand = counts_all_keys(store) / PASS_STEPS + STEP_ENTRIES_MIN;
+    uint64_t allowance = sweep_allowance(store, SWEEP_SCRUB, demand), bytes = 0;
 
-    for (uint32_t left = count / PASS_STEPS + 1; left > 0 && bytes < STEP_BYTES;
+    for (uint32_t left = count / PASS_STEPS + 1;
+         left > 0 && bytes < STEP_BYTES && sets->scrub_debt < allowance;
          left--) {
         uint32_t slot = sets->scrub_slot++ % count;
         struct local_set *local = repairable(sets, slot);
+        bool is_urgent;
 
         if (local == NULL || !store_visit_within(store, slot, &budget))
             continue;
-        if ((is_suspect(local) ? store_scrub_slot : scrub_resident)(store, slot,
-                                                                    &bytes))
+        is_urgent = is_suspect(local);
+        if (!is_urgent && allowance < demand)
+            sets->scrub_debt += store->slots[slot].used;
+        if ((is_urgent ? store_scrub_slot : scrub_resident)(store, slot,
+                                                            &bytes))
             note_damage(local, slot, "corrupt");
         store_unlock(store, slot);
     }
+    sets->scrub_debt -= min_u64(sets->scrub_debt, allowance);
 }
 
 /* In a handover, a slot's keys belong to sets of two generations. */

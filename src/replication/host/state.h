@@ -348,6 +348,7 @@ struct sets {
     /* scrub.c */
     uint32_t scrub_slot;
     int64_t scrub_ms;
+    uint64_t scrub_debt; /* entries beyond its allowance */
 
     /* upkeep.c */
     struct buf dropped; /* struct dropped_key */

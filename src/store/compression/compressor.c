@@ -107,9 +107,12 @@ advance(struct store *store, struct pass *pass)
 void
 compressor_tick(struct store *store)
 {
-    uint64_t entries =
-        (store->slot_count + counts_all_keys(store)) / LAP_TICKS +
-        TICK_ENTRIES_MIN;
+    uint64_t entries = sweep_allowance(
+        store, SWEEP_COMPRESSION,
+        plain_is_compressing(store)
+            ? (store->slot_count + counts_all_keys(store)) / LAP_TICKS +
+                  TICK_ENTRIES_MIN
+            : 0);
     bool may_go_on = plain_is_compressing(store);
     struct pass pass = {0};
 

@@ -193,3 +193,15 @@ def test_a_script_that_keeps_using_new_keys_does_not_start_again(start_ring):
             for i = 1, 100000 do redis.call('del', KEYS[1] .. i) end
             while true do end""", 1, "{tag}")
     assert crossings(ring) == 0
+
+
+@pytest.mark.full
+def test_commands_with_many_keys_start_no_dry_run(start_ring):
+    ring = start_ring(5)
+    assert ring[0].call("EVAL", """
+        for i = 1, #ARGV, 500 do
+            redis.call('del', unpack(ARGV, i, i + 499))
+        end
+        return #ARGV""", 0, *range(2000)) == 2000
+    assert crossings(ring) == 1
+    assert sum(node.info()["transaction_restarts"] for node in ring) == 0

@@ -15,6 +15,7 @@ enum {
     WORK_OF_PAUSE = 2000,
     WORK_OF_KEY = 10,
     NAME_BYTES_PER_WORK = 32,
+    BULK_KEYS = 500, /* in one command; they cost more than its round trip */
 };
 
 static void
@@ -42,7 +43,7 @@ has_unleased_key(const struct cross *cross, const struct cmd_call *call)
 static bool
 has_missed_enough(struct cross *cross, const struct cmd_call *call)
 {
-    return has_unleased_key(cross, call) &&
+    return call->key_count < BULK_KEYS && has_unleased_key(cross, call) &&
            (++cross->misses > 1 ||
             cross_short_is_contended(cross->coord, call->key.hash));
 }

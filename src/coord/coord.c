@@ -187,6 +187,7 @@ router_expect(void *self, uint32_t slot)
     const struct coord *coord = self;
 
     sets_prefetch(coord->ordered.sets, slot);
+    PREFETCH(&coord->ordered.sets->leases.last_entries[slot]);
     return read_leases_may_cover(coord->ordered.sets, slot);
 }
 

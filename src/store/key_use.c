@@ -93,27 +93,29 @@ due_level(int64_t since_s, int64_t now_s)
     return next - 1;
 }
 
+/* Which entries have a mark is unpredictable, so nothing branches on that. */
 static void
 age_table(struct table *table, const uint8_t *aged)
 {
-    uint32_t least = KEY_USE_CODES;
+    uint32_t levels = 0; /* a bit for each that has a mark */
 
     for (uint32_t b = 0; b < table->bucket_count; b++) {
         for (uint32_t i = 0; i < BUCKET_ENTRIES; i++) {
             struct place place = {&table->buckets[b], i};
-            uint32_t code = key_use_code(table, place);
+            uint64_t *entry = &place.bucket->entry[i];
+            uint32_t code = key_use_code(table, place) |
+                            (uint32_t)(*entry == 0) * MARK_UNREAD;
+            uint32_t next = aged[code];
 
-            if (code == MARK_UNREAD || place.bucket->entry[i] == 0) continue;
-            if (aged[code] != code &&
-                table_set_level(table, place, aged[code] / MARKS)) {
-                code = aged[code];
-                place_set_mark(place, code % MARKS);
-            }
-            if (code < least) least = code;
+            if (UNLIKELY(next / MARKS != code / MARKS) &&
+                !table_set_level(table, place, next / MARKS))
+                next = code;
+            *entry ^= (code ^ next) % MARKS;
+            levels |= (uint32_t)(next != MARK_UNREAD) << next / MARKS;
         }
     }
     table->next_level =
-        least == KEY_USE_CODES ? KEY_USE_UNREAD : (uint8_t)(least / MARKS + 1);
+        levels == 0 ? KEY_USE_UNREAD : (uint8_t)(__builtin_ctz(levels) + 1);
 }
 
 /* Pass the sweep's next table, or skip a locked slot. Return the number of

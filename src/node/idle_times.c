@@ -142,7 +142,6 @@ follow_map(struct worker *worker, const struct ring_map *map)
     struct idle_times *times = worker->node->idle_times;
     uint32_t self = mail_own_node(worker), slots = ring_map_slot_count(map);
 
-    times->map_hash = ring_map_hash(map);
     for (uint32_t slot = 0; slot < slots; slot++) {
         const struct ring_list *list = ring_map_list(map, slot);
 
@@ -154,7 +153,7 @@ follow_map(struct worker *worker, const struct ring_map *map)
         struct peer *peer = &times->peers[node];
 
         if (peer->shared != peer->next_shared) {
-            if (peer->shared != 0 || node == self)
+            if (peer->shared != 0 || (node == self && times->map_hash != 0))
                 times->handed_over_ms = worker->env->now_ms + HANDOVER_MS;
             *peer = (struct peer){.shared = peer->next_shared,
                                   .serial = peer->serial + 1,
@@ -162,6 +161,7 @@ follow_map(struct worker *worker, const struct ring_map *map)
         }
         peer->next_shared = 0;
     }
+    times->map_hash = ring_map_hash(map);
 }
 
 static bool
@@ -300,10 +300,10 @@ on_question(struct worker *worker, uint32_t node, struct wire_reader *reader)
     times->report_until_ms = now_ms + SERVICE_MS;
     idle_times_tick(worker);
     if (period != times->period) cursor = 0;
-    /* A node without a map has served no read, and may be loading its keys. */
-    cursor = read_marks_write(worker->node->shared.store,
-                              map != NULL ? cursor : READ_MARKS_END, map, node,
-                              &marks);
+    /* A node that is starting has served no read. */
+    if (map == NULL || inside_is_reading(worker)) cursor = READ_MARKS_END;
+    cursor =
+        read_marks_write(worker->node->shared.store, cursor, map, node, &marks);
     letter = begin_letter(worker, ANSWER, times->flags);
     wire_put_u32(&letter, serial);
     wire_put_u64(&letter, times->period);
@@ -330,7 +330,9 @@ on_answer(struct worker *worker, struct peer *peer, struct wire_reader *reader)
     }
     peer->started_ms = now_ms - (int64_t)min_u64(uptime_ms, (uint64_t)now_ms);
     peer->trusted_until_ms = peer->asked_ms + TRUST_MS;
-    if (peer->shared == 0) peer->cursor = READ_MARKS_END;
+    /* Keys count as used when loading ends. */
+    if (peer->shared == 0 || inside_is_reading(worker))
+        peer->cursor = READ_MARKS_END;
     if (peer->cursor == READ_MARKS_END) return;
     if (next > peer->cursor &&
         read_marks_merge(worker->node->shared.store, wire_rest(reader))) {

@@ -16,6 +16,7 @@ enum {
     PASS_STEPS = 512,     /* so a pass takes at least 50 s */
     STEP_BYTES = 2 << 20, /* read by one step */
     STEP_ENTRIES_MIN = 256,
+    ENTRY_COST = 2, /* visits: for its checksum, and for the digest */
 };
 
 /* Return NULL unless other members can replace what this copy drops. */
@@ -113,7 +114,8 @@ scrub_slots(struct sets *sets)
 {
     struct store *store = sets->config.store;
     uint32_t count = store_slot_count(store), budget = RECLAIM_STEP_ENTRIES;
-    uint64_t demand = counts_all_keys(store) / PASS_STEPS + STEP_ENTRIES_MIN;
+    uint64_t demand =
+        counts_all_keys(store) * ENTRY_COST / PASS_STEPS + STEP_ENTRIES_MIN;
     uint64_t allowance = sweep_allowance(store, SWEEP_SCRUB, demand), bytes = 0;
 
     for (uint32_t left = count / PASS_STEPS + 1;
@@ -127,7 +129,7 @@ scrub_slots(struct sets *sets)
             continue;
         is_urgent = is_suspect(local);
         if (!is_urgent && allowance < demand)
-            sets->scrub_debt += store->slots[slot].used;
+            sets->scrub_debt += (uint64_t)store->slots[slot].used * ENTRY_COST;
         if ((is_urgent ? store_scrub_slot : scrub_resident)(store, slot,
                                                             &bytes))
             note_damage(local, slot, "corrupt");

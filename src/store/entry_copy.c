@@ -5,6 +5,7 @@
 #include "store/counts.h"
 #include "store/entry.h"
 #include "store/eviction/heat.h"
+#include "store/key_use.h"
 #include "store/lookup.h"
 #include "store/removals.h"
 #include "types/type_ops.h"
@@ -122,10 +123,13 @@ bool
 entry_copy_set_aside(struct entry_copy *copy, struct store *store,
                      const struct store_key *key)
 {
-    struct place place = lookup_key(store, key).place;
+    struct found found = lookup_key(store, key);
 
     if (!entry_copy_make(copy, store, key, COPY_TO_RESTORE)) return false;
-    if (place.bucket != NULL) copy->heat = (uint8_t)place_heat(place);
+    if (found.place.bucket != NULL) {
+        copy->heat = (uint8_t)place_heat(found.place);
+        copy->use = (uint8_t)key_use_code(found.table, found.place);
+    }
     *counts_changes(store, key->slot) |= COUNTS_CHANGES_PAUSED;
     return true;
 }
@@ -134,11 +138,14 @@ void
 entry_copy_put_back(struct entry_copy *copy, struct store *store,
                     const struct store_key *key)
 {
-    struct place place;
+    struct found found;
 
     entry_copy_put(copy, store, key);
-    place = lookup_key(store, key).place;
-    if (place.bucket != NULL) heat_restore(store, place, copy->heat);
+    found = lookup_key(store, key);
+    if (found.place.bucket != NULL) {
+        heat_restore(store, found.place, copy->heat);
+        key_use_set_code(found.table, found.place, copy->use);
+    }
     *counts_changes(store, key->slot) &= ~COUNTS_CHANGES_PAUSED;
 }
 

@@ -25,7 +25,7 @@ struct entry_copy {
     struct stamp removed;         /* of the slot */
     uint64_t last_removal;        /* of the key; see removals.h */
     size_t staged_bytes;          /* see saved_keys_stage() */
-    uint8_t heat;                 /* see entry_copy_set_aside() */
+    uint8_t heat, use;            /* see entry_copy_set_aside() */
     bool is_indirect;
 };
 

@@ -149,7 +149,8 @@ excerpt_write(struct store *store, const struct store_key *key,
               const struct excerpt_range *range, int64_t wall_ms,
               struct buf *out)
 {
-    const struct object *object = store_get(store, key, STORE_TOUCH, wall_ms);
+    const struct object *object =
+        store_get(store, key, STORE_NO_TOUCH, wall_ms);
     char scratch[OBJECT_TEXT_ROOM];
     struct collection_view view;
     struct bytes text;

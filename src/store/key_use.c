@@ -228,6 +228,14 @@ key_use_note_tag(struct store *store, uint32_t slot, uint64_t hash)
     table_mark_tag(table, hash_tag(hash, table->depth), MARK_READ);
 }
 
+void
+key_use_set_code(struct table *table, struct place place, uint32_t code)
+{
+    table_set_mark(table, place,
+                   table_set_level(table, place, code / MARKS) ? code % MARKS
+                                                               : MARK_READ);
+}
+
 /* ---- other owners ---- */
 
 /* A code that was rounded up at each exchange would never grow old. So all
@@ -257,11 +265,8 @@ key_use_merge(const struct key_use_import *import, struct table *table,
               struct place place, uint32_t code)
 {
     code = import->codes[code];
-    if (import->times_s[code] <= import->times_s[key_use_code(table, place)])
-        return;
-    table_set_mark(table, place,
-                   table_set_level(table, place, code / MARKS) ? code % MARKS
-                                                               : MARK_READ);
+    if (import->times_s[code] > import->times_s[key_use_code(table, place)])
+        key_use_set_code(table, place, code);
 }
 
 /* ---- frequencies ---- */

@@ -29,6 +29,8 @@ key_use_code(const struct table *table, struct place place)
     return table_level(table, place) * (MARK_UNREAD + 1) + place_mark(place);
 }
 
+void key_use_set_code(struct table *table, struct place place, uint32_t code);
+
 /* Record a read. Return true if it is the key's first in this lap. */
 static inline bool
 key_use_note_read(const struct found *found)

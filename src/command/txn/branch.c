@@ -149,6 +149,17 @@ has_expired_since(const struct cmd_call *call, const struct store_key *key,
                hash_expired_count(hash, wall_ms);
 }
 
+/* A script may never use the copy of a key, or ask only for its idle time. So
+ * from level 8, its last request says which copies it has read. */
+static bool
+is_read_elsewhere(const struct cmd_call *call, uint32_t flags)
+{
+    if (!(flags & BRANCH_KEY_COPY) || (flags & BRANCH_KEY_EXPORT))
+        return flags & BRANCH_KEY_EXPORT;
+    return call->stage == NULL ||
+           !cmd_has_level(call->env->shared, FEATURE_LEVEL_8);
+}
+
 static enum branch_result
 check_keys(const struct branch *branch)
 {
@@ -174,6 +185,9 @@ check_keys(const struct branch *branch)
         if (call->stage == NULL && (branch->head.flags & BRANCH_SHORT) &&
             has_expired_since(call, &call->keys[i], wall_ms))
             return BRANCH_CONFLICT;
+        if (is_read_elsewhere(call, key.flags))
+            (void)store_get(call->store, &call->keys[i],
+                            STORE_TOUCH | STORE_HEAD, wall_ms);
     }
     return BRANCH_OK;
 }

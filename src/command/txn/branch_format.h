@@ -75,7 +75,9 @@ enum branch_key_flag {
     BRANCH_KEY_WATCH = 1 << 1,
     BRANCH_KEY_WATCH_ABSENT = 1 << 2,
     BRANCH_KEY_EXPORT = 1 << 3,
-    BRANCH_KEY_COPY = 1 << 4, /* KULA.STAGE of a script; level 5 */
+    /* In KULA.STAGE, a script wants a copy; level 5. In any other request, it
+     * has read that copy; level 8. */
+    BRANCH_KEY_COPY = 1 << 4,
 };
 
 enum branch_result {

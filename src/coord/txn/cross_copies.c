@@ -52,6 +52,15 @@ cross_copies_run(struct cross *cross, struct cmd_call call,
     return key->has_copy;
 }
 
+/* TTL, TYPE and the like are no use of a key, and a write runs again. */
+static bool
+is_use(const struct cmd_spec *spec)
+{
+    return !(spec->flags & CMD_WRITE) &&
+           (!(spec->flags & CMD_HEAD) || strcmp(spec->group, "generic") != 0 ||
+            strcmp(spec->name, "touch") == 0);
+}
+
 static bool
 answer_step(struct cross *cross, const struct cmd_call *call,
             struct cross_step *step)
@@ -69,6 +78,8 @@ answer_step(struct cross *cross, const struct cmd_call *call,
     outbox_take(call->env, mark, &outbox);
     if (step->is_answered) {
         key->is_seen = true;
+        key->has_read_copy |= is_use(call->spec) &&
+                              cmd_has_level(call->env->shared, FEATURE_LEVEL_8);
         step->needs_room = false;
         step->reply = cross_keep(cross, &cross->answers, buf_bytes(&reply.out));
         step->outbox = cross_keep(cross, &cross->answers, buf_bytes(&outbox));

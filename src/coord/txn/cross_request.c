@@ -52,7 +52,7 @@ request_add_key(struct cross *cross, struct request *request, uint32_t key,
         entry.flags |= BRANCH_KEY_WATCH;
         if (state->watch.is_absent) entry.flags |= BRANCH_KEY_WATCH_ABSENT;
     }
-    if (request->is_stage && cross_wants_copy(cross, key))
+    if (request->is_stage ? cross_wants_copy(cross, key) : state->has_read_copy)
         entry.flags |= BRANCH_KEY_COPY;
     if (export != NULL) {
         entry.flags |= BRANCH_KEY_EXPORT;

@@ -48,6 +48,7 @@ struct cross_key {
     bool has_copy, is_leased;
     bool is_seen; /* the transaction depends on `version` */
     bool is_watched;
+    bool has_read_copy; /* which its owners must count as a use */
 };
 
 /* A command as one site runs it. */

@@ -231,6 +231,22 @@ CASE(ring_one_server, the_first_idle_time_waits_for_the_other_owners)
         1);
 }
 
+CASE(ring_one_server, a_script_that_inspects_keys_leaves_them_idle)
+{
+    struct sim *sim = ring_of(&SLOPPY, NODES, 8);
+
+    set_keys(sim, 0, KEYS, "value");
+    sim_run_for(sim, 30000);
+    SAYS(sim, 0,
+         "EVAL \"local n=0 for i=0,19 do local k='key:'..i "
+         "if redis.call('ttl',k)<0 and redis.call('object','idletime',k)>20 "
+         "then n=n+1 end end return n\" 1 key:0",
+         ":20\r\n");
+    sim_run_for(sim, 100);
+    are_idle(sim, 25, 40);
+    sim_free(sim);
+}
+
 static void
 is_idle(struct sim *sim, uint32_t node, long least_s, long most_s)
 {

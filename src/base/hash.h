@@ -21,6 +21,8 @@ void hash_key_init(struct hash_key *key, const uint8_t seed[32]);
 uint64_t hash_bytes(const struct hash_key *key, struct bytes data);
 /* Unkeyed, for checksums of values (4 bytes are kept). */
 uint64_t hash_plain(struct bytes data);
+/* Return hash_plain() of `first` followed by `second`. */
+uint64_t hash_plain_pair(struct bytes first, struct bytes second);
 
 /* Mixes two words into one; not keyed. */
 static inline uint64_t

@@ -27,6 +27,20 @@ hash_avx2(struct bytes data)
     return hash;
 }
 
+uint64_t
+hash_avx2_pair(struct bytes first, struct bytes second)
+{
+    XXH3_state_t state;
+    uint64_t hash;
+
+    (void)XXH3_64bits_reset(&state);
+    (void)XXH3_64bits_update(&state, first.data, first.size);
+    (void)XXH3_64bits_update(&state, second.data, second.size);
+    hash = XXH3_64bits_digest(&state);
+    _mm256_zeroupper();
+    return hash;
+}
+
 #ifdef __clang__
 #pragma clang attribute pop
 #endif

@@ -8,6 +8,7 @@
 
 #ifdef __x86_64__
 uint64_t hash_avx2(struct bytes data);
+uint64_t hash_avx2_pair(struct bytes first, struct bytes second);
 #endif
 
 #endif

@@ -33,5 +33,9 @@ src_libkula_a_SOURCES += \
 	src/base/rng.h \
 	src/base/spelling.c \
 	src/base/spelling.h \
+	src/base/slice.c \
+	src/base/slice.h \
+	src/base/slice_queue.c \
+	src/base/slice_queue.h \
 	src/base/ticks.c \
 	src/base/ticks.h

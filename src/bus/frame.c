@@ -34,12 +34,12 @@ _Static_assert(FRAME_HANDSHAKE_MAX < FRAME_PAYLOAD_MAX, "limits");
 _Static_assert(FRAME_PAYLOAD_MAX < UINT32_MAX - FRAME_HEAD_BYTES, "u32 length");
 
 static uint64_t
-checksum(const char *head, struct bytes payload)
+checksum(const char *head, uint64_t payload_hash)
 {
     char both[FRAME_HEAD_BYTES];
 
     memcpy(both, head, CHECKSUM_AT);
-    bytes_put_little(both + CHECKSUM_AT, hash_plain(payload), 8);
+    bytes_put_little(both + CHECKSUM_AT, payload_hash, 8);
     return hash_plain(bytes_of(both, sizeof(both)));
 }
 
@@ -64,20 +64,35 @@ frame_begin(struct buf *out, const struct frame *frame)
     return place;
 }
 
-void
-frame_end(struct buf *out, size_t place)
+static ALWAYS_INLINE void
+end_frame(struct buf *out, size_t place, struct bytes tail)
 {
     char *head = out->data + place;
     struct bytes payload;
+    uint64_t size, hash;
 
     ASSERT(out->used - place >= FRAME_HEAD_BYTES);
     payload =
         bytes_of(head + FRAME_HEAD_BYTES, out->used - place - FRAME_HEAD_BYTES);
-    ASSERT(payload.size <= FRAME_PAYLOAD_MAX);
-    bytes_put_little(head + LENGTH_AT, payload.size, 4);
+    size = payload.size + tail.size;
+    ASSERT(size <= FRAME_PAYLOAD_MAX);
+    bytes_put_little(head + LENGTH_AT, size, 4);
     if ((uint8_t)head[TYPE_AT] > FRAME_REFUSED) /* the handshake is frozen */
-        bytes_put_little(head + LENGTH_CHECK_AT, ~(uint64_t)payload.size, 8);
-    bytes_put_little(head + CHECKSUM_AT, checksum(head, payload), 8);
+        bytes_put_little(head + LENGTH_CHECK_AT, ~size, 8);
+    hash = tail.size > 0 ? hash_plain_pair(payload, tail) : hash_plain(payload);
+    bytes_put_little(head + CHECKSUM_AT, checksum(head, hash), 8);
+}
+
+void
+frame_end(struct buf *out, size_t place)
+{
+    end_frame(out, place, bytes_of(NULL, 0));
+}
+
+void
+frame_end_before(struct buf *out, size_t place, struct bytes tail)
+{
+    end_frame(out, place, tail);
 }
 
 /* ---- parts ---- */
@@ -137,6 +152,15 @@ frame_part_end(struct buf *out, size_t place)
     ASSERT(out->used - place >= lead);
     ASSERT(out->used - place - lead <= FRAME_PAYLOAD_MAX);
     bytes_put_little(head + PART_LENGTH_AT, out->used - place - lead, 4);
+}
+
+void
+frame_part_end_before(struct buf *out, size_t place, size_t tail_size)
+{
+    char *length = out->data + place + PART_LENGTH_AT;
+
+    frame_part_end(out, place);
+    bytes_put_little(length, bytes_little(length, 4) + tail_size, 4);
 }
 
 bool
@@ -286,7 +310,7 @@ frame_read(struct bytes bytes, size_t payload_max, struct frame *frame,
     frame->timeout_ms = wire_u32(&reader);
     (void)wire_u64(&reader);
     frame->payload = bytes_of(bytes.data + FRAME_HEAD_BYTES, length);
-    if (wire_u64(&reader) != checksum(bytes.data, frame->payload))
+    if (wire_u64(&reader) != checksum(bytes.data, hash_plain(frame->payload)))
         return FRAME_BAD;
     return FRAME_WHOLE;
 }

@@ -97,6 +97,8 @@ struct frame {
  */
 size_t frame_begin(struct buf *out, const struct frame *frame);
 void frame_end(struct buf *out, size_t place);
+/* The same if the payload goes on with `tail`, which is not in the buffer. */
+void frame_end_before(struct buf *out, size_t place, struct bytes tail);
 
 /*
  * Parts of a batch, which itself is begun and ended as any frame is: begin
@@ -106,6 +108,7 @@ void frame_end(struct buf *out, size_t place);
 bool frame_is_batched(uint8_t type); /* types 16 .. 31 */
 size_t frame_part_begin(struct buf *out, const struct frame *part);
 void frame_part_end(struct buf *out, size_t place);
+void frame_part_end_before(struct buf *out, size_t place, size_t tail_size);
 /* The part that *rest, of the batch's payload, begins with; *rest goes behind
  * it. False: malformed. */
 bool frame_part_read(const struct frame *batch, struct bytes *rest,

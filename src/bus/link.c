@@ -47,6 +47,7 @@ link_deinit(struct link *link)
 {
     buf_deinit(&link->in);
     buf_deinit(&link->out);
+    slice_queue_clear(&link->slices);
     link->out_at = 0;
 }
 
@@ -202,7 +203,7 @@ link_excuse(struct link *link, int64_t now_ms)
 static size_t
 buffered(const struct link *link)
 {
-    return link->out.used - link->out_at;
+    return link->out.used - link->out_at + link->slices.bytes;
 }
 
 void
@@ -259,12 +260,6 @@ drop_from(struct link *link, size_t place)
     if (link->batch_parts == 0) link->out.used = link->batch;
 }
 
-static bool
-is_too_large(const struct link *link, size_t place)
-{
-    return link->out.used - place > FRAME_PAYLOAD_MAX - FRAME_BATCH_BYTES;
-}
-
 static void
 note_size(struct link *link, size_t size, int64_t now_ms)
 {
@@ -274,21 +269,38 @@ note_size(struct link *link, size_t size, int64_t now_ms)
     link->patient_ms += (int64_t)(size / LINK_LARGE_PER_MS);
 }
 
-void
-link_end(struct link *link, size_t place, bool is_asking, int64_t now_ms)
+/* A batch ends with its first slice, so a checksum covers at most one. */
+static void
+end_with_slice(struct link *link, size_t place, struct slice tail)
+{
+    if (link->batch_parts > 0) {
+        frame_part_end_before(&link->out, place, tail.bytes.size);
+        link->batch_parts = 0;
+        place = link->batch;
+    }
+    frame_end_before(&link->out, place, tail.bytes);
+    slice_queue_add(&link->slices, link->out.used - link->out_at, tail);
+}
+
+static ALWAYS_INLINE void
+end_frame(struct link *link, size_t place, const struct slice *tail,
+          bool is_asking, int64_t now_ms)
 {
     struct buf *out = &link->out;
     bool is_part = link->batch_parts > 0;
+    size_t size = out->used - place + (tail != NULL ? tail->bytes.size : 0);
 
     ASSERT(place >= link->out_at);
-    if (is_too_large(link, place))
+    if (size > FRAME_PAYLOAD_MAX - FRAME_BATCH_BYTES)
         link_break(link, "a frame is too large to be sent");
     if (link->state != LINK_OPEN) { /* perhaps since link_begin */
         drop_from(link, place);
         return;
     }
-    note_size(link, out->used - place, now_ms);
-    if (is_part) {
+    note_size(link, size, now_ms);
+    if (tail != NULL) {
+        end_with_slice(link, place, *tail);
+    } else if (is_part) {
         frame_part_end(out, place);
         if (link->batch_parts == FRAME_BATCH_PARTS ||
             out->used - link->batch >= FRAME_BATCH_BYTES) {
@@ -301,6 +313,19 @@ link_end(struct link *link, size_t place, bool is_asking, int64_t now_ms)
     if (!is_asking) return;
     link->last_ask_ms = now_ms > 0 ? now_ms : 1;
     if (link->asked_ms == 0) link->asked_ms = link->last_ask_ms;
+}
+
+void
+link_end(struct link *link, size_t place, bool is_asking, int64_t now_ms)
+{
+    end_frame(link, place, NULL, is_asking, now_ms);
+}
+
+void
+link_end_with(struct link *link, size_t place, struct slice tail,
+              bool is_asking, int64_t now_ms)
+{
+    end_frame(link, place, &tail, is_asking, now_ms);
 }
 
 static void
@@ -419,15 +444,30 @@ link_switched(struct link *link)
     link->accepts_tls = false;
 }
 
+uint32_t
+link_pieces(struct link *link, struct bytes *pieces, uint32_t room)
+{
+    link_end_batch(link);
+    return slice_queue_pieces(
+        &link->slices, buf_rest(&link->out, link->out_at),
+        is_output_held(link) ? link->plain_unsent : SIZE_MAX, pieces, room);
+}
+
+static NOINLINE struct bytes
+first_piece(struct link *link)
+{
+    struct bytes piece;
+
+    return link_pieces(link, &piece, 1) > 0 ? piece : bytes_of(NULL, 0);
+}
+
 struct bytes
 link_output(struct link *link)
 {
-    size_t size;
-
+    if (UNLIKELY(link->slices.bytes > 0 || is_output_held(link)))
+        return first_piece(link);
     link_end_batch(link);
-    size = is_output_held(link) ? link->plain_unsent : buffered(link);
-    if (size == 0) return bytes_of(NULL, 0);
-    return bytes_of(link->out.data + link->out_at, size);
+    return buf_rest(&link->out, link->out_at);
 }
 
 void
@@ -437,8 +477,10 @@ link_sent(struct link *link, size_t bytes)
 
     ASSERT(bytes <= buffered(link) && link->batch_parts == 0);
     if (UNLIKELY(is_output_held(link))) link->plain_unsent -= bytes;
+    if (UNLIKELY(link->slices.bytes > 0))
+        bytes = slice_queue_skip(&link->slices, bytes);
     link->out_at += bytes;
-    if (link->out_at == out->used) {
+    if (buffered(link) == 0) {
         link->out_at = link->out_largest = 0;
         link->out_peak = max_u64(link->out_peak, out->used);
         out->used = 0;
@@ -452,13 +494,15 @@ link_sent(struct link *link, size_t bytes)
 }
 
 size_t
-link_hand_over(struct link *link, struct buf *to)
+link_hand_over(struct link *link, struct buf *to, struct slice_queue *slices)
 {
     size_t at = link->out_at;
 
     ASSERT(link_may_interject(link) && link->batch_parts == 0);
-    ASSERT(to->room == 0);
+    ASSERT(to->room == 0 && slices->bytes == 0);
     link->handed_over = buffered(link);
+    *slices = link->slices;
+    link->slices = (struct slice_queue){0};
     *to = link->out;
     link->out = (struct buf){0};
     link->out_at = 0;
@@ -588,29 +632,35 @@ payload_max(const struct link *link)
     return link->state == LINK_OPEN ? FRAME_PAYLOAD_MAX : FRAME_HANDSHAKE_MAX;
 }
 
+static bool
+grow_input(struct buf *in, size_t room)
+{
+    char *data = mem_try_resize(in->data, room);
+
+    if (data == NULL) return false;
+    in->data = data;
+    in->room = room;
+    return true;
+}
+
 /*
  * Keeps bytes of a frame that will have `whole` of them (0: not known yet).
- * Room follows what has arrived: at most twice that, and a step.
+ * Room follows what has arrived: at most four times that, and a step.
  */
 static void
 keep(struct link *link, struct bytes bytes, size_t whole)
 {
     struct buf *in = &link->in;
     size_t used = in->used + bytes.size;
-    size_t room = 2 * used + ROOM_STEP / 2;
+    size_t room = 4 * used + ROOM_STEP / 2;
 
     if (whole >= used && whole > ROOM_STEP / 2 && room > whole) room = whole;
-    if (in->room < used) {
-        char *data = mem_try_resize(in->data, room);
-
-        if (data == NULL) {
-            link_break(link, "no memory for a frame");
-            return;
-        }
-        in->data = data;
-        in->room = room;
+    if (in->room < used && !grow_input(in, room)) {
+        link_break(link, "no memory for a frame");
+        return;
     }
-    memcpy(in->data + in->used, bytes.data, bytes.size);
+    if (bytes.data != in->data + in->used)
+        memcpy(in->data + in->used, bytes.data, bytes.size);
     in->used = used;
     if (used > FRAME_HEAD_BYTES) note_sign(link); /* no PING is as long */
 }
@@ -637,12 +687,15 @@ finish(struct link *link, const struct link_events *events, struct bytes bytes,
     result =
         frame_read(buf_bytes(&link->in), payload_max(link), &frame, &whole);
     if (result == FRAME_MORE) return bytes;
+    if (link->in.room > ROOM_KEPT)
+        link->in_block = slice_adopt(&link->in).block;
     if (result == FRAME_BAD)
         bad_frame(link, "a damaged frame", wall_ms);
     else
         on_frame(link, events, &frame, now_ms, wall_ms);
     link->in.used = 0;
-    if (link->in.room > ROOM_KEPT) buf_deinit(&link->in);
+    slice_release(link->in_block);
+    link->in_block = NULL;
     return bytes;
 }
 
@@ -674,6 +727,21 @@ link_lacks(const struct link *link, struct bytes bytes)
         end += size;
     }
     return end - bytes.size;
+}
+
+/* Only a peer that has proved itself can announce so large a frame. */
+char *
+link_room(struct link *link, size_t *room)
+{
+    struct buf *in = &link->in;
+    size_t whole = frame_size(link, buf_bytes(in));
+
+    if (whole <= ROOM_STEP) return NULL;
+    *room = min_u64(*room, whole - in->used);
+    if (in->room - in->used < *room &&
+        !grow_input(in, min_u64(whole, 4 * (in->used + *room))))
+        return NULL;
+    return in->data + in->used;
 }
 
 void

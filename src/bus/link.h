@@ -22,6 +22,7 @@
 
 #include "base/lock.h"
 #include "base/node_id.h"
+#include "base/slice_queue.h"
 #include "bus/frame.h"
 
 enum {
@@ -114,6 +115,9 @@ struct link {
     struct buf in;       /* the start of an unfinished frame */
     struct buf out;      /* to be sent */
     size_t out_at;
+    struct slice_queue slices; /* the rest of the output */
+    /* During on_frame: the block that has the frame, or NULL. */
+    struct shared_block *in_block;
     size_t handed_over; /* set by the loop: unsent bytes of link_hand_over */
     bool accepts_tls;   /* set by the loop: TLS_OFFER is to be accepted */
     enum link_switch tls_switch;
@@ -180,6 +184,10 @@ void link_input(struct link *link, const struct link_events *events,
 /* Return what the last frame would still lack after link_input of `bytes`, or 0
  * if that is not known. Receiving it first saves a copy of the frame. */
 size_t link_lacks(const struct link *link, struct bytes bytes);
+/* Return where the next bytes of a large unfinished frame belong, and lower
+ * *room to what fits there. link_input does not copy them. NULL: no such frame.
+ */
+char *link_room(struct link *link, size_t *room);
 
 /*
  * Writing frames to an OPEN link: the payload goes to link->out between begin
@@ -189,6 +197,10 @@ size_t link_lacks(const struct link *link, struct bytes bytes);
  */
 size_t link_begin(struct link *link, struct frame *frame, int64_t wall_ms);
 void link_end(struct link *link, size_t place, bool is_asking, int64_t now_ms);
+/* The same for a payload that ends with `tail`. The link refers to its block
+ * instead of copying it. */
+void link_end_with(struct link *link, size_t place, struct slice tail,
+                   bool is_asking, int64_t now_ms);
 /* Let the peer read the frames so far without waiting for the next one. */
 void link_end_batch(struct link *link);
 /* A PING beyond those that the link sends itself. id: has LINK_PING_OWN. */
@@ -223,13 +235,17 @@ link_is_switching(const struct link *link)
 }
 void link_switched(struct link *link);
 
-/* What is to be sent. link_sent follows before anything else is written. */
+/* List what is to be sent, in at most `room` pieces, and return their number.
+ * link_sent follows before anything else is written. */
+uint32_t link_pieces(struct link *link, struct bytes *pieces, uint32_t room);
+/* Return the first piece, which is all of the output unless it has slices. */
 struct bytes link_output(struct link *link);
 void link_sent(struct link *link, size_t bytes);
 static inline size_t
 link_unsent(const struct link *link)
 {
-    return link->out.used - link->out_at + link->handed_over;
+    return link->out.used - link->out_at + link->slices.bytes +
+           link->handed_over;
 }
 /* Return true if another frame may be sent once link_output has been. */
 static inline bool
@@ -237,9 +253,10 @@ link_may_interject(const struct link *link)
 {
     return link->state == LINK_OPEN && link->tls_switch < LINK_SWITCH_SENT;
 }
-/* Move the output to `to`, which holds no memory, and return the offset of its
- * unsent part. Call it after link_sent, if link_may_interject. */
-size_t link_hand_over(struct link *link, struct buf *to);
+/* Move the output to `to` and `slices`, which hold no memory, and return the
+ * offset of its unsent part. Call it after link_sent, if link_may_interject. */
+size_t link_hand_over(struct link *link, struct buf *to,
+                      struct slice_queue *slices);
 /* Ends it: state BROKEN; the loop closes the connection in this turn, after
  * sending what is there (REFUSED). reason: static, or NULL. */
 void link_break(struct link *link, const char *reason);

@@ -341,6 +341,9 @@ struct cmd_guard {
     /* A long script loses much by starting again as a transaction. */
     bool is_patient;
     struct timeline (*timeline)(void *self); /* NULL: TIMELINE_UNORDERED */
+    /* Unless 0, the reply stays in its buffer, so it may have splices. They
+     * raise reply->most by their size, up to this. */
+    size_t spliced_most;
 };
 
 /* Facts about the process that the loop refreshes with each tick. */
@@ -577,6 +580,8 @@ struct cmd_env {
      * disk_tier_read_through() */
     struct object *passing;
     struct disk_tier_buffer passing_room;
+    /* Of the current input, or NULL: received_args.h */
+    struct received_args *received;
 };
 
 /* Prepare zeroed memory for commands. Call cmd_table_init() first. */

@@ -55,6 +55,8 @@ src_libkula_a_SOURCES += \
 	src/command/script_table.c \
 	src/command/reply_size.h \
 	src/command/scripting.h \
+	src/command/received_args.c \
+	src/command/received_args.h \
 	src/command/splices.c \
 	src/command/splices.h \
 	src/command/subscriber.c \

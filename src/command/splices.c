@@ -17,9 +17,20 @@ static bool
 goes_to_socket(const struct cmd_call *call)
 {
     return call->reply->splices != NULL && call->reply->splices->is_enabled &&
-           call->env->router == NULL && call->nest == NULL &&
-           !call->is_in_exec && call->client->ops == NULL &&
+           call->nest == NULL && !call->is_in_exec &&
+           call->client->ops == NULL &&
            !(call->client->flags & (CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP));
+}
+
+bool
+splices_are_likely(const struct cmd_call *call)
+{
+    uint32_t count;
+
+    return goes_to_socket(call) &&
+           (strcmp(call->spec->name, "get") == 0 ||
+            strcmp(call->spec->name, "mget") == 0) &&
+           large_values_may_pin(call->store, cmd_located_keys(call, &count));
 }
 
 bool
@@ -27,13 +38,15 @@ splices_reply(struct cmd_call *call, const struct object *object)
 {
     struct splices *splices = call->reply->splices;
     struct bytes value = object_value(object);
-    size_t at;
+    size_t at, most = call->guard != NULL ? call->guard->spliced_most : 0;
 
-    if (!goes_to_socket(call) || splices->count == SPLICES_MAX ||
-        !object_is_plain_string(object) || object == call->env->passing ||
-        compression_is_copy(object) ||
+    if ((call->env->router != NULL && most == 0) || !goes_to_socket(call) ||
+        splices->count == SPLICES_MAX || !object_is_plain_string(object) ||
+        object == call->env->passing || compression_is_copy(object) ||
         !reply_bulk_hole(call->reply, value.size, &at))
         return false;
+    if (most > 0)
+        call->reply->most = min_u64(call->reply->most + value.size, most);
     if (splices->all == NULL)
         splices->all = mem_must(SPLICES_MAX * sizeof(*splices->all));
     large_values_pin(call->store, object);

@@ -32,6 +32,8 @@ struct splices {
 /* Reply with a readable string of at least LARGE_VALUE_BYTES. Return false,
  * without a reply, if it has to be copied. */
 bool splices_reply(struct cmd_call *call, const struct object *object);
+/* Guess whether a located read would reply that way under a lease. */
+bool splices_are_likely(const struct cmd_call *call);
 /* Call it when the reply from `start` on is taken back. */
 void splices_cancel(struct cmd_call *call, size_t start);
 

@@ -71,8 +71,8 @@ finish(struct coord *coord, struct op *op)
         coord_link_of(asker->link)->owed -= op->weight;
         op->weight = 0;
         if (status == REPLY_DONE) status = add_shown(coord, op);
-        replies_send(coord, asker->link, asker->request_id, status,
-                     buf_bytes(&op->reply), op->spent);
+        replies_send_buf(coord, asker->link, asker->request_id, status,
+                         &op->reply, op->spent);
         asker->link = NULL;
     } else if (asker->parent != NULL) {
         next = scatter_gather_collect(asker->parent, asker->part,

@@ -30,11 +30,22 @@ spent_on(const struct cmd_call *call)
     return call_stats_units(call->env, call_stats_lap(call->env));
 }
 
+static NOINLINE bool
+move_reply(struct op *op, struct buf *reply)
+{
+    op->reply.used = 0;
+    if (!slice_move_buf(&op->reply, reply)) return false;
+    op_weigh(op);
+    return true;
+}
+
 void
 execute_take_reply(struct op *op, const struct cmd_call *call, size_t start)
 {
     execute_check_reply(call, start);
-    op_set_reply(op, buf_rest(&call->reply->out, start));
+    if (LIKELY(call->reply->out.used < SLICE_MIN_BYTES) || start > 0 ||
+        !move_reply(op, &call->reply->out))
+        op_set_reply(op, buf_rest(&call->reply->out, start));
     op->spent += spent_on(call);
     if (call->is_counted) op->is_uncounted = false;
     if (UNLIKELY(op->reply.used >= call->env->limits.large_bytes) &&

@@ -48,7 +48,7 @@ flags_of(const struct op *op)
 }
 
 static void
-send_request(struct coord *coord, const struct op *op, struct link *link)
+send_request(struct coord *coord, struct op *op, struct link *link)
 {
     struct frame frame = {
         .type = FRAME_REQUEST,
@@ -69,8 +69,12 @@ send_request(struct coord *coord, const struct op *op, struct link *link)
         wire_put_bytes(&link->out, op->user->name);
         wire_put_bytes(&link->out, user_rights(op->user));
     }
-    wire_put_raw(&link->out, buf_bytes(&op->args));
-    link_end(link, place, true, coord_now(coord));
+    if (UNLIKELY(op->args.used >= SLICE_MIN_BYTES)) {
+        link_end_with(link, place, op_share_args(op), true, coord_now(coord));
+    } else {
+        wire_put_raw(&link->out, buf_bytes(&op->args));
+        link_end(link, place, true, coord_now(coord));
+    }
     coord->effects.wake(coord->effects.self, link);
 }
 

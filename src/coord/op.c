@@ -237,6 +237,8 @@ op_leave_item(struct op *op)
     ASSERT(!op->is_write || !op_has(op, OP_HAS_RUN)); /* invariant 4 */
     op->reply.used = 0;
     op_weigh(op);
+    if (op->args_block != NULL) op->args = slice_reclaim(op_share_args(op));
+    op->args_block = NULL;
     swap_args(op, item);
     item->op = NULL;
     op->asker = (struct asker){0};
@@ -458,14 +460,47 @@ op_weigh(struct op *op)
     op->weight = now;
 }
 
+struct slice
+op_share_args(struct op *op)
+{
+    struct buf args = op->args;
+
+    if (op->args_block == NULL) op->args_block = slice_adopt(&args).block;
+    return (struct slice){buf_bytes(&op->args), op->args_block};
+}
+
+void
+op_free_args(struct op *op)
+{
+    if (op->args_block == NULL) buf_deinit(&op->args);
+    slice_release(op->args_block);
+    op->args_block = NULL;
+    op->args = (struct buf){0};
+}
+
+/* A peer's large request stays in the block into which it was received. */
+static bool
+keep_wire(struct op *op, struct bytes wire)
+{
+    const struct link *link = op->asker.link;
+
+    if (LIKELY(wire.size < SLICE_MIN_BYTES) || link == NULL ||
+        slice_within(link->in_block, wire).block == NULL)
+        return buf_add(&op->args, wire.data, wire.size) == ERR_OK;
+    op_free_args(op);
+    op->args_block = slice_retain(link->in_block);
+    op->args = (struct buf){(char *)(uintptr_t)wire.data, wire.size, wire.size};
+    return true;
+}
+
 bool
 op_keep_args(struct op *op, const struct cmd_call *call)
 {
+    ASSERT(op->args_block == NULL);
     op->args.used = 0;
     op->arg_count = 0;
-    if (call->wire.size > 0
-            ? buf_add(&op->args, call->wire.data, call->wire.size) != ERR_OK
-            : !op_encode_args(&op->args, call))
+    if (call->wire.size > 0 ? !keep_wire(op, call->wire)
+                            : !op_encode_args(&op->args, call))
         return false;
     op->arg_count = call->arg_count;
     op_weigh(op);
@@ -633,7 +668,7 @@ free_op(struct coord *coord, struct op *op)
         user_release(op->user);
         op->user = NULL;
     }
-    if (op->args.room > 4096) buf_deinit(&op->args);
+    if (op->args.room > 4096) op_free_args(op); /* also all shared ones */
     if (op->reply.room > 4096) buf_deinit(&op->reply);
     if (UNLIKELY(op->outbox.room > 4096)) buf_deinit(&op->outbox);
     op_set_step(coord, op, STEP_FREE);
@@ -660,7 +695,7 @@ op_free_pool(struct coord *coord)
         user_release(op->user);
         lease_queue_leave(coord, &op->waiter);
         parts_free(op->parts);
-        buf_deinit(&op->args);
+        op_free_args(op);
         buf_deinit(&op->reply);
         buf_deinit(&op->outbox);
         mem_free(op);

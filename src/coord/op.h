@@ -17,6 +17,7 @@
 #define COORD_OP_H
 
 #include "base/err.h"
+#include "base/slice.h"
 #include "bus/link.h"
 #include "bus/wire.h"
 #include "command/acl/user.h"
@@ -130,6 +131,8 @@ struct op {
     struct buf args; /* in wire form */
     struct buf reply;
     struct buf outbox; /* op_outbox.h */
+    /* Unless NULL, it owns the memory of `args`, which must not be changed. */
+    struct shared_block *args_block;
 };
 
 /* A command while it is being routed. Many are answered without an op, so it
@@ -324,6 +327,9 @@ void op_count_latency(struct coord *coord, uint64_t began_us, bool is_write,
                       uint32_t count);
 /* Copy the arguments into the op. Return false if out of memory. */
 bool op_keep_args(struct op *op, const struct cmd_call *call);
+/* Let others refer to the arguments. They stay in their place. */
+struct slice op_share_args(struct op *op);
+void op_free_args(struct op *op);
 /* Decode arguments into coord->args. Return false if they are malformed or
  * missing, or if memory is short. */
 bool op_decode_args(struct coord *coord, struct bytes wire, uint32_t count);

@@ -105,9 +105,11 @@ park(struct coord *coord, struct link *link, uint64_t request_id,
     return true;
 }
 
+/* If `owner` is not NULL, it holds `text`, and the link takes its memory. */
 static void
 write_reply(struct coord *coord, struct link *link, uint64_t request_id,
-            enum reply_status status, struct bytes text, uint32_t spent)
+            enum reply_status status, struct bytes text, uint32_t spent,
+            struct buf *owner)
 {
     struct frame frame = {
         .type = FRAME_REPLY, .request_id = request_id, .duration = spent};
@@ -116,8 +118,15 @@ write_reply(struct coord *coord, struct link *link, uint64_t request_id,
     if (link->state != LINK_OPEN) return;
     place = link_begin(link, &frame, coord_wall(coord));
     wire_put_u8(&link->out, (uint8_t)status);
-    wire_put_raw(&link->out, text);
-    link_end(link, place, false, coord_now(coord));
+    if (UNLIKELY(owner != NULL)) {
+        struct slice tail = slice_adopt(owner);
+
+        link_end_with(link, place, tail, false, coord_now(coord));
+        slice_release(tail.block);
+    } else {
+        wire_put_raw(&link->out, text);
+        link_end(link, place, false, coord_now(coord));
+    }
     if (status == REPLY_WAITING)
         link_end_batch(link); /* a large one may follow */
     coord->effects.wake(coord->effects.self, link);
@@ -134,18 +143,34 @@ extra_ms(size_t bytes)
     return (uint32_t)min_u64(bytes / BYTES_PER_MS, REPLY_MORE_MAX_MS);
 }
 
-void
-replies_send(struct coord *coord, struct link *link, uint64_t request_id,
-             enum reply_status status, struct bytes text, uint32_t spent)
+static ALWAYS_INLINE void
+send_reply(struct coord *coord, struct link *link, uint64_t request_id,
+           enum reply_status status, struct bytes text, uint32_t spent,
+           struct buf *owner)
 {
     uint32_t more_ms = extra_ms(text.size);
 
     if (more_ms > 0)
         write_reply(coord, link, request_id, REPLY_WAITING, BYTES_LIT(""),
-                    more_ms);
+                    more_ms, NULL);
     if (status == REPLY_WAITING ||
         !park(coord, link, request_id, status, text, spent))
-        write_reply(coord, link, request_id, status, text, spent);
+        write_reply(coord, link, request_id, status, text, spent, owner);
+}
+
+void
+replies_send(struct coord *coord, struct link *link, uint64_t request_id,
+             enum reply_status status, struct bytes text, uint32_t spent)
+{
+    send_reply(coord, link, request_id, status, text, spent, NULL);
+}
+
+void
+replies_send_buf(struct coord *coord, struct link *link, uint64_t request_id,
+                 enum reply_status status, struct buf *text, uint32_t spent)
+{
+    send_reply(coord, link, request_id, status, buf_bytes(text), spent,
+               text->used >= SLICE_MIN_BYTES ? text : NULL);
 }
 
 static void
@@ -174,7 +199,7 @@ replies_turn(struct coord *coord)
         }
         if (parked->link != NULL) {
             write_reply(coord, parked->link, parked->request_id, parked->status,
-                        buf_bytes(&parked->text), parked->spent);
+                        buf_bytes(&parked->text), parked->spent, NULL);
         }
         *at = parked->next;
         free_parked(parked);

@@ -25,6 +25,10 @@ enum { REPLY_MORE_MAX_MS = 10 * 60 * 1000 };
 
 void replies_send(struct coord *coord, struct link *link, uint64_t request_id,
                   enum reply_status status, struct bytes text, uint32_t spent);
+/* The same, but the link may take the buffer's memory and leave it empty. */
+void replies_send_buf(struct coord *coord, struct link *link,
+                      uint64_t request_id, enum reply_status status,
+                      struct buf *text, uint32_t spent);
 /* If the log has failed, replace the reply of a write that has not committed.
  */
 void replies_check_logged(const struct coord *coord, struct op *op);

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "command/received_args.h"
 #include "store/large_values.h"
 
 enum {
@@ -11,7 +12,8 @@ enum {
 };
 
 struct direct_set {
-    struct large_offer offer;
+    struct large_offer offer; /* in a ring, it has no object */
+    struct received_args args;
     size_t at; /* of the value in its request */
 };
 
@@ -31,6 +33,24 @@ awaits_value(const struct resp_parser *parser, const char *request,
            (bytes_is_nocase(name, "setex") || bytes_is_nocase(name, "psetex"));
 }
 
+static bool
+offer_args(struct direct_set *set, const struct resp_parser *parser,
+           const char *request)
+{
+    struct bytes earlier[3];
+    size_t size = (size_t)parser->bulk_left;
+    const struct buf *wire = &set->args.wire;
+
+    ASSERT(parser->arg_count <= ARRAY_LEN(earlier));
+    for (uint32_t i = 0; i < parser->arg_count; i++)
+        earlier[i] = resp_parser_partial_arg(parser, request, i);
+    set->offer.value =
+        received_args_init(&set->args, earlier, parser->arg_count, size);
+    set->offer.size = size;
+    set->offer.room = size + wire->room - wire->used;
+    return set->offer.value != NULL;
+}
+
 static void
 begin(struct session *session, struct cmd_env *env)
 {
@@ -41,14 +61,16 @@ begin(struct session *session, struct cmd_env *env)
     struct direct_set set = {.at = parser->at};
     bool has_expiry;
 
-    if (env->router != NULL || !parser->is_trusted || session->is_stalled ||
+    if (!parser->is_trusted || session->is_stalled ||
         request.size < HEAD_BYTES || size > VALUE_MAX || arrived >= size ||
         !session_may_read(session) ||
         resp_parser_wants(parser) > env->limits.query_bytes ||
         atomic_load(&env->shared->is_loading) ||
         !awaits_value(parser, request.data, &has_expiry) ||
-        !large_values_offer(env->shared->store, parser->args[1].size, size,
-                            has_expiry, &set.offer))
+        !(env->router != NULL
+              ? offer_args(&set, parser, request.data)
+              : large_values_offer(env->shared->store, parser->args[1].size,
+                                   size, has_expiry, &set.offer)))
         return;
     large_values_receive(&set.offer, bytes_of(request.data + set.at, arrived));
     session->query.used -= arrived;
@@ -83,14 +105,14 @@ put_back(struct session *session, const struct direct_set *set)
     struct buf *query = &session->query;
     size_t at = session->query_at + set->at;
 
-    if (buf_reserve(query, set->offer.size) != ERR_OK) {
+    if (buf_reserve(query, set->offer.received) != ERR_OK) {
         session->client.flags |= CLIENT_KILLED;
         return;
     }
-    memmove(query->data + at + set->offer.size, query->data + at,
+    memmove(query->data + at + set->offer.received, query->data + at,
             query->used - at);
-    memcpy(query->data + at, set->offer.value, set->offer.size);
-    query->used += set->offer.size;
+    memcpy(query->data + at, set->offer.value, set->offer.received);
+    query->used += set->offer.received;
     resp_parser_restart(&session->parser);
 }
 
@@ -114,8 +136,16 @@ void
 direct_set_input(struct session *session, struct cmd_env *env,
                  struct reply *reply, const char *data, size_t size)
 {
-    const struct direct_set *set = session->direct_set;
+    struct direct_set *set = session->direct_set;
 
+    /* session_keep_input() has put the rest of the value into the query. */
+    if (size == 0 && set->offer.received < set->offer.size &&
+        session->query.used > session->query_at + set->at) {
+        put_back(session, set);
+        direct_set_end(session, env);
+        session_input(session, env, reply, NULL, 0);
+        return;
+    }
     if (size > 0 && set->offer.received < set->offer.size) {
         size_t taken = receive(session, data, size);
 
@@ -123,7 +153,9 @@ direct_set_input(struct session *session, struct cmd_env *env,
         data += taken;
         size -= taken;
     }
+    env->received = &set->args;
     session_input(session, env, reply, data, size);
+    env->received = NULL;
     if (set->offer.received < set->offer.size) return;
     if (session->supplied_bytes > 0 && session->query.used > 0) {
         if (!session->is_stalled) return; /* its end has not arrived */
@@ -139,7 +171,9 @@ direct_set_end(struct session *session, struct cmd_env *env)
 
     if (set == NULL) return;
     metric_add(&env->metrics.client_buffers_bytes, 0 - set->offer.size);
-    large_values_unpin(env->shared->store, set->offer.object);
+    buf_deinit(&set->args.wire);
+    if (set->offer.object != NULL)
+        large_values_unpin(env->shared->store, set->offer.object);
     mem_free(set);
     session->direct_set = NULL;
     session->supplied_bytes = 0;

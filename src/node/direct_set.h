@@ -1,8 +1,9 @@
 /*
- * direct_set.h - receive a large SET's value into the object that will hold it.
+ * direct_set.h - receive a large SET's value into the block that will hold it.
  *
- * On a single node, the value bypasses the query buffer, and the parser gets it
- * separately. The store then takes its block over (store/large_values.h).
+ * The value bypasses the query buffer, and the parser gets it separately. On a
+ * single node the store then takes its block over (store/large_values.h). In a
+ * ring the coordinator does (command/received_args.h).
  *
  *     query   *3 $3 SET $1 k $70000 |            | CRLF, options, next requests
  *     block     [ header and key ]  | the value  |

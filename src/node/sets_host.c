@@ -8,6 +8,7 @@
 #include "node/storage/log.h"
 #include "replication/host/outage.h"
 #include "replication/host/storage.h"
+#include "replication/log/channel.h"
 #include "topology/topology.h"
 
 enum {
@@ -95,9 +96,11 @@ unsent_to(void *context, struct sets_link which, uint16_t node)
     return link != NULL ? link_unsent(&link->link) : SIZE_MAX;
 }
 
-static void
-send_to(void *context, struct sets_link which, uint16_t node, uint8_t type,
-        const struct bytes *parts, uint32_t count)
+/* The last part is in `block`, unless that is NULL. */
+static ALWAYS_INLINE void
+send_parts(void *context, struct sets_link which, uint16_t node, uint8_t type,
+           const struct bytes *parts, uint32_t count,
+           struct shared_block *block)
 {
     struct bus_link *found = find_link(context, which, node);
     struct worker *worker = worker_of(context, which.worker);
@@ -108,13 +111,33 @@ send_to(void *context, struct sets_link which, uint16_t node, uint8_t type,
     link = &found->link;
     place =
         link_begin(link, &(struct frame){.type = type}, worker->env->wall_ms);
+    if (block != NULL) size = parts[--count].size;
     for (uint32_t i = 0; i < count; i++) {
         wire_put_raw(&link->out, parts[i]);
         size += parts[i].size;
     }
-    link_end(link, place, true, worker->env->now_ms);
+    if (block != NULL)
+        link_end_with(link, place, (struct slice){parts[count], block}, true,
+                      worker->env->now_ms);
+    else
+        link_end(link, place, true, worker->env->now_ms);
     bus_wake(worker, link);
     sickness_host_note_bytes(context, size);
+}
+
+static void
+send_to(void *context, struct sets_link which, uint16_t node, uint8_t type,
+        const struct bytes *parts, uint32_t count)
+{
+    send_parts(context, which, node, type, parts, count, NULL);
+}
+
+static void
+send_stream(void *context, struct sets_link which, uint16_t node,
+            const struct bytes *parts, struct shared_block *block)
+{
+    send_parts(context, which, node, FRAME_SETS, parts, CHANNEL_FRAME_PARTS,
+               block);
 }
 
 static void
@@ -182,7 +205,7 @@ sets_host_start(struct ring *ring, const struct node_config *config)
         .workers = config->worker_count,
         .view = ring->view,
         .links = {renew_home, confirm_home, choose_link, unsent_to, send_to,
-                  ring},
+                  send_stream, ring},
         .log = log_text,
         .save_run = save_run,
         .log_context = ring,

@@ -213,9 +213,8 @@ conn_tick(struct loop *loop)
     }
 }
 
-/* What the socket took, 0 if it is full, -1 if the connection is gone. */
-static ssize_t
-send_pieces(int fd, const struct bytes *pieces, uint32_t count)
+ssize_t
+conn_send_pieces(int fd, const struct bytes *pieces, uint32_t count)
 {
     ssize_t sent;
 
@@ -241,7 +240,7 @@ send_pending(struct conn *conn, bool *is_gone)
 {
     struct bytes rest = bytes_of(conn->pending + conn->pending_at,
                                  conn->pending_bytes - conn->pending_at);
-    ssize_t sent = send_pieces(conn->source.fd, &rest, 1);
+    ssize_t sent = conn_send_pieces(conn->source.fd, &rest, 1);
 
     *is_gone = sent < 0;
     if (sent > 0) conn->pending_at += (size_t)sent;
@@ -281,7 +280,7 @@ conn_flush(struct loop *loop, struct conn *conn)
     }
     if (!conn->is_full && !is_gone && (all > 0 || conn->tls != NULL)) {
         sent = LIKELY(conn->tls == NULL)
-                   ? send_pieces(conn->source.fd, pieces, count)
+                   ? conn_send_pieces(conn->source.fd, pieces, count)
                    : tls_send(conn->tls, pieces, count);
         is_gone = sent < 0;
         if (is_gone) sent = 0;
@@ -432,6 +431,9 @@ read_tls(struct loop *loop, struct conn *conn)
         conn->is_bulky = got > LOOP_BULK_BYTES;
         if (plain.size > 0) conn_input(loop, conn, plain.data, plain.size);
         if (!conn_flush(loop, conn)) return;
+        /* The rest of a large value is then copied straight to its place. */
+        if (conn->is_bulky)
+            (void)worker_room(loop->worker, conn->session, &(size_t){0});
     }
     (void)conn_settle(loop, conn);
 }

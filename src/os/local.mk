@@ -3,6 +3,7 @@ src_libkulaos_a_SOURCES += \
 	src/os/arguments.h \
 	src/os/batch.c \
 	src/os/batch.h \
+	src/os/bulk_budget.h \
 	src/os/cgroup.c \
 	src/os/cgroup.h \
 	src/os/chore.c \

@@ -14,6 +14,7 @@
 #define OS_LOOP_INSIDE_H
 
 #include "base/lock.h"
+#include "os/bulk_budget.h"
 #include "os/inbox.h"
 #include "os/loop.h"
 #include "os/resolver.h"
@@ -73,6 +74,8 @@ struct conn {
     bool is_ended; /* the peer sends no more; it may still be reading */
     bool is_long;  /* its last request may not fit in LOOP_INPUT_BYTES */
     bool is_bulky; /* its last request or reply was large: no use in a batch */
+    bool is_heavy; /* it moves large values: bulk_budget.h */
+    uint32_t bulk_round;
     int64_t lost_ms; /* see conn_lose(); 0: it is not lost */
     /* batch.c: taken from the session, not yet by the socket; owned */
     char *pending;
@@ -111,6 +114,7 @@ struct peer {
     bool is_watched; /* the watchdog may send `rest`, and frames after it */
     struct buf rest; /* precedes the link's output; ends with a whole frame */
     size_t rest_at;
+    struct slice_queue rest_slices;
     int64_t sent_wall_ms; /* of the turn that last took the link's output */
 };
 
@@ -135,6 +139,7 @@ struct loop {
     struct worker *worker;
     int epoll_fd;
     struct yield_budget yield;
+    struct bulk_budget bulk;
     bool is_busy;          /* the last wait returned events */
     uint64_t listened;     /* a bit for each listener in the epoll set */
     int64_t complained_ms; /* about connections that can't be accepted */
@@ -259,6 +264,9 @@ void conn_continue(struct loop *loop, struct conn *conn);
 bool conn_flush(struct loop *loop, struct conn *conn);
 /* Bytes that the session counts as sent and the socket did not take. */
 void conn_keep(struct conn *conn, struct bytes rest);
+/* Send at most SPLICES_PIECES_MAX pieces. Return what the socket took, 0 if it
+ * is full, or -1 if the connection is gone. */
+ssize_t conn_send_pieces(int fd, const struct bytes *pieces, uint32_t count);
 /* After anything happened: closes if that is due, else sets what epoll
  * watches. False: closed. */
 bool conn_settle(struct loop *loop, struct conn *conn);

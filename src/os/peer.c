@@ -103,6 +103,7 @@ peer_close(struct loop *loop, struct peer *peer)
     lock_drop(&loop->wire_lock);
     close_socket(loop, peer);
     buf_deinit(&peer->rest);
+    slice_queue_clear(&peer->rest_slices);
     peer->link = NULL;
     peer->next_dead = loop->dead_peers;
     loop->dead_peers = peer;
@@ -406,20 +407,23 @@ receive(struct loop *loop, struct peer *peer)
 {
     enum tls_status status = TLS_OK;
     struct bytes input;
+    size_t room = LOOP_PEER_BYTES;
     ssize_t got;
-    char *to;
+    char *to, *in_frame = NULL;
 
     if (loop->peer_input == NULL)
         loop->peer_input =
             mem_must(TLS_RECORD_BYTES + LOOP_PEER_BYTES + FRAME_REST_BYTES);
-    to = loop->peer_input + TLS_RECORD_BYTES;
-    got = recv(peer->source.fd, to, LOOP_PEER_BYTES, 0);
+    if (UNLIKELY(peer->link->in.used > 0) && peer->tls == NULL)
+        in_frame = link_room(peer->link, &room);
+    to = in_frame != NULL ? in_frame : loop->peer_input + TLS_RECORD_BYTES;
+    got = recv(peer->source.fd, to, room, 0);
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
     if (got <= 0) {
         peer_close(loop, peer);
         return;
     }
-    if (got == LOOP_PEER_BYTES && peer->tls == NULL)
+    if (got == LOOP_PEER_BYTES && peer->tls == NULL && in_frame == NULL)
         got += finish_frame(peer, to);
     input = bytes_of(to, (size_t)got);
     atomic_store_explicit(&peer->heard_ms, loop->now_ms, memory_order_relaxed);

@@ -13,40 +13,41 @@
 #include "bus/busy.h"
 #include "os/batch.h"
 
-#include <errno.h>
 #include <sys/socket.h>
 
 /* For one link in one round, so that the watchdog is on time for the others. */
 enum { BUSY_SEND_BYTES = 256 * 1024 };
+enum { PIECES_MAX = 128 }; /* of one send */
+
+_Static_assert((int)PIECES_MAX <= (int)SPLICES_PIECES_MAX, "one sendmsg");
 
 /* Return the number of bytes taken, or -1 if the connection is gone. */
 static ssize_t
-send_bytes(struct peer *peer, struct bytes bytes)
+send_pieces(struct peer *peer, const struct bytes *pieces, uint32_t count)
 {
-    ssize_t sent;
-
-    if (peer->tls != NULL) return tls_send(peer->tls, &bytes, 1);
-    if (bytes.size == 0) return 0;
-    sent = send(peer->source.fd, bytes.data, bytes.size, MSG_NOSIGNAL);
-    if (sent >= 0) return sent;
-    return errno == EAGAIN || errno == EINTR || errno == ENOBUFS ? 0 : -1;
+    if (peer->tls != NULL) return tls_send(peer->tls, pieces, count);
+    if (count == 0) return 0;
+    return conn_send_pieces(peer->source.fd, pieces, count);
 }
 
 static size_t
 rest_bytes(const struct peer *peer)
 {
-    return peer->rest.used - peer->rest_at;
+    return peer->rest.used - peer->rest_at + peer->rest_slices.bytes;
 }
 
 /* Return false if the connection is gone. */
 static bool
 send_rest(struct peer *peer, size_t limit)
 {
-    ssize_t sent = send_bytes(peer, bytes_of(peer->rest.data + peer->rest_at,
-                                             min_u64(rest_bytes(peer), limit)));
+    struct bytes pieces[PIECES_MAX];
+    uint32_t count = slice_queue_pieces(&peer->rest_slices,
+                                        buf_rest(&peer->rest, peer->rest_at),
+                                        limit, pieces, PIECES_MAX);
+    ssize_t sent = send_pieces(peer, pieces, count);
 
     if (sent < 0) return false;
-    peer->rest_at += (size_t)sent;
+    peer->rest_at += slice_queue_skip(&peer->rest_slices, (size_t)sent);
     if (rest_bytes(peer) == 0) {
         buf_deinit(&peer->rest);
         peer->rest_at = 0;
@@ -54,16 +55,29 @@ send_rest(struct peer *peer, size_t limit)
     return true;
 }
 
-/* The socket took `sent` of the `size` bytes of the link's output. */
+/* The socket took `sent` bytes of the link's output, whose first piece had
+ * `size`. */
 static void
 note_sent(const struct loop *loop, struct peer *peer, size_t sent, size_t size)
 {
+    bool has_pieces = peer->link->slices.bytes > 0;
+
     if (sent > 0) link_sent(peer->link, sent);
-    peer->is_full = sent < size;
+    peer->is_full = has_pieces ? link_output(peer->link).size > 0 : sent < size;
     peer->is_watched = link_may_interject(peer->link);
     peer->sent_wall_ms = loop->wall_ms;
     if (UNLIKELY(peer->is_full) && peer->is_watched)
-        peer->rest_at = link_hand_over(peer->link, &peer->rest);
+        peer->rest_at =
+            link_hand_over(peer->link, &peer->rest, &peer->rest_slices);
+}
+
+static NOINLINE ssize_t
+send_with_slices(struct peer *peer)
+{
+    struct bytes pieces[PIECES_MAX];
+
+    return send_pieces(peer, pieces,
+                       link_pieces(peer->link, pieces, PIECES_MAX));
 }
 
 static bool
@@ -78,7 +92,9 @@ send_locked(const struct loop *loop, struct peer *peer)
     peer->is_full = rest_bytes(peer) > 0;
     if (peer->is_full) return true;
     out = link_output(peer->link);
-    sent = send_bytes(peer, out);
+    sent = UNLIKELY(peer->link->slices.bytes > 0)
+               ? send_with_slices(peer)
+               : send_pieces(peer, &out, out.size > 0);
     if (sent < 0) return false;
     note_sent(loop, peer, (size_t)sent, out.size);
     if (peer->tls != NULL && tls_has_unsent(peer->tls)) peer->is_full = true;
@@ -107,7 +123,8 @@ peer_send_woken(struct loop *loop)
     lock_take(&loop->wire_lock);
     for (; peer != NULL && count < BATCH_MAX; peer = peer->next_woken) {
         if (peer->link == NULL || peer->state != PEER_OPEN ||
-            peer->tls != NULL || peer->is_full || rest_bytes(peer) > 0)
+            peer->tls != NULL || peer->is_full || rest_bytes(peer) > 0 ||
+            peer->link->slices.bytes > 0)
             continue;
         sends[count].fd = peer->source.fd;
         sends[count].bytes = link_output(peer->link);

@@ -197,6 +197,36 @@ serve_conn(struct loop *loop, struct conn *conn, uint32_t events)
     if (events & (EPOLLIN | EPOLLERR | EPOLLHUP)) conn_readable(loop, conn);
 }
 
+/* A request counts again when the ring takes it, which is most of its cost. */
+static uint64_t
+bytes_moved(const struct session *session)
+{
+    const struct client *client = &session->client;
+
+    return client->net_in + client->net_out + client->op_bytes;
+}
+
+/* A pipeline of small commands is bulky too, but has no large ones. */
+static NOINLINE void
+serve_bulky(struct loop *loop, struct conn *conn, uint32_t events)
+{
+    const struct session *session = conn->session;
+    uint64_t bytes = bytes_moved(session), commands = session->client.commands;
+    bool is_limited =
+        conn->is_heavy && !(events & ~(uint32_t)(EPOLLIN | EPOLLOUT));
+
+    if (is_limited && !bulk_budget_admit(&loop->bulk, &conn->bulk_round)) {
+        conn->session->client.last_ms = loop->now_ms; /* not silent: intake.h */
+        return;
+    }
+    serve_conn(loop, conn, events);
+    if (conn->session == NULL) return;
+    bytes = max_u64(bytes_moved(session), bytes) - bytes;
+    commands = max_u64(session->client.commands - commands, 1);
+    conn->is_heavy = bytes / commands >= LOOP_INPUT_BYTES / 2;
+    if (is_limited) loop->bulk.spent += bytes;
+}
+
 /* True if the batch will serve it. */
 static bool
 join_batch(struct loop *loop, struct conn *conn, uint32_t events)
@@ -250,7 +280,12 @@ serve(struct loop *loop, const struct epoll_event *event)
     case SOURCE_CONN:
         if (UNLIKELY(conn_is_early(loop, event->data.ptr))) break;
         if (!join_batch(loop, event->data.ptr, event->events)) {
-            serve_conn(loop, event->data.ptr, event->events);
+            struct conn *conn = event->data.ptr;
+
+            if (UNLIKELY(conn->is_bulky) && conn->session != NULL)
+                serve_bulky(loop, conn, event->events);
+            else
+                serve_conn(loop, conn, event->events);
         }
         break;
     case SOURCE_PEER: peer_event(loop, event->data.ptr, event->events); break;
@@ -462,6 +497,7 @@ turn_run(struct loop *loop)
     for (int i = 0; i < count; i++)
         PREFETCH(events[i].data.ptr);
     begin_turn(loop);
+    bulk_budget_begin_turn(&loop->bulk);
     if (loop->has_failed_peers) peer_close_failed(loop);
     if (may_hold) served = serve_peers(loop, events, count);
     if (served == 0 && count > 1 && loop->peers != NULL) {

@@ -698,7 +698,6 @@ bool
 session_keep_input(struct session *session, struct bytes input)
 {
     if (session->is_closing || session->is_draining ||
-        session->direct_set != NULL ||
         buf_add(&session->query, input.data, input.size) != ERR_OK)
         return false;
     session->is_stalled = true;

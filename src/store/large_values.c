@@ -56,6 +56,7 @@ large_values_receive(struct large_offer *offer, struct bytes part)
     if (part.data != offer->value + from)
         memcpy(offer->value + from, part.data, part.size);
     offer->received += part.size;
+    if (offer->object == NULL) return;
     offer->object->check ^= checksum_of_range(
         bytes_of(offer->value, offer->size), from, offer->received);
 }
@@ -72,4 +73,21 @@ large_values_peek(struct store *store, const struct store_key *key)
         size = codec_plain_bytes(place_object(place));
     store_unlock(store, key->slot);
     return size;
+}
+
+bool
+large_values_may_pin(struct store *store, const struct store_key *key)
+{
+    const struct object *object;
+    struct place place;
+    bool may_pin;
+
+    if (!store_try_lock_lazily(store, key->slot)) return false;
+    place = lookup_key(store, key).place;
+    object = place.bucket != NULL ? place_object(place) : NULL;
+    may_pin = object != NULL && object_is_plain_string(object) &&
+              !codec_is_used(object) &&
+              object_value(object).size >= LARGE_VALUE_BYTES;
+    store_unlock(store, key->slot);
+    return may_pin;
 }

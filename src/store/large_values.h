@@ -26,11 +26,14 @@ struct large_offer {
  * announced. Return false without memory. */
 bool large_values_offer(struct store *store, size_t key_size, size_t size,
                         bool has_expiry, struct large_offer *offer);
-/* Append to the value. The bytes may be in their place already. */
+/* Append to the value. The bytes may be in their place already. An offer
+ * without an object gets no checksum. */
 void large_values_receive(struct large_offer *offer, struct bytes part);
 
 /* Estimate the length of the key's string. Return 0 if there is none in memory,
  * or if its slot is locked. */
 size_t large_values_peek(struct store *store, const struct store_key *key);
+/* Guess whether the key has a string that can be pinned. */
+bool large_values_may_pin(struct store *store, const struct store_key *key);
 
 #endif

@@ -43,11 +43,13 @@ static uint64_t last_tenure, frames, largest_frame;
 static char payload[MESSAGE_MAX];
 
 static void
-on_frame(void *context, uint16_t node, const struct bytes *parts)
+on_frame(void *context, uint16_t node, const struct bytes *parts,
+         struct shared_block *block)
 {
     struct host *host = context;
     struct buf frame = {0};
 
+    (void)block;
     for (uint32_t i = 0; i < CHANNEL_FRAME_PARTS; i++)
         buf_must_add(&frame, parts[i].data, parts[i].size);
     frames++;

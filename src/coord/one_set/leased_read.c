@@ -2,6 +2,7 @@
 
 #include "command/buffer_budget.h"
 #include "command/outbox.h"
+#include "command/splices.h"
 #include "coord/quorum.h"
 #include "coord/route.h"
 #include "replication/host/execution.h"
@@ -44,7 +45,7 @@ enter(void *self, struct cmd_call *call)
     return true;
 }
 
-/* A large reply must wait for its share of memory (large_reads.h). */
+/* A large copied reply must wait for its share of memory (large_reads.h). */
 static void
 leave(void *self, struct cmd_call *call)
 {
@@ -106,7 +107,8 @@ is_worth_trying(const struct coord *coord, const struct cmd_call *call)
             return false;
     }
     return (count == 1 || needs_no_transaction(coord, call)) &&
-           call->client->op_largest < BUFFER_BUDGET_FROM / 2 &&
+           (call->client->op_largest < BUFFER_BUDGET_FROM / 2 ||
+            splices_are_likely(call)) &&
            quorum_allows_lease(coord, call);
 }
 
@@ -115,7 +117,14 @@ execute(struct coord *coord, struct cmd_call *call, struct peer_read *peer)
 {
     struct leased_read read = {coord->ordered.sets, peer};
     const struct cmd_guard guard = {
-        .enter = enter, .leave = leave, .self = &read, .lost = lost};
+        .enter = enter,
+        .leave = leave,
+        .self = &read,
+        .lost = lost,
+
+        /* The proxy's replies are copied onwards. */
+        .spliced_most = call->client != &coord->proxy ? call->reply->most : 0,
+    };
     struct cmd_env *env = call->env;
     struct reply *reply = call->reply;
     size_t start = reply->out.used, most = reply->most,
@@ -141,6 +150,7 @@ execute(struct coord *coord, struct cmd_call *call, struct peer_read *peer)
         env->metrics.keyspace_hits = hits;
         env->metrics.keyspace_misses = misses;
         outbox_discard(env, events);
+        splices_cancel(call, start);
         reply->out.used = start;
         reply->is_broken = false;
         call->result = CMD_DONE;

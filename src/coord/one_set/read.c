@@ -144,8 +144,8 @@ locate_batch(struct cmd_call *call, const struct local_set *local)
 static enum cmd_result
 execute(struct execution *exec, struct cmd_call *call)
 {
-    const struct cmd_guard guard = {enter, leave,           exec, lost, extend,
-                                    true,  waiting_timeline};
+    const struct cmd_guard guard = {
+        enter, leave, exec, lost, extend, true, waiting_timeline, 0};
     struct metrics *metrics = &call->env->metrics;
     uint64_t hits = metric_get(&metrics->keyspace_hits);
     uint64_t misses = metric_get(&metrics->keyspace_misses);

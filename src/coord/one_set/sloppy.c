@@ -247,7 +247,8 @@ run_read(struct execution *exec, struct cmd_call *call,
          const struct sloppy_site *site)
 {
     const struct cmd_guard guard = {
-        enter_read, leave_read, exec, set_stubs_lost, extend_read, true, NULL};
+        enter_read,  leave_read, exec, set_stubs_lost,
+        extend_read, true,       NULL, 0};
     struct store *store = store_to_read(exec->coord, exec->op, site);
     enum cmd_result result =
         store != NULL ? execute(exec, call, store, &guard) : CMD_REFUSED;
@@ -297,7 +298,7 @@ run_write(struct execution *exec, struct cmd_call *call,
           const struct sloppy_site *site, const struct copy_plan *plan)
 {
     const struct cmd_guard guard = {enter_write,  leave_write, exec, NULL,
-                                    extend_write, true,        NULL};
+                                    extend_write, true,        NULL, 0};
     struct buf *changes = &exec->coord->ordered.changes;
     struct op *op = exec->op;
     struct store *store = sloppy_begin_write(site, op->args.used);

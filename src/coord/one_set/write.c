@@ -69,6 +69,22 @@ append_reply(struct execution *exec, const struct cmd_call *call,
     if (UNLIKELY(notes.room > 0)) buf_deinit(&notes);
 }
 
+/* The backlog takes the buffer over, unless stand-ins need it afterwards. A
+ * batch keeps it too, since the next one would have to grow it step by step. */
+static NOINLINE void
+append_large(struct execution *exec, const struct cmd_call *call)
+{
+    struct buf *buf = &exec->coord->ordered.changes;
+    struct slice changes = {buf_bytes(buf), NULL};
+
+    if (exec->standins.needed == 0 && !op_is_batch(exec->op))
+        changes = slice_adopt_trimmed(buf);
+    rset_lend(exec->local->log, changes.block);
+    append_reply(exec, call, changes.bytes);
+    rset_lend(exec->local->log, NULL);
+    slice_release(changes.block);
+}
+
 static bool
 enter(void *self, struct cmd_call *call)
 {
@@ -121,7 +137,9 @@ leave(void *self, struct cmd_call *call)
     if (is_undone || local->is_damaged) return;
     if (!is_complete || exec->coord->ordered.changes.used > 0)
         read_leases_note_keys(local, keys, count);
-    if (is_complete) {
+    if (is_complete && exec->coord->ordered.changes.used >= SLICE_MIN_BYTES) {
+        append_large(exec, call);
+    } else if (is_complete) {
         append_reply(exec, call, buf_bytes(&exec->coord->ordered.changes));
     } else {
         append_reply(exec, call, BYTES_LIT("\0")); /* only the flags */
@@ -177,9 +195,14 @@ screen_batch(struct execution *exec, struct cmd_call *call, bool is_refused)
 static enum cmd_result
 execute_keyed(struct execution *exec, struct cmd_call *call, bool is_refused)
 {
-    const struct cmd_guard guard = {
-        enter, leave,           exec, waiting_on_lost_value, extend,
-        true,  waiting_timeline};
+    const struct cmd_guard guard = {enter,
+                                    leave,
+                                    exec,
+                                    waiting_on_lost_value,
+                                    extend,
+                                    true,
+                                    waiting_timeline,
+                                    0};
     /* A batch never waits. Its commands start again one by one. */
     enum cmd_result result = op_is_batch(exec->op) ? CMD_SPANNING : CMD_REFUSED;
 

@@ -1,6 +1,7 @@
 #include "coord/queue/batch.h"
 
 #include "base/hash.h"
+#include "command/received_args.h"
 #include "coord/one_set/sequences.h"
 #include "coord/queue/abandoned.h"
 #include "coord/quorum.h"
@@ -75,7 +76,10 @@ batch_new_item(struct coord *coord, const struct cmd_call *call)
     const struct client *client = call->client;
     struct queue_item *item = queue_item_new(coord);
 
-    if (!op_encode_args(&item->data, call)) {
+    if ((LIKELY(coord->env->received == NULL) ||
+         !received_args_take(coord->env->received, call->args, call->arg_count,
+                             &item->data)) &&
+        !op_encode_args(&item->data, call)) {
         queue_item_free(coord, item);
         return NULL;
     }

@@ -203,7 +203,9 @@ client_queue_collect(void *self, struct client *client, struct buf *out,
                 client_queue_forget(self, client);
                 return true;
             }
-            buf_must_add(out, reply.data, reply.size);
+            if (reply.size < SLICE_MIN_BYTES || op == NULL ||
+                !slice_move_buf(out, &item->op->reply))
+                buf_must_add(out, reply.data, reply.size);
         }
         client->op_bytes -= op != NULL ? op->weight : reply.size;
         if (item->spec != NULL) {

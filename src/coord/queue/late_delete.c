@@ -128,7 +128,7 @@ late_delete_convert(const struct coord *coord, struct op *op,
         return false;
     wire_put_bytes(&args, name);
     put_keys(&args, call, item, latest_before(coord, item));
-    buf_deinit(&op->args);
+    op_free_args(op);
     op->args = args;
     op->arg_count = 1 + 2 * call->key_count;
     op->spec = cmd_find(&name, 1);

@@ -63,7 +63,9 @@ usable_link(struct worker *worker, uint32_t node, size_t backlog_max)
         !(ring_view_health(ring->view, node) & PEER_REACHABLE))
         return NULL;
     link = bus_link_to(worker, node);
-    return link != NULL && link_output(link).size < backlog_max ? link : NULL;
+    return link != NULL && link_unsent(link) - link->handed_over < backlog_max
+               ? link
+               : NULL;
 }
 
 bool

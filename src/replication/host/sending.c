@@ -98,12 +98,13 @@ sending_begin(struct sets *sets, uint32_t worker, bool has_news)
 }
 
 static void
-send_from_parcel(void *context, uint16_t node, const struct bytes *parts)
+send_from_parcel(void *context, uint16_t node, const struct bytes *parts,
+                 struct shared_block *block)
 {
     const struct parcel *parcel = context;
 
-    parcel->links->send(parcel->links->context, parcel->link, node, FRAME_SETS,
-                        parts, CHANNEL_FRAME_PARTS);
+    parcel->links->send_stream(parcel->links->context, parcel->link, node,
+                               parts, block);
 }
 
 void
@@ -113,7 +114,7 @@ sending_end(struct sets *sets, uint32_t worker)
 
     for (uint32_t i = 0; i < parcels->count; i++) {
         struct parcel *parcel = &parcels->all[i];
-        size_t size = min_u64(channel_unsent(&parcel->channel), SPARE_MAX);
+        size_t size = min_u64(parcel->channel.out.bytes.used, SPARE_MAX);
         const struct channel_sink sink = {send_from_parcel, parcel,
                                           parcel->node, SENDING_FRAME_BYTES};
 

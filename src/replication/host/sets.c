@@ -37,12 +37,13 @@ enum {
 };
 
 static void
-send_frame(void *context, uint16_t node, const struct bytes *parts)
+send_frame(void *context, uint16_t node, const struct bytes *parts,
+           struct shared_block *block)
 {
     const struct sets_links *links = &((struct sets *)context)->config.links;
 
-    links->send(links->context, directory_peer(context, node)->link, node,
-                FRAME_SETS, parts, CHANNEL_FRAME_PARTS);
+    links->send_stream(links->context, directory_peer(context, node)->link,
+                       node, parts, block);
 }
 
 static bool

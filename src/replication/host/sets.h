@@ -7,6 +7,7 @@
 #ifndef REPLICATION_HOST_SETS_H
 #define REPLICATION_HOST_SETS_H
 
+#include "base/slice.h"
 #include "bus/frame.h"
 #include "replication/repair/counts.h"
 #include "ring/sets.h"
@@ -34,6 +35,9 @@ struct sets_links {
     size_t (*unsent)(void *context, struct sets_link link, uint16_t node);
     void (*send)(void *context, struct sets_link link, uint16_t node,
                  uint8_t type, const struct bytes *parts, uint32_t count);
+    /* Send a SETS frame; see channel_sink. */
+    void (*send_stream)(void *context, struct sets_link link, uint16_t node,
+                        const struct bytes *parts, struct shared_block *block);
     void *context;
 };
 

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 
 enum { FIRST_CAPACITY = 8, SMALL_MAX = 512, BLOCK_MIN = 256, BLOCK_MAX = 4096 };
+enum { HEAD_MAX = 4096 }; /* users copy an item's head */
 
 /* Small items share blocks, which saves an allocation for each. */
 struct byte_queue_block {
@@ -87,10 +88,8 @@ grow(struct byte_queue *queue)
 
 static ALWAYS_INLINE void
 add(struct byte_queue *queue, struct byte_queue_item *item, uint64_t tag,
-    struct bytes first, struct bytes second)
+    size_t size, struct bytes first, struct bytes second)
 {
-    size_t size = first.size + second.size;
-
     item->tag = tag;
     item->size = size;
     if (first.size > 0) memcpy(item->data, first.data, first.size);
@@ -101,29 +100,109 @@ add(struct byte_queue *queue, struct byte_queue_item *item, uint64_t tag,
     queue->bytes += sizeof(*item) + size;
 }
 
+/* The item takes over the reference to `tail`. */
+static void
+add_split(struct byte_queue *queue, uint64_t tag, struct bytes head,
+          struct slice tail)
+{
+    add(queue,
+        mem_must(sizeof(struct byte_queue_item) + sizeof(tail) + head.size),
+        tag, head.size + tail.bytes.size,
+        bytes_of((const char *)&tail, sizeof(tail)), head);
+}
+
+static NOINLINE void
+add_large_copy(struct byte_queue *queue, uint64_t tag, struct bytes first,
+               struct bytes second, void *memory)
+{
+    struct buf copy = {.data = memory, .room = first.size + second.size};
+
+    buf_must_add(&copy, first.data, first.size);
+    buf_must_add(&copy, second.data, second.size);
+    add_split(queue, tag, bytes_of(NULL, 0), slice_adopt(&copy));
+}
+
+static NOINLINE bool
+try_add_large(struct byte_queue *queue, uint64_t tag, struct bytes first,
+              struct bytes second, struct shared_block *block)
+{
+    void *memory;
+
+    if (first.size <= HEAD_MAX && slice_within(block, second).block != NULL) {
+        add_split(queue, tag, first,
+                  (struct slice){second, slice_retain(block)});
+        return true;
+    }
+    memory = mem_try(first.size + second.size);
+    if (memory != NULL) add_large_copy(queue, tag, first, second, memory);
+    return memory != NULL;
+}
+
 void
 byte_queue_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
                 struct bytes second)
 {
     size_t size = first.size + second.size;
 
-    add(queue,
-        is_small(size) ? take_small(queue, size)
-                       : mem_must(sizeof(struct byte_queue_item) + size),
-        tag, first, second);
+    if (is_small(size))
+        add(queue, take_small(queue, size), tag, size, first, second);
+    else if (size < SLICE_MIN_BYTES)
+        add(queue, mem_must(sizeof(struct byte_queue_item) + size), tag, size,
+            first, second);
+    else
+        add_large_copy(queue, tag, first, second, mem_must(size));
 }
 
 bool
 byte_queue_try_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
-                    struct bytes second)
+                    struct bytes second, struct shared_block *block)
 {
     size_t size = first.size + second.size;
-    struct byte_queue_item *item = is_small(size)
-                                       ? take_small(queue, size)
-                                       : mem_try(sizeof(*item) + size);
+    struct byte_queue_item *item;
 
-    if (item != NULL) add(queue, item, tag, first, second);
+    if (is_small(size))
+        item = take_small(queue, size);
+    else if (size < SLICE_MIN_BYTES)
+        item = mem_try(sizeof(*item) + size);
+    else
+        return try_add_large(queue, tag, first, second, block);
+    if (item != NULL) add(queue, item, tag, size, first, second);
     return item != NULL;
+}
+
+static struct slice
+tail_of(const struct byte_queue_item *item)
+{
+    struct slice tail;
+
+    ASSERT(item->size >= SLICE_MIN_BYTES);
+    memcpy(&tail, item->data, sizeof(tail));
+    return tail;
+}
+
+struct slice
+byte_queue_split(const struct byte_queue_item *item, struct bytes *head)
+{
+    struct slice tail = tail_of(item);
+
+    *head = bytes_of(item->data + sizeof(tail), item->size - tail.bytes.size);
+    return tail;
+}
+
+struct bytes
+byte_queue_get_large(const struct byte_queue_item *item)
+{
+    struct bytes all = tail_of(item).bytes;
+
+    ASSERT(all.size == item->size);
+    return all;
+}
+
+static NOINLINE void
+free_item(struct byte_queue_item *item)
+{
+    if (item->size >= SLICE_MIN_BYTES) slice_release(tail_of(item).block);
+    mem_free(item);
 }
 
 static void
@@ -145,7 +224,7 @@ byte_queue_pop(struct byte_queue *queue)
     if (is_small(item->size)) {
         release_small(queue);
     } else {
-        mem_free(item);
+        free_item(item);
     }
     queue->head++;
     if (--queue->count == 0 && queue->capacity > FIRST_CAPACITY)

@@ -5,12 +5,13 @@
 #ifndef REPLICATION_LOG_BYTE_QUEUE_H
 #define REPLICATION_LOG_BYTE_QUEUE_H
 
-#include "base/bytes.h"
+#include "base/slice.h"
 
 struct byte_queue_item {
     uint64_t tag; /* the user's */
     size_t size;
-    char data[];
+    char data[]; /* from SLICE_MIN_BYTES on: a struct slice, and what precedes
+                    it */
 };
 
 struct byte_queue {
@@ -23,9 +24,11 @@ struct byte_queue {
 /* The new item holds `first` followed by `second`. */
 void byte_queue_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
                      struct bytes second);
-/* The same, but return false if there is no memory for a large item. */
+/* The same, but return false if there is no memory for a large item. If
+ * `second` is in `block`, which may be NULL, the item may refer to it there. */
 WARN_UNUSED bool byte_queue_try_push(struct byte_queue *queue, uint64_t tag,
-                                     struct bytes first, struct bytes second);
+                                     struct bytes first, struct bytes second,
+                                     struct shared_block *block);
 void byte_queue_pop(struct byte_queue *queue);
 /* This also frees the memory that an empty queue keeps. */
 void byte_queue_clear(struct byte_queue *queue);
@@ -38,11 +41,20 @@ byte_queue_at(const struct byte_queue *queue, size_t index)
     return queue->items[(queue->head + index) & (queue->capacity - 1)];
 }
 
+/* An item of at least SLICE_MIN_BYTES is *head followed by the returned slice.
+ */
+struct slice byte_queue_split(const struct byte_queue_item *item,
+                              struct bytes *head);
+struct bytes byte_queue_get_large(const struct byte_queue_item *item);
+
+/* Not for a large item that was pushed with a block. */
 static inline struct bytes
 byte_queue_get(const struct byte_queue *queue, size_t index)
 {
     const struct byte_queue_item *item = byte_queue_at(queue, index);
 
+    if (UNLIKELY(item->size >= SLICE_MIN_BYTES))
+        return byte_queue_get_large(item);
     return bytes_of(item->data, item->size);
 }
 

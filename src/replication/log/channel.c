@@ -9,7 +9,7 @@
 enum {
     KEPT_BYTES_MAX = 64 * 1024,
     PREFIX_BYTES = 16,     /* of a message: its set and size */
-    AHEAD_BYTES = 1 << 20, /* reserved for a message before they arrive */
+    AHEAD_BYTES = 8 << 20, /* reserved for a message before they arrive */
 };
 
 static void
@@ -39,6 +39,9 @@ channel_deinit(struct channel *channel)
 {
     buf_deinit(&channel->out.bytes);
     buf_deinit(&channel->in.bytes);
+    slice_queue_clear(&channel->slices);
+    slice_release(channel->gathered);
+    channel->gathered = NULL;
 }
 
 void
@@ -46,6 +49,7 @@ channel_reset(struct channel *channel)
 {
     channel->out.stream++;
     discard(&channel->out, 0);
+    slice_queue_clear(&channel->slices);
 }
 
 static void
@@ -64,47 +68,70 @@ channel_put(struct channel *channel, uint64_t set, struct bytes head,
     wire_put_raw(&channel->out.bytes, body);
 }
 
-/* The spare bytes keep the next small messages from growing the buffer. */
-bool
-channel_reserve(struct channel *channel, size_t size)
+void
+channel_put_slice(struct channel *channel, uint64_t set, struct bytes head,
+                  struct slice body)
 {
-    return buf_reserve(&channel->out.bytes, size + KEPT_BYTES_MAX) == ERR_OK;
+    struct channel_end *out = &channel->out;
+
+    put_head(&out->bytes, set, head, body.bytes.size);
+    slice_queue_add(&channel->slices, out->bytes.used - out->taken, body);
 }
 
+/* Send at most `size` buffered bytes, and then `tail`. */
 static void
-send_frame(struct channel_end *out, struct bytes tail,
-           const struct channel_sink *sink)
+send_frame(struct channel_end *out, size_t size, struct bytes tail,
+           struct shared_block *block, const struct channel_sink *sink)
 {
     char room[CHANNEL_HEAD_MAX];
     struct buf head = {.data = room, .room = sizeof(room)};
     struct bytes part = buf_rest(&out->bytes, out->taken);
 
-    part.size = min_u64(part.size, sink->frame_max);
+    part.size = min_u64(part.size, size);
     wire_put_varint(&head, out->run);
     wire_put_varint(&head, out->stream);
     wire_put_varint(&head, out->offset);
     sink->send(sink->context, sink->node,
-               (struct bytes[]){buf_bytes(&head), part, tail});
+               (struct bytes[]){buf_bytes(&head), part, tail}, block);
     out->offset += part.size + tail.size;
     out->taken += part.size;
     compact(out);
 }
 
+/* A frame ends with its first slice, or within it. */
+static NOINLINE void
+send_to_slice(struct channel *channel, const struct channel_sink *sink)
+{
+    size_t gap;
+    struct slice tail = slice_queue_first(&channel->slices, &gap);
+
+    gap = min_u64(gap, sink->frame_max);
+    tail.bytes.size = min_u64(tail.bytes.size, sink->frame_max - gap);
+    send_frame(&channel->out, gap, tail.bytes,
+               tail.bytes.size > 0 ? tail.block : NULL, sink);
+    (void)slice_queue_skip(&channel->slices, gap + tail.bytes.size);
+}
+
 void
 channel_send_frame(struct channel *channel, const struct channel_sink *sink)
 {
-    send_frame(&channel->out, bytes_of(NULL, 0), sink);
+    if (UNLIKELY(channel->slices.bytes > 0))
+        send_to_slice(channel, sink);
+    else
+        send_frame(&channel->out, sink->frame_max, bytes_of(NULL, 0), NULL,
+                   sink);
 }
 
 bool
 channel_put_through(struct channel *channel, uint64_t set, struct bytes head,
                     struct bytes body, const struct channel_sink *sink)
 {
-    if (channel_unsent(channel) + PREFIX_BYTES + head.size + body.size >
-        sink->frame_max)
+    if (channel->slices.bytes > 0 ||
+        channel_unsent(channel) + PREFIX_BYTES + head.size + body.size >
+            sink->frame_max)
         return false;
     put_head(&channel->out.bytes, set, head, body.size);
-    send_frame(&channel->out, body, sink);
+    send_frame(&channel->out, sink->frame_max, body, NULL, sink);
     return true;
 }
 
@@ -113,9 +140,11 @@ channel_hand_over(struct channel *channel, struct channel *parcel)
 {
     struct buf spare = parcel->out.bytes;
 
-    ASSERT(spare.used == 0);
+    ASSERT(spare.used == 0 && parcel->slices.bytes == 0);
     parcel->out = channel->out;
     channel->out.offset += channel_unsent(channel);
+    parcel->slices = channel->slices;
+    channel->slices = (struct slice_queue){0};
     channel->out.bytes = spare;
     channel->out.taken = 0;
 }
@@ -192,6 +221,12 @@ take_split(struct channel *channel, size_t size_max, uint64_t *set,
     result = gather(channel, PREFIX_BYTES + size);
     if (result != 1) return result;
     *message = buf_rest(&in->bytes, PREFIX_BYTES);
+    if (size >= SLICE_MIN_BYTES) {
+        struct slice all = slice_adopt_trimmed(&in->bytes);
+
+        message->data = all.bytes.data + PREFIX_BYTES;
+        channel->gathered = all.block;
+    }
     in->taken = in->bytes.used;
     return 1;
 }
@@ -203,6 +238,10 @@ channel_take(struct channel *channel, size_t size_max, uint64_t *set,
     struct wire_reader reader = wire_reader(channel->arrived);
 
     if (channel->in.taken > 0) compact(&channel->in);
+    if (UNLIKELY(channel->gathered != NULL)) {
+        slice_release(channel->gathered);
+        channel->gathered = NULL;
+    }
     if (channel->arrived.size == 0) return 0;
     *set = wire_u64(&reader);
     *message = wire_take(&reader, wire_u64(&reader));

@@ -10,7 +10,7 @@
 #ifndef REPLICATION_LOG_CHANNEL_H
 #define REPLICATION_LOG_CHANNEL_H
 
-#include "base/buf.h"
+#include "base/slice_queue.h"
 
 struct channel_end {
     uint64_t run, stream;
@@ -22,14 +22,18 @@ struct channel_end {
 /* Zero it, and set out.run. */
 struct channel {
     struct channel_end out, in;
-    struct bytes arrived; /* the unread part of the last frame; borrowed */
+    struct bytes arrived;      /* the unread part of the last frame; borrowed */
+    struct slice_queue slices; /* the rest of the output */
+    struct shared_block *gathered; /* has the last message taken, or is NULL */
 };
 
 enum { CHANNEL_FRAME_PARTS = 3, CHANNEL_HEAD_MAX = 30 };
 
-/* Gets each frame as CHANNEL_FRAME_PARTS borrowed parts. */
+/* Gets each frame as CHANNEL_FRAME_PARTS borrowed parts. The last one is in
+ * `block`, unless that is NULL. */
 struct channel_sink {
-    void (*send)(void *context, uint16_t node, const struct bytes *parts);
+    void (*send)(void *context, uint16_t node, const struct bytes *parts,
+                 struct shared_block *block);
     void *context;
     uint16_t node;
     size_t frame_max; /* bytes of the stream */
@@ -45,12 +49,13 @@ void channel_put(struct channel *channel, uint64_t set, struct bytes head,
 bool channel_put_through(struct channel *channel, uint64_t set,
                          struct bytes head, struct bytes body,
                          const struct channel_sink *sink);
-/* Return false if there is no memory for a message of this size. */
-bool channel_reserve(struct channel *channel, size_t size);
+/* As channel_put(), but refer to the body's block. */
+void channel_put_slice(struct channel *channel, uint64_t set, struct bytes head,
+                       struct slice body);
 static inline size_t
 channel_unsent(const struct channel *channel)
 {
-    return channel->out.bytes.used - channel->out.taken;
+    return channel->out.bytes.used - channel->out.taken + channel->slices.bytes;
 }
 void channel_send_frame(struct channel *channel,
                         const struct channel_sink *sink);

@@ -83,11 +83,17 @@ set_copy_add(struct rset *set, const struct set_entry *entry,
     set_copy_record(set, entry);
     set->own->position = entry->position;
     if (!byte_queue_try_push(&set->backlog, entry->position.tenure, header,
-                             entry->changes))
+                             entry->changes, set->lent))
         set_copy_drop_backlog(set);
     if (!set->options.waits_for_sync) set->own->synced = entry->position;
     set->options.host->log(set->options.context, entry->position, header,
                            entry->changes);
+}
+
+void
+rset_lend(struct rset *set, struct shared_block *block)
+{
+    set->lent = block;
 }
 
 void

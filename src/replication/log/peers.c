@@ -184,20 +184,34 @@ set_peers_send(struct rset *set, uint32_t to, enum set_body kind,
     links->send(links->context, to, buf_bytes(&set->head), body);
 }
 
-/* After a failure, the gap in the sequence tells the follower. */
-bool
-set_peers_send_entry(struct rset *set, uint32_t to, struct bytes entry)
+static NOINLINE void
+send_large_entry(struct rset *set, uint32_t to,
+                 const struct byte_queue_item *entry)
 {
     const struct rset_links *links = &set->options.links;
-    bool fits;
+    struct bytes header;
+    struct slice rest = byte_queue_split(entry, &header);
+
+    wire_put_raw(&set->head, header);
+    if (links->send_slice != NULL)
+        links->send_slice(links->context, to, buf_bytes(&set->head), rest);
+    else
+        links->send(links->context, to, buf_bytes(&set->head), rest.bytes);
+}
+
+void
+set_peers_send_entry(struct rset *set, uint32_t to,
+                     const struct byte_queue_item *entry)
+{
+    const struct rset_links *links = &set->options.links;
 
     write_head(set, to, SET_BODY_ENTRIES);
-    wire_put_varint(&set->head, entry.size);
-    fits = entry.size < SET_LARGE_BYTES || links->reserve == NULL ||
-           links->reserve(links->context, to, set->head.used + entry.size);
-    if (fits) links->send(links->context, to, buf_bytes(&set->head), entry);
-    set->owners[to].takes_delta &= fits;
-    return fits;
+    wire_put_varint(&set->head, entry->size);
+    if (entry->size >= SLICE_MIN_BYTES)
+        send_large_entry(set, to, entry);
+    else
+        links->send(links->context, to, buf_bytes(&set->head),
+                    bytes_of(entry->data, entry->size));
 }
 
 /* An earlier run's votes and acknowledgements stop counting. Runs travel with

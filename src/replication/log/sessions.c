@@ -51,7 +51,7 @@ enum { SEQUENCE_BYTES = 8 };
 static uint64_t
 sequence_at(const struct set_session *session, size_t at)
 {
-    return bytes_little(byte_queue_at(&session->replies, at)->data,
+    return bytes_little(byte_queue_get(&session->replies, at).data,
                         SEQUENCE_BYTES);
 }
 

@@ -9,7 +9,7 @@
 #ifndef REPLICATION_LOG_SET_H
 #define REPLICATION_LOG_SET_H
 
-#include "base/buf.h"
+#include "base/slice.h"
 #include "version/position.h"
 
 struct rset;
@@ -72,8 +72,9 @@ struct rset_links {
      * in order. Call rset_link_reset() if any message may have been lost. */
     void (*send)(void *context, uint32_t to, struct bytes head,
                  struct bytes body);
-    /* Optional: return false if there is no memory for a large message. */
-    bool (*reserve)(void *context, uint32_t to, size_t size);
+    /* Optional: the same for a large body, which need not be copied. */
+    void (*send_slice)(void *context, uint32_t to, struct bytes head,
+                       struct slice body);
     /* Optional: rset_flush() may have something to send. */
     void (*changed)(void *context, size_t backlog_bytes);
     void *context;
@@ -241,6 +242,9 @@ struct rset_ticket rset_append(struct rset *set,
                                const struct rset_request *request,
                                struct bytes reply, struct bytes changes,
                                struct bytes notes);
+/* Until it is called with NULL, the backlog refers to changes that lie in this
+ * block instead of copying them. For rset_append() and rset_receive(). */
+void rset_lend(struct rset *set, struct shared_block *block);
 /* Call right after appending an entry that omits its changes. The followers get
  * them by repair, and the entry commits then. */
 void rset_drop_backlog(struct rset *set);

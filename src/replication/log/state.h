@@ -6,8 +6,6 @@
 
 #include "replication/log/sessions.h"
 
-enum { SET_LARGE_BYTES = 256 * 1024 }; /* such an entry travels alone */
-
 /* What a primary sends to one follower. */
 struct set_stream {
     enum {
@@ -77,6 +75,7 @@ struct rset {
     struct set_sessions sessions;
     struct byte_queue backlog; /* the last entries, tagged with their tenures */
     struct position base;      /* the position before the backlog */
+    struct shared_block *lent; /* see rset_lend() */
     struct buf header;         /* scratch space for set_copy_append() */
     struct buf head;           /* likewise, for the start of a message */
     uint64_t round;
@@ -287,9 +286,9 @@ void set_peers_changed(const struct rset *set);
 bool set_peers_has_news(const struct rset *set, uint32_t to);
 void set_peers_send(struct rset *set, uint32_t to, enum set_body kind,
                     struct bytes body);
-/* Send one entry without copying it first. Return false if the link has no
- * memory for a large one. */
-bool set_peers_send_entry(struct rset *set, uint32_t to, struct bytes entry);
+/* Send one entry of the backlog without copying it first. */
+void set_peers_send_entry(struct rset *set, uint32_t to,
+                          const struct byte_queue_item *entry);
 /* Decode a message and take its status. Return 1, 0 if the message must be
  * ignored, or ERR_SYNTAX. */
 int set_peers_receive(struct rset *set, uint32_t from, struct bytes bytes,

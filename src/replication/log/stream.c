@@ -93,10 +93,10 @@ choose(struct rset *set, uint32_t to)
     }
 }
 
-static struct bytes
+static const struct byte_queue_item *
 entry_after(const struct rset *set, uint64_t index)
 {
-    return byte_queue_get(&set->backlog, index - set->base.index);
+    return byte_queue_at(&set->backlog, index - set->base.index);
 }
 
 /* Send the next entries that are short, and return their size. */
@@ -111,19 +111,17 @@ send_batch(struct rset *set, uint32_t to, size_t budget)
 
     while (stream->sent < set->own->position.index && size < budget &&
            body.used < BATCH_BYTES) {
-        struct bytes entry = entry_after(set, stream->sent);
+        const struct byte_queue_item *entry = entry_after(set, stream->sent);
 
-        if (entry.size >= SHORT_BYTES) break;
-        wire_put_bytes(&body, entry);
-        size += entry.size;
+        if (entry->size >= SHORT_BYTES) break;
+        wire_put_bytes(&body, bytes_of(entry->data, entry->size));
+        size += entry->size;
         stream->sent++;
     }
     set_peers_send(set, to, SET_BODY_ENTRIES, buf_bytes(&body));
     return size;
 }
 
-/* A repair needs no memory for a whole entry, so it takes over if that fails.
- */
 static void
 send_entries(struct rset *set, uint32_t to, size_t budget)
 {
@@ -131,18 +129,15 @@ send_entries(struct rset *set, uint32_t to, size_t budget)
 
     for (size_t size = 0;
          stream->sent < set->own->position.index && size < budget;) {
-        struct bytes entry = entry_after(set, stream->sent);
+        const struct byte_queue_item *entry = entry_after(set, stream->sent);
 
-        if (entry.size < SHORT_BYTES &&
+        if (entry->size < SHORT_BYTES &&
             stream->sent + 1 < set->own->position.index) {
             size += send_batch(set, to, budget - size);
-        } else if (set_peers_send_entry(set, to, entry)) {
-            size += entry.size;
-            stream->sent++;
         } else {
-            set_copy_drop_backlog(set);
-            set_peers_changed(set);
-            return;
+            set_peers_send_entry(set, to, entry);
+            size += entry->size;
+            stream->sent++;
         }
     }
 }

@@ -121,13 +121,14 @@ on_send(void *context, uint32_t to, struct bytes head, struct bytes body)
     if (!peer->may_send) make_due(row, to); /* it may have more */
 }
 
-static bool
-on_reserve(void *context, uint32_t to, size_t size)
+static void
+on_send_slice(void *context, uint32_t to, struct bytes head, struct slice body)
 {
     struct row *row = context;
+    struct peer *peer = peer_of(row->table, row->members[to]);
 
-    return channel_reserve(&peer_of(row->table, row->members[to])->channel,
-                           size);
+    channel_put_slice(&peer->channel, row->id, head, body);
+    if (!peer->may_send) make_due(row, to);
 }
 
 static void
@@ -190,7 +191,7 @@ rset_table_add(struct rset_table *table, uint64_t id, const uint16_t *members,
     size_t at = place_of(table, id);
 
     ASSERT(find_row(table, id) == NULL);
-    linked.links = (struct rset_links){on_send, on_reserve, on_change, row};
+    linked.links = (struct rset_links){on_send, on_send_slice, on_change, row};
     row->table = table;
     row->set = rset_new(&linked);
     row->id = id;
@@ -290,6 +291,19 @@ rset_table_deliver(struct rset_table *table, uint16_t node, uint64_t id,
            rset_receive(row->set, owner, message) == ERR_OK;
 }
 
+static NOINLINE bool
+deliver_slice(struct rset_table *table, uint16_t node, uint64_t id,
+              struct slice message)
+{
+    const struct row *row = find_row(table, id);
+    bool is_valid;
+
+    if (row != NULL) rset_lend(row->set, message.block);
+    is_valid = rset_table_deliver(table, node, id, message.bytes);
+    if (row != NULL) rset_lend(row->set, NULL);
+    return is_valid;
+}
+
 int
 rset_table_receive(struct rset_table *table, uint16_t node, struct bytes frame)
 {
@@ -306,7 +320,11 @@ rset_table_receive(struct rset_table *table, uint16_t node, struct bytes frame)
             table->options.hold(table->options.context, node, id,
                                 row != NULL ? row->owners : 0, message))
             continue;
-        if (!rset_table_deliver(table, node, id, message)) error = ERR_SYNTAX;
+        if (channel->gathered != NULL
+                ? !deliver_slice(table, node, id,
+                                 (struct slice){message, channel->gathered})
+                : !rset_table_deliver(table, node, id, message))
+            error = ERR_SYNTAX;
     }
     return taken < 0 ? taken : error;
 }

@@ -16,7 +16,8 @@ struct rset_table;
 struct rset_table_options {
     /* Deliver a frame to rset_table_receive() at `node`, in order; see
      * channel_sink. Call rset_table_link_reset() if any may have been lost. */
-    void (*send)(void *context, uint16_t node, const struct bytes *parts);
+    void (*send)(void *context, uint16_t node, const struct bytes *parts,
+                 struct shared_block *block);
     /* Optional. Take a message of rset_table_send(); false: it is malformed. */
     bool (*receive)(void *context, uint16_t node, struct bytes message);
     /* Optional. Return true to keep a message, and every later one of that

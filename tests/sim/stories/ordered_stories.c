@@ -539,6 +539,7 @@ CASE(ordered, an_entry_that_finds_no_memory_travels_by_repair)
         SAYS(sim, client, "DEL other", ":1\r\n");
         (void)sim_run_for(sim, 200); /* the buffers are freed */
     }
-    cr_assert(repaired >= 3, "%u", repaired);
+    /* The primary allocates once. A follower that fails gets it again. */
+    cr_assert(repaired >= 1, "%u", repaired);
     end();
 }

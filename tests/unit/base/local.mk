@@ -11,6 +11,7 @@ tests_unit_base_test_base_SOURCES = \
 	tests/unit/base/test_memory.c \
 	tests/unit/base/test_number.c \
 	tests/unit/base/test_rng.c \
+	tests/unit/base/test_slice.c \
 	tests/unit/base/test_ticks.c
 tests_unit_base_test_base_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_base_test_base_LDADD = $(TEST_LDADD)

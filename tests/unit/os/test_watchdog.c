@@ -64,17 +64,23 @@ next_frame(struct reader *reader)
     return frame.type;
 }
 
+/* The first half is buffered, and the second is a slice. */
 static void
 say(struct worker *worker, uint8_t type, size_t size)
 {
     struct link *link = worker->links[0].link;
     struct frame frame = {.type = type};
     size_t place = link_begin(link, &frame, 1);
+    struct buf half = {0};
+    struct slice tail;
 
-    buf_must_reserve(&link->out, size);
-    memset(link->out.data + link->out.used, 'x', size);
-    link->out.used += size;
-    link_end(link, place, false, 1);
+    buf_must_reserve(&half, size);
+    memset(half.data, 'x', size);
+    buf_must_add(&link->out, half.data, size / 2);
+    half.used = size - size / 2;
+    tail = slice_adopt(&half);
+    link_end_with(link, place, tail, false, 1);
+    slice_release(tail.block);
     loops_bus_wake(worker->loops, 0, link);
 }
 

@@ -75,3 +75,33 @@ CASE(byte_queue, memory_follows_the_items_that_are_queued)
     byte_queue_clear(&queue);
     cr_assert(eq(u64, mem_live_bytes(), before));
 }
+
+static bool
+always_fails(size_t size)
+{
+    return size > 0;
+}
+
+CASE(byte_queue, a_large_item_holds_its_block_until_it_is_popped)
+{
+    uint64_t before = mem_live_bytes();
+    struct byte_queue queue = {0};
+    struct slice body = slice_adopt(&(struct buf){
+        mem_must_zero(SLICE_MIN_BYTES), SLICE_MIN_BYTES, SLICE_MIN_BYTES});
+    struct bytes head;
+
+    mem_set_fault(always_fails);
+    cr_assert(!byte_queue_try_push(&queue, 1, BYTES_LIT(""), body.bytes, NULL));
+    cr_assert(byte_queue_try_push(&queue, 1, BYTES_LIT("head"), body.bytes,
+                                  body.block));
+    mem_set_fault(NULL);
+    slice_release(body.block);
+    byte_queue_push(&queue, 2, BYTES_LIT(""), body.bytes);
+    cr_assert(byte_queue_split(byte_queue_at(&queue, 0), &head).bytes.data ==
+              body.bytes.data);
+    cr_assert(bytes_equal(head, BYTES_LIT("head")));
+    cr_assert(bytes_equal(byte_queue_get(&queue, 1), body.bytes));
+    cr_assert(gt(sz, queue.bytes, 2 * body.bytes.size));
+    byte_queue_clear(&queue);
+    cr_assert(eq(u64, mem_live_bytes(), before));
+}

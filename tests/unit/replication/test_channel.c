@@ -7,7 +7,7 @@ enum { MESSAGE_MAX = 300, MESSAGES = 200 };
 
 struct pipe {
     struct channel from, to;
-    uint64_t received, in_place;
+    uint64_t received, in_place, shared;
     const char *last_tail;
     size_t size_max;
     int error;
@@ -25,7 +25,8 @@ message_of(uint64_t id, char *space)
 }
 
 static void
-carry(void *context, uint16_t node, const struct bytes *parts)
+carry(void *context, uint16_t node, const struct bytes *parts,
+      struct shared_block *block)
 {
     struct pipe *pipe = context;
     char space[MESSAGE_MAX];
@@ -35,6 +36,7 @@ carry(void *context, uint16_t node, const struct bytes *parts)
     int taken;
 
     (void)node;
+    if (block != NULL) pipe->shared += parts[CHANNEL_FRAME_PARTS - 1].size;
     for (uint32_t i = 0; i < CHANNEL_FRAME_PARTS; i++)
         buf_must_add(&frame, parts[i].data, parts[i].size);
     pipe->last_tail = parts[CHANNEL_FRAME_PARTS - 1].data;
@@ -96,4 +98,40 @@ CASE(channel, a_message_above_the_limit_ends_the_stream)
     cr_assert(whole.error == ERR_LIMIT && split.error == ERR_LIMIT);
     cr_assert(lt(u64, whole.received, MESSAGES));
     cr_assert(eq(u64, whole.received, split.received));
+}
+
+CASE(channel, slices_reach_the_link_in_order_and_are_not_copied)
+{
+    for (size_t most = 1; most < 700; most += 1 + most / 2) {
+        struct pipe pipe = {.from.out.run = 1, .size_max = MESSAGE_MAX};
+        const struct channel_sink sink = {carry, &pipe, 1, most};
+        struct channel parcel = {0};
+        char space[MESSAGE_MAX];
+        uint64_t shared = 0;
+
+        for (uint64_t id = 0; id < MESSAGES; id++) {
+            struct buf copy = {0};
+            struct slice body;
+
+            buf_must_add(&copy, space, message_of(id, space).size);
+            body = slice_adopt(&copy);
+            if (id % 3 != 0 && body.bytes.size > 0) {
+                channel_put_slice(&pipe.from, id, BYTES_LIT(""), body);
+                shared += body.bytes.size;
+            } else if (!channel_put_through(&pipe.from, id, BYTES_LIT(""),
+                                            body.bytes, &sink)) {
+                channel_put(&pipe.from, id, BYTES_LIT(""), body.bytes);
+            }
+            slice_release(body.block);
+            if (id % 5 == 2) channel_send_frame(&pipe.from, &sink);
+            if (id % 5 == 4) channel_hand_over(&pipe.from, &parcel);
+            while (channel_unsent(&parcel) > 0)
+                channel_send_frame(&parcel, &sink);
+        }
+        cr_assert(eq(u64, pipe.received, MESSAGES));
+        cr_assert(eq(u64, pipe.shared, shared));
+        channel_deinit(&parcel);
+        channel_deinit(&pipe.from);
+        channel_deinit(&pipe.to);
+    }
 }

@@ -177,6 +177,29 @@ CASE(large_values, a_value_stays_where_it_was_received_until_it_is_sent)
     talk_end(&talk); /* frees the deleted value */
 }
 
+CASE(large_values, a_lost_connections_last_input_may_begin_within_a_value)
+{
+    struct buf input = {0};
+    struct talk_peer *peer;
+    struct talk talk;
+    size_t at = 0;
+
+    talk_start(&talk, 1);
+    peer = talk_open(&talk, 0);
+    add_set(&input, SET_A, 100000, "STRLEN a\r\n");
+    while (peer->session->direct_set == NULL)
+        at += receive_some(peer, buf_rest(&input, at), 8000);
+    cr_assert(session_keep_input(peer->session, buf_rest(&input, at)));
+    while (peer->session->is_stalled) {
+        worker_input(peer->worker, peer->session, NULL, 0);
+        send_some(peer, SIZE_MAX);
+    }
+    cr_expect(
+        bytes_equal(buf_bytes(&peer->heard), BYTES_LIT("+OK\r\n:100000\r\n")));
+    buf_deinit(&input);
+    talk_end(&talk);
+}
+
 CASE(large_values, writers_take_turns_and_pass_those_that_stall)
 {
     enum { HEAD = 8000 };

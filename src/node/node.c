@@ -622,7 +622,7 @@ worker_input(struct worker *worker, struct session *session, const char *data,
     }
     worker->reply.splices = &session->splices;
     if (LIKELY(session->direct_set == NULL)) {
-        session->was_direct = false;
+        if (size > 0) session->was_direct = false;
         session_input(session, env, &worker->reply, data, size);
     } else {
         direct_set_input(session, env, &worker->reply, data, size);

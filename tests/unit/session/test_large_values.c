@@ -200,6 +200,25 @@ CASE(large_values, a_lost_connections_last_input_may_begin_within_a_value)
     talk_end(&talk);
 }
 
+/* A ring continues a client without input when its reply is ready. */
+CASE(large_values, only_the_head_of_the_next_set_is_copied)
+{
+    struct buf input = {0};
+    struct talk_peer *peer;
+    struct talk talk;
+
+    talk_start(&talk, 1);
+    peer = talk_open(&talk, 0);
+    add_set(&input, SET_A, 100000, "");
+    for (size_t at = 0; at < input.used;)
+        at += receive_some(peer, buf_rest(&input, at), SIZE_MAX);
+    send_some(peer, SIZE_MAX);
+    worker_input(peer->worker, peer->session, NULL, 0);
+    cr_expect(receive_some(peer, buf_bytes(&input), SIZE_MAX) <= 4096);
+    buf_deinit(&input);
+    talk_end(&talk);
+}
+
 CASE(large_values, writers_take_turns_and_pass_those_that_stall)
 {
     enum { HEAD = 8000 };

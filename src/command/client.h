@@ -103,6 +103,13 @@ struct late_keys {
  */
 #define LATE_DEL_SPARED (INT64_C(1) << 32)
 
+/* How a node without a quorum sends an application to another node. */
+enum dismissal {
+    DISMISS_NONE,
+    DISMISS_IF_REFUSED, /* close instead of sending a quorum error */
+    DISMISS_NOW,        /* close the socket, and treat its input as late */
+};
+
 /* KULA.VIEW. A client with VIEW_PART stands for one that asks all nodes. */
 enum client_view { VIEW_DEFAULT, VIEW_NODE, VIEW_RING, VIEW_PART };
 
@@ -153,6 +160,7 @@ struct client {
     struct sentinel_client *sentinel; /* sentinel/sentinel.h; or NULL */
     uint64_t attempt_ticks;           /* spent on its blocking command */
     uint8_t view;                     /* enum client_view */
+    uint8_t dismissal;                /* enum dismissal */
 };
 
 void client_init(struct client *client, uint64_t id, int64_t now_ms);

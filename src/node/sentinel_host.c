@@ -12,6 +12,7 @@
 #include "member/layout.h"
 #include "node/inside.h"
 #include "node/messages/pushes.h"
+#include "replication/host/sets.h"
 #include "sentinel/moves.h"
 #include "sentinel/sentinel.h"
 
@@ -20,6 +21,12 @@
 /* From a change until clients are told or closed. Other nodes have noticed by
  * then, and a short interruption has passed. */
 enum { SETTLE_MS = 500 };
+
+enum {
+    KEEP_MS = 3000, /* the longest that applications stay without a quorum */
+    LEAD_MS = 150,  /* they go a tick before the wait for it ends */
+    AFTERMATH_MS = 1000, /* in which a command that has waited can still fail */
+};
 
 /* How long a new subscriber is told of a change. Lettuce waits up to 30 s
  * between two attempts to reconnect. */
@@ -41,7 +48,8 @@ struct failover {
     _Atomic uint32_t publications; /* rises when events are due */
     _Atomic bool has_successor;
     struct {
-        uint32_t publications;    /* as last seen */
+        uint32_t publications; /* as last seen */
+        int64_t kept_ms; /* it last kept applications in an outage; or 0 */
         _Atomic int64_t clear_ms; /* it last had no client to wait for */
     } workers[64];
 };
@@ -311,6 +319,7 @@ update(struct worker *worker)
 /* What one tick has to do. */
 struct visit {
     bool has_sentinel, publishes, is_departing, is_unavailable;
+    bool awaits_quorum, has_recovered;
     int64_t stopping_ms; /* older connections are closed; INT64_MIN: none */
     bool must_wait;
     struct reply text;
@@ -325,6 +334,27 @@ is_between_requests(const struct session *session)
            session->out.used == session->out_at;
 }
 
+static bool
+can_fail_over(const struct visit *visit, const struct client *client)
+{
+    return (visit->has_sentinel || client->sees_roles) &&
+           moves_is_application(client);
+}
+
+/* A short outage is only a delay. The node becomes available a little after its
+ * sets have their quorum again, so an outage that has just ended counts too. */
+static bool
+awaits_quorum(const struct node *node, int64_t since_ms, int64_t now_ms)
+{
+    const struct sets_status *status = sets_status(node->ring->sets);
+    int64_t ends_ms = status->wait_ends_ms; /* first: it is published last */
+    int64_t outage_ms = status->outage_ms;
+
+    if (now_ms - since_ms >= KEEP_MS) return false;
+    return outage_ms == INT64_MAX ? now_ms + LEAD_MS < ends_ms
+                                  : outage_ms >= since_ms;
+}
+
 /* A connection to a stopping node is closed between two requests, so
  * that none is left in doubt, and only once, in case the client comes back
  * here. */
@@ -334,12 +364,28 @@ must_close(const struct visit *visit, const struct session *session)
     const struct client *client = &session->client;
 
     if (sentinel_is_subscribed(client)) return visit->is_unavailable;
-    if (!visit->has_sentinel && !client->sees_roles) return false;
-    if (!moves_is_application(client)) return false;
+    if (!can_fail_over(visit, client)) return false;
     /* A late client has left already, and its deletes must still run. */
-    if (visit->is_unavailable) return client->late.cause == LATE_NONE;
+    if (visit->is_unavailable)
+        return !visit->awaits_quorum && client->late.cause == LATE_NONE;
     return client->created_ms <= visit->stopping_ms &&
            client->moves.mode == MOVES_OFF && is_between_requests(session);
+}
+
+/* Commands under way outlive their session, but deletes may also wait in its
+ * input. They run if the quorum returns in time. */
+static void
+close_session(struct worker *worker, struct session *session)
+{
+    struct client *client = &session->client;
+
+    if (client->dismissal == DISMISS_IF_REFUSED && session->is_stalled) {
+        client->late = (struct lateness){LATE_NO_QUORUM, client->last_ms};
+        client->dismissal = DISMISS_NOW;
+    } else {
+        client->flags |= CLIENT_KILLED;
+    }
+    inside_wake(worker, session);
 }
 
 static void
@@ -349,12 +395,15 @@ visit_session(struct worker *worker, struct visit *visit,
     struct directory *directory = &worker->node->failover->directory;
     struct client *client = &session->client;
 
-    if (client->flags & CLIENT_KILLED) return;
+    if ((client->flags & CLIENT_KILLED) || client->dismissal == DISMISS_NOW)
+        return;
     if (must_close(visit, session)) {
-        client->flags |= CLIENT_KILLED;
-        inside_wake(worker, session);
+        close_session(worker, session);
         return;
     }
+    if (visit->has_recovered) client->dismissal = DISMISS_NONE;
+    if (visit->awaits_quorum && can_fail_over(visit, client))
+        client->dismissal = DISMISS_IF_REFUSED;
     visit->text.out.used = 0;
     visit->text.proto = client->proto;
     if (visit->publishes && sentinel_is_subscribed(client)) {
@@ -375,6 +424,7 @@ visit_sessions(struct worker *worker)
     uint32_t publications = atomic_load(&failover->publications);
     int64_t settled_ms = worker->env->now_ms - SETTLE_MS;
     int64_t stopping_ms = atomic_load(&failover->stopping_ms);
+    int64_t unavailable_ms = atomic_load(&failover->unavailable_ms);
     bool has_sentinel = failover->endpoint.sentinel_port != 0;
     bool closes = has_sentinel || failover->role_port != 0;
     struct visit visit = {
@@ -382,17 +432,24 @@ visit_sessions(struct worker *worker)
         .publishes =
             publications != failover->workers[worker->index].publications,
         .is_departing = atomic_load(&failover->departing_ms) != NEVER,
-        .is_unavailable =
-            closes && atomic_load(&failover->unavailable_ms) <= settled_ms,
+        .is_unavailable = closes && unavailable_ms <= settled_ms,
         .stopping_ms = closes && stopping_ms <= settled_ms &&
                                atomic_load(&failover->has_successor)
                            ? stopping_ms + SETTLE_MS
                            : INT64_MIN,
     };
+    int64_t *kept_ms = &failover->workers[worker->index].kept_ms;
     struct session *session;
 
+    visit.awaits_quorum =
+        visit.is_unavailable &&
+        awaits_quorum(worker->node, unavailable_ms, worker->env->now_ms);
+    if (visit.awaits_quorum) *kept_ms = worker->env->now_ms;
+    visit.has_recovered =
+        *kept_ms != 0 && worker->env->now_ms - *kept_ms > AFTERMATH_MS;
+    if (visit.has_recovered) *kept_ms = 0;
     if (!visit.publishes && !visit.is_departing && !visit.is_unavailable &&
-        visit.stopping_ms == INT64_MIN)
+        !visit.has_recovered && visit.stopping_ms == INT64_MIN)
         return;
     failover->workers[worker->index].publications = publications;
     reply_init(&visit.text);

@@ -505,11 +505,24 @@ loops_has_hung_up(const struct session *session)
     return conn != NULL && (conn->is_ended || has_hung_up(conn));
 }
 
+/* End the connection for its peer. Return false if nothing is left to run. */
+static bool
+dismiss(struct loop *loop, struct conn *conn)
+{
+    conn->session->client.dismissal = DISMISS_NONE;
+    if (!begin_lost(loop, conn)) return false;
+    if (conn->tls != NULL && conn->pending == NULL) tls_close(conn->tls);
+    (void)shutdown(conn->source.fd, SHUT_RDWR);
+    return true;
+}
+
 void
 conn_continue(struct loop *loop, struct conn *conn)
 {
-    if (UNLIKELY(conn->session->client.flags & CLIENT_BLOCKED) &&
-        has_hung_up(conn)) {
+    const struct client *client = &conn->session->client;
+
+    if ((UNLIKELY(client->flags & CLIENT_BLOCKED) && has_hung_up(conn)) ||
+        (UNLIKELY(client->dismissal == DISMISS_NOW) && !dismiss(loop, conn))) {
         conn_close(loop, conn);
         return;
     }

@@ -67,24 +67,24 @@ def lose_zone(trial):
 
 
 def blip(trial):
-    """The zone of one of the program's nodes is cut off, four times."""
+    """The zone of one of the program's nodes is cut off, three times.
+    The longest cut parts all zones, so that it meets every connection."""
     ring = trial.site.ring.start()  # the relay learns the ids of new nodes
     ports = {each.port for each in list(trial.sidecar.sessions)}
     zone = trial.dice.choice(
         [node for node in ring if node.port in ports] or ring).zone
     lost = [node for node in ring if node.zone == zone]
-    # A node that is cut off moves Sentinel clients by closing connections.
-    drained = lost if trial.choice["entry"] == "sentinel" else []
-    for node in drained:
-        trial.sidecar.drain(node)
-    counters = Counters([node for node in ring if node not in drained])
+    counters = Counters(list(ring))
     loops = [Loop(functools.partial(counters.step, client), 0.02, trial.fault,
                   "Counters.step") for client in counters.clients]
     try:
         for seconds in BLIP_SECONDS:
             time.sleep(3)
+            end = time.monotonic() + seconds
             ring.partition(lost)
-            time.sleep(seconds)
+            for one in ring if seconds == max(BLIP_SECONDS) else []:
+                ring.partition([node for node in ring if node.zone == one.zone])
+            time.sleep(max(0, end - time.monotonic()))
             ring.heal()
             trial.advance()
     finally:
@@ -93,8 +93,6 @@ def blip(trial):
     for loop in loops:
         loop.join()
     counters.check()
-    for node in drained:
-        trial.sidecar.admit(node)
 
 
 def slow_node(trial):

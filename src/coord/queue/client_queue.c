@@ -175,11 +175,13 @@ client_queue_turn(struct coord *coord)
 
 /* node/blocked/blocked.c decides for the attempts of a blocking command. */
 static bool
-disconnects(const struct coord *coord, const struct cmd_spec *spec)
+disconnects(const struct coord *coord, const struct client *client,
+            const struct cmd_spec *spec)
 {
     return spec != NULL && !(spec->flags & CMD_ATTEMPT) &&
-           settings_int(coord->env->shared->settings,
-                        SETTING_QUORUM_ERROR_DISCONNECT) == DISCONNECT_ALL;
+           (client->dismissal != DISMISS_NONE ||
+            settings_int(coord->env->shared->settings,
+                         SETTING_QUORUM_ERROR_DISCONNECT) == DISCONNECT_ALL);
 }
 
 bool
@@ -198,7 +200,7 @@ client_queue_collect(void *self, struct client *client, struct buf *out,
         if (out->used >= most && reply.size >= SMALL_REPLY && most > 0) break;
         if (!(op != NULL ? op->is_silent : item->is_silent)) {
             if (is_failure(reply) && queue->late.cause == LATE_NONE &&
-                disconnects(self, item->spec)) {
+                disconnects(self, client, item->spec)) {
                 client->flags |= CLIENT_CLOSE;
                 client_queue_forget(self, client);
                 return true;

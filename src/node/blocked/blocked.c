@@ -222,8 +222,9 @@ finish(struct blocked *blocked, struct reply *reply, size_t start)
     session->wants_more = session->is_stalled;
     /* Queue workers reconnect after a lost connection, but exit on an error. */
     if (reply_is_quorum_error(buf_rest(&reply->out, start)) &&
-        settings_int(env->shared->settings, SETTING_QUORUM_ERROR_DISCONNECT) !=
-            DISCONNECT_NONE) {
+        (session->client.dismissal != DISMISS_NONE ||
+         settings_int(env->shared->settings, SETTING_QUORUM_ERROR_DISCONNECT) !=
+             DISCONNECT_NONE)) {
         reply->out.used = start;
         session->client.flags |= CLIENT_CLOSE;
         session->is_closing = true;

@@ -729,6 +729,128 @@ diagnosis_check_racks(const struct diagnosis_input *input,
     emit(&writer, "warning", 0, ring_map_slot_count(input->map));
 }
 
+/* ---- a fragile or lopsided layout ---- */
+
+static bool
+is_owner(const struct diagnosis_input *input,
+         const struct diagnosis_member *member)
+{
+    (void)input;
+    return member->slots > 0;
+}
+
+static bool
+is_unsteady(const struct diagnosis_input *input,
+            const struct diagnosis_member *member)
+{
+    return !member->is_reachable ||
+           member->slots != ring_map_owned(input->map, member->number);
+}
+
+/* Return true for the first owner in each rack of a data centre with two. */
+static bool
+heads_one_of_two_racks(const struct diagnosis_input *input,
+                       const struct diagnosis_member *member)
+{
+    const struct diagnosis_member *second = NULL;
+
+    for (uint32_t i = 0; i < input->member_count; i++) {
+        const struct diagnosis_member *other = &input->members[i];
+
+        if (other->slots == 0 || other->dc != member->dc) continue;
+        if (is_same_rack(member, other)) {
+            if (other < member) return false;
+            continue;
+        }
+        if (second != NULL && !is_same_rack(second, other)) return false;
+        second = other;
+    }
+    return member->slots > 0 && second != NULL;
+}
+
+/* With a `lost` of NULL, all members are up. */
+static struct impact
+measure_without_rack(const struct diagnosis_input *input,
+                     const struct diagnosis_member *lost)
+{
+    enum impact_state states[RING_NUMBERS] = {IMPACT_UNREACHABLE};
+
+    for (uint32_t i = 0; i < input->member_count; i++) {
+        if (lost == NULL || !is_same_rack(lost, &input->members[i]))
+            states[input->members[i].number] = IMPACT_UP;
+    }
+    return impact_measure(input->map, input->primaries, states,
+                          &input->quorums);
+}
+
+static void
+check_fragility(struct writer *writer)
+{
+    const struct diagnosis_input *input = writer->input;
+    uint32_t slots = measure_without_rack(input, NULL).at_risk;
+
+    if (slots > 0) {
+        say(writer, "Losing one node would stop some commands on ");
+        say_share(writer, slots);
+        say(writer, ". Three copies on three nodes, with the default quorums, "
+                    "prevent that.");
+        emit(writer, "warning", 0, slots);
+        return;
+    }
+    for (uint32_t i = 0; i < input->member_count; i++) {
+        const struct diagnosis_member *member = &input->members[i];
+
+        if (!heads_one_of_two_racks(input, member)) continue;
+        slots = measure_without_rack(input, member).affected;
+        if (slots == 0) continue;
+        buf_must_printf(&writer->text,
+                        "Losing rack %s would stop some commands on ",
+                        member->rack);
+        say_share(writer, slots);
+        say(writer,
+            ". Put a node in a third rack; with a disk tier, it can be small.");
+        emit(writer, "warning", 0, slots);
+    }
+}
+
+static double
+room_per_slot(const struct diagnosis_member *member)
+{
+    return (double)member->capacity_mb / member->slots;
+}
+
+/* Equal nodes with unequal shares are a matter of racks, and a small node with
+ * a small weight is no limit. Disks are often far larger than they need be, so
+ * one larger node means nothing either. */
+static void
+check_smallest(struct writer *writer)
+{
+    const double clearly = 1.25;
+    const struct diagnosis_input *input = writer->input;
+    const struct diagnosis_member *end = input->members + input->member_count;
+    const struct diagnosis_member *least = NULL, *one;
+    uint32_t larger = 0;
+
+    for (one = input->members; one < end; one++) {
+        if (one->slots > 0 && one->capacity_mb > 0 &&
+            (least == NULL || room_per_slot(one) < room_per_slot(least)))
+            least = one;
+    }
+    if (least == NULL) return;
+    for (one = input->members; one < end; one++)
+        larger += one->slots > 0 &&
+                  one->capacity_mb > clearly * least->capacity_mb &&
+                  room_per_slot(one) > clearly * room_per_slot(least);
+    if (2 * larger < count_members(input, is_owner)) return;
+    say(writer, "The smallest owner limits the ring: ");
+    say_name(writer, least);
+    buf_must_printf(&writer->text,
+                    " is full at %u MB, while others have space left. Raise "
+                    "its maxmemory, or its disk-max-bytes.",
+                    least->capacity_mb);
+    emit(writer, "warning", 0, least->slots);
+}
+
 void
 diagnosis_run(const struct diagnosis_input *input,
               const struct diagnosis_sink *sink)
@@ -747,4 +869,9 @@ diagnosis_run(const struct diagnosis_input *input,
     check_clocks(&writer);
     check_quorums(&writer);
     diagnosis_check_racks(input, sink);
+    if (count_members(input, is_owner) < 2 ||
+        count_members(input, is_unsteady) > 0)
+        return;
+    check_fragility(&writer);
+    check_smallest(&writer);
 }

@@ -11,8 +11,9 @@ enum { DIAGNOSIS_NAME_BYTES = 65, DIAGNOSIS_ADDRESS_BYTES = 264 };
 /* A numbered member that has not been removed. */
 struct diagnosis_member {
     uint32_t number;
-    uint32_t slots; /* that it owns once running changes have finished */
-    uint64_t dc;    /* ring_name_hash */
+    uint32_t slots;       /* that it owns once running changes have finished */
+    uint32_t capacity_mb; /* of its disk tier, or else memory; 0: unknown */
+    uint64_t dc;          /* ring_name_hash */
     char name[DIAGNOSIS_NAME_BYTES], rack[DIAGNOSIS_NAME_BYTES];
     char address[DIAGNOSIS_ADDRESS_BYTES]; /* HOST:PORT, or "" */
     bool is_self, is_spare, is_reachable, is_returning;

@@ -173,9 +173,9 @@ struct probation {
     uint32_t level; /* probations lately: the term doubles */
     bool is_cut;
     bool is_for_link; /* on probation only while a link is broken, or: */
-    bool is_yielding; /* members_yield */
-    bool is_hindered; /* members_hinder */
-    int64_t sick_ms;  /* it was last sick; 0: never */
+    const char *yields_until; /* members_yield */
+    bool is_hindered;         /* members_hinder */
+    int64_t sick_ms;          /* it was last sick; 0: never */
 };
 
 struct promise {

@@ -216,8 +216,9 @@ void members_was_busy(struct members *members, int64_t busy_ms);
 /* This node can execute no writes for now (its disk is full): it is on
  * probation until it has been able to for a while. */
 void members_hinder(struct members *members, bool is_hindered);
-/* Stay on probation, from the next tick, for as long as an operator asks. */
-void members_yield(struct members *members, bool is_yielding);
+/* Stay on probation, from the next tick, while `until` is not NULL. It is a
+ * static phrase for the log. */
+void members_yield(struct members *members, const char *until);
 
 /*
  * Two processes with one node id: a copied data directory, or a start of a node

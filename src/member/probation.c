@@ -203,10 +203,10 @@ watch_links(struct members *members)
                     number);
         set_probation(members, true);
         members->probation.is_for_link = true;
-    } else if (members->probation.is_yielding) {
+    } else if (members->probation.yields_until != NULL) {
         if (members->self->facts.is_on_probation) return;
-        members_log(members, "members: on probation, not a primary until "
-                             "'kula-ctl primaries on'");
+        members_log(members, "members: on probation, not a primary until %s",
+                    members->probation.yields_until);
         set_probation(members, true);
         members->probation.is_for_link = true;
     } else if (number == 0 && members->probation.is_for_link) {
@@ -215,9 +215,9 @@ watch_links(struct members *members)
 }
 
 void
-members_yield(struct members *members, bool is_yielding)
+members_yield(struct members *members, const char *until)
 {
-    members->probation.is_yielding = is_yielding;
+    members->probation.yields_until = until;
 }
 
 void
@@ -243,7 +243,7 @@ probation_tick(struct members *members)
     watch_links(members);
     if (!serves_term(members)) return;
     if (members->now_ms - probation->steady_ms < term_ms(probation)) return;
-    if (probation->is_yielding) return;
+    if (probation->yields_until != NULL) return;
     members_log(
         members,
         "members: this node has been stable for %lld s: no longer on probation",

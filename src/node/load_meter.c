@@ -6,6 +6,7 @@
 #include "command/server/info.h"
 #include "node/inside.h"
 #include "node/storage/disk_limit.h"
+#include "replication/host/sets.h"
 #include "store/compression/compression.h"
 #include "store/eviction/policy.h"
 #include "store/eviction/pressure.h"
@@ -115,20 +116,29 @@ measure_work(struct load_meter *meter, const struct worker *worker,
     const struct process_facts *facts = &node->shared.facts;
     int64_t now_ms = worker->env->now_ms;
     struct scale_traffic traffic = find_hot_slot(&node->shared, now_ms);
+    double core_percent_us =
+        (double)max_u64((uint64_t)(now_ms - meter->sampled_ms), 1) * 10;
     double us_per_percent =
-        (double)max_u64((uint64_t)(now_ms - meter->sampled_ms), 1) * 10 *
+        core_percent_us *
         (meter->cores > 0 ? meter->cores : node->worker_count);
     double cpu_us = advance(&meter->cpu_us, metric_get(&facts->cpu_user_us) +
                                                 metric_get(&facts->cpu_sys_us));
     double command_us = advance(&meter->command_ticks, command_ticks(node)) *
                         worker->env->limits.us_per_tick;
+    /* Entries are applied under one lock, whichever thread does it. Time in
+     * which its holder did not run is no load. */
+    double serial_us =
+        fmin(cpu_us, advance(&meter->serial_ticks,
+                             sets_status(node->ring->sets)->locked_ticks) *
+                         worker->env->limits.us_per_tick);
+    double percent = fmax(cpu_us / us_per_percent, serial_us / core_percent_us);
 
     meter->sampled_ms = now_ms;
     if (cmd_has_level(&node->shared, FEATURE_LEVEL_6))
         traffic.mix = take_mix(&node->shared.hot_keys);
     traffic.execution =
         (uint8_t)min_u64(UINT8_MAX, (uint64_t)(command_us / us_per_percent));
-    gauges[SCALE_CPU] = min_u64(100, (uint64_t)round(cpu_us / us_per_percent));
+    gauges[SCALE_CPU] = min_u64(100, (uint64_t)round(percent));
     gauges[GAUGE_TRAFFIC] = gauges_pack_traffic(traffic);
 }
 
@@ -181,6 +191,8 @@ measure_storage(const struct cmd_shared *shared, uint64_t *gauges)
     struct crowding_memory memory = load_meter_memory(shared);
     struct store_stats stats;
 
+    gauges[GAUGE_FLAGS] |= gauges_pack_limits(
+        (uint64_t)settings_int(shared->settings, SETTING_MAXMEMORY), disk);
     if (store_is_overfull(store)) gauges[GAUGE_FLAGS] |= FLAG_OVERFULL;
     store_stats(store, &stats);
     gauges[GAUGE_HELD] = memory.held_bytes;

@@ -12,7 +12,7 @@ struct worker;
 /* All zero is the initial state. */
 struct load_meter {
     double cores; /* that the load can use; 0: one for each worker */
-    uint64_t cpu_us, command_ticks; /* totals at sampled_ms */
+    uint64_t cpu_us, command_ticks, serial_ticks; /* totals at sampled_ms */
     int64_t sampled_ms;
     bool has_evicted; /* in this run; CONFIG RESETSTAT clears the store's count
                        */

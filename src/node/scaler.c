@@ -28,6 +28,14 @@ struct scaler {
 
 /* ---- this node's load ---- */
 
+bool
+scaler_needs_cores(const struct node *node)
+{
+    return node->ring != NULL &&
+           (node->ring->view->auto_copies != 0 ||
+            ring_setting(node->ring, SETTING_AUTOSCALE) != AUTOSCALE_NO);
+}
+
 void
 scaler_set_cores(struct node *node, double cores)
 {
@@ -42,6 +50,9 @@ own_flags(const struct ring *ring)
     uint64_t flags = FLAG_VALID;
 
     if (atomic_load(&ring->view->unsettled) == 0) flags |= FLAG_SYNCED;
+    if (settings_int(settings, SETTING_MULTI_KEY_ISOLATION) ||
+        settings_int(settings, SETTING_PIPELINE_ORDER) == ORDER_STRICT)
+        flags |= FLAG_WANTS_ONE_LOG;
     if (ring->node->effects.hook_start == NULL) return flags;
     if (!settings_is_default(settings, SETTING_SCALE_OUT_COMMAND))
         flags |= FLAG_OUT_HOOK;

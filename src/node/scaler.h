@@ -13,6 +13,8 @@ struct worker;
 
 /* Gossip this node's load and step the autoscaler. Worker 0, once a second. */
 void scaler_second(struct worker *worker, uint64_t ops_per_s);
+/* Return true if the CPU load decides anything: nodes or copies. */
+bool scaler_needs_cores(const struct node *node);
 /* Set the cores that count as a CPU load of 100 %. Worker 0. */
 void scaler_set_cores(struct node *node, double cores);
 /* Collect a running hook's output and result. Worker 0, every tick. */

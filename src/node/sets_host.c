@@ -499,9 +499,10 @@ sets_host_progress(const struct ring *ring)
             ring->sets_epoch)
             return 0;
     }
-    if (status->unsettled > 0 ||
-        status->map_epoch != ring_map_epoch(ring_view_map(ring->view)))
+    if (status->map_epoch != ring_map_epoch(ring_view_map(ring->view)))
         return 0;
+    if (status->unsettled > 0)
+        return status->unfilled > 0 ? TOPOLOGY_CATCHING_UP : 0;
     return TOPOLOGY_FILLED | TOPOLOGY_IN_SYNC |
            (status->count == 0 && !status->has_strays && status->hint_count == 0
                 ? TOPOLOGY_DRAINED

@@ -12,6 +12,7 @@
 #include "log/log.h"
 #include "member/condition.h"
 #include "node/inside.h"
+#include "topology/small_node.h"
 #include "topology/topology.h"
 
 enum {
@@ -181,7 +182,9 @@ begin_reading(struct ring *ring)
             topology_is_spare(ring->topology, &view))
             continue;
         host->peers++;
-        if (view.facts->is_on_probation) continue;
+        if (view.facts->is_on_probation &&
+            !small_node_is(ring->members, number))
+            continue;
         host->fit_peers++;
         if (count == SICKNESS_WITNESSES ||
             ring_view_dc(ring->view, number) != ring_view_dc(ring->view, self))

@@ -4,6 +4,7 @@
 #include "node/topology_host.h"
 
 #include "base/memory.h"
+#include "command/prefix.h"
 #include "member/layout.h"
 #include "node/admin/control.h"
 #include "node/admin/events.h"
@@ -16,6 +17,7 @@
 #include "node/shard_view.h"
 #include "replication/host/sets.h"
 #include "store/eviction/pressure.h"
+#include "topology/small_node.h"
 
 #include <stdio.h>
 
@@ -190,6 +192,7 @@ topology_host_explain(const struct ring *ring, const struct layout *layout,
                            ? "waiting to change to "
                            : "",
                        copies_explain(choice.reason));
+        copies_add_losses(layout, load, text, TOPOLOGY_TEXT_BYTES);
     } else if (copies_would_help(ring->members, layout, load)) {
         (void)snprintf(text, TOPOLOGY_TEXT_BYTES,
                        "a copy on every node would serve more of this traffic; "
@@ -201,16 +204,19 @@ void
 topology_host_status(struct ring *ring, struct reply *reply)
 {
     char text[TOPOLOGY_TEXT_BYTES] = "";
-    bool is_auto = false;
+    bool is_auto = false, is_small = false;
 
     if (ring != NULL) {
         lock_take(&ring->lock);
         is_auto = ring->replicas.is_auto;
+        is_small = small_node_is(ring->members, ring->view->self);
         topology_host_explain(ring, members_layout(ring->members), text);
         lock_drop(&ring->lock);
     }
     control_put_text(reply, "replicas_mode", is_auto ? "auto" : "fixed");
     control_put_text(reply, "replicas_note", text);
+    reply_bulk_str(reply, "small");
+    reply_bool(reply, is_small);
 }
 
 uint32_t
@@ -235,6 +241,49 @@ topology_host_copies_wanted(const struct ring *ring, const struct ring_map *map)
     present = ring->view->auto_copies;
     if (present < RING_AUTO_COPIES) return ring_map_copies(map);
     return (uint32_t)min_u64(ring_map_copies(map), present);
+}
+
+static bool
+pairs_three_with_one(uint32_t r, uint32_t w)
+{
+    return min_u64(r, w) == 1 && max_u64(r, w) >= RING_AUTO_COPIES;
+}
+
+/* With more copies, such a pair would overlap only by waiting for every node.
+ */
+static bool
+needs_three_copies(const struct cmd_shared *shared, uint32_t r, uint32_t w)
+{
+    const struct prefixes *prefixes = atomic_load(&shared->prefixes);
+
+    if (!cmd_has_level(shared, FEATURE_LEVEL_8)) return false;
+    for (uint32_t i = 0; prefixes != NULL && i < prefixes->count; i++) {
+        struct quorum own = prefixes->rules[i].quorum;
+
+        if (pairs_three_with_one(own.r != 0 ? own.r : r,
+                                 own.w != 0 ? own.w : w))
+            return true;
+    }
+    return pairs_three_with_one(r, w);
+}
+
+static struct copies_load
+read_copies_settings(const struct ring *ring,
+                     const struct topology_input *input)
+{
+    struct copies_load load = {
+        .needs_three = needs_three_copies(&ring->node->shared, input->r_as_set,
+                                          input->w_as_set)};
+
+    if (ring_setting(ring, SETTING_AUTOSCALE) == AUTOSCALE_YES)
+        load.memory_high =
+            (uint64_t)ring_setting(ring, SETTING_SCALE_MEMORY_HIGH);
+    if (!ring_setting(ring, SETTING_MULTI_KEY_ISOLATION))
+        load.losses |= COPIES_LOSE_ISOLATION;
+    if (ring_setting(ring, SETTING_PIPELINE_ORDER) == ORDER_LOOSE)
+        load.losses |= COPIES_LOSE_ORDER;
+    if (!ring->view->is_strict) load.losses |= COPIES_LOSE_FRESHNESS;
+    return load;
 }
 
 void
@@ -263,9 +312,7 @@ topology_host_tick(struct worker *worker)
     bool is_busy;
 
     if (map == NULL || atomic_load(&worker->node->shared.is_loading)) return;
-    if (ring_setting(ring, SETTING_AUTOSCALE) == AUTOSCALE_YES)
-        input.load.memory_high =
-            (uint64_t)ring_setting(ring, SETTING_SCALE_MEMORY_HIGH);
+    input.load = read_copies_settings(ring, &input);
     input.map_epoch = ring_map_epoch(map);
     ring_enter(worker, NULL);
     is_busy = topology_is_busy(ring->topology);

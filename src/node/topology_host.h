@@ -21,7 +21,7 @@ void topology_host_turn(struct worker *worker);
  * The text may be empty. Needs the ring lock. */
 void topology_host_explain(const struct ring *ring, const struct layout *layout,
                            char text[TOPOLOGY_TEXT_BYTES]);
-/* Add the two pairs of KULA.STATUS about that. `ring` may be NULL. */
+/* Add three pairs to KULA.STATUS. `ring` may be NULL. */
 void topology_host_status(struct ring *ring, struct reply *reply);
 /* N, and the copies that each slot should have now. The arguments may be NULL.
  */

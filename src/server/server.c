@@ -509,7 +509,7 @@ on_tick(void *self)
     if (server->is_serving) mistakes_tick(server->node);
     saver_tick(&server->saver);
     if (server->is_serving) upgrade_tick(&server->upgrade, server->node);
-    if (settings_int(server->settings, SETTING_AUTOSCALE) != AUTOSCALE_NO)
+    if (scaler_needs_cores(server->node))
         scaler_set_cores(server->node, usable_cores_get(&server->cores,
                                                         server->worker_count));
     process_use(&use);

@@ -8,12 +8,15 @@
 #include "topology/gauges.h"
 
 #include <math.h>
+#include <stdio.h>
 
 enum {
     SPREAD_PERCENT = 50,      /* of a node's room, to add copies */
     SPREAD_MARK_PERCENT = 80, /* likewise, of scale-memory-high */
-    BUSY_COMMANDS = 200,      /* per second, to divide for the traffic */
-    IDLE_COMMANDS = 50,       /* below which it is no reason to stay divided */
+    BUSY_PERCENT = 70,        /* of SCALE_CPU, to divide for the traffic */
+    BUSY_SECONDS = 60,
+    IDLE_COMMANDS = 5, /* per second, below which CPU has other causes */
+    ADVISED_COMMANDS = 200,
     LASTING_MS = 10 * 1000,
     DOUBLINGS_MAX = 9,
     FORGIVEN_MS = 3600 * 1000,
@@ -22,6 +25,8 @@ enum {
 /* Values of scale_forecast_gain(). */
 #define DIVIDE_GAIN 0.8
 #define ADVISED_GAIN 1.2
+
+#define CPU_WEIGHT 0.3 /* of the newest second */
 
 struct candidate {
     uint64_t dc, rack;
@@ -35,8 +40,9 @@ struct survey {
     bool has_ranges;
     bool is_keeping;   /* the target has more than three copies already */
     bool is_spreading; /* the last completed placement has not */
-    bool was_full;
-    double data_bytes;     /* of one copy of all slots */
+    bool was_full, wants_one_log;
+    uint32_t divided_among; /* the owners of the ring, if it is divided now */
+    double data_bytes;      /* of one copy of all slots */
     double memory_percent; /* SCALE_MEMORY of the fullest node with that copy */
 };
 
@@ -68,6 +74,45 @@ slots_of(const struct layout *layout, uint32_t number)
     return slots;
 }
 
+static uint32_t
+count_owners(const struct layout *layout)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < layout->count; i++)
+        count += layout->members[i].target.token_count > 0;
+    return count;
+}
+
+bool
+copies_are_divided(const struct layout *layout)
+{
+    return layout != NULL &&
+           count_owners(layout) > ring_replicas_total(&layout->replicas);
+}
+
+void
+copies_observe(struct copies_traffic *traffic, const struct members *members)
+{
+    const struct layout *layout = members_layout(members);
+    uint64_t peak = 0;
+
+    if (layout == NULL) return;
+    scale_forecast_fade(&traffic->demand);
+    for (uint32_t i = 0; i < layout->count; i++) {
+        const uint64_t *gauges = gauges_of(members, layout->members[i].number);
+
+        if (gauges == NULL) continue;
+        scale_forecast_add(&traffic->demand, gauges[SCALE_OPS],
+                           gauges_unpack_traffic(gauges[GAUGE_TRAFFIC]).mix);
+        /* Catching up is load too, but it ends without a division. */
+        if (layout->members[i].is_active && (gauges[GAUGE_FLAGS] & FLAG_SYNCED))
+            peak = max_u64(peak, gauges[SCALE_CPU]);
+    }
+    traffic->cpu += CPU_WEIGHT * ((double)peak - traffic->cpu);
+    traffic->busy_s = traffic->cpu > BUSY_PERCENT ? traffic->busy_s + 1 : 0;
+}
+
 static void
 add_candidate(struct survey *survey, const struct members *members,
               const struct layout_member *member)
@@ -92,6 +137,8 @@ measure_data(struct survey *survey, const struct members *members,
 
         if (gauges == NULL || share <= 0) continue;
         if (survey->is_keeping) share = 1;
+        survey->wants_one_log |=
+            (gauges[GAUGE_FLAGS] & FLAG_WANTS_ONE_LOG) != 0;
         survey->was_full |= (gauges[GAUGE_FLAGS] & FLAG_HAS_EVICTED) != 0;
         survey->data_bytes =
             fmax(survey->data_bytes, (double)gauges[GAUGE_HELD]);
@@ -118,6 +165,8 @@ take_survey(const struct members *members, const struct layout *layout)
         if (layout->members[i].target.token_count > 0)
             add_candidate(&survey, members, &layout->members[i]);
     }
+    if (copies_are_divided(members_layout(members)))
+        survey.divided_among = count_owners(members_layout(members));
     /* The autoscaler also asks about a ring with one node fewer. */
     if (survey.count <= RING_OWNERS_MAX + 1)
         measure_data(&survey, members, layout);
@@ -195,17 +244,31 @@ judge_memory(const struct survey *survey, const struct copies_load *load)
                                               : COPIES_EVERYWHERE;
 }
 
+/* A division weakens guarantees, so one log must be proven too slow first. */
+static bool
+needs_more_primaries(const struct survey *survey,
+                     const struct copies_traffic *traffic)
+{
+    double gain = scale_forecast_gain(&traffic->demand, survey->count);
+    double divided_cpu = traffic->cpu * survey->divided_among / survey->count;
+
+    if (scale_forecast_commands(&traffic->demand) < IDLE_COMMANDS) return false;
+    if (survey->divided_among > 0)
+        return gain < 1 && 2 * divided_cpu > gain * BUSY_PERCENT;
+    return gain < DIVIDE_GAIN && traffic->busy_s >= BUSY_SECONDS &&
+           !survey->wants_one_log;
+}
+
 static enum copies_reason
 judge(const struct survey *survey, const struct copies_load *load)
 {
     enum copies_reason reason = judge_shape(survey);
 
-    if (reason == COPIES_EVERYWHERE) reason = judge_memory(survey, load);
+    if (reason != COPIES_EVERYWHERE) return reason;
+    if (load->needs_three) return COPIES_QUORUMS;
+    reason = judge_memory(survey, load);
     if (reason == COPIES_EVERYWHERE &&
-        scale_forecast_commands(&load->demand) >=
-            (survey->is_keeping ? BUSY_COMMANDS : IDLE_COMMANDS) &&
-        scale_forecast_gain(&load->demand, survey->count) <
-            (survey->is_keeping ? DIVIDE_GAIN : 1))
+        needs_more_primaries(survey, &load->traffic))
         return COPIES_WRITES;
     return reason;
 }
@@ -229,11 +292,12 @@ copies_would_help(const struct members *members, const struct layout *layout,
 
     if (layout->replicas.is_auto || layout->replicas.dc_count > 0 ||
         layout->replicas.count != RING_AUTO_COPIES ||
-        scale_forecast_commands(&load->demand) < BUSY_COMMANDS)
+        scale_forecast_commands(&load->traffic.demand) < ADVISED_COMMANDS)
         return false;
     choice = copies_choose(members, layout, load);
     return choice.reason == COPIES_EVERYWHERE &&
-           scale_forecast_gain(&load->demand, choice.count) >= ADVISED_GAIN;
+           scale_forecast_gain(&load->traffic.demand, choice.count) >=
+               ADVISED_GAIN;
 }
 
 /* A node that a hook starts is assumed to be like one of the smallest rack. */
@@ -288,6 +352,8 @@ copies_explain(enum copies_reason reason)
         [COPIES_WEIGHTS] = "three copies, because the nodes' weights differ",
         [COPIES_RACKS] =
             "three copies, because one rack has at least half of the nodes",
+        [COPIES_QUORUMS] = "three copies, because the ring or a prefix pairs a "
+                           "quorum of 3 with 1",
         [COPIES_ABSENT] = "three copies, because a node is down",
         [COPIES_NO_LIMIT] = "three copies, because a node has no maxmemory",
         [COPIES_MEMORY] =
@@ -297,6 +363,25 @@ copies_explain(enum copies_reason reason)
     };
 
     return texts[reason];
+}
+
+void
+copies_add_losses(const struct layout *layout, const struct copies_load *load,
+                  char *text, size_t size)
+{
+    static const char *const losses[] = {
+        "MSET is not atomic without multi-key-isolation yes",
+        "pipelines can reorder without pipeline-order strict",
+        "a cut-off zone can be stale without quorum-mode strict"};
+
+    if (!layout->replicas.is_auto || !copies_are_divided(layout)) return;
+    for (size_t i = 0; i < ARRAY_LEN(losses); i++) {
+        size_t used = strlen(text);
+
+        if (load->losses >> i & 1)
+            (void)snprintf(text + used, size - used, "%s%s",
+                           used > 0 ? "; " : "", losses[i]);
+    }
 }
 
 /* ---- the pace ---- */

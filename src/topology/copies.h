@@ -16,6 +16,7 @@ enum copies_reason {
     COPIES_DATACENTERS,
     COPIES_WEIGHTS,
     COPIES_RACKS,
+    COPIES_QUORUMS,
     COPIES_ABSENT,
     COPIES_NO_LIMIT,
     COPIES_MEMORY,
@@ -28,12 +29,32 @@ struct copies_choice {
     enum copies_reason reason;
 };
 
+/* The ring's recent traffic. All zero is the initial state. */
+struct copies_traffic {
+    struct scale_demand demand;
+    double cpu;      /* SCALE_CPU of the busiest owner, smoothed */
+    uint32_t busy_s; /* for which that has been above the mark */
+};
+
+/* Guarantees of one replica set that a divided ring has only by a setting. */
+enum copies_loss {
+    COPIES_LOSE_ISOLATION = 1,
+    COPIES_LOSE_ORDER = 2,
+    COPIES_LOSE_FRESHNESS = 4,
+};
+
 /* What a choice depends on, apart from the layout and the members' gauges. */
 struct copies_load {
-    struct scale_demand demand;
+    struct copies_traffic traffic;
     uint64_t memory_high; /* the autoscaler's mark; 0: none */
     bool is_crowded;      /* some node has said so; see crowding.h */
+    bool needs_three;     /* the ring or a prefix pairs a quorum of 3 with 1 */
+    uint8_t losses;       /* enum copies_loss */
 };
+
+/* Take in the members' gauges. Call once a second. */
+void copies_observe(struct copies_traffic *traffic,
+                    const struct members *members);
 
 /* Choose for the members that have tokens in the draft's target. A draft with
  * more than three copies keeps them within wider bounds. */
@@ -51,6 +72,12 @@ bool copies_would_help(const struct members *members,
                        const struct copies_load *load);
 /* Return a static text that gives the choice and its reason. */
 const char *copies_explain(enum copies_reason reason);
+/* Return true if the target has more owners than copies. Accepts NULL. */
+bool copies_are_divided(const struct layout *layout);
+/* If `auto` has divided the layout, append to the text what is weaker, and the
+ * settings that restore it. */
+void copies_add_losses(const struct layout *layout,
+                       const struct copies_load *load, char *text, size_t size);
 
 /* When to act on a choice. All zero is the initial state. */
 struct copies_pace {

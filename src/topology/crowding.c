@@ -22,16 +22,18 @@ crowding_step(struct crowding *crowding, const struct crowding_input *input)
 {
     enum crowding_level level =
         input->has_surplus ? crowding_level_of(input->memory) : CROWDING_NONE;
+    int64_t since_ms = input->now_ms - input->node_timeout_ms - PATIENCE_MS;
 
+    /* Once writes have resumed, their own deletes must not stop them again. */
     if (!crowding->is_full || input->epoch != crowding->epoch ||
-        (input->is_freeing && input->memory.held_bytes < crowding->held_bytes))
+        (input->is_freeing && crowding->progress_ms >= since_ms &&
+         input->memory.held_bytes < crowding->held_bytes))
         crowding->progress_ms = input->now_ms;
     crowding->epoch = input->epoch;
     crowding->held_bytes = input->memory.held_bytes;
     /* Keys that expire during a delay must not restart the patience. */
     if (level != CROWDING_HIGH) crowding->is_full = level == CROWDING_FULL;
-    if (level == CROWDING_FULL && input->now_ms - crowding->progress_ms >
-                                      input->node_timeout_ms + PATIENCE_MS)
+    if (level == CROWDING_FULL && crowding->progress_ms < since_ms)
         level = CROWDING_HIGH;
     crowding_note(crowding, level, input->now_ms);
     return level;

@@ -27,7 +27,33 @@ enum {
     FLAG_NO_EVICTION = 16,
     FLAG_OVERFULL = 32, /* store_is_overfull() */
     FLAG_HAS_EVICTED = 64,
+    FLAG_WANTS_ONE_LOG = 128, /* its settings make a divided ring slow */
 };
+
+/* A node's limits in MiB, above its flags. Release 0.5 sends zeros. */
+struct gauge_limits {
+    uint32_t memory; /* GAUGE_UNLIMITED without maxmemory */
+    uint32_t disk;   /* 0 without a disk tier */
+};
+
+enum { GAUGE_UNLIMITED = (1 << 24) - 1 };
+
+static inline uint64_t
+gauges_pack_limits(uint64_t memory_bytes, uint64_t disk_bytes)
+{
+    uint64_t memory =
+        memory_bytes > 0 ? max_u64(memory_bytes >> 20, 1) : GAUGE_UNLIMITED;
+
+    return min_u64(memory, GAUGE_UNLIMITED) << 16 |
+           min_u64(disk_bytes >> 20, GAUGE_UNLIMITED) << 40;
+}
+
+static inline struct gauge_limits
+gauges_unpack_limits(const uint64_t *gauges)
+{
+    return (struct gauge_limits){gauges[GAUGE_FLAGS] >> 16 & GAUGE_UNLIMITED,
+                                 (uint32_t)(gauges[GAUGE_FLAGS] >> 40)};
+}
 
 static inline uint64_t
 gauges_pack_traffic(struct scale_traffic traffic)

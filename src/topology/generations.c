@@ -70,9 +70,11 @@ first_sets(const struct members *members, const struct topology_input *input)
  * quorum of live ones, or all that are not removed. A new set must also be able
  * to elect its first primary. */
 static bool
-has_live_quorums(const struct members *members, const struct layout *layout,
+has_live_quorums(const struct members *members, const bool *is_absent,
                  const struct ring_sets *sets, bool are_new)
 {
+    const struct layout *layout = members_layout(members);
+
     for (uint32_t i = 0; i < sets->count; i++) {
         const struct ring_set *set = &sets->sets[i];
         uint32_t voters = are_new ? ring_set_overlap(set) : 0;
@@ -81,7 +83,8 @@ has_live_quorums(const struct members *members, const struct layout *layout,
         for (uint32_t j = 0; j < set->member_count; j++) {
             if (!ring_set_is_voter(set, j)) continue;
             remaining += !layout_is_removed(layout, set->members[j]);
-            live += plan_is_up(members, set->members[j]);
+            live += plan_is_up(members, set->members[j]) &&
+                    !is_absent[set->members[j]];
         }
         if (live < min_u64(max_u64(set->quorum, voters), remaining))
             return false;
@@ -112,14 +115,14 @@ fills_too_early(const struct layout *layout, const struct ring_sets *sets,
 /* Return the layout with the next generation, or without the previous one. */
 static struct layout *
 advance_sets(const struct members *members, const struct topology_input *input,
-             const struct ring_map *map)
+             const struct ring_map *map, const bool *is_absent)
 {
     const struct layout *layout = members_layout(members);
     struct ring_sets *sets =
         ring_sets_next(layout->sets, map, rules_of(input), layout->epoch + 1);
     struct layout *next;
 
-    if (sets != NULL && (!has_live_quorums(members, layout, sets, true) ||
+    if (sets != NULL && (!has_live_quorums(members, is_absent, sets, true) ||
                          fills_too_early(layout, sets, map))) {
         ring_sets_free(sets);
         sets = NULL;
@@ -143,21 +146,22 @@ generations_step(const struct members *members,
     const struct layout *layout = members_layout(members);
     struct layout *next = NULL;
     struct ring_map *map;
-    bool has_arrived;
+    bool has_arrived, is_absent[RING_NUMBERS] = {false};
 
     if (layout == NULL || layout->sets == NULL)
         return first_sets(members, input);
     if (!generations_are_changing(members, input) ||
-        !plan_are_live_members_ready(members, progress) ||
-        !has_live_quorums(members, layout, layout->sets, false))
+        !plan_are_members_ready(members, progress, is_absent) ||
+        !has_live_quorums(members, is_absent, layout->sets, false))
         return NULL;
     map = layout_map(layout);
     has_arrived = ring_sets_match(layout->sets, map);
     /* Filled owners enter first, which saves a generation. */
     if (has_arrived && has_pending_owners(map))
-        next = plan_step(members, progress);
-    if (next == NULL) next = advance_sets(members, input, map);
-    if (next == NULL && has_arrived) next = plan_step(members, progress);
+        next = plan_step(members, progress, is_absent);
+    if (next == NULL) next = advance_sets(members, input, map, is_absent);
+    if (next == NULL && has_arrived)
+        next = plan_step(members, progress, is_absent);
     ring_map_free(map);
     return next;
 }

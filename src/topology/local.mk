@@ -32,6 +32,8 @@ src_libkula_a_SOURCES += \
 	src/topology/scale_policy.h \
 	src/topology/scale_task.c \
 	src/topology/scale_task.h \
+	src/topology/small_node.c \
+	src/topology/small_node.h \
 	src/topology/steps.c \
 	src/topology/steps.h \
 	src/topology/stop_permit.c \

@@ -770,9 +770,9 @@ starting_map(const struct planner *planner)
     return map;
 }
 
-void
-plan_find_down(const struct members *members, const struct layout *layout,
-               bool is_down[RING_NUMBERS])
+static void
+find_down(const struct members *members, const struct layout *layout,
+          bool is_down[RING_NUMBERS])
 {
     for (uint32_t i = 0; i < layout->count; i++) {
         uint32_t number = layout->members[i].number;
@@ -794,7 +794,7 @@ place_ranges(struct planner *planner)
 
     if (planner->request->kind == TOPOLOGY_REBALANCE)
         input.aim = COPYSETS_FEWEST;
-    plan_find_down(members, draft, is_down);
+    find_down(members, draft, is_down);
     if (planner->copies_tokens ? !ranges_are_intact(draft, before)
                                : planner->moves_slots) {
         ranges_place(draft, &input);

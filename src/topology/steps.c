@@ -12,18 +12,37 @@ leaving_rank(const struct layout *layout, uint32_t owner, uint32_t pending)
     return old->rack == next->rack ? 2 : 1;
 }
 
-/* A removed owner goes first, then one that is down, and then one of the rack
- * with the most owners. */
+/* Return true if all target owners but one are live owners already. */
+static bool
+lacks_only_one(const struct ring_list *list, const struct ring_list *target,
+               const bool *is_down)
+{
+    uint32_t live = 0;
+
+    for (uint32_t i = 0; i < target->count; i++)
+        live += ring_list_owns(list, target->owners[i]) &&
+                (is_down == NULL || !is_down[target->owners[i]]);
+    return live + 1 == target->count && 2 * live > target->count;
+}
+
+/* An owner that is down goes first, and then one of the rack with the most
+ * owners. One that is being replaced keeps its successor's place, because the
+ * other node of its rack would have to hold every key instead. A removed one
+ * does so only if the slot has a majority without it. */
 static uint32_t
 surplus_rank(const struct layout *layout, const struct ring_list *list,
-             uint32_t owner, const bool *is_down)
+             const struct ring_list *target, uint32_t owner,
+             const bool *is_down)
 {
-    uint32_t rank = 0;
+    const struct layout_member *member = layout_find(layout, owner);
+    uint32_t rank;
 
-    if (layout_is_removed(layout, owner)) return UINT32_MAX;
+    if (member == NULL)
+        return lacks_only_one(list, target, is_down) ? 0 : UINT32_MAX;
     if (is_down != NULL && is_down[owner]) return UINT32_MAX - 1;
+    rank = member->target.token_count > 0;
     for (uint32_t i = 0; i < list->count; i++)
-        rank += leaving_rank(layout, owner, list->owners[i]) == 2;
+        rank += leaving_rank(layout, owner, list->owners[i]) == 2 ? 2 : 0;
     return rank;
 }
 
@@ -46,7 +65,7 @@ steps_divide(const struct layout *layout, const struct ring_list *now,
 
         for (uint32_t i = 0; i < next.count; i++) {
             uint32_t rank =
-                surplus_rank(layout, &next, next.owners[i], is_down);
+                surplus_rank(layout, &next, target, next.owners[i], is_down);
 
             if (ring_list_owns(target, next.owners[i]) || rank < best) continue;
             best = rank;

@@ -8,7 +8,6 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "topology/colocation/mover.h"
-#include "topology/gauges.h"
 #include "topology/generations.h"
 #include "topology/heal.h"
 #include "topology/stop_permit.h"
@@ -111,7 +110,11 @@ commit(void *self, struct layout *layout)
     bool is_of_sets = layout->sets != NULL &&
                       (old == NULL || (!is_new && old->current == NULL));
     bool is_placed = ends_rule_change(old, layout);
+    char text[2 * LAYOUT_TEXT_BYTES];
 
+    (void)snprintf(text, sizeof(text), "%s", layout->description);
+    if (!copies_are_divided(old))
+        copies_add_losses(layout, &topology->input.load, text, sizeof(text));
     members_commit(topology->members, layout);
     notice_layout(topology);
     if (is_placed && topology->effects.placed != NULL)
@@ -123,7 +126,7 @@ commit(void *self, struct layout *layout)
                                           : TOPOLOGY_OPERATOR,
         is_new ? topology_kind_name((enum topology_kind)layout->kind)
                : "finished",
-        layout->description);
+        text);
 }
 
 static void
@@ -436,19 +439,10 @@ review_copies(struct topology *topology)
 {
     const struct layout *layout = members_layout(topology->members);
     struct copies_load *load = &topology->input.load;
-    struct member_view view;
     uint32_t chosen;
 
     topology->next_review_ms = topology->input.now_ms + REVIEW_MS;
-    scale_forecast_fade(&load->demand);
-    for (uint32_t i = 0; members_at(topology->members, i, &view); i++) {
-        const uint64_t *gauges = view.extras->gauges;
-
-        if (view.health == MEMBER_UP)
-            scale_forecast_add(
-                &load->demand, gauges[SCALE_OPS],
-                gauges_unpack_traffic(gauges[GAUGE_TRAFFIC]).mix);
-    }
+    copies_observe(&load->traffic, topology->members);
     if (layout == NULL || !layout->replicas.is_auto) {
         topology->pace = (struct copies_pace){0};
         return;
@@ -494,7 +488,7 @@ topology_tick(struct topology *topology, const struct topology_input *input)
     bool has_majority = vote_has_majority(members);
     uint32_t leader = find_leader(topology);
     int64_t gap_ms = input->now_ms - topology->input.now_ms;
-    struct scale_demand demand = topology->input.load.demand;
+    struct copies_traffic traffic = topology->input.load.traffic;
     struct member_view self;
 
     if (!has_majority || gap_ms > STALL_MS)
@@ -508,7 +502,7 @@ topology_tick(struct topology *topology, const struct topology_input *input)
         topology->next_round_ms += gap_ms;
     }
     topology->input = *input;
-    topology->input.load.demand = demand;
+    topology->input.load.traffic = traffic;
     notice_layout(topology);
     apply_crowding(topology, input->now_ms);
     if (input->now_ms >= topology->next_review_ms) review_copies(topology);

@@ -60,6 +60,7 @@ enum topology_progress {
     /* It holds no hints and no copies of other slots, and does not wait for
      * cluster clients. */
     TOPOLOGY_DRAINED = 4,
+    TOPOLOGY_CATCHING_UP = 8, /* instead of those: a copy is under repair */
 };
 
 /* What the node tells the state machine on every tick. */
@@ -78,7 +79,7 @@ struct topology_input {
     bool is_stopping;
     bool may_use_ranges;     /* the feature level allows few sets */
     bool may_choose_copies;  /* and `replicas auto` */
-    struct copies_load load; /* the node sets only its memory_high */
+    struct copies_load load; /* without traffic and is_crowded */
 };
 
 struct placement;

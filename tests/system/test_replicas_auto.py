@@ -3,11 +3,14 @@
 import json
 import os
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 
 from harness import pairs, wait_for
+from private_machine import CGROUPS
 from releases import LEVEL6, old_server
 
 MAXMEMORY, VALUE = 96 << 20, os.urandom(4000)
@@ -129,7 +132,7 @@ def test_lowered_maxmemory_divides_instead_of_evicting(six):
 
 
 @pytest.mark.full
-def test_copies_follow_the_traffic(six):
+def test_light_traffic_gets_advice_and_divides_nothing(six):
     def await_under(commands, condition):
         def offer():
             pipeline = ring[2].client().pipeline(transaction=False)
@@ -153,10 +156,9 @@ def test_copies_follow_the_traffic(six):
                 lambda: "replicas auto" in status(ring)["replicas_note"])
     ring[0].call("KULA.TOPOLOGY", "APPLY", "REPLICAS", "auto")
     await_copies(ring, 6)
-    await_under(sets, lambda: has_copies(ring, 3))
-    assert "writes need more primaries" in status(ring)["replicas_note"]
-    await_under([("MULTI",), *sets[:5], ("EXEC",)] * 2,
-                lambda: has_copies(ring, 6))
+    end = time.monotonic() + 5
+    await_under(sets, lambda: time.monotonic() > end)
+    assert status(ring)["replicas_note"].startswith("a copy on every node")
 
 
 @pytest.mark.ci
@@ -176,3 +178,52 @@ def test_a_zone_can_fail_while_further_copies_are_filled(six):
     assert all(client.setnx(f"new:{i}", i) for i in range(100))
     await_copies(ring, 3)
     assert client.dbsize() == count + 101
+
+
+@pytest.fixture
+def limit_cpu():
+    """Give a running node a CPU quota, in a control group below ours."""
+    lines = Path("/proc/self/cgroup").read_text().splitlines()
+    parents = [CGROUPS / "cpu" / path.lstrip("/")
+               for _, names, path in (line.split(":", 2) for line in lines)
+               if "cpu" in names.split(",")]
+    if not parents or not os.access(parents[0], os.W_OK):
+        pytest.skip("needs a writable cpu controller of cgroups version 1")
+    groups = {}
+
+    def limit(node, percent):
+        group = parents[0] / f"kula-test-{node.process.pid}"
+        group.mkdir()
+        groups[group] = node
+        (group / "cpu.cfs_quota_us").write_text(str(percent * 1000))
+        (group / "cgroup.procs").write_text(str(node.process.pid))
+
+    yield limit
+    for group, node in groups.items():
+        node.kill()
+        group.rmdir()
+
+
+@pytest.mark.release
+def test_saturating_writes_divide_nodes_with_cpu_quotas(six, limit_cpu):
+    def saturate(node):
+        connection = node.client().connection_pool.get_connection("SET")
+        batch = connection.pack_commands(
+            [("SET", f"{node.port}:{i}", i) for i in range(500)])
+        while not done.is_set():
+            connection.send_packed_command(batch)
+            for _ in range(500):
+                connection.read_response()
+
+    ring, done = six("auto", "--io-threads", 2), threading.Event()
+    for node in ring:
+        limit_cpu(node, 8)
+    with ThreadPoolExecutor(len(ring)) as pool:
+        clients = pool.map(saturate, ring)
+        try:
+            time.sleep(60)
+            await_copies(ring, 3)
+            assert "writes need more primaries" in status(ring)["replicas_note"]
+        finally:
+            done.set()
+        list(clients)

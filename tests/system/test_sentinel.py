@@ -404,3 +404,21 @@ def test_port_must_be_free(tmp_path, first, second):
                  "--check-config", cwd=tmp_path)
     assert result.returncode != 0
     assert second in result.stdout + result.stderr
+
+
+@pytest.mark.ci
+def test_a_small_node_is_the_last_choice(make_ring):
+    ring = make_ring(3, "--maxmemory", "600mb", "--io-threads", 1)
+    small, large, other = enable_sentinel(*ring)
+    small.options += ["--maxmemory", "48mb", "--disk-max-bytes", "1gb"]
+    ring.start()
+    wait_for(lambda: set(sources(small)) == {large.port, other.port})
+    wait_for(lambda: small.info("ring")["replica_sets_led"] == 0)
+    status = large.ctl("status", f"--wait={TIMEOUT}")
+    assert status.returncode == 0 and "Warning" not in status.stdout
+    other.kill()
+    wait_for(lambda: set(sources(small)) == {large.port})
+    assert large.call("SETNX", "lock", 1) == 1
+    wait_for(lambda: small.info("ring")["replica_sets_led"] == 0)
+    small.call("CONFIG", "SET", "maxmemory", "200mb")
+    wait_for(lambda: small.port in sources(large))

@@ -49,17 +49,22 @@ has_fitting_memory(const struct gathered *a, const struct gathered *b)
 }
 
 static bool
-differs(const struct gathered *nodes, uint32_t count, const char *name)
+differs(const struct gather *status, const struct gathered *nodes,
+        const char *name)
 {
     const struct gathered *first = NULL;
+    bool is_memory = strcmp(name, "maxmemory") == 0;
 
-    for (const struct gathered *node = nodes; node < nodes + count; node++) {
-        if (value_find(node->answer, name) == NULL) continue;
+    for (uint32_t i = 0; i < status->count; i++) {
+        const struct gathered *node = &nodes[i];
+
+        if (value_find(node->answer, name) == NULL ||
+            (is_memory && value_bool(status->nodes[i].answer, "small")))
+            continue;
         if (first == NULL) first = node;
-        if (strcmp(name, "maxmemory") == 0
-                ? !has_fitting_memory(first, node)
-                : !value_is(node->answer, name,
-                            value_text(first->answer, name)))
+        if (is_memory ? !has_fitting_memory(first, node)
+                      : !value_is(node->answer, name,
+                                  value_text(first->answer, name)))
             return true;
     }
     return false;
@@ -83,7 +88,7 @@ status_settings_check(const struct gather *gather, const struct ctl *ctl,
             gather_ask(&nodes[i], ctl, ARRAY_LEN(words), words);
     }
     for (size_t i = FIRST_SETTING; i < ARRAY_LEN(words); i++) {
-        if (differs(nodes, gather->count, words[i]))
+        if (differs(gather, nodes, words[i]))
             buf_must_printf(warning, "%s%s",
                             found++ == 0 ? "The nodes differ in " : ", ",
                             words[i]);

@@ -284,7 +284,7 @@ put_warnings(struct reply *reply, const struct ring *ring,
     bool needs_more =
         (is_safe || is_strict) && after > before && 2 * w <= after;
     uint32_t count = (uint32_t)loses_locks + needs_more, owners = 0;
-    char advice[SCALE_ADVICE_BYTES], copies[TOPOLOGY_TEXT_BYTES];
+    char advice[SCALE_ADVICE_BYTES], copies[TOPOLOGY_TEXT_BYTES] = "";
     size_t place;
 
     reply_bulk_str(reply, "warnings");
@@ -323,8 +323,10 @@ put_warnings(struct reply *reply, const struct ring *ring,
         reply_bulk_str(reply, advice);
         count++;
     }
-    topology_host_explain(ring, plan, copies);
-    if (!to.is_auto && copies[0] != '\0') {
+    if (!to.is_auto) topology_host_explain(ring, plan, copies);
+    copies_add_losses(plan, topology_load(ring->topology), copies,
+                      sizeof(copies));
+    if (copies[0] != '\0') {
         reply_bulk_str(reply, copies);
         count++;
     }

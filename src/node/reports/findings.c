@@ -11,6 +11,7 @@
 #include "node/reports/mistakes.h"
 #include "replication/host/sets.h"
 #include "replication/host/summary.h"
+#include "topology/gauges.h"
 #include "topology/topology.h"
 
 #include <stdio.h>
@@ -65,12 +66,15 @@ collect_members(const struct ring *ring, struct diagnosis_input *input)
     for (i = 0; members_at(ring->members, i, &view); i++) {
         struct diagnosis_member *member = &all[input->member_count];
         struct round_trip trip = round_trips_get(ring, view.number);
+        struct gauge_limits limits = gauges_unpack_limits(view.extras->gauges);
 
         if (view.number == RING_NOBODY || view.health == MEMBER_REMOVED)
             continue;
         input->member_count++;
         member->number = view.number;
         member->slots = slots[view.number];
+        member->capacity_mb = limits.disk != 0 ? limits.disk : limits.memory;
+        if (member->capacity_mb == GAUGE_UNLIMITED) member->capacity_mb = 0;
         member->dc = ring_name_hash(bytes_str(view.facts->dc));
         member->is_self = view.is_self;
         member->is_spare = topology_is_spare(ring->topology, &view);

@@ -2,6 +2,7 @@
  * The request is a line of the ring-wide text, so any node can take it and it
  * survives restarts. The named node stays on probation while the line says
  * "off". That is a preference: it still leads a set that nobody else can.
+ * A small node does the same unasked.
  */
 #include "node/settings/primaries.h"
 
@@ -9,6 +10,7 @@
 #include "node/admin/events.h"
 #include "node/inside.h"
 #include "node/settings/agreed.h"
+#include "topology/small_node.h"
 #include "topology/topology.h"
 
 #include <stdio.h>
@@ -72,6 +74,11 @@ primaries_set(struct worker *worker, uint32_t number, bool is_off)
 void
 primaries_apply(struct ring *ring)
 {
-    members_yield(ring->members,
-                  are_off(ring, members_self_number(ring->members)));
+    uint32_t self = members_self_number(ring->members);
+    const char *until = NULL;
+
+    if (small_node_is(ring->members, self))
+        until = "it has a quarter of its peers' maxmemory";
+    if (are_off(ring, self)) until = "'kula-ctl primaries on'";
+    members_yield(ring->members, until);
 }

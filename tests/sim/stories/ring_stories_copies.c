@@ -37,9 +37,9 @@ await_copies(struct sim *sim, uint32_t members, uint32_t copies)
     (void)sim_run_for(sim, 2000); /* for the gauges */
 }
 
-/* One more node can join. Only one such ring may exist at a time. */
+/* So many `more` nodes can join. Only one such ring may exist at a time. */
 static struct sim *
-auto_ring(uint32_t nodes, uint32_t racks, uint32_t copies)
+auto_ring_with(uint32_t nodes, uint32_t racks, uint32_t copies, uint32_t more)
 {
     static struct sim_ring ring;
     struct sim *sim;
@@ -51,10 +51,16 @@ auto_ring(uint32_t nodes, uint32_t racks, uint32_t copies)
                              .racks = racks,
                              .net_delay_ms = 1};
     sim = sim_new(&(struct sim_config){
-        .seed = 1, .nodes = nodes + 1, .workers = 1, .ring = &ring});
+        .seed = 1, .nodes = nodes + more, .workers = 1, .ring = &ring});
     sim_set_setting(sim, SETTING_MAXMEMORY, "1mb");
     await_copies(sim, nodes, copies);
     return sim;
+}
+
+static struct sim *
+auto_ring(uint32_t nodes, uint32_t racks, uint32_t copies)
+{
+    return auto_ring_with(nodes, racks, copies, 1);
 }
 
 static void
@@ -208,41 +214,122 @@ CASE(copies, quorums_are_set_as_for_three_copies)
     sim_free(sim);
 }
 
+struct offered {
+    uint32_t write_percent, seconds;
+    uint32_t cpu_percent; /* of node 1; a simulated node uses none by itself */
+};
+
 /* 500 commands a second. Return how often the copies changed. */
 static uint32_t
-offer(struct sim *sim, uint32_t write_percent, uint32_t seconds)
+offer(struct sim *sim, struct offered load)
 {
     uint32_t changes = 0;
 
-    for (uint32_t step = 0; step < seconds * 5; step++) {
+    for (uint32_t step = 0; step < load.seconds * 5; step++) {
         uint32_t copies = layout_of(sim)->replicas.count;
         int64_t until_ms = sim_now_ms(sim) + 200;
         struct buf lines = {0};
 
         for (uint32_t i = 0; i < 100; i++)
             buf_must_printf(
-                &lines, i < write_percent ? "SET k%u 1\r\n" : "GET k%u\r\n", i);
+                &lines,
+                i < load.write_percent ? "SET k%u 1\r\n" : "GET k%u\r\n", i);
         buf_must_add(&lines, "", 1);
         sim_say(sim, 1, 1, lines.data);
         cr_assert(strstr(sim_hear(sim, 1, 1, 100), "\n-") == NULL);
         buf_deinit(&lines);
+        sim_node(sim, 1)->shared.facts.cpu_user_us +=
+            UINT64_C(2000) * load.cpu_percent;
         (void)sim_run(sim, until_ms);
         changes += layout_of(sim)->replicas.count != copies;
     }
     return changes;
 }
 
-CASE(copies, steady_traffic_changes_the_ring_at_most_once)
+CASE(copies, writes_divide_the_ring_only_after_a_busy_minute)
 {
-    struct sim *sim = auto_ring(6, 3, 6);
+    struct sim *sim = auto_ring(5, 3, 5);
 
-    cr_assert(offer(sim, 10, 25) == 0);
-    cr_assert(offer(sim, 100, 25) == 1);
-    explains(sim, "writes need more primaries");
-    cr_assert(offer(sim, 22, 40) == 0);
-    cr_assert(offer(sim, 10, 45) == 1);
-    cr_assert(offer(sim, 20, 25) == 0);
+    cr_assert(offer(sim, (struct offered){100, 25, 60}) == 0);
+    cr_assert(offer(sim, (struct offered){100, 60, 90}) == 0);
+    cr_assert(offer(sim, (struct offered){100, 20, 90}) == 1);
+    explains(sim, "writes need more primaries; MSET is not atomic");
+    cr_assert(strstr(sim_call(sim, 0, "KULA.EVENTS"),
+                     "without quorum-mode strict") != NULL);
+    cr_assert(offer(sim, (struct offered){100, 30, 30}) == 0);
+    cr_assert(offer(sim, (struct offered){100, 35, 5}) == 1);
     sim_free(sim);
+}
+
+FULL_CASE(copies, strict_settings_prevent_a_division_but_undo_none)
+{
+    const struct offered busy = {100, 30, 90};
+    struct sim *sim = auto_ring(5, 3, 5);
+
+    cr_assert(offer(sim, (struct offered){10, 80, 90}) == 0);
+    SAYS(sim, 3, "CONFIG SET multi-key-isolation yes", "+OK\r\n");
+    cr_assert(offer(sim, busy) == 0);
+    SAYS(sim, 3, "CONFIG SET multi-key-isolation no pipeline-order strict",
+         "+OK\r\n");
+    cr_assert(offer(sim, busy) == 0);
+    SAYS(sim, 3, "CONFIG SET pipeline-order loose", "+OK\r\n");
+    cr_assert(offer(sim, busy) == 1);
+    sim_set_setting(sim, SETTING_MULTI_KEY_ISOLATION, "yes");
+    cr_assert(offer(sim, busy) == 0);
+    explains(sim, "primaries; pipelines can reorder");
+    sim_free(sim);
+}
+
+CASE(copies, a_ring_that_grows_under_light_writes_keeps_all_copies)
+{
+    struct sim *sim = auto_ring_with(3, 3, 3, 3);
+
+    (void)offer(sim, (struct offered){100, 5, 5});
+    for (uint32_t node = 3; node < 6; node++)
+        sim_start(sim, node);
+    (void)offer(sim, (struct offered){100, 10, 5});
+    cr_assert(layout_of(sim)->replicas.count == 6);
+    sim_free(sim);
+}
+
+CASE(copies, a_quorum_of_three_with_one_keeps_three_copies)
+{
+    struct sim *sim = auto_ring(5, 3, 5);
+
+    SAYS(sim, 0, "KULA.PREFIX SET all: w 3", "+OK\r\n");
+    (void)sim_run_for(sim, 1000);
+    explains(sim, "a copy on every node");
+    SAYS(sim, 0, "CONFIG SET read-quorum 1", "+OK\r\n");
+    await_copies(sim, 5, 3);
+    explains(sim, "pairs a quorum of 3 with 1");
+    cr_assert(strstr(sim_call(sim, 0, "KULA.TOPOLOGY PLAN REPLICAS auto"),
+                     "without pipeline-order strict") != NULL);
+    SAYS(sim, 0, "KULA.PREFIX SET all: r 2 w 3", "+OK\r\n");
+    await_copies(sim, 5, 5);
+    SAYS(sim, 0, "CONFIG SET write-quorum 3", "+OK\r\n");
+    await_copies(sim, 5, 3);
+    sim_free(sim);
+}
+
+/* Node 4 shares its rack with node 1, which fill() watches. */
+CASE(copies, a_slow_refill_hinders_no_division)
+{
+    for (uint32_t has_new_disk = 0; has_new_disk < 2; has_new_disk++) {
+        struct sim *sim = auto_ring(6, 3, 6);
+
+        (void)fill(sim, 40);
+        sim_set_setting(sim, SETTING_TRANSFER_RATE, "1kb");
+        sim_crash(sim, 4, false);
+        if (has_new_disk) sim_wipe(sim, 4);
+        sim_start(sim, 4);
+        (void)sim_run_for(sim, 10000);
+        cr_assert(sets_status(sim_sets(sim, 4))->unfilled > 0);
+        cr_assert(fill(sim, 130) < LIMIT_BYTES, "%u", has_new_disk);
+        sim_set_setting(sim, SETTING_TRANSFER_RATE, "0");
+        await_copies(sim, 6, 3);
+        SAYS(sim, 4, "DBSIZE", ":340\r\n");
+        sim_free(sim);
+    }
 }
 
 CASE(copies, the_forecast_divides_only_for_plain_writes)
@@ -378,6 +465,10 @@ CASE(copies, expiry_does_not_prolong_the_delay_of_a_blocked_division)
         cr_assert((crowding_step(&crowding, &input) == CROWDING_FULL) ==
                   (i % 2 == 0 && i <= 60));
     }
+    input.is_freeing = true;
+    for (input.memory.held_bytes = 900; input.memory.held_bytes > 890;
+         input.memory.held_bytes--)
+        cr_assert(crowding_step(&crowding, &input) == CROWDING_HIGH);
 }
 
 CASE(copies, a_node_that_dies_while_it_joins_leaves_three_copies)
@@ -544,9 +635,10 @@ ring_before_promotion(void)
 
     (void)sim_call(sim, 0, "KULA.TOPOLOGY APPLY REPLICAS 3");
     await_copies(sim, 6, 3);
-    SAYS(sim, 0, "KULA.PREFIX SET all: r 1 w 3 mode strict", "+OK\r\n");
     SAYS(sim, 0, "SET all:0 old", "+OK\r\n");
     (void)sim_call(sim, 0, "KULA.TOPOLOGY APPLY REPLICAS auto");
+    /* Any earlier, it would keep three copies. */
+    SAYS(sim, 0, "KULA.PREFIX SET all: r 1 w 3 mode strict", "+OK\r\n");
     for (uint32_t i = 0; i < 9000 && sim_ring_view(sim, 0)->auto_copies < 6;
          i++)
         (void)sim_run_for(sim, 1);

@@ -21,6 +21,7 @@ enum {
     EVENTS = 3,
     STEP_MS = 50,
     HANG_MS = 400 * 1000,
+    DIVISION_MS = 15 * 1000,
     VALUE_BYTES = 4000,
     CALM_VALUES = 150, /* of maxmemory 1mb, under 70 % */
     ALL_VALUES = 215,  /* over 80 % */
@@ -46,7 +47,7 @@ struct run {
     bool is_hurried; /* an operator asks for more copies before they are due */
     uint32_t unanswered; /* writes of the loader */
     uint32_t owners;     /* of slot 0, at the last look */
-    uint32_t divisions, spreads;
+    uint32_t divisions, spreads, refills;
 };
 
 static uint64_t running;
@@ -125,6 +126,27 @@ watch_owners(void *context)
     run->owners = owners;
 }
 
+/* Return true if a node still keeps every slot, but is not meant to. */
+static bool
+has_surplus_copies(const struct run *run)
+{
+    const struct ring_map *map =
+        ring_view_map(sim_ring_view(run->world.sim, 0));
+    const struct layout *layout = layout_of(run);
+
+    for (uint32_t i = 0; i < layout->count; i++) {
+        uint32_t number = layout->members[i].number, kept = 0, meant = 0;
+
+        for (uint32_t slot = 0; slot < layout->slot_count; slot++) {
+            kept += ring_set_member_index(ring_sets_of_slot(layout->sets, slot),
+                                          number) >= 0;
+            meant += ring_map_will_own(map, slot, number);
+        }
+        if (kept == layout->slot_count && meant < kept) return true;
+    }
+    return run->owners > 3 || layout->sets_before != NULL;
+}
+
 static void
 wait_a_step(struct run *run)
 {
@@ -179,22 +201,32 @@ hear_loader(struct run *run)
 }
 
 static void
-change_data(struct run *run)
+load_values(struct run *run, uint32_t from, uint32_t to)
 {
     struct buf line = {0};
 
-    run->is_loaded = !run->is_loaded;
-    if (!run->is_loaded) expect(run, "FLUSHDB", "+OK\r\n");
-    for (uint32_t i = 0; run->is_loaded && i < ALL_VALUES; i++) {
+    for (uint32_t i = from; i < to; i++) {
         if (i % 15 == 0 && i <= CALM_VALUES) hear_loader(run);
         line.used = 0;
-        buf_must_printf(&line,
-                        "*3\r\n$3\r\nSET\r\n$3\r\n%03u\r\n$%d\r\n%*u\r\n%c", i,
-                        VALUE_BYTES, VALUE_BYTES, i, 0);
+        buf_must_printf(&line, "*3\r\n$3\r\nSET\r\n$3\r\n%03u\r\n$%d\r\n", i,
+                        VALUE_BYTES);
+        for (uint32_t k = 0; k < VALUE_BYTES; k++) /* incompressible */
+            buf_must_add(&line, &(uint8_t){(uint8_t)(1 + roll(run, 255))}, 1);
+        buf_must_add(&line, "\r\n", sizeof("\r\n"));
         sim_say(run->world.sim, 0, LOADER, line.data);
         run->unanswered++;
     }
     buf_deinit(&line);
+}
+
+static void
+change_data(struct run *run)
+{
+    run->is_loaded = !run->is_loaded;
+    if (run->is_loaded)
+        load_values(run, 0, ALL_VALUES);
+    else
+        expect(run, "FLUSHDB", "+OK\r\n");
 }
 
 static void
@@ -286,6 +318,38 @@ lose_rack(struct run *run)
     }
 }
 
+/* A node restarts empty, or with a new disk, and would take hours to fill. The
+ * data outgrows a node meanwhile. That is the event's one failure. */
+static void
+divide_during_refill(struct run *run)
+{
+    struct ordered_world *world = &run->world;
+    struct sim *sim = world->sim;
+    uint32_t node = pick(run, run->members);
+    int64_t until_ms;
+
+    load_values(run, 0, CALM_VALUES / 2);
+    hear_loader(run);
+    sim_set_setting(sim, SETTING_TRANSFER_RATE, "100");
+    world->disturbed |= 1U << node;
+    sim_crash(sim, node, roll(run, 2));
+    if (roll(run, 2)) sim_wipe(sim, node);
+    sim_start(sim, node);
+    (void)sim_run_for(sim, roll(run, 9000));
+    run->is_loaded = true;
+    load_values(run, CALM_VALUES / 2, ALL_VALUES);
+    run->clients.is_resting = false;
+    (void)sim_run_for(sim, 1500);
+    run->clients.is_resting = true;
+    until_ms = sim_now_ms(sim) + DIVISION_MS;
+    while (has_surplus_copies(run) && sim_now_ms(sim) < until_ms)
+        wait_a_step(run);
+    if (has_surplus_copies(run))
+        ordered_fail(world, "the refill of node %u blocks a division", node);
+    sim_set_setting(sim, SETTING_TRANSFER_RATE, "0");
+    run->refills++;
+}
+
 static void
 run_event(struct run *run)
 {
@@ -301,6 +365,10 @@ run_event(struct run *run)
     } else if (cause < 4 && count > 4) {
         remove_member(run, cause == 3);
         if (cause == 3) fault = NONE; /* that is the one failure */
+    } else if (cause >= 6 && run->owners > 3) {
+        divide_during_refill(run);
+        fault = NONE;
+        until_ms = 0;
     } else {
         change_data(run);
         if (expected_copies(run) == run->owners) until_ms = 0;
@@ -364,7 +432,7 @@ main(int argc, char **argv)
     uint64_t first = plain_option(argc, argv, "--seed", 1);
     uint64_t end =
         first + plain_option(argc, argv, "--count", SCALED(DEFAULT_SEEDS, 1));
-    unsigned long long replies = 0, divisions = 0, spreads = 0;
+    unsigned long long replies = 0, divisions = 0, spreads = 0, refills = 0;
     struct plain tally = {0};
 
     (void)signal(SIGABRT, on_abort);
@@ -379,8 +447,10 @@ main(int argc, char **argv)
         replies += run.world.replies;
         divisions += run.divisions;
         spreads += run.spreads;
+        refills += run.refills;
     }
-    printf("%llu requests; %llu changes to all copies, and %llu to three\n",
-           replies, spreads, divisions);
+    printf("%llu requests; %llu changes to all copies, and %llu to three, %llu "
+           "of them during a refill\n",
+           replies, spreads, divisions, refills);
     return plain_end(&tally);
 }

@@ -262,7 +262,8 @@ CASE(diagnosis, warns_only_of_racks_that_limit_the_ring)
 
     for (i = 0; i < ARRAY_LEN(even); i++) {
         bed_init(&bed, even[i]);
-        cr_assert_str_eq(diagnose(&bed), "", "%s: %s", even[i], bed.report);
+        cr_assert(strstr(diagnose(&bed), "uneven") == NULL, "%s: %s", even[i],
+                  bed.report);
     }
     bed_init(&bed, "aabbc");
     expect(&bed, "c4 is alone in its rack and holds every key");
@@ -355,4 +356,38 @@ CASE(diagnosis, of_the_failures_only_a_stuck_transaction_decides_the_verdict)
     bed.input.stuck_transactions = 0;
     expect(&bed, "fail on all keys");
     expect_verdict(&bed, "HEALTHY", "");
+}
+
+CASE(diagnosis, warns_if_one_node_or_one_of_two_racks_is_vital)
+{
+    static const char *const sound[] = {"a",    "aaa",   "aaaaa", "aabbcc",
+                                        "abcd", "aabcd", "abc-"};
+    struct bed bed;
+
+    for (size_t i = 0; i < ARRAY_LEN(sound); i++) {
+        bed_init(&bed, sound[i]);
+        cr_assert_str_eq(diagnose(&bed), "");
+    }
+    bed.input.quorums.w = 3;
+    expect(&bed, "Losing one node would stop some commands on all keys.");
+    bed_init(&bed, "ab-");
+    expect(&bed, "Losing one node");
+    bed_init(&bed, "aab");
+    cr_assert_str_eq(
+        diagnose(&bed),
+        "Losing rack a would stop some commands on all keys. Put a node in a "
+        "third rack; with a disk tier, it can be small.\n");
+}
+
+CASE(diagnosis, names_the_owner_that_limits_the_ring)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abc");
+    bed.members[0].capacity_mb = 600;
+    bed.members[1].capacity_mb = 590;
+    bed.members[2].capacity_mb = 9000;
+    cr_assert_str_eq(diagnose(&bed), "");
+    bed.members[2].capacity_mb = 48;
+    expect(&bed, "The smallest owner limits the ring: c2 is full at 48 MB");
 }

@@ -1,0 +1,13 @@
+/*
+ * small_node.h - an owner that is there for the quorum, beside larger ones.
+ */
+#ifndef TOPOLOGY_SMALL_NODE_H
+#define TOPOLOGY_SMALL_NODE_H
+
+#include "member/member.h"
+
+/* Return true if the member has a disk tier, and under a quarter of the
+ * maxmemory of most other owners. It would serve most reads from disk. */
+bool small_node_is(const struct members *members, uint32_t number);
+
+#endif

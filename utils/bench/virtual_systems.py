@@ -16,9 +16,7 @@ SLOTS = 16384
 PEER_COPIES = {"peer": 3, "shards": 1}
 KINDS = ["auto", "cluster", "baseline", *PEER_COPIES]
 FORMING_SECONDS = 60
-LIGHT_RATE = 400  # batches a second; `auto` ignores under 200 commands
-CHOOSE_SECONDS, CHOOSE_ROUNDS = 8, 15
-BURST_SECONDS, LEASE_SECONDS = 0.05, 0.1
+LEASE_SECONDS = 0.1
 
 
 class Shape(NamedTuple):
@@ -126,11 +124,9 @@ class System:
         with self.machine.running():
             for ring in rings:
                 bench.wait_for_ring(ring)
-        # Without reads, the preload alone would make `auto` divide the ring.
-        reads = 6 * self.args.keys if kind == "auto" else 0
         for ring in rings:
             self.machine.generate(ring, keys=self.args.keys, preload=True,
-                                  requests=reads, pipeline=64)
+                                  requests=0, pipeline=64)
         if kind == "cluster":
             self.options["port"] = ",".join(
                 str(port) for group in cluster_ports for port in group)
@@ -177,31 +173,22 @@ class System:
         yield
         self.machine.signal(signal.SIGSTOP)
 
-    def await_choice(self, load: Load) -> None:
-        """The choice follows the mix of commands, so a light load will do.
-        A burst comes first, to outweigh the runs of the previous load."""
-        self.machine.load(load, self.args.users, seconds=BURST_SECONDS,
-                          **self.options)
-        for turn in range(CHOOSE_ROUNDS):
-            self.machine.generate(
-                seconds=CHOOSE_SECONDS, sleep=100,
-                rate=LIGHT_RATE * load.pipeline * len(self.rings),
-                connections=4 * len(self.machine.servers),
-                pipeline=load.pipeline, **load.options, **self.options)
-            with self.machine.running():
-                # In the first turn, the previous load may not have faded.
-                if turn > 0 and not any(map(is_choosing, self.machine.servers)):
-                    return
-        raise bench.Failure(f"{self.shape.name} has not chosen its copies")
+    def await_choice(self) -> None:
+        deadline = time.monotonic() + FORMING_SECONDS
+        while any(map(is_choosing, self.machine.servers)):
+            if time.monotonic() > deadline:
+                raise bench.Failure(
+                    f"{self.shape.name} has not chosen its copies")
+            time.sleep(0.1)
 
-    def prepare(self, load: Load) -> str:
-        """Let the rings adapt to the load. Return their copies of a key."""
+    def prepare(self) -> str:
+        """Let the rings settle. Return their copies of a key."""
         if self.shape.kind in PEER_COPIES:
             return str(PEER_COPIES[self.shape.kind])
         with self.awake():
-            if self.shape.kind == "auto":
-                self.await_choice(load)
             with self.machine.running():
+                if self.shape.kind == "auto":
+                    self.await_choice()
                 for ring in self.rings:
                     bench.wait_for_ring(ring)
                 if self.shape.kind == "cluster":

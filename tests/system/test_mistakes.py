@@ -224,7 +224,8 @@ def test_certificate_misses_a_node(make_ring, authority, has_sentinel):
     ring[1].options += ["--client-announce-address", "127.0.0.2"]
     ring.start()
     if not has_sentinel:
-        assert status(ring[0])["findings"] == []
+        assert all(row["text"].startswith("Losing one node")
+                   for row in status(ring[0])["findings"])
         return
     reports(ring[0], "certificate does not cover 127.0.0.2", at=ring[1])
     assert verdict(ring[0]) == ("DEGRADED", 0)

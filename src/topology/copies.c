@@ -352,8 +352,8 @@ copies_explain(enum copies_reason reason)
         [COPIES_WEIGHTS] = "three copies, because the nodes' weights differ",
         [COPIES_RACKS] =
             "three copies, because one rack has at least half of the nodes",
-        [COPIES_QUORUMS] = "three copies, because the ring or a prefix pairs a "
-                           "quorum of 3 with 1",
+        [COPIES_QUORUMS] =
+            "three copies, because a setting pairs a quorum of 3 with 1",
         [COPIES_ABSENT] = "three copies, because a node is down",
         [COPIES_NO_LIMIT] = "three copies, because a node has no maxmemory",
         [COPIES_MEMORY] =

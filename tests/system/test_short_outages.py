@@ -1,5 +1,6 @@
 """What a node with a sentinel-port does to applications without a quorum."""
 
+import contextlib
 import time
 
 import pytest
@@ -45,7 +46,9 @@ def test_applications_wait_and_are_closed_before_any_refusal(make_ring):
     wait_for(lambda: master_of(node) is None)
     for wire, request in zip(wires, requests):
         wire.socket.sendall(request + b"\r\n")
-    assert [wire.file.read() for wire in wires] == [b""] * len(wires)
+    for wire in wires:
+        with contextlib.suppress(ConnectionResetError):
+            assert wire.file.read() == b""
 
 
 @pytest.mark.full

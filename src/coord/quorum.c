@@ -22,12 +22,31 @@ ring_quorum(const struct ring_view *view)
     };
 }
 
-static inline struct quorum
-meant_by(const struct ring_view *view, struct quorum as_set)
+struct quorum
+quorum_resolve(const struct ring_view *view, struct quorum prefix,
+               struct quorum own)
 {
-    as_set.r = ring_view_meant(view, as_set.r);
-    as_set.w = ring_view_meant(view, as_set.w);
-    return as_set;
+    struct quorum quorum =
+        quorum_over(own, quorum_over(prefix, ring_quorum(view)));
+    struct quorum_pair pair = quorum_plan_resolve((struct quorum_settings){
+        .ring = {view->r_as_set, view->w_as_set},
+        .prefix = {prefix.r, prefix.w},
+        .connection = {own.r, own.w},
+        .auto_copies = view->auto_copies,
+    });
+
+    quorum.r = pair.r;
+    quorum.w = pair.w;
+    return quorum;
+}
+
+/* For keys without a rule. The view has the result for most connections. */
+static inline struct quorum
+connection_quorum(const struct ring_view *view, struct quorum own)
+{
+    return LIKELY((own.r | own.w) == 0)
+               ? quorum_over(own, ring_quorum(view))
+               : quorum_resolve(view, (struct quorum){0}, own);
 }
 
 /* Whose conditional-writes setting applies to a command's keys. */
@@ -43,14 +62,14 @@ prefix_quorum(const struct prefixes *prefixes, const struct cmd_call *call,
 {
     uint32_t count, i;
     const struct store_key *keys = cmd_located_keys(call, &count);
-    struct quorum ring = ring_quorum(view), all = ring;
+    struct quorum own = call->client->quorum;
+    struct quorum usual = connection_quorum(view, own), all = usual;
 
     safety->by_ring = false;
     for (i = 0; i < count; i++) {
         const struct prefix_rule *rule = prefixes_find(prefixes, keys[i].name);
         struct quorum one =
-            rule != NULL ? quorum_over(meant_by(view, rule->quorum), ring)
-                         : ring;
+            rule != NULL ? quorum_resolve(view, rule->quorum, own) : usual;
 
         all = i == 0 ? one : quorum_strictest(all, one);
         safety->by_ring |=
@@ -75,7 +94,7 @@ widen_to_majority(const struct coord *coord, struct quorum quorum,
 
     /* The map also counts copies that are still to be filled. */
     if (view->auto_copies >= RING_AUTO_COPIES)
-        majority = ring_view_meant(view, 2);
+        majority = quorum_plan_scale(2, view->auto_copies);
     if (!safety.by_rule && ring_quorum(view).w < majority &&
         settings_int(coord->env->shared->settings,
                      SETTING_CONDITIONAL_WRITES) == CONDITIONAL_AUTO)
@@ -92,12 +111,12 @@ quorum_of_call(const struct coord *coord, const struct cmd_call *call)
         &coord->env->shared->prefixes, memory_order_acquire);
     bool is_safe = atomic_load_explicit(&coord->view->is_conditional_safe,
                                         memory_order_relaxed);
-    struct quorum quorum = ring_quorum(coord->view);
     struct safety safety = {.by_ring = true};
+    struct quorum quorum =
+        UNLIKELY(prefixes != NULL)
+            ? prefix_quorum(prefixes, call, coord->view, &safety)
+            : connection_quorum(coord->view, call->client->quorum);
 
-    if (UNLIKELY(prefixes != NULL))
-        quorum = prefix_quorum(prefixes, call, coord->view, &safety);
-    quorum = quorum_over(meant_by(coord->view, call->client->quorum), quorum);
     if (((is_safe && safety.by_ring) || safety.by_rule) &&
         (call->spec->flags & CMD_WRITE) &&
         write_class_of(call->spec, call->args, call->arg_count) ==

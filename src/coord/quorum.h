@@ -5,16 +5,35 @@
 #define COORD_QUORUM_H
 
 #include "coord/state.h"
-#include "ring/sets.h"
+#include "ring/quorum_plan.h"
 
 enum { STANDINS_MAX = 8 }; /* nodes considered after a slot's owners */
 
+/* Combine the ring's settings with a prefix's and a connection's, as set. */
+struct quorum quorum_resolve(const struct ring_view *view, struct quorum prefix,
+                             struct quorum own);
 /* Combine the settings of the connection, the keys' prefixes and the ring.
  * Several keys get the strictest. A safe conditional write is strict. If
  * `safe` is explicit, it needs a majority of all owners in place of a local
  * quorum. */
 struct quorum quorum_of_call(const struct coord *coord,
                              const struct cmd_call *call);
+
+/* Count a resolved quorum in the voters of the slot's set. */
+static inline struct quorum_plan
+quorum_in_set(const struct ring_view *view, struct quorum quorum,
+              const struct ring_set *set, uint32_t slot, bool is_at_primary)
+{
+    const struct ring_list *list = ring_map_list(ring_view_map(view), slot);
+
+    return quorum_plan_of(
+        (struct quorum_request){.quorum = {quorum.r, quorum.w},
+                                .ring_w = view->write_quorum,
+                                .auto_copies = view->auto_copies,
+                                .is_at_primary = is_at_primary},
+        set, list);
+}
+
 /* Return true if the write can run without a current copy of its keys. */
 bool quorum_needs_no_copy(const struct cmd_call *call);
 

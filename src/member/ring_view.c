@@ -1,6 +1,7 @@
 #include "member/ring_view.h"
 
 #include "base/memory.h"
+#include "ring/quorum_plan.h"
 
 /* Defaults, until the settings are applied. */
 enum {
@@ -21,14 +22,21 @@ ring_view_new(struct store *store)
     atomic_init(&view->forget_ms, FORGET_MS);
     atomic_init(&view->read_quorum, 1);
     atomic_init(&view->write_quorum, 1);
+    atomic_init(&view->r_as_set, 1);
+    atomic_init(&view->w_as_set, 1);
     return view;
+}
+
+uint8_t
+ring_view_as_set(const struct ring_view *view, uint32_t owners)
+{
+    return quorum_plan_as_set(owners, view->auto_copies);
 }
 
 uint32_t
 ring_view_cap(uint32_t quorum, const struct ring_list *list)
 {
-    if (quorum > list->count) quorum = list->count;
-    return quorum > 0 ? quorum : 1;
+    return quorum_plan_cap(quorum, list->count);
 }
 
 uint32_t

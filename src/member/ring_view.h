@@ -38,6 +38,7 @@ struct ring_view {
     _Atomic uint8_t health[RING_NUMBERS]; /* enum peer_health */
     _Atomic uint64_t dc[RING_NUMBERS]; /* the hash of its data centre's name */
 
+    _Atomic uint8_t r_as_set, w_as_set; /* see ring/quorum_plan.h */
     /* Settings, as in effect. */
     _Atomic uint32_t read_quorum, write_quorum;
     /* With `replicas auto`, the most owners that a slot has; otherwise 0. */
@@ -83,25 +84,8 @@ ring_view_may_inherit(const struct ring_view *view, uint32_t number)
             (PEER_REACHABLE | PEER_RETURNING)) == PEER_REACHABLE;
 }
 
-/* With `replicas auto`, an R or W is set as for three copies: 2 is a majority,
- * and more is all. Return the copies that it means now. 0 stays 0. */
-static inline uint8_t
-ring_view_meant(const struct ring_view *view, uint32_t as_set)
-{
-    uint32_t copies = as_set < 2 ? 0 : view->auto_copies;
-
-    if (copies <= RING_AUTO_COPIES) return (uint8_t)as_set;
-    return (uint8_t)(as_set == 2 ? copies / 2 + 1 : copies);
-}
-
-/* The reverse, for a request that names its own R or W. */
-static inline uint8_t
-ring_view_as_set(const struct ring_view *view, uint32_t meant)
-{
-    return (uint8_t)(meant > 2 && meant <= ring_view_meant(view, 2) ? 2
-                                                                    : meant);
-}
-
+/* Return what a request must name to get a quorum of so many owners. */
+uint8_t ring_view_as_set(const struct ring_view *view, uint32_t owners);
 /* Cap a quorum at the number of owners. */
 uint32_t ring_view_cap(uint32_t quorum, const struct ring_list *list);
 /* The ring's W and R, capped likewise. */

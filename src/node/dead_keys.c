@@ -3,6 +3,7 @@
 #include "base/feature_level.h"
 #include "base/memory.h"
 #include "command/prefix.h"
+#include "coord/quorum.h"
 #include "node/inside.h"
 #include "replication/hints/confirmation.h"
 #include "replication/host/lag.h"
@@ -209,7 +210,7 @@ spares_key(const void *context, struct bytes key)
         w > 0 && prefixes != NULL ? prefixes_find(prefixes, key) : NULL;
 
     return rule != NULL && rule->quorum.w != 0 &&
-           ring_view_meant(ring->view, rule->quorum.w) <= w;
+           quorum_resolve(ring->view, rule->quorum, (struct quorum){0}).w <= w;
 }
 
 /* Return the largest W below the ring's that the silent members can meet. */

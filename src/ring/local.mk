@@ -17,6 +17,7 @@ src_libkula_a_SOURCES += \
 	src/ring/placement.h \
 	src/ring/primaries.c \
 	src/ring/primaries.h \
+	src/ring/quorum_plan.h \
 	src/ring/replicas.c \
 	src/ring/set_codec.c \
 	src/ring/set_table.c \

@@ -34,32 +34,21 @@ count_usable(const struct coord *coord, const struct ring_set *set,
     return usable;
 }
 
-/* A read that overlaps the ring's writes must overlap this set's commits,
- * although the set may have a further member. At the primary, it is enough to
- * overlap the set's elections. */
 static struct read_plan
 plan_read(const struct execution *exec, const struct local_set *local,
           bool is_primary)
 {
     const struct ring_set *set = local->set;
-    const struct ring_list *list = ring_map_list(
-        ring_view_map(exec->coord->view), exec->op->touched->slot);
-    uint32_t r = ring_view_cap(exec->quorum.r, list);
-    uint32_t least =
-        ring_view_overlap(list->count, ring_view_w(exec->coord->view, list));
+    struct quorum_plan quorum =
+        quorum_in_set(exec->coord->view, exec->quorum, set,
+                      exec->op->touched->slot, is_primary);
     uint32_t overlap = ring_set_overlap(set);
-    struct read_plan plan = {
-        .copies = (uint32_t)min_u64(ring_set_copies(set, list, r),
-                                    set->member_count)};
+    struct read_plan plan = {.copies = quorum.read,
+                             .is_of_tenure = quorum.is_of_tenure,
+                             .is_local = quorum.is_local &&
+                                         ring_set_is_voter(set, local->self),
+                             .may_be_stale = !quorum.is_current && !is_primary};
 
-    if (r < least) {
-        plan.is_local = r == 1 && ring_set_is_voter(set, local->self);
-        plan.may_be_stale = !is_primary;
-    } else if (r == least && is_primary && set->quorum < overlap) {
-        plan = (struct read_plan){.copies = set->quorum, .is_of_tenure = true};
-    } else {
-        plan.copies = (uint32_t)max_u64(plan.copies, overlap);
-    }
     if (UNLIKELY(plan.copies > overlap)) {
         uint32_t usable = count_usable(exec->coord, set, plan.copies);
         struct copy_plan standins;

@@ -254,25 +254,6 @@ execute(struct execution *exec, struct cmd_call *call, bool is_refused)
 
 /* ---- Admission ---- */
 
-/* In a division the map loses owners before the set does. Those still answer
- * reads with R = 1, so a W of all must include them. */
-static uint32_t
-copies_needed(const struct execution *exec, const struct ring_set *set,
-              uint32_t slot)
-{
-    const struct ring_view *view = exec->coord->view;
-    const struct ring_list *list = ring_map_list(ring_view_map(view), slot);
-    uint32_t w = ring_view_cap(exec->quorum.w, list);
-
-    if (UNLIKELY(set->learners != 0)) return ring_set_copies(set, list, w);
-    if (LIKELY(w < list->count) || view->auto_copies == 0 ||
-        ring_view_as_set(view, exec->quorum.w) < RING_AUTO_COPIES)
-        return w;
-    return (uint32_t)max_u64(
-        w, set->member_count -
-               (ring_set_member_index(set, list->pending) >= 0 ? 1U : 0));
-}
-
 /* Return false if a W above the commit quorum cannot be met now. */
 static bool
 count_copies(struct execution *exec, const struct local_set *local)
@@ -280,7 +261,8 @@ count_copies(struct execution *exec, const struct local_set *local)
     const struct ring_set *set = local->set;
     const struct op *op = exec->op;
     uint32_t slot = op->touched_count > 0 ? op->touched->slot : local->slots[0];
-    uint32_t w = copies_needed(exec, set, slot);
+    uint32_t w =
+        quorum_in_set(exec->coord->view, exec->quorum, set, slot, true).write;
     uint32_t usable = 0;
     struct copy_plan standins;
 

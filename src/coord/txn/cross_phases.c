@@ -245,7 +245,7 @@ may_reply_first(const struct cross *cross)
     const struct coord *coord = cross->coord;
 
     return cross->is_short && cross_is_running(cross) &&
-           ring_view_meant(coord->view, cross->op->own.w) <=
+           quorum_plan_scale(cross->op->own.w, coord->view->auto_copies) <=
                coord->view->write_quorum &&
            !(notify_listening(coord->env) & HUB_TRACKING) &&
            coord_now(coord) - cross->began_ms < coord->timeout_ms * 3 / 4;

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "command/prefix.h"
 #include "config/policy_name.h"
+#include "coord/quorum.h"
 #include "diagnosis/diagnosis.h"
 #include "member/condition.h"
 #include "member/layout.h"
@@ -115,12 +116,13 @@ static struct impact_quorums
 rule_quorums(const struct ring_view *view, struct impact_quorums quorums,
              const struct prefix_rule *rule)
 {
-    if (rule->quorum.r != 0) quorums.r = ring_view_meant(view, rule->quorum.r);
-    if (rule->quorum.w != 0) quorums.w = ring_view_meant(view, rule->quorum.w);
-    if (rule->quorum.mode != MODE_NOT_SAID)
-        quorums.is_strict = rule->quorum.mode == MODE_STRICT;
-    if (rule->quorum.scope != SCOPE_UNSET)
-        quorums.is_per_datacenter = rule->quorum.scope == SCOPE_EACH;
+    struct quorum quorum =
+        quorum_resolve(view, rule->quorum, (struct quorum){0});
+
+    quorums.r = quorum.r;
+    quorums.w = quorum.w;
+    quorums.is_strict = quorum.mode == MODE_STRICT;
+    quorums.is_per_datacenter = quorum.scope == SCOPE_EACH;
     if (rule->conditional != PREFIX_CONDITIONAL_UNSET)
         quorums.is_conditional_safe =
             rule->conditional == PREFIX_CONDITIONAL_SAFE;

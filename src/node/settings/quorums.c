@@ -1,6 +1,7 @@
 #include "node/settings/quorums.h"
 
 #include "config/derived.h"
+#include "coord/quorum.h"
 #include "node/inside.h"
 #include "ring/majority.h"
 
@@ -30,8 +31,8 @@ quorums_are_safe(const struct ring *ring, uint32_t copies)
            (ring->defaults >= DEFAULTS_BY_MAJORITY && 2 * w > copies);
 }
 
-static uint32_t
-resolve(struct ring *ring, enum setting id)
+static uint8_t
+derive(struct ring *ring, enum setting id)
 {
     uint32_t majority =
         ring->defaults >= DEFAULTS_FOLLOW_N && ring->view->auto_copies == 0
@@ -40,7 +41,7 @@ resolve(struct ring *ring, enum setting id)
 
     settings_derive(ring->node->shared.settings, id,
                     (int64_t)max_u64(majority, MAJORITY_LEAST));
-    return ring_view_meant(ring->view, (uint32_t)ring_setting(ring, id));
+    return (uint8_t)ring_setting(ring, id);
 }
 
 void
@@ -59,10 +60,14 @@ void
 quorums_apply(struct ring *ring)
 {
     struct ring_view *view = ring->view;
+    struct quorum quorum;
 
     quorums_apply_lease(ring);
-    atomic_store(&view->read_quorum, resolve(ring, SETTING_READ_QUORUM));
-    atomic_store(&view->write_quorum, resolve(ring, SETTING_WRITE_QUORUM));
+    atomic_store(&view->r_as_set, derive(ring, SETTING_READ_QUORUM));
+    atomic_store(&view->w_as_set, derive(ring, SETTING_WRITE_QUORUM));
+    quorum = quorum_resolve(view, (struct quorum){0}, (struct quorum){0});
+    atomic_store(&view->read_quorum, quorum.r);
+    atomic_store(&view->write_quorum, quorum.w);
     atomic_store(
         &view->is_conditional_safe,
         quorums_are_safe(ring, ring->replicas.is_auto

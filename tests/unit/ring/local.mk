@@ -7,6 +7,7 @@ tests_unit_ring_test_ring_SOURCES = \
 	tests/unit/ring/test_key_rules.c \
 	tests/unit/ring/test_map.c \
 	tests/unit/ring/test_pick.c \
+	tests/unit/ring/test_quorum_plan.c \
 	tests/unit/ring/test_rule_plan.c \
 	tests/unit/ring/test_sets.c \
 	tests/unit/ring/test_slot.c

@@ -33,6 +33,7 @@ quorum_resolve(const struct ring_view *view, struct quorum prefix,
         .prefix = {prefix.r, prefix.w},
         .connection = {own.r, own.w},
         .auto_copies = view->auto_copies,
+        .three_is_majority = view->three_is_majority,
     });
 
     quorum.r = pair.r;

@@ -39,6 +39,8 @@ struct ring_view {
     _Atomic uint64_t dc[RING_NUMBERS]; /* the hash of its data centre's name */
 
     _Atomic uint8_t r_as_set, w_as_set; /* see ring/quorum_plan.h */
+    _Atomic bool three_is_majority;
+    _Atomic bool is_spreading; /* the copies beyond three do not vote yet */
     /* Settings, as in effect. */
     _Atomic uint32_t read_quorum, write_quorum;
     /* With `replicas auto`, the most owners that a slot has; otherwise 0. */

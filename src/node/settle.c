@@ -285,6 +285,14 @@ auto_copies_with(const struct ring *ring, const struct ring_map *map)
     return majority_span(map, &layout->replicas);
 }
 
+static bool
+is_spreading(const struct layout *layout)
+{
+    const struct ring_set *set = layout_learning_set(layout);
+
+    return set != NULL && ring_set_voters(set) <= RING_AUTO_COPIES;
+}
+
 /* Step 3. False: there is none. */
 static bool
 take_map(struct worker *worker, const struct standing *now)
@@ -304,6 +312,8 @@ take_map(struct worker *worker, const struct standing *now)
     if (to != NULL) {
         ring->majority = majority_with(ring, to);
         auto_copies = auto_copies_with(ring, to);
+        view->is_spreading =
+            auto_copies != 0 && is_spreading(members_layout(ring->members));
     }
     ring_leave(worker);
     if (to == NULL) return from != NULL;

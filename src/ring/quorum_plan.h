@@ -21,6 +21,7 @@ struct quorum_settings {
     struct quorum_pair ring, prefix, connection; /* a later one overrides */
     /* With `replicas auto`, the most owners that a slot has; otherwise 0. */
     uint32_t auto_copies;
+    bool three_is_majority;
 };
 
 /* With `replicas auto`, an R or W is set as for three copies: 2 is a majority,
@@ -49,7 +50,14 @@ quorum_plan_override(struct quorum_pair base, struct quorum_pair with)
                                 with.w != 0 ? with.w : base.w};
 }
 
-/* Return the owners that a request's R and W stand for. */
+/*
+ * Return the owners that a request's R and W stand for.
+ *
+ * With a copy on every node there is no stand-in, so a quorum of all would stop
+ * with one failure. A ring's or prefix's 3 is therefore a majority, unless its
+ * other side is 1. A connection's 1 must then be a majority too. That holds at
+ * any feature level, because another node may learn of the raise first.
+ */
 static inline struct quorum_pair
 quorum_plan_resolve(struct quorum_settings settings)
 {
@@ -57,6 +65,11 @@ quorum_plan_resolve(struct quorum_settings settings)
         quorum_plan_override(settings.ring, settings.prefix);
     struct quorum_pair own = settings.connection;
 
+    if (settings.auto_copies > RING_AUTO_COPIES && pair.r > 1 && pair.w > 1) {
+        if (own.r == 1 && pair.w >= RING_AUTO_COPIES) own.r = 2;
+        if (own.w == 1 && pair.r >= RING_AUTO_COPIES) own.w = 2;
+        if (settings.three_is_majority) pair.r = pair.w = 2;
+    }
     pair = quorum_plan_override(pair, own);
     return (struct quorum_pair){
         quorum_plan_scale(pair.r, settings.auto_copies),
@@ -113,6 +126,9 @@ quorum_plan_of(struct quorum_request request, const struct ring_set *set,
             quorum_plan_as_set(request.quorum.w, request.auto_copies) >=
                 RING_AUTO_COPIES)
             plan.write = (uint32_t)max_u64(w, readers);
+        /* To a primary whose map has more owners, a W of 3 is a majority. */
+        if ((set->learners != 0 || readers > list->count) && w >= list->count)
+            plan.is_current = true;
     }
     /* A read that overlaps the ring's writes must overlap this set's commits,
      * although the set may have a further member. At the primary, it is enough

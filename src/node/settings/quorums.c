@@ -63,6 +63,10 @@ quorums_apply(struct ring *ring)
     struct quorum quorum;
 
     quorums_apply_lease(ring);
+    /* A majority of three voters would be only two copies. */
+    atomic_store(&view->three_is_majority,
+                 ring->node->shared.feature_level >= FEATURE_LEVEL_8 &&
+                     !view->is_spreading);
     atomic_store(&view->r_as_set, derive(ring, SETTING_READ_QUORUM));
     atomic_store(&view->w_as_set, derive(ring, SETTING_WRITE_QUORUM));
     quorum = quorum_resolve(view, (struct quorum){0}, (struct quorum){0});

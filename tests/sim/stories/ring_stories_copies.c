@@ -188,6 +188,23 @@ CASE(copies, writes_go_on_if_a_division_would_lose_a_quorum)
     cr_assert(stuck > 0 && stuck < 3);
 }
 
+CASE(copies, a_w_of_three_outlasts_a_failure_and_still_meets_an_r_of_one)
+{
+    struct sim *sim = auto_ring(5, 3, 5);
+
+    SAYS(sim, 0, "KULA.PREFIX SET three: w 3 mode strict", "+OK\r\n");
+    SAYS(sim, 0, "SET three:1 old", "+OK\r\n");
+    (void)sim_run_for(sim, 2000);
+    (void)sim_call_on(sim, 4, 1, "KULA.QUORUM R 1");
+    sim_partition(sim, 1U << 4, 017);
+    SAYS(sim, 0, "SET three:1 new", "+OK\r\n");
+    cr_assert(sim_call_on(sim, 4, 1, "GET three:1")[0] == '-');
+    SAYS(sim, 0, "CONFIG SET write-quorum 3", "+OK\r\n");
+    (void)sim_run_for(sim, 2000);
+    SAYS(sim, 0, "SET other 1", "+OK\r\n");
+    sim_free(sim);
+}
+
 CASE(copies, quorums_are_set_as_for_three_copies)
 {
     struct sim *sim = auto_ring(6, 3, 6);
@@ -201,7 +218,7 @@ CASE(copies, quorums_are_set_as_for_three_copies)
     cr_assert(strstr(sim_hear(sim, 0, 1, 3), "+OK\r\n:5\r\n") != NULL);
     sim_crash(sim, 5, false);
     (void)sim_run_for(sim, 6000);
-    REFUSES(sim, 0, "SET all:1 2", "-NOQUORUM");
+    SAYS(sim, 0, "SET all:1 2", "+OK\r\n");
     cr_assert(sim_call_on(sim, 0, 1, "SET other 1")[0] == '-');
     sim_crash(sim, 2, false); /* the rest of its rack */
     SAYS(sim, 0, "SET other 2", "+OK\r\n");
@@ -585,6 +602,17 @@ CASE(copies, learners_make_no_stop_or_removal_safe)
     (void)sim_run_for(sim, 9000);
     cr_assert(strstr(sim_call(sim, 0, line), "may hold the only copies") !=
               NULL);
+    sim_free(sim);
+}
+
+CASE(copies, three_is_no_majority_until_the_further_copies_vote)
+{
+    struct sim *sim = ring_before_promotion();
+
+    SAYS(sim, 0, "KULA.PREFIX DEL all:", "+OK\r\n");
+    cr_assert(!sim_ring_view(sim, 0)->three_is_majority);
+    await_copies(sim, 6, 6);
+    cr_assert(sim_ring_view(sim, 0)->three_is_majority);
     sim_free(sim);
 }
 

@@ -42,6 +42,16 @@ check_settings(struct quorum_settings settings)
     HOLDS(own_set.r + usual_set.w <= 3 || own.r + usual.w > n);
     HOLDS(usual_set.r + own_set.w <= 3 || usual.r + own.w > n);
     HOLDS(own_set.w != 2 || own.w == n / 2 + 1);
+    /* A failure stops only those who rely on every copy. */
+    if (settings.three_is_majority && usual_set.r > 1 && usual_set.w > 1)
+        HOLDS(usual.r == n / 2 + 1 && usual.w == n / 2 + 1);
+    else
+        HOLDS(usual_set.w < 3 || usual.w == n);
+    /* The other node may be ahead, or behind, in raising the feature level. */
+    other.three_is_majority = !settings.three_is_majority;
+    usual = quorum_plan_resolve(other);
+    HOLDS(own_set.r + usual_set.w <= 3 || own.r + usual.w > n);
+    HOLDS(usual_set.r + own_set.w <= 3 || usual.r + own.w > n);
 
     /* Another node gets the same from a request that names them. */
     other.connection = (struct quorum_pair){quorum_plan_as_set(own.r, n),
@@ -60,6 +70,9 @@ CASE(quorum_plan, more_copies_keep_every_overlap)
 
         for (uint8_t ring = 0; ring < 9; ring++) {
             settings.ring = (struct quorum_pair){1 + ring / 3, 1 + ring % 3};
+            settings.three_is_majority = false;
+            check_settings(settings);
+            settings.three_is_majority = true;
             check_settings(settings);
         }
     }
@@ -124,4 +137,17 @@ CASE(quorum_plan, reads_meet_commits_with_any_learners)
                 check_set(&set, owners);
         }
     }
+}
+
+CASE(quorum_plan, a_read_of_one_meets_a_prefix_of_three_during_a_division)
+{
+    const struct ring_set set = {
+        .members = {1, 2, 3, 4, 5}, .member_count = 5, .quorum = 3};
+    const struct ring_list list = {.count = 3};
+    struct quorum_request request = {
+        .quorum = {1, 3}, .ring_w = 2, .auto_copies = 3};
+
+    cr_assert(quorum_plan_of(request, &set, &list).read == 3);
+    request.quorum.w = 2;
+    cr_assert(quorum_plan_of(request, &set, &list).is_local);
 }

@@ -130,6 +130,39 @@ quorum_of_call(const struct coord *coord, const struct cmd_call *call)
     return quorum;
 }
 
+static struct impact_quorums
+needs_of(const struct ring_view *view, struct quorum quorum)
+{
+    return (struct impact_quorums){
+        .r = quorum.r,
+        .w = quorum.w,
+        .ring_w = (uint8_t)view->write_quorum,
+        .is_strict = quorum.mode == MODE_STRICT,
+        .is_conditional_safe = view->is_conditional_safe,
+        .is_per_datacenter = quorum.scope == SCOPE_EACH,
+    };
+}
+
+struct impact_quorums
+quorum_needs(const struct coord *coord, const struct cmd_call *call)
+{
+    return needs_of(coord->view, quorum_of_call(coord, call));
+}
+
+struct impact_quorums
+quorum_needs_of_rule(const struct ring_view *view,
+                     const struct prefix_rule *rule)
+{
+    const struct quorum unset = {0}, set = rule != NULL ? rule->quorum : unset;
+    struct impact_quorums needs =
+        needs_of(view, quorum_resolve(view, set, unset));
+
+    if (rule != NULL && rule->conditional != PREFIX_CONDITIONAL_UNSET)
+        needs.is_conditional_safe =
+            rule->conditional == PREFIX_CONDITIONAL_SAFE;
+    return needs;
+}
+
 static inline bool
 is_leasable(const struct cmd_call *call, struct quorum inherited)
 {
@@ -239,42 +272,46 @@ quorum_surviving_voters(const struct coord *coord, const struct ring_set *set)
     return survivors;
 }
 
-static bool
-is_lost_in(const struct coord *coord, const struct cmd_call *call,
-           struct quorum quorum, uint32_t slot)
+static struct impact_side
+surviving_side(const struct coord *coord, uint32_t slot)
 {
     const struct ring_map *map = ring_view_map(coord->view);
-    const struct ring_list *list = ring_map_list(map, slot);
-    uint32_t owners = quorum_survivors(coord, list->owners, list->count);
-    uint32_t w = ring_view_cap(quorum.w, list), count;
     uint16_t standins[STANDINS_MAX];
+    uint32_t count = ring_map_standins(map, slot, standins, STANDINS_MAX);
+    struct impact_side side = {
+        .map = map,
+        .list = ring_map_list(map, slot),
+        .standins = quorum_survivors(coord, standins, count),
+        .has_primary = sets_is_ordered(coord->ordered.sets, slot)};
 
-    if (owners == list->count || sets_is_waiting(coord->ordered.sets, slot))
-        return false;
-    if (!(call->spec->flags & CMD_WRITE))
-        return owners < ring_view_cap(quorum.r, list);
-    if (quorum.mode == MODE_STRICT) {
-        if (owners < w) return true;
-        /* Only an election needs more. */
-        return !sets_is_ordered(coord->ordered.sets, slot) &&
-               owners < ring_view_overlap(list->count,
-                                          ring_view_w(coord->view, list));
-    }
-    if (owners == 0 && !quorum_needs_no_copy(call)) return true;
-    count = ring_map_standins(map, slot, standins, STANDINS_MAX);
-    return owners + quorum_survivors(coord, standins, count) < w;
+    for (uint32_t i = 0; i < side.list->count; i++)
+        side.up |= (uint32_t)quorum_is_survivor(coord, side.list->owners[i])
+                   << i;
+    return side;
 }
 
 bool
 quorum_is_lost(const struct coord *coord, const struct cmd_call *call)
 {
-    struct quorum quorum = quorum_of_call(coord, call);
-    uint32_t count, i;
+    const struct ring_map *map = ring_view_map(coord->view);
+    uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
+    struct impact_quorums needs = quorum_needs(coord, call);
 
-    if (ring_view_map(coord->view) == NULL) return false;
-    for (i = 0; i < count; i++) {
-        if (is_lost_in(coord, call, quorum, keys[i].slot)) return true;
+    for (uint32_t i = 0; map != NULL && i < count; i++) {
+        const struct ring_list *list = ring_map_list(map, keys[i].slot);
+        enum impact_class class = IMPACT_READS;
+        struct impact_side side;
+
+        if (quorum_survivors(coord, list->owners, list->count) == list->count ||
+            sets_is_waiting(coord->ordered.sets, keys[i].slot))
+            continue;
+        side = surviving_side(coord, keys[i].slot);
+        if (call->spec->flags & CMD_WRITE)
+            class = side.up == 0 && quorum_needs_no_copy(call)
+                        ? IMPACT_BLIND_WRITES
+                        : IMPACT_MERGEABLE_WRITES;
+        if (impact_failing(&needs, &side) >> class & 1) return true;
     }
     return false;
 }

@@ -5,6 +5,7 @@
 #define COORD_QUORUM_H
 
 #include "coord/state.h"
+#include "diagnosis/impact.h"
 #include "ring/quorum_plan.h"
 
 enum { STANDINS_MAX = 8 }; /* nodes considered after a slot's owners */
@@ -18,6 +19,12 @@ struct quorum quorum_resolve(const struct ring_view *view, struct quorum prefix,
  * quorum. */
 struct quorum quorum_of_call(const struct coord *coord,
                              const struct cmd_call *call);
+/* The same for impact_failing(): for a command, and for the keys of a prefix
+ * rule, or of none if that is NULL. */
+struct impact_quorums quorum_needs(const struct coord *coord,
+                                   const struct cmd_call *call);
+struct impact_quorums quorum_needs_of_rule(const struct ring_view *view,
+                                           const struct prefix_rule *rule);
 
 /* Count a resolved quorum in the voters of the slot's set. */
 static inline struct quorum_plan

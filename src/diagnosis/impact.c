@@ -1,10 +1,11 @@
 /*
- * failing_classes() holds the rules of reference/consistency.md. A set of
+ * impact_failing() holds the rules of reference/consistency.md. A set of
  * owners is a bitmap of their positions in the slot's list.
  */
 #include "diagnosis/impact.h"
 
 #include "base/memory.h"
+#include "ring/quorum_plan.h"
 
 enum { KEYED = (1 << IMPACT_KEYED_CLASSES) - 1 };
 
@@ -47,66 +48,110 @@ impact_has_quorum(const struct ring_map *map, const struct ring_list *list,
 }
 
 static bool
-has_quorum(const struct scene *scene, const struct ring_list *list, uint32_t up,
-           uint32_t wanted)
+has_owners(const struct impact_quorums *quorums, const struct impact_side *side,
+           uint32_t up, uint32_t wanted)
 {
-    return impact_has_quorum(scene->map, list, up, wanted,
-                             scene->quorums->is_per_datacenter);
+    return impact_has_quorum(side->map, side->list, up, wanted,
+                             quorums->is_per_datacenter);
 }
 
-/* In sloppy mode, stand-ins count towards R if the owners that are up overlap
- * every commit, or are too few to commit. */
 static bool
-can_read(const struct scene *scene, const struct ring_list *list, uint32_t up,
-         uint32_t stores)
+has_nodes(const struct impact_side *side, uint32_t wanted)
 {
-    const struct impact_quorums *quorums = scene->quorums;
-    uint64_t commit = min_u64(quorums->w, list->count / 2U + 1);
-
-    if (has_quorum(scene, list, up, quorums->r)) return true;
-    if (quorums->is_strict || quorums->is_per_datacenter || up == 0 ||
-        stores < quorums->r)
-        return false;
-    return size_of(up) < commit || size_of(up) + commit > list->count;
+    return size_of(side->up) + side->standins >=
+           quorum_plan_cap(wanted, side->list->count);
 }
 
-/* Return a bitmap of enum impact_class. */
+static bool
+is_sloppy(const struct impact_quorums *quorums)
+{
+    return !quorums->is_strict && !quorums->is_per_datacenter;
+}
+
+static uint32_t
+ring_w_of(const struct impact_quorums *quorums)
+{
+    return quorums->ring_w != 0 ? quorums->ring_w : quorums->w;
+}
+
+static uint32_t
+commit_quorum(const struct impact_quorums *quorums,
+              const struct impact_side *side)
+{
+    return (uint32_t)min_u64(ring_w_of(quorums), side->list->count / 2U + 1);
+}
+
+/* It takes N - Q + 1 owners to elect another primary. */
+static bool
+can_commit(const struct impact_quorums *quorums, const struct impact_side *side)
+{
+    uint32_t commit = commit_quorum(quorums, side);
+
+    return size_of(side->up) >= commit &&
+           (side->has_primary ||
+            size_of(side->up & ~side->doubted) + commit > side->list->count);
+}
+
+/* Beside a primary, stand-ins count towards R only if the owners overlap every
+ * commit. */
+static bool
+can_read(const struct impact_quorums *quorums, const struct impact_side *side)
+{
+    if (quorums->holders != 0 &&
+        (side->up & ((1U << quorums->holders) - 1)) == 0)
+        return false;
+    if (!is_sloppy(quorums))
+        return has_owners(quorums, side, side->up & ~side->doubted, quorums->r);
+    if (!can_commit(quorums, side))
+        return (side->up != 0 || quorums->standins_read) &&
+               has_nodes(side, quorums->r);
+    return has_owners(quorums, side, side->up, quorums->r) ||
+           (has_nodes(side, quorums->r) &&
+            size_of(side->up) + commit_quorum(quorums, side) >
+                side->list->count);
+}
+
+uint32_t
+impact_failing(const struct impact_quorums *quorums,
+               const struct impact_side *side)
+{
+    bool commits = can_commit(quorums, side);
+    uint32_t w = quorums->w, failing = 0;
+    bool has_w = has_owners(quorums, side, side->up, w);
+    bool is_stored = is_sloppy(quorums) ? has_nodes(side, w) : commits && has_w;
+    const bool works[IMPACT_CLASSES] = {
+        [IMPACT_READS] = can_read(quorums, side),
+        [IMPACT_BLIND_WRITES] = is_stored,
+        [IMPACT_MERGEABLE_WRITES] = is_stored && side->up != 0,
+        [IMPACT_CONDITIONAL_WRITES] =
+            quorums->is_conditional_safe
+                ? commits && has_w &&
+                      has_owners(quorums, side, side->up, ring_w_of(quorums))
+                : is_stored && side->up != 0,
+        [IMPACT_LISTING] = side->up != 0,
+        [IMPACT_FLUSH] = is_stored && has_w,
+    };
+
+    for (uint32_t i = 0; i < IMPACT_CLASSES; i++)
+        failing |= (uint32_t)!works[i] << i;
+    return failing;
+}
+
+/* A returning owner may be why there is no primary. It counts again once there
+ * is one, or when all owners have answered. */
 static uint32_t
 failing_classes(const struct scene *scene, const struct ring_list *list,
                 uint32_t up, uint32_t stores)
 {
-    const struct impact_quorums *quorums = scene->quorums;
-    uint32_t w = (uint32_t)min_u64(quorums->w, list->count), failing = 0, i;
-    /* A returning owner may be why there is no primary. It counts again once
-     * there is one, or when all owners have answered. */
-    uint32_t voters = scene->primary != 0 || size_of(up) == list->count
-                          ? up
-                          : up & ~scene->returning;
-    bool has_w = has_quorum(scene, list, up, w);
-    /* It takes N - W + 1 owners to elect another. */
-    bool has_primary =
-        (up & scene->primary) != 0 || size_of(voters) + w > list->count;
-    bool has_value =
-        quorums->holders == 0 || (up & ((1U << quorums->holders) - 1)) != 0;
-    bool is_ordered = has_w && has_primary;
-    bool is_stored = quorums->is_strict           ? is_ordered
-                     : quorums->is_per_datacenter ? has_w
-                                                  : stores >= w;
-    const bool works[IMPACT_CLASSES] = {
-        [IMPACT_READS] =
-            has_value &&
-            can_read(scene, list, quorums->is_strict ? voters : up, stores),
-        [IMPACT_BLIND_WRITES] = is_stored,
-        [IMPACT_MERGEABLE_WRITES] = is_stored && up != 0,
-        [IMPACT_CONDITIONAL_WRITES] =
-            quorums->is_conditional_safe ? is_ordered : is_stored && up != 0,
-        [IMPACT_LISTING] = up != 0,
-        [IMPACT_FLUSH] = is_ordered,
-    };
+    bool all_vote = scene->primary != 0 || size_of(up) == list->count;
+    const struct impact_side side = {.map = scene->map,
+                                     .list = list,
+                                     .up = up,
+                                     .doubted = all_vote ? 0 : scene->returning,
+                                     .standins = stores - size_of(up),
+                                     .has_primary = (up & scene->primary) != 0};
 
-    for (i = 0; i < IMPACT_CLASSES; i++)
-        failing |= (uint32_t)!works[i] << i;
-    return failing;
+    return impact_failing(scene->quorums, &side);
 }
 
 static uint32_t

@@ -1,5 +1,8 @@
 /*
  * impact.h - predict which commands fail while some nodes are unreachable.
+ *
+ * impact_failing() alone decides whether a side can serve. The coordinator, the
+ * health checks and the diagnosis differ only in which nodes they count.
  */
 #ifndef DIAGNOSIS_IMPACT_H
 #define DIAGNOSIS_IMPACT_H
@@ -20,8 +23,20 @@ enum impact_class {
 
 struct impact_quorums {
     uint8_t r, w;
+    uint8_t ring_w;  /* which decides the commit quorum; 0: w */
     uint8_t holders; /* owners that keep the values; 0: all */
     bool is_strict, is_conditional_safe, is_per_datacenter;
+    bool standins_read; /* a node without the keys may answer a read */
+};
+
+/* The nodes on one side of a partition, as they concern one slot. */
+struct impact_side {
+    const struct ring_map *map;
+    const struct ring_list *list;
+    uint32_t up; /* the owners here, as a bitmap of positions in the list */
+    uint32_t doubted;  /* those that cannot help to elect a primary */
+    uint32_t standins; /* further nodes that can store a write */
+    bool has_primary;
 };
 
 enum impact_state {
@@ -42,6 +57,9 @@ struct impact {
  * the list. */
 bool impact_has_quorum(const struct ring_map *map, const struct ring_list *list,
                        uint32_t up, uint32_t wanted, bool is_per_datacenter);
+/* Return a bitmap of the classes that the side cannot serve. */
+uint32_t impact_failing(const struct impact_quorums *quorums,
+                        const struct impact_side *side);
 /* `primaries` has each slot's elected primary, or RING_NOBODY. `states` has
  * RING_NUMBERS elements, indexed by node number. */
 struct impact impact_measure(const struct ring_map *map,

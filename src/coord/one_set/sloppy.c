@@ -52,17 +52,30 @@ needs_keys(const struct cmd_call *call)
     return (call->spec->flags & CMD_WRITE) && !quorum_needs_no_copy(call);
 }
 
+/* List the stand-ins outside the set. A flush has none. */
+static uint32_t
+list_standins(const struct coord *coord, const struct op *op,
+              const struct cmd_call *call, const struct ring_set *set,
+              uint16_t out[STANDINS_MAX])
+{
+    uint32_t count, kept = 0;
+
+    if (is_flush(call)) return 0;
+    count = ring_map_standins(ring_view_map(coord->view), first_slot(op), out,
+                              STANDINS_MAX);
+    for (uint32_t i = 0; i < count; i++) {
+        if (ring_set_member_index(set, out[i]) < 0) out[kept++] = out[i];
+    }
+    return kept;
+}
+
 /* List the set's other members, and then the stand-ins. */
 static struct copy_plan
 plan_copies(const struct coord *coord, const struct op *op,
             const struct cmd_call *call, const struct ring_set *set)
 {
     uint16_t standins[STANDINS_MAX];
-    uint32_t count =
-        is_flush(call)
-            ? 0
-            : ring_map_standins(ring_view_map(coord->view), first_slot(op),
-                                standins, STANDINS_MAX);
+    uint32_t count = list_standins(coord, op, call, set, standins);
     struct copy_plan plan = {0};
 
     for (uint32_t i = 0; i < set->member_count; i++) {
@@ -71,25 +84,34 @@ plan_copies(const struct coord *coord, const struct op *op,
     }
     plan.wanted = plan.count;
     for (uint32_t i = 0; i < count && plan.count < COPY_NODES_MAX; i++) {
-        if (standins[i] != coord_self(coord) &&
-            ring_set_member_index(set, standins[i]) < 0)
+        if (standins[i] != coord_self(coord))
             plan.nodes[plan.count++] = standins[i];
     }
     return plan;
 }
 
+/* During a change, the keys are at the set's members, not at the map's owners.
+ * None of them counts for an election, since the set has no quorum. */
 bool
 sloppy_has_hope(const struct coord *coord, const struct op *op,
                 const struct cmd_call *call, const struct ring_set *set)
 {
-    uint32_t needed = nodes_needed(coord, op, call);
-    struct copy_plan plan = plan_copies(coord, op, call, set);
+    uint8_t needed = (uint8_t)nodes_needed(coord, op, call);
+    const struct impact_quorums needs = {
+        .r = needed, .w = needed, .standins_read = !needs_keys(call)};
+    const struct ring_list members = {.count = set->member_count};
+    struct impact_side side = {.list = &members, .doubted = UINT32_MAX};
+    uint16_t standins[STANDINS_MAX];
+    uint32_t count = list_standins(coord, op, call, set, standins);
+    enum impact_class class = IMPACT_READS;
 
-    if (needed == 0 ||
-        (needs_keys(call) &&
-         quorum_survivors(coord, set->members, set->member_count) == 0))
-        return false;
-    return 1 + quorum_survivors(coord, plan.nodes, plan.count) >= needed;
+    side.standins = quorum_survivors(coord, standins, count);
+    for (uint32_t i = 0; i < set->member_count; i++)
+        side.up |= (uint32_t)quorum_is_survivor(coord, set->members[i]) << i;
+    if (op->is_write)
+        class =
+            needs_keys(call) ? IMPACT_MERGEABLE_WRITES : IMPACT_BLIND_WRITES;
+    return needed != 0 && !(impact_failing(&needs, &side) >> class & 1);
 }
 
 uint32_t

@@ -12,7 +12,7 @@
  */
 #include "node/inside.h"
 
-#include "diagnosis/impact.h"
+#include "coord/quorum.h"
 
 enum {
     AWAIT_CALLS_MS = 60 * 1000, /* twice the usual TTL of cluster DNS */
@@ -94,46 +94,60 @@ watch_links(struct worker *worker, struct bus_peer *peer)
 static bool
 is_connected(const struct ring *ring, uint32_t number)
 {
-    return (ring_view_health(ring->view, number) & PEER_REACHABLE) &&
-           health_is_called(ring, number);
+    return number == ring->view->self ||
+           ((ring_view_health(ring->view, number) & PEER_REACHABLE) &&
+            health_is_called(ring, number));
 }
 
-/* Return true if the ring's quorums allow a read or a write on these owners.
- * `members_up` includes this node. */
+/* A spare is not in the map, and so is no stand-in. */
 static bool
-has_quorum(const struct ring *ring, const struct ring_list *list,
-           uint32_t members_up)
+can_store(const struct ring *ring, const struct ring_map *map, uint32_t number)
 {
-    const struct ring_view *view = ring->view;
-    uint32_t r = ring_view_cap(atomic_load(&view->read_quorum), list);
-    uint32_t w = ring_view_cap(atomic_load(&view->write_quorum), list);
-    uint32_t owners_up = 0, up = 0, i;
+    return ring_map_has_member(map, number) && is_connected(ring, number);
+}
 
-    if (list->count == 0) return false;
-    for (i = 0; i < list->count; i++) {
-        if (list->owners[i] != view->self &&
-            !is_connected(ring, list->owners[i]))
-            continue;
-        owners_up++;
-        up |= 1u << i;
+/* Return true if some slot allows a read or a write under this prefix rule, or
+ * under the ring's settings if it is NULL. */
+static bool
+serves_some(const struct worker *worker, const struct ring_map *map,
+            const struct prefix_rule *rule)
+{
+    const struct ring *ring = worker->node->ring;
+    const struct bus *bus = worker->bus;
+    const uint32_t both = 1U << IMPACT_READS | 1U << IMPACT_BLIND_WRITES;
+    struct impact_quorums needs = quorum_needs_of_rule(ring->view, rule);
+    uint32_t stores = can_store(ring, map, ring->view->self);
+
+    for (uint32_t i = 0; i < bus->peer_count; i++) {
+        uint32_t number = bus->peers[i]->number;
+
+        stores += bus->by_number[number] == bus->peers[i] &&
+                  can_store(ring, map, number);
     }
-    if (atomic_load(&view->scope) == SCOPE_EACH &&
-        !impact_has_quorum(ring_view_map(view), list, up, r < w ? r : w, true))
-        return false;
-    if (owners_up >= r) return true;
-    if (!atomic_load(&view->is_strict))
-        return members_up >= w || (owners_up > 0 && members_up >= r);
-    return owners_up >= w && owners_up + w > list->count;
+    for (uint32_t slot = 0; slot < ring_map_slot_count(map);
+         slot += ring_map_run(map, slot)) {
+        const struct ring_list *list = ring_map_list(map, slot);
+        struct impact_side side = {
+            .map = map, .list = list, .standins = stores};
+
+        for (uint32_t i = 0; i < list->count; i++) {
+            if (!is_connected(ring, list->owners[i])) continue;
+            side.up |= 1U << i;
+            if (side.standins > 0) side.standins--;
+        }
+        if (list->count > 0 && (impact_failing(&needs, &side) & both) != both)
+            return true;
+    }
+    return false;
 }
 
 static bool
-is_available(const struct worker *worker, uint32_t members_up)
+is_available(const struct worker *worker)
 {
     const struct cmd_shared *shared = &worker->node->shared;
     const struct cmd_router *router = worker->env->router;
     const struct ring *ring = worker->node->ring;
     const struct ring_map *map = ring_view_map(ring->view);
-    uint32_t slot_count, slot;
 
     if (atomic_load(&ring->is_twin)) return false;
     if (atomic_load(&shared->is_loading) || map == NULL) {
@@ -142,11 +156,7 @@ is_available(const struct worker *worker, uint32_t members_up)
         /* A standalone node stays a master while it loads, as Redis does. */
         return ring->seed_count == 0;
     }
-    slot_count = ring_map_slot_count(map);
-    for (slot = 0; slot < slot_count; slot += ring_map_run(map, slot)) {
-        if (has_quorum(ring, ring_map_list(map, slot), members_up)) return true;
-    }
-    return false;
+    return serves_some(worker, map, NULL);
 }
 
 /* Any member can be a primary, and each has its own DNS cache. So a quorum is
@@ -185,14 +195,13 @@ node_awaits_calls(const struct node *node)
 /* A loading node is available if it can pass commands on. That must not make it
  * ready between the end of loading and the next update. */
 static void
-publish_availability(const struct worker *worker, uint32_t members_up)
+publish_availability(const struct worker *worker)
 {
     struct cmd_shared *shared = &worker->node->shared;
     bool is_loading = atomic_load(&shared->is_loading);
     bool awaits = !is_loading && awaits_calls(worker);
 
-    atomic_store(&shared->is_unavailable,
-                 awaits || !is_available(worker, members_up));
+    atomic_store(&shared->is_unavailable, awaits || !is_available(worker));
     atomic_store(&worker->node->ring->awaits_calls,
                  awaits || (is_loading && worker->bus->peer_count > 0));
 }
@@ -201,7 +210,7 @@ void
 health_update(struct worker *worker)
 {
     const struct bus *bus = worker->bus;
-    uint32_t members_up = 1, i;
+    uint32_t i;
 
     find_callers(bus);
     for (i = 0; i < bus->peer_count; i++) {
@@ -211,7 +220,6 @@ health_update(struct worker *worker)
         if (bus->by_number[peer->number] != peer) continue;
         publish_link(worker, peer);
         if (worker->index == 0) watch_links(worker, peer);
-        members_up += is_connected(worker->node->ring, peer->number);
     }
-    if (worker->index == 0) publish_availability(worker, members_up);
+    if (worker->index == 0) publish_availability(worker);
 }

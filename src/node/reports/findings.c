@@ -98,37 +98,6 @@ collect_members(const struct ring *ring, struct diagnosis_input *input)
     return all;
 }
 
-static struct impact_quorums
-ring_quorums(const struct ring *ring)
-{
-    const struct ring_view *view = ring->view;
-
-    return (struct impact_quorums){
-        .r = (uint8_t)atomic_load(&view->read_quorum),
-        .w = (uint8_t)atomic_load(&view->write_quorum),
-        .is_strict = atomic_load(&view->is_strict),
-        .is_conditional_safe = atomic_load(&view->is_conditional_safe),
-        .is_per_datacenter = atomic_load(&view->scope) == SCOPE_EACH,
-    };
-}
-
-static struct impact_quorums
-rule_quorums(const struct ring_view *view, struct impact_quorums quorums,
-             const struct prefix_rule *rule)
-{
-    struct quorum quorum =
-        quorum_resolve(view, rule->quorum, (struct quorum){0});
-
-    quorums.r = quorum.r;
-    quorums.w = quorum.w;
-    quorums.is_strict = quorum.mode == MODE_STRICT;
-    quorums.is_per_datacenter = quorum.scope == SCOPE_EACH;
-    if (rule->conditional != PREFIX_CONDITIONAL_UNSET)
-        quorums.is_conditional_safe =
-            rule->conditional == PREFIX_CONDITIONAL_SAFE;
-    return quorums;
-}
-
 /* The caller frees the result. */
 static uint16_t *
 collect_primaries(const struct ring *ring, uint32_t slot_count)
@@ -201,12 +170,11 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
     input->ring_offset_ms = ring_offset_ms(&ring->time);
     input->replicas = &replicas;
     input->primaries = primaries;
-    input->quorums = ring_quorums(ring);
+    input->quorums = quorum_needs_of_rule(ring->view, NULL);
     input->is_conditional_auto =
         ring_setting(ring, SETTING_CONDITIONAL_WRITES) == CONDITIONAL_AUTO;
     for (i = 0; prefixes != NULL && i < prefixes->count; i++) {
-        rules[i] =
-            rule_quorums(ring->view, input->quorums, &prefixes->rules[i]);
+        rules[i] = quorum_needs_of_rule(ring->view, &prefixes->rules[i]);
         /* With a commit log, every owner keeps the values. */
         if (atomic_load(&shared->log) == NULL)
             rules[i].holders = prefixes->rules[i].copies;

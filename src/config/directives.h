@@ -229,6 +229,7 @@ X(WRITE_QUORUM, "write-quorum", INT, WORKS, 0, "2", 1, 8, NONE, NONE) \
 X(QUORUM_MODE, "quorum-mode", ENUM, WORKS, 0, "sloppy", 0, 0, QUORUM, NONE) \
 X(QUORUM_TIMEOUT_MS, "quorum-timeout-ms", INT, WORKS, 0, "1000", 10, 60000, NONE, NONE) \
 X(SLOPPY_AFTER_MS, "sloppy-after-ms", INT, WORKS, 0, "3000", 0, 60000, NONE, NONE) \
+X(SLOPPY_QUORUM, "sloppy-quorum", INT, WORKS, 0, "0", 0, 8, NONE, NONE) \
 X(READ_LEASE_MS, "read-lease-ms", INT, WORKS, 0, "100", 0, 250, NONE, NONE) \
 X(CONFLICT_POLICY, "conflict-policy", ENUM, WORKS, 0, "lww", 0, 0, CONFLICT, NONE) \
 X(CONDITIONAL_WRITES, "conditional-writes", ENUM, WORKS, 0, "auto", 0, 0, CONDITIONAL, NONE) \

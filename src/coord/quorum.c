@@ -4,6 +4,7 @@
 #include "coord/coord_link.h"
 #include "coord/state.h"
 #include "replication/host/sets.h"
+#include "store/eviction/policy.h"
 
 /* ---- what is needed ---- */
 
@@ -130,13 +131,20 @@ quorum_of_call(const struct coord *coord, const struct cmd_call *call)
     return quorum;
 }
 
+/* `set` has an R or W if a connection or a prefix names one. */
 static struct impact_quorums
-needs_of(const struct ring_view *view, struct quorum quorum)
+needs_of(const struct ring_view *view, struct quorum quorum, struct quorum set)
 {
+    uint8_t r = set.r == 0 ? view->sloppy_r : 0;
+    uint8_t w = set.w == 0 ? view->sloppy_w : 0;
+
     return (struct impact_quorums){
         .r = quorum.r,
         .w = quorum.w,
         .ring_w = (uint8_t)view->write_quorum,
+        .sloppy_r = r != 0 ? r : quorum.r,
+        .sloppy_w = w != 0 ? w : quorum.w,
+        .standins_read = r == 1,
         .is_strict = quorum.mode == MODE_STRICT,
         .is_conditional_safe = view->is_conditional_safe,
         .is_per_datacenter = quorum.scope == SCOPE_EACH,
@@ -146,7 +154,17 @@ needs_of(const struct ring_view *view, struct quorum quorum)
 struct impact_quorums
 quorum_needs(const struct coord *coord, const struct cmd_call *call)
 {
-    return needs_of(coord->view, quorum_of_call(coord, call));
+    const struct prefixes *prefixes = coord->env->shared->prefixes;
+    struct quorum set = call->client->quorum;
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    for (uint32_t i = 0; prefixes != NULL && i < count; i++) {
+        const struct prefix_rule *rule = prefixes_find(prefixes, keys[i].name);
+
+        if (rule != NULL) set = quorum_over(set, rule->quorum);
+    }
+    return needs_of(coord->view, quorum_of_call(coord, call), set);
 }
 
 struct impact_quorums
@@ -155,8 +173,9 @@ quorum_needs_of_rule(const struct ring_view *view,
 {
     const struct quorum unset = {0}, set = rule != NULL ? rule->quorum : unset;
     struct impact_quorums needs =
-        needs_of(view, quorum_resolve(view, set, unset));
+        needs_of(view, quorum_resolve(view, set, unset), set);
 
+    needs.standins_read &= policy_evicts_all(view->store);
     if (rule != NULL && rule->conditional != PREFIX_CONDITIONAL_UNSET)
         needs.is_conditional_safe =
             rule->conditional == PREFIX_CONDITIONAL_SAFE;
@@ -298,6 +317,7 @@ quorum_is_lost(const struct coord *coord, const struct cmd_call *call)
     const struct store_key *keys = cmd_located_keys(call, &count);
     struct impact_quorums needs = quorum_needs(coord, call);
 
+    needs.standins_read = false; /* they answer no transaction */
     for (uint32_t i = 0; map != NULL && i < count; i++) {
         const struct ring_list *list = ring_map_list(map, keys[i].slot);
         enum impact_class class = IMPACT_READS;

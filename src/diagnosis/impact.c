@@ -104,7 +104,8 @@ can_read(const struct impact_quorums *quorums, const struct impact_side *side)
         return has_owners(quorums, side, side->up & ~side->doubted, quorums->r);
     if (!can_commit(quorums, side))
         return (side->up != 0 || quorums->standins_read) &&
-               has_nodes(side, quorums->r);
+               has_nodes(side, quorums->sloppy_r != 0 ? quorums->sloppy_r
+                                                      : quorums->r);
     return has_owners(quorums, side, side->up, quorums->r) ||
            (has_nodes(side, quorums->r) &&
             size_of(side->up) + commit_quorum(quorums, side) >
@@ -116,7 +117,9 @@ impact_failing(const struct impact_quorums *quorums,
                const struct impact_side *side)
 {
     bool commits = can_commit(quorums, side);
-    uint32_t w = quorums->w, failing = 0;
+    uint32_t w =
+        commits || quorums->sloppy_w == 0 ? quorums->w : quorums->sloppy_w;
+    uint32_t failing = 0;
     bool has_w = has_owners(quorums, side, side->up, w);
     bool is_stored = is_sloppy(quorums) ? has_nodes(side, w) : commits && has_w;
     const bool works[IMPACT_CLASSES] = {

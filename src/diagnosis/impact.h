@@ -23,7 +23,9 @@ enum impact_class {
 
 struct impact_quorums {
     uint8_t r, w;
-    uint8_t ring_w;  /* which decides the commit quorum; 0: w */
+    uint8_t ring_w; /* which decides the commit quorum; 0: w */
+    /* Nodes that suffice where the owners cannot commit; 0: r and w. */
+    uint8_t sloppy_r, sloppy_w;
     uint8_t holders; /* owners that keep the values; 0: all */
     bool is_strict, is_conditional_safe, is_per_datacenter;
     bool standins_read; /* a node without the keys may answer a read */

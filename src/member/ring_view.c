@@ -33,6 +33,15 @@ ring_view_as_set(const struct ring_view *view, uint32_t owners)
     return quorum_plan_as_set(owners, view->auto_copies);
 }
 
+/* Not sloppy_w: min-replicas-to-write may differ among the nodes. */
+uint32_t
+ring_view_least_w(const struct ring_view *view)
+{
+    uint32_t w = view->write_quorum, sloppy = view->sloppy_quorum;
+
+    return sloppy != 0 && sloppy < w ? sloppy : w;
+}
+
 uint32_t
 ring_view_cap(uint32_t quorum, const struct ring_list *list)
 {

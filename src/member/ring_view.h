@@ -33,6 +33,7 @@ struct ring_view {
     _Atomic bool is_alone;        /* in a ring of one */
     _Atomic uint32_t unsettled;   /* owned slots whose copies are not whole */
     _Atomic int64_t missed_ms;    /* a member last became unreachable */
+    _Atomic int64_t watched_until_ms; /* see ring_view_was_away() */
 
     /* By member, including this node. */
     _Atomic uint8_t health[RING_NUMBERS]; /* enum peer_health */
@@ -43,6 +44,8 @@ struct ring_view {
     _Atomic bool is_spreading; /* the copies beyond three do not vote yet */
     /* Settings, as in effect. */
     _Atomic uint32_t read_quorum, write_quorum;
+    /* sloppy-quorum, or 0; and the same unless the ring's R or W is explicit */
+    _Atomic uint8_t sloppy_quorum, sloppy_r, sloppy_w;
     /* With `replicas auto`, the most owners that a slot has; otherwise 0. */
     _Atomic uint32_t auto_copies;
     /* read-lease-ms, or 0 below level 6 or with an explicit read-quorum */
@@ -86,8 +89,19 @@ ring_view_may_inherit(const struct ring_view *view, uint32_t number)
             (PEER_REACHABLE | PEER_RETURNING)) == PEER_REACHABLE;
 }
 
+/* Return true if this node has just started or resumed. It may never see a peer
+ * missing, although that peer has served without it under sloppy-quorum. */
+static inline bool
+ring_view_was_away(const struct ring_view *view, int64_t now_ms)
+{
+    return UNLIKELY(view->sloppy_quorum != 0) &&
+           now_ms >= view->watched_until_ms;
+}
+
 /* Return what a request must name to get a quorum of so many owners. */
 uint8_t ring_view_as_set(const struct ring_view *view, uint32_t owners);
+/* Return the fewest nodes that can take a write with the ring's settings. */
+uint32_t ring_view_least_w(const struct ring_view *view);
 /* Cap a quorum at the number of owners. */
 uint32_t ring_view_cap(uint32_t quorum, const struct ring_list *list);
 /* The ring's W and R, capped likewise. */

@@ -8,6 +8,7 @@
 #include "replication/hints/confirmation.h"
 #include "replication/host/lag.h"
 #include "replication/host/sets.h"
+#include "store/eviction/policy.h"
 #include "store/shed.h"
 
 enum {
@@ -209,8 +210,11 @@ spares_key(const void *context, struct bytes key)
     const struct prefix_rule *rule =
         w > 0 && prefixes != NULL ? prefixes_find(prefixes, key) : NULL;
 
-    return rule != NULL && rule->quorum.w != 0 &&
-           quorum_resolve(ring->view, rule->quorum, (struct quorum){0}).w <= w;
+    if (rule != NULL && rule->quorum.w != 0)
+        return quorum_needs_of_rule(ring->view, rule).w <= w;
+    /* In a cache, a late write evicts its key and so undoes no delete. */
+    return ring_view_least_w(ring->view) <= w &&
+           !policy_evicts_all(ring->view->store);
 }
 
 /* Return the largest W below the ring's that the silent members can meet. */

@@ -416,8 +416,8 @@ quorum_wait_ms(const struct ring *ring)
                                                                    : wait_ms;
 }
 
-/* Another side needs W nodes. After a partition, its writes take a while. A
- * ring that is still forming has no other side. */
+/* Another side needs W nodes, or sloppy-quorum. After a partition, its writes
+ * take a while. A ring that is still forming has no other side. */
 static void
 pass_on_limits(struct worker *worker)
 {
@@ -425,6 +425,7 @@ pass_on_limits(struct worker *worker)
     const struct ring_view *view = ring->view;
     const struct ring_map *map = ring_view_map(view);
     struct sets_time time = time_of(worker);
+    uint32_t readers = view->sloppy_r != 0 ? view->sloppy_r : view->read_quorum;
     uint32_t absent = 0, present = 1;
 
     for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
@@ -437,24 +438,27 @@ pass_on_limits(struct worker *worker)
     if (map == NULL || !ring_map_has_member(map, view->self) ||
         atomic_load(&view->is_alone))
         absent = 0;
-    if (absent >= atomic_load(&view->write_quorum) ||
+    if (absent >= ring_view_least_w(view) ||
+        ring_view_was_away(view, time.now_ms) ||
         (time.now_ms < ring->sets_forks_ms && absent == 0 &&
          stamp_wall_ms(ring->sets_committed_through) <
              ring_time_stamp_ms(worker) - FORKS_LINGER_MS))
         ring->sets_forks_ms = time.now_ms + FORKS_LINGER_MS;
-    sets_set_limits(ring->sets,
-                    &(struct sets_limits){
-                        .hints_max_bytes = atomic_load(&view->hints_max_bytes),
-                        .wait_ms = quorum_wait_ms(ring),
-                        .horizon = horizon_of(ring, ring_time_stamp_ms(worker)),
-                        .may_have_forks = time.now_ms < ring->sets_forks_ms,
-                        .has_pressure = atomic_load(&view->has_pressure),
-                        .leaves_traces =
-                            cmd_has_level(&ring->node->shared, FEATURE_LEVEL_5),
-                        .is_sloppy = !atomic_load(&view->is_strict) &&
-                                     present >= atomic_load(&view->read_quorum),
-                    },
-                    time);
+    sets_set_limits(
+        ring->sets,
+        &(struct sets_limits){
+            .hints_max_bytes = atomic_load(&view->hints_max_bytes),
+            .wait_ms = quorum_wait_ms(ring),
+            .horizon = horizon_of(ring, ring_time_stamp_ms(worker)),
+            .may_have_forks = time.now_ms < ring->sets_forks_ms,
+            .has_pressure = atomic_load(&view->has_pressure),
+            .leaves_traces =
+                cmd_has_level(&ring->node->shared, FEATURE_LEVEL_5),
+            .is_sloppy = !atomic_load(&view->is_strict) && present >= readers,
+        },
+        time);
+    if (view->sloppy_quorum != 0)
+        ring->view->watched_until_ms = time.now_ms + ACTING_AFTER_MS;
 }
 
 /* A node that waits for its place in the ring has no slot in sync. */

@@ -70,6 +70,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/coord_probe.h \
 	tests/sim/stories/ring_stories_holders.c \
 	tests/sim/stories/ring_stories_keys.c \
+	tests/sim/stories/ring_stories_last_node.c \
 	tests/sim/stories/ring_stories_lean.c \
 	tests/sim/stories/ring_stories_leases.c \
 	tests/sim/stories/ring_stories_lives.c \
@@ -242,6 +243,7 @@ check_PROGRAMS += tests/sim/outage_swarm
 unsanitized_programs += tests/sim/outage_swarm
 tests_sim_outage_swarm_SOURCES = tests/sim/swarms/outage_swarm.c \
 	tests/sim/swarms/outage_clients.c tests/sim/swarms/outage_clients.h \
+	tests/sim/swarms/outage_rivals.c tests/sim/swarms/outage_rivals.h \
 	tests/sim/swarms/lease_clients.c tests/sim/swarms/lease_clients.h \
 	$(ordered_world_sources)
 tests_sim_outage_swarm_CPPFLAGS = $(TEST_CPPFLAGS)

@@ -12,6 +12,7 @@
 #include "coord/txn/key_locks.h"
 #include "coord/txn/phases.h"
 #include "replication/host/forks/sloppy.h"
+#include "store/eviction/policy.h"
 
 /* ---- Who may run it ---- */
 
@@ -32,13 +33,13 @@ static uint32_t
 nodes_needed(const struct coord *coord, const struct op *op,
              const struct cmd_call *call)
 {
-    struct quorum quorum = quorum_of_call(coord, call);
+    struct impact_quorums needs = quorum_needs(coord, call);
 
-    if (quorum.mode == MODE_STRICT || quorum.scope == SCOPE_EACH ||
+    if (needs.is_strict || needs.is_per_datacenter ||
         phase_of(call) != PHASE_NONE || flush_is_step(call))
         return 0;
     return ring_view_cap(
-        op->is_write ? quorum.w : quorum.r,
+        op->is_write ? needs.sloppy_w : needs.sloppy_r,
         ring_map_list(ring_view_map(coord->view), first_slot(op)));
 }
 
@@ -162,20 +163,32 @@ sloppy_make_up(const struct execution *exec, const struct ring_set *set,
 /* ---- Reads ---- */
 
 /* Without the keys, only a whole value or a deletion is known. A counter has
- * only this side's increments. */
+ * only this side's increments. But with sloppy-quorum 1, a cache's key counts
+ * as evicted when its owners went away. */
+static bool
+is_known_from_hints(const struct coord *coord, const struct cmd_call *call,
+                    const struct store_key *key)
+{
+    struct store_sight sight;
+    bool is_found = store_look(call->store, key, 0, &sight);
+
+    if (quorum_needs(coord, call).standins_read &&
+        policy_may_evict(coord->store, key->db, key->name, false))
+        return !is_found || record_is_plain_string(&sight.record) ||
+               sight.record.form == FORM_COUNTER;
+    return is_found && record_is_plain_string(&sight.record) &&
+           !(sight.record.kind == RECORD_TOMBSTONE && sight.record.has_expiry);
+}
+
 static bool
 enter_read(void *self, struct cmd_call *call)
 {
     const struct execution *exec = self;
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
-    struct store_sight sight;
 
     for (uint32_t i = 0; exec->lacks_keys && i < count; i++) {
-        if (!store_look(call->store, &keys[i], 0, &sight) ||
-            !record_is_plain_string(&sight.record) ||
-            (sight.record.kind == RECORD_TOMBSTONE && sight.record.has_expiry))
-            return false;
+        if (!is_known_from_hints(exec->coord, call, &keys[i])) return false;
     }
     return set_locks_allow_sloppy(exec->local, call) &&
            set_stubs_enter(self, call);
@@ -255,13 +268,16 @@ static struct store *
 store_to_read(const struct coord *coord, const struct op *op,
               const struct sloppy_site *site)
 {
+    struct hint_store *hints = &site->sets->sloppy.hint_store;
     bool needs_hints = site->local == NULL && !site->has_old_keys;
 
     for (uint32_t i = 0; site->has_old_keys && i < op->touched_count; i++)
         needs_hints |=
             sloppy_has_hint(site, op->touched[i].slot, op->touched[i].hash);
     if (!needs_hints) return coord->store;
-    return copy_old_keys(op, site) ? site->sets->sloppy.hint_store.store : NULL;
+    if (!copy_old_keys(op, site)) return NULL;
+    return coord->view->sloppy_r == 1 ? hint_store_open(hints, coord->store)
+                                      : hints->store;
 }
 
 static struct outcome

@@ -37,7 +37,8 @@ struct flush_attempt {
 enum readiness { READY, FORKED, UNREACHABLE, LOST };
 
 static enum readiness
-readiness_of(const struct coord *coord, uint64_t id, uint32_t w)
+readiness_of(const struct coord *coord, uint64_t id,
+             const struct impact_quorums *needs, const struct ring_list *list)
 {
     struct set_route route;
     uint32_t usable = 0, voters = 0;
@@ -48,8 +49,11 @@ readiness_of(const struct coord *coord, uint64_t id, uint32_t w)
         usable++;
         voters += ring_set_is_voter(&route.set, i);
     }
-    if (route.acting != RING_NOBODY && usable >= w) return FORKED;
-    if (usable >= w && voters >= route.set.quorum) return READY;
+    if (route.acting != RING_NOBODY &&
+        usable >= ring_view_cap(needs->sloppy_w, list))
+        return FORKED;
+    if (usable >= ring_view_cap(needs->w, list) && voters >= route.set.quorum)
+        return READY;
     if (route.is_waiting) return UNREACHABLE;
     return quorum_surviving_voters(coord, &route.set) < route.set.quorum
                ? LOST
@@ -57,7 +61,8 @@ readiness_of(const struct coord *coord, uint64_t id, uint32_t w)
 }
 
 static enum readiness
-list_sets(const struct coord *coord, uint32_t w, struct flush_attempt *attempt)
+list_sets(const struct coord *coord, const struct impact_quorums *needs,
+          struct flush_attempt *attempt)
 {
     const struct ring_map *map = ring_view_map(coord->view);
     uint64_t epoch = ring_set_epoch(sets_id(coord->ordered.sets, 0));
@@ -73,8 +78,7 @@ list_sets(const struct coord *coord, uint32_t w, struct flush_attempt *attempt)
         if (seen[index / 64] >> index % 64 & 1) continue;
         seen[index / 64] |= UINT64_C(1) << index % 64;
         attempt->sets[attempt->count++].id = id;
-        readiness =
-            readiness_of(coord, id, ring_view_cap(w, ring_map_list(map, slot)));
+        readiness = readiness_of(coord, id, needs, ring_map_list(map, slot));
         if (readiness > worst) worst = readiness;
         if (readiness < best) best = readiness;
     }
@@ -118,13 +122,13 @@ send_round(struct coord *coord, struct op *op, struct flush_attempt *attempt)
 }
 
 /* The client's command has no write class, and would count as conditional. */
-static struct quorum
+static struct impact_quorums
 quorum_of_steps(const struct coord *coord, struct cmd_call call)
 {
     const struct bytes name = BYTES_LIT("kula.flush");
 
     call.spec = cmd_find(&name, 1);
-    return quorum_of_call(coord, &call);
+    return quorum_needs(coord, &call);
 }
 
 /* A probe or survey may have used up the command's time. */
@@ -182,13 +186,13 @@ atomic_flush_start(struct coord *coord, struct op *op,
 {
     struct flush_attempt *attempt = mem_must_zero(
         sizeof(*attempt) + coord->view->slot_count * sizeof(*attempt->sets));
-    struct quorum quorum = quorum_of_steps(coord, *call);
-    bool takes_forks = quorum.mode != MODE_STRICT && quorum.scope != SCOPE_EACH;
+    struct impact_quorums needs = quorum_of_steps(coord, *call);
+    bool takes_forks = !needs.is_strict && !needs.is_per_datacenter;
     bool has_missed = has_missed_a_quorum(op);
     enum readiness readiness;
 
     waiting_lock(coord);
-    readiness = list_sets(coord, quorum.w, attempt);
+    readiness = list_sets(coord, &needs, attempt);
     sets_leave(coord->ordered.sets);
     if (readiness == UNREACHABLE || (readiness == FORKED && has_missed)) {
         mem_free(attempt);

@@ -133,6 +133,8 @@ prepare(const struct cmd_shared *shared, struct bytes name,
     if (id == SETTING_MIN_REPLICAS_TO_WRITE)
         return "set it on each node with CONFIG SET, or set write-quorum, "
                "which decides how many copies a write needs";
+    if (id == SETTING_SLOPPY_QUORUM && !cmd_has_level(shared, FEATURE_LEVEL_8))
+        return "it needs feature level 8; run kula-ctl upgrade finalize";
     if (settings_use(id) != USE_WORKS) return "it has no effect in Kula";
     if (ring_config_allows(id)) {
         buf_must_add(&change->value, value != NULL ? "=" : "-", 1);

@@ -145,6 +145,7 @@ static bool
 is_available(const struct worker *worker)
 {
     const struct cmd_shared *shared = &worker->node->shared;
+    const struct prefixes *prefixes = atomic_load(&shared->prefixes);
     const struct cmd_router *router = worker->env->router;
     const struct ring *ring = worker->node->ring;
     const struct ring_map *map = ring_view_map(ring->view);
@@ -156,7 +157,14 @@ is_available(const struct worker *worker)
         /* A standalone node stays a master while it loads, as Redis does. */
         return ring->seed_count == 0;
     }
-    return serves_some(worker, map, NULL);
+    if (serves_some(worker, map, NULL)) return true;
+    /* One lenient prefix must not keep all clients from the majority, unless
+     * the operator has chosen service on a small side. */
+    if (prefixes == NULL || ring->view->sloppy_quorum == 0) return false;
+    for (uint32_t i = 0; i < prefixes->count; i++) {
+        if (serves_some(worker, map, &prefixes->rules[i])) return true;
+    }
+    return false;
 }
 
 /* Any member can be a primary, and each has its own DNS cache. So a quorum is

@@ -56,6 +56,23 @@ quorums_apply_lease(struct ring *ring)
                        : 0);
 }
 
+/* Whoever has asked for a number of copies still gets them. */
+static void
+apply_sloppy(struct ring *ring)
+{
+    const struct cmd_shared *shared = &ring->node->shared;
+    uint8_t nodes = shared->feature_level >= FEATURE_LEVEL_8
+                        ? (uint8_t)ring_setting(ring, SETTING_SLOPPY_QUORUM)
+                        : 0;
+    bool has_r = !settings_is_derived(shared->settings, SETTING_READ_QUORUM);
+    bool has_w = !settings_is_derived(shared->settings, SETTING_WRITE_QUORUM) ||
+                 ring_setting(ring, SETTING_MIN_REPLICAS_TO_WRITE) >= nodes;
+
+    atomic_store(&ring->view->sloppy_quorum, nodes);
+    atomic_store(&ring->view->sloppy_r, has_r ? 0 : nodes);
+    atomic_store(&ring->view->sloppy_w, has_w ? 0 : nodes);
+}
+
 void
 quorums_apply(struct ring *ring)
 {
@@ -63,6 +80,7 @@ quorums_apply(struct ring *ring)
     struct quorum quorum;
 
     quorums_apply_lease(ring);
+    apply_sloppy(ring);
     /* A majority of three voters would be only two copies. */
     atomic_store(&view->three_is_majority,
                  ring->node->shared.feature_level >= FEATURE_LEVEL_8 &&

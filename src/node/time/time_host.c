@@ -216,8 +216,8 @@ decide(struct worker *worker)
                                   sizeof(struct clock_sample)),
         .members = 1,
         .serves_alone =
-            time->is_late &&
-            (is_only || ring->view->write_quorum == 1 || ring->majority == 1)};
+            time->is_late && (is_only || ring_view_least_w(ring->view) == 1 ||
+                              ring->majority == 1)};
 
     (is_only ? add_seeds : add_members)(worker, &poll);
     time->is_single = is_only && poll.members == 1;

@@ -406,6 +406,8 @@ take_error(struct caller *client, const struct command *command,
                      needs_no_owner &&
                      __builtin_popcount(all->outage.reached[client->node]) > 1;
 
+    is_served |= all->outage.serves_alone && is_past_the_wait(client) &&
+                 command->kind != CREATE;
     all->world->errors++;
     if (!is_in_outage(client) || is_served ||
         !(is_uncertain || strncmp(error, "-NOQUORUM", 9) == 0))

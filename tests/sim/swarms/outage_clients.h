@@ -12,7 +12,8 @@
  * With long outages, clients use only the registers of their own node, and:
  *   - Reads, SET NX and HSETNX see the writes that the node has acknowledged.
  *   - From OUTAGE_SLOPPY_MS on, every reply is prompt, and a SET succeeds in
- *     sloppy mode wherever two nodes reach each other.
+ *     sloppy mode wherever two nodes reach each other. With sloppy-quorum 1,
+ *     all but conditional writes succeed at any node.
  *   - No command fails from OUTAGE_RECOVERY_MS after the outage.
  */
 #ifndef SIM_OUTAGE_CLIENTS_H
@@ -27,6 +28,7 @@ struct outage {
     int64_t end_ms;    /* the first node or link returns */
     int64_t healed_ms; /* the last one does */
     uint32_t frozen;   /* a bit for each node */
+    bool serves_alone; /* sloppy-quorum 1, and every node is an owner */
     /* The nodes that each one reaches throughout, itself included. */
     uint32_t reached[ORDERED_NODES_MAX];
 };

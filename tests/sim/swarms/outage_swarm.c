@@ -1,16 +1,18 @@
 /*
  * outage_swarm.c - any nodes are cut off or frozen, with default settings.
  *
- *     outage_swarm [--seed N] [--count N] [--long 1] [--noisy 1]
+ *     outage_swarm [--seed N] [--count N] [--long 1 | --lone 1] [--noisy 1]
  *
  * Outages last up to two seconds, and may only delay clients. Besides those of
  * outage_clients.h, even seeds have the clients of ordered_swarm, and odd ones
- * those of lease_swarm. With --long, outages last 4 to 20 s.
+ * those of lease_swarm. With --long, outages last 4 to 20 s. So they do with
+ * --lone, in rings of two and three with sloppy-quorum 1 and outage_rivals.h.
  *
- * Without arguments, it runs a few seeds of both kinds.
+ * Without arguments, it runs a few seeds of each kind.
  */
 #include "sim/swarms/lease_clients.h"
 #include "sim/swarms/outage_clients.h"
+#include "sim/swarms/outage_rivals.h"
 #include "support/plain.h"
 #include "support/scaled.h"
 
@@ -29,6 +31,7 @@ enum {
     IDLE_THINK_MS = 250,
     BEFORE_MS = 300,
     AFTER_MS = 900,
+    CALM_MS = 35000, /* after a start, until deletes leave no trace */
 };
 
 /* Long outages are of the kinds up to ONE_WAY, so who reaches whom is clear. */
@@ -43,11 +46,13 @@ enum fault {
     FAULTS
 };
 
+enum mode { SHORT, LONG, LONE };
+
 struct run {
     struct ordered_world world;
     struct outage_clients *clients;
     struct lease_clients readers;
-    bool is_noisy;
+    bool is_noisy, is_lone;
 };
 
 static char replay[96];
@@ -181,6 +186,7 @@ run_long_outage(struct run *run)
     outage.end_ms = outage.start_ms + OUTAGE_SLOPPY_MS + roll(run, most_ms);
     outage.healed_ms =
         outage.end_ms + (roll(run, 2) ? roll(run, STAGGER_MS) : 0);
+    outage.serves_alone = run->is_lone;
     start_outage(run, roll(run, ONE_WAY), &outage);
     outage_clients_expect(run->clients, &outage);
     set_busy(run, false);
@@ -198,6 +204,8 @@ run_outages(struct run *run, bool is_long, bool has_readers)
 {
     struct ordered_world *world = &run->world;
     uint32_t count = is_long ? LONG_OUTAGES : SHORT_OUTAGES;
+    struct outage_rivals *rivals =
+        run->is_lone ? outage_rivals_start(world) : NULL;
 
     run->clients = outage_clients_start(world, is_long);
     if (!is_long && has_readers) lease_clients_start(&run->readers, world);
@@ -210,23 +218,26 @@ run_outages(struct run *run, bool is_long, bool has_readers)
     if (!is_long && has_readers) lease_clients_end(&run->readers);
     if (!is_long && !has_readers) ordered_clients_end(world);
     outage_clients_end(run->clients);
+    if (rivals != NULL) outage_rivals_end(rivals);
     if (world->failure[0] == '\0' && ordered_settle(world))
         ordered_check_copies(world);
 }
 
 static void
-run_seed(struct plain *tally, uint64_t seed, bool is_long, bool is_noisy,
+run_seed(struct plain *tally, uint64_t seed, enum mode mode, bool is_noisy,
          struct ordered_world *totals)
 {
     const struct sim_log log = {.policy = (enum log_policy)(seed / 7 % 3),
                                 .segment_bytes = 128 * 1024,
                                 .task_most_ms = 3};
-    struct run run = {.is_noisy = is_noisy};
+    static const char *const options[] = {"", " --long 1", " --lone 1"};
+    bool is_long = mode != SHORT;
+    struct run run = {.is_noisy = is_noisy, .is_lone = mode == LONE};
     struct ordered_world *world = &run.world;
 
     (void)snprintf(replay, sizeof(replay),
                    "replay: tests/sim/outage_swarm --seed %llu --count 1%s",
-                   (unsigned long long)seed, is_long ? " --long 1" : "");
+                   (unsigned long long)seed, options[mode]);
     world->nodes = 3 + (uint32_t)((seed + seed / 4) % 4);
     world->log = seed % 7 == 0 ? &log : NULL;
     world->ring = (struct sim_ring){
@@ -237,8 +248,17 @@ run_seed(struct plain *tally, uint64_t seed, bool is_long, bool is_noisy,
         .net_delay_ms = 1 + (int64_t)(seed % 11 / 4),
         /* Within the clock skew, an earlier sloppy write may win. */
         .clock_offset_ms = is_long ? 0 : 100};
+    if (run.is_lone) {
+        world->nodes = 2 + (uint32_t)(seed % 2);
+        world->ring.replicas = seed % 4 == 0 ? 2 : 3;
+        world->ring.is_strict = false;
+    }
     ordered_start(world, seed, 1 + (uint32_t)(seed / 3 % 2), world->nodes,
                   is_noisy);
+    if (run.is_lone) {
+        sim_set_setting(world->sim, SETTING_SLOPPY_QUORUM, "1");
+        (void)sim_run_for(world->sim, CALM_MS);
+    }
     run_outages(&run, is_long, seed % 2 == 1);
     PLAIN_CHECK(tally, world->failure[0] == '\0', "%s\n%s", world->failure,
                 replay);
@@ -255,7 +275,9 @@ main(int argc, char **argv)
     uint64_t first = plain_option(argc, argv, "--seed", 1);
     uint64_t end =
         first + plain_option(argc, argv, "--count", SCALED(DEFAULT_SEEDS, 2));
-    bool is_long = plain_option(argc, argv, "--long", 0) != 0;
+    enum mode mode = plain_option(argc, argv, "--lone", 0)   ? LONE
+                     : plain_option(argc, argv, "--long", 0) ? LONG
+                                                             : SHORT;
     bool is_noisy = plain_option(argc, argv, "--noisy", 0) != 0;
     struct ordered_world totals = {0};
     struct plain tally = {0};
@@ -264,8 +286,10 @@ main(int argc, char **argv)
     (void)signal(SIGABRT, on_signal);
     (void)signal(SIGSEGV, on_signal);
     for (uint64_t seed = first; seed < end; seed++) {
-        run_seed(&tally, seed, is_long, is_noisy, &totals);
-        if (argc == 1) run_seed(&tally, seed, true, is_noisy, &totals);
+        run_seed(&tally, seed, mode, is_noisy, &totals);
+        if (argc > 1) continue;
+        run_seed(&tally, seed, LONG, is_noisy, &totals);
+        run_seed(&tally, seed, LONE, is_noisy, &totals);
     }
     printf("%llu requests, %llu of them failed; the longest took %lld ms\n",
            (unsigned long long)totals.replies,

@@ -25,6 +25,7 @@ static const char *const question[] = {
     "read-lease-ms",
     "script-time-limit",
     "sloppy-after-ms",
+    "sloppy-quorum",
     "stop-writes-on-bgsave-error",
     "timeout",
 };

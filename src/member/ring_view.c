@@ -20,6 +20,7 @@ ring_view_new(struct store *store)
     view->lean_least = LEAN_LEAST;
     atomic_init(&view->hints_max_bytes, HINTS_BYTES);
     atomic_init(&view->forget_ms, FORGET_MS);
+    atomic_init(&view->watched_until_ms, INT64_MAX);
     atomic_init(&view->read_quorum, 1);
     atomic_init(&view->write_quorum, 1);
     atomic_init(&view->r_as_set, 1);

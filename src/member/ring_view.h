@@ -33,7 +33,9 @@ struct ring_view {
     _Atomic bool is_alone;        /* in a ring of one */
     _Atomic uint32_t unsettled;   /* owned slots whose copies are not whole */
     _Atomic int64_t missed_ms;    /* a member last became unreachable */
-    _Atomic int64_t watched_until_ms; /* see ring_view_was_away() */
+    /* Past this time, the node has stalled or restarted. Others may have taken
+     * provisional writes, although it never saw them missing. */
+    _Atomic int64_t watched_until_ms;
 
     /* By member, including this node. */
     _Atomic uint8_t health[RING_NUMBERS]; /* enum peer_health */
@@ -87,15 +89,6 @@ ring_view_may_inherit(const struct ring_view *view, uint32_t number)
 {
     return (ring_view_health(view, number) &
             (PEER_REACHABLE | PEER_RETURNING)) == PEER_REACHABLE;
-}
-
-/* Return true if this node has just started or resumed. It may never see a peer
- * missing, although that peer has served without it under sloppy-quorum. */
-static inline bool
-ring_view_was_away(const struct ring_view *view, int64_t now_ms)
-{
-    return UNLIKELY(view->sloppy_quorum != 0) &&
-           now_ms >= view->watched_until_ms;
 }
 
 /* Return what a request must name to get a quorum of so many owners. */

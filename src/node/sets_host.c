@@ -416,6 +416,19 @@ quorum_wait_ms(const struct ring *ring)
                                                                    : wait_ms;
 }
 
+/* Return true if nodes that cannot elect a primary may still take writes. */
+static bool
+can_fork(const struct ring *ring)
+{
+    const struct ring_view *view = ring->view;
+    const struct ring_map *map = ring_view_map(view);
+    uint16_t standin;
+
+    return map != NULL && !view->is_alone &&
+           (2 * ring_view_least_w(view) <= ring_map_copies(map) ||
+            ring_map_standins(map, 0, &standin, 1) > 0);
+}
+
 /* Another side needs W nodes, or sloppy-quorum. After a partition, its writes
  * take a while. A ring that is still forming has no other side. */
 static void
@@ -439,7 +452,7 @@ pass_on_limits(struct worker *worker)
         atomic_load(&view->is_alone))
         absent = 0;
     if (absent >= ring_view_least_w(view) ||
-        ring_view_was_away(view, time.now_ms) ||
+        time.now_ms >= view->watched_until_ms ||
         (time.now_ms < ring->sets_forks_ms && absent == 0 &&
          stamp_wall_ms(ring->sets_committed_through) <
              ring_time_stamp_ms(worker) - FORKS_LINGER_MS))
@@ -457,8 +470,8 @@ pass_on_limits(struct worker *worker)
             .is_sloppy = !atomic_load(&view->is_strict) && present >= readers,
         },
         time);
-    if (view->sloppy_quorum != 0)
-        ring->view->watched_until_ms = time.now_ms + ACTING_AFTER_MS;
+    ring->view->watched_until_ms =
+        can_fork(ring) ? time.now_ms + ACTING_AFTER_MS : INT64_MAX;
 }
 
 /* A node that waits for its place in the ring has no slot in sync. */
@@ -482,6 +495,8 @@ sets_host_tick(struct worker *worker)
                members_find(ring->members, &ring->link.self, &self) &&
                !members_is_newcomer(ring->members, &self)) {
         unsettled = sets_status(ring->sets)->unsettled;
+        if (self.facts->phase == MEMBER_RETURNING && can_fork(ring))
+            ring->view->watched_until_ms = 0;
         if (unsettled == 0 && self.facts->phase == MEMBER_RETURNING &&
             !node_is_stopping(worker->node))
             members_set_phase(ring->members, MEMBER_NORMAL);

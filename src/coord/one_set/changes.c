@@ -129,7 +129,7 @@ write_changes_begin(struct execution *exec, const struct cmd_call *call,
     struct coord *coord = exec->coord;
     const struct ring_view *view = coord->view;
     bool has_rivals =
-        is_provisional || ring_view_was_away(view, coord_now(coord)) ||
+        is_provisional || coord_now(coord) >= view->watched_until_ms ||
         atomic_load_explicit(&sets_status(exec->sets)->may_have_forks,
                              memory_order_relaxed);
     struct write_context *context = &coord->ordered.context;

@@ -119,6 +119,32 @@ CASE(last_node, loses_to_a_delete_by_a_majority_that_was_frozen)
     sim_free(sim);
 }
 
+/* With default settings, the last owner serves together with a stand-in. */
+CASE(last_node, with_a_stand_in_loses_to_owners_that_were_frozen)
+{
+    struct sim *sim = ring_of(&SLOPPY, 4, 1);
+    uint32_t primary, owners[3];
+
+    SAYS(sim, 0, "HSET {page}hash other 1", ":1\r\n");
+    (void)sim_run_for(sim, CALM_MS);
+    owners_of(sim, 4, "page", owners);
+    primary = owners[0];
+    cr_assert(!sets_status(sim_sets(sim, primary))->may_have_forks);
+    answers(sim, primary, "GET page\r\n", 1, NIL);
+    sim_pause(sim, primary, sim_now_ms(sim) + OUTAGE_MS + 1000);
+    sim_pause(sim, owners[1], sim_now_ms(sim) + OUTAGE_MS + 1000);
+    (void)sim_run_for(sim, OUTAGE_MS);
+    SAYS(sim, owners[2], "SET page stale", OK);
+    SAYS(sim, owners[2], "HSET {page}hash field stale", ":1\r\n");
+    (void)sim_run_for(sim, 900);
+    answers(sim, primary, "DEL page\r\nHSET {page}hash field 1\r\n", 2,
+            ":0\r\n:1\r\n");
+    (void)sim_run_for(sim, OUTAGE_MS);
+    SAYS(sim, primary, "HGET {page}hash field", ONE);
+    SAYS(sim, primary, "GET page", NIL);
+    sim_free(sim);
+}
+
 CASE(last_node, honours_every_explicit_quorum)
 {
     static const char *const refused[][2] = {

@@ -4,6 +4,7 @@
 #include "coord/coord_link.h"
 #include "coord/state.h"
 #include "replication/host/sets.h"
+#include "store/eviction/policy.h"
 
 /* ---- what is needed ---- */
 
@@ -22,12 +23,32 @@ ring_quorum(const struct ring_view *view)
     };
 }
 
-static inline struct quorum
-meant_by(const struct ring_view *view, struct quorum as_set)
+struct quorum
+quorum_resolve(const struct ring_view *view, struct quorum prefix,
+               struct quorum own)
 {
-    as_set.r = ring_view_meant(view, as_set.r);
-    as_set.w = ring_view_meant(view, as_set.w);
-    return as_set;
+    struct quorum quorum =
+        quorum_over(own, quorum_over(prefix, ring_quorum(view)));
+    struct quorum_pair pair = quorum_plan_resolve((struct quorum_settings){
+        .ring = {view->r_as_set, view->w_as_set},
+        .prefix = {prefix.r, prefix.w},
+        .connection = {own.r, own.w},
+        .auto_copies = view->auto_copies,
+        .three_is_majority = view->three_is_majority,
+    });
+
+    quorum.r = pair.r;
+    quorum.w = pair.w;
+    return quorum;
+}
+
+/* For keys without a rule. The view has the result for most connections. */
+static inline struct quorum
+connection_quorum(const struct ring_view *view, struct quorum own)
+{
+    return LIKELY((own.r | own.w) == 0)
+               ? quorum_over(own, ring_quorum(view))
+               : quorum_resolve(view, (struct quorum){0}, own);
 }
 
 /* Whose conditional-writes setting applies to a command's keys. */
@@ -43,14 +64,14 @@ prefix_quorum(const struct prefixes *prefixes, const struct cmd_call *call,
 {
     uint32_t count, i;
     const struct store_key *keys = cmd_located_keys(call, &count);
-    struct quorum ring = ring_quorum(view), all = ring;
+    struct quorum own = call->client->quorum;
+    struct quorum usual = connection_quorum(view, own), all = usual;
 
     safety->by_ring = false;
     for (i = 0; i < count; i++) {
         const struct prefix_rule *rule = prefixes_find(prefixes, keys[i].name);
         struct quorum one =
-            rule != NULL ? quorum_over(meant_by(view, rule->quorum), ring)
-                         : ring;
+            rule != NULL ? quorum_resolve(view, rule->quorum, own) : usual;
 
         all = i == 0 ? one : quorum_strictest(all, one);
         safety->by_ring |=
@@ -75,7 +96,7 @@ widen_to_majority(const struct coord *coord, struct quorum quorum,
 
     /* The map also counts copies that are still to be filled. */
     if (view->auto_copies >= RING_AUTO_COPIES)
-        majority = ring_view_meant(view, 2);
+        majority = quorum_plan_scale(2, view->auto_copies);
     if (!safety.by_rule && ring_quorum(view).w < majority &&
         settings_int(coord->env->shared->settings,
                      SETTING_CONDITIONAL_WRITES) == CONDITIONAL_AUTO)
@@ -92,12 +113,12 @@ quorum_of_call(const struct coord *coord, const struct cmd_call *call)
         &coord->env->shared->prefixes, memory_order_acquire);
     bool is_safe = atomic_load_explicit(&coord->view->is_conditional_safe,
                                         memory_order_relaxed);
-    struct quorum quorum = ring_quorum(coord->view);
     struct safety safety = {.by_ring = true};
+    struct quorum quorum =
+        UNLIKELY(prefixes != NULL)
+            ? prefix_quorum(prefixes, call, coord->view, &safety)
+            : connection_quorum(coord->view, call->client->quorum);
 
-    if (UNLIKELY(prefixes != NULL))
-        quorum = prefix_quorum(prefixes, call, coord->view, &safety);
-    quorum = quorum_over(meant_by(coord->view, call->client->quorum), quorum);
     if (((is_safe && safety.by_ring) || safety.by_rule) &&
         (call->spec->flags & CMD_WRITE) &&
         write_class_of(call->spec, call->args, call->arg_count) ==
@@ -108,6 +129,57 @@ quorum_of_call(const struct coord *coord, const struct cmd_call *call)
             quorum = widen_to_majority(coord, quorum, safety);
     }
     return quorum;
+}
+
+/* `set` has an R or W if a connection or a prefix names one. */
+static struct impact_quorums
+needs_of(const struct ring_view *view, struct quorum quorum, struct quorum set)
+{
+    uint8_t r = set.r == 0 ? view->sloppy_r : 0;
+    uint8_t w = set.w == 0 ? view->sloppy_w : 0;
+
+    return (struct impact_quorums){
+        .r = quorum.r,
+        .w = quorum.w,
+        .ring_w = (uint8_t)view->write_quorum,
+        .sloppy_r = r != 0 ? r : quorum.r,
+        .sloppy_w = w != 0 ? w : quorum.w,
+        .standins_read = r == 1,
+        .is_strict = quorum.mode == MODE_STRICT,
+        .is_conditional_safe = view->is_conditional_safe,
+        .is_per_datacenter = quorum.scope == SCOPE_EACH,
+    };
+}
+
+struct impact_quorums
+quorum_needs(const struct coord *coord, const struct cmd_call *call)
+{
+    const struct prefixes *prefixes = coord->env->shared->prefixes;
+    struct quorum set = call->client->quorum;
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    for (uint32_t i = 0; prefixes != NULL && i < count; i++) {
+        const struct prefix_rule *rule = prefixes_find(prefixes, keys[i].name);
+
+        if (rule != NULL) set = quorum_over(set, rule->quorum);
+    }
+    return needs_of(coord->view, quorum_of_call(coord, call), set);
+}
+
+struct impact_quorums
+quorum_needs_of_rule(const struct ring_view *view,
+                     const struct prefix_rule *rule)
+{
+    const struct quorum unset = {0}, set = rule != NULL ? rule->quorum : unset;
+    struct impact_quorums needs =
+        needs_of(view, quorum_resolve(view, set, unset), set);
+
+    needs.standins_read &= policy_evicts_all(view->store);
+    if (rule != NULL && rule->conditional != PREFIX_CONDITIONAL_UNSET)
+        needs.is_conditional_safe =
+            rule->conditional == PREFIX_CONDITIONAL_SAFE;
+    return needs;
 }
 
 static inline bool
@@ -219,42 +291,47 @@ quorum_surviving_voters(const struct coord *coord, const struct ring_set *set)
     return survivors;
 }
 
-static bool
-is_lost_in(const struct coord *coord, const struct cmd_call *call,
-           struct quorum quorum, uint32_t slot)
+static struct impact_side
+surviving_side(const struct coord *coord, uint32_t slot)
 {
     const struct ring_map *map = ring_view_map(coord->view);
-    const struct ring_list *list = ring_map_list(map, slot);
-    uint32_t owners = quorum_survivors(coord, list->owners, list->count);
-    uint32_t w = ring_view_cap(quorum.w, list), count;
     uint16_t standins[STANDINS_MAX];
+    uint32_t count = ring_map_standins(map, slot, standins, STANDINS_MAX);
+    struct impact_side side = {
+        .map = map,
+        .list = ring_map_list(map, slot),
+        .standins = quorum_survivors(coord, standins, count),
+        .has_primary = sets_is_ordered(coord->ordered.sets, slot)};
 
-    if (owners == list->count || sets_is_waiting(coord->ordered.sets, slot))
-        return false;
-    if (!(call->spec->flags & CMD_WRITE))
-        return owners < ring_view_cap(quorum.r, list);
-    if (quorum.mode == MODE_STRICT) {
-        if (owners < w) return true;
-        /* Only an election needs more. */
-        return !sets_is_ordered(coord->ordered.sets, slot) &&
-               owners < ring_view_overlap(list->count,
-                                          ring_view_w(coord->view, list));
-    }
-    if (owners == 0 && !quorum_needs_no_copy(call)) return true;
-    count = ring_map_standins(map, slot, standins, STANDINS_MAX);
-    return owners + quorum_survivors(coord, standins, count) < w;
+    for (uint32_t i = 0; i < side.list->count; i++)
+        side.up |= (uint32_t)quorum_is_survivor(coord, side.list->owners[i])
+                   << i;
+    return side;
 }
 
 bool
 quorum_is_lost(const struct coord *coord, const struct cmd_call *call)
 {
-    struct quorum quorum = quorum_of_call(coord, call);
-    uint32_t count, i;
+    const struct ring_map *map = ring_view_map(coord->view);
+    uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
+    struct impact_quorums needs = quorum_needs(coord, call);
 
-    if (ring_view_map(coord->view) == NULL) return false;
-    for (i = 0; i < count; i++) {
-        if (is_lost_in(coord, call, quorum, keys[i].slot)) return true;
+    needs.standins_read = false; /* they answer no transaction */
+    for (uint32_t i = 0; map != NULL && i < count; i++) {
+        const struct ring_list *list = ring_map_list(map, keys[i].slot);
+        enum impact_class class = IMPACT_READS;
+        struct impact_side side;
+
+        if (quorum_survivors(coord, list->owners, list->count) == list->count ||
+            sets_is_waiting(coord->ordered.sets, keys[i].slot))
+            continue;
+        side = surviving_side(coord, keys[i].slot);
+        if (call->spec->flags & CMD_WRITE)
+            class = side.up == 0 && quorum_needs_no_copy(call)
+                        ? IMPACT_BLIND_WRITES
+                        : IMPACT_MERGEABLE_WRITES;
+        if (impact_failing(&needs, &side) >> class & 1) return true;
     }
     return false;
 }

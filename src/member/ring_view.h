@@ -33,13 +33,21 @@ struct ring_view {
     _Atomic bool is_alone;        /* in a ring of one */
     _Atomic uint32_t unsettled;   /* owned slots whose copies are not whole */
     _Atomic int64_t missed_ms;    /* a member last became unreachable */
+    /* Past this time, the node has stalled or restarted. Others may have taken
+     * provisional writes, although it never saw them missing. */
+    _Atomic int64_t watched_until_ms;
 
     /* By member, including this node. */
     _Atomic uint8_t health[RING_NUMBERS]; /* enum peer_health */
     _Atomic uint64_t dc[RING_NUMBERS]; /* the hash of its data centre's name */
 
+    _Atomic uint8_t r_as_set, w_as_set; /* see ring/quorum_plan.h */
+    _Atomic bool three_is_majority;
+    _Atomic bool is_spreading; /* the copies beyond three do not vote yet */
     /* Settings, as in effect. */
     _Atomic uint32_t read_quorum, write_quorum;
+    /* sloppy-quorum, or 0; and the same unless the ring's R or W is explicit */
+    _Atomic uint8_t sloppy_quorum, sloppy_r, sloppy_w;
     /* With `replicas auto`, the most owners that a slot has; otherwise 0. */
     _Atomic uint32_t auto_copies;
     /* read-lease-ms, or 0 below level 6 or with an explicit read-quorum */
@@ -83,25 +91,10 @@ ring_view_may_inherit(const struct ring_view *view, uint32_t number)
             (PEER_REACHABLE | PEER_RETURNING)) == PEER_REACHABLE;
 }
 
-/* With `replicas auto`, an R or W is set as for three copies: 2 is a majority,
- * and more is all. Return the copies that it means now. 0 stays 0. */
-static inline uint8_t
-ring_view_meant(const struct ring_view *view, uint32_t as_set)
-{
-    uint32_t copies = as_set < 2 ? 0 : view->auto_copies;
-
-    if (copies <= RING_AUTO_COPIES) return (uint8_t)as_set;
-    return (uint8_t)(as_set == 2 ? copies / 2 + 1 : copies);
-}
-
-/* The reverse, for a request that names its own R or W. */
-static inline uint8_t
-ring_view_as_set(const struct ring_view *view, uint32_t meant)
-{
-    return (uint8_t)(meant > 2 && meant <= ring_view_meant(view, 2) ? 2
-                                                                    : meant);
-}
-
+/* Return what a request must name to get a quorum of so many owners. */
+uint8_t ring_view_as_set(const struct ring_view *view, uint32_t owners);
+/* Return the fewest nodes that can take a write with the ring's settings. */
+uint32_t ring_view_least_w(const struct ring_view *view);
 /* Cap a quorum at the number of owners. */
 uint32_t ring_view_cap(uint32_t quorum, const struct ring_list *list);
 /* The ring's W and R, capped likewise. */

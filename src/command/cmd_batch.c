@@ -30,10 +30,10 @@ spec_of(const struct bytes *args, uint32_t count, uint32_t most)
 
 /* Return true if the command after `last` has the same name and arity. */
 static inline bool
-is_like(const struct cmd_batch_command *last, const struct bytes *args,
-        uint32_t count)
+is_like(const struct cmd_batch_command *last, const struct bytes *all,
+        uint32_t at, uint32_t count)
 {
-    const struct bytes *name = args - last->arg_count;
+    const struct bytes *name = &all[last->first_arg], *args = &all[at];
 
     if (count != last->arg_count || args->size != name->size ||
         last->spec->key_first != 1)
@@ -61,26 +61,40 @@ cmd_batch_read(struct cmd_batch *batch, const struct bytes *args,
     struct bytes index = args[arg_count - 1];
     const uint8_t *item = (const uint8_t *)index.data;
     const struct cmd_spec *spec = NULL;
+    bool is_logged = args->size == cmd_batch_name(true).size;
     uint32_t at = 1, step;
 
     batch->count = cmd_batch_count(index);
     if (batch->count == 0) return false;
     batch->is_divisible = (*item++ & CMD_BATCH_DIVISIBLE) != 0;
+    batch->has_reads = false;
     step = 1 + batch->is_divisible;
     for (uint32_t i = 0; i < batch->count; i++, item += step) {
         uint32_t most = arg_count - 1 - at;
+        uint8_t extra = batch->is_divisible ? item[1] : 0;
 
         if (i == 0 || item[0] > most ||
-            !is_like(&batch->commands[i - 1], &args[at], item[0]))
+            !is_like(&batch->commands[i - 1], args, at, item[0]))
             spec = spec_of(&args[at], item[0], most);
         if (spec == NULL) return false;
         batch->commands[i] = (struct cmd_batch_command){
             .spec = spec,
             .first_arg = (uint16_t)at,
             .arg_count = item[0],
-            .repeats = batch->is_divisible ? item[1] : 0,
         };
         at += item[0];
+        batch->has_reads |= !(spec->flags & CMD_WRITE);
+        if (is_logged) {
+            batch->commands[i].order = extra;
+            if ((extra & CMD_BATCH_EARLY) &&
+                ((spec->flags & (CMD_WRITE | CMD_NESTS)) ||
+                 at == arg_count - 1 || args[at++].size != sizeof(uint64_t)))
+                return false;
+        } else if (extra == CMD_BATCH_READ_DEPENDS && i > 0) {
+            batch->commands[i].order = CMD_BATCH_DEPENDS;
+        } else {
+            batch->commands[i].repeats = extra;
+        }
     }
     return at == arg_count - 1;
 }

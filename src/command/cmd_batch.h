@@ -17,6 +17,10 @@
  * From feature level 6, KULA.BATCH has an enum cmd_batch_order in place of the
  * further askers.
  *
+ * From level 8, a read with CMD_BATCH_EARLY has one more argument than its
+ * count says: the u64 cmd_batch_version() that its client's node has read. If
+ * that still holds, it does not run, and its reply is CMD_BATCH_UNCHANGED.
+ *
  * Feature level 4 has no CMD_BATCH_DIVISIBLE. Its index has only the argument
  * counts, and its batches run whole or not at all.
  */
@@ -33,11 +37,18 @@ enum {
     CMD_BATCH_LOGGED_READ_MAX = 64 * 1024,
     CMD_BATCH_DIVISIBLE = 0x80,
     CMD_BATCH_PARTIAL = 1,
+    /* From level 8, for the further askers: there are none, and the read is
+     * skipped if the previous one is. */
+    CMD_BATCH_READ_DEPENDS = 255,
 };
+
+#define CMD_BATCH_UNCHANGED BYTES_LIT("=")
 
 enum cmd_batch_order {
     CMD_BATCH_NEW_CLIENT = 1, /* the previous command is another client's */
     CMD_BATCH_DEPENDS = 2,    /* skip it if an earlier one of its client is */
+    CMD_BATCH_EARLY = 4,
+    CMD_BATCH_CHECK_ONLY = 8, /* if its version has changed, skip it */
 };
 
 enum cmd_batch_fate {
@@ -49,16 +60,14 @@ enum cmd_batch_fate {
 /* The batch that a worker has last located: cmd_env.batch. */
 struct cmd_batch {
     uint32_t count;
-    bool is_divisible;
+    bool is_divisible, has_reads;
     struct cmd_batch_command {
         const struct cmd_spec *spec;
         uint16_t first_arg, first_key;
         uint8_t arg_count, key_count;
-        union {
-            uint8_t repeats; /* in KULA.BATCH_RO */
-            uint8_t order;   /* in KULA.BATCH */
-        };
-        uint8_t fate; /* enum cmd_batch_fate */
+        uint8_t repeats; /* in KULA.BATCH_RO */
+        uint8_t order;   /* enum cmd_batch_order */
+        uint8_t fate;    /* enum cmd_batch_fate */
     } commands[CMD_BATCH_MAX];
 };
 
@@ -94,6 +103,9 @@ void cmd_batch_focus(struct cmd_call *one, const struct cmd_call *call,
 bool cmd_batch_screen(struct cmd_call *call,
                       bool (*allows)(void *self, const struct cmd_call *one),
                       void *self);
+/* Sum up the locked keys of a read, so that on any copy an equal version means
+ * equal contents. Return false if time alone can change those. */
+bool cmd_batch_version(const struct cmd_call *read, uint64_t *version);
 /* The handlers of KULA.BATCH and KULA.BATCH_RO. */
 void cmd_batch_run_writes(struct cmd_call *call);
 void cmd_batch_run_reads(struct cmd_call *call);

@@ -3,12 +3,14 @@
  */
 #include "command/cmd_batch.h"
 
+#include "base/hash.h"
 #include "bus/wire.h"
 #include "command/call_stats.h"
 #include "command/disk_values.h"
 #include "command/key_locks.h"
 #include "command/txn/nest.h"
 #include "resp/reply_limit.h"
+#include "store/collections/field_expiry.h"
 #include "store/replicate.h"
 
 enum {
@@ -42,6 +44,40 @@ cmd_batch_focus(struct cmd_call *one, const struct cmd_call *call, uint32_t at)
     focus(one, call, &call->env->batch->commands[at]);
 }
 
+/* ---- Early reads ---- */
+
+bool
+cmd_batch_version(const struct cmd_call *read, uint64_t *version)
+{
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(read, &count);
+
+    *version = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct object *object = store_get(
+            read->store, &keys[i], STORE_HEAD | STORE_NO_TOUCH, read->wall_ms);
+
+        if (object != NULL &&
+            ((object->flags & OBJECT_SIBLINGS) ||
+             (object_is_indirect(object) &&
+              field_expiry_is_used(object_indirect(object).collection))))
+            return false;
+        if (i > 0) *version = hash_mix(*version, i);
+        if (object != NULL) *version ^= object_version(object);
+    }
+    return true;
+}
+
+static inline bool
+is_unchanged(const struct cmd_call *one)
+{
+    uint64_t version;
+
+    return cmd_batch_version(one, &version) &&
+           version ==
+               bytes_little(one->args[one->arg_count].data, sizeof(version));
+}
+
 /* ---- Screening ---- */
 
 static bool
@@ -61,15 +97,18 @@ needs_stub(const struct cmd_call *one, bool is_locked)
     return is_stub;
 }
 
-/* Values on disk are being read afterwards. */
+/* Values on disk are being read afterwards. An early read needs its value only
+ * if that has just been written. */
 static bool
-must_wait(struct cmd_call *one)
+must_wait(struct cmd_call *one, bool is_early)
 {
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(one, &count);
 
-    return cmd_is_excluded(one) || disk_values_fetch_heads(one, keys, count) ||
-           (disk_values_may_be_needed(one) && cmd_fetch(one, keys, count)) ||
+    if (cmd_is_excluded(one) || disk_values_fetch_heads(one, keys, count))
+        return true;
+    if (is_early) return false;
+    return (disk_values_may_be_needed(one) && cmd_fetch(one, keys, count)) ||
            needs_stub(one, false);
 }
 
@@ -100,7 +139,7 @@ cmd_batch_screen(struct cmd_call *call,
                 command->fate = CMD_BATCH_LATER;
         }
         focus(&one, call, command);
-        if (!allows(self, &one) || must_wait(&one)) {
+        if (!allows(self, &one) || must_wait(&one, order & CMD_BATCH_EARLY)) {
             if (!batch->is_divisible) return false;
             command->fate = CMD_BATCH_ALONE;
         }
@@ -169,6 +208,19 @@ run_logged(struct cmd_call *one, size_t most)
         .spent = call_stats_units(one->env, call_stats_lap(one->env))};
 }
 
+static struct cmd_batch_result
+confirm_read(struct cmd_call *one, uint8_t order, size_t most)
+{
+    if (is_unchanged(one)) {
+        wire_put_raw(&one->reply->out, CMD_BATCH_UNCHANGED);
+        return (struct cmd_batch_result){
+            .bytes = (uint32_t)CMD_BATCH_UNCHANGED.size};
+    }
+    return order & CMD_BATCH_CHECK_ONLY
+               ? (struct cmd_batch_result){.spent = CMD_BATCH_ALONE}
+               : run_logged(one, most);
+}
+
 /* A script that strays is undone, and needs a request of its own. */
 static NOINLINE struct cmd_batch_result
 run_script(struct cmd_call one, struct cmd_call *batch, size_t most,
@@ -222,7 +274,9 @@ cmd_batch_run_writes(struct cmd_call *call)
         limit = one.spec->flags & CMD_WRITE
                     ? most
                     : min_u64(most, CMD_BATCH_LOGGED_READ_MAX);
-        if (LIKELY(!(one.spec->flags & CMD_NESTS))) {
+        if (batch->commands[i].order & CMD_BATCH_EARLY) {
+            results[i] = confirm_read(&one, batch->commands[i].order, limit);
+        } else if (LIKELY(!(one.spec->flags & CMD_NESTS))) {
             results[i] = run_logged(&one, limit);
         } else {
             results[i] = run_script(one, call, limit, scripts++ == 0);
@@ -260,6 +314,7 @@ cmd_batch_repeat(struct cmd_call *one, uint32_t repeats, uint64_t hits,
     store_unlock(one->store, one->key.slot);
 }
 
+/* With `most` 0, it only has its values fetched. */
 static struct cmd_batch_result
 run_read(struct cmd_call *one, uint32_t repeats, size_t most)
 {
@@ -272,6 +327,7 @@ run_read(struct cmd_call *one, uint32_t repeats, size_t most)
     reply->most = start + most;
     reply->errors = 0;
     if (UNLIKELY(cmd_execute(one, true) != CMD_DONE || reply->is_broken ||
+                 most == 0 ||
                  (reply->out.used - start) * (repeats + 1) > BYTES_MAX)) {
         metrics->keyspace_hits = hits;
         metrics->keyspace_misses = misses;
@@ -331,6 +387,12 @@ cmd_batch_run_reads(struct cmd_call *call)
         if ((uint32_t)command->first_key + command->key_count > warm)
             warm = prefetch_from(call, warm);
         focus(&one, call, command);
+        if (command->order != 0 && i > 0 &&
+            UNLIKELY(results[i - 1].bytes == 0)) {
+            if (disk_values_may_be_needed(&one)) (void)run_read(&one, 0, 0);
+            results[i] = (struct cmd_batch_result){.spent = CMD_BATCH_LATER};
+            continue;
+        }
         results[i] = run_read(&one, command->repeats, min_u64(most, BYTES_MAX));
         bytes += (size_t)results[i].bytes * (command->repeats + 1U);
         if (UNLIKELY(results[i].bytes == 0))

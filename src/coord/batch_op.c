@@ -5,6 +5,7 @@
 #include "coord/queue/batch.h"
 #include "coord/queue/client_order.h"
 #include "coord/queue/client_queue.h"
+#include "coord/queue/early_read.h"
 #include "coord/scatter/scatter_gather.h"
 #include "coord/scatter/wait_track.h"
 #include "resp/quorum_error.h"
@@ -79,11 +80,15 @@ take_failure(struct coord *coord, const struct op *op, struct queue_item *item)
 
     if (error.size == 0 || !op->is_write ||
         reply_is_error_of(error, "NOQUORUM ")) {
-        if (error.size > 0 && coord_now(coord) >= op->asker.deadline_ms &&
+        bool needs_fewer = op->is_write && !item->is_write &&
+                           item->kind.quorum.r < item->kind.quorum.w;
+
+        if (error.size > 0 && !needs_fewer &&
+            coord_now(coord) >= op->asker.deadline_ms &&
             !waiting_is_disturbed(coord, op))
             return op_quorum_error(coord, item->is_write, false, 1);
-        item->is_alone |=
-            error.size > 0 || op_has(op, OP_CROSS) || item->was_returned;
+        if (error.size > 0 || op_has(op, OP_CROSS) || item->was_returned)
+            queue_item_isolate(item);
         item->was_returned = true;
         return BYTES_LIT("");
     }
@@ -123,6 +128,8 @@ batch_op_take(struct coord *coord, const struct batch_end *end)
 
         op->batch->first = item->next_member;
         item->batch = NULL;
+        if (item->early.reply_at != 0)
+            reply = early_read_end(coord, item, reply, &spent);
         if (item->queue == NULL) {
             outcome = scatter_gather_end_item(coord, item, reply, spent);
         } else if (UNLIKELY(reply.size == 0)) {

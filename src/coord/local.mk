@@ -67,6 +67,12 @@ src_libkula_a_SOURCES += \
 	src/coord/queue/batch.h \
 	src/coord/one_set/changes.c \
 	src/coord/one_set/changes.h \
+	src/coord/queue/chain.c \
+	src/coord/queue/chain.h \
+	src/coord/queue/early_read.c \
+	src/coord/queue/early_read.h \
+	src/coord/queue/order_rule.c \
+	src/coord/queue/order_rule.h \
 	src/coord/queue/client_order.c \
 	src/coord/queue/client_order.h \
 	src/coord/one_set/direct_read.c \

@@ -9,6 +9,8 @@
 
 #include "base/memory.h"
 #include "coord/coord.h"
+#include "coord/queue/order_rule.h"
+#include "member/layout.h"
 #include "node/colocation/placement_host.h"
 #include "node/colocation/rule_review.h"
 #include "node/dead_keys.h"
@@ -22,6 +24,18 @@
 
 /* ---- turns ---- */
 
+static void
+expect_sets(struct worker *worker)
+{
+    const struct layout *layout;
+
+    ring_enter(worker, NULL);
+    layout = members_layout(worker->node->ring->members);
+    order_rule_expect(worker->coord, layout != NULL && layout->sets != NULL &&
+                                         layout->sets->count == 1);
+    ring_leave(worker);
+}
+
 void
 ring_tick(struct worker *worker)
 {
@@ -30,6 +44,7 @@ ring_tick(struct worker *worker)
     bus_tick(worker);
     coord_set_timeout(worker->coord,
                       ring_setting(ring, SETTING_QUORUM_TIMEOUT_MS));
+    if (ring_view_map(ring->view) == NULL) expect_sets(worker);
     datacenters_tick(worker);
     sets_host_note_busy_peers(worker);
     rule_review_tick(worker);

@@ -43,6 +43,8 @@ read_request(struct bytes text)
 
         ASSERT(command->spec->batch_level != 0 && command->first_arg > 0);
         ASSERT(command->first_arg + command->arg_count <= (int)last);
+        if (command->order & CMD_BATCH_EARLY)
+            ASSERT(args[command->first_arg + command->arg_count].size == 8);
     }
 }
 

@@ -28,7 +28,7 @@
 #include "replication/host/pause.h"
 #include "replication/host/read_leases.h"
 
-enum { HOLD_MS = 1, HOLDS_MAX = 20 };
+enum { HOLD_MS = 1, HOLDS_MAX = 20, SEARCH_MAX = 256 };
 
 /* ---- Executing ---- */
 
@@ -99,6 +99,22 @@ extend(void *self, struct cmd_call *call)
     return true;
 }
 
+/* A slot that a batch has only read stays open to leased reads. */
+static void
+note_changed_slots(const struct execution *exec, const struct cmd_call *call,
+                   bool is_complete)
+{
+    struct bytes changes = buf_bytes(&exec->coord->ordered.changes);
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
+
+    if (is_complete && op_is_batch(exec->op) && call->env->batch->has_reads) {
+        read_leases_note_changes(exec->local, changes);
+    } else if (!is_complete || changes.size > 0) {
+        read_leases_note_keys(exec->local, keys, count);
+    }
+}
+
 /* The entry takes its position while the slots are locked. A script that needs
  * more slots has been undone, and waits for them without the sets' lock. */
 static void
@@ -108,8 +124,6 @@ leave(void *self, struct cmd_call *call)
     bool is_complete = write_changes_end(exec, call);
     bool is_undone = call->result != CMD_DONE;
     struct local_set *local = exec->local;
-    uint32_t count;
-    const struct store_key *keys = cmd_located_keys(call, &count);
     bool was_taken;
 
     if (is_complete && is_undone) return;
@@ -119,8 +133,7 @@ leave(void *self, struct cmd_call *call)
         sets_note_damage(local);
     if (is_undone) execution_unlock(local->sets, was_taken);
     if (is_undone || local->is_damaged) return;
-    if (!is_complete || exec->coord->ordered.changes.used > 0)
-        read_leases_note_keys(local, keys, count);
+    note_changed_slots(exec, call, is_complete);
     if (is_complete) {
         append_reply(exec, call, buf_bytes(&exec->coord->ordered.changes));
     } else {
@@ -302,6 +315,15 @@ count_copies(struct execution *exec, const struct local_set *local)
 static bool
 may_be_behind(const struct coord *coord, const struct op *op)
 {
+    const struct op *older = op->older;
+
+    for (uint32_t i = 0; older != NULL && i < SEARCH_MAX;
+         i++, older = older->older) {
+        if (older->step == STEP_RETRY && older->set.id == op->set.id &&
+            older->set.request.session == op->set.request.session &&
+            older->set.request.sequence == op->set.request.after)
+            return true;
+    }
     for (uint32_t i = 0; i < op->touched_count; i++) {
         if (slot_waits_has_others(coord, op, op->touched[i].slot)) return true;
     }

@@ -63,7 +63,8 @@ batch_note_skipped(struct coord *coord, struct queue_item *item, bool is_cause)
 {
     bool is_script = nested_is_script(item->spec);
 
-    item->is_alone |= is_cause || is_script;
+    item->is_alone |= is_script;
+    if (is_cause) queue_item_isolate(item);
     if (is_script && is_cause)
         *lone_script_of(coord, item) = (struct lone_script){
             item->script, coord_now(coord) + LONE_SCRIPT_MS};
@@ -180,7 +181,7 @@ open_batch(struct coord *coord, const struct search *search, bool is_shared)
         !sets_is_ordered(ordered->sets, search->item->keys->slot) ||
         (kind->is_logged &&
          !sequences_open(coord, kind->set, &number, search->after.sequence))) {
-        if (search->after.sequence != 0) return NULL;
+        if (search->after.sequence != 0 || search->after.is_logged) return NULL;
         is_shared = false;
     }
     batch = mem_must(sizeof(*batch));
@@ -240,11 +241,12 @@ may_share(struct coord *coord, const struct search *search, size_t reply)
 {
     const struct queue_item *item = search->item;
 
-    if (item->is_alone || item->kind.set == 0 ||
-        (item->data.used + reply > COMMAND_BYTES_MAX &&
-         !(search->after.sequence != 0 && may_log_reply(coord, reply))) ||
-        needs_own_op(coord, item))
+    if (item->early.reply_at == 0 &&
+        (item->is_alone ||
+         (item->data.used + reply > COMMAND_BYTES_MAX &&
+          !(search->after.sequence != 0 && may_log_reply(coord, reply)))))
         return false;
+    if (item->kind.set == 0 || needs_own_op(coord, item)) return false;
     if (item->is_write) return true;
     /* A logged read has only the quorum of a write. */
     if (search->kind.is_logged)
@@ -270,7 +272,11 @@ batch_put(struct coord *coord, struct queue_item *item,
     struct set_batch *batch;
     bool is_shared;
 
-    if (item->is_write || after->sequence != 0) {
+    if (after->is_logged && (item->early.reply_at != 0 ||
+                             (item->spec->flags & (CMD_HEAD | CMD_INTERNAL |
+                                                   CMD_NESTS)) == CMD_HEAD))
+        reply = 0;
+    if (item->is_write || after->sequence != 0 || after->is_logged) {
         search.kind.is_logged = true;
         search.kind.quorum.mode = 0; /* the strictest command decides */
         /* Others must not wait for a client's locked key, and NOLOOP needs to
@@ -292,7 +298,7 @@ batch_put(struct coord *coord, struct queue_item *item,
     *(batch->count++ > 0 ? &batch->last->next_member : &batch->first) = item;
     batch->last = item;
     batch->may_stall |= after->may_stall;
-    batch->bytes += (uint32_t)(item->data.used + reply);
+    batch->bytes += (uint32_t)(queue_item_request(item).size + reply);
     item->next_member = NULL;
     item->batch = batch;
     item->state = QUEUE_SENT;

@@ -10,6 +10,7 @@
 #define COORD_QUEUE_BATCH_H
 
 #include "coord/state.h"
+#include "replication/host/sets.h"
 
 struct set_batch {
     struct batch_kind kind;
@@ -32,8 +33,38 @@ struct set_batch {
 struct predecessor {
     uint64_t sequence; /* the request that it follows in its set's log */
     bool may_stall;
+    bool is_logged; /* even if it is a read that follows nothing */
     const struct set_batch *only; /* no other will do */
 };
+
+/* Return 0 unless the item's keys are known to be in one set. */
+static inline uint64_t
+batch_set_of(const struct coord *coord, const struct queue_item *item)
+{
+    const struct sets *sets = coord->ordered.sets;
+    uint64_t set = sets_id(sets, item->keys->slot);
+
+    for (uint32_t i = 1; i < item->key_count; i++) {
+        if (sets_id(sets, item->keys[i].slot) != set) return 0;
+    }
+    return ring_view_map(coord->view) != NULL ? set : 0;
+}
+
+/* Return the request in which an item goes to the set's log, if any. */
+static inline struct predecessor
+batch_request_of(const struct queue_item *item, uint64_t set)
+{
+    const struct set_batch *batch = item->batch;
+    const struct op *op = batch != NULL ? batch->op : item->op;
+    struct predecessor request = {.may_stall = !batch || batch->may_stall};
+
+    if (op != NULL && op->set.id == set) {
+        request.sequence = op->set.request.sequence;
+    } else if (op == NULL && batch != NULL && batch->kind.set == set) {
+        request.sequence = batch->number.sequence;
+    }
+    return request;
+}
 
 /* Return an item for a located call, or NULL without memory. */
 struct queue_item *batch_new_item(struct coord *coord,

@@ -30,45 +30,96 @@ twin_of(const struct queue_item **latest, const struct queue_item *item)
 }
 
 /* The items of one queue are adjacent in a batch. */
-static uint8_t
-order_of(const struct queue_item *item, const struct client_queue **previous)
+static inline bool
+is_same_client(const struct queue_item *item, const struct queue_item *previous)
 {
-    if (item->queue == *previous) return item->rides ? CMD_BATCH_DEPENDS : 0;
-    *previous = item->queue;
-    return CMD_BATCH_NEW_CLIENT;
+    return item->queue == (previous != NULL ? previous->queue : NULL);
 }
 
-/* Equal reads run once, unless each miss has to send an event. */
-static void
-put_commands(const struct coord *coord, struct op *op, struct set_batch *batch)
+static inline uint8_t *
+add_command(struct op *op, struct queue_item *item, uint8_t *index)
 {
-    bool may_share = !batch->kind.is_logged && batch->is_divisible &&
-                     !(notify_listening(coord->env) & EVENTS_MISS);
-    uint32_t step = 1 + batch->is_divisible, count = 0;
-    uint8_t index[1 + 2 * CMD_BATCH_MAX], class = WRITE_OVERWRITE;
-    const struct queue_item *latest[TWINS], *twin;
-    const struct client_queue *queue = NULL;
+    struct set_batch *batch = op->batch;
+    struct bytes request = queue_item_request(item);
+    uint8_t *pair =
+        &index[1 + (1U + batch->is_divisible) * batch->command_count];
 
-    if (may_share) memset(latest, 0, sizeof(latest));
-    op->arg_count = 2;
-    for (struct queue_item *item = batch->first; item != NULL;
-         item = item->next_member) {
-        if (may_share && (twin = twin_of(latest, item)) != NULL) {
+    pair[0] = (uint8_t)item->arg_count;
+    pair[1] = 0;
+    if (item->early.reply_at != 0) {
+        if (item->is_alone) pair[0] = (uint8_t)(1 + item->key_count);
+        pair[1] = CMD_BATCH_EARLY | (item->is_alone ? CMD_BATCH_CHECK_ONLY : 0);
+        op->arg_count++;
+    }
+    item->command = (uint8_t)batch->command_count++;
+    op->arg_count += pair[0];
+    buf_must_add(&op->args, request.data, request.size);
+    return pair;
+}
+
+static void
+put_logged(struct op *op, uint8_t *index)
+{
+    for (struct queue_item *item = op->batch->first, *previous = NULL;
+         item != NULL; previous = item, item = item->next_member) {
+        uint8_t *pair = add_command(op, item, index);
+
+        if (item->class < index[0]) index[0] = item->class;
+        if (!op->batch->has_riders) continue;
+        if (!is_same_client(item, previous)) {
+            pair[1] |= CMD_BATCH_NEW_CLIENT;
+        } else if (item->rides) {
+            pair[1] |= CMD_BATCH_DEPENDS;
+        }
+    }
+}
+
+/* Equal reads run once, unless each miss has to send an event, or a read would
+ * move ahead of the one before it in its chain. */
+static void
+put_reads(const struct coord *coord, struct op *op, uint8_t *index)
+{
+    bool may_share = op->batch->is_divisible &&
+                     !(notify_listening(coord->env) & EVENTS_MISS);
+    bool may_depend = cmd_has_level(coord->env->shared, FEATURE_LEVEL_8);
+    const struct queue_item *latest[TWINS] = {0};
+
+    for (struct queue_item *item = op->batch->first, *previous = NULL;
+         item != NULL; previous = item, item = item->next_member) {
+        const struct queue_item *twin =
+            may_share ? twin_of(latest, item) : NULL;
+        bool follows =
+            item->rides && previous != NULL && previous->queue == item->queue;
+        uint8_t *pair;
+
+        if (twin != NULL && !(follows && twin->command < previous->command)) {
             item->command = twin->command;
-            index[2 + step * item->command]++;
+            pair = &index[1 + 2 * item->command];
+            pair[1] = pair[1] == CMD_BATCH_READ_DEPENDS ? 1 : pair[1] + 1;
             continue;
         }
-        index[1 + step * count] = (uint8_t)item->arg_count;
-        index[2 + step * count] =
-            batch->has_riders ? order_of(item, &queue) : 0;
-        item->command = (uint8_t)count++;
-        if (item->class < class) class = item->class;
-        op->arg_count += item->arg_count;
-        buf_must_add(&op->args, item->data.data, item->data.used);
+        pair = add_command(op, item, index);
+        if (follows && may_depend && previous->command + 1 == item->command)
+            pair[1] = CMD_BATCH_READ_DEPENDS;
     }
-    batch->command_count = count;
-    index[0] = class | (batch->is_divisible ? CMD_BATCH_DIVISIBLE : 0);
-    wire_put_bytes(&op->args, bytes_of(index, 1 + step * count));
+}
+
+static void
+put_commands(const struct coord *coord, struct op *op,
+             const struct set_batch *batch)
+{
+    uint8_t index[1 + 2 * CMD_BATCH_MAX];
+
+    index[0] = WRITE_OVERWRITE;
+    op->arg_count = 2;
+    if (batch->kind.is_logged) {
+        put_logged(op, index);
+    } else {
+        put_reads(coord, op, index);
+    }
+    if (batch->is_divisible) index[0] |= CMD_BATCH_DIVISIBLE;
+    wire_put_bytes(&op->args, bytes_of(index, 1 + (1U + batch->is_divisible) *
+                                                      batch->command_count));
 }
 
 static struct op *

@@ -1,7 +1,8 @@
 /*
- * An item looks only at the latest unanswered one on each of its slots. That
- * one is in turn behind all earlier ones. For the ranks, one walk of the queue
- * in a turn sums up the items so far. It goes only as far as some item needs.
+ * Under ranks, an item looks only at the latest unanswered one on each of its
+ * slots. That one is in turn behind all earlier ones. For the ranks, one walk
+ * of the queue in a turn sums up the items so far. It goes only as far as some
+ * item needs.
  */
 #include "coord/queue/client_order.h"
 
@@ -13,6 +14,8 @@
 #include "coord/one_set/sequences.h"
 #include "coord/queue/abandoned.h"
 #include "coord/queue/batch.h"
+#include "coord/queue/chain.h"
+#include "coord/queue/order_rule.h"
 #include "coord/queue/ranking.h"
 #include "coord/reads/choice.h"
 #include "coord/reads/send.h"
@@ -68,14 +71,15 @@ client_order_must_wait(const struct coord *coord, const struct cmd_call *call)
     ASSERT_SLOW(client->ops != NULL);
     /* A node that is alone runs commands directly, past the queue. */
     if ((client->flags & CLIENT_BARRIER) || coord_is_alone(coord) ||
-        coord->env->limits.pipeline_order == ORDER_STRICT)
+        order_rule_has_changed(coord, client->ops))
         return true;
     if (call->spec != NULL && needs_empty_queue(call) &&
         !is_keyed_transaction(call))
         return true;
-    /* Scripts may overtake each other, but no other command. An EVAL may be
-     * what defines the script of an EVALSHA. */
-    if (has_any_keys(call) != ((client->flags & CLIENT_ANY_KEYS) != 0) ||
+    /* Under ranks, scripts may overtake each other, but no other command. An
+     * EVAL may be what defines the script of an EVALSHA. */
+    if ((!client->ops->is_chain &&
+         has_any_keys(call) != ((client->flags & CLIENT_ANY_KEYS) != 0)) ||
         ((client->flags & CLIENT_EVAL) && scripting_is_evalsha(call->spec)))
         return true;
     /* Each pending reply may be as large as the largest recent one. */
@@ -105,35 +109,6 @@ client_order_note_started(const struct cmd_call *call)
 }
 
 /* ---- Leaving the queue ---- */
-
-/* Return 0 unless the item's keys are known to be in one set. */
-static inline uint64_t
-set_of(const struct coord *coord, const struct queue_item *item)
-{
-    const struct sets *sets = coord->ordered.sets;
-    uint64_t set = sets_id(sets, item->keys->slot);
-
-    for (uint32_t i = 1; i < item->key_count; i++) {
-        if (sets_id(sets, item->keys[i].slot) != set) return 0;
-    }
-    return ring_view_map(coord->view) != NULL ? set : 0;
-}
-
-/* Return the request in which an item goes to the set's log, if any. */
-static struct predecessor
-request_of(const struct queue_item *item, uint64_t set)
-{
-    const struct set_batch *batch = item->batch;
-    const struct op *op = batch != NULL ? batch->op : item->op;
-    struct predecessor request = {.may_stall = !batch || batch->may_stall};
-
-    if (op != NULL && op->set.id == set) {
-        request.sequence = op->set.request.sequence;
-    } else if (op == NULL && batch != NULL && batch->kind.set == set) {
-        request.sequence = batch->number.sequence;
-    }
-    return request;
-}
 
 /* Add a request to those that `after` stands for. Naming the later of two
  * covers the earlier only if it follows that. */
@@ -221,7 +196,8 @@ front_add(struct coord *coord, struct front *front,
     front->seen |= bit;
     if (item->keys->slot != rank->slot) front->spread |= bit;
     if (!(front->unchained & bit) &&
-        (!follow(coord, rank->set, &rank->last, request_of(item, rank->set)) ||
+        (!follow(coord, rank->set, &rank->last,
+                 batch_request_of(item, rank->set)) ||
          rank->last.may_stall))
         front->unchained |= bit;
 }
@@ -276,7 +252,8 @@ may_leave(struct coord *coord, struct front *front, struct queue_item *item,
             item->has_passed = true;
             item->least = (struct position){0};
             if (item->is_patient) after->only = key->item->batch;
-        } else if (!follow(coord, set, after, request_of(key->item, set))) {
+        } else if (!follow(coord, set, after,
+                           batch_request_of(key->item, set))) {
             return false;
         }
     }
@@ -287,7 +264,7 @@ may_leave(struct coord *coord, struct front *front, struct queue_item *item,
 static bool
 is_chained(const struct queue_item *item, const struct queue_item *earlier)
 {
-    uint64_t sequence = request_of(earlier, item->kind.set).sequence;
+    uint64_t sequence = batch_request_of(earlier, item->kind.set).sequence;
 
     return sequence != 0 && (earlier->batch == item->batch ||
                              sequence <= item->batch->number.after);
@@ -343,27 +320,36 @@ prefetch_sets(const struct coord *coord, const struct queue_item *item)
 }
 
 static void
-send_from_cursor(struct coord *coord, struct client_queue *queue)
+send_by_ranks(struct coord *coord, struct client_queue *queue)
 {
     struct front front;
 
-    prefetch_sets(coord, queue->cursor);
     front_begin(&front, queue);
     if (queue->held == queue->cursor) queue->held = NULL;
     for (struct queue_item *item = queue->cursor; item; item = item->next) {
         struct predecessor after = {0};
 
         if (item->state != QUEUE_WAITING) continue;
-        item->kind.set = set_of(coord, item);
+        item->kind.set = batch_set_of(coord, item);
         if (may_leave(coord, &front, item, &after) &&
             batch_put(coord, item, &after)) {
             item->batch->has_riders |= item->rides;
             ASSERT_SLOW(is_in_order(item));
             continue;
         }
-        if (!item->was_held && !item->is_extra) queue->stragglers++;
-        item->was_held = true;
+        queue_item_note_held(item);
         if (queue->held == NULL) queue->held = item;
+    }
+}
+
+static void
+send_from_cursor(struct coord *coord, struct client_queue *queue)
+{
+    prefetch_sets(coord, queue->cursor);
+    if (queue->is_chain) {
+        chain_send(coord, queue);
+    } else {
+        send_by_ranks(coord, queue);
     }
     queue->cursor = NULL;
     ASSERT(queue->open->state == QUEUE_SENT); /* invariant 6 */
@@ -409,13 +395,21 @@ fence_moved_keys(struct queue_item *item, uint32_t era)
     }
 }
 
+/* Return true if the item may have to follow items on other slots. */
+static inline bool
+follows_others(const struct queue_item *item)
+{
+    return item->queue->is_chain ? item != item->queue->open
+                                 : item->follows != 0;
+}
+
 /* An item that needs an op to itself leaves at once if it can. Its keys are not
  * located again, and its time counts towards its client's turn. */
 static NOINLINE bool
 start_at_once(struct coord *coord, struct routing *routing,
               struct queue_item *item)
 {
-    uint64_t set = item->kind.set = set_of(coord, item);
+    uint64_t set = item->kind.set = batch_set_of(coord, item);
     struct predecessor after = {0};
     struct rset_request number = {0};
 
@@ -424,7 +418,7 @@ start_at_once(struct coord *coord, struct routing *routing,
         !(item->spec->flags & CMD_INTERNAL) && !queue_item_may_overlap(item))
         client_order_stop(item->queue->client); /* as txn/cross.c will */
     if ((set != 0 && !item->is_alone) || item->queue->cursor != NULL ||
-        item->follows != 0 || !may_leave(coord, NULL, item, &after) ||
+        follows_others(item) || !may_leave(coord, NULL, item, &after) ||
         item->has_passed)
         return false;
     if (after.sequence != 0 &&
@@ -442,11 +436,15 @@ static NOINLINE bool
 becomes_read(struct coord *coord, struct queue_item *item,
              const struct cmd_call *call)
 {
+    if (item->queue->is_chain &&
+        item->queue->open->serial <= item->queue->last_write)
+        return false;
     for (uint32_t i = 0;
          i < item->key_count && (item->is_alone || item->key_count > 1); i++) {
         if (queue_key_neighbour(&item->keys[i], false) != NULL) return false;
     }
-    return set_of(coord, item) != 0 && read_only_convert(coord, item, call);
+    return batch_set_of(coord, item) != 0 &&
+           read_only_convert(coord, item, call);
 }
 
 bool
@@ -457,6 +455,7 @@ client_order_lets_run(const struct coord *coord, const struct cmd_call *call)
     const struct store_key *keys = cmd_located_keys(call, &count);
 
     if (queue->open == NULL) return true;
+    if (queue->is_chain) return false;
     for (uint32_t i = 0; i < count; i++) {
         if (queue_item_is_on_slot(coord, queue, keys[i].slot)) return false;
     }
@@ -476,9 +475,9 @@ leaves_for_holder(struct coord *coord, struct queue_item *item,
     const struct queue_key *earlier;
     struct coord_link *link;
 
-    if (item->is_write || item->follows != 0 ||
+    if (item->is_write || follows_others(item) ||
         !read_send_takes(coord, call, item) ||
-        (item->kind.set = set_of(coord, item)) == 0)
+        (item->kind.set = batch_set_of(coord, item)) == 0)
         return false;
     link = read_choice_of(coord, item->kind.set, item->keys->slot)->link;
     if (link == NULL || !may_leave(coord, NULL, item, &after) ||
@@ -497,8 +496,9 @@ client_order_take(struct coord *coord, struct routing *routing,
 {
     uint32_t count, era = coord->env->shared->move_era;
     const struct store_key *keys = cmd_located_keys(call, &count);
-    const struct client_queue *queue;
+    struct client_queue *queue;
     struct queue_item *item;
+    bool is_converted;
 
     if (count == 0 || coord_is_alone(coord)) return false;
     queue_item_prefetch_chain(coord, (uint32_t)call->client->id, keys->slot);
@@ -517,9 +517,11 @@ client_order_take(struct coord *coord, struct routing *routing,
                  queue->open->serial <= queue->may_move))
         fence_moved_keys(item, era);
     if (leaves_for_holder(coord, item, call)) return true;
-    if (!(UNLIKELY(call->spec->flags & (CMD_NESTS | CMD_INTERNAL)) &&
-          becomes_read(coord, item, call)) &&
-        (item->is_alone || count > 1) && start_at_once(coord, routing, item))
+    is_converted = UNLIKELY(call->spec->flags & (CMD_NESTS | CMD_INTERNAL)) &&
+                   becomes_read(coord, item, call);
+    if (item->is_write) queue->last_write = item->serial;
+    if (!is_converted && (item->is_alone || count > 1) &&
+        start_at_once(coord, routing, item))
         return false;
     if (queue->cursor == NULL) queue_item_wake(coord, item);
     return true;
@@ -533,6 +535,7 @@ client_order_accepts(struct queue_item *item, const struct read_order *order,
     struct position shown = order->shown;
     const struct queue_key *next;
 
+    if (item->queue->is_chain) return chain_accepts(item, order, batch);
     if (item->key_count != 1) return true;
     if (item->has_passed) {
         struct position earliest = shown;

@@ -1,6 +1,7 @@
 /*
  * client_order.h - decide when a connection's command may enter its queue, and
- * when it may leave. No other file decides their order.
+ * when it may leave. A queue in full order is a chain (chain.h, order_rule.h).
+ * The rest of this comment describes the other queues.
  *
  * A write names the earlier write on its slot that it follows, and the set runs
  * it only after that one. So writes are pipelined, whatever way each of them

@@ -52,7 +52,11 @@ client_queue_answer(struct coord *coord, struct queue_item *item,
     if (client != NULL && item->op == NULL) {
         client->op_bytes += reply.size - item->data.used;
         item->data.used = 0;
-        buf_must_add(&item->data, reply.data, reply.size);
+        /* The reply of an early read is further back in the same buffer. */
+        if (reply.size > item->data.room)
+            buf_must_reserve(&item->data, reply.size);
+        memmove(item->data.data, reply.data, reply.size);
+        item->data.used = reply.size;
     } else if (client != NULL) {
         op_weigh(item->op);
         client->op_largest = max_u64(client->op_largest, reply.size);

@@ -4,7 +4,7 @@
 #include "coord/queue/queue_item.h"
 
 #include "command/acl/user.h"
-#include "coord/state.h"
+#include "coord/queue/order_rule.h"
 
 enum { SPARE_BYTES_MAX = 4 << 20, BUFFER_KEPT = 4096 };
 
@@ -63,6 +63,8 @@ queue_item_append(struct coord *coord, struct queue_item *item,
                                        .late = client->late,
                                        .move_era = coord->env->shared->move_era,
                                        .salt = (uint32_t)client->id};
+        queue->is_chain = order_rule_is_chain(coord, client);
+        queue->rule_turn = (uint32_t)coord->reads.turn;
         admission_add_client(&coord->admission);
         if (UNLIKELY(coord->items.newest == NULL))
             coord->items.newest = mem_must_zero(SLOT_COUNT * sizeof(void *));

@@ -57,7 +57,12 @@ struct queue_item {
     struct op *op;            /* has the arguments, and keeps the reply */
     struct user *user;        /* as in struct op */
     const struct cmd_spec
-        *sent_as;    /* by its client, if `spec` has been replaced */
+        *sent_as; /* by its client, if `spec` has been replaced */
+    struct {      /* early_read.h */
+        uint32_t args_bytes, reply_at; /* in `data`; reply_at 0: it has none */
+        uint32_t spent;
+        uint16_t hits, misses;
+    } early;
     uint32_t script; /* a hash of its name or source */
     uint8_t state;   /* enum queue_state */
     uint8_t class;   /* enum write_class */
@@ -73,6 +78,8 @@ struct queue_item {
     bool was_returned; /* by a batch that ran nothing */
     bool has_passed;   /* a read that left before an earlier one's reply */
     bool is_patient;   /* it has been too early once, and passes none now */
+    bool is_stale;     /* it left behind an item that has been sent again */
+    bool avoids_log;   /* a read that waits for its turn instead */
 };
 
 struct client_queue {
@@ -101,16 +108,22 @@ struct client_queue {
     bool has_late_delete;
     struct lateness late;   /* see abandoned.h */
     uint64_t first_dropped; /* a serial; 0: none */
+
+    bool is_chain;      /* order_rule.h */
+    uint32_t rule_turn; /* in which that was last checked */
+    uint64_t last_write, tail_serial;
+    struct queue_item *tail; /* the chain's; freed if it is before `open` */
 };
 
 struct queue_items {
     struct queue_key **newest; /* owned; of each chain */
     struct queue_item *spare;  /* owned */
     uint32_t *locks;           /* owned; ranking.c; NULL until needed */
-    size_t spare_bytes;
+    size_t spare_bytes, early_bytes;
     int64_t spare_until_ms;
     uint32_t unanswered; /* in all queues */
     uint8_t turn;
+    bool expects_one_set;                    /* order_rule.h */
     struct client_queue *ready, *last_ready; /* those with a cursor */
     struct client_queue *due, *last_due;
     struct lone_script { /* see batch_note_skipped() */
@@ -146,6 +159,44 @@ queue_item_prefetch(const struct queue_item *item)
 {
     for (size_t at = 0; item != NULL && at < sizeof(*item); at += 64)
         PREFETCH_WRITE((const char *)item + at);
+}
+
+static inline void
+queue_item_note_held(struct queue_item *item)
+{
+    if (!item->was_held && !item->is_extra) item->queue->stragglers++;
+    item->was_held = true;
+}
+
+/* Return the next unanswered item of the queue, or NULL. */
+static inline struct queue_item *
+queue_item_next_open(const struct queue_item *item)
+{
+    struct queue_item *next = item->next;
+
+    while (next != NULL && next->state == QUEUE_ANSWERED)
+        next = next->next;
+    return next;
+}
+
+/* Give the item a private batch next time. Such a read costs a chain a round
+ * trip, so only its first does that. The others' values arrive meanwhile. */
+static inline void
+queue_item_isolate(struct queue_item *item)
+{
+    item->is_alone |= item->is_write || item->queue == NULL ||
+                      !item->queue->is_chain || item == item->queue->open;
+}
+
+/* Return what the item adds to its batch's arguments. */
+static inline struct bytes
+queue_item_request(const struct queue_item *item)
+{
+    uint32_t from;
+
+    if (LIKELY(item->early.reply_at == 0)) return buf_bytes(&item->data);
+    from = item->is_alone ? item->early.args_bytes : 0;
+    return bytes_of(item->data.data + from, item->early.reply_at - from);
 }
 
 /* Return the size of the largest reply that the item's client has had lately.

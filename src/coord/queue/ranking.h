@@ -5,6 +5,7 @@
  * Items of different ranks leave in different waves, so they do not load the
  * ring at the same time. For each item that admission.h counts, a queue may
  * therefore have an extra one of each other rank, if that has to follow some.
+ * A chain (chain.h) uses ranks only for that.
  */
 #ifndef COORD_QUEUE_RANKING_H
 #define COORD_QUEUE_RANKING_H

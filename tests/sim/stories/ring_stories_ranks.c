@@ -3,6 +3,7 @@
  */
 #include "sim/stories/story.h"
 
+#include "base/feature_level.h"
 #include "base/memory.h"
 
 #define CALL(command) "EVAL redis.call([[" command "]],KEYS[1]) 1 "
@@ -87,9 +88,13 @@ overtakes(const char *pipeline, bool has_key)
 }
 
 static void
-check_order(uint32_t nodes)
+check_order(uint32_t nodes, uint32_t level)
 {
+    bool has_ranks = nodes > 3 || level < FEATURE_LEVEL_8;
+
     begin(nodes, 256, 6900 + nodes);
+    for (uint32_t i = 0; i < nodes; i++)
+        node_shared(sim_node(sim, i))->feature_level = level;
     cr_expect(!overtakes("SET L 1;LPUSH k 1;", false));
     cr_expect(!overtakes("SADD s 1;HSET L f 1;ZADD k 1 m;", false));
     cr_expect(!overtakes("MSET c 1 L 1 d 1;XADD k * f 1;", false));
@@ -104,7 +109,7 @@ check_order(uint32_t nodes)
     cr_expect(!overtakes(CALL("incr") "L;" CALL("del") "k;", true));
     cr_expect(!overtakes("DEL L;DEL k;DEL c;", true));
     cr_expect(!overtakes("SET L 1;DEL k;SET k 2 XX;", true));
-    cr_expect(overtakes("SET L 1;DEL k;HSET k f 1;", false));
+    cr_expect(overtakes("SET L 1;DEL k;HSET k f 1;", false) == has_ranks);
     cr_expect(!overtakes("DEL L;SETNX L 1;INCR k;", false));
     (void)sim_call_on(sim, sender, 0, "SETNX k 1"); /* now a known lock */
     cr_expect(!overtakes("MULTI;SET L 1;EXEC;MULTI;DEL k;EXEC;", true));
@@ -116,8 +121,8 @@ check_order(uint32_t nodes)
     cr_expect(!overtakes("INCR L;DEL k;SET k 1 NX;INCR k;", false));
     cr_expect(!overtakes("INCR L;DEL k;MULTI;SETNX k 1;EXEC;", false));
 
-    cr_expect(overtakes("SET L 1;SET k 1;", false));
-    cr_expect(overtakes("SET L 1 IFEQ nx;SET k 1;", false));
+    cr_expect(overtakes("SET L 1;SET k 1;", false) == has_ranks);
+    cr_expect(overtakes("SET L 1 IFEQ nx;SET k 1;", false) == has_ranks);
     SAYS(sim, sender, "CONFIG SET pipeline-order none", "+OK\r\n");
     cr_expect(overtakes("SET L 1;LPUSH k 1;", false));
     sim_free(sim);
@@ -125,12 +130,13 @@ check_order(uint32_t nodes)
 
 CASE(ranks, a_batch_that_skips_a_command_skips_its_dependants)
 {
-    check_order(3);
+    check_order(3, FEATURE_LEVEL_7);
+    check_order(3, FEATURE_LEVEL_8);
 }
 
 CASE(ranks, a_command_waits_for_lower_ranks_in_other_sets)
 {
-    check_order(5);
+    check_order(5, FEATURE_LEVEL_8);
 }
 
 static void

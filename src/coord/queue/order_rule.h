@@ -1,0 +1,28 @@
+/*
+ * order_rule.h - choose between a chain (chain.h) and ranks (ranking.h).
+ *
+ * A queue keeps the rule that it began with. When the choice changes, its
+ * client's next command waits until the queue is empty.
+ */
+#ifndef COORD_QUEUE_ORDER_RULE_H
+#define COORD_QUEUE_ORDER_RULE_H
+
+#include "coord/state.h"
+
+bool order_rule_is_chain(const struct coord *coord,
+                         const struct client *client);
+/* Until the node has a map: say whether its layout has only one set. */
+void order_rule_expect(struct coord *coord, bool is_one_set);
+
+/* Return true if the queue's rule is out of date. It looks once in a turn. */
+static inline bool
+order_rule_has_changed(const struct coord *coord, struct client_queue *queue)
+{
+    if (LIKELY(queue->rule_turn == (uint32_t)coord->reads.turn)) return false;
+    if (queue->is_chain != order_rule_is_chain(coord, queue->client))
+        return true;
+    queue->rule_turn = (uint32_t)coord->reads.turn;
+    return false;
+}
+
+#endif

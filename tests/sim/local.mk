@@ -49,6 +49,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_blocking.c \
 	tests/sim/stories/ring_stories_blocking_groups.c \
 	tests/sim/stories/ring_stories_busy.c \
+	tests/sim/stories/ring_stories_chain.c \
 	tests/sim/stories/ring_stories_clocks.c \
 	tests/sim/stories/ring_stories_cold.c \
 	tests/sim/stories/ring_stories_commit.c \
@@ -227,6 +228,14 @@ tests_sim_lease_swarm_SOURCES = tests/sim/swarms/lease_swarm.c \
 	tests/sim/ordered_world.c tests/sim/ordered_world.h
 tests_sim_lease_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_lease_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+check_PROGRAMS += tests/sim/chain_swarm
+unsanitized_programs += tests/sim/chain_swarm
+tests_sim_chain_swarm_SOURCES = tests/sim/swarms/chain_swarm.c \
+	tests/sim/swarms/chain_clients.c tests/sim/swarms/chain_clients.h \
+	tests/sim/swarms/chain_history.c tests/sim/swarms/chain_history.h \
+	tests/sim/ordered_world.c tests/sim/ordered_world.h
+tests_sim_chain_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_chain_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/clock_swarm
 tests_sim_clock_swarm_SOURCES = tests/sim/swarms/clock_swarm.c \
 	tests/sim/ordered_world.c tests/sim/ordered_world.h

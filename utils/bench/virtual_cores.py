@@ -42,6 +42,8 @@ LOADS = {
     "mget": Load("MGET of 20", 20, 1, {"read": "MGET KEY" + " OTHER" * 19}),
     "hot": Load("GET, half on one key", 1, 16, {"read": GET, "hot": 50}),
     "mix": Load("Lone, 90 % GET", 1, 1, {"read": f"9 {GET}", "command": SET}),
+    "mix16": Load("90 % GET, pipeline 16", 1, 16,
+                  {"read": f"9 {GET}", "command": SET}),
     "multi": Load("MULTI of five SETs", 5, 1, {
         "command": "MULTI ; " + "SET OTHER VALUE ; " * 5 + "EXEC"}),
     "set": Load("SET, pipeline 16", 1, 16, {"command": SET}),

@@ -64,6 +64,8 @@ batch_note_skipped(struct coord *coord, struct queue_item *item, bool is_cause)
     bool is_script = nested_is_script(item->spec);
 
     item->is_alone |= is_script;
+    item->was_returned |=
+        item->rides && !item->is_write && item->queue->is_chain;
     if (is_cause) queue_item_isolate(item);
     if (is_script && is_cause)
         *lone_script_of(coord, item) = (struct lone_script){
@@ -259,6 +261,17 @@ may_share(struct coord *coord, const struct search *search, size_t reply)
                coord_self(coord));
 }
 
+/* A read that stays out of the log holds up its whole chain. So another
+ * command's large reply counts against it only once it has been sent in vain.
+ */
+static size_t
+expected_in_log(const struct queue_item *read, size_t largest)
+{
+    if (read->early.reply_at != 0) return 0;
+    return read->was_returned ? largest
+                              : min_u64(largest, COMMAND_BYTES_MAX / 2);
+}
+
 bool
 batch_put(struct coord *coord, struct queue_item *item,
           const struct predecessor *after)
@@ -272,10 +285,7 @@ batch_put(struct coord *coord, struct queue_item *item,
     struct set_batch *batch;
     bool is_shared;
 
-    if (after->is_logged && (item->early.reply_at != 0 ||
-                             (item->spec->flags & (CMD_HEAD | CMD_INTERNAL |
-                                                   CMD_NESTS)) == CMD_HEAD))
-        reply = 0;
+    if (after->is_logged) reply = expected_in_log(item, reply);
     if (item->is_write || after->sequence != 0 || after->is_logged) {
         search.kind.is_logged = true;
         search.kind.quorum.mode = 0; /* the strictest command decides */

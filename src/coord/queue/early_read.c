@@ -17,16 +17,17 @@
 
 enum { KEYS_MAX = UINT8_MAX - 1, ARGS_BYTES_MAX = 16 * 1024, SEARCH_MAX = 8 };
 
-static bool
-follows_own_write(const struct queue_key *own)
+/* Return its connection's latest unanswered write of the key, or NULL. */
+static const struct queue_item *
+own_write_of(const struct queue_key *own)
 {
     const struct queue_key *key = own;
 
     for (uint32_t i = 0; i < SEARCH_MAX; i++) {
         if ((key = queue_key_neighbour(key, false)) == NULL) break;
-        if (key->hash == own->hash && key->item->is_write) return true;
+        if (key->hash == own->hash && key->item->is_write) return key->item;
     }
-    return false;
+    return NULL;
 }
 
 /* The replies of TTL and the like are short, and may depend on the time. */
@@ -38,7 +39,7 @@ is_worth_trying(const struct coord *coord, const struct queue_item *item)
         !cmd_has_level(coord->env->shared, FEATURE_LEVEL_8))
         return false;
     for (uint32_t i = 0; i < item->key_count; i++) {
-        if (follows_own_write(&item->keys[i]) ||
+        if (own_write_of(&item->keys[i]) != NULL ||
             store_is_locked(coord->store, item->keys[i].slot))
             return false;
     }
@@ -72,6 +73,22 @@ make_call(struct coord *coord, const struct queue_item *item,
             (struct store_key){call->args[item->spec->key_first],
                                item->keys->hash, item->keys->slot, kind->db};
     return leased_read_may_apply(call);
+}
+
+/* Return true if the primary is likely to find the reply too large to log. */
+static NOINLINE bool
+seems_large(const struct coord *coord, const struct queue_item *item,
+            const struct cmd_call *call)
+{
+    const struct queue_item *write = own_write_of(item->keys);
+
+    if ((item->spec->flags & CMD_HEAD) ||
+        queue_item_expected(item) < CMD_BATCH_LOGGED_READ_MAX / 4)
+        return false;
+    return large_reads_reach(coord, call, CMD_BATCH_LOGGED_READ_MAX) ||
+           (write != NULL &&
+            (write->op != NULL ? write->op->args.used : write->data.used) >
+                CMD_BATCH_LOGGED_READ_MAX);
 }
 
 static bool
@@ -181,8 +198,9 @@ early_read_run(struct coord *coord, struct queue_item *item)
     struct cmd_call call;
 
     ASSERT(!item->is_write && item->early.reply_at == 0);
-    if (!is_worth_trying(coord, item) || !make_call(coord, item, &call))
-        return result;
+    if (!make_call(coord, item, &call)) return result;
+    if (!is_worth_trying(coord, item))
+        return seems_large(coord, item, &call) ? EARLY_TOO_LARGE : result;
     call.guard = &guard;
     reply->most = start + reply_limit(coord);
     if (execute(coord, &call, item->kind.set) && reply->errors == 0 &&

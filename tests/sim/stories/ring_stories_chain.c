@@ -89,6 +89,7 @@ CASE(chain, a_pipeline_in_full_order_takes_one_round_trip)
     cr_expect(eq(i64, trips("INCR b#\nGET big#\n", NULL), 1));
     cr_expect(eq(i64, trips("GET big#\nEXISTS a#\nINCR b#\n", NULL), 1));
     cr_expect(eq(i64, trips("GET big#\n", NULL), 1));
+    cr_expect(eq(i64, trips("INCR b#\nGET b#\n", NULL), 1));
     sim_free(sim);
 }
 

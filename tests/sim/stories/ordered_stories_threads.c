@@ -467,7 +467,8 @@ CASE(threads, pipelined_reads_of_one_key_are_monotonic)
 }
 
 /* It has no map, and passes the reads to a peer that may reorder them. */
-CASE(threads, a_loading_node_sends_reads_of_one_key_one_by_one)
+static void
+read_while_loading(const char *order, const char *replies)
 {
     static struct sim_log slow;
     uint32_t primary, node;
@@ -479,6 +480,7 @@ CASE(threads, a_loading_node_sends_reads_of_one_key_one_by_one)
     primary = leader("a");
     node = (primary + 1) % 3;
     SAYS(sim, primary, "MSET a 1 {a}b 1", "+OK\r\n");
+    sim_set_setting(sim, SETTING_PIPELINE_ORDER, order);
     do {
         sim_crash(sim, node, false);
         sim_start(sim, node);
@@ -489,8 +491,18 @@ CASE(threads, a_loading_node_sends_reads_of_one_key_one_by_one)
     sim_say(sim, node, 0, "GET a\r\nGET {a}b\r\nGET a\r\n");
     (void)sim_run_for(sim, 40);
     SAYS(sim, primary, "MSET a 2 {a}b 2", "+OK\r\n");
-    HEARS(node, 0, 3, "$1\r\n1\r\n$1\r\n1\r\n$1\r\n2\r\n");
+    HEARS(node, 0, 3, replies);
     end();
+}
+
+CASE(threads, a_loading_node_sends_reads_of_one_key_one_by_one)
+{
+    read_while_loading("none", "$1\r\n1\r\n$1\r\n1\r\n$1\r\n2\r\n");
+}
+
+CASE(threads, a_loading_node_of_one_set_sends_all_reads_one_by_one)
+{
+    read_while_loading("loose", "$1\r\n1\r\n$1\r\n2\r\n$1\r\n2\r\n");
 }
 
 /* The script takes leases, and shares only the held key with the EXEC. */

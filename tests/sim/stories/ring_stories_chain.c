@@ -114,6 +114,20 @@ CASE(chain, an_early_read_counts_once_and_where_it_took_effect)
     sim_free(sim);
 }
 
+CASE(chain, an_early_read_shows_nothing_that_expired_before_its_turn)
+{
+    begin(&STRICT, 9605);
+    sim_say(
+        sim, follower, 1,
+        "HSET h kept 1\nSET k 1 PX 200\nHSETEX h PX 200 FIELDS 1 f 1\nGET k\n");
+    cr_expect_str_eq(sim_hear(sim, follower, 1, 4),
+                     ":1\r\n+OK\r\n:1\r\n$1\r\n1\r\n");
+    sim_pause(sim, primary, sim_now_ms(sim) + 220);
+    sim_say(sim, follower, 1, "INCR n\nGET k\nHGET h f\n");
+    cr_expect_str_eq(sim_hear(sim, follower, 1, 3), ":1\r\n$-1\r\n$-1\r\n");
+    sim_free(sim);
+}
+
 CASE(chain, below_level_8_a_strict_pipeline_reads_nothing_early)
 {
     begin(&STRICT, 9603);

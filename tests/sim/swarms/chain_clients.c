@@ -99,6 +99,24 @@ note_doubt(struct chain_clients *all, const struct chain_command *command)
         all->history.unknown[command->keys[i]] += command->is_write;
 }
 
+/* An expiry has no place in the log: a batch judges it when it runs, but others
+ * see that batch only once it commits. So it is checked for its key alone. */
+static void
+check_expiry(struct chain_client *client, const struct chain_command *read)
+{
+    struct chain_clients *all = client->all;
+    uint64_t *gone = &all->seen_gone[read->keys[0]];
+
+    if (read->versions[0] != 0) {
+        client->last_gone = read->keys[0];
+        if (*gone == 0) *gone = read->answered;
+    } else if (client->last_gone == read->keys[0] ||
+               (*gone != 0 && *gone < read->sent)) {
+        ordered_fail(all->world, "expired key %u is back at node %u",
+                     read->keys[0], client->node);
+    }
+}
+
 static void
 take_reply(struct chain_client *client, struct bytes reply)
 {
@@ -128,6 +146,10 @@ take_reply(struct chain_client *client, struct bytes reply)
         at += sim_reply_size(bytes_of(reply.data + at, reply.size - at));
     }
     command->answered = ++all->events;
+    if (command->keys[0] >= EXPIRING) {
+        check_expiry(client, command);
+        return;
+    }
     buf_must_add(&all->history.commands[client - all->each], command,
                  sizeof(*command));
 }
@@ -259,7 +281,6 @@ add_expiring(struct chain_clients *all, uint32_t key)
     } else {
         prepare_key(all, "hsetex A px", key, ms, "fields 1 n 0");
     }
-    all->history.unknown[key] = 1;
     all->expiring = key;
 }
 

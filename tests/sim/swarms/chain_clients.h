@@ -15,12 +15,13 @@ struct chain_clients {
     struct ordered_world *world;
     bool has_large_values, is_resting;
     uint64_t events, spilled;
-    uint32_t expiring; /* the latest key with a TTL */
+    uint32_t expiring;                  /* the latest key with a TTL */
+    uint64_t seen_gone[CHAIN_KEYS_MAX]; /* the first such event; 0: none */
     struct chain_history history;
     struct chain_client {
         struct chain_clients *all;
         struct sim_conn *conn;
-        uint32_t node;
+        uint32_t node, last_gone;
         uint64_t life;
         struct buf input;
         struct chain_command pending[CHAIN_PENDING_MAX];

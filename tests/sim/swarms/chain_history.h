@@ -21,7 +21,7 @@ struct chain_command {
 
 struct chain_history {
     struct buf commands[CHAIN_CLIENTS_MAX]; /* that have succeeded */
-    /* Changes that no reply may have named: expiry, and writes in doubt. */
+    /* Writes in doubt, whose versions no reply has named. */
     uint32_t unknown[CHAIN_KEYS_MAX];
 };
 

@@ -45,9 +45,12 @@ struct job {
 struct batch {
     struct io_uring ring;
     int error; /* errno of a refused submit; nothing is submitted after it */
-    uint32_t count, out_used;
+    uint32_t count;
     struct job jobs[BATCH_MAX];
-    char *input, *output; /* BATCH_MAX slices each */
+    /* Both grow to what the largest batch has needed. */
+    char *input;
+    uint32_t input_slices;
+    struct buf output;
 };
 
 static bool
@@ -85,8 +88,6 @@ batch_new(void)
         return NULL;
     }
     (void)io_uring_register_ring_fd(&batch->ring);
-    batch->input = mem_must((size_t)BATCH_MAX * SLICE_STRIDE);
-    batch->output = mem_must((size_t)BATCH_MAX * SLICE_STRIDE);
     return batch;
 }
 
@@ -96,7 +97,7 @@ batch_free(struct batch *batch)
     if (batch == NULL) return;
     io_uring_queue_exit(&batch->ring);
     mem_free(batch->input);
-    mem_free(batch->output);
+    buf_deinit(&batch->output);
     mem_free(batch);
 }
 
@@ -142,6 +143,12 @@ receive_all(struct batch *batch)
 {
     uint32_t i;
 
+    if (UNLIKELY(batch->count > batch->input_slices)) {
+        batch->input_slices =
+            (uint32_t)min_u64(batch->count + batch->count / 2, BATCH_MAX);
+        mem_free(batch->input);
+        batch->input = mem_must((size_t)batch->input_slices * SLICE_STRIDE);
+    }
     for (i = 0; i < batch->count; i++) {
         struct io_uring_sqe *sqe = io_uring_get_sqe(&batch->ring);
 
@@ -174,15 +181,17 @@ decrypt_one(struct loop *loop, struct job *job, char *input)
 static bool
 take_output(struct loop *loop, struct batch *batch, struct job *job)
 {
-    char *out = batch->output + batch->out_used;
     struct bytes pieces[2];
     uint32_t count;
+    char *out;
 
     if (job->conn->is_full || job->conn->lost_ms != 0 ||
         job->conn->session->splices.count > 0)
         return false;
     count = worker_output(loop->worker, job->conn->session, pieces);
     if (count != 1 || pieces[0].size > SLICE_BYTES) return false;
+    buf_must_reserve(&batch->output, SLICE_BYTES);
+    out = batch->output.data + batch->output.used;
     if (LIKELY(job->conn->tls == NULL)) {
         memcpy(out, pieces[0].data, pieces[0].size);
         job->to_send = (uint32_t)pieces[0].size;
@@ -191,8 +200,8 @@ take_output(struct loop *loop, struct batch *batch, struct job *job)
             (uint32_t)tls_encrypt(job->conn->tls, pieces[0], out, SLICE_BYTES);
         if (job->to_send == 0) return false;
     }
-    job->out_at = batch->out_used;
-    batch->out_used += job->to_send;
+    job->out_at = (uint32_t)batch->output.used;
+    batch->output.used += job->to_send;
     worker_sent(loop->worker, job->conn->session, pieces[0].size);
     return true;
 }
@@ -258,7 +267,7 @@ send_all(struct batch *batch)
         sqe = io_uring_get_sqe(&batch->ring);
         ASSERT(sqe != NULL);
         io_uring_prep_send(sqe, job->conn->source.fd,
-                           batch->output + job->out_at, job->to_send,
+                           batch->output.data + job->out_at, job->to_send,
                            MSG_NOSIGNAL | MSG_DONTWAIT);
         io_uring_sqe_set_data64(sqe, i);
         count++;
@@ -279,7 +288,7 @@ finish_one(struct loop *loop, struct batch *batch, uint32_t index)
         return;
     }
     if (sent < job->to_send) {
-        conn_keep(job->conn, bytes_of(batch->output + job->out_at + sent,
+        conn_keep(job->conn, bytes_of(batch->output.data + job->out_at + sent,
                                       job->to_send - sent));
     }
     if (conn_settle(loop, job->conn) && job->is_full_read &&
@@ -296,7 +305,7 @@ finish_all(struct loop *loop, struct batch *batch)
     send_all(batch);
     for (i = 0; i < batch->count; i++)
         finish_one(loop, batch, i);
-    batch->count = batch->out_used = 0;
+    batch->output.used = batch->count = 0;
 }
 
 static void
@@ -349,7 +358,7 @@ batch_run_woken(struct loop *loop, struct conn *first)
             conn_continue(loop, conn);
             continue;
         }
-        if (batch->count == BATCH_MAX || batch->out_used >= WARM_BYTES)
+        if (batch->count == BATCH_MAX || batch->output.used >= WARM_BYTES)
             finish_all(loop, batch);
         batch->jobs[batch->count] = (struct job){.conn = conn};
         conn_input(loop, conn, NULL, 0);

@@ -9,7 +9,7 @@ enum { CALIBRATE_US = 4000 };
 static uint64_t
 read_us(clockid_t which)
 {
-    struct timespec now;
+    struct timespec now = {0};
 
     (void)clock_gettime(which, &now);
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
@@ -19,6 +19,12 @@ int64_t
 clock_mono_ms(void)
 {
     return (int64_t)(read_us(CLOCK_MONOTONIC) / 1000);
+}
+
+uint64_t
+clock_cpu_us(clockid_t which)
+{
+    return read_us(which);
 }
 
 uint64_t

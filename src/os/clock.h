@@ -6,10 +6,13 @@
 
 #include "base/base.h"
 
+#include <sys/types.h>
+
 int64_t clock_mono_ms(void);
 uint64_t clock_mono_us(void);
 int64_t clock_boot_ms(void);  /* also counts while the machine is suspended */
 uint64_t clock_wall_us(void); /* Unix time of the host; see node_wall_us() */
+uint64_t clock_cpu_us(clockid_t which); /* 0 if its thread has ended */
 /* Compares the cycle counter with the clock for some milliseconds; before
  * threads start. */
 void clock_calibrate_ticks(void);

@@ -1,6 +1,8 @@
 src_libkulaos_a_SOURCES += \
 	src/os/arguments.c \
 	src/os/arguments.h \
+	src/os/balancer.c \
+	src/os/balancer.h \
 	src/os/batch.c \
 	src/os/batch.h \
 	src/os/cgroup.c \
@@ -50,6 +52,8 @@ src_libkulaos_a_SOURCES += \
 	src/os/read_threads.h \
 	src/os/resolver.c \
 	src/os/resolver.h \
+	src/os/runner.c \
+	src/os/runner.h \
 	src/os/signals.c \
 	src/os/signals.h \
 	src/os/small_file.c \
@@ -58,6 +62,8 @@ src_libkulaos_a_SOURCES += \
 	src/os/snapshot_dir.h \
 	src/os/socket.c \
 	src/os/socket.h \
+	src/os/thread_plan.c \
+	src/os/thread_plan.h \
 	src/os/tls.c \
 	src/os/tls.h \
 	src/os/tls_context.c \

@@ -1,5 +1,5 @@
 /*
- * Worker 0 is the calling thread; the others are started by loops_run and
+ * Runner 0 is the calling thread; the others are started by loops_run and
  * joined before it returns. What they share: the listeners (constant while
  * they run), the stop flag, each other's inboxes and connection counts.
  *
@@ -11,15 +11,18 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "os/balancer.h"
 #include "os/batch.h"
 #include "os/clock.h"
 #include "os/crash.h"
+#include "os/runner.h"
 #include "os/signals.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -85,6 +88,23 @@ descriptors_max(void)
     return getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : UINT64_MAX;
 }
 
+static bool
+make_runners(struct loops *all)
+{
+    size_t size = all->worker_count * sizeof(struct runner);
+
+    all->runners = mem_try_aligned(size, _Alignof(struct runner));
+    ASSERT(all->runners != NULL);
+    memset(all->runners, 0, size);
+    while (all->runner_count < all->worker_count)
+        if (!runner_init(&all->runners[all->runner_count++], all)) return false;
+    all->live_workers = UINT64_MAX >> (64 - all->worker_count);
+    /* If a thread cannot be started, the calling one stops all workers. */
+    all->runners[0].assigned = all->live_workers;
+    all->balancer_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    return all->balancer_fd >= 0;
+}
+
 int
 loops_new(struct loops **out, uint32_t worker_count,
           const struct loop_hooks *hooks)
@@ -96,6 +116,7 @@ loops_new(struct loops **out, uint32_t worker_count,
     ASSERT(worker_count >= 1 && worker_count <= LOOP_WORKERS_MAX);
     *out = NULL;
     all->hooks = *hooks;
+    all->balancer_fd = -1;
     all->descriptors_max = descriptors_max();
     all->has_batches = !is_plain() && batch_is_possible();
     all->loops = mem_try_aligned(size, _Alignof(struct loop));
@@ -110,6 +131,10 @@ loops_new(struct loops **out, uint32_t worker_count,
         if (err == ERR_OK) continue;
         loops_free(all);
         return err;
+    }
+    if (worker_count > 1 && !make_runners(all)) {
+        loops_free(all);
+        return ERR_SYSTEM;
     }
     *out = all;
     return ERR_OK;
@@ -133,6 +158,10 @@ loops_free(struct loops *all)
 
     if (all == NULL) return;
     resolver_free(all->resolver);
+    for (i = 0; i < all->runner_count; i++)
+        runner_deinit(&all->runners[i]);
+    mem_free(all->runners);
+    if (all->balancer_fd >= 0) (void)close(all->balancer_fd);
     for (i = 0; i < all->worker_count; i++)
         loop_deinit(&all->loops[i]);
     close_listeners(all);
@@ -173,26 +202,21 @@ open_reads(struct loop *loop)
 }
 
 static void
-serve_until_stopped(struct loop *loop)
+begin_serving(struct loop *loop)
 {
-    if (loop->all->has_batches) loop->batch = batch_new();
     if (loop->all->log_files != NULL) open_reads(loop);
     turn_listen(loop, true);
     loop->now_ms = clock_mono_ms();
     loop->next_tick_ms = loop->now_ms;
-    while (!loop->is_stopping ||
-           (loop->conns != NULL && loop->now_ms < loop->stop_by_ms)) {
-        turn_run(loop);
-    }
-    atomic_store(&loop->turn_ms, 0);
-    while (loop->conns != NULL)
-        conn_close(loop, loop->conns);
-    handshake_tick(loop);
-    handshake_bury(loop);
-    peer_close_all(loop);
-    value_reads_free(loop->reads);
-    loop->reads = NULL;
-    inbox_close(&loop->inbox);
+}
+
+static void
+run_only_worker(struct loop *loop)
+{
+    if (loop->all->has_batches) loop->batch = batch_new();
+    while (!turn_is_last(loop))
+        (void)turn_run(loop, false);
+    turn_finish(loop);
 }
 
 /* The lists refer to what is freed here: last, and with no events left. */
@@ -217,13 +241,13 @@ sweep(struct loop *loop)
 static void *
 thread_main(void *argument)
 {
-    struct loop *loop = argument;
+    struct runner *runner = argument;
 
     crash_thread_begin();
     signals_block();
-    lock_take(&loop->all->start_lock);
-    lock_drop(&loop->all->start_lock);
-    serve_until_stopped(loop);
+    lock_take(&runner->all->start_lock);
+    lock_drop(&runner->all->start_lock);
+    runner_run(runner);
     crash_thread_end();
     return NULL;
 }
@@ -232,8 +256,8 @@ static int
 start_threads(struct loops *all, uint32_t *started)
 {
     for (*started = 1; *started < all->worker_count; ++*started) {
-        struct loop *loop = &all->loops[*started];
-        int code = pthread_create(&loop->thread, NULL, thread_main, loop);
+        struct runner *runner = &all->runners[*started];
+        int code = pthread_create(&runner->thread, NULL, thread_main, runner);
 
         if (code == 0) continue;
         errno = code;
@@ -257,6 +281,7 @@ loops_run(struct loops *all, struct node *node, int signal_fd)
 {
     struct loop *first = &all->loops[0];
     struct watchdog *watchdog = NULL;
+    struct balancer *balancer = NULL;
     uint32_t started = 1, i;
     int err = ERR_OK, kept;
 
@@ -268,6 +293,10 @@ loops_run(struct loops *all, struct node *node, int signal_fd)
     if (!watch(first, &first->signal_source)) err = ERR_SYSTEM;
     lock_take(&all->start_lock);
     if (err == ERR_OK) err = start_threads(all, &started);
+    if (err == ERR_OK && all->runners != NULL) {
+        balancer = balancer_start(all);
+        if (balancer == NULL) err = ERR_SYSTEM;
+    }
     if (err == ERR_OK && has_bus(all)) {
         watchdog = watchdog_start(all);
         if (watchdog == NULL) err = ERR_SYSTEM;
@@ -277,10 +306,16 @@ loops_run(struct loops *all, struct node *node, int signal_fd)
         loops_stop(all);
     else if (all->hooks.started != NULL)
         all->hooks.started(all->hooks.self);
+    for (i = 0; i < all->worker_count; i++)
+        begin_serving(&all->loops[i]);
     lock_drop(&all->start_lock);
-    serve_until_stopped(first);
+    if (all->runners != NULL)
+        runner_run(&all->runners[0]);
+    else
+        run_only_worker(first);
+    balancer_stop(balancer);
     for (i = 1; i < started; i++) {
-        (void)pthread_join(all->loops[i].thread, NULL);
+        (void)pthread_join(all->runners[i].thread, NULL);
     }
     watchdog_stop(watchdog);
     for (i = 0; i < all->worker_count; i++)
@@ -289,6 +324,17 @@ loops_run(struct loops *all, struct node *node, int signal_fd)
     close_listeners(all);
     errno = kept;
     return err;
+}
+
+uint64_t
+loops_busy_us(const struct loops *all, uint32_t worker, uint64_t *total_us)
+{
+    uint64_t before_us = *total_us;
+    int64_t turn_ms = all->loops[worker].turn_ms;
+
+    *total_us = all->loops[worker].cpu_us;
+    if (turn_ms != 0) *total_us += (uint64_t)(clock_mono_ms() - turn_ms) * 1000;
+    return *total_us - min_u64(before_us, *total_us);
 }
 
 void

@@ -1,10 +1,10 @@
 /*
- * loop.h - drives a node: one thread per worker, each with its own epoll.
+ * loop.h - drives a node: each worker has its own epoll set.
  *
  * Knows sockets, time and threads, not commands. All workers wait on the same
  * listeners; the one that accepts hands the connection to the worker with the
- * fewest. The calling thread is worker 0, which also reads signals and gives
- * the process its ticks.
+ * fewest. Worker 0 also reads signals and gives the process its ticks. A worker
+ * can change threads between turns (runner.h).
  */
 #ifndef OS_LOOP_H
 #define OS_LOOP_H
@@ -18,7 +18,7 @@ enum { LOOP_WORKERS_MAX = 64 };
 struct log_reads;
 struct loops;
 
-/* Called on worker 0's thread. */
+/* Called by worker 0. */
 struct loop_hooks {
     void (*signalled)(void *self, int number);
     /* every 100 ms: returns the resident memory, 0 if unknown */
@@ -45,6 +45,10 @@ const char *loops_api(const struct loops *loops);
  */
 WARN_UNUSED int loops_run(struct loops *loops, struct node *node,
                           int signal_fd);
+/* Return a worker's CPU time since the last call with this `total_us`, which
+ * starts at 0. A turn in progress counts with its length. Any thread. */
+uint64_t loops_busy_us(const struct loops *all, uint32_t worker,
+                       uint64_t *total_us);
 /* A graceful stop; any thread, repeated calls are fine. */
 void loops_stop(struct loops *loops);
 /* tcp-keepalive of connections to come, both ways; any thread. */

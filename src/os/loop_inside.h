@@ -121,6 +121,7 @@ struct listening {
 
 struct batch;
 struct handshake;
+struct runner;
 struct watchdog;
 
 struct handshake_queue {
@@ -159,7 +160,7 @@ struct loop {
     uint64_t last_ticket;
     int64_t resolver_complained_ms;
     char *peer_input;          /* LOOP_PEER_BYTES; NULL until it is needed */
-    struct batch *batch;       /* NULL: one system call each */
+    struct batch *batch;       /* its thread's; NULL: one system call each */
     char *input;               /* LOOP_LONG_INPUT_BYTES */
     struct value_reads *reads; /* NULL: none yet, or values are read at once */
     struct source reads_source;
@@ -167,7 +168,8 @@ struct loop {
     bool wants_reads;            /* some are to be begun */
     struct value_read *read_now; /* without them: what is to be read at once */
     struct inbox_load *load;
-    pthread_t thread;
+    struct lock turn_lock; /* held by the runner, for a turn */
+    _Atomic uint64_t cpu_us;
     /* on their way included */
     _Alignas(64) _Atomic uint32_t conn_count, peer_count;
     struct inbox inbox;
@@ -197,7 +199,11 @@ struct loops {
     _Atomic int64_t round_ms;   /* the watchdog's last round; 0: no watchdog */
     _Atomic int64_t resumed_ms; /* see watchdog_resumed_ms() */
     struct listening listening[SOCKET_LISTENERS_MAX];
-    struct loop *loops; /* worker_count */
+    struct loop *loops;     /* worker_count */
+    struct runner *runners; /* as many; a single worker needs none */
+    uint32_t runner_count;
+    int balancer_fd;               /* wakes the balancer; -1 without runners */
+    _Atomic uint64_t live_workers; /* a bit for each that has not ended */
 };
 
 /* ---- loop_tls.c ---- */
@@ -216,7 +222,22 @@ loop_unwatch(const struct loop *loop, const struct source *source)
     (void)epoll_ctl(loop->epoll_fd, EPOLL_CTL_DEL, source->fd, NULL);
 }
 
-void turn_run(struct loop *loop);
+/* Return the number of events. On a shared thread, it does not wait for any. */
+uint32_t turn_run(struct loop *loop, bool is_shared);
+/* Return how long after loop->now_ms the next turn is due without an event. */
+int turn_wait_ms(const struct loop *loop);
+/* Yield the core, if the budget allows it. */
+void turn_yield(struct yield_budget *budget);
+
+static inline bool
+turn_is_last(const struct loop *loop)
+{
+    return loop->is_stopping &&
+           (loop->conns == NULL || loop->now_ms >= loop->stop_by_ms);
+}
+
+/* After the last turn: close all that the worker has open. */
+void turn_finish(struct loop *loop);
 
 /* ---- handshake.c ---- */
 void handshake_init(struct loop *loop);

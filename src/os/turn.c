@@ -349,8 +349,8 @@ begin_stop(struct loop *loop)
     }
 }
 
-static int
-wait_ms(const struct loop *loop)
+int
+turn_wait_ms(const struct loop *loop)
 {
     int64_t until = loop->next_tick_ms;
     int64_t deadline = worker_deadline_ms(loop->worker);
@@ -407,18 +407,24 @@ serve_with_late(struct loop *loop, struct epoll_event *events, int count)
     }
 }
 
-static void
-maybe_yield(struct loop *loop)
+void
+turn_yield(struct yield_budget *budget)
 {
     uint64_t start_us;
 
-    if (!loop->is_busy || loop->is_held || !yield_is_allowed(&loop->yield))
-        return;
-    /* A single worker without peers gains nothing. */
-    if (loop->all->worker_count == 1 && loop->peers == NULL) return;
+    if (!yield_is_allowed(budget)) return;
     start_us = clock_mono_us();
     (void)sched_yield();
-    yield_charge(&loop->yield, clock_mono_us() - start_us);
+    yield_charge(budget, clock_mono_us() - start_us);
+}
+
+static void
+maybe_yield(struct loop *loop)
+{
+    /* A single worker without peers gains nothing. */
+    if (loop->is_busy && !loop->is_held &&
+        (loop->all->worker_count > 1 || loop->peers != NULL))
+        turn_yield(&loop->yield);
 }
 
 static bool
@@ -447,16 +453,16 @@ begin_turn(struct loop *loop)
  * one to the other. That makes few large batches for other nodes out of many
  * small ones. Output that has already waited for a long turn is not held.
  */
-void
-turn_run(struct loop *loop)
+uint32_t
+turn_run(struct loop *loop, bool is_shared)
 {
     struct epoll_event events[LOOP_EVENTS_MAX];
     bool may_hold = loop->peers != NULL && !loop->is_held;
     int count, served = 0;
 
-    maybe_yield(loop);
-    atomic_store_explicit(&loop->turn_ms, 0, memory_order_relaxed);
-    count = epoll_wait(loop->epoll_fd, events, LOOP_EVENTS_MAX, wait_ms(loop));
+    if (!is_shared) maybe_yield(loop);
+    count = epoll_wait(loop->epoll_fd, events, LOOP_EVENTS_MAX,
+                       is_shared ? 0 : turn_wait_ms(loop));
     loop->is_busy = count > 0;
     if (loop->is_busy) loop->yield.events += (uint32_t)count;
     for (int i = 0; i < count; i++)
@@ -464,7 +470,7 @@ turn_run(struct loop *loop)
     begin_turn(loop);
     if (loop->has_failed_peers) peer_close_failed(loop);
     if (may_hold) served = serve_peers(loop, events, count);
-    if (served == 0 && count > 1 && loop->peers != NULL) {
+    if (served == 0 && count > 1 && loop->peers != NULL && !is_shared) {
         serve_with_late(loop, events, count);
     } else if (served == 0) {
         serve_all(loop, events, count);
@@ -489,4 +495,19 @@ turn_run(struct loop *loop)
     if (loop->dead != NULL) conn_bury(loop);
     if (loop->dead_peers != NULL) peer_bury(loop);
     if (loop->dead_handshakes != NULL) handshake_bury(loop);
+    atomic_store_explicit(&loop->turn_ms, 0, memory_order_relaxed);
+    return count > 0 ? (uint32_t)count : 0;
+}
+
+void
+turn_finish(struct loop *loop)
+{
+    while (loop->conns != NULL)
+        conn_close(loop, loop->conns);
+    handshake_tick(loop);
+    handshake_bury(loop);
+    peer_close_all(loop);
+    value_reads_free(loop->reads);
+    loop->reads = NULL;
+    inbox_close(&loop->inbox);
 }

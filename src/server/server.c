@@ -510,8 +510,9 @@ on_tick(void *self)
     saver_tick(&server->saver);
     if (server->is_serving) upgrade_tick(&server->upgrade, server->node);
     if (settings_int(server->settings, SETTING_AUTOSCALE) != AUTOSCALE_NO)
-        scaler_set_cores(server->node, usable_cores_get(&server->cores,
-                                                        server->worker_count));
+        scaler_set_cores(server->node,
+                         usable_cores_get(&server->cores, server->loops,
+                                          server->worker_count));
     process_use(&use);
     leave_out_log(server, &use);
     atomic_store_explicit(&facts->rss_bytes, use.rss_bytes,

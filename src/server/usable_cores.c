@@ -1,6 +1,6 @@
 /*
- * The figure is the CPU time of all threads over that of the busiest. Without
- * the kernel's scheduler statistics, the load is taken to be even.
+ * The figure is the CPU time of the process over that of its busiest worker. A
+ * thread says nothing, because workers share one only while it has time left.
  */
 #include "server/usable_cores.h"
 
@@ -8,59 +8,29 @@
 #include "os/clock.h"
 #include "os/process.h"
 
-#include <dirent.h>
-#include <fcntl.h>
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <unistd.h>
+#include <time.h>
 
 enum { PERIOD_MS = 1000 };
 
-/* Return 0 if the time is unknown. */
-static uint64_t
-read_ns(uint64_t id)
-{
-    char path[64], text[32] = "";
-    ssize_t size;
-    int fd;
-
-    (void)snprintf(path, sizeof(path), "/proc/self/task/%" PRIu64 "/schedstat",
-                   id);
-    fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) return 0;
-    size = read(fd, text, sizeof(text) - 1);
-    (void)close(fd);
-    return size > 0 ? strtoull(text, NULL, 10) : 0;
-}
-
 static double
-measure(struct usable_cores *usable, double limit)
+measure(struct usable_cores *usable, const struct loops *loops,
+        uint32_t workers, double limit)
 {
-    DIR *tasks = opendir("/proc/self/task");
-    const struct dirent *entry;
-    uint64_t all_ns = 0, most_ns = 0;
-    uint32_t count = 0;
+    uint64_t all_us =
+        clock_cpu_us(CLOCK_PROCESS_CPUTIME_ID) - usable->process_us;
+    uint64_t most_us = 0;
 
-    if (tasks == NULL) return limit;
-    while (count < USABLE_CORES_THREADS && (entry = readdir(tasks)) != NULL) {
-        struct thread_time now = {.id = strtoull(entry->d_name, NULL, 10)};
-        struct thread_time last = usable->threads[count];
-
-        if (now.id == 0) continue;
-        now.ns = read_ns(now.id);
-        usable->threads[count++] = now;
-        if (now.id != last.id || last.ns == 0 || now.ns < last.ns) continue;
-        all_ns += now.ns - last.ns;
-        most_ns = max_u64(most_ns, now.ns - last.ns);
-    }
-    (void)closedir(tasks);
-    if ((double)all_ns >= limit * (double)most_ns) return limit;
-    return (double)all_ns / (double)most_ns;
+    usable->process_us += all_us;
+    for (uint32_t i = 0; i < workers; i++)
+        most_us =
+            max_u64(most_us, loops_busy_us(loops, i, &usable->worker_us[i]));
+    if ((double)all_us >= limit * (double)most_us) return limit;
+    return all_us > most_us ? (double)all_us / (double)most_us : 1;
 }
 
 double
-usable_cores_get(struct usable_cores *usable, uint32_t workers)
+usable_cores_get(struct usable_cores *usable, const struct loops *loops,
+                 uint32_t workers)
 {
     int64_t now_ms = clock_mono_ms();
 
@@ -72,7 +42,8 @@ usable_cores_get(struct usable_cores *usable, uint32_t workers)
         double limit = (double)min_u64(threads * 1000, quota) / 1000;
 
         usable->due_ms = now_ms + PERIOD_MS;
-        usable->cores = limit > 1 ? measure(usable, limit) : limit;
+        usable->cores =
+            limit > 1 ? measure(usable, loops, workers, limit) : limit;
     }
     return usable->cores;
 }

@@ -1,25 +1,22 @@
 /*
  * usable_cores.h - how many cores the present load could use before its busiest
- * thread, or the machine, is saturated.
+ * worker, or the machine, is saturated.
  */
 #ifndef SERVER_USABLE_CORES_H
 #define SERVER_USABLE_CORES_H
 
-#include "base/base.h"
-
-enum { USABLE_CORES_THREADS = 128 }; /* the oldest ones are measured */
+#include "os/loop.h"
 
 /* All zero is the initial state. */
 struct usable_cores {
     int64_t due_ms;
     double cores;
-    struct thread_time {
-        uint64_t id, ns;
-    } threads[USABLE_CORES_THREADS];
+    uint64_t process_us, worker_us[LOOP_WORKERS_MAX]; /* CPU time so far */
 };
 
 /* Return at most `workers` and the CPU quota, which may be a fraction.
  * It is measured once a second. */
-double usable_cores_get(struct usable_cores *usable, uint32_t workers);
+double usable_cores_get(struct usable_cores *usable, const struct loops *loops,
+                        uint32_t workers);
 
 #endif

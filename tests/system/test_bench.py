@@ -6,6 +6,7 @@ import shutil
 
 import pytest
 
+from guide_ring import Files
 from harness import CTL, SERVER, TOP, free_port, run
 from test_applications import require
 
@@ -66,6 +67,40 @@ def test_leases_hold_under_callgrind(virtual_cores):
     _, instructions, packets, leased = row(output, "Lone GET")
     assert leased == "100.0%" and float(packets) < 0.01
     assert int(instructions) > 1000  # the server's, not just the library's
+
+
+@pytest.mark.release
+def test_production_compares_full_caches():
+    require("redis-server")
+    output = bench("production", "--quick", "--threads", 1, "--rounds", 1,
+                   "--rates", 500, "--connections", 12, "--maxmemory", 48)
+    for name in ("Valkey 1", "Kula 1"):
+        *figures, hits, keys, _ = map(float, row(output, name))
+        assert min(figures) > 0 and 30 < hits < 100 and keys < 30_000
+
+
+def test_the_generator_logs_in_over_tls(start_node, tmp_path):
+    files, port = Files(tmp_path), free_port()
+    start_node("--tls-port", port, "--tls-auth-clients", "no",
+               "--tls-cert-file", tmp_path / "node.crt",
+               "--tls-key-file", tmp_path / "node.key"
+               ).call("ACL", "SETUSER", "app", "on", ">a b", "~*", "+@all")
+
+    def load(*words):
+        return run(LOAD, "--port", port, "--cacert", files.ca, "--user", "app",
+                   "--pass", "a b", "--connections", 2, "--pipeline", 8,
+                   "--keys", 40, "--value-size", "1-300000", "--log-sizes",
+                   "--preload", "--verify", "--requests", 200, *words)
+
+    done = load()
+    assert done.returncode == 0 and row(done.stdout, "hits") == ["200"]
+    (tmp_path / "other").mkdir()
+    for *words, error in (
+            ("--pass", "wrong", "AUTH failed: WRONGPASS"),
+            ("--cacert", tmp_path / "none", "cannot read a certificate"),
+            ("--cacert", Files(tmp_path / "other").ca, "TLS handshake")):
+        done = load(*words)
+        assert done.returncode == 1 and error in done.stderr
 
 
 @pytest.mark.parametrize("text, error", [

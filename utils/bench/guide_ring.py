@@ -87,15 +87,17 @@ class Files:
                 *(["--user", user] if user != "admin" else []),
                 "-a", self.passwords[user]]
 
+    def lines(self, own: Directives) -> list[str]:
+        return [f"{name} {value}\n"
+                for name, values in {**self.directives, **own}.items()
+                for value in (values if isinstance(values, list) else [values])]
+
     def write(self, file: Path, server: Path | str,
               own: Directives) -> list[str]:
         """Write one node's kula.conf, in which `own` overrides `directives`.
 
         Omit the lines that `server` does not know, and return them."""
-        lines = [f"{name} {value}\n"
-                 for name, values in {**self.directives, **own}.items()
-                 for value in (values if isinstance(values, list)
-                               else [values])]
+        lines = self.lines(own)
         file.write_text("".join(lines))
         problems = subprocess.run([server, file, "--check-config"], text=True,
                                   capture_output=True, check=False).stderr

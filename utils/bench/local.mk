@@ -7,9 +7,10 @@ utils_bench_kula_load_SOURCES = \
 	utils/bench/load/mix.c utils/bench/load/mix.h \
 	utils/bench/load/options.c utils/bench/load/options.h \
 	utils/bench/load/routes.c utils/bench/load/routes.h \
+	utils/bench/load/secure.c utils/bench/load/secure.h \
 	utils/bench/load/usage.c utils/bench/load/usage.h \
 	utils/bench/load/wire.c utils/bench/load/wire.h
-utils_bench_kula_load_LDADD = -lm
+utils_bench_kula_load_LDADD = $(SSL_LIBS) $(CRYPTO_LIBS) -lm
 check_helpers += utils/bench/kula-load
 check_long_scripts += utils/bench/check
 EXTRA_DIST += \
@@ -43,7 +44,7 @@ EXTRA_DIST += \
 	utils/bench/overload \
 	utils/bench/packed \
 	utils/bench/pipelines \
-	utils/bench/production.py \
+	utils/bench/production \
 	utils/bench/resize \
 	utils/bench/restart \
 	utils/bench/ring \
@@ -68,6 +69,7 @@ EXTRA_DIST += \
 	utils/bench/virtual_systems.py \
 	utils/bench/wide \
 	utils/bench/workers \
+	utils/bench/workload_mixes.py \
 	utils/bench/workloads \
 	utils/bench/writes
 

@@ -17,10 +17,14 @@
  */
 #include "engine.h"
 
+#include "secure.h"
+
 #include <assert.h>
 #include <errno.h>
+#include <math.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,6 +46,7 @@ struct op {
 
 struct conn {
     int fd;
+    SSL *tls;      /* NULL: plain */
     uint32_t port; /* an index */
     struct conn *next_idle;
     bool is_blocked;            /* out has bytes that the socket did not take */
@@ -65,6 +70,7 @@ struct engine {
     struct keys_pool pool;
     struct conn *conns;
     struct port *ports;
+    SSL_CTX *tls; /* NULL: plain */
     int epoll_fd;
     char *received;
 
@@ -115,6 +121,33 @@ address_of(const struct engine_spec *spec, uint32_t connection)
 }
 
 static bool
+log_in(struct engine *engine, struct conn *conn)
+{
+    const char *user = engine->spec.user, *password = engine->spec.password;
+    struct pollfd socket = {.fd = conn->fd, .events = POLLIN};
+    char *text = engine->received;
+    ssize_t size = snprintf(text, RECEIVE_BYTES,
+                            "*3\r\n$4\r\nAUTH\r\n$%zu\r\n%s\r\n$%zu\r\n%s\r\n",
+                            strlen(user), user, strlen(password), password);
+
+    errno = EMSGSIZE;
+    if (size >= RECEIVE_BYTES ||
+        secure_send(conn->tls, conn->fd, text, (size_t)size) != size)
+        return complain("AUTH");
+    while (!conn->parser.is_complete && !conn->parser.is_broken) {
+        if (poll(&socket, 1, SILENCE_MS) == 0) return complain_silence();
+        size = secure_receive(conn->tls, conn->fd, text, RECEIVE_BYTES);
+        if (size == 0) errno = ECONNRESET;
+        if (size <= 0 && errno != EAGAIN) return complain("AUTH");
+        if (size > 0) (void)wire_feed(&conn->parser, text, (size_t)size);
+    }
+    if (!conn->parser.is_broken && conn->parser.outcome != WIRE_ERROR)
+        return true;
+    fprintf(stderr, "kula-load: AUTH failed: %s\n", conn->parser.line);
+    return false;
+}
+
+static bool
 conn_open(struct engine *engine, struct conn *conn)
 {
     const struct engine_spec *spec = &engine->spec;
@@ -143,6 +176,11 @@ conn_open(struct engine *engine, struct conn *conn)
     if (address->sa_family != AF_UNIX) {
         setsockopt(conn->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
     }
+    if (engine->tls != NULL) {
+        conn->tls = secure_connect(engine->tls, conn->fd);
+        if (conn->tls == NULL) return false;
+    }
+    if (spec->password != NULL && !log_in(engine, conn)) return false;
     if (epoll_ctl(engine->epoll_fd, EPOLL_CTL_ADD, conn->fd, &event) != 0) {
         return complain("epoll_ctl");
     }
@@ -176,6 +214,10 @@ engine_new(const struct engine_spec *spec)
         complain("start");
         goto fail;
     }
+    if (spec->ca_path != NULL) {
+        engine->tls = secure_new_context(spec->ca_path);
+        if (engine->tls == NULL) goto fail;
+    }
     for (i = 0; i < spec->connection_count; i++) {
         if (!conn_open(engine, &engine->conns[i])) goto fail;
     }
@@ -195,17 +237,31 @@ engine_free(struct engine *engine)
          i++) {
         struct conn *conn = &engine->conns[i];
 
+        SSL_free(conn->tls);
         if (conn->fd >= 0) close(conn->fd);
         free(conn->ops);
         free(conn->missed);
         free(conn->out);
     }
     if (engine->epoll_fd >= 0) close(engine->epoll_fd);
+    SSL_CTX_free(engine->tls);
     keys_pool_deinit(&engine->pool);
     free(engine->conns);
     free(engine->ports);
     free(engine->received);
     free(engine);
+}
+
+static uint32_t
+log_size(const struct engine_run *run)
+{
+    enum { STEPS = 1 << 16 };
+    double least = run->value_bytes_min + 1.0;
+    double share = (double)keys_random(run->keys, STEPS) / STEPS;
+
+    return (uint32_t)(least *
+                      pow((run->value_bytes_max + 1.0) / least, share)) -
+           1;
 }
 
 static void
@@ -223,7 +279,10 @@ put_op(struct engine *engine, struct conn *conn, struct op op)
         conn->out_len += wire_put_get(engine->spec.protocol, out, op.key);
         return;
     }
-    if (spread > 0) bytes += keys_random(run->keys, spread + 1);
+    if (engine->spec.is_log_sizes)
+        bytes = log_size(run);
+    else if (spread > 0)
+        bytes += keys_random(run->keys, spread + 1);
     value = keys_value(&engine->pool, op.key);
     conn->out_len +=
         op.command != NULL
@@ -326,8 +385,8 @@ conn_send(struct engine *engine, struct conn *conn)
 {
     while (conn->out_sent < conn->out_len) {
         ssize_t sent =
-            send(conn->fd, conn->out + conn->out_sent,
-                 conn->out_len - conn->out_sent, MSG_DONTWAIT | MSG_NOSIGNAL);
+            secure_send(conn->tls, conn->fd, conn->out + conn->out_sent,
+                        conn->out_len - conn->out_sent);
 
         if (sent < 0 && errno == EINTR) continue;
         if (sent < 0 && errno == EAGAIN) break;
@@ -446,19 +505,12 @@ take_replies(struct engine *engine, struct conn *conn, size_t len,
 }
 
 static bool
-conn_receive(struct engine *engine, struct conn *conn)
+conn_take(struct engine *engine, struct conn *conn, size_t size)
 {
-    ssize_t got = recv(conn->fd, engine->received, RECEIVE_BYTES, MSG_DONTWAIT);
     uint64_t now_ns;
     uint32_t taken;
 
-    if (got < 0 && (errno == EAGAIN || errno == EINTR)) return true;
-    if (got < 0) return complain("receive");
-    if (got == 0) {
-        fprintf(stderr, "kula-load: the server closed a connection\n");
-        return false;
-    }
-    if (!take_replies(engine, conn, (size_t)got, &taken)) return false;
+    if (!take_replies(engine, conn, size, &taken)) return false;
     if (engine->run->wait_count > 0) /* nothing is done before the WAIT is */
         taken = conn->op_next == conn->op_count ? conn->op_count - 1 : 0;
     if (taken == 0) return true;
@@ -477,6 +529,25 @@ conn_receive(struct engine *engine, struct conn *conn)
     if (engine->run->user_count > 0)
         return release_conn(engine, conn, now_ns) && start_user(engine, now_ns);
     return conn_start(engine, conn, now_ns);
+}
+
+/* epoll does not report what OpenSSL has read ahead. */
+static bool
+conn_receive(struct engine *engine, struct conn *conn)
+{
+    do {
+        ssize_t got = secure_receive(conn->tls, conn->fd, engine->received,
+                                     RECEIVE_BYTES);
+
+        if (got < 0 && (errno == EAGAIN || errno == EINTR)) return true;
+        if (got < 0) return complain("receive");
+        if (got == 0) {
+            fprintf(stderr, "kula-load: the server closed a connection\n");
+            return false;
+        }
+        if (!conn_take(engine, conn, (size_t)got)) return false;
+    } while (conn->tls != NULL && SSL_has_pending(conn->tls));
+    return true;
 }
 
 /* With a rate: starts all batches that are due and find an idle connection. */

@@ -27,12 +27,14 @@ struct engine_spec {
     const uint16_t *ports; /* of an IP address, used in turn */
     uint32_t port_count;
     const struct routes *routes; /* NULL: any port serves any key */
+    const char *ca_path;         /* NULL: no TLS */
+    const char *user, *password; /* no login without a password */
     enum wire_protocol protocol;
     uint32_t connection_count;
     uint32_t pipeline_max;    /* of all runs */
     uint32_t value_bytes_max; /* of all values sent */
     size_t request_bytes_max;
-    bool is_json_values;
+    bool is_json_values, is_log_sizes;
     bool verifies; /* compare each value that comes */
 };
 

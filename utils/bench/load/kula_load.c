@@ -137,13 +137,14 @@ read_usage(const struct options *options, struct usage *server,
            struct usage *generator)
 {
     memset(server, 0, sizeof(*server));
-    if (options->server_pid != 0 &&
-        !usage_read((pid_t)options->server_pid, server)) {
+    memset(generator, 0, sizeof(*generator));
+    for (uint32_t i = 0; i < options->pid_count; i++) {
+        if (usage_add((pid_t)options->pids[i], server)) continue;
         fprintf(stderr, "kula-load: process %u cannot be read\n",
-                (unsigned)options->server_pid);
+                (unsigned)options->pids[i]);
         return false;
     }
-    return usage_read(getpid(), generator);
+    return usage_add(getpid(), generator);
 }
 
 static bool
@@ -236,6 +237,8 @@ collect(const struct report *report, struct figure *figures)
     FIGURE("server_us", report->server.total_ns * each_us);
     FIGURE("server_user_us", report->server.user_ns * each_us);
     FIGURE("server_system_us", report->server.system_ns * each_us);
+    FIGURE("server_wakeups",
+           count > 0.0 ? report->server.wakeups / count : 0.0);
     FIGURE("generator_us", report->generator.total_ns * each_us);
     FIGURE("latency_mean_us",
            latency_count > 0.0
@@ -278,6 +281,9 @@ load(const struct options *options)
 {
     static struct report report;
     struct engine_spec spec = {
+        .ca_path = options->ca_path,
+        .user = options->user != NULL ? options->user : "default",
+        .password = options->password,
         .protocol = options->protocol,
         .connection_count = options->connection_count,
         .pipeline_max = options->pipeline,
@@ -285,6 +291,7 @@ load(const struct options *options)
         .request_bytes_max =
             mix_request_bytes(&options->mix, options->value_bytes_max),
         .is_json_values = options->is_json_values,
+        .is_log_sizes = options->is_log_sizes,
         .verifies = options->verifies,
     };
     struct routes *routes = NULL;

@@ -18,7 +18,10 @@ static const char HELP[] =
     "  --port N[,N...]       connections use these ports in turn (6379)\n"
     "  --unix PATH           a unix socket instead\n"
     "  --protocol NAME       resp or memcache (resp)\n"
-    "  --pid N               measure this process's processor time\n"
+    "  --cacert FILE         use TLS, and trust this certificate authority\n"
+    "  --pass PASSWORD       log in\n"
+    "  --user NAME           as this user (default)\n"
+    "  --pid N               measure this process's CPU; repeat it for a sum\n"
     "\n"
     "Load\n"
     "  --connections N       (50)\n"
@@ -34,6 +37,7 @@ static const char HELP[] =
     "  --first-key N         the number of the first one (0)\n"
     "  --new-keys N          every other key is new: N, N + 1 and so on\n"
     "  --value-size N|A-B    bytes, or drawn evenly from A to B (100)\n"
+    "  --log-sizes           draw sizes evenly on a logarithmic scale\n"
     "  --json-values         lists of records instead of random bytes\n"
     "  --gets PERCENT        GETs; the others are SETs (100)\n"
     "  --command WORDS       send this instead, such as 'HSET h KEY VALUE'.\n"
@@ -77,6 +81,9 @@ enum option_id {
     OPT_PORT,
     OPT_UNIX,
     OPT_PROTOCOL,
+    OPT_CACERT,
+    OPT_PASS,
+    OPT_USER,
     OPT_PID,
     OPT_CONNECTIONS,
     OPT_USERS,
@@ -86,6 +93,7 @@ enum option_id {
     OPT_FIRST_KEY,
     OPT_NEW_KEYS,
     OPT_VALUE_SIZE,
+    OPT_LOG_SIZES,
     OPT_JSON_VALUES,
     OPT_GETS,
     OPT_COMMAND,
@@ -117,6 +125,9 @@ static const struct option OPTIONS[] = {
     {"port", required_argument, NULL, OPT_PORT},
     {"unix", required_argument, NULL, OPT_UNIX},
     {"protocol", required_argument, NULL, OPT_PROTOCOL},
+    {"cacert", required_argument, NULL, OPT_CACERT},
+    {"pass", required_argument, NULL, OPT_PASS},
+    {"user", required_argument, NULL, OPT_USER},
     {"pid", required_argument, NULL, OPT_PID},
     {"connections", required_argument, NULL, OPT_CONNECTIONS},
     {"users", required_argument, NULL, OPT_USERS},
@@ -126,6 +137,7 @@ static const struct option OPTIONS[] = {
     {"first-key", required_argument, NULL, OPT_FIRST_KEY},
     {"new-keys", required_argument, NULL, OPT_NEW_KEYS},
     {"value-size", required_argument, NULL, OPT_VALUE_SIZE},
+    {"log-sizes", no_argument, NULL, OPT_LOG_SIZES},
     {"json-values", no_argument, NULL, OPT_JSON_VALUES},
     {"gets", required_argument, NULL, OPT_GETS},
     {"command", required_argument, NULL, OPT_COMMAND},
@@ -273,7 +285,12 @@ take(struct options *o, int id, const char *value)
     case OPT_PORT: return parse_ports(value, o);
     case OPT_UNIX: o->unix_path = value; return true;
     case OPT_PROTOCOL: return parse_protocol(value, &o->protocol);
-    case OPT_PID: return parse_u32(value, 1, INT32_MAX, &o->server_pid);
+    case OPT_CACERT: o->ca_path = value; return true;
+    case OPT_PASS: o->password = value; return true;
+    case OPT_USER: o->user = value; return true;
+    case OPT_PID:
+        return o->pid_count < OPTIONS_PORTS_MAX &&
+               parse_u32(value, 1, INT32_MAX, &o->pids[o->pid_count++]);
     case OPT_CONNECTIONS:
         return parse_u32(value, 1, 60000, &o->connection_count);
     case OPT_USERS: return parse_u32(value, 1, 60000, &o->user_count);
@@ -287,6 +304,7 @@ take(struct options *o, int id, const char *value)
     case OPT_VALUE_SIZE:
         return parse_range(value, KEYS_VALUE_BYTES_MAX, &o->value_bytes_min,
                            &o->value_bytes_max);
+    case OPT_LOG_SIZES: o->is_log_sizes = true; return true;
     case OPT_JSON_VALUES: o->is_json_values = true; return true;
     case OPT_GETS: return parse_u32(value, 0, 100, &o->get_percent);
     case OPT_COMMAND: return mix_add(&o->mix, value, false);
@@ -361,6 +379,10 @@ check(struct options *options, bool has_requests, bool has_seconds)
         (options->user_count == 0 || options->mix.count == 0 ||
          options->preloads))
         return wrong("--routes needs --users and --command, and no --preload");
+    if (options->user != NULL && options->password == NULL)
+        return wrong("--user needs --pass");
+    if (options->password != NULL && options->protocol != WIRE_RESP)
+        return wrong("--pass needs RESP");
     if (options->mix.refill.count > 0 && options->mix.count == 0)
         return wrong("--refill needs --read");
     if (options->mix.count > 0) {

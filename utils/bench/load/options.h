@@ -18,16 +18,18 @@ struct options {
     const char *unix_path; /* instead of host and port; may be NULL */
     uint16_t ports[OPTIONS_PORTS_MAX];
     uint32_t port_count;
+    const char *ca_path, *user, *password;
     enum wire_protocol protocol;
-    uint32_t server_pid; /* whose processor time is measured; 0: nobody's */
-    int32_t cpu;         /* core of the generator; -1: any */
+    uint32_t pids[OPTIONS_PORTS_MAX]; /* whose processor time is measured */
+    uint32_t pid_count;
+    int32_t cpu; /* core of the generator; -1: any */
     uint32_t connection_count;
     uint32_t user_count;     /* 0: every connection is always busy */
     const char *routes_path; /* may be NULL */
     uint32_t pipeline;
     struct keys_spec keys;
     uint32_t value_bytes_min, value_bytes_max;
-    bool is_json_values;
+    bool is_json_values, is_log_sizes;
     uint32_t get_percent;
     struct mix mix;
     uint32_t slot_first, slot_last;

@@ -40,39 +40,44 @@ read_ticks(pid_t pid, struct usage *usage)
         at = strchr(at + 1, ' ');
     }
     if (at == NULL) return false;
-    usage->user_ticks = strtoull(at, &at, 10);
-    usage->system_ticks = strtoull(at, &at, 10);
+    usage->user_ticks += strtoull(at, &at, 10);
+    usage->system_ticks += strtoull(at, &at, 10);
     return true;
 }
 
+/* Return the number that follows `label` in a thread's file, or 0. */
 static uint64_t
-thread_ns(pid_t pid, const char *thread)
+thread_number(pid_t pid, const char *thread, const char *file,
+              const char *label)
 {
-    char path[PATH_BYTES], text[128];
+    char path[PATH_BYTES], text[8192];
+    const char *at;
     int len;
 
-    len = snprintf(path, sizeof(path), "/proc/%ld/task/%.16s/schedstat",
-                   (long)pid, thread);
+    len = snprintf(path, sizeof(path), "/proc/%ld/task/%.16s/%s", (long)pid,
+                   thread, file);
     if (len < 0 || (size_t)len >= sizeof(path)) return 0;
     if (!read_text(path, text, sizeof(text))) return 0;
-    return strtoull(text, NULL, 10);
+    at = strstr(text, label);
+    return at != NULL ? strtoull(at + strlen(label), NULL, 10) : 0;
 }
 
 bool
-usage_read(pid_t pid, struct usage *usage)
+usage_add(pid_t pid, struct usage *usage)
 {
     char path[PATH_BYTES];
     const struct dirent *entry;
     DIR *threads;
 
-    memset(usage, 0, sizeof(*usage));
     if (!read_ticks(pid, usage)) return false;
     snprintf(path, sizeof(path), "/proc/%ld/task", (long)pid);
     threads = opendir(path);
     if (threads == NULL) return false;
     while ((entry = readdir(threads)) != NULL) {
         if (entry->d_name[0] == '.') continue;
-        usage->total_ns += thread_ns(pid, entry->d_name);
+        usage->total_ns += thread_number(pid, entry->d_name, "schedstat", "");
+        usage->wakeups += thread_number(pid, entry->d_name, "status",
+                                        "\nvoluntary_ctxt_switches:");
     }
     closedir(threads);
     return true;
@@ -90,6 +95,8 @@ usage_between(const struct usage *from, const struct usage *to)
     if (to->total_ns > from->total_ns) {
         split.total_ns = (double)(to->total_ns - from->total_ns);
     }
+    if (to->wakeups > from->wakeups)
+        split.wakeups = (double)(to->wakeups - from->wakeups);
     /* More than two ticks beyond is no rounding: a thread has ended. */
     if ((ticks - 2.0) * tick_ns > split.total_ns) {
         split.total_ns = ticks * tick_ns;

@@ -13,16 +13,16 @@
 #include <sys/types.h>
 
 struct usage {
-    uint64_t total_ns;
+    uint64_t total_ns, wakeups;
     uint64_t user_ticks, system_ticks;
 };
 
 struct usage_split {
-    double total_ns, user_ns, system_ns;
+    double total_ns, user_ns, system_ns, wakeups;
 };
 
-/* What `pid` has used since it started; false if it cannot be read. */
-bool usage_read(pid_t pid, struct usage *usage);
+/* Add what `pid` has used since it started; false if it cannot be read. */
+bool usage_add(pid_t pid, struct usage *usage);
 
 /* What was used between two readings. */
 struct usage_split usage_between(const struct usage *from,

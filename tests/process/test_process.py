@@ -13,6 +13,7 @@ import sys
 import tempfile
 import threading
 import time
+from unittest import mock
 import traceback
 
 sys.dont_write_bytecode = True
@@ -551,6 +552,21 @@ def test_clients_are_spread():
     port = clients[1].sock.getsockname()[1]
     check(clients[0]("CLIENT", "KILL", f"127.0.0.1:{port}") == "+OK", "KILL")
     check(clients[1].is_closed(), "a client of another worker is closed")
+    check(server.stop() == 0, "exit code 0")
+
+
+def test_workers_change_threads():
+    """Each script spreads the workers, and each pause lets them gather."""
+    with mock.patch.dict(os.environ, KULA_THREADS="auto"):
+        server = Server("--io-threads", 3)
+    clients = [server.client() for _ in range(3)]
+    for number, slow in enumerate(clients, 1):
+        slow.sock.sendall(b'EVAL "for i = 1, 3000000 do end return 1" 0\r\n')
+        for client in clients:
+            check(client is slow or client("SET", "k", number) == "+OK", "SET")
+        slow.reply()
+        check(slow("GET", "k") == b"%d" % number, "the others' write")
+        time.sleep(0.3)
     check(server.stop() == 0, "exit code 0")
 
 

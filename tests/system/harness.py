@@ -78,6 +78,9 @@ class Node:
         """Start the process and, if `wait`, wait until it answers PING."""
         assert not self.is_running()
         command = self.command_line()
+        if "--io-threads" in self.options:  # its workers must run in parallel
+            popen_options["env"] = {"KULA_THREADS": "all",
+                                    **(popen_options.get("env") or os.environ)}
         with self.log_path.open("ab") as log:
             self.process = subprocess.Popen(
                 list(map(str, command)), stdin=subprocess.DEVNULL, stdout=log,

@@ -8,6 +8,7 @@ tests_unit_os_test_os_SOURCES = \
 	tests/unit/os/test_seeds.c \
 	tests/unit/os/test_small_file.c \
 	tests/unit/os/test_socket.c \
+	tests/unit/os/test_thread_plan.c \
 	tests/unit/os/test_yield.c
 tests_unit_os_test_os_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_os_test_os_LDADD = $(TEST_LDADD)

@@ -1,0 +1,103 @@
+"""Workers share threads until the load, or a slow command, needs more."""
+
+import contextlib
+import re
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+import redis
+
+from harness import wait_for
+
+WORKERS = 4
+OPTIONS = ("--io-threads", WORKERS, "--loglevel", "debug")
+SPIN = "for i = 1, 2000000 do end return redis.call('INCR', KEYS[1])"
+
+
+@pytest.fixture(autouse=True)
+def shared_threads(monkeypatch):
+    monkeypatch.setenv("KULA_THREADS", "auto")
+
+
+def threads_in_use(node):
+    return int([1, *re.findall(r"using (\d+) of \d+ threads", node.log())][-1])
+
+
+def wakeups(node):
+    return {path: int(re.search(r"\nvoluntary_\S+\s+(\d+)",
+                                path.read_text())[1])
+            for path in Path(f"/proc/{node.process.pid}/task").glob("*/status")}
+
+
+def count_serving_threads(node, clients, rounds=50):
+    """Count the threads that wake more often than their timers explain."""
+    before, began = wakeups(node), time.monotonic()
+    for client in clients * rounds:
+        client.set("key", "value")
+    ticks = 20 * (time.monotonic() - began)
+    return sum(count - before.get(path, 0) > ticks + rounds / 4
+               for path, count in wakeups(node).items())
+
+
+def test_light_load_wakes_few_threads(start_node):
+    node = start_node("--io-threads", 8)
+    clients = [node.client() for _ in range(8)]
+    wait_for(lambda: 1 <= count_serving_threads(node, clients) <= 2)
+
+
+def test_unused_threads_take_little_memory(start_node):
+    one, many = (start_node("--io-threads", threads).info()["used_memory"]
+                 for threads in (1, 17))
+    assert (many - one) / 16 < 1 << 20
+
+
+def kill(client, script):
+    def has_ended():
+        with contextlib.suppress(redis.ResponseError):
+            client.script_kill()
+        return script.done()
+
+    return wait_for(has_ended)
+
+
+@pytest.mark.parametrize("loop", ["io_uring", "epoll"])
+def test_a_slow_command_holds_up_no_other_worker(start_node, monkeypatch, loop):
+    """The script ends only if another worker runs meanwhile."""
+    monkeypatch.setenv("KULA_LOOP", loop)
+    node = start_node(*OPTIONS, "--busy-reply-threshold", 60_000)
+    clients = [node.client() for _ in range(WORKERS)]
+    with ThreadPoolExecutor(WORKERS) as pool:
+        for slow in clients:
+            wait_for(lambda: threads_in_use(node) == 1)
+            script = pool.submit(slow.eval, "while true do end", 0)
+            others = [pool.submit(kill, client, script)
+                      for client in clients if client is not slow]
+            assert "killed" in str(script.exception())
+            assert all(other.result() for other in others)
+    node.stop()
+
+
+@pytest.mark.ci
+def test_writes_count_once_while_workers_change_threads(start_ring):
+    ring = start_ring(3, *OPTIONS, "--quorum-timeout-ms", 30_000,
+                      "--quorum-mode", "strict")
+    clients = [node.client() for node in ring for _ in range(WORKERS)]
+    counts = []
+
+    def count(client):
+        counts.append(client.incr("counter"))
+
+    def count_until_gathered():
+        list(pool.map(count, clients))
+        return all(threads_in_use(node) == 1 for node in ring)
+
+    with ThreadPoolExecutor(len(clients)) as pool:
+        for node in [*ring] * 2:
+            script = pool.submit(node.call, "EVAL", SPIN, 1, "counter")
+            count_until_gathered()
+            counts.append(script.result())
+            wait_for(count_until_gathered)
+    assert sorted(counts) == list(range(1, len(counts) + 1))
+    assert any("low load" in node.log() for node in ring)

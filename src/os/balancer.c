@@ -71,8 +71,13 @@ assign(struct balancer *balancer, uint32_t count)
     for (uint32_t i = 0; i < workers; i++)
         running[i] = all->runners[i].running;
     thread_plan_make(plan, running, workers, count);
+    /* Take away first. A runner would not know the deadline that a later turn
+     * on the previous one has set. */
+    for (uint32_t i = 0; i < workers; i++)
+        all->runners[i].assigned &= plan[i];
     for (uint32_t i = 0; i < workers; i++) {
-        if (atomic_exchange(&all->runners[i].assigned, plan[i]) != plan[i])
+        all->runners[i].assigned = plan[i];
+        if (i < count || i < balancer->count)
             (void)eventfd_write(all->runners[i].bell_fd, 1);
     }
     /* A runner with one worker does not wait for its bell. */
@@ -119,9 +124,9 @@ judge(struct balancer *balancer, uint32_t index)
     uint64_t running = runner->running, turn_us = runner->turn_us, cpu_us;
     bool is_settled = runner->held == own;
 
-    /* The turn of a single worker includes its wait, and sets no alarm. */
+    if (own == running) return VERDICT_FINE;
+    /* A turn from before the plan may include a wait, and have no alarm. */
     if (!is_settled) turn_us = max_u64(turn_us, balancer->planned_us);
-    if (own == 0 || own == running) return VERDICT_FINE;
     if (running == 0 || balancer->now_us < turn_us + RUNNER_SLOW_US)
         return is_settled ? VERDICT_FINE : VERDICT_UNSURE;
     cpu_us = clock_cpu_us(runner->clock);

@@ -1,7 +1,7 @@
 /*
  * loop.h - drives a node: each worker has its own epoll set.
  *
- * Knows sockets, time and threads, not commands. All workers wait on the same
+ * Knows sockets, time and threads, not commands. All threads wait on the same
  * listeners; the one that accepts hands the connection to the worker with the
  * fewest. Worker 0 also reads signals and gives the process its ticks. A worker
  * can change threads between turns (runner.h).

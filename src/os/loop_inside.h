@@ -138,6 +138,7 @@ struct loop {
     struct yield_budget yield;
     bool is_busy;          /* the last wait returned events */
     uint64_t listened;     /* a bit for each listener in the epoll set */
+    bool skips_listeners;  /* another worker of its thread accepts */
     int64_t complained_ms; /* about connections that can't be accepted */
     bool is_stopping;
     bool has_lost_conns;

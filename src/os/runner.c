@@ -138,9 +138,20 @@ end_worker(struct loop *loop)
         (void)eventfd_write(all->runners[i].bell_fd, 1);
 }
 
+/* EPOLLEXCLUSIVE does not work through nested epoll sets, so a new connection
+ * would cost a turn of each worker that listens. */
 static void
-run_locked(struct runner *runner, struct loop *loop, bool is_shared)
+choose_listener(struct loop *loop, bool is_chosen)
 {
+    if (loop->skips_listeners != is_chosen || loop->is_stopping) return;
+    loop->skips_listeners = !is_chosen;
+    turn_listen(loop, is_chosen);
+}
+
+static void
+run_locked(struct runner *runner, struct loop *loop, uint64_t own)
+{
+    bool is_shared = are_several(own);
     uint64_t began_us = runner->now_us;
 
     atomic_store_explicit(&runner->turn_us, began_us, memory_order_relaxed);
@@ -148,6 +159,7 @@ run_locked(struct runner *runner, struct loop *loop, bool is_shared)
                           memory_order_release);
     if (is_shared && runner->alarm_us < began_us + RUNNER_SLOW_US)
         set_alarm(runner, ALARM_US);
+    choose_listener(loop, loop == first_of(runner, own));
     loop->batch = runner->batch;
     runner->yield.events += turn_run(loop, is_shared);
     if (turn_is_last(loop))
@@ -173,7 +185,7 @@ run_turn(struct runner *runner, uint64_t workers, uint64_t own)
         runner->held &= ~(UINT64_C(1) << loop->index);
         return;
     }
-    if (wanted(runner) == own) run_locked(runner, loop, are_several(own));
+    if (wanted(runner) == own) run_locked(runner, loop, own);
     lock_drop(&loop->turn_lock);
     if (runner->now_us - runner->period_us >= PERIOD_US) end_period(runner);
 }
@@ -205,7 +217,8 @@ take_over(struct runner *runner, uint64_t own)
         const struct loop *loop = first_of(runner, left);
 
         if (!lock_is_taken(&loop->turn_lock)) held |= left & -left;
-        if (!(runner->watched & left & -left)) runner->due_ms[loop->index] = 0;
+        if (!(runner->watched & runner->held & left & -left))
+            runner->due_ms[loop->index] = 0;
     }
     watch(runner, are_several(own) ? held : 0);
     set_alarm(runner, 0);

@@ -325,7 +325,7 @@ tick(struct loop *loop)
     conn_tick(loop);
     peer_tick(loop);
     handshake_tick(loop);
-    if (!loop->is_stopping) turn_listen(loop, true);
+    if (!loop->is_stopping) turn_listen(loop, !loop->skips_listeners);
 }
 
 /* From now on only what is still to be sent. */

@@ -20,7 +20,7 @@
 
 enum {
     RESERVED_FILES = 32,    /* log, listeners and the like */
-    WORKER_FILES = 9,       /* epoll, io_uring, inbox and runner, of each */
+    WORKER_FILES = 8,       /* epoll, io_uring, inbox and runner, of each */
     LINK_FILES = 1024,      /* to other nodes; of few a quarter */
     HANDSHAKE_FILES = 1024, /* unfinished TLS handshakes; of few an eighth */
     MEMORY_SHARE_PERCENT = 80,

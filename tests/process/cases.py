@@ -5,9 +5,6 @@ import os
 import time
 from pathlib import Path
 
-# The light load of a test would leave all workers on one thread.
-os.environ.setdefault("KULA_THREADS", "all")
-
 FULL = "1" in (os.environ.get("KULA_FULL"), os.environ.get("KULA_LONG"))
 # Whether this run includes the cases of each gate of utils/test.
 GATES = {"release": "1" in map(os.environ.get, ("KULA_RELEASE", "KULA_LONG")),

@@ -16,6 +16,9 @@ import time
 
 from ports import free_port
 
+# The light load of a test would leave all workers on one thread.
+os.environ.setdefault("KULA_THREADS", "all")
+
 SERVER = os.path.abspath(os.environ.get("KULA_SERVER") or os.path.join(
     os.environ.get("KULA_TOP_BUILDDIR", "."), "src/kula-server"))
 MIB = 1024 * 1024

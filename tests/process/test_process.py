@@ -13,14 +13,17 @@ import sys
 import tempfile
 import threading
 import time
-from unittest import mock
 import traceback
+from unittest import mock
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from cases import reported, skip  # noqa: E402
 from ports import free_port  # noqa: E402
+
+# The light load of a test would leave all workers on one thread.
+os.environ.setdefault("KULA_THREADS", "all")
 
 SERVER = os.path.abspath(os.environ.get("KULA_SERVER", "src/kula-server"))
 passed = failed = 0

@@ -47,6 +47,15 @@ def test_light_load_wakes_few_threads(start_node):
     wait_for(lambda: 1 <= count_serving_threads(node, clients) <= 2)
 
 
+def test_a_new_connection_does_not_visit_every_worker(start_node):
+    node = start_node("--io-threads", 32, "--loglevel", "debug")
+
+    def turns():
+        return node.info("stats")["eventloop_cycles"]
+
+    wait_for(lambda: -turns() + turns() < 16 and threads_in_use(node) == 1)
+
+
 def test_unused_threads_take_little_memory(start_node):
     one, many = (start_node("--io-threads", threads).info()["used_memory"]
                  for threads in (1, 17))

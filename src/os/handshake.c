@@ -143,8 +143,6 @@ handshake_begin(struct loop *loop, const struct arrival *arrival)
     handshake->source = (struct source){SOURCE_HANDSHAKE, arrival->fd};
     handshake->arrival = *arrival;
     chain_init(&handshake->link);
-    atomic_fetch_add(&loop->all->handshake_counts[arrival->listener->is_bus],
-                     1);
     wait_for(loop, handshake, EPOLL_CTL_ADD, EPOLLIN);
 }
 

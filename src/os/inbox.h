@@ -20,6 +20,7 @@ struct arrival {
     int fd;
     const struct socket_listener *listener;
     union socket_end peer;
+    bool is_tls; /* it counts as an unfinished handshake */
 };
 
 struct inbox {

@@ -79,7 +79,7 @@ open_arrival(struct loop *loop, const struct arrival *arrival)
 {
     const struct socket_listener *listener = arrival->listener;
 
-    if (needs_handshake(loop, listener)) {
+    if (arrival->is_tls) {
         handshake_begin(loop, arrival);
     } else if (listener->is_bus) {
         peer_accept(loop, arrival, NULL);
@@ -113,8 +113,8 @@ accept_some(struct loop *loop, const struct listening *listening)
     for (i = 0; i < LOOP_ACCEPTS_MAX; i++) {
         struct loop *target;
 
-        if (needs_handshake(loop, arrival.listener) &&
-            handshake_is_full(loop->all, is_bus)) {
+        arrival.is_tls = needs_handshake(loop, arrival.listener);
+        if (arrival.is_tls && handshake_is_full(loop->all, is_bus)) {
             /* The others wait in the kernel, at least until the next tick. */
             set_listening(loop, (size_t)(listening - loop->all->listening),
                           false);
@@ -124,6 +124,9 @@ accept_some(struct loop *loop, const struct listening *listening)
         if (arrival.fd < 0 && is_transient(errno)) continue;
         if (arrival.fd < 0) break;
         has_accepted = true;
+        /* From now on, because it may wait in the inbox of a slow worker. */
+        if (arrival.is_tls)
+            atomic_fetch_add(&loop->all->handshake_counts[is_bus], 1);
         target = pick_worker(loop, is_bus);
         atomic_fetch_add(counter(target, is_bus), 1);
         if (target != loop && inbox_put_arrival(&target->inbox, &arrival)) {

@@ -92,12 +92,20 @@ batch_new(void)
 }
 
 void
+batch_rest(struct batch *batch)
+{
+    mem_free(batch->input);
+    batch->input = NULL;
+    batch->input_slices = 0;
+    buf_deinit(&batch->output);
+}
+
+void
 batch_free(struct batch *batch)
 {
     if (batch == NULL) return;
     io_uring_queue_exit(&batch->ring);
-    mem_free(batch->input);
-    buf_deinit(&batch->output);
+    batch_rest(batch);
     mem_free(batch);
 }
 
@@ -406,6 +414,12 @@ struct batch *
 batch_new(void)
 {
     return NULL;
+}
+
+void
+batch_rest(struct batch *batch)
+{
+    ASSERT(batch == NULL);
 }
 
 void

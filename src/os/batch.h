@@ -17,6 +17,8 @@ bool batch_is_possible(void);
 /* For the calling thread alone; NULL if it is not possible after all. */
 struct batch *batch_new(void);
 void batch_free(struct batch *batch); /* NULL is fine */
+/* Between turns: free its buffers. */
+void batch_rest(struct batch *batch);
 /* A readable connection for this turn; false: full, run first. */
 bool batch_add(struct batch *batch, struct conn *conn);
 /* Serves those that were added; on the worker's own thread. If io_uring fails,

@@ -17,6 +17,10 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
+#ifdef KULA_JEMALLOC
+#include <jemalloc/jemalloc.h>
+#endif
+
 enum {
     PERIOD_US = 25 * 1000,
     ALARM_US = RUNNER_SLOW_US + 2000, /* so it is set every 2 ms at most */
@@ -207,6 +211,16 @@ watch(struct runner *runner, uint64_t workers)
     }
 }
 
+/* What a sleeping thread keeps would count against maxmemory. */
+static void
+release_memory(struct runner *runner)
+{
+    if (runner->batch != NULL) batch_rest(runner->batch);
+#ifdef KULA_JEMALLOC
+    (void)mallctl("thread.tcache.flush", NULL, NULL, NULL, 0);
+#endif
+}
+
 static void
 take_over(struct runner *runner, uint64_t own)
 {
@@ -223,6 +237,7 @@ take_over(struct runner *runner, uint64_t own)
     watch(runner, are_several(own) ? held : 0);
     set_alarm(runner, 0);
     runner->held = held;
+    if (own == 0) release_memory(runner);
 }
 
 static int

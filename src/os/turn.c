@@ -79,7 +79,7 @@ open_arrival(struct loop *loop, const struct arrival *arrival)
 {
     const struct socket_listener *listener = arrival->listener;
 
-    if (needs_handshake(loop, listener)) {
+    if (arrival->is_tls) {
         handshake_begin(loop, arrival);
     } else if (listener->is_bus) {
         peer_accept(loop, arrival, NULL);
@@ -113,8 +113,8 @@ accept_some(struct loop *loop, const struct listening *listening)
     for (i = 0; i < LOOP_ACCEPTS_MAX; i++) {
         struct loop *target;
 
-        if (needs_handshake(loop, arrival.listener) &&
-            handshake_is_full(loop->all, is_bus)) {
+        arrival.is_tls = needs_handshake(loop, arrival.listener);
+        if (arrival.is_tls && handshake_is_full(loop->all, is_bus)) {
             /* The others wait in the kernel, at least until the next tick. */
             set_listening(loop, (size_t)(listening - loop->all->listening),
                           false);
@@ -124,6 +124,9 @@ accept_some(struct loop *loop, const struct listening *listening)
         if (arrival.fd < 0 && is_transient(errno)) continue;
         if (arrival.fd < 0) break;
         has_accepted = true;
+        /* From now on, because it may wait in the inbox of a slow worker. */
+        if (arrival.is_tls)
+            atomic_fetch_add(&loop->all->handshake_counts[is_bus], 1);
         target = pick_worker(loop, is_bus);
         atomic_fetch_add(counter(target, is_bus), 1);
         if (target != loop && inbox_put_arrival(&target->inbox, &arrival)) {
@@ -360,7 +363,7 @@ tick(struct loop *loop)
     conn_tick(loop);
     peer_tick(loop);
     handshake_tick(loop);
-    if (!loop->is_stopping) turn_listen(loop, true);
+    if (!loop->is_stopping) turn_listen(loop, !loop->skips_listeners);
 }
 
 /* From now on only what is still to be sent. */
@@ -384,8 +387,8 @@ begin_stop(struct loop *loop)
     }
 }
 
-static int
-wait_ms(const struct loop *loop)
+int
+turn_wait_ms(const struct loop *loop)
 {
     int64_t until = loop->next_tick_ms;
     int64_t deadline = worker_deadline_ms(loop->worker);
@@ -442,18 +445,24 @@ serve_with_late(struct loop *loop, struct epoll_event *events, int count)
     }
 }
 
-static void
-maybe_yield(struct loop *loop)
+void
+turn_yield(struct yield_budget *budget)
 {
     uint64_t start_us;
 
-    if (!loop->is_busy || loop->is_held || !yield_is_allowed(&loop->yield))
-        return;
-    /* A single worker without peers gains nothing. */
-    if (loop->all->worker_count == 1 && loop->peers == NULL) return;
+    if (!yield_is_allowed(budget)) return;
     start_us = clock_mono_us();
     (void)sched_yield();
-    yield_charge(&loop->yield, clock_mono_us() - start_us);
+    yield_charge(budget, clock_mono_us() - start_us);
+}
+
+static void
+maybe_yield(struct loop *loop)
+{
+    /* A single worker without peers gains nothing. */
+    if (loop->is_busy && !loop->is_held &&
+        (loop->all->worker_count > 1 || loop->peers != NULL))
+        turn_yield(&loop->yield);
 }
 
 static bool
@@ -482,16 +491,16 @@ begin_turn(struct loop *loop)
  * one to the other. That makes few large batches for other nodes out of many
  * small ones. Output that has already waited for a long turn is not held.
  */
-void
-turn_run(struct loop *loop)
+uint32_t
+turn_run(struct loop *loop, bool is_shared)
 {
     struct epoll_event events[LOOP_EVENTS_MAX];
     bool may_hold = loop->peers != NULL && !loop->is_held;
     int count, served = 0;
 
-    maybe_yield(loop);
-    atomic_store_explicit(&loop->turn_ms, 0, memory_order_relaxed);
-    count = epoll_wait(loop->epoll_fd, events, LOOP_EVENTS_MAX, wait_ms(loop));
+    if (!is_shared) maybe_yield(loop);
+    count = epoll_wait(loop->epoll_fd, events, LOOP_EVENTS_MAX,
+                       is_shared ? 0 : turn_wait_ms(loop));
     loop->is_busy = count > 0;
     if (loop->is_busy) loop->yield.events += (uint32_t)count;
     for (int i = 0; i < count; i++)
@@ -500,7 +509,7 @@ turn_run(struct loop *loop)
     bulk_budget_begin_turn(&loop->bulk);
     if (loop->has_failed_peers) peer_close_failed(loop);
     if (may_hold) served = serve_peers(loop, events, count);
-    if (served == 0 && count > 1 && loop->peers != NULL) {
+    if (served == 0 && count > 1 && loop->peers != NULL && !is_shared) {
         serve_with_late(loop, events, count);
     } else if (served == 0) {
         serve_all(loop, events, count);
@@ -525,4 +534,19 @@ turn_run(struct loop *loop)
     if (loop->dead != NULL) conn_bury(loop);
     if (loop->dead_peers != NULL) peer_bury(loop);
     if (loop->dead_handshakes != NULL) handshake_bury(loop);
+    atomic_store_explicit(&loop->turn_ms, 0, memory_order_relaxed);
+    return count > 0 ? (uint32_t)count : 0;
+}
+
+void
+turn_finish(struct loop *loop)
+{
+    while (loop->conns != NULL)
+        conn_close(loop, loop->conns);
+    handshake_tick(loop);
+    handshake_bury(loop);
+    peer_close_all(loop);
+    value_reads_free(loop->reads);
+    loop->reads = NULL;
+    inbox_close(&loop->inbox);
 }

@@ -67,7 +67,7 @@ enum topology_progress {
 struct topology_input {
     int64_t now_ms, replace_after_ms, node_timeout_ms;
     uint32_t write_quorum;         /* in effect */
-    uint32_t r_as_set, w_as_set;   /* see ring_view_meant() */
+    uint32_t r_as_set, w_as_set;   /* see quorum_resolve() */
     bool r_follows_n, w_follows_n; /* see ring/majority.h */
     uint64_t home_dc;              /* as in struct ring_set_rules */
     bool has_local_quorums;        /* scope each, or scope local with a home */

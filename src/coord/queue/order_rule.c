@@ -19,7 +19,7 @@ has_one_log(const struct sets *sets)
 void
 order_rule_expect(struct coord *coord, bool is_one_set)
 {
-    coord->items.expects_one_set = is_one_set;
+    coord->items.expects_division = !is_one_set;
 }
 
 bool
@@ -36,7 +36,9 @@ order_rule_is_chain(const struct coord *coord, const struct client *client)
         (scope != 0 ? scope : view->scope) == SCOPE_LOCAL)
         return false;
     map = ring_view_map(view);
-    if (map == NULL) return coord->items.expects_one_set;
+    /* A node that has just started takes the chain until it knows better. */
+    if (map == NULL || sets_status(coord->ordered.sets)->total == 0)
+        return !coord->items.expects_division;
     return has_one_log(coord->ordered.sets) &&
            view->read_quorum + view->write_quorum >
                ring_map_list(map, 0)->count;

@@ -11,7 +11,7 @@
 
 bool order_rule_is_chain(const struct coord *coord,
                          const struct client *client);
-/* Until the node has a map: say whether its layout has only one set. */
+/* Until the node has its sets: say whether its layout has only one. */
 void order_rule_expect(struct coord *coord, bool is_one_set);
 
 /* Return true if the queue's rule is out of date. It looks once in a turn. */

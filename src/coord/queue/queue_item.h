@@ -123,7 +123,7 @@ struct queue_items {
     int64_t spare_until_ms;
     uint32_t unanswered; /* in all queues */
     uint8_t turn;
-    bool expects_one_set;                    /* order_rule.h */
+    bool expects_division;                   /* order_rule.h */
     struct client_queue *ready, *last_ready; /* those with a cursor */
     struct client_queue *due, *last_due;
     struct lone_script { /* see batch_note_skipped() */

@@ -107,6 +107,8 @@ check_expiry(struct chain_client *client, const struct chain_command *read)
     struct chain_clients *all = client->all;
     uint64_t *gone = &all->seen_gone[read->keys[0]];
 
+    /* Without the cycle counter, a suspended worker keeps its turn's time. */
+    if (all->world->has_threads) return;
     if (read->versions[0] != 0) {
         client->last_gone = read->keys[0];
         if (*gone == 0) *gone = read->answered;

@@ -8,9 +8,9 @@
 #include "coord/queue/early_read.h"
 #include "coord/scatter/scatter_gather.h"
 #include "coord/scatter/wait_track.h"
+#include "coord/waits.h"
 #include "resp/quorum_error.h"
 
-#include "coord/waits.h"
 #include <string.h>
 
 enum { ERROR_BYTES_MAX = 1024 };

@@ -23,10 +23,7 @@
 #include "coord/waits.h"
 #include "replication/host/transactions.h"
 
-enum {
-    HOPS_MAX = 2,
-    /* A new primary wakes the ops, so thousands need not poll for it. */
-};
+enum { HOPS_MAX = 2 };
 
 static bool
 find_route(const struct coord *coord, uint64_t id, struct set_route *route)

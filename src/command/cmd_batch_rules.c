@@ -37,6 +37,7 @@ cmd_batch_level_of(const struct cmd_spec *row)
     if (row->route == CMD_ROUTE_SPLIT || row->span == CMD_SPAN_MOVE ||
         row->span == CMD_SPAN_POP || row->span == CMD_SPAN_EXISTS)
         return FEATURE_LEVEL_5;
+    if (strcmp(row->name, "pfcount") == 0) return FEATURE_LEVEL_8;
     if (row->key_shape != CMD_KEYS_ONE || row->key_first != 1 ||
         row->route != CMD_ROUTE_BY_KEYS)
         return 0;
@@ -74,6 +75,10 @@ cmd_batch_takes(const struct cmd_call *call, bool is_divisible)
 {
     if (call->spec->batch_level == 0 || call->arg_count > UINT8_MAX)
         return false;
+    /* With one key, PFCOUNT combines nothing. */
+    if (UNLIKELY(call->spec->batch_level == FEATURE_LEVEL_8))
+        return call->arg_count == 2 &&
+               cmd_has_level(call->env->shared, FEATURE_LEVEL_8);
     /* In a pinned database, a script has a key even if it declares none. */
     if (UNLIKELY(call->spec->flags & CMD_NESTS))
         return cmd_has_level(call->env->shared, FEATURE_LEVEL_6) &&

@@ -142,6 +142,7 @@ static inline bool
 takes(struct coord *coord, struct set_batch *batch, const struct search *search)
 {
     return batch->count < batch->room && batch->bytes < BYTES_MAX &&
+           batch->serial >= search->after.least_batch &&
            is_same_kind(&batch->kind, &search->kind) &&
            (search->after.only == NULL || search->after.only == batch) &&
            (batch->client == search->owner ||
@@ -254,10 +255,13 @@ may_share(struct coord *coord, const struct search *search, size_t reply)
         return false;
     if (item->kind.set == 0 || needs_own_op(coord, item)) return false;
     if (item->is_write) return true;
-    /* A logged read has only the quorum of a write. */
+    /* A logged read has only the quorum of a write. That includes the commit,
+     * even if W is below the ring's. */
     if (search->kind.is_logged)
         return is_divisible(coord) && may_log_reply(coord, reply) &&
-               item->kind.quorum.r <= item->kind.quorum.w;
+               (item->kind.quorum.r <= item->kind.quorum.w ||
+                (search->after.is_logged &&
+                 item->kind.quorum.r <= coord->view->write_quorum));
     /* Level 4 cannot forward a batch of reads. */
     return is_divisible(coord) ||
            ring_list_owns(
@@ -298,6 +302,9 @@ batch_put(struct coord *coord, struct queue_item *item,
         if (after->may_stall ||
             (client != NULL && (client->flags & CLIENT_TRACKING)))
             search.owner = client != NULL ? client->id : UINT64_MAX;
+    } else if (after->needs_round && item->kind.own.r == 0 &&
+               item->kind.quorum.mode != MODE_STRICT) {
+        search.kind.own.r = ring_view_as_set(coord->view, item->kind.quorum.r);
     }
     is_shared = may_share(coord, &search, reply);
     batch = is_shared ? find(coord, &search) : NULL;

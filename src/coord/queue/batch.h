@@ -33,8 +33,10 @@ struct set_batch {
 struct predecessor {
     uint64_t sequence; /* the request that it follows in its set's log */
     bool may_stall;
-    bool is_logged; /* even if it is a read that follows nothing */
+    bool is_logged;   /* even if it is a read that follows nothing */
+    bool needs_round; /* a read that must not use a lease */
     const struct set_batch *only; /* no other will do */
+    uint64_t least_batch; /* a serial; an older one would run too early */
 };
 
 /* Return 0 unless the item's keys are known to be in one set. */

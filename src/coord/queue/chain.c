@@ -17,6 +17,13 @@ has_lease(const struct coord *coord, const struct queue_item *item)
     return read_leases_may_cover(coord->ordered.sets, item->keys->slot);
 }
 
+/* A batch under a lease would skip a transaction, and all that follows it. */
+static bool
+is_transaction(const struct queue_item *item)
+{
+    return (item->spec->flags & CMD_INTERNAL) != 0;
+}
+
 static bool
 log_read(struct coord *coord, struct queue_item *item, struct predecessor after)
 {
@@ -31,7 +38,8 @@ log_read(struct coord *coord, struct queue_item *item, struct predecessor after)
     return false;
 }
 
-/* A read that a batch has skipped must be able to wait for its key. */
+/* A read that a batch has skipped must be able to wait for its key. One of
+ * scope local must not depend on a primary in another data centre. */
 static bool
 send_first(struct coord *coord, struct queue_item *item)
 {
@@ -39,10 +47,13 @@ send_first(struct coord *coord, struct queue_item *item)
 
     if (!item->is_write && !item->is_alone && next != NULL &&
         item->serial < item->queue->last_write &&
+        item->kind.quorum.scope != SCOPE_LOCAL &&
         batch_set_of(coord, next) == item->kind.set &&
         log_read(coord, item, (struct predecessor){0}))
         return true;
-    return batch_put(coord, item, &(struct predecessor){0});
+    return batch_put(
+        coord, item,
+        &(struct predecessor){.needs_round = is_transaction(item)});
 }
 
 /* Under a lease, a read would end before one that is still under way, and
@@ -52,7 +63,8 @@ pass_read(struct coord *coord, struct queue_item *item,
           const struct queue_item *previous)
 {
     const struct set_batch *batch = previous->batch;
-    struct predecessor after = {.only = item->is_patient ? batch : NULL};
+    struct predecessor after = {.only = item->is_patient ? batch : NULL,
+                                .needs_round = is_transaction(item)};
 
     if (previous->is_write || item->serial <= item->queue->last_write ||
         previous->kind.set != item->kind.set ||
@@ -65,6 +77,11 @@ pass_read(struct coord *coord, struct queue_item *item,
     /* After a batch has skipped it, that one waits for a lock or a disk. */
     if (previous->was_held && previous->is_alone && !item->is_alone)
         return false;
+    if (batch != NULL) {
+        after.least_batch = batch->serial;
+        after.needs_round |=
+            batch->kind.own.r != 0 || batch->kind.quorum.mode == MODE_STRICT;
+    }
     item->has_passed = true;
     item->least = unreachable;
     return batch_put(coord, item, &after);

@@ -85,6 +85,8 @@ CASE(chain, a_pipeline_in_full_order_takes_one_round_trip)
            1));
     cr_expect(eq(
         i64, trips("INCR b#\nSUNION s# none\n", ":4\r\n*1\r\n$1\r\nm\r\n"), 1));
+    cr_expect(eq(i64, trips("PFADD p# a b\nPFCOUNT p#\n", ":1\r\n:2\r\n"), 1));
+    cr_expect(eq(i64, trips("PFCOUNT p#\n", ":2\r\n"), 1));
     /* The second time, the connection is known for its large replies. */
     cr_expect(eq(i64, trips("INCR b#\nGET big#\n", NULL), 1));
     cr_expect(eq(i64, trips("GET big#\nEXISTS a#\nINCR b#\n", NULL), 1));
@@ -157,5 +159,47 @@ CASE(chain, reads_between_refused_writes_succeed)
         cr_assert(pair != NULL, "%s", heard);
         heard = pair + 1;
     }
+    sim_free(sim);
+}
+
+CASE(chain, a_lower_w_adds_no_round_trips)
+{
+    begin(&STRICT, 9606);
+    (void)trips("KULA.QUORUM W 1\n", "+OK\r\n");
+    cr_expect(eq(i64, trips("SET b# 1\nHLEN a#\n", "+OK\r\n:0\r\n"), 1));
+    sim_free(sim);
+}
+
+CASE(chain, a_prefix_of_scope_local_is_read_without_the_primary)
+{
+    int64_t from_ms;
+
+    begin(&STRICT, 9607);
+    SAYS(sim, follower, "KULA.PREFIX SET near: r 1 scope local", "+OK\r\n");
+    from_ms = sim_now_ms(sim);
+    sim_say(sim, follower, 1, "GET near:k\nSET b 1\n");
+    cr_expect_str_eq(sim_hear(sim, follower, 1, 1), "$-1\r\n");
+    cr_expect(lt(i64, sim_now_ms(sim) - from_ms, DELAY_MS));
+    sim_free(sim);
+}
+
+CASE(chain, reads_with_different_quorums_share_round_trips)
+{
+    begin(&STRICT, 9608);
+    SAYS(sim, follower, "KULA.PREFIX SET safe: w 3", "+OK\r\n");
+    cr_expect(eq(i64, trips("HLEN safe:#\nHLEN a#\n", NULL), 1));
+    cr_expect(eq(i64, trips("HLEN a#\nSUNION s# t\n", NULL), 1));
+    sim_free(sim);
+}
+
+CASE(chain, leased_reads_share_the_round_of_a_transaction)
+{
+    uint32_t tries = 0;
+
+    begin(&SLOPPY, 9609);
+    while (trips("HLEN a#\nHLEN b#\n", NULL) > 0)
+        cr_assert(lt(u32, tries++, 100), "no lease");
+    cr_expect(eq(i64, trips("HLEN a#\nMULTI\nHLEN b#\nEXEC\n", NULL), 1));
+    cr_expect(eq(i64, trips("MULTI\nHLEN b#\nEXEC\n", NULL), 1));
     sim_free(sim);
 }

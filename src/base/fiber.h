@@ -1,12 +1,22 @@
 /*
  * fiber.h - run a function on its own stack, so that it can be suspended.
  *
- * A fiber belongs to one thread. It runs only inside fiber_resume().
+ * It runs only inside fiber_resume(), which any thread may call, one at a time.
  */
 #ifndef BASE_FIBER_H
 #define BASE_FIBER_H
 
 #include "base/base.h"
+
+/* Marks a function that fibers call, and that uses a thread-local variable.
+ * Inlined into one that yields, it could use the previous thread's, because
+ * compilers keep the thread pointer in a register across calls. On x86-64, each
+ * access goes through a segment register instead. */
+#ifdef __x86_64__
+#define USES_THREAD_LOCAL
+#else
+#define USES_THREAD_LOCAL NOINLINE
+#endif
 
 struct fiber;
 

@@ -4,6 +4,8 @@
  */
 #include "base/memory.h"
 
+#include "base/fiber.h"
+
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -73,7 +75,7 @@ report(void)
     if (now > atomic_load(&rough_peak)) atomic_store(&rough_peak, now);
 }
 
-static void
+static USES_THREAD_LOCAL void
 count(int64_t bytes, int64_t blocks)
 {
     struct counter *counter = mine != NULL ? mine : counter_claim();

@@ -12,6 +12,7 @@
 #include "command/command.h"
 
 #include "base/err.h"
+#include "base/fiber.h"
 #include "command/acl/permit.h"
 #include "command/call_stats.h"
 #include "command/clock.h"
@@ -243,7 +244,7 @@ run_unlocked(struct cmd_call *call, bool has_key)
     }
 }
 
-enum cmd_result
+USES_THREAD_LOCAL enum cmd_result
 cmd_execute(struct cmd_call *call, bool has_key)
 {
     call->result = CMD_DONE;
@@ -260,7 +261,7 @@ cmd_execute(struct cmd_call *call, bool has_key)
     return CMD_DONE;
 }
 
-void
+USES_THREAD_LOCAL void
 cmd_run(struct cmd_call *call, bool has_key)
 {
     struct client *client = call->client;

@@ -2,6 +2,7 @@
  * What the commands of one worker share: room for keys and slots, and limits
  * that are read from the directives once in each tick.
  */
+#include "base/fiber.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/ticks.h"
@@ -205,7 +206,7 @@ cmd_expect_held_keys(struct cmd_shared *shared)
         shared->envs[i].limits.has_read_rules = true;
 }
 
-int64_t
+USES_THREAD_LOCAL int64_t
 cmd_clock_read(struct cmd_env *env)
 {
     lock_has_slept = false;

@@ -4,6 +4,7 @@
 #include "store/slot.h"
 
 #include "base/err.h"
+#include "base/fiber.h"
 #include "base/memory.h"
 #include "store/counts.h"
 #include "store/lookup.h"
@@ -24,7 +25,7 @@ lock_in_sets(struct store *store, uint32_t slot)
     lock_take(&store->slots[slot].lock);
 }
 
-void
+USES_THREAD_LOCAL void
 store_lock_lazily(struct store *store, uint32_t slot)
 {
     if (store->is_single) return;

@@ -1,10 +1,11 @@
 #include "replication/host/guard.h"
 
+#include "base/fiber.h"
 #include "base/ticks.h"
 #include "bus/busy.h"
 #include "replication/host/durable.h"
 
-void
+USES_THREAD_LOCAL void
 guard_take(struct sets *sets, enum sets_hold hold)
 {
     lock_yield();
@@ -13,7 +14,7 @@ guard_take(struct sets *sets, enum sets_hold hold)
     if (sets->config.workers > 1) sets->locked_ticks -= ticks_now();
 }
 
-void
+USES_THREAD_LOCAL void
 guard_drop(struct sets *sets, enum sets_hold hold)
 {
     if (sets->config.workers > 1) {
@@ -45,7 +46,7 @@ advance_time(struct sets *sets, int64_t now_ms)
 }
 
 /* A single worker has nobody to make way for. */
-void
+USES_THREAD_LOCAL void
 guard_share(struct sets *sets, struct sets_time time)
 {
     ASSERT(lock_order.sets == SETS_HOLD_NONE);
@@ -94,7 +95,7 @@ become_exclusive(struct sets *sets)
     lock_order.sets = SETS_HOLD_EXCLUSIVE;
 }
 
-void
+USES_THREAD_LOCAL void
 guard_exclude(struct sets *sets)
 {
     if (lock_order.sets == SETS_HOLD_EXCLUSIVE) return;

@@ -12,8 +12,10 @@
 #include "os/clock.h"
 #include "os/thread_plan.h"
 
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/eventfd.h>
-#include <sys/resource.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
 
@@ -88,20 +90,28 @@ ask_for_threads(struct runner *runner)
     (void)eventfd_write(runner->all->balancer_fd, 1);
 }
 
-static bool
-has_paged_in(struct runner *runner)
+/* Return how long this thread has waited for a core since the last call, or 0
+ * if the kernel does not say. */
+static uint64_t
+take_queued_us(struct runner *runner)
 {
-    uint64_t before = runner->page_ins;
-    struct rusage usage;
+    int fd = open("/proc/thread-self/schedstat", O_RDONLY | O_CLOEXEC);
+    uint64_t before_us = runner->queued_us;
+    char text[64] = "";
 
-    if (getrusage(RUSAGE_THREAD, &usage) == 0)
-        runner->page_ins = (uint64_t)usage.ru_majflt;
-    return runner->page_ins != before;
+    if (fd < 0) return 0;
+    if (read(fd, text, sizeof(text) - 1) > 0)
+        runner->queued_us =
+            strtoull(text + strcspn(text, " "), NULL, 10) / 1000;
+    (void)close(fd);
+    return runner->queued_us - before_us;
 }
 
 /* Divide the thread's CPU time among its workers, by the length of their turns.
- * That length includes waiting for a core, which more threads would not cure.
- * So it counts only if the thread has waited for the disk. */
+ *
+ * A thread can be saturated with little CPU time, if the disk, interrupts or a
+ * hypervisor take the rest. More threads cure that, but not a wait for a core.
+ */
 static void
 end_period(struct runner *runner)
 {
@@ -119,7 +129,8 @@ end_period(struct runner *runner)
         runner->spent_us[i] = 0;
     }
     if (are_several(runner->watched) && length_us >= PERIOD_US &&
-        (busy_us > most_us || (spent_us > most_us && has_paged_in(runner))))
+        (busy_us > most_us ||
+         (spent_us > most_us && spent_us - most_us > take_queued_us(runner))))
         ask_for_threads(runner);
     runner->is_quiet = runner->rounds < length_us / QUIET_US;
     runner->rounds = 0;

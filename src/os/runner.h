@@ -34,7 +34,8 @@ struct runner {
     uint64_t alarm_us; /* 0: it is off */
     int64_t due_ms[LOOP_WORKERS_MAX];
     /* The period in which its load is measured. */
-    uint64_t period_us, cpu_us, page_ins; /* as it began */
+    uint64_t period_us, cpu_us; /* as it began */
+    uint64_t queued_us;         /* for a core, in total, when last read */
     uint64_t spent_us[LOOP_WORKERS_MAX];
     uint32_t rounds;
     bool is_quiet; /* the last period had few rounds */

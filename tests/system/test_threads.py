@@ -2,6 +2,7 @@
 
 import contextlib
 import re
+import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -9,11 +10,18 @@ from pathlib import Path
 import pytest
 import redis
 
-from harness import wait_for
+from harness import run, wait_for
 
 WORKERS = 4
 OPTIONS = ("--io-threads", WORKERS, "--loglevel", "debug")
 SPIN = "for i = 1, 2000000 do end return redis.call('INCR', KEYS[1])"
+SLOW_RECV = """
+#include <sys/socket.h>
+#include <unistd.h>
+ssize_t recv(int fd, void *to, size_t size, int flags) {
+    usleep(1000);
+    return recvfrom(fd, to, size < 6 ? size : 6, flags, 0, 0);
+}"""
 
 
 @pytest.fixture(autouse=True)
@@ -60,6 +68,28 @@ def test_unused_threads_take_little_memory(start_node):
     one, many = (start_node("--io-threads", threads).info()["used_memory"]
                  for threads in (1, 17))
     assert (many - one) / 16 < 1 << 20
+
+
+@pytest.mark.ci
+def test_saturated_threads_double(start_node, monkeypatch, tmp_path):
+    """The turns are short, and mostly sleep, so no core has to be free."""
+    source, shim = tmp_path / "slow.c", tmp_path / "slow.so"
+    source.write_text(SLOW_RECV)
+    built = run("cc", "-shared", "-fPIC", "-o", shim, source)
+    assert built.returncode == 0, built.stderr
+    monkeypatch.setenv("LD_PRELOAD", str(shim))
+    monkeypatch.setenv("KULA_LOOP", "epoll")
+    node = start_node(*OPTIONS)
+    with socket.create_connection((node.host, node.port)) as client, \
+            client.makefile("rb") as replies:
+        def has_doubled_twice():
+            client.sendall(b"PING\r\n" * 500)
+            assert replies.read(7 * 500) == b"+PONG\r\n" * 500
+            return all(f"using {count} of 4 threads: high load" in node.log()
+                       for count in (2, 4))
+
+        wait_for(has_doubled_twice)
+    wait_for(lambda: threads_in_use(node) == 1)
 
 
 def kill(client, script):

@@ -28,8 +28,8 @@
 enum {
     REVIEW_MS = 250,
     POLL_MS = 1,
-    SLOW_CPU_US = 800, /* that a turn uses after it was found to be slow */
-    SLOW_MOST_US = 100 * 1000, /* whatever the cause */
+    SLOW_CPU_US = RUNNER_SLOW_US + 2000, /* since turn_cpu_us */
+    SLOW_MOST_US = 100 * 1000,           /* whatever the cause */
 };
 
 struct balancer {
@@ -39,9 +39,7 @@ struct balancer {
     uint32_t count, least; /* of runners in use */
     uint64_t now_us, planned_us, reviewed_us;
     uint64_t busy_us[LOOP_WORKERS_MAX]; /* of each worker, at reviewed_us */
-    struct slow_turn {
-        uint64_t turn_us, cpu_us; /* when it was first seen */
-    } slow[LOOP_WORKERS_MAX];
+    uint64_t slow_us[LOOP_WORKERS_MAX]; /* start of the last slow turn seen */
 };
 
 /* Return how many runners the load since the last call needs. */
@@ -68,8 +66,12 @@ assign(struct balancer *balancer, uint32_t count)
     struct loops *all = balancer->all;
     uint32_t workers = all->worker_count;
 
-    for (uint32_t i = 0; i < workers; i++)
-        running[i] = all->runners[i].running;
+    for (uint32_t i = 0; i < workers; i++) {
+        struct runner *runner = &all->runners[i];
+
+        running[i] = runner->running;
+        if (running[i] != 0) runner->turn_cpu_us = clock_cpu_us(runner->clock);
+    }
     thread_plan_make(plan, running, workers, count);
     /* Take away first. A runner would not know the deadline that a later turn
      * on the previous one has set. */
@@ -119,24 +121,25 @@ static enum verdict
 judge(struct balancer *balancer, uint32_t index)
 {
     const struct runner *runner = &balancer->all->runners[index];
-    struct slow_turn *slow = &balancer->slow[index];
     uint64_t own = runner->assigned & balancer->all->live_workers;
-    uint64_t running = runner->running, turn_us = runner->turn_us, cpu_us;
-    bool is_settled = runner->held == own;
+    uint64_t running = runner->running, began_us = runner->turn_us;
+    uint64_t turn_us = began_us;
+    bool is_settled = runner->held == own, is_slow;
 
     if (own == running) return VERDICT_FINE;
     /* A turn from before the plan may include a wait, and have no alarm. */
     if (!is_settled) turn_us = max_u64(turn_us, balancer->planned_us);
     if (running == 0 || balancer->now_us < turn_us + RUNNER_SLOW_US)
         return is_settled ? VERDICT_FINE : VERDICT_UNSURE;
-    cpu_us = clock_cpu_us(runner->clock);
-    if (slow->turn_us != turn_us) {
-        *slow = (struct slow_turn){turn_us, cpu_us};
+    if (balancer->slow_us[index] != turn_us) {
+        balancer->slow_us[index] = turn_us;
         return VERDICT_UNSURE;
     }
-    return cpu_us >= slow->cpu_us + SLOW_CPU_US ||
-                   balancer->now_us >= turn_us + SLOW_MOST_US ||
-                   !is_runnable(runner->id)
+    is_slow =
+        clock_cpu_us(runner->clock) >= runner->turn_cpu_us + SLOW_CPU_US ||
+        balancer->now_us >= turn_us + SLOW_MOST_US || !is_runnable(runner->id);
+    /* The turn may have ended while this thread waited for a core. */
+    return is_slow && runner->running != 0 && runner->turn_us == began_us
                ? VERDICT_HOLDS_UP
                : VERDICT_UNSURE;
 }

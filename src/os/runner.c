@@ -172,8 +172,10 @@ run_locked(struct runner *runner, struct loop *loop, uint64_t own)
     atomic_store_explicit(&runner->turn_us, began_us, memory_order_relaxed);
     atomic_store_explicit(&runner->running, UINT64_C(1) << loop->index,
                           memory_order_release);
-    if (is_shared && runner->alarm_us < began_us + RUNNER_SLOW_US)
+    if (is_shared && runner->alarm_us < began_us + RUNNER_SLOW_US) {
+        runner->turn_cpu_us = clock_cpu_us(runner->clock);
         set_alarm(runner, ALARM_US);
+    }
     choose_listener(loop, loop == first_of(runner, own));
     loop->batch = runner->batch;
     runner->yield.events += turn_run(loop, is_shared);

@@ -18,6 +18,7 @@ struct runner {
     _Atomic uint64_t held;    /* those of `assigned` that it has taken over */
     _Atomic uint64_t running; /* the worker whose turn it is, or 0 */
     _Atomic uint64_t turn_us; /* when that turn began */
+    _Atomic uint64_t turn_cpu_us; /* its CPU time, up to 2 ms before that */
     _Atomic bool is_overloaded;
     pid_t id;
     clockid_t clock; /* of its CPU time */

@@ -15,6 +15,7 @@ import re
 import sys
 import threading
 import time
+from unittest import mock
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
@@ -322,6 +323,33 @@ def test_history_through_flushes_a_join_and_kills():
             load.flush("FLUSHDB", "ASYNC")
             for _ in range(SCALE):
                 kill_a_primary(ring, load)
+        check_history(ring, load)
+
+
+def test_history_while_workers_change_threads():
+    """With four nodes, transactions are suspended in fibers as they move."""
+    full_only()
+    with mock.patch.dict(os.environ, KULA_THREADS="auto"), \
+            ring_of_three("--appendonly", "yes", "--loglevel", "debug") as ring:
+        ring.nodes.append(rings.Node(ring, 3, rings.free_port()))
+        ring.nodes[3].start()
+        ring.wait_healthy("a fourth node joins")
+        check(info(ring.nodes[3], "replica_sets") > 1, "several sets")
+        load = Load(ring)
+
+        def gatherings():
+            return sum(node.log().count("low load") for node in ring.nodes)
+
+        def has_moved_enough():
+            with load.at_full_speed():
+                load.ask(lambda: Request("script", random.sample(KEYS, 3),
+                                         load.new_value(), 1_000_000))
+            time.sleep(0.3)
+            return gatherings() >= goal
+
+        goal = gatherings() + 4 * SCALE
+        with load.running():
+            wait(has_moved_enough, "workers to spread and gather")
         check_history(ring, load)
 
 

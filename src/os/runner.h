@@ -18,6 +18,7 @@ struct runner {
     _Atomic uint64_t held;    /* those of `assigned` that it has taken over */
     _Atomic uint64_t running; /* the worker whose turn it is, or 0 */
     _Atomic uint64_t turn_us; /* when that turn began */
+    _Atomic uint64_t turn_cpu_us; /* its CPU time, up to 2 ms before that */
     _Atomic bool is_overloaded;
     pid_t id;
     clockid_t clock; /* of its CPU time */
@@ -34,7 +35,8 @@ struct runner {
     uint64_t alarm_us; /* 0: it is off */
     int64_t due_ms[LOOP_WORKERS_MAX];
     /* The period in which its load is measured. */
-    uint64_t period_us, cpu_us, page_ins; /* as it began */
+    uint64_t period_us, cpu_us; /* as it began */
+    uint64_t queued_us;         /* for a core, in total, when last read */
     uint64_t spent_us[LOOP_WORKERS_MAX];
     uint32_t rounds;
     bool is_quiet; /* the last period had few rounds */

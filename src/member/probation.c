@@ -243,7 +243,13 @@ probation_tick(struct members *members)
     watch_links(members);
     if (!serves_term(members)) return;
     if (members->now_ms - probation->steady_ms < term_ms(probation)) return;
-    if (probation->yields_until != NULL) return;
+    if (probation->yields_until != NULL) {
+        /* A small node yields for good, but is not sick for good. */
+        members->self->condition.cause = SICK_NONE;
+        probation->is_for_link = true;
+        saved_soon(members);
+        return;
+    }
     members_log(
         members,
         "members: this node has been stable for %lld s: no longer on probation",

@@ -107,6 +107,26 @@ CASE(sickness, a_relapse_doubles_the_term)
     bench_deinit(&bench);
 }
 
+CASE(sickness, ends_although_the_node_goes_on_yielding)
+{
+    struct bench bench;
+
+    start(&bench);
+    members_yield(bench.members, "it has grown");
+    members_set_sickness(bench.members, SICK_DISK);
+    bench_run(&bench, 29000);
+    cr_expect(members_condition(bench.members, 1).cause == SICK_DISK);
+    for (uint32_t ms = 0; ms < 2000; ms += MEMBER_TICK_MS) {
+        bench_run(&bench, MEMBER_TICK_MS);
+        cr_expect(bench.members->self->facts.is_on_probation);
+    }
+    cr_expect(members_condition(bench.members, 1).cause == SICK_NONE);
+    members_yield(bench.members, NULL);
+    bench_run(&bench, 1000);
+    cr_expect(not(bench.members->self->facts.is_on_probation));
+    bench_deinit(&bench);
+}
+
 static void
 never_finish(void *self, struct bytes bytes)
 {

@@ -11,6 +11,7 @@
 #include "store/eviction/pressure.h"
 #include "store/replicate.h"
 #include "support/scaled.h"
+#include "topology/gauges.h"
 #include "topology/topology.h"
 
 #include <stdio.h>
@@ -258,6 +259,32 @@ CASE(copies, writes_divide_the_ring_only_after_a_busy_minute)
                      "without quorum-mode strict") != NULL);
     cr_assert(offer(sim, (struct offered){100, 30, 30}) == 0);
     cr_assert(offer(sim, (struct offered){100, 35, 5}) == 1);
+    sim_free(sim);
+}
+
+CASE(copies, the_cpu_gauge_covers_serial_work_on_a_node_with_idle_cores)
+{
+    static const struct {
+        uint64_t cpu_ms, locked_ms, percent;
+    } seconds[] = {{1600, 0, 20},
+                   {1600, 900, 90},
+                   {1600, 100, 20},
+                   {50, 900, 5}}; /* the lock's holder was suspended */
+    struct sim *sim = auto_ring(3, 3, 3);
+    struct node *node = sim_node(sim, 0);
+    const struct worker *worker = &node->workers[0];
+    struct load_meter meter = {.cores = 8};
+
+    worker->env->limits.us_per_tick = 0.5;
+    for (size_t i = 0; i < ARRAY_LEN(seconds); i++) {
+        uint64_t gauges[MEMBER_GAUGES] = {0};
+
+        meter.sampled_ms = worker->env->now_ms - 1000;
+        node->shared.facts.cpu_user_us += 1000 * seconds[i].cpu_ms;
+        node->ring->sets->status.locked_ticks += 2000 * seconds[i].locked_ms;
+        load_meter_read(&meter, worker, gauges);
+        cr_assert(eq(u64, gauges[SCALE_CPU], seconds[i].percent));
+    }
     sim_free(sim);
 }
 

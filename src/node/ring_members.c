@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "node/settings/feature.h"
+#include "node/settings/primaries.h"
 
 #include <string.h>
 
@@ -204,6 +205,10 @@ ring_members_tick(struct worker *worker)
 
     ring_enter(worker, NULL);
     note_first_write(ring);
+    /* A node that yields must do so before it is ready: clients would stay. */
+    if (ring_view_health(ring->view, ring->view->self) &
+        (PEER_RETURNING | PEER_JOINING))
+        primaries_apply(ring);
     members_tick(ring->members, worker->env->now_ms, worker->env->wall_ms);
     is_removed = members_self_is_removed(ring->members);
     ring_leave(worker);

@@ -1,7 +1,6 @@
 #include "topology/small_node.h"
 
 #include "member/layout.h"
-#include "topology/gauges.h"
 
 enum { LARGER_TIMES = 4 };
 
@@ -19,8 +18,14 @@ limits_of(const struct members *members, uint32_t number)
 bool
 small_node_is(const struct members *members, uint32_t number)
 {
+    return small_node_is_with(members, number, limits_of(members, number));
+}
+
+bool
+small_node_is_with(const struct members *members, uint32_t number,
+                   struct gauge_limits own)
+{
     const struct layout *layout = members_layout(members);
-    struct gauge_limits own = limits_of(members, number);
     int32_t lead = 0;
 
     if (layout == NULL || own.disk == 0) return false;

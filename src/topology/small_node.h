@@ -5,9 +5,13 @@
 #define TOPOLOGY_SMALL_NODE_H
 
 #include "member/member.h"
+#include "topology/gauges.h"
 
 /* Return true if the member has a disk tier, and under a quarter of the
  * maxmemory of most other owners. It would serve most reads from disk. */
 bool small_node_is(const struct members *members, uint32_t number);
+/* Likewise, for a member that may have published no gauges yet. */
+bool small_node_is_with(const struct members *members, uint32_t number,
+                        struct gauge_limits own);
 
 #endif

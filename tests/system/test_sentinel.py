@@ -406,6 +406,11 @@ def test_port_must_be_free(tmp_path, first, second):
     assert second in result.stdout + result.stderr
 
 
+def own_phase(node):
+    return next(row["phase"] for row in map(pairs, node.call("KULA.NODES"))
+                if row["self"])
+
+
 @pytest.mark.ci
 def test_a_small_node_is_the_last_choice(make_ring):
     ring = make_ring(3, "--maxmemory", "600mb", "--io-threads", 1)
@@ -416,6 +421,10 @@ def test_a_small_node_is_the_last_choice(make_ring):
     wait_for(lambda: small.info("ring")["replica_sets_led"] == 0)
     status = large.ctl("status", f"--wait={TIMEOUT}")
     assert status.returncode == 0 and "Warning" not in status.stdout
+    small.restart()
+    wait_for(lambda: own_phase(small) in ("normal", "probation"))
+    assert own_phase(small) == "probation"
+    ring.wait_healthy()
     other.kill()
     wait_for(lambda: set(sources(small)) == {large.port})
     assert large.call("SETNX", "lock", 1) == 1

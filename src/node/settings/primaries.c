@@ -10,6 +10,7 @@
 #include "node/admin/events.h"
 #include "node/inside.h"
 #include "node/settings/agreed.h"
+#include "node/storage/disk_limit.h"
 #include "topology/small_node.h"
 #include "topology/topology.h"
 
@@ -75,9 +76,14 @@ void
 primaries_apply(struct ring *ring)
 {
     uint32_t self = members_self_number(ring->members);
+    const struct settings *settings = ring->node->shared.settings;
+    const uint64_t gauges[MEMBER_GAUGES] = {
+        [GAUGE_FLAGS] = gauges_pack_limits(
+            (uint64_t)settings_int(settings, SETTING_MAXMEMORY),
+            disk_limit_capacity(settings))};
     const char *until = NULL;
 
-    if (small_node_is(ring->members, self))
+    if (small_node_is_with(ring->members, self, gauges_unpack_limits(gauges)))
         until = "it has a quarter of its peers' maxmemory";
     if (are_off(ring, self)) until = "'kula-ctl primaries on'";
     members_yield(ring->members, until);

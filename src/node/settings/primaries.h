@@ -13,7 +13,7 @@ struct worker;
 
 /* Record the request for a member. Return NULL, or a static error reply. */
 const char *primaries_set(struct worker *worker, uint32_t number, bool is_off);
-/* Follow the request for this node. Call once a second. */
+/* Follow the request for this node. Call at least once a second. */
 void primaries_apply(struct ring *ring);
 
 #endif

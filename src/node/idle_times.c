@@ -12,6 +12,7 @@ enum {
     TRUST_MS = SERVICE_MS - 1000,
     RENEW_MS = 2000,
     RETRY_MS = 20,
+    REPEAT_MS = 50,     /* between steps of later fetches, over all peers */
     WAIT_MS = 2000,     /* of a command, at most */
     HANDOVER_MS = 1000, /* for a former owner to learn of the new map */
 };
@@ -23,6 +24,7 @@ struct peer {
     uint64_t shared, next_shared; /* hashes of the common slots; 0: none */
     uint64_t period;
     uint32_t cursor, serial;
+    uint32_t repeat; /* the cursor of later fetches */
     int64_t asked_ms, due_ms, trusted_until_ms;
     int64_t started_ms, heard_ms;
     uint8_t flags; /* of its last letter */
@@ -178,7 +180,8 @@ ask(struct worker *worker, uint32_t node, struct peer *peer)
 
     wire_put_u32(&letter, ++peer->serial);
     wire_put_u64(&letter, peer->period);
-    wire_put_u32(&letter, peer->cursor);
+    wire_put_u32(&letter,
+                 peer->cursor == READ_MARKS_END ? peer->repeat : peer->cursor);
     peer->asked_ms = worker->env->now_ms;
     if (post(worker, node, letter)) peer->due_ms = peer->asked_ms + RENEW_MS;
 }
@@ -314,6 +317,24 @@ on_question(struct worker *worker, uint32_t node, struct wire_reader *reader)
     (void)post(worker, node, letter);
 }
 
+/* Reports are dropped in a burst of reads, at a locked slot and in a failover.
+ * So the fetch repeats slowly. */
+static void
+merge_again(struct worker *worker, struct peer *peer, uint32_t next,
+            struct bytes marks)
+{
+    struct store *store = worker->node->shared.store;
+    uint64_t pause_ms = (uint64_t)REPEAT_MS * worker->bus->peer_count;
+
+    if (!read_marks_are_in_step(store, marks)) return;
+    if (read_marks_merge(store, marks)) peer->repeat = next;
+    if (peer->repeat == READ_MARKS_END) {
+        peer->repeat = 0;
+    } else if (pause_ms < RENEW_MS) {
+        peer->due_ms = peer->asked_ms + (int64_t)pause_ms;
+    }
+}
+
 static void
 on_answer(struct worker *worker, struct peer *peer, struct wire_reader *reader)
 {
@@ -331,11 +352,13 @@ on_answer(struct worker *worker, struct peer *peer, struct wire_reader *reader)
     peer->started_ms = now_ms - (int64_t)min_u64(uptime_ms, (uint64_t)now_ms);
     peer->trusted_until_ms = peer->asked_ms + TRUST_MS;
     /* Keys count as used when loading ends. */
-    if (peer->shared == 0 || inside_is_reading(worker))
+    if (peer->shared == 0 || inside_is_reading(worker)) {
         peer->cursor = READ_MARKS_END;
-    if (peer->cursor == READ_MARKS_END) return;
-    if (next > peer->cursor &&
-        read_marks_merge(worker->node->shared.store, wire_rest(reader))) {
+    } else if (peer->cursor == READ_MARKS_END) {
+        merge_again(worker, peer, next, wire_rest(reader));
+    } else if (next > peer->cursor &&
+               read_marks_merge(worker->node->shared.store,
+                                wire_rest(reader))) {
         peer->cursor = next;
         if (next != READ_MARKS_END) peer->due_ms = now_ms;
     } else {

@@ -9,6 +9,8 @@
  * on, which is until a minute after the last IDLETIME. So the command itself
  * needs only one copy, in a pipeline, a transaction or a script.
  *
+ * Reports can be dropped, so the marks are fetched again and again meanwhile.
+ *
  * The wait only improves the answer. An owner whose marks are missing counts as
  * having read every key when it was last heard of.
  *

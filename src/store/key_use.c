@@ -9,7 +9,6 @@
 enum {
     LAP_S = 6,
     SLACK_S = 3 * LAP_S,
-    SKEW_S = 3, /* between owners' clocks, that counts as none */
     BUCKET_CREDIT = LAP_S * 1000,
     BUCKETS_PER_OBJECT = 4,   /* of equal cost */
     STEP_BUCKETS_MAX = 65536, /* laps get longer from 20 million keys on */
@@ -247,7 +246,7 @@ key_use_begin_import(const struct store *store, int64_t clock_ms,
 {
     int64_t now_s = store->use.now_ms / 1000, skew_s = now_s - clock_ms / 1000;
 
-    if (skew_s >= -SKEW_S && skew_s <= SKEW_S) skew_s = 0;
+    if (skew_s >= -KEY_USE_SKEW_S && skew_s <= KEY_USE_SKEW_S) skew_s = 0;
     for (uint32_t code = 0; code < KEY_USE_CODES; code++) {
         int64_t time_s = decode(code, clock_ms / 1000) + skew_s;
         bool is_new = code % MARKS == MARK_READ;

@@ -20,6 +20,7 @@
 
 enum {
     KEY_USE_CODES = 128,
+    KEY_USE_SKEW_S = 3, /* between owners' clocks, that counts as none */
     KEY_USE_UNREAD = UINT8_MAX, /* the next_level of a table without marks */
 };
 

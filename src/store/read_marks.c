@@ -178,3 +178,13 @@ read_marks_merge(struct store *store, struct bytes marks)
     }
     return !reader.is_bad;
 }
+
+bool
+read_marks_are_in_step(const struct store *store, struct bytes marks)
+{
+    struct wire_reader reader = wire_reader(marks);
+    int64_t skew_s =
+        store->use.now_ms / 1000 - (int64_t)(wire_u64(&reader) / 1000);
+
+    return skew_s >= -KEY_USE_SKEW_S && skew_s <= KEY_USE_SKEW_S;
+}

@@ -31,5 +31,8 @@ uint32_t read_marks_write(struct store *store, uint32_t cursor,
 /* Keep the later read of each key. Return false if the marks are malformed, or
  * if a slow command has one of their slots. A repetition is harmless. */
 WARN_UNUSED bool read_marks_merge(struct store *store, struct bytes marks);
+/* Return false if the sender's clock differs. Merging then rounds times up, so
+ * marks that kept going back and forth would never grow old. */
+bool read_marks_are_in_step(const struct store *store, struct bytes marks);
 
 #endif

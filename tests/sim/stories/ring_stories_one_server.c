@@ -176,6 +176,39 @@ CASE(ring_one_server, reads_are_reported_only_while_idle_times_are_in_demand)
     sim_free(sim);
 }
 
+static const char *
+for_burst(struct sim *sim, uint32_t node, const char *verb, const char *rest)
+{
+    enum { BURST = 4000 }; /* more than a report holds */
+    struct buf lines = {0};
+
+    for (uint32_t i = 0; i < BURST; i++)
+        buf_must_printf(&lines, "%s {burst}%u%s\r\n", verb, i, rest);
+    buf_must_add(&lines, "", 1);
+    sim_say(sim, node, 0, lines.data);
+    buf_deinit(&lines);
+    return sim_hear(sim, node, 0, BURST);
+}
+
+CASE(ring_one_server, reads_whose_reports_were_dropped_still_count)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 5);
+
+    (void)for_burst(sim, 0, "SET", " value");
+    SAYS(sim, 0, "OBJECT IDLETIME {burst}0", ":0\r\n");
+    sim_run_for(sim, 40000);
+    SAYS(sim, 0,
+         "EVAL \"for i=0,3999 do redis.call('get',KEYS[1]..i) end return 1\" "
+         "1 {burst}",
+         ":1\r\n");
+    sim_run_for(sim, 2500);
+    for (uint32_t node = 0; node < 3; node++)
+        cr_expect(strstr(for_burst(sim, node, "OBJECT IDLETIME", ""), ":4") ==
+                      NULL,
+                  "node %u", node);
+    sim_free(sim);
+}
+
 CASE(ring_one_server, lru_reports_only_reads_that_change_a_rank)
 {
     struct sim *sim = ring_of(&SLOPPY, 3, 6);
@@ -266,8 +299,8 @@ CASE(ring_one_server, reads_that_are_lost_with_an_owner_still_count)
     sim_run_for(sim, 20000);
     is_idle(sim, owners[0], 10, 20);
     sim_start(sim, owners[1]);
-    sim_run_for(sim, 10000);
-    is_idle(sim, owners[0], 5, 30);
+    sim_run_for(sim, 40000); /* its new copies count as read */
+    is_idle(sim, owners[0], 10, 60);
     sim_free(sim);
 }
 

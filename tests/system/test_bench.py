@@ -1,5 +1,6 @@
 """The benchmarks run as the manual shows them."""
 
+import lzma
 import os
 import re
 import shutil
@@ -38,6 +39,16 @@ def test_a_peer_can_be_named_without_its_path():
     require("redis-server")
     assert "Redis server v=" in bench("mixed", "--runs", 1, "--batches", 1,
                                       "--threads", 2)
+
+
+def test_the_generator_s_values_do_not_compress_together(start_node):
+    node = start_node()
+    done = run(LOAD, "--port", node.port, "--keys", 200, "--value-size", 1000,
+               "--preload", "--requests", 0)
+    assert done.returncode == 0, done.stderr
+    client = node.client(decode_responses=False)
+    values = b"".join(client.mget(client.keys()))
+    assert len(lzma.compress(values, preset=1)) > 0.75 * len(values)
 
 
 def test_a_port_is_not_given_out_twice():

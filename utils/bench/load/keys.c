@@ -234,5 +234,5 @@ keys_pool_deinit(struct keys_pool *pool)
 const char *
 keys_value(const struct keys_pool *pool, uint32_t key)
 {
-    return pool->bytes + (key * SCATTER_PRIME >> 16 & pool->mask);
+    return pool->bytes + ((uint64_t)key * SCATTER_PRIME >> 16 & pool->mask);
 }

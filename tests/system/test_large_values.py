@@ -9,7 +9,9 @@ import redis
 
 from harness import wait_for
 
-CACHE = "--maxmemory", "48mb", "--maxmemory-policy", "allkeys-lru"
+# The pages are equal, so a dictionary would shrink them.
+CACHE = ("--maxmemory", "48mb", "--maxmemory-policy", "allkeys-lru",
+         "--rdbcompression", "no")
 VALUE = os.urandom(1_000_000)
 
 

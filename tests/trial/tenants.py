@@ -15,6 +15,7 @@ from values import read_command, size_of, value_of, write_commands
 
 NOISE = random.Random(0).randbytes(MB)
 COMPRESSION = 2.5  # LZ4 shrinks the sessions by a little more than this
+BEST_COMPRESSION = 3.5  # with a dictionary
 
 
 class Loop(threading.Thread):
@@ -94,8 +95,10 @@ class Sessions:
         site = self.site
         if site.choice["memory"] == "roomy":
             total = 15 * MB * site.size
-        elif site.evicts or site.has_tier:
-            total = site.maxmemory * len(site.ring) * self.compression
+        elif site.has_tier:
+            total = site.maxmemory * len(site.ring)
+        elif site.evicts:
+            total = site.maxmemory * len(site.ring) * BEST_COMPRESSION
         else:  # as full as it can be if no write is to be refused
             total = 22 * MB * site.size * self.compression
         clients = itertools.cycle([node.app(db=CACHE_DB) for node in site.ring])

@@ -78,10 +78,17 @@ check_of(const struct dictionary *dictionary)
 static bool
 prepare(struct dictionary *made, ZSTD_dictContentType_e type)
 {
+    ZSTD_compressionParameters params = ZSTD_getCParams(LEVEL, 0, made->size);
+
+    /* The level's own table misses much of a dictionary. Fewer and longer
+     * matches also decode faster. */
+    if (type == ZSTD_dct_fullDict) {
+        params.hashLog = 15;
+        params.minMatch = 7;
+    }
     made->check = check_of(made);
     made->encoder = ZSTD_createCDict_advanced(
-        made->content, made->size, ZSTD_dlm_byRef, type,
-        ZSTD_getCParams(LEVEL, 0, made->size), MEMORY);
+        made->content, made->size, ZSTD_dlm_byRef, type, params, MEMORY);
     made->decoder = ZSTD_createDDict_advanced(made->content, made->size,
                                               ZSTD_dlm_byRef, type, MEMORY);
     return made->encoder != NULL && made->decoder != NULL;

@@ -415,7 +415,7 @@ let_go(struct store *store, struct found *found, const struct store_key *key,
 }
 
 /* The entry has a new object of `bytes`. */
-static inline void
+static ALWAYS_INLINE void
 note_encoding(struct store *store, const struct found *found,
               const struct store_key *key, const struct object *object,
               size_t bytes, const struct replaced *old)

@@ -58,8 +58,9 @@ encoder_encode(struct store *store, const struct object *object,
                enum encoder_purpose purpose, struct encoded *out)
 {
     struct bytes value = object_value(object);
-    bool is_wanted = purpose == ENCODE_AGAIN ? training_has_use(store)
-                                             : training_wants(store, object);
+    bool is_wanted = purpose == ENCODE_AGAIN
+                         ? training_has_use(store)
+                         : training_wants(store, object, value);
     bool is_lz4_first = !is_wanted || value.size >= LONG_BYTES;
     bool shrinks;
 

@@ -42,7 +42,8 @@ plain_ensure_notes(struct store *store, uint32_t slot)
 bool
 plain_is_compressible(const struct store *store, const struct object *object)
 {
-    size_t size = object_value(object).size;
+    struct bytes value = object_value(object);
+    size_t size = value.size;
 
     return (object_form(object) | FORM_INLINE) == FORM_INLINE &&
            !(object->flags & (OBJECT_SIBLINGS | OBJECT_TOMBSTONE)) &&
@@ -50,7 +51,7 @@ plain_is_compressible(const struct store *store, const struct object *object)
              store->compression.recent_ms != 0) &&
            size >= store->compression.least_bytes && size <= CODEC_VALUE_MAX &&
            (size >= CODEC_VALUE_MIN || store->compression.is_forced ||
-            training_wants(store, object)) &&
+            training_wants(store, object, value)) &&
            !(rules_for_key(store, object_key(object)) &
              STORE_RULE_UNCOMPRESSED);
 }

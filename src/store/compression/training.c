@@ -185,10 +185,10 @@ size_class(struct bytes value)
 }
 
 bool
-training_wants(const struct store *store, const struct object *object)
+training_wants(const struct store *store, const struct object *object,
+               struct bytes value)
 {
     const struct training *training = store->compression.training;
-    struct bytes value = object_value(object);
     uint64_t key_end;
 
     if (training == NULL || !training->is_allowed) return false;

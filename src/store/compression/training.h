@@ -35,9 +35,10 @@ void training_note_flush(struct store *store, int32_t db);
 struct dictionary_counts training_counts(const struct store *store);
 /* Return true if there is a dictionary to use, or a sample to add to. */
 bool training_has_use(const struct store *store);
-/* Return true if a plain value should be tried. Where values of its size have
- * not been shrinking, only a few probes are. */
-bool training_wants(const struct store *store, const struct object *object);
+/* Return true if an object's plain value should be tried. Where values of its
+ * size have not been shrinking, only a few probes are. */
+bool training_wants(const struct store *store, const struct object *object,
+                    struct bytes value);
 
 /* ---- These need one of the last two to have returned true. ---- */
 

@@ -168,7 +168,8 @@ random_values_are_only_probed(void)
 
     CHECK(writes(store, RANDOM, 2 * SOME));
     for (uint32_t i = 0; i < SOME; i++)
-        wanted += training_wants(store, stored(store, RANDOM + i));
+        wanted += training_wants(store, stored(store, RANDOM + i),
+                                 object_value(stored(store, RANDOM + i)));
     CHECK(wanted > 0 && wanted < SOME / 20);
     CHECK(training_counts(store).added == 0);
     for (uint32_t i = 0; i < 40 && training_counts(store).added == 0; i++)

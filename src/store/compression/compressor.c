@@ -52,9 +52,12 @@ compress(struct store *store, struct found *found, struct pass *pass)
 {
     size_t size = object_value(place_object(found->place)).size;
 
-    if (compression_compress(store, found))
+    if (compression_compress(store, found)) {
         pass->saved_bytes +=
             size - min_u64(size, object_value(place_object(found->place)).size);
+    } else {
+        pass->tries++; /* a failure recurs in every lap, so it counts twice */
+    }
 }
 
 static void

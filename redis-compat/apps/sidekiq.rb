@@ -28,8 +28,15 @@ def wait_for
   sleep 0.02 until yield
 end
 
+# Sidekiq 7 has redis-client in place of redis-rb.
+def pop_square(redis)
+  return redis.blpop("squares") if Sidekiq::VERSION.to_i < 7
+
+  redis.blocking_call(false, "BLPOP", "squares", 0)
+end
+
 def take_squares(count)
-  Sidekiq.redis { |redis| Array.new(count) { redis.blpop("squares")[1].to_i } }.sort
+  Array.new(count) { Sidekiq.redis { |redis| pop_square(redis) }[1].to_i }.sort
 end
 
 def each_job_runs_once

@@ -239,8 +239,15 @@ def test_names(folder):
         ours = client.config()
     with Server(folder, program=program) as client:
         theirs = client.config()
+        is_newer = "redis_version:7.0." not in client("INFO", "server")
     missing = sorted(set(theirs) - set(ours))
-    check(not missing, "names that redis-server has", missing)
+    if is_newer:
+        # Names from after 7.0 are not listed, but a file may contain them.
+        text = "".join(f'{name} "{theirs[name]}"\n' for name in missing)
+        with Server(folder, "-", text=text) as client:
+            check(client("PING") == "+PONG", "names of a newer Redis", missing)
+    else:
+        check(not missing, "names that redis-server has", missing)
     # ours by intent, of this machine, or of this run
     differs = {"cluster-node-timeout", "disable-thp", "save",
                "syslog-ident", "port", "io-threads", "maxmemory"}

@@ -22,6 +22,7 @@ class Authority:
         self.cert, self.key = directory / "ca.crt", directory / "ca.key"
         openssl("req", "-x509", *NEW_KEY, "-noenc", "-days", 2,
                 "-subj", f"/CN={directory.name}",
+                "-addext", "keyUsage=keyCertSign",
                 "-keyout", self.key, "-out", self.cert)
         self.node, self.user = self.issue("node"), self.issue("user")
 

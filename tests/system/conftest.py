@@ -13,6 +13,9 @@ from cases import GATES, cpu_seconds  # noqa: E402
 from certificates import Authority  # noqa: E402
 from harness import CRASH, SERVER, Node, Ring, lasting_ring  # noqa: E402
 from redis_peer import REDIS, Redis  # noqa: E402
+from redis_py import keep_error_codes  # noqa: E402
+
+keep_error_codes()
 
 
 def pytest_addoption(parser):

@@ -13,6 +13,7 @@ from pathlib import Path
 import redis
 
 from ports import BUS_ABOVE, free_port
+from redis_py import PLAIN
 
 TOP = Path(__file__).resolve().parents[2]
 SERVER = Path(os.environ.get("KULA_SERVER", "src/kula-server")).resolve()
@@ -99,7 +100,8 @@ class Node:
     def client(self, **options):
         """Return a redis-py client with one connection. Replies are str."""
         defaults = {"socket_timeout": TIMEOUT, "decode_responses": True,
-                    "single_connection_client": True, **self.client_options}
+                    "single_connection_client": True, **PLAIN,
+                    **self.client_options}
         self.clients.append(
             redis.Redis(self.host, self.port, **{**defaults, **options}))
         return self.clients[-1]

@@ -12,6 +12,7 @@ from redis.cluster import RedisCluster
 from redis.crc import key_slot
 
 from harness import SERVER, TIMEOUT, lasting_ring, pairs, run, wait_for
+from redis_py import PLAIN
 from ports import free_port
 from test_applications import application, require
 
@@ -44,7 +45,7 @@ def connect(node):
     """Return a function that sends commands and returns unparsed replies."""
     connection = redis.Redis(
         node.host, node.cluster_port, socket_timeout=TIMEOUT,
-        decode_responses=True, single_connection_client=True,
+        decode_responses=True, single_connection_client=True, **PLAIN,
         **node.client_options)
     connection.response_callbacks.clear()
     node.clients.append(connection)
@@ -204,7 +205,8 @@ def test_slots_shards_and_nodes_name_the_primaries(ring):
         master, = map(pairs, shard["nodes"])
         for first, last in zip(shard["slots"][::2], shard["slots"][1::2]):
             from_shards[first:last + 1] = [master["port"]] * (last - first + 1)
-    nodes = redis.client.parse_cluster_nodes(call("CLUSTER", "NODES"))
+    parse = ring[1].client().response_callbacks["CLUSTER NODES"]
+    nodes = parse(call("CLUSTER", "NODES"))
     for address, facts in nodes.items():
         for bounds in facts["slots"]:
             for slot in range(int(bounds[0]), int(bounds[-1]) + 1):

@@ -128,8 +128,10 @@ def test_proxy_works_with_tls_and_users(root, make_node, authority):
     node.host, node.port = hosts.localize("10.0.0.1"), hosts.port
     for line in hosts.localize(directives).splitlines():
         node.options += f"--{line}".replace("*", node.host).split()
-    authority.secure(node).client_options.update(username="app",
-                                                 password="secret")
+    authority.secure(node).client_options.update(
+        username="app", password="secret", ssl_check_hostname=True)
+    node.options += authority.server_options(
+        authority.issue("proxied", hosts=f"IP:{node.host},IP:127.0.2.9"))
     node.start().call("SET", "greeting", "hello")
     config, log = root / "haproxy.cfg", root / "haproxy.log"
     config.write_text(hosts.localize(block) + "    option log-health-checks\n")

@@ -3,6 +3,8 @@
 import pytest
 import redis
 
+from redis_py import error_counts
+
 KEYS = [f"exec{number}" for number in range(20)]
 
 
@@ -21,8 +23,8 @@ def test_errors_are_counted_once(common_ring):
         for last in ["PING"], ["GET", "other"], ["CLIENT SETNAME", "a"]:
             execute(client, ["SET", key, "\r\n-NO error"], ["MGET", key, key],
                     ["LPUSH", key, 1], ["INCR", key], ["DEL", key], last)
-    assert client.info("errorstats") == {"errorstat_WRONGTYPE": "count=60",
-                                         "errorstat_ERR": "count=60"}
+    assert error_counts(client) == {"errorstat_WRONGTYPE": 60,
+                                    "errorstat_ERR": 60}
     assert client.info("commandstats")["cmdstat_lpush"]["failed_calls"] == 60
     assert not any(node.info("errorstats") for node in common_ring[1:])
 

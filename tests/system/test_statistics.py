@@ -6,6 +6,7 @@ import pytest
 import redis
 
 from harness import pairs, wait_for
+from redis_py import error_counts
 
 
 def calls(node):
@@ -43,7 +44,7 @@ def check_commands_count_where_asked(ring):
         **dict.fromkeys(["mget", "touch", "exists", "rename", "eval", "dbsize",
                          "del"], (1, 0)),
         "incrby": (20, 20)}
-    assert ring[0].info("errorstats") == {"errorstat_ERR": "count=20"}
+    assert error_counts(ring[0]) == {"errorstat_ERR": 20}
     log = ring[0].call("SLOWLOG", "GET", -1)
     assert {(entry[3][1], entry[5]) for entry in log if entry[3][0] == "GET"} \
         >= {(key, "asker") for key in keys[10:]}

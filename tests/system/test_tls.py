@@ -426,6 +426,7 @@ def certify(directory, name, days, issuer=None):
     made = Identity(directory / f"{name}.crt", directory / f"{name}.key")
     openssl("req", "-x509", *NEW_KEY, "-noenc", "-days", days,
             "-subj", f"/CN={name}", "-keyout", made.key, "-out", made.cert,
+            "-addext", "keyUsage=keyCertSign,digitalSignature",
             *(["-CA", issuer.cert, "-CAkey", issuer.key] if issuer else []))
     return made
 

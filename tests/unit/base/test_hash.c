@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+/* support/case.h asks for -Og, where gcc 14 fails on forced inlining. */
+#define XXH_NO_INLINE_HINTS 1
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 

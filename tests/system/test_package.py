@@ -24,11 +24,13 @@ PROGRAM = "tests/unit/config/test_config"
 # Together these use every package of the default run, except clang-tidy.
 TESTS = """
     unit/config/test_config process/test_config process/test_process
-    run-clients-ring run-differ-events system/test_admin
+    run-clients-ring system/test_admin
     system/test_applications system/test_discovery system/test_health
     system/test_syscall_errors system/test_tooling
-    lint/format lint/layers lint/cycles
+    lint/layers lint/cycles
 """.split()
+# These compare with Redis 7.0 and clang-format 14, which Debian 13 lacks.
+DEBIAN_12_TESTS = ["run-differ-events", "lint/format"]
 # Any other reason to skip a test means that a package is missing.
 HARMLESS_SKIP = re.compile("IPv6|io_uring|file system")
 BUILD = """deps/install --yes --group build,deb
@@ -146,12 +148,14 @@ def share_npm_settings(root):
 
 def test_test_command(clone):
     share_npm_settings(clone)
-    clone.run("utils/test --ci", "/kula", KULA_ONLY="|".join(TESTS), CI="true",
+    is_12 = clone.file("/etc/debian_version").read_text().startswith("12.")
+    tests = TESTS + (DEBIAN_12_TESTS if is_12 else [])
+    clone.run("utils/test --ci", "/kula", KULA_ONLY="|".join(tests), CI="true",
               MAKEFLAGS=f"check_PROGRAMS={PROGRAM}",
               KULA_TEST_PORTS=f"{FIRST}-{LAST}")
     results = clone.file("/kula/build/test.results").read_text().splitlines()
     assert not [line for line in results if line.startswith("skipped")
                 and not HARMLESS_SKIP.search(line)]
-    for test in TESTS:
+    for test in tests:
         assert any(line.startswith("passed") and test in line
                    for line in results), test

@@ -69,10 +69,13 @@ KULA_TRY_FLAGS([KULA_BASE_CFLAGS], [
 KULA_TRY_FLAGS([WARN_TEST], [
   -Wall -Wextra -Wpedantic -Wstrict-prototypes -Wold-style-definition
   -Wpointer-arith -Wundef -Wformat=2 -Wimplicit-fallthrough])
+dnl Integer constants are enums here. clang 19's -Wconversion would reject them
+dnl in floating-point arithmetic.
 KULA_TRY_FLAGS([WARN_STRICT], [
   -Wshadow -Wconversion -Wmissing-prototypes -Wcast-qual -Wwrite-strings -Wvla
   -Wswitch-enum -Wnull-dereference -Wdouble-promotion
-  -Wduplicated-cond -Wlogical-op -Wcast-align=strict])
+  -Wduplicated-cond -Wlogical-op -Wcast-align=strict
+  -Wno-enum-float-conversion])
 AS_IF([test "x$enable_werror" = xyes], [WARN_TEST="$WARN_TEST -Werror"])
 WARN_STRICT="$WARN_TEST $WARN_STRICT"
 

@@ -73,6 +73,9 @@ _Static_assert(__LDBL_MANT_DIG__ >= 64, "a long double holds any integer");
 #pragma GCC system_header
 #ifdef __clang__
 #pragma clang diagnostic ignored "-Wgnu-zero-variadic-macro-arguments"
+#if __has_warning("-Wc23-extensions")
+#pragma clang diagnostic ignored "-Wc23-extensions"
+#endif
 #endif
 
 /* clang-format off */

@@ -26,7 +26,7 @@
     X(REFUSED,     "refused",     2,    MAY_STOP, ROUTING | FORWARDED | IN_SET,\
       "a primary with enough owners")                                             \
     X(ADMISSION,   "admission",   1,    MAY_STOP, ROUTING | FORWARDED | IN_SET,\
-      "an earlier write, or space in the log")                                 \
+      "enough owners, log space or an earlier write")                          \
     X(LINK_FULL,   "link_full",   5,    MAY_STOP, ROUTING,                     \
       "a congested link")                                                      \
     X(REPLY_SPACE, "reply_space", 1,    STOPS,    ROUTING,                     \

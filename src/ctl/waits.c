@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "coord/wait_reason.h"
+#include "ctl/status/status_findings.h"
 #include "ctl/table.h"
 
 #include <inttypes.h>
@@ -78,13 +79,14 @@ write_json(const struct wait_row *rows, size_t count, struct json *json)
 static void
 write_table(const struct wait_row *rows, size_t count, struct ranking *ranking)
 {
-    static const char *const heads[] = {"NODE", ">WAITS", ">TOTAL", "REASON",
+    static const char *const heads[] = {"NODE", ">BEGUN", ">TOTAL", "REASON",
                                         "WAITING FOR"};
     struct table table;
 
     table_init(&table, heads, ARRAY_LEN(heads), ranking->ctl->has_color);
     for (const struct wait_row *row = rows; row < rows + count; row++) {
-        table_put(&table, TABLE_PLAIN, "%s", row->node->address);
+        table_put(&table, TABLE_PLAIN, "%s",
+                  status_findings_label(row->node->row).text);
         table_put(&table, TABLE_PLAIN, "%" PRId64, row->count);
         table_put(&table, TABLE_PLAIN, "%s", table_micros(row->us).text);
         table_put(&table, TABLE_PLAIN, "%s", reasons[row->reason].name);

@@ -302,7 +302,9 @@ put_warnings(struct reply *reply, const struct ring *ring,
     }
     if (to.is_auto && !from.is_auto && w > 2) {
         reply_bulkf(reply,
-                    "write-quorum %u will mean all copies; 2 is a majority", w);
+                    "write-quorum %u will mean all copies of three, and from "
+                    "feature level 8 a majority of more",
+                    w);
         count++;
     }
     if (needs_more)

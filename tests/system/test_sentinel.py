@@ -421,6 +421,9 @@ def test_a_small_node_is_the_last_choice(make_ring):
     wait_for(lambda: small.info("ring")["replica_sets_led"] == 0)
     status = large.ctl("status", f"--wait={TIMEOUT}")
     assert status.returncode == 0 and "Warning" not in status.stdout
+    text = large.ctl("status", "--color=always").stdout
+    assert text.count("on probation because it is small") == 1
+    assert "\x1b[32mPROBATION" in text
     small.restart()
     wait_for(lambda: own_phase(small) in ("normal", "probation"))
     assert own_phase(small) == "probation"

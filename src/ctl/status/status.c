@@ -122,6 +122,32 @@ has_names(const struct status *status)
     return false;
 }
 
+/* Such a probation is intended, and does not end. */
+static bool
+yields_for_size(const struct status *status, const struct gathered *node)
+{
+    struct verdict_text state =
+        verdict_state(&status->input, judged(status, node));
+
+    return value_bool(node->answer, "small") &&
+           strcmp(state.text, "PROBATION") == 0;
+}
+
+static void
+put_small_nodes(const struct status *status, struct buf *out)
+{
+    for (uint32_t i = 0; i < status->gather.count; i++) {
+        const struct gathered *node = &status->gather.nodes[i];
+
+        if (!yields_for_size(status, node)) continue;
+        buf_must_printf(out,
+                        "\nNode %lld stays on probation because it is small: "
+                        "it has a disk tier and under a\nquarter of its peers' "
+                        "maxmemory. It is a primary only if no other can be.\n",
+                        (long long)node->number);
+    }
+}
+
 static void
 put_row(const struct status *status, const struct gathered *node,
         struct table *table)
@@ -133,11 +159,11 @@ put_row(const struct status *status, const struct gathered *node,
     int64_t owns = value_int(node->row, "owns");
     int64_t unsettled = value_int(row, "unsettled");
     bool is_down = !judged(status, node)->is_heard;
+    bool is_normal = verdict_is_normal(&state) || yields_for_size(status, node);
 
     table_put(table, TABLE_PLAIN, "%lld", (long long)node->number);
     table_put(table, TABLE_PLAIN, "%s", node->address);
-    table_put(table, !verdict_is_normal(&state) ? TABLE_BAD : TABLE_GOOD, "%s",
-              state.text);
+    table_put(table, is_normal ? TABLE_GOOD : TABLE_BAD, "%s", state.text);
     table_put(table, TABLE_PLAIN, "%s", value_text(row, "rack"));
     table_put(table, TABLE_PLAIN, "%s", table_share(owns, slots).text);
     if (is_down) {
@@ -193,6 +219,7 @@ write_text(const struct status *status, struct buf *out)
     buf_must_add(out, "\n", 1);
     table_write(&table, out);
     table_discard(&table);
+    put_small_nodes(status, out);
     status_dc_write_text(&status->gather, status->ctl->has_color, out);
     if (status->gather.count > 1) {
         buf_must_add(out, "\n", 1);

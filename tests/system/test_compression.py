@@ -166,6 +166,42 @@ def test_a_node_relearns_its_dictionaries_from_the_log(start_node):
 
 
 @pytest.mark.full
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+def test_loading_obeys_the_saved_rules(start_node, appendonly):
+    node = start_node("--maxmemory", "48mb", "--appendonly", appendonly,
+                      "--save", "3600 1", "--maxmemory-policy", "noeviction")
+    values = {}
+
+    def add(prefix, count):
+        client = node.client()
+        for first in range(0, count, BATCH):
+            batch = {f"{prefix}{number}": record(number, 3600)
+                     for number in range(first, first + BATCH)}
+            client.mset(batch)
+            values.update(batch)
+
+    def reload():
+        node.restart()
+        client, keys = node.client(), list(values)
+        info = client.info("memory")
+        for first in range(0, len(keys), BATCH):
+            batch = keys[first:first + BATCH]
+            assert client.mget(batch) == [values[key] for key in batch]
+        return (info["compression_dictionaries_trained"],
+                info["compression_saved_bytes"])
+
+    node.call("KULA.PREFIX", "SET", "secret:", "COMPRESSION", "no")
+    add("secret:", 6000)
+    assert reload() == (0, 0)
+    node.call("FLUSHALL")
+    values.clear()
+    add("page:", 14_000)  # these fit only compressed
+    assert reload()[1] > 24 << 20
+    assert node.ctl("config", "set", "rdbcompression", "no").returncode == 0
+    assert reload() == (0, 0)
+
+
+@pytest.mark.full
 def test_what_fitted_keeps_fitting(start_ring, tmp_path):
     options = ("--maxmemory", LIMIT, "--io-threads", 2)
     ring = start_ring(3, *options, "--maxmemory-policy", "allkeys-lru")

@@ -576,6 +576,7 @@ agreed_recall(struct ring *ring)
 
     (void)members_settings(ring->members, &text);
     pairs_take(pairs, text);
+    take_prefixes(ring, pairs); /* a replay compresses and samples values */
     take_policies(ring, pairs);
     mem_free(pairs);
 }

@@ -18,8 +18,18 @@
 #include "replication/host/sets.h"
 #include "store/eviction/pressure.h"
 #include "topology/small_node.h"
+#include "topology/vote.h"
 
 #include <stdio.h>
+
+static bool
+has_lost_proposer(const struct ring *ring)
+{
+    uint32_t number = vote_proposer(ring->members);
+
+    return number != RING_NOBODY && number != ring->view->self &&
+           !(ring_view_health(ring->view, number) & PEER_REACHABLE);
+}
 
 static void
 record_event(void *self, enum topology_source source, const char *action,
@@ -322,6 +332,7 @@ topology_host_tick(struct worker *worker)
     ring_enter(worker, NULL);
     ring->has_surplus = has_surplus(ring);
     report_memory(worker);
+    input.has_lost_proposer = has_lost_proposer(ring);
     topology_tick(ring->topology, &input);
     adopt_replicas(ring);
     ring_leave(worker);

@@ -520,7 +520,10 @@ topology_tick(struct topology *topology, const struct topology_input *input)
     if (topology->outcome == TOPOLOGY_PENDING) {
         retry_request(topology);
     } else if (has_majority && input->now_ms >= topology->next_round_ms) {
-        if (input->now_ms - topology->unvoted_ms > ORPHAN_MS)
+        /* A lost proposer may have sealed sets for its layout. Their requests
+         * would time out before ORPHAN_MS. */
+        if ((saved->accepted != 0 && input->has_lost_proposer) ||
+            input->now_ms - topology->unvoted_ms > ORPHAN_MS)
             start_round(topology, buf_bytes(&saved->value));
         else if (leader == self.number)
             lead(topology);

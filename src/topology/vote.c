@@ -57,6 +57,12 @@ vote_has_majority(const struct members *members)
     return 2 * voters.up > voters.count;
 }
 
+uint32_t
+vote_proposer(struct members *members)
+{
+    return (uint32_t)(members_vote(members)->promised % RING_NUMBERS);
+}
+
 void
 vote_deinit(struct vote *vote)
 {

@@ -38,6 +38,8 @@ void vote_start(struct vote *vote, struct bytes value);
 bool vote_receive(struct vote *vote, uint32_t from, struct bytes message);
 bool vote_is_voter(const struct members *members,
                    const struct member_view *view);
+/* Return the node whose ballot this one has last promised, or RING_NOBODY. */
+uint32_t vote_proposer(struct members *members);
 /* Return true if more than half of the voters are UP. */
 bool vote_has_majority(const struct members *members);
 

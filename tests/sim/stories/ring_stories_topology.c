@@ -661,3 +661,39 @@ CASE(topology, nodes_that_start_together_get_equal_shares)
         sim_free(sim);
     }
 }
+
+/* Its seals may have got out, and then requests wait for that layout. */
+CASE(topology, a_dead_proposers_layout_arrives_before_requests_time_out)
+{
+    enum { TIMEOUT_MS = 1000 };
+
+    for (uint32_t is_silent = 0; is_silent < 2; is_silent++) {
+        struct sim *sim = ring_with_spares(4, 3, 1);
+        uint64_t old = epoch_of(sim);
+        uint32_t leader = 0;
+
+        while (members_self_number(sim_members(sim, leader)) != 1)
+            leader++;
+        set_keys(sim, 0, 20, "v");
+        for (uint32_t i = 1; i < 4; i++)
+            sim_slow(sim, leader, (leader + i) % 4, 5);
+        sim_start(sim, 3);
+        for (uint32_t ms = 0; members_epoch(sim_members(sim, leader)) == old;
+             ms++) {
+            cr_assert(ms < LONG_MS);
+            (void)sim_run_for(sim, 1);
+        }
+        if (is_silent) sim_partition(sim, 1U << leader, 15 ^ 1U << leader);
+        for (uint32_t i = 1; i < 4; i++) {
+            cr_assert(members_epoch(sim_members(sim, (leader + i) % 4)) == old);
+            sim_reset_between(sim, leader, (leader + i) % 4);
+        }
+        sim_crash(sim, leader, is_silent);
+        (void)sim_run_for(sim, TIMEOUT_MS);
+        for (uint32_t i = 1; i < 4; i++)
+            cr_expect(members_epoch(sim_members(sim, (leader + i) % 4)) > old,
+                      "silent: %u", is_silent);
+        has_keys(sim, (leader + 1) % 3, 20, "v");
+        sim_free(sim);
+    }
+}

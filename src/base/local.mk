@@ -38,4 +38,5 @@ src_libkula_a_SOURCES += \
 	src/base/slice_queue.c \
 	src/base/slice_queue.h \
 	src/base/ticks.c \
+	src/base/thread_cache.h \
 	src/base/ticks.h

@@ -4,6 +4,8 @@
  */
 #include "base/memory.h"
 
+#include "base/thread_cache.h"
+
 #include "base/fiber.h"
 
 #include <stdatomic.h>
@@ -391,3 +393,11 @@ mem_allocator_name(void)
     return "libc";
 }
 #endif
+
+void
+mem_flush_thread(void)
+{
+#ifdef KULA_JEMALLOC
+    (void)mallctl("thread.tcache.flush", NULL, NULL, NULL, 0);
+#endif
+}

@@ -8,6 +8,7 @@
  */
 #include "os/runner.h"
 
+#include "base/thread_cache.h"
 #include "os/batch.h"
 #include "os/clock.h"
 #include "os/thread_plan.h"
@@ -18,10 +19,6 @@
 #include <sys/eventfd.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
-
-#ifdef KULA_JEMALLOC
-#include <jemalloc/jemalloc.h>
-#endif
 
 enum {
     PERIOD_US = 25 * 1000,
@@ -229,9 +226,7 @@ static void
 release_memory(struct runner *runner)
 {
     if (runner->batch != NULL) batch_rest(runner->batch);
-#ifdef KULA_JEMALLOC
-    (void)mallctl("thread.tcache.flush", NULL, NULL, NULL, 0);
-#endif
+    mem_flush_thread();
 }
 
 static void

@@ -345,10 +345,13 @@ def test_anchors_wait_for_feature_level_8(make_ring):
     """Nodes that disagreed on a master would redirect in a circle."""
     ring = make_ring(4)
     enable(*ring)
-    ring[0].server = old_server(LEVEL7)
-    agree(ring.start())
-    ring[0].server = SERVER
-    ring[0].restart()
-    ring.wait_healthy()
+    for node in ring:
+        node.server = old_server(LEVEL7)
+    ring.start()
+    for node in ring:
+        node.server = SERVER
+        node.restart()
+        ring.wait_healthy()
+        agree(ring)
     wait_for(lambda: ring[0].call("KULA.FEATURE", "RAISE"))
     wait_for(lambda: len(set(agree(ring)[-5:-1])) == 4, "the anchors")

@@ -599,6 +599,9 @@ CASE(ring_quorum, a_write_and_a_read_take_one_round_trip_between_nodes)
     char line[32];
     uint32_t i;
 
+    /* A follower gets an early reply only if it has acknowledged all commits.
+     * The last entry of the ring's formation may still be under way. */
+    (void)sim_run_for(sim, MOST_MS);
     for (i = 0; i < 60; i++) {
         (void)snprintf(line, sizeof(line), "SET k%u v", i / 3);
         cr_expect(lt(i64, took(sim, i % 3, line, "+OK\r\n"), MOST_MS));

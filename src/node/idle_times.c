@@ -374,7 +374,9 @@ idle_times_on_letter(struct worker *worker, struct bytes letter)
     uint32_t node = wire_u16(&reader), kind = wire_u8(&reader);
     uint8_t flags = wire_u8(&reader);
 
-    if (reader.is_bad || node >= RING_NUMBERS || worker->index != 0) return;
+    if (reader.is_bad || node >= RING_NUMBERS || worker->index != 0 ||
+        worker->bus == NULL)
+        return;
     peer_of(times, node)->flags = flags;
     if (flags & FLAG_DEMAND)
         times->fetch_until_ms = worker->env->now_ms + SERVICE_MS;

@@ -61,19 +61,26 @@ def read_all(node, count):
                     if reply != value(number)]
 
 
+def charged_bytes(node):
+    """The program's own pages count against maxmemory too."""
+    status = Path(f"/proc/{node.process.pid}/status").read_text()
+    info = node.info("default")
+    assert not info["evicted_keys"]
+    return info["used_memory"] + (
+        int(re.search(r"RssFile:\s*(\d+)", status)[1]) << 10)
+
+
 def fill(nodes):
     """Write until the compressed data takes 85 %. Return the key count."""
     client = nodes[0].client()
     for count in itertools.count(BATCH, BATCH):
         write(client, count - BATCH)
-        infos = [node.info("memory") for node in nodes]
-        if all(info["used_memory"] >= 0.85 * LIMIT for info in infos):
+        if min(map(charged_bytes, nodes)) >= 0.85 * LIMIT:
             plain = count * 8000
             wait_for(lambda: all(
                 node.info("memory")["used_memory_dataset"] < 0.27 * plain
                 for node in nodes), "compression")
-            if max(node.info("memory")["used_memory"]
-                   for node in nodes) >= 0.85 * LIMIT:
+            if max(map(charged_bytes, nodes)) >= 0.85 * LIMIT:
                 assert plain > 1.2 * LIMIT
                 return count
 

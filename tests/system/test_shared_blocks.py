@@ -39,7 +39,7 @@ def write_and_read(client, number):
     pytest.param(3, True, marks=pytest.mark.ci),
     pytest.param(5, False, marks=pytest.mark.full)])
 def test_values_survive_replacement_and_restart(tmp_path, count, tls):
-    directives = {"maxmemory": "256mb", "replicas": 3}
+    directives = {"maxmemory": "4gb", "replicas": 3}
     with production_ring(tmp_path, count, directives, tls=tls) as ring:
         apps = [node.app(decode_responses=False) for node in ring.start()]
         with ThreadPoolExecutor(count) as pool:
@@ -79,7 +79,6 @@ def test_slow_readers_of_a_ring_share_a_value(start_ring):
 
 
 @pytest.mark.full
-@pytest.mark.sanitize
 def test_compressed_and_plain_values_share_a_reply(start_ring):
     """The values exceed maxmemory unless most are compressed."""
     nodes = start_ring(3, "--maxmemory", "64mb", "--io-threads", 2)

@@ -14,6 +14,7 @@ src_libkula_a_SOURCES += \
 	src/base/hash.h \
 	src/base/hash_avx2.c \
 	src/base/hash_avx2.h \
+	src/base/hash_pair.c \
 	src/base/histogram.c \
 	src/base/histogram.h \
 	src/base/lock.c \

@@ -940,15 +940,14 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
         env->shared->store,
         atomic_load(&env->shared->pause_until_ms) > env->now_ms ||
             (worker->bus != NULL && !worker->node->ring->time.is_ready));
-    training_allow(env->shared->store,
-                   cmd_has_level(env->shared, FEATURE_LEVEL_8));
     if (inside_is_reading(worker)) {
         note_expiry(worker, false);
         store_measure(env->shared->store, rss_bytes);
     } else {
-        compression_hold_back(env->shared->store,
-                              !cmd_has_level(env->shared, FEATURE_LEVEL_8),
-                              env->wall_ms);
+        bool has_level_8 = cmd_has_level(env->shared, FEATURE_LEVEL_8);
+
+        training_allow(env->shared->store, has_level_8);
+        compression_hold_back(env->shared->store, !has_level_8, env->wall_ms);
         note_expiry(worker, store_tick(env->shared->store, rss_bytes,
                                        EXPIRE_BUDGET, env->wall_ms));
         store_age_key_use(env->shared->store, env->now_ms, env->wall_ms);

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from harness import wait_for
+from test_backup import succeed
 
 LIMIT = 80 << 20
 BATCH = 100
@@ -152,20 +153,30 @@ def test_a_node_replays_more_log_than_its_memory(start_node):
 
 
 @pytest.mark.ci
-def test_a_node_relearns_its_dictionaries_from_the_log(start_node):
-    node = start_node("--maxmemory", "48mb", "--appendonly", "yes",
-                      "--maxmemory-policy", "noeviction", "--io-threads", 2)
+@pytest.mark.parametrize("source", [
+    "log", pytest.param("dump.rdb", marks=pytest.mark.full)])
+def test_a_node_relearns_its_dictionaries(make_node, source):
+    options = ("--maxmemory", "48mb", "--appendonly", "yes",
+               "--maxmemory-policy", "noeviction", "--io-threads", 2)
+    node = make_node(*options).start()
     batches = [{number: record(number, 3600)
                 for number in range(first, first + BATCH)}
                for first in range(0, 14_000, BATCH)]
     client = node.client()
     for batch in batches:
         client.mset(batch)
-    node.restart()
+    if source == "log":
+        node.restart()
+    else:
+        first, node = node, make_node(*options)
+        succeed(first, "export", node.dir / source)
+        node.start()
     client = node.client()
     info = client.info("memory")
     assert info["compression_saved_bytes"] > 28 << 20
-    assert info["compression_dictionaries_trained"] >= 3
+    # Only the log has the three kinds of record one after another.
+    assert info["compression_dictionaries_trained"] >= (
+        3 if source == "log" else 1)
     assert all(client.mget(*batch) == [*batch.values()] for batch in batches)
     client.flushall()
     wait_for(lambda: client.info("memory")["compression_dictionaries"] == 0,

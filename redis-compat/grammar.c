@@ -59,6 +59,7 @@ static const char *const mode_names[MODE_COUNT] = {
     [MODE_LIST] = "list",   [MODE_MONITOR] = "monitor",
     [MODE_SCAN] = "scan",   [MODE_SCORES] = "scores",
     [MODE_SHAPE] = "shape", [MODE_STREAM] = "stream",
+    [MODE_ABORT] = "abort",
 };
 
 _Noreturn static void

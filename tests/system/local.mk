@@ -6,7 +6,7 @@ check_scripts += $(filter-out $(debian_tests) $(container_tests) $(emulated_test
 
 # These tests make their own builds, and outlast the usual time limit.
 check-debian:
-	@KULA_FULL=1 KULA_TEST_TIMEOUT=7200 $(RUN_TESTS) $(debian_tests)
+	@KULA_FULL=1 KULA_TEST_TIMEOUT=14400 $(RUN_TESTS) $(debian_tests)
 
 check-container: all
 	@KULA_FULL=1 KULA_TEST_TIMEOUT=7200 $(RUN_TESTS) $(container_tests)

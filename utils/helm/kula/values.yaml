@@ -58,7 +58,7 @@ auth:
   usersSecret: ""
 
 tls:
-  # Encrypts the client ports and the traffic between nodes.
+  # Encrypts the client ports, the admin port and the traffic between nodes.
   enabled: false
   # A Secret with tls.crt, tls.key and ca.crt. Generated if empty.
   existingSecret: ""

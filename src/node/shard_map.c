@@ -185,6 +185,35 @@ choose_followed(const struct shard_roster *roster)
     }
 }
 
+/* A master without a follower takes back its own replica, which may leave
+ * another without one. The result does not depend on the order of the nodes. */
+static void
+recall_replicas(const uint16_t *masters, const struct shard_roster *roster,
+                uint32_t slot_count)
+{
+    uint16_t held[RING_NUMBERS] = {0}, followers[RING_NUMBERS] = {0};
+
+    for (uint32_t slot = 0; slot < slot_count; slot++)
+        held[masters[slot]]++;
+    for (uint32_t i = 0; i < roster->count; i++) {
+        if (roster->nodes[i].replica_port != 0)
+            followers[roster->nodes[i].follows]++;
+    }
+    for (uint32_t i = 0; i < roster->count; i++) {
+        struct shard_node *node = &roster->nodes[i];
+
+        while (node->replica_port != 0 && held[node->number] > 1 &&
+               followers[node->number] == 0) {
+            uint16_t former = node->follows;
+
+            node->follows = node->number;
+            followers[node->number]++;
+            followers[former]--;
+            node = node_of(roster, former);
+        }
+    }
+}
+
 void
 shard_map_assign(const struct shard_roster *roster, const struct ring_map *map,
                  uint16_t *masters)
@@ -201,6 +230,7 @@ shard_map_assign(const struct shard_roster *roster, const struct ring_map *map,
     }
     find_replicas(masters, roster, map);
     choose_followed(roster);
+    if (roster->has_anchors) recall_replicas(masters, roster, count);
 }
 
 bool

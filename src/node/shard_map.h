@@ -12,9 +12,8 @@
  *     they are. Redis reshards gradually, so a client may close a master's
  *     connections for good when the last slot that it knew there goes.
  *  5. A replica follows one master, under which CLUSTER SLOTS lists it too.
- *
- * As in Redis, a master can lack a follower. Replicas go where the reads are:
- * one for each master would leave an undivided ring with one useful replica.
+ *  6. A master with more than one slot has a follower. One for every master
+ *     would leave an undivided ring with a single useful replica.
  *
  * For 3 and 4, each master has an anchor: a slot that depends only on its node
  * number. It forwards that slot's commands if it is not the primary.
@@ -31,7 +30,7 @@
 /* The nodes that have a cluster port. */
 struct shard_roster {
     uint32_t self;
-    bool has_anchors;         /* from feature level 8; rule 4 needs it */
+    bool has_anchors;         /* from feature level 8; for rules 4 and 6 */
     struct shard_node *nodes; /* this node first; each follows itself */
     uint32_t count;
     uint16_t active[RING_NUMBERS]; /* the usable ones that may be primaries */

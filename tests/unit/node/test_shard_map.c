@@ -117,11 +117,12 @@ static void
 check_master(struct history *history, const struct shown *shown,
              uint16_t number)
 {
-    uint32_t kept = 0;
+    uint32_t kept = 0, held = 0, followers = 0;
 
     REQUIRE(history, history->health[number] & PEER_REACHABLE);
     for (uint32_t slot = 0; slot < SLOTS; slot++) {
         history->has_lacked[number][slot] |= shown->masters[slot] != number;
+        held += shown->masters[slot] == number;
         kept += !history->has_lacked[number][slot];
     }
     REQUIRE(history, kept > 0);
@@ -129,7 +130,9 @@ check_master(struct history *history, const struct shown *shown,
         if (shown->follows[other] != number) continue;
         REQUIRE(history, history->health[other] & PEER_REACHABLE);
         REQUIRE(history, other == number || shown->lists[number][other]);
+        followers++;
     }
+    REQUIRE(history, followers > 0 || held == 1);
 }
 
 static void

@@ -73,8 +73,9 @@ struct client_redirects {
     uint16_t slot;              /* of the last MOVED */
     uint8_t repeats;            /* MOVED in a row for that slot */
     bool is_info, follows_info; /* this command is INFO; the last one was */
-    bool has_sent_info;
-    bool is_asking; /* the next command is not redirected */
+    bool has_sent_info, has_sent_key;
+    uint8_t opening_pings; /* before its first key */
+    bool is_asking;        /* the next command is not redirected */
 };
 
 enum moves_mode { MOVES_OFF, MOVES_ENDPOINT, MOVES_NO_ENDPOINT };

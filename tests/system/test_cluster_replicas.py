@@ -271,13 +271,16 @@ def test_phpredis_learns_of_a_new_node_by_reloading(make_ring, tmp_path):
     with contextlib.closing(php):
         php.start([f"{old.host}:{old.cluster_port}"])
         php.keys()
-        nameless = Wire(old.cluster_port)
+        nameless, redisson = Wire(old.cluster_port), Wire(old.cluster_port)
+        for each in nameless, redisson, redisson:
+            each.call("PING")
         new, = ring.add()
         enable_replica(enable(new))
         key = key_at(settled_masters(ring.start()), new)
         assert php.call("incr", key) == 1
         path = [each.call("GET", key)
                 for each in (nameless, Wire(old.replica_port), nameless)]
+        assert redisson.call("GET", key) == moved(key, new.cluster_port)
         next(node for node in ring if node is not old).kill()
         settled_masters([node for node in ring if node.is_running()])
         assert php.call("incr", key) == 2

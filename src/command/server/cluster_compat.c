@@ -26,6 +26,10 @@
  * the master. */
 enum { FUTILE_REDIRECTS = 16 };
 
+/* Redisson gives no name either, and fails a command that is sent to a replica
+ * it does not use. It opens each connection with this many PINGs. */
+enum { OPENING_PINGS = 2 };
+
 /* Shorter than a TCP segment or a client's write buffer. */
 enum { SHORT_INPUT_BYTES = 1024 };
 
@@ -52,7 +56,8 @@ may_be_phpredis(const struct cmd_call *call)
     const struct client *client = call->client;
 
     return !(client->flags & CLIENT_PIPELINED) && client->proto == 2 &&
-           client->lib_name == NULL && is_upper(call->args[0].data[0]);
+           client->lib_name == NULL && is_upper(call->args[0].data[0]) &&
+           client->redirects.opening_pings < OPENING_PINGS;
 }
 
 static bool
@@ -77,6 +82,10 @@ cluster_compat_note(const struct cmd_call *call)
     state->is_info = call->spec->key_shape == CMD_KEYS_NONE &&
                      strcmp(call->spec->name, "info") == 0;
     state->has_sent_info |= state->is_info;
+    state->has_sent_key |= call->spec->key_shape != CMD_KEYS_NONE;
+    if (!state->has_sent_key && state->opening_pings < OPENING_PINGS &&
+        strcmp(call->spec->name, "ping") == 0)
+        state->opening_pings++;
     state->arrived = call->client->net_in - state->net_in;
     state->net_in = call->client->net_in;
 }

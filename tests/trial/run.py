@@ -73,7 +73,8 @@ class Trial:
         share = 3 * self.cached * each / (site.maxmemory * len(site.ring))
         text = f"sessions filled {share:.0%} of the memory"
         self.figures.append(text)
-        if share < LEAST_FILLED:
+        # Before an upgrade, this measures the previous release.
+        if share < LEAST_FILLED and self.choice["event"] != "upgrade":
             self.fault("capacity", text)
 
     def _await_compression(self):

@@ -21,6 +21,9 @@
 
 enum {
     QUIET_MS = 2000, /* without a command, after which the clients have left */
+    /* A leave is in no hurry. A client that reloaded during the handover sends
+     * few commands here, and redis-py reloads only after ten redirections. */
+    LEAVE_QUIET_MS = 10000,
     LEAVE_WAIT_MS = 60000,
     LONG_ABSENCE_MS = 10000,
     BACKOFF_MAX_MS = 30000, /* Lettuce's */
@@ -32,7 +35,7 @@ struct shard_view {
     uint32_t ring_epoch;             /* as last seen */
     bool has_anchors;                /* likewise */
     int64_t latest_ms;               /* of redirect_ms; 0: all have passed */
-    int64_t quiet_ms;                /* when the clients count as gone */
+    int64_t used_ms;                 /* by a client; 0: none to wait for */
     int64_t decline_ms;              /* until then, it declines slots */
     int64_t clear_ms;                /* when shards.reloaded is next cleared */
     int64_t redirect_ms[SLOT_COUNT]; /* from when clients are redirected */
@@ -310,9 +313,8 @@ note_clients(struct shard_view *view, const struct roster *roster,
                          (roster->listed.active_count == 1 &&
                           roster->listed.active[0] != roster->listed.self);
 
-    if (atomic_exchange(&view->shards.is_used, false))
-        view->quiet_ms = now_ms + QUIET_MS;
-    if (!has_successor) view->quiet_ms = 0;
+    if (atomic_exchange(&view->shards.is_used, false)) view->used_ms = now_ms;
+    if (!has_successor) view->used_ms = 0;
 }
 
 /* Clients must know two nodes, and an older release ignores the gossip. */
@@ -326,10 +328,16 @@ may_decline(const struct node *node, const struct roster *roster)
             cmd_has_level(&node->shared, FEATURE_LEVEL_5));
 }
 
+static bool
+was_used_since(const struct shard_view *view, int64_t since_ms)
+{
+    return view != NULL && view->used_ms != 0 && view->used_ms > since_ms;
+}
+
 bool
 shard_view_has_clients(const struct node *node, int64_t now_ms)
 {
-    return node->shard_view != NULL && now_ms < node->shard_view->quiet_ms;
+    return was_used_since(node->shard_view, now_ms - QUIET_MS);
 }
 
 bool
@@ -337,7 +345,7 @@ shard_view_delays_leave(const struct node *node, int64_t now_ms)
 {
     const struct shard_view *view = node->shard_view;
 
-    return shard_view_has_clients(node, now_ms) &&
+    return was_used_since(view, now_ms - LEAVE_QUIET_MS) &&
            (view->ring_epoch != atomic_load(&node->ring->epoch) ||
             now_ms < atomic_load(&view->shards.changed_ms) + LEAVE_WAIT_MS);
 }

@@ -22,7 +22,8 @@ void shard_view_tick(struct node *node, int64_t now_ms);
 /* Worker 0. Return true if cluster clients still use this node and another node
  * could take them. A node that is about to exit should redirect them first. */
 bool shard_view_has_clients(const struct node *node, int64_t now_ms);
-/* The same, but only for a minute after the last change of a master. */
+/* The same for a leave. It allows clients longer pauses, but only for a minute
+ * after the last change of a master. */
 bool shard_view_delays_leave(const struct node *node, int64_t now_ms);
 
 #endif

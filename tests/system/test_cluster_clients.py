@@ -370,6 +370,25 @@ def ask_to_leave(ring, node):
     assert result.returncode == 0, result.stdout + result.stderr
 
 
+@pytest.mark.full
+def test_a_leaving_node_redirects_a_client_that_pauses(make_ring):
+    ring = make_ring(4)
+    enable(*ring)
+    leaver = first_listed(ring.start())
+    call, key = connect(leaver), key_at(agree(ring), leaver)
+
+    def has_no_slots():
+        error_of(call, "GET", key)
+        return leaver.cluster_port not in masters(leaver)
+
+    assert not has_no_slots()
+    ask_to_leave(ring, leaver)
+    wait_for(has_no_slots, "the handover")
+    time.sleep(5)  # the client's pause
+    assert "MOVED" in wait_for(lambda: error_of(call, "GET", key))
+    assert leaver.process.wait(TIMEOUT) == 0
+
+
 @pytest.mark.release
 def test_redis_benchmark_runs_through_a_join_and_a_leave(make_ring):
     ring = make_ring(4)

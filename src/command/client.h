@@ -69,6 +69,7 @@ struct client_wrote {
 /* What is remembered of a cluster client, mostly by cluster_compat.c. */
 struct client_redirects {
     int64_t reloaded_ms;        /* when it was last made to reload */
+    int64_t first_ping_ms;      /* if opening_pings > 0 */
     uint64_t net_in, arrived;   /* bytes in all, and since the last command */
     uint16_t slot;              /* of the last MOVED */
     uint8_t repeats;            /* MOVED in a row for that slot */

@@ -271,15 +271,18 @@ def test_phpredis_learns_of_a_new_node_by_reloading(make_ring, tmp_path):
     with contextlib.closing(php):
         php.start([f"{old.host}:{old.cluster_port}"])
         php.keys()
-        nameless, redisson = Wire(old.cluster_port), Wire(old.cluster_port)
-        for each in nameless, redisson, redisson:
+        nameless, eager, redisson = (Wire(old.cluster_port) for _ in range(3))
+        for each in nameless, eager, eager, eager, redisson, redisson:
             each.call("PING")
         new, = ring.add()
         enable_replica(enable(new))
         key = key_at(settled_masters(ring.start()), new)
         assert php.call("incr", key) == 1
+        for each in nameless, redisson:  # a periodic health check
+            each.call("PING")
         path = [each.call("GET", key)
                 for each in (nameless, Wire(old.replica_port), nameless)]
+        assert eager.call("GET", key) == moved(key, old.replica_port)
         assert redisson.call("GET", key) == moved(key, new.cluster_port)
         next(node for node in ring if node is not old).kill()
         settled_masters([node for node in ring if node.is_running()])

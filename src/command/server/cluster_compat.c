@@ -27,8 +27,9 @@
 enum { FUTILE_REDIRECTS = 16 };
 
 /* Redisson gives no name either, and fails a command that is sent to a replica
- * it does not use. It opens each connection with this many PINGs. */
-enum { OPENING_PINGS = 2 };
+ * it does not use. It opens each connection with exactly so many PINGs in quick
+ * succession. A program's health checks are further apart, or keep coming. */
+enum { OPENING_PINGS = 2, OPENING_MS = 900 };
 
 /* Shorter than a TCP segment or a client's write buffer. */
 enum { SHORT_INPUT_BYTES = 1024 };
@@ -57,7 +58,7 @@ may_be_phpredis(const struct cmd_call *call)
 
     return !(client->flags & CLIENT_PIPELINED) && client->proto == 2 &&
            client->lib_name == NULL && is_upper(call->args[0].data[0]) &&
-           client->redirects.opening_pings < OPENING_PINGS;
+           client->redirects.opening_pings != OPENING_PINGS;
 }
 
 static bool
@@ -73,6 +74,15 @@ cluster_compat_has_replica_port(const struct cmd_shared *shared)
            cmd_has_level(shared, FEATURE_LEVEL_7);
 }
 
+static void
+count_ping(struct client_redirects *state, int64_t now_ms)
+{
+    if (state->opening_pings == 0) state->first_ping_ms = now_ms;
+    if (state->opening_pings <= OPENING_PINGS &&
+        now_ms < state->first_ping_ms + OPENING_MS)
+        state->opening_pings++;
+}
+
 void
 cluster_compat_note(const struct cmd_call *call)
 {
@@ -83,9 +93,8 @@ cluster_compat_note(const struct cmd_call *call)
                      strcmp(call->spec->name, "info") == 0;
     state->has_sent_info |= state->is_info;
     state->has_sent_key |= call->spec->key_shape != CMD_KEYS_NONE;
-    if (!state->has_sent_key && state->opening_pings < OPENING_PINGS &&
-        strcmp(call->spec->name, "ping") == 0)
-        state->opening_pings++;
+    if (!state->has_sent_key && strcmp(call->spec->name, "ping") == 0)
+        count_ping(state, call->env->now_ms);
     state->arrived = call->client->net_in - state->net_in;
     state->net_in = call->client->net_in;
 }

@@ -18,7 +18,6 @@
 #include "script/scripts.h"
 #include "server/identity.h"
 #include "store/collections/collection_edit.h"
-#include "store/compression/training.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -450,8 +449,6 @@ rdb_load_run(struct rdb_load *load)
     struct rdb_input input = rdb_input_of_source(next_chunk, &loading);
     int64_t start_ms = clock_mono_ms();
 
-    /* The ring that this node founds will have the highest feature level. */
-    training_allow(loading.store, true);
     read_file(&loading, &input);
     collection_view_close(&loading.view);
     rdb_builder_deinit(&loading.builder);

@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import random
 import re
+import shutil
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -154,7 +155,8 @@ def test_a_node_replays_more_log_than_its_memory(start_node):
 
 @pytest.mark.ci
 @pytest.mark.parametrize("source", [
-    "log", pytest.param("dump.rdb", marks=pytest.mark.full)])
+    "log", pytest.param("snapshot", marks=pytest.mark.full),
+    pytest.param("dump.rdb", marks=pytest.mark.full)])
 def test_a_node_relearns_its_dictionaries(make_node, source):
     options = ("--maxmemory", "48mb", "--appendonly", "yes",
                "--maxmemory-policy", "noeviction", "--io-threads", 2)
@@ -169,14 +171,18 @@ def test_a_node_relearns_its_dictionaries(make_node, source):
         node.restart()
     else:
         first, node = node, make_node(*options)
-        succeed(first, "export", node.dir / source)
+        if source == "snapshot":
+            client.save()
+            shutil.copytree(first.dir / source, node.dir / "appendonlydir")
+        else:
+            succeed(first, "export", node.dir / source)
         node.start()
     client = node.client()
     info = client.info("memory")
     assert info["compression_saved_bytes"] > 28 << 20
-    # Only the log has the three kinds of record one after another.
+    # Only a log has the three kinds of record one after another.
     assert info["compression_dictionaries_trained"] >= (
-        3 if source == "log" else 1)
+        1 if source == "dump.rdb" else 3)
     assert all(client.mget(*batch) == [*batch.values()] for batch in batches)
     client.flushall()
     wait_for(lambda: client.info("memory")["compression_dictionaries"] == 0,

@@ -216,9 +216,9 @@ confirm_read(struct cmd_call *one, uint8_t order, size_t most)
         return (struct cmd_batch_result){
             .bytes = (uint32_t)CMD_BATCH_UNCHANGED.size};
     }
-    return order & CMD_BATCH_CHECK_ONLY
-               ? (struct cmd_batch_result){.spent = CMD_BATCH_ALONE}
-               : run_logged(one, most);
+    if (order & CMD_BATCH_CHECK_ONLY)
+        return (struct cmd_batch_result){.spent = CMD_BATCH_ALONE};
+    return run_logged(one, most);
 }
 
 /* A script that strays is undone, and needs a request of its own. */

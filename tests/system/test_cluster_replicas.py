@@ -145,7 +145,11 @@ def test_a_replica_reads_and_scans_its_masters_slots(ring):
             error = moved(key, master_of[key_slot(key.encode())])
             assert ring[0].call("INCR", key) == int(call("GET", key))
             assert call("INCR", key) == error
+        script = "EVAL", "return redis.call(ARGV[1], KEYS[1])", 1, key
+        assert call(*script, "GET") == call("GET", key)
+        assert call(*script, "INCR") == int(ring[0].call("GET", key))
         call("READWRITE")
+        assert call(*script, "GET") == error
         assert call("GET", key) == error
 
 

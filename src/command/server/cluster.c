@@ -227,7 +227,8 @@ is_misdirected(const struct cmd_call *call, uint32_t slot)
 
     if (cluster_is_at_replica(call)) {
         /* No master redirects to a replica twice, so this cannot loop. */
-        if (call->spec->flags & CMD_WRITE) return true;
+        if ((call->spec->flags & CMD_WRITE) && cluster_needs_master(call))
+            return true;
         /* With cluster-zone-replicas, it serves every read. */
         if (!cluster_compat_has_replica_port(call->env->shared)) return false;
         if (!is_readonly) return true;

@@ -9,6 +9,7 @@
 #include "command/command.h"
 #include "command/server/role.h"
 #include "command/server/shards.h"
+#include "command/txn/nested.h"
 
 enum { CLUSTER_MOVED_ROOM = MEMBER_ADDRESS_MAX + 32 };
 
@@ -22,6 +23,16 @@ static inline bool
 cluster_is_at_replica(const struct cmd_call *call)
 {
     return (call->client->flags & CLIENT_AT_REPLICA) != 0;
+}
+
+/* Return true if a replica of the keys' master would redirect the command.
+ * Clients send scripts that only read to replicas, also with plain EVAL. One
+ * that does write is forwarded. */
+static inline bool
+cluster_needs_master(const struct cmd_call *call)
+{
+    return !(call->client->flags & CLIENT_READONLY) ||
+           ((call->spec->flags & CMD_WRITE) && !nested_is_script(call->spec));
 }
 
 /* Return a bitmap of the slots that SCAN, KEYS, DBSIZE and RANDOMKEY leave to

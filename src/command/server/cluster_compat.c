@@ -131,13 +131,6 @@ claim_slot(struct shards *shards, uint32_t slot)
     return !(atomic_fetch_or(&shards->reloaded[slot / 64], bit) & bit);
 }
 
-static bool
-needs_master(const struct cmd_call *call)
-{
-    return !(call->client->flags & CLIENT_READONLY) ||
-           (call->spec->flags & CMD_WRITE);
-}
-
 /* Return true if the client's map probably has this node's replica under the
  * slot's master. Otherwise phpredis would add it as a master. */
 static bool
@@ -164,7 +157,8 @@ choose_reload(const struct cmd_call *call, uint32_t slot,
     } else if (cluster_compat_has_replica_port(shared)) {
         *reload = RELOAD_AT_REPLICA;
         /* The replica must send it back. */
-        return is_known_replica(shared->shards, slot) && needs_master(call);
+        return is_known_replica(shared->shards, slot) &&
+               cluster_needs_master(call);
     }
     return true;
 }
@@ -191,7 +185,7 @@ cluster_compat_reloads(const struct cmd_call *call, uint32_t slot)
 bool
 cluster_compat_sends_back(const struct cmd_call *call)
 {
-    return cluster_is_at_replica(call) && needs_master(call) &&
+    return cluster_is_at_replica(call) && cluster_needs_master(call) &&
            call->spec->key_shape != CMD_KEYS_NONE && may_be_phpredis(call);
 }
 

@@ -71,6 +71,14 @@ def test_only_plain_clients_of_a_divided_ring_cost_packets(virtual_cores):
     assert plain > max(cluster, peer)
 
 
+@pytest.mark.full
+def test_cluster_clients_write_each_slot_at_its_master(virtual_cores):
+    require("redis-server")
+    output = bench("scale", "4:cluster", "--crowd", 4, "--cases", "set",
+                   "--rounds", 1, "--run-ms", 2500)
+    assert float(row(output, "4:cluster")[3]) > 0
+
+
 @pytest.mark.release
 @pytest.mark.skipif(not shutil.which("valgrind"), reason="needs valgrind")
 def test_leases_hold_under_callgrind(virtual_cores):

@@ -2,6 +2,7 @@
 
 import argparse
 import contextlib
+import copy
 import re
 import signal
 import time
@@ -54,11 +55,15 @@ def is_choosing(node: Any) -> bool:
 
 
 def ring_routes(ring: Servers) -> Iterator[Route]:
+    """A slot's master is not always its primary, so ask as clients do."""
+    masters = {int(node.call("CONFIG", "GET", "cluster-client-port")[1]): node
+               for node in ring}
+    seed = copy.copy(ring[0])
+    seed.port = next(iter(masters))
+    for first, last, (_, port, *_), *_ in seed.call("CLUSTER", "SLOTS"):
+        yield Route("w", first, last, masters[port])
     nodes = {fields(node, "KULA.STATUS")["number"]: node for node in ring}
-    layout = fields(ring[0], "KULA.RING")
-    for first, last, primary in layout["primaries"]:
-        yield Route("w", first, last, nodes[primary])
-    for first, last, owners, *_ in layout["ranges"]:
+    for first, last, owners, *_ in fields(ring[0], "KULA.RING")["ranges"]:
         yield from (Route("r", first, last, nodes[each]) for each in owners)
 
 

@@ -12,7 +12,8 @@ enum {
     FEATURE_LEVEL_6 = 6,         /* release 0.4 */
     FEATURE_LEVEL_7 = 7,         /* release 0.5 */
     FEATURE_LEVEL_8 = 8,         /* release 0.6 */
-    FEATURE_LEVEL_MAX = FEATURE_LEVEL_8,
+    FEATURE_LEVEL_9 = 9,         /* release 0.7 */
+    FEATURE_LEVEL_MAX = FEATURE_LEVEL_9,
 };
 
 #endif

@@ -205,11 +205,25 @@ admits_growth(struct cmd_call *call)
            !(has_overfull_slots(call) && grows_overfull_slot(call));
 }
 
+/* A write without DENYOOM may yet expand a value, and cannot evict then. */
+static inline void
+evict_for_expansion(struct cmd_call *call)
+{
+    if ((call->spec->flags & (CMD_WRITE | CMD_DENYOOM)) == CMD_WRITE &&
+        UNLIKELY(store_is_over_maxmemory(call->store)))
+        (void)has_room(call);
+}
+
+bool
+gates_names_overfull(const struct cmd_call *call)
+{
+    return has_overfull_slots(call) && names_overfull_slot(call);
+}
+
 bool
 gates_has_room(struct cmd_call *call)
 {
-    return has_room(call) &&
-           !(has_overfull_slots(call) && names_overfull_slot(call));
+    return has_room(call) && !gates_names_overfull(call);
 }
 
 /* In a transaction everything that would be kept needs room. */
@@ -506,6 +520,7 @@ passes_slowly(struct cmd_call *call)
         reject_oom(call);
         return false;
     }
+    evict_for_expansion(call);
     if (!cmd_check_log(call)) return false;
     if ((call->client->flags & CLIENT_SUBSCRIBED) && call->client->proto == 2 &&
         !pubsub_allows(spec)) {
@@ -546,6 +561,7 @@ gates_pass(struct cmd_call *call)
         reject_oom(call);
         return false;
     }
+    evict_for_expansion(call);
     return cmd_check_log(call);
 }
 

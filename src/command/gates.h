@@ -20,6 +20,8 @@ bool gates_pass(struct cmd_call *call);
 /* Make room for the writes of a located command. Return false if there is none,
  * here or on another owner of its keys. */
 bool gates_has_room(struct cmd_call *call);
+/* Return true if another owner of its keys is far above maxmemory. */
+bool gates_names_overfull(const struct cmd_call *call);
 /* Replace the reply that begins at `start` if the log failed while the command
  * ran: without replicas, the write would not survive the process. */
 void gates_check_logged(struct cmd_call *call, size_t start, bool is_write);

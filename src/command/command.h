@@ -357,7 +357,7 @@ struct process_facts {
     _Atomic uint64_t rss_peak_bytes;
     _Atomic uint64_t cpu_user_us, cpu_sys_us; /* the whole process */
     _Atomic int64_t tls_expiry_s;             /* Unix time; 0: no certificate */
-    _Atomic uint64_t tls_failures;
+    _Atomic uint64_t tls_failures, tls_bytes;
     _Atomic uint32_t tls_links, plain_links; /* on the bus */
     /* written once before the workers start */
     uint64_t total_memory_bytes;

@@ -38,7 +38,10 @@ struct effects {
     struct effects_meter buffers;
     int64_t data_bytes; /* of the store, before the first of them */
     size_t limit;
-    struct effects_loan { /* of the running handler */
+    uint64_t expanded_bytes; /* see expansion.h */
+    bool was_overfull;       /* the node, before the first of them */
+    bool has_refused;        /* a write, for lack of memory */
+    struct effects_loan {    /* of the running handler */
         uint64_t needed, reserved;
         uint64_t budget; /* when it first reserved */
     } loan;
@@ -55,7 +58,8 @@ void effects_begin(const struct cmd_call *call, bool is_script);
 /* Return true if the buffers of those slots, and `more` bytes, fit. */
 bool effects_have_room(const struct cmd_call *call, size_t more);
 /* Return false if the command would add data, and those before it have already
- * added too much. */
+ * added too much. After any refusal, return false for every write: a DEL might
+ * remove the source of a failed copy. */
 bool effects_may_grow(const struct cmd_call *call);
 
 /* Return what is left of the budget, which is enough for a small value. */

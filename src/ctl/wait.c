@@ -1,10 +1,12 @@
 #include "ctl/wait.h"
 
 #include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <time.h>
 #include <unistd.h>
 
-enum { POLL_MS = 200 };
+enum { POLL_MS = 200, QUIET_MS = 2000, REPEAT_MS = 10000 };
 
 static int64_t
 read_clock_ms(clockid_t clock)
@@ -41,6 +43,21 @@ wait_pause(int64_t deadline_ms)
     if (wait_now_ms() >= deadline_ms) return false;
     (void)nanosleep(&pause, NULL);
     return true;
+}
+
+void
+wait_explain(int64_t *due_ms, const char *format, ...)
+{
+    char reason[CTL_ERROR_MAX];
+    va_list args;
+
+    if (*due_ms == 0) *due_ms = wait_now_ms() + QUIET_MS;
+    if (wait_now_ms() < *due_ms) return;
+    *due_ms = wait_now_ms() + REPEAT_MS;
+    va_start(args, format);
+    (void)vsnprintf(reason, sizeof(reason), format, args);
+    va_end(args);
+    fprintf(stderr, "kula-ctl: waiting: %s\n", reason);
 }
 
 static void

@@ -14,6 +14,9 @@ int64_t wait_wall_ms(void);
 int64_t wait_deadline_ms(const struct ctl *ctl);
 /* Sleep until the next poll. Returns false at once if the deadline is past. */
 bool wait_pause(int64_t deadline_ms);
+/* Print "waiting: " and the reason to standard error, two seconds after the
+ * first call and then every ten. *due_ms must start as 0. */
+void wait_explain(int64_t *due_ms, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Make Ctrl-C explain that the change continues. */
 void wait_detach_on_interrupt(void);
 

@@ -233,6 +233,24 @@ def test_a_refused_eviction_rule_is_reported(start_node, tmp_path):
     assert "noeviction" in target.call("KULA.PREFIX", "GET", "q:")
 
 
+def test_a_backup_keeps_compression_rules(start_node, tmp_path):
+    source, target = start_node(), start_node()
+    for prefix in "bits:", "\0 a", "strict:", "own:":
+        source.call("KULA.PREFIX", "SET", prefix, "COMPRESSION", "no")
+    for prefix in "bits:old:", "other:":
+        source.call("KULA.PREFIX", "SET", prefix, "R", 1)
+    target.call("KULA.PREFIX", "SET", "strict:", "MODE", "strict",
+                "maxmemory-policy", "noeviction")
+    target.call("KULA.PREFIX", "SET", "own:", "COMPRESSION", "yes")
+    succeed(source, "backup", tmp_path / "backup")
+    succeed(target, "restore", tmp_path / "backup")
+    rules = pairs(target.call("KULA.PREFIX", "LIST"))
+    assert {name: pairs(rules[name])["compression"] for name in rules} == {
+        "bits:": "no", "\0 a": "no", "strict:": "no", "own:": "yes",
+        "bits:old:": "yes"}
+    assert {"strict", "noeviction"} < set(rules["strict:"])
+
+
 def test_a_failed_backup_keeps_the_earlier_one(start_node, tmp_path):
     node, backup = start_node(), tmp_path / "backup"
     node.call("SET", "key", 1)

@@ -4,7 +4,8 @@
  *     kula-backup   the Unix milliseconds of its moment
  *     kula-user     a user's name, a space and its rules; one for each user
  *     kula-rule     "prefix POLICY NAME" or "database POLICY INDEX"; one for
- *                   each eviction rule
+ *                   each eviction rule. From feature level 9, also
+ *                   "compression yes|no PREFIX".
  */
 #ifndef CTL_BACKUP_BACKUP_H
 #define CTL_BACKUP_BACKUP_H

@@ -1,6 +1,6 @@
 /*
  * The verb restore: an import of a backup's file into an empty ring. Its
- * eviction rules come before the keys, and its users after them.
+ * rules come before the keys, and its users after them.
  */
 #include "ctl/backup/backup.h"
 
@@ -167,7 +167,7 @@ load_backup(struct restore *restore, const char *path)
     if (rules < restore->rule_count)
         return failure_set(&import->failure, CTL_NEGATIVE,
                            "the backup is restored, but without %" PRIu64
-                           " of its eviction rules%s",
+                           " of its eviction and compression rules%s",
                            restore->rule_count - rules,
                            evictions > 0 ? ", and the nodes evicted keys" : "");
     return evictions <= 0 ||

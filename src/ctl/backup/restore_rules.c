@@ -12,8 +12,8 @@
 enum { OPTIONS_MAX = 16 };
 
 struct rule {
-    const char *command;
-    struct bytes policy, name;
+    const char *command, *option;
+    struct bytes value, name;
 };
 
 /* A database's name, and some options, are integers. */
@@ -26,19 +26,19 @@ text_of(const redisReply *reply, char digits[NUMBER_INT_ROOM])
 }
 
 static bool
-has_policy(const redisReply *options)
+has_option(const redisReply *options, const struct rule *rule)
 {
-    return value_bytes(value_find(options, POLICY)).size > 0;
+    return value_bytes(value_find(options, rule->option)).size > 0;
 }
 
 /* SET replaces a prefix's whole rule, so its other options are repeated. */
 static redisReply *
-add_policy(struct pipeline *ring, const struct rule *rule,
+add_option(struct pipeline *ring, const struct rule *rule,
            const redisReply *options)
 {
-    struct bytes words[5 + 2 * OPTIONS_MAX] = {bytes_str(rule->command),
-                                               BYTES_LIT("SET"), rule->name,
-                                               BYTES_LIT(POLICY), rule->policy};
+    struct bytes words[5 + 2 * OPTIONS_MAX] = {
+        bytes_str(rule->command), BYTES_LIT("SET"), rule->name,
+        bytes_str(rule->option), rule->value};
     char digits[OPTIONS_MAX][NUMBER_INT_ROOM];
     uint32_t count = 5;
 
@@ -52,7 +52,7 @@ add_policy(struct pipeline *ring, const struct rule *rule,
     return pipeline_try(ring, PIPELINE_ANY_DB, words, count);
 }
 
-/* Return true if the ring now has a policy for the rule's name. */
+/* Return true if the ring now has the option for the rule's name. */
 static bool
 set_rule(struct pipeline *ring, const struct rule *rule)
 {
@@ -62,17 +62,18 @@ set_rule(struct pipeline *ring, const struct rule *rule)
     char warning[POLICY_NAME_WARNING_BYTES];
     bool is_set;
 
-    if (policy_name_warning(rule->name, warning)) meter_note("%s", warning);
+    if (strcmp(rule->option, POLICY) == 0 &&
+        policy_name_warning(rule->name, warning))
+        meter_note("%s", warning);
     if (reply != NULL && reply->type != REDIS_REPLY_ERROR &&
-        !has_policy(reply)) {
+        !has_option(reply, rule)) {
         redisReply *options = reply;
 
-        reply = add_policy(ring, rule, options);
+        reply = add_option(ring, rule, options);
         freeReplyObject(options);
     }
     if (reply != NULL && reply->type == REDIS_REPLY_ERROR)
-        meter_note("%s refused an eviction rule: %s", rule->command,
-                   reply->str);
+        meter_note("%s refused a rule: %s", rule->command, reply->str);
     is_set = reply != NULL && reply->type != REDIS_REPLY_ERROR;
     freeReplyObject(reply);
     return is_set;
@@ -85,7 +86,7 @@ lists_rule(const redisReply *list, const struct rule *rule)
 
     for (size_t i = 0; i + 1 < value_count(list); i += 2) {
         if (bytes_equal(text_of(value_at(list, i), digits), rule->name))
-            return has_policy(value_at(list, i + 1));
+            return has_option(value_at(list, i + 1), rule);
     }
     return false;
 }
@@ -114,26 +115,28 @@ have_spread(const struct ctl *ctl, const struct buf *rules)
  * has. */
 static uint64_t
 restore_kind(struct pipeline *ring, struct bytes lines, const char *kind,
-             const char *command)
+             const char *command, const char *option)
 {
     struct wire_reader reader = wire_reader(lines);
-    int64_t deadline_ms = pipeline_deadline_ms(ring->ctl);
+    int64_t deadline_ms = pipeline_deadline_ms(ring->ctl), due_ms = 0;
     struct buf rules = {0};
     uint64_t count;
 
     while (!wire_is_done(&reader) && ring->failure->code == CTL_OK) {
-        struct rule rule = {.command = command, .name = wire_bytes(&reader)};
+        struct rule rule = {
+            .command = command, .option = option, .name = wire_bytes(&reader)};
 
         if (!bytes_equal(user_rules_next(&rule.name), bytes_str(kind)))
             continue;
-        rule.policy = user_rules_next(&rule.name);
+        rule.value = user_rules_next(&rule.name);
         if (set_rule(ring, &rule)) buf_must_add(&rules, &rule, sizeof(rule));
     }
     while (rules.used > 0 && ring->failure->code == CTL_OK &&
            !have_spread(ring->ctl, &rules)) {
+        wait_explain(&due_ms, "some nodes lack the backup's rules");
         if (!wait_pause(deadline_ms))
             (void)failure_set(ring->failure, CTL_TIMED_OUT,
-                              "the backup's eviction rules have not reached "
+                              "the backup's rules have not reached "
                               "every node; see kula-ctl status");
     }
     count = rules.used / sizeof(struct rule);
@@ -144,7 +147,9 @@ restore_kind(struct pipeline *ring, struct bytes lines, const char *kind,
 bool
 restore_rules(struct pipeline *ring, struct bytes lines, uint64_t *count)
 {
-    *count = restore_kind(ring, lines, "prefix", "KULA.PREFIX");
-    *count += restore_kind(ring, lines, "database", "KULA.DATABASE");
+    *count = restore_kind(ring, lines, "prefix", "KULA.PREFIX", POLICY);
+    *count += restore_kind(ring, lines, "database", "KULA.DATABASE", POLICY);
+    *count +=
+        restore_kind(ring, lines, "compression", "KULA.PREFIX", "compression");
     return ring->failure->code == CTL_OK;
 }

@@ -1,5 +1,5 @@
 /*
- * restore_rules.h - give a ring the eviction rules of a backup.
+ * restore_rules.h - give a ring the eviction and compression rules of a backup.
  */
 #ifndef CTL_BACKUP_RESTORE_RULES_H
 #define CTL_BACKUP_RESTORE_RULES_H
@@ -7,8 +7,8 @@
 #include "ctl/migrate/pipeline.h"
 
 /* `lines` has the values of BACKUP_AUX_RULE, each with its length. Set each
- * rule unless the ring has a policy for its name, and wait until the nodes have
- * them. *count leaves out those that were refused or are of an unknown kind.
+ * rule unless the ring has that option for its name, and wait until all have
+ * spread. *count leaves out those that were refused or are of an unknown kind.
  * Return false after setting the failure. */
 bool restore_rules(struct pipeline *ring, struct bytes lines, uint64_t *count);
 

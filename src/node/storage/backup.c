@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "command/acl/check.h"
+#include "command/prefix.h"
 #include "command/server/save.h"
 #include "config/policy_name.h"
 #include "node/admin/control.h"
@@ -77,8 +78,7 @@ reply_slots(struct cmd_call *call, const struct sets *sets,
                     sets == NULL || sets_are_drained(sets));
     control_put_int(call->reply, "in_ring", sets != NULL);
     control_put_int(call->reply, "has_stubs", store_has_stubs(call->store));
-    control_put_int(call->reply, "has_rules",
-                    policy_rules(call->store) != NULL);
+    control_put_int(call->reply, "has_rules", true);
     control_put_int(call->reply, "time_ms", (uint64_t)call->env->wall_ms);
 }
 
@@ -346,14 +346,46 @@ run_users(struct cmd_call *call, struct backup *backup)
     mem_free(records);
 }
 
+/* Only a key's longest prefix counts, so any rule within a `compression no` is
+ * an exception to it. Return the number of lines. `reply` may be NULL. */
+static uint32_t
+put_compression(struct reply *reply, const struct prefixes *prefixes)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; prefixes != NULL && i < prefixes->count; i++) {
+        const struct prefix_rule *rule = &prefixes->rules[i];
+        const struct prefix_rule *outer =
+            prefixes_find(prefixes, bytes_of(rule->name, rule->size - 1u));
+        struct buf line = {0};
+
+        if (rule->compression != PREFIX_COMPRESSION_NO &&
+            (outer == NULL || outer->compression != PREFIX_COMPRESSION_NO))
+            continue;
+        count++;
+        buf_must_printf(&line, "compression %s ",
+                        prefix_compression_name(rule->compression));
+        buf_must_add(&line, rule->name, rule->size);
+        if (reply != NULL) reply_bulk(reply, buf_bytes(&line));
+        buf_deinit(&line);
+    }
+    return count;
+}
+
 static void
 run_rules(struct cmd_call *call, struct backup *backup)
 {
     const struct policy_rules *rules = policy_rules(call->store);
+    const struct prefixes *prefixes =
+        cmd_has_level(call->env->shared, FEATURE_LEVEL_9)
+            ? atomic_load(&call->env->shared->prefixes)
+            : NULL;
     struct buf line = {0};
 
     (void)backup;
-    reply_array(call->reply, rules != NULL ? rules->count : 0);
+    reply_array(call->reply, (rules != NULL ? rules->count : 0) +
+                                 put_compression(NULL, prefixes));
+    (void)put_compression(call->reply, prefixes);
     for (uint32_t i = 0; rules != NULL && i < rules->prefix_count; i++) {
         const struct policy_prefix *prefix = &rules->prefixes[i];
 

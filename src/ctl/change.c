@@ -251,11 +251,12 @@ contact_remaining_node(struct change *change)
 static int
 await_agreement(struct peer *proposer, const struct ctl *ctl)
 {
-    int64_t deadline_ms = wait_now_ms() + AGREEMENT_MS;
+    int64_t deadline_ms = wait_now_ms() + AGREEMENT_MS, due_ms = 0;
     redisReply *status = NULL;
     int code;
 
     do {
+        wait_explain(&due_ms, "the nodes have not agreed on the change");
         freeReplyObject(status);
         status = NULL;
         code = peer_request_on(proposer, ctl, 2,

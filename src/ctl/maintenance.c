@@ -29,7 +29,7 @@ set_primaries(const struct ctl *ctl, struct gathered *node, bool is_off)
 {
     const char *words[] = {"KULA.TOPOLOGY", "PRIMARIES", ctl->words[0],
                            value_text(node->row, "id")};
-    int64_t deadline_ms = wait_now_ms() + ctl->wait_ms;
+    int64_t deadline_ms = wait_now_ms() + ctl->wait_ms, due_ms = 0;
     long long number = (long long)node->number;
     int code = peer_request(ctl, 4, words, NULL);
     struct buf out = {0};
@@ -37,13 +37,15 @@ set_primaries(const struct ctl *ctl, struct gathered *node, bool is_off)
 
     if (code != CTL_OK) return code;
     while (is_off && ctl->wait_ms >= 0 && may_lead(ctl, node)) {
+        const char *state =
+            node->answer == NULL ? "does not answer" : "is still a primary";
+
+        wait_explain(&due_ms, "node %lld %s", number, state);
         if (!wait_pause(deadline_ms))
             return ctl_fail(ctl, CTL_TIMED_OUT,
                             "the setting is stored, but node %lld %s; "
                             "see 'kula-ctl status'",
-                            number,
-                            node->answer == NULL ? "does not answer"
-                                                 : "is still a primary");
+                            number, state);
     }
     if (ctl->is_json) {
         json_begin(&json, &out, "primaries");
@@ -169,7 +171,7 @@ check_safety(const struct ctl *ctl, struct gathered *node)
 {
     int64_t deadline_ms = wait_now_ms() + ctl->wait_ms;
     /* A round that is pending at the deadline is given time to end. */
-    int64_t pending_ms = deadline_ms + ctl->timeout_ms;
+    int64_t pending_ms = deadline_ms + ctl->timeout_ms, due_ms = 0;
     char seconds[24];
     const char *words[] = {"KULA.SAFETOSTOP", "RESERVE", seconds};
 
@@ -180,7 +182,13 @@ check_safety(const struct ctl *ctl, struct gathered *node)
         return CTL_NEGATIVE;
     }
     do {
+        const redisReply *reasons;
+
         gather_ask(node, ctl, ctl->reserve_s > 0 ? 3 : 1, words);
+        reasons = value_find(node->answer, "reasons");
+        if (node->answer == NULL) wait_explain(&due_ms, "%s", node->error);
+        if (value_count(reasons) > 0 && value_at(reasons, 0)->str != NULL)
+            wait_explain(&due_ms, "%s", value_at(reasons, 0)->str);
     } while (!value_bool(node->answer, "safe") && !lacks_permits(node) &&
              wait_pause(value_bool(node->answer, "pending") ? pending_ms
                                                             : deadline_ms));

@@ -47,6 +47,13 @@ peer_code_of(const char *error)
     return CTL_NEGATIVE;
 }
 
+const char *
+peer_advice(const struct peer *peer, const char *error)
+{
+    if (!starts_with(error, "NOAUTH") || peer->is_source) return "";
+    return " (give the password with REDISCLI_AUTH or -a)";
+}
+
 /* After hiredis has failed. */
 static void
 lose_connection(struct peer *peer, const char *where)
@@ -91,7 +98,9 @@ call(struct peer *peer, int count, const char **words)
                         : "not a Kula server, or an older version",
                     reply->str);
     } else {
-        (void)fails(peer, peer_code_of(reply->str), "", reply->str);
+        peer->code = peer_code_of(reply->str);
+        (void)snprintf(peer->error, sizeof(peer->error), "%.300s%s", reply->str,
+                       peer_advice(peer, reply->str));
     }
     freeReplyObject(reply);
     return NULL;
@@ -206,7 +215,7 @@ take(struct peer *peer, const struct ctl *ctl, redisContext *context,
     if (context == NULL)
         return fails(peer, CTL_NO_CONNECTION, where, "no memory");
     peer->context = context;
-    peer->has_view = ctl->is_source;
+    peer->has_view = peer->is_source = ctl->is_source;
     if (context->err != 0) {
         char why[256];
 

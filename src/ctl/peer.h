@@ -18,6 +18,7 @@ struct peer {
     struct tunnel *tunnel; /* owned; NULL without TLS */
     const char *tls_hint;  /* for a plain connection, until its first reply */
     char ends[PEER_ENDS_BYTES]; /* as in CLIENT INFO; "" if not TCP */
+    bool is_source;             /* it has a login of its own */
     bool has_view;              /* KULA.VIEW NODE need not be sent */
     int code;                   /* of the last failure; CTL_OK: none */
     char error[CTL_ERROR_MAX];
@@ -53,6 +54,8 @@ redisReply *peer_try(const struct ctl *ctl, int count, const char **words);
 
 /* The exit code for an error reply. */
 int peer_code_of(const char *error);
+/* Return advice to append to an error reply, or "". */
+const char *peer_advice(const struct peer *peer, const char *error);
 
 /* ---- pipelines and replication ---- */
 

@@ -42,15 +42,16 @@ check_node(const struct ctl *ctl, char why[CTL_ERROR_MAX])
 int
 ready_run(struct ctl *ctl)
 {
-    int64_t deadline_ms = wait_now_ms() + ctl->wait_ms;
+    int64_t deadline_ms = wait_now_ms() + ctl->wait_ms, due_ms = 0;
     char why[CTL_ERROR_MAX];
     struct buf out = {0};
     struct json json;
-    int code;
+    int code = check_node(ctl, why);
 
-    do {
+    while (code != CTL_OK && code != CTL_NO_AUTH && wait_pause(deadline_ms)) {
+        wait_explain(&due_ms, "%s", why);
         code = check_node(ctl, why);
-    } while (code != CTL_OK && code != CTL_NO_AUTH && wait_pause(deadline_ms));
+    }
     if (code == CTL_NEGATIVE && ctl->wait_ms >= 0) code = CTL_TIMED_OUT;
     if (code != CTL_OK) return ctl_fail(ctl, code, "not ready: %s", why);
     if (ctl->is_json) {

@@ -61,10 +61,11 @@ tell_all(struct preparation *work, int count, const char **words)
 static int
 await_health(const struct ctl *ctl, int64_t wait_ms)
 {
-    int64_t deadline_ms = wait_now_ms() + wait_ms;
+    int64_t deadline_ms = wait_now_ms() + wait_ms, due_ms = 0;
     char problem[CTL_ERROR_MAX];
 
     while (!status_is_healthy(ctl, problem) && !ctl->is_forced) {
+        wait_explain(&due_ms, "%s", problem);
         if (!wait_pause(deadline_ms))
             return ctl_fail(ctl, CTL_REFUSED,
                             "the ring is not healthy, so no node was stopped: "
@@ -97,7 +98,7 @@ static int
 await_log(const struct preparation *work, struct gathered *node,
           int64_t rewrites)
 {
-    for (;; (void)wait_pause(INT64_MAX)) {
+    for (int64_t due_ms = 0;; (void)wait_pause(INT64_MAX)) {
         const redisReply *info;
 
         gather_ask(node, work->ctl, 2, (const char *[]){"INFO", "persistence"});
@@ -113,6 +114,7 @@ await_log(const struct preparation *work, struct gathered *node,
         if (value_info_int(info, "aof_rewrites") >= rewrites &&
             value_info_int(info, "aof_rewrite_in_progress") == 0)
             return CTL_OK;
+        wait_explain(&due_ms, "%s is writing its commit log", node->address);
     }
 }
 
@@ -140,7 +142,7 @@ static int
 await_stop(const struct preparation *work, const struct gathered *node,
            struct peer *peer)
 {
-    int64_t deadline_ms = wait_now_ms() + STOP_MS;
+    int64_t deadline_ms = wait_now_ms() + STOP_MS, due_ms = 0;
 
     while (peer->context != NULL) {
         redisReply *reply = peer_poll(peer, 1000);
@@ -154,6 +156,7 @@ await_stop(const struct preparation *work, const struct gathered *node,
         }
         if (wait_now_ms() > deadline_ms)
             return report_node(work, node, CTL_TIMED_OUT, "has not stopped");
+        wait_explain(&due_ms, "%s is stopping", node->address);
     }
     return CTL_OK;
 }

@@ -16,6 +16,7 @@
 #include "rdb/format.h"
 #include "rdb/writer.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -500,6 +501,23 @@ export_write_fd(const struct ctl *ctl, int fd, const redisReply *libraries,
     return is_ok;
 }
 
+/* Return true for an IP address or localhost, with a port. */
+static bool
+is_surely_server(const char *word)
+{
+    char host[64];
+    struct in6_addr address;
+    int end = 0;
+
+    (void)sscanf(word,
+                 word[0] == '[' ? "[%63[^]]]:%*[0-9]%n" : "%63[^:]:%*[0-9]%n",
+                 host, &end);
+    return end > 0 && word[end] == '\0' &&
+           (bytes_is_nocase(bytes_str(host), "localhost") ||
+            inet_pton(word[0] == '[' ? AF_INET6 : AF_INET, host, &address) ==
+                1);
+}
+
 int
 export_run(struct ctl *ctl)
 {
@@ -522,14 +540,18 @@ export_run(struct ctl *ctl)
     export.path = ctl->words[0];
     if (!fetch_check_databases(ctl, &failure))
         return ctl_fail(ctl, failure.code, "%s", failure.text);
+    if (options_is_address(export.path) &&
+        (strstr(export.path, "://") != NULL || ctl->is_following ||
+         ctl->copies_settings || ctl->word_count == 2))
+        return import_run_reversed(ctl);
+    if (is_surely_server(export.path))
+        return ctl_fail(ctl, CTL_USAGE,
+                        "write redis://%s for a server, or ./%s for a file",
+                        export.path, export.path);
     /* A name such as dump-12:30 looks like an address too. */
-    if (options_is_address(export.path)) {
-        if (strstr(export.path, "://") != NULL || ctl->is_following ||
-            ctl->copies_settings || ctl->word_count == 2)
-            return import_run_reversed(ctl);
+    if (options_is_address(export.path))
         meter_note("writing a file named %s; for a server, write redis://%s",
                    export.path, export.path);
-    }
     if (ctl->is_following || ctl->copies_settings)
         return ctl_fail(ctl, CTL_USAGE,
                         "--follow and --settings need a redis:// URL");

@@ -344,7 +344,8 @@ pipeline_expect(struct pipeline *pipeline, const redisReply *reply, int type)
     code = peer_code_of(reply->str);
     return failure_set(pipeline->failure,
                        code == CTL_NEGATIVE ? CTL_REFUSED : code,
-                       "the %s answered: %s", pipeline->name, reply->str);
+                       "the %s answered: %s%s", pipeline->name, reply->str,
+                       peer_advice(&pipeline->peer, reply->str));
 }
 
 redisReply *

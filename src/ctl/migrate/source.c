@@ -558,6 +558,9 @@ open_as(struct source *source, const struct ctl *ctl, const char *role,
         *failure = as_sentinel;
     } else if (source->ctl.port == SENTINEL_PORT_USUAL) {
         meter_note("a Sentinel's password goes in KULA_SENTINEL_AUTH");
+    } else if (source->ctl.password == NULL) {
+        meter_note("the %s's password goes in its URL or KULA_SOURCE_AUTH",
+                   role);
     }
     return source->sentinels != NULL && connect_to_master(source, failure);
 }

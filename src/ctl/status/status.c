@@ -391,16 +391,20 @@ status_deinit(struct status *status)
     buf_deinit(&status->verdict.problems);
 }
 
+static const char *
+first_problem(const struct status *status)
+{
+    return status->verdict.problem_count > 0 ? status->verdict.problems.data
+                                             : status->gather.error;
+}
+
 bool
 status_is_healthy(const struct ctl *ctl, char first[CTL_ERROR_MAX])
 {
     struct status status;
     int code = look(&status, ctl);
 
-    (void)snprintf(first, CTL_ERROR_MAX, "%s",
-                   status.verdict.problem_count > 0
-                       ? status.verdict.problems.data
-                       : status.gather.error);
+    (void)snprintf(first, CTL_ERROR_MAX, "%s", first_problem(&status));
     status_deinit(&status);
     return code == CTL_OK;
 }
@@ -415,12 +419,13 @@ may_change(int code)
 int
 status_run(struct ctl *ctl)
 {
-    int64_t end_ms = wait_now_ms() + ctl->wait_ms;
+    int64_t end_ms = wait_now_ms() + ctl->wait_ms, due_ms = 0;
     struct status status;
     struct buf out = {0};
     int code = look(&status, ctl);
 
     while (ctl->wait_ms >= 0 && may_change(code) && wait_pause(end_ms)) {
+        wait_explain(&due_ms, "%s", first_problem(&status));
         status_deinit(&status);
         code = look(&status, ctl);
     }

@@ -4,6 +4,7 @@
  *   CPU      cpu.max ("QUOTA PERIOD")   cpu.cfs_quota_us, cpu.cfs_period_us
  *
  * memory.high counts because the kernel throttles a group that exceeds it.
+ * In v1, memory.stat has the limit of ancestors that a container cannot see.
  */
 #include "os/cgroup.h"
 
@@ -15,11 +16,12 @@
 
 #define UNLIMITED UINT64_MAX
 
-/* Read word 0 or 1 of a file. Anything but a positive number is UNLIMITED. */
+/* Read word 0 or 1 of a file, or with `key`, of the pair that begins with it.
+ * Anything but a positive number is UNLIMITED. */
 static uint64_t
-read_limit(const char *group, const char *name, int word)
+read_limit(const char *group, const char *name, const char *key, int word)
 {
-    char path[PATH_MAX], words[2][32];
+    char path[PATH_MAX], words[2][64];
     int64_t number;
     FILE *file;
     int count;
@@ -28,7 +30,9 @@ read_limit(const char *group, const char *name, int word)
         return UNLIMITED;
     file = fopen(path, "re");
     if (file == NULL) return UNLIMITED;
-    count = fscanf(file, "%31s %31s", words[0], words[1]);
+    do {
+        count = fscanf(file, "%63s %63s", words[0], words[1]);
+    } while (count == 2 && key != NULL && strcmp(words[0], key) != 0);
     (void)fclose(file);
     if (count <= word || !number_parse_int(bytes_str(words[word]), &number))
         return UNLIMITED;
@@ -53,13 +57,16 @@ read_group(struct cgroup_limits *limits, const char *group)
     size_t i;
 
     for (i = 0; i < ARRAY_LEN(memory); i++) {
-        limits->memory_bytes =
-            min_u64(limits->memory_bytes, read_limit(group, memory[i], 0));
+        limits->memory_bytes = min_u64(limits->memory_bytes,
+                                       read_limit(group, memory[i], NULL, 0));
     }
-    limit_cores(limits, read_limit(group, "cpu.max", 0),
-                read_limit(group, "cpu.max", 1));
-    limit_cores(limits, read_limit(group, "cpu.cfs_quota_us", 0),
-                read_limit(group, "cpu.cfs_period_us", 0));
+    limits->memory_bytes = min_u64(
+        limits->memory_bytes,
+        read_limit(group, "memory.stat", "hierarchical_memory_limit", 1));
+    limit_cores(limits, read_limit(group, "cpu.max", NULL, 0),
+                read_limit(group, "cpu.max", NULL, 1));
+    limit_cores(limits, read_limit(group, "cpu.cfs_quota_us", NULL, 0),
+                read_limit(group, "cpu.cfs_period_us", NULL, 0));
 }
 
 /* `line` is "ID:CONTROLLERS:PATH". A container may see the host's PATH while

@@ -87,12 +87,26 @@ CASE(cgroup, version_1_with_the_hosts_path)
     expect_limits(files, ARRAY_LEN(files), 6000, 3);
 }
 
+CASE(cgroup, version_1_with_a_limit_on_a_hidden_parent)
+{
+    static const struct mock_file files[] = {
+        {"self", "5:memory:/ecs/task/x\n"},
+        {"memory/memory.limit_in_bytes", "9223372036854771712\n"},
+        {"memory/memory.stat", "cache 1\nhierarchical_memory_limit 6000\n"
+                               "hierarchical_memsw_limit 9000\ntotal_rss 2\n"},
+    };
+
+    expect_limits(files, ARRAY_LEN(files), 6000, UINT64_MAX);
+}
+
 CASE(cgroup, max_and_malformed_files_are_no_limit)
 {
     static const struct mock_file files[] = {
         {"self", "junk\n\n1:cpu:/\n0::/a\n"},
         {"memory.high", "max\n"},
         {"memory.max", "\n"},
+        {"memory.stat", "anon 1\nfile 2\n"},
+        {"a/memory.stat", "cache 1\nhierarchical_memory_limit"},
         {"cpu.max", "max 100000\n"},
         {"a/cpu.max", "100 0\n"},
         {"cpu/cpu.cfs_quota_us", "-1\n"},

@@ -115,6 +115,14 @@ dnl ---- libraries (deps/table has the same least versions) -----------------
 PKG_CHECK_MODULES([XXHASH], [libxxhash >= 0.8.0])
 PKG_CHECK_MODULES([LZ4], [liblz4 >= 1.9.0])
 PKG_CHECK_MODULES([ZSTD], [libzstd >= 1.5.0])
+dnl zstd allows its advanced interface only in a static link. The symbols stay
+dnl private, because libcrypto may load a shared libzstd of another version.
+ZSTD_LIBS="-Wl,-Bstatic $ZSTD_LIBS -Wl,-Bdynamic -Wl,--exclude-libs,libzstd.a"
+kula_saved_libs=$LIBS
+LIBS="$ZSTD_LIBS -pthread $LIBS"
+AC_CHECK_FUNC([ZSTD_createCCtx_advanced], [],
+  [AC_MSG_ERROR([cannot link the static library libzstd.a; see deps/table])])
+LIBS=$kula_saved_libs
 PKG_CHECK_MODULES([LZF], [liblzf >= 3.6])
 PKG_CHECK_MODULES([CRYPTO], [libcrypto >= 3.0])
 PKG_CHECK_MODULES([SSL], [libssl >= 3.0])

@@ -1,6 +1,7 @@
 /*
  * The only user of zstd. Its advanced interface is needed for frames without a
- * magic number, for counted memory, and for training in a single pass.
+ * magic number, for counted memory, and for training in a single pass. That
+ * interface may change in any version, so configure links zstd statically.
  */
 #include "object/dictionary.h"
 
@@ -146,6 +147,8 @@ take_coder(struct dictionaries *all)
     return &all->coders[last];
 }
 
+/* zstd 1.5.4 misreads a magicless frame that begins like a magic number. Ours
+ * cannot: without an ID, a size or a checksum, the first byte is zero. */
 static ZSTD_CCtx *
 new_encoder(void)
 {

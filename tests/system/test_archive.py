@@ -58,7 +58,7 @@ def check_licences(top):
     rows = [line.split("\t") for line in
             (folder / "README").read_text().splitlines() if "\t" in line]
     assert {row[0] for row in rows} == {
-        "xxhash.h", *(path.name for path in top.glob("lib/*.so*"))}
+        "xxhash.h", "libzstd.a", *(path.name for path in top.glob("lib/*.so*"))}
     assert all((folder / row[1]).stat().st_size > 0 for row in rows)
 
 

@@ -288,6 +288,46 @@ def test_only_a_new_ring_gets_auto_copies(plane, name, old, copies, is_auto):
     assert ("AUTO_COPIES=true" in rendered) == is_auto
 
 
+@pytest.mark.parametrize("omits", [False, True])
+@pytest.mark.parametrize("side", ["client", "server"])
+def test_helm_keeps_the_autoscalers_count(plane, side, omits):
+    name = f"count-{side}-{omits:d}"
+    path = f"/apis/apps/v1/namespaces/{name}/statefulsets/kula"
+    flags = ["-n", name]
+    if "--server-side" in plane.run("helm", "upgrade", "--help"):  # Helm 4
+        flags.append(f"--server-side={json.dumps(side == 'server')}")
+
+    def upgrade(run, **values):
+        return run("helm", "upgrade", "--install", "kula", CHART, *flags,
+                   "-f", "-", input=json.dumps({"autoscaling": {
+                       "enabled": True, "omitReplicas": omits, **values}}))
+
+    def count():
+        return plane.api("GET", path)["spec"]["replicas"]
+
+    plane.create_namespace(name)
+    upgrade(plane.run)
+    assert count() == (1 if omits else 3)
+    plane.api("PATCH", f"{path}/scale", {"spec": {"replicas": 8}})
+    upgrade(plane.run, minReplicas=9)
+    assert count() == 8
+    if omits:
+        plane.run("helm", "rollback", "kula", "1", *flags)
+    else:
+        assert "new release" in upgrade(plane.attempt, omitReplicas=True).stderr
+    upgrade(plane.run, omitReplicas=False)
+    assert count() == 8
+
+
+def test_an_autoscaler_grows_a_release_without_a_count(release):
+    release.apply(autoscaling={"enabled": True, "omitReplicas": True})
+    release.wait_for(lambda: "kula-0" in release.kubelet.pods)
+    wait_for(lambda: release.kubelet.pods["kula-0"].call("INFO", "server"))
+    release.scale(3)
+    pods = release.wait_healthy(3)
+    assert pods[0].client().mset(KEYS) and read_keys(pods[2]) == KEYS
+
+
 def test_users_cluster_port_policy_and_backup(release):
     api, base = release.kubelet.plane.api, release.kubelet.base
     api("POST", f"{base}/secrets", {

@@ -110,6 +110,9 @@ autoscaling:
   maxReplicas: 9
   # Percent of the CPU request.
   targetCPUUtilization: 70
+  # Leave the count out of the manifest, so that `helm rollback` keeps it.
+  # Only for a new release: an installed one could shrink to one pod.
+  omitReplicas: false
 
 networkPolicy:
   # Only the ring's pods can reach the bus port.

@@ -2,17 +2,27 @@
 {{- $adminTls := include "kula.adminTls" . }}
 {{- $scheme := eq $adminTls "yes" | ternary "HTTPS" "HTTP" }}
 {{- $replicas := include "kula.size" . }}
+{{- $omits := and .Values.autoscaling.enabled .Values.autoscaling.omitReplicas }}
 {{- if .Values.autoscaling.enabled }}
-{{- /* Keep the autoscaler's count. Without the field, it could fall to 1. */}}
 {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-{{- $replicas = max $replicas (dig "spec" "replicas" 0 $live) }}
+{{- /* The autoscaler owns the count and applies minReplicas, but never starts from 0. */}}
+{{- $replicas = dig "spec" "replicas" 0 $live | default $replicas }}
+{{- if and $omits $live (not (dig "metadata" "annotations" "kula/omits-replicas" "" $live)) }}
+{{- fail "autoscaling.omitReplicas is only for a new release: removing the count from an installed one can leave a single pod" }}
+{{- end }}
 {{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 {{ include "kula.metadata" (list . "") }}
+  {{- if $omits }}
+  annotations:
+    kula/omits-replicas: "true"
+  {{- end }}
 spec:
   serviceName: {{ $name }}-nodes
+  {{- if not $omits }}
   replicas: {{ $replicas }}
+  {{- end }}
   # No pod is ready until several have met. Surplus pods also leave together.
   podManagementPolicy: Parallel
   selector:

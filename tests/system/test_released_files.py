@@ -1,5 +1,5 @@
-"""The files of releases 0.2 to 0.5 open whole. level4_data.py to
-level7_data.py describe them."""
+"""The files of releases 0.2 to 0.6 open whole. level4_data.py to
+level8_data.py describe them."""
 
 import json
 import shutil
@@ -10,6 +10,7 @@ import redis
 
 import level6_data
 import level7_data
+import level8_data
 from harness import TOP, wait_for
 from level4_data import (HINTED, check_keys, check_rules,
                          check_users_and_functions)
@@ -17,7 +18,7 @@ from level5_data import OPTIONS, TIER_OPTIONS, check_more, check_tier
 from releases import HIGHEST_LEVEL, finalize, level
 
 
-@pytest.fixture(scope="module", params=[4, 5, 6, 7])
+@pytest.fixture(scope="module", params=[4, 5, 6, 7, 8])
 def files(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("level") / str(request.param)
     with tarfile.open(TOP / f"tests/golden/level{folder.name}.tar.xz") as tar:
@@ -90,7 +91,7 @@ def test_disk_tier(make_node, files):
     check_tier(node.restart())
 
 
-@only_level(6, 7)
+@only_level(6, 7, 8)
 def test_disk_tier_with_changed_collections(make_node, files):
     node = make_node(*TIER_OPTIONS)
     shutil.copytree(files / "tier", node.dir, dirs_exist_ok=True)
@@ -135,6 +136,30 @@ def test_ring_with_automatic_copies(make_ring, files):
     for node in ring.start():
         level7_data.check_auto(node)
     finalize(ring, 7)
+
+
+@pytest.mark.ci
+@only_level(8)
+def test_log_that_fits_only_with_a_dictionary(make_node, files):
+    node = make_node(*level8_data.FULL_OPTIONS)
+    shutil.copytree(files / "full", node.dir, dirs_exist_ok=True)
+    level8_data.check_full(node.start())
+    assert node.call("SET", "more", "data")
+    finalize([node], 8)
+    level8_data.check_full(node.restart())
+
+
+@only_level(8)
+def test_ring_without_logs_keeps_its_users_and_settings(make_ring, files):
+    ring = make_ring(3)
+    for node in ring:
+        shutil.copytree(files / "cache" / node.dir.name, node.dir,
+                        dirs_exist_ok=True)
+    assert all(map(level8_data.has_cache_settings, ring.start()))
+    finalize(ring, 8)
+    ring[0].call("SET", "key", "value")
+    reader = ring[1].client(username="reader", password="secret")
+    assert reader.get("key") == "value"
 
 
 @only_level(5)

@@ -1,4 +1,4 @@
-"""Rings that mix this build with the binary of release 0.5."""
+"""Rings that mix this build with the binary of the previous release."""
 
 import contextlib
 import random
@@ -10,14 +10,16 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+import level8_data
 from harness import SERVER, TIMEOUT, TOP, wait_for
 from level4_data import (check_keys, check_rules, check_users_and_functions,
                          read_keys, write_keys, write_rules)
-from releases import HIGHEST_LEVEL, LEVEL7, finalize, level, old_server
+from releases import HIGHEST_LEVEL, LATEST, finalize, level, old_server, restore
 from test_applications import application, require
 
 pytestmark = pytest.mark.full
 
+OLD_LEVEL = HIGHEST_LEVEL - 1
 REFUSED = 8
 PAUSE = 0.1  # seconds between a client's rounds
 # These have no common prefix, so no learned rule brings them into one set.
@@ -28,16 +30,16 @@ return redis.call('INCRBY', KEYS[2], ARGV[1])"""
 
 @pytest.fixture(scope="module")
 def old():
-    return old_server(LEVEL7)
+    return old_server(LATEST)
 
 
 @pytest.fixture
 def old_ring(make_ring, old):
-    def start(count, *options, old_level=7):
+    def start(count, *options, old_level=OLD_LEVEL):
         ring = make_ring(count, *options)
         for node in ring:
             node.server = old
-        if old_level < 7:  # founded by an earlier release, and never finalized
+        if old_level < OLD_LEVEL:  # founded earlier, and never finalized
             archive = TOP / f"tests/golden/level{old_level}.tar.xz"
             with tarfile.open(archive) as tar:
                 for name in "kula.node", "kula.members":
@@ -164,8 +166,8 @@ class Load(contextlib.ExitStack):
         print(totals["shared"], "rounds;", sum(self.jobs.values()), "jobs")
 
 
-@pytest.mark.parametrize("appendonly, old_level",
-                         [("no", 7), ("yes", 7), ("yes", 6)])
+@pytest.mark.parametrize("appendonly, old_level", [
+    ("no", OLD_LEVEL), ("yes", OLD_LEVEL), ("yes", OLD_LEVEL - 1)])
 def test_forward_back_and_forward_under_load(old_ring, old, appendonly,
                                              old_level):
     require("npm")
@@ -209,7 +211,7 @@ def wipe(node):
     node.dir.mkdir()
 
 
-@pytest.mark.parametrize("old_level", [5, 6, 7])
+@pytest.mark.parametrize("old_level", range(5, HIGHEST_LEVEL))
 def test_a_mixed_ring_flushes(old_ring, old_level):
     ring = old_ring(4, old_level=old_level)
     keys = [f"key{i}" for i in range(100)]
@@ -232,7 +234,7 @@ def test_the_raise_needs_every_node_and_is_final(old_ring, old):
             assert (f":{ring[2].port}) runs an older release"
                     in result.stdout + result.stderr)
     switch(ring, ring[2], SERVER)
-    finalize(ring, 7)
+    finalize(ring, OLD_LEVEL)
 
     ring[2].stop()
     ring[2].server = old
@@ -282,11 +284,11 @@ def test_an_empty_node_keeps_the_level_of_the_ring(old_ring, old, kind):
         for other in ring[1:]:
             other.resume()
     ring.start()
-    assert level(node) == 7
+    assert level(node) == OLD_LEVEL
     switch(ring, node, old)
     assert node.call("GET", "key") == "value"
     for member in ring:
-        assert b"feature-level 7 " in (
+        assert b"feature-level %d " % OLD_LEVEL in (
             member.dir / "kula.members").read_bytes()
 
 
@@ -294,8 +296,18 @@ def test_a_single_node_can_roll_back(start_node, old):
     node = start_node("--appendonly", "yes", server=old)
     for count, node.server in enumerate([SERVER, SERVER, old, SERVER], 1):
         assert node.restart().call("INCR", "starts") == count
-        assert level(node) == 7
-    finalize([node], 7)
+        assert level(node) == OLD_LEVEL
+    finalize([node], OLD_LEVEL)
+
+
+def test_data_that_needs_a_dictionary_can_roll_back(make_node, old):
+    node = make_node(*level8_data.FULL_OPTIONS)
+    restore(node, "level8", "full")
+    node.start().call("BGREWRITEAOF")
+    wait_for(lambda: node.info()["aof_rewrites"]
+             and not node.info()["aof_rewrite_in_progress"])
+    node.server = old
+    level8_data.check_full(node.restart())
 
 
 def test_a_thinned_log_can_roll_back(start_node, old):

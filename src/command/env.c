@@ -20,6 +20,7 @@ enum {
     AHEAD_LEAST = 16 << 20, /* for unread pipelines; see ahead_limit() */
     AHEAD_CONFIGURED = 128 << 20,
     BUFFER_LEAST = 64 << 20, /* allowed however little memory is free */
+    SESSION_BYTES = 1024,    /* of an idle connection without TLS */
     CLOCK_US = 500,          /* cmd_limits.clock_ticks */
 };
 
@@ -135,6 +136,19 @@ ahead_limit(const struct cmd_env *env, uint64_t held)
            (budget - held) / max_u64(env->shared->worker_count, 1);
 }
 
+/* Estimate what connections take even when idle. OpenSSL's small blocks lie
+ * between the freed ones of the handshakes. */
+static uint64_t
+connection_bytes(const struct cmd_shared *shared)
+{
+    uint64_t bytes = metric_get(&shared->facts.tls_bytes) / 2 * 3;
+
+    for (uint32_t i = 0; i < shared->worker_count; i++)
+        bytes += SESSION_BYTES *
+                 metric_get(&shared->envs[i].metrics.clients_connected);
+    return bytes;
+}
+
 static void
 refresh_buffer_limits(struct cmd_env *env)
 {
@@ -148,7 +162,9 @@ refresh_buffer_limits(struct cmd_env *env)
     if (!settings_is_set(settings, SETTING_CLIENT_QUERY_BUFFER_LIMIT))
         limits->query_bytes = min_u64(limits->query_bytes, affordable);
     limits->ahead_bytes = ahead_limit(env, held);
-    if (env->worker == 0) store_note_clients(env->shared->store, held);
+    if (env->worker == 0)
+        store_note_clients(env->shared->store,
+                           held + connection_bytes(env->shared));
     limits->out_pubsub = out_limit(settings, OUTPUT_PUBSUB);
     limits->out_normal = out_limit(settings, OUTPUT_NORMAL);
     limits->is_out_implied = limits->out_normal.hard_bytes == 0;

@@ -12,6 +12,7 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <sys/socket.h>
 
 enum {
@@ -43,28 +44,56 @@ is_retry(void)
 
 /* ---- memory ---- */
 
+static _Atomic int64_t held_bytes;
+
+/* Each record takes and frees a buffer, which must not cost a shared write. */
+static void
+count_block(const void *block, int64_t sign)
+{
+    static _Thread_local int64_t pending;
+
+    if (block != NULL) pending += sign * (int64_t)mem_room(block);
+    if (pending > -SEND_BYTES && pending < SEND_BYTES) return;
+    held_bytes += pending;
+    pending = 0;
+}
+
+uint64_t
+tls_memory_bytes(void)
+{
+    int64_t bytes = held_bytes;
+
+    return bytes > 0 ? (uint64_t)bytes : 0;
+}
+
 static void
 release(void *block, const char *file, int line)
 {
     (void)file;
     (void)line;
+    count_block(block, -1);
     mem_free(block);
 }
 
 static void *
 resize(void *old, size_t size, const char *file, int line)
 {
-    if (size > 0) return mem_try_resize(old, size);
-    release(old, file, line);
-    return NULL;
+    void *block;
+
+    if (size == 0) {
+        release(old, file, line);
+        return NULL;
+    }
+    count_block(old, -1);
+    block = mem_try_resize(old, size);
+    count_block(block != NULL ? block : old, 1);
+    return block;
 }
 
 static void *
 allocate(size_t size, const char *file, int line)
 {
-    (void)file;
-    (void)line;
-    return size > 0 ? mem_try(size) : NULL;
+    return resize(NULL, size, file, line);
 }
 
 void

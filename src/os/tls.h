@@ -32,6 +32,8 @@ struct tls;
 /* Have OpenSSL allocate through base/memory.h, so that the buffers of a storm
  * of handshakes are known as such. Call it before any use of OpenSSL. */
 void tls_count_memory(void);
+/* Return about how much it holds, nearly all of it for connections. */
+uint64_t tls_memory_bytes(void);
 
 /* Return NULL without memory. The caller keeps the descriptor. */
 struct tls *tls_new(tls_context *context, int fd);

@@ -11,11 +11,12 @@
 #include "command/txn/nest.h"
 #include "resp/reply_limit.h"
 #include "store/collections/field_expiry.h"
+#include "store/compression/compression.h"
 #include "store/replicate.h"
 
 enum {
-    /* A batch ends early once its replies, or its growth of a full store, have
-     * this size. */
+    /* A batch ends early once its replies, the values that it has expanded, or
+       its growth of a full store have this size. */
     BYTES_MAX = 1 << 20,
     /* Or once its scripts have taken this long. */
     SCRIPTS_SPENT_MAX = 20 * 1000 * CALL_STATS_UNITS_PER_US,
@@ -243,6 +244,19 @@ has_overfilled(const struct cmd_call *one, int64_t data_bytes)
            store_is_over_maxmemory(one->store);
 }
 
+/* Free the command's decoded copies. Return true if the batch's values have
+ * lost too much of their compression, which only the unlock can restore. */
+static NOINLINE bool
+settle_compression(const struct cmd_call *one, uint64_t saved_bytes)
+{
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(one, &count);
+
+    for (uint32_t i = 0; i < count; i++)
+        compression_drop_copies(one->store, keys[i].slot);
+    return compression_saved_bytes(one->store) + BYTES_MAX < saved_bytes;
+}
+
 /* The limit of the call's reply is that of each command's. */
 void
 cmd_batch_run_writes(struct cmd_call *call)
@@ -252,6 +266,7 @@ cmd_batch_run_writes(struct cmd_call *call)
     struct buf *out = &call->reply->out;
     size_t start = out->used, most = call->reply->most - start;
     int64_t data_bytes = store_data_bytes(call->store);
+    uint64_t saved_bytes = compression_saved_bytes(call->store);
     struct cmd_call one = *call;
     uint64_t scripts = 0, spent = 0;
     bool has_ended = false;
@@ -285,6 +300,12 @@ cmd_batch_run_writes(struct cmd_call *call)
         has_ended = spent > SCRIPTS_SPENT_MAX || results[i].bytes == 0 ||
                     out->used - start > BYTES_MAX ||
                     has_overfilled(&one, data_bytes);
+        if (saved_bytes > 0) {
+            focus(&one, call,
+                  &batch->commands[i]); /* a script moves the keys */
+            has_ended |=
+                settle_compression(&one, saved_bytes) && batch->is_divisible;
+        }
     }
     put_results(out, results, batch->count);
     call->reply->most = start + most;

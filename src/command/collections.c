@@ -4,6 +4,7 @@
 #include "command/collections.h"
 
 #include "command/data.h"
+#include "command/txn/expansion.h"
 #include "store/collections/collection_edit.h"
 
 /* With larger arguments, an allocation may fail half way. */
@@ -125,10 +126,30 @@ cmd_open_new(struct cmd_call *call, const struct store_key *key,
     return collection;
 }
 
+/* Judge all edits before any is stored, or SMOVE could duplicate a member. */
+static bool
+admit_edits(const struct cmd_call *call)
+{
+    const struct txn *txn = &call->env->txn;
+
+    for (uint32_t i = 0; i < txn->edit_count; i++) {
+        uint64_t bytes = collection_edit_expansion(txn->edits[i]);
+
+        if (UNLIKELY(bytes > 0) &&
+            !expansion_admit(call, &txn->edits[i]->key, bytes))
+            return false;
+    }
+    return true;
+}
+
 bool
 cmd_commit(struct cmd_call *call, size_t reply_start)
 {
-    if (txn_commit(&call->env->txn, call->store)) return true;
+    if (!admit_edits(call)) {
+        cmd_roll_back(call);
+    } else if (txn_commit(&call->env->txn, call->store)) {
+        return true;
+    }
     call->reply->out.used = reply_start;
     data_no_memory(call);
     return false;

@@ -24,6 +24,7 @@
 #include "command/pubsub.h"
 #include "command/txn/multi.h"
 #include "command/txn/nest.h"
+#include "object/codec.h"
 #include "persist/journal.h"
 #include "resp/count.h"
 #include "store/compression/compression.h"
@@ -324,15 +325,24 @@ cmd_run(struct cmd_call *call, bool has_key)
     }
 }
 
-/* A script or transaction may read every key before it unlocks a slot. */
+/* A script or transaction may use every key before it unlocks a slot. A small
+ * transaction leaves its new values plain, since it may change them again. */
 static void
-drop_decoded_copies(const struct cmd_call *call)
+release_plain_values(const struct cmd_call *call)
 {
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
+    bool is_large = (call->spec->flags & CMD_WRITE) &&
+                    store_data_bytes(call->store) >
+                        call->env->effects.data_bytes + CODEC_VALUE_MAX;
 
-    for (uint32_t i = 0; i < count; i++)
-        compression_drop_copies(call->store, keys[i].slot);
+    for (uint32_t i = 0; i < count; i++) {
+        if (is_large) {
+            compression_finish(call->store, keys[i].slot);
+        } else {
+            compression_drop_copies(call->store, keys[i].slot);
+        }
+    }
 }
 
 void
@@ -340,7 +350,7 @@ cmd_run_located(struct cmd_call *call)
 {
     call->reply->errors = 0;
     run_whole(call);
-    if (call->is_in_exec || call->is_in_script) drop_decoded_copies(call);
+    if (call->is_in_exec || call->is_in_script) release_plain_values(call);
 }
 
 void

@@ -2,6 +2,8 @@
 
 #include "command/gates.h"
 #include "command/notify.h"
+#include "command/txn/expansion.h"
+#include "store/collections/collection_edit.h"
 #include "store/replicate.h"
 
 #include "base/number.h"
@@ -199,8 +201,11 @@ data_trim_scratch(struct cmd_call *call)
 bool
 data_set_expiry(struct cmd_call *call, int64_t expire_ms)
 {
-    int err =
-        store_set_expiry(call->store, &call->key, expire_ms, call->wall_ms);
+    uint64_t bytes = collection_edit_expiry_expansion(call->store, &call->key);
+    int err = bytes > 0 && !expansion_admit(call, &call->key, bytes)
+                  ? ERR_MEMORY
+                  : store_set_expiry(call->store, &call->key, expire_ms,
+                                     call->wall_ms);
 
     if (err == ERR_STATE) {
         reply_error(call->reply,

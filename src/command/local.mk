@@ -218,6 +218,8 @@ src_libkula_a_SOURCES += \
 	src/command/txn/branch_format.h \
 	src/command/txn/effects.c \
 	src/command/txn/effects.h \
+	src/command/txn/expansion.c \
+	src/command/txn/expansion.h \
 	src/command/txn/large_copy.c \
 	src/command/txn/large_copy.h \
 	src/command/txn/local_nest.c \

@@ -15,7 +15,6 @@ enum {
     /* Parts of maxmemory. Deletions count among the tombstones. */
     TOMBSTONES_SHARE = 20,
     DELETIONS_SHARE = 25,
-    SHIELDS_SHARE = 25,
     URGENT_SHARE = 4,
     SPARED_PART = 16, /* of the tombstones; fewer are no cause of urgency */
     STEPS = 8,        /* a tick asks for at least this part of their age */
@@ -83,7 +82,8 @@ check_budget(const struct worker *worker, const struct shed_stats *stats)
     struct confirmation request = {0};
 
     if (max_bytes == 0) return request;
-    request.stops_shields = stats->shield_bytes > max_bytes / SHIELDS_SHARE;
+    request.stops_shields =
+        stats->shield_bytes > max_bytes / SHED_SHIELDS_SHARE;
     if (stats->dead_bytes <= max_bytes / TOMBSTONES_SHARE / 2)
         dead->few_dead_ms = (uint64_t)ring_time_stamp_ms(worker);
     if (stats->deleted_bytes <= max_bytes / DELETIONS_SHARE / 2)

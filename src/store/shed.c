@@ -19,6 +19,16 @@ shed_set_plan(struct store *store, const struct shed_plan *plan)
     shedding->deleted = plan->deleted.bits;
 }
 
+/* The plan follows a tick, which a pipeline outruns. */
+bool
+shed_stops_shields(const struct store *store)
+{
+    int64_t budget = (int64_t)(store->evictor.goal_bytes / SHED_SHIELDS_SHARE);
+
+    return store->ring->shedding.stops_shields ||
+           (budget > 0 && store->pool.shield_bytes > budget);
+}
+
 struct shed_stats
 shed_stats(const struct store *store)
 {

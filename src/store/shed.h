@@ -32,6 +32,11 @@ struct shed_plan {
  * writes no receipts. Thread-safe. */
 void shed_set_plan(struct store *store, const struct shed_plan *plan);
 
+enum { SHED_SHIELDS_SHARE = 25 }; /* of maxmemory */
+
+/* Return true if the plan says so, or this store's shields are over budget. */
+bool shed_stops_shields(const struct store *store);
+
 struct shed_stats {
     uint64_t dead_bytes;    /* all tombstones except receipts */
     uint64_t deleted_bytes; /* those without an expiry */

@@ -196,7 +196,7 @@ tree_memory(const struct tree *tree)
     return tree->count == 0 ? 0 : sizeof(struct leaf) + bytes + bytes / 6;
 }
 
-/* An overlay also keeps a small map from being stored inline. */
+/* An overlay also keeps a small map from being stored inline and compressed. */
 void
 layout_count_shields(struct collection *collection)
 {
@@ -205,6 +205,7 @@ layout_count_shields(struct collection *collection)
     uint64_t bytes = sizeof(*collection) + sizeof(struct leaf) +
                      sizeof(*overlay) + tree_memory(&overlay->marks);
 
+    if (layout_is_small(collection)) bytes += collection->elements.bytes;
     set_shield_bytes(collection, (int64_t)(bytes / max_u64(count, 1) *
                                            (count - overlay->unfenced_count)));
 }

@@ -117,6 +117,12 @@ tests_sim_ring_swarm_SOURCES = tests/sim/swarms/ring_swarm.c tests/sim/swarms/ri
 tests_sim_ring_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ring_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
+check_PROGRAMS += tests/sim/memory_stories
+tests_sim_memory_stories_SOURCES = tests/sim/stories/memory_sweep.c \
+	tests/sim/stories/memory_sweep_rows.h tests/sim/stories/story.c
+tests_sim_memory_stories_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_memory_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
+
 check_PROGRAMS += tests/sim/bank_swarm
 tests_sim_bank_swarm_SOURCES = tests/sim/swarms/bank_swarm.c tests/sim/swarms/bank.c \
 	tests/sim/swarms/bank.h

@@ -3,6 +3,7 @@
 #include "command/command.h"
 #include "command/txn/nest.h"
 #include "persist/journal.h"
+#include "store/eviction/pressure.h"
 #include "store/write_context.h"
 
 enum {
@@ -35,7 +36,8 @@ effects_begin(const struct cmd_call *call, bool is_script)
 {
     call->env->effects =
         (struct effects){.data_bytes = store_data_bytes(call->store),
-                         .limit = effects_limit(call->env, is_script)};
+                         .limit = effects_limit(call->env, is_script),
+                         .was_overfull = store_is_overfull(call->store)};
 }
 
 bool
@@ -53,13 +55,15 @@ effects_have_room(const struct cmd_call *call, size_t more)
 bool
 effects_may_grow(const struct cmd_call *call)
 {
-    const struct effects *effects = &call->env->effects;
+    struct effects *effects = &call->env->effects;
     int64_t growth;
 
+    if (effects->has_refused) return !(call->spec->flags & CMD_WRITE);
     if (!(call->spec->flags & CMD_DENYOOM)) return true;
     growth = store_data_bytes(call->store) - effects->data_bytes;
-    return growth <= 0 || (size_t)growth <= effects->limit ||
-           !store_is_over_maxmemory(call->store);
+    effects->has_refused = growth > 0 && (size_t)growth > effects->limit &&
+                           store_is_over_maxmemory(call->store);
+    return !effects->has_refused;
 }
 
 /* ---- the budget ---- */

@@ -338,6 +338,9 @@ run(struct nest *nest, struct cmd_call *call)
         end_savepoint(local);
     }
     if (!nest->is_abandoned) call_stats_note_nested(call);
+    if (UNLIKELY(call->env->effects.has_refused) &&
+        (call->spec->flags & CMD_WRITE))
+        nest->is_abandoned = true; /* undo it all, and reply OOM */
 }
 
 static struct timeline

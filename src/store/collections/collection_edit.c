@@ -4,11 +4,13 @@
  */
 #include "store/collections/collection_edit.h"
 
+#include "object/codec.h"
 #include "store/clock.h"
 #include "store/collections/collection_entry.h"
 #include "store/collections/field_expiry.h"
 #include "store/eviction/policy.h"
 #include "store/lookup.h"
+#include "store/shed.h"
 #include "store/slot.h"
 #include "store/stamp_time.h"
 #include "store/write_context.h"
@@ -41,7 +43,7 @@ mode_of(const struct store *store, const struct write_context *context,
         return CHANGE_FENCED;
     }
     if (context->mode == CHANGE_UNFENCED) return CHANGE_UNFENCED;
-    if (store->ring->shedding.stops_shields) return CHANGE_UNSHIELDED;
+    if (shed_stops_shields(store)) return CHANGE_UNSHIELDED;
     if (overlay != NULL &&
         overlay->marks.bytes >
             max_u64(SHIELD_BYTES_MIN, 2 * collection->elements.bytes))
@@ -245,6 +247,36 @@ end_change(struct collection_edit *edit, struct store *store)
         repaired =
             collection_entry_repaired(store, edit->key.slot, edit->wall_ms);
     return change_set_end(collection, repaired);
+}
+
+uint64_t
+collection_edit_expansion(const struct collection_edit *edit)
+{
+    const struct collection *collection = edit->view.collection;
+
+    if (collection != &edit->view.local || edit->kind != EDIT_CHANGE ||
+        !edit->change.is_changed)
+        return 0;
+    if (layout_is_small(collection) && collection->index.count == 0 &&
+        (edit->change.mode != CHANGE_UNFENCED ||
+         collection->elements.count == 0))
+        return 0;
+    return layout_memory(collection);
+}
+
+uint64_t
+collection_edit_expiry_expansion(struct store *store,
+                                 const struct store_key *key)
+{
+    const struct write_context *context = context_of(store, key->slot);
+    const struct object *object;
+
+    if (LIKELY(context == NULL || context->mode != CHANGE_UNFENCED)) return 0;
+    object = place_object(lookup_key(store, key).place);
+    if (object_is_indirect(object) || !type_is_map(object_stored_type(object)))
+        return 0;
+    return codec_plain_bytes(object) + sizeof(struct collection) +
+           sizeof(struct overlay);
 }
 
 static void

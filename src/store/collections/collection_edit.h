@@ -43,6 +43,12 @@ struct collection *collection_edit_replace(struct collection_edit *edit,
                                            const struct store_key *key,
                                            enum value_type type,
                                            int64_t wall_ms);
+/* If the commit would end a form that can be compressed, return the value's new
+ * size, and otherwise 0. Shields do not count: they have their own budget. */
+uint64_t collection_edit_expansion(const struct collection_edit *edit);
+/* The same for store_set_expiry() on a key that exists. */
+uint64_t collection_edit_expiry_expansion(struct store *store,
+                                          const struct store_key *key);
 /* Return false without memory; the edit is then rolled back. An edit whose key
  * was deleted or overwritten in the meantime is dropped. */
 WARN_UNUSED bool collection_edit_commit(struct collection_edit *edit,

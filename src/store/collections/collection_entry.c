@@ -146,6 +146,7 @@ put_indirect(struct store *store, struct found *found,
     return object;
 }
 
+/* A busy value is cheaper to edit as a tree, but is not compressed there. */
 static bool
 goes_inline(const struct store *store, const struct collection *collection,
             enum collection_placement placement)
@@ -154,7 +155,8 @@ goes_inline(const struct store *store, const struct collection *collection,
            (placement == PLACE_COMPACTLY ||
             collection->elements.bytes <= (store->observer != NULL
                                                ? RELOG_BYTES_MAX
-                                               : REWRITE_BYTES_MAX));
+                                               : REWRITE_BYTES_MAX) ||
+            store_is_over_maxmemory(store));
 }
 
 bool

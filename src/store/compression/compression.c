@@ -58,6 +58,14 @@ compression_would_pay(struct store *store, const struct object *object)
     return encoded.size > 0;
 }
 
+bool
+compression_is_used(struct store *store, const struct store_key *key)
+{
+    struct place place = lookup_key(store, key).place;
+
+    return place.bucket != NULL && codec_is_used(place_object(place));
+}
+
 /* A value may grow a little, or it would be tried in every lap. To free a
  * retired dictionary it may grow more, but not in a node that is nearly full.
  */

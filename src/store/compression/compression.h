@@ -8,12 +8,15 @@
 
 struct found;
 struct store;
+struct store_key;
 
 /* Compress the entry's value, or renew an outdated encoding. Return false if it
  * is not eligible or would shrink by less than an eighth. */
 bool compression_compress(struct store *store, struct found *found);
 /* Return true if the value of a compressible object would shrink enough. */
 bool compression_would_pay(struct store *store, const struct object *object);
+/* Return true if the key has a compressed value. */
+bool compression_is_used(struct store *store, const struct store_key *key);
 /* Store it plain. Return NULL if the value is damaged or memory runs out. */
 struct object *compression_expand(struct store *store, struct found *found);
 /* The same, but return a decoded copy and leave the entry compressed. The copy

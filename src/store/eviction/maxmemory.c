@@ -512,6 +512,18 @@ fits_meanwhile(const struct store *store, uint64_t max_bytes, size_t bytes)
             fits_overshoot(store, max_bytes, bytes));
 }
 
+/* A cache that evicts by itself has done so at the command's admission, even if
+ * it is still far above a lowered limit. */
+bool
+store_has_room(const struct store *store, size_t bytes)
+{
+    uint64_t max_bytes = store->evictor.max_bytes;
+
+    return max_bytes == 0 || fits_meanwhile(store, max_bytes, bytes) ||
+           (!store->evictor.is_deferred &&
+            evict_has_candidates(store, store->evictor.policy));
+}
+
 /* A cheaper test than look_at_room(), for a store that is far from full. */
 static inline bool
 has_ample_room(const struct store *store, uint64_t max_bytes, size_t bytes)

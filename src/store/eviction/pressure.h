@@ -41,6 +41,9 @@ void store_step_limit(struct store *store);
  * may be locked. */
 bool store_ask_spare_room(struct store *store, size_t bytes);
 
+/* As store_make_room(), for a command that holds its slots: evict nothing. */
+bool store_has_room(const struct store *store, size_t bytes);
+
 /* Count the slot's keys, except those that rules protect. It must be locked. */
 uint32_t store_slot_candidates(const struct store *store, uint32_t slot);
 

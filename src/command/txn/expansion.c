@@ -1,0 +1,48 @@
+#include "command/txn/expansion.h"
+
+#include "command/gates.h"
+#include "command/txn/nest.h"
+#include "store/compression/compression.h"
+#include "store/eviction/pressure.h"
+
+enum { EXPANDED_SHARE = 8 }; /* of maxmemory, as the store may overshoot */
+
+/* The form alone decides, because another owner may hold compressed what this
+ * node holds plain. EXEC needed free memory to queue its commands. */
+static bool
+fits_like_denyoom(const struct cmd_call *call, uint64_t bytes)
+{
+    return !gates_names_overfull(call) &&
+           ((call->is_in_exec && !call->is_in_script) ||
+            store_has_room(call->store, bytes));
+}
+
+static bool
+fits_transaction(const struct cmd_call *call, uint64_t bytes)
+{
+    struct effects *effects = &call->env->effects;
+
+    effects->expanded_bytes += bytes;
+    return !store_is_over_maxmemory(call->store) ||
+           (!effects->was_overfull &&
+            effects->expanded_bytes <=
+                nest_limits_here(call->env).maxmemory / EXPANDED_SHARE);
+}
+
+bool
+expansion_admit(const struct cmd_call *call, const struct store_key *key,
+                uint64_t bytes)
+{
+    uint32_t flags = call->spec->flags;
+
+    if (!(flags & CMD_WRITE) || (call->nest != NULL && call->nest->is_decided))
+        return true;
+    /* The gates have admitted its ordinary growth. */
+    if ((flags & CMD_DENYOOM) && !compression_is_used(call->store, key))
+        return true;
+    if (((flags & CMD_DENYOOM) || fits_like_denyoom(call, bytes)) &&
+        (!call->is_in_exec || fits_transaction(call, bytes)))
+        return true;
+    call->env->effects.has_refused |= call->is_in_exec;
+    return false;
+}

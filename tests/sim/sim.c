@@ -6,6 +6,9 @@
 #include "base/ticks.h"
 #include "store/state.h"
 
+#include <stdio.h>
+#include <stdlib.h>
+
 /* ---- events ---- */
 
 static bool
@@ -125,6 +128,8 @@ sim_free(struct sim *sim)
     uint32_t i, k;
 
     if (sim == NULL) return;
+    if (getenv("SIM_TRACE") != NULL)
+        printf("trace %016llx\n", (unsigned long long)sim->trace);
     for (i = 0; i < sim->config.nodes; i++)
         inside_node_deinit(sim, i);
     while (sim->heap_count > 0) {

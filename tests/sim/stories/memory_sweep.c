@@ -193,12 +193,21 @@ object_bytes_of(const struct world *world)
 }
 
 static bool
+is_blocking(const char *line)
+{
+    struct bytes name = bytes_of(line, strcspn(line, " "));
+
+    return (cmd_find(&name, 1)->flags & CMD_BLOCKING) != 0;
+}
+
+static bool
 grows_values(struct state state, const struct group *group, const char *line)
 {
     struct world world = world_of(state, group->shape, FEW);
     int64_t growth = -object_bytes_of(&world);
 
-    write_all(&world, line);
+    /* Without a quorum, a blocking command only loses its connection. */
+    if (state.down < 2 || !is_blocking(line)) write_all(&world, line);
     growth += object_bytes_of(&world);
     sim_free(world.sim);
     if (state.down == 2 && strstr(world.error, "NOQUORUM") != NULL)
@@ -220,14 +229,6 @@ may_refuse(struct state state, enum effect effect)
             state.way == IN_ONE_SCRIPT);
 }
 
-static bool
-is_blocking(const char *line)
-{
-    struct bytes name = bytes_of(line, strcspn(line, " "));
-
-    return (cmd_find(&name, 1)->flags & CMD_BLOCKING) != 0;
-}
-
 static void
 sweep(struct state state)
 {
@@ -236,8 +237,6 @@ sweep(struct state state)
         for (const char *const *line = group->lines; *line != NULL; line++) {
             struct world world;
 
-            /* A blocking command waits for a quorum. */
-            if (state.down == 2 && is_blocking(*line)) continue;
             if (!grows_values(state, group, *line)) continue;
             world = world_of(state, group->shape, too_many(group->shape));
             write_all(&world, *line);

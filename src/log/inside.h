@@ -131,6 +131,10 @@ struct log {
 
     struct cleaning clean;
     struct order order;
+    struct lap { /* of compaction through the whole log */
+        uint64_t last_id, rewritten, live_bytes; /* when it began */
+        uint64_t hidden_bytes;
+    } lap;
 
     int64_t sync_began_ms;
     /* the disk refused: not again before */
@@ -158,7 +162,9 @@ struct log {
     _Atomic bool is_refusing, wants_thread, makes_room;
     _Atomic bool refuses_growth;     /* log_may_grow */
     _Atomic bool waits_for_peer;     /* room.h */
-    uint64_t wait_bytes, file_bytes; /* log_config; all files as they are now */
+    uint64_t wait_bytes, file_bytes; /* log_config; file_bytes() in thread.c */
+    _Atomic uint64_t wait_above, write_max, disk_bytes; /* room.h */
+    _Atomic bool awaits_compaction;
     _Atomic bool is_congested;
     _Atomic bool is_behind; /* the next segment is late, this one nearly full */
 };

@@ -38,7 +38,8 @@ log_new(const struct log_config *config)
     log->stats.damage = config->damage;
     log->ahead = AHEAD_LEAST;
     log->disk_free = UINT64_MAX;
-    log->wait_bytes = config->wait_bytes;
+    log->wait_above = log->wait_bytes = config->wait_bytes;
+    log->write_max = config->wait_bytes > 0 ? config->wait_bytes : UINT64_MAX;
     log->rng.state = config->seed;
     log->position = log->began_at = log->tried = config->position;
     atomic_init(&log->published, config->position);

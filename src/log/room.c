@@ -17,6 +17,12 @@
 
 enum { NEAR_SEGMENTS = 4 }; /* with room for fewer the disk is nearly full */
 
+static bool
+is_nearly_full(const struct log *log)
+{
+    return log->disk_free < (uint64_t)NEAR_SEGMENTS * log->segment_bytes;
+}
+
 /* While one is made, or a sync takes its time, writers go on: the quicker they
  * are, the more there have to be. */
 bool
@@ -32,7 +38,7 @@ log_has_enough_ahead(const struct log *log)
         log->file_bytes + log->segment_bytes > log->wait_bytes) {
         return count >= 1;
     }
-    return count >= log->ahead;
+    return count >= (is_nearly_full(log) ? AHEAD_LEAST : log->ahead);
 }
 
 /* In the present segment, those made ahead, and the next if others have made
@@ -99,8 +105,7 @@ log_judge(struct log *log)
 static bool
 may_be_the_last(const struct log *log)
 {
-    return log->disk_free < (uint64_t)NEAR_SEGMENTS * log->segment_bytes &&
-           !log_has_enough_ahead(log) &&
+    return is_nearly_full(log) && !log_has_enough_ahead(log) &&
            room_left(log) <
                cleaning_needs(log) + 2 * (log->segment_bytes / RESERVE_SHARE);
 }
@@ -112,11 +117,15 @@ log_look_behind(struct log *log)
     uint64_t left = current != NULL ? current->size - current->used : 0;
     bool is_late =
         log_spare(log) == NULL && left < log->segment_bytes / LATE_SHARE;
-    bool is_long = log->wait_bytes > 0 && log->file_bytes > log->wait_bytes;
+    /* Compaction may itself lack the space to copy a large value. */
+    bool is_long = log->wait_above > 0 && log->file_bytes > log->wait_above &&
+                   log_may_grow(log);
     bool is_congested =
         log->unsynced_max > 0 && log->position - log->tried > log->unsynced_max;
 
     atomic_store_explicit(&log->is_congested, is_congested,
+                          memory_order_relaxed);
+    atomic_store_explicit(&log->awaits_compaction, is_long,
                           memory_order_relaxed);
     /* a disk that refuses is another matter: log_judge */
     atomic_store_explicit(&log->is_behind,
@@ -136,6 +145,71 @@ log_delays_writes(const struct log *log)
 {
     return log_is_behind(log) ||
            atomic_load_explicit(&log->waits_for_peer, memory_order_relaxed);
+}
+
+void
+log_wait_above(struct log *log, uint64_t bytes)
+{
+    if (atomic_exchange(&log->wait_above, bytes) == bytes) return;
+    lock_take(&log->lock);
+    log_look_behind(log);
+    lock_drop(&log->lock);
+}
+
+bool
+log_awaits_compaction(const struct log *log)
+{
+    return atomic_load(&log->awaits_compaction);
+}
+
+uint64_t
+log_hidden_bytes(struct log *log, uint64_t live_bytes, uint64_t goal_bytes,
+                 bool is_compacting)
+{
+    struct lap *lap = &log->lap;
+    uint64_t hidden = live_bytes < lap->live_bytes ? 0 : lap->hidden_bytes;
+    uint64_t copied;
+    struct log_stats stats;
+
+    log_stats(log, &stats);
+    if (is_compacting && stats.first_id <= lap->last_id) return hidden;
+    copied = min_u64(stats.rewritten - lap->rewritten, stats.bytes);
+    if (is_compacting && copied > max_u64(goal_bytes, lap->live_bytes) &&
+        live_bytes > lap->live_bytes / 2 /* not flushed meanwhile */)
+        hidden = copied - lap->live_bytes;
+    *lap =
+        (struct lap){log_here(log) >> 32, stats.rewritten, live_bytes, hidden};
+    return hidden;
+}
+
+void
+log_set_write_max(struct log *log, uint64_t bytes)
+{
+    atomic_store(&log->write_max, bytes);
+}
+
+uint64_t
+log_write_max(const struct log *log)
+{
+    return atomic_load(&log->write_max);
+}
+
+void
+log_note_free(struct log *log, uint64_t free_bytes)
+{
+    uint64_t bytes = 0;
+
+    lock_take(&log->lock);
+    for (uint32_t i = 0; i < log->count; i++)
+        bytes += log->segments[i]->size;
+    lock_drop(&log->lock);
+    log->disk_bytes = free_bytes != UINT64_MAX ? bytes + free_bytes : 0;
+}
+
+uint64_t
+log_disk_bytes(const struct log *log)
+{
+    return atomic_load(&log->disk_bytes);
 }
 
 void

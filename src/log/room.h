@@ -1,5 +1,5 @@
 /*
- * room.h - make this node's writers wait for another node's log.
+ * room.h - the space that the log may use, and when its writers wait.
  */
 #ifndef LOG_ROOM_H
 #define LOG_ROOM_H
@@ -9,5 +9,25 @@
 void log_wait_for_peer(struct log *log, bool is_waiting);
 /* Return true if clients' writes must wait, for this log or for a peer's. */
 bool log_delays_writes(const struct log *log);
+
+/* Make writers wait for compaction while the files exceed `bytes`, which starts
+ * as log_config's wait_bytes. Pass 0 while compaction cannot get below it. */
+void log_wait_above(struct log *log, uint64_t bytes);
+bool log_awaits_compaction(const struct log *log);
+
+/* Return the live bytes that an estimate lacks. They show when an unbroken lap
+ * of compaction copies more than `goal_bytes`, and count until the estimate
+ * falls. Call it in each tick. */
+uint64_t log_hidden_bytes(struct log *log, uint64_t live_bytes,
+                          uint64_t goal_bytes, bool is_compacting);
+
+/* The largest write that a client may make. The log itself takes any. */
+void log_set_write_max(struct log *log, uint64_t bytes);
+uint64_t log_write_max(const struct log *log);
+
+/* For the log's thread, between tasks: no file of the log changes size then. */
+void log_note_free(struct log *log, uint64_t free_bytes);
+/* Return the log's files plus the free space beside them; 0 if unknown. */
+uint64_t log_disk_bytes(const struct log *log);
 
 #endif

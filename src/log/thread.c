@@ -601,14 +601,21 @@ removed(struct log *log, uint32_t at, int error, int64_t now_ms)
     log->stats.base_bytes = bytes_from(log, 0);
 }
 
+/* A large segment counts in full only once it is used. Otherwise its writer
+ * would wait for compaction to free the space that was set aside for it. */
 static uint64_t
 file_bytes(const struct log *log)
 {
     uint64_t bytes = 0;
     uint32_t i;
 
-    for (i = 0; i < log->count; i++)
-        bytes += log->segments[i]->size;
+    for (i = 0; i < log->count; i++) {
+        const struct segment *segment = log->segments[i];
+        uint64_t most = max_u64(segment->used, log->segment_bytes);
+
+        bytes += segment->state == OLD ? segment->size
+                                       : min_u64(segment->size, most);
+    }
     return bytes;
 }
 

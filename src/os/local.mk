@@ -39,6 +39,8 @@ src_libkulaos_a_SOURCES += \
 	src/os/log_pages.h \
 	src/os/log_reads.c \
 	src/os/log_reads.h \
+	src/os/log_space.c \
+	src/os/log_space.h \
 	src/os/loop.c \
 	src/os/loop.h \
 	src/os/loop_inside.h \

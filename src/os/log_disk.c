@@ -16,6 +16,7 @@
 #include "os/log_manifest.h"
 #include "os/log_pages.h"
 #include "os/log_reads.h"
+#include "os/log_space.h"
 #include "os/mapped_file.h"
 #include "os/signals.h"
 #include "os/snapshot_dir.h"
@@ -33,7 +34,6 @@
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 enum { RELEASE_BYTES = 1024 * 1024 }; /* so many synced pages at a time */
@@ -54,6 +54,7 @@ struct log_disk {
     uint64_t page;                  /* bytes */
     uint64_t released_id, released; /* bytes let go of, of the last segment */
     uint32_t syncs_since_touch;
+    int64_t space_due_ms;
     bool grows_quickly;
     int told_error;      /* what the server's log said last */
     uint64_t told_stays; /* the same: a segment that stays */
@@ -492,7 +493,6 @@ make(const struct log_disk *disk, struct log_task *task)
 {
     void *memory = MAP_FAILED;
     char name[LOG_DISK_NAME_ROOM];
-    struct statvfs room;
     int fd, error;
 
     /* no number is used twice: one that is there is of an attempt that failed,
@@ -508,9 +508,7 @@ make(const struct log_disk *disk, struct log_task *task)
         if (memory == MAP_FAILED) error = errno;
     }
     if (error == 0 && (fsync(fd) < 0 || fsync(disk->dir_fd) < 0)) error = errno;
-    task->to = fstatvfs(fd, &room) == 0
-                   ? (uint64_t)room.f_bavail * room.f_frsize
-                   : UINT64_MAX;
+    task->to = log_space_free(fd);
     (void)close(fd);
     if (error == 0) {
         /* Readahead would create large folios, which every sync writes whole.
@@ -896,6 +894,7 @@ work(struct log_disk *disk, struct log_task *task)
     for (;;) {
         int error;
 
+        log_space_measure(disk->log, disk->dir_fd, &disk->space_due_ms);
         log_next(disk->log, clock_mono_ms(), task);
         tell_error(disk);
         if (task->kind == LOG_TASK_WAIT || task->kind == LOG_TASK_DONE) return;
@@ -920,7 +919,7 @@ wait_until(struct log_disk *disk, int64_t until_ms)
     uint64_t count;
 
     if (left_ms <= 0) return;
-    if (poll(&event, 1, (int)min_u64((uint64_t)left_ms, 60 * 1000)) > 0 &&
+    if (poll(&event, 1, (int)min_u64((uint64_t)left_ms, LOG_SPACE_MS)) > 0 &&
         read(disk->event_fd, &count, sizeof(count)) < 0) {
         ASSERT(errno == EAGAIN || errno == EINTR);
     }

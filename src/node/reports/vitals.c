@@ -5,6 +5,7 @@
 #include "command/server/latency.h"
 #include "node/inside.h"
 #include "node/reports/timing.h"
+#include "node/storage/disk_limit.h"
 
 #include <inttypes.h>
 
@@ -158,6 +159,13 @@ vitals_note_disk(struct node *node, uint64_t free_bytes, uint64_t total_bytes)
     node->vitals->disk_total_bytes = total_bytes;
 }
 
+uint64_t
+vitals_free_bytes(const struct node *node)
+{
+    return node->vitals->disk_total_bytes > 0 ? node->vitals->disk_free_bytes
+                                              : UINT64_MAX;
+}
+
 void
 vitals_note_backup(struct node *node, int64_t wall_ms)
 {
@@ -221,6 +229,8 @@ vitals_info(const struct node *node, struct buf *out)
                     atomic_load(&node->vitals->disk_free_bytes),
                     atomic_load(&node->vitals->disk_total_bytes),
                     atomic_load(&node->vitals->backup_s));
+    buf_must_printf(out, "log_capacity_bytes:%" PRIu64 "\r\n",
+                    disk_limit_log_capacity(&node->shared));
     while (next_link(node->ring, &number, &trip))
         buf_must_printf(out,
                         "link_%u:round_trip_us=%d,clock_offset_ms=%lld\r\n",

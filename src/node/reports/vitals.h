@@ -21,5 +21,6 @@ void vitals_info(const struct node *node, struct buf *out);
 void vitals_note_disk(struct node *node, uint64_t free_bytes,
                       uint64_t total_bytes);
 void vitals_note_backup(struct node *node, int64_t wall_ms);
+uint64_t vitals_free_bytes(const struct node *node); /* UINT64_MAX: unknown */
 
 #endif

@@ -16,9 +16,16 @@
  *
  * In a ring, compaction names such keys to their primaries
  * (persist/nominees.h), and writers on other nodes wait too (backpressure.h).
+ *
+ * Without disk-max-bytes, a cache's limit is its log plus the free space. The
+ * log holds most values plain, so it can fill the disk before memory is full.
  */
 #include "node/storage/disk_limit.h"
 
+#include "command/server/info.h"
+#include "command/server/save.h"
+#include "command/server/save_rules.h"
+#include "log/room.h"
 #include "node/evict.h"
 #include "node/inside.h"
 #include "replication/host/sets.h"
@@ -36,6 +43,7 @@ enum {
     RING_PATIENCE_TICKS = 50, /* for other primaries to evict */
     HEADER_BYTES = 48,        /* the least memory that evicting a key frees */
     UNSYNCED_SHARE = 8,       /* of maxmemory */
+    WAIT_TICKS_MOST = 100,    /* for compaction, without a tier */
     UNSYNCED_MIN = 8 * 1024 * 1024,
 };
 
@@ -55,20 +63,74 @@ segment_bytes(const struct settings *settings)
     return (uint32_t)(bytes / SEGMENT_LEAST * SEGMENT_LEAST);
 }
 
-/* The limit less so many segments, but half of it at least. */
-static uint64_t
-below_most(const struct settings *settings, uint32_t segments)
-{
-    uint64_t most = most_bytes(settings);
+struct marks {
+    uint64_t lives, cleaned, waits;
+};
 
-    return most -
-           min_u64(most / 2, (uint64_t)segments * segment_bytes(settings));
+/* Compaction cannot free the segments in use and ahead. So they always fit
+ * below `waits`, even if that exceeds a tiny limit. */
+static struct marks
+marks_of(const struct settings *settings, uint64_t most)
+{
+    uint64_t segment = most > 0 ? segment_bytes(settings) : 0;
+    uint64_t cleaned = most - min_u64(most / 2, SEGMENTS_SPARE * segment);
+
+    return (struct marks){cleaned / 5 * 4, cleaned,
+                          cleaned + (SEGMENTS_SPARE - SEGMENTS_MORE) * segment};
 }
 
 uint64_t
 disk_limit_capacity(const struct settings *settings)
 {
-    return below_most(settings, SEGMENTS_SPARE) / 5 * 4;
+    return marks_of(settings, most_bytes(settings)).lives;
+}
+
+uint64_t
+disk_limit_log_capacity(const struct cmd_shared *shared)
+{
+    const struct log *log = atomic_load(&shared->log);
+    uint64_t most = most_bytes(shared->settings), disk;
+
+    if (log == NULL || shared->log_facts.is_on_demand) return 0;
+    disk = log_disk_bytes(log);
+    if (disk > 0 && (most == 0 || disk < most)) most = disk;
+    return marks_of(shared->settings, most).lives;
+}
+
+/* Return the live bytes above which keys are evicted for the file system, or 0
+ * if none are. Other files cannot shrink a cache below maxmemory. */
+static uint64_t
+cache_capacity(const struct cmd_shared *shared)
+{
+    int64_t memory = settings_int(shared->settings, SETTING_MAXMEMORY);
+    uint64_t capacity = disk_limit_log_capacity(shared);
+
+    if (capacity == 0 || memory == 0 || most_bytes(shared->settings) > 0 ||
+        !cmd_may_evict(shared))
+        return 0;
+    return max_u64(capacity, (uint64_t)memory);
+}
+
+const char *
+disk_limit_warning(const struct cmd_shared *shared, uint64_t free_bytes)
+{
+    uint64_t capacity = disk_limit_log_capacity(shared);
+    uint64_t live = info_live_bytes(shared->store);
+
+    if (capacity == 0 && save_rules_apply(shared) &&
+        save_state(shared) == SAVE_NONE && live > free_bytes / 5 * 4)
+        return "The disk is nearly too full for the next snapshot. Writes are "
+               "refused if a save fails. Free some space, or enlarge the disk.";
+    if (capacity == 0 || live <= capacity / 5 * 4) return NULL;
+    if (capacity == cache_capacity(shared))
+        return "The disk limits this cache: the commit log is near its "
+               "capacity, where keys are evicted. A larger disk holds more.";
+    if (capacity != disk_limit_capacity(shared->settings))
+        return "The disk is nearly too small for the commit log. Writes are "
+               "refused when it is full. Free some space, or enlarge the disk.";
+    if (cmd_may_evict(shared)) return NULL;
+    return "The data is near what disk-max-bytes can hold, and writes are "
+           "refused there. Delete keys, add a node, or raise the limit.";
 }
 
 uint64_t
@@ -80,19 +142,11 @@ disk_limit_unsynced(const struct settings *settings)
     return max_u64(memory / UNSYNCED_SHARE, UNSYNCED_MIN);
 }
 
-bool
-disk_limit_is_near(const struct settings *settings,
-                   const struct log_stats *stats)
-{
-    return most_bytes(settings) > 0 &&
-           stats->file_bytes > below_most(settings, SEGMENTS_MORE);
-}
-
 void
 node_size_log(const struct settings *settings, struct log_config *config)
 {
     config->segment_bytes = segment_bytes(settings);
-    config->wait_bytes = below_most(settings, SEGMENTS_MORE);
+    config->wait_bytes = marks_of(settings, most_bytes(settings)).waits;
 }
 
 /* Other primaries count memory, and a cold key frees very little. So the
@@ -163,22 +217,60 @@ awaits_sync(const struct node *node, uint64_t live_bytes)
            (node->shared.is_loading || sets_status(ring->sets)->unsettled > 0);
 }
 
-void
-disk_limit_tick(struct worker *worker, const struct log_stats *stats,
-                uint64_t live_bytes)
+/* A copy that receives no entries would not see the evictions that it asks for,
+ * and would go on until the other owners are empty. */
+static void
+evict_excess(struct worker *worker, const struct log *log, uint64_t live_bytes,
+             uint64_t over)
+{
+    const struct node *node = worker->node;
+    struct store *store = node->shared.store;
+    uint64_t step = min_u64(over / ASKERS + 1, EVICT_STEP);
+    double in_memory = (double)store_data_bytes(store) / (double)live_bytes;
+
+    if (worker->bus != NULL && node->ring->sets != NULL && log_may_grow(log) &&
+        sets_status(node->ring->sets)->unsettled == 0 &&
+        live_bytes != node->log_upkeep.was_live)
+        (void)evict_ask_for_bytes(worker, (uint64_t)((double)step * in_memory));
+    (void)store_evict_from_disk(store, step, worker->env->wall_ms);
+}
+
+static void
+fit_file_system(struct worker *worker, struct log *log,
+                const struct log_stats *stats, uint64_t live_bytes)
+{
+    const struct cmd_shared *shared = &worker->node->shared;
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    struct marks marks = marks_of(shared->settings, log_disk_bytes(log));
+    uint64_t lives = cache_capacity(shared);
+    bool applies =
+        lives > 0 && !shared->is_loading && !store_is_reclaiming(shared->store);
+
+    upkeep->is_short = applies && stats->bytes > marks.cleaned &&
+                       stats->bytes > live_bytes + live_bytes / 8;
+    upkeep->in_vain = stats->file_bytes > marks.waits ? upkeep->in_vain + 1 : 0;
+    if (!upkeep->is_short || upkeep->in_vain > WAIT_TICKS_MOST) marks.waits = 0;
+    log_wait_above(log, marks.waits);
+    if (applies && live_bytes > lives)
+        evict_excess(worker, log, live_bytes, live_bytes - lives);
+    upkeep->was_live = live_bytes;
+}
+
+static void
+fit_tier(struct worker *worker, struct log *log, const struct log_stats *stats,
+         uint64_t live_bytes)
 {
     const struct settings *settings = worker->node->shared.settings;
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
-    uint64_t cleaned = below_most(settings, SEGMENTS_SPARE);
-    uint64_t lives = disk_limit_capacity(settings);
+    struct marks marks = marks_of(settings, most_bytes(settings));
+    uint64_t cleaned = marks.cleaned, lives = marks.lives;
     /* while writers wait for cleaning there has to be some, even if what takes
      * the room are segments made ahead */
     bool is_long =
         (stats->bytes > cleaned && !awaits_sync(worker->node, live_bytes)) ||
-        disk_limit_is_near(settings, stats);
+        stats->file_bytes > marks.waits;
     bool may_drop;
 
-    if (most_bytes(settings) == 0) return;
     /* Flushed values count as live until they are freed. */
     if (store_is_reclaiming(worker->env->shared->store))
         live_bytes = min_u64(live_bytes, lives);
@@ -202,4 +294,30 @@ disk_limit_tick(struct worker *worker, const struct log_stats *stats,
     store_set_disk_full(worker->env->shared->store,
                         live_bytes > lives &&
                             is_full(worker, live_bytes - lives));
+    if (store_is_disk_full(worker->env->shared->store)) marks.waits = 0;
+    log_wait_above(log, marks.waits);
+    log_set_write_max(log,
+                      may_drop ? lives : cleaned - min_u64(live_bytes, lives));
+}
+
+void
+disk_limit_tick(struct worker *worker, const struct log_stats *stats,
+                uint64_t live_bytes)
+{
+    struct log *log = atomic_load(&worker->node->shared.log);
+    const struct settings *settings = worker->node->shared.settings;
+    uint64_t most = most_bytes(settings);
+
+    if (log == NULL) return;
+    /* Copies of a collection share their elements in memory, but not on disk.
+     */
+    live_bytes += log_hidden_bytes(
+        log, live_bytes,
+        marks_of(settings, most > 0 ? most : log_disk_bytes(log)).cleaned,
+        worker->node->log_upkeep.is_short);
+    if (most > 0) {
+        fit_tier(worker, log, stats, live_bytes);
+    } else {
+        fit_file_system(worker, log, stats, live_bytes);
+    }
 }

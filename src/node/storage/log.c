@@ -23,6 +23,7 @@
 #include "command/server/info.h"
 #include "command/server/save.h"
 #include "coord/coord.h"
+#include "log/room.h"
 #include "node/colocation/placement_host.h"
 #include "node/evict.h"
 #include "node/inside.h"
@@ -602,14 +603,11 @@ spill_on(struct worker *worker, const struct log *log)
 static bool
 outruns_compaction(const struct worker *worker, struct log *log)
 {
-    struct log_stats stats;
-
     if (LIKELY(!worker->node->log_upkeep.is_short && !log_is_behind(log)) ||
         log_error(log) != 0 ||
         !cmd_has_level(&worker->node->shared, FEATURE_LEVEL_6))
         return false;
-    log_stats(log, &stats);
-    return disk_limit_is_near(worker->node->shared.settings, &stats) ||
+    return log_awaits_compaction(log) ||
            (worker->node->log_upkeep.is_short && log_has_missed(log));
 }
 
@@ -744,7 +742,8 @@ begin_cleaning(struct worker *worker, struct log *log,
                const struct log_stats *stats)
 {
     /* on a full disk the present segment may be all there is */
-    if (log_error(log) != 0 && log_here(log) >> 32 == stats->first_id)
+    if ((log_error(log) != 0 || log_awaits_compaction(log)) &&
+        log_here(log) >> 32 == stats->first_id)
         (void)log_switch_segment(log);
     begin_segment(worker, log);
 }

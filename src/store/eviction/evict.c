@@ -5,6 +5,7 @@
 #include "store/eviction/evict.h"
 
 #include "base/err.h"
+#include "object/codec.h"
 #include "store/clock.h"
 #include "store/counts.h"
 #include "store/entry.h"
@@ -106,7 +107,7 @@ evict(struct store *store, struct found *found, struct search *search)
     order_note_dropped(store, slot, hash, DROP_EVICTED);
     search->bytes += object_total_bytes(object);
     search->disk_bytes +=
-        object_total_bytes(object) + object_external_bytes(object);
+        codec_logged_bytes(object) + object_external_bytes(object);
     search->passed = 0;
     if (has_copies && !search->is_requested) {
         atomic_fetch_add_explicit(&store->evictor.pressure_bytes,

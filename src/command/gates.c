@@ -21,7 +21,21 @@
 
 #include <stdio.h>
 
-enum { UNKNOWN_ARGS_MAX = 128 }; /* bytes of arguments shown, as Redis */
+enum { UNKNOWN_ARGS_MAX = 128 };  /* bytes of arguments shown, as Redis */
+enum { LARGE_BYTES = 64 * 1024 }; /* such a write may be refused for its size */
+
+/* The gates that refuse writes because of a node's state. The sweep in
+ * tests/system/test_refusals.py needs a case for each. */
+enum gate {
+    GATE_OPEN,
+    GATE_MEMORY,
+    GATE_TIER,
+    GATE_OWNER_MEMORY,
+    GATE_SAVE,
+    GATE_LOG_WRITES,
+    GATE_LOG_GROWTH,
+    GATE_OWNER_LOG,
+};
 
 bool
 cmd_needs_auth(const struct cmd_call *call)
@@ -127,17 +141,36 @@ call_bytes(const struct cmd_call *call)
     return bytes;
 }
 
+static NOINLINE bool
+exceeds_tier(const struct cmd_shared *shared, size_t bytes)
+{
+    const struct log *log = atomic_load(&shared->log);
+
+    return log != NULL && bytes > log_write_max(log);
+}
+
+/* Make room for a write, or return the gate that answers it with OOM. */
+static inline enum gate
+room_gate(const struct cmd_shared *shared, struct store *store, size_t bytes,
+          int64_t wall_ms)
+{
+    /* the store is the loader's, who makes room himself */
+    if (UNLIKELY(
+            atomic_load_explicit(&shared->loading.is_on, memory_order_relaxed)))
+        return GATE_OPEN;
+    if (UNLIKELY(store_is_disk_full(store) ||
+                 (bytes >= LARGE_BYTES && exceeds_tier(shared, bytes))))
+        return GATE_TIER;
+    return store_make_room(store, bytes, wall_ms) == ERR_OK ? GATE_OPEN
+                                                            : GATE_MEMORY;
+}
+
 static inline bool
 has_room(struct cmd_call *call)
 {
-    size_t bytes = multi_bytes(call->client) + call_bytes(call);
-
-    /* the store is the loader's, who makes room himself */
-    if (UNLIKELY(atomic_load_explicit(&call->env->shared->loading.is_on,
-                                      memory_order_relaxed)))
-        return true;
-    if (UNLIKELY(store_is_disk_full(call->store))) return false;
-    return store_make_room(call->store, bytes, call->wall_ms) == ERR_OK;
+    return room_gate(call->env->shared, call->store,
+                     multi_bytes(call->client) + call_bytes(call),
+                     call->wall_ms) == GATE_OPEN;
 }
 
 static bool
@@ -254,19 +287,20 @@ static NOINLINE enum log_room
 large_room(const struct cmd_call *call, struct log *log)
 {
     enum { BESIDE = 64 }; /* what the log says of a key besides, at most */
+    size_t bytes = multi_bytes(call->client) + call_bytes(call);
 
-    if (call->spec == NULL || !cmd_may_write(call)) return LOG_ROOM_NOW;
-    return log_room_for(log, multi_bytes(call->client) + call_bytes(call) +
-                                 (uint64_t)call->arg_count * BESIDE);
+    /* No segment is made for a write that room_gate() refuses. */
+    if (!cmd_may_write(call) || store_is_disk_full(call->store) ||
+        bytes > log_write_max(log))
+        return LOG_ROOM_NOW;
+    return log_room_for(log, bytes + (uint64_t)call->arg_count * BESIDE);
 }
 
 /* A few are more than what is left when others are refused. */
 static inline enum log_room
 room_of(const struct cmd_call *call, struct log *log)
 {
-    enum { LARGE = 64 * 1024 };
-
-    if (LIKELY(call_bytes(call) + multi_bytes(call->client) < LARGE))
+    if (LIKELY(call_bytes(call) + multi_bytes(call->client) < LARGE_BYTES))
         return LOG_ROOM_NOW;
     return large_room(call, log);
 }
@@ -296,12 +330,36 @@ would_renew(const struct cmd_call *call)
            (call->args[2].data[0] != '-' && !cmd_arg_is(call, 2, "0"));
 }
 
+/* Return the gate that answers MISCONF, under stop-writes-on-bgsave-error. */
+static inline enum gate
+disk_gate(const struct cmd_shared *shared, const struct log *log, bool grows)
+{
+    const struct log_facts *facts = &shared->log_facts;
+
+    if (UNLIKELY(facts->save_failed) && save_rules_have_failed(shared))
+        return GATE_SAVE;
+    if (log == NULL || facts->is_on_demand) return GATE_OPEN;
+    if (!log_may_write(log)) return GATE_LOG_WRITES;
+    if (grows && !log_may_grow(log)) return GATE_LOG_GROWTH;
+    if (facts->follower_refuses || (grows && facts->follower_refuses_growth))
+        return GATE_OWNER_LOG;
+    return GATE_OPEN;
+}
+
+static const char *
+disk_error(const struct log *log)
+{
+    return log_error(log) != 0 ? log_error_text(log)
+                               : "No space left on device";
+}
+
 static NOINLINE bool
 passes_log(struct cmd_call *call)
 {
     struct log *log =
         atomic_load_explicit(&call->env->shared->log, memory_order_acquire);
-    const struct log_facts *facts = &call->env->shared->log_facts;
+    const struct cmd_shared *shared = call->env->shared;
+    enum gate gate = disk_gate(shared, log, call->spec->flags & CMD_DENYOOM);
     char text[96];
 
     if ((call->spec->flags & CMD_RENEWS) &&
@@ -309,25 +367,20 @@ passes_log(struct cmd_call *call)
         reject_oom(call);
         return false;
     }
-    if (UNLIKELY(atomic_load(&facts->save_failed)) &&
-        is_disk_in_the_way(call) && save_rules_have_failed(call->env->shared)) {
+    if (gate == GATE_OPEN && log != NULL &&
+        UNLIKELY(room_of(call, log) == LOG_ROOM_NONE) &&
+        !shared->log_facts.is_on_demand)
+        gate = GATE_LOG_GROWTH;
+    if (LIKELY(gate == GATE_OPEN) || !is_disk_in_the_way(call)) return true;
+    if (gate == GATE_SAVE) {
         reject(call, "MISCONF Errors writing the snapshot; writes are refused "
                      "until a save succeeds (stop-writes-on-bgsave-error). "
                      "Check the server's log.");
         return false;
     }
-    if (LIKELY(log == NULL) ||
-        LIKELY(log_may_write(log) && !atomic_load(&facts->follower_refuses) &&
-               room_of(call, log) != LOG_ROOM_NONE &&
-               ((log_may_grow(log) &&
-                 !atomic_load(&facts->follower_refuses_growth)) ||
-                !(call->spec->flags & CMD_DENYOOM))) ||
-        atomic_load(&facts->is_on_demand) || !is_disk_in_the_way(call)) {
-        return true;
-    }
-    (void)snprintf(
-        text, sizeof(text), "MISCONF Errors writing to the AOF file: %s",
-        log_error(log) != 0 ? log_error_text(log) : "No space left on device");
+    (void)snprintf(text, sizeof(text),
+                   "MISCONF Errors writing to the AOF file: %s",
+                   disk_error(log));
     reject(call, text);
     return false;
 }
@@ -607,19 +660,26 @@ cmd_refuses_writes(const struct cmd_env *env)
     const struct cmd_shared *shared = env->shared;
     const struct log *log =
         atomic_load_explicit(&shared->log, memory_order_acquire);
+    /* A full node keeps the few bytes that its last write did not fit into. */
+    enum gate gate =
+        room_gate(shared, shared->store, LARGE_BYTES, env->wall_ms);
 
-    if (store_is_disk_full(shared->store)) return "disk-max-bytes";
-    if (save_rules_have_failed(shared) &&
+    if (gate == GATE_OPEN &&
         settings_int(shared->settings, SETTING_STOP_WRITES_ON_BGSAVE_ERROR))
-        return "the last save failed";
-    if (log != NULL && !log_may_write(log) &&
-        settings_int(shared->settings, SETTING_STOP_WRITES_ON_BGSAVE_ERROR)) {
-        return log_error_text(log);
+        gate = disk_gate(shared, log, true);
+    if (gate == GATE_OPEN && shared->has_overfull_slots)
+        gate = GATE_OWNER_MEMORY;
+    switch (gate) {
+    case GATE_OPEN: break;
+    case GATE_MEMORY: return "maxmemory";
+    case GATE_TIER: return "disk-max-bytes";
+    case GATE_OWNER_MEMORY: return "another owner is full";
+    case GATE_SAVE: return "the last save failed";
+    case GATE_LOG_WRITES:
+    case GATE_LOG_GROWTH: return disk_error(log);
+    case GATE_OWNER_LOG: return "another owner cannot write to its disk";
     }
-    if (atomic_load(&shared->loading.is_on)) return NULL;
-    return store_make_room(shared->store, 0, env->wall_ms) == ERR_OK
-               ? NULL
-               : "maxmemory";
+    return NULL;
 }
 
 bool

@@ -535,7 +535,8 @@ report_full(struct writer *writer, const struct diagnosis_member *self)
     const char *why = writer->input->refuses_writes;
     uint32_t slots = ring_map_owned(writer->input->map, self->number);
 
-    if (slots == 0) return;
+    /* The other owner reports itself, with the remedy. */
+    if (slots == 0 || strstr(why, "another owner") != NULL) return;
     say(writer, "Writes that add data can fail on ");
     say_share(writer, slots);
     say(writer, ", because ");

@@ -60,7 +60,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} is out of memory or disk space."
+          summary: "{{ $labels.instance }} refuses writes for lack of memory or disk space."
 
       # Full memory is normal with eviction or a disk tier. The part after
       # the first "or" is for nodes up to 0.3, which lack the first metric.
@@ -79,6 +79,19 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is near maxmemory and does not evict."
+
+      # A cache evicts at its capacity, unless that is below maxmemory.
+      - alert: KulaDiskNearLimit
+        expr: >
+          kula_log_live_bytes > 0.8 * (kula_log_capacity_bytes > 0)
+          and on (job, instance) (
+            redis_instance_info{maxmemory_policy="noeviction"}
+            or kula_log_capacity_bytes < redis_memory_max_bytes
+          )
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is running out of disk space."
 
       - alert: KulaCommitLogFailing
         expr: redis_aof_last_write_status == 0

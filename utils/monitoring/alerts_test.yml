@@ -115,7 +115,24 @@ tests:
         exp_alerts:
           - exp_labels: {job: kula, instance: a, severity: critical}
             exp_annotations:
-              summary: a is out of memory or disk space.
+              summary: a refuses writes for lack of memory or disk space.
+
+  - interval: 1m
+    input_series:
+      - series: kula_log_live_bytes{job="kula", instance="a"}
+        values: 90x30
+      - series: kula_log_capacity_bytes{job="kula", instance="a"}
+        values: 100x30
+      - series: redis_instance_info{job="kula", instance="a", maxmemory_policy="noeviction"}
+        values: _x15 1x15
+    alert_rule_test:
+      - {alertname: KulaDiskNearLimit, eval_time: 14m}
+      - alertname: KulaDiskNearLimit
+        eval_time: 26m
+        exp_alerts:
+          - exp_labels: {job: kula, instance: a, severity: warning}
+            exp_annotations:
+              summary: a is running out of disk space.
 
   - interval: 1m
     input_series:

@@ -131,6 +131,13 @@ imply_log(struct worker *worker)
 
 /* ---- requests ---- */
 
+/* Return true if a stop saves to the commit log, not to a snapshot. */
+static bool
+saves_to_log(const struct node *node)
+{
+    return save_is_in_ring(node) || has_appendonly(node);
+}
+
 bool
 save_is_stopping(const struct node *node)
 {
@@ -163,12 +170,19 @@ save_before_stop(struct node *node, int64_t options)
     if ((options & SHUTDOWN_SAVE) && save_is_in_ring(node) &&
         (is_needed || has_appendonly(node)))
         atomic_store(&node->saving.is_stop_with_save, true);
-    if (!is_needed) return false;
+    if (!is_needed) {
+        /* A log that was just turned on still lacks keys. Wait for it, but stop
+         * even if it fails. */
+        if ((options & SHUTDOWN_NOSAVE) || !has_appendonly(node) ||
+            atomic_load(&node->shared.is_loading) ||
+            !atomic_load(&node->shared.log_facts.is_partial))
+            return false;
+        options |= SHUTDOWN_FORCE;
+    }
     if (move(&node->saving, NO_STOP, STOP_IF_SAVED))
         log_line(LOG_LEVEL_NOTICE,
-                 save_is_in_ring(node)
-                     ? "Writing the commit log before stopping"
-                     : "Saving a snapshot before stopping");
+                 saves_to_log(node) ? "Writing the commit log before stopping"
+                                    : "Saving a snapshot before stopping");
     if (options & SHUTDOWN_FORCE)
         (void)move(&node->saving, STOP_IF_SAVED, STOP_ANYWAY);
     return true;
@@ -270,15 +284,15 @@ answer_savers(struct worker *worker)
 
 /* ---- worker 0 ---- */
 
-/* Return true while a stop waits for the save, or in a ring for the log. */
+/* Return true while a stop waits for the save, or for the log. */
 static bool
 is_saving_for_stop(const struct node *node)
 {
     const struct log *log = atomic_load(&node->shared.log);
 
     if (save_state(&node->shared) != SAVE_NONE) return true;
-    return save_is_in_ring(node) && has_appendonly(node) && log != NULL &&
-           log_error(log) == 0 && !has_whole_log(node);
+    return has_appendonly(node) && log != NULL && log_error(log) == 0 &&
+           !has_whole_log(node);
 }
 
 static void
@@ -288,22 +302,21 @@ advance_stop(struct worker *worker)
     struct saving *saving = &node->saving;
     struct log_facts *facts = &node->shared.log_facts;
     int request = atomic_load(&saving->stop);
-    bool is_in_ring = save_is_in_ring(node);
+    bool has_log = saves_to_log(node);
     bool is_saved =
-        is_in_ring ? has_whole_log(node) : !atomic_load(&facts->save_failed);
+        has_log ? has_whole_log(node) : !atomic_load(&facts->save_failed);
 
     if (request == NO_STOP || request == STOP_DECIDED) {
         saving->is_for_stop = false;
     } else if (!saving->is_for_stop) {
         saving->is_for_stop = true;
         /* one that is under way will do */
-        if (!is_in_ring)
-            (void)save_schedule(&node->shared, worker->env->now_ms);
+        if (!has_log) (void)save_schedule(&node->shared, worker->env->now_ms);
     } else if (is_saving_for_stop(node)) {
         return;
     } else if (is_saved || request == STOP_ANYWAY) {
         if (!move(saving, request, STOP_DECIDED)) return;
-        atomic_store(&facts->saves_at_exit, is_saved && !is_in_ring);
+        atomic_store(&facts->saves_at_exit, is_saved && !has_log);
         (void)worker_stop(worker, false);
     } else if (move(saving, request, NO_STOP)) {
         saving->is_for_stop = false;

@@ -115,6 +115,26 @@ line_split(struct bytes line, char *out, struct bytes *words,
     }
 }
 
+struct bytes
+line_before_comment(struct bytes line, char *out, uint32_t kept,
+                    bool needs_space)
+{
+    struct splitter split = {.line = line, .out = out};
+
+    for (uint32_t count = 0;; count++) {
+        size_t end = split.at;
+
+        while (split.at < line.size && is_space(line.data[split.at]))
+            split.at++;
+        if (split.at == line.size) return line;
+        if (count >= kept && line.data[split.at] == '#' &&
+            (!needs_space || split.at + 1 == line.size ||
+             is_space(line.data[split.at + 1])))
+            return bytes_of(line.data, end);
+        if (!take_word(&split)) return line;
+    }
+}
+
 static bool
 is_bare(struct bytes word)
 {

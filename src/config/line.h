@@ -27,6 +27,11 @@ enum line_problem {
  */
 int line_split(struct bytes line, char *out, struct bytes *words,
                uint32_t words_max);
+/* Return the line up to its first unquoted word that starts with '#', or with
+ * `needs_space` is only that. The first `kept` words are exempt. `out` is
+ * scratch space, as for line_split. */
+struct bytes line_before_comment(struct bytes line, char *out, uint32_t kept,
+                                 bool needs_space);
 /* Appends `word` so that line_split gives it back: bare if that does, else
  * in double quotes. */
 void line_quote(struct buf *out, struct bytes word);

@@ -278,14 +278,39 @@ load_unknown(struct loading *load, struct bytes line, struct bytes name)
     return 0;
 }
 
-static uint32_t
-load_line(struct loading *load, struct bytes line)
+/* A single value may start with '#'. So may a key prefix, a user's name and a
+ * password hash. */
+struct bytes
+settings_strip_comment(struct bytes line, char *scratch)
 {
+    int id = settings_find(name_of(line));
+    enum setting_kind kind = id >= 0 ? table_row(id)->kind : KIND_TEXT;
+    struct bytes rest;
+
+    if (is_user(line) || id == SETTING_PREFIX_POLICY)
+        return line_before_comment(line, scratch, 2, true);
+    if (!table_takes_words(kind)) return line;
+    rest = line_before_comment(line, scratch, 1, false);
+    /* Release 0.6 started with only a comment here, so that is no error. */
+    if (kind == KIND_OTHER && rest.size < line.size &&
+        rest.size == name_of(line).size)
+        rest.size = 0;
+    return rest;
+}
+
+static uint32_t
+load_line(struct loading *load, struct bytes text)
+{
+    struct bytes line = settings_strip_comment(text, load->unquoted);
     struct bytes words[LINE_WORDS_MAX];
     char why[SETTING_WHY_BYTES];
     int count, id;
 
-    line = text_file_trim(line);
+    if (line.size < text.size && load->file_name[0] != '\0')
+        log_line(LOG_LEVEL_WARNING,
+                 "%s:%u: ignoring '#' and the rest of the line; a comment "
+                 "needs a line of its own",
+                 load->file_name, load->line_number);
     if (line.size == 0 || line.data[0] == '#') return 0;
     count = line_split(line, load->unquoted, words, LINE_WORDS_MAX);
     if (is_unrestricted_user(words, count))
@@ -348,7 +373,8 @@ settings_load(struct settings *settings, const char *file_name,
     } else {
         while (text.size > 0) {
             load.line_number++;
-            count += load_line(&load, text_file_next_line(&text));
+            count +=
+                load_line(&load, text_file_trim(text_file_next_line(&text)));
         }
     }
     mem_free(load.unquoted);

@@ -53,7 +53,7 @@ read_line(struct bytes text, char *unquoted)
     struct bytes trimmed;
 
     line.text = text_file_next_line(&text);
-    trimmed = text_file_trim(line.text);
+    trimmed = settings_strip_comment(text_file_trim(line.text), unquoted);
     line.is_header = bytes_equal(trimmed, bytes_str(HEADER));
     if (trimmed.size == 0 || trimmed.data[0] == '#') return line;
     if (line_split(trimmed, unquoted, words, LINE_WORDS_MAX) <= 0) return line;
@@ -153,6 +153,10 @@ is_same(struct rewriting *job, enum setting id)
     struct value now, before;
     bool is_equal;
 
+    /* Without a line, Redis's default rules may apply. */
+    if (id == SETTING_SAVE && settings_is_changed(job->settings, id) &&
+        !settings_is_set(job->before, id))
+        return false;
     settings_value(job->settings, id, &now);
     settings_value(job->before, id, &before);
     is_equal = value_equal(id, &now, &before);

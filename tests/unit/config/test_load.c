@@ -268,3 +268,55 @@ CASE(load, a_rewrite_keeps_the_line_endings)
     buf_deinit(&problems);
     settings_free(settings);
 }
+
+CASE(load, a_comment_after_a_list_is_no_value)
+{
+    static const struct {
+        enum setting id;
+        const char *line, *value;
+    } rows[] = {
+        {SETTING_SENTINEL_MASTER_NAMES, "shop # the old name", "shop"},
+        {SETTING_SENTINEL_MASTER_NAMES, "a b\t#don't", "a b"},
+        {SETTING_SENTINEL_MASTER_NAMES, "a#1 \"#2\"", "a#1 #2"},
+        {SETTING_SENTINEL_MASTER_NAMES, "# none yet", "mymaster"},
+        {SETTING_BIND, "127.0.0.1 #::1", "127.0.0.1"},
+        {SETTING_SAVE, "60 1 # 300 10", "60 1"},
+        {SETTING_PREFIX_POLICY, "# noeviction #a noeviction # tags",
+         "# noeviction #a noeviction"},
+        {SETTING_REQUIREPASS, "#", "#"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct settings *settings = settings_new();
+        struct buf line = {0}, problems = {0};
+
+        buf_must_printf(&line, "%s %s", settings_name(rows[i].id),
+                        rows[i].line);
+        cr_expect(load(settings, line.data, &problems, NULL) == 0, "%s",
+                  problems.data);
+        cr_expect(
+            settings_text_is(settings, rows[i].id, bytes_str(rows[i].value)),
+            "%s", line.data);
+        buf_deinit(&line);
+        buf_deinit(&problems);
+        settings_free(settings);
+    }
+    expect_problem("bind # 127.0.0.1",
+                   "k.conf:1: 'bind': wrong number of arguments\n");
+}
+
+CASE(load, a_user_keeps_its_hash_and_loses_its_comment)
+{
+    struct settings *settings = settings_new();
+    struct buf problems = {0};
+    const char *place;
+    struct bytes line;
+    size_t cursor = 0;
+
+    cr_assert(load(settings, "user a #12ef \">x # y\" # Ann's", &problems,
+                   NULL) == 0);
+    cr_assert(settings_next_user(settings, &cursor, &place, &line));
+    cr_expect(bytes_equal(line, BYTES_LIT("user a #12ef \">x # y\"")));
+    buf_deinit(&problems);
+    settings_free(settings);
+}

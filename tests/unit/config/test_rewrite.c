@@ -209,3 +209,14 @@ CASE(rewrite, what_was_computed_is_shown_but_not_written)
     buf_deinit(&out);
     settings_free(settings);
 }
+
+CASE(rewrite, a_quote_in_a_comment_does_not_hide_the_directive)
+{
+    static const char text[] = "save 60 1 # don't change\n";
+    struct settings *settings = loaded(text);
+
+    expect_rewrite(settings, text, text);
+    set(settings, SETTING_SAVE, "30 2");
+    expect_rewrite(settings, text, "save 30 2\n");
+    settings_free(settings);
+}

@@ -6,12 +6,14 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "config/settings.h"
+#include "node/reports/mistakes.h"
 #include "node/settings/eviction_rules.h"
 #include "os/arguments.h"
 #include "os/process.h"
 #include "os/tls.h"
 #include "server/options.h"
 #include "server/preflight.h"
+#include "server/prepare.h"
 #include "server/server.h"
 #include "server/start_errors.h"
 
@@ -49,6 +51,8 @@ configure_and_serve(const struct options *options)
         code = SERVER_BAD_CONFIG;
     } else if (options->task == OPTIONS_CHECK) {
         eviction_rules_warn(settings);
+        prepare_defaults(settings);
+        mistakes_warn(settings);
         if (preflight_listeners(settings, &problems) == 0) {
             printf("the configuration is fine\n");
         } else {

@@ -299,3 +299,40 @@ def test_full_disk(make_node):
     finally:
         node.close()
         run("umount", "-l", node.dir)
+
+
+@pytest.mark.parametrize("options, warning", [
+    ("--maxmemory 60mb --disk-max-bytes 32mb", "less than maxmemory"),
+    ("--maxmemory 60mb --disk-max-bytes 64mb", "less than maxmemory"),
+    ("--disk-max-bytes 3mb", "disk-max-bytes is below 32mb"),
+    ("--scale-cpu-low 80", "should not exceed scale-cpu-high 70"),
+    ("--scale-min-nodes 20", "should not exceed scale-max-nodes 16"),
+    ("--write-quorum 4", "write-quorum 4 exceeds"),
+    ("--replicas dc1:3 dc2:3 --write-quorum 4 --scale-cpu-high 0", ""),
+    ("--replicas 1 --maxmemory 60mb --disk-max-bytes 1gb", "")])
+def test_check_config_compares_settings(tmp_path, options, warning):
+    result = run(SERVER, "--check-config", *options.split(), cwd=tmp_path)
+    assert result.returncode == 0
+    assert warning in result.stderr if warning else not result.stderr
+
+
+@pytest.mark.ci
+def test_status_compares_the_running_settings(start_node):
+    node = start_node("--maxmemory", "60mb", "--disk-max-bytes", "100mb")
+    node.call("CONFIG", "SET", "maxmemory", "200mb", "read-quorum", 5)
+    reports(node, "disk-max-bytes limits all data")
+    reports(node, "read-quorum 5 exceeds", "acts as 3")
+    node.call("CONFIG", "SET", "maxmemory", "60mb", "read-quorum", 3)
+    wait_for(lambda: status(node)["findings"] == [])
+
+
+@pytest.mark.sanitize
+@pytest.mark.parametrize("rules, message", [
+    ("on allkey", "'allkey': Syntax error"),
+    ("on >my hush ~*", "word 5: Syntax error"),
+    ("on mypass", "word 4: Syntax error"),
+    ("on # for the shop", "word 4: a comment needs a line of its own")])
+def test_a_bad_acl_rule_is_pointed_out(tmp_path, rules, message):
+    (tmp_path / "acl").write_text(f"user app {rules}\n")
+    result = run(SERVER, "--check-config", "--aclfile", "acl", cwd=tmp_path)
+    assert f"acl:1: {message}\n" in result.stderr

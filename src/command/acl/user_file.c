@@ -5,6 +5,7 @@
 #include "command/acl/user_file.h"
 
 #include "base/memory.h"
+#include "base/spelling.h"
 #include "command/acl/rules.h"
 #include "config/line.h"
 #include "config/text_file.h"
@@ -20,6 +21,7 @@ struct reading {
     uint32_t problem_count;
     const char *place;  /* "FILE:LINE" */
     const char *oddity; /* a character of the line that misleads, or NULL */
+    size_t word;        /* the bad rule's position in the line; 0: unknown */
 };
 
 static struct reading
@@ -31,14 +33,31 @@ begin(const struct settings *settings, struct user_list *list,
                             .problems = problems};
 }
 
+/* Anything else may be a password, or the rest of one. */
+static bool
+is_public(const char *rule)
+{
+    static const char *const keywords[] = {
+        "on",          "off",       "nopass",        "allkeys",  "allchannels",
+        "allcommands", "resetkeys", "resetchannels", "resetpass"};
+    struct spelling spelling = spelling_of(bytes_str(rule));
+
+    if (rule[0] == '\0' || strchr("><", rule[0]) != NULL) return false;
+    spelling.distance = 2; /* allow one edit; with two, "mypass" would match */
+    for (size_t i = 0; i < ARRAY_LEN(keywords); i++)
+        spelling_offer(&spelling, keywords[i]);
+    return strchr("+-~%&", rule[0]) != NULL || spelling.nearest != NULL;
+}
+
 static void
 report(struct reading *reading, const char *rule, const char *reason)
 {
     if (reading->problem_count++ >= PROBLEMS_MAX) return;
     buf_must_printf(reading->problems, "%s: ", reading->place);
-    /* Anything else may be a password, or the rest of one. */
-    if (rule[0] != '\0' && strchr("+-~%&", rule[0]) != NULL)
+    if (is_public(rule))
         buf_must_printf(reading->problems, "'%s': ", rule);
+    else if (rule[0] != '\0' && reading->word > 0)
+        buf_must_printf(reading->problems, "word %zu: ", reading->word);
     buf_must_printf(reading->problems, "%s", reason);
     if (reading->oddity != NULL)
         buf_must_printf(reading->problems, " (the line contains %s)",
@@ -73,12 +92,18 @@ read_words(struct reading *reading, const struct bytes *words, size_t count)
         return;
     }
     user = rules_new_user(words[1], reading->options);
-    if (rules_apply(user, words + 2, count - 2, reading->options, &error))
+    if (rules_apply(user, words + 2, count - 2, reading->options, &error)) {
         add_user(reading, user);
-    else
+    } else {
+        for (reading->word = 0; count > 2; count--)
+            if (bytes_equal(words[count - 1], bytes_str(error.rule)))
+                reading->word = count;
+        if (strcmp(error.rule, "#") == 0)
+            error.reason = "a comment needs a line of its own";
         report(reading, error.rule,
                error.reason != NULL ? error.reason
                                     : "Unmatched parenthesis in a selector");
+    }
     user_release(user);
 }
 

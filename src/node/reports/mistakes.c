@@ -7,13 +7,16 @@
  */
 #include "node/reports/mistakes.h"
 
+#include "base/err.h"
 #include "base/hash.h"
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "diagnosis/diagnosis.h"
 #include "member/founding.h"
 #include "node/inside.h"
+#include "node/storage/disk_limit.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -471,6 +474,79 @@ check_certificate(struct mistakes *all, const char *host)
             host);
 }
 
+/* ---- settings that contradict each other ---- */
+
+static void
+check_quorums(struct mistakes *all, const struct settings *settings,
+              const struct ring_replicas *replicas)
+{
+    static const enum setting ids[] = {SETTING_READ_QUORUM,
+                                       SETTING_WRITE_QUORUM};
+    uint32_t copies =
+        replicas->is_auto ? RING_AUTO_COPIES : ring_replicas_total(replicas);
+
+    for (size_t i = 0; i < ARRAY_LEN(ids); i++) {
+        if (settings_is_set(settings, ids[i]) &&
+            settings_int(settings, ids[i]) > copies)
+            add(all, "setup",
+                "%s %" PRId64
+                " exceeds the number of copies, so it acts as %u.",
+                settings_name(ids[i]), settings_int(settings, ids[i]), copies);
+    }
+}
+
+static void
+check_limits(struct mistakes *all, const struct settings *settings)
+{
+    enum { TIER_MB_MIN = 32 }; /* segments cannot shrink with a lower limit */
+    static const enum setting pairs[][2] = {
+        {SETTING_SCALE_CPU_LOW, SETTING_SCALE_CPU_HIGH},
+        {SETTING_SCALE_OPS_LOW, SETTING_SCALE_OPS_HIGH},
+        {SETTING_SCALE_MEMORY_LOW, SETTING_SCALE_MEMORY_HIGH},
+        {SETTING_SCALE_MIN_NODES, SETTING_SCALE_MAX_NODES},
+        {SETTING_HINTS_MAX_BYTES, SETTING_MAXMEMORY}};
+    int64_t tier = settings_int(settings, SETTING_DISK_MAX_BYTES);
+    int64_t capacity = (int64_t)disk_limit_capacity(settings);
+
+    for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
+        int64_t low = settings_int(settings, pairs[i][0]);
+        int64_t high = settings_int(settings, pairs[i][1]);
+
+        if (high != 0 && low > high)
+            add(all, "setup",
+                "%s %" PRId64 " should not exceed %s %" PRId64 ".",
+                settings_name(pairs[i][0]), low, settings_name(pairs[i][1]),
+                high);
+    }
+    if (tier > 0 && tier >> 20 < TIER_MB_MIN)
+        add(all, "setup",
+            "disk-max-bytes is below %dmb, which leaves compaction little "
+            "space, so writes may be refused. Raise it well above maxmemory.",
+            TIER_MB_MIN);
+    else if (tier > 0 && capacity < settings_int(settings, SETTING_MAXMEMORY))
+        add(all, "setup",
+            "disk-max-bytes limits all data, including that in memory, to "
+            "%" PRId64 " MiB, which is less than maxmemory. Raise it well "
+                       "above maxmemory.",
+            capacity >> 20);
+}
+
+void
+mistakes_warn(const struct settings *settings)
+{
+    struct mistakes *all = mem_must_zero(sizeof(*all));
+    char *text = settings_text(settings, SETTING_REPLICAS);
+    struct ring_replicas replicas;
+
+    if (ring_replicas_parse(bytes_str(text), &replicas) == ERR_OK)
+        check_quorums(all, settings, &replicas);
+    check_limits(all, settings);
+    for (uint32_t i = 0; i < all->found.count; i++)
+        log_line(LOG_LEVEL_WARNING, "%s", all->found.items[i].text);
+    mem_free(text);
+    mem_free(all);
+}
+
 /* ---- the tick ---- */
 
 /* Sets `host` for check_certificate(). The ring lock is held. */
@@ -507,10 +583,12 @@ look(struct mistakes *all)
         !atomic_load(&node->ring->is_twin)) {
         lock_take(&node->ring->lock);
         check_ring(all, host);
+        check_quorums(all, node->shared.settings, &node->ring->replicas);
         lock_drop(&node->ring->lock);
     }
     check_certificate(all, announced[0] != '\0' ? announced : host);
     mem_free(announced);
+    check_limits(all, node->shared.settings);
     if (all->host.files != NULL)
         all->host.report_files(all->host.files, node,
                                &(struct diagnosis_sink){add_finding, all});

@@ -1,6 +1,6 @@
 /*
- * mistakes.h - find mistakes in how this node is set up: in its seeds, ports,
- * secret, certificate and announced addresses.
+ * mistakes.h - find mistakes in how this node is set up: in its settings,
+ * seeds, ports, secret, certificate and announced addresses.
  *
  * Unlike diagnosis/, this needs no map, so it also explains a ring that cannot
  * form. Each finding is logged when it appears.
@@ -14,6 +14,7 @@ struct buf;
 struct diagnosis_sink;
 struct node;
 struct reload;
+struct settings;
 
 /* What only the server can tell. */
 struct mistakes_host {
@@ -32,6 +33,8 @@ struct mistakes_host {
  * mem_free() after the node. */
 struct mistakes *mistakes_start(struct node *node,
                                 const struct mistakes_host *host);
+/* Log the settings that contradict each other. For --check-config. */
+void mistakes_warn(const struct settings *settings);
 /* On worker 0, in each tick. */
 void mistakes_tick(struct node *node);
 /* Report what the last tick found. Any thread. */

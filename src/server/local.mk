@@ -7,6 +7,8 @@ src_libkulaos_a_SOURCES += \
 	src/server/backup_files.h \
 	src/server/config_file.c \
 	src/server/config_file.h \
+	src/server/default_save.c \
+	src/server/default_save.h \
 	src/server/identity.c \
 	src/server/identity.h \
 	src/server/log_load.c \

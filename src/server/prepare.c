@@ -269,3 +269,36 @@ prepare_defaults(struct settings *settings)
                    min_u64(process_core_count(), LOOP_WORKERS_MAX));
     }
 }
+
+static void
+announce_port(const struct settings *settings, enum setting id, const char *use)
+{
+    int64_t port = settings_int(settings, id);
+
+    if (port != 0) log_line(LOG_LEVEL_NOTICE, "%s on port %" PRId64, use, port);
+}
+
+void
+prepare_announce(const struct settings *settings, struct loops *loops,
+                 uint32_t worker_count)
+{
+    uint32_t kept = settings_kept_count(settings);
+    int64_t limit = settings_int(settings, SETTING_MAXMEMORY);
+
+    if (kept > 0) {
+        log_line(LOG_LEVEL_NOTICE,
+                 "%" PRIu32 " directive%s of the configuration %s no effect "
+                 "here; see kula.conf(5)",
+                 kept, kept == 1 ? "" : "s", kept == 1 ? "has" : "have");
+    }
+    log_line(LOG_LEVEL_NOTICE,
+             "%" PRIu32 " worker%s over %s, maxmemory %" PRId64
+             " MiB, port %" PRId64,
+             worker_count, worker_count == 1 ? "" : "s", loops_api(loops),
+             limit >> 20, settings_main_port(settings));
+    announce_port(settings, SETTING_TLS_PORT, "TLS");
+    announce_port(settings, SETTING_CLUSTER_CLIENT_PORT, "Cluster clients");
+    announce_port(settings, SETTING_CLUSTER_REPLICA_PORT, "Cluster replica");
+    announce_port(settings, SETTING_SENTINEL_PORT, "Sentinel clients");
+    announce_port(settings, SETTING_ROLE_PORT, "Master and replica roles");
+}

@@ -26,5 +26,8 @@ uint64_t prepare_files(const struct settings *settings);
 /* What depends on the machine and nobody has set: maxmemory (80 % of what the
  * machine or the control group has) and io-threads (one per core). */
 void prepare_defaults(struct settings *settings);
+/* Log the workers, the memory limit and the ports. */
+void prepare_announce(const struct settings *settings, struct loops *loops,
+                      uint32_t worker_count);
 
 #endif

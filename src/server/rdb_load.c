@@ -13,6 +13,7 @@
 #include "os/log_disk.h"
 #include "os/rdb_file.h"
 #include "os/small_file.h"
+#include "os/snapshot_dir.h"
 #include "rdb/builder.h"
 #include "rdb/reader.h"
 #include "script/scripts.h"
@@ -33,18 +34,6 @@ enum { REST_US = 1000, SKIPPED_LINES_MAX = 1000, LOGGED_NAME_BYTES = 200 };
 /* ---- deciding ---- */
 
 static bool
-has_seeds(const struct settings *settings)
-{
-    struct buf seeds = {0};
-    bool has_any;
-
-    settings_show(settings, SETTING_RING_SEEDS, &seeds);
-    has_any = seeds.used > 0;
-    buf_deinit(&seeds);
-    return has_any;
-}
-
-static bool
 has_segments(const struct settings *settings, int dir_fd)
 {
     char *name = settings_text(settings, SETTING_APPENDDIRNAME);
@@ -60,29 +49,120 @@ has_segments(const struct settings *settings, int dir_fd)
     return has_any;
 }
 
-/* Return the file's name if this node may load it, else NULL. */
+/* Return the file's name if it exists, else NULL. */
 static char *
 find_file(const struct settings *settings, int dir_fd)
 {
     char *name = settings_text(settings, SETTING_DBFILENAME);
 
-    if (!has_seeds(settings) && faccessat(dir_fd, name, F_OK, 0) == 0)
-        return name;
+    if (faccessat(dir_fd, name, F_OK, 0) == 0) return name;
     mem_free(name);
     return NULL;
 }
 
-void
+static void
+log_denial(const char *name)
+{
+    log_line(LOG_LEVEL_WARNING,
+             "cannot start: Kula must be able to read '%s' and, unless save is "
+             "\"\", to write "
+             "the data directory. Run chown -R %u on that directory",
+             name, (unsigned)geteuid());
+}
+
+/* Before Redis 7, the AOF was one file, without a directory or manifest. */
+static bool
+refuses_aof(const struct settings *settings)
+{
+    char *dir = settings_text(settings, SETTING_APPENDDIRNAME);
+    char *file = settings_text(settings, SETTING_APPENDFILENAME);
+    const char *found = access(file, F_OK) == 0 ? file : NULL;
+    struct buf manifest = {0};
+    bool is_denied;
+
+    buf_must_printf(&manifest, "%s/%s.manifest", dir, file);
+    if (access(manifest.data, F_OK) == 0) found = dir;
+    is_denied = found == NULL && errno == EACCES;
+    if (is_denied) log_denial(dir);
+    if (found != NULL)
+        log_line(
+            LOG_LEVEL_WARNING,
+            "cannot start: Redis's data is in '%s', and Kula does not read "
+            "AOF files. Start Redis on it. Then either start Kula in an empty "
+            "dir and run kula-ctl import HOST:PORT, or stop Redis with "
+            "SHUTDOWN SAVE, move '%s' away and start Kula here",
+            found, found);
+    buf_deinit(&manifest);
+    mem_free(file);
+    mem_free(dir);
+    return found != NULL || is_denied;
+}
+
+static bool
+refuses_rdb(const struct settings *settings, const char *name)
+{
+    if (!settings_is_default(settings, SETTING_RING_SEEDS)) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cannot start: a node with ring-seeds does not load %s. Move "
+                 "the file away, start the ring and run kula-ctl import FILE",
+                 name);
+        return true;
+    }
+    if (access(name, R_OK) == 0 &&
+        (access(".", W_OK) == 0 || (settings_is_set(settings, SETTING_SAVE) &&
+                                    !save_rules_exist(settings))))
+        return false;
+    log_denial(name);
+    return true;
+}
+
+/* A restored log or snapshot wins over Redis's files. */
+static bool
+has_own_data(const struct settings *settings)
+{
+    struct stat marker;
+
+    return (stat(MARKER, &marker) != 0 || marker.st_size == 0) &&
+           (has_segments(settings, AT_FDCWD) ||
+            (!settings_int(settings, SETTING_APPENDONLY) &&
+             access(SNAPSHOT "/" SNAPSHOT_AUTOLOAD, F_OK) == 0));
+}
+
+/* A ring's configuration usually has appendonly, which loads no snapshot. */
+static bool
+refuses_empty_log(const struct settings *settings)
+{
+    if (access(RDB_LOAD_ORIGIN, F_OK) != 0 ||
+        access(SNAPSHOT "/" SNAPSHOT_AUTOLOAD, F_OK) != 0 ||
+        has_own_data(settings))
+        return false;
+    log_line(LOG_LEVEL_WARNING,
+             "cannot start: the keys are in '" SNAPSHOT
+             "', which appendonly yes does not load. Start with appendonly no, "
+             "and run CONFIG SET appendonly yes");
+    return true;
+}
+
+int
 rdb_load_prepare(struct rdb_load *load, const struct settings *settings)
 {
     int fd;
 
-    if (access(IDENTITY_FILE, F_OK) == 0) return;
+    if (access(IDENTITY_FILE, F_OK) == 0 && access(MARKER, F_OK) != 0)
+        return refuses_empty_log(settings) ? ERR_STATE : ERR_OK;
     load->name = find_file(settings, AT_FDCWD);
-    if (load->name == NULL) return;
-    /* This fails in a read-only directory, where every start is the first. */
+    if (!has_own_data(settings) &&
+        ((settings_int(settings, SETTING_APPENDONLY) &&
+          refuses_aof(settings)) ||
+         (load->name != NULL && refuses_rdb(settings, load->name))))
+        return ERR_STATE;
+    if (access(IDENTITY_FILE, F_OK) == 0) return ERR_OK;
+    /* Also without a file: Redis may still hold the port, and save when it
+     * stops. In a read-only directory this fails, and every start is the first.
+     */
     fd = open(MARKER, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (fd >= 0) (void)close(fd);
+    return ERR_OK;
 }
 
 int
@@ -115,7 +195,9 @@ rdb_load_begin(struct rdb_load *load, struct cmd_shared *shared, int dir_fd)
         if (!load->has_old_log) rdb_load_deinit(load);
     }
     if (load->name == NULL) return ERR_OK;
-    if (small_file_save(dir_fd, MARKER, BYTES_LIT("loading\n"), why) == ERR_OK)
+    if (small_file_save(dir_fd, MARKER, BYTES_LIT("loading\n"), why) ==
+            ERR_OK &&
+        small_file_save(dir_fd, RDB_LOAD_ORIGIN, BYTES_LIT(""), why) == ERR_OK)
         return ERR_OK;
     log_line(LOG_LEVEL_WARNING, "cannot start: %s", why);
     return ERR_SYSTEM;
@@ -399,13 +481,6 @@ report(const struct loading *loading, int64_t took_ms)
              " had expired, %" PRIu64 " were skipped, %" PRIu64 " were evicted",
              loading->loaded, load->name, (double)took_ms / 1000,
              loading->expired, loading->skipped, stats.evicted);
-    if (settings_int(load->shared->settings, SETTING_APPENDONLY) == 0 &&
-        !save_rules_apply(load->shared)) {
-        log_line(LOG_LEVEL_WARNING,
-                 "%s is neither updated nor loaded again: set appendonly yes "
-                 "or a save rule to keep the data across restarts",
-                 load->name);
-    }
 }
 
 static void
@@ -432,14 +507,20 @@ read_file(struct loading *loading, struct rdb_input *input)
     (void)close(loading->file.fd);
 }
 
-/* The file is not loaded again, so save rules need a snapshot of its keys. */
+/* The file is not loaded again. Redis would load it even with save "", so a
+ * snapshot takes its place. */
 static void
-save_loaded(const struct rdb_load *load)
+save_loaded(struct loading *loading)
 {
-    if (!save_rules_apply(load->shared)) return;
+    const struct rdb_load *load = loading->load;
+
+    if (load->is_stopped || !save_rules_can_apply(load->shared)) return;
     (void)save_schedule(load->shared, clock_mono_ms());
     while (save_state(load->shared) != SAVE_NONE && !load->is_stopped)
         clock_rest(REST_US);
+    if (save_rules_have_failed(load->shared))
+        loading->error = "its keys cannot be saved; a snapshot needs free disk "
+                         "space and hard links";
 }
 
 int
@@ -453,6 +534,7 @@ rdb_load_run(struct rdb_load *load)
     collection_view_close(&loading.view);
     rdb_builder_deinit(&loading.builder);
     collection_edit_deinit(&loading.edit);
+    if (loading.error == NULL) save_loaded(&loading);
     if (load->is_stopped) return ERR_STATE;
     if (loading.error != NULL) {
         log_line(LOG_LEVEL_WARNING,
@@ -462,8 +544,6 @@ rdb_load_run(struct rdb_load *load)
         return ERR_SYSTEM;
     }
     report(&loading, clock_mono_ms() - start_ms);
-    save_loaded(load);
-    if (load->is_stopped) return ERR_STATE;
     if (rdb_load_end(load) != ERR_OK) return ERR_SYSTEM;
     rename_file(load->dir_fd, load->name);
     return ERR_OK;

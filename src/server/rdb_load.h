@@ -12,6 +12,9 @@
 
 #include "command/command.h"
 
+/* An empty file in a directory whose data came from dump.rdb. */
+#define RDB_LOAD_ORIGIN "kula.from-redis"
+
 struct rdb_load {
     char *name;       /* owned; NULL: there is nothing to load */
     bool has_old_log; /* of an interrupted load; it is to be discarded */
@@ -22,8 +25,11 @@ struct rdb_load {
     _Atomic bool is_stopped;
 };
 
-/* Call in the data directory before the identity is loaded. */
-void rdb_load_prepare(struct rdb_load *load, const struct settings *settings);
+/* Call in the data directory before the identity is loaded. ERR_STATE: the
+ * node would lose data that Redis keeps. That is logged, and no file changed.
+ */
+WARN_UNUSED int rdb_load_prepare(struct rdb_load *load,
+                                 const struct settings *settings);
 /* Decide whether to load, with the directory locked and the log not yet open.
  * An error has been logged and must end the start. */
 WARN_UNUSED int rdb_load_begin(struct rdb_load *load, struct cmd_shared *shared,

@@ -198,6 +198,8 @@ find_changes(const struct reload *reload, const struct settings *settings,
             settings_show(settings, id, value);
         changes->is_edited[id] =
             reload->is_pending[id] ||
+            (id == SETTING_SAVE && settings_is_set(settings, id) &&
+             !reload->values[id].is_named) ||
             !bytes_equal(buf_bytes(value), buf_bytes(&reload->values[id].text));
         if (changes->overrides[id] == OVERRIDE_ACTIVE) continue;
         if ((id == SETTING_RING_SECRET || id == SETTING_RING_SECRET_FILE) &&
@@ -354,6 +356,7 @@ reload_report(struct reload *reload, struct node *node,
         .command = ""};
 
     if (secrets_changes(reload->link) > 0) sink->take(sink->self, &rotation);
+    default_save_report(reload->default_save, reload->running, sink);
     lock_take(&reload->lock);
     overrides_report(node, reload->values, sink);
     lock_drop(&reload->lock);

@@ -11,6 +11,7 @@
 #include "base/lock.h"
 #include "node/node.h"
 #include "node/settings/overrides.h"
+#include "server/default_save.h"
 #include "server/options.h"
 
 struct reload {
@@ -21,6 +22,7 @@ struct reload {
     struct lock lock;               /* guards values and is_pending */
     struct file_value values[SETTING_COUNT]; /* as last read */
     bool is_pending[SETTING_COUNT]; /* edited under a ring-wide value */
+    enum default_save default_save;
     int64_t polled_ms;
     struct buf polled_secret;
 };

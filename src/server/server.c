@@ -508,6 +508,9 @@ on_tick(void *self)
 
     tick_tls(server, facts);
     tick_disk(server);
+    default_save_tick(&server->reload.default_save, server->node,
+                      server->identity.dir_fd);
+    start_timer_set_saving(server->start_timer, save_is_stopping(server->node));
     if (server->is_serving) mistakes_tick(server->node);
     saver_tick(&server->saver);
     if (server->is_serving) upgrade_tick(&server->upgrade, server->node);
@@ -773,39 +776,6 @@ remove_files(struct server *server)
 }
 
 static void
-announce_port(const struct server *server, enum setting id, const char *use)
-{
-    int64_t port = settings_int(server->settings, id);
-
-    if (port != 0) log_line(LOG_LEVEL_NOTICE, "%s on port %" PRId64, use, port);
-}
-
-static void
-announce(struct server *server)
-{
-    uint32_t kept = settings_kept_count(server->settings);
-    int64_t limit = settings_int(server->settings, SETTING_MAXMEMORY);
-
-    if (kept > 0) {
-        log_line(LOG_LEVEL_NOTICE,
-                 "%" PRIu32 " directive%s of the configuration %s no effect "
-                 "here; see kula.conf(5)",
-                 kept, kept == 1 ? "" : "s", kept == 1 ? "has" : "have");
-    }
-    log_line(LOG_LEVEL_NOTICE,
-             "%" PRIu32 " worker%s over %s, maxmemory %" PRId64
-             " MiB, port %" PRId64,
-             server->worker_count, server->worker_count == 1 ? "" : "s",
-             loops_api(server->loops), limit >> 20,
-             settings_main_port(server->settings));
-    announce_port(server, SETTING_TLS_PORT, "TLS");
-    announce_port(server, SETTING_CLUSTER_CLIENT_PORT, "Cluster clients");
-    announce_port(server, SETTING_CLUSTER_REPLICA_PORT, "Cluster replica");
-    announce_port(server, SETTING_SENTINEL_PORT, "Sentinel clients");
-    announce_port(server, SETTING_ROLE_PORT, "Master and replica roles");
-}
-
-static void
 on_loaded(void *self, bool is_ok)
 {
     struct server *server = self;
@@ -836,9 +806,11 @@ serve(struct server *server)
 {
     int err;
 
+    server->reload.default_save =
+        default_save_begin(server->settings, server->identity.dir_fd);
     settings_freeze(server->settings);
     write_pid_file(server);
-    announce(server);
+    prepare_announce(server->settings, server->loops, server->worker_count);
     node_await_ceiling(server->node, clock_mono_ms(),
                        (int64_t)(clock_wall_us() / 1000));
     server->is_serving = true;
@@ -848,6 +820,7 @@ serve(struct server *server)
                  strerror(errno));
     }
     start_timer_stop(server->start_timer);
+    start_timer_set_saving(server->start_timer, true);
     http_stop(server->http);
     server->is_unsaved = !log_stop(&server->log);
     saver_stop(&server->saver); /* it may be writing the ceiling */
@@ -921,7 +894,8 @@ start_and_serve(struct server *server)
     err = make_loops(server);
     if (err == ERR_OK)
         err = upgrade_check(&server->upgrade, server->settings, server->loops);
-    if (err == ERR_OK) rdb_load_prepare(&server->log.rdb, server->settings);
+    if (err == ERR_OK)
+        err = rdb_load_prepare(&server->log.rdb, server->settings);
     if (err == ERR_OK) err = load_identity(server);
     if (err == ERR_OK) err = load_users(server);
     if (err == ERR_OK) err = open_ports(server);

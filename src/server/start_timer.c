@@ -1,6 +1,6 @@
 /*
  * Messages are sent with the mutex held. Otherwise one could follow READY=1 and
- * replace its status, or follow STOPPING=1 and extend the stop timeout.
+ * replace its status.
  */
 #include "server/start_timer.h"
 
@@ -14,14 +14,17 @@
 #include <stdio.h>
 #include <time.h>
 
-enum { PERIOD_S = 1, EXTENSION_US = 60 * 1000 * 1000 };
+#define EXTENSION "EXTEND_TIMEOUT_USEC=60000000\n"
+
+enum { PERIOD_S = 1 };
 
 struct start_timer {
     pthread_t thread;
     bool has_thread;
+    _Atomic bool is_saving;
     pthread_mutex_t mutex; /* guards the rest */
     pthread_cond_t stopped;
-    bool is_stopped;
+    bool is_stopped, is_freed;
     const struct load_facts *facts;
 };
 
@@ -35,8 +38,7 @@ extend(const struct load_facts *facts)
         (void)snprintf(status, sizeof(status), "Loading data: %" PRIu64 " %%",
                        atomic_load(&facts->loaded_bytes) * 100 / total);
     }
-    (void)snprintf(message, sizeof(message),
-                   "EXTEND_TIMEOUT_USEC=%d\nSTATUS=%s\n", EXTENSION_US, status);
+    (void)snprintf(message, sizeof(message), EXTENSION "STATUS=%s\n", status);
     process_notify(message);
 }
 
@@ -47,13 +49,17 @@ thread_main(void *argument)
 
     signals_block();
     (void)pthread_mutex_lock(&timer->mutex);
-    while (!timer->is_stopped) {
+    while (!timer->is_freed) {
         struct timespec next;
 
         (void)clock_gettime(CLOCK_MONOTONIC, &next);
         next.tv_sec += PERIOD_S;
         (void)pthread_cond_timedwait(&timer->stopped, &timer->mutex, &next);
-        if (!timer->is_stopped) extend(timer->facts);
+        if (timer->is_freed) break;
+        if (!timer->is_stopped)
+            extend(timer->facts);
+        else if (timer->is_saving)
+            process_notify(EXTENSION);
     }
     (void)pthread_mutex_unlock(&timer->mutex);
     return NULL;
@@ -93,15 +99,23 @@ start_timer_stop(struct start_timer *timer)
 {
     (void)pthread_mutex_lock(&timer->mutex);
     timer->is_stopped = true;
-    (void)pthread_cond_signal(&timer->stopped);
     (void)pthread_mutex_unlock(&timer->mutex);
+}
+
+void
+start_timer_set_saving(struct start_timer *timer, bool is_saving)
+{
+    timer->is_saving = is_saving;
 }
 
 void
 start_timer_free(struct start_timer *timer)
 {
     if (timer == NULL) return;
-    start_timer_stop(timer);
+    (void)pthread_mutex_lock(&timer->mutex);
+    timer->is_freed = true;
+    (void)pthread_cond_signal(&timer->stopped);
+    (void)pthread_mutex_unlock(&timer->mutex);
     if (timer->has_thread) (void)pthread_join(timer->thread, NULL);
     (void)pthread_cond_destroy(&timer->stopped);
     (void)pthread_mutex_destroy(&timer->mutex);

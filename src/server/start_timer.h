@@ -1,5 +1,6 @@
 /*
- * start_timer.h - extend systemd's start timeout until the node is ready.
+ * start_timer.h - extend systemd's timeout until the node is ready, and while
+ * it saves its data at a stop.
  *
  * A thread asks for more time every second, so no phase of the start has to.
  * That also covers phases that block in one system call, such as a sync or a
@@ -17,8 +18,9 @@ struct start_timer *start_timer_new(void);
 /* Report the progress in `facts`, which must be valid until the timer stops. */
 void start_timer_watch(struct start_timer *timer,
                        const struct load_facts *facts);
-/* Nothing is sent after this returns. Any thread may call it, repeatedly. */
+/* No status is sent after this returns. Any thread may call it, repeatedly. */
 void start_timer_stop(struct start_timer *timer);
+void start_timer_set_saving(struct start_timer *timer, bool is_saving);
 void start_timer_free(struct start_timer *timer); /* NULL is fine */
 
 #endif

@@ -371,7 +371,7 @@ def test_a_new_node_loads_dump_rdb_once(make_node, start_redis, appendonly):
     assert node.call("FCALL", "answer", 0) == 42
     assert "Ignoring" not in node.log()
     node.kill()
-    assert contents(node.start()) == (expected if appendonly == "yes" else {})
+    assert contents(node.start()) == expected
     node.call("FLUSHALL")
     assert contents(node.restart()) == {}
     assert not (node.dir / "dump.rdb").exists()
@@ -410,6 +410,7 @@ def test_dump_rdb_does_not_override_other_data(make_node, make_ring):
     restored.stop()
     for file in restored.dir.glob("kula.*"):
         file.unlink()
+    member.start().stop()
     for node in restored, member:
         shutil.copy(FILE, node.dir / "dump.rdb")
         assert "Ignoring Redis data file" in node.start().log()

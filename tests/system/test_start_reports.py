@@ -90,7 +90,28 @@ def test_timeout_is_extended_while_the_log_is_replayed(slow_node, systemd):
     node.stop()
     systemd.skip_until("STOPPING=1")
     with pytest.raises(BlockingIOError):
-        systemd.receive(0)
+        while True:
+            assert "STATUS" not in systemd.receive(0)
+
+
+@pytest.mark.ci
+def test_timeout_is_extended_during_the_last_snapshot(make_node, systemd):
+    node = make_node("--supervised", "systemd", "--save", "3600 1")
+    node.start(env=systemd.env).call("SET", "key", "value")
+    with subprocess.Popen(
+            ["strace", "-f", "-o", os.devnull, "-p", str(node.process.pid),
+             "-e", "inject=fsync,fdatasync:delay_enter=3s"],
+            stderr=subprocess.PIPE, text=True) as slow_disk:
+        try:
+            if "attached" not in slow_disk.stderr.readline():
+                pytest.skip("ptrace is not allowed")
+            node.process.terminate()
+            systemd.skip_until("STOPPING=1")
+            systemd.expect_new_extension()
+        finally:
+            slow_disk.kill()
+    assert node.process.wait(TIMEOUT) == 0
+    assert node.start().call("GET", "key") == "value"
 
 
 class Daemon:

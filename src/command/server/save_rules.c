@@ -10,14 +10,8 @@ enum { RETRY_MS = 5000 }; /* after a failure, as in Redis */
 bool
 save_rules_exist(const struct settings *settings)
 {
-    bool has_any;
-    char *rules;
-
-    if (!settings_is_set(settings, SETTING_SAVE)) return false;
-    rules = settings_text(settings, SETTING_SAVE);
-    has_any = rules[0] != '\0';
-    mem_free(rules);
-    return has_any;
+    return settings_is_set(settings, SETTING_SAVE) &&
+           !settings_text_is(settings, SETTING_SAVE, BYTES_LIT(""));
 }
 
 bool
@@ -30,7 +24,8 @@ save_rules_can_apply(const struct cmd_shared *shared)
 bool
 save_rules_apply(const struct cmd_shared *shared)
 {
-    return save_rules_can_apply(shared) && save_rules_exist(shared->settings);
+    return save_rules_can_apply(shared) &&
+           !settings_text_is(shared->settings, SETTING_SAVE, BYTES_LIT(""));
 }
 
 bool

@@ -10,6 +10,7 @@
 
 #include "command/command.h"
 
+/* Counts only configured rules, not those of server/default_save.h. */
 bool save_rules_exist(const struct settings *settings);
 /* Return true if a snapshot is what the next start would load. */
 bool save_rules_can_apply(const struct cmd_shared *shared);

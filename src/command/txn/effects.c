@@ -3,6 +3,7 @@
 #include "command/command.h"
 #include "command/txn/nest.h"
 #include "persist/journal.h"
+#include "store/compression/compression.h"
 #include "store/eviction/pressure.h"
 #include "store/write_context.h"
 
@@ -36,6 +37,7 @@ effects_begin(const struct cmd_call *call, bool is_script)
 {
     call->env->effects =
         (struct effects){.data_bytes = store_data_bytes(call->store),
+                         .saved_bytes = compression_saved_bytes(call->store),
                          .limit = effects_limit(call->env, is_script),
                          .was_overfull = store_is_overfull(call->store)};
 }
@@ -52,17 +54,24 @@ effects_have_room(const struct cmd_call *call, size_t more)
     return effects_fit(&env->effects.buffers, bytes, env->effects.limit);
 }
 
+/* New values count in plain form, as the log and the followers get them. */
 bool
 effects_may_grow(const struct cmd_call *call)
 {
     struct effects *effects = &call->env->effects;
+    uint64_t saved, most;
     int64_t growth;
 
     if (effects->has_refused) return !(call->spec->flags & CMD_WRITE);
     if (!(call->spec->flags & CMD_DENYOOM)) return true;
-    growth = store_data_bytes(call->store) - effects->data_bytes;
-    effects->has_refused = growth > 0 && (size_t)growth > effects->limit &&
-                           store_is_over_maxmemory(call->store);
+    saved = compression_saved_bytes(call->store);
+    saved -= min_u64(saved, effects->saved_bytes);
+    growth =
+        store_data_bytes(call->store) - effects->data_bytes + (int64_t)saved;
+    if (growth <= 0 || (size_t)growth <= effects->limit) return true;
+    most = nest_limits_here(call->env).maxmemory;
+    effects->has_refused =
+        most > 0 && (uint64_t)store_used_bytes(call->store) + saved > most;
     return !effects->has_refused;
 }
 

@@ -36,7 +36,8 @@ struct effects_meter {
 /* Of the commands that a worker runs under one set of slot locks. */
 struct effects {
     struct effects_meter buffers;
-    int64_t data_bytes; /* of the store, before the first of them */
+    int64_t data_bytes;   /* of the store, before the first of them */
+    uint64_t saved_bytes; /* by compression, likewise */
     size_t limit;
     uint64_t expanded_bytes; /* see expansion.h */
     bool was_overfull;       /* the node, before the first of them */

@@ -20,7 +20,7 @@ enum {
     AHEAD_LEAST = 16 << 20, /* for unread pipelines; see ahead_limit() */
     AHEAD_CONFIGURED = 128 << 20,
     BUFFER_LEAST = 64 << 20, /* allowed however little memory is free */
-    SESSION_BYTES = 1024,    /* of an idle connection without TLS */
+    SESSION_BYTES = 1536,    /* of an idle connection without TLS */
     CLOCK_US = 500,          /* cmd_limits.clock_ticks */
 };
 

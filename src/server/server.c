@@ -34,6 +34,7 @@
 #include "os/process.h"
 #include "os/signals.h"
 #include "os/small_file.h"
+#include "os/tls.h"
 #include "server/acl_file.h"
 #include "server/backup_files.h"
 #include "server/config_file.h"
@@ -480,6 +481,7 @@ tick_tls(struct server *server, struct process_facts *facts)
     atomic_store(&facts->tls_expiry_s,
                  atomic_load(&server->tls.expiry.first_s));
     atomic_store(&facts->tls_failures, counts.failures);
+    atomic_store(&facts->tls_bytes, tls_memory_bytes());
     atomic_store(&facts->tls_links, counts.tls_links);
     atomic_store(&facts->plain_links, counts.plain_links);
 }

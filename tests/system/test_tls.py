@@ -283,6 +283,22 @@ def test_silent_connections_lock_nobody_out(start_secure, authority, start):
     node.stop()
 
 
+@pytest.mark.full
+def test_idle_connections_leave_the_memory_to_keys(start_secure, authority):
+    """Other overhead counts against maxmemory after half a minute."""
+    client = start_secure("--maxmemory", "40mb").client()
+    port = client.connection.port
+    for number in range(450):
+        client.mset({f"{number}:{i}": os.urandom(4000) for i in range(10)})
+    context = authority.context(authority.user)
+    with contextlib.ExitStack() as stack, ThreadPoolExecutor(50) as pool:
+        for idle in pool.map(lambda _: connect(port, context), range(900)):
+            assert ping(stack.enter_context(idle)) == b"+PONG\r\n"
+        for _ in range(35):
+            time.sleep(1)
+            assert client.set("key", "value")
+
+
 @pytest.mark.ci
 @pytest.mark.parametrize("threads", [1, 2])
 def test_a_storm_of_connections_is_served(start_secure, authority, threads):

@@ -107,7 +107,7 @@ struct log {
     struct rng rng;
     uint32_t segment_bytes;
     uint64_t wanted; /* bytes of a frame that found no segment large enough */
-    int large_error; /* why there is none, until large_ms; 0: it may come */
+    _Atomic int large_error; /* why there is none, until large_ms; or 0 */
     int64_t large_ms;
 
     log_writer *writer;

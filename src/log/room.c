@@ -182,6 +182,12 @@ log_hidden_bytes(struct log *log, uint64_t live_bytes, uint64_t goal_bytes,
     return hidden;
 }
 
+bool
+log_refuses_large(const struct log *log)
+{
+    return atomic_load(&log->large_error) != 0;
+}
+
 void
 log_set_write_max(struct log *log, uint64_t bytes)
 {

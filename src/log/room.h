@@ -21,6 +21,9 @@ bool log_awaits_compaction(const struct log *log);
 uint64_t log_hidden_bytes(struct log *log, uint64_t live_bytes,
                           uint64_t goal_bytes, bool is_compacting);
 
+/* Return true for a few seconds after the disk has refused a large segment. */
+bool log_refuses_large(const struct log *log);
+
 /* The largest write that a client may make. The log itself takes any. */
 void log_set_write_max(struct log *log, uint64_t bytes);
 uint64_t log_write_max(const struct log *log);

@@ -15,6 +15,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "log/room.h"
 #include "object/checksum.h"
 #include "object/codec.h"
 #include "persist/journal.h"
@@ -144,6 +145,14 @@ may_log(const struct store *store)
            log_may_write(journal_log(store));
 }
 
+/* Writers may wait for that, so it must not wait for a large element's space.
+ */
+static bool
+may_log_slowly(const struct store *store)
+{
+    return may_log(store) && !log_refuses_large(journal_log(store));
+}
+
 /* Return true if the collection can leave memory once it has been logged. */
 static bool
 needs_logging(const struct object *object)
@@ -175,7 +184,7 @@ spill_collection(struct store *store, struct found *found)
     struct disk_tier *tier = tier_of(store);
 
     if (needs_logging(object) && may_log(store) && !log_at_once(store, found) &&
-        !store_tier_is_busy(store)) {
+        !store_tier_is_busy(store) && may_log_slowly(store)) {
         tier->leaving = (struct key_hash){lookup_object_hash(store, object),
                                           slot_index(store, found->slot)};
         tier->is_logging = false;
@@ -214,7 +223,7 @@ disk_tier_step(struct store *store, uint64_t bytes)
 
     store_lock(store, key.slot);
     found = lookup_by_hash(store, key.slot, key.hash);
-    if (may_log(store)) {
+    if (may_log_slowly(store)) {
         is_over = is_idle && advance_leaving(store, &found);
     } else if (tier_of(store)->is_logging && !is_idle) {
         journal_end_relog(journal_relog(store)); /* to free its snapshot */

@@ -14,6 +14,7 @@
 #include "diagnosis/diagnosis.h"
 #include "member/founding.h"
 #include "node/inside.h"
+#include "node/reports/vitals.h"
 #include "node/storage/disk_limit.h"
 
 #include <inttypes.h>
@@ -527,7 +528,7 @@ check_limits(struct mistakes *all, const struct settings *settings)
         add(all, "setup",
             "disk-max-bytes limits all data, including that in memory, to "
             "%" PRId64 " MiB, which is less than maxmemory. Raise it well "
-                       "above maxmemory.",
+            "above maxmemory.",
             capacity >> 20);
 }
 
@@ -597,7 +598,8 @@ look(struct mistakes *all)
 static void
 log_once(struct mistakes *all, const char *text, const char *command)
 {
-    uint64_t hash = hash_plain(bytes_str(text));
+    uint64_t hash =
+        hash_plain(bytes_str(text)) ^ hash_plain(bytes_str(command));
     int64_t now_ms = all->worker->env->now_ms;
     size_t at = 0;
 
@@ -613,6 +615,19 @@ log_once(struct mistakes *all, const char *text, const char *command)
                  command[0] != '\0' ? " " : "", command);
     all->logged[at].hash = hash;
     all->logged[at].seen_ms = now_ms;
+}
+
+/* Status asks the gates itself, so a refusal is only logged here. */
+static void
+check_space(struct mistakes *all)
+{
+    const struct node *node = all->worker->node;
+    const char *warning =
+        disk_limit_warning(&node->shared, vitals_free_bytes(node));
+    const char *why = cmd_refuses_writes(all->worker->env);
+
+    if (warning != NULL) add(all, "setup", "%s", warning);
+    if (why != NULL) log_once(all, "This node refuses writes:", why);
 }
 
 struct mistakes *
@@ -634,6 +649,7 @@ mistakes_tick(struct node *node)
     if (all->found.count == 0 && now_ms - all->looked_ms < LOOK_MS) return;
     all->looked_ms = now_ms;
     look(all);
+    if (!atomic_load(&node->shared.is_loading)) check_space(all);
     lock_take(&all->lock);
     all->published.count = all->found.count;
     memcpy(all->published.items, all->found.items,

@@ -1,0 +1,27 @@
+"""Small file systems for the data directories of test nodes."""
+
+import contextlib
+
+import pytest
+
+from harness import run
+
+MIB = 1 << 20
+
+
+@contextlib.contextmanager
+def small_disks(nodes, mib):
+    """Mount one for each node, which has not started, or skip the test."""
+    with contextlib.ExitStack() as stack:
+        for node in nodes:
+            node.dir.mkdir(exist_ok=True)
+            if run("mount", "-t", "tmpfs", "-o", f"size={mib}m", "tmpfs",
+                   node.dir).returncode != 0:
+                pytest.skip("cannot mount a small file system")
+            stack.callback(run, "umount", "--lazy", node.dir)
+        yield
+
+
+def status_text(node):
+    """Return the output of `kula-ctl status` without its line breaks."""
+    return " ".join(node.ctl("status").stdout.split())

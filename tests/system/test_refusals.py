@@ -1,0 +1,112 @@
+"""Status, the metric and the log report each gate that refuses writes.
+
+The rows are those of `enum gate`. A case closes its gate, and returns the node
+that has refused a write and the reason that this node must give."""
+
+import contextlib
+import os
+import re
+
+import pytest
+import redis
+
+from admin_port import AdminPort
+from harness import TOP, wait_for
+from small_disk import small_disks, status_text
+
+SOURCE = (TOP / "src/command/gates.c").read_text()
+GATES = re.findall(r"GATE_(?!OPEN)(\w+)",
+                   re.search(r"enum gate \{(.*?)\}", SOURCE, re.S)[1])
+LOG = ("--appendonly", "yes")
+ONE_SEGMENT_MIB = 70
+
+
+def repeat_until(code, write):
+    with pytest.raises(redis.ResponseError, match=code):
+        for number in range(20000):
+            write(number)
+
+
+def fill(node, code):
+    client = node.client()
+    repeat_until(code, lambda number: client.set(number, os.urandom(30000)))
+
+
+class Cases:
+    def __init__(self, make_node, make_ring, stack):
+        self.make_node, self.make_ring = make_node, make_ring
+        self.stack = stack
+
+    def _start(self, node, whole=None, small=()):
+        self.stack.enter_context(small_disks(small, ONE_SEGMENT_MIB))
+        self.admin = AdminPort(node)
+        (whole or node).start()
+        assert self.admin.metrics()["kula_accepts_writes"] == 1
+        return node
+
+    def memory(self):
+        node = self._start(self.make_node())
+        node.call("CONFIG", "SET", "maxmemory",
+                  node.info()["used_memory_rss"] + 20_000_000)
+        fill(node, "OOM")
+        return node, "maxmemory"
+
+    def tier(self):
+        node = self._start(self.make_node("--disk-max-bytes", "16mb"))
+        fill(node, "OOM")
+        return node, "disk-max-bytes"
+
+    def owner_memory(self):
+        ring = self.make_ring(3)
+        ring[2].options += ["--disk-max-bytes", "16mb"]
+        fill(self._start(ring[0], ring), "OOM")
+        return ring[0], "another owner is full"
+
+    def save(self):
+        node = self._start(self.make_node("--save", "3600 1"))
+        (node.dir / "snapshot.tmp").touch()
+        repeat_until("saving", lambda _: node.call("SAVE"))
+        fill(node, "MISCONF")
+        return node, "the last save failed"
+
+    def log_growth(self):
+        node = self.make_node(*LOG)
+        fill(self._start(node, small=[node]), "MISCONF")
+        assert node.call("DEL", 1) == 1
+        return node, "No space left on device"
+
+    def log_writes(self):
+        node, reason = self.log_growth()
+        client = node.client()
+        repeat_until("MISCONF", lambda n: client.rename(n % 2, 1 - n % 2))
+        return node, reason
+
+    def owner_log(self):
+        ring = self.make_ring(3, *LOG)
+        fill(self._start(ring[0], ring, [ring[1], ring[2]]), "MISCONF")
+        return ring[0], "another owner cannot write to its disk"
+
+
+def test_every_gate_has_a_case():
+    assert {gate.lower() for gate in GATES} == \
+        {name for name in vars(Cases) if not name.startswith("_")}
+
+
+@pytest.mark.parametrize("gate", [
+    pytest.param(gate, marks=pytest.mark.full if "OWNER" in gate else
+                 pytest.mark.ci if gate != "SAVE" else ()) for gate in GATES])
+def test_a_refusal_is_reported(make_node, make_ring, gate):
+    def is_reported():
+        # Freed buffers may have made space for a few more keys.
+        with contextlib.suppress(redis.ResponseError):
+            for _ in range(100):
+                node.call("SET", os.urandom(8), os.urandom(30000))
+        return (cases.admin.metrics()["kula_accepts_writes"] == 0
+                and f"refuses writes: {reason}" in status_text(node))
+
+    with contextlib.ExitStack() as stack:
+        cases = Cases(make_node, make_ring, stack)
+        node, reason = getattr(cases, gate.lower())()
+        wait_for(is_reported, "status and the metric")
+        wait_for(lambda: is_reported()
+                 and f"refuses writes: {reason}" in node.log(), "the log")

@@ -10,6 +10,8 @@ enum {
     GUESS_AFTER_MS = 2000, /* every live member has been dialled by then */
     JUDGE_WITHIN_MS = 2000,
     CONFIRM_WITHIN_MS = 5000,
+    SLEW_PART =
+        8, /* of the time that passes; leases allow a drift of a tenth */
 };
 
 struct range {
@@ -28,6 +30,12 @@ static struct range
 host_range(const struct clock_sample *sample)
 {
     return range_of(sample, sample->report.host_ms);
+}
+
+static struct range
+ring_range(const struct clock_sample *sample)
+{
+    return range_of(sample, sample->report.ring_ms);
 }
 
 static int64_t
@@ -93,19 +101,23 @@ count_in(const struct clock_poll *poll, struct range window)
     return count;
 }
 
-/* Find a window that a majority touches, including `with` unless it is NULL. */
+/* Find the earliest window that a majority touches, including `with` unless it
+ * is NULL. Nodes in different windows could be twice the width apart. */
 static bool
 find_majority(const struct clock_poll *poll, int64_t width_ms,
               const struct clock_sample *with, struct range *window)
 {
+    *window = (struct range){INT64_MAX, INT64_MAX};
     for (uint32_t i = 0; i < poll->count; i++) {
-        window->low_ms = host_range(&poll->samples[i]).high_ms;
-        window->high_ms = window->low_ms + width_ms;
-        if ((with == NULL || overlap(host_range(with), *window)) &&
-            count_in(poll, *window) > poll->members / 2)
-            return true;
+        int64_t low_ms = host_range(&poll->samples[i]).high_ms;
+        struct range range = {low_ms, low_ms + width_ms};
+
+        if (low_ms < window->low_ms &&
+            (with == NULL || overlap(host_range(with), range)) &&
+            count_in(poll, range) > poll->members / 2)
+            *window = range;
     }
-    return false;
+    return window->low_ms != INT64_MAX;
 }
 
 /* Return the range from the earliest to the latest clock in the window. */
@@ -132,14 +144,14 @@ find_agreed(const struct ring_clock *clock, const struct clock_poll *poll,
             int64_t *offset_ms)
 {
     bool follows_host = clock->offset_ms == clock->host_offset_ms;
+    const struct clock_sample *own = &poll->samples[poll->count - 1];
     struct range window;
 
-    *offset_ms = clock->host_offset_ms;
-    if (find_majority(poll, clock->skew_ms / (follows_host ? 1 : 2),
-                      &poll->samples[poll->count - 1], &window))
-        return true;
     if (!find_majority(poll, clock->skew_ms, NULL, &window)) return false;
     *offset_ms = nearest_in(span_of(poll, window), clock->offset_ms);
+    if (overlap(host_range(own), window) &&
+        (follows_host || find_majority(poll, clock->skew_ms / 2, own, &window)))
+        *offset_ms = clock->host_offset_ms;
     return true;
 }
 
@@ -191,7 +203,7 @@ find_earliest(const struct clock_poll *poll, enum time_source source,
     }
     for (uint32_t i = 0; i < poll->count; i++) {
         const struct clock_sample *sample = &poll->samples[i];
-        struct range range = range_of(sample, sample->report.ring_ms);
+        struct range range = ring_range(sample);
 
         if (sample->report.source < source) continue;
         if (best.high_ms < least_ms
@@ -242,6 +254,79 @@ follow_peers(struct ring_clock *clock, const struct clock_poll *poll,
     move(clock, offset_ms, best == TIME_UNSET ? TIME_GUESSED : best, now_ms);
 }
 
+/* Count the nodes that have at least this source, and a time in the window. */
+static uint32_t
+count_times(const struct clock_poll *poll, enum time_source source,
+            struct range window)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < poll->count; i++)
+        count += poll->samples[i].report.source >= source &&
+                 overlap(ring_range(&poll->samples[i]), window);
+    return count;
+}
+
+static bool
+is_majority_time(const struct ring_clock *clock, const struct clock_poll *poll,
+                 int64_t offset_ms)
+{
+    struct range near = {offset_ms - clock->skew_ms,
+                         offset_ms + clock->skew_ms};
+
+    return count_times(poll, clock->source, near) > poll->members / 2;
+}
+
+/* Return the agreed time that has `rank` earlier ones. Each counts as near to
+ * this node's as its sample allows, so that slow links move no time. */
+static int64_t
+ranked_time(const struct ring_clock *clock, const struct clock_poll *poll,
+            uint32_t rank)
+{
+    int64_t best_ms = INT64_MAX;
+
+    for (uint32_t i = 0; i < poll->count; i++) {
+        int64_t ms =
+            nearest_in(ring_range(&poll->samples[i]), clock->offset_ms);
+        uint32_t count = 0;
+
+        for (uint32_t j = 0; j < poll->count && ms < best_ms; j++)
+            count += poll->samples[j].report.source == TIME_AGREED &&
+                     nearest_in(ring_range(&poll->samples[j]),
+                                clock->offset_ms) <= ms;
+        if (count > rank) best_ms = ms;
+    }
+    ASSERT(best_ms != INT64_MAX);
+    return best_ms;
+}
+
+/* Of two medians the later counts, because a suspended machine loses time. The
+ * earlier holds it back only from nearby: that node may hear a majority of
+ * hosts, and would then not follow. */
+static void
+follow_median(struct ring_clock *clock, const struct clock_poll *poll,
+              int64_t now_ms)
+{
+    uint32_t count =
+        count_times(poll, TIME_AGREED, (struct range){INT64_MIN, INT64_MAX});
+    int64_t early_ms = ranked_time(clock, poll, (count - 1) / 2);
+    int64_t goal_ms = ranked_time(clock, poll, count / 2);
+    int64_t most_ms =
+        nearest_in((struct range){0, clock->skew_ms / 4 + 1},
+                   now_ms / SLEW_PART - clock->decided_ms / SLEW_PART);
+
+    if (goal_ms - early_ms <= 2 * clock->skew_ms)
+        goal_ms = nearest_in(
+            (struct range){early_ms, early_ms + clock->skew_ms / 2}, goal_ms);
+    if (!ring_clock_is_near(goal_ms, clock->offset_ms,
+                            clock->skew_ms + RING_CLOCK_JITTER_MS) &&
+        is_majority_time(clock, poll, goal_ms))
+        follow_majority(clock, poll, goal_ms, now_ms);
+    else
+        clock->offset_ms += nearest_in((struct range){-most_ms, most_ms},
+                                       goal_ms - clock->offset_ms);
+}
+
 /* ---- Events ---- */
 
 /* If it was the monotonic clock that stopped, all samples are wrong. */
@@ -285,6 +370,13 @@ ring_clock_decide(struct ring_clock *clock, struct clock_poll poll,
         follow_majority(clock, &poll, offset_ms, now_ms);
     else if (clock->source != TIME_AGREED)
         follow_peers(clock, &poll, now_ms);
+    else
+        follow_median(clock, &poll, now_ms);
+    /* One peer can step a guess, so it must not stay one. */
+    if (clock->source == TIME_GUESSED &&
+        is_majority_time(clock, &poll, clock->offset_ms))
+        clock->source = TIME_AGREED;
+    clock->decided_ms = now_ms;
 }
 
 struct clock_report

@@ -40,6 +40,7 @@ struct ring_clock {
     /* Samples that were asked for before `since_ms` do not count. Later ones
      * may confirm a step to the proposed offset. */
     int64_t since_ms, proposed_ms;
+    int64_t decided_ms; /* the last call of ring_clock_decide() */
     int64_t guess_ms; /* when to stop waiting for more clocks; 0: not waiting */
     int64_t lead_stamp_ms, lead_from_ms; /* the stamps' time then; 0: no lead */
 };

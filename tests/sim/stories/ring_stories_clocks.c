@@ -4,6 +4,7 @@
 #include "node/inside.h"
 #include "replication/host/lean/lean_state.h"
 #include "replication/host/state.h"
+#include "sim/drift.h"
 #include "sim/inside.h"
 #include "sim/stories/story.h"
 #include "store/shed.h"
@@ -377,5 +378,72 @@ CASE(ring_clocks, runs_that_start_cut_off_without_a_ceiling_share_no_ids)
         lean_id = sets->lean->last_id;
         sloppy_id = sets->sloppy.last_id;
     }
+    sim_free(sim);
+}
+
+/* No clock of the machine, not even the time of day, counts the pause. */
+static void
+loses_time(struct sim *sim, uint32_t node, int64_t ms)
+{
+    sim_suspend(sim, node, sim_now_ms(sim) + ms, true);
+    sim_clock_jump(sim, node, -ms);
+    (void)sim_run_for(sim, ms);
+}
+
+CASE(ring_clocks, a_resumed_machine_catches_up_and_does_not_rewind_its_peer)
+{
+    for (uint32_t is_guess = 0; is_guess < 2; is_guess++) {
+        struct sim *sim = ring_with_logs(&SLOPPY, 2, 18, &QUICK);
+
+        if (is_guess) {
+            stop_all(sim);
+            sim_clock_jump(sim, 1, HOUR_MS);
+            sim_start(sim, 0);
+            sim_start(sim, 1);
+            (void)sim_run_for(sim, 5000);
+        }
+        loses_time(sim, 1, 4000);
+        (void)sim_run_for(sim, 8000);
+        cr_expect(eq(i64, error_ms(sim, 0), 0));
+        cr_expect(lt(i64, error_ms(sim, 1), -2900)); /* no step */
+        (void)sim_run_for(sim, 25000);
+        all_are_off_by(sim, 0);
+        sim_free(sim);
+    }
+}
+
+CASE(ring_clocks, a_resumed_machine_steps_to_a_majority_whose_hosts_disagree)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 19);
+
+    step_hosts(sim, 1, HOUR_MS);
+    loses_time(sim, 1, 20000);
+    (void)sim_run_for(sim, 3000);
+    all_are_off_by(sim, 0);
+    sim_free(sim);
+}
+
+CASE(ring_clocks, a_fast_clock_stays_with_the_only_peer_that_it_reaches)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 20);
+    struct clock_drift drift = {.sim = sim, .node = 2, .per_mille = 80};
+
+    sim_partition(sim, 1, 4);
+    clock_drift_run(&drift);
+    (void)sim_run_for(sim, 30000);
+    all_are_off_by(sim, 0);
+    sim_free(sim);
+}
+
+CASE(ring_clocks, two_majorities_of_hosts_give_one_time)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 21);
+    struct clock_drift drifts[] = {{.sim = sim, .node = 1, .per_mille = 20},
+                                   {.sim = sim, .node = 2, .per_mille = 40}};
+
+    clock_drift_run(&drifts[0]);
+    clock_drift_run(&drifts[1]);
+    (void)sim_run_for(sim, 22000);
+    all_are_off_by(sim, 0);
     sim_free(sim);
 }

@@ -7,8 +7,13 @@
  * clock-skew-max-ms and a round trip. No ceiling may run ahead of that time.
  * The seed also chooses the ring's size, its links' delay, commit logs and
  * threads.
+ *
+ * In a third of the runs, all clocks then drift apart until no majority agrees,
+ * and the faults go on. The nodes must keep one time, which is no faster than
+ * the fastest clock and no slower than the slowest.
  */
 #include "node/inside.h"
+#include "sim/drift.h"
 #include "sim/ordered_world.h"
 #include "support/plain.h"
 #include "support/scaled.h"
@@ -18,6 +23,8 @@ enum {
     EVENTS = 4,
     KEYS = 8, /* the first is a session of an hour, and odd ones are locks */
     SKEW_MS = 500,
+    NODES_MOST = 5,
+    DRIFT_PER_MILLE = 90, /* leases allow 100 */
     HOUR_MS = 3600 * 1000,
 };
 
@@ -43,6 +50,8 @@ struct run {
     struct lifetime keys[KEYS];
     uint32_t members, wrong_node;
     int64_t wrong_by_ms, slack_ms;
+    struct clock_drift drifts[NODES_MOST];
+    int64_t drift_from_ms; /* 0: no clock drifts */
     bool is_noisy;
 };
 
@@ -53,6 +62,29 @@ roll(struct run *run, uint32_t below)
 }
 
 /* ---- The client and its oracle ---- */
+
+/* Return what the fastest clock gains between two times. */
+static int64_t
+gain_ms(const struct run *run, int64_t from_ms, int64_t to_ms)
+{
+    return run->drift_from_ms != 0 ? (to_ms - from_ms) * DRIFT_PER_MILLE / 1000
+                                   : 0;
+}
+
+static void
+check_one_time(struct run *run, uint32_t node)
+{
+    struct sim *sim = run->world.sim;
+
+    for (uint32_t i = 0; i < run->members; i++) {
+        int64_t ms = sim_wall_ms(sim, i) - sim_wall_ms(sim, node);
+
+        if (!(run->world.disturbed >> i & 1) &&
+            sim_node(sim, i)->ring->time.is_ready && llabs(ms) > run->slack_ms)
+            ordered_fail(&run->world, "node %u is %lld ms ahead of node %u", i,
+                         (long long)ms, node);
+    }
+}
 
 static void
 check_key(struct run *run, uint32_t key, bool is_present, int64_t asked_ms)
@@ -86,6 +118,7 @@ write_key(struct run *run, uint32_t node, uint32_t key, int64_t ttl_ms)
     bool is_lock = key % 2 == 1, is_absolute = roll(run, 3) == 0, is_set;
     char line[80];
 
+    is_absolute &= run->drift_from_ms == 0; /* no clock is right then */
     (void)snprintf(line, sizeof(line), "SET k%u v %s %lld%s", key,
                    is_absolute ? "PXAT" : "PX",
                    (long long)(is_absolute ? sim_true_ms(sim) : 0) + ttl_ms,
@@ -94,7 +127,8 @@ write_key(struct run *run, uint32_t node, uint32_t key, int64_t ttl_ms)
     if (is_lock) check_key(run, key, !is_set, asked_ms);
     if (is_set)
         run->keys[key] =
-            (struct lifetime){asked_ms + ttl_ms, sim_now_ms(sim) + ttl_ms};
+            (struct lifetime){asked_ms + ttl_ms - gain_ms(run, 0, ttl_ms),
+                              sim_now_ms(sim) + ttl_ms};
 }
 
 static void
@@ -113,6 +147,7 @@ check_ceiling(struct run *run, uint32_t node)
     struct stamp ceiling = {sim_node(run->world.sim, node)->ring->ceiling};
     int64_t ahead_ms = stamp_wall_ms(ceiling) - sim_true_ms(run->world.sim);
 
+    ahead_ms -= gain_ms(run, run->drift_from_ms, sim_now_ms(run->world.sim));
     if (ahead_ms > CEILING_AHEAD_MS + 1000 + run->slack_ms)
         ordered_fail(&run->world, "the ceiling of node %u is %lld ms ahead",
                      node, (long long)ahead_ms);
@@ -133,6 +168,7 @@ work(struct run *run, int64_t ms)
                 write_key(run, node, key, 1000 + roll(run, 3000));
             read_key(run, node, key);
             check_ceiling(run, node);
+            if (run->drift_from_ms != 0) check_one_time(run, node);
         }
         (void)sim_run_for(sim, roll(run, 150));
     }
@@ -208,11 +244,15 @@ static void
 run_event(struct run *run)
 {
     struct ordered_world *world = &run->world;
-    enum fault fault = roll(run, run->members < world->nodes ? FAULTS : JOIN);
+    /* Without a majority, a restart of all nodes makes the time a guess. */
+    enum fault fault = roll(run, run->drift_from_ms != 0       ? BOOT_ALL
+                                 : run->members < world->nodes ? FAULTS
+                                                               : JOIN);
     uint32_t node = fault == JOIN ? run->members : roll(run, run->members);
 
     if (fault == BOOT_ALL && world->log == NULL) fault = BOOT;
-    make_wrong(run, node);
+    if (run->drift_from_ms == 0) make_wrong(run, node);
+    run->wrong_node = node;
     if (run->is_noisy)
         printf("%lld: fault %u; node %u is wrong by %lld ms\n",
                (long long)sim_now_ms(world->sim), fault, node,
@@ -223,6 +263,31 @@ run_event(struct run *run)
     (void)ordered_settle(world);
     world->disturbed = 0;
     work(run, 1000);
+}
+
+static void
+drift_apart(struct run *run)
+{
+    struct sim *sim = run->world.sim;
+    uint32_t first = roll(run, run->members), jitter = 10;
+
+    sim_clock_jump(sim, run->wrong_node, -run->wrong_by_ms);
+    run->wrong_by_ms = 0;
+    work(run, 2000);
+    run->drift_from_ms = sim_now_ms(sim);
+    /* A node acts on samples that are a second old, and so does its peer. */
+    run->slack_ms += gain_ms(run, 0, 2000);
+    for (uint32_t i = 0; i < run->members; i++) {
+        run->drifts[i] = (struct clock_drift){
+            .sim = sim,
+            .node = (first + i) % run->members,
+            .per_mille = i * (DRIFT_PER_MILLE - jitter) / (run->members - 1) +
+                         roll(run, jitter)};
+        clock_drift_run(&run->drifts[i]);
+    }
+    work(run, 18000);
+    for (uint32_t i = 0; i < EVENTS / 2 && run->world.failure[0] == '\0'; i++)
+        run_event(run);
 }
 
 /* Return the number of requests. */
@@ -250,6 +315,7 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy)
     write_key(&run, 0, 0, HOUR_MS);
     for (uint32_t i = 0; i < EVENTS && world->failure[0] == '\0'; i++)
         run_event(&run);
+    if (roll(&run, 3) == 0 && world->failure[0] == '\0') drift_apart(&run);
     for (uint32_t i = 0; i < run.members; i++)
         read_key(&run, i, 0);
     PLAIN_CHECK(tally, world->failure[0] == '\0',

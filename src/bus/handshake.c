@@ -205,6 +205,8 @@ begin(struct link *link, enum frame_type type, int64_t now_ms, int64_t wall_ms)
 {
     struct frame frame = {.type = (uint8_t)type, .wall_ms = (uint64_t)wall_ms};
 
+    if (link->ring->started_ms != 0)
+        frame.request_id = (uint64_t)(now_ms - link->ring->started_ms) + 1;
     link->sent_ms = now_ms;
     return frame_begin(&link->out, &frame);
 }
@@ -486,6 +488,16 @@ on_proof(struct link *link, struct bytes payload, int64_t now_ms,
     link->state = LINK_OPEN;
 }
 
+/* Release 0.6 sends only when it started, by its host's clock. */
+static int64_t
+peer_uptime_ms(const struct link *link, const struct frame *frame,
+               int64_t wall_ms)
+{
+    if (frame->request_id != 0)
+        return (int64_t)min_u64(frame->request_id - 1, INT64_MAX / 4);
+    return wall_ms - (int64_t)min_u64(link->peer_life.began, INT64_MAX / 4);
+}
+
 void
 handshake_frame(struct link *link, const struct frame *frame, int64_t now_ms,
                 int64_t wall_ms)
@@ -505,6 +517,7 @@ handshake_frame(struct link *link, const struct frame *frame, int64_t now_ms,
         link->state = LINK_OPEN; /* step 4 */
     else
         handshake_refuse(link, LINK_REFUSED_FORMAT, NULL, wall_ms);
+    link->peer_started_ms = now_ms - peer_uptime_ms(link, frame, wall_ms);
 }
 
 /* ---- probes ---- */

@@ -68,6 +68,7 @@ struct link_ring {
     struct secrets *secrets; /* bus/secrets.h; NULL: `secret` cannot change */
     struct node_id self;
     struct node_life life; /* of this process */
+    int64_t started_ms; /* monotonic, of this process; 0: peers are not told */
 };
 
 enum link_state { LINK_NEW, LINK_GREETING, LINK_OPEN, LINK_BROKEN };
@@ -107,6 +108,7 @@ struct link {
     struct node_id peer; /* known once OPEN; the caller may expect one */
     bool expects_peer;
     struct node_life peer_life; /* known once OPEN */
+    int64_t peer_started_ms;    /* likewise; by our monotonic clock */
     uint8_t own_nonce[LINK_NONCE_BYTES], peer_nonce[LINK_NONCE_BYTES];
     uint64_t peer_secret; /* its last secrets_fingerprint(), or 0 */
 

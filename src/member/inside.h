@@ -97,7 +97,7 @@ struct member {
     int64_t present_ms;       /* that was learned */
     uint32_t links;           /* open ones to it */
     int64_t yielded_ms;       /* it gave its id up; 0: no */
-    uint64_t yielded_wall_ms; /* by its own clock */
+    int64_t last_heard_ms;    /* when it sent its last frame before that */
     struct doubt doubt;
     int64_t numbered_ms; /* its number became known here */
     struct member_extras extras;

@@ -63,11 +63,11 @@ make_present(struct members *members, struct member *member,
  * not got what was acknowledged there. */
 static bool
 has_lived_beside(const struct members *members, const struct member *member,
-                 const struct node_life *life)
+                 int64_t started_ms)
 {
     return member->yielded_ms != 0 &&
            members->now_ms - member->yielded_ms < YIELD_KEPT_MS &&
-           life->began < member->yielded_wall_ms;
+           started_ms < member->last_heard_ms;
 }
 
 /* Another life, while links to the present one are open. */
@@ -95,10 +95,10 @@ doubt(struct members *members, struct member *member,
 
 static enum member_meeting
 meet(struct members *members, struct member *member,
-     const struct node_life *life, int64_t since_ms)
+     const struct node_life *life, int64_t started_ms, int64_t since_ms)
 {
     if (is_present(member, life)) return MEMBER_WELCOME;
-    if (has_lived_beside(members, member, life)) return MEMBER_TWIN;
+    if (has_lived_beside(members, member, started_ms)) return MEMBER_TWIN;
     if (node_life_compare(life, &member->past) == 0) {
         if (since_ms <= member->present_ms) return MEMBER_LATER;
         if (is_at_home(members, member)) return MEMBER_TWIN;
@@ -115,8 +115,8 @@ meet(struct members *members, struct member *member,
 
 enum member_meeting
 members_meet(struct members *members, const struct node_id *id,
-             const struct node_life *life, int64_t since_ms, int64_t now_ms,
-             bool *is_counted, uint64_t *ping)
+             const struct node_life *life, int64_t started_ms, int64_t since_ms,
+             int64_t now_ms, bool *is_counted, uint64_t *ping)
 {
     struct member *member = rows_find(members, id);
     enum member_meeting meeting;
@@ -125,7 +125,7 @@ members_meet(struct members *members, const struct node_id *id,
     if (member == NULL || member->is_removed) return MEMBER_WELCOME;
     members_step_begin(members);
     members_note_time(members, now_ms, members->wall_ms);
-    meeting = meet(members, member, life, since_ms);
+    meeting = meet(members, member, life, started_ms, since_ms);
     if (meeting == MEMBER_WELCOME) {
         if (!*is_counted) member->links++;
         *is_counted = true;
@@ -147,13 +147,13 @@ members_shown(struct members *members, const struct node_id *id,
 
 void
 members_yielded(struct members *members, const struct node_id *id,
-                const struct node_life *life, int64_t wall_ms)
+                const struct node_life *life, int64_t heard_ms)
 {
     struct member *member = rows_find(members, id);
 
-    if (member == NULL || !is_present(member, life) || wall_ms <= 0) return;
+    if (member == NULL || !is_present(member, life)) return;
     member->yielded_ms = members->now_ms > 0 ? members->now_ms : 1;
-    member->yielded_wall_ms = (uint64_t)wall_ms;
+    member->last_heard_ms = heard_ms;
 }
 
 bool
@@ -180,7 +180,8 @@ lives_take_record(struct members *members, struct member *member,
                   const struct facts_record *record)
 {
     if (is_present(member, &record->life)) return true;
-    if (has_lived_beside(members, member, &record->life)) return false;
+    /* Only a link tells when it started: `began` is by its host's clock. */
+    if (has_lived_beside(members, member, INT64_MIN)) return false;
     if (node_life_compare(&record->life, &member->past) == 0) {
         /* has it heard of the present one, and raised itself above it? */
         if (record->incarnation <= member->present.began ||
@@ -216,11 +217,15 @@ lives_meet_self(struct members *members, const struct facts_record *record)
 
 bool
 members_meet_own(struct members *members, const struct node_life *life,
-                 const char *where)
+                 int64_t later_ms, const char *where)
 {
     const struct member *self = members->self;
 
-    if (node_life_compare(&self->life, life) < 0) return false;
+    /* Delay makes each seem the earlier to itself, so a tie needs an order that
+     * both see alike. */
+    if (later_ms > HOME_MS ||
+        (later_ms >= -HOME_MS && node_life_compare(&self->life, life) < 0))
+        return false;
     /* the others know, if there are any */
     if (members->numbered > 1 && members->standing == MEMBERS_NUMBERED &&
         members->now_ms - members->stands_ms > HOME_MS) {

@@ -231,29 +231,30 @@ void members_yield(struct members *members, const char *until);
  *                   word; who lives dials again
  *   MEMBER_TWIN     the other one goes on: refuse it by name
  *
+ * started_ms: when its process started, by this node's monotonic clock.
  * since_ms: the link's nonce, which the peer has proved to know, is no older.
  * Asked when a link opens, and again when members have changed. is_counted: the
  * link's own, at first false; members_unlinked when it is lost.
  */
 enum member_meeting { MEMBER_WELCOME, MEMBER_LATER, MEMBER_TWIN };
-enum member_meeting members_meet(struct members *members,
-                                 const struct node_id *id,
-                                 const struct node_life *life, int64_t since_ms,
-                                 int64_t now_ms, bool *is_counted,
-                                 uint64_t *ping);
+enum member_meeting
+members_meet(struct members *members, const struct node_id *id,
+             const struct node_life *life, int64_t started_ms, int64_t since_ms,
+             int64_t now_ms, bool *is_counted, uint64_t *ping);
 void members_shown(struct members *members, const struct node_id *id,
                    const struct node_life *life, uint64_t ping);
 void members_unlinked(struct members *members, const struct node_id *id,
                       const struct node_life *life);
-/* This life ends, as another has its id; its clock said wall_ms when it was
- * heard last. What that other life is, if it is not known here, is no new
+/* This life ends, as another has its id; it sent its last frame at heard_ms.
+ * What that other life is, if it is not known here, is no new
  * start. */
 void members_yielded(struct members *members, const struct node_id *id,
-                     const struct node_life *life, int64_t wall_ms);
+                     const struct node_life *life, int64_t heard_ms);
 /* A proven peer, at `where`, has this node's own id: true if this process is
- * one too many: the later one, and the ring has not let it in yet. */
+ * one too many: the later one, and the ring has not let it in yet. The peer
+ * started `later_ms` after this process. */
 bool members_meet_own(struct members *members, const struct node_life *life,
-                      const char *where);
+                      int64_t later_ms, const char *where);
 /* This process is the wrong one of two: a proven peer at `where` says so, or is
  * the other one. MEMBERS_TWIN for ever; says nothing any more. */
 void members_be_twin(struct members *members, const char *where);

@@ -183,6 +183,7 @@ ring_members_start(struct ring *ring, const struct node_config *node_config)
                                 node_config->store.wall_ms);
     ring->is_first_run = !members_has_ring(ring->members);
     ring->link.life = members_life(ring->members);
+    ring->link.started_ms = node_config->ring->now_ms;
 }
 
 bool

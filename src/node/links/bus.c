@@ -162,9 +162,11 @@ be_twin(struct worker *worker, const struct bus_link *link)
 static void
 note_yielded(struct worker *worker, const struct link *link)
 {
+    int64_t heard_ms = link->peer_wall_ms + link->skew_ms - link->own_wall_ms;
+
     ring_enter(worker, NULL);
     members_yielded(worker->node->ring->members, &link->peer, &link->peer_life,
-                    link->peer_wall_ms);
+                    heard_ms);
     ring_leave(worker);
 }
 
@@ -316,7 +318,10 @@ meet_twin(struct worker *worker, struct bus_link *link)
 
     link->is_surplus = true;
     ring_enter(worker, NULL);
-    yields = members_meet_own(members, &link->link.peer_life, link->address);
+    yields = members_meet_own(members, &link->link.peer_life,
+                              link->link.peer_started_ms -
+                                  link->link.ring->started_ms,
+                              link->address);
     ring_leave(worker);
     if (yields)
         bus_break(worker, link, "another node has this id");
@@ -339,7 +344,8 @@ bus_meet(struct worker *worker, struct bus_link *link)
     ring_enter(worker, NULL);
     meeting =
         members_meet(ring->members, &link->link.peer, &link->link.peer_life,
-                     link->made_ms, env->now_ms, &link->is_counted, &ping);
+                     link->link.peer_started_ms, link->made_ms, env->now_ms,
+                     &link->is_counted, &ping);
     ring_leave(worker);
     if (meeting == MEMBER_WELCOME) {
         if (ping == 0) return true;

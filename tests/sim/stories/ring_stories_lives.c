@@ -137,7 +137,7 @@ CASE(ring_lives, one_that_was_replaced_in_its_sleep_does_not_come_back)
  * first that it is one too many ends its links, and the other may come to its
  * side the moment after. */
 static void
-halves_meet(uint64_t seed)
+halves_meet(uint64_t seed, int64_t wrong_by_ms)
 {
     struct sim_ring config = STRICT;
     struct sim *sim;
@@ -152,6 +152,7 @@ halves_meet(uint64_t seed)
                   1u << 1 | 1u << 2 | 1u << 3 | 1u << 5);
     (void)sim_run_for(sim, 4000);
     sim_copy(sim, 4, 5);
+    sim_clock_jump(sim, 5, wrong_by_ms);
     sim_start(sim, 5);
     (void)sim_run_for(sim, 10 * 1000);
     cr_expect(not(is_twin(sim, 5)));
@@ -162,6 +163,7 @@ halves_meet(uint64_t seed)
     cr_assert(is_twin(sim, 5), "seed %u", (uint32_t)seed);
     sim_crash(sim, 5, false);
     sim_crash(sim, 4, false);
+    sim_clock_jump(sim, 4, -wrong_by_ms);
     sim_start(sim, 4);
     crowd_end(&crowd, 5, false);
     sim_free(sim);
@@ -173,7 +175,29 @@ FULL_CASE(ring_lives,
     uint64_t seed;
 
     for (seed = 305; seed < (is_full_run() ? 311 : 306); seed++)
-        halves_meet(seed);
+        halves_meet(seed, 0);
+}
+
+CASE(ring_lives, a_wrong_clock_neither_hides_a_twin_nor_makes_a_restart_one)
+{
+    halves_meet(305, 3600000);
+}
+
+CASE(ring_lives, a_copy_with_a_slow_clock_does_not_oust_a_single_node)
+{
+    struct sim *sim = ring_with_spares(2, 1, 312);
+
+    (void)sim_run_for(sim, 2000);
+    sim_exit(sim, 0);
+    sim_copy(sim, 0, 1);
+    sim_start(sim, 0);
+    (void)sim_run_for(sim, 5000);
+    sim_clock_jump(sim, 1, -3600000);
+    sim_start(sim, 1);
+    (void)sim_run_for(sim, LONG_MS);
+    cr_expect(not(is_twin(sim, 0)));
+    cr_expect(is_twin(sim, 1));
+    sim_free(sim);
 }
 
 /* What two of one number may have minted before they knew of each other. */

@@ -341,7 +341,7 @@ meets(struct bench *bench, const struct bench_peer *peer, uint64_t later,
 {
     struct node_life life = {peer->incarnation + later, 7};
 
-    return members_meet(bench->members, &peer->id, &life, since_ms,
+    return members_meet(bench->members, &peer->id, &life, since_ms, since_ms,
                         bench->now_ms, is_counted, ping);
 }
 

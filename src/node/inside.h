@@ -192,6 +192,8 @@ struct node {
     int64_t tell_unreadable_ms; /* not again before */
     struct pinned pinned;
     struct watchers watchers;
+    struct config_order *config_order; /* owned */
+
     struct vitals *vitals;         /* owned */
     struct idle_times *idle_times; /* owned */
     struct mistakes *mistakes;     /* the server's; may be NULL */

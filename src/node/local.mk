@@ -102,6 +102,8 @@ src_libkula_a_SOURCES += \
 	src/node/messages/pushes.h \
 	src/node/messages/queries.c \
 	src/node/messages/queries.h \
+	src/node/view/config_order.c \
+	src/node/view/config_order.h \
 	src/node/view/config_plan.c \
 	src/node/view/config_plan.h \
 	src/node/view/part.c \

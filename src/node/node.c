@@ -37,6 +37,7 @@
 #include "node/shard_view.h"
 #include "node/storage/backup_relay.h"
 #include "node/storage/rdb_sync.h"
+#include "node/view/config_order.h"
 #include "node/view/relay.h"
 #include "pubsub/hub.h"
 #include "pubsub/waiters.h"
@@ -294,6 +295,7 @@ node_new(const struct node_config *config)
     cmd_table_init();
     node->effects = config->effects;
     node->vitals = vitals_new();
+    node->config_order = config_order_new();
     node->idle_times = idle_times_new();
     node->worker_count = config->worker_count;
     node->shared.settings = config->settings;
@@ -405,6 +407,7 @@ node_free(struct node *node)
     mem_free(node->shared.envs);
     mem_free(node->workers);
     mem_free(node->vitals);
+    mem_free(node->config_order);
     idle_times_free(node->idle_times);
     mem_free(node);
 }

@@ -209,6 +209,18 @@ def test_config_set(ring):
 
 
 @pytest.mark.full
+def test_simultaneous_config_sets_leave_one_value(ring):
+    name = "slowlog-max-len"
+    clients = [node.client() for node in (*ring, ring[0])]
+    conns = [each.connection_pool.get_connection("CONFIG") for each in clients]
+    for turn in range(1, 31):
+        for number, conn in enumerate(conns):
+            conn.send_command("CONFIG", "SET", name, 1000 * turn + number)
+        assert [conn.read_response() for conn in conns] == ["OK"] * 4
+        [value] = {client.config_get(name)[name] for client in clients}
+        assert int(value) // 1000 == turn
+
+
 def test_save_rules_can_be_removed_at_once(start_ring):
     ring = start_ring(2, "--io-threads", 1)
     pipeline = ring[0].client().pipeline(transaction=False)

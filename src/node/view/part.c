@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "command/reply_size.h"
 #include "node/inside.h"
+#include "node/view/config_order.h"
 #include "resp/reply_limit.h"
 
 /* Stands for the client at the asking node. */
@@ -70,6 +71,8 @@ run_step(struct cmd_call *call, uint8_t step, uint16_t asker)
 {
     if (step == PART_RUN) {
         run_command(call);
+    } else if (step == PART_CONFIG) {
+        if (!config_order_apply(call)) reply_error(call->reply, MALFORMED);
     } else if (step == PART_SETTINGS) {
         list_settings(call);
     } else if (step == PART_WRITERS) {

@@ -19,7 +19,10 @@ enum part_step {
     PART_SETTINGS = 1, /* they are directives: list their values */
     PART_WRITERS = 2,  /* count the paused clients with a write under way */
     PART_MONITOR = 3,  /* send MONITOR's lines to the asking node for a while */
+    PART_CONFIG = 4,   /* level 9: CONFIG SET, then its version as a u64 */
 };
+
+enum { PART_HEAD_BYTES = 10 };
 
 /* Start a question in an empty buffer. The caller adds the arguments. */
 void part_begin(struct buf *question, enum part_step step, uint8_t proto,

@@ -11,12 +11,14 @@
  */
 #include "node/view/relay.h"
 
+#include "base/feature_level.h"
 #include "base/memory.h"
 #include "command/call_stats.h"
 #include "command/reply_size.h"
 #include "command/server/view.h"
 #include "command/server/view_merge.h"
 #include "node/inside.h"
+#include "node/view/config_order.h"
 #include "node/view/config_plan.h"
 #include "node/view/part.h"
 #include "resp/count.h"
@@ -36,6 +38,7 @@ struct relay {
     const struct cmd_spec *spec;
     uint64_t client_id;
     bool is_change;
+    bool is_versioned; /* config_order.h */
     enum round round;
     int64_t deadline_ms;
     int64_t late_ms; /* from then on, a pause must be renewed; 0: never */
@@ -95,6 +98,7 @@ awaits(void *self, uint16_t node)
 
     if (node == mail_own_node(relay->worker))
         return relay->spec->view == CMD_VIEW_CLIENTS ||
+               (relay->is_versioned && relay->round == ROUND_RUN) ||
                (relay->spec->view == CMD_VIEW_PAUSE &&
                 relay->round == ROUND_CONFIRM);
     if (!clients_may_be_at(&relay->clients.query, node)) return false;
@@ -315,6 +319,8 @@ advance(struct relay *relay)
         if (relay->own.used > 0) answer_here(relay, &relay->own, &relay->parts);
         if (is_error(buf_bytes(&relay->parts))) return false;
         if (relay->plan.run.used > 0) {
+            if (relay->is_versioned)
+                config_order_stamp(relay->worker, &relay->plan.run);
             begin_round(relay, ROUND_RUN, &relay->plan.run);
             return true;
         }
@@ -397,6 +403,8 @@ make_plan(struct relay *relay, struct cmd_call *call)
         return true;
     }
     put_command(&relay->own, call);
+    relay->is_versioned = view == CMD_VIEW_SETTINGS &&
+                          cmd_has_level(call->env->shared, FEATURE_LEVEL_9);
     if (view == CMD_VIEW_SETTINGS) return config_plan_make(call, &relay->plan);
     put_command(&relay->plan.run, call);
     if (view == CMD_VIEW_PAUSE) {
@@ -415,9 +423,16 @@ start(struct relay *relay, struct cmd_call *call)
 
     if (call->is_in_exec || plan->run.used + plan->confirm.used == 0) {
         call->spec->run_here(call);
-        if (relay->is_change && plan->run.used > 0 &&
-            !is_error(buf_rest(&call->reply->out, at)))
-            queries_tell_peers(call, TOPIC_COMMAND, buf_bytes(&plan->run));
+        if (!relay->is_change || plan->run.used == 0 ||
+            is_error(buf_rest(&call->reply->out, at)))
+            return false;
+        if (relay->is_versioned) {
+            relay->client_id = 0; /* nobody waits */
+            config_order_stamp(relay->worker, &relay->plan.run);
+            begin_round(relay, ROUND_RUN, &plan->run);
+            return true;
+        }
+        queries_tell_peers(call, TOPIC_COMMAND, buf_bytes(&plan->run));
         return false;
     }
     if (plan->check.used > 0) {

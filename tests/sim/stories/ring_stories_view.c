@@ -205,3 +205,38 @@ CASE(view, a_command_may_outlive_its_client_and_its_node)
     (void)sim_run_for(sim, 20);
     sim_free(sim); /* the case fails on a leak */
 }
+
+CASE(view, the_later_of_two_changes_wins_for_each_directive)
+{
+    static const char *const firsts[] = {
+        "CONFIG SET timeout 700 slowlog-max-len 7\r\n",
+        "MULTI\r\nCONFIG SET timeout 700 slowlog-max-len 7\r\nEXEC\r\n"};
+
+    for (uint32_t i = 0; i < ARRAY_LEN(firsts); i++) {
+        begin(2);
+        sim_slow(sim, 0, 1, 100);
+        sim_say(sim, 0, 0, firsts[i]);
+        (void)sim_run_for(sim, 30);
+        SAYS(sim, 1, "CONFIG SET timeout 800", OK);
+        cr_assert(strstr(sim_hear(sim, 0, 0, 1 + 2 * i), "ERR") == NULL);
+        (void)sim_run_for(sim, 500);
+        cr_assert(nodes_with(SETTING_TIMEOUT, 800) == NODES);
+        cr_assert(nodes_with(SETTING_SLOWLOG_MAX_LEN, 7) == NODES);
+        sim_free(sim);
+    }
+}
+
+CASE(view, a_node_that_has_forgotten_the_versions_can_make_a_change)
+{
+    begin(1);
+    SAYS(sim, 0, "CONFIG SET timeout 700", OK);
+    for (uint32_t node = 0; node < NODES; node++)
+        sim_clock_jump(sim, node, -3600000);
+    sim_exit(sim, 1);
+    sim_start(sim, 1);
+    becomes_quiet(sim, NODES, UP_MS);
+    SAYS(sim, 1, "KULA.VIEW RING", OK);
+    SAYS(sim, 1, "CONFIG SET timeout 800", OK);
+    cr_assert(nodes_with(SETTING_TIMEOUT, 800) == NODES);
+    sim_free(sim);
+}

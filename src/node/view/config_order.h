@@ -1,0 +1,22 @@
+/*
+ * config_order.h - makes the later of two relayed CONFIG SETs win on all nodes.
+ *
+ * The client's node runs the command, and then gives it a version. All nodes
+ * apply it by that version. So does the client's, where an older change may
+ * have run in between. Versions end at a restart, as the values do.
+ */
+#ifndef NODE_VIEW_CONFIG_ORDER_H
+#define NODE_VIEW_CONFIG_ORDER_H
+
+#include "command/command.h"
+
+struct worker;
+
+/* Free it with mem_free(). */
+struct config_order *config_order_new(void);
+/* Turn a PART_RUN question, which has run here, into PART_CONFIG. */
+void config_order_stamp(struct worker *worker, struct buf *question);
+/* Answer PART_CONFIG. Return false if it is malformed. */
+bool config_order_apply(struct cmd_call *call);
+
+#endif

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "object/codec.h"
+#include "store/collections/last_edit.h"
 #include "store/counts.h"
 #include "store/entry.h"
 #include "store/eviction/heat.h"
@@ -51,8 +52,12 @@ entry_copy_make(struct entry_copy *copy, struct store *store,
     entry_copy_drop(copy);
     copy->removed = found.slot->removed;
     copy->last_removal = last_removal(store, key, &found);
+    copy->edited_ms = 0;
     if (found.place.bucket == NULL) return true;
     object = place_object(found.place);
+    if (object_is_collection(object))
+        copy->edited_ms = last_edit_ms(store, key, object);
+    if (copy->edited_ms == stamp_wall_ms(object->stamp)) copy->edited_ms = 0;
     if (buf_add(&copy->image, object, object_bytes(object)) != ERR_OK)
         return false;
     if (codec_is_used(object)) {
@@ -117,6 +122,7 @@ entry_copy_put(struct entry_copy *copy, struct store *store,
     if ((copy->image.used == 0 || !put_image(copy, store, &found, key)) &&
         found.place.bucket != NULL)
         entry_drop(store, &found, place_object(found.place), key->hash, 0);
+    if (copy->edited_ms != 0) last_edit_keep(store, key, copy->edited_ms);
     found.slot->removed = copy->removed;
     if (store->watches.own != NULL)
         removals_undo(store->watches.own, key->slot, key->hash,

@@ -26,6 +26,7 @@ struct entry_copy {
     struct dictionaries *dictionaries;
     struct stamp removed;  /* of the slot */
     uint64_t last_removal; /* of the key; see removals.h */
+    int64_t edited_ms;     /* last_edit.h; 0: the stamp tells */
     size_t staged_bytes;   /* see saved_keys_stage() */
     uint8_t heat, use;     /* see entry_copy_set_aside() */
     bool is_indirect;

@@ -94,6 +94,8 @@ src_libkula_a_SOURCES += \
 	src/store/eviction/policy.c \
 	src/store/eviction/policy.h \
 	src/store/eviction/policy_memory.c \
+	src/store/collections/last_edit.c \
+	src/store/collections/last_edit.h \
 	src/store/collections/preload.c \
 	src/store/collections/preload.h \
 	src/store/eviction/pressure.h \

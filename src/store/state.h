@@ -203,6 +203,7 @@ struct shedding {
 
 struct ring {
     struct ring_slot *slots;
+    struct last_edits *_Atomic last_edits; /* owned; may be NULL */
     int64_t skew_ms;
     uint32_t purge_slot, purge_table; /* where the next purge continues */
     _Atomic uint64_t purge_bound;

@@ -87,6 +87,7 @@ store_free(struct store *store)
         if (store->ring != NULL) mem_free(store->ring->slots[i].floors);
     }
     if (store->ring != NULL) mem_free(store->ring->slots);
+    if (store->ring != NULL) mem_free(store->ring->last_edits);
     mem_free(store->ring);
     while (tree_sweep(&store->pool, UINT32_MAX))
         ;

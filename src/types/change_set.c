@@ -8,7 +8,7 @@
 
 enum {
     FLAG_MODE = 0x03,
-    FLAG_RETIRED = 0x04, /* earlier releases set it */
+    FLAG_RENEWAL = 0x04, /* it had another meaning in logs of release 0.1 */
     FLAG_FOLDS = 0x08,
     FLAG_OVERLAY = 0x10,
     FLAG_TYPE_SHIFT = 5,
@@ -32,7 +32,7 @@ change_set_begin(struct collection *collection, struct change *change)
 
     collection->change = change;
     change->is_changed = false;
-    change->operation_count = 0;
+    change->operation_count = change->renewal_count = 0;
     if (change->ops == NULL) return;
     if (is_unfenced && collection->overlay != NULL)
         base = collection->overlay->base;
@@ -88,6 +88,15 @@ change_set_end(struct collection *collection, struct stamp through)
 }
 
 bool
+change_set_mark_renewal(struct change *change)
+{
+    if (change->ops == NULL || change->renewal_count < change->operation_count)
+        return false;
+    change->ops->data[0] |= FLAG_RENEWAL;
+    return true;
+}
+
+bool
 change_set_read(struct wire_reader *reader, struct change_set *out)
 {
     const char *start = reader->at;
@@ -97,6 +106,7 @@ change_set_read(struct wire_reader *reader, struct change_set *out)
     if (out->type == 0) out->type = wire_u8(reader);
     out->mode = flags & FLAG_MODE;
     out->folds = flags & FLAG_FOLDS;
+    out->is_renewal = flags & FLAG_RENEWAL;
     out->base.bits = wire_u64(reader);
     out->overlay_version = flags & FLAG_OVERLAY ? wire_u64(reader) : 0;
     out->stamp.bits = wire_u64(reader);

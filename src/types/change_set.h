@@ -6,8 +6,10 @@
  *     u8 flags | [u8 type] | u64 base | [u64 overlay version] | u64 stamp |
  *     u32 size | operations (operation.h)
  *
- *     flags  0x03 enum change_mode, 0x04 ignored, 0x08 folds the overlay,
+ *     flags  0x03 enum change_mode, 0x04 a renewal, 0x08 folds the overlay,
  *            0x10 has an overlay version, 0xe0 type_short_code()
+ *
+ * A renewal changes only expiry times. Releases 0.2 to 0.6 ignore that flag.
  *
  * It applies only to the exact version that it was made on: the stamp `base`
  * and that overlay version. The exception is an unfenced change to a map, which
@@ -22,7 +24,7 @@
 struct change_set {
     enum value_type type;
     enum change_mode mode;
-    bool folds;
+    bool folds, is_renewal;
     struct stamp base, stamp;
     uint64_t overlay_version;
     struct bytes operations;
@@ -35,6 +37,8 @@ void change_set_begin(struct collection *collection, struct change *change);
 /* Finish it, and return false if nothing changed. All owners have the writes up
  * to `through`. change->ops then holds the encoded change set. */
 bool change_set_end(struct collection *collection, struct stamp through);
+/* Flag a change that has not ended as a renewal if it is one so far. */
+bool change_set_mark_renewal(struct change *change);
 
 /* Borrows from the reader. Return false if it is malformed. */
 bool change_set_read(struct wire_reader *reader, struct change_set *out);

@@ -190,6 +190,7 @@ record(struct collection *collection, const struct operation *operation)
     if (change == NULL) return;
     change->is_changed = true;
     change->operation_count++;
+    change->renewal_count += operation->code == OPERATION_EXPIRE;
     if (change->ops != NULL &&
         !operation_write(change->ops, collection->type, operation)) {
         collection->has_failed = true;
@@ -234,6 +235,17 @@ collection_put(struct collection *collection, const struct element *element)
                &(struct operation){.code = OPERATION_PUT, .element = *element});
     }
     return outcome;
+}
+
+void
+collection_renew(struct collection *collection, const struct element *field)
+{
+    struct change *change = collection->change;
+    uint64_t before = change != NULL ? change->operation_count : 0;
+
+    (void)collection_put(collection, field);
+    if (change != NULL)
+        change->renewal_count += change->operation_count - before;
 }
 
 bool

@@ -103,6 +103,9 @@ void collection_patch_at(struct collection *collection,
                          struct bytes bytes);
 
 void collection_set_expiry(struct collection *collection, int64_t expire_ms);
+/* As collection_put(), for a hash field that keeps its value. */
+void collection_renew(struct collection *collection,
+                      const struct element *field);
 /* Remove up to `most` expired hash fields. */
 void collection_remove_expired(struct collection *collection, uint64_t most);
 /* Give an empty replacement the elements and expiry time of `from`, in O(1). */

@@ -55,6 +55,7 @@ struct change {
     struct buf *ops; /* receives the operations; NULL: not recorded */
     bool is_changed;
     uint64_t operation_count;
+    uint64_t renewal_count; /* the operations that changed only an expiry */
 };
 
 struct collection {

@@ -73,6 +73,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_keys.c \
 	tests/sim/stories/ring_stories_last_node.c \
 	tests/sim/stories/ring_stories_lean.c \
+	tests/sim/stories/ring_stories_late_delete.c \
 	tests/sim/stories/ring_stories_leases.c \
 	tests/sim/stories/ring_stories_lives.c \
 	tests/sim/stories/ring_stories_load.c \
@@ -246,6 +247,7 @@ tests_sim_chain_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_chain_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/clock_swarm
 tests_sim_clock_swarm_SOURCES = tests/sim/swarms/clock_swarm.c \
+	tests/sim/drift.h \
 	tests/sim/ordered_world.c tests/sim/ordered_world.h
 tests_sim_clock_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_clock_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)

@@ -43,7 +43,7 @@ expiry_arg(struct cmd_call *call, uint32_t at, enum data_expiry kind,
 /* Write the field, or delete it if its expiry has passed. */
 static enum field_status
 put_field(struct cmd_call *call, struct collection *hash,
-          const struct element *field, const char *event)
+          const struct element *field, bool is_renewal, const char *event)
 {
     if (field->expire_ms != 0 && data_has_passed(call, field->expire_ms)) {
         if (collection_remove(hash, field->name)) {
@@ -52,7 +52,10 @@ put_field(struct cmd_call *call, struct collection *hash,
         }
         return FIELD_DELETED;
     }
-    (void)collection_put(hash, field);
+    if (is_renewal)
+        collection_renew(hash, field);
+    else
+        (void)collection_put(hash, field);
     if (event != NULL) notify_event(call, EVENTS_HASH, event, &call->key);
     return FIELD_UPDATED;
 }
@@ -87,7 +90,7 @@ set_expiry(struct cmd_call *call, struct collection *hash, struct bytes name,
     copy->used = 0;
     buf_must_add(copy, old->value.data, old->value.size);
     field.value = buf_bytes(copy);
-    return put_field(call, hash, &field,
+    return put_field(call, hash, &field, true,
                      expire_ms != 0 ? "hexpire" : "hpersist");
 }
 
@@ -489,7 +492,7 @@ run_hsetex(struct cmd_call *call)
 
         if (keeps_expiry && collection_find(hash, field.name, &old))
             field.expire_ms = old.expire_ms;
-        (void)put_field(call, hash, &field,
+        (void)put_field(call, hash, &field, false,
                         fields->expire_ms != 0 ? "hexpire" : NULL);
     }
     reply_int(call->reply, 1);

@@ -12,6 +12,7 @@
 #include "command/server/admin.h"
 #include "command/txn/large_copy.h"
 #include "store/collections/collection_view.h"
+#include "store/collections/last_edit.h"
 #include "store/moving.h"
 #include "store/write_context.h"
 
@@ -43,7 +44,8 @@ run_late_del(struct cmd_call *call)
         const struct object *object = cmd_peek(call, &key);
 
         if (!number_parse_int(call->args[i + 1], &until_ms) ||
-            (object != NULL && stamp_wall_ms(object->stamp) > until_ms)) {
+            (object != NULL &&
+             last_edit_ms(call->store, &key, object) > until_ms)) {
             sum += LATE_DEL_SPARED;
         } else if (data_delete(call, &key)) {
             sum++;

@@ -3,6 +3,7 @@
 #include "store/collections/cold_collection.h"
 #include "store/collections/collection_entry.h"
 #include "store/collections/collection_view.h"
+#include "store/collections/last_edit.h"
 #include "store/entry.h"
 #include "store/fetch.h"
 #include "store/lookup.h"
@@ -137,6 +138,7 @@ apply_one(struct store *store, const struct store_key *key,
     struct collection_view view;
     enum step step = judge_step(store, key, &found, set, &view);
     bool is_busy, is_stored;
+    int64_t edited_ms = 0;
 
     store_learn(store, key->slot, set->stamp);
     if (step != STEP_APPLY) {
@@ -146,15 +148,21 @@ apply_one(struct store *store, const struct store_key *key,
     if (view.collection == NULL) open_string(store, &found, set, &view);
     if (view.collection->overlay != NULL && !store->is_filling)
         repaired = collection_entry_repaired(store, key->slot, wall_ms);
-    if (view.collection != &view.local)
-        return apply_in_place(store, key, &found, set, repaired, wall_ms);
-    is_busy = stamp_wall_ms(set->stamp) - stamp_wall_ms(set->base) < BUSY_MS;
-    is_stored =
-        change_set_apply(set, &view.local, repaired) &&
-
-        collection_entry_put(store, &found, key, &view.local,
-                             is_busy ? PLACE_CHANGED : PLACE_COMPACTLY, 0);
-    collection_view_close(&view);
+    if (set->is_renewal && !store->is_filling)
+        edited_ms = last_edit_ms(store, key, place_object(found.place));
+    if (view.collection != &view.local) {
+        is_stored = apply_in_place(store, key, &found, set, repaired,
+                                   wall_ms) == STORE_STORED;
+    } else {
+        is_busy =
+            stamp_wall_ms(set->stamp) - stamp_wall_ms(set->base) < BUSY_MS;
+        is_stored =
+            change_set_apply(set, &view.local, repaired) &&
+            collection_entry_put(store, &found, key, &view.local,
+                                 is_busy ? PLACE_CHANGED : PLACE_COMPACTLY, 0);
+        collection_view_close(&view);
+    }
+    if (edited_ms != 0 && is_stored) last_edit_keep(store, key, edited_ms);
     return is_stored ? STORE_STORED : STORE_FULL;
 }
 

@@ -8,6 +8,7 @@
 #include "store/clock.h"
 #include "store/collections/collection_entry.h"
 #include "store/collections/field_expiry.h"
+#include "store/collections/last_edit.h"
 #include "store/eviction/policy.h"
 #include "store/lookup.h"
 #include "store/shed.h"
@@ -299,7 +300,13 @@ collection_edit_commit(struct collection_edit *edit, struct store *store)
     bool is_first_string_edit =
         collection == &edit->view.local && collection->type == TYPE_BYTES;
     bool is_stored = true;
+    int64_t edited_ms = 0;
 
+    /* Before end_change(), because removing expired fields is no edit. */
+    if (store->ring != NULL && edit->kind == EDIT_CHANGE &&
+        edit->change.is_changed && is_current(edit, &found) &&
+        change_set_mark_renewal(&edit->change))
+        edited_ms = last_edit_ms(store, &edit->key, place_object(found.place));
     if (edit->kind == EDIT_REPLACE) {
         stamp_replacement(edit, store);
     } else if (!is_current(edit, &found) || !end_change(edit, store)) {
@@ -317,6 +324,8 @@ collection_edit_commit(struct collection_edit *edit, struct store *store)
             store, &found, &edit->key, collection,
             edit->is_busy ? PLACE_CHANGED : PLACE_COMPACTLY, 0);
     }
+    if (edited_ms != 0 && is_stored)
+        last_edit_keep(store, &edit->key, edited_ms);
     if (context != NULL && context->is_self_contained && is_first_string_edit)
         edit->operations.used = 0;
     if (context != NULL && is_stored)

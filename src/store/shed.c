@@ -19,14 +19,15 @@ shed_set_plan(struct store *store, const struct shed_plan *plan)
     shedding->deleted = plan->deleted.bits;
 }
 
-/* The plan follows a tick, which a pipeline outruns. */
+/* The plan follows a tick, which a pipeline of first shields outruns. Further
+ * ones cost little, and a map's undo copy would count them twice. */
 bool
-shed_stops_shields(const struct store *store)
+shed_stops_shields(const struct store *store, bool is_first)
 {
     int64_t budget = (int64_t)(store->evictor.goal_bytes / SHED_SHIELDS_SHARE);
 
     return store->ring->shedding.stops_shields ||
-           (budget > 0 && store->pool.shield_bytes > budget);
+           (is_first && budget > 0 && store->pool.shield_bytes > budget);
 }
 
 struct shed_stats

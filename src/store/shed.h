@@ -34,8 +34,9 @@ void shed_set_plan(struct store *store, const struct shed_plan *plan);
 
 enum { SHED_SHIELDS_SHARE = 25 }; /* of maxmemory */
 
-/* Return true if the plan says so, or this store's shields are over budget. */
-bool shed_stops_shields(const struct store *store);
+/* Return true if the plan says so, or if a map's first shield would find this
+ * store's over budget. */
+bool shed_stops_shields(const struct store *store, bool is_first);
 
 struct shed_stats {
     uint64_t dead_bytes;    /* all tombstones except receipts */

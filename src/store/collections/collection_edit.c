@@ -44,7 +44,7 @@ mode_of(const struct store *store, const struct write_context *context,
         return CHANGE_FENCED;
     }
     if (context->mode == CHANGE_UNFENCED) return CHANGE_UNFENCED;
-    if (shed_stops_shields(store)) return CHANGE_UNSHIELDED;
+    if (shed_stops_shields(store, overlay == NULL)) return CHANGE_UNSHIELDED;
     if (overlay != NULL &&
         overlay->marks.bytes >
             max_u64(SHIELD_BYTES_MIN, 2 * collection->elements.bytes))

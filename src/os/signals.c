@@ -12,7 +12,7 @@ static const int caught[] = {SIGTERM, SIGINT, SIGHUP, SIGUSR1};
 
 /* A handler can only reach what is global. */
 static int pipe_write_end = -1;
-static volatile sig_atomic_t stop_count;
+static volatile sig_atomic_t was_told_to_stop;
 
 static void
 on_signal(int number)
@@ -20,10 +20,8 @@ on_signal(int number)
     int kept = errno;
     unsigned char byte = (unsigned char)number;
 
-    if (number == SIGTERM || number == SIGINT) {
-        stop_count = stop_count + 1;
-        if (stop_count > 1) _exit(1); /* somebody insists */
-    }
+    if (number == SIGINT && was_told_to_stop) _exit(1); /* somebody insists */
+    if (number == SIGTERM || number == SIGINT) was_told_to_stop = 1;
     if (write(pipe_write_end, &byte, 1) < 0) errno = 0; /* full: enough said */
     errno = kept;
 }

@@ -7,7 +7,7 @@
 #include "base/base.h"
 
 /*
- * Catches TERM, INT, HUP and USR1, ignores PIPE. A second TERM or INT ends
+ * Catches TERM, INT, HUP and USR1, ignores PIPE. An INT after TERM or INT ends
  * the process at once. The descriptor to read, or ERR_SYSTEM. Once per
  * process, before threads start.
  */

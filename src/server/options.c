@@ -110,7 +110,7 @@ options_help(void)
            "  -v, --version   show the version\n"
            "  --check-config  check the configuration and exit\n"
            "\n"
-           "Signals: TERM and INT stop the server (a second one forces it);\n"
+           "Signals: TERM and INT stop the server (a second INT forces it);\n"
            "HUP reloads the configuration; USR1 reopens the log file.\n"
            "\n"
            "Exit codes: 0 clean shutdown; 1 startup or shutdown failed\n"

@@ -251,6 +251,22 @@ def test_a_backup_keeps_compression_rules(start_node, tmp_path):
     assert {"strict", "noeviction"} < set(rules["strict:"])
 
 
+@pytest.mark.ci
+def test_a_restored_rule_keeps_the_options_in_force(start_node, tmp_path):
+    source, target = start_node(), start_node()
+    for rule in ("a:b:c: compression no",
+                 "a:d: compression no maxmemory-policy allkeys-lfu"):
+        source.call("KULA.PREFIX", "SET", *rule.split())
+    for rule in ("a r 1", "a:b: maxmemory-policy allkeys-lru",
+                 "a: mode strict compression yes maxmemory-policy noeviction"):
+        target.call("KULA.PREFIX", "SET", *rule.split())
+    succeed(source, "backup", tmp_path / "backup")
+    succeed(target, "restore", tmp_path / "backup")
+    for name, own in ("a:b:c:", set()), ("a:d:", {"allkeys-lfu"}):
+        options = pairs(target.call("KULA.PREFIX", "GET", name))
+        assert set(filter(None, options.values())) == {"strict", "no", *own}
+
+
 def test_a_failed_backup_keeps_the_earlier_one(start_node, tmp_path):
     node, backup = start_node(), tmp_path / "backup"
     node.call("SET", "key", 1)

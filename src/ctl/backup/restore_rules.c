@@ -31,22 +31,57 @@ has_option(const redisReply *options, const struct rule *rule)
     return value_bytes(value_find(options, rule->option)).size > 0;
 }
 
-/* SET replaces a prefix's whole rule, so its other options are repeated. */
+/* Return the options of the longest rule that covers the prefix, or NULL. An
+ * eviction policy is looked up separately, so it does not count. */
+static const redisReply *
+find_in_force(const redisReply *list, struct bytes prefix)
+{
+    const redisReply *found = NULL;
+    size_t longest = 0;
+    char digits[NUMBER_INT_ROOM];
+
+    for (size_t i = 0; i + 1 < value_count(list); i += 2) {
+        struct bytes name = value_bytes(value_at(list, i));
+        const redisReply *options = value_at(list, i + 1);
+
+        if (name.size <= longest || name.size > prefix.size ||
+            memcmp(name.data, prefix.data, name.size) != 0)
+            continue;
+        for (size_t at = 1; at < value_count(options); at += 2) {
+            if (value_at(options, at) != value_find(options, POLICY) &&
+                text_of(value_at(options, at), digits).size > 0)
+                found = options;
+        }
+        if (found == options) longest = name.size;
+    }
+    return found;
+}
+
+/* SET replaces a prefix's whole rule, and hides those of shorter prefixes. So
+ * it repeats the prefix's `own` policy and the other `options` in force. */
 static redisReply *
 add_option(struct pipeline *ring, const struct rule *rule,
-           const redisReply *options)
+           const redisReply *own, const redisReply *options)
 {
-    struct bytes words[5 + 2 * OPTIONS_MAX] = {
-        bytes_str(rule->command), BYTES_LIT("SET"), rule->name,
-        bytes_str(rule->option), rule->value};
+    struct bytes words[7 + 2 * OPTIONS_MAX] = {
+        bytes_str(rule->command),
+        BYTES_LIT("SET"),
+        rule->name,
+        bytes_str(rule->option),
+        rule->value,
+        BYTES_LIT(POLICY),
+        value_bytes(value_find(own, POLICY))};
     char digits[OPTIONS_MAX][NUMBER_INT_ROOM];
-    uint32_t count = 5;
+    uint32_t count = words[6].size > 0 ? 7 : 5;
 
     for (size_t i = 0; i < value_count(options) / 2 && i < OPTIONS_MAX; i++) {
+        struct bytes name = value_bytes(value_at(options, 2 * i));
         struct bytes value = text_of(value_at(options, 2 * i + 1), digits[i]);
 
-        if (value.size == 0) continue;
-        words[count++] = value_bytes(value_at(options, 2 * i));
+        if (value.size == 0 || bytes_is_nocase(name, rule->option) ||
+            bytes_is_nocase(name, POLICY))
+            continue;
+        words[count++] = name;
         words[count++] = value;
     }
     return pipeline_try(ring, PIPELINE_ANY_DB, words, count);
@@ -60,17 +95,23 @@ set_rule(struct pipeline *ring, const struct rule *rule)
         ring, PIPELINE_ANY_DB,
         PIPELINE_WORDS(bytes_str(rule->command), BYTES_LIT("GET"), rule->name));
     char warning[POLICY_NAME_WARNING_BYTES];
-    bool is_set;
+    bool is_policy = strcmp(rule->option, POLICY) == 0, is_set;
 
-    if (strcmp(rule->option, POLICY) == 0 &&
-        policy_name_warning(rule->name, warning))
+    if (is_policy && policy_name_warning(rule->name, warning))
         meter_note("%s", warning);
     if (reply != NULL && reply->type != REDIS_REPLY_ERROR &&
         !has_option(reply, rule)) {
-        redisReply *options = reply;
+        redisReply *own = reply, *list = NULL;
+        const redisReply *options;
 
-        reply = add_option(ring, rule, options);
-        freeReplyObject(options);
+        if (!is_policy)
+            list = pipeline_try(
+                ring, PIPELINE_ANY_DB,
+                PIPELINE_WORDS(bytes_str(rule->command), BYTES_LIT("LIST")));
+        options = find_in_force(list, rule->name);
+        reply = add_option(ring, rule, own, options != NULL ? options : own);
+        freeReplyObject(list);
+        freeReplyObject(own);
     }
     if (reply != NULL && reply->type == REDIS_REPLY_ERROR)
         meter_note("%s refused a rule: %s", rule->command, reply->str);

@@ -152,11 +152,11 @@ must_save(const struct node *node, int64_t options)
     /* While loading, the store has only a part of the last snapshot. */
     if ((options & SHUTDOWN_NOSAVE) || atomic_load(&shared->is_loading))
         return false;
+    /* A log that was just turned on still lacks keys. */
+    if (has_appendonly(node)) return atomic_load(&shared->log_facts.is_partial);
     if (save_is_in_ring(node)) {
         return ((options & SHUTDOWN_SAVE) || has_rules(node)) &&
-               atomic_load(&shared->log_facts.can_open) &&
-               (!has_appendonly(node) ||
-                atomic_load(&shared->log_facts.is_partial));
+               atomic_load(&shared->log_facts.can_open);
     }
     return options & SHUTDOWN_SAVE ? save_rules_can_apply(shared)
                                    : save_rules_apply(shared);
@@ -170,15 +170,7 @@ save_before_stop(struct node *node, int64_t options)
     if ((options & SHUTDOWN_SAVE) && save_is_in_ring(node) &&
         (is_needed || has_appendonly(node)))
         atomic_store(&node->saving.is_stop_with_save, true);
-    if (!is_needed) {
-        /* A log that was just turned on still lacks keys. Wait for it, but stop
-         * even if it fails. */
-        if ((options & SHUTDOWN_NOSAVE) || !has_appendonly(node) ||
-            atomic_load(&node->shared.is_loading) ||
-            !atomic_load(&node->shared.log_facts.is_partial))
-            return false;
-        options |= SHUTDOWN_FORCE;
-    }
+    if (!is_needed) return false;
     if (move(&node->saving, NO_STOP, STOP_IF_SAVED))
         log_line(LOG_LEVEL_NOTICE,
                  saves_to_log(node) ? "Writing the commit log before stopping"

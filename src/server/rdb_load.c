@@ -25,6 +25,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define MARKER "kula.import"
@@ -65,8 +66,8 @@ log_denial(const char *name)
 {
     log_line(LOG_LEVEL_WARNING,
              "cannot start: Kula must be able to read '%s' and, unless save is "
-             "\"\", to write "
-             "the data directory. Run chown -R %u on that directory",
+             "\"\", to write the data directory. Run chown -R %u on that "
+             "directory",
              name, (unsigned)geteuid());
 }
 
@@ -98,6 +99,18 @@ refuses_aof(const struct settings *settings)
     return found != NULL || is_denied;
 }
 
+/* Return true if it is read-only on purpose, not just another user's. */
+static bool
+is_dir_read_only(void)
+{
+    struct statvfs mount;
+    struct stat dir;
+
+    return access(".", W_OK) != 0 &&
+           ((statvfs(".", &mount) == 0 && (mount.f_flag & ST_RDONLY)) ||
+            (stat(".", &dir) == 0 && !(dir.st_mode & S_IWUSR)));
+}
+
 static bool
 refuses_rdb(const struct settings *settings, const char *name)
 {
@@ -107,6 +120,13 @@ refuses_rdb(const struct settings *settings, const char *name)
                  "the file away, start the ring and run kula-ctl import FILE",
                  name);
         return true;
+    }
+    if (access(name, R_OK) == 0 && is_dir_read_only()) {
+        log_line(LOG_LEVEL_WARNING,
+                 "The data directory is read-only: each start loads %s again, "
+                 "and loses all later writes",
+                 name);
+        return false;
     }
     if (access(name, R_OK) == 0 &&
         (access(".", W_OK) == 0 || (settings_is_set(settings, SETTING_SAVE) &&
@@ -128,18 +148,40 @@ has_own_data(const struct settings *settings)
              access(SNAPSHOT "/" SNAPSHOT_AUTOLOAD, F_OK) == 0));
 }
 
-/* A ring's configuration usually has appendonly, which loads no snapshot. */
 static bool
-refuses_empty_log(const struct settings *settings)
+refuses_old_snapshot(const struct settings *settings)
+{
+    char *name = settings_text(settings, SETTING_APPENDDIRNAME);
+    int fd = open(name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool is_old = fd >= 0 && log_disk_has_at(fd, LOG_DISK_KEPT) &&
+                  !log_disk_has_at(fd, LOG_DISK_IMPLIED);
+
+    if (is_old)
+        log_line(LOG_LEVEL_WARNING,
+                 "cannot start: the latest writes are in '%s', which "
+                 "appendonly no does not load. Start with appendonly yes, or "
+                 "move it away to load the older snapshot",
+                 name);
+    if (fd >= 0) (void)close(fd);
+    mem_free(name);
+    return is_old;
+}
+
+/* Unlike Redis, Kula updates either the snapshot or the log. So a change of
+ * appendonly between two runs would load the wrong one. */
+static bool
+refuses_switch(const struct settings *settings)
 {
     if (access(RDB_LOAD_ORIGIN, F_OK) != 0 ||
-        access(SNAPSHOT "/" SNAPSHOT_AUTOLOAD, F_OK) != 0 ||
-        has_own_data(settings))
+        access(SNAPSHOT "/" SNAPSHOT_AUTOLOAD, F_OK) != 0)
         return false;
+    if (!settings_int(settings, SETTING_APPENDONLY))
+        return refuses_old_snapshot(settings);
+    if (has_segments(settings, AT_FDCWD)) return false;
     log_line(LOG_LEVEL_WARNING,
              "cannot start: the keys are in '" SNAPSHOT
              "', which appendonly yes does not load. Start with appendonly no, "
-             "and run CONFIG SET appendonly yes");
+             "and run CONFIG SET appendonly yes and CONFIG REWRITE");
     return true;
 }
 
@@ -149,7 +191,7 @@ rdb_load_prepare(struct rdb_load *load, const struct settings *settings)
     int fd;
 
     if (access(IDENTITY_FILE, F_OK) == 0 && access(MARKER, F_OK) != 0)
-        return refuses_empty_log(settings) ? ERR_STATE : ERR_OK;
+        return refuses_switch(settings) ? ERR_STATE : ERR_OK;
     load->name = find_file(settings, AT_FDCWD);
     if (!has_own_data(settings) &&
         ((settings_int(settings, SETTING_APPENDONLY) &&

@@ -207,7 +207,10 @@ find_changes(const struct reload *reload, const struct settings *settings,
             continue;
         if (changes->overrides[id] != OVERRIDE_ENDED && !changes->is_edited[id])
             continue;
-        if (needs_restart(id) || settings_is_derived(settings, id)) {
+        /* CONFIG SET cannot bring back the default save rules. */
+        if (needs_restart(id) || settings_is_derived(settings, id) ||
+            (id == SETTING_SAVE && !settings_is_set(settings, id) &&
+             reload->default_save == DEFAULT_SAVE_ALONE)) {
             log_line(LOG_LEVEL_WARNING, "reload: changing %s needs a restart",
                      settings_name(id));
             continue;

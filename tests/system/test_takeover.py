@@ -9,6 +9,7 @@ import pytest
 
 from harness import SERVER, TIMEOUT, run, wait_for
 from redis_peer import FIXTURES, PEERS, REDIS, contents, fill
+from small_disk import small_disks
 
 STOCK = Path("/etc/redis/redis.conf")
 RDB = b"REDIS0009\x00\x03key\x05value\xff" + bytes(8)
@@ -170,6 +171,55 @@ def test_adding_appendonly_does_not_hide_the_loaded_keys(node):
 
 
 @ci
+def test_a_newer_log_is_not_passed_over(node):
+    node.start().call("CONFIG", "SET", "appendonly", "yes")
+    node.call("SET", "key", "newer")
+    node.stop()
+    assert "Start with appendonly yes" in refusal(node)
+    node.options = ["--appendonly", "yes"]
+    node.start().call("CONFIG", "SET", "appendonly", "no")
+    node.options = []
+    assert node.restart().call("GET", "key") == "newer"
+
+
+@ci
+def test_reloading_without_the_save_line_keeps_saving(node):
+    path = configure(node, "save 600 1")
+    node.start().call("DEL", "key")
+    path.write_text("")
+    node.process.send_signal(signal.SIGHUP)
+    wait_for(lambda: "configuration reloaded" in node.log())
+    assert node.restart().call("GET", "key") is None
+
+
+@ci
+def test_a_stop_is_refused_until_the_new_log_fits(node):
+    with small_disks([node], 64):
+        (node.dir / "dump.rdb").write_bytes(RDB)
+        node.start()
+        wait_for(lambda: not (node.dir / "snapshot.tmp").exists())
+        run("mount", "-o", "remount,size=1m", node.dir, check=True)
+        node.call("CONFIG", "SET", "appendonly", "yes")
+        node.process.terminate()
+        wait_for(lambda: "Not stopping" in node.log() or not node.is_running())
+        assert node.is_running()
+        run("mount", "-o", "remount,size=1g", node.dir, check=True)
+        wait_for(lambda: node.info()["aof_rewrites"] > 0)
+        node.options += ["--appendonly", "yes"]
+        assert node.restart().call("GET", "key") == "value"
+
+
+@ci
+def test_a_read_only_mount_is_loaded_at_each_start(node):
+    with small_disks([node], 1):
+        (node.dir / "dump.rdb").write_bytes(RDB)
+        run("mount", "-o", "remount,ro", node.dir, check=True)
+        for _ in range(2):
+            assert node.restart().call("GETSET", "key", "new") == "value"
+        assert "loses all later writes" in node.log()
+
+
+@ci
 def test_a_failed_snapshot_leaves_dump_rdb(node):
     (node.dir / "snapshot.tmp").touch()
     assert node.start(wait=False).process.wait(TIMEOUT) == 1
@@ -193,6 +243,10 @@ def test_a_volume_of_another_user(node, mode):
         image = {"cwd": node.dir, "user": 10001, "pass_fds": [program.fileno()]}
         assert "chown -R 10001" in refusal(node, **image)
         run("chown", "-R", 10001, node.dir, check=True)
+        node.dir.chmod(0o555)
+        assert node.start(**image).call("GETDEL", "key") == "value"
+        node.stop()
+        node.dir.chmod(0o755)
         node.start(**image).call("APPEND", "key", "s")
         node.stop()
         assert node.start(**image).call("GET", "key") == "values"

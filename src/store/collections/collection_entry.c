@@ -2,6 +2,7 @@
 
 #include "store/collections/collection_view.h"
 #include "store/collections/field_expiry.h"
+#include "store/compression/plain.h"
 #include "store/counts.h"
 #include "store/entry.h"
 #include "store/horizon.h"
@@ -146,6 +147,16 @@ put_indirect(struct store *store, struct found *found,
     return object;
 }
 
+/* As store_is_over_maxmemory(), whose file depends on this one. */
+static bool
+is_over_limit(const struct store *store)
+{
+    uint64_t max_bytes = store->evictor.max_bytes;
+
+    return max_bytes > 0 && plain_used_bytes(store) >
+                                max_bytes + store->compression.expected_bytes;
+}
+
 /* A busy value is cheaper to edit as a tree, but is not compressed there. */
 static bool
 goes_inline(const struct store *store, const struct collection *collection,
@@ -156,7 +167,7 @@ goes_inline(const struct store *store, const struct collection *collection,
             collection->elements.bytes <= (store->observer != NULL
                                                ? RELOG_BYTES_MAX
                                                : REWRITE_BYTES_MAX) ||
-            store_is_over_maxmemory(store));
+            is_over_limit(store));
 }
 
 bool

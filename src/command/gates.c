@@ -18,6 +18,7 @@
 #include "command/txn/nested.h"
 #include "command/txn/packed.h"
 #include "log/room.h"
+#include "store/eviction/pressure.h"
 
 #include <stdio.h>
 
@@ -660,9 +661,10 @@ cmd_refuses_writes(const struct cmd_env *env)
     const struct cmd_shared *shared = env->shared;
     const struct log *log =
         atomic_load_explicit(&shared->log, memory_order_acquire);
-    /* A full node keeps the few bytes that its last write did not fit into. */
-    enum gate gate =
-        room_gate(shared, shared->store, LARGE_BYTES, env->wall_ms);
+    /* A full node keeps the few bytes that its last write did not fit into.
+     * But a cache must not evict for a write that nobody has sent. */
+    size_t bytes = store_has_room(shared->store, LARGE_BYTES) ? 0 : LARGE_BYTES;
+    enum gate gate = room_gate(shared, shared->store, bytes, env->wall_ms);
 
     if (gate == GATE_OPEN &&
         settings_int(shared->settings, SETTING_STOP_WRITES_ON_BGSAVE_ERROR))

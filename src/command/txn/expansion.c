@@ -29,19 +29,31 @@ fits_transaction(const struct cmd_call *call, uint64_t bytes)
                 nest_limits_here(call->env).maxmemory / EXPANDED_SHARE);
 }
 
+/* Only a nest that runs the script itself knows of its flag allow-oom. */
+static bool
+is_exempt(const struct cmd_call *call)
+{
+    const struct nest *nest = call->nest;
+
+    return nest != NULL &&
+           (nest->is_decided ||
+            (call->is_in_script && nest->ops != NULL &&
+             nest->ops->run != NULL && nest->refused_when_full == 0));
+}
+
 bool
 expansion_admit(const struct cmd_call *call, const struct store_key *key,
                 uint64_t bytes)
 {
     uint32_t flags = call->spec->flags;
+    bool is_compressed = compression_is_used(call->store, key);
 
-    if (!(flags & CMD_WRITE) || (call->nest != NULL && call->nest->is_decided))
-        return true;
+    if (!(flags & CMD_WRITE) || is_exempt(call)) return true;
     /* The gates have admitted its ordinary growth. */
-    if ((flags & CMD_DENYOOM) && !compression_is_used(call->store, key))
-        return true;
+    if ((flags & CMD_DENYOOM) && !is_compressed) return true;
     if (((flags & CMD_DENYOOM) || fits_like_denyoom(call, bytes)) &&
-        (!call->is_in_exec || fits_transaction(call, bytes)))
+        (!call->is_in_exec ||
+         fits_transaction(call, is_compressed ? bytes : 0)))
         return true;
     call->env->effects.has_refused |= call->is_in_exec;
     return false;

@@ -414,6 +414,62 @@ CASE(memory, a_cache_above_a_lowered_limit_refuses_nothing)
     sim_free(world.sim);
 }
 
+CASE(memory, a_script_with_allow_oom_may_expand_values)
+{
+    struct world world = world_of((struct state){0}, &HASH, 1);
+
+    store_limit(sim_store(world.sim, 0), 1, POLICY_NOEVICTION);
+    SAYS(world.sim, 0,
+         "EVAL \"#!lua flags=allow-oom\\nreturn "
+         "redis.call('HEXPIRE', KEYS[1], 99, 'FIELDS', 1, 'n')\" 1 {k}0",
+         "*1\r\n:1\r\n");
+    sim_free(world.sim);
+}
+
+static struct world
+full_plain_cache(void)
+{
+    struct world world = {.sim = sim_new(&(struct sim_config){.nodes = 1}),
+                          .keys = too_many(&HASH),
+                          .up = 1};
+
+    sim_set_setting(world.sim, SETTING_MAXMEMORY, "4608kb");
+    store_compress_cold(sim_store(world.sim, 0), false);
+    store_limit(sim_store(world.sim, 0), LIMIT, POLICY_ALLKEYS_LRU);
+    fill(&world, &HASH);
+    return world;
+}
+
+CASE(memory, exec_is_not_charged_for_values_that_were_plain)
+{
+    struct world world = full_plain_cache();
+
+    world.state.way = IN_MULTI;
+    world.keys = 1000;
+    write_all(&world, "HSET @t n " LONG ";HEXPIRE @t 999 FIELDS 1 n");
+    cr_expect(!world.is_refused && world.error[0] == '\0');
+    sim_free(world.sim);
+}
+
+CASE(memory, status_evicts_nothing)
+{
+    struct world world = full_plain_cache();
+    struct store *store = sim_store(world.sim, 0);
+
+    /* Each limit leaves another amount of memory free. */
+    for (uint64_t limit = LIMIT; limit > LIMIT / 2; limit -= 50000) {
+        uint64_t keys;
+
+        store_limit(store, limit, POLICY_ALLKEYS_LRU);
+        (void)sim_run_for(world.sim, 300);
+        keys = store_count(store, 0);
+        cr_assert(strstr(sim_call(world.sim, 0, "KULA.STATUS"),
+                         "refuses_writes\r\n$0") != NULL);
+        cr_assert(store_count(store, 0) == keys);
+    }
+    sim_free(world.sim);
+}
+
 /* ---- Peaks under one lock ---- */
 
 static struct world *watched;

@@ -76,14 +76,16 @@ put_quorums(const struct status *status, struct buf *out)
     const redisReply *first = status->gather.status;
     long long least = (long long)value_int(first, "copies_least");
     long long most = (long long)value_int(first, "copies_most");
+    uint64_t copies = (uint64_t)value_int(first, "replicas");
 
     buf_must_printf(out, "Reachable copies of each key: %lld", least);
     if (least != most) buf_must_printf(out, " to %lld", most);
-    buf_must_printf(out, " of %lld. Read quorum %lld, write quorum %lld, %s.\n",
-                    (long long)value_int(first, "replicas"),
-                    (long long)value_int(first, "read_quorum"),
-                    (long long)value_int(first, "write_quorum"),
-                    value_text(first, "quorum_mode"));
+    buf_must_printf(
+        out, " of %lld. Read quorum %lld, write quorum %lld, %s.\n",
+        (long long)copies,
+        (long long)min_u64(copies, (uint64_t)value_int(first, "read_quorum")),
+        (long long)min_u64(copies, (uint64_t)value_int(first, "write_quorum")),
+        value_text(first, "quorum_mode"));
     if (value_text(first, "replicas_note")[0] != '\0')
         buf_must_printf(out, "Replicas (%s): %s.\n",
                         value_text(first, "replicas_mode"),

@@ -10,8 +10,8 @@ enum {
     GUESS_AFTER_MS = 2000, /* every live member has been dialled by then */
     JUDGE_WITHIN_MS = 2000,
     CONFIRM_WITHIN_MS = 5000,
-    SLEW_PART =
-        8, /* of the time that passes; leases allow a drift of a tenth */
+    /* Slew by this part of the time that passes. Leases allow 10 % drift. */
+    SLEW_PART = 8,
 };
 
 struct range {

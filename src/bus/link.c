@@ -20,6 +20,7 @@ enum {
     ROOM_BUSY = LINK_OUT_SOFT, /* the same for output, while it is needed */
     SKEW_EASE_MS = 10 * 1000,  /* time in which skew_ms rises by 1 */
     CLOCK_STEP_MS = 1000,      /* a wall clock that moves by more was set */
+    CLOCK_BACK_MS = 25,        /* likewise, if frames show that it went back */
 };
 
 void
@@ -162,7 +163,7 @@ note_wall(struct link *link, const struct frame *frame, int64_t now_ms,
     }
     if (own_step > CLOCK_STEP_MS || own_step < -CLOCK_STEP_MS)
         link->skew_ms += own_step;
-    if (back_ms > CLOCK_STEP_MS) link->skew_ms = late_ms;
+    if (back_ms > CLOCK_BACK_MS) link->skew_ms = late_ms;
     if (now_ms - link->skew_eased_ms >= SKEW_EASE_MS) {
         link->skew_ms += (now_ms - link->skew_eased_ms) / SKEW_EASE_MS;
         link->skew_eased_ms = now_ms;

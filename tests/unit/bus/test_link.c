@@ -652,6 +652,7 @@ CASE(link, the_shortest_way_counts_and_is_forgotten_slowly)
     hear(&pair, -5);
     skew_ms = pair.answerer.skew_ms;
     cr_expect(eq(i64, skew_ms, -5));
+    pair.now_ms = 200; /* frames arrive in the order of their writing */
     hear(&pair, 100);
     cr_expect(eq(i64, pair.answerer.skew_ms, skew_ms));
     pair.now_ms = 60 * 1000;
@@ -679,6 +680,18 @@ CASE(link, a_clock_that_is_set_is_followed)
     pair.now_ms = 7000;
     hear(&pair, 10 * 1000);
     cr_expect(eq(i64, age_at_answerer(&pair, 7000 - 10000, -52900), 100));
+    pair_deinit(&pair);
+}
+
+CASE(link, a_peer_that_steps_back_by_under_a_second_sends_no_old_frames)
+{
+    struct pair pair;
+
+    pair_init(&pair);
+    pair_open(&pair);
+    link_ping(&pair.caller, LINK_PING_OWN, 0, PAIR_WALL_MS - 900);
+    pair_carry(&pair);
+    cr_expect(eq(i64, age_at_answerer(&pair, -900, 0), 0));
     pair_deinit(&pair);
 }
 

@@ -97,6 +97,22 @@ def test_a_ring_of_tiers_answers_large_writes(start_ring, policy):
 
 
 @pytest.mark.full
+def test_exec_is_refused_whole_for_a_full_owner(make_ring):
+    ring = make_ring(3)
+    ring[2].options += ["--disk-max-bytes", "16mb"]
+    client = ring.start()[0].client()
+    client.hset("hash", mapping={"a": 1, "b": 2})
+    while is_stored(client, "SET", os.urandom(8), os.urandom(30000)):
+        pass
+    wait_for(lambda: all("refuses writes" in node.log() for node in ring))
+    multi = client.pipeline().hdel("hash", "a")
+    multi.execute_command("HEXPIRE", "hash", 99, "FIELDS", 1, "b")
+    with pytest.raises(redis.ResponseError, match="OOM"):
+        multi.execute()
+    assert multi.hdel("hash", "a").delete("hash").execute() == [1, 1]
+
+
+@pytest.mark.full
 def test_a_dump_beyond_the_tier_loads(start_redis, make_node):
     source = start_redis()
     for number in range(400):

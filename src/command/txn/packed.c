@@ -9,9 +9,11 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "bus/wire.h"
+#include "command/gates.h"
 #include "command/txn/large_copy.h"
 #include "command/txn/multi_inside.h"
 #include "persist/journal.h"
+#include "store/eviction/pressure.h"
 
 enum { NUMBER_ROOM = NUMBER_INT_ROOM, WAS_ABSENT = STORE_LOW_DBS };
 
@@ -207,6 +209,14 @@ has_large_copy(struct packed_reader reader)
     return false;
 }
 
+/* See expansion.h. Only the coordinator can undo the earlier commands then. */
+static bool
+may_be_refused(const struct cmd_call *call)
+{
+    return (call->spec->flags & CMD_WRITE) &&
+           (gates_names_overfull(call) || store_is_overfull(call->store));
+}
+
 void
 packed_run(struct cmd_call *call)
 {
@@ -222,7 +232,8 @@ packed_run(struct cmd_call *call)
         reply_null_array(call->reply);
         return;
     }
-    if (call->nest == NULL && has_large_copy(reader)) {
+    if (call->nest == NULL &&
+        (may_be_refused(call) || has_large_copy(reader))) {
         cmd_defer(call, CMD_SPANNING);
         return;
     }

@@ -80,13 +80,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is near maxmemory and does not evict."
 
-      # A cache evicts at its capacity, unless that is below maxmemory.
+      # A cache evicts at its capacity, unless that is below maxmemory, or its
+      # policy spares all keys.
       - alert: KulaDiskNearLimit
         expr: >
           kula_log_live_bytes > 0.8 * (kula_log_capacity_bytes > 0)
           and on (job, instance) (
             redis_instance_info{maxmemory_policy="noeviction"}
             or kula_log_capacity_bytes < redis_memory_max_bytes
+            or kula_log_live_bytes > 1.1 * kula_log_capacity_bytes
           )
         for: 10m
         labels: {severity: warning}

@@ -124,7 +124,8 @@ disk_limit_warning(const struct cmd_shared *shared, uint64_t free_bytes)
     if (capacity == 0 || live <= capacity / 5 * 4) return NULL;
     if (capacity == cache_capacity(shared))
         return "The disk limits this cache: the commit log is near its "
-               "capacity, where keys are evicted. A larger disk holds more.";
+               "capacity, where keys are evicted. If none can be, writes will "
+               "be refused. A larger disk holds more.";
     if (capacity != disk_limit_capacity(shared->settings))
         return "The disk is nearly too small for the commit log. Writes are "
                "refused when it is full. Free some space, or enlarge the disk.";

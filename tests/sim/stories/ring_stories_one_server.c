@@ -3,6 +3,10 @@
  */
 #include "sim/stories/story.h"
 
+#include "node/messages/letters.h"
+#include "store/lookup.h"
+#include "store/read_marks.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -316,6 +320,70 @@ CASE(ring_one_server, reads_of_a_former_owner_still_count)
     sim_run_for(sim, 30000);
     is_idle(sim, owners[0], 5, 30);
     sim_free(sim);
+}
+
+static bool
+is_marked_read(struct sim *sim, uint32_t node)
+{
+    struct store *store = sim_store(sim, node);
+    struct store_key key = store_key(store, 0, BYTES_LIT("key:0"));
+
+    return place_mark(lookup_key(store, &key).place) != MARK_UNREAD;
+}
+
+/* Pass a question, or an answer with all marks, straight to a worker. The
+ * serial number that the asker expects is private, so try all likely ones. */
+static void
+deliver(struct sim *sim, uint32_t from, uint32_t to, bool is_answer)
+{
+    struct worker *worker = node_worker(sim_node(sim, to), 0);
+    struct mail_address self = {mail_own_node(worker), 0};
+
+    for (uint32_t serial = 0; serial < 32; serial++) {
+        struct buf letter = {0};
+
+        wire_put_u16(&letter,
+                     mail_own_node(node_worker(sim_node(sim, from), 0)));
+        wire_put_u8(&letter, is_answer);
+        wire_put_u8(&letter, 0); /* flags */
+        wire_put_u32(&letter, serial);
+        wire_put_u64(&letter, 0); /* period */
+        wire_put_u32(&letter, is_answer ? READ_MARKS_END : 0);
+        if (is_answer) {
+            wire_put_u64(&letter, 0); /* uptime */
+            (void)read_marks_write(sim_store(sim, from), 0, NULL, 0, &letter);
+        }
+        cr_assert(mail_send(worker, self, MAIL_IDLE_TIMES, buf_bytes(&letter)));
+        buf_deinit(&letter);
+    }
+    letters_turn_end(worker);
+}
+
+static bool
+does_mark_spread(bool is_answer, bool is_loading)
+{
+    uint32_t owners[3];
+    struct sim *sim = ring_with_private_read(owners);
+    uint32_t from = owners[is_answer ? 1 : 2], to = owners[is_answer ? 2 : 1];
+    bool has_spread;
+
+    node_shared(sim_node(sim, to))->loading.is_on = is_loading;
+    deliver(sim, from, to, is_answer);
+    node_shared(sim_node(sim, to))->loading.is_on = false;
+    sim_run_for(sim, 500);
+    has_spread = is_marked_read(sim, owners[2]);
+    sim_free(sim);
+    return has_spread;
+}
+
+/* The loaders own the store. A real load leaves no marks that would show an
+ * access, so only its flag is set. */
+CASE(ring_one_server, a_loading_node_neither_sends_nor_merges_read_marks)
+{
+    for (int is_answer = 0; is_answer < 2; is_answer++) {
+        cr_expect(does_mark_spread(is_answer, false), "%d", is_answer);
+        cr_expect(!does_mark_spread(is_answer, true), "%d", is_answer);
+    }
 }
 
 CASE(ring_one_server, a_frozen_owner_delays_idle_times_briefly)

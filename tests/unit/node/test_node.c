@@ -1,5 +1,7 @@
 #include "unit/session/talk.h"
 
+#include "node/messages/letters.h"
+
 static uint32_t
 count(const char *text, const char *what)
 {
@@ -339,5 +341,24 @@ CASE(node, shutdown_is_an_effect)
     peer = talk_open(&talk, 0);
     SAYS(peer, "SHUTDOWN NOSAVE\r\n", "");
     cr_expect(talk.has_shut_down);
+    talk_end(&talk);
+}
+
+CASE(node, letters_about_idle_times_are_ignored_without_a_ring)
+{
+    struct talk talk;
+    struct talk_peer *peer;
+
+    talk_start(&talk, 1);
+    peer = talk_open(&talk, 0);
+    for (char kind = 0; kind < 3; kind++) {
+        struct worker *worker = node_worker(talk.node, 0);
+        char letter[32] = {[2] = kind};
+
+        cr_assert(mail_send(worker, (struct mail_address){0}, MAIL_IDLE_TIMES,
+                            bytes_of(letter, sizeof(letter))));
+        letters_turn_end(worker);
+    }
+    cr_expect(eq(u32, count(talk_say(&talk, peer, "PING\r\n"), "+PONG"), 1));
     talk_end(&talk);
 }

@@ -226,6 +226,41 @@ CASE(compression, no_write_waits_for_a_whole_lap_over_random_values)
     finish(store);
 }
 
+/* Return the ticks of the hand's first lap that finds the values cold. */
+static uint32_t
+ticks_of_cold_lap(size_t noise)
+{
+    enum { VALUES = 100000, VALUE_BYTES = CODEC_VALUE_MIN, LAPS = 2 };
+    struct store *store = ring_store(SLOTS, 1);
+    uint64_t text[PAGE_BYTES / 8];
+    uint32_t ticks = 0;
+
+    store_compress_cold(store, true);
+    for (uint32_t i = 0; i < VALUES; i++) {
+        struct store_key key = page_key(store, &i);
+
+        (void)page_text(i, noise, text);
+        ASSERT(store_put_plain(store, &key, bytes_of(text, VALUE_BYTES),
+                               WALL) == ERR_OK);
+    }
+    for (uint32_t laps = 0; laps < LAPS;) {
+        uint32_t slot = store->compression.hand.slot;
+
+        compressor_tick(store);
+        ticks += laps == LAPS - 1;
+        laps += store->compression.hand.slot < slot;
+    }
+    cr_expect((count_plain(store, VALUES) == 0) == (noise < VALUE_BYTES));
+    store_free(store);
+    return ticks;
+}
+
+CASE(compression, the_hand_slows_over_values_that_do_not_shrink)
+{
+    cr_expect(gt(u32, ticks_of_cold_lap(CODEC_VALUE_MIN),
+                 ticks_of_cold_lap(8) * 5 / 4));
+}
+
 CASE(compression, copies_last_until_the_slot_is_unlocked)
 {
     enum { KEYS = 1100 }; /* more than a slot keeps copies of */

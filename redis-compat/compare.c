@@ -820,11 +820,6 @@ run_mode(struct comparing *comparing, const struct tree *a,
     case MODE_DOCS: return is_same_docs(comparing, a, b);
     case MODE_LIST: return is_same_list(comparing, a, b);
     case MODE_MONITOR: return is_same_monitor(comparing, a, b);
-    case MODE_ABORT:
-        if (comparing->rules->is_ring && a->type == '*' &&
-            (piece_is(b->raw, "*-1\r\n") || piece_is(b->raw, "_\r\n")))
-            return excuse(comparing, RULE_ABORT, "a needless abort");
-        break;
     case MODE_EXACT:
         if (is_shared_count(comparing, a, b)) return true;
         break;

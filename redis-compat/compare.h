@@ -35,7 +35,6 @@ enum rule {
     RULE_SETTINGS = 8, /* CONFIG GET of a pattern */
     RULE_MEMORY = 9,
     RULE_SHARED = 10, /* OBJECT REFCOUNT of small integers */
-    RULE_ABORT = 11,  /* WATCH of a missing key */
     RULE_STRICT_VALUE = 14,
     RULE_ONE_COPY = 19, /* in a ring: how the copy that answers is kept, and
                          * which keys have come there */

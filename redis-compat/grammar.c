@@ -59,7 +59,6 @@ static const char *const mode_names[MODE_COUNT] = {
     [MODE_LIST] = "list",   [MODE_MONITOR] = "monitor",
     [MODE_SCAN] = "scan",   [MODE_SCORES] = "scores",
     [MODE_SHAPE] = "shape", [MODE_STREAM] = "stream",
-    [MODE_ABORT] = "abort",
 };
 
 _Noreturn static void

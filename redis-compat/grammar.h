@@ -19,7 +19,6 @@ enum mode {
     MODE_SCORES,    /* exact, but doubles may have fewer digits */
     MODE_KIND,      /* the same type of reply */
     MODE_STREAM,    /* exact but for times and radix tree sizes */
-    MODE_ABORT,     /* exact, but a ring's EXEC may return nil */
     MODE_SHAPE,     /* the same types and lengths at every depth */
     MODE_FIELDS,    /* text: the same field names and sections */
     MODE_NAMES,     /* pairs: the same names, values of the same type */

@@ -5,6 +5,7 @@
 #include "command/txn/expansion.h"
 #include "store/collections/collection_edit.h"
 #include "store/replicate.h"
+#include "store/watch.h"
 
 #include "base/number.h"
 #include "command/key_locks.h"
@@ -228,6 +229,7 @@ data_delete(struct cmd_call *call, const struct store_key *key)
         record_begin(&tombstone, RECORD_TOMBSTONE, key->db, key->name,
                      store_mint(call->store, key->slot, call->wall_ms));
         (void)store_merge(call->store, key, &tombstone, call->wall_ms, NULL);
+        watch_note_noop(call->store, key, STAMP_NEVER, tombstone.stamp);
     }
     return false;
 }

@@ -30,6 +30,8 @@ struct removal {
 struct removal_bucket {
     struct lock lock;
     struct removal records[RECORDS];
+    struct removal noop; /* the latest deletion of an absent key */
+    uint64_t before_noop;
 };
 
 struct removals {
@@ -181,6 +183,7 @@ removals_undo(struct removals *table, uint32_t slot, uint64_t hash,
     struct removal *record = find(bucket, id_of(slot, hash));
 
     if (record != NULL) record->stamp = min_u64(record->stamp, stamp);
+    if (bucket->noop.id == id_of(slot, hash)) bucket->noop.stamp = 0;
     lock_drop(&bucket->lock);
 }
 
@@ -214,6 +217,38 @@ removals_last_merged(struct removals *table, uint32_t slot, uint64_t hash)
     for (uint32_t i = 0; i < count; i++)
         last = max_u64(last, table->bounds[unknown_index(table, first + i)]);
     return last;
+}
+
+/* ---- Deletions of absent keys ---- */
+
+static uint64_t
+skip_noop(const struct removal_bucket *bucket, uint64_t id, uint64_t stamp)
+{
+    return stamp != 0 && bucket->noop.id == id && bucket->noop.stamp == stamp
+               ? bucket->before_noop
+               : stamp;
+}
+
+void
+removals_add_noop(struct removals *table, uint32_t slot, uint64_t hash,
+                  uint64_t before, uint64_t stamp)
+{
+    struct removal_bucket *bucket = lock_bucket(table, hash);
+
+    bucket->before_noop = skip_noop(bucket, id_of(slot, hash), before);
+    bucket->noop = (struct removal){id_of(slot, hash), stamp};
+    lock_drop(&bucket->lock);
+}
+
+uint64_t
+removals_skip_noop(struct removals *table, uint32_t slot, uint64_t hash,
+                   uint64_t stamp)
+{
+    struct removal_bucket *bucket = lock_bucket(table, hash);
+
+    stamp = skip_noop(bucket, id_of(slot, hash), stamp);
+    lock_drop(&bucket->lock);
+    return stamp;
 }
 
 /* ---- Encoding ---- */

@@ -25,7 +25,8 @@ void removals_add_unknown(struct removals *table, uint32_t slot,
 /* Keep the key's answer from rising with the removals of other keys, until
  * later calls for other keys displace it. */
 void removals_pin(struct removals *table, uint32_t slot, uint64_t hash);
-/* Take back the key's removals since removals_last() returned `stamp`. */
+/* Take back the key's removals since removals_last() returned `stamp`, and
+ * discard its no-op. */
 void removals_undo(struct removals *table, uint32_t slot, uint64_t hash,
                    uint64_t stamp);
 
@@ -35,6 +36,15 @@ uint64_t removals_last(struct removals *table, uint32_t slot, uint64_t hash);
  */
 uint64_t removals_last_merged(struct removals *table, uint32_t slot,
                               uint64_t hash);
+
+/* A no-op is the deletion of an absent key. It replaced the entry stamped
+ * `before`, or none for 0, by a tombstone. No-ops are not encoded. */
+void removals_add_noop(struct removals *table, uint32_t slot, uint64_t hash,
+                       uint64_t before, uint64_t stamp);
+/* If `stamp` is known as a no-op's, return the key's stamp before its no-ops.
+ * Otherwise return `stamp`. */
+uint64_t removals_skip_noop(struct removals *table, uint32_t slot,
+                            uint64_t hash, uint64_t stamp);
 
 void removals_encode(struct removals *table, struct buf *out);
 /* Return false if it is malformed. A part may have been merged then. */

@@ -59,6 +59,23 @@ watch_note_repair(struct store *store, uint32_t slot)
     store_unlock(store, slot);
 }
 
+/* A fork does not know whether the key is absent in the set's log. */
+void
+watch_note_noop(struct store *store, const struct store_key *key,
+                struct stamp before, struct stamp tombstone)
+{
+    if (store->watches.own != NULL && !stamp_is_provisional(tombstone))
+        removals_add_noop(store->watches.own, key->slot, key->hash, before.bits,
+                          tombstone.bits);
+}
+
+void
+watch_note_late_write(struct store *store, const struct store_key *key)
+{
+    if (store->watches.own != NULL)
+        removals_undo(store->watches.own, key->slot, key->hash, UINT64_MAX);
+}
+
 /* ---- Tokens ---- */
 
 static uint64_t
@@ -195,7 +212,11 @@ store_has_changed(struct store *store, const struct store_key *key,
     if (found.place.bucket != NULL) {
         struct stamp newest = object_newest(place_object(found.place));
 
-        if (newest.bits > since) return true;
+        if (newest.bits > since)
+            return store->watches.own == NULL ||
+                   removals_skip_noop(store->watches.own, key->slot, key->hash,
+                                      newest.bits) > since ||
+                   was_removed(store, key, origin, since);
         /* A provisional write can arrive after a newer tombstone was shed. */
         if (origin == key->slot && !stamp_is_provisional(newest)) return false;
     }

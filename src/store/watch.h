@@ -26,6 +26,12 @@ void watch_start(struct store *store);
 /* A repair has made the slot equal to another copy, whose removals this one may
  * have missed. Locks the slot. */
 void watch_note_repair(struct store *store, uint32_t slot);
+/* The deletion of an absent key has left a tombstone, in place of the entry
+ * stamped `before`. That fails no WATCH at this node. */
+void watch_note_noop(struct store *store, const struct store_key *key,
+                     struct stamp before, struct stamp tombstone);
+/* A provisional write has arrived, which such a tombstone may hide. */
+void watch_note_late_write(struct store *store, const struct store_key *key);
 
 /* The steps of a move, in order. Those that take
  * bytes return false if they are malformed. */

@@ -21,6 +21,7 @@
 #include "store/store.h"
 #include "store/table.h"
 #include "store/tombstone.h"
+#include "store/watch.h"
 #include "version/counter.h"
 
 /* The entry of a key for writing: alone, an expired one is dropped first; in a
@@ -304,9 +305,11 @@ store_delete(struct store *store, const struct store_key *key, int64_t wall_ms)
         listener_lost(store, LOSS_EXPIRED, key->slot, object);
     if (store->ring != NULL) {
         bool was_there = !store_hides(store, object, wall_ms);
+        struct stamp stamp = clock_mint(store, found.slot, wall_ms);
 
-        tombstone_put(store, &found, key,
-                      clock_mint(store, found.slot, wall_ms),
+        if (!was_there)
+            watch_note_noop(store, key, object_newest(object), stamp);
+        tombstone_put(store, &found, key, stamp,
                       causality_of_write(store, &found, wall_ms, &seen), false);
         return was_there;
     }

@@ -14,6 +14,7 @@
 #include "store/merge/sibling_set.h"
 #include "store/observer.h"
 #include "store/tombstone.h"
+#include "store/watch.h"
 #include "types/change_set.h"
 #include "types/image.h"
 #include "version/counter.h"
@@ -367,6 +368,7 @@ cell_join_at_primary(struct store *store, const struct cell *cell,
 
     if (since.bits == SINCE_EVER.bits || cell->record.kind == RECORD_FLOOR)
         return cell_join(store, cell, since, wall_ms);
+    watch_note_late_write(store, &cell->key);
     if (cell->record.kind == RECORD_VALUE &&
         store->ring->slots[slot].shed.bits > store_forgotten(store, slot).bits)
         return join_stripped(store, *cell, since, wall_ms);

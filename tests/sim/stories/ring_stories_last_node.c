@@ -149,8 +149,8 @@ CASE(last_node, with_a_stand_in_loses_to_owners_that_were_frozen)
     "WATCH " key "\r\nDEL " key "\r\nMULTI\r\nPING\r\nEXEC\r\n"
 #define BEFORE_EXEC OK ":0\r\n" OK "+QUEUED\r\n"
 
-/* Real processes stall at any time, so the differential test allows both. */
-CASE(last_node, deleting_a_missing_key_aborts_exec_only_after_a_stall)
+/* After a stall, the first DEL leaves a tombstone, and the others renew it. */
+CASE(last_node, deleting_a_missing_key_aborts_no_exec_even_after_a_stall)
 {
     struct sim *sim = ring_of(&SLOPPY, 5, 1);
     uint32_t owners[3];
@@ -163,11 +163,13 @@ CASE(last_node, deleting_a_missing_key_aborts_exec_only_after_a_stall)
     for (uint32_t node = 0; node < 5; node++)
         sim_pause(sim, node, sim_now_ms(sim) + 500);
     (void)sim_run_for(sim, 1000);
-    answers(sim, owners[0], DELETE_WATCHED("{page}2"), 5,
-            BEFORE_EXEC "*-1\r\n");
-    (void)sim_run_for(sim, CALM_MS);
-    answers(sim, owners[0], DELETE_WATCHED("{page}3"), 5,
-            BEFORE_EXEC "*1\r\n+PONG\r\n");
+    for (uint32_t node = 0; node < 5; node++)
+        answers(sim, node, DELETE_WATCHED("{page}2"), 5,
+                BEFORE_EXEC "*1\r\n+PONG\r\n");
+    answers(sim, owners[0],
+            "WATCH {page}2\r\nSET {page}2 v\r\nDEL {page}2\r\n" DELETE_WATCHED(
+                "{page}2"),
+            8, OK OK ":1\r\n" BEFORE_EXEC "*-1\r\n");
     sim_free(sim);
 }
 

@@ -5,6 +5,7 @@
 #include "store/entry.h"
 #include "store/entry_copy.h"
 #include "store/lookup.h"
+#include "store/merge/provisional.h"
 #include "store/removals.h"
 #include "store/watch.h"
 #include "support/case.h"
@@ -161,4 +162,39 @@ CASE(watch, a_repair_may_skip_a_write_that_was_flushed)
     token = store_watch_token(store, &key, true, WALL);
     cr_expect(!store_has_changed(store, &key, token, WALL));
     store_free(store);
+}
+
+/* Each renewal has its own millisecond, or its stamp could look provisional. */
+CASE(watch, renewing_a_tombstone_is_no_change_and_hides_none)
+{
+    enum { NOTHING, DELETED, EXPIRED, FLUSHED, LATE, KINDS };
+
+    for (int kind = NOTHING; kind < KINDS; kind++) {
+        struct store *store = ring_store(1, 1);
+        struct store_key key = make_key(store, 0, "k");
+        struct cell late = {
+            .oldest = stamp_marked(stamp_next(STAMP_NEVER, WALL + 1, 2), true),
+            .key = key};
+        struct watch_token token;
+
+        create_and_delete(store, "k");
+        token = store_watch_token(store, &key, true, WALL);
+        cr_assert(!store_delete(store, &key, WALL + 1));
+        if (kind == DELETED) create_and_delete(store, "k");
+        if (kind == EXPIRED || kind == FLUSHED) put_text(store, "k", "v", WALL);
+        if (kind == EXPIRED)
+            cr_assert(store_set_expiry(store, &key, WALL + 1, WALL) == ERR_OK);
+        if (kind == FLUSHED) store_flush(store, -1, false, WALL);
+        cr_assert(!store_delete(store, &key, WALL + 5));
+        record_begin(&late.record, RECORD_VALUE, 0, key.name, late.oldest);
+        late.record.value = BYTES_LIT("v");
+        if (kind == LATE)
+            cr_assert(
+                cell_join_at_primary(store, &late, STAMP_NEVER, WALL + 5));
+        cr_assert(!store_delete(store, &key, WALL + 6));
+        cr_expect(store_has_changed(store, &key, token, WALL + 6) ==
+                      (kind != NOTHING),
+                  "kind %d", kind);
+        store_free(store);
+    }
 }

@@ -239,10 +239,10 @@ class Program:
             if is_over.wait(0.4):
                 return
 
-    def check(self, patience):
-        """Try each work until it passes, or for patience(work) seconds.
+    def check(self, patience, kinds):
+        """Try each kind of work until it passes, or for patience(work) seconds.
         Return the reason for each one that still fails."""
-        began, failures = time.monotonic(), dict.fromkeys(self.work)
+        began, failures = time.monotonic(), dict.fromkeys(kinds)
         while True:
             for work in list(failures):
                 try:

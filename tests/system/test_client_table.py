@@ -6,7 +6,6 @@ succeeds again after the event, with the same client object.
 """
 
 import contextlib
-import itertools
 import os
 import socket
 import threading
@@ -29,6 +28,7 @@ RELEASE = pytest.mark.release
 CHOSEN = (os.environ.get("KULA_CLIENTS", "").split()
           or list(CLIENTS)[:None if IS_RELEASE else 3])
 EVENTS = ("start", "kill", "restart", "join", "leave", "stop")
+NEEDS_MAP = ("multi", "scan")
 # Seconds after which a cell that is not required counts as failed.
 PATIENCE = 12
 
@@ -194,15 +194,22 @@ def is_required(control, cell):
     return control is not None and cell not in control
 
 
-def run_event(servers, event, programs, control):
+def run_event(servers, event, programs, control, stale):
     """Return the reason for each failed cell. A program that fails is replaced,
     so that the next event's cells still say something."""
     def take_part(program):
+        def patience(work):
+            return TIMEOUT if is_required(control, (*cell, work)) else PATIENCE
+
         cell = program.client, program.mode, event
+        is_stale = program.client in stale and event not in ("start", "join")
+        later = NEEDS_MAP if is_stale else ()
         program.keep_busy(is_over)
         failures = program.check(
-            lambda work: TIMEOUT if is_required(control, (*cell, work))
-            else PATIENCE)
+            patience, [work for work in program.work if work not in later])
+        if later:
+            launch(program, servers)
+            failures.update(program.check(patience, later))
         if event == "kill":
             program.recovery = max(0, program.troubled_at - began)
         if failures:
@@ -225,7 +232,9 @@ def launch(program, servers):
         program.start(servers.seeds(program.mode))
 
 
-def run_table(title, servers, folder, control=None, clients=CHOSEN):
+def run_table(title, servers, folder, control=None, clients=CHOSEN, stale=()):
+    """The clients in `stale` never reload their map. After an event that closes
+    connections, they get a new object for the work in NEEDS_MAP."""
     programs = [Program(client, mode, folder) for client in clients
                 for mode in servers.modes if mode not in CLIENTS[client]]
     failures = {}
@@ -235,7 +244,7 @@ def run_table(title, servers, folder, control=None, clients=CHOSEN):
             stack.callback(program.close)
             launch(program, servers)
         for event in EVENTS:
-            failed = run_event(servers, event, programs, control)
+            failed = run_event(servers, event, programs, control, stale)
             failures.update(failed)
             for cell, why in failed.items():
                 print("REQUIRED" if is_required(control, cell) else "failed",
@@ -275,12 +284,10 @@ def test_what_works_on_valkey_works_on_kula(control, tmp_path, count, replicas):
 @pytest.mark.parametrize("aliases", ["no", "yes"])
 def test_what_works_on_release_0_4_still_works(tmp_path_factory, aliases):
     """Aliases are only for phpredis. Without them it never reloads its map, on
-    either release. After the loss of a node, its MULTI and SCAN then pass by
-    chance, so those cells are not required. All its others are."""
+    either release. After the loss of a node, MULTI and SCAN then need a new
+    client object. All other work must succeed with the old one."""
     php = [client for client in CHOSEN if client.endswith("phpredis")]
-    clients = php if aliases == "yes" else CHOSEN
-    by_chance = [] if aliases == "yes" else list(itertools.product(
-        php, MODES, ("kill", "restart", "leave", "stop"), ("multi", "scan")))
+    clients, stale = (php, []) if aliases == "yes" else (CHOSEN, php)
     if not clients:
         pytest.skip("KULA_CLIENTS names no such client")
     failures = None
@@ -291,9 +298,10 @@ def test_what_works_on_release_0_4_still_works(tmp_path_factory, aliases):
             if aliases == "yes":
                 # A SCAN at a random replica may reach another master's alias.
                 kula.modes = ["default"]
-            failures = run_table(server, kula, folder, failures, clients)
+            failures = run_table(server, kula, folder, failures, clients, stale)
         assert ("default", "start") not in [cell[1:3] for cell in failures]
-        failures = {*failures, *by_chance}
+        assert not [cell for cell in failures
+                    if cell[0] in stale and cell[3] in NEEDS_MAP]
 
 
 def publish_port(stack, host, port, delay):

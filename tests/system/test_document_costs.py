@@ -1,6 +1,7 @@
 """The memory, work and traffic of JSON, Bloom filters and sparse bitmaps."""
 
 import json
+import os
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -66,10 +67,11 @@ def test_parsers_wait_for_each_other(start_node):
 
 
 def test_a_full_cache_takes_a_large_document(start_node):
-    node = start_node("--maxmemory", "64mb", "--rdbcompression", "no",
+    node = start_node("--maxmemory", "64mb",
                       "--maxmemory-policy", "allkeys-lru")
     for key in range(80):
-        node.call("SET", key, "x" * MB)
+        node.call("SET", key, os.urandom(MB))
+    assert node.info()["evicted_keys"] > 0
     text = json.dumps([{"id": i, "name": "a"} for i in range(42000)])
     assert node.call("JSON.SET", "doc", "$", text)
 

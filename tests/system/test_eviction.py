@@ -1,11 +1,12 @@
 """Rings of real processes keep accepting writes at maxmemory."""
 
 import secrets
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import redis
 
-from harness import run, wait_for
+from harness import wait_for
 
 LIMIT = 64 * 1024 * 1024
 # The long timeout keeps links open if a busy host stalls a worker for seconds.
@@ -18,16 +19,21 @@ def noise(size):
 
 
 def write(node, size, total_bytes):
-    """Run redis-benchmark, which fails at the first error reply."""
-    return run("redis-benchmark", "-h", node.host, "-p", node.port, "--csv",
-               "-c", 10, "-P", 1 + 16000 // size, "-n", total_bytes // size,
-               "-r", 5 * LIMIT // size,
-               "SETEX", "key:__rand_int__", 9999, noise(size))
+    """Write random values through ten connections. An error reply raises."""
+    def send(client):
+        pipeline, depth = client.pipeline(transaction=False), 1 + 16000 // size
+        for _ in range(total_bytes // size // depth // 10):
+            for _ in range(depth):
+                pipeline.setex(f"key:{secrets.randbelow(5 * LIMIT // size)}",
+                               9999, secrets.token_bytes(size))
+            pipeline.execute()
+
+    with ThreadPoolExecutor(10) as pool:
+        list(pool.map(send, [node.client() for _ in range(10)]))
 
 
 def assert_evicts(ring, size):
-    done = write(ring[0], size, 2 * LIMIT)
-    assert done.returncode == 0, done.stderr
+    write(ring[0], size, 2 * LIMIT)
     for node in ring:
         assert node.info()["evicted_keys"] > 0
         wait_for(lambda: node.info()["used_memory"] <= LIMIT, "eviction")
@@ -44,10 +50,9 @@ def test_large_values_are_evicted(start_ring, count, policy):
 
 @pytest.mark.ci
 def test_a_full_ring_can_start_evicting(start_ring):
-    # redis-benchmark repeats one value, which a dictionary would learn.
-    ring = start_ring(3, *OPTIONS, "--maxmemory-policy", "noeviction",
-                      "--rdbcompression", "no")
-    assert "OOM" in write(ring[0], 4000, 4 * LIMIT).stderr
+    ring = start_ring(3, *OPTIONS, "--maxmemory-policy", "noeviction")
+    with pytest.raises(redis.ResponseError, match="> 'maxmemory'"):
+        write(ring[0], 4000, 4 * LIMIT)
     for node in ring:
         node.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
     assert_evicts(ring, 4000)

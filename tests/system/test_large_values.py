@@ -9,10 +9,12 @@ import redis
 
 from harness import wait_for
 
-# The pages are equal, so a dictionary would shrink them.
-CACHE = ("--maxmemory", "48mb", "--maxmemory-policy", "allkeys-lru",
-         "--rdbcompression", "no")
+CACHE = "--maxmemory", "48mb", "--maxmemory-policy", "allkeys-lru"
 VALUE = os.urandom(1_000_000)
+
+
+def ten_pages(first):
+    return {f"page:{first + i}": os.urandom(8000) for i in range(10)}
 
 
 def fill(node):
@@ -23,7 +25,7 @@ def fill(node):
     client.set("large", VALUE)
     while not client.info("stats")["evicted_keys"]:
         for first in range(first + 10, first + 110, 10):
-            client.mset({f"page:{first + i}": VALUE[:8000] for i in range(10)})
+            client.mset(ten_pages(first))
         client.touch("large")
     client.set("large", VALUE)
     return settled_count(node)
@@ -66,7 +68,7 @@ def test_a_large_write_evicts_only_what_it_adds(start_ring, count):
     node = start_ring(count, *CACHE, "--io-threads", 1)[0]
     before = fill(node)
     node.call("MSET", *(word for key in node.call("KEYS", "page:*")[:100]
-                        for word in (key, VALUE[:8000])))
+                        for word in (key, os.urandom(8000))))
     assert settled_count(node) >= 0.98 * before
     node.call("HSET", "hash", "field", 4 * VALUE)
     # Each owner needs the space, and has only three fifths of a ring's keys.
@@ -166,7 +168,7 @@ def test_a_slow_backup_leaves_the_cache(start_ring):
         """Larger requests than fill()'s would add lasting buffers."""
         client.execute_command("KULA.BACKUP", "BEGIN")
         for first in range(0, 100, 10):
-            client.mset({f"page:{first + i}": VALUE[:8000] for i in range(10)})
+            client.mset(ten_pages(first))
 
     outlast_a_burst(renew_and_write)
     assert node.call("DBSIZE") >= 0.95 * before

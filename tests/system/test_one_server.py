@@ -1,6 +1,7 @@
 """Commands about the server describe the whole ring."""
 
 import json
+import os
 import re
 import shutil
 import signal
@@ -99,21 +100,21 @@ def fill(client):
     """Write until the ring refuses, and return the error."""
     for i in range(100000):
         try:
-            client.set(f"key{i}", str(i) * 20000)
+            client.set(f"key{i}", os.urandom(60000))
         except redis.ResponseError as error:
             return str(error)
 
 
 @pytest.mark.full
 def test_config_set_of_the_policy_cures_a_full_ring(start_ring):
-    ring = start_ring(5, *FULL, "--rdbcompression", "no")
+    ring = start_ring(5, *FULL)
     client = ring[0].client()
     assert re.search(r"> 'maxmemory'\. Full: node \d", fill(client))
     client.config_set("maxmemory-policy", "allkeys-lru")
     for node in ring:
         assert node.info()["maxmemory_policy"] == "allkeys-lru"
     for i in range(1000):
-        wait_for(lambda: client.set(f"new{i}", "x" * 20000))
+        wait_for(lambda: client.set(f"new{i}", os.urandom(20000)))
 
     def total(field):
         return sum(node.info("stats")[field] for node in ring)

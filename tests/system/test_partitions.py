@@ -9,6 +9,7 @@ import time
 import pytest
 
 from harness import wait_for
+from test_eviction import noise
 
 KEYS = 100
 SECONDS = int(os.environ.get("KULA_FORK_SECONDS", 15))
@@ -49,7 +50,7 @@ def test_later_writes_win_and_locks_stay_exclusive(start_ring):
 
 @pytest.mark.full
 def test_a_fork_carries_load_at_maxmemory_and_converges(start_ring):
-    ring = start_ring(5, "--maxmemory", MAXMEMORY, "--rdbcompression", "no",
+    ring = start_ring(5, "--maxmemory", MAXMEMORY,
                       "--maxmemory-policy", "allkeys-lru")
     for node in ring[3:]:
         node.kill()
@@ -58,7 +59,7 @@ def test_a_fork_carries_load_at_maxmemory_and_converges(start_ring):
     def write(batch):
         pipeline = client.pipeline(transaction=False)
         for i in range(BATCH):
-            pipeline.set(f"key:{batch}:{i}", f"{batch}".ljust(2000), ex=3600)
+            pipeline.set(f"key:{batch}:{i}", f"{batch} {noise(2000)}", ex=3600)
         return all(pipeline.execute())
 
     wait_for(lambda: write(0))
@@ -79,5 +80,5 @@ def test_a_fork_carries_load_at_maxmemory_and_converges(start_ring):
                              for node in ring))
     keys = [f"key:{batch}:{i}" for i in range(BATCH)]
     values = ring[4].client().mget(keys)
-    assert {value.strip() for value in values if value} == {str(batch)}
+    assert {value.split()[0] for value in values if value} == {str(batch)}
     assert all(node.client().mget(keys) == values for node in ring)

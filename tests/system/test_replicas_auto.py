@@ -5,12 +5,11 @@ import os
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
 
 from harness import pairs, wait_for
-from private_machine import CGROUPS
+from private_machine import IS_CGROUP2, parent_cgroups
 from releases import LEVEL6, old_server
 
 MAXMEMORY, SIZE = 96 << 20, 4000
@@ -182,20 +181,25 @@ def test_a_zone_can_fail_while_further_copies_are_filled(six):
 
 @pytest.fixture
 def limit_cpu():
-    """Give a running node a CPU quota, in a control group below ours."""
-    lines = Path("/proc/self/cgroup").read_text().splitlines()
-    parents = [CGROUPS / "cpu" / path.lstrip("/")
-               for _, names, path in (line.split(":", 2) for line in lines)
-               if "cpu" in names.split(",")]
+    """Give a running node a CPU quota, in a control group of its own."""
+    def offers_quotas(group):
+        if IS_CGROUP2:
+            names = (group / "cgroup.subtree_control").read_text()
+            return "cpu" in names.split()
+        return (group / quota_file).exists()
+
+    quota_file = "cpu.max" if IS_CGROUP2 else "cpu.cfs_quota_us"
+    parents = list(filter(offers_quotas, parent_cgroups()))
     if not parents or not os.access(parents[0], os.W_OK):
-        pytest.skip("needs a writable cpu controller of cgroups version 1")
+        pytest.skip("needs a writable control group with the cpu controller")
     groups = {}
 
     def limit(node, percent):
         group = parents[0] / f"kula-test-{node.process.pid}"
         group.mkdir()
         groups[group] = node
-        (group / "cpu.cfs_quota_us").write_text(str(percent * 1000))
+        # In both versions, a new group's period is 100,000 microseconds.
+        (group / quota_file).write_text(str(percent * 1000))
         (group / "cgroup.procs").write_text(str(node.process.pid))
 
     yield limit

@@ -7,8 +7,8 @@ the server's resident memory grows by no more than the case's figure, from the
 first byte to the last; afterwards all descriptors are closed, and the server
 stops as it should. Nothing is measured in time: what takes long here is a hang.
 
-KULA_LONG=1: a million connections, larger everything. KULA_CASE: names of the
-cases to run, separated by blanks. KULA_SEED: of the random bytes."""
+KULA_LONG=1: a million connections, larger everything. KULA_SEED: of the random
+bytes. Arguments select cases by name."""
 
 import os
 import random
@@ -16,12 +16,20 @@ import resource
 import socket
 import sys
 import time
+from functools import partial
 
 sys.dont_write_bytecode = True
+
 import hostile_peer as peer  # noqa: E402
-from cases import full_only, reported  # noqa: E402
-from hostile_peer import (LONG, MIB, check, command, drop_all, flood,
-                          wait_until)  # noqa: E402
+from cases import full_only  # noqa: E402
+from hostile_peer import drop_all, flood  # noqa: E402
+from resp import command  # noqa: E402
+from script import (HANG, LONG, MIB, SANITIZED, check, run_cases,  # noqa: E402
+                    wait_until)
+
+# Freed memory must be seen as free.
+os.environ.setdefault("ASAN_OPTIONS",
+                      "allocator_may_return_null=1:quarantine_size_mb=16")
 
 SEED = int(os.environ.get("KULA_SEED", "1"))
 DESCRIPTORS = peer.raise_descriptor_limit()
@@ -154,7 +162,7 @@ def query_limit(server, neighbour):
         with server.client() as client:
             client.sock.sendall(head)
             flood([client], body, neighbour, (500 if LONG else 80) * MIB,
-                  peer.HANG)
+                  HANG)
             got = client.rest()
             check(got.startswith(b"-ERR the request is larger"),
                   "an error, then the end", got)
@@ -233,7 +241,7 @@ def unread(server, neighbour):
 @case(400 if LONG else 200, *SMALL_LIMITS)
 def unread_small(server, neighbour):
     """The same with the smallest requests and replies."""
-    count = 6 if LONG and not peer.SANITIZED else 1
+    count = 6 if LONG and not SANITIZED else 1
     clients = [server.client(receive_room=8192) for _ in range(count)]
     sent, closed = flood(clients, b"PING\r\n" * 4096, neighbour, 10 * MIB)
     check(not closed, "they are stopped, not closed", closed)
@@ -284,7 +292,7 @@ def turns(server, neighbour):
     with server.client() as client:
         # 8 MiB stored, up to 16 + 8 of the request's buffer while it grows
         client("SET", "big", b"\xff" * 8 * MIB)
-        deadline = time.monotonic() + peer.HANG
+        deadline = time.monotonic() + HANG
         while time.monotonic() < deadline:  # until the neighbour gets to run
             before = neighbour.rounds
             client.sock.sendall(b"BITCOUNT big\r\n" * count)
@@ -331,7 +339,7 @@ def monitors(server, neighbour):
         check(client("MONITOR") == b"+OK", "MONITOR")
     with server.client() as client:
         text = command("SET", "key", b"\xff\n" * 8192)
-        for _ in range(400 if LONG and not peer.SANITIZED else 60):
+        for _ in range(400 if LONG and not SANITIZED else 60):
             client.sock.sendall(text * 4)
             for _ in range(4):
                 client.reply()
@@ -354,7 +362,7 @@ def client_list(server, neighbour):
 @case(200)
 def write_first(server, neighbour):
     """All of a pipeline is written before the first reply is read."""
-    count = 400_000 if LONG and not peer.SANITIZED else 50_000
+    count = 400_000 if LONG and not SANITIZED else 50_000
     with server.client(receive_room=8192) as client:
         client("SET", "value", b"v" * 500)
         client.sock.sendall(command("GET", "value") * count)
@@ -395,7 +403,7 @@ def reply_off(server, neighbour):
 def connect_and(server, port, i):
     """One short connection; five ways to end it."""
     sock = socket.socket()
-    sock.settimeout(peer.HANG)
+    sock.settimeout(HANG)
     sock.connect(("127.0.0.1", port))
     if i % 5 == 1:
         sock.send(b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$100\r\nhalf")
@@ -546,7 +554,7 @@ def unauthenticated(server, neighbour):
               "no transactions and no MONITOR")
         check(client("AUTH", "secret") == b"+OK", "AUTH after guesses")
         check(client("PING") == b"+PONG", "PING after AUTH")
-    count = 16 if LONG and not peer.SANITIZED else 2
+    count = 16 if LONG and not SANITIZED else 2
     clients = [server.client(receive_room=4096) for _ in range(count)]
     _, closed = flood(clients, command("GET", "k") * 512, neighbour)
     check(not closed, "they are stopped, not closed", closed)
@@ -770,12 +778,14 @@ def info(client, field):
 
 
 def run_case(attack, mib, options, auth, threads):
+    if attack in (WELL_FORMED if SANITIZED else (noise,)):
+        full_only()
     mib += SLACK_MIB
     name = f"{attack.__name__}, {threads} threads"
     begin = time.monotonic()
     server = peer.Server("--io-threads", threads, *options)
     server.warm_up(*auth)
-    open_before, base = server.descriptors(), server.rss()
+    open_before, base = server.descriptors(), server.memory()
     sampler, neighbour = peer.Sampler(server), peer.Neighbour(server, *auth)
     neighbour.wait(2)
     try:
@@ -789,16 +799,15 @@ def run_case(attack, mib, options, auth, threads):
           f"{name}: descriptors are closed",
           (server.descriptors(), open_before))
     sampler.stop()
-    grown = (max(sampler.peak, server.rss_peak()) - base) / MIB
+    grown = (max(sampler.peak, server.memory("VmHWM")) - base) / MIB
     # a sanitizer's shadow memory says nothing
-    check(grown <= mib or peer.SANITIZED,
+    check(grown <= mib or SANITIZED,
           f"{name}: grows by at most {mib} MiB", f"{grown:.1f}")
     stop(server, name, auth)
     print(f"{name}: {grown:.1f} of {mib} MiB, "
           f"{neighbour.rounds} rounds of the neighbour, the slowest "
           f"{neighbour.slowest * 1000:.0f} ms; "
           f"{time.monotonic() - begin:.1f} s", flush=True)
-    server.clean()
 
 
 def stop(server, name, auth):
@@ -809,9 +818,9 @@ def stop(server, name, auth):
                 client(*auth)
             check(wait_until(lambda: info(client, "connected_clients") == "1"),
                   f"{name}: no client is left", client("CLIENT", "LIST"))
-    except (OSError, EOFError) as error:
+    except OSError as error:
         check(False, f"{name}: a last connection", repr(error))
-    code = server.stop()
+    code = server.end()
     check(code == 0, f"{name}: exit status", code)
     check(not server.reports(), f"{name}: the log", server.log()[-6000:])
 
@@ -821,18 +830,5 @@ def stop(server, name, auth):
 WELL_FORMED = (turns, watches, unread_small, client_list, write_first, churn,
                idle, multi_many, logs)
 
-
-def main():
-    chosen = os.environ.get("KULA_CASE", "").split()
-    for threads in (1, 2) if peer.LONG else (2,):
-        for attack, *rest in cases:
-            if chosen and attack.__name__ not in chosen:
-                continue
-            with reported(attack.__name__, lambda: peer.failed):
-                if attack in (WELL_FORMED if peer.SANITIZED else (noise,)):
-                    full_only()
-                run_case(attack, *rest, threads)
-    peer.finish()
-
-
-main()
+run_cases((attack.__name__, partial(run_case, attack, *rest, threads))
+          for threads in ((1, 2) if LONG else (2,)) for attack, *rest in cases)

@@ -1,186 +1,35 @@
-"""What hostile.py and memory.py share: a server whose memory and descriptors
-are watched, a well-behaved client beside it, and ways to flood a socket."""
+"""For tests of one server: its memory and descriptors are watched, a
+well-behaved client runs beside it, and its sockets can be flooded."""
 
-import atexit
-import os
+import contextlib
 import resource
 import select
-import signal
-import socket
-import struct
-import subprocess
-import sys
-import tempfile
 import threading
 import time
 
-from ports import free_port
-
-# The light load of a test would leave all workers on one thread.
-os.environ.setdefault("KULA_THREADS", "all")
-
-SERVER = os.path.abspath(os.environ.get("KULA_SERVER") or os.path.join(
-    os.environ.get("KULA_TOP_BUILDDIR", "."), "src/kula-server"))
-MIB = 1024 * 1024
-PAGE = os.sysconf("SC_PAGE_SIZE")
+import resp
+import script
+from script import HANG, wait_until
 
 
-def sanitizers():
-    """Those that the server was built with."""
-    if not os.path.exists(SERVER):
-        sys.exit(f"{SERVER} is not there: build it, or set KULA_TOP_BUILDDIR")
-    with open(SERVER, "rb") as file:
-        program = file.read()
-    return {name for name in ("address", "thread")
-            if b"__%csan_init" % name[0].encode() in program}
+class Client(resp.Client):
+    """Integers are int. Statuses and errors are bytes, such as b"+OK"."""
+
+    def from_line(self, line):
+        return int(line[1:]) if line[:1] == b":" else line
 
 
-SANITIZED = sanitizers()
-HANG = 240 if SANITIZED else 60  # seconds: nothing here is about speed
-LONG = os.environ.get("KULA_LONG") == "1"
+class Server(script.Server):
+    """Takes no snapshots, and must start if it is waited for."""
 
-passed = failed = 0
-servers = []
+    client_class = Client
 
+    def __init__(self, *options, **more):
+        super().__init__("--bind", "127.0.0.1", "--save", "", *options, **more)
 
-def end_servers():
-    """However the test ends, no server of its own outlives it."""
-    for server in servers:
-        if server.process.poll() is None:
-            server.process.kill()
-
-
-atexit.register(end_servers)
-signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-
-
-def check(ok, what, detail=""):
-    global passed, failed
-    if ok:
-        passed += 1
-    else:
-        failed += 1
-        print(f"FAILED: {what}: {detail}", flush=True)
-
-
-def finish():
-    print(f"{passed} passed, {failed} failed")
-    sys.exit(1 if failed else 0)
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + HANG
-    while not condition():
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(0.01)
-    return True
-
-
-def command(*args):
-    out = [b"*%d\r\n" % len(args)]
-    for arg in args:
-        data = arg if isinstance(arg, bytes) else str(arg).encode()
-        out.append(b"$%d\r\n%b\r\n" % (len(data), data))
-    return b"".join(out)
-
-
-class Client:
-    """A connection with just enough RESP2."""
-
-    def __init__(self, port, receive_room=None):
-        self.sock = socket.socket()
-        if receive_room is not None:
-            self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF,
-                                 receive_room)
-        self.sock.settimeout(HANG)
-        self.sock.connect(("127.0.0.1", port))
-        self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.file = self.sock.makefile("rb")
-
-    def send(self, *args):
-        self.sock.sendall(command(*args))
-
-    def line(self):
-        line = self.file.readline()
-        if not line.endswith(b"\r\n"):
-            raise EOFError(f"connection closed after {line[:80]!r}")
-        return line[:-2]
-
-    def reply(self):
-        line = self.line()
-        kind, rest = line[:1], line[1:]
-        if kind == b"$":
-            return None if rest == b"-1" else self.file.read(int(rest) + 2)[:-2]
-        if kind == b"*":
-            if rest == b"-1":
-                return None
-            return [self.reply() for _ in range(int(rest))]
-        return int(rest) if kind == b":" else line
-
-    def __call__(self, *args):
-        self.send(*args)
-        return self.reply()
-
-    def rest(self):
-        """Everything until the server closes."""
-        try:
-            return self.file.read()
-        except ConnectionError:
-            return b""
-
-    def drop(self):
-        """Closes with a reset: no trace is left in TIME_WAIT."""
-        try:
-            self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER,
-                                 struct.pack("ii", 1, 0))
-        except OSError:
-            pass
-        self.close()
-
-    def close(self):
-        self.file.close()
-        self.sock.close()
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.close()
-
-
-class Server:
-    """A server in a directory of its own."""
-
-    def __init__(self, *options, program=SERVER):
-        self.port = free_port()
-        self.folder = tempfile.TemporaryDirectory(prefix="kula-hostile-")
-        self.path = os.path.join(self.folder.name, "log")
-        environment = dict(os.environ)
-        # freed memory is to be seen as free
-        environment.setdefault(
-            "ASAN_OPTIONS", "allocator_may_return_null=1:quarantine_size_mb=16")
-
-        with open(self.path, "wb") as log:
-            self.process = subprocess.Popen(
-                [program, "--port", str(self.port), "--bind", "127.0.0.1",
-                 "--dir", self.folder.name, "--save", "",
-                 *map(str, options)],
-                env=environment, stdin=subprocess.DEVNULL, stdout=log,
-                stderr=subprocess.STDOUT)
-        servers.append(self)
-        self.pid = self.process.pid
-        wait_until(lambda: "Ready to accept" in self.log()
-                   or self.process.poll() is not None)
-        if self.process.poll() is not None:
-            raise RuntimeError("no start: " + self.log())
-        wait_until(self.is_serving)
-
-    def is_serving(self):
-        """It answers -LOADING until it has founded its ring of one."""
-        with self.client() as client:
-            reply = client("PING")
-        return not (reply or b"").startswith(b"-LOADING")
+    def wait_ready(self):
+        super().wait_ready()
+        assert self.is_running(), f"the server exited:\n{self.log()}"
 
     def warm_up(self, *auth):
         """All threads have served somebody, and nobody is connected."""
@@ -193,60 +42,11 @@ class Server:
         drop_all(clients)
         wait_until(lambda: self.descriptors() <= opened)
 
-    def log(self):
-        with open(self.path, errors="replace") as file:
-            return file.read()
-
-    def client(self, **options):
-        return Client(self.port, **options)
-
-    def rss(self):
-        """Resident bytes now; 0 once the process is gone."""
-        try:
-            with open(f"/proc/{self.pid}/statm") as file:
-                return int(file.read().split()[1]) * PAGE
-        except (OSError, IndexError):
-            return 0
-
-    def rss_peak(self):
-        try:
-            with open(f"/proc/{self.pid}/status") as file:
-                for line in file:
-                    if line.startswith("VmHWM:"):
-                        return int(line.split()[1]) * 1024
-        except OSError:
-            pass
-        return 0
-
-    def descriptors(self):
-        """Open ones; those that the server opens for a moment to read its own
-        /proc do not count."""
-        try:
-            return min(len(os.listdir(f"/proc/{self.pid}/fd"))
-                       for _ in range(4))
-        except OSError:
-            return -1
-
-    def stop(self):
-        """The exit status of a graceful stop."""
-        if self.process.poll() is None:
-            self.process.send_signal(signal.SIGTERM)
-        try:
-            code = self.process.wait(HANG)
-        except subprocess.TimeoutExpired:
-            self.process.kill()
-            self.process.wait()
-            code = "none: it did not stop"
-        return code
-
     def reports(self):
         """Lines of the log that no healthy server writes."""
         words = ("Sanitizer", "runtime error", "crash", "ssertion", "BUG")
         return [line for line in self.log().splitlines()
                 if any(word in line for word in words)]
-
-    def clean(self):
-        self.folder.cleanup()
 
 
 class Neighbour(threading.Thread):
@@ -318,9 +118,10 @@ class Sampler(threading.Thread):
         self.start()
 
     def run(self):
-        while not self.is_done:
-            self.peak = max(self.peak, self.server.rss())
-            time.sleep(0.005)
+        with contextlib.suppress(OSError):  # the server has exited
+            while not self.is_done:
+                self.peak = max(self.peak, self.server.memory())
+                time.sleep(0.005)
 
     def stop(self):
         self.is_done = True

@@ -11,11 +11,15 @@ import random
 import shutil
 import sys
 import time
+from functools import partial
 
 sys.dont_write_bytecode = True
+
 import hostile_peer as peer  # noqa: E402
-from cases import full_only, reported, skip  # noqa: E402
-from hostile_peer import LONG, MIB, check, command  # noqa: E402
+from cases import full_only, skip  # noqa: E402
+from resp import command  # noqa: E402
+from script import (LONG, MIB, SANITIZED, SERVER, check, require,  # noqa: E402
+                    run_cases, wait_until)
 
 SEED = int(os.environ.get("KULA_SEED", "1"))
 SECONDS = float(os.environ.get("KULA_SECONDS", 3600 if LONG else 0))
@@ -93,6 +97,8 @@ def memory_used(client):
 
 
 def test_evicting(threads, mib, policy, seconds):
+    if threads == 1:
+        full_only()
     limit = mib * MIB
     server = peer.Server("--io-threads", threads, "--maxmemory", limit,
                          "--maxmemory-policy", policy)
@@ -108,23 +114,22 @@ def test_evicting(threads, mib, policy, seconds):
             neighbour_error = neighbour.error
     neighbour.stop()
     sampler.stop()
-    peak = max(sampler.peak, server.rss_peak())
+    peak = max(sampler.peak, server.memory("VmHWM"))
     share = peak / limit - 1
     name = f"{policy}, {mib} MiB, {threads} threads"
-    check(share <= 0.03 or peer.SANITIZED,
+    check(share <= 0.03 or SANITIZED,
           f"{name}: resident memory is at most 3 % above maxmemory",
           f"{100 * share:.1f} %")
     check(written > 2 * limit, f"{name}: enough was written", written)
     check(int(fields["evicted_keys"]) > 0, f"{name}: keys were evicted")
-    check(peer.SANITIZED or keys * 1.0 > 100, f"{name}: keys are left", keys)
+    check(SANITIZED or keys * 1.0 > 100, f"{name}: keys are left", keys)
     check(neighbour_error is None, f"{name}: others are served",
           neighbour_error)
-    check(server.stop() == 0, f"{name}: exit status")
+    check(server.end() == 0, f"{name}: exit status")
     check(not server.reports(), f"{name}: the log", server.log()[-4000:])
     print(f"{name}: {written // MIB} MiB written, peak {100 * share:+.2f} %, "
           f"{fields['evicted_keys']} evicted, {keys} keys, seed {SEED}",
           flush=True)
-    server.clean()
 
 
 # What a full server refuses, and what it does not. The last column: the reply
@@ -202,10 +207,10 @@ def test_full(threads):
     limit = 128 * MIB
     name = f"noeviction, {threads} threads"
     server, names, refused, replies = replies_when_full(
-        peer.SERVER, limit, ("--io-threads", threads))
+        SERVER, limit, ("--io-threads", threads))
     check(refused == OOM, f"{name}: the first refusal", refused)
-    peak = server.rss_peak() / limit - 1
-    check(peak <= 0.03 or peer.SANITIZED, f"{name}: resident memory",
+    peak = server.memory("VmHWM") / limit - 1
+    check(peak <= 0.03 or SANITIZED, f"{name}: resident memory",
           f"{100 * peak:.1f} %")
     for (args, want), got in zip(FULL, replies):
         check(got == want, f"{name}: {' '.join(args)}", got)
@@ -214,56 +219,43 @@ def test_full(threads):
         check(lost == 0, f"{name}: all that was taken is there", lost)
         half = len(names) // 2
         check(client("DEL", *names[:half]) == half, f"{name}: DEL")
-        check(peer.wait_until(lambda: client("SET", "again", "v") == b"+OK"),
+        check(wait_until(lambda: client("SET", "again", "v") == b"+OK"),
               f"{name}: SET after DEL")
         again = 0
         for i in range(half):
             took = client("SET", f"more:{i}", noise(i, 3000)) == b"+OK"
             again += not took
             # what is free is seen a few times a second
-            if not took and not peer.wait_until(lambda: client(
+            if not took and not wait_until(lambda: client(
                     "SET", f"more:{i}", noise(i, 3000)) == b"+OK"):
                 check(False, f"{name}: freed memory is used again", (i, half))
                 break
         check(again < 20, f"{name}: freed memory is used at once", again)
         check(client("FLUSHALL") == b"+OK" and client("DBSIZE") == 0,
               f"{name}: FLUSHALL")
-    check(server.stop() == 0, f"{name}: exit status")
+    check(server.end() == 0, f"{name}: exit status")
     check(not server.reports(), f"{name}: the log", server.log()[-4000:])
     print(f"{name}: {len(names)} values of 10 KB taken, peak "
           f"{100 * peak:+.2f} %", flush=True)
-    server.clean()
-    return replies
 
 
-def test_same_as_redis(ours):
+def test_same_as_redis():
     program = shutil.which("redis-server")
     if program is None:
         skip("redis-server is not installed")
     server, _, refused, theirs = replies_when_full(program, 16 * MIB, ())
-    server.stop()
-    server.clean()
+    server.end()
     check(refused == OOM, "Redis's refusal is the one that we expect", refused)
-    for (args, _), one, other in zip(FULL, ours, theirs):
-        check(one == other, f"as Redis: {' '.join(args)}", (one, other))
+    for (args, want), got in zip(FULL, theirs):
+        check(got == want, f"as Redis: {' '.join(args)}", got)
 
 
-def main():
-    if peer.SANITIZED:
-        print("a sanitizer's memory is not what the server asks for")
-        sys.exit(77)
-    sizes = [(2, 1024)] if LONG else [(1, 200), (2, 200)]
-    for threads, mib in sizes:
-        with reported(f"test_evicting[{threads}]", lambda: peer.failed):
-            if threads == 1:
-                full_only()
-            test_evicting(threads, mib, "allkeys-lru", SECONDS / len(sizes))
-    for threads in (1, 2):
-        with reported(f"test_full[{threads}]", lambda: peer.failed):
-            replies = test_full(threads)
-    with reported("test_same_as_redis", lambda: peer.failed):
-        test_same_as_redis(replies)
-    peer.finish()
-
-
-main()
+require(not SANITIZED, "sanitizers change memory use")
+SIZES = [(2, 1024)] if LONG else [(1, 200), (2, 200)]
+run_cases([
+    *((f"test_evicting[{threads}]",
+       partial(test_evicting, threads, mib, "allkeys-lru",
+               SECONDS / len(SIZES))) for threads, mib in SIZES),
+    *((f"test_full[{threads}]", partial(test_full, threads))
+      for threads in (1, 2)),
+    ("test_same_as_redis", test_same_as_redis)])

@@ -5,24 +5,22 @@ goes back to its backup, and one that begins with a single node's."""
 import os
 import shutil
 import sys
-import tempfile
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import ring as rings  # noqa: E402
 import test_ctl as ctl  # noqa: E402
 import test_save as save  # noqa: E402
 from ports import free_port  # noqa: E402
-from ring import base, check, wait_until  # noqa: E402
+from script import Server, check, new_folder, wait_until  # noqa: E402
 
 
 def start_ring(ports, dirs):
     seeds = [f"127.0.0.1:{port + 10000}" for port in ports]
-    nodes = [base.Server("--bind", "127.0.0.1", "--save", "", "--rack", f"r{i}",
-                         "--appendonly", "yes", "--quorum-timeout-ms", 10000,
-                         "--ring-seeds", *seeds,
-                         port=port, dir=dirs[i], wait=False)
+    nodes = [Server("--bind", "127.0.0.1", "--save", "", "--rack", f"r{i}",
+                    "--appendonly", "yes", "--quorum-timeout-ms", 10000,
+                    "--ring-seeds", *seeds,
+                    port=port, dir=dirs[i], wait=False)
              for i, port in enumerate(ports)]
     code, out, _ = ctl.ctl("-p", ports[0], "status", "--wait=300", "--nodes", 3,
                            seconds=330)
@@ -42,8 +40,8 @@ def test_ring_goes_back():
     for i in range(0, 300, 2):
         clients[0]("SET", f"k{i}", "new")
         clients[1]("DEL", f"k{i + 1}")
-    check([node.stop() for node in nodes] == [0] * 3, "exit codes")
-    dirs = [tempfile.mkdtemp(dir=base.root) for _ in nodes]  # other machines
+    check([node.end() for node in nodes] == [0] * 3, "exit codes")
+    dirs = [new_folder() for _ in nodes]  # other machines
     for node, dir in zip(nodes, dirs):
         shutil.copytree(os.path.join(node.dir, "snapshot"),
                         os.path.join(dir, "appendonlydir"))
@@ -53,7 +51,7 @@ def test_ring_goes_back():
     clients = [node.client() for node in nodes]
     there = {clients[i % 3]("GET", f"k{i}") for i in range(300)}
     check(there == {b"old"}, "all is as it was at the backup", there)
-    check([node.stop() for node in nodes] == [0] * 3, "exit codes")
+    check([node.end() for node in nodes] == [0] * 3, "exit codes")
 
 
 def test_backup_begins_a_ring():
@@ -63,8 +61,8 @@ def test_backup_begins_a_ring():
     client = server.client()
     save.fill(client, 1000, 100)
     check(client("SAVE") == "+OK", "SAVE")
-    server.stop()
-    dirs = [tempfile.mkdtemp(dir=base.root) for _ in range(4)]
+    server.end()
+    dirs = [new_folder() for _ in range(4)]
     for dir in dirs[2:]:
         shutil.copytree(os.path.join(server.dir, "snapshot"),
                         os.path.join(dir, "appendonlydir"))
@@ -72,16 +70,16 @@ def test_backup_begins_a_ring():
     nodes = start_ring(ports[:3], dirs[:3])
     check([node.client()("DBSIZE") for node in nodes] == [":1000"] * 3,
           "all have what it has", nodes[2].log())
-    late = base.Server("--bind", "127.0.0.1", "--appendonly", "yes",
-                       "--ring-seeds", f"127.0.0.1:{ports[0] + 10000}",
-                       port=ports[3], dir=dirs[3], wait=False)
+    late = Server("--bind", "127.0.0.1", "--appendonly", "yes",
+                  "--ring-seeds", f"127.0.0.1:{ports[0] + 10000}",
+                  port=ports[3], dir=dirs[3], wait=False)
     check(wait_until(lambda: "DOES NOT JOIN" in late.log()), "it says why",
           late.log())
     check(late.client()("GET", "key:1").startswith("-LOADING"), "nor serves")
-    check([node.stop() for node in [late, *nodes]] == [0] * 4, "exit codes")
+    check([node.end() for node in [late, *nodes]] == [0] * 4, "exit codes")
     late = save.start("--appendonly", "yes", dir=dirs[3])
     check(late.client()("DBSIZE") == ":1000", "it has lost nothing", late.log())
-    save.kill(late)
+    late.kill()
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@ log, once.
 KULA_LONG=1: more of everything. KULA_SEED: of the random bytes. Exit 77 where
 kula-ctl was not built."""
 
+import itertools
 import json
 import os
 import random
@@ -20,15 +21,16 @@ import sys
 import threading
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import cases  # noqa: E402
+import resp  # noqa: E402
 import ring as rings  # noqa: E402
-from hostile_peer import SANITIZED  # noqa: E402
-from ring import PATIENT, Node, Ring, base, check, scaled, wait_until  # noqa: E402
+from ports import free_port  # noqa: E402
+from ring import PATIENT, Node, Ring  # noqa: E402
 from ring_load import Load  # noqa: E402
+from script import (MIB, SANITIZED, check, new_folder, pairs,  # noqa: E402
+                    scaled, wait_until)
 
-MIB = 1 << 20
 dice = random.Random(int(os.environ.get("KULA_SEED", "1")))
 HEAD_BYTES = 48
 WELCOME, REFUSED = 4, 5
@@ -46,7 +48,7 @@ def wait_for_more(nodes, counter, count):
     """Wait until an INFO counter, summed over the nodes, grows by `count`."""
     def total():
         return sum(int(re.search(rf"{counter}:(\d+)",
-                                 node.ask("INFO", "ring").decode())[1])
+                                 node.call("INFO", "ring").decode())[1])
                    for node in nodes)
 
     goal = total() + count
@@ -67,10 +69,7 @@ class Stranger:
     """A connection to a node's bus."""
 
     def __init__(self, node):
-        self.sock = socket.create_connection(
-            ("127.0.0.1", node.port + rings.BUS_ABOVE), HANG)
-        self.sock.settimeout(HANG)
-        self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.sock = resp.connect((node.host, node.bus_port), HANG)
         self.got = b""
 
     def send(self, data):
@@ -123,7 +122,7 @@ def state_of(ring, keys):
         # who was out of sight too often is on probation for a while
         rows = sorted((row["id"], row["number"],
                        row["phase"].replace(b"probation", b"normal"))
-                      for row in map(rings.pairs, facts["nodes"]))
+                      for row in map(pairs, facts["nodes"]))
         out.append((facts["members"], facts["map_hash"], rows))
     return out, ring.copies(keys)
 
@@ -137,7 +136,8 @@ class Watch:
 
     def compare(self, what, mib=16):
         node = self.node
-        check(node.is_there(), f"{what}: node {node.index} lives", node.tail())
+        check(node.is_running(), f"{what}: node {node.index} lives",
+              node.tail())
         grown = node.memory() - self.memory
         check(SANITIZED or grown < mib * MIB,
               f"{what}: node {node.index} does not grow", grown)
@@ -149,15 +149,15 @@ class Watch:
 def record_handshakes(ring):
     """What callers say, from real connections that node 0 opens anew: a list
     of tapes; a tape is a list of (direction, bytes)."""
-    path = os.path.join(base.root, "tape")
-    ring.net.order(record=path)
-    ring.net.order(cut=0)
-    ring.wait_healthy("links come back")
+    path = os.path.join(new_folder(), "tape")
+    ring.relay.order(record=path)
+    ring.relay.order(cut=0)
+    ring.check_healthy("links come back")
     client = ring.nodes[0].client()
     for i in range(200):  # commands of all workers: links that carry copies
         client("SET", f"tape:{i}", "x")
     client.close()
-    ring.net.order(record=None)
+    ring.relay.order(record=None)
     tapes, i = [], 0
     while os.path.exists(f"{path}.{i}"):
         with open(f"{path}.{i}") as file:
@@ -263,8 +263,8 @@ def crowd(ring, tapes):
             held.append(Stranger(node))
         except OSError:
             break
-    check(node.ask("PING") == "+PONG", "clients are served meanwhile")
-    check(ring.nodes[0].ask("SET", "crowd", "x") == "+OK", "writes go on")
+    check(node.call("PING") == "+PONG", "clients are served meanwhile")
+    check(ring.nodes[0].call("SET", "crowd", "x") == "+OK", "writes go on")
     ended = [stranger.rest() is not None for stranger in held]
     check(all(ended), "the silent are thrown out", ended.count(False))
 
@@ -272,100 +272,92 @@ def crowd(ring, tapes):
 def test_strangers():
     by_default(SANITIZED)
     ring = Ring(3, *SECRET, *PATIENT, way="relay", name="abused")
-    try:
-        ring.start()
-        keys = [f"kept:{i}" for i in range(200)]
-        client = ring.nodes[0].client()
-        for key in keys:
-            check(client("SET", key, key) == "+OK", "SET")
-        client.close()
-        tapes = record_handshakes(ring)
-        ring.wait_healthy("healthy before")
-        before = state_of(ring, keys)
-        for attack in (noise, lengths, replays, cut_short, altered, crowd):
-            name = attack.__name__
-            watches = [Watch(node) for node in ring.nodes]
-            lines = [len(node.log().splitlines()) for node in ring.nodes]
-            attack(ring, tapes)
-            for watch, count in zip(watches, lines):
-                watch.compare(name)
-                new = watch.node.log().splitlines()[count:]
-                check(len(new) < 30, f"{name}: the log does not fill",
-                      (len(new), new[:10]))
-        check(state_of(ring, keys) == before, "nothing has changed")
-        ring.wait_healthy("healthy afterwards")
-        ring.stop()
-    finally:
-        ring.abandon()
+    ring.start()
+    keys = [f"kept:{i}" for i in range(200)]
+    client = ring.nodes[0].client()
+    for key in keys:
+        check(client("SET", key, key) == "+OK", "SET")
+    client.close()
+    tapes = record_handshakes(ring)
+    ring.check_healthy("healthy before")
+    before = state_of(ring, keys)
+    for attack in (noise, lengths, replays, cut_short, altered, crowd):
+        name = attack.__name__
+        watches = [Watch(node) for node in ring.nodes]
+        lines = [len(node.log().splitlines()) for node in ring.nodes]
+        attack(ring, tapes)
+        for watch, count in zip(watches, lines):
+            watch.compare(name)
+            new = watch.node.log().splitlines()[count:]
+            check(len(new) < 30, f"{name}: the log does not fill",
+                  (len(new), new[:10]))
+    check(state_of(ring, keys) == before, "nothing has changed")
+    ring.check_healthy("healthy afterwards")
+    ring.stop()
 
 
 # ---- nodes that don't belong ------------------------------------------------
 
-def stray(ring, what, words, options, name="refused", dir=None):
+def outsider(ring, *options, dir=None):
+    return Node("--rack", "r9", "--ring-seeds", *ring.seeds, *options, dir=dir)
+
+
+def stray(ring, what, words, options, name="refused"):
     """A real server that wants to join and may not."""
-    other = Ring(0, *options, name=name)
-    node = Node(other, 9, rings.free_port())
-    other.nodes = [node]
-    other.seeds = ring.seeds
-    if dir is not None:
-        node.dir = dir
+    node = outsider(ring, "--ring-name", name, *options)
     lines = [len(n.log().splitlines()) for n in ring.nodes]
     node.start()
-    try:
-        def named():
-            return any(word in line for word in words for n, count in
-                       zip(ring.nodes + [node], lines + [0])
-                       for line in n.log().splitlines()[count:])
 
-        check(wait_until(named, HANG), f"{what}: refused by name",
-              [n.tail() for n in ring.nodes + [node]])
-        # Its probe for a ring of release 0.1 is refused before it listens.
-        wait_until(lambda: "Ready to accept" in node.log(), HANG)
-        wait_for_more([node], "bus_refusals", scaled(9, 60))  # it retries
-        for n, count in zip(ring.nodes, lines):
-            new = [line for line in n.log().splitlines()[count:]
-                   if any(word in line for word in words)]
-            check(len(new) <= 1, f"{what}: logged once", new)
-        refusals = [line for line in node.log().splitlines()
-                    if "refused" in line or "itself" in line]
-        print(f"{what}:", [line for n, count in zip(ring.nodes, lines)
-                           for line in n.log().splitlines()[count:]][:1],
-              refusals[:1], flush=True)
-        check(node.is_there(), f"{what}: it goes on trying", node.tail())
-        reply = node.ask("SET", "stray", "x")
-        check(isinstance(reply, str) and reply.startswith("-"),
-              f"{what}: it serves nobody", reply)
-    finally:
-        node.kill()
+    def named():
+        return any(word in line for word in words for n, count in
+                   zip(ring.nodes + [node], lines + [0])
+                   for line in n.log().splitlines()[count:])
+
+    check(wait_until(named, HANG), f"{what}: refused by name",
+          [n.tail() for n in ring.nodes + [node]])
+    # Its probe for a ring of release 0.1 is refused before it listens.
+    wait_until(lambda: "Ready to accept" in node.log(), HANG)
+    wait_for_more([node], "bus_refusals", scaled(9, 60))  # it retries
+    for n, count in zip(ring.nodes, lines):
+        new = [line for line in n.log().splitlines()[count:]
+               if any(word in line for word in words)]
+        check(len(new) <= 1, f"{what}: logged once", new)
+    refusals = [line for line in node.log().splitlines()
+                if "refused" in line or "itself" in line]
+    print(f"{what}:", [line for n, count in zip(ring.nodes, lines)
+                       for line in n.log().splitlines()[count:]][:1],
+          refusals[:1], flush=True)
+    check(node.is_running(), f"{what}: it goes on trying", node.tail())
+    reply = node.call("SET", "stray", "x")
+    check(isinstance(reply, str) and reply.startswith("-"),
+          f"{what}: it serves nobody", reply)
+    node.kill()
 
 
 def test_strays():
     by_default(not SANITIZED)
     ring = Ring(3, *SECRET, *PATIENT, name="refused")
-    try:
-        ring.start()
-        client = ring.nodes[0].client()
-        keys = [f"kept:{i}" for i in range(100)]
-        for key in keys:
-            client("SET", key, key)
-        client.close()
-        ring.wait_healthy("healthy before")
-        before = state_of(ring, keys)
-        watches = [Watch(node) for node in ring.nodes]
-        stray(ring, "another ring", ["another ring"], SECRET, "elsewhere")
-        stray(ring, "another secret", ["secret", "proof"],
-              ["--ring-secret", "this is not the secret"])
-        stray(ring, "no secret", ["secret", "proof"], [])
-        copied(ring)
-        for watch in watches:
-            watch.compare("strays")
-        ring.wait_healthy("healthy afterwards", HANG)
-        after = state_of(ring, keys)
-        check(after == before, "nothing has changed",
-              (before[0], after[0]))
-        ring.stop()
-    finally:
-        ring.abandon()
+    ring.start()
+    client = ring.nodes[0].client()
+    keys = [f"kept:{i}" for i in range(100)]
+    for key in keys:
+        client("SET", key, key)
+    client.close()
+    ring.check_healthy("healthy before")
+    before = state_of(ring, keys)
+    watches = [Watch(node) for node in ring.nodes]
+    stray(ring, "another ring", ["another ring"], SECRET, "elsewhere")
+    stray(ring, "another secret", ["secret", "proof"],
+          ["--ring-secret", "this is not the secret"])
+    stray(ring, "no secret", ["secret", "proof"], [])
+    copied(ring)
+    for watch in watches:
+        watch.compare("strays")
+    ring.check_healthy("healthy afterwards", HANG)
+    after = state_of(ring, keys)
+    check(after == before, "nothing has changed",
+          (before[0], after[0]))
+    ring.stop()
 
 
 def copied(ring):
@@ -373,44 +365,41 @@ def copied(ring):
     and serves nobody; the first one goes on. Its start at another address
     later is not taken for one."""
     first = ring.nodes[0]
-    copy = os.path.join(base.root, "copied")
+    copy = os.path.join(new_folder(), "copied")
     shutil.copytree(first.dir, copy)
-    other = Ring(0, *SECRET, name="refused")
-    node = Node(other, 8, rings.free_port())
-    other.nodes, other.seeds, node.dir = [node], ring.seeds, copy
+    node = outsider(ring, *SECRET, "--ring-name", "refused", dir=copy)
     lines = [len(n.log().splitlines()) for n in ring.nodes]
     node.start()
-    try:
-        def named(n, count):
-            return [line for line in n.log().splitlines()[count:]
-                    if "a copied data directory" in line]
 
-        check(wait_until(lambda: "IN USE" in node.log() and
-                         any(map(named, ring.nodes, lines)), HANG),
-              "a copied data directory is named by both sides",
-              [n.tail() for n in ring.nodes + [node]])
-        wait_for_more(ring.nodes, "gossip_frames_sent", scaled(20, 300))
-        for n, count in zip(ring.nodes, lines):
-            check(len(named(n, count)) <= 1, "it is logged once",
-                  named(n, count))
-        own = [line for line in node.log().splitlines() if "IN USE" in line]
-        check(len(own) == 1, "and by the copy", own)
-        print("a copied data directory:", own[0],
-              [named(n, count) for n, count in zip(ring.nodes, lines)],
-              flush=True)
-        wait_until(lambda: "-LOADING" not in str(node.ask("GET", "kept:1")))
-        reply = node.ask("GET", "kept:1")
-        check(isinstance(reply, str) and reply.startswith("-DUPLICATE "),
-              "the copy serves nobody", reply)
-        for n in ring.nodes:
-            check(n.ask("GET", "kept:1") == b"kept:1", "the others do")
-    finally:
-        node.kill()
+    def named(n, count):
+        return [line for line in n.log().splitlines()[count:]
+                if "a copied data directory" in line]
+
+    check(wait_until(lambda: "IN USE" in node.log() and
+                     any(map(named, ring.nodes, lines)), HANG),
+          "a copied data directory is named by both sides",
+          [n.tail() for n in ring.nodes + [node]])
+    wait_for_more(ring.nodes, "gossip_frames_sent", scaled(20, 300))
+    for n, count in zip(ring.nodes, lines):
+        check(len(named(n, count)) <= 1, "it is logged once",
+              named(n, count))
+    own = [line for line in node.log().splitlines() if "IN USE" in line]
+    check(len(own) == 1, "and by the copy", own)
+    print("a copied data directory:", own[0],
+          [named(n, count) for n, count in zip(ring.nodes, lines)],
+          flush=True)
+    wait_until(lambda: "-LOADING" not in str(node.call("GET", "kept:1")))
+    reply = node.call("GET", "kept:1")
+    check(isinstance(reply, str) and reply.startswith("-DUPLICATE "),
+          "the copy serves nobody", reply)
+    for n in ring.nodes:
+        check(n.call("GET", "kept:1") == b"kept:1", "the others do")
+    node.kill()
 
 
 def writes(node, value):
     try:
-        return node.ask("SET", "k", value) == "+OK"
+        return node.call("SET", "k", value) == "+OK"
     except OSError:
         return False
 
@@ -420,38 +409,32 @@ def test_quick_starts():
     others may still believe that it is up: nobody takes it for a copy."""
     by_default(not SANITIZED)
     ring = Ring(3, *SECRET, *PATIENT, name="quick")
-    try:
-        ring.start()
-        node = ring.nodes[2]
-        for i in range(scaled(6, 60)):
-            node.kill()
-            if i % 2:
-                node.port = rings.free_port()
-            node.start()
-            if i % 3 == 2:
-                check(wait_until(lambda: writes(node, i), HANG),
-                      "it serves again", node.tail())
-        ring.wait_healthy("healthy after quick starts")
-        for n in ring.nodes:
-            check("a copied data directory" not in n.log(), "no copy is seen",
-                  n.tail())
-        ring.stop()
-    finally:
-        ring.abandon()
+    ring.start()
+    node = ring.nodes[2]
+    for i in range(scaled(6, 60)):
+        node.kill()
+        if i % 2:
+            node.port = free_port()
+        node.start()
+        if i % 3 == 2:
+            check(wait_until(lambda: writes(node, i), HANG),
+                  "it serves again", node.tail())
+    ring.check_healthy("healthy after quick starts")
+    for n in ring.nodes:
+        check("a copied data directory" not in n.log(), "no copy is seen",
+              n.tail())
+    ring.stop()
 
 
 # ---- damage between nodes ---------------------------------------------------
 
 def hurt_links(ring, rule, rarity, breaks):
-    for source in ring.nodes:
-        for target in ring.nodes:
-            if source is not target:
-                ring.net.rule(rule, source, target, rarity)
+    links = list(itertools.permutations(range(len(ring)), 2))
+    for link in links:
+        ring.relay.rule(rule, *link, rarity)
     wait_for_more(ring.nodes, "bus_links_lost", breaks)
-    for source in ring.nodes:
-        for target in ring.nodes:
-            if source is not target:
-                ring.net.open(source, target)
+    for link in links:
+        ring.relay.rule("open", *link)
 
 
 def test_damage():
@@ -459,25 +442,22 @@ def test_damage():
     nothing is lost, nothing wrong is taken in."""
     by_default(SANITIZED)
     ring = Ring(3, *SECRET, way="relay", name="damaged")
-    try:
-        ring.start()
-        load = Load(ring, 10, 200).start()
-        load.settle()
-        watches = [Watch(node) for node in ring.nodes]
-        for rule in ("alter", "shorten"):
-            hurt_links(ring, rule, 50, scaled(20, 300))
-        load.stop()
-        ring.wait_healthy("healthy after damage")
-        for watch in watches:
-            watch.compare("damage", 64)
-        check(not load.wrong, "reads", load.wrong[:3])
-        for node in ring.nodes:
-            load.verify(node, "damage")
-        differing = ring.differing(load.keys())
-        check(not differing, "all copies agree", list(differing.items())[:3])
-        ring.stop()
-    finally:
-        ring.abandon()
+    ring.start()
+    load = Load(ring, 10, 200).start()
+    load.settle()
+    watches = [Watch(node) for node in ring.nodes]
+    for rule in ("alter", "shorten"):
+        hurt_links(ring, rule, 50, scaled(20, 300))
+    load.stop()
+    ring.check_healthy("healthy after damage")
+    for watch in watches:
+        watch.compare("damage", 64)
+    check(not load.wrong, "reads", load.wrong[:3])
+    for node in ring.nodes:
+        load.verify(node, "damage")
+    differing = ring.differing(load.keys())
+    check(not differing, "all copies agree", list(differing.items())[:3])
+    ring.stop()
 
 
 def test_peer_that_does_not_read():
@@ -487,57 +467,53 @@ def test_peer_that_does_not_read():
     by_default(not SANITIZED)
     limit = "800mb" if SANITIZED else "400mb"  # freed memory is quarantined
     ring = Ring(3, *SECRET, "--maxmemory", limit, way="relay", name="deaf")
-    try:
-        ring.start()
-        a, b, c = ring.nodes
-        for node in ring.nodes:  # the links broke: all tenures are taken anew
-            client = node.client(60)
-            for i in range(400):
-                key = f"deaf:{i // 100}:{i % 100}"
-                check(wait_until(lambda: client("SET", key, "x") == "+OK"),
-                      "SET")
-            client.close()
-        watches = [Watch(node) for node in (a, b)]
-        ring.net.stall(a, c)
-        ring.net.stall(b, c)
-        value = b"x" * 100_000
-        failed, finished, count = [], [], scaled(150, 600)
+    ring.start()
+    a, b, c = ring.nodes
+    for node in ring.nodes:  # the links broke: all tenures are taken anew
+        client = node.client(60)
+        for i in range(400):
+            key = f"deaf:{i // 100}:{i % 100}"
+            check(wait_until(lambda: client("SET", key, "x") == "+OK"),
+                  "SET")
+        client.close()
+    watches = [Watch(node) for node in (a, b)]
+    ring.cut(a, c, one_way=True)
+    ring.cut(b, c, one_way=True)
+    value = b"x" * 100_000
+    failed, finished, count = [], [], scaled(150, 600)
 
-        def write(node, number):
-            client = node.client(60)
+    def write(node, number):
+        client = node.client(60)
 
-            def is_stored(i):
-                reply = client("SET", f"deaf:{number}:{i % 100}", value)
-                if reply != "+OK":
-                    failed.append((i, reply))
-                return reply == "+OK"
+        def is_stored(i):
+            reply = client("SET", f"deaf:{number}:{i % 100}", value)
+            if reply != "+OK":
+                failed.append((i, reply))
+            return reply == "+OK"
 
-            if all(wait_until(lambda: is_stored(i), HANG)
-                   for i in range(count)):
-                finished.append(number)
-            client.close()
+        if all(wait_until(lambda: is_stored(i), HANG)
+               for i in range(count)):
+            finished.append(number)
+        client.close()
 
-        threads = [threading.Thread(target=write, args=(node, number))
-                   for number, node in enumerate((a, b, a, b))]
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join()
-        check(len(finished) == 4 and len(failed) < count, "writes go on",
-              (finished, len(failed), failed[-3:]))
-        # 400 values of 100 KB on each; queues of 64 MB a link
-        for watch in watches:
-            watch.compare("a deaf peer", 40 + 2 * 2 * 64 + 64)
-        grown = [(w.node.memory() - w.memory) // MIB for w in watches]
-        print(f"a deaf peer: {grown} MiB more, {len(failed)} writes failed")
-        ring.net.open(a, c)
-        ring.net.open(b, c)
-        ring.wait_healthy("it reads again")
-        keys = [f"deaf:{n}:{i}" for n in range(4) for i in range(100)]
-        ring.check_copies(keys, "a deaf peer")
-        ring.stop()
-    finally:
-        ring.abandon()
+    threads = [threading.Thread(target=write, args=(node, number))
+               for number, node in enumerate((a, b, a, b))]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    check(len(finished) == 4 and len(failed) < count, "writes go on",
+          (finished, len(failed), failed[-3:]))
+    # 400 values of 100 KB on each; queues of 64 MB a link
+    for watch in watches:
+        watch.compare("a deaf peer", 40 + 2 * 2 * 64 + 64)
+    grown = [(w.node.memory() - w.memory) // MIB for w in watches]
+    print(f"a deaf peer: {grown} MiB more, {len(failed)} writes failed")
+    ring.heal()
+    ring.check_healthy("it reads again")
+    keys = [f"deaf:{n}:{i}" for n in range(4) for i in range(100)]
+    ring.check_copies(keys, "a deaf peer")
+    ring.stop()
 
 
 if __name__ == "__main__":

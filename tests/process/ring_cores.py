@@ -9,7 +9,6 @@ import contextlib
 import itertools
 import math
 import os
-import pathlib
 import random
 import re
 import sys
@@ -18,15 +17,15 @@ import time
 from unittest import mock
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
+import resp  # noqa: E402
 import ring as rings  # noqa: E402
 from cases import full_only, skip  # noqa: E402
 from history import Op, Violation, verify  # noqa: E402
-from ring import check  # noqa: E402
+from script import LONG, SANITIZED, check, wait_until  # noqa: E402
 
 SCALE = int(os.environ.get("KULA_SCALE", 1))
-IS_SANITIZED = b"__tsan_init" in pathlib.Path(rings.base.SERVER).read_bytes()
+IS_SANITIZED = "thread" in SANITIZED
 CLIENTS = 8
 STRINGS = [f"s{i}" for i in range(16)] + [f"s{i}{{tag}}" for i in range(4)]
 KEYS = STRINGS + [f"h{i}" for i in range(6)]
@@ -50,13 +49,13 @@ return old"""
 
 
 def wait(condition, what):
-    if not rings.wait_until(condition, 300):
+    if not wait_until(condition, 300):
         raise TimeoutError(what)
 
 
 def info(node, field):
     return int(re.search(rf"\n{field}:(\d+)",
-                         node.ask("INFO", "everything").decode())[1])
+                         node.call("INFO", "everything").decode())[1])
 
 
 def total(ring, field):
@@ -82,23 +81,19 @@ def restart_all(ring):
 
 
 def long_only_if_sanitized():
-    if IS_SANITIZED and not rings.LONG:
+    if IS_SANITIZED and not LONG:
         skip("needs KULA_LONG=1 under ThreadSanitizer")
 
 
 @contextlib.contextmanager
 def ring_of_three(*options):
     ring = rings.Ring(3, "--quorum-mode", "strict", "--quorum-timeout-ms",
-                      "30000", *options)
-    ring.options += ["--io-threads", "4"]
+                      "30000", "--io-threads", 4, *options)
     try:
         yield ring.start()
-        for node in ring.nodes:
-            node.stop()
+        ring.stop()
     finally:
-        ring.abandon()
         for node in ring.nodes:
-            node.look_at_log()
             damage = DAMAGE.findall(node.log())
             check(not damage, "no copy has diverged or is damaged", damage[:3])
 
@@ -157,8 +152,8 @@ class Load:
         start, done = next(self.clock), []
         ops = [Op(start, math.inf, {}, request.writes) for request in requests]
         self.ops += ops
-        conn.sock.sendall(b"".join(conn.pack(command) for request in requests
-                                   for command in request.commands))
+        conn.sock.sendall(b"".join(resp.command(*words) for request in requests
+                                   for words in request.commands))
         for request, op in zip(requests, ops):
             reply = [conn.reply() for _ in request.commands][-1]
             if not isinstance(reply, str):
@@ -187,8 +182,8 @@ class Load:
     def run_client(self, number):
         rng = random.Random(number)
         while not self.is_over:
-            with contextlib.suppress(ConnectionError), contextlib.closing(
-                    rng.choice(self.ring.nodes).client()) as conn:
+            with contextlib.suppress(ConnectionError), \
+                    rng.choice(self.ring.nodes).client() as conn:
                 for _ in range(20):
                     self.rounds[number] += self.send(conn, self.pipeline(rng))
                     self.hurry.wait(0.3)
@@ -222,7 +217,7 @@ class Load:
 
     def ask(self, request):
         node = random.choice(self.ring.nodes)
-        with contextlib.closing(node.client()) as conn:
+        with node.client() as conn:
             wait(lambda: self.send(conn, [request()]), "an answer")
 
     def write_all(self):
@@ -234,7 +229,7 @@ class Load:
         with self.at_full_speed():
             self.flushes += 1
             start = next(self.clock)
-            reply = random.choice(self.ring.nodes).ask(*command)
+            reply = random.choice(self.ring.nodes).call(*command)
             check(reply == "+OK", "the flush succeeds", reply)
             self.ops.append(Op(start, next(self.clock), {},
                                dict.fromkeys(KEYS, self.flushes)))
@@ -316,9 +311,8 @@ def test_history_through_flushes_a_join_and_kills():
         with load.running():
             force_takeovers(ring, load)
             load.flush("FLUSHALL")
-            ring.nodes.append(rings.Node(ring, 3, rings.free_port()))
-            ring.nodes[3].start()
-            ring.wait_healthy("a fourth node joins")
+            ring.add()[0].start()
+            ring.check_healthy("a fourth node joins")
             check(info(ring.nodes[3], "replica_sets") > 1, "several sets")
             load.flush("FLUSHDB", "ASYNC")
             for _ in range(SCALE):
@@ -331,9 +325,8 @@ def test_history_while_workers_change_threads():
     full_only()
     with mock.patch.dict(os.environ, KULA_THREADS="auto"), \
             ring_of_three("--appendonly", "yes", "--loglevel", "debug") as ring:
-        ring.nodes.append(rings.Node(ring, 3, rings.free_port()))
-        ring.nodes[3].start()
-        ring.wait_healthy("a fourth node joins")
+        ring.add()[0].start()
+        ring.check_healthy("a fourth node joins")
         check(info(ring.nodes[3], "replica_sets") > 1, "several sets")
         load = Load(ring)
 
@@ -367,7 +360,7 @@ def test_logs_recover_to_a_prefix():
         for node in ring.nodes:
             node.start()
             wait(lambda: has_loaded(node), "recovery")
-            copy = {key: node.ask("KULA.LOCAL", key)[0] for key in STRINGS}
+            copy = {key: node.call("KULA.LOCAL", key)[0] for key in STRINGS}
             verify([*load.ops, Op(start, math.inf, copy, {})])
             node.kill()
         restart_all(ring)
@@ -382,7 +375,7 @@ CACHE_BYTES = (96 if IS_SANITIZED else 24) << 20
 def use_cache(node, seed):
     """Each value starts and ends with its key."""
     rng = random.Random(seed)
-    with contextlib.closing(node.client()) as conn:
+    with node.client() as conn:
         for _ in range(3):
             commands, keys = [], rng.sample(CACHED, 16)
             for key in keys:
@@ -426,8 +419,8 @@ def small_cache(*options):
     with ring_of_three("--maxmemory-policy", "allkeys-lru", "--node-timeout-ms",
                        "60000", *options) as ring:
         for node in ring.nodes:
-            node.ask("CONFIG", "SET", "maxmemory",
-                     info(node, "used_memory_rss") + CACHE_BYTES)
+            node.call("CONFIG", "SET", "maxmemory",
+                      info(node, "used_memory_rss") + CACHE_BYTES)
         yield ring
         ring.check_copies(CACHED, "at the end")
 
@@ -443,7 +436,7 @@ def test_full_cache_with_disk_tier_and_compaction():
                      "--disk-max-bytes", "128mb") as ring:
         fill_until(ring, "disk_only_keys", "disk_reads", "expired_keys")
         for node in ring.nodes:
-            node.ask("BGREWRITEAOF")
+            node.call("BGREWRITEAOF")
         for _ in range(3):
             fill_until(ring, "disk_reads")
         # It counts only once compaction has caught up with the writes.

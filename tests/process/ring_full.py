@@ -11,11 +11,11 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-import ring as rings  # noqa: E402
-from ring import base, check, wait_until  # noqa: E402
 
-SECONDS = float(os.environ.get("KULA_SECONDS", rings.scaled(0, 3600)))
-MIB = 1024 * 1024
+import ring as rings  # noqa: E402
+from script import MIB, check, scaled, wait_until  # noqa: E402
+
+SECONDS = float(os.environ.get("KULA_SECONDS", scaled(0, 3600)))
 LIMITS = (96, 64, 96)
 KEYS, VALUE = 400_000, 700  # 300 MB of them
 BATCH = 300
@@ -58,46 +58,40 @@ def cache(ring, seconds):
 
 
 def test_full_ring():
-    ring = rings.Ring(3, *rings.PATIENT)
-    common = list(ring.options) + ["--maxmemory-policy", "allkeys-lru"]
-    for node, limit in zip(ring.nodes, LIMITS):
-        ring.options = common + ["--maxmemory", f"{limit}mb"]
-        node.start()
-    ring.options = common
-    try:
-        ring.wait_healthy("a ring of three comes up")
-        ratio, reads, refused, largest = cache(ring, SECONDS)
-        print(f"{reads} reads at the end, {ratio:.1%} hits, "
-              f"{[m // MIB for m in largest]} MiB at most")
-        check(not refused, "no write is refused", (len(refused), refused[:3]))
-        for node, limit, most in zip(ring.nodes, LIMITS, largest):
-            # Buffers grow for a moment when a peer is not scheduled.
-            check(most <= limit * MIB * 1.25, f"the peak is near {limit} MiB",
-                  most / MIB)
-            check(wait_until(lambda: node.memory() <= limit * MIB, 60),
-                  f"memory returns to {limit} MiB", node.memory() / MIB)
-        check(ratio > 0.45, "what is hot stays", ratio)
+    ring = rings.Ring(3, *rings.PATIENT, "--maxmemory-policy", "allkeys-lru")
+    for node, limit in zip(ring, LIMITS):
+        node.options += ["--maxmemory", f"{limit}mb"]
+    ring.start()
+    ratio, reads, refused, largest = cache(ring, SECONDS)
+    print(f"{reads} reads at the end, {ratio:.1%} hits, "
+          f"{[m // MIB for m in largest]} MiB at most")
+    check(not refused, "no write is refused", (len(refused), refused[:3]))
+    for node, limit, most in zip(ring.nodes, LIMITS, largest):
+        # Buffers grow for a moment when a peer is not scheduled.
+        check(most <= limit * MIB * 1.25, f"the peak is near {limit} MiB",
+              most / MIB)
+        check(wait_until(lambda: node.memory() <= limit * MIB, 60),
+              f"memory returns to {limit} MiB", node.memory() / MIB)
+    check(ratio > 0.45, "what is hot stays", ratio)
 
-        def counts():
-            return [node.ask("DBSIZE") for node in ring.nodes]
+    def counts():
+        return [node.call("DBSIZE") for node in ring.nodes]
 
-        check(wait_until(lambda: len(set(counts())) == 1, 60),
-              "all count the same keys", counts())
-        rng = random.Random(2)
-        sample = sorted({key_of(rng).decode() for _ in range(5000)})
-        differing = {}
+    check(wait_until(lambda: len(set(counts())) == 1, 60),
+          "all count the same keys", counts())
+    rng = random.Random(2)
+    sample = sorted({key_of(rng).decode() for _ in range(5000)})
+    differing = {}
 
-        def alike():
-            differing.clear()
-            differing.update(ring.differing(sample))
-            return not differing
+    def alike():
+        differing.clear()
+        differing.update(ring.differing(sample))
+        return not differing
 
-        check(wait_until(alike, 60), "all hold the same copies",
-              list(differing.items())[:3])
-        print("keys:", counts())
-        ring.stop()
-    finally:
-        ring.abandon()
+    check(wait_until(alike, 60), "all hold the same copies",
+          list(differing.items())[:3])
+    print("keys:", counts())
+    ring.stop()
 
 
 if __name__ == "__main__":

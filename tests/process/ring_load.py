@@ -13,7 +13,7 @@ import random
 import threading
 import time
 
-from ring import LONG, Conn, check, pairs
+from script import LONG, check, pairs
 
 SLOW_S = 0.1
 TIMEOUT_S = 2.0       # a client's patience, above quorum-timeout-ms
@@ -66,7 +66,7 @@ class Sender:
                 self.at = self.home
         if self.conn is None:
             node = self.load.nodes[self.at]
-            self.conn = Conn(node.host, node.port, TIMEOUT_S)
+            self.conn = node.client(TIMEOUT_S)
         return self.conn
 
     def drop(self):
@@ -114,7 +114,7 @@ class Sender:
         seen = []
         for node in self.load.nodes:
             try:
-                conn = Conn(node.host, node.port, 0.5)
+                conn = node.client(0.5)
                 slot = pairs(conn("KULA.RING", "KEY", key))
                 seen.append((conn("KULA.LOCAL", key), slot["primary"],
                              slot["tenure"], slot["settled"], slot["dirty"]))
@@ -300,7 +300,7 @@ class Locker:
             try:
                 if self.conn is None:
                     node = self.locks.nodes[self.at]
-                    self.conn = Conn(node.host, node.port, TIMEOUT_S)
+                    self.conn = node.client(TIMEOUT_S)
                 self.take()
             except OSError:
                 self.failures += 1

@@ -8,16 +8,15 @@ from the start of the repair. What an idle ring sends meanwhile is subtracted.
 
 KULA_LONG=1: a million keys. Exit 77 where kula-ctl was not built."""
 
-import os
 import statistics
 import sys
 import time
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import ring as rings  # noqa: E402
-from ring import Ring, base, check, scaled  # noqa: E402
+from ring import Ring  # noqa: E402
+from script import LONG, check, scaled  # noqa: E402
 
 KEYS = scaled(10_000, 1_000_000)
 REPAIR_MAX = 16 * 1024  # the bytes of the repair itself
@@ -49,7 +48,7 @@ class Traffic:
         self.ring = ring
 
     def now(self):
-        return self.ring.net.order()
+        return self.ring.relay.order()
 
     def usual(self, seconds):
         """The mean of a quiet second, and how much ten of them vary."""
@@ -116,34 +115,31 @@ def damage(ring, traffic, usual, kind, node, key):
 
 def test_repair():
     ring = Ring(3, *rings.STEADY, way="relay")
-    try:
-        ring.start()
-        fill(ring)
-        ring.wait_healthy("healthy after filling", 300)
-        traffic = Traffic(ring)
-        traffic.wait_quiet()
-        usual, steps = traffic.usual(scaled(5, 60))
-        print(f"{KEYS} keys; an idle ring sends {usual / 1024:.2f} KB/s in all "
-              f"({min(steps)} to {max(steps)} bytes)", flush=True)
-        hurts = [("KULA-DROP", 0), ("KULA-FLIP", 1)]
-        if rings.LONG:
-            hurts += [("KULA-FLIP", 2), ("KULA-DROP", 1), ("KULA-FLIP", 0),
-                      ("KULA-DROP", 2)]
-        for place, (kind, at) in enumerate(hurts):
-            node = ring.nodes[at]
-            for turn in range(TRIES):
-                key = f"key:{KEYS // 3 + place * TRIES + turn}"
-                repair, rest = damage(ring, traffic, usual, kind, node, key)
-                traffic.wait_quiet()
-                if repair < REPAIR_MAX and rest < REST_MAX:
-                    break
-            check(repair < REPAIR_MAX and rest < REST_MAX,
-                  f"{kind}: costs few bytes", (repair, rest))
-        keys = [f"key:{i}" for i in range(0, KEYS, scaled(10, 100))]
-        check(not ring.differing(keys), "copies agree")
-        ring.stop()
-    finally:
-        ring.abandon()
+    ring.start()
+    fill(ring)
+    ring.check_healthy("healthy after filling", 300)
+    traffic = Traffic(ring)
+    traffic.wait_quiet()
+    usual, steps = traffic.usual(scaled(5, 60))
+    print(f"{KEYS} keys; an idle ring sends {usual / 1024:.2f} KB/s in all "
+          f"({min(steps)} to {max(steps)} bytes)", flush=True)
+    hurts = [("KULA-DROP", 0), ("KULA-FLIP", 1)]
+    if LONG:
+        hurts += [("KULA-FLIP", 2), ("KULA-DROP", 1), ("KULA-FLIP", 0),
+                  ("KULA-DROP", 2)]
+    for place, (kind, at) in enumerate(hurts):
+        node = ring.nodes[at]
+        for turn in range(TRIES):
+            key = f"key:{KEYS // 3 + place * TRIES + turn}"
+            repair, rest = damage(ring, traffic, usual, kind, node, key)
+            traffic.wait_quiet()
+            if repair < REPAIR_MAX and rest < REST_MAX:
+                break
+        check(repair < REPAIR_MAX and rest < REST_MAX,
+              f"{kind}: costs few bytes", (repair, rest))
+    keys = [f"key:{i}" for i in range(0, KEYS, scaled(10, 100))]
+    check(not ring.differing(keys), "copies agree")
+    ring.stop()
 
 
 if __name__ == "__main__":

@@ -4,15 +4,13 @@ workers, a log and clients that write the same keys through all of them. How fas
 anything is does not matter, and no node may take another for gone: here they are
 slow."""
 
-import os
 import sys
 import threading
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import ring as rings  # noqa: E402
-from ring import check  # noqa: E402
+from script import check, wait_until  # noqa: E402
 
 CLIENTS, ROUNDS = 6, 5
 KEYS = 300
@@ -49,13 +47,13 @@ class Writer(threading.Thread):
 def is_serving(node):
     """Its links to the others are open: it takes a moment."""
     try:
-        return node.ask("GET", "key:0") in (b"old", b"new")
+        return node.call("GET", "key:0") in (b"old", b"new")
     except OSError:
         return False
 
 
 def is_loading(node):
-    return b"\nloading:1" in node.ask("INFO", "persistence")
+    return b"\nloading:1" in node.call("INFO", "persistence")
 
 
 def one_loads(ring):
@@ -66,11 +64,9 @@ def one_loads(ring):
     node.kill()
     ring.nodes[0].client(120).sure([("SET", f"key:{i}", "new")
                                     for i in range(0, KEYS, 2)])
-    common, ring.options = ring.options, ring.options + [
-        "--key-load-delay", str(DELAY_US)]
+    node.options += ["--key-load-delay", DELAY_US]
     node.start()
-    ring.options = common
-    check(rings.wait_until(lambda: is_serving(node), 60),
+    check(wait_until(lambda: is_serving(node), 60),
           "it has found the others", node.tail())
     client = node.client(120)
     while is_loading(node):
@@ -83,10 +79,10 @@ def one_loads(ring):
             break
         served += 1
     check(served > 0, "clients are served meanwhile", served)
-    check(ring.wait_healthy("it has come back", 300), "healthy")
+    check(ring.check_healthy("it has come back", 300), "healthy")
     check(client("GET", "loads") == b"%d" % served, "nothing is lost", served)
     keys = [f"key:{i}" for i in range(0, KEYS, 100)] + ["own:0", "loads"]
-    check(rings.wait_until(lambda: not ring.differing(keys), 60),
+    check(wait_until(lambda: not ring.differing(keys), 60),
           "all hold the same copies", ring.differing(keys))
     print(f"{served} rounds while it was loading")
 
@@ -96,8 +92,7 @@ def test_threads_of_a_ring():
                       *rings.PATIENT)
     for node in ring.nodes:
         node.start()
-    if not ring.wait_healthy("a ring of three comes up", 300):
-        ring.abandon()
+    if not ring.check_healthy("a ring of three comes up", 300):
         return
     writers = [Writer(ring.nodes[i % 3], i) for i in range(CLIENTS)]
     check(ring.nodes[0].client(120)("SAVE") == "+OK", "SAVE meanwhile")

@@ -3,107 +3,49 @@
 refusals, CONFIG REWRITE. Needs nothing but Python; redis-server's names are
 compared where it is installed."""
 
+import contextlib
 import os
 import shutil
-import socket
 import subprocess
 import sys
-import tempfile
-import time
 
 sys.dont_write_bytecode = True
 
-from cases import reported, skip  # noqa: E402
+import resp  # noqa: E402
+from cases import skip  # noqa: E402
+from script import SERVER, Node, check, new_folder, run_in_folders  # noqa: E402
 from ports import free_port  # noqa: E402
 
-SERVER = os.environ.get("KULA_SERVER", "src/kula-server")
 STOCK = "/etc/redis/redis.conf"
-passed = failed = 0
 
 
-def check(ok, what, detail=""):
-    global passed, failed
-    if ok:
-        passed += 1
-    else:
-        failed += 1
-        print(f"FAILED: {what}: {detail}", flush=True)
-
-
-class Client:
-    def __init__(self, port):
-        deadline = time.monotonic() + 90
-        while True:
-            try:
-                self.sock = socket.create_connection(("127.0.0.1", port), 90)
-                break
-            except OSError:
-                if time.monotonic() > deadline:
-                    raise
-                time.sleep(0.02)
-        self.file = self.sock.makefile("rb")
-
-    def reply(self):
-        line = self.file.readline().rstrip(b"\r\n").decode()
-        kind, rest = line[:1], line[1:]
-        if kind == "$":
-            if rest == "-1":
-                return None
-            return self.file.read(int(rest) + 2)[:-2].decode()
-        if kind == "*":
-            return [self.reply() for _ in range(int(rest))]
-        return line
-
-    def __call__(self, *args):
-        out = f"*{len(args)}\r\n"
-        for arg in args:
-            out += f"${len(arg.encode())}\r\n{arg}\r\n"
-        self.sock.sendall(out.encode())
-        return self.reply()
+class Client(resp.Client):
+    def from_bulk(self, data):
+        return data.decode()
 
     def config(self, pattern="*"):
         flat = self("CONFIG", "GET", pattern)
         return dict(zip(flat[::2], flat[1::2]))
 
-    def close(self):
-        self.file.close()
-        self.sock.close()
+
+class Server(Node):
+    client_class = Client
+
+    def command_line(self):
+        return [self.server, *self.options]
 
 
-class Server:
-    def __init__(self, folder, *args, program=SERVER, text=None, port=None):
-        self.port = port or free_port()
-        extra = [] if port else ["--port", str(self.port)]
-        self.log = open(os.path.join(folder, "out.log"), "w+")
-        self.process = subprocess.Popen(
-            [program, *args, *extra], cwd=folder, stdout=self.log,
-            stderr=subprocess.STDOUT,
-            stdin=subprocess.PIPE if text is not None else subprocess.DEVNULL)
-        if text is not None:
-            self.process.stdin.write(text.encode())
-            self.process.stdin.close()
-        try:
-            self.client = Client(self.port)
-            while str(self.client("PING")).startswith("-LOADING"):
-                time.sleep(0.01)  # until it has founded its ring of one
-        except OSError:
-            self.client = None
-
-    def __enter__(self):
-        if self.client is None:
-            self.log.seek(0)
-            text = self.log.read()[-2000:]
-            self.__exit__()
-            raise RuntimeError("did not start: " + text)
-        return self.client
-
-    def __exit__(self, *_):
-        if self.client is not None:
-            self.client.close()
-        if self.process.poll() is None:
-            self.process.terminate()
-        self.process.wait(90)
-        self.log.close()
+@contextlib.contextmanager
+def served(folder, *args, program=SERVER, text="", port=None):
+    """Yield a client. `text` is standard input; `port` is set in a file."""
+    server = Server(*args, program=program, port=port)
+    if not port:
+        server.options += ["--port", server.port]
+    with open(write(new_folder(), "stdin", text)) as stdin:
+        server.start(cwd=folder, stdin=stdin)
+    with server.client() as client:
+        yield client
+    server.end()
 
 
 def write(folder, name, text):
@@ -126,7 +68,7 @@ def test_stock(folder):
     """Debian's file, unedited; what must differ stands on the command line."""
     if not os.access(STOCK, os.R_OK):
         skip(f"{STOCK} is not installed")
-    with Server(folder, STOCK, "--dir", folder, "--daemonize", "no",
+    with served(folder, STOCK, "--dir", folder, "--daemonize", "no",
                 "--pidfile", "", "--logfile", "") as client:
         check(client("PING") == "+PONG", "PING under Debian's redis.conf")
         check(client.config("bind")["bind"] == "127.0.0.1 -::1", "its bind")
@@ -166,7 +108,7 @@ def test_places(folder):
     main = write(folder, "main.conf", "timeout 1\nmaxclients 77\n"
                  "include conf.d/*.conf\ninclude none/*.conf\nhz 20\n")
     more = write(folder, "more.conf", "maxclients 78\n")
-    with Server(folder, main, more, "--maxmemory", "100mb", "--save", "",
+    with served(folder, main, more, "--maxmemory", "100mb", "--save", "",
                 "--requirepass", "") as client:
         seen = client.config()
         check(seen["timeout"] == "12", "the last include", seen["timeout"])
@@ -175,7 +117,7 @@ def test_places(folder):
         check(seen["hz"] == "20", "a line after an include")
         check(seen["maxmemory"] == "104857600", "the command line")
         check(seen["save"] == "", "an empty value on the command line")
-    with Server(folder, "-", text="timeout 5\n") as client:
+    with served(folder, "-", text="timeout 5\n") as client:
         check(client.config("timeout") == {"timeout": "5"}, "stdin")
         reply = client("CONFIG", "REWRITE")
         check(reply == "-ERR The server is running without a config file",
@@ -187,7 +129,7 @@ def test_rewrite(folder):
     path = write(folder, "kula.conf", f"# mine\nport {port}\ntimeout 1\n"
                  "# last\n")
     os.chmod(path, 0o640)
-    with Server(folder, path, port=port) as client:
+    with served(folder, path, port=port) as client:
         check(client("CONFIG", "SET", "timeout", "9") == "+OK", "CONFIG SET")
         client("CONFIG", "SET", "maxmemory", "5mb")
         reply = client("CONFIG", "REWRITE")
@@ -200,7 +142,7 @@ def test_rewrite(folder):
     check(os.stat(path).st_mode & 0o777 == 0o640, "the mode stays")
     left = [name for name in os.listdir(folder) if name.startswith("kula.conf.")]
     check(not left, "no temporary file stays", left)
-    with Server(folder, path, port=port) as client:
+    with served(folder, path, port=port) as client:
         check(client.config("timeout") == {"timeout": "9"},
               "the new file is read")
 
@@ -212,7 +154,7 @@ def test_directory(folder):
     failed = "-ERR CONFIG SET failed (possibly related to argument 'dir') - "
     programs = [SERVER, shutil.which("redis-server")]
     for program in filter(None, programs):
-        with Server(folder, "--enable-protected-configs", "yes", "--save", "",
+        with served(folder, "--enable-protected-configs", "yes", "--save", "",
                     program=program) as client:
             for pairs, why in ((("dir", "/missing"), "No such file or directory"),
                                (("dir", ""), "No such file or directory"),
@@ -235,16 +177,16 @@ def test_names(folder):
     program = shutil.which("redis-server")
     if program is None:
         skip("redis-server is not installed")
-    with Server(folder) as client:
+    with served(folder) as client:
         ours = client.config()
-    with Server(folder, program=program) as client:
+    with served(folder, program=program) as client:
         theirs = client.config()
         is_newer = "redis_version:7.0." not in client("INFO", "server")
     missing = sorted(set(theirs) - set(ours))
     if is_newer:
         # Names from after 7.0 are not listed, but a file may contain them.
         text = "".join(f'{name} "{theirs[name]}"\n' for name in missing)
-        with Server(folder, "-", text=text) as client:
+        with served(folder, "-", text=text) as client:
             check(client("PING") == "+PONG", "names of a newer Redis", missing)
     else:
         check(not missing, "names that redis-server has", missing)
@@ -256,17 +198,5 @@ def test_names(folder):
               f"{ours[name]!r}, not {theirs[name]!r}")
 
 
-def main():
-    for test in (test_stock, test_refusals, test_places, test_rewrite,
-                 test_directory, test_names):
-        with reported(test.__name__, lambda: failed), \
-                tempfile.TemporaryDirectory() as folder:
-            try:
-                test(os.path.realpath(folder))
-            except Exception as error:  # the other tests still run
-                check(False, test.__name__, repr(error))
-    print(f"{passed} passed, {failed} failed")
-    sys.exit(1 if failed else 0)
-
-
-main()
+run_in_folders((test_stock, test_refusals, test_places, test_rewrite,
+                test_directory, test_names))

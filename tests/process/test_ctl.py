@@ -11,23 +11,20 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import time
 
 sys.dont_write_bytecode = True
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, HERE)
 
 import cases  # noqa: E402
-import test_process as base  # noqa: E402
-from hostile_peer import SANITIZED  # noqa: E402
+import resp  # noqa: E402
 from ports import free_port, is_free  # noqa: E402
+from script import (HANG, SANITIZED, Server, check, new_folder,  # noqa: E402
+                    pairs, require, run_tests, wait_until)
+from servers import CTL, TOP  # noqa: E402
 
-check, wait_until = base.check, base.wait_until
-CTL = os.path.join(os.path.dirname(base.SERVER), "kula-ctl")
 VERBS = ("status", "ring", "nodes", "hints", "repair", "disk", "log",
          "version", "help")
-GOLDEN = os.path.join(HERE, "..", "golden")
+GOLDEN = TOP / "tests/golden"
 
 
 def ctl(*args, env=None, seconds=90):
@@ -49,7 +46,7 @@ def ctl_json(*args, **more):
         return code, {}
 
 
-class Node(base.Server):
+class Node(Server):
     def __init__(self, port, ports, *options, dir=None):
         seeds = [f"127.0.0.1:{p + 10000}" for p in ports]
         super().__init__("--bind", "127.0.0.1", "--ring-name", "test-ctl",
@@ -67,7 +64,7 @@ def start_ring(count):
 
 def stop_all(nodes):
     for node in nodes:
-        node.stop()
+        node.end()
 
 
 # ---- without a server -------------------------------------------------------
@@ -154,7 +151,7 @@ def check_log(*paths):
 def look_at_copies(name, data, senseless):
     """Each with one wrong bit, or cut: every one is known for what it is, and
     what is said of it lies in it."""
-    folder = tempfile.mkdtemp(dir=base.root)
+    folder = new_folder()
     offsets = range(1, len(data), 7)
     flipped = [write_file(folder, f"flip-{at}", data[:at] +
                           bytes([data[at] ^ 1 << at % 8]) + data[at + 1:])
@@ -190,7 +187,7 @@ def test_golden_logs():
     found = 0
     for name, data in golden_segments():
         found += 1
-        code, segments = check_log(write_file(base.root, name, data))
+        code, segments = check_log(write_file(new_folder(), name, data))
         check(code == (1 if segments[0]["senseless"] else 0) and
               segments[0]["number"] == data[16] and segments[0]["version"] == 1,
               f"{name}: whole (the frames of some are no journal)",
@@ -220,7 +217,7 @@ def test_log_check():
     code, out, err = ctl("log", "check", os.path.join(node.dir, "snapshot"))
     check(code == 0 and out.startswith("WHOLE") and not err, "as text",
           (code, out, err))
-    node.stop(signal.SIGKILL)
+    node.end(signal.SIGKILL)
     folder = os.path.join(node.dir, "appendonlydir")
     code, segments = check_log(folder)
     first = segments[0]
@@ -243,7 +240,7 @@ def test_log_check():
         data = file.read()
     look_at_copies("a real one", data, 0)
     at = data.index(b"key:12")
-    path = write_file(base.root, "damaged",
+    path = write_file(new_folder(), "damaged",
                       data[:at + 8] + b"?" + data[at + 9:])
     code, out, _ = ctl("log", "check", path)
     check(code == 7 and 'object "key:12"' in out and out.startswith("DAMAGED"),
@@ -258,7 +255,7 @@ def segment_with_footer():
     client = node.client()
     for i in range(400):
         client("SET", f"{i:0200}", "v" * 2000)
-    node.stop()
+    node.end()
     _, segments = check_log(os.path.join(node.dir, "appendonlydir"))
     with open(segments[0]["file"], "rb") as file:
         data = file.read()
@@ -269,7 +266,7 @@ def segment_with_footer():
 def test_unfinished_footer():
     page = 4096
     data, start = segment_with_footer()
-    folder = tempfile.mkdtemp(dir=base.root)
+    folder = new_folder()
 
     def damages(copies):
         paths = [write_file(folder, str(i), copy)
@@ -304,7 +301,7 @@ def test_unfinished_footer():
 
 
 def test_no_log():
-    empty = tempfile.mkdtemp(dir=base.root)
+    empty = new_folder()
     for path in (os.path.join(empty, "none"), empty):
         code, out, err = ctl("log", "check", path)
         check(code == 6 and not out and path in err, "nothing to read",
@@ -320,7 +317,7 @@ def test_no_log():
 # ---- a node alone -----------------------------------------------------------
 
 def test_alone():
-    path = os.path.join(tempfile.mkdtemp(dir=base.root), "socket")
+    path = os.path.join(new_folder(), "socket")
     port = free_port()
     node = Node(port, [], "--unixsocket", path)
     code, out, err = ctl("-p", port, "status", "--wait=60")
@@ -349,7 +346,7 @@ def test_alone():
     code, out, _ = ctl("-p", port, "status")
     check(code == 1 and "refuses writes: maxmemory is reached" in out,
           "a node that is full", out)
-    node.stop()
+    node.end()
 
 
 def test_password():
@@ -366,7 +363,7 @@ def test_password():
               "status")[0] == 4, "a wrong user")
     code, report = ctl_json("-p", port, "status")
     check(code == 4 and report.get("ok") is False, "JSON", report)
-    node.stop()
+    node.end()
 
 
 def test_disk():
@@ -397,11 +394,7 @@ def test_disk():
           "a log", told)
     check(abs(told["snapshot_time"] - time.time()) < 60, "when", told)
     check(" always " in ctl("-p", port, "disk")[1], "as a table")
-    node.stop()
-
-
-def pairs(flat):
-    return {flat[i].decode(): flat[i + 1] for i in range(0, len(flat), 2)}
+    node.end()
 
 
 def test_local_copies():
@@ -438,7 +431,7 @@ def test_local_copies():
     info = client("INFO", "ring").decode()
     check("# Ring" in info and "ring_enabled:" in info, "INFO ring", info)
     check("# Ring" not in client("INFO").decode(), "not in plain INFO")
-    node.stop()
+    node.end()
 
 
 # ---- a ring of three --------------------------------------------------------
@@ -581,7 +574,7 @@ def test_ring():
     look_at_copies_of_values(nodes)
     numbers = {n["port"]: n["number"]
                for n in ctl_json("-p", nodes[0].port, "nodes")[1]["nodes"]}
-    nodes[2].stop(signal.SIGKILL)
+    nodes[2].end(signal.SIGKILL)
     dead = f"127.0.0.1:{nodes[2].port}"
     code, out, err = ctl("-p", nodes[0].port, "status")
     check(code == 1 and out.startswith("NOT HEALTHY") and
@@ -657,7 +650,7 @@ def test_demo():
     if SANITIZED:
         cases.full_only()
     port = free_port()
-    env = dict(os.environ, TMPDIR=base.root)
+    env = dict(os.environ, TMPDIR=new_folder())
     demo = subprocess.Popen([CTL, "--json", "demo", "3", "-p", str(port)],
                             env=env, stdout=subprocess.PIPE,
                             stderr=subprocess.PIPE)
@@ -668,8 +661,10 @@ def test_demo():
               "three nodes", report)
         first, last = (report["nodes"][i]["port"] for i in (0, 2))
         check(first == port, "-p chooses the first port", report)
-        check(base.Client(first)("SET", "hello", "world") == "+OK", "SET")
-        check(base.Client(last)("GET", "hello") == b"world", "GET elsewhere")
+        one, other = (resp.Client(resp.connect(("127.0.0.1", each), HANG))
+                      for each in (first, last))
+        check(one("SET", "hello", "world") == "+OK", "SET")
+        check(other("GET", "hello") == b"world", "GET elsewhere")
     except (ValueError, KeyError) as problem:
         check(False, "demo", (problem, line))
         report = {"nodes": [], "dir": ""}
@@ -682,13 +677,5 @@ def test_demo():
 
 
 if __name__ == "__main__":
-    if not os.path.exists(CTL):
-        print("kula-ctl was not built (no hiredis)")
-        sys.exit(77)
-    for name, test in list(globals().items()):
-        if name.startswith("test_"):
-            setattr(base, name, test)
-    for name in [name for name in vars(base) if name.startswith("test_")]:
-        if name not in globals():
-            delattr(base, name)
-    sys.exit(base.main())
+    require(CTL.exists(), "kula-ctl was not built (no hiredis)")
+    run_tests(globals())

@@ -15,10 +15,11 @@ import threading
 
 sys.dont_write_bytecode = True
 
-import disk_peer
-import hostile_peer as peer
-from hostile_peer import LONG, MIB, SANITIZED, check
-import cases
+import cases  # noqa: E402
+import hostile_peer as peer  # noqa: E402
+from resp import command  # noqa: E402
+from script import (LONG, MIB, SANITIZED, check, run_in_folders,  # noqa: E402
+                    wait_until)
 
 SEED = int(os.environ.get("KULA_SEED") or random.randrange(1 << 30))
 ROUNDS = 500 if LONG else 20 if cases.FULL and not SANITIZED else 6
@@ -27,17 +28,11 @@ KEYS = 400  # of each writer
 FULL = b"-MISCONF Errors writing to the AOF file: No space left on device"
 
 
-class Server(disk_peer.Life):
+class Server(peer.Server):
     """With a log."""
 
     def __init__(self, folder, *options, wait=True):
-        super().__init__(folder, "--appendonly", "yes", *options, wait=wait)
-
-    def kill(self):
-        self.end(signal.SIGKILL)
-
-    def stop(self, number=signal.SIGTERM):
-        return self.end(number)
+        super().__init__("--appendonly", "yes", *options, dir=folder, wait=wait)
 
 
 def segments(folder, name="appendonlydir"):
@@ -102,7 +97,7 @@ class Writer(threading.Thread):
             args, after = self.command(taken)
             taken.update(after)
             self.open.append(after)
-            out.append(peer.command(*args))
+            out.append(command(*args))
         return b"".join(out)
 
     def run(self):
@@ -115,7 +110,7 @@ class Writer(threading.Thread):
                         raise RuntimeError(reply)
                     self.known.update(self.open.pop(0))
                     self.acked += 1
-        except (OSError, EOFError, ValueError):
+        except (OSError, ValueError):
             self.client.close()  # the server was killed
 
     def verify(self, client):
@@ -145,8 +140,8 @@ def kill_under_load(folder, writers, rng, options):
     wanted = before + rng.randrange(100, 6000)
     for writer in writers:
         writer.start(server.client())
-    peer.wait_until(lambda: sum(w.acked for w in writers) >= wanted or
-                    not any(w.is_alive() for w in writers))
+    wait_until(lambda: sum(w.acked for w in writers) >= wanted or
+               not any(w.is_alive() for w in writers))
     server.kill()
     for writer in writers:
         writer.join()
@@ -164,7 +159,7 @@ def test_kills(folder):
         acked += kill_under_load(folder, writers, rng, options)
         if number % 4 == 3:  # killed while it reads, too
             server = Server(folder, wait=False)
-            peer.wait_until(lambda: rng.random() < 0.1)
+            wait_until(lambda: rng.random() < 0.2)
             server.kill()
         server = Server(folder, *options)
         with server.client() as client:
@@ -189,7 +184,7 @@ def fill(client, count, value=b"v" * 100):
     for at in range(0, count, 1000):
         many = range(at, min(at + 1000, count))
         client.sock.sendall(b"".join(
-            peer.command("SET", f"key:{i}", b"%d:%b" % (i, value))
+            command("SET", f"key:{i}", b"%d:%b" % (i, value))
             for i in many))
         for _ in many:
             reply = client.reply()
@@ -210,10 +205,9 @@ def test_clean_restart(folder):
             client("SET", "long", "x", "EX", 1000)
             if stop == "SHUTDOWN":
                 client.send("SHUTDOWN")
-                check(server.process.wait(peer.HANG) == 0, "exit status")
-                server.forget()
+                check(server.wait() == 0, "exit status")
         if stop == "SIGTERM":
-            check(server.stop() == 0, "exit status")
+            check(server.end() == 0, "exit status")
         size = sum(os.path.getsize(one) for one in segments(folder))
         check(size < MIB, f"{stop} leaves no unused room in the log", size)
         server = Server(folder)
@@ -239,21 +233,21 @@ def test_loading(folder):
         try:
             with server.client() as client:
                 reply = client("GET", "key:99999")
-        except (OSError, EOFError):
+        except OSError:
             return False
         replies.add(reply if reply is None else reply[:8])
         return reply is None or not reply.startswith(b"-LOADING")
 
-    peer.wait_until(has_answer)
+    wait_until(has_answer)
     check(replies <= {b"-LOADING", b"99999:vv"}, "LOADING, or the right answer",
           replies)
     with server.client() as client:
         check(client("DBSIZE") == 100_000, "all keys are there")
     server.kill()
     server = Server(folder, wait=False)
-    check(peer.wait_until(lambda: "workers over" in server.log() or
-                          "worker over" in server.log()), "it has begun")
-    check(server.stop() == 0, "it can be stopped meanwhile", server.log())
+    check(wait_until(lambda: "workers over" in server.log() or
+                     "worker over" in server.log()), "it has begun")
+    check(server.end() == 0, "it can be stopped meanwhile", server.log())
 
 
 def test_switching(folder):
@@ -263,7 +257,7 @@ def test_switching(folder):
         fill(client, 5000)
         check(client("CONFIG", "SET", "appendonly", "yes") == b"+OK", "yes")
         client("SET", "later", 1)
-        check(peer.wait_until(lambda: re.search(
+        check(wait_until(lambda: re.search(
             rb"aof_rewrites:[1-9]", client("INFO", "persistence"))),
             "all that was there is written", client("INFO", "persistence"))
     server.kill()
@@ -278,7 +272,7 @@ def test_switching(folder):
         client("SET", "b", 1)
         check(client("CONFIG", "SET", "appendonly", "yes") == b"+OK", "again")
         check(client("SET", "c", 1) == b"+OK", "a write after that")
-        check(peer.wait_until(lambda: re.search(
+        check(wait_until(lambda: re.search(
             rb"aof_rewrites:[1-9]", client("INFO", "persistence"))),
             "the rest is written", client("INFO", "persistence"))
     server.kill()
@@ -326,7 +320,7 @@ def test_switching_in_exec(folder):
             client("SET", "key", value)
             client("CONFIG", "SET", "appendonly", value)
             check(client("EXEC") == [b"+OK", b"+OK"], "EXEC, appendonly", value)
-        check(peer.wait_until(lambda: re.search(
+        check(wait_until(lambda: re.search(
             rb"aof_rewrites:[1-9]", client("INFO", "persistence"))),
             "all is written", client("INFO", "persistence"))
     server.kill()
@@ -342,11 +336,11 @@ def test_switching_while_replies_wait(folder):
     with server.client() as writer, server.client() as client:
         check(writer("SET", "key", b"v" * MIB) == b"+OK", "a write")
         check(client("PING") == b"+PONG", "it answers")
-        server.process.send_signal(signal.SIGSTOP)  # both come in one turn
+        server.pause()  # both come in one turn
         writer.send("SET", "key", 2)
-        client.sock.sendall(peer.command("CONFIG", "SET", "appendonly", "no") +
-                            peer.command("CONFIG", "SET", "appendonly", "yes"))
-        server.process.send_signal(signal.SIGCONT)
+        client.sock.sendall(command("CONFIG", "SET", "appendonly", "no") +
+                            command("CONFIG", "SET", "appendonly", "yes"))
+        server.resume()
         check([client.reply(), client.reply()] == [b"+OK"] * 2, "no, and yes")
         check(writer.reply() == b"+OK", "the write is answered")
     server.kill()
@@ -389,14 +383,14 @@ def test_cleaning(folder):
         for _ in range(keys * rounds // 500):
             many = [rng.randrange(keys) for _ in range(500)]
             client.sock.sendall(b"".join(
-                peer.command("SET", f"key:{i}", b"%d:%b" % (i, value))
+                command("SET", f"key:{i}", b"%d:%b" % (i, value))
                 for i in many))
             for _ in many:
                 client.reply()
         live = keys * (size + 60)
         # less than was written, however little that is
-        check(peer.wait_until(lambda: persistence(client, "aof_current_size") <
-                              2 * live + 80 * MIB),
+        check(wait_until(lambda: persistence(client, "aof_current_size") <
+                         2 * live + 80 * MIB),
               "the log is cleaned", live)
         amplification = persistence(client, "log_write_amplification",
                                     float)
@@ -431,9 +425,8 @@ def test_snapshot(folder):
     server.kill()
     server = Server(folder, "--appenddirname", "snapshot", "--appendonly", "no",
                     "--disk-max-bytes", "1gb", wait=False)
-    check(server.process.wait(peer.HANG) == 1 and "start with --appendonly yes"
+    check(server.wait() == 1 and "start with --appendonly yes"
           in server.log(), "no start removes a snapshot", server.log())
-    server.forget()
     server = Server(folder, "--appenddirname", "snapshot")
     with server.client() as client:
         check(client("GET", "a") == b"2", "a server starts on a snapshot",
@@ -460,7 +453,7 @@ def test_damage(folder):
     server = Server(folder)
     with server.client() as client:
         fill(client, 20_000)
-    check(server.stop() == 0, "exit status")
+    check(server.end() == 0, "exit status")
     path = segments(folder)[0]
     size = os.path.getsize(path)
     alter(path, size // 3, b"\xff")
@@ -488,7 +481,7 @@ def test_damage(folder):
 
 def refusal(folder):
     server = Server(folder, wait=False)
-    code = server.process.wait(peer.HANG)
+    code = server.wait()
     return code, server.log()
 
 
@@ -500,7 +493,7 @@ def test_strangers(folder):
     server = Server(folder)
     with server.client() as client:
         client("SET", "a", 1)
-    check(server.stop() == 0 and os.path.exists(name),
+    check(server.end() == 0 and os.path.exists(name),
           "files of others are left alone")
     path = segments(folder)[0]
     with open(path, "rb") as file:
@@ -527,8 +520,7 @@ def test_forgotten_directive(folder):
         client("SET", "a", 1)
     server.kill()
     server = Server(folder, "--appendonly", "no", *large, wait=False)
-    code = server.process.wait(peer.HANG)
-    server.forget()
+    code = server.wait()
     check(code == 1 and "start with --appendonly yes" in server.log(),
           "a start that would lose it is refused", (code, server.log()))
     server = Server(folder, *large)
@@ -556,8 +548,8 @@ def test_failed_sync_before(folder):
     server = Server(folder)
     check("rewriting the log" in server.log(), "it says so",
           server.log())
-    check(peer.wait_until(lambda: not os.path.exists(note)), "it comes to an end")
-    check(peer.wait_until(lambda: not os.path.exists(before)),
+    check(wait_until(lambda: not os.path.exists(note)), "it comes to an end")
+    check(wait_until(lambda: not os.path.exists(before)),
           "the old segment goes", segments(folder))
     server.kill()
     server = Server(folder)
@@ -611,7 +603,7 @@ def test_unreadable(folder):
     server.kill()
     last = segments(folder)[1]
     server = Server(folder, "--key-load-delay", 500, wait=False)
-    check(peer.wait_until(lambda: is_loading(server)), "it reads the first")
+    check(wait_until(lambda: is_loading(server)), "it reads the first")
     os.truncate(last, 1_000_000)
     server.wait_ready()
     check("suffix .unread" in server.log(), "it is told", server.log())
@@ -620,7 +612,7 @@ def test_unreadable(folder):
         keys = client("DBSIZE")
         check(6000 < keys < 9000, "the others are there", keys)
         check(client("BGREWRITEAOF")[:1] == b"+", "written anew")
-        check(peer.wait_until(lambda: not os.path.exists(last)), "it goes")
+        check(wait_until(lambda: not os.path.exists(last)), "it goes")
         check(os.path.exists(last + ".unread"), "under that name it stays")
     server.kill()
 
@@ -650,7 +642,7 @@ def test_rewrite_without_room(folder):
         with server.client() as client:
             check(fill(client, 82_000, b"v" * 950) is None, "there is room")
             client("BGREWRITEAOF")
-            check(peer.wait_until(lambda: persistence(
+            check(wait_until(lambda: persistence(
                 client, "aof_rewrite_scheduled") == 0), "it is decided")
             status = persistence(client, "aof_last_bgrewrite_status", str)
             check(status == "err", "no room to rewrite", status)
@@ -678,7 +670,7 @@ def full_disk(folder):
         check(client("GET", "key:0") == b"x" * 100_000, "reads go on")
         gone = [f"key:{i}" for i in range(0, count, 2)]
         check(client("DEL", *gone) == len(gone), "keys can be removed")
-        check(peer.wait_until(lambda: client("SET", "more", 1) == b"+OK"),
+        check(wait_until(lambda: client("SET", "more", 1) == b"+OK"),
               "which makes room")
         while (reply := client("SET", f"key:{count}", b"x" * 100_000)) == b"+OK":
             count += 1
@@ -686,7 +678,7 @@ def full_disk(folder):
         check("cannot be written: No space left on device" in server.log(),
               "the server's log says so, too", server.log())
         os.remove(ballast)
-        check(peer.wait_until(lambda: client("SET", "again", 1) == b"+OK"),
+        check(wait_until(lambda: client("SET", "again", 1) == b"+OK"),
               "with room again, writes are taken")
         check("can be written again" in server.log(), "and that", server.log())
     server.kill()
@@ -707,4 +699,4 @@ if "thread" not in SANITIZED:  # about files: no new ways for threads to meet
               test_switching_in_vain, test_unreadable,
               test_rewrite_without_room, test_full_disk)
 
-disk_peer.run(TESTS)
+run_in_folders(TESTS)

@@ -2,154 +2,33 @@
 """A real server process: start, stop, signals, sockets, limits, exit codes.
 Needs nothing but Python."""
 
-import faulthandler
 import os
 import re
-import shutil
 import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import threading
 import time
-import traceback
 from unittest import mock
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-from cases import reported, skip  # noqa: E402
+import resp  # noqa: E402
+from cases import skip  # noqa: E402
 from ports import free_port  # noqa: E402
-
-# The light load of a test would leave all workers on one thread.
-os.environ.setdefault("KULA_THREADS", "all")
-
-SERVER = os.path.abspath(os.environ.get("KULA_SERVER", "src/kula-server"))
-passed = failed = 0
-root = tempfile.mkdtemp(prefix="kula-process-")
+from script import (HANG, SERVER, Server, check, new_folder,  # noqa: E402
+                    run_tests, wait_until)
 
 
-def check(ok, what, detail=""):
-    global passed, failed
-    if ok:
-        passed += 1
-    else:
-        failed += 1
-        print(f"FAILED: {what}: {detail}", flush=True)
-
-
-def wait_until(condition, seconds=90):
-    deadline = time.monotonic() + seconds
-    while time.monotonic() < deadline:
-        if condition():
-            return True
-        time.sleep(0.02)
-    return False
-
-
-class Client:
-    """A connection with just enough RESP."""
-
-    def __init__(self, port=None, host="127.0.0.1", path=None):
-        if path is not None:
-            self.sock = socket.socket(socket.AF_UNIX)
-            self.sock.connect(path)
-        else:
-            self.sock = socket.create_connection((host, port), 90)
-        self.sock.settimeout(90)
-        self.file = self.sock.makefile("rb")
-
-    def send(self, *args):
-        out = b"*%d\r\n" % len(args)
-        for arg in args:
-            data = arg if isinstance(arg, bytes) else str(arg).encode()
-            out += b"$%d\r\n%s\r\n" % (len(data), data)
-        self.sock.sendall(out)
-
-    def reply(self):
-        line = self.file.readline().rstrip(b"\r\n").decode()
-        kind, rest = line[:1], line[1:]
-        if kind == "$":
-            return None if rest == "-1" else self.file.read(int(rest) + 2)[:-2]
-        if kind == "*":
-            return [self.reply() for _ in range(int(rest))]
-        return line
-
-    def __call__(self, *args):
-        self.send(*args)
-        return self.reply()
-
-    def is_closed(self):
-        """True if the server has closed the connection."""
-        try:
-            return self.sock.recv(1) == b""
-        except ConnectionResetError:
-            return True
-
-    def close(self):
-        self.file.close()
-        self.sock.close()
+def connect(address):
+    return resp.Client(resp.connect(address, HANG))
 
 
 def has_ring(client):
     """A node by itself founds its ring a moment after its start."""
     return wait_until(
         lambda: not str(client("PING")).startswith("-LOADING"))
-
-
-class Server:
-    """A server in a directory of its own."""
-
-    def __init__(self, *options, port=None, dir=None, wait=True, prefix=()):
-        self.port = free_port() if port is None else port
-        self.dir = dir or tempfile.mkdtemp(dir=root)
-        self.process = subprocess.Popen(
-            [*prefix, SERVER, "--port", str(self.port), "--dir", self.dir,
-             *map(str, options)],
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT)
-        self.lines = []
-        self.reader = threading.Thread(target=self.read, daemon=True)
-        self.reader.start()
-        if wait and not wait_until(lambda: "Ready to accept" in self.log()
-                                   or self.process.poll() is not None):
-            raise RuntimeError("no start: " + self.log())
-        if wait and self.process.poll() is None:
-            self.wait_ring()
-
-    def wait_ring(self):
-        try:
-            client = self.client()
-        except OSError:
-            return  # it listens elsewhere: the test waits itself
-        has_ring(client)
-        client("QUIT")
-        client.is_closed()  # and not counted any more
-        client.close()
-
-    def read(self):
-        for line in self.process.stdout:
-            self.lines.append(line.decode(errors="replace"))
-
-    def log(self):
-        return "".join(self.lines)
-
-    def client(self):
-        return Client(self.port)
-
-    def wait(self):
-        code = self.process.wait(90)
-        self.reader.join(90)
-        for word in ("Sanitizer", "runtime error"):
-            check(word not in self.log() or code == -signal.SIGSEGV,
-                  "a sanitizer's report", self.log())
-        return code
-
-    def stop(self, number=signal.SIGTERM):
-        if self.process.poll() is None:
-            self.process.send_signal(number)
-        return self.wait()
 
 
 def run(*args, stdin=None, cwd=None):
@@ -173,7 +52,7 @@ def test_texts():
 
 
 def test_check_config():
-    dir = tempfile.mkdtemp(dir=root)
+    dir = new_folder()
     good, bad = os.path.join(dir, "good.conf"), os.path.join(dir, "bad.conf")
     with open(good, "w") as file:
         file.write("port 7000\nmaxmemory 100mb\n")
@@ -200,7 +79,7 @@ def test_check_config():
 
 
 def test_directory_that_is_missing():
-    code, out, err = run("--port", free_port(), "--dir", root + "/none")
+    code, out, err = run("--port", free_port(), "--dir", new_folder() + "/none")
     check(code == 2 and "No such file or directory" in out + err,
           "dir must exist", (code, out, err))
 
@@ -212,7 +91,7 @@ def test_stop_by_signal():
         server = Server()
         client = server.client()
         check(client("PING") == "+PONG", "PING")
-        check(server.stop(number) == 0, "exit code 0", number)
+        check(server.end(number) == 0, "exit code 0", number)
         check(client.is_closed(), "connections are closed")
         check("stopping" in server.log(), "the log says so", server.log())
 
@@ -233,7 +112,10 @@ def ends_for_a_slow_reader():
     client.send("GET", "big")
     wait_until(lambda: len(client.sock.recv(10, socket.MSG_PEEK)) > 0)
     server.process.send_signal(signal.SIGTERM)
-    data = client.reply()
+    try:
+        data = client.reply()
+    except ConnectionError:
+        data = None
     check(server.wait() == 0, "exit code 0")
     return data is not None and len(data) == 8_000_000
 
@@ -258,10 +140,10 @@ def test_second_start_on_a_port():
     check(second.wait() == 1, "exit code 1")
     check("Address already in use" in second.log(), "why", second.log())
     check(server.client()("PING") == "+PONG", "the first one still serves")
-    server.stop()
+    server.end()
     again = Server(port=server.port)
     check(again.client()("PING") == "+PONG", "the port is free at once")
-    again.stop()
+    again.end()
 
 
 def test_second_start_in_a_directory():
@@ -271,11 +153,10 @@ def test_second_start_in_a_directory():
     check("another kula-server runs in this directory" in second.log(), "why",
           second.log())
     check(server.client()("PING") == "+PONG", "the first one still serves")
-    server.process.kill()
-    server.wait()
+    server.kill()
     again = Server(dir=server.dir)
     check(again.client()("PING") == "+PONG", "a killed one leaves no lock")
-    again.stop()
+    again.end()
 
 
 def test_identity():
@@ -284,11 +165,11 @@ def test_identity():
     with open(file) as opened:
         first = opened.read()
     check(os.stat(file).st_mode & 0o777 == 0o600, "kula.node is private")
-    server.stop()
+    server.end()
     server = Server(dir=server.dir)
     with open(file) as opened:
         check(opened.read() == first, "the identity stays")
-    server.stop()
+    server.end()
     with open(file, "w") as opened:
         opened.write(first.replace("node-id ", "node-id 0"))
     server = Server(dir=server.dir)
@@ -299,22 +180,22 @@ def test_identity():
 def test_read_only_directory():
     # Without this capability, root obeys a directory's permissions.
     drop = "setpriv", "--bounding-set=-dac_override", "--inh-caps=-dac_override"
-    dir = tempfile.mkdtemp(dir=root)
+    dir = new_folder()
     os.chmod(dir, 0o500)
     server = Server(dir=dir, prefix=drop if os.geteuid() == 0 else ())
     check("this run only" in server.log(), "a notice", server.log())
-    server.stop()
+    server.end()
 
 
 def test_daemonize_and_pid_file():
-    dir = tempfile.mkdtemp(dir=root)
+    dir = new_folder()
     port, pid_file = free_port(), os.path.join(dir, "kula.pid")
     args = ("--port", port, "--dir", dir, "--daemonize", "yes", "--pidfile",
             pid_file, "--logfile", os.path.join(dir, "log"))
     code, out, err = run(*args)
     check(code == 0, "the parent exits with 0 when it is ready",
           (code, out, err))
-    client = Client(port)
+    client = connect(("127.0.0.1", port))
     has_ring(client)
     check(client("PING") == "+PONG", "it serves at once")
     with open(pid_file) as opened:
@@ -330,7 +211,7 @@ def test_daemonize_and_pid_file():
 
 
 def test_crash_in_the_background():
-    dir = tempfile.mkdtemp(dir=root)
+    dir = new_folder()
     port, log = free_port(), os.path.join(dir, "log")
     pid_file = os.path.join(dir, "kula.pid")
     code, out, err = run("--port", port, "--dir", dir, "--daemonize", "yes",
@@ -358,7 +239,7 @@ def test_crash_in_the_background():
 # ---- signals ----------------------------------------------------------------
 
 def test_log_reopen():
-    dir = tempfile.mkdtemp(dir=root)
+    dir = new_folder()
     log, old = os.path.join(dir, "log"), os.path.join(dir, "log.1")
     server = Server("--logfile", log, dir=dir, wait=False)
     check(wait_until(lambda: os.path.exists(log) and
@@ -374,14 +255,17 @@ def test_log_reopen():
     check(wait_until(lambda: "SIGHUP" in open(log).read()),
           "HUP is logged")
     check(server.client()("PING") == "+PONG", "it still serves")
-    check(server.stop() == 0, "exit code 0")
+    check(server.end() == 0, "exit code 0")
     check("has stopped" not in open(old).read(), "nothing in the old file")
 
 
 def test_crash_report():
     server = Server()
-    server.process.send_signal(signal.SIGSEGV)
-    code = server.wait()
+    server.may_crash = True
+    code = server.end(signal.SIGSEGV)
+    check(code == -signal.SIGSEGV or
+          not re.search("Sanitizer|runtime error", server.log()),
+          "a sanitizer's report", server.log())
     if "AddressSanitizer" in server.log() or code > 0:
         return  # a sanitizer's handler came first
     log = server.log()
@@ -393,11 +277,11 @@ def test_crash_report():
 # ---- sockets ----------------------------------------------------------------
 
 def test_unix_socket():
-    dir = tempfile.mkdtemp(dir=root)
+    dir = new_folder()
     path = os.path.join(dir, "s")
     server = Server("--unixsocket", path, "--unixsocketperm", "700", dir=dir)
     check(os.stat(path).st_mode & 0o777 == 0o700, "unixsocketperm")
-    client = Client(path=path)
+    client = connect(path)
     has_ring(client)
     check(client("SET", "a", "1") == "+OK", "the unix socket serves")
     check(server.client()("GET", "a") == b"1", "and shares the keys")
@@ -406,18 +290,17 @@ def test_unix_socket():
     second = Server("--unixsocket", path)
     check(second.wait() == 1 and "Address already in use" in second.log(),
           "a socket in use is not taken away", second.log())
-    server.process.kill()
-    server.wait()
+    server.kill()
     server = Server("--unixsocket", path, dir=dir)
-    client = Client(path=path)
+    client = connect(path)
     has_ring(client)
     check(client("GET", "a") is None, "a stale one is replaced")
-    server.stop()
+    server.end()
     check(not os.path.exists(path), "it is removed at the end")
 
 
 def test_unix_socket_that_is_a_file():
-    path = os.path.join(tempfile.mkdtemp(dir=root), "precious")
+    path = os.path.join(new_folder(), "precious")
     with open(path, "w") as file:
         file.write("data")
     server = Server("--unixsocket", path)
@@ -428,13 +311,13 @@ def test_unix_socket_that_is_a_file():
 
 
 def test_port_0():
-    dir = tempfile.mkdtemp(dir=root)
+    dir = new_folder()
     path = os.path.join(dir, "s")
     server = Server("--unixsocket", path, port=0, dir=dir)
-    client = Client(path=path)
+    client = connect(path)
     has_ring(client)
     check(client("PING") == "+PONG", "only the unix socket")
-    server.stop()
+    server.end()
 
 
 def has_ipv6():
@@ -451,10 +334,10 @@ def test_addresses():
     check(server.client()("PING") == "+PONG", "an optional one may be missing",
           server.log())
     if has_ipv6():
-        client = Client(server.port, "::1")
+        client = connect(("::1", server.port))
         info = client("CLIENT", "LIST").decode()
         check("addr=[::1]:" in info, "IPv6", info)
-    server.stop()
+    server.end()
     server = Server("--bind", "127.0.0.1", "192.0.2.1")
     check(server.wait() == 1 and "Cannot assign requested" in server.log(),
           "a missing address stops the start", server.log())
@@ -464,10 +347,10 @@ def test_addresses():
         check(False, "127.0.0.1 should not be listened on")
     except OSError:
         check(True, "bind")
-    client = Client(server.port, "127.0.0.2")
+    client = connect(("127.0.0.2", server.port))
     has_ring(client)
     check(client("PING") == "+PONG", "127.0.0.2")
-    server.stop()
+    server.end()
 
 
 # ---- clients ----------------------------------------------------------------
@@ -494,7 +377,7 @@ def test_maxclients():
     check(clients[0]("CONFIG", "SET", "maxclients", "50") == "+OK", "CONFIG SET")
     more = [server.client() for _ in range(20)]
     check(all(client("PING") == "+PONG" for client in more), "takes effect")
-    server.stop()
+    server.end()
 
 
 # Runs in a network of its own, where a foreign address can be had.
@@ -528,7 +411,7 @@ def test_protected_mode():
         skip("cannot create a network namespace")
     done = subprocess.run(
         ["unshare", "-rn", sys.executable, "-c", STRANGER, SERVER,
-         tempfile.mkdtemp(dir=root)], stdout=subprocess.PIPE, timeout=60)
+         new_folder()], stdout=subprocess.PIPE, timeout=60)
     said = done.stdout.partition(b"SAID")[2]
     check(said.startswith(b"-DENIED Redis is running in protected mode"),
           "a stranger is refused", said)
@@ -540,7 +423,7 @@ def test_timeout():
     server = Server("--timeout", 1)
     idle = server.client()
     check(idle.is_closed(), "an idle client is disconnected")
-    server.stop()
+    server.end()
 
 
 def test_clients_are_spread():
@@ -555,7 +438,7 @@ def test_clients_are_spread():
     port = clients[1].sock.getsockname()[1]
     check(clients[0]("CLIENT", "KILL", f"127.0.0.1:{port}") == "+OK", "KILL")
     check(clients[1].is_closed(), "a client of another worker is closed")
-    check(server.stop() == 0, "exit code 0")
+    check(server.end() == 0, "exit code 0")
 
 
 def test_workers_change_threads():
@@ -570,7 +453,7 @@ def test_workers_change_threads():
         slow.reply()
         check(slow("GET", "k") == b"%d" % number, "the others' write")
         time.sleep(0.3)
-    check(server.stop() == 0, "exit code 0")
+    check(server.end() == 0, "exit code 0")
 
 
 def test_large_requests_and_replies():
@@ -592,7 +475,7 @@ def test_large_requests_and_replies():
         client.sock.sendall(bytes([byte]))
         other("PING")  # gives the server a turn between bytes
     check(client.reply() == "+PONG", "byte by byte")
-    server.stop()
+    server.end()
 
 
 def test_many_at_once():
@@ -622,7 +505,7 @@ def serve_many():
         client.send("GET", "k1")
         client.close()
     check(clients[1]("PING") == "+PONG", "half of them leave")
-    check(server.stop() == 0, "exit code 0")
+    check(server.end() == 0, "exit code 0")
 
 
 def read_all(client):
@@ -636,11 +519,11 @@ def read_all(client):
 
 def test_half_closed():
     """A client that ends its side gets all replies, then the end."""
-    dir = tempfile.mkdtemp(dir=root)
+    dir = new_folder()
     path = os.path.join(dir, "s")
     server = Server("--io-threads", 3, "--unixsocket", path, dir=dir)
     server.client()("SET", "big", b"x" * 3_000_000)
-    for client in (server.client(), Client(path=path)):
+    for client in (server.client(), connect(path)):
         for _ in range(10):
             client.send("GET", "big")
         client.send("CLIENT", "LIST")  # asks all workers
@@ -663,7 +546,7 @@ def test_half_closed():
     watcher = server.client()
     check(wait_until(lambda: watcher("CLIENT", "LIST").count(b"id=") == 1),
           "nobody is left", watcher("CLIENT", "LIST"))
-    check(server.stop() == 0, "exit code 0")
+    check(server.end() == 0, "exit code 0")
 
 
 def test_leaving_in_a_pause():
@@ -691,7 +574,7 @@ def test_leaving_in_a_pause():
     other("CLIENT", "UNPAUSE")
     check(stays.reply() == ":1", "who stays is served")
     check(other("GET", "n") == b"1", "and nobody else")
-    server.stop()
+    server.end()
 
 
 def test_flushing_many():
@@ -725,7 +608,7 @@ def test_flushing_many():
     check(other("EXEC") == ["+OK", ":0"], "in a transaction all go at once")
     other("SELECT", 1)
     check(other("GET", "stays") == b"v", "the other database stays")
-    server.stop()
+    server.end()
 
 
 def test_killing_oneself():
@@ -736,7 +619,7 @@ def test_killing_oneself():
         check(client("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "no") ==
               ":2", "the answer comes first")
         check(client.is_closed() and other.is_closed(), "then the end")
-        server.stop()
+        server.end()
 
 
 def test_one_value_above_the_output_limit():
@@ -759,7 +642,7 @@ def test_one_value_above_the_output_limit():
     info = server.client()("INFO", "stats").decode()
     check("total_error_replies:1\r" in info,
           "and it is counted", info)
-    server.stop()
+    server.end()
 
 
 def test_others_beside_an_endless_pipeline():
@@ -789,7 +672,7 @@ def test_others_beside_an_endless_pipeline():
     good = sum(client("PING") == "+PONG" for _ in range(20))
     check(good == 20, "another client is served", good)
     stop.set()
-    check(server.stop() == 0, "it stops under load")
+    check(server.end() == 0, "it stops under load")
 
 
 def test_facts():
@@ -808,7 +691,7 @@ def test_facts():
           "maxmemory is by default a share of what there is")
     check(client("CONFIG", "SET", "loglevel", "debug") == "+OK", "loglevel")
     check(client("CONFIG", "SET", "maxmemory", "0") == "+OK", "maxmemory")
-    server.stop()
+    server.end()
 
 
 def test_oom_score():
@@ -828,11 +711,11 @@ def test_oom_score():
                     "50 200 800") == min(before + 50, 1000), "relative")
     check(score("oom-score-adj", "absolute") == 50, "absolute")
     check(score("oom-score-adj", "no") == before, "as it was", before)
-    server.stop()
+    server.end()
 
 
 def test_supervisor_is_told():
-    path = os.path.join(root, "notify")
+    path = os.path.join(new_folder(), "notify")
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as listener:
         listener.bind(path)
         listener.settimeout(90)
@@ -847,24 +730,4 @@ def test_supervisor_is_told():
         check(server.wait() == 0, "exit code 0")
 
 
-def main():
-    only = sys.argv[1:]
-    # Show where each thread waits if the runner's time limit ends the script.
-    faulthandler.register(signal.SIGTERM, chain=True)
-    try:
-        for name, test in list(globals().items()):
-            if not name.startswith("test_") or (only and name not in only):
-                continue
-            with reported(name, lambda: failed):
-                try:
-                    test()
-                except Exception:  # the others still mean something
-                    check(False, name, traceback.format_exc())
-    finally:
-        shutil.rmtree(root, ignore_errors=True)
-    print(f"{passed} passed, {failed} failed")
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+run_tests(globals())

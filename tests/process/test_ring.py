@@ -9,7 +9,6 @@ KULA_LONG=1 uses more clients and longer faults, and needs an idle machine: it
 also limits how many requests may fail or take over 100 ms during a fault.
 Arguments select tests by name. Exit 77 where kula-ctl was not built."""
 
-import contextlib
 import os
 import random
 import re
@@ -18,18 +17,19 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import time
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import cases  # noqa: E402
 import ring as rings  # noqa: E402
 from ports import free_port, is_free  # noqa: E402
-from ring import (PATIENT, STEADY, Ring, base, check, scaled,  # noqa: E402
-                  wait_until)
+from resp import command  # noqa: E402
+from ring import PATIENT, STEADY, Ring  # noqa: E402
 from ring_load import TIMEOUT_S, Load, Locks  # noqa: E402
+from script import (LONG, check, new_folder, pairs, scaled,  # noqa: E402
+                    wait_until)
+from servers import CTL, SERVER, TOP  # noqa: E402
 
 KILL_S, EVENT_S = 1, 2  # how many seconds' worth of requests may be bad
 TRIES = 3
@@ -72,7 +72,7 @@ class Story:
             self.windows, self.excess = [], []
             if not fault(*args):
                 return False
-            if not rings.LONG:
+            if not LONG:
                 return True
             self.judge()
             if not self.excess:
@@ -84,7 +84,7 @@ class Story:
     def healthy_again(self, what):
         """The ring is whole; then each client goes back to its node. From the
         return on, no request fails."""
-        ok = self.ring.wait_healthy(f"{what}: the ring is healthy again")
+        ok = self.ring.check_healthy(f"{what}: the ring is healthy again")
         if ok:
             self.event(f"{what}, clients are back", self.load.go_home, 0, 2)
         return ok
@@ -98,13 +98,13 @@ class Story:
     def stop_and_continue(self, node, seconds):
         what = f"node {node.index} stopped for {seconds} s"
         self.event(what, node.pause, EVENT_S, seconds)
-        self.event(f"{what}, it goes on", node.go_on, EVENT_S, 4)
+        self.event(f"{what}, it goes on", node.resume, EVENT_S, 4)
         return self.healthy_again(what)
 
     def cut_off(self, node, seconds):
         what = f"node {node.index} cut off for {seconds} s"
-        self.event(what, lambda: self.ring.cut([node]), EVENT_S, 0)
-        if rings.LONG:
+        self.event(what, lambda: self.ring.partition([node]), EVENT_S, 0)
+        if LONG:
             self.excess += ask_the_smaller_side(self.load, node, seconds)
         for words in CUT_OFF_COMMANDS:
             check(wait_until(lambda: is_refused(node, words)),
@@ -115,7 +115,7 @@ class Story:
 
     def one_way(self, source, target, seconds):
         what = f"node {source.index} not heard by {target.index}"
-        self.event(what, lambda: self.ring.cut_one_way(source, target),
+        self.event(what, lambda: self.ring.cut(source, target, one_way=True),
                    EVENT_S, seconds)
         self.event(f"{what}, healed", self.ring.heal, EVENT_S, 4)
         return self.healthy_again(what)
@@ -146,7 +146,7 @@ class Story:
 
     def finish(self, what):
         self.load.stop()
-        self.ring.wait_healthy(f"{what}: healthy in the end")
+        self.ring.check_healthy(f"{what}: healthy in the end")
         check(not self.load.wrong, f"{what}: reads",
               (len(self.load.wrong), self.load.wrong[:5], self.events))
         for node in self.ring.nodes:
@@ -158,7 +158,7 @@ class Story:
 
 def is_refused(node, words):
     """A node without a quorum may time out at first, but never succeeds."""
-    reply = str(node.ask(*words))
+    reply = str(node.call(*words))
     check(reply.startswith("-"), "an isolated node answers an error", reply)
     return reply.startswith("-NOQUORUM")
 
@@ -195,12 +195,9 @@ def ask_the_smaller_side(load, node, seconds):
 
 def with_ring(story, *args, **more):
     ring = Ring(*args, **more)
-    try:
-        ring.start()
-        story(ring)
-        ring.stop()
-    finally:
-        ring.abandon()
+    ring.start()
+    story(ring)
+    ring.stop()
 
 
 def ceiling_story(ring):
@@ -229,7 +226,7 @@ def test_ceiling():
 def load_story(ring):
     load = Load(ring, 20, scaled(400, 1000)).start()
     locks = Locks(ring, scaled(15, 50), scaled(12, 40), seed=2).start()
-    if rings.LONG:
+    if LONG:
         rate = load.settle(5)
         print(f"{rate:.0f} requests/s, {100 * load.noise:.1f} % slow as a rule")
     story = Story(ring, load)
@@ -238,8 +235,8 @@ def load_story(ring):
     faults = [(story.kill_and_restart, b, scaled(4, 20)),
               (story.stop_and_continue, c, scaled(8, 30))]
     faults += [(story.cut_off, node, scaled(6, 20))
-               for node in ((a, b, c) if rings.LONG else (a,))]
-    if rings.LONG:
+               for node in ((a, b, c) if LONG else (a,))]
+    if LONG:
         faults += [(story.one_way, a, b, 20), (story.one_way, c, a, 20)]
     faults += [(story.kill_and_restart, node, scaled(2, 5))
                for node in ring.nodes]
@@ -264,12 +261,14 @@ def lock_story(ring):
     a, b, c = ring.nodes
     phases = [("healthy", lambda: None, lambda: None, 1),
               ("killed", b.kill, b.start, scaled(3, 20)),
-              ("stopped", c.pause, c.go_on, scaled(6, 30)),
-              ("cut off", lambda: ring.cut([a]), ring.heal, scaled(5, 20)),
-              ("stopped shortly", b.pause, b.go_on, 1)]
-    if rings.LONG:
-        phases += [("one way", lambda: ring.cut_one_way(b, c), ring.heal, 20),
-                   ("cut off", lambda: ring.cut([b]), ring.heal, 20)]
+              ("stopped", c.pause, c.resume, scaled(6, 30)),
+              ("cut off", lambda: ring.partition([a]), ring.heal,
+               scaled(5, 20)),
+              ("stopped shortly", b.pause, b.resume, 1)]
+    if LONG:
+        phases += [("one way", lambda: ring.cut(b, c, one_way=True),
+                    ring.heal, 20),
+                   ("cut off", lambda: ring.partition([b]), ring.heal, 20)]
         phases += [("killed", n.kill, n.start, 5) for n in ring.nodes]
     for name, hurt, heal, seconds in phases:
         before, start = locks.taken(), time.monotonic()
@@ -279,7 +278,7 @@ def lock_story(ring):
             wait_until(lambda: locks.taken() > before)
         during = locks.taken() - before
         heal()
-        ok = ring.wait_healthy(f"locks, {name}: the ring is healthy again")
+        ok = ring.check_healthy(f"locks, {name}: the ring is healthy again")
         found = locks.doubles()
         print(f"strict, {name}: {during} locks taken, {len(found)} held twice "
               "so far", flush=True)
@@ -314,23 +313,23 @@ def chaos_story(ring, mode):
         node = dice.choice(ring.nodes)
         other = dice.choice([n for n in ring.nodes if n is not node])
         name, hurt, heal = dice.choice((
-            ("kill", node.kill, node.start), ("stop", node.pause, node.go_on),
-            ("cut off", lambda: ring.cut([node]), ring.heal),
+            ("kill", node.kill, node.start), ("stop", node.pause, node.resume),
+            ("cut off", lambda: ring.partition([node]), ring.heal),
             (f"unheard by {other.index}",
-             lambda: ring.cut_one_way(node, other), ring.heal)))
+             lambda: ring.cut(node, other, one_way=True), ring.heal)))
         seconds = dice.choice((0.1, 0.3, 0.6, 1, 2, 5))
         done.append((round(time.monotonic(), 3), node.index, name, seconds))
         hurt()
         time.sleep(seconds)
         heal()
         if dice.random() < 0.5 or name == "kill":  # one memory at a time
-            ring.wait_healthy(f"{done[-1]}: the ring is healthy again")
+            ring.check_healthy(f"{done[-1]}: the ring is healthy again")
         else:
             time.sleep(dice.random())
         load.go_home()
     locks.stop()
     load.stop()
-    ring.wait_healthy("chaos: healthy in the end")
+    ring.check_healthy("chaos: healthy in the end")
     what = f"{mode} chaos, KULA_SEED={seed}"
     check(not load.wrong, f"{what}: reads",
           (len(load.wrong), load.wrong[:3],
@@ -351,7 +350,7 @@ def chaos_story(ring, mode):
 
 
 def test_chaos():
-    if not rings.LONG:
+    if not LONG:
         cases.skip("needs utils/test soak")
     for mode in os.environ.get("KULA_MODES", "strict sloppy").split():
         with_ring(lambda ring: chaos_story(ring, mode), 3, "--quorum-mode",
@@ -367,7 +366,7 @@ def five_story(ring):
         client = node.client()
         check(client("SET", f"from:{i}", i) == "+OK", "SET at each node")
         for other in nodes:
-            check(other.ask("GET", f"from:{i}") == str(i).encode(),
+            check(other.call("GET", f"from:{i}") == str(i).encode(),
                   "GET at each node", (i, other.index))
         client.close()
     nodes[4].kill()
@@ -384,7 +383,7 @@ def five_story(ring):
           "stand-ins keep hints for the other two")
     nodes[3].start()
     nodes[4].start()
-    ring.wait_healthy("five: hints drain, the ring is healthy again")
+    ring.check_healthy("five: hints drain, the ring is healthy again")
     check(wait_until(lambda: count_hints(nodes) == 0), "no hint is left")
     for node in nodes:
         client = node.client()
@@ -392,12 +391,12 @@ def five_story(ring):
         check(got == [key.encode() for key in keys], "all keys, at each node",
               node.index)
         client.close()
-    owners = {int(pairs[b"number"][1:]): i for i, pairs in enumerate(
-        dict(zip(row[::2], row[1::2])) for row in own_rows(nodes))}
+    owners = {int(pairs(row)["number"][1:]): i
+              for i, row in enumerate(own_rows(nodes))}
     held = ring.copies(keys)
     wrong = []
     for key in keys:
-        slot = rings.pairs(nodes[0].ask("KULA.RING", "KEY", key))
+        slot = pairs(nodes[0].call("KULA.RING", "KEY", key))
         want = [held[key][owners[int(number[1:])]] for number in slot["owners"]]
         if len(want) != 3 or want[0] is None or want[1:] != want[:1] * 2:
             wrong.append((key, want))
@@ -407,8 +406,8 @@ def five_story(ring):
 
 def own_rows(nodes):
     for node in nodes:
-        for row in node.ask("KULA.NODES"):
-            if rings.pairs(row)["self"] in (":1", "#t"):
+        for row in node.call("KULA.NODES"):
+            if pairs(row)["self"] in (":1", "#t"):
                 yield row
 
 
@@ -466,13 +465,13 @@ def end_story(ring):
     check(client("GET", "k") == b"v", "GET")
     for node in ring.nodes[1:]:
         node.pause()
-    client.sock.sendall(client.pack(("SET", "k", "w")))
-    check(wait_until(lambda: b"cmd=set" in first.ask("CLIENT", "LIST")),
+    client.send("SET", "k", "w")
+    check(wait_until(lambda: b"cmd=set" in first.call("CLIENT", "LIST")),
           "the SET is under way")
     first.process.send_signal(signal.SIGTERM)
     check(wait_until(lambda: "SIGTERM" in first.log()), "the signal is seen")
     for node in ring.nodes[1:]:
-        node.go_on()
+        node.resume()
     check(client.reply() == "+OK", "the reply comes")
     check(first.process.wait(30) == 0, "and the node ends")
     client.close()
@@ -486,7 +485,7 @@ def large_story(ring):
     clients = [node.client(60) for node in ring.nodes]
     for client in clients:  # the same pipeline from all sides
         client.sock.sendall(b"".join(
-            client.pack(("SET", key, key.encode() * (size // len(key))))
+            command("SET", key, key.encode() * (size // len(key)))
             for key in keys[:20]))
     check(all(client.reply() == "+OK" for client in clients for _ in range(20)),
           "pipelines of large SETs")
@@ -494,8 +493,7 @@ def large_story(ring):
                      for key in keys])
     before = [node.memory() for node in ring.nodes]
     for client in clients:
-        client.sock.sendall(b"".join(client.pack(("GET", key))
-                                     for key in keys * 3))
+        client.sock.sendall(b"".join(command("GET", key) for key in keys * 3))
     time.sleep(1)  # nobody reads
     grown = [node.memory() - was for node, was in zip(ring.nodes, before)]
     check(max(grown) < 300_000_000, "memory for what nobody reads", grown)
@@ -510,7 +508,7 @@ def large_story(ring):
         client.close()
     # all of one slot, so from one node over one link
     tagged = [f"{{u}}:{i}" for i in range(count)]
-    with contextlib.closing(ring.nodes[0].client(60)) as client:
+    with ring.nodes[0].client(60) as client:
         client.many([("SET", key, key.encode() * (size // len(key)))
                      for key in tagged])
         client("MULTI")
@@ -519,8 +517,8 @@ def large_story(ring):
         check(client("DBSIZE") == ":200", "and without one")
         check(client("RANDOMKEY") is not None, "RANDOMKEY")
     for node in ring.nodes:
-        with contextlib.closing(node.client(60)) as client:
-            client.sock.sendall(b"".join(client.pack(("GET", key))
+        with node.client(60) as client:
+            client.sock.sendall(b"".join(command("GET", key)
                                          for key in tagged))
             wrong = sum(not client.reply().startswith(key.encode())
                         for key in tagged)
@@ -543,15 +541,13 @@ def test_start_script():
     that is built in place."""
     if shutil.which("redis-cli") is None:
         cases.skip("redis-cli is not installed")
-    source = os.environ.get("KULA_TOP_SRCDIR") or \
-        os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..")
-    tree = tempfile.mkdtemp(prefix="a b", dir=base.root)
-    shutil.copytree(os.path.join(source, "utils"), os.path.join(tree, "utils"))
+    tree = new_folder("a b")
+    shutil.copytree(TOP / "utils", os.path.join(tree, "utils"))
     for folder in ("src/ctl", "deps"):
         os.makedirs(os.path.join(tree, folder))
-    shutil.copy(os.path.join(source, "src/ctl/local.mk"), tree + "/src/ctl")
-    os.symlink(base.SERVER, tree + "/src/kula-server")
-    os.symlink(rings.CTL, tree + "/src/kula-ctl")
+    shutil.copy(TOP / "src/ctl/local.mk", tree + "/src/ctl")
+    os.symlink(SERVER, tree + "/src/kula-server")
+    os.symlink(CTL, tree + "/src/kula-ctl")
     # The installer fails, as it does without root.
     for name, text in (("config.status", ""),
                        ("deps/install", "#!/bin/sh\nexit 1\n"),
@@ -591,7 +587,7 @@ def start_script(tree, port):
           "OK\n", "set at the first node")
     check(shell("redis-cli", "-p", port + 2, "get", "gift")[1] ==
           "armshell\n", "get at the last")
-    code, out = shell(rings.CTL, "-p", port + 1, "status", "--nodes", 3,
+    code, out = shell(CTL, "-p", port + 1, "status", "--nodes", 3,
                       "--wait=90")
     print(f"utils/start: a healthy ring after {time.monotonic() - start:.1f} s")
     check(code == 0 and out.startswith("HEALTHY"), "kula-ctl status",
@@ -608,7 +604,7 @@ def start_script(tree, port):
           "it goes on with the same arguments", (code, out))
     code, out = shell(tree + "/utils/start", "--nodes", 4)
     check(code == 0 and "a ring of 4 nodes" in out, "one more", (code, out))
-    code, out = shell(rings.CTL, "-p", port, "status", "--nodes", 4,
+    code, out = shell(CTL, "-p", port, "status", "--nodes", 4,
                       "--wait=90")
     check(code == 0, "a ring of four", (code, out))
     check(shell(tree + "/utils/stop")[0] == 0, "utils/stop")

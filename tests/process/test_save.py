@@ -7,25 +7,23 @@ import re
 import shutil
 import signal
 import sys
-import tempfile
 import threading
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-import test_ctl as ctl  # noqa: E402
-import test_process as base  # noqa: E402
 import cases  # noqa: E402
+import test_ctl as ctl  # noqa: E402
+from script import (Server, check, new_folder, run_tests,  # noqa: E402
+                    wait_until)
+from servers import CTL  # noqa: E402
 
-check, wait_until = base.check, base.wait_until
-CTL = ctl.CTL
 WRITERS = 4
 BUSY = "-ERR Another child process is active (AOF?): can't BGSAVE right now."
 
 
 def start(*options, dir=None):
-    server = base.Server("--bind", "127.0.0.1", "--io-threads", 2, "--save", "",
-                         *options, dir=dir)
+    server = Server("--bind", "127.0.0.1", "--io-threads", 2, "--save", "",
+                    *options, dir=dir)
     if not wait_until(lambda: server.client()("GET", "none") is None, 60):
         raise RuntimeError("it does not serve: " + server.log())
     return server
@@ -36,19 +34,10 @@ def info(client, field):
     return re.search(rf"^{field}:(.*)\r$", text, re.M).group(1)
 
 
-def kill(server):
-    server.process.kill()
-    server.wait()
-
-
 def fill(client, count, size):
     """key:0 to key:count - 1."""
-    for at in range(0, count, 500):
-        many = range(at, min(at + 500, count))
-        for i in many:
-            client.send("SET", f"key:{i}", b"%d:" % i + b"x" * size)
-        for _ in many:
-            client.reply()
+    client.many([("SET", f"key:{i}", b"%d:" % i + b"x" * size)
+                 for i in range(count)], 500)
 
 
 # ---- backups ----------------------------------------------------------------
@@ -85,7 +74,7 @@ def back_up(server, client, writers):
     check(wait_until(lambda: info(client, "rdb_bgsave_in_progress") == "0"),
           "it comes to its end")
     check(info(client, "rdb_last_bgsave_status") == "ok", "it is there")
-    dir = tempfile.mkdtemp(dir=base.root)
+    dir = new_folder()
     shutil.copytree(os.path.join(server.dir, "snapshot"),
                     os.path.join(dir, "appendonlydir"))
     return dir, least, most
@@ -106,7 +95,7 @@ def look_at_backup(dir, least, most):
     check(client("DBSIZE") == f":{2000 + 2 * WRITERS}", "all is there",
           client("DBSIZE"))
     check("damaged" not in server.log(), "nothing is damaged", server.log())
-    kill(server)
+    server.kill()
 
 
 def test_backup():
@@ -123,7 +112,7 @@ def test_backup():
     for writer in writers:
         writer.is_over = True
         writer.join()
-    check(server.stop() == 0, "exit code")
+    check(server.end() == 0, "exit code")
     for backup in backups:
         look_at_backup(*backup)
 
@@ -145,12 +134,12 @@ def test_save_of_a_young_log():
           replies[3] == "-ERR Background save already in progress",
           "a snapshot waits until the log has everything", replies)
     check(wait_until(lambda: info(client, "rdb_saves") == "1"), "it comes")
-    kill(server)
+    server.kill()
     again = start("--appendonly", "yes", "--appenddirname", "snapshot",
                   dir=server.dir)
     check(again.client()("DBSIZE") == ":30000", "and has everything",
           again.client()("DBSIZE"))
-    kill(again)
+    again.kill()
 
 
 def test_log_closed_and_opened():
@@ -176,11 +165,11 @@ def test_log_closed_and_opened():
                   client("INFO", "persistence"))
             break
     check(client("SAVE") == "+OK", "SAVE of the new one")
-    kill(server)
+    server.kill()
     again = start("--appendonly", "yes", dir=server.dir)
     check(again.client()("DBSIZE") == ":3000", "after a restart",
           again.client()("DBSIZE"))
-    kill(again)
+    again.kill()
 
 
 # ---- replies ----------------------------------------------------------------
@@ -216,7 +205,7 @@ def test_requests_that_meet():
         "+Background append only file rewriting started",
         "-ERR Background append only file rewriting already in progress"],
           "twice")
-    check(server.stop() == 0, "exit code")
+    check(server.end() == 0, "exit code")
 
 
 def test_shutdown_save():
@@ -234,13 +223,8 @@ def test_shutdown_save():
     check(server.wait() == 0, "SHUTDOWN SAVE with a log")
     again = start("--appendonly", "yes", dir=server.dir)
     check(again.client()("GET", "a") == b"b", "it was saved")
-    check(again.stop(signal.SIGTERM) == 0, "exit code")
+    check(again.end(signal.SIGTERM) == 0, "exit code")
 
 
 if __name__ == "__main__":
-    for name in [name for name in vars(base) if name.startswith("test_")]:
-        delattr(base, name)
-    for name, test in list(globals().items()):
-        if name.startswith("test_"):
-            setattr(base, name, test)
-    sys.exit(base.main())
+    run_tests(globals())

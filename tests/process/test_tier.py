@@ -8,15 +8,14 @@ import glob
 import os
 import random
 import re
-import signal
 import sys
 
 sys.dont_write_bytecode = True
 
-import disk_peer
-import hostile_peer as peer
-from hostile_peer import LONG, MIB, SANITIZED, check
-import cases
+import cases  # noqa: E402
+import hostile_peer as peer  # noqa: E402
+from script import (LONG, MIB, SANITIZED, check, require,  # noqa: E402
+                    run_in_folders, wait_until)
 
 SEED = int(os.environ.get("KULA_SEED") or random.randrange(1 << 30))
 rng = random.Random(SEED)
@@ -29,33 +28,24 @@ OOM = b"-OOM command not allowed when used memory > 'maxmemory'."
 LOST = b"-ERR the value of a key can't be read from disk; DEL or SET it"
 
 
-class Server(disk_peer.Life):
+class Server(peer.Server):
     """With little memory and a disk."""
 
     def __init__(self, folder, memory, disk, *options):
-        super().__init__(folder, "--maxmemory", memory, "--disk-max-bytes",
-                         disk, *options)
-
-    def end(self, number=signal.SIGTERM):
-        return super().end(number)
+        super().__init__("--maxmemory", memory, "--disk-max-bytes", disk,
+                         *options, dir=folder)
 
     def private_bytes(self):
         """Without pages of files, which the kernel may take at any time."""
-        with open(f"/proc/{self.process.pid}/status") as file:
-            return 1024 * int(re.search(r"RssAnon:\s+(\d+)", file.read())[1])
-
-    def peak_bytes(self):
-        """The most that was ever resident, mapped files included."""
-        with open(f"/proc/{self.process.pid}/status") as file:
-            return 1024 * int(re.search(r"VmHWM:\s+(\d+)", file.read())[1])
+        return self.memory("RssAnon")
 
     def fits_in(self, limit):
         """Freed pages go back to the kernel in the background."""
-        return peer.wait_until(lambda: self.private_bytes() < 1.1 * limit)
+        return wait_until(lambda: self.private_bytes() < 1.1 * limit)
 
     def disk_bytes(self):
         total = 0
-        for path in glob.glob(self.folder + "/appendonlydir/*"):
+        for path in glob.glob(f"{self.dir}/appendonlydir/*"):
             try:
                 total += os.stat(path).st_blocks * 512
             except FileNotFoundError:
@@ -72,13 +62,7 @@ def value(n, size=SIZE):
 
 
 def pipelined(client, commands):
-    """Replies of all of them, some at a time."""
-    replies = []
-    for at in range(0, len(commands), BATCH):
-        some = commands[at:at + BATCH]
-        client.sock.sendall(b"".join(peer.command(*one) for one in some))
-        replies += [client.reply() for _ in some]
-    return replies
+    return client.many(commands, BATCH)
 
 
 def store(client, first, last, size=SIZE):
@@ -129,9 +113,9 @@ def test_larger_than_memory(folder):
         look_at_many(client)
         check(server.fits_in(MEMORY),
               "memory holds", server.private_bytes() / MEMORY)
-        check(server.peak_bytes() < MEMORY + MAPPED,
-              "the log adds little to resident memory", server.peak_bytes())
-    server.end(signal.SIGKILL)
+        check(server.memory("VmHWM") < MEMORY + MAPPED,
+              "the log adds little to resident memory", server.memory("VmHWM"))
+    server.kill()
     server = Server(folder, MEMORY, 20 * MEMORY, "--appendonly", "yes")
     left = re.search(r"\((\d+) of them left on disk", server.log())
     check(left and int(left[1]) > 50, "a start reads footers, not values",
@@ -143,13 +127,13 @@ def test_larger_than_memory(folder):
         check(server.fits_in(MEMORY),
               "memory holds after a start", server.private_bytes() / MEMORY)
         check(figure(client, "disk_read_errors") == 0, "nothing is damaged")
-        check(server.peak_bytes() < MEMORY + MAPPED,
-              "recovery adds little to resident memory", server.peak_bytes())
+        check(server.memory("VmHWM") < MEMORY + MAPPED,
+              "recovery adds little to resident memory", server.memory("VmHWM"))
     server.end()
-    server = disk_peer.Life(folder, "--maxmemory", MEMORY, "--appendonly", "yes",
-                            "--maxmemory-policy", "allkeys-lru", wait=False)
-    code = server.process.wait(peer.HANG)
-    server.forget()
+    server = peer.Server("--maxmemory", MEMORY, "--appendonly", "yes",
+                         "--maxmemory-policy", "allkeys-lru", dir=folder,
+                         wait=False)
+    code = server.wait()
     check(code == 1 and "start with --disk-max-bytes" in server.log(),
           "a start that would lose most of it is refused", (code, server.log()))
 
@@ -177,7 +161,7 @@ def test_more_keys_than_memory(folder):
             check(not wrong, f"{when}: all values are right", (SEED, wrong[:5]))
             check(server.fits_in(memory), f"{when}: memory holds",
                   server.private_bytes() / memory)
-        server.end(signal.SIGKILL)
+        server.kill()
         if when == "stored":
             server = Server(folder, memory, 100 * memory, "--appendonly", "yes")
             check(server.fits_in(memory),
@@ -222,7 +206,7 @@ def test_damage(folder):
         check(client("DEL", "key:1", "key:2") == 2, "DEL")
         check(client("MGET", "key:1", "key:2") == [None, None], "then nil")
         check(figure(client, "disk_read_errors") >= 6, "they are counted")
-        check(peer.wait_until(lambda: "from the log have failed" in server.log()),
+        check(wait_until(lambda: "from the log have failed" in server.log()),
               "and told")
     server.end()
 
@@ -248,7 +232,7 @@ def test_full(folder):
               server.disk_bytes())
         check(client("GET", "key:0") == value(0), "reads go on")
         pipelined(client, [("DEL", f"key:{n}") for n in range(count // 3)])
-        check(peer.wait_until(lambda: client("SET", "more", "x") == b"+OK"),
+        check(wait_until(lambda: client("SET", "more", "x") == b"+OK"),
               "with room again, writes are taken")
     server.end()
 
@@ -292,7 +276,5 @@ def test_small_values(folder):
 TESTS = (test_larger_than_memory, test_more_keys_than_memory, test_damage,
          test_full, test_evicting, test_small_values)
 
-if SANITIZED:
-    print("a sanitizer's memory is not what the server asks for")
-    sys.exit(77)
-disk_peer.run(TESTS)
+require(not SANITIZED, "sanitizers change memory use")
+run_in_folders(TESTS)

@@ -2,6 +2,7 @@
 
 import lzma
 import os
+import random
 import re
 import shutil
 
@@ -15,12 +16,10 @@ LOAD = SERVER.parents[1] / "utils/bench/kula-load"
 
 
 def bench(name, *words):
-    first = free_port(30)
     done = run(TOP / "utils/bench" / name, *words, timeout=300,
                env={**os.environ, "REDIS_SERVER": "redis-server",
                     "KULA_SERVER": str(SERVER), "KULA_CTL": str(CTL),
-                    "KULA_LOAD": str(LOAD),
-                    "KULA_TEST_PORTS": f"{first}-{first + 29}"})
+                    "KULA_LOAD": str(LOAD)})
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
@@ -38,8 +37,8 @@ def virtual_cores():
 @pytest.mark.ci
 def test_a_peer_can_be_named_without_its_path():
     require("redis-server")
-    assert "Redis server v=" in bench("mixed", "--runs", 1, "--batches", 1,
-                                      "--threads", 2)
+    assert "Redis server v=" in bench(
+        "writes", "--runs", 1, "--sizes", 100, "--seconds", 0.1)
 
 
 def test_the_generator_s_values_do_not_compress_together(start_node):
@@ -52,13 +51,12 @@ def test_the_generator_s_values_do_not_compress_together(start_node):
     assert len(lzma.compress(values, preset=1)) > 0.75 * len(values)
 
 
-def test_a_port_is_not_given_out_twice():
-    first = free_port(30)
-    done = run("python3", "-Bc", "import bench\n"
-               "print(len({bench.free_port() for _ in range(25)}))",
-               cwd=TOP / "utils/bench",
-               env={**os.environ, "KULA_TEST_PORTS": f"{first}-{first + 29}"})
-    assert done.stdout == "25\n", done.stderr
+def test_a_port_is_not_given_out_twice(monkeypatch):
+    def first_choice():
+        monkeypatch.setattr("ports.dice", random.Random(1))
+        return free_port()
+
+    assert len({first_choice() for _ in range(25)}) == 25
 
 
 @pytest.mark.full

@@ -70,7 +70,6 @@ def test_most_values_compress():
 
 @pytest.mark.full
 def test_benchmarks_can_start_it():
-    first = free_port(30)
     done = run("python3", "-Bc", """if True:
         import bench, contextlib, values
         with contextlib.ExitStack() as stack:
@@ -81,6 +80,5 @@ def test_benchmarks_can_start_it():
                     for name in ("tls-cluster", "io-threads")))""",
                cwd=TOP / "utils/bench",
                env={**os.environ, "KULA_SERVER": str(SERVER),
-                    "KULA_CTL": str(CTL),
-                    "KULA_TEST_PORTS": f"{first}-{first + 29}"})
+                    "KULA_CTL": str(CTL)})
     assert done.stdout == "2 yes 2\n", done.stderr

@@ -7,10 +7,8 @@ ends with the script, however that ends. Standard library only.
 import argparse
 import contextlib
 import ctypes
-import itertools
 import json
 import os
-import random
 import shutil
 import signal
 import socket
@@ -26,23 +24,20 @@ import guide_ring
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
-RELAY = os.path.join(ROOT, "tests", "support", "relay.py")
+sys.path.append(os.path.join(ROOT, "tests", "process"))
+
+import resp  # noqa: E402
+from ports import BUS_ABOVE, free_port  # noqa: E402
+from servers import Relay, Server as TestServer  # noqa: E402,F401
+
 KEY_BYTES = 16
-FIRST_PORT, LAST_PORT = map(
-    int, os.environ.get("KULA_TEST_PORTS", "7600-7799").split("-"))
-PORTS = range(FIRST_PORT, LAST_PORT + 1)
-# In random order, for two scripts that start together. In a cycle, because a
-# port stays free until its server has started.
-NEXT_PORTS = itertools.cycle(random.sample(PORTS, len(PORTS)))
-BUS_ABOVE = 10000
-START_SECONDS = 20
 
 ENVIRONMENT = """
 environment:
   KULA_LOAD, KULA_SERVER     our binaries (default: in the folder the script is
                              called from, in ./build, or in the source tree)
   REDIS_SERVER, MEMCACHED    the peers' binaries (default: from PATH)
-  KULA_TEST_PORTS            FIRST-LAST, the ports to use (default: 7600-7799)
+  KULA_TEST_PORTS            FIRST-LAST, the ports to use (default: 13000-19999)
 """
 
 
@@ -75,23 +70,6 @@ def find_binary(variable, place):
     raise Missing(f"no {place}: build or install it, or set {variable}")
 
 
-def is_free(port):
-    with socket.socket() as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            probe.bind(("127.0.0.1", port))
-        except OSError:
-            return False
-        return True
-
-
-def free_port():
-    for port in itertools.islice(NEXT_PORTS, len(PORTS)):
-        if is_free(port):
-            return port
-    raise Failure(f"no free port in {PORTS.start}-{PORTS.stop - 1}")
-
-
 LIBC = ctypes.CDLL(None)
 
 
@@ -109,25 +87,38 @@ def usable_cores(wanted):
     return wanted if set(wanted) <= os.sched_getaffinity(0) else None
 
 
-class Server:
+class Client(resp.Client):
+    """Replies are str or int. An error reply raises Failure."""
+
+    def from_line(self, line):
+        text = line.decode()
+        if text[0] == "-":
+            raise Failure(text)
+        return int(text[1:]) if text[0] == ":" else text[1:]
+
+    def from_bulk(self, data):
+        return data.decode()
+
+
+class Server(TestServer):
     """A running server; use it in a `with` statement."""
 
     protocol = "resp"
-    cli_options = ()  # for kula-ctl and redis-cli
+    client_class = Client
+    start_errors = OSError
 
     def __init__(self, name, command, port, folder, cores=(0,)):
-        self.name, self.port, self.folder = name, port, folder
-        self.log = open(os.path.join(folder, "log"), "wb")
-        self.command, self.cores = command, cores
-        self.spawn()
+        super().__init__(Path(folder), (), port=port,
+                         log_path=Path(folder, "log"))
+        self.name, self.command, self.cores = name, command, cores
+        self.start()
 
-    def spawn(self) -> None:
-        """Start the process, or start it again after it has ended."""
-        self.process = subprocess.Popen(
-            self.command, cwd=self.folder, stdin=subprocess.DEVNULL,
-            stdout=self.log, stderr=self.log,
-            preexec_fn=child_setup(usable_cores(self.cores)))
-        self.pid = self.process.pid
+    def command_line(self):
+        return self.command
+
+    def start(self, wait=False):
+        return super().start(wait, cwd=self.dir,
+                             preexec_fn=child_setup(usable_cores(self.cores)))
 
     def __enter__(self):
         try:
@@ -139,52 +130,23 @@ class Server:
 
     def __exit__(self, *_):
         self.process.terminate()
-        try:
+        with contextlib.suppress(subprocess.TimeoutExpired):
             self.process.wait(5)
-        except subprocess.TimeoutExpired:
-            self.process.kill()
-            self.process.wait()
-        self.log.close()
-        shutil.rmtree(self.folder, ignore_errors=True)
-
-    def tail(self):
-        with open(os.path.join(self.folder, "log"), "rb") as log:
-            return log.read()[-600:].decode("utf-8", "replace").strip()
+        self.close()
+        shutil.rmtree(self.dir, ignore_errors=True)
 
     def wait_ready(self):
-        deadline = time.monotonic() + START_SECONDS
-        while time.monotonic() < deadline:
-            if self.process.poll() is not None:
-                raise Failure(f"{self.name} ended at its start:\n{self.tail()}")
-            try:
-                if self.is_ready():
-                    return
-            except OSError:
-                pass
-            time.sleep(0.05)
-        raise Failure(f"{self.name} did not start:\n{self.tail()}")
-
-    def is_ready(self):
         try:
-            return self.call("PING") == "PONG"
-        except Failure as failure:
-            if "-LOADING" in str(failure):
-                return False
-            raise
-
-    def rss_bytes(self):
-        try:
-            with open(f"/proc/{self.pid}/statm", encoding="ascii") as file:
-                return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
-        except (OSError, IndexError):
-            raise Failure(f"{self.name} has ended:\n{self.tail()}") from None
+            super().wait_ready()
+        except AssertionError:
+            raise Failure(f"{self.name} did not start:{self.tail()}") from None
 
     def settled_rss_bytes(self, least_seconds=1.0, most_seconds=6.0):
         """RSS once it has stopped moving."""
         start = time.monotonic()
         history = []
         while True:
-            history.append(self.rss_bytes())
+            history.append(self.memory())
             waited = time.monotonic() - start
             still = history[-6:]
             if waited >= least_seconds and max(still) - min(still) < 65536:
@@ -192,31 +154,6 @@ class Server:
             if waited >= most_seconds:
                 return history[-1]
             time.sleep(0.2)
-
-    def connect(self) -> socket.socket:
-        return socket.create_connection(("127.0.0.1", self.port), 30)
-
-    def call(self, *words):
-        """One command, one reply."""
-        request = b"*%d\r\n" % len(words)
-        for word in words:
-            word = word if isinstance(word, bytes) else str(word).encode()
-            request += b"$%d\r\n%s\r\n" % (len(word), word)
-        with self.connect() as link:
-            link.sendall(request)
-            return self.read_reply(link.makefile("rb"), words)
-
-    def read_reply(self, reply, words):
-        line = reply.readline().rstrip(b"\r\n").decode()
-        if line[:1] == "$" and line != "$-1":
-            return reply.read(int(line[1:]) + 2)[:-2].decode()
-        if line[:1] == "*":
-            return [self.read_reply(reply, words) for _ in range(int(line[1:]))]
-        if line[:1] == "-":
-            raise Failure(f"{self.name}: {' '.join(map(str, words))}: {line}")
-        if not line:
-            raise OSError("closed")
-        return int(line[1:]) if line[0] == ":" else line[1:]
 
     def stat(self, field: str, section: str = "everything") -> int:
         return int(self.call("INFO", section).split(f"\n{field}:")[1]
@@ -231,27 +168,28 @@ class ProductionNode(Server):
 
     def __init__(self, files: guide_ring.Files, program: str, port: int,
                  own: guide_ring.Directives, cores: tuple[int, ...]) -> None:
-        self.files, self.cli_options = files, files.cli_options()
+        self.files = files
         self.ports = files.ports(port, free_port)
         folder = tempfile.mkdtemp(dir=files.folder)
         config = Path(folder, "kula.conf")
         files.write(config, program, {**self.ports, "dir": f'"{folder}"',
                                       "bus-port": port + BUS_ABOVE, **own})
         super().__init__("kula", [program, config], port, folder, cores)
+        self.ctl_options = files.cli_options()
 
-    def connect(self) -> socket.socket:
-        link = self.files.tls.wrap_socket(super().connect(),
-                                          server_hostname="127.0.0.1")
-        link.sendall(f"AUTH {self.files.passwords['admin']}\r\n".encode())
-        self.read_reply(link.makefile("rb"), ["AUTH"])
+    def connect(self, timeout=None) -> socket.socket:
+        link = self.files.tls.wrap_socket(super().connect(timeout),
+                                          server_hostname=self.host)
+        Client(link)("AUTH", self.files.passwords["admin"])
         return link
 
 
 class Memcached(Server):
     protocol = "memcache"
 
-    def is_ready(self):
-        with socket.create_connection(("127.0.0.1", self.port), 5) as link:
+    def _answers(self):
+        assert self.is_running()
+        with self.connect() as link:
             link.sendall(b"version\r\n")
             return link.recv(64).startswith(b"VERSION")
 
@@ -283,52 +221,17 @@ def start(name, options=(), threads=1, cores=(0,), memory_mib=16384,
 
 def free_pairs(count):
     """Ports whose bus ports are free as well."""
-    ports = []
-    while len(ports) < count:
-        port = free_port()
-        if port not in ports and is_free(port + BUS_ABOVE):
-            ports.append(port)
-    return ports
-
-
-class Relay:
-    """tests/support/relay.py, running."""
-
-    def __init__(self, stack):
-        self.process = stack.enter_context(subprocess.Popen(
-            [sys.executable, RELAY], stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE, text=True,
-            preexec_fn=child_setup(None)))
-
-    def order(self, **order):
-        self.process.stdin.write(json.dumps(order) + "\n")
-        self.process.stdin.flush()
-        if not self.process.stdout.readline():
-            raise Failure("the relay has ended")
-
-    def carry(self, host, port, node):
-        """What is said to this address goes to the same port of 127.0.0.1."""
-        self.order(listen=[host, port], to=["127.0.0.1", port], node=node)
-
-    def stand_before(self, number, bus_port):
-        """The address by which others know this node of the ring."""
-        host = f"127.0.1.{number + 1}"
-        self.carry(host, bus_port, number)
-        return host
-
-    def set_round_trip(self, ms):
-        self.order(rule="delay", seconds=ms / 2000)
+    return [free_port() for _ in range(count)]
 
 
 def start_ring(stack, read, write, address_of=None, count=3, options=(),
-               cores=(0,), has_cluster_port=False, datacenters=1, program=None,
+               cores=(0,), datacenters=1, program=None,
                options_of=lambda number: ()):
     """`count` nodes, healthy, that end with the stack. address_of gives
     each, by its number and bus port, an address that others know it by.
     Node i is in data centre i % datacenters, and each has three copies.
     options_of adds to one node's options. A `read` of None is the default."""
-    ports = free_pairs(count * (2 if has_cluster_port else 1))
-    ports, cluster_ports = ports[:count], ports[count:]
+    ports = free_pairs(count)
     hosts = [address_of(number, port + BUS_ABOVE) if address_of
              else "127.0.0.1" for number, port in enumerate(ports)]
     seeds = [f"{host}:{port + BUS_ABOVE}" for host, port in zip(hosts, ports)]
@@ -347,11 +250,7 @@ def start_ring(stack, read, write, address_of=None, count=3, options=(),
                    *(["--read-quorum", str(read)] if read else []),
                    "--write-quorum", str(write),
                    *options, *options_of(len(nodes))]
-        cluster_port = cluster_ports.pop() if has_cluster_port else None
-        if has_cluster_port:
-            command += ["--cluster-client-port", str(cluster_port)]
         nodes.append(Server("kula", command, port, folder, cores))
-        nodes[-1].cluster_port = cluster_port
         stack.callback(nodes[-1].__exit__)
     wait_for_ring(nodes)
     return nodes
@@ -381,7 +280,7 @@ def start_production_ring(
 def wait_for_ring(nodes: list[Server]) -> None:
     done = subprocess.run(
         [find_binary("KULA_CTL", "src/kula-ctl"), "-p", str(nodes[0].port),
-         *nodes[0].cli_options,
+         *nodes[0].ctl_options,
          "status", "--nodes", str(len(nodes)), "--wait=120"],
         capture_output=True, text=True, check=False)
     if done.returncode != 0:
@@ -407,45 +306,6 @@ def wait_for_replicas(primary: Server, count: int) -> None:
         if time.monotonic() > deadline:
             raise Failure("the replicas did not come up")
         time.sleep(0.05)
-
-
-def start_proxy(primaries: list[Server]) -> Server:
-    """A twemproxy that spreads keys over the primaries."""
-    binary = find_binary("NUTCRACKER", "nutcracker")
-    port, = free_pairs(1)
-    folder = tempfile.mkdtemp(prefix="kula-bench-")
-    Path(folder, "pool.yml").write_text(
-        f"pool:\n  listen: 127.0.0.1:{port}\n  redis: true\n  hash: murmur\n"
-        "  servers:\n"
-        + "".join(f"   - 127.0.0.1:{each.port}:1\n" for each in primaries))
-    return Server("twemproxy", [binary, "-c", "pool.yml", "-a", "127.0.0.1",
-                                "-s", str(port + BUS_ABOVE)], port, folder)
-
-
-def start_cluster(stack, primaries=3, replicas=1):
-    """A Redis Cluster with so many replicas of each primary."""
-    binary = find_binary("REDIS_SERVER", "redis-server")
-    nodes = []
-    for port in free_pairs(primaries * (1 + replicas)):
-        folder = tempfile.mkdtemp(prefix="kula-bench-")
-        command = [binary, "--port", str(port), "--bind", "127.0.0.1",
-                   "--dir", folder, "--save", "", "--cluster-enabled", "yes",
-                   "--repl-diskless-sync-delay", "0"]
-        nodes.append(Server("redis", command, port, folder))
-        stack.callback(nodes[-1].__exit__)
-        nodes[-1].wait_ready()
-    client = find_binary("REDIS_CLI", "redis-cli")
-    subprocess.run([client, "--cluster", "create",
-                    *[f"127.0.0.1:{node.port}" for node in nodes],
-                    "--cluster-replicas", str(replicas), "--cluster-yes"],
-                   capture_output=True, check=True, timeout=60)
-    deadline = time.monotonic() + 30
-    while not all("cluster_state:ok" in node.call("CLUSTER", "INFO")
-                  for node in nodes):
-        if time.monotonic() > deadline:
-            raise Failure("the Redis Cluster did not come up")
-        time.sleep(0.2)
-    return nodes
 
 
 def cpu_us(servers):
@@ -481,7 +341,7 @@ def load(server, core=1, timeout=900, others=(), launcher=(), **options):
         raise Failure(f"{server.name}: the load did not end") from None
     if done.returncode != 0:
         raise Failure(f"{server.name}: {done.stderr.strip() or done.stdout}"
-                      f"\n{server.tail()}")
+                      f"{server.tail()}")
     return json.loads(done.stdout)
 
 
@@ -622,7 +482,7 @@ def run(main):
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     try:
         sys.exit(main())
-    except (Failure, Missing) as failure:
+    except (Failure, Missing, ProcessLookupError) as failure:
         say(f"{os.path.basename(sys.argv[0])}: {failure}")
         sys.exit(UNAVAILABLE if isinstance(failure, Missing) else 1)
     except KeyboardInterrupt:

@@ -10,17 +10,10 @@ MOST_RAM, LEAST_KEYS = 1.4, 2.0
 BATCH = 50
 
 
-def encode(command: list[object]) -> bytes:
-    words = [word if isinstance(word, bytes) else str(word).encode()
-             for word in command]
-    return b"*%d\r\n" % len(words) + b"".join(
-        b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
-
-
 def write(servers: list[bench.Server], number: int, size: int) -> int:
     """Give each server `size` bytes of new values. Return the next number."""
     with contextlib.ExitStack() as stack:
-        links = [stack.enter_context(server.connect()) for server in servers]
+        links = [stack.enter_context(server.client()) for server in servers]
         while size > 0:
             commands = []
             for _ in range(BATCH):
@@ -28,12 +21,8 @@ def write(servers: list[bench.Server], number: int, size: int) -> int:
                 commands += values.write_commands(f"key:{number}", value, 3600)
                 size -= values.size_of(value)
                 number += 1
-            request = b"".join(map(encode, commands))
-            for server, link in zip(servers, links):
-                link.sendall(request)
-                with link.makefile("rb") as replies:
-                    for command in commands:
-                        server.read_reply(replies, command[:2])
+            for link in links:
+                link.many(commands)
     return number
 
 
@@ -46,7 +35,7 @@ def measure_ram(size: int, wait: int) -> list[int]:
                  for group in groups]
         write([group[0] for group in groups], 0, size)
         time.sleep(wait)
-        full = [sum(server.rss_bytes() for server in group) for group in groups]
+        full = [sum(server.memory() for server in group) for group in groups]
     return [(after - before) >> 20 for before, after in zip(empty, full)]
 
 

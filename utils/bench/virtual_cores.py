@@ -146,7 +146,7 @@ class Machine:
         for server in self.servers:
             if server.process.poll() is not None:
                 raise bench.Failure(
-                    f"{server.name} has ended:\n{server.tail()}")
+                    f"{server.name} has ended:{server.tail()}")
 
     def signal(self, number: signal.Signals) -> None:
         for server in self.servers:

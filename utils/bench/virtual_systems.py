@@ -161,7 +161,7 @@ class System:
 
     def use_routes(self, routes: list[Route]) -> None:
         servers = self.machine.servers
-        self.options["routes"] = path = Path(servers[0].folder, "routes")
+        self.options["routes"] = path = Path(servers[0].dir, "routes")
         path.write_text("".join(
             f"{access} {first} {last} {servers.index(server)}\n"
             for access, first, last, server in routes))

@@ -1,4 +1,10 @@
-"""The four production workloads; `workloads --help` names their sources."""
+"""Four production workloads, for `cores`.
+
+read-mostly, churn and counters follow the statistics of clusters 52, 12 and 23
+in Twitter's cache traces of March 2020 (github.com/twitter/cache-trace, CC BY).
+A fifth of their SETs get a TTL of five seconds, so that keys expire in a short
+run, and read-mostly stores a key after a miss. profiles is YCSB's workload A.
+"""
 
 from typing import Any, NamedTuple
 
@@ -21,9 +27,6 @@ class Workload(NamedTuple):
         letter = "n" if "INCR" in command else "v"
         prefix = letter * (self.key_bytes - bench.KEY_BYTES - 1)
         return command.replace("KEY", f"{prefix}:KEY")
-
-    def item_bytes(self) -> int:
-        return self.key_bytes + self.value_bytes * self.store.count("VALUE")
 
     def fill(self, keys: int) -> Options:
         return {"command": self.named(self.store), "order": "sequential",

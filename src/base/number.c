@@ -1,5 +1,7 @@
 #include "base/number.h"
 
+#include "base/ascii.h"
+
 #include <errno.h>
 #include <math.h>
 #include <stdio.h>
@@ -52,12 +54,6 @@ number_format_int(char *out, int64_t value)
     return size;
 }
 
-static bool
-is_space(char c)
-{
-    return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
 bool
 number_parse_float(struct bytes text, long double *value)
 {
@@ -66,7 +62,7 @@ number_parse_float(struct bytes text, long double *value)
     long double parsed;
 
     if (text.size == 0 || text.size >= sizeof(copy)) return false;
-    if (is_space(text.data[0])) return false;
+    if (ascii_is_space(text.data[0])) return false;
     memcpy(copy, text.data, text.size);
     copy[text.size] = '\0';
     errno = 0;

@@ -1,26 +1,13 @@
 #include "config/line.h"
 
+#include "base/ascii.h"
+
 struct splitter {
     struct bytes line;
     size_t at;   /* next byte of line */
     char *out;   /* unquoted bytes so far */
     size_t used; /* how many */
 };
-
-static bool
-is_space(char c)
-{
-    return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
-static int
-hex_digit(char c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
-}
 
 static char
 unescape(char c)
@@ -42,10 +29,10 @@ take_escape(struct splitter *split)
     const char *c = split->line.data + split->at;
     size_t left = split->line.size - split->at;
 
-    if (left >= 3 && c[0] == 'x' && hex_digit(c[1]) >= 0 &&
-        hex_digit(c[2]) >= 0) {
+    if (left >= 3 && c[0] == 'x' && ascii_hex_value(c[1]) >= 0 &&
+        ascii_hex_value(c[2]) >= 0) {
         split->out[split->used++] =
-            (char)(hex_digit(c[1]) * 16 + hex_digit(c[2]));
+            (char)(ascii_hex_value(c[1]) * 16 + ascii_hex_value(c[2]));
         split->at += 3;
         return;
     }
@@ -62,7 +49,7 @@ take_quoted(struct splitter *split, char quote)
         bool has_next = split->at < split->line.size;
 
         if (c == quote) {
-            return !has_next || is_space(split->line.data[split->at]);
+            return !has_next || ascii_is_space(split->line.data[split->at]);
         }
         if (c == '\\' && has_next && quote == '"') {
             take_escape(split);
@@ -103,7 +90,7 @@ line_split(struct bytes line, char *out, struct bytes *words,
     for (;;) {
         size_t start;
 
-        while (split.at < line.size && is_space(line.data[split.at])) {
+        while (split.at < line.size && ascii_is_space(line.data[split.at])) {
             split.at++;
         }
         if (split.at == line.size) return (int)count;
@@ -124,12 +111,12 @@ line_before_comment(struct bytes line, char *out, uint32_t kept,
     for (uint32_t count = 0;; count++) {
         size_t end = split.at;
 
-        while (split.at < line.size && is_space(line.data[split.at]))
+        while (split.at < line.size && ascii_is_space(line.data[split.at]))
             split.at++;
         if (split.at == line.size) return line;
         if (count >= kept && line.data[split.at] == '#' &&
             (!needs_space || split.at + 1 == line.size ||
-             is_space(line.data[split.at + 1])))
+             ascii_is_space(line.data[split.at + 1])))
             return bytes_of(line.data, end);
         if (!take_word(&split)) return line;
     }
@@ -178,11 +165,11 @@ line_quote(struct buf *out, struct bytes word)
 struct bytes
 line_trim(struct bytes line)
 {
-    while (line.size > 0 && is_space(line.data[0])) {
+    while (line.size > 0 && ascii_is_space(line.data[0])) {
         line.data++;
         line.size--;
     }
-    while (line.size > 0 && is_space(line.data[line.size - 1]))
+    while (line.size > 0 && ascii_is_space(line.data[line.size - 1]))
         line.size--;
     return line;
 }

@@ -1,15 +1,9 @@
 #include "config/text_file.h"
 
+#include "base/ascii.h"
 #include "config/line.h"
 
 #define UTF8_BOM "\xef\xbb\xbf"
-
-static bool
-starts_with(struct bytes text, struct bytes prefix)
-{
-    return text.size >= prefix.size &&
-           memcmp(text.data, prefix.data, prefix.size) == 0;
-}
 
 struct bytes
 text_file_next_line(struct bytes *rest)
@@ -21,8 +15,7 @@ text_file_next_line(struct bytes *rest)
 
         rest->size--;
         line.size++;
-        if (c == '\n' || (c == '\r' && !starts_with(*rest, BYTES_LIT("\n"))))
-            break;
+        if (c == '\n' || (c == '\r' && !ascii_starts_with(*rest, "\n"))) break;
     }
     return line;
 }
@@ -42,7 +35,7 @@ text_file_trim(struct bytes line)
 {
     struct bytes bom = BYTES_LIT(UTF8_BOM);
 
-    while (starts_with(line, bom))
+    while (ascii_starts_with(line, UTF8_BOM))
         line = bytes_of(line.data + bom.size, line.size - bom.size);
     return line_trim(line);
 }
@@ -51,8 +44,8 @@ bool
 text_file_is_wide(struct bytes text)
 {
     /* Without a BOM, the first ASCII character has a zero byte beside it. */
-    return starts_with(text, BYTES_LIT("\xff\xfe")) ||
-           starts_with(text, BYTES_LIT("\xfe\xff")) ||
+    return ascii_starts_with(text, "\xff\xfe") ||
+           ascii_starts_with(text, "\xfe\xff") ||
            (text.size >= 2 && memchr(text.data, '\0', 2) != NULL);
 }
 

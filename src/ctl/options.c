@@ -4,6 +4,7 @@
  */
 #include "ctl/ctl.h"
 
+#include "base/ascii.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/spelling.h"
@@ -32,14 +33,6 @@ set_text(char **text, const char *data, size_t size)
     *text = mem_must_text(data, size);
 }
 
-static int
-hex(char c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* A part of a URL, with its %xx resolved. */
 static void
 set_part(char **text, const char *data, size_t size)
@@ -50,9 +43,11 @@ set_part(char **text, const char *data, size_t size)
     set_text(text, data, size);
     out = *text;
     for (i = 0; i < size; i++) {
-        if (data[i] == '%' && i + 2 < size && hex(data[i + 1]) >= 0 &&
-            hex(data[i + 2]) >= 0) {
-            out[used++] = (char)(hex(data[i + 1]) * 16 + hex(data[i + 2]));
+        if (data[i] == '%' && i + 2 < size &&
+            ascii_hex_value(data[i + 1]) >= 0 &&
+            ascii_hex_value(data[i + 2]) >= 0) {
+            out[used++] = (char)(ascii_hex_value(data[i + 1]) * 16 +
+                                 ascii_hex_value(data[i + 2]));
             i += 2;
         } else {
             out[used++] = data[i];
@@ -282,43 +277,23 @@ read_target(struct ctl *ctl, const char *text)
 }
 
 enum option {
+    OPTION_FLAG, /* sets a bool of struct ctl */
+    OPTION_TEXT, /* sets a const char * of struct ctl */
     OPTION_HOST,
     OPTION_PORT,
     OPTION_SOCKET,
     OPTION_URL,
     OPTION_USER,
     OPTION_PASS,
-    OPTION_TLS,
-    OPTION_INSECURE,
-    OPTION_NO_HOST_CHECK,
-    OPTION_CACERT,
-    OPTION_CACERTDIR,
-    OPTION_CERT,
-    OPTION_SNI,
-    OPTION_CIPHERS,
-    OPTION_CIPHERSUITES,
     OPTION_DB,
-    OPTION_JSON,
     OPTION_COLOR,
     OPTION_TIMEOUT,
     OPTION_WAIT,
     OPTION_RESERVE,
-    OPTION_RELEASE,
     OPTION_NODES,
     OPTION_KEY,
-    OPTION_KEYS,
-    OPTION_YES,
-    OPTION_DRY_RUN,
-    OPTION_FORCE,
-    OPTION_AUTOSCALE,
-    OPTION_FOLLOW,
-    OPTION_SETTINGS,
-    OPTION_PRUNE,
-    OPTION_KEEP_USERS,
     OPTION_METHOD,
-    OPTION_VALKEY,
     OPTION_TARGET,
-    OPTION_RELAY,
     OPTION_RELAY_FUNCTIONS,
     OPTION_HELP,
     OPTION_VERSION,
@@ -326,64 +301,68 @@ enum option {
 
 enum takes { NOTHING, VALUE, PERHAPS /* with '=' only */ };
 
-static const struct {
+#define FLAG(field) OPTION_FLAG, NOTHING, offsetof(struct ctl, field)
+#define TEXT(field) OPTION_TEXT, VALUE, offsetof(struct ctl, field)
+
+static const struct row {
     const char *name;
     enum option option;
     enum takes takes;
+    size_t offset; /* of the field that a FLAG or TEXT sets */
 } rows[] = {
-    {"-h", OPTION_HOST, VALUE},
-    {"--host", OPTION_HOST, VALUE},
-    {"-p", OPTION_PORT, VALUE},
-    {"-s", OPTION_SOCKET, VALUE},
-    {"--socket", OPTION_SOCKET, VALUE},
-    {"-u", OPTION_URL, VALUE},
-    {"--url", OPTION_URL, VALUE},
-    {"--uri", OPTION_URL, VALUE},
-    {"--user", OPTION_USER, VALUE},
-    {"--username", OPTION_USER, VALUE},
-    {"-a", OPTION_PASS, VALUE},
-    {"--pass", OPTION_PASS, VALUE},
-    {"--password", OPTION_PASS, VALUE},
-    {"--tls", OPTION_TLS, NOTHING},
-    {"--insecure", OPTION_INSECURE, NOTHING},
-    {"--no-host-check", OPTION_NO_HOST_CHECK, NOTHING},
-    {"--cacert", OPTION_CACERT, VALUE},
-    {"--cacertdir", OPTION_CACERTDIR, VALUE},
-    {"--cert", OPTION_CERT, VALUE},
-    {"--sni", OPTION_SNI, VALUE},
-    {"--tls-ciphers", OPTION_CIPHERS, VALUE},
-    {"--tls-ciphersuites", OPTION_CIPHERSUITES, VALUE},
-    {"-n", OPTION_DB, VALUE},
-    {"--db", OPTION_DB, VALUE},
-    {"--json", OPTION_JSON, NOTHING},
-    {"--color", OPTION_COLOR, VALUE},
-    {"--timeout", OPTION_TIMEOUT, VALUE},
-    {"--wait", OPTION_WAIT, PERHAPS},
-    {"--nodes", OPTION_NODES, VALUE},
-    {"--key", OPTION_KEY, VALUE},
-    {"--port", OPTION_PORT, VALUE},
-    {"--reserve", OPTION_RESERVE, PERHAPS},
-    {"--release", OPTION_RELEASE, NOTHING},
-    {"--keys", OPTION_KEYS, NOTHING},
-    {"--yes", OPTION_YES, NOTHING},
-    {"-y", OPTION_YES, NOTHING},
-    {"--dry-run", OPTION_DRY_RUN, NOTHING},
-    {"--force", OPTION_FORCE, NOTHING},
-    {"--autoscale", OPTION_AUTOSCALE, NOTHING},
-    {"--follow", OPTION_FOLLOW, NOTHING},
-    {"--prune", OPTION_PRUNE, NOTHING},
-    {"--keep-users", OPTION_KEEP_USERS, NOTHING},
-    {"--settings", OPTION_SETTINGS, NOTHING},
-    {"--method", OPTION_METHOD, VALUE},
-    {"--valkey", OPTION_VALKEY, NOTHING},
-    {"--target", OPTION_TARGET, VALUE},
-    {"--relay", OPTION_RELAY, NOTHING},
-    {"--relay-functions", OPTION_RELAY_FUNCTIONS, NOTHING},
-    {"--help", OPTION_HELP, NOTHING},
-    {"-?", OPTION_HELP, NOTHING},
-    {"--version", OPTION_VERSION, NOTHING},
-    {"-v", OPTION_VERSION, NOTHING},
-    {"-V", OPTION_VERSION, NOTHING},
+    {"-h", OPTION_HOST, VALUE, 0},
+    {"--host", OPTION_HOST, VALUE, 0},
+    {"-p", OPTION_PORT, VALUE, 0},
+    {"-s", OPTION_SOCKET, VALUE, 0},
+    {"--socket", OPTION_SOCKET, VALUE, 0},
+    {"-u", OPTION_URL, VALUE, 0},
+    {"--url", OPTION_URL, VALUE, 0},
+    {"--uri", OPTION_URL, VALUE, 0},
+    {"--user", OPTION_USER, VALUE, 0},
+    {"--username", OPTION_USER, VALUE, 0},
+    {"-a", OPTION_PASS, VALUE, 0},
+    {"--pass", OPTION_PASS, VALUE, 0},
+    {"--password", OPTION_PASS, VALUE, 0},
+    {"--tls", FLAG(tls.is_on)},
+    {"--insecure", FLAG(tls.is_insecure)},
+    {"--no-host-check", FLAG(tls.skips_host_check)},
+    {"--cacert", TEXT(tls.ca_file)},
+    {"--cacertdir", TEXT(tls.ca_directory)},
+    {"--cert", TEXT(tls.cert_file)},
+    {"--sni", TEXT(tls.sni)},
+    {"--tls-ciphers", TEXT(tls.ciphers)},
+    {"--tls-ciphersuites", TEXT(tls.ciphersuites)},
+    {"-n", OPTION_DB, VALUE, 0},
+    {"--db", OPTION_DB, VALUE, 0},
+    {"--json", FLAG(is_json)},
+    {"--color", OPTION_COLOR, VALUE, 0},
+    {"--timeout", OPTION_TIMEOUT, VALUE, 0},
+    {"--wait", OPTION_WAIT, PERHAPS, 0},
+    {"--nodes", OPTION_NODES, VALUE, 0},
+    {"--key", OPTION_KEY, VALUE, 0},
+    {"--port", OPTION_PORT, VALUE, 0},
+    {"--reserve", OPTION_RESERVE, PERHAPS, 0},
+    {"--release", FLAG(is_release)},
+    {"--keys", FLAG(wants_keys)},
+    {"--yes", FLAG(is_confirmed)},
+    {"-y", FLAG(is_confirmed)},
+    {"--dry-run", FLAG(is_dry_run)},
+    {"--force", FLAG(is_forced)},
+    {"--autoscale", FLAG(is_autoscale)},
+    {"--follow", FLAG(is_following)},
+    {"--prune", FLAG(prunes)},
+    {"--keep-users", FLAG(keeps_users)},
+    {"--settings", FLAG(copies_settings)},
+    {"--method", OPTION_METHOD, VALUE, 0},
+    {"--valkey", FLAG(is_for_valkey)},
+    {"--target", OPTION_TARGET, VALUE, 0},
+    {"--relay", FLAG(is_relayed)},
+    {"--relay-functions", OPTION_RELAY_FUNCTIONS, NOTHING, 0},
+    {"--help", OPTION_HELP, NOTHING, 0},
+    {"-?", OPTION_HELP, NOTHING, 0},
+    {"--version", OPTION_VERSION, NOTHING, 0},
+    {"-v", OPTION_VERSION, NOTHING, 0},
+    {"-V", OPTION_VERSION, NOTHING, 0},
 };
 
 struct parse {
@@ -398,11 +377,14 @@ struct parse {
 };
 
 static bool
-apply(struct parse *parse, enum option option, const char *value)
+apply(struct parse *parse, const struct row *row, const char *value)
 {
     struct ctl *ctl = parse->ctl;
+    void *field = (char *)ctl + row->offset;
 
-    switch (option) {
+    switch (row->option) {
+    case OPTION_FLAG: *(bool *)field = true; return true;
+    case OPTION_TEXT: *(const char **)field = value; return true;
     case OPTION_HOST: return read_address(ctl, value, DB_MAX);
     case OPTION_PORT:
         if (!read_port(ctl, value)) return false;
@@ -416,17 +398,7 @@ apply(struct parse *parse, enum option option, const char *value)
     case OPTION_PASS:
         set_text(&ctl->password, value, strlen(value));
         return true;
-    case OPTION_TLS: ctl->tls.is_on = true; return true;
-    case OPTION_INSECURE: ctl->tls.is_insecure = true; return true;
-    case OPTION_NO_HOST_CHECK: ctl->tls.skips_host_check = true; return true;
-    case OPTION_CACERT: ctl->tls.ca_file = value; return true;
-    case OPTION_CACERTDIR: ctl->tls.ca_directory = value; return true;
-    case OPTION_CERT: ctl->tls.cert_file = value; return true;
-    case OPTION_SNI: ctl->tls.sni = value; return true;
-    case OPTION_CIPHERS: ctl->tls.ciphers = value; return true;
-    case OPTION_CIPHERSUITES: ctl->tls.ciphersuites = value; return true;
     case OPTION_DB: return read_number(value, 0, DB_MAX, &ctl->db);
-    case OPTION_JSON: ctl->is_json = true; return true;
     case OPTION_COLOR: return read_color(&parse->color, value);
     case OPTION_TIMEOUT:
         return read_ms(value, &ctl->timeout_ms) && ctl->timeout_ms > 0;
@@ -438,7 +410,6 @@ apply(struct parse *parse, enum option option, const char *value)
         ctl->reserve_s = RESERVE_S;
         return value[0] == '\0' ||
                read_number(value, 1, RESERVE_S_MAX, &ctl->reserve_s);
-    case OPTION_RELEASE: ctl->is_release = true; return true;
     case OPTION_NODES: return read_number(value, 1, 4000, &ctl->nodes);
     case OPTION_KEY:
         /* As in redis-cli, the --key that follows --cert is its private key. */
@@ -447,19 +418,8 @@ apply(struct parse *parse, enum option option, const char *value)
         else
             ctl->key = value;
         return true;
-    case OPTION_KEYS: ctl->wants_keys = true; return true;
-    case OPTION_YES: ctl->is_confirmed = true; return true;
-    case OPTION_DRY_RUN: ctl->is_dry_run = true; return true;
-    case OPTION_FORCE: ctl->is_forced = true; return true;
-    case OPTION_AUTOSCALE: ctl->is_autoscale = true; return true;
-    case OPTION_FOLLOW: ctl->is_following = true; return true;
-    case OPTION_PRUNE: ctl->prunes = true; return true;
-    case OPTION_KEEP_USERS: ctl->keeps_users = true; return true;
-    case OPTION_SETTINGS: ctl->copies_settings = true; return true;
     case OPTION_METHOD: return read_method(ctl, value);
-    case OPTION_VALKEY: ctl->is_for_valkey = true; return true;
     case OPTION_TARGET: return read_target(ctl, value);
-    case OPTION_RELAY: ctl->is_relayed = true; return true;
     case OPTION_RELAY_FUNCTIONS:
         ctl->is_relayed = ctl->is_functions_only = true;
         return true;
@@ -570,7 +530,7 @@ take_option(struct parse *parse)
                         "for a time limit, or put %s last",
                         arg, arg, parse->argv[parse->at + 1], arg);
     }
-    return apply(parse, rows[i].option, value)
+    return apply(parse, &rows[i], value)
                ? CTL_OK
                : refuse_value(parse->ctl, rows[i].name, rows[i].option);
 }

@@ -15,6 +15,7 @@
  */
 #include "resp/parse.h"
 
+#include "base/ascii.h"
 #include "base/err.h"
 #include "base/memory.h"
 #include "base/number.h"
@@ -101,12 +102,6 @@ args_reserve(struct resp_parser *parser, size_t room)
 
 /* ---- inline commands ---- */
 
-static bool
-is_space(char c)
-{
-    return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
 int
 resp_split_line(struct bytes line, char *out, struct bytes *args,
                 uint32_t args_max)
@@ -128,7 +123,7 @@ count_words(struct bytes line)
     bool in_space = true;
 
     for (i = 0; i < line.size; i++) {
-        bool space = is_space(line.data[i]);
+        bool space = ascii_is_space(line.data[i]);
 
         if (in_space && !space) count++;
         in_space = space;

@@ -1,5 +1,6 @@
 #include "store/moving.h"
 
+#include "base/compare.h"
 #include "object/codec.h"
 #include "store/lookup.h"
 #include "store/slot.h"
@@ -247,14 +248,6 @@ list_entry(void *context, struct object *object)
     if (hash >= walk->from) buf_must_add(walk->hashes, &hash, sizeof(hash));
 }
 
-static int
-compare_hashes(const void *a, const void *b)
-{
-    uint64_t left = *(const uint64_t *)a, right = *(const uint64_t *)b;
-
-    return (left > right) - (left < right);
-}
-
 uint32_t
 store_list_movers(struct store *store, uint32_t slot, uint64_t *from,
                   enum movers which, struct buf *hashes)
@@ -267,7 +260,7 @@ store_list_movers(struct store *store, uint32_t slot, uint64_t *from,
     seen = visit_table(&walk, from, list_entry);
     if (hashes->used > sizeof(uint64_t))
         qsort(hashes->data, hashes->used / sizeof(uint64_t), sizeof(uint64_t),
-              compare_hashes);
+              compare_u64);
     return seen;
 }
 

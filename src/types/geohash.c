@@ -1,5 +1,7 @@
 #include "types/geohash.h"
 
+#include "base/compare.h"
+
 #include <math.h>
 #include <stdlib.h>
 
@@ -239,14 +241,6 @@ bound_polygon(const struct geo_area *area, struct span *x, struct span *y)
               0);
 }
 
-static int
-compare_cells(const void *a, const void *b)
-{
-    uint64_t one = *(const uint64_t *)a, two = *(const uint64_t *)b;
-
-    return (one > two) - (one < two);
-}
-
 /* Append the cells of 2^shift steps a side that touch the bounds. Return the
  * new count. */
 static uint32_t
@@ -285,7 +279,7 @@ geohash_cover(const struct geo_area *area,
         shift++;
     for (offset = -STEPS; offset <= STEPS; offset += STEPS)
         cell_count = add_cells(clip(x, offset), y, shift, cells, cell_count);
-    qsort(cells, cell_count, sizeof(*cells), compare_cells);
+    qsort(cells, cell_count, sizeof(*cells), compare_u64);
     for (i = 0; i < cell_count; i++) {
         double from = (double)(cells[i] << 2 * shift);
 

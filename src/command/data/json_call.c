@@ -1,5 +1,6 @@
 #include "command/data/json_call.h"
 
+#include "base/compare.h"
 #include "command/data.h"
 #include "command/data/arguments.h"
 #include "command/txn/nest.h"
@@ -375,7 +376,7 @@ apply_in_order(struct json_call *json, const struct json_change *change,
         order[i] = (uint64_t)match_at(json, i).rank << 32 | i;
         *result_at(json, i) = (struct doc_value){.kind = DOC_NULL};
     }
-    qsort(order, count, sizeof(*order), doc_compare_ids);
+    qsort(order, count, sizeof(*order), compare_u64);
     for (i = count; i > 0 && error == NULL && !json->doc->has_failed; i--) {
         uint32_t index = (uint32_t)order[i - 1];
 

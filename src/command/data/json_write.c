@@ -1,6 +1,7 @@
 /*
  * The JSON commands that write.
  */
+#include "base/compare.h"
 #include "command/data.h"
 #include "command/data/arguments.h"
 #include "command/data/json_call.h"
@@ -201,11 +202,11 @@ count_removed(const struct json_call *json)
     int64_t count = 0;
 
     if (gone > 0)
-        qsort(json->dropped.data, gone, sizeof(uint64_t), doc_compare_ids);
+        qsort(json->dropped.data, gone, sizeof(uint64_t), compare_u64);
     for (at = 0; at < json->parents.used; at += sizeof(uint64_t))
-        count += gone == 0 ||
-                 bsearch(json->parents.data + at, json->dropped.data, gone,
-                         sizeof(uint64_t), doc_compare_ids) == NULL;
+        count +=
+            gone == 0 || bsearch(json->parents.data + at, json->dropped.data,
+                                 gone, sizeof(uint64_t), compare_u64) == NULL;
     return count;
 }
 

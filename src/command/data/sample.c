@@ -2,6 +2,7 @@
  * Commands that pick elements at random. They draw ranks, so every element is
  * equally likely.
  */
+#include "base/compare.h"
 #include "base/memory.h"
 #include "command/data.h"
 #include "command/data/elements.h"
@@ -98,14 +99,6 @@ reply_repeating(struct cmd_call *call, const struct population *population,
 
 /* ---- a positive count: distinct elements ---- */
 
-static int
-compare_ranks(const void *a, const void *b)
-{
-    uint64_t one = *(const uint64_t *)a, two = *(const uint64_t *)b;
-
-    return (one > two) - (one < two);
-}
-
 /* Choose `count` different ranks below `size`. */
 static void
 choose_ranks(struct rng *rng, uint64_t size, uint64_t *ranks, uint64_t count)
@@ -120,7 +113,7 @@ choose_ranks(struct rng *rng, uint64_t size, uint64_t *ranks, uint64_t count)
     while (chosen < count) { /* few draws collide; draw those again */
         for (i = chosen; i < count; i++)
             ranks[i] = rng_below(rng, size);
-        qsort(ranks, count, sizeof(*ranks), compare_ranks);
+        qsort(ranks, count, sizeof(*ranks), compare_u64);
         for (i = chosen = 1; i < count; i++) {
             if (ranks[i] != ranks[chosen - 1]) ranks[chosen++] = ranks[i];
         }

@@ -1,5 +1,6 @@
 #include "command/server/view_merge.h"
 
+#include "base/ascii.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "resp/count.h"
@@ -181,20 +182,13 @@ merge_rankings(const struct bytes *maps, uint32_t count, struct bytes name,
     buf_deinit(&all);
 }
 
-static bool
-has_prefix(struct bytes name, const char *prefix)
-{
-    return name.size >= strlen(prefix) &&
-           memcmp(name.data, prefix, strlen(prefix)) == 0;
-}
-
 /* Totals add up. The other numbers describe the run. */
 static uint64_t
 merge_numbers(const struct bytes *maps, uint32_t count, struct bytes name)
 {
-    bool is_total = !has_prefix(name, "tracking-") &&
-                    !has_prefix(name, "sample-") &&
-                    !has_prefix(name, "collection-");
+    bool is_total = !ascii_starts_with(name, "tracking-") &&
+                    !ascii_starts_with(name, "sample-") &&
+                    !ascii_starts_with(name, "collection-");
     uint64_t merged = 0;
 
     for (uint32_t i = 0; i < count; i++) {
@@ -224,7 +218,7 @@ merge_hot_keys(struct bytes *parts, uint32_t count, struct reply *reply)
 
         if (value.size == 0) break;
         reply_bulk(reply, name);
-        if (has_prefix(name, "by-")) {
+        if (ascii_starts_with(name, "by-")) {
             merge_rankings(parts, count, name, wanted, reply);
         } else if (is_type(value, ':')) {
             reply_int(reply, (int64_t)merge_numbers(parts, count, name));

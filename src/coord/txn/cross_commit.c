@@ -1,5 +1,6 @@
 #include "coord/txn/cross_commit.h"
 
+#include "base/compare.h"
 #include "coord/route.h"
 #include "coord/txn/cross_phases.h"
 #include "coord/txn/cross_request.h"
@@ -19,14 +20,6 @@ count_writers(const struct cross *cross)
 
 /* ---- sites that only read ---- */
 
-static int
-compare_numbers(const void *a, const void *b)
-{
-    uint64_t left = *(const uint64_t *)a, right = *(const uint64_t *)b;
-
-    return (left > right) - (left < right);
-}
-
 /* One quorum read per slot. It shows that the primary was not deposed, and
  * makes what was read visible to all later readers. */
 static void
@@ -44,7 +37,7 @@ confirm(struct cross *cross)
         if (cross_is_checked(key) && !cross_sites(cross)[key->site].writes)
             order[count++] = (uint64_t)cross->key_set.keys[i].slot << 32 | i;
     }
-    qsort(order, count, sizeof(*order), compare_numbers);
+    qsort(order, count, sizeof(*order), compare_u64);
     for (i = 0; i < count;) {
         struct request request = {0};
         uint64_t slot = order[i] >> 32;

@@ -1,5 +1,6 @@
 #include "coord/txn/cross_request.h"
 
+#include "base/ascii.h"
 #include "coord/frames.h"
 
 enum { FIRST_BYTES = 512 }; /* most requests then never grow */
@@ -144,13 +145,6 @@ request_send(struct cross *cross, struct request *request, struct parts *round,
 
 /* ---- replies ---- */
 
-static bool
-starts_with(struct bytes reply, const char *prefix)
-{
-    return reply.size >= strlen(prefix) &&
-           memcmp(reply.data, prefix, strlen(prefix)) == 0;
-}
-
 bool
 request_check(struct cross *cross, struct bytes reply, struct wire_reader *rest)
 {
@@ -158,8 +152,8 @@ request_check(struct cross *cross, struct bytes reply, struct wire_reader *rest)
 
     *rest = wire_reader(reply);
     is_result = wire_u8(rest) == BRANCH_TAG;
-    if (!is_result && starts_with(reply, "-") &&
-        !starts_with(reply, "-UNCERTAIN")) {
+    if (!is_result && ascii_starts_with(reply, "-") &&
+        !ascii_starts_with(reply, "-UNCERTAIN")) {
         cross_answer(cross, reply);
         return false;
     }
@@ -186,9 +180,10 @@ request_was_refused(struct bytes reply)
 {
     if (reply.size == 2 && reply.data[0] == BRANCH_TAG)
         return reply.data[1] != BRANCH_OK;
-    return starts_with(reply, "-NOQUORUM") || starts_with(reply, "-LOADING") ||
-           starts_with(reply, "-BUSY") ||
-           starts_with(reply, REQUEST_UNKNOWN_ERROR);
+    return ascii_starts_with(reply, "-NOQUORUM") ||
+           ascii_starts_with(reply, "-LOADING") ||
+           ascii_starts_with(reply, "-BUSY") ||
+           ascii_starts_with(reply, REQUEST_UNKNOWN_ERROR);
 }
 
 void

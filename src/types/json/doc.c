@@ -4,6 +4,7 @@
  */
 #include "types/json/doc.h"
 
+#include "base/compare.h"
 #include "base/err.h"
 #include "bus/wire.h"
 
@@ -312,14 +313,6 @@ doc_survey(const struct doc_value *value, struct buf *ids)
     return bytes;
 }
 
-int
-doc_compare_ids(const void *one, const void *other)
-{
-    uint64_t a = *(const uint64_t *)one, b = *(const uint64_t *)other;
-
-    return (a > b) - (a < b);
-}
-
 /* ---- adding rows ---- */
 
 /* Return the rank at which the next ID is or belongs. */
@@ -492,7 +485,7 @@ drop_containers(struct collection *doc, struct buf *list)
     uint64_t *ids = (void *)list->data;
     size_t end = list->used / sizeof(*ids), start;
 
-    if (end > 1) qsort(ids, end, sizeof(*ids), doc_compare_ids);
+    if (end > 1) qsort(ids, end, sizeof(*ids), compare_u64);
     for (; end > 0; end = start) {
         struct doc_span span;
 

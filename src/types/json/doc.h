@@ -123,7 +123,6 @@ bool doc_children_next(struct doc_children *children, struct doc_node *out);
  * bytes of their rows. Without memory, the IDs are incomplete and the result is
  * UINT64_MAX. */
 uint64_t doc_survey(const struct doc_value *value, struct buf *ids);
-int doc_compare_ids(const void *one, const void *other);
 
 /* ---- writing; a given value must not belong to the changed document ---- */
 

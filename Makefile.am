@@ -1,4 +1,4 @@
-# One Makefile for all; each folder adds its files in its local.mk.
+# One Makefile for all; the local.mk fragments add programs and tests.
 #
 #   make              src/kula-server, src/kula-ctl
 #   make check        every test that takes seconds: unit, sim, fuzz corpora,
@@ -19,7 +19,6 @@
 #   make compile_commands.json   for clangd and editors
 #
 # What a fragment may add to:
-#   src_libkula_a_SOURCES, src_libkulaos_a_SOURCES   the two libraries
 #   check_PROGRAMS       test programs, built and run by make check
 #   check_helpers        built for make check (named in EXTRA_PROGRAMS too),
 #                        run by the scripts
@@ -72,7 +71,6 @@ noinst_LIBRARIES = src/libkula.a src/libkulaos.a
 noinst_PROGRAMS =
 check_PROGRAMS =
 EXTRA_PROGRAMS =
-EXTRA_DIST =
 CLEANFILES = $(depfiles)
 dist_man_MANS = utils/kula-server.1 utils/kula.conf.5
 dist_doc_DATA = README COPYING utils/autoscale-local
@@ -84,38 +82,30 @@ unsanitized_programs = $(filter-out tests/unit/store/retraining, \
 thread_tests =
 check_long_scripts =
 
+# Every C file under src/ is built, so a new one needs no entry anywhere.
+all_sources := $(sort $(shell cd $(top_srcdir) && \
+	find src -mindepth 2 -name '[a-z]*.c'))
+generated = $(nodist_src_libkulaos_a_SOURCES) src/ctl/manual_lines.c
+found = $(patsubst %.c,%.o,$(filter-out $(generated),$(all_sources)))
+ctl_OBJECTS = $(filter src/ctl/%,$(found))
+system_OBJECTS = $(filter src/os/% src/admin/% src/server/%,$(found))
+pure_OBJECTS = $(filter-out $(ctl_OBJECTS) $(system_OBJECTS),$(found))
+object_folders = $(addsuffix .made,$(sort $(dir $(found))))
+MOSTLYCLEANFILES = $(found) $(object_folders)
+
+$(found): | $(object_folders)
+$(object_folders):
+	@$(MKDIR_P) $(@D) && : >$@
+
 src_libkula_a_SOURCES =
-src_libkulaos_a_SOURCES =
+src_libkula_a_LIBADD = $(pure_OBJECTS)
+src_libkula_a_DEPENDENCIES = $(pure_OBJECTS)
+src_libkulaos_a_LIBADD = $(system_OBJECTS)
+src_libkulaos_a_DEPENDENCIES = $(system_OBJECTS)
 src_kula_server_SOURCES = src/main.c
 src_kula_server_LDFLAGS = $(KULA_LDFLAGS) $(LTO_FLAGS)
 
-include src/base/local.mk
-include src/config/local.mk
-include src/version/local.mk
-include src/ring/local.mk
-include src/diagnosis/local.mk
-include src/resp/local.mk
-include src/bus/local.mk
-include src/log/local.mk
-include src/object/local.mk
-include src/types/local.mk
-include src/rdb/local.mk
-include src/store/local.mk
-include src/persist/local.mk
-include src/txn/local.mk
-include src/pubsub/local.mk
-include src/member/local.mk
-include src/command/local.mk
-include src/script/local.mk
-include src/replication/local.mk
-include src/topology/local.mk
-include src/coord/local.mk
-include src/session/local.mk
-include src/sentinel/local.mk
-include src/node/local.mk
-include src/os/local.mk
 include src/admin/local.mk
-include src/server/local.mk
 include src/ctl/local.mk
 include tests/unit/base/local.mk
 include tests/unit/config/local.mk

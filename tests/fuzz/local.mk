@@ -1,11 +1,7 @@
 check_PROGRAMS += tests/fuzz/replay_admin
-tests_fuzz_replay_admin_SOURCES = \
-	tests/fuzz/fuzz_admin.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_admin_SOURCES = tests/fuzz/fuzz_admin.c tests/fuzz/replay.c
 tests_fuzz_replay_admin_CPPFLAGS = $(TEST_CPPFLAGS) $(HTTP_CFLAGS)
 tests_fuzz_replay_admin_LDADD = $(PLAIN_LDADD) $(HTTP_LIBS)
-EXTRA_DIST += tests/fuzz/corpus/admin
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_admin
 tests_fuzz_fuzz_admin_SOURCES = tests/fuzz/fuzz_admin.c
@@ -15,13 +11,9 @@ tests_fuzz_fuzz_admin_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_config
-tests_fuzz_replay_config_SOURCES = \
-	tests/fuzz/fuzz_config.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_config_SOURCES = tests/fuzz/fuzz_config.c tests/fuzz/replay.c
 tests_fuzz_replay_config_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_config_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/config
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_config
 tests_fuzz_fuzz_config_SOURCES = tests/fuzz/fuzz_config.c
@@ -31,13 +23,9 @@ tests_fuzz_fuzz_config_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_acl
-tests_fuzz_replay_acl_SOURCES = \
-	tests/fuzz/fuzz_acl.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_acl_SOURCES = tests/fuzz/fuzz_acl.c tests/fuzz/replay.c
 tests_fuzz_replay_acl_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_acl_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/acl
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_acl
 tests_fuzz_fuzz_acl_SOURCES = tests/fuzz/fuzz_acl.c
@@ -47,13 +35,9 @@ tests_fuzz_fuzz_acl_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_reads
-tests_fuzz_replay_reads_SOURCES = \
-	tests/fuzz/fuzz_reads.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_reads_SOURCES = tests/fuzz/fuzz_reads.c tests/fuzz/replay.c
 tests_fuzz_replay_reads_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_reads_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/reads
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_reads
 tests_fuzz_fuzz_reads_SOURCES = tests/fuzz/fuzz_reads.c
@@ -63,13 +47,9 @@ tests_fuzz_fuzz_reads_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_view
-tests_fuzz_replay_view_SOURCES = \
-	tests/fuzz/fuzz_view.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_view_SOURCES = tests/fuzz/fuzz_view.c tests/fuzz/replay.c
 tests_fuzz_replay_view_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_view_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/view
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_view
 tests_fuzz_fuzz_view_SOURCES = tests/fuzz/fuzz_view.c
@@ -79,13 +59,9 @@ tests_fuzz_fuzz_view_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_glob
-tests_fuzz_replay_glob_SOURCES = \
-	tests/fuzz/fuzz_glob.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_glob_SOURCES = tests/fuzz/fuzz_glob.c tests/fuzz/replay.c
 tests_fuzz_replay_glob_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_glob_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/glob
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_glob
 tests_fuzz_fuzz_glob_SOURCES = tests/fuzz/fuzz_glob.c
@@ -95,13 +71,9 @@ tests_fuzz_fuzz_glob_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_watch
-tests_fuzz_replay_watch_SOURCES = \
-	tests/fuzz/fuzz_watch.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_watch_SOURCES = tests/fuzz/fuzz_watch.c tests/fuzz/replay.c
 tests_fuzz_replay_watch_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_watch_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/watch
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_watch
 tests_fuzz_fuzz_watch_SOURCES = tests/fuzz/fuzz_watch.c
@@ -113,11 +85,9 @@ endif
 check_PROGRAMS += tests/fuzz/replay_read_marks
 tests_fuzz_replay_read_marks_SOURCES = \
 	tests/fuzz/fuzz_read_marks.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+	tests/fuzz/replay.c
 tests_fuzz_replay_read_marks_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_read_marks_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/read_marks
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_read_marks
 tests_fuzz_fuzz_read_marks_SOURCES = tests/fuzz/fuzz_read_marks.c
@@ -127,13 +97,9 @@ tests_fuzz_fuzz_read_marks_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_json
-tests_fuzz_replay_json_SOURCES = \
-	tests/fuzz/fuzz_json.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_json_SOURCES = tests/fuzz/fuzz_json.c tests/fuzz/replay.c
 tests_fuzz_replay_json_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_json_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/json
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_json
 tests_fuzz_fuzz_json_SOURCES = tests/fuzz/fuzz_json.c
@@ -145,11 +111,9 @@ endif
 check_PROGRAMS += tests/fuzz/replay_jsonpath
 tests_fuzz_replay_jsonpath_SOURCES = \
 	tests/fuzz/fuzz_jsonpath.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+	tests/fuzz/replay.c
 tests_fuzz_replay_jsonpath_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_jsonpath_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/jsonpath
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_jsonpath
 tests_fuzz_fuzz_jsonpath_SOURCES = tests/fuzz/fuzz_jsonpath.c
@@ -159,13 +123,9 @@ tests_fuzz_fuzz_jsonpath_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_number
-tests_fuzz_replay_number_SOURCES = \
-	tests/fuzz/fuzz_number.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_number_SOURCES = tests/fuzz/fuzz_number.c tests/fuzz/replay.c
 tests_fuzz_replay_number_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_number_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/number
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_number
 tests_fuzz_fuzz_number_SOURCES = tests/fuzz/fuzz_number.c
@@ -174,13 +134,9 @@ tests_fuzz_fuzz_number_LDADD = $(PLAIN_LDADD)
 tests_fuzz_fuzz_number_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 check_PROGRAMS += tests/fuzz/replay_resp
-tests_fuzz_replay_resp_SOURCES = \
-	tests/fuzz/fuzz_resp.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_resp_SOURCES = tests/fuzz/fuzz_resp.c tests/fuzz/replay.c
 tests_fuzz_replay_resp_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_resp_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/resp
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_resp
 tests_fuzz_fuzz_resp_SOURCES = tests/fuzz/fuzz_resp.c
@@ -190,13 +146,9 @@ tests_fuzz_fuzz_resp_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_bus
-tests_fuzz_replay_bus_SOURCES = \
-	tests/fuzz/fuzz_bus.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_bus_SOURCES = tests/fuzz/fuzz_bus.c tests/fuzz/replay.c
 tests_fuzz_replay_bus_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_bus_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/bus
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_bus
 tests_fuzz_fuzz_bus_SOURCES = tests/fuzz/fuzz_bus.c
@@ -206,13 +158,9 @@ tests_fuzz_fuzz_bus_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_log
-tests_fuzz_replay_log_SOURCES = \
-	tests/fuzz/fuzz_log.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_log_SOURCES = tests/fuzz/fuzz_log.c tests/fuzz/replay.c
 tests_fuzz_replay_log_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_log_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/log
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_log
 tests_fuzz_fuzz_log_SOURCES = tests/fuzz/fuzz_log.c
@@ -224,11 +172,9 @@ endif
 check_PROGRAMS += tests/fuzz/replay_extract
 tests_fuzz_replay_extract_SOURCES = \
 	tests/fuzz/fuzz_extract.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+	tests/fuzz/replay.c
 tests_fuzz_replay_extract_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_extract_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/extract
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_extract
 tests_fuzz_fuzz_extract_SOURCES = tests/fuzz/fuzz_extract.c
@@ -238,13 +184,9 @@ tests_fuzz_fuzz_extract_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_ledger
-tests_fuzz_replay_ledger_SOURCES = \
-	tests/fuzz/fuzz_ledger.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_ledger_SOURCES = tests/fuzz/fuzz_ledger.c tests/fuzz/replay.c
 tests_fuzz_replay_ledger_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_ledger_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/ledger
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_ledger
 tests_fuzz_fuzz_ledger_SOURCES = tests/fuzz/fuzz_ledger.c
@@ -256,11 +198,9 @@ endif
 check_PROGRAMS += tests/fuzz/replay_confirmation
 tests_fuzz_replay_confirmation_SOURCES = \
 	tests/fuzz/fuzz_confirmation.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+	tests/fuzz/replay.c
 tests_fuzz_replay_confirmation_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_confirmation_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/confirmation
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_confirmation
 tests_fuzz_fuzz_confirmation_SOURCES = tests/fuzz/fuzz_confirmation.c
@@ -270,13 +210,9 @@ tests_fuzz_fuzz_confirmation_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_clock
-tests_fuzz_replay_clock_SOURCES = \
-	tests/fuzz/fuzz_clock.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_clock_SOURCES = tests/fuzz/fuzz_clock.c tests/fuzz/replay.c
 tests_fuzz_replay_clock_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_clock_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/clock
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_clock
 tests_fuzz_fuzz_clock_SOURCES = tests/fuzz/fuzz_clock.c
@@ -286,13 +222,9 @@ tests_fuzz_fuzz_clock_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_permit
-tests_fuzz_replay_permit_SOURCES = \
-	tests/fuzz/fuzz_permit.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_permit_SOURCES = tests/fuzz/fuzz_permit.c tests/fuzz/replay.c
 tests_fuzz_replay_permit_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_permit_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/permit
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_permit
 tests_fuzz_fuzz_permit_SOURCES = tests/fuzz/fuzz_permit.c
@@ -304,11 +236,9 @@ endif
 check_PROGRAMS += tests/fuzz/replay_placement
 tests_fuzz_replay_placement_SOURCES = \
 	tests/fuzz/fuzz_placement.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+	tests/fuzz/replay.c
 tests_fuzz_replay_placement_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_placement_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/placement
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_placement
 tests_fuzz_fuzz_placement_SOURCES = tests/fuzz/fuzz_placement.c
@@ -320,11 +250,9 @@ endif
 check_PROGRAMS += tests/fuzz/replay_scale_task
 tests_fuzz_replay_scale_task_SOURCES = \
 	tests/fuzz/fuzz_scale_task.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+	tests/fuzz/replay.c
 tests_fuzz_replay_scale_task_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_scale_task_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/scale_task
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_scale_task
 tests_fuzz_fuzz_scale_task_SOURCES = tests/fuzz/fuzz_scale_task.c
@@ -334,13 +262,9 @@ tests_fuzz_fuzz_scale_task_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_feed
-tests_fuzz_replay_feed_SOURCES = \
-	tests/fuzz/fuzz_feed.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_feed_SOURCES = tests/fuzz/fuzz_feed.c tests/fuzz/replay.c
 tests_fuzz_replay_feed_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_feed_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/feed
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_feed
 tests_fuzz_fuzz_feed_SOURCES = tests/fuzz/fuzz_feed.c
@@ -350,13 +274,9 @@ tests_fuzz_fuzz_feed_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_layout
-tests_fuzz_replay_layout_SOURCES = \
-	tests/fuzz/fuzz_layout.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_layout_SOURCES = tests/fuzz/fuzz_layout.c tests/fuzz/replay.c
 tests_fuzz_replay_layout_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_layout_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/layout
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_layout
 tests_fuzz_fuzz_layout_SOURCES = tests/fuzz/fuzz_layout.c
@@ -368,11 +288,9 @@ endif
 check_PROGRAMS += tests/fuzz/replay_ring_sets
 tests_fuzz_replay_ring_sets_SOURCES = \
 	tests/fuzz/fuzz_ring_sets.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+	tests/fuzz/replay.c
 tests_fuzz_replay_ring_sets_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_ring_sets_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/ring_sets
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_ring_sets
 tests_fuzz_fuzz_ring_sets_SOURCES = tests/fuzz/fuzz_ring_sets.c
@@ -382,13 +300,9 @@ tests_fuzz_fuzz_ring_sets_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_gossip
-tests_fuzz_replay_gossip_SOURCES = \
-	tests/fuzz/fuzz_gossip.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_gossip_SOURCES = tests/fuzz/fuzz_gossip.c tests/fuzz/replay.c
 tests_fuzz_replay_gossip_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_gossip_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/gossip
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_gossip
 tests_fuzz_fuzz_gossip_SOURCES = tests/fuzz/fuzz_gossip.c
@@ -398,13 +312,9 @@ tests_fuzz_fuzz_gossip_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_rdb
-tests_fuzz_replay_rdb_SOURCES = \
-	tests/fuzz/fuzz_rdb.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_rdb_SOURCES = tests/fuzz/fuzz_rdb.c tests/fuzz/replay.c
 tests_fuzz_replay_rdb_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_rdb_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/rdb
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_rdb
 tests_fuzz_fuzz_rdb_SOURCES = tests/fuzz/fuzz_rdb.c
@@ -414,13 +324,9 @@ tests_fuzz_fuzz_rdb_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_hll
-tests_fuzz_replay_hll_SOURCES = \
-	tests/fuzz/fuzz_hll.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_hll_SOURCES = tests/fuzz/fuzz_hll.c tests/fuzz/replay.c
 tests_fuzz_replay_hll_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_hll_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/hll
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_hll
 tests_fuzz_fuzz_hll_SOURCES = tests/fuzz/fuzz_hll.c
@@ -430,13 +336,9 @@ tests_fuzz_fuzz_hll_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_stream
-tests_fuzz_replay_stream_SOURCES = \
-	tests/fuzz/fuzz_stream.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_stream_SOURCES = tests/fuzz/fuzz_stream.c tests/fuzz/replay.c
 tests_fuzz_replay_stream_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_stream_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/stream
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_stream
 tests_fuzz_fuzz_stream_SOURCES = tests/fuzz/fuzz_stream.c
@@ -448,11 +350,9 @@ endif
 check_PROGRAMS += tests/fuzz/replay_collection
 tests_fuzz_replay_collection_SOURCES = \
 	tests/fuzz/fuzz_collection.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+	tests/fuzz/replay.c
 tests_fuzz_replay_collection_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_collection_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/collection
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_collection
 tests_fuzz_fuzz_collection_SOURCES = tests/fuzz/fuzz_collection.c
@@ -462,13 +362,9 @@ tests_fuzz_fuzz_collection_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_script
-tests_fuzz_replay_script_SOURCES = \
-	tests/fuzz/fuzz_script.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_script_SOURCES = tests/fuzz/fuzz_script.c tests/fuzz/replay.c
 tests_fuzz_replay_script_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_script_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/script
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_script
 tests_fuzz_fuzz_script_SOURCES = tests/fuzz/fuzz_script.c
@@ -478,13 +374,9 @@ tests_fuzz_fuzz_script_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_oneway
-tests_fuzz_replay_oneway_SOURCES = \
-	tests/fuzz/fuzz_oneway.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_oneway_SOURCES = tests/fuzz/fuzz_oneway.c tests/fuzz/replay.c
 tests_fuzz_replay_oneway_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_oneway_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/oneway
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_oneway
 tests_fuzz_fuzz_oneway_SOURCES = tests/fuzz/fuzz_oneway.c
@@ -494,13 +386,9 @@ tests_fuzz_fuzz_oneway_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_cells
-tests_fuzz_replay_cells_SOURCES = \
-	tests/fuzz/fuzz_cells.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_cells_SOURCES = tests/fuzz/fuzz_cells.c tests/fuzz/replay.c
 tests_fuzz_replay_cells_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_cells_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/cells
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_cells
 tests_fuzz_fuzz_cells_SOURCES = tests/fuzz/fuzz_cells.c
@@ -510,13 +398,9 @@ tests_fuzz_fuzz_cells_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_lean
-tests_fuzz_replay_lean_SOURCES = \
-	tests/fuzz/fuzz_lean.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_lean_SOURCES = tests/fuzz/fuzz_lean.c tests/fuzz/replay.c
 tests_fuzz_replay_lean_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_lean_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/lean
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_lean
 tests_fuzz_fuzz_lean_SOURCES = tests/fuzz/fuzz_lean.c
@@ -529,11 +413,9 @@ check_PROGRAMS += tests/fuzz/replay_commands
 unsanitized_programs += tests/fuzz/replay_commands
 tests_fuzz_replay_commands_SOURCES = \
 	tests/fuzz/fuzz_commands.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+	tests/fuzz/replay.c
 tests_fuzz_replay_commands_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_commands_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/commands
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_commands
 tests_fuzz_fuzz_commands_SOURCES = tests/fuzz/fuzz_commands.c
@@ -545,11 +427,9 @@ endif
 check_PROGRAMS += tests/fuzz/replay_replica_set
 tests_fuzz_replay_replica_set_SOURCES = \
 	tests/fuzz/fuzz_replica_set.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+	tests/fuzz/replay.c
 tests_fuzz_replay_replica_set_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_replica_set_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/replica_set
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_replica_set
 tests_fuzz_fuzz_replica_set_SOURCES = tests/fuzz/fuzz_replica_set.c
@@ -559,13 +439,9 @@ tests_fuzz_fuzz_replica_set_LDFLAGS = $(AM_LDFLAGS) -fsanitize=fuzzer
 endif
 
 check_PROGRAMS += tests/fuzz/replay_batch
-tests_fuzz_replay_batch_SOURCES = \
-	tests/fuzz/fuzz_batch.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+tests_fuzz_replay_batch_SOURCES = tests/fuzz/fuzz_batch.c tests/fuzz/replay.c
 tests_fuzz_replay_batch_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_batch_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/batch
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_batch
 tests_fuzz_fuzz_batch_SOURCES = tests/fuzz/fuzz_batch.c
@@ -577,11 +453,9 @@ endif
 check_PROGRAMS += tests/fuzz/replay_excerpt
 tests_fuzz_replay_excerpt_SOURCES = \
 	tests/fuzz/fuzz_excerpt.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+	tests/fuzz/replay.c
 tests_fuzz_replay_excerpt_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_excerpt_LDADD = $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/excerpt
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_excerpt
 tests_fuzz_fuzz_excerpt_SOURCES = tests/fuzz/fuzz_excerpt.c
@@ -593,11 +467,9 @@ endif
 check_PROGRAMS += tests/fuzz/replay_scan_ahead
 tests_fuzz_replay_scan_ahead_SOURCES = \
 	tests/fuzz/fuzz_scan_ahead.c \
-	tests/fuzz/replay.c \
-	tests/support/plain.h
+	tests/fuzz/replay.c
 tests_fuzz_replay_scan_ahead_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_fuzz_replay_scan_ahead_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
-EXTRA_DIST += tests/fuzz/corpus/scan_ahead
 if FUZZ
 noinst_PROGRAMS += tests/fuzz/fuzz_scan_ahead
 tests_fuzz_fuzz_scan_ahead_SOURCES = tests/fuzz/fuzz_scan_ahead.c

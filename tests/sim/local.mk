@@ -2,17 +2,16 @@
 check_LIBRARIES = tests/sim/libsim.a
 tests_sim_libsim_a_SOURCES = tests/sim/sim.c tests/sim/sim_node.c \
 	tests/sim/sim_call.c tests/sim/net.c tests/sim/log_node.c \
-	tests/sim/sim.h tests/sim/inside.h \
-	tests/sim/threads.c tests/sim/threads.h \
-	tests/support/disk.c tests/support/disk.h \
-	tests/sim/ring_client.c tests/sim/ring_client.h \
+	tests/sim/threads.c \
+	tests/support/disk.c \
+	tests/sim/ring_client.c \
 	tests/sim/check.c tests/sim/check_ring.c tests/sim/check_versions.c \
-	tests/sim/availability.c tests/sim/availability.h \
-	tests/sim/check.h tests/sim/probes.c tests/sim/probes.h \
-	tests/sim/rule_fault.c tests/sim/rule_fault.h \
-	tests/sim/types_client.c tests/sim/types_client.h \
-	tests/sim/types_commands.c tests/sim/types_commands.h \
-	tests/sim/types_history.h tests/sim/check_types.c
+	tests/sim/availability.c \
+	tests/sim/probes.c \
+	tests/sim/rule_fault.c \
+	tests/sim/types_client.c \
+	tests/sim/types_commands.c \
+	tests/sim/check_types.c
 tests_sim_libsim_a_CPPFLAGS = $(TEST_CPPFLAGS)
 SIM_LIB = tests/sim/libsim.a
 
@@ -20,20 +19,19 @@ check_PROGRAMS += tests/sim/node_stories tests/sim/swarm
 tests_sim_node_stories_SOURCES = tests/sim/stories/stories.c
 tests_sim_node_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_node_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
-tests_sim_swarm_SOURCES = tests/sim/swarms/swarm.c tests/sim/swarms/model.c \
-	tests/sim/swarms/model.h
+tests_sim_swarm_SOURCES = tests/sim/swarms/swarm.c tests/sim/swarms/model.c
 tests_sim_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 check_PROGRAMS += tests/sim/log_swarm
 tests_sim_log_swarm_SOURCES = tests/sim/swarms/log_swarm.c \
-	tests/sim/swarms/log_elements.c tests/sim/swarms/log_elements.h
+	tests/sim/swarms/log_elements.c
 tests_sim_log_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_log_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 check_PROGRAMS += tests/sim/set_log_swarm
 tests_sim_set_log_swarm_SOURCES = tests/sim/swarms/set_log_swarm.c \
-	tests/support/set_bed.c tests/support/set_bed.h
+	tests/support/set_bed.c
 tests_sim_set_log_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_set_log_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
@@ -41,7 +39,6 @@ check_PROGRAMS += tests/sim/ring_stories tests/sim/ring_swarm
 tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/log_stories.c \
 	tests/sim/stories/pubsub_client.c \
-	tests/sim/stories/pubsub_client.h \
 	tests/sim/stories/ring_stories.c \
 	tests/sim/stories/ring_stories_atomic.c \
 	tests/sim/stories/ring_stories_backlog.c \
@@ -68,7 +65,6 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_flush_cost.c \
 	tests/sim/stories/ring_stories_forget.c \
 	tests/sim/stories/coord_probe.c \
-	tests/sim/stories/coord_probe.h \
 	tests/sim/stories/ring_stories_holders.c \
 	tests/sim/stories/ring_stories_keys.c \
 	tests/sim/stories/ring_stories_last_node.c \
@@ -107,39 +103,34 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_watch.c \
 	tests/sim/stories/ring_stories_whole.c \
 	tests/sim/stories/steady_load.c \
-	tests/sim/stories/steady_load.h \
-	tests/sim/stories/story.c \
-	tests/sim/stories/story.h
+	tests/sim/stories/story.c
 tests_sim_ring_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ring_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
-tests_sim_ring_swarm_SOURCES = tests/sim/swarms/ring_swarm.c tests/sim/swarms/ring_swarm.h \
-	tests/sim/swarms/ring_swarm_run.c tests/sim/swarms/ring_swarm_faults.c tests/sim/swarms/churn.c \
-	tests/sim/swarms/churn.h
+tests_sim_ring_swarm_SOURCES = tests/sim/swarms/ring_swarm.c \
+	tests/sim/swarms/ring_swarm_run.c tests/sim/swarms/ring_swarm_faults.c tests/sim/swarms/churn.c
 tests_sim_ring_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ring_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 check_PROGRAMS += tests/sim/memory_stories
 tests_sim_memory_stories_SOURCES = tests/sim/stories/memory_sweep.c \
-	tests/sim/stories/memory_sweep_rows.h tests/sim/stories/story.c
+	tests/sim/stories/story.c
 tests_sim_memory_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_memory_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
 
 check_PROGRAMS += tests/sim/bank_swarm
-tests_sim_bank_swarm_SOURCES = tests/sim/swarms/bank_swarm.c tests/sim/swarms/bank.c \
-	tests/sim/swarms/bank.h
+tests_sim_bank_swarm_SOURCES = tests/sim/swarms/bank_swarm.c tests/sim/swarms/bank.c
 tests_sim_bank_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_bank_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 check_PROGRAMS += tests/sim/atomic_swarm
-tests_sim_atomic_swarm_SOURCES = tests/sim/swarms/atomic_swarm.c tests/sim/swarms/atomic.h \
-	tests/sim/swarms/atomic_client.c tests/sim/swarms/atomic_history.h \
+tests_sim_atomic_swarm_SOURCES = tests/sim/swarms/atomic_swarm.c \
+	tests/sim/swarms/atomic_client.c \
 	tests/sim/swarms/check_atomic.c
 tests_sim_atomic_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_atomic_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 check_PROGRAMS += tests/sim/idiom_swarm
-tests_sim_idiom_swarm_SOURCES = tests/sim/swarms/idiom_swarm.c tests/sim/swarms/idioms.c \
-	tests/sim/swarms/idioms.h
+tests_sim_idiom_swarm_SOURCES = tests/sim/swarms/idiom_swarm.c tests/sim/swarms/idioms.c
 tests_sim_idiom_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_idiom_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
@@ -150,9 +141,9 @@ tests_sim_shed_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_shed_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 # One replica set of src/replication/log, without nodes.
-set_world_sources = tests/sim/set_world.c tests/sim/set_world.h \
+set_world_sources = tests/sim/set_world.c \
 	tests/sim/set_owner.c tests/sim/set_clients.c tests/sim/check_set.c \
-	tests/sim/set_resend.c tests/sim/set_resend.h
+	tests/sim/set_resend.c
 check_PROGRAMS += tests/sim/set_swarm
 tests_sim_set_swarm_SOURCES = tests/sim/swarms/set_swarm.c $(set_world_sources)
 tests_sim_set_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
@@ -167,17 +158,13 @@ tests_sim_set_table_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_set_table_LDADD = $(PLAIN_LDADD)
 
 # One-way repair of real stores.
-oneway_world_sources = tests/sim/oneway_world.c tests/sim/oneway_world.h \
-	tests/sim/oneway_writes.c
+oneway_world_sources = tests/sim/oneway_world.c tests/sim/oneway_writes.c
 check_PROGRAMS += tests/sim/oneway_swarm
 tests_sim_oneway_swarm_SOURCES = tests/sim/swarms/oneway_swarm.c \
 	tests/sim/stories/oneway_stories.c $(oneway_world_sources)
 tests_sim_oneway_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_oneway_swarm_LDADD = $(PLAIN_LDADD)
 
-EXTRA_DIST += tests/sim/README tests/sim/check-bugs tests/sim/fresh-seeds \
-	tests/sim/log_long tests/sim/gossip_long tests/sim/bugs \
-	tests/sim/ordered_log_short tests/sim/threads_short tests/sim/every-wait
 check_scripts += tests/sim/fresh-seeds tests/sim/ordered_log_short \
 	tests/sim/threads_short tests/sim/every-wait
 check_long_scripts += tests/sim/check-bugs tests/sim/log_long \
@@ -202,15 +189,13 @@ check-swarm: tests/sim/swarm tests/sim/log_swarm tests/sim/ring_swarm \
 
 # Members machines alone: founding, numbers, failure detection, traffic.
 check_PROGRAMS += tests/sim/gossip
-tests_sim_gossip_SOURCES = tests/sim/gossip.c tests/sim/gossip_world.c \
-	tests/sim/gossip_world.h tests/support/plain.h
+tests_sim_gossip_SOURCES = tests/sim/gossip.c tests/sim/gossip_world.c
 tests_sim_gossip_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_gossip_LDADD = $(PLAIN_LDADD)
 
 check_PROGRAMS += tests/sim/sizing
 tests_sim_sizing_SOURCES = tests/sim/sizing.c tests/sim/gossip_world.c \
-	tests/sim/gossip_world.h tests/unit/ring/make.c tests/unit/ring/make.h \
-	tests/support/plain.h
+	tests/unit/ring/make.c
 tests_sim_sizing_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_sizing_LDADD = $(PLAIN_LDADD)
 
@@ -224,7 +209,7 @@ unsanitized_programs += tests/sim/atomic_swarm tests/sim/autoscale \
 	tests/sim/log_swarm tests/sim/ordered_stories tests/sim/ring_stories
 
 # Whole nodes with ordered replication.
-ordered_world_sources = tests/sim/ordered_world.c tests/sim/ordered_world.h \
+ordered_world_sources = tests/sim/ordered_world.c \
 	tests/sim/ordered_clients.c tests/sim/ordered_crashes.c
 check_PROGRAMS += tests/sim/ordered_swarm
 tests_sim_ordered_swarm_SOURCES = tests/sim/swarms/ordered_swarm.c \
@@ -233,36 +218,35 @@ tests_sim_ordered_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ordered_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/lease_swarm
 tests_sim_lease_swarm_SOURCES = tests/sim/swarms/lease_swarm.c \
-	tests/sim/swarms/lease_clients.c tests/sim/swarms/lease_clients.h \
-	tests/sim/ordered_world.c tests/sim/ordered_world.h
+	tests/sim/swarms/lease_clients.c \
+	tests/sim/ordered_world.c
 tests_sim_lease_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_lease_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/chain_swarm
 unsanitized_programs += tests/sim/chain_swarm
 tests_sim_chain_swarm_SOURCES = tests/sim/swarms/chain_swarm.c \
-	tests/sim/swarms/chain_clients.c tests/sim/swarms/chain_clients.h \
-	tests/sim/swarms/chain_history.c tests/sim/swarms/chain_history.h \
-	tests/sim/ordered_world.c tests/sim/ordered_world.h
+	tests/sim/swarms/chain_clients.c \
+	tests/sim/swarms/chain_history.c \
+	tests/sim/ordered_world.c
 tests_sim_chain_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_chain_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/clock_swarm
 tests_sim_clock_swarm_SOURCES = tests/sim/swarms/clock_swarm.c \
-	tests/sim/drift.h \
-	tests/sim/ordered_world.c tests/sim/ordered_world.h
+	tests/sim/ordered_world.c
 tests_sim_clock_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_clock_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/copies_swarm
 tests_sim_copies_swarm_SOURCES = tests/sim/swarms/copies_swarm.c \
-	tests/sim/swarms/lease_clients.c tests/sim/swarms/lease_clients.h \
-	tests/sim/ordered_world.c tests/sim/ordered_world.h
+	tests/sim/swarms/lease_clients.c \
+	tests/sim/ordered_world.c
 tests_sim_copies_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_copies_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/outage_swarm
 unsanitized_programs += tests/sim/outage_swarm
 tests_sim_outage_swarm_SOURCES = tests/sim/swarms/outage_swarm.c \
-	tests/sim/swarms/outage_clients.c tests/sim/swarms/outage_clients.h \
-	tests/sim/swarms/outage_rivals.c tests/sim/swarms/outage_rivals.h \
-	tests/sim/swarms/lease_clients.c tests/sim/swarms/lease_clients.h \
+	tests/sim/swarms/outage_clients.c \
+	tests/sim/swarms/outage_rivals.c \
+	tests/sim/swarms/lease_clients.c \
 	$(ordered_world_sources)
 tests_sim_outage_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_outage_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)

@@ -4,7 +4,6 @@ from harness import TOP, run
 
 FILES = {
     "README": "See utils/docs/reference/a-b.md and utils/docs/a-b.md.",
-    "utils/docs/local.mk": "utils/docs/index.md utils/docs/reference/a-b.md",
     "utils/docs/index.md": "[A](reference/a-b.md) [B](https://a.example/b.md)",
     "utils/docs/reference/a-b.md":
         "# Is it up?\n```\n# Code\n```\n[A](#is-it-up) [B](#code) [C](c.md)",
@@ -25,6 +24,5 @@ def test_only_broken_links_are_reported(tmp_path):
         "utils/docs/reference/a-b.md: broken link to #code",
         "utils/docs/reference/a-b.md: broken link to c.md",
         "utils/docs/stray.md: not in utils/docs/index.md",
-        "utils/docs/stray.md: not in utils/docs/local.mk",
         "utils/message.c: broken link to a-b.md#gone",
         "utils/page.1: broken link to a-c.md"]

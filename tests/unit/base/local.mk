@@ -2,7 +2,6 @@ check_PROGRAMS += tests/unit/base/test_base tests/unit/base/lock_threads
 thread_tests += tests/unit/base/lock_threads
 
 tests_unit_base_test_base_SOURCES = \
-	tests/support/case.h \
 	tests/unit/base/test_buf.c \
 	tests/unit/base/test_bytes.c \
 	tests/unit/base/test_glob.c \
@@ -16,8 +15,6 @@ tests_unit_base_test_base_SOURCES = \
 tests_unit_base_test_base_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_base_test_base_LDADD = $(TEST_LDADD)
 
-tests_unit_base_lock_threads_SOURCES = \
-	tests/support/plain.h \
-	tests/unit/base/lock_threads.c
+tests_unit_base_lock_threads_SOURCES = tests/unit/base/lock_threads.c
 tests_unit_base_lock_threads_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_base_lock_threads_LDADD = $(PLAIN_LDADD)

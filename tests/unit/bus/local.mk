@@ -1,9 +1,7 @@
 check_PROGRAMS += tests/unit/bus/test_bus
 tests_unit_bus_test_bus_SOURCES = \
 	tests/unit/bus/golden.c \
-	tests/unit/bus/golden.h \
 	tests/unit/bus/pair.c \
-	tests/unit/bus/pair.h \
 	tests/unit/bus/test_frame.c \
 	tests/unit/bus/test_handshake.c \
 	tests/unit/bus/test_link.c \

@@ -1,10 +1,6 @@
 check_PROGRAMS += tests/unit/command/test_command
 tests_unit_command_test_command_SOURCES = \
-	tests/support/case.h \
-	tests/unit/session/talk.h \
 	tests/unit/command/play.c \
-	tests/unit/command/play.h \
-	tests/unit/command/talk.h \
 	tests/unit/command/test_bitmap.c \
 	tests/unit/command/test_blocking.c \
 	tests/unit/command/test_bloom.c \
@@ -35,7 +31,6 @@ tests_unit_command_test_command_SOURCES = \
 	tests/unit/command/test_stream_format.c \
 	tests/unit/command/test_string.c \
 	tests/unit/command/test_zset.c \
-	tests/unit/bus/golden.c \
-	tests/unit/bus/golden.h
+	tests/unit/bus/golden.c
 tests_unit_command_test_command_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_command_test_command_LDADD = $(TEST_LDADD)

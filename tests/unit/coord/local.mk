@@ -1,6 +1,5 @@
 check_PROGRAMS += tests/unit/coord/test_coord
 tests_unit_coord_test_coord_SOURCES = \
-	tests/unit/coord/bed.h \
 	tests/unit/coord/test_admission.c \
 	tests/unit/coord/test_damage.c \
 	tests/unit/coord/test_learning.c \

@@ -1,9 +1,7 @@
 check_PROGRAMS += tests/unit/member/test_member
 tests_unit_member_test_member_SOURCES = \
 	tests/unit/bus/golden.c \
-	tests/unit/bus/golden.h \
 	tests/unit/member/bench.c \
-	tests/unit/member/bench.h \
 	tests/unit/member/test_claim.c \
 	tests/unit/member/test_codec.c \
 	tests/unit/member/test_detector.c \

@@ -1,8 +1,6 @@
 check_PROGRAMS += tests/unit/node/test_node
 tests_unit_node_test_node_SOURCES = \
 	tests/unit/ring/make.c \
-	tests/unit/session/talk.h \
-	tests/unit/node/pump.h \
 	tests/unit/node/test_backpressure.c \
 	tests/unit/node/test_node.c \
 	tests/unit/node/test_pairs.c \

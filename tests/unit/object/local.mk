@@ -1,7 +1,6 @@
 check_PROGRAMS += tests/unit/object/test_object
 tests_unit_object_test_object_SOURCES = \
 	tests/unit/bus/golden.c \
-	tests/unit/bus/golden.h \
 	tests/unit/object/test_heap.c \
 	tests/unit/object/test_object.c \
 	tests/unit/object/test_record.c

@@ -17,7 +17,6 @@ tests_unit_os_test_os_LDADD = $(TEST_LDADD)
 # A program of its own: here the node is a fake.
 tests_unit_os_test_peer_SOURCES = \
 	tests/unit/os/fake_node.c \
-	tests/unit/os/fake_node.h \
 	tests/unit/os/test_peer.c \
 	tests/unit/os/test_watchdog.c
 tests_unit_os_test_peer_CPPFLAGS = $(TEST_CPPFLAGS) \

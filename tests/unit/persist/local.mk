@@ -1,13 +1,9 @@
 check_PROGRAMS += tests/unit/persist/test_persist
 tests_unit_persist_test_persist_SOURCES = \
 	tests/support/disk.c \
-	tests/support/disk.h \
 	tests/support/fault.c \
-	tests/support/fault.h \
 	tests/unit/bus/golden.c \
-	tests/unit/bus/golden.h \
 	tests/unit/persist/journal_world.c \
-	tests/unit/persist/journal_world.h \
 	tests/unit/persist/test_cold_collections.c \
 	tests/unit/persist/test_cold_shields.c \
 	tests/unit/persist/test_compaction.c \
@@ -17,8 +13,7 @@ tests_unit_persist_test_persist_SOURCES = \
 	tests/unit/persist/test_other_node.c \
 	tests/unit/persist/test_preload.c \
 	tests/unit/persist/test_repair_order.c \
-	tests/unit/persist/test_truncation.c \
-	tests/unit/persist/tier_bed.h
+	tests/unit/persist/test_truncation.c
 tests_unit_persist_test_persist_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_persist_test_persist_LDADD = $(TEST_LDADD)
 

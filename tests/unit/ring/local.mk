@@ -1,9 +1,7 @@
 check_PROGRAMS += tests/unit/ring/test_ring
 unsanitized_programs += tests/unit/ring/test_ring
 tests_unit_ring_test_ring_SOURCES = \
-	tests/support/case.h \
 	tests/unit/ring/make.c \
-	tests/unit/ring/make.h \
 	tests/unit/ring/test_key_rules.c \
 	tests/unit/ring/test_map.c \
 	tests/unit/ring/test_pick.c \

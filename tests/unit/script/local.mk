@@ -1,8 +1,5 @@
 check_PROGRAMS += tests/unit/script/test_script
 tests_unit_script_test_script_SOURCES = \
-	tests/support/case.h \
-	tests/unit/command/talk.h \
-	tests/unit/script/eval.h \
 	tests/unit/script/test_advisories.c \
 	tests/unit/script/test_catalog.c \
 	tests/unit/script/test_commands.c \

@@ -2,12 +2,7 @@ check_PROGRAMS += tests/unit/store/test_store
 unsanitized_programs += tests/unit/store/test_store
 tests_unit_store_test_store_SOURCES = \
 	tests/support/disk.c \
-	tests/support/disk.h \
 	tests/support/fault.c \
-	tests/support/fault.h \
-	tests/unit/store/collections.h \
-	tests/unit/store/make.h \
-	tests/unit/store/ring.h \
 	tests/unit/store/test_collections.c \
 	tests/unit/store/test_compression.c \
 	tests/unit/store/test_defrag.c \
@@ -46,8 +41,7 @@ tests_unit_store_defrag_threads_LDADD = $(PLAIN_LDADD)
 check_PROGRAMS += tests/unit/store/compression_threads
 thread_tests += tests/unit/store/compression_threads
 tests_unit_store_compression_threads_SOURCES = \
-	tests/unit/store/compression_threads.c \
-	tests/unit/store/pages.h
+	tests/unit/store/compression_threads.c
 tests_unit_store_compression_threads_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_store_compression_threads_LDADD = $(PLAIN_LDADD)
 

@@ -1,9 +1,7 @@
 check_PROGRAMS += tests/unit/types/test_types
 tests_unit_types_test_types_SOURCES = \
 	tests/support/fault.c \
-	tests/support/fault.h \
 	tests/unit/bus/golden.c \
-	tests/unit/bus/golden.h \
 	tests/unit/types/test_json.c \
 	tests/unit/types/test_formats.c \
 	tests/unit/types/test_model.c

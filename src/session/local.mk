@@ -1,3 +1,0 @@
-src_libkula_a_SOURCES += \
-	src/session/session.c \
-	src/session/session.h

@@ -4,10 +4,12 @@
 #include "base/memory.h"
 #include "command/prefix.h"
 #include "coord/quorum.h"
-#include "node/inside.h"
+#include "node/links/bus.h"
+#include "node/time/ring_time.h"
 #include "replication/hints/confirmation.h"
 #include "replication/host/lag.h"
 #include "replication/host/sets.h"
+#include "service/api.h"
 #include "store/eviction/policy.h"
 #include "store/shed.h"
 
@@ -40,10 +42,10 @@ struct dead_keys {
     _Atomic uint64_t held_ms; /* when any peer last held a provisional write */
 };
 
-struct dead_keys *
-dead_keys_new(void)
+static struct dead_keys *
+state_of(const struct ring *ring)
 {
-    return mem_must_zero(sizeof(struct dead_keys));
+    return node_state(ring_node(ring), SERVICE_DEAD_KEYS);
 }
 
 /* ---- Requests ---- */
@@ -63,7 +65,7 @@ static uint64_t
 next_bound(const struct worker *worker, uint64_t last_ms, uint64_t bytes,
            uint64_t budget)
 {
-    struct stamp horizon = worker->node->ring->sets_committed_through;
+    struct stamp horizon = ring_committed_through(worker_ring(worker));
     uint64_t from_ms = max_u64(last_ms, (uint64_t)stamp_wall_ms(horizon));
     uint64_t wall_ms = (uint64_t)ring_time_stamp_ms(worker);
     uint64_t age_ms = wall_ms - min_u64(from_ms, wall_ms);
@@ -76,8 +78,8 @@ next_bound(const struct worker *worker, uint64_t last_ms, uint64_t bytes,
 static struct confirmation
 check_budget(const struct worker *worker, const struct shed_stats *stats)
 {
-    const struct ring *ring = worker->node->ring;
-    struct dead_keys *dead = ring->dead_keys;
+    const struct ring *ring = worker_ring(worker);
+    struct dead_keys *dead = state_of(ring);
     uint64_t max_bytes = (uint64_t)ring_setting(ring, SETTING_MAXMEMORY);
     struct confirmation request = {0};
 
@@ -139,22 +141,22 @@ confirm(struct dead_keys *dead, const struct sets_status *status,
 static void
 tell_peers(struct worker *worker)
 {
-    struct dead_keys *dead = worker->node->ring->dead_keys;
+    struct dead_keys *dead = state_of(worker_ring(worker));
     struct confirmation *own = &dead->own;
     struct frame frame = {.type = FRAME_DEAD_KEYS};
-    int64_t now_ms = worker->env->now_ms;
+    int64_t now_ms = worker_env(worker)->now_ms;
     struct buf payload = {0};
 
-    own->has_level_6 = cmd_has_level(worker->env->shared, FEATURE_LEVEL_6);
+    own->has_level_6 = cmd_has_level(worker_shared(worker), FEATURE_LEVEL_6);
     if (now_ms < dead->send_ms ||
         (own->has_level_6 ? own->wanted_ms == 0 && !own->stops_shields
                           : now_ms >= dead->asked_until_ms))
         return;
     confirmation_write(own, &payload);
     frame.payload = buf_bytes(&payload);
-    for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
+    for (uint32_t i = 0; i < worker_peer_count(worker); i++) {
         const struct link *link =
-            bus_link_to(worker, worker->bus->peers[i]->number);
+            bus_link_to(worker, worker_peer(worker, i).number);
 
         if (link != NULL) bus_write(worker, link->owner, &frame, false);
     }
@@ -167,7 +169,7 @@ tell_peers(struct worker *worker)
 bool
 dead_keys_frame(struct worker *worker, uint32_t from, struct bytes payload)
 {
-    struct dead_keys *dead = worker->node->ring->dead_keys;
+    struct dead_keys *dead = state_of(worker_ring(worker));
     struct confirmation message;
 
     if (!confirmation_read(payload, (uint64_t)ring_time_stamp_ms(worker),
@@ -198,34 +200,34 @@ committed_in(const void *context, uint32_t slot)
 {
     const struct ring *ring = context;
 
-    return stamp_of((uint64_t)sets_lag_committed_ms(ring->sets, slot));
+    return stamp_of((uint64_t)sets_lag_committed_ms(ring_sets(ring), slot));
 }
 
 static bool
 spares_key(const void *context, struct bytes key)
 {
     const struct ring *ring = context;
-    const struct prefixes *prefixes = atomic_load(&ring->node->shared.prefixes);
-    uint32_t w = ring->dead_keys->spared_w;
+    const struct prefixes *prefixes = atomic_load(&ring_shared(ring)->prefixes);
+    uint32_t w = state_of(ring)->spared_w;
     const struct prefix_rule *rule =
         w > 0 && prefixes != NULL ? prefixes_find(prefixes, key) : NULL;
 
     if (rule != NULL && rule->quorum.w != 0)
-        return quorum_needs_of_rule(ring->view, rule).w <= w;
+        return quorum_needs_of_rule(ring_view(ring), rule).w <= w;
     /* In a cache, a late write evicts its key and so undoes no delete. */
-    return ring_view_least_w(ring->view) <= w &&
-           !policy_evicts_all(ring->view->store);
+    return ring_view_least_w(ring_view(ring)) <= w &&
+           !policy_evicts_all(ring_view(ring)->store);
 }
 
 /* Return the largest W below the ring's that the silent members can meet. */
 static uint32_t
 find_spared_w(const struct worker *worker)
 {
-    const struct ring_view *view = worker->node->ring->view;
+    const struct ring_view *view = ring_view(worker_ring(worker));
     uint32_t silent = 0;
 
-    for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
-        uint32_t number = worker->bus->peers[i]->number;
+    for (uint32_t i = 0; i < worker_peer_count(worker); i++) {
+        uint32_t number = worker_peer(worker, i).number;
 
         silent +=
             number != 0 && !(ring_view_health(view, number) & PEER_REACHABLE);
@@ -242,26 +244,26 @@ find_spared_w(const struct worker *worker)
 static uint64_t
 find_confirmed_ms(const struct worker *worker)
 {
-    const struct ring *ring = worker->node->ring;
-    const struct dead_keys *dead = ring->dead_keys;
+    const struct ring *ring = worker_ring(worker);
+    const struct dead_keys *dead = state_of(ring);
     uint64_t reachable_ms = dead->own.confirmed_ms, silent_ms = UINT64_MAX;
     uint32_t silent = 0;
 
-    for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
-        uint32_t number = worker->bus->peers[i]->number;
+    for (uint32_t i = 0; i < worker_peer_count(worker); i++) {
+        uint32_t number = worker_peer(worker, i).number;
 
         if (number == 0) continue;
-        if (ring_view_health(ring->view, number) & PEER_REACHABLE) {
+        if (ring_view_health(ring_view(ring), number) & PEER_REACHABLE) {
             reachable_ms = min_u64(reachable_ms, dead->confirmed_ms[number]);
         } else {
             silent_ms = min_u64(silent_ms, dead->confirmed_ms[number]);
             silent++;
         }
     }
-    if (silent < min_u64(atomic_load(&ring->view->write_quorum),
-                         ring_replicas_total(&ring->replicas)) &&
+    if (silent < min_u64(atomic_load(&ring_view(ring)->write_quorum),
+                         ring_replicas_total(ring_replicas(ring))) &&
         max_u64(dead->held_ms, dead->own.held_ms) <=
-            (uint64_t)stamp_wall_ms(ring->sets_committed_through))
+            (uint64_t)stamp_wall_ms(ring_committed_through(ring)))
         return reachable_ms;
     return min_u64(reachable_ms, silent_ms);
 }
@@ -272,10 +274,10 @@ find_confirmed_ms(const struct worker *worker)
 static void
 plan_shedding(struct worker *worker, const struct shed_stats *stats)
 {
-    const struct ring *ring = worker->node->ring;
-    const struct sets_status *status = sets_status(ring->sets);
-    const struct cmd_env *env = worker->env;
-    struct dead_keys *dead = ring->dead_keys;
+    const struct ring *ring = worker_ring(worker);
+    const struct sets_status *status = sets_status(ring_sets(ring));
+    const struct cmd_env *env = worker_env(worker);
+    struct dead_keys *dead = state_of(ring);
     bool is_urgent = env->now_ms < dead->urgent_until_ms;
     uint64_t replicated_ms = (uint64_t)(ring_time_stamp_ms(worker) - 1 -
                                         (is_urgent ? 0 : status->lag_ms));
@@ -303,19 +305,25 @@ plan_shedding(struct worker *worker, const struct shed_stats *stats)
     confirm(dead, status, (uint64_t)ring_time_stamp_ms(worker), replicated_ms);
 }
 
-void
+static void
 dead_keys_tick(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
-    struct shed_stats stats = shed_stats(ring->node->shared.store);
+    struct ring *ring = worker_ring(worker);
+    struct shed_stats stats = shed_stats(ring_shared(ring)->store);
     struct confirmation request = check_budget(worker, &stats);
 
-    atomic_store(&ring->view->has_pressure, request.wanted_ms != 0);
-    if (!ring->is_joined ||
-        !cmd_has_level(&ring->node->shared, FEATURE_LEVEL_5))
+    atomic_store(&ring_view(ring)->has_pressure, request.wanted_ms != 0);
+    if (!ring_is_joined(ring) ||
+        !cmd_has_level(ring_shared(ring), FEATURE_LEVEL_5))
         return;
-    add_request(&ring->dead_keys->own, &request);
-    take_requests(ring->dead_keys, request, worker->env->now_ms);
+    add_request(&state_of(ring)->own, &request);
+    take_requests(state_of(ring), request, worker_env(worker)->now_ms);
     plan_shedding(worker, &stats);
     tell_peers(worker);
 }
+
+const struct service dead_keys_service = {
+    .id = SERVICE_DEAD_KEYS,
+    .node_bytes = sizeof(struct dead_keys),
+    .tick = dead_keys_tick,
+};

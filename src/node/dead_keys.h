@@ -9,16 +9,14 @@
 #define NODE_DEAD_KEYS_H
 
 #include "base/buf.h"
+#include "service/service.h"
 
 struct ring;
-struct worker;
 
-/* Release it with mem_free(). */
-struct dead_keys *dead_keys_new(void);
-/* On worker 0, after the sets' tick. */
-void dead_keys_tick(struct worker *worker);
 /* On any worker. Return false if the frame is malformed. */
 bool dead_keys_frame(struct worker *worker, uint32_t from,
                      struct bytes payload);
+
+extern const struct service dead_keys_service;
 
 #endif

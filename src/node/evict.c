@@ -16,11 +16,12 @@
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "log/room.h"
-#include "node/inside.h"
+#include "node/links/bus.h"
 #include "node/overfull.h"
 #include "node/storage/backpressure.h"
 #include "persist/nominees.h"
 #include "replication/host/sets.h"
+#include "service/api.h"
 #include "store/eviction/pressure.h"
 #include "store/reclaim.h"
 
@@ -70,13 +71,19 @@ struct evictions {
     int64_t warned_limit;     /* the last maxmemory that was too low */
 };
 
+static struct evictions *
+state_of(const struct ring *ring)
+{
+    return node_state(ring_node(ring), SERVICE_EVICT);
+}
+
 /* The store's hook: any worker, with the slot locked. */
 static bool
 may_evict(void *self, uint32_t slot)
 {
     const struct ring *ring = self;
 
-    return sets_may_evict(ring->sets, slot);
+    return sets_may_evict(ring_sets(ring), slot);
 }
 
 /* ---- asking, and being asked ---- */
@@ -91,8 +98,9 @@ is_shared(void *self, uint32_t slot)
 {
     const struct share *share = self;
 
-    return ring_list_owns(ring_map_list(ring_view_map(share->ring->view), slot),
-                          share->number);
+    return ring_list_owns(
+        ring_map_list(ring_view_map(ring_view(share->ring)), slot),
+        share->number);
 }
 
 /* bytes * part / whole, without overflow. */
@@ -107,8 +115,8 @@ scaled(uint64_t bytes, uint64_t part, uint64_t whole)
 static void
 count_slot(struct ring *ring, uint32_t slot, const struct ring_list *list)
 {
-    struct evictions *evictions = ring->evictions;
-    const struct ring_view *view = ring->view;
+    struct evictions *evictions = state_of(ring);
+    const struct ring_view *view = ring_view(ring);
     uint32_t primary, keys, i;
     bool is_led;
 
@@ -130,18 +138,18 @@ count_slot(struct ring *ring, uint32_t slot, const struct ring_list *list)
 static void
 take_census(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
-    struct evictions *evictions = ring->evictions;
-    const struct ring_view *view = ring->view;
+    struct ring *ring = worker_ring(worker);
+    struct evictions *evictions = state_of(ring);
+    const struct ring_view *view = ring_view(ring);
     const struct ring_map *map = ring_view_map(view);
     bool may_wait = true;
     uint32_t i;
 
     /* Locking every slot would free all flushed keys in one turn. */
-    if (worker->env->now_ms < evictions->census_due_ms ||
+    if (worker_env(worker)->now_ms < evictions->census_due_ms ||
         store_is_reclaiming(view->store))
         return;
-    evictions->census_due_ms = worker->env->now_ms + CENSUS_MS;
+    evictions->census_due_ms = worker_env(worker)->now_ms + CENSUS_MS;
     evictions->keys = 0;
     for (i = 0; i < evictions->fellow_end; i++) {
         evictions->fellows[i].shared = evictions->fellows[i].led = 0;
@@ -169,8 +177,8 @@ take_census(struct worker *worker)
 static void
 credit_others(struct ring *ring, uint32_t number, uint64_t bytes)
 {
-    struct evictions *evictions = ring->evictions;
-    uint32_t self = ring->view->self, i;
+    struct evictions *evictions = state_of(ring);
+    uint32_t self = ring_view(ring)->self, i;
 
     for (i = 1; i < evictions->fellow_end; i++) {
         struct fellow *fellow = &evictions->fellows[i];
@@ -197,14 +205,14 @@ send_request(struct worker *worker, uint32_t number, uint8_t type,
 static void
 ask_others(struct worker *worker, uint64_t bytes, uint64_t keys)
 {
-    const struct ring *ring = worker->node->ring;
-    struct buf *out = &worker->bus->scratch;
+    const struct ring *ring = worker_ring(worker);
+    struct buf *out = &worker_bus(worker)->scratch;
     uint32_t i;
 
-    for (i = 1; i < ring->evictions->fellow_end; i++) {
-        const struct fellow *fellow = &ring->evictions->fellows[i];
+    for (i = 1; i < state_of(ring)->fellow_end; i++) {
+        const struct fellow *fellow = &state_of(ring)->fellows[i];
 
-        if (fellow->keys == 0 || i == ring->view->self) continue;
+        if (fellow->keys == 0 || i == ring_view(ring)->self) continue;
         out->used = 0;
         wire_put_varint(out, scaled(bytes, fellow->keys, keys));
         wire_put_varint(out, fellow->led);
@@ -216,9 +224,9 @@ ask_others(struct worker *worker, uint64_t bytes, uint64_t keys)
 static void
 share_evictions(struct worker *worker, const struct store_pressure *pressure)
 {
-    struct ring *ring = worker->node->ring;
-    struct evictions *evictions = ring->evictions;
-    uint32_t self = ring->view->self;
+    struct ring *ring = worker_ring(worker);
+    struct evictions *evictions = state_of(ring);
+    uint32_t self = ring_view(ring)->self;
     uint64_t own;
 
     take_census(worker);
@@ -237,15 +245,15 @@ share_evictions(struct worker *worker, const struct store_pressure *pressure)
 static void
 share_shortage(struct worker *worker, uint64_t short_bytes)
 {
-    struct ring *ring = worker->node->ring;
-    struct evictions *evictions = ring->evictions;
-    struct fellow *own = &evictions->fellows[ring->view->self];
+    struct ring *ring = worker_ring(worker);
+    struct evictions *evictions = state_of(ring);
+    struct fellow *own = &evictions->fellows[ring_view(ring)->self];
     uint64_t bytes = short_bytes;
 
-    if (worker->env->now_ms < evictions->ask_due_ms) {
+    if (worker_env(worker)->now_ms < evictions->ask_due_ms) {
         bytes -= min_u64(bytes, evictions->short_bytes);
     } else if (bytes > 0) {
-        evictions->ask_due_ms = worker->env->now_ms + ASK_AGAIN_MS;
+        evictions->ask_due_ms = worker_env(worker)->now_ms + ASK_AGAIN_MS;
     }
     evictions->short_bytes = short_bytes;
     if (bytes == 0) return;
@@ -259,8 +267,8 @@ share_shortage(struct worker *worker, uint64_t short_bytes)
 static void
 pay_debt(struct worker *worker, uint32_t number, uint64_t data_bytes)
 {
-    struct ring *ring = worker->node->ring;
-    struct evictions *evictions = ring->evictions;
+    struct ring *ring = worker_ring(worker);
+    struct evictions *evictions = state_of(ring);
     struct fellow *fellow = &evictions->fellows[number];
     struct share share = {ring, number};
     uint64_t each = atomic_exchange(&evictions->asked_each[number], 0);
@@ -272,8 +280,8 @@ pay_debt(struct worker *worker, uint32_t number, uint64_t data_bytes)
     step = min_u64(due, scaled(data_bytes, STEP_KEYS, evictions->keys));
     fellow->debt = 0;
     if (step == 0) return;
-    done = store_evict_bytes(ring->view->store, step, is_shared, &share,
-                             worker->env->wall_ms);
+    done = store_evict_bytes(ring_view(ring)->store, step, is_shared, &share,
+                             worker_env(worker)->wall_ms);
     credit_others(ring, number, done);
     if (done >= due) {
         fellow->credit += done - due;
@@ -286,14 +294,14 @@ pay_debt(struct worker *worker, uint32_t number, uint64_t data_bytes)
 static void
 pay_debts(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
+    struct ring *ring = worker_ring(worker);
     struct store_stats stats;
     uint32_t i;
 
-    atomic_store(&ring->evictions->has_debt, false);
+    atomic_store(&state_of(ring)->has_debt, false);
     take_census(worker);
-    store_stats(ring->view->store, &stats);
-    for (i = 1; i < ring->evictions->fellow_end; i++)
+    store_stats(ring_view(ring)->store, &stats);
+    for (i = 1; i < state_of(ring)->fellow_end; i++)
         pay_debt(worker, i, stats.object_bytes);
 }
 
@@ -306,31 +314,33 @@ evict_frame(struct ring *ring, uint32_t from, struct bytes payload)
     uint64_t bytes = min_u64(wire_varint(&reader), UINT32_MAX);
     uint64_t slots = wire_varint(&reader);
 
-    if (!wire_is_done(&reader) || slots == 0 || slots > ring->view->slot_count)
+    if (!wire_is_done(&reader) || slots == 0 ||
+        slots > ring_view(ring)->slot_count)
         return false;
-    atomic_fetch_add(&ring->evictions->asked_each[from],
+    atomic_fetch_add(&state_of(ring)->asked_each[from],
                      (bytes + slots - 1) / slots);
-    atomic_store(&ring->evictions->has_debt, true);
+    atomic_store(&state_of(ring)->has_debt, true);
     return true;
 }
 
 bool
 evict_is_waiting(const struct ring *ring)
 {
-    return atomic_load(&ring->evictions->has_debt);
+    return atomic_load(&state_of(ring)->has_debt);
 }
 
 void
 evict_ship(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
+    struct ring *ring = worker_ring(worker);
     struct store_pressure pressure;
 
-    if (!ring->is_joined || ring_view_map(ring->view) == NULL) return;
-    if (UNLIKELY(atomic_load(&ring->evictions->stale_ticks) > 0))
-        atomic_store(&worker->node->shared.has_overfull_slots, false);
-    if (UNLIKELY(worker->node->shared.awaits_division)) return;
-    pressure = store_relieve(ring->view->store, worker->env->wall_ms);
+    if (!ring_is_joined(ring) || ring_view_map(ring_view(ring)) == NULL) return;
+    if (UNLIKELY(atomic_load(&state_of(ring)->stale_ticks) > 0))
+        atomic_store(&worker_shared(worker)->has_overfull_slots, false);
+    if (UNLIKELY(worker_shared(worker)->awaits_division)) return;
+    pressure =
+        store_relieve(ring_view(ring)->store, worker_env(worker)->wall_ms);
     if (pressure.evicted_bytes > 0) share_evictions(worker, &pressure);
     share_shortage(worker, pressure.short_bytes);
     if (evict_is_waiting(ring)) pay_debts(worker);
@@ -339,10 +349,10 @@ evict_ship(struct worker *worker)
 void
 evict_second(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
+    struct ring *ring = worker_ring(worker);
 
-    if (ring->is_joined && ring_view_map(ring->view) != NULL &&
-        !worker->node->shared.awaits_division)
+    if (ring_is_joined(ring) && ring_view_map(ring_view(ring)) != NULL &&
+        !worker_shared(worker)->awaits_division)
         take_census(worker);
 }
 
@@ -350,12 +360,12 @@ evict_second(struct worker *worker)
 static bool
 apply_delays(struct worker *worker)
 {
-    const struct evictions *evictions = worker->node->ring->evictions;
-    struct log *log = atomic_load(&worker->node->shared.log);
+    const struct evictions *evictions = state_of(worker_ring(worker));
+    struct log *log = atomic_load(&worker_shared(worker)->log);
     bool has_any = false;
 
     for (uint32_t i = 1; i < RING_NUMBERS && !has_any; i++)
-        has_any = evictions->delay_until_ms[i] > worker->env->now_ms;
+        has_any = evictions->delay_until_ms[i] > worker_env(worker)->now_ms;
     if (log != NULL) log_wait_for_peer(log, has_any);
     return has_any;
 }
@@ -363,11 +373,11 @@ apply_delays(struct worker *worker)
 static bool
 take_delay(struct worker *worker, uint32_t from, uint8_t is_on)
 {
-    struct evictions *evictions = worker->node->ring->evictions;
+    struct evictions *evictions = state_of(worker_ring(worker));
 
     if (is_on > 1) return false;
     evictions->delay_until_ms[from] =
-        is_on ? worker->env->now_ms + DELAY_MS : 0;
+        is_on ? worker_env(worker)->now_ms + DELAY_MS : 0;
     (void)apply_delays(worker);
     evictions->has_delays = true;
     return true;
@@ -376,9 +386,9 @@ take_delay(struct worker *worker, uint32_t from, uint8_t is_on)
 void
 evict_pace_writes(struct worker *worker, struct log *log, bool is_behind)
 {
-    const struct ring *ring = worker->node->ring;
-    struct evictions *evictions = ring->evictions;
-    int64_t now_ms = worker->env->now_ms;
+    const struct ring *ring = worker_ring(worker);
+    struct evictions *evictions = state_of(ring);
+    int64_t now_ms = worker_env(worker)->now_ms;
     struct log_stats stats;
     uint8_t is_on;
 
@@ -392,8 +402,8 @@ evict_pace_writes(struct worker *worker, struct log *log, bool is_behind)
     is_on = backpressure_step(&evictions->pressure, is_behind, &stats, now_ms);
     if (is_on ? now_ms < evictions->renew_ms : evictions->renew_ms == 0) return;
     evictions->renew_ms = is_on ? now_ms + RENEW_MS : 0;
-    for (uint32_t i = 1; ring->is_joined && i < RING_NUMBERS; i++) {
-        if (i != ring->view->self)
+    for (uint32_t i = 1; ring_is_joined(ring) && i < RING_NUMBERS; i++) {
+        if (i != ring_view(ring)->self)
             (void)send_request(worker, i, FRAME_EVICT_KEYS,
                                bytes_of(&is_on, 1));
     }
@@ -407,13 +417,13 @@ evict_keys_frame(struct worker *worker, struct bus_link *link,
                            .payload = bytes_of("", 0)};
 
     if (payload.size == 0) {
-        atomic_fetch_add(&worker->node->ring->evictions->lists_answered, 1);
+        atomic_fetch_add(&state_of(worker_ring(worker))->lists_answered, 1);
         return true;
     }
     if (payload.size == 1)
         return take_delay(worker, link->number, (uint8_t)payload.data[0]);
-    if (!nominees_evict(worker->env->shared->store, payload,
-                        worker->env->wall_ms))
+    if (!nominees_evict(worker_shared(worker)->store, payload,
+                        worker_env(worker)->wall_ms))
         return false;
     bus_write(worker, link, &answer, false);
     return true;
@@ -422,62 +432,62 @@ evict_keys_frame(struct worker *worker, struct bus_link *link,
 bool
 evict_awaits_answer(struct worker *worker)
 {
-    const struct evictions *evictions = worker->node->ring->evictions;
+    const struct evictions *evictions = state_of(worker_ring(worker));
 
-    return worker->env->now_ms < evictions->answer_due_ms &&
+    return worker_env(worker)->now_ms < evictions->answer_due_ms &&
            atomic_load(&evictions->lists_answered) < evictions->lists_sent;
 }
 
 void
 evict_ask_for_keys(struct worker *worker, struct bytes nominees)
 {
-    struct ring *ring = worker->node->ring;
-    struct buf *out = &worker->bus->scratch;
+    struct ring *ring = worker_ring(worker);
+    struct buf *out = &worker_bus(worker)->scratch;
 
-    if (!ring->is_joined || ring_view_map(ring->view) == NULL) return;
+    if (!ring_is_joined(ring) || ring_view_map(ring_view(ring)) == NULL) return;
     take_census(worker);
     if (!evict_awaits_answer(worker)) /* discount lost and late answers */
-        ring->evictions->lists_sent = ring->evictions->lists_answered;
-    ring->evictions->answer_due_ms = worker->env->now_ms + ANSWER_MS;
-    for (uint32_t i = 1; i < ring->evictions->fellow_end; i++) {
+        state_of(ring)->lists_sent = state_of(ring)->lists_answered;
+    state_of(ring)->answer_due_ms = worker_env(worker)->now_ms + ANSWER_MS;
+    for (uint32_t i = 1; i < state_of(ring)->fellow_end; i++) {
         struct wire_reader reader = wire_reader(nominees);
         struct store_key key;
 
         /* The census may predate the news of who leads. */
-        if (i == ring->view->self) continue;
+        if (i == ring_view(ring)->self) continue;
         out->used = 0;
         while (nominees_next(&reader, &key)) {
             if (ring_primary(ring, key.slot) == i) nominees_put(out, &key);
         }
         if (out->used > 0 &&
             send_request(worker, i, FRAME_EVICT_KEYS, buf_bytes(out)))
-            ring->evictions->lists_sent++;
+            state_of(ring)->lists_sent++;
     }
 }
 
 bool
 evict_ask_for_bytes(struct worker *worker, uint64_t bytes)
 {
-    struct ring *ring = worker->node->ring;
-    const struct evictions *evictions = ring->evictions;
+    struct ring *ring = worker_ring(worker);
+    const struct evictions *evictions = state_of(ring);
 
-    if (!ring->is_joined || ring_view_map(ring->view) == NULL) return false;
+    if (!ring_is_joined(ring) || ring_view_map(ring_view(ring)) == NULL)
+        return false;
     take_census(worker);
     ask_others(worker, bytes, evictions->keys);
-    return evictions->keys > evictions->fellows[ring->view->self].keys;
+    return evictions->keys > evictions->fellows[ring_view(ring)->self].keys;
 }
 
 static void
 warn_of_low_limit(struct ring *ring)
 {
-    const struct store *store = ring->node->shared.store;
+    const struct store *store = ring_shared(ring)->store;
     int64_t limit = ring_setting(ring, SETTING_MAXMEMORY);
     int64_t overhead = store_used_bytes(store) - store_data_bytes(store);
 
-    if (limit == 0 || limit > overhead ||
-        limit == ring->evictions->warned_limit)
+    if (limit == 0 || limit > overhead || limit == state_of(ring)->warned_limit)
         return;
-    ring->evictions->warned_limit = limit;
+    state_of(ring)->warned_limit = limit;
     log_line(LOG_LEVEL_WARNING,
              "maxmemory is %lld bytes, but this node uses %lld MiB apart from "
              "its keys, so writes get OOM; raise maxmemory",
@@ -487,27 +497,27 @@ warn_of_low_limit(struct ring *ring)
 void
 evict_note_new_policy(struct node *node)
 {
-    if (node->ring == NULL) return;
-    atomic_store(&node->ring->evictions->stale_ticks, GOSSIP_TICKS);
-    atomic_store(&node->shared.has_overfull_slots, false);
+    if (node_ring(node) == NULL) return;
+    atomic_store(&state_of(node_ring(node))->stale_ticks, GOSSIP_TICKS);
+    atomic_store(&node_shared(node)->has_overfull_slots, false);
 }
 
-void
+static void
 evict_tick(struct worker *worker)
 {
-    struct evictions *evictions = worker->node->ring->evictions;
+    struct evictions *evictions = state_of(worker_ring(worker));
     uint32_t i;
 
     for (i = 1; i < evictions->fellow_end; i++)
         evictions->fellows[i].credit /= 2;
     /* A division may meet a lowered limit without any eviction. */
-    if (!worker->node->shared.awaits_division)
-        store_step_limit(worker->node->shared.store);
-    warn_of_low_limit(worker->node->ring);
+    if (!worker_shared(worker)->awaits_division)
+        store_step_limit(worker_shared(worker)->store);
+    warn_of_low_limit(worker_ring(worker));
     if (atomic_load(&evictions->stale_ticks) > 0)
         atomic_fetch_sub(&evictions->stale_ticks, 1);
     /* A refusal ends as soon as the news has arrived. */
-    if (atomic_load(&worker->node->shared.has_overfull_slots))
+    if (atomic_load(&worker_shared(worker)->has_overfull_slots))
         overfull_second(worker);
 }
 
@@ -518,11 +528,20 @@ evict_join(struct ring *ring)
 {
     struct store_evict_hooks hooks = {may_evict, ring};
 
-    store_set_evict_hooks(ring->node->shared.store, &hooks);
+    store_set_evict_hooks(ring_shared(ring)->store, &hooks);
 }
 
-struct evictions *
-evict_new(void)
+static int64_t
+deadline_ms(const struct worker *worker)
 {
-    return mem_must_zero(sizeof(struct evictions));
+    return evict_is_waiting(worker_ring(worker))
+               ? worker_env(worker)->now_ms + 1
+               : INT64_MAX;
 }
+
+const struct service evict_service = {
+    .id = SERVICE_EVICT,
+    .node_bytes = sizeof(struct evictions),
+    .tick = evict_tick,
+    .deadline_ms = deadline_ms,
+};

@@ -1,16 +1,25 @@
 /*
- * evict.h - a full disk's requests to the other primaries. For worker 0 of a
- * node with a bus.
+ * evict.h - share eviction among the primaries. For worker 0 of a node with a
+ * ring.
  */
 #ifndef NODE_EVICT_H
 #define NODE_EVICT_H
 
-#include "base/bytes.h"
+#include "service/service.h"
 
 struct bus_link;
 struct log;
-struct node;
-struct worker;
+struct ring;
+
+void evict_join(struct ring *ring); /* the store is in a ring now */
+/* Handle EVICT; any worker. Return false if it is malformed. */
+bool evict_frame(struct ring *ring, uint32_t from, struct bytes payload);
+bool evict_is_waiting(const struct ring *ring);
+/* Worker 0: at the end of its turns, and every second. */
+void evict_ship(struct worker *worker);
+void evict_second(struct worker *worker);
+
+/* ---- a full disk ---- */
 
 /* Send each key of the list (persist/nominees.h) to its primary. */
 void evict_ask_for_keys(struct worker *worker, struct bytes nominees);
@@ -28,5 +37,7 @@ void evict_pace_writes(struct worker *worker, struct log *log, bool is_behind);
 /* Call it on any worker, with or without a bus, when eviction has been allowed.
  * Writes then ignore for a moment which owners were full before. */
 void evict_note_new_policy(struct node *node);
+
+extern const struct service evict_service;
 
 #endif

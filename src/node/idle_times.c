@@ -3,7 +3,9 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "command/txn/nested.h"
-#include "node/inside.h"
+#include "node/links/bus.h"
+#include "node/messages/mail.h"
+#include "service/api.h"
 #include "store/read_marks.h"
 
 enum {
@@ -41,17 +43,10 @@ struct idle_times {
     uint8_t flags;
 };
 
-struct idle_times *
-idle_times_new(void)
+static struct idle_times *
+state_of(const struct node *node)
 {
-    return mem_must_zero(sizeof(struct idle_times));
-}
-
-void
-idle_times_free(struct idle_times *times)
-{
-    mem_free(times->peers);
-    mem_free(times);
+    return node_state(node, SERVICE_IDLE_TIMES);
 }
 
 /* Valid until the next call. */
@@ -93,10 +88,10 @@ post(struct worker *worker, uint32_t node, struct buf letter)
 bool
 idle_times_hold_back(const struct worker *worker)
 {
-    const struct idle_times *times = worker->node->idle_times;
+    const struct idle_times *times = state_of(worker_node(worker));
 
-    return worker->env->now_ms < times->open_ms &&
-           worker->env->now_ms < times->demand_until_ms;
+    return worker_env(worker)->now_ms < times->open_ms &&
+           worker_env(worker)->now_ms < times->demand_until_ms;
 }
 
 /* The turn does not change if the nest cannot suspend its script. */
@@ -106,19 +101,19 @@ suspend_script(struct worker *worker, struct cmd_call *call)
     uint64_t turns;
 
     do {
-        turns = worker->turns;
-    } while (nested_wait(call) == NESTED_DONE && turns != worker->turns &&
-             idle_times_hold_back(worker));
+        turns = worker_turns(worker);
+    } while (nested_wait(call) == NESTED_DONE &&
+             turns != worker_turns(worker) && idle_times_hold_back(worker));
 }
 
 bool
 idle_times_await(struct cmd_call *call)
 {
-    struct worker *worker = inside_worker(call);
-    _Atomic int64_t *until_ms = &worker->node->idle_times->demand_until_ms;
+    struct worker *worker = worker_of_call(call);
+    _Atomic int64_t *until_ms = &state_of(worker_node(worker))->demand_until_ms;
     int64_t now_ms = call->env->now_ms;
 
-    if (worker->bus == NULL) return false;
+    if (worker_bus(worker) == NULL) return false;
     if (atomic_exchange(until_ms, now_ms + DEMAND_MS) <= now_ms)
         (void)post(worker, mail_own_node(worker),
                    begin_letter(worker, NOTICE, 0));
@@ -128,9 +123,10 @@ idle_times_await(struct cmd_call *call)
         return false;
     }
     /* The node's own calls have no session. */
-    if (worker->running == NULL || call->client != &worker->running->client)
+    if (worker_running(worker) == NULL ||
+        call->client != &worker_running(worker)->client)
         return false;
-    inside_postpone(worker, worker->running);
+    worker_postpone(worker, worker_running(worker));
     cmd_defer(call, CMD_FETCHING);
     return true;
 }
@@ -141,7 +137,7 @@ idle_times_await(struct cmd_call *call)
 static void
 follow_map(struct worker *worker, const struct ring_map *map)
 {
-    struct idle_times *times = worker->node->idle_times;
+    struct idle_times *times = state_of(worker_node(worker));
     uint32_t self = mail_own_node(worker), slots = ring_map_slot_count(map);
 
     for (uint32_t slot = 0; slot < slots; slot++) {
@@ -156,10 +152,11 @@ follow_map(struct worker *worker, const struct ring_map *map)
 
         if (peer->shared != peer->next_shared) {
             if (peer->shared != 0 || (node == self && times->map_hash != 0))
-                times->handed_over_ms = worker->env->now_ms + HANDOVER_MS;
+                times->handed_over_ms =
+                    worker_env(worker)->now_ms + HANDOVER_MS;
             *peer = (struct peer){.shared = peer->next_shared,
                                   .serial = peer->serial + 1,
-                                  .heard_ms = worker->env->now_ms};
+                                  .heard_ms = worker_env(worker)->now_ms};
         }
         peer->next_shared = 0;
     }
@@ -176,13 +173,13 @@ static void
 ask(struct worker *worker, uint32_t node, struct peer *peer)
 {
     struct buf letter =
-        begin_letter(worker, QUESTION, worker->node->idle_times->flags);
+        begin_letter(worker, QUESTION, state_of(worker_node(worker))->flags);
 
     wire_put_u32(&letter, ++peer->serial);
     wire_put_u64(&letter, peer->period);
     wire_put_u32(&letter,
                  peer->cursor == READ_MARKS_END ? peer->repeat : peer->cursor);
-    peer->asked_ms = worker->env->now_ms;
+    peer->asked_ms = worker_env(worker)->now_ms;
     if (post(worker, node, letter)) peer->due_ms = peer->asked_ms + RENEW_MS;
 }
 
@@ -204,20 +201,22 @@ review_peer(struct peer *peer, uint32_t health, int64_t now_ms)
 static bool
 review_owners(struct worker *worker)
 {
-    struct idle_times *times = worker->node->idle_times;
-    int64_t now_ms = worker->env->now_ms, unseen_ms = times->handed_over_ms;
+    struct idle_times *times = state_of(worker_node(worker));
+    int64_t now_ms = worker_env(worker)->now_ms,
+            unseen_ms = times->handed_over_ms;
     bool is_complete = true;
 
     for (uint32_t node = 0; node < times->peer_count; node++) {
         struct peer *peer = &times->peers[node];
-        uint32_t health = ring_view_health(worker->node->ring->view, node);
+        uint32_t health =
+            ring_view_health(ring_view(worker_ring(worker)), node);
         int64_t read_ms = review_peer(peer, health, now_ms);
 
         if (peer->shared == 0 || node == mail_own_node(worker)) continue;
         if (read_ms > unseen_ms) unseen_ms = read_ms;
         is_complete &= read_ms != INT64_MAX || !(health & PEER_REACHABLE);
     }
-    read_marks_set_sharing(worker->node->shared.store,
+    read_marks_set_sharing(worker_shared(worker)->store,
                            now_ms < times->report_until_ms, unseen_ms);
     return is_complete;
 }
@@ -227,16 +226,16 @@ review_owners(struct worker *worker)
 static bool
 write_to_peers(struct worker *worker, uint32_t raised)
 {
-    struct idle_times *times = worker->node->idle_times;
-    int64_t now_ms = worker->env->now_ms;
+    struct idle_times *times = state_of(worker_node(worker));
+    int64_t now_ms = worker_env(worker)->now_ms;
     bool has_demand = times->flags & FLAG_DEMAND, are_complete = true;
 
-    for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
-        uint32_t node = worker->bus->peers[i]->number;
+    for (uint32_t i = 0; i < worker_peer_count(worker); i++) {
+        uint32_t node = worker_peer(worker, i).number;
         struct peer *peer = peer_of(times, node);
 
-        if (node == 0 || worker->bus->peers[i]->is_gone ||
-            !(ring_view_health(worker->node->ring->view, node) &
+        if (node == 0 || worker_peer(worker, i).is_gone ||
+            !(ring_view_health(ring_view(worker_ring(worker)), node) &
               PEER_REACHABLE))
             continue;
         if (raised & FLAG_DEMAND) {
@@ -256,18 +255,19 @@ write_to_peers(struct worker *worker, uint32_t raised)
     return are_complete;
 }
 
-void
+static void
 idle_times_tick(struct worker *worker)
 {
-    struct idle_times *times = worker->node->idle_times;
-    const struct ring_map *map = ring_view_map(worker->node->ring->view);
-    int64_t now_ms = worker->env->now_ms;
+    struct idle_times *times = state_of(worker_node(worker));
+    const struct ring_map *map = ring_view_map(ring_view(worker_ring(worker)));
+    int64_t now_ms = worker_env(worker)->now_ms;
     uint32_t before = times->flags;
 
+    if (worker_ring(worker) == NULL) return;
     if (times->started_ms == 0) times->started_ms = now_ms;
     if (map != NULL && ring_map_hash(map) != times->map_hash)
         follow_map(worker, map);
-    if (!cmd_has_level(&worker->node->shared, FEATURE_LEVEL_8)) {
+    if (!cmd_has_level(worker_shared(worker), FEATURE_LEVEL_8)) {
         times->flags = FLAG_COMPLETE;
         return;
     }
@@ -289,24 +289,25 @@ idle_times_tick(struct worker *worker)
 static void
 on_question(struct worker *worker, uint32_t node, struct wire_reader *reader)
 {
-    struct idle_times *times = worker->node->idle_times;
-    int64_t now_ms = worker->env->now_ms;
+    struct idle_times *times = state_of(worker_node(worker));
+    int64_t now_ms = worker_env(worker)->now_ms;
     uint32_t serial = wire_u32(reader);
     uint64_t period = wire_u64(reader);
     uint32_t cursor = wire_u32(reader);
-    const struct ring_map *map = ring_view_map(worker->node->ring->view);
+    const struct ring_map *map = ring_view_map(ring_view(worker_ring(worker)));
     struct buf marks = {0}, letter;
 
     if (reader->is_bad) return;
     if (now_ms >= times->report_until_ms)
-        times->period = hash_mix(times->period, (uint64_t)worker->env->wall_ms);
+        times->period =
+            hash_mix(times->period, (uint64_t)worker_env(worker)->wall_ms);
     times->report_until_ms = now_ms + SERVICE_MS;
     idle_times_tick(worker);
     if (period != times->period) cursor = 0;
     /* A node that is starting has served no read. */
-    if (map == NULL || inside_is_reading(worker)) cursor = READ_MARKS_END;
-    cursor =
-        read_marks_write(worker->node->shared.store, cursor, map, node, &marks);
+    if (map == NULL || worker_is_reading(worker)) cursor = READ_MARKS_END;
+    cursor = read_marks_write(worker_shared(worker)->store, cursor, map, node,
+                              &marks);
     letter = begin_letter(worker, ANSWER, times->flags);
     wire_put_u32(&letter, serial);
     wire_put_u64(&letter, times->period);
@@ -323,8 +324,8 @@ static void
 merge_again(struct worker *worker, struct peer *peer, uint32_t next,
             struct bytes marks)
 {
-    struct store *store = worker->node->shared.store;
-    uint64_t pause_ms = (uint64_t)REPEAT_MS * worker->bus->peer_count;
+    struct store *store = worker_shared(worker)->store;
+    uint64_t pause_ms = (uint64_t)REPEAT_MS * worker_peer_count(worker);
 
     if (!read_marks_are_in_step(store, marks)) return;
     if (read_marks_merge(store, marks)) peer->repeat = next;
@@ -338,7 +339,7 @@ merge_again(struct worker *worker, struct peer *peer, uint32_t next,
 static void
 on_answer(struct worker *worker, struct peer *peer, struct wire_reader *reader)
 {
-    int64_t now_ms = worker->env->now_ms;
+    int64_t now_ms = worker_env(worker)->now_ms;
     uint32_t serial = wire_u32(reader);
     uint64_t period = wire_u64(reader);
     uint32_t next = wire_u32(reader);
@@ -352,12 +353,12 @@ on_answer(struct worker *worker, struct peer *peer, struct wire_reader *reader)
     peer->started_ms = now_ms - (int64_t)min_u64(uptime_ms, (uint64_t)now_ms);
     peer->trusted_until_ms = peer->asked_ms + TRUST_MS;
     /* Keys count as used when loading ends. */
-    if (peer->shared == 0 || inside_is_reading(worker)) {
+    if (peer->shared == 0 || worker_is_reading(worker)) {
         peer->cursor = READ_MARKS_END;
     } else if (peer->cursor == READ_MARKS_END) {
         merge_again(worker, peer, next, wire_rest(reader));
     } else if (next > peer->cursor &&
-               read_marks_merge(worker->node->shared.store,
+               read_marks_merge(worker_shared(worker)->store,
                                 wire_rest(reader))) {
         peer->cursor = next;
         if (next != READ_MARKS_END) peer->due_ms = now_ms;
@@ -366,20 +367,20 @@ on_answer(struct worker *worker, struct peer *peer, struct wire_reader *reader)
     }
 }
 
-void
-idle_times_on_letter(struct worker *worker, struct bytes letter)
+static void
+idle_times_on_letter(struct worker *worker, const struct letter *letter)
 {
-    struct idle_times *times = worker->node->idle_times;
-    struct wire_reader reader = wire_reader(letter);
+    struct idle_times *times = state_of(worker_node(worker));
+    struct wire_reader reader = wire_reader(letter->payload);
     uint32_t node = wire_u16(&reader), kind = wire_u8(&reader);
     uint8_t flags = wire_u8(&reader);
 
-    if (reader.is_bad || node >= RING_NUMBERS || worker->index != 0 ||
-        worker->bus == NULL)
+    if (reader.is_bad || node >= RING_NUMBERS || worker_index(worker) != 0 ||
+        worker_bus(worker) == NULL)
         return;
     peer_of(times, node)->flags = flags;
     if (flags & FLAG_DEMAND)
-        times->fetch_until_ms = worker->env->now_ms + SERVICE_MS;
+        times->fetch_until_ms = worker_env(worker)->now_ms + SERVICE_MS;
     if (kind == QUESTION) {
         on_question(worker, node, &reader);
         return;
@@ -387,3 +388,18 @@ idle_times_on_letter(struct worker *worker, struct bytes letter)
     if (kind == ANSWER) on_answer(worker, peer_of(times, node), &reader);
     idle_times_tick(worker);
 }
+
+static void
+release(struct node *node)
+{
+    mem_free(state_of(node)->peers);
+}
+
+const struct service idle_times_service = {
+    .id = SERVICE_IDLE_TIMES,
+    .node_bytes = sizeof(struct idle_times),
+    .tick = idle_times_tick,
+    .mail = {MAIL_IDLE_TIMES},
+    .letter = idle_times_on_letter,
+    .release = release,
+};

@@ -26,20 +26,13 @@
 #ifndef NODE_IDLE_TIMES_H
 #define NODE_IDLE_TIMES_H
 
-#include "base/bytes.h"
-
-struct cmd_call;
-struct worker;
-
-struct idle_times *idle_times_new(void);
-void idle_times_free(struct idle_times *times);
+#include "service/service.h"
 
 /* See await_key_use in struct cmd_host. */
 bool idle_times_await(struct cmd_call *call);
 /* Return true while postponed commands must go on waiting. */
 bool idle_times_hold_back(const struct worker *worker);
 
-void idle_times_on_letter(struct worker *worker, struct bytes letter);
-void idle_times_tick(struct worker *worker);
+extern const struct service idle_times_service;
 
 #endif

@@ -5,26 +5,27 @@
 
 #include "base/memory.h"
 #include "coord/coord.h"
+#include "node/reports/observe.h"
 
 struct worker *
-inside_worker(const struct cmd_call *call)
+worker_of_call(const struct cmd_call *call)
 {
     struct node *node = call->env->shared->host_self;
 
     return &node->workers[call->env->worker];
 }
 
-_Static_assert(offsetof(struct session, client) == 0, "see inside_session");
+_Static_assert(offsetof(struct session, client) == 0, "see session_of_call");
 
 struct session *
-inside_session(const struct cmd_call *call)
+session_of_call(const struct cmd_call *call)
 {
     /* the client is the first member of its session */
     return (struct session *)(void *)call->client;
 }
 
 void
-inside_wake(struct worker *worker, struct session *session)
+worker_wake(struct worker *worker, struct session *session)
 {
     const struct node_effects *effects = &worker->node->effects;
 
@@ -32,7 +33,7 @@ inside_wake(struct worker *worker, struct session *session)
 }
 
 void
-inside_postpone(struct worker *worker, struct session *session)
+worker_postpone(struct worker *worker, struct session *session)
 {
     if (session->is_postponed) return;
     session->is_postponed = true;
@@ -47,6 +48,16 @@ clients_job_deinit(struct clients_job *job)
     mem_free(job->texts);
     buf_deinit(&job->lines);
     buf_deinit(&job->letter);
+}
+
+struct message *
+observe_message(struct observation *observation)
+{
+    struct message *message = mem_must_zero(sizeof(*message));
+
+    message->kind = MESSAGE_OBSERVE;
+    message->observation = observation;
+    return message;
 }
 
 struct message **
@@ -106,6 +117,16 @@ inside_post_again(struct worker *worker)
 }
 
 void
+worker_post_letters(struct worker *worker, uint32_t to, struct buf letters)
+{
+    struct message *message = mem_must_zero(sizeof(*message));
+
+    message->kind = MESSAGE_MAIL;
+    message->line = letters;
+    inside_post(worker, to, message);
+}
+
+void
 ring_rouse(struct worker *worker, uint32_t to)
 {
     struct worker *other = &worker->node->workers[to];
@@ -135,5 +156,29 @@ ring_rouse_waiters(struct worker *worker)
 
     for (i = 0; UNLIKELY(holders != 0) && i < worker->node->worker_count; i++) {
         if (holders >> i % 64 & 1) ring_rouse(worker, i);
+    }
+}
+
+void
+inside_end_pause(struct worker *worker, struct session *session)
+{
+    if (session->is_paused)
+        metric_add(&worker->env->metrics.clients_blocked, (uint64_t)-1);
+    session->is_paused = false;
+}
+
+/* Those whom a pause, now over or softer, held back try again. */
+void
+inside_resume(struct worker *worker)
+{
+    struct session *session;
+
+    if (worker->postponed_count == 0) return;
+    worker->postponed_count = 0;
+    for (session = worker->first; session != NULL; session = session->next) {
+        if (!session->is_postponed) continue;
+        inside_end_pause(worker, session);
+        session->is_postponed = false;
+        worker_wake(worker, session);
     }
 }

@@ -96,7 +96,7 @@ admit(struct worker *worker, uint64_t current)
         upload->command = session->client.commands;
         upload->admitted_ms = worker->env->now_ms;
         count(intake, upload, weight(worker, session), false);
-        if (session->client.id != current) inside_wake(worker, session);
+        if (session->client.id != current) worker_wake(worker, session);
     }
 }
 

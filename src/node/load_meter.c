@@ -4,9 +4,8 @@
 #include "node/load_meter.h"
 
 #include "command/server/info.h"
-#include "node/inside.h"
-#include "node/storage/disk_limit.h"
 #include "replication/host/sets.h"
+#include "service/api.h"
 #include "store/compression/compression.h"
 #include "store/eviction/policy.h"
 #include "store/eviction/pressure.h"
@@ -38,9 +37,10 @@ command_ticks(const struct node *node)
     uint32_t count = cmd_count();
     uint64_t ticks = 0;
 
-    for (uint32_t worker = 0; worker < node->worker_count; worker++) {
+    for (uint32_t worker = 0; worker < node_worker_count(node); worker++) {
         for (uint32_t i = 0; i < count; i++)
-            ticks += metric_get(&node->workers[worker].env->stats[i].ticks);
+            ticks += metric_get(
+                &worker_env(node_worker(node, worker))->stats[i].ticks);
     }
     return ticks;
 }
@@ -112,30 +112,30 @@ static void
 measure_work(struct load_meter *meter, const struct worker *worker,
              uint64_t *gauges)
 {
-    struct node *node = worker->node;
-    const struct process_facts *facts = &node->shared.facts;
-    int64_t now_ms = worker->env->now_ms;
-    struct scale_traffic traffic = find_hot_slot(&node->shared, now_ms);
+    struct node *node = worker_node(worker);
+    const struct process_facts *facts = &node_shared(node)->facts;
+    int64_t now_ms = worker_env(worker)->now_ms;
+    struct scale_traffic traffic = find_hot_slot(node_shared(node), now_ms);
     double core_percent_us =
         (double)max_u64((uint64_t)(now_ms - meter->sampled_ms), 1) * 10;
     double us_per_percent =
         core_percent_us *
-        (meter->cores > 0 ? meter->cores : node->worker_count);
+        (meter->cores > 0 ? meter->cores : node_worker_count(node));
     double cpu_us = advance(&meter->cpu_us, metric_get(&facts->cpu_user_us) +
                                                 metric_get(&facts->cpu_sys_us));
     double command_us = advance(&meter->command_ticks, command_ticks(node)) *
-                        worker->env->limits.us_per_tick;
+                        worker_env(worker)->limits.us_per_tick;
     /* Entries are applied under one lock, whichever thread does it. Time in
      * which its holder did not run is no load. */
-    double serial_us =
-        fmin(cpu_us, advance(&meter->serial_ticks,
-                             sets_status(node->ring->sets)->locked_ticks) *
-                         worker->env->limits.us_per_tick);
+    double serial_us = fmin(
+        cpu_us, advance(&meter->serial_ticks,
+                        sets_status(ring_sets(node_ring(node)))->locked_ticks) *
+                    worker_env(worker)->limits.us_per_tick);
     double percent = fmax(cpu_us / us_per_percent, serial_us / core_percent_us);
 
     meter->sampled_ms = now_ms;
-    if (cmd_has_level(&node->shared, FEATURE_LEVEL_6))
-        traffic.mix = take_mix(&node->shared.hot_keys);
+    if (cmd_has_level(node_shared(node), FEATURE_LEVEL_6))
+        traffic.mix = take_mix(&node_shared(node)->hot_keys);
     traffic.execution =
         (uint8_t)min_u64(UINT8_MAX, (uint64_t)(command_us / us_per_percent));
     gauges[SCALE_CPU] = min_u64(100, (uint64_t)round(percent));
@@ -221,13 +221,13 @@ load_meter_read(struct load_meter *meter, const struct worker *worker,
                 uint64_t *gauges)
 {
     measure_work(meter, worker, gauges);
-    measure_storage(&worker->node->shared, gauges);
+    measure_storage(worker_shared(worker), gauges);
     meter->has_evicted |= (gauges[GAUGE_FLAGS] & FLAG_HAS_EVICTED) != 0;
     if (meter->has_evicted) gauges[GAUGE_FLAGS] |= FLAG_HAS_EVICTED;
     /* Further copies that stay uncompressed would divide the ring again. */
-    if (!worker->node->ring->has_surplus &&
-        !(cmd_has_level(&worker->node->shared, FEATURE_LEVEL_8) &&
-          compression_is_on(worker->node->shared.store)))
+    if (!ring_has_surplus(worker_ring(worker)) &&
+        !(cmd_has_level(worker_shared(worker), FEATURE_LEVEL_8) &&
+          compression_is_on(worker_shared(worker)->store)))
         gauges[GAUGE_HELD] +=
-            compression_saved_bytes(worker->node->shared.store);
+            compression_saved_bytes(worker_shared(worker)->store);
 }

@@ -8,7 +8,7 @@ lone_session_due(struct worker *worker, struct session *session)
 {
     /* A blocked session collects its attempt's reply in its own turn. */
     if (session->blocked == NULL) session_resume(session, worker->env);
-    inside_wake(worker, session);
+    worker_wake(worker, session);
 }
 
 static void

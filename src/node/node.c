@@ -5,8 +5,7 @@
  *
  * Waiting takes two forms, both counted, so that a turn without any costs
  * nothing: sleepers (an unfinished DEBUG SLEEP), and sessions that CLIENT
- * PAUSE holds back. Every tick looks after a tenth of the sessions: time-outs,
- * output limits, memory of the idle.
+ * PAUSE holds back.
  */
 #include "node/inside.h"
 
@@ -14,7 +13,6 @@
 #include "base/memory.h"
 #include "command/acl/login.h"
 #include "command/buffer_budget.h"
-#include "command/server/info.h"
 #include "command/server/key_census.h"
 #include "command/server/latency.h"
 #include "command/server/slowlog.h"
@@ -22,42 +20,39 @@
 #include "coord/coord.h"
 #include "log/room.h"
 #include "node/admin/control.h"
+#include "node/blocked/blocked.h"
 #include "node/colocation/placement_host.h"
 #include "node/direct_set.h"
+#include "node/housekeeping.h"
 #include "node/idle_times.h"
 #include "node/lone.h"
 #include "node/messages/letters.h"
+#include "node/messages/monitor.h"
+#include "node/messages/queries.h"
+#include "node/readiness.h"
 #include "node/reports/observe.h"
 #include "node/reports/report.h"
-#include "node/reports/vitals.h"
 #include "node/sentinel_host.h"
+#include "node/services.h"
+#include "node/settings/access.h"
 #include "node/settings/agreed.h"
+#include "node/settings/catalog_sync.h"
 #include "node/settings/config_set.h"
 #include "node/settings/eviction_rules.h"
-#include "node/shard_view.h"
-#include "node/storage/backup_relay.h"
+#include "node/storage/fetch.h"
 #include "node/storage/rdb_sync.h"
-#include "node/view/config_order.h"
+#include "node/storage/save.h"
 #include "node/view/relay.h"
 #include "pubsub/hub.h"
 #include "pubsub/waiters.h"
 #include "script/scripts.h"
 #include "sentinel/sentinel.h"
-#include "store/compression/compression.h"
-#include "store/compression/training.h"
-#include "store/eviction/overhead.h"
 #include "store/reclaim.h"
 
 #include <limits.h>
 
 enum {
     REPLY_ROOM_KEEP = 4 * 1024 * 1024, /* a larger reply buffer is freed */
-    REPLY_ROOM_IDLE = 256 * 1024,      /* the same at a tick */
-    CARE_LEAST = 16, /* sessions looked after in a tick, at least */
-    CARE_SHARE = 10, /* else a tenth: everybody once a second */
-    IDLE_REST_MS = 2000,
-    EXPIRE_BUDGET = 20 * 1000, /* keys looked at in a tick: some 2 ms */
-    EXPIRE_AGAIN_MS = 10,      /* if that was worth it */
 };
 
 /* Clients recognise the words before the colon. */
@@ -74,8 +69,8 @@ static const char protected_text[] =
 static void
 host_sleep(struct cmd_call *call, int64_t until_ms)
 {
-    struct worker *worker = inside_worker(call);
-    struct session *session = inside_session(call);
+    struct worker *worker = worker_of_call(call);
+    struct session *session = session_of_call(call);
 
     if (until_ms <= call->env->now_ms) return;
     if (session->sleep_until_ms == 0) worker->sleeper_count++;
@@ -86,40 +81,16 @@ host_sleep(struct cmd_call *call, int64_t until_ms)
 }
 
 static void
-end_pause(struct worker *worker, struct session *session)
-{
-    if (session->is_paused)
-        metric_add(&worker->env->metrics.clients_blocked, (uint64_t)-1);
-    session->is_paused = false;
-}
-
-/* Those whom a pause, now over or softer, held back try again. */
-static void
-resume(struct worker *worker)
-{
-    struct session *session;
-
-    if (worker->postponed_count == 0) return;
-    worker->postponed_count = 0;
-    for (session = worker->first; session != NULL; session = session->next) {
-        if (!session->is_postponed) continue;
-        end_pause(worker, session);
-        session->is_postponed = false;
-        inside_wake(worker, session);
-    }
-}
-
-static void
 host_pause(struct cmd_call *call, int64_t until_ms, bool only_writes)
 {
     struct cmd_shared *shared = call->env->shared;
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     uint32_t i;
 
     atomic_store(&shared->pause_only_writes, only_writes);
     atomic_store(&shared->pause_until_ms, until_ms);
     store_pause_expiry(shared->store, until_ms > call->env->now_ms);
-    resume(worker);
+    inside_resume(worker);
     for (i = 0; i < worker->node->worker_count; i++) {
         struct message *message;
 
@@ -134,7 +105,7 @@ host_pause(struct cmd_call *call, int64_t until_ms, bool only_writes)
 static const char *
 host_config_rewrite(struct cmd_call *call)
 {
-    const struct node_effects *effects = &inside_worker(call)->node->effects;
+    const struct node_effects *effects = &worker_of_call(call)->node->effects;
 
     return effects->config_rewrite(effects->self);
 }
@@ -142,7 +113,7 @@ host_config_rewrite(struct cmd_call *call)
 static const char *
 host_config_refused(struct cmd_call *call, enum setting id)
 {
-    const struct node_effects *effects = &inside_worker(call)->node->effects;
+    const struct node_effects *effects = &worker_of_call(call)->node->effects;
 
     if (effects->config_refused == NULL) return NULL;
     return effects->config_refused(effects->self, id);
@@ -153,7 +124,7 @@ host_config_refused(struct cmd_call *call, enum setting id)
 static void
 host_config_changed(struct cmd_call *call, enum setting id)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     const struct node_effects *effects = &worker->node->effects;
     struct message *message;
 
@@ -174,7 +145,7 @@ host_config_changed(struct cmd_call *call, enum setting id)
 static void
 host_retire_rdb(struct cmd_call *call)
 {
-    const struct node_effects *effects = &inside_worker(call)->node->effects;
+    const struct node_effects *effects = &worker_of_call(call)->node->effects;
 
     if (effects->retire_rdb != NULL) effects->retire_rdb(effects->self);
 }
@@ -182,7 +153,7 @@ host_retire_rdb(struct cmd_call *call)
 static uint16_t
 host_node_number(const struct cmd_call *call)
 {
-    return mail_own_node(inside_worker(call));
+    return mail_own_node(worker_of_call(call));
 }
 
 static void
@@ -259,7 +230,7 @@ worker_deliver(struct worker *worker, struct message *message)
         break;
     case MESSAGE_MAIL: letters_read(worker, buf_bytes(&message->line)); break;
     case MESSAGE_OBSERVE: observe_start(worker, message->observation); break;
-    case MESSAGE_RESUME: resume(worker); break;
+    case MESSAGE_RESUME: inside_resume(worker); break;
     case MESSAGE_CONFIG:
         worker->node->effects.config_changed(worker->node->effects.self,
                                              message->setting);
@@ -294,9 +265,6 @@ node_new(const struct node_config *config)
     ASSERT(config->worker_count >= 1 && config->worker_count <= 64);
     cmd_table_init();
     node->effects = config->effects;
-    node->vitals = vitals_new();
-    node->config_order = config_order_new();
-    node->idle_times = idle_times_new();
     node->worker_count = config->worker_count;
     node->shared.settings = config->settings;
     if (config->ring != NULL) store.wall_ms = 0; /* the host may be wrong */
@@ -311,17 +279,18 @@ node_new(const struct node_config *config)
     node->shared.host = &host;
     node->shared.host_self = node;
     node->shared.worker_count = config->worker_count;
-    catalog_sync_init(&node->catalog, config->catalog);
+    node->workers =
+        mem_must_zero(config->worker_count * sizeof(*node->workers));
+    services_allocate(node, config);
+    node->catalog = catalog_sync_init(node, config->catalog);
     access_start(node, config);
-    scripts_init(&node->shared, node->catalog.catalog);
+    scripts_init(&node->shared, node->catalog);
     node->shared.envs = mem_try_aligned(envs_bytes, 64);
     ASSERT(node->shared.envs != NULL);
     memset(node->shared.envs, 0, envs_bytes);
     atomic_store(&node->shared.last_save_s, config->store.wall_ms / 1000);
     atomic_store(&node->shared.log_facts.rewrite_took_ms, -1000);
     atomic_store(&node->shared.log_facts.save_took_ms, -1000);
-    node->workers =
-        mem_must_zero(config->worker_count * sizeof(*node->workers));
     for (i = 0; i < config->worker_count; i++) {
         struct worker *worker = &node->workers[i];
 
@@ -334,7 +303,6 @@ node_new(const struct node_config *config)
         worker->env->wall_ms = worker->env->host_ms = config->store.wall_ms;
         worker->env->wall_us = (uint64_t)config->store.wall_ms * 1000;
         reply_init(&worker->reply);
-        queries_init(worker);
     }
     messages_start(node, config);
     eviction_rules_warn(node->shared.settings);
@@ -346,36 +314,31 @@ node_new(const struct node_config *config)
                                   eviction_rules_new(node, false)));
         lone_begin(node);
     }
-    access_begin(node);
-    pinned_start(node);
-    shard_view_start(node, config);
-    failover_host_start(node);
+    services_start(node, config);
     return node;
+}
+
+static void
+worker_disconnect(struct worker *worker)
+{
+    worker->intake.queued = NULL; /* its loop can wake nobody any more */
+    while (worker->first != NULL)
+        worker_close(worker, worker->first);
+    services_stop(worker);
+    flush_end(worker);
+    bus_free(worker);
+    if (worker->coord != NULL) coord_free(worker->coord);
 }
 
 static void
 worker_deinit(struct worker *worker)
 {
-    worker->intake.queued = NULL; /* its loop can wake nobody any more */
-    while (worker->first != NULL)
-        worker_close(worker, worker->first);
-    backup_relay_drop_guest(worker);
-    fetch_end(worker);
-    flush_end(worker);
-    if (worker->index == 0 && worker->node->ring != NULL)
-        placement_host_stop(worker->node->ring);
-    bus_free(worker);
-    if (worker->coord != NULL) coord_free(worker->coord);
     while (worker->outbox != NULL) {
         struct message *next = worker->outbox->next;
 
         message_free(worker->outbox);
         worker->outbox = next;
     }
-    queries_deinit(worker);
-    timer_heap_deinit(&worker->blocked.timers);
-    mem_free(worker->blocked.renewals);
-    mailbag_deinit(&worker->mailbag);
     buf_deinit(&worker->messages.items);
     mem_free(worker->monitors);
     reply_deinit(&worker->reply);
@@ -389,13 +352,14 @@ node_free(struct node *node)
 
     if (node == NULL) return;
     for (i = 0; i < node->worker_count; i++)
+        worker_disconnect(&node->workers[i]);
+    services_release(node);
+    for (i = 0; i < node->worker_count; i++)
         worker_deinit(&node->workers[i]);
-    shard_view_end(node);
-    failover_host_end(node);
     ring_free(node->ring);
     scripts_deinit(&node->shared);
     access_end(node);
-    catalog_free(node->catalog.catalog);
+    catalog_free(node->catalog);
     store_free(node->shared.store);
     leases_deinit(&node->shared.leases);
     hub_free(node->shared.hub);
@@ -404,25 +368,10 @@ node_free(struct node *node)
     usage_deinit(&node->shared.usage);
     slowlog_free(node->shared.slowlog);
     latency_free(node->shared.latency);
+    services_free(node);
     mem_free(node->shared.envs);
     mem_free(node->workers);
-    mem_free(node->vitals);
-    mem_free(node->config_order);
-    idle_times_free(node->idle_times);
     mem_free(node);
-}
-
-struct cmd_shared *
-node_shared(struct node *node)
-{
-    return &node->shared;
-}
-
-struct worker *
-node_worker(struct node *node, uint32_t index)
-{
-    ASSERT(index < node->worker_count);
-    return &node->workers[index];
 }
 
 uint64_t
@@ -552,12 +501,12 @@ worker_close(struct worker *worker, struct session *session)
         atomic_fetch_sub(&worker->env->shared->monitor_count, 1);
     if (session->sleep_until_ms != 0) worker->sleeper_count--;
     if (session->is_postponed) worker->postponed_count--;
-    end_pause(worker, session);
-    if (session->waits_for_save) worker->saver_count--;
+    inside_end_pause(worker, session);
+    save_forget(worker, session);
     if (UNLIKELY(worker->flushes != NULL)) flush_forget(worker, session);
     queries_forget(worker, session);
     backup_forget(worker, session);
-    if (UNLIKELY(worker->rdb_sync != NULL)) rdb_sync_forget(worker, session);
+    rdb_sync_forget(worker, session);
     hold_forget(worker, session);
     intake_forget(worker, session);
     direct_set_end(session, worker->env);
@@ -770,7 +719,7 @@ wake_sleepers(struct worker *worker)
         }
         worker->sleeper_count--;
         session_finish(session, worker->env, bytes_of(NULL, 0));
-        inside_wake(worker, session);
+        worker_wake(worker, session);
     }
     worker->wake_ms = next_ms;
 }
@@ -809,72 +758,9 @@ worker_turn(struct worker *worker, int64_t now_ms, uint64_t host_us)
     log_turn(worker);
     if (UNLIKELY(worker->sleeper_count > 0)) wake_sleepers(worker);
     if (UNLIKELY(worker->postponed_count > 0) && paused_until_ms(worker) == 0)
-        resume(worker);
+        inside_resume(worker);
     if (UNLIKELY(worker->outbox != NULL)) inside_post_again(worker);
     return env->wall_ms;
-}
-
-/* A session's share of the housekeeping. */
-static void
-look_after(struct worker *worker, struct session *session, int64_t timeout_ms)
-{
-    struct client *client = &session->client;
-    int64_t idle_ms = worker->env->now_ms - client->last_ms;
-    bool may_read = session_may_read(session);
-
-    if (idle_ms >= IDLE_REST_MS || session->out.used > 0)
-        session_rest(session, worker->env);
-    if (timeout_ms > 0 && idle_ms > timeout_ms &&
-        !(client->flags &
-          (CLIENT_MONITOR | CLIENT_SUBSCRIBED | CLIENT_WAITING)) &&
-        client->ops == NULL && !session->is_postponed &&
-        !sentinel_is_subscribed(client)) {
-        client->flags |= CLIENT_KILLED;
-    }
-    /* or others have made room for what it has to ask */
-    if ((client->flags & CLIENT_KILLED) ||
-        session_may_read(session) != may_read)
-        inside_wake(worker, session);
-}
-
-/* Estimate the memory for a client's current or recent large replies. */
-static uint64_t
-transfer_bytes(const struct session *session, int64_t now_ms)
-{
-    const struct client *client = &session->client;
-    uint64_t largest = max_u64(session->out_largest, client->op_largest);
-
-    if (largest < BUFFER_BUDGET_FROM ||
-        (session->out.used == 0 && now_ms - client->last_ms >= IDLE_REST_MS))
-        return 0;
-    return max_u64(largest, session->out.room) + client->op_bytes;
-}
-
-static void
-look_after_some(struct worker *worker)
-{
-    int64_t timeout_ms =
-        1000 * settings_int(worker->env->shared->settings, SETTING_TIMEOUT);
-    uint64_t all = worker->session_count, bytes = 0;
-    uint64_t count = min_u64(all / CARE_SHARE + CARE_LEAST, all);
-
-    for (uint64_t i = 0; i < count; i++) {
-        struct session *session =
-            worker->cursor != NULL ? worker->cursor : worker->first;
-
-        worker->cursor = session->next;
-        bytes += transfer_bytes(session, worker->env->now_ms) * all / count;
-        look_after(worker, session, timeout_ms);
-    }
-    if (bytes > 0 || atomic_load(&worker->node->backup.worker) != NULL)
-        store_note_transfer(worker->env->shared->store, bytes);
-}
-
-static void
-note_expiry(struct worker *worker, bool has_more)
-{
-    worker->expire_ms =
-        has_more ? worker->env->now_ms + EXPIRE_AGAIN_MS : INT64_MAX;
 }
 
 void
@@ -883,8 +769,7 @@ worker_turn_end(struct worker *worker)
     const struct cmd_env *env = worker->env;
 
     if (UNLIKELY(env->now_ms >= worker->expire_ms)) {
-        note_expiry(worker, store_expire(env->shared->store, EXPIRE_BUDGET,
-                                         env->wall_ms));
+        housekeeping_expire(worker);
     }
     if (UNLIKELY(worker->flushes != NULL)) {
         flush_turn_end(worker);
@@ -893,11 +778,11 @@ worker_turn_end(struct worker *worker)
     }
     if (worker->strict_log != NULL)
         worker->synced_seen = log_synced(worker->strict_log);
-    if (UNLIKELY(worker->rdb_sync != NULL)) rdb_sync_advance(worker);
+    rdb_sync_advance(worker);
     if (UNLIKELY(worker->intake.queued != NULL)) intake_turn_end(worker);
     letters_turn_end(worker);
     blocked_turn_end(worker);
-    if (UNLIKELY(worker->queries.has_unsent)) queries_advance(worker);
+    queries_turn_end(worker);
     (worker->bus != NULL ? ring_turn_end : lone_turn_end)(worker);
     messages_turn_end(worker);
     fetch_turn_end(worker);
@@ -907,67 +792,19 @@ worker_turn_end(struct worker *worker)
 void
 worker_tick(struct worker *worker, uint64_t rss_bytes)
 {
-    struct cmd_env *env = worker->env;
-
-    cmd_env_refresh(env);
-    access_tick(worker);
-    /* A new link may allow postponed commands to be forwarded. */
-    if (readiness_is_reconnecting(worker)) resume(worker);
-    look_after_some(worker);
-    intake_tick(worker);
-    if (worker->reply.out.room > REPLY_ROOM_IDLE && worker->current == NULL)
-        buf_deinit(&worker->reply.out);
-    blocked_tick(worker);
-    scripts_tick(env);
-    queries_tick(worker);
-    relay_tick(worker);
-    messages_tick(worker);
-    failover_host_tick(worker); /* sees a leave before the ring ends it */
-    if (worker->bus != NULL) ring_tick(worker);
-    log_tick(worker);
-    backup_relay_tick(worker);
-    backup_tick(worker);
-    save_tick(worker);
-    if (atomic_load(&worker->sync_waits.has_any)) wait_sync_tick(worker);
-    if (worker->index != 0) return;
-    shard_view_tick(worker->node, env->now_ms);
-    monitor_tick(worker);
-    vitals_tick(worker);
-    if (worker->bus != NULL) idle_times_tick(worker);
-    mem_decay();
-    /* A ring's buffers are not measured, so they may explain any growth. */
-    store_note_memory(env->shared->store, env->shared->facts.memory_limit_bytes,
-                      env->router != NULL ? rss_bytes
-                                          : buffer_budget_held(env->shared));
-    store_pause_expiry(
-        env->shared->store,
-        atomic_load(&env->shared->pause_until_ms) > env->now_ms ||
-            (worker->bus != NULL && !worker->node->ring->time.is_ready));
-    if (inside_is_reading(worker)) {
-        note_expiry(worker, false);
-        store_measure(env->shared->store, rss_bytes);
-    } else {
-        bool has_level_8 = cmd_has_level(env->shared, FEATURE_LEVEL_8);
-
-        training_allow(env->shared->store, has_level_8);
-        compression_hold_back(env->shared->store, !has_level_8, env->wall_ms);
-        note_expiry(worker, store_tick(env->shared->store, rss_bytes,
-                                       EXPIRE_BUDGET, env->wall_ms));
-        store_age_key_use(env->shared->store, env->now_ms, env->wall_ms);
-        prefix_memory_tick(env);
-    }
-    info_sample(env->shared, env->now_ms);
+    worker->rss_bytes = rss_bytes;
+    cmd_env_refresh(worker->env);
+    services_tick(worker);
 }
 
 int64_t
 worker_deadline_ms(const struct worker *worker)
 {
-    int64_t deadline = blocked_deadline_ms(worker);
+    int64_t deadline = services_deadline_ms(worker);
 
     if (messages_deadline_ms(worker) < deadline)
         deadline = messages_deadline_ms(worker);
-    if ((worker->outbox != NULL || worker->rdb_sync != NULL ||
-         worker->intake.queued != NULL) &&
+    if ((worker->outbox != NULL || worker->intake.queued != NULL) &&
         deadline > worker->env->now_ms)
         deadline = worker->env->now_ms + 1;
     if (worker->postponed_count > 0) {
@@ -984,9 +821,6 @@ worker_deadline_ms(const struct worker *worker)
         int64_t ring_ms = ring_deadline_ms(worker);
 
         if (ring_ms < deadline) deadline = ring_ms;
-        if (worker->index == 0 && evict_is_waiting(worker->node->ring) &&
-            deadline > worker->env->now_ms)
-            deadline = worker->env->now_ms + 1;
     } else if (coord_deadline_ms(worker->coord) < deadline) {
         deadline = coord_deadline_ms(worker->coord);
     }

@@ -1,6 +1,6 @@
 #include "node/overfull.h"
 
-#include "node/inside.h"
+#include "service/api.h"
 #include "topology/gauges.h"
 
 #include <stdio.h>
@@ -22,19 +22,19 @@ add_label(char *list, size_t room, const struct member_view *view)
 static bool
 find_members(struct worker *worker, bool is_overfull[RING_NUMBERS])
 {
-    const struct ring *ring = worker->node->ring;
-    struct node_labels *labels = &worker->node->shared.labels, now = {0};
+    const struct ring *ring = worker_ring(worker);
+    struct node_labels *labels = &worker_shared(worker)->labels, now = {0};
     struct member_view view;
     bool has_any = false;
     uint32_t i;
 
-    ring_enter(worker, NULL);
-    for (i = 0; i < members_count(ring->members); i++) {
-        if (!members_at(ring->members, i, &view) || view.number == 0 ||
+    ring_enter(worker);
+    for (i = 0; i < members_count(ring_members(ring)); i++) {
+        if (!members_at(ring_members(ring), i, &view) || view.number == 0 ||
             view.number >= RING_NUMBERS)
             continue;
         if (view.is_self) {
-            if (worker->env->router != NULL)
+            if (worker_env(worker)->router != NULL)
                 add_label(now.own, sizeof(now.own), &view);
         } else if (view.health == MEMBER_UP &&
                    (view.extras->gauges[GAUGE_FLAGS] & FLAG_OVERFULL)) {
@@ -53,9 +53,9 @@ find_members(struct worker *worker, bool is_overfull[RING_NUMBERS])
 void
 overfull_second(struct worker *worker)
 {
-    const struct ring_view *view = worker->node->ring->view;
+    const struct ring_view *view = ring_view(worker_ring(worker));
     const struct ring_map *map = ring_view_map(view);
-    struct cmd_shared *shared = &worker->node->shared;
+    struct cmd_shared *shared = worker_shared(worker);
     bool is_overfull[RING_NUMBERS] = {false};
     bool has_any = map != NULL && find_members(worker, is_overfull);
     uint64_t bits = 0;

@@ -16,9 +16,10 @@
 
 #include "base/memory.h"
 #include "member/layout.h"
-#include "node/inside.h"
+#include "node/links/bus.h"
 #include "replication/host/storage.h"
 #include "replication/host/summary.h"
+#include "service/api.h"
 
 enum { FOUNDER_WAIT_MS = 3 * BUS_BACKOFF_MAX_MS };
 
@@ -33,6 +34,23 @@ struct peer_survey {
     uint32_t unreachable;
     uint32_t serving; /* not known to be silent, catching up or stopping */
 };
+
+/* Worker 0 writes it. Other threads read only the first two fields. */
+struct readiness {
+    int64_t reconnect_until_ms; /* constant; 0 unless a member has restarted */
+    _Atomic bool is_catching_up;
+    bool has_predecessor;
+    int64_t founder_until_ms;
+    /* The node's number when its wait ended for good; 0 until then. A ring of
+     * one that joins another gets a new number, and waits again. */
+    uint32_t done_number;
+};
+
+static struct readiness *
+state_of(const struct ring *ring)
+{
+    return node_state(ring_node(ring), SERVICE_READINESS);
+}
 
 static struct peer_survey
 survey(const struct ring_view *view, const struct layout *layout)
@@ -58,9 +76,9 @@ static const char *
 service_obstacle(const struct node *node)
 {
     if (node_is_stopping(node)) return "stopping";
-    if (atomic_load(&node->shared.is_loading)) return "loading";
+    if (atomic_load(&node_shared(node)->is_loading)) return "loading";
     if (node_awaits_calls(node)) return "waiting for peers";
-    if (atomic_load(&node->shared.is_unavailable)) return "no quorum";
+    if (atomic_load(&node_shared(node)->is_unavailable)) return "no quorum";
     return NULL;
 }
 
@@ -73,25 +91,25 @@ is_additional(struct ring *ring, const struct layout *layout,
     const struct layout_member *placed = layout_find(layout, self->number);
     struct member_view old;
 
-    if (placed == NULL && members_predecessor(ring->members, self, &old))
-        ring->readiness.has_predecessor = true;
-    if (ring->readiness.has_predecessor) return false;
-    if (placed == NULL) return survey(ring->view, layout).unreachable == 0;
+    if (placed == NULL && members_predecessor(ring_members(ring), self, &old))
+        state_of(ring)->has_predecessor = true;
+    if (state_of(ring)->has_predecessor) return false;
+    if (placed == NULL) return survey(ring_view(ring), layout).unreachable == 0;
     return placed->prior.token_count == 0 &&
-           ring_map_owned(ring_view_map(ring->view), self->number) == 0;
+           ring_map_owned(ring_view_map(ring_view(ring)), self->number) == 0;
 }
 
 static enum progress
 progress_of_copies(const struct ring *ring, const struct layout *layout)
 {
-    struct peer_survey peers = survey(ring->view, layout);
-    struct summary_totals totals = summary_totals(ring->sets);
-    uint32_t unsettled = atomic_load(&ring->view->unsettled);
+    struct peer_survey peers = survey(ring_view(ring), layout);
+    struct summary_totals totals = summary_totals(ring_sets(ring));
+    uint32_t unsettled = atomic_load(&ring_view(ring)->unsettled);
 
     /* When a whole ring starts from its logs, every node may need a repair, and
      * none would take clients. Another restart loses nothing then. */
-    if (peers.serving == 0 && sets_have_log(ring->sets) &&
-        service_obstacle(ring->node) == NULL)
+    if (peers.serving == 0 && sets_have_log(ring_sets(ring)) &&
+        service_obstacle(ring_node(ring)) == NULL)
         return DONE;
     if (totals.awaits_copy || unsettled > totals.stranded) return CATCHING_UP;
     return unsettled == 0 ? DONE : STRANDED;
@@ -119,11 +137,11 @@ expects_peers(const struct settings *settings)
 static enum progress
 progress_without_layout(struct ring *ring, int64_t now_ms)
 {
-    struct readiness *state = &ring->readiness;
+    struct readiness *state = state_of(ring);
 
-    if (state->founder_until_ms == 0 && ring->is_first_run &&
-        members_is_alone(ring->members) &&
-        expects_peers(ring->node->shared.settings))
+    if (state->founder_until_ms == 0 && ring_is_first_run(ring) &&
+        members_is_alone(ring_members(ring)) &&
+        expects_peers(ring_shared(ring)->settings))
         state->founder_until_ms = now_ms + FOUNDER_WAIT_MS;
     return now_ms < state->founder_until_ms ? CATCHING_UP : DONE;
 }
@@ -131,11 +149,11 @@ progress_without_layout(struct ring *ring, int64_t now_ms)
 static enum progress
 progress_of(struct ring *ring, int64_t now_ms)
 {
-    const struct layout *layout = members_layout(ring->members);
+    const struct layout *layout = members_layout(ring_members(ring));
     struct member_view self;
 
     if (layout == NULL) return progress_without_layout(ring, now_ms);
-    if (!members_find(ring->members, &ring->link.self, &self))
+    if (!members_find(ring_members(ring), &ring_link(ring)->self, &self))
         return CATCHING_UP;
     if (self.facts->phase == MEMBER_JOINING)
         return is_additional(ring, layout, &self) ? DONE : CATCHING_UP;
@@ -145,17 +163,17 @@ progress_of(struct ring *ring, int64_t now_ms)
 void
 readiness_update(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
+    struct ring *ring = worker_ring(worker);
     enum progress progress;
 
-    if (ring->readiness.done_number == ring->view->self ||
-        ring_view_map(ring->view) == NULL)
+    if (state_of(ring)->done_number == ring_view(ring)->self ||
+        ring_view_map(ring_view(ring)) == NULL)
         return;
-    lock_take(&ring->lock);
-    progress = progress_of(ring, worker->env->now_ms);
-    lock_drop(&ring->lock);
-    if (progress == DONE) ring->readiness.done_number = ring->view->self;
-    atomic_store(&ring->readiness.is_catching_up, progress == CATCHING_UP);
+    lock_take(ring_lock(ring));
+    progress = progress_of(ring, worker_env(worker)->now_ms);
+    lock_drop(ring_lock(ring));
+    if (progress == DONE) state_of(ring)->done_number = ring_view(ring)->self;
+    atomic_store(&state_of(ring)->is_catching_up, progress == CATCHING_UP);
 }
 
 const char *
@@ -163,8 +181,8 @@ readiness_obstacle(const struct node *node)
 {
     const char *obstacle = service_obstacle(node);
 
-    if (obstacle == NULL && node->ring != NULL &&
-        atomic_load(&node->ring->readiness.is_catching_up))
+    if (obstacle == NULL && node_ring(node) != NULL &&
+        atomic_load(&state_of(node_ring(node))->is_catching_up))
         return "catching up";
     return obstacle;
 }
@@ -172,28 +190,43 @@ readiness_obstacle(const struct node *node)
 bool
 readiness_is_reconnecting(const struct worker *worker)
 {
-    const struct cmd_env *env = worker->env;
-    const struct ring *ring = worker->node->ring;
+    const struct cmd_env *env = worker_env(worker);
+    const struct ring *ring = worker_ring(worker);
 
-    return ring != NULL && env->now_ms < ring->readiness.reconnect_until_ms &&
-           atomic_load(&env->shared->is_loading) &&
-           !atomic_load(&ring->is_twin);
+    return ring != NULL && env->now_ms < state_of(ring)->reconnect_until_ms &&
+           atomic_load(&env->shared->is_loading) && !ring_is_twin(ring);
 }
 
 bool
 readiness_await_ring(struct cmd_call *call)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
 
     /* The node's own calls have no session. */
-    if (worker->running == NULL || call->client != &worker->running->client ||
+    if (worker_running(worker) == NULL ||
+        call->client != &worker_running(worker)->client ||
         !readiness_is_reconnecting(worker))
         return false;
-    inside_postpone(worker, worker->running);
+    worker_postpone(worker, worker_running(worker));
     /* A client that gives up will retry elsewhere, so drop its command. */
-    if (!worker->running->is_paused)
+    if (!worker_running(worker)->is_paused)
         metric_add(&call->env->metrics.clients_blocked, 1);
-    worker->running->is_paused = true;
+    worker_running(worker)->is_paused = true;
     cmd_defer(call, CMD_FETCHING);
     return true;
 }
+
+static void
+readiness_start(struct node *node, const struct node_config *config)
+{
+    if (members_count(ring_members(node_ring(node))) > 1)
+        state_of(node_ring(node))->reconnect_until_ms =
+            config->ring->now_ms + READINESS_RECONNECT_MS;
+}
+
+const struct service readiness_service = {
+    .id = SERVICE_READINESS,
+    .node_bytes = sizeof(struct readiness),
+    .start = readiness_start,
+    .tick = readiness_update,
+};

@@ -6,20 +6,10 @@
 #define NODE_READINESS_H
 
 #include "node/node.h"
+#include "service/service.h"
 
 /* It outlasts the wait for the clock after a crash; see restart.c. */
 enum { READINESS_RECONNECT_MS = 4000 };
-
-/* Worker 0 writes it. Other threads read only the first two fields. */
-struct readiness {
-    int64_t reconnect_until_ms; /* constant; 0 unless a member has restarted */
-    _Atomic bool is_catching_up;
-    bool has_predecessor;
-    int64_t founder_until_ms;
-    /* The node's number when its wait ended for good; 0 until then. A ring of
-     * one that joins another gets a new number, and waits again. */
-    uint32_t done_number;
-};
 
 /* Worker 0 of a ring, after the sets' tick and before loading ends. */
 void readiness_update(struct worker *worker);
@@ -33,5 +23,7 @@ const char *readiness_obstacle(const struct node *node);
 bool readiness_is_reconnecting(const struct worker *worker);
 /* See await_ring in struct cmd_host. */
 bool readiness_await_ring(struct cmd_call *call);
+
+extern const struct service readiness_service;
 
 #endif

@@ -15,20 +15,20 @@
 /* ---- a step of members ---- */
 
 void
-ring_enter(struct worker *worker, struct bus_link *answering)
+ring_enter(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
 
     lock_take(&ring->lock);
     ring->running = worker;
-    ring->answering = answering;
 }
 
 void
 ring_exchange(struct worker *worker, struct bus_link *link,
               const struct node_id *with)
 {
-    ring_enter(worker, link);
+    ring_enter(worker);
+    worker->node->ring->answering = link;
     members_exchange(worker->node->ring->members, with, worker->env->now_ms,
                      worker->env->wall_ms);
     ring_leave(worker);
@@ -117,7 +117,7 @@ ring_raise(struct worker *worker)
 static void
 tell_reached(struct worker *worker, const struct bus_peer *peer, bool is_there)
 {
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     members_reached(worker->node->ring->members, &peer->id, is_there,
                     worker->env->now_ms);
     ring_leave(worker);
@@ -144,8 +144,8 @@ ring_reachable(struct worker *worker, struct bus_peer *peer)
 {
     struct ring_view *view = worker->node->ring->view;
 
-    atomic_store(&worker->node->ring->feature.supported[peer->number],
-                 peer->dial.link->peer_level);
+    feature_note_peer(worker->node->ring, peer->number,
+                      peer->dial.link->peer_level);
     atomic_fetch_or(&view->health[peer->number], PEER_REACHABLE);
     tell_reached(worker, peer, true);
     ring_raise(worker);
@@ -205,11 +205,4 @@ ring_life_ms(const struct ring *ring, int64_t wall_ms)
 
     wall_ms = stamp_time_ms(ring->node->shared.store, wall_ms);
     return ring->past.bits != 0 && past_ms > wall_ms ? past_ms : wall_ms;
-}
-
-bool
-node_is_stopping(const struct node *node)
-{
-    return node->ring != NULL &&
-           atomic_load(&node->ring->stop.stage) >= STOP_REQUESTED;
 }

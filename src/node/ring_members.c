@@ -5,8 +5,10 @@
 #include "node/inside.h"
 
 #include "base/memory.h"
+#include "node/links/features.h"
 #include "node/settings/feature.h"
 #include "node/settings/primaries.h"
+#include "node/stop.h"
 
 #include <string.h>
 
@@ -36,14 +38,15 @@ ring_member_frame(struct worker *worker, struct bus_link *link,
 
     /* An empty one-node ring may still yield to an older ring that it meets. */
     if ((has_others || frame->type == FRAME_CLAIM || link->number != 0) &&
-        !feature_admits(worker, link))
+        !features_admit(worker, link))
         return;
     if (link->peer != NULL) {
         if (frame->type == FRAME_GOSSIP || frame->type == FRAME_GOSSIP_ANSWER)
             link->peer->gossip_ms = worker->env->now_ms;
         if (!link->peer->is_up) worker->bus->wake_ms = worker->env->now_ms;
     }
-    ring_enter(worker, link);
+    ring_enter(worker);
+    worker->node->ring->answering = link;
     note_first_write(ring);
     members_frame(ring->members, &link->link.peer, frame, worker->env->now_ms,
                   worker->env->wall_ms);
@@ -79,7 +82,7 @@ ring_members_send_letters(struct worker *worker)
     struct ring *ring = worker->node->ring;
     struct ring_letter *letter;
 
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     letter = ring->letters;
     ring->letters = ring->last_letter = NULL;
     ring->letter_count = 0;
@@ -210,7 +213,7 @@ ring_members_tick(struct worker *worker)
     struct ring *ring = worker->node->ring;
     bool is_removed;
 
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     note_first_write(ring);
     /* A node that yields must do so before it is ready: clients would stay. */
     if (ring_view_health(ring->view, ring->view->self) &

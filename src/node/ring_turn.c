@@ -12,12 +12,14 @@
 #include "coord/queue/order_rule.h"
 #include "member/layout.h"
 #include "node/colocation/placement_host.h"
-#include "node/colocation/rule_review.h"
-#include "node/dead_keys.h"
+#include "node/evict.h"
+#include "node/messages/monitor.h"
 #include "node/sets_host.h"
+#include "node/settings/agreed.h"
 #include "node/settings/feature.h"
 #include "node/settings/ring_config.h"
 #include "node/sickness_host.h"
+#include "node/stop.h"
 #include "node/topology_host.h"
 
 #include <string.h>
@@ -29,7 +31,7 @@ expect_sets(struct worker *worker)
 {
     const struct layout *layout;
 
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     layout = members_layout(worker->node->ring->members);
     order_rule_expect(worker->coord, layout != NULL && layout->sets != NULL &&
                                          layout->sets->count == 1);
@@ -45,20 +47,6 @@ ring_tick(struct worker *worker)
     coord_set_timeout(worker->coord,
                       ring_setting(ring, SETTING_QUORUM_TIMEOUT_MS));
     if (ring_view_map(ring->view) == NULL) expect_sets(worker);
-    datacenters_tick(worker);
-    sets_host_note_busy_peers(worker);
-    rule_review_tick(worker);
-    if (worker->index != 0) return;
-    time_host_update(worker);
-    restart_tick(worker);
-    if (inside_is_reading(worker)) return;
-    ring_members_tick(worker);
-    sickness_host_tick(worker);
-    sets_host_tick(worker);
-    topology_host_turn(worker); /* a division may spare this tick's eviction */
-    upkeep_tick(worker);
-    topology_host_tick(worker);
-    readiness_update(worker);
 }
 
 /* What others have raised since the last turn. */
@@ -100,7 +88,7 @@ resume_due(struct worker *worker)
         /* A blocked session collects its attempt's reply in its own turn. */
         if (bus->due[i]->blocked == NULL)
             session_resume(bus->due[i], worker->env);
-        inside_wake(worker, bus->due[i]);
+        worker_wake(worker, bus->due[i]);
     }
     bus->due_count = 0;
 }
@@ -124,7 +112,7 @@ ring_turn_end(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
 
-    if (UNLIKELY(inside_is_reading(worker))) {
+    if (UNLIKELY(worker_is_reading(worker))) {
         end_turn_reading(worker);
         return;
     }
@@ -167,19 +155,15 @@ ring_deadline_ms(const struct worker *worker)
     if (stop_ms < deadline_ms) deadline_ms = stop_ms;
     if (bus->wake_ms < deadline_ms) deadline_ms = bus->wake_ms;
     if (bus->due_count > 0 ||
-        (!inside_is_reading(worker) && bus->epoch != atomic_load(&ring->epoch)))
+        (!worker_is_reading(worker) && bus->epoch != atomic_load(&ring->epoch)))
         deadline_ms = now_ms;
-    if (inside_is_reading(worker)) return deadline_ms;
+    if (worker_is_reading(worker)) return deadline_ms;
     if (atomic_load(&ring->is_active) && ring_view_map(ring->view) != NULL) {
         int64_t sets_ms = sets_deadline_ms(ring->sets, worker->index, now_ms);
 
         if (sets_ms < deadline_ms) deadline_ms = sets_ms;
     }
     if (worker->index != 0) return deadline_ms;
-    if (placement_host_deadline_ms(ring) < deadline_ms)
-        deadline_ms = placement_host_deadline_ms(ring);
-    if (sickness_host_deadline_ms(ring) < deadline_ms)
-        deadline_ms = sickness_host_deadline_ms(ring);
     /* the other workers are roused, and are to take one turn */
     if (ring->is_stale && now_ms + 1 < deadline_ms) deadline_ms = now_ms + 1;
     return deadline_ms;
@@ -239,9 +223,6 @@ ring_new(struct node *node, const struct node_config *config)
     ASSERT(from->member.seed_count <= MEMBER_SEEDS_MAX);
     ring->node = node;
     ring->link = from->link;
-    ring->evictions = evict_new();
-    ring->dead_keys = dead_keys_new();
-    ring->sickness = sickness_host_new();
     ring->view = ring_view_new(node->shared.store);
     ring->view->self = config->store.node;
     ring_time_init(&ring->time, node->shared.store, config);
@@ -253,9 +234,6 @@ ring_new(struct node *node, const struct node_config *config)
     /* With its own seed, a member would take its ring for another one. */
     members_hash_seed(ring->members, ring->hash_seed);
     store_rekey(node->shared.store, ring->hash_seed);
-    if (members_count(ring->members) > 1)
-        ring->readiness.reconnect_until_ms =
-            from->now_ms + READINESS_RECONNECT_MS;
     ring_config_recall(ring);
     agreed_recall(ring);
     topology_host_start(ring);
@@ -294,16 +272,10 @@ void
 ring_free(struct ring *ring)
 {
     if (ring == NULL) return;
-    mem_free(ring->scaler);
-    mem_free(ring->evictions);
-    mem_free(ring->dead_keys);
-    mem_free(ring->sickness);
     sets_free(ring->sets);
     topology_free(ring->topology);
-    placement_host_free(ring);
     ring_members_end(ring);
     retired_free_all(ring);
-    buf_deinit(&ring->agreed_text);
     mem_free(atomic_exchange(&ring->node->shared.prefixes, NULL));
     ring_map_free(atomic_load(&ring->view->map));
     mem_free(ring->view);

@@ -8,9 +8,9 @@
 #include "base/memory.h"
 #include "node/admin/control.h"
 #include "node/admin/events.h"
-#include "node/inside.h"
 #include "node/load_meter.h"
 #include "node/settings/agreed.h"
+#include "service/api.h"
 #include "topology/autoscale.h"
 #include "topology/gauges.h"
 #include "topology/topology.h"
@@ -26,34 +26,40 @@ struct scaler {
     char refusal[TOPOLOGY_TEXT_BYTES];
 };
 
+static struct scaler *
+state_of(const struct ring *ring)
+{
+    return node_state(ring_node(ring), SERVICE_SCALER);
+}
+
 /* ---- this node's load ---- */
 
 bool
 scaler_needs_cores(const struct node *node)
 {
-    return node->ring != NULL &&
-           (node->ring->view->auto_copies != 0 ||
-            ring_setting(node->ring, SETTING_AUTOSCALE) != AUTOSCALE_NO);
+    return node_ring(node) != NULL &&
+           (ring_view(node_ring(node))->auto_copies != 0 ||
+            ring_setting(node_ring(node), SETTING_AUTOSCALE) != AUTOSCALE_NO);
 }
 
 void
 scaler_set_cores(struct node *node, double cores)
 {
-    if (node->ring != NULL && node->ring->scaler != NULL)
-        node->ring->scaler->meter.cores = cores;
+    if (node_ring(node) != NULL && state_of(node_ring(node)) != NULL)
+        state_of(node_ring(node))->meter.cores = cores;
 }
 
 static uint64_t
 own_flags(const struct ring *ring)
 {
-    const struct settings *settings = ring->node->shared.settings;
+    const struct settings *settings = ring_shared(ring)->settings;
     uint64_t flags = FLAG_VALID;
 
-    if (atomic_load(&ring->view->unsettled) == 0) flags |= FLAG_SYNCED;
+    if (atomic_load(&ring_view(ring)->unsettled) == 0) flags |= FLAG_SYNCED;
     if (settings_int(settings, SETTING_MULTI_KEY_ISOLATION) ||
         settings_int(settings, SETTING_PIPELINE_ORDER) == ORDER_STRICT)
         flags |= FLAG_WANTS_ONE_LOG;
-    if (ring->node->effects.hook_start == NULL) return flags;
+    if (node_effects(ring_node(ring))->hook_start == NULL) return flags;
     if (!settings_is_default(settings, SETTING_SCALE_OUT_COMMAND))
         flags |= FLAG_OUT_HOOK;
     if (!settings_is_default(settings, SETTING_SCALE_IN_COMMAND))
@@ -75,21 +81,22 @@ read_config(const struct ring *ring)
     struct scale_config config = {
         .is_enabled = mode != AUTOSCALE_NO,
         .is_dry_run = mode == AUTOSCALE_DRY_RUN,
-        .has_trials = cmd_has_level(&ring->node->shared, FEATURE_LEVEL_6),
+        .has_trials = cmd_has_level(ring_shared(ring), FEATURE_LEVEL_6),
         .min_nodes = (uint32_t)max_u64(
             (uint64_t)ring_setting(ring, SETTING_SCALE_MIN_NODES),
-            ring->replicas.is_auto ? RING_AUTO_COPIES
-                                   : ring_replicas_total(&ring->replicas)),
+            ring_replicas(ring)->is_auto
+                ? RING_AUTO_COPIES
+                : ring_replicas_total(ring_replicas(ring))),
         .max_nodes = (uint32_t)ring_setting(ring, SETTING_SCALE_MAX_NODES),
-        .copies = ring_replicas_total(&ring->replicas),
-        .is_auto = ring->replicas.is_auto,
-        .undivided_sizes =
-            copies_by_size(ring->members, topology_load(ring->topology)),
+        .copies = ring_replicas_total(ring_replicas(ring)),
+        .is_auto = ring_replicas(ring)->is_auto,
+        .undivided_sizes = copies_by_size(ring_members(ring),
+                                          topology_load(ring_topology(ring))),
         .window_ms = ring_setting(ring, SETTING_SCALE_WINDOW) * 1000,
         .cooldown_ms = ring_setting(ring, SETTING_SCALE_COOLDOWN) * 1000,
         .hook_timeout_ms =
             ring_setting(ring, SETTING_SCALE_COMMAND_TIMEOUT) * 1000,
-        .node_timeout_ms = ring->node_timeout_ms,
+        .node_timeout_ms = ring_node_timeout_ms(ring),
     };
     uint32_t i;
 
@@ -118,8 +125,8 @@ read_member(const struct ring *ring, const struct member_view *view,
                    view->facts->host);
     (void)snprintf(identity->name, sizeof(identity->name), "%s",
                    view->extras->name);
-    node->role =
-        topology_is_spare(ring->topology, view) ? SCALE_SPARE : SCALE_OWNER;
+    node->role = topology_is_spare(ring_topology(ring), view) ? SCALE_SPARE
+                                                              : SCALE_OWNER;
     node->datacenter = ring_name_hash(bytes_str(view->facts->dc));
     node->is_up =
         view->health == MEMBER_UP && (gauges[GAUGE_FLAGS] & FLAG_VALID);
@@ -140,28 +147,28 @@ read_member(const struct ring *ring, const struct member_view *view,
 static void
 step(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
-    uint32_t count = members_count(ring->members), i;
+    struct ring *ring = worker_ring(worker);
+    uint32_t count = members_count(ring_members(ring)), i;
     struct scale_node *nodes = mem_must_array(NULL, count, sizeof(*nodes));
     char *ring_name =
-        settings_text(worker->node->shared.settings, SETTING_RING_NAME);
+        settings_text(worker_shared(worker)->settings, SETTING_RING_NAME);
     struct pairs *pairs = mem_must_zero(sizeof(*pairs));
     struct scale_view view = {
         .config = read_config(ring),
         .ring_name = ring_name,
         .nodes = nodes,
-        .self = members_self_number(ring->members),
-        .is_changing = topology_is_busy(ring->topology),
-        .now_ms = worker->env->now_ms,
+        .self = members_self_number(ring_members(ring)),
+        .is_changing = topology_is_busy(ring_topology(ring)),
+        .now_ms = worker_env(worker)->now_ms,
     };
     struct member_view member;
 
     for (i = 0; i < count; i++) {
-        if (members_at(ring->members, i, &member) && member.number != 0)
+        if (members_at(ring_members(ring), i, &member) && member.number != 0)
             read_member(ring, &member, &nodes[view.node_count++]);
     }
-    pairs_take(pairs, buf_bytes(&ring->agreed_text));
-    autoscale_step(&ring->scaler->machine, &view,
+    pairs_take(pairs, agreed_text(ring));
+    autoscale_step(&state_of(ring)->machine, &view,
                    pairs_value(pairs, task_name));
     mem_free(pairs);
     mem_free(ring_name);
@@ -176,11 +183,11 @@ is_draining(const struct ring *ring, uint32_t number)
     struct member_view view;
     uint32_t i;
 
-    for (i = 0; members_at(ring->members, i, &view); i++) {
+    for (i = 0; members_at(ring_members(ring), i, &view); i++) {
         const char *role;
 
         if (view.number != number || view.health == MEMBER_REMOVED) continue;
-        role = topology_role(ring->topology, &view);
+        role = topology_role(ring_topology(ring), &view);
         return !strcmp(role, "leaving") || !strcmp(role, "retiring");
     }
     return false;
@@ -196,30 +203,32 @@ on_propose(void *self, enum autoscale_change change, const uint32_t *numbers,
         [AUTOSCALE_LEAVE] = TOPOLOGY_LEAVE,
         [AUTOSCALE_CANCEL] = TOPOLOGY_CANCEL,
     };
-    struct ring *ring = ((struct worker *)self)->node->ring;
+    struct ring *ring = worker_ring(self);
     struct topology_request request = {.kind = kinds[change],
                                        .source = TOPOLOGY_AUTOSCALE};
-    char *refusal = ring->scaler->refusal;
+    char *refusal = state_of(ring)->refusal;
 
     if (change == AUTOSCALE_CANCEL && !is_draining(ring, numbers[0]))
         return "the node is not draining";
     for (uint32_t i = 0; change != AUTOSCALE_CANCEL && i < count; i++)
         request.nodes[request.node_count++] = (uint16_t)numbers[i];
     (void)snprintf(request.reason, sizeof(request.reason), "%s", reason);
-    return topology_propose(ring->topology, &request, refusal) ? NULL : refusal;
+    return topology_propose(ring_topology(ring), &request, refusal) ? NULL
+                                                                    : refusal;
 }
 
 static void
 on_run_hook(void *self, enum scale_direction direction, struct bytes input)
 {
-    const struct node *node = ((struct worker *)self)->node;
+    const struct node *node = worker_node(self);
     char *command =
-        settings_text(node->shared.settings, direction == SCALE_OUT
-                                                 ? SETTING_SCALE_OUT_COMMAND
-                                                 : SETTING_SCALE_IN_COMMAND);
+        settings_text(node_shared(node)->settings,
+                      direction == SCALE_OUT ? SETTING_SCALE_OUT_COMMAND
+                                             : SETTING_SCALE_IN_COMMAND);
 
-    node->effects.hook_start(node->effects.self, command, input,
-                             read_config(node->ring).hook_timeout_ms);
+    node_effects(node)->hook_start(
+        node_effects(node)->self, command, input,
+        read_config(node_ring(node)).hook_timeout_ms);
     mem_free(command);
 }
 
@@ -238,36 +247,37 @@ on_event(void *self, const char *action, const char *text)
 void
 scaler_second(struct worker *worker, uint64_t ops_per_s)
 {
-    struct ring *ring = worker->node->ring;
+    struct ring *ring = worker_ring(worker);
     uint64_t gauges[MEMBER_GAUGES] = {
         [SCALE_OPS] = ops_per_s, [GAUGE_FLAGS] = own_flags(ring)};
 
-    if (atomic_load(&worker->node->shared.is_loading)) return;
-    if (ring->scaler == NULL) {
-        ring_enter(worker, NULL);
-        ring->scaler = mem_must_zero(sizeof(*ring->scaler));
-        ring->scaler->machine.effects = (struct autoscale_effects){
+    if (atomic_load(&worker_shared(worker)->is_loading)) return;
+    if (state_of(ring) == NULL) {
+        ring_enter(worker);
+        (void)node_add_state(ring_node(ring), SERVICE_SCALER,
+                             sizeof(struct scaler));
+        state_of(ring)->machine.effects = (struct autoscale_effects){
             on_propose, on_run_hook, on_save, on_event, worker};
         ring_leave(worker);
     }
-    load_meter_read(&ring->scaler->meter, worker, gauges);
-    ring_enter(worker, NULL);
-    members_set_gauges(ring->members, gauges);
-    if (members_self_number(ring->members) != 0) step(worker);
+    load_meter_read(&state_of(ring)->meter, worker, gauges);
+    ring_enter(worker);
+    members_set_gauges(ring_members(ring), gauges);
+    if (members_self_number(ring_members(ring)) != 0) step(worker);
     ring_leave(worker);
 }
 
-void
+static void
 scaler_poll_hook(struct worker *worker)
 {
-    const struct node_effects *effects = &worker->node->effects;
-    struct scaler *scaler = worker->node->ring->scaler;
+    const struct node_effects *effects = node_effects(worker_node(worker));
+    struct scaler *scaler = state_of(worker_ring(worker));
     const char *result;
 
     if (scaler == NULL || scaler->machine.running_hook == SCALE_HOLD) return;
     result = effects->hook_poll(effects->self);
     if (result == NULL) return;
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     autoscale_hook_ended(&scaler->machine, result);
     ring_leave(worker);
 }
@@ -278,10 +288,10 @@ scaler_warns(const struct ring *ring, uint32_t owners,
 {
     const struct scale_policy *policy;
 
-    if (ring->scaler == NULL) return false;
-    policy = &ring->scaler->machine.policy;
+    if (state_of(ring) == NULL) return false;
+    policy = &state_of(ring)->machine.policy;
     if (owners <=
-            max_u64(policy->owners, ring_replicas_total(&ring->replicas)) ||
+            max_u64(policy->owners, ring_replicas_total(ring_replicas(ring))) ||
         !scale_forecast_hurts(policy, owners - policy->owners))
         return false;
     scale_forecast_advise(policy, owners - policy->owners, advice);
@@ -294,17 +304,17 @@ void
 control_scale(struct cmd_call *call)
 {
     static const char *const modes[] = {"no", "yes", "dry-run"};
-    struct worker *worker = inside_worker(call);
-    const struct ring *ring = worker->node->ring;
+    struct worker *worker = worker_of_call(call);
+    const struct ring *ring = worker_ring(worker);
     struct autoscale machine = {.state = "starting"};
     struct reply *reply = call->reply;
     struct scale_config config;
     char advice[SCALE_ADVICE_BYTES] = "";
     enum scale_signal signal;
 
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     config = read_config(ring);
-    if (ring->scaler != NULL) machine = ring->scaler->machine;
+    if (state_of(ring) != NULL) machine = state_of(ring)->machine;
     (void)scaler_warns(ring, machine.policy.owners + 1, advice);
     ring_leave(worker);
     reply_map(reply, 9);
@@ -332,3 +342,8 @@ control_scale(struct cmd_call *call)
     }
     control_put_text(reply, "advice", advice);
 }
+
+const struct service scaler_service = {
+    .id = SERVICE_SCALER,
+    .tick = scaler_poll_hook,
+};

@@ -5,11 +5,10 @@
 #ifndef NODE_SCALER_H
 #define NODE_SCALER_H
 
+#include "service/service.h"
 #include "topology/scale_forecast.h"
 
-struct node;
 struct ring;
-struct worker;
 
 /* Gossip this node's load and step the autoscaler. Worker 0, once a second. */
 void scaler_second(struct worker *worker, uint64_t ops_per_s);
@@ -17,11 +16,11 @@ void scaler_second(struct worker *worker, uint64_t ops_per_s);
 bool scaler_needs_cores(const struct node *node);
 /* Set the cores that count as a CPU load of 100 %. Worker 0. */
 void scaler_set_cores(struct node *node, double cores);
-/* Collect a running hook's output and result. Worker 0, every tick. */
-void scaler_poll_hook(struct worker *worker);
 /* Return true, with advice, if growing to so many owners would make the busiest
  * one busier. Needs the ring lock. */
 bool scaler_warns(const struct ring *ring, uint32_t owners,
                   char advice[SCALE_ADVICE_BYTES]);
+
+extern const struct service scaler_service;
 
 #endif

@@ -10,11 +10,11 @@
 #include "config/derived.h"
 #include "member/condition.h"
 #include "member/layout.h"
-#include "node/inside.h"
 #include "node/messages/pushes.h"
 #include "replication/host/sets.h"
 #include "sentinel/moves.h"
 #include "sentinel/sentinel.h"
+#include "service/api.h"
 
 #include <stdio.h>
 
@@ -53,6 +53,12 @@ struct failover {
         _Atomic int64_t clear_ms; /* it last had no client to wait for */
     } workers[64];
 };
+
+static struct failover *
+state_of(const struct node *node)
+{
+    return node_state(node, SERVICE_FAILOVER);
+}
 
 /* ---- the roster ---- */
 
@@ -93,12 +99,10 @@ tier_of(const struct members *members, const struct member_view *view,
 static bool
 takes_clients(const struct worker *worker, const struct member_view *view)
 {
-    const struct bus_peer *peer = worker->bus->by_number[view->number];
-
     if (view->endpoint == NULL || view->endpoint->state == ENDPOINT_UNAVAILABLE)
         return false;
     return view->is_self ||
-           (view->health == MEMBER_UP && peer != NULL && peer->is_up);
+           (view->health == MEMBER_UP && worker_reaches(worker, view->number));
 }
 
 static void
@@ -141,34 +145,35 @@ mark_seniors(const struct members *members, const struct member_view *self,
 static bool
 list_members(struct worker *worker, struct roster *roster)
 {
-    struct ring *ring = worker->node->ring;
-    const struct member_endpoint *own = &worker->node->failover->endpoint;
+    struct ring *ring = worker_ring(worker);
+    const struct member_endpoint *own =
+        &state_of(worker_node(worker))->endpoint;
     struct member_view self, view;
     bool leaves = false;
     uint32_t number;
 
-    lock_take(&ring->lock);
-    members_set_endpoint(ring->members, own);
-    roster->nodes = mem_must_zero((members_count(ring->members) + 1) *
+    lock_take(ring_lock(ring));
+    members_set_endpoint(ring_members(ring), own);
+    roster->nodes = mem_must_zero((members_count(ring_members(ring)) + 1) *
                                   sizeof(*roster->nodes));
     if (own->state != ENDPOINT_UNAVAILABLE &&
-        members_find(ring->members, &ring->link.self, &self)) {
-        leaves = is_leaving(ring->members, self.number);
+        members_find(ring_members(ring), &ring_link(ring)->self, &self)) {
+        leaves = is_leaving(ring_members(ring), self.number);
         for (number = 0; number < RING_NUMBERS; number++) {
             if (number == self.number)
                 view = self;
             else if (number == 0 ||
-                     !members_by_number(ring->members, number, &view))
+                     !members_by_number(ring_members(ring), number, &view))
                 continue;
             if (!takes_clients(worker, &view)) continue;
             describe(&roster->nodes[roster->count], &view);
             roster->nodes[roster->count++].tier =
-                tier_of(ring->members, &view, &self);
+                tier_of(ring_members(ring), &view, &self);
         }
-        if (cmd_has_level(&worker->node->shared, FEATURE_LEVEL_6))
-            mark_seniors(ring->members, &self, roster);
+        if (cmd_has_level(worker_shared(worker), FEATURE_LEVEL_6))
+            mark_seniors(ring_members(ring), &self, roster);
     }
-    lock_drop(&ring->lock);
+    lock_drop(ring_lock(ring));
     return leaves;
 }
 
@@ -177,10 +182,10 @@ list_alone(const struct node *node, struct roster *roster)
 {
     struct roster_node *self = mem_must_zero(sizeof(*self));
 
-    self->endpoint = node->failover->endpoint;
+    self->endpoint = state_of(node)->endpoint;
     self->is_self = true;
     self->is_announced = self->endpoint.host[0] != '\0';
-    memcpy(self->id, node->shared.facts.run_id, sizeof(self->id));
+    memcpy(self->id, node_shared(node)->facts.run_id, sizeof(self->id));
     *roster = (struct roster){self, 1};
 }
 
@@ -253,10 +258,11 @@ should_shed_clients(struct ring *ring, const struct roster *roster)
     bool is_sick;
 
     if (ring == NULL || count_ready(roster) == 0) return false;
-    lock_take(&ring->lock);
+    lock_take(ring_lock(ring));
     is_sick =
-        members_condition(ring->members, ring->view->self).cause != SICK_NONE;
-    lock_drop(&ring->lock);
+        members_condition(ring_members(ring), ring_view(ring)->self).cause !=
+        SICK_NONE;
+    lock_drop(ring_lock(ring));
     return is_sick;
 }
 
@@ -265,8 +271,8 @@ should_shed_clients(struct ring *ring, const struct roster *roster)
 static void
 read_subnets(struct node *node)
 {
-    const struct settings *settings = node->shared.settings;
-    struct subnets *subnets = &node->failover->endpoint.subnets;
+    const struct settings *settings = node_shared(node)->settings;
+    struct subnets *subnets = &state_of(node)->endpoint.subnets;
     char *pairs = settings_text(settings, SETTING_RACK_SUBNETS);
     char *rack = settings_text(settings, SETTING_RACK);
     char *zone = settings_zone(settings);
@@ -275,11 +281,11 @@ read_subnets(struct node *node)
     subnet_of_rack(pairs, rack, subnets);
     if (subnets->count == 0) subnet_of_rack(pairs, zone, subnets);
     lacks = pairs[0] != '\0' && subnets->count == 0;
-    if (lacks && !node->failover->lacks_subnets)
+    if (lacks && !state_of(node)->lacks_subnets)
         log_line(
             LOG_LEVEL_WARNING,
             "rack-subnets names neither the rack nor the zone of this node");
-    node->failover->lacks_subnets = lacks;
+    state_of(node)->lacks_subnets = lacks;
     mem_free(zone);
     mem_free(rack);
     mem_free(pairs);
@@ -288,27 +294,28 @@ read_subnets(struct node *node)
 static void
 update(struct worker *worker)
 {
-    struct node *node = worker->node;
-    struct failover *failover = node->failover;
-    bool is_unavailable = atomic_load(&node->shared.is_unavailable);
+    struct node *node = worker_node(worker);
+    struct failover *failover = state_of(node);
+    bool is_unavailable = atomic_load(&node_shared(node)->is_unavailable);
     bool is_stopping = node_is_stopping(node), leaves = false;
-    int64_t now_ms = worker->env->now_ms;
+    int64_t now_ms = worker_env(worker)->now_ms;
     struct roster fresh = {0};
 
     failover->endpoint.state = is_unavailable ? ENDPOINT_UNAVAILABLE
                                : is_stopping  ? ENDPOINT_STOPPING
                                               : ENDPOINT_SERVING;
     failover->endpoint.role_port =
-        cmd_has_level(&node->shared, FEATURE_LEVEL_5) ? failover->role_port : 0;
-    if (cmd_has_level(&node->shared, FEATURE_LEVEL_6)) read_subnets(node);
-    if (node->ring != NULL)
+        cmd_has_level(node_shared(node), FEATURE_LEVEL_5) ? failover->role_port
+                                                          : 0;
+    if (cmd_has_level(node_shared(node), FEATURE_LEVEL_6)) read_subnets(node);
+    if (node_ring(node) != NULL)
         leaves = list_members(worker, &fresh);
     else
         list_alone(node, &fresh);
     replace_roster(failover, fresh, now_ms);
     atomic_store(&failover->has_successor, roster_has_successor(&fresh));
     note_since(&failover->unavailable_ms, is_unavailable, now_ms);
-    note_since(&failover->sick_ms, should_shed_clients(node->ring, &fresh),
+    note_since(&failover->sick_ms, should_shed_clients(node_ring(node), &fresh),
                now_ms);
     note_since(&failover->stopping_ms, is_stopping, now_ms);
     note_since(&failover->departing_ms, is_stopping || leaves, now_ms);
@@ -346,7 +353,7 @@ can_fail_over(const struct visit *visit, const struct client *client)
 static bool
 awaits_quorum(const struct node *node, int64_t since_ms, int64_t now_ms)
 {
-    const struct sets_status *status = sets_status(node->ring->sets);
+    const struct sets_status *status = sets_status(ring_sets(node_ring(node)));
     int64_t ends_ms = status->wait_ends_ms; /* first: it is published last */
     int64_t outage_ms = status->outage_ms;
 
@@ -385,14 +392,14 @@ close_session(struct worker *worker, struct session *session)
     } else {
         client->flags |= CLIENT_KILLED;
     }
-    inside_wake(worker, session);
+    worker_wake(worker, session);
 }
 
 static void
 visit_session(struct worker *worker, struct visit *visit,
               struct session *session)
 {
-    struct directory *directory = &worker->node->failover->directory;
+    struct directory *directory = &state_of(worker_node(worker))->directory;
     struct client *client = &session->client;
 
     if ((client->flags & CLIENT_KILLED) || client->dismissal == DISMISS_NOW)
@@ -407,12 +414,12 @@ visit_session(struct worker *worker, struct visit *visit,
     visit->text.out.used = 0;
     visit->text.proto = client->proto;
     if (visit->publishes && sentinel_is_subscribed(client)) {
-        sentinel_publish(client, worker->node->shared.settings, directory,
+        sentinel_publish(client, worker_shared(worker)->settings, directory,
                          &visit->text);
     }
     if (visit->is_departing) {
         visit->must_wait |=
-            moves_notify(client, worker->env, directory, &visit->text);
+            moves_notify(client, worker_env(worker), directory, &visit->text);
     }
     if (visit->text.out.used > 0) pushes_send(worker, session, &visit->text);
 }
@@ -420,17 +427,17 @@ visit_session(struct worker *worker, struct visit *visit,
 static void
 visit_sessions(struct worker *worker)
 {
-    struct failover *failover = worker->node->failover;
+    struct failover *failover = state_of(worker_node(worker));
     uint32_t publications = atomic_load(&failover->publications);
-    int64_t settled_ms = worker->env->now_ms - SETTLE_MS;
+    int64_t settled_ms = worker_env(worker)->now_ms - SETTLE_MS;
     int64_t stopping_ms = atomic_load(&failover->stopping_ms);
     int64_t unavailable_ms = atomic_load(&failover->unavailable_ms);
     bool has_sentinel = failover->endpoint.sentinel_port != 0;
     bool closes = has_sentinel || failover->role_port != 0;
     struct visit visit = {
         .has_sentinel = has_sentinel,
-        .publishes =
-            publications != failover->workers[worker->index].publications,
+        .publishes = publications !=
+                     failover->workers[worker_index(worker)].publications,
         .is_departing = atomic_load(&failover->departing_ms) != NEVER,
         .is_unavailable = closes && unavailable_ms <= settled_ms,
         .stopping_ms = closes && stopping_ms <= settled_ms &&
@@ -438,27 +445,28 @@ visit_sessions(struct worker *worker)
                            ? stopping_ms + SETTLE_MS
                            : INT64_MIN,
     };
-    int64_t *kept_ms = &failover->workers[worker->index].kept_ms;
+    int64_t *kept_ms = &failover->workers[worker_index(worker)].kept_ms;
     struct session *session;
 
-    visit.awaits_quorum =
-        visit.is_unavailable &&
-        awaits_quorum(worker->node, unavailable_ms, worker->env->now_ms);
-    if (visit.awaits_quorum) *kept_ms = worker->env->now_ms;
+    visit.awaits_quorum = visit.is_unavailable &&
+                          awaits_quorum(worker_node(worker), unavailable_ms,
+                                        worker_env(worker)->now_ms);
+    if (visit.awaits_quorum) *kept_ms = worker_env(worker)->now_ms;
     visit.has_recovered =
-        *kept_ms != 0 && worker->env->now_ms - *kept_ms > AFTERMATH_MS;
+        *kept_ms != 0 && worker_env(worker)->now_ms - *kept_ms > AFTERMATH_MS;
     if (visit.has_recovered) *kept_ms = 0;
     if (!visit.publishes && !visit.is_departing && !visit.is_unavailable &&
         !visit.has_recovered && visit.stopping_ms == INT64_MIN)
         return;
-    failover->workers[worker->index].publications = publications;
+    failover->workers[worker_index(worker)].publications = publications;
     reply_init(&visit.text);
-    for (session = worker->first; session != NULL; session = session->next)
+    for (session = worker_sessions(worker); session != NULL;
+         session = session->next)
         visit_session(worker, &visit, session);
     reply_deinit(&visit.text);
     if (visit.is_departing) {
-        atomic_store(&failover->workers[worker->index].clear_ms,
-                     visit.must_wait ? INT64_MIN : worker->env->now_ms);
+        atomic_store(&failover->workers[worker_index(worker)].clear_ms,
+                     visit.must_wait ? INT64_MIN : worker_env(worker)->now_ms);
     }
 }
 
@@ -466,30 +474,31 @@ visit_sessions(struct worker *worker)
 static void
 spread_sessions(struct worker *worker)
 {
-    struct failover *failover = worker->node->failover;
+    struct failover *failover = state_of(worker_node(worker));
     int64_t sick_ms = atomic_load(&failover->sick_ms);
-    int64_t stable_ms = worker->env->now_ms -
+    int64_t stable_ms = worker_env(worker)->now_ms -
                         (sick_ms != NEVER ? sick_ms : failover->roster_ms);
     struct session *session;
 
-    if (!moves_is_spreading(worker->node->shared.settings, stable_ms,
+    if (!moves_is_spreading(worker_shared(worker)->settings, stable_ms,
                             sick_ms != NEVER))
         return;
-    for (session = worker->first; session != NULL; session = session->next) {
+    for (session = worker_sessions(worker); session != NULL;
+         session = session->next) {
         if (!is_between_requests(session) ||
-            !moves_is_misplaced(&session->client, worker->env,
+            !moves_is_misplaced(&session->client, worker_env(worker),
                                 &failover->directory, stable_ms))
             continue;
         session->client.flags |= CLIENT_KILLED;
-        inside_wake(worker, session);
+        worker_wake(worker, session);
     }
 }
 
-void
+static void
 failover_host_tick(struct worker *worker)
 {
-    if (worker->node->failover == NULL) return;
-    if (worker->index == 0) update(worker);
+    if (state_of(worker_node(worker)) == NULL) return;
+    if (worker_index(worker) == 0) update(worker);
     visit_sessions(worker);
     spread_sessions(worker);
 }
@@ -497,11 +506,12 @@ failover_host_tick(struct worker *worker)
 bool
 failover_host_has_clients(const struct node *node, int64_t now_ms)
 {
-    const struct failover *failover = node->failover;
+    const struct failover *failover = state_of(node);
     int64_t since_ms;
     uint32_t i;
 
-    if (failover == NULL || !atomic_load(&node->shared.has_movable_clients) ||
+    if (failover == NULL ||
+        !atomic_load(&node_shared(node)->has_movable_clients) ||
         !atomic_load(&failover->has_successor))
         return false;
     since_ms = atomic_load(&failover->departing_ms);
@@ -509,9 +519,9 @@ failover_host_has_clients(const struct node *node, int64_t now_ms)
         /* The next tick will notice the departure. */
         return node_is_stopping(node);
     }
-    if (now_ms >= since_ms + moves_grace_ms(node->shared.settings))
+    if (now_ms >= since_ms + moves_grace_ms(node_shared(node)->settings))
         return false;
-    for (i = 0; i < node->worker_count; i++) {
+    for (i = 0; i < node_worker_count(node); i++) {
         if (atomic_load(&failover->workers[i].clear_ms) < since_ms) return true;
     }
     return false;
@@ -520,20 +530,21 @@ failover_host_has_clients(const struct node *node, int64_t now_ms)
 void
 failover_host_sentinel(struct cmd_call *call)
 {
-    sentinel_run(call, &inside_worker(call)->node->failover->directory);
+    sentinel_run(call, &state_of(worker_node(worker_of_call(call)))->directory);
 }
 
 void
 failover_host_role(const struct cmd_call *call, struct role *role)
 {
-    sentinel_role(call, &inside_worker(call)->node->failover->directory, role);
+    sentinel_role(call, &state_of(worker_node(worker_of_call(call)))->directory,
+                  role);
 }
 
 void
 failover_host_take_name(struct node *node, struct bytes name)
 {
-    if (node->failover != NULL)
-        sentinel_take_name(&node->failover->directory, name);
+    if (state_of(node) != NULL)
+        sentinel_take_name(&state_of(node)->directory, name);
 }
 
 /* ---- start and end ---- */
@@ -566,17 +577,17 @@ read_endpoint(const struct settings *settings, struct member_endpoint *endpoint)
     }
 }
 
-void
-failover_host_start(struct node *node)
+static void
+failover_host_start(struct node *node, const struct node_config *config)
 {
-    const struct settings *settings = node->shared.settings;
+    const struct settings *settings = config->settings;
     struct failover *failover;
 
     if (settings_int(settings, SETTING_SENTINEL_PORT) == 0 &&
         settings_int(settings, SETTING_ROLE_PORT) == 0 &&
         !maintenance_is_enabled(settings))
         return;
-    failover = node->failover = mem_must_zero(sizeof(*failover));
+    failover = node_add_state(node, SERVICE_FAILOVER, sizeof(*failover));
     failover->departing_ms = failover->stopping_ms = NEVER;
     failover->unavailable_ms = failover->sick_ms = NEVER;
     read_endpoint(settings, &failover->endpoint);
@@ -584,11 +595,17 @@ failover_host_start(struct node *node)
         port_setting(settings, SETTING_ROLE_PORT, SETTING_ROLE_ANNOUNCE_PORT);
 }
 
-void
+static void
 failover_host_end(struct node *node)
 {
-    if (node->failover == NULL) return;
-    mem_free(node->failover->directory.roster.nodes);
-    mem_free(node->failover->directory.former.nodes);
-    mem_free(node->failover);
+    if (state_of(node) == NULL) return;
+    mem_free(state_of(node)->directory.roster.nodes);
+    mem_free(state_of(node)->directory.former.nodes);
 }
+
+const struct service failover_host_service = {
+    .id = SERVICE_FAILOVER,
+    .start = failover_host_start,
+    .tick = failover_host_tick,
+    .release = failover_host_end,
+};

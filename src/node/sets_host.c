@@ -3,6 +3,7 @@
 #include "base/feature_level.h"
 #include "coord/coord.h"
 #include "member/layout.h"
+#include "node/inside.h"
 #include "node/settings/quorums.h"
 #include "node/sickness_host.h"
 #include "node/storage/log.h"
@@ -151,7 +152,7 @@ sets_host_frame(struct worker *worker, struct bus_link *link,
                 const struct frame *frame)
 {
     struct sets *sets = worker->node->ring->sets;
-    bool is_ready = link->number != 0 && !inside_is_reading(worker);
+    bool is_ready = link->number != 0 && !worker_is_reading(worker);
 
     if (frame->type == FRAME_CARRIER) {
         if (is_ready && sets_move_channel(sets, worker->index, link->number,
@@ -286,7 +287,7 @@ sets_host_follow(struct worker *worker)
     struct sets_layout next = {.self = ring->view->self};
     const struct layout *layout;
 
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     layout = members_layout(ring->members);
     if (layout != NULL && layout->sets != NULL &&
         layout->epoch != ring->sets_layout_epoch) {
@@ -511,7 +512,7 @@ sets_host_tick(struct worker *worker)
         sets_tick(ring->sets, ring_view_map(ring->view),
                   (uint64_t)ring_setting(ring, SETTING_TRANSFER_RATE),
                   time_of(worker));
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     if (members_is_alone(ring->members)) {
         unsettled = 0;
     } else if (ring->sets_epoch != 0 &&

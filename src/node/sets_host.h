@@ -5,7 +5,8 @@
 #ifndef NODE_SETS_HOST_H
 #define NODE_SETS_HOST_H
 
-#include "node/inside.h"
+#include "node/admin/jobs.h"
+#include "node/links/bus.h"
 #include "replication/host/sets.h"
 
 /* Create ring->sets. */

@@ -14,9 +14,14 @@
 #include "node/inside.h"
 
 #include "base/memory.h"
+#include "member/catalog.h"
 #include "member/layout.h"
 #include "node/colocation/placement_host.h"
+#include "node/evict.h"
+#include "node/readiness.h"
 #include "node/sets_host.h"
+#include "node/settings/access.h"
+#include "node/settings/agreed.h"
 #include "node/settings/quorums.h"
 #include "ring/majority.h"
 
@@ -53,7 +58,7 @@ set_health(struct worker *worker)
     struct member_view view;
     uint32_t self, count, i;
 
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     /* view->self is provisional until the ring has granted a number */
     self = members_self_number(ring->members);
     count = members_count(ring->members);
@@ -104,7 +109,7 @@ look(struct worker *worker)
     struct members *members = worker->node->ring->members;
     struct standing now;
 
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     now.standing = members_standing(members);
     now.number = members_self_number(members);
     now.is_alone = members_is_alone(members);
@@ -182,7 +187,7 @@ take_identity(struct worker *worker, const struct standing *now)
         store_rekey(store, now->hash_seed);
         memcpy(ring->hash_seed, now->hash_seed, sizeof(ring->hash_seed));
         agreed_forget(ring);
-        catalog_demote(ring->node->catalog.catalog);
+        catalog_demote(ring->node->catalog);
         access_join(ring->node);
         /* the map of a ring that is no more says nothing of this one */
         ring_retire_map(ring, atomic_exchange(&view->map, NULL));
@@ -247,7 +252,7 @@ set_first_phase(struct worker *worker, bool is_alone)
     struct members *members = worker->node->ring->members;
     struct member_view view;
 
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     if (members_find(members, &worker->node->ring->link.self, &view)) {
         if (is_alone && view.facts->phase != MEMBER_NORMAL) {
             members_set_phase(members, MEMBER_NORMAL);
@@ -303,7 +308,7 @@ take_map(struct worker *worker, const struct standing *now)
     uint32_t majority = ring->majority, auto_copies = 0;
 
     if (from == NULL) set_first_phase(worker, now->is_alone);
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     to = members_map(ring->members, &ring->replicas);
     /* Others rely on this map once it is in use. A restart with an older one
      * could reach quorums that do not overlap theirs. */

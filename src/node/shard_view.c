@@ -13,9 +13,9 @@
 #include "base/feature_level.h"
 #include "base/memory.h"
 #include "command/server/shards.h"
-#include "node/inside.h"
 #include "node/shard_map.h"
 #include "replication/host/sets.h"
+#include "service/api.h"
 
 #include <stdio.h>
 
@@ -49,6 +49,12 @@ struct roster {
     const struct sets *sets;
     struct shard_roster listed; /* owns its nodes, until they are published */
 };
+
+static struct shard_view *
+state_of(const struct node *node)
+{
+    return node_state(node, SERVICE_SHARD_VIEW);
+}
 
 /* ---- nodes ---- */
 
@@ -148,47 +154,49 @@ list_members(struct ring *ring, struct roster *roster, const char *zone,
              const struct member_cluster *own)
 {
     bool is_tls = ring_setting(ring, SETTING_TLS_PORT) != 0;
-    bool declines = ring->node->shard_view->decline_ms != 0;
+    bool declines = state_of(ring_node(ring))->decline_ms != 0;
     struct member_view view;
     uint32_t number, i;
 
-    lock_take(&ring->lock);
-    members_set_zone(ring->members, bytes_str(zone));
-    members_set_cluster(ring->members, own);
-    members_decline_slots(ring->members, declines);
-    roster->view = ring->view;
-    roster->sets = ring->sets;
-    roster->listed.self = members_self_number(ring->members);
-    roster->listed.nodes = mem_must_zero((members_count(ring->members) + 1) *
-                                         sizeof(*roster->listed.nodes));
+    lock_take(ring_lock(ring));
+    members_set_zone(ring_members(ring), bytes_str(zone));
+    members_set_cluster(ring_members(ring), own);
+    members_decline_slots(ring_members(ring), declines);
+    roster->view = ring_view(ring);
+    roster->sets = ring_sets(ring);
+    roster->listed.self = members_self_number(ring_members(ring));
+    roster->listed.nodes =
+        mem_must_zero((members_count(ring_members(ring)) + 1) *
+                      sizeof(*roster->listed.nodes));
     roster->listed.nodes[0].declines_slots = declines;
-    for (i = 0; members_at(ring->members, i, &view); i++) {
+    for (i = 0; members_at(ring_members(ring), i, &view); i++) {
         if (view.is_self) describe(&roster->listed.nodes[0], &view);
     }
     for (number = 1; number < RING_NUMBERS; number++) {
         if (number == roster->listed.self) {
             note_usable(roster, number, declines);
-        } else if (members_by_number(ring->members, number, &view) &&
+        } else if (members_by_number(ring_members(ring), number, &view) &&
                    takes_clients(&view, is_tls)) {
             add_peer(roster, &view);
         }
     }
-    lock_drop(&ring->lock);
+    lock_drop(ring_lock(ring));
 }
 
 static struct roster *
 roster_new(struct node *node)
 {
     struct roster *roster = mem_must_zero(sizeof(*roster));
-    struct member_cluster own = own_addresses(&node->shared);
+    struct member_cluster own = own_addresses(node_shared(node));
     /* Not the rack: go-redis rejects a zone in CLUSTER SHARDS. */
     char *zone =
-        settings_text(node->shared.settings, SETTING_AVAILABILITY_ZONE);
+        settings_text(node_shared(node)->settings, SETTING_AVAILABILITY_ZONE);
 
     roster->listed.count = 1;
-    roster->listed.has_anchors = cmd_has_level(&node->shared, FEATURE_LEVEL_8);
-    if (node->ring != NULL) {
-        list_members(node->ring, roster, zone, &own);
+    roster->listed.has_anchors =
+        cmd_has_level(node_shared(node), FEATURE_LEVEL_8);
+    if (node_ring(node) != NULL) {
+        list_members(node_ring(node), roster, zone, &own);
     } else {
         roster->listed.nodes = mem_must_zero(sizeof(*roster->listed.nodes));
     }
@@ -197,7 +205,7 @@ roster_new(struct node *node)
     mem_free(zone);
     roster->listed.nodes[0].is_reachable = true;
     set_addresses(&roster->listed.nodes[0],
-                  (uint16_t)settings_int(node->shared.settings,
+                  (uint16_t)settings_int(node_shared(node)->settings,
                                          SETTING_CLUSTER_CLIENT_PORT),
                   &own);
     return roster;
@@ -321,11 +329,12 @@ note_clients(struct shard_view *view, const struct roster *roster,
 static bool
 may_decline(const struct node *node, const struct roster *roster)
 {
-    return node->shared.is_loading || ring_view_map(roster->view) == NULL ||
+    return node_shared(node)->is_loading ||
+           ring_view_map(roster->view) == NULL ||
            (ring_view_health(roster->view, roster->listed.self) &
             PEER_PASSIVE) ||
            (roster->listed.active_count >= 2 &&
-            cmd_has_level(&node->shared, FEATURE_LEVEL_5));
+            cmd_has_level(node_shared(node), FEATURE_LEVEL_5));
 }
 
 static bool
@@ -337,16 +346,16 @@ was_used_since(const struct shard_view *view, int64_t since_ms)
 bool
 shard_view_has_clients(const struct node *node, int64_t now_ms)
 {
-    return was_used_since(node->shard_view, now_ms - QUIET_MS);
+    return was_used_since(state_of(node), now_ms - QUIET_MS);
 }
 
 bool
 shard_view_delays_leave(const struct node *node, int64_t now_ms)
 {
-    const struct shard_view *view = node->shard_view;
+    const struct shard_view *view = state_of(node);
 
     return was_used_since(view, now_ms - LEAVE_QUIET_MS) &&
-           (view->ring_epoch != atomic_load(&node->ring->epoch) ||
+           (view->ring_epoch != ring_epoch(node_ring(node)) ||
             now_ms < atomic_load(&view->shards.changed_ms) + LEAVE_WAIT_MS);
 }
 
@@ -371,15 +380,15 @@ clear_reloaded(struct shard_view *view, int64_t now_ms)
         atomic_store(&view->shards.reloaded[word], 0);
 }
 
-void
-shard_view_tick(struct node *node, int64_t now_ms)
+static void
+refresh(struct node *node, int64_t now_ms)
 {
-    struct shard_view *view = node->shard_view;
+    struct shard_view *view = state_of(node);
     struct roster *roster;
     uint32_t epoch;
 
     if (view == NULL) return;
-    epoch = node->ring != NULL ? atomic_load(&node->ring->epoch) : 0;
+    epoch = node_ring(node) != NULL ? ring_epoch(node_ring(node)) : 0;
     roster = roster_new(node);
     if (now_ms >= view->decline_ms || !may_decline(node, roster))
         view->decline_ms = 0;
@@ -409,22 +418,35 @@ was_long_absent(const struct node_config *config)
                LONG_ABSENCE_MS;
 }
 
-void
+static void
 shard_view_start(struct node *node, const struct node_config *config)
 {
-    if (settings_int(node->shared.settings, SETTING_CLUSTER_CLIENT_PORT) == 0)
+    if (settings_int(node_shared(node)->settings,
+                     SETTING_CLUSTER_CLIENT_PORT) == 0)
         return;
-    node->shard_view = mem_must_zero(sizeof(*node->shard_view));
-    node->shared.shards = &node->shard_view->shards;
+    (void)node_add_state(node, SERVICE_SHARD_VIEW, sizeof(struct shard_view));
+    node_shared(node)->shards = &state_of(node)->shards;
     if (was_long_absent(config))
-        node->shard_view->decline_ms = config->ring->now_ms + BACKOFF_MAX_MS;
-    shard_view_tick(node, 0);
+        state_of(node)->decline_ms = config->ring->now_ms + BACKOFF_MAX_MS;
+    refresh(node, 0);
 }
 
-void
+static void
 shard_view_end(struct node *node)
 {
-    if (node->shard_view == NULL) return;
-    mem_free(node->shard_view->shards.table.nodes);
-    mem_free(node->shard_view);
+    if (state_of(node) == NULL) return;
+    mem_free(state_of(node)->shards.table.nodes);
 }
+
+static void
+shard_view_tick(struct worker *worker)
+{
+    refresh(worker_node(worker), worker_env(worker)->now_ms);
+}
+
+const struct service shard_view_service = {
+    .id = SERVICE_SHARD_VIEW,
+    .start = shard_view_start,
+    .tick = shard_view_tick,
+    .release = shard_view_end,
+};

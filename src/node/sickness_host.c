@@ -52,20 +52,17 @@ struct sickness_host {
     uint32_t peers, fit_peers; /* that are up, and of those not on probation */
 };
 
-struct sickness_host *
-sickness_host_new(void)
+static struct sickness_host *
+state_of(const struct ring *ring)
 {
-    struct sickness_host *host = mem_must_zero(sizeof(*host));
-
-    host->deadline_ms = INT64_MAX;
-    return host;
+    return ring->node->states[SERVICE_SICKNESS];
 }
 
 void
 sickness_host_note_cpu(struct node *node, uint64_t paused_ms,
                        uint32_t quota_cores)
 {
-    struct sickness_host *host = node->ring->sickness;
+    struct sickness_host *host = state_of(node->ring);
 
     host->paused_ms += paused_ms;
     host->quota_cores = quota_cores;
@@ -75,7 +72,7 @@ sickness_host_note_cpu(struct node *node, uint64_t paused_ms,
 void
 sickness_host_note_save(struct node *node, bool has_ended)
 {
-    struct sickness_host *host = node->ring->sickness;
+    struct sickness_host *host = state_of(node->ring);
 
     atomic_fetch_add(has_ended ? &host->saves_ended : &host->saves_begun, 1);
 }
@@ -86,14 +83,14 @@ sickness_host_pending_save(const struct node *node)
     uint64_t ended;
 
     if (node->ring == NULL) return 0;
-    ended = node->ring->sickness->saves_ended;
-    return ended < node->ring->sickness->saves_begun ? ended + 1 : 0;
+    ended = state_of(node->ring)->saves_ended;
+    return ended < state_of(node->ring)->saves_begun ? ended + 1 : 0;
 }
 
 void
 sickness_host_note_bytes(struct ring *ring, size_t bytes)
 {
-    ring->sickness->bus_bytes += bytes;
+    state_of(ring)->bus_bytes += bytes;
 }
 
 /* ---- Probes ---- */
@@ -113,7 +110,7 @@ static int64_t
 advance_probe(struct worker *worker, struct probe *probe,
               struct sickness_witness *witness)
 {
-    const struct sickness_host *host = worker->node->ring->sickness;
+    const struct sickness_host *host = state_of(worker->node->ring);
     struct bus_link *link = link_to(worker, witness->number);
     int64_t now_ms = worker->env->now_ms;
     int64_t next_ms = probe->sent_ms +
@@ -143,7 +140,7 @@ advance_probe(struct worker *worker, struct probe *probe,
 void
 sickness_host_turn(struct worker *worker)
 {
-    struct sickness_host *host = worker->node->ring->sickness;
+    struct sickness_host *host = state_of(worker->node->ring);
     struct sickness_witness *witnesses = host->reading.witnesses;
 
     host->deadline_ms = INT64_MAX;
@@ -156,10 +153,10 @@ sickness_host_turn(struct worker *worker)
     host->turn_ms = worker->env->now_ms;
 }
 
-int64_t
-sickness_host_deadline_ms(const struct ring *ring)
+static int64_t
+sickness_host_deadline_ms(const struct worker *worker)
 {
-    return ring->sickness->deadline_ms;
+    return state_of(worker->node->ring)->deadline_ms;
 }
 
 /* ---- Readings; the ring lock is held ---- */
@@ -168,7 +165,7 @@ sickness_host_deadline_ms(const struct ring *ring)
 static void
 begin_reading(struct ring *ring)
 {
-    struct sickness_host *host = ring->sickness;
+    struct sickness_host *host = state_of(ring);
     struct sickness_reading next = {0};
     uint32_t self = ring->view->self, count = 0;
 
@@ -202,7 +199,7 @@ end_reading(struct worker *worker)
     const struct cmd_env *env = worker->env;
     const struct process_facts *facts = &env->shared->facts;
     struct members *members = worker->node->ring->members;
-    struct sickness_host *host = worker->node->ring->sickness;
+    struct sickness_host *host = state_of(worker->node->ring);
     struct sickness_reading *reading = &host->reading;
     uint64_t span_ms = (uint64_t)(env->now_ms - host->reading_ms);
     uint64_t cpu_us =
@@ -254,7 +251,7 @@ count_stall(struct stall *stall, uint64_t done, uint64_t wanted)
 static bool
 is_disk_stalled(const struct worker *worker)
 {
-    struct sickness_host *host = worker->node->ring->sickness;
+    struct sickness_host *host = state_of(worker->node->ring);
     struct log *log = worker->strict_log;
 
     return count_stall(&host->save, host->saves_ended, host->saves_begun) >=
@@ -265,17 +262,17 @@ is_disk_stalled(const struct worker *worker)
 }
 
 /* If half of the peers are on probation, the trouble is not this node's. */
-void
+static void
 sickness_host_tick(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
-    struct sickness_host *host = ring->sickness;
+    struct sickness_host *host = state_of(ring);
     enum sickness_cause cause = SICK_NONE;
     bool is_stalled;
 
     if (!host->is_on || !ring->is_joined) return;
     is_stalled = is_disk_stalled(worker);
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     if (worker->env->now_ms - host->reading_ms >= READING_MS) {
         end_reading(worker);
         begin_reading(ring);
@@ -285,3 +282,18 @@ sickness_host_tick(struct worker *worker)
     members_set_sickness(ring->members, cause);
     ring_leave(worker);
 }
+
+static void
+sickness_host_start(struct node *node, const struct node_config *config)
+{
+    (void)config;
+    state_of(node->ring)->deadline_ms = INT64_MAX;
+}
+
+const struct service sickness_host_service = {
+    .id = SERVICE_SICKNESS,
+    .node_bytes = sizeof(struct sickness_host),
+    .start = sickness_host_start,
+    .tick = sickness_host_tick,
+    .deadline_ms = sickness_host_deadline_ms,
+};

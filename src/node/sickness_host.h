@@ -6,6 +6,7 @@
 #define NODE_SICKNESS_HOST_H
 
 #include "node/node.h"
+#include "service/service.h"
 
 struct ring;
 
@@ -23,9 +24,8 @@ uint64_t sickness_host_pending_save(const struct node *node);
 
 /* ---- Worker 0 ---- */
 
-struct sickness_host *sickness_host_new(void); /* release it with mem_free() */
-void sickness_host_tick(struct worker *worker);
 void sickness_host_turn(struct worker *worker);
-int64_t sickness_host_deadline_ms(const struct ring *ring);
+
+extern const struct service sickness_host_service;
 
 #endif

@@ -19,9 +19,10 @@
  * Nothing waits for a peer that is unreachable or is stopping too, so a whole
  * ring stops as quickly as one node.
  */
-#include "node/inside.h"
+#include "node/stop.h"
 
 #include "coord/coord.h"
+#include "node/inside.h"
 #include "node/sentinel_host.h"
 #include "node/sets_host.h"
 #include "node/shard_view.h"
@@ -80,14 +81,14 @@ notice_aborts(struct worker *worker)
         session_finish(
             session, worker->env,
             BYTES_LIT("-ERR Errors trying to SHUTDOWN. Check logs.\r\n"));
-        inside_wake(worker, session);
+        worker_wake(worker, session);
     }
 }
 
 void
 stop_abort_command(struct cmd_call *call)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     struct ring *ring = worker->node->ring;
 
     if (!node_is_stopping(worker->node)) {
@@ -107,7 +108,7 @@ stop_abort_command(struct cmd_call *call)
 void
 stop_command(struct cmd_call *call)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     const struct node_effects *effects = &worker->node->effects;
     bool is_immediate = false;
     uint32_t i;
@@ -120,7 +121,7 @@ stop_command(struct cmd_call *call)
     if (worker->bus != NULL) notice_aborts(worker);
     /* Scripts take the end of the connection to mean that the node is gone. */
     if (worker_stop(worker, is_immediate)) {
-        inside_session(call)->waits_for_stop = true;
+        session_of_call(call)->waits_for_stop = true;
         call->client->flags |= CLIENT_WAITING;
     }
 }
@@ -231,7 +232,7 @@ begin_handover(struct worker *worker)
 
     ring->stop.began_ms = worker->env->now_ms;
     sets_host_stop(worker, true);
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     if (members_find(ring->members, &ring->link.self, &view) &&
         view.health != MEMBER_REMOVED) {
         /* As RETURNING, a joiner would own slots that it has not received. */
@@ -255,7 +256,7 @@ undo_handover(struct worker *worker)
     struct ring *ring = worker->node->ring;
 
     sets_host_stop(worker, false);
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     members_hinder(ring->members, ring->is_hindered);
     ring_leave(worker);
     if (move(worker, STOP_ABORTED, STOP_RUNNING) &&

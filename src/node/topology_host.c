@@ -13,6 +13,7 @@
 #include "node/load_meter.h"
 #include "node/sentinel_host.h"
 #include "node/sets_host.h"
+#include "node/settings/pinned.h"
 #include "node/settings/quorums.h"
 #include "node/shard_view.h"
 #include "replication/host/sets.h"
@@ -179,7 +180,7 @@ topology_host_turn(struct worker *worker)
     if (!ring->has_surplus || crowding_level_of(load_meter_memory(
                                   &worker->node->shared)) <= ring->crowding)
         return;
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     report_memory(worker);
     ring_leave(worker);
 }
@@ -324,12 +325,12 @@ topology_host_tick(struct worker *worker)
     if (map == NULL || atomic_load(&worker->node->shared.is_loading)) return;
     input.load = read_copies_settings(ring, &input);
     input.map_epoch = ring_map_epoch(map);
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     is_busy = topology_is_busy(ring->topology);
     ring_leave(worker);
     if (is_busy && input.map_epoch != 0)
         input.progress = measure_progress(ring, input.now_ms);
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     ring->has_surplus = has_surplus(ring);
     report_memory(worker);
     input.has_lost_proposer = has_lost_proposer(ring);

@@ -13,10 +13,11 @@
 
 #include "base/memory.h"
 #include "bus/wire.h"
-#include "node/admin/jobs.h"
-#include "node/dead_keys.h"
+#include "node/evict.h"
 #include "node/overfull.h"
 #include "node/scaler.h"
+#include "node/settings/agreed.h"
+#include "node/settings/pinned.h"
 #include "node/settings/primaries.h"
 #include "node/settings/quorums.h"
 #include "replication/host/sets.h"
@@ -142,7 +143,7 @@ set_purge_bound(struct worker *worker)
     uint32_t count, i;
 
     if (!ring->is_joined) return;
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     count = members_count(ring->members);
     for (i = 0; i < count; i++) {
         if (!members_at(ring->members, i, &view) || view.is_self ||
@@ -201,12 +202,12 @@ publish_load(struct worker *worker)
     load.unsettled_slots = atomic_load(&view->unsettled);
     ring->load_commands = commands;
     ring->load_ms = worker->env->now_ms;
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     members_set_load(ring->members, &load);
     primaries_apply(ring);
     ring_leave(worker);
     set_purge_bound(worker);
-    timing_confirm_time(worker, since_ms);
+    timing_confirm_time(worker, since_ms, &ring->confirmed_ms);
     evict_second(worker);
     scaler_second(worker, load.ops_per_s);
     overfull_second(worker);
@@ -222,7 +223,7 @@ read_paces(struct worker *worker)
 
     if (timeout_ms == ring->node_timeout_ms) return;
     ring->node_timeout_ms = timeout_ms;
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     members_set_timeout(ring->members, timeout_ms);
     ring_leave(worker);
 }
@@ -275,6 +276,7 @@ upkeep_start(struct ring *ring, const struct node_config *config)
     store_set_node(ring->node->shared.store, config->store.node,
                    ring_life_ms(ring, config->store.wall_ms));
     agreed_start(ring);
+    ring->node_timeout_ms = ring_setting(ring, SETTING_NODE_TIMEOUT_MS);
     read_settings(ring);
 }
 
@@ -286,20 +288,29 @@ upkeep_take_settings(struct worker *worker)
 }
 
 void
-upkeep_tick(struct worker *worker)
+node_publish_settings(struct node *node)
+{
+    if (node->ring != NULL && !atomic_load(&node->shared.is_loading))
+        upkeep_take_settings(&node->workers[0]);
+}
+
+void
+upkeep_settings(struct worker *worker)
 {
     struct ring *ring = worker->node->ring;
 
-    eviction_rules_tick(worker);
     if (!atomic_load(&ring->node->shared.is_loading))
         upkeep_take_settings(worker);
     else
         read_settings(ring);
     read_paces(worker);
-    dead_keys_tick(worker);
-    jobs_tick(worker);
-    evict_tick(worker);
-    scaler_poll_hook(worker);
+}
+
+void
+upkeep_tick(struct worker *worker)
+{
+    struct ring *ring = worker->node->ring;
+
     publish_load(worker);
     if (ring->time.lead_ms > ring->time.saved_lead_ms ||
         is_save_due(ring, store_noted(ring->node->shared.store),

@@ -335,7 +335,7 @@ reload_apply(struct reload *reload, struct node *node)
     lock_take(&reload->lock);
     settings = read_again(reload, &problems);
     if (settings != NULL && apply_all(reload, settings, node, &problems)) {
-        overrides_publish(node);
+        node_publish_settings(node);
         overrides_report(node, reload->values,
                          &(struct diagnosis_sink){log_finding, NULL});
         log_line(LOG_LEVEL_NOTICE, "configuration reloaded");

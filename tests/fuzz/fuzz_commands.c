@@ -332,7 +332,7 @@ try_sentinel(struct rig *rig, uint8_t mode, struct bytes recipe)
     };
     size_t i, size;
 
-    failover_host_tick(rig->worker);
+    failover_host_service.tick(rig->worker);
     rig->is_sentinel = true;
     for (i = 0; i < ARRAY_LEN(names); i++) {
         const struct cmd_spec spec = {.name = names[i],

@@ -4,6 +4,7 @@
 #include "node/inside.h"
 #include "node/settings/feature.h"
 #include "node/settings/quorums.h"
+#include "node/settings/state.h"
 #include "replication/host/sets.h"
 #include "sim/check.h"
 #include "sim/inside.h"
@@ -37,7 +38,7 @@ found_at_level(struct ordered_world *world, uint32_t started)
         sim_node(sim, i)->ring->is_first_run = false;
     (void)ordered_settle(world);
     sim_finish_turns(sim, 0);
-    buf_must_printf(&sim_node(sim, 0)->ring->agreed_text,
+    buf_must_printf(&ring_settings(sim_node(sim, 0)->ring)->agreed_text,
                     "conditional-default %d safe\nfeature-level %u on\n",
                     DEFAULTS_FOLLOW_N, world->level);
     (void)sim_run_for(sim, GOSSIP_MS);

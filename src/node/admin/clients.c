@@ -10,7 +10,7 @@
  * (which must not wait), only the worker's own clients are asked, at once.
  * A job for a relayed command (view/part.h) ends with a letter instead.
  */
-#include "node/inside.h"
+#include "node/admin/clients.h"
 
 #include "base/err.h"
 #include "base/hash.h"
@@ -19,6 +19,8 @@
 #include "command/server/client_line.h"
 #include "command/server/view_merge.h"
 #include "coord/coord.h"
+#include "node/blocked/blocked.h"
+#include "node/inside.h"
 #include "resp/reply_limit.h"
 
 #include <stdlib.h>
@@ -131,7 +133,7 @@ visit(struct worker *worker, struct clients_job *job)
             if (job->letter.used > 0) client->flags |= CLIENT_CLOSE;
         } else {
             client->flags |= CLIENT_KILLED;
-            inside_wake(worker, session);
+            worker_wake(worker, session);
         }
     }
 }
@@ -277,7 +279,7 @@ clients_copy_query(struct clients_job *job, const struct client_query *query)
 void
 clients_ask(struct cmd_call *call, const struct client_query *query)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
 
     if (worker->node->worker_count == 1 || call->is_in_exec) {
         struct clients_job job = {.query = *query,
@@ -297,7 +299,7 @@ void
 clients_ask_for(struct cmd_call *call, const struct client_query *query,
                 struct mail_address to, struct bytes letter)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     struct message *message = mem_must_zero(sizeof(*message));
 
     message->kind = MESSAGE_CLIENTS;
@@ -357,7 +359,7 @@ finish(struct worker *worker, struct clients_job *job)
     answer(job, &reply);
     session_finish(session, worker->env, buf_bytes(&reply.out));
     reply_deinit(&reply);
-    inside_wake(worker, session);
+    worker_wake(worker, session);
 }
 
 void

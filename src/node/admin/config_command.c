@@ -10,9 +10,10 @@
 #include "config/derived.h"
 #include "config/min_replicas.h"
 #include "node/admin/control.h"
-#include "node/inside.h"
 #include "node/settings/agreed.h"
 #include "node/settings/ring_config.h"
+#include "node/settings/state.h"
+#include "service/api.h"
 
 #include <stdio.h>
 
@@ -59,20 +60,20 @@ list_one(struct cmd_call *call, const struct pairs *pairs, enum setting id)
 static void
 list(struct cmd_call *call)
 {
-    struct ring *ring = inside_worker(call)->node->ring;
+    struct ring *ring = worker_ring(worker_of_call(call));
     struct pairs *pairs = mem_must_zero(sizeof(*pairs));
     size_t place = reply_defer(call->reply);
     int64_t count = 0;
     enum setting id;
 
-    lock_take(&ring->lock);
-    pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    lock_take(ring_lock(ring));
+    pairs_take(pairs, buf_bytes(&ring_settings(ring)->agreed_text));
     for (id = 0; id < SETTING_COUNT; id++) {
         if (!agreed_has_setting(id) && !ring_config_allows(id)) continue;
         list_one(call, pairs, id);
         count++;
     }
-    lock_drop(&ring->lock);
+    lock_drop(ring_lock(ring));
     reply_set_map(call->reply, place, count);
     mem_free(pairs);
 }
@@ -154,14 +155,14 @@ prepare(const struct cmd_shared *shared, struct bytes name,
 static void
 publish(struct cmd_call *call, const struct pair *lines, uint32_t count)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     bool is_saved;
 
     if (atomic_load(&call->env->shared->is_loading)) {
         reply_error(call->reply, "LOADING this node is not in its ring yet");
         return;
     }
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     is_saved = agreed_put_all(worker, lines, count);
     ring_leave(worker);
     if (is_saved) {
@@ -183,7 +184,7 @@ change_all(struct cmd_call *call, uint32_t width)
 
     if (count == 1 && width == 2 &&
         settings_find(call->args[2]) == SETTING_PINNED_DATABASES) {
-        pinned_set(call, call->args[3]);
+        call->env->shared->host->pin(call, call->args[3]);
         return;
     }
     if (count > CHANGES_MAX) {

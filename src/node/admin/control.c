@@ -3,8 +3,8 @@
  */
 #include "node/admin/control.h"
 
-#include "node/inside.h"
 #include "node/storage/rdb_sync.h"
+#include "service/api.h"
 
 static const struct {
     const char *name;
@@ -37,7 +37,7 @@ control_run(struct cmd_call *call)
         i++;
         ASSERT(i < ARRAY_LEN(handlers));
     }
-    if (inside_worker(call)->node->ring == NULL) {
+    if (worker_ring(worker_of_call(call)) == NULL) {
         reply_error(call->reply, "ERR this server is not part of a ring");
     } else {
         handlers[i].run(call);

@@ -11,8 +11,9 @@
 
 #include "base/memory.h"
 #include "node/admin/control.h"
-#include "node/inside.h"
 #include "node/settings/agreed.h"
+#include "node/settings/state.h"
+#include "service/api.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -37,16 +38,16 @@ copy_printable(char out[EVENT_TEXT_BYTES], struct bytes text)
 static void
 replicate(struct worker *worker, const char *line)
 {
-    const struct ring *ring = worker->node->ring;
+    const struct ring *ring = worker_ring(worker);
     struct pairs *pairs = mem_must_zero(sizeof(*pairs));
     uint32_t sequence = 0;
     char name[64];
 
-    pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    pairs_take(pairs, buf_bytes(&ring_settings(ring)->agreed_text));
     do {
         (void)snprintf(name, sizeof(name), "%s%013lld-%u-%02u", prefix.data,
-                       (long long)worker->env->wall_ms,
-                       members_self_number(ring->members), sequence++);
+                       (long long)worker_env(worker)->wall_ms,
+                       members_self_number(ring_members(ring)), sequence++);
     } while (pairs_version(pairs, bytes_str(name)) != 0);
     mem_free(pairs);
     (void)agreed_put(worker, bytes_str(name), bytes_str(line));
@@ -56,7 +57,7 @@ void
 events_record(struct worker *worker, enum event_source source,
               const char *action, const char *format, ...)
 {
-    struct ring *ring = worker->node->ring;
+    struct ring *ring = worker_ring(worker);
     char text[EVENT_TEXT_BYTES], line[EVENT_TEXT_BYTES + 64];
     va_list args;
 
@@ -113,14 +114,15 @@ without_key_names(const struct cmd_call *call, struct bytes text)
 void
 control_events(struct cmd_call *call)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     struct pairs *pairs = mem_must_zero(sizeof(*pairs));
     struct reply *reply = call->reply;
     size_t place = reply_defer(reply);
     uint32_t count = 0, i;
 
-    ring_enter(worker, NULL);
-    pairs_take(pairs, buf_bytes(&worker->node->ring->agreed_text));
+    ring_enter(worker);
+    pairs_take(pairs,
+               buf_bytes(&ring_settings(worker_ring(worker))->agreed_text));
     for (i = 0; i < pairs->count; i++) {
         const struct pair *pair = &pairs->list[i];
         struct bytes name = pair->name, rest;

@@ -1,11 +1,12 @@
 /*
  * KULA.FEATURE shows and raises the feature level.
  */
-#include "node/inside.h"
+#include "service/api.h"
 
 #include "base/memory.h"
 #include "node/admin/control.h"
 #include "node/settings/feature.h"
+#include "node/settings/state.h"
 
 #include <stdio.h>
 
@@ -18,14 +19,15 @@ is_blocker(const struct ring *ring, uint32_t index, char *out, size_t room)
     const char *problem = "runs an older release";
     struct member_view view;
 
-    if (!members_at(ring->members, index, &view) || view.is_self ||
+    if (!members_at(ring_members(ring), index, &view) || view.is_self ||
         view.health == MEMBER_REMOVED)
         return false;
     if (view.number == 0)
         problem = "is about to join";
-    else if (!(ring_view_health(ring->view, view.number) & PEER_REACHABLE))
+    else if (!(ring_view_health(ring_view(ring), view.number) & PEER_REACHABLE))
         problem = "is unreachable";
-    else if (atomic_load(&ring->feature.supported[view.number]) >=
+    else if (atomic_load(
+                 &ring_settings(ring)->feature.supported[view.number]) >=
              FEATURE_LEVEL_MAX)
         return false;
     (void)snprintf(out, room, "node %u (%s:%u) %s", view.number,
@@ -36,7 +38,7 @@ is_blocker(const struct ring *ring, uint32_t index, char *out, size_t room)
 static void
 reply_levels(struct reply *reply, const struct ring *ring)
 {
-    uint32_t total = members_count(ring->members), count = 0, i;
+    uint32_t total = members_count(ring_members(ring)), count = 0, i;
     char(*texts)[BLOCKER_BYTES] = mem_must_array(NULL, total, BLOCKER_BYTES);
 
     for (i = 0; i < total && feature_level(ring) < FEATURE_LEVEL_MAX; i++)
@@ -58,19 +60,19 @@ is_down(const struct ring *ring, uint32_t index)
 {
     struct member_view view;
 
-    return members_at(ring->members, index, &view) &&
+    return members_at(ring_members(ring), index, &view) &&
            view.health != MEMBER_UP &&
-           !(ring_view_health(ring->view, view.number) & PEER_REACHABLE);
+           !(ring_view_health(ring_view(ring), view.number) & PEER_REACHABLE);
 }
 
 /* FORCE skips dead members: removing one needs the raise to happen first. */
 static void
 raise_level(struct reply *reply, struct ring *ring, bool is_forced)
 {
-    uint32_t total = members_count(ring->members), i;
+    uint32_t total = members_count(ring_members(ring)), i;
     char text[BLOCKER_BYTES];
 
-    if (atomic_load(&ring->node->shared.is_loading)) {
+    if (atomic_load(&ring_shared(ring)->is_loading)) {
         reply_error(reply, "LOADING this node is still starting; retry");
         return;
     }
@@ -87,8 +89,8 @@ raise_level(struct reply *reply, struct ring *ring, bool is_forced)
 void
 control_feature(struct cmd_call *call)
 {
-    struct worker *worker = inside_worker(call);
-    struct ring *ring = worker->node->ring;
+    struct worker *worker = worker_of_call(call);
+    struct ring *ring = worker_ring(worker);
     bool is_raise = call->arg_count > 1 && cmd_arg_is(call, 1, "raise");
     bool is_forced =
         is_raise && call->arg_count > 2 && cmd_arg_is(call, 2, "force");
@@ -97,7 +99,7 @@ control_feature(struct cmd_call *call)
         reply_error(call->reply, "ERR usage: KULA.FEATURE [RAISE [FORCE]]");
         return;
     }
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     if (is_raise)
         raise_level(call->reply, ring, is_forced);
     else

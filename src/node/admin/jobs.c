@@ -5,24 +5,31 @@
 
 #include "command/server/admin.h"
 #include "node/admin/control.h"
-#include "node/inside.h"
 #include "node/sets_host.h"
+#include "service/api.h"
 
-void
+/* As of the last tick. The ring lock guards it. */
+static struct transfer_progress *
+state_of(const struct ring *ring)
+{
+    return node_state(ring_node(ring), SERVICE_JOBS);
+}
+
+static void
 jobs_tick(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
+    struct ring *ring = worker_ring(worker);
     struct transfer_progress progress = sets_host_transfer(worker);
 
-    lock_take(&ring->lock);
-    ring->transfer = progress;
-    lock_drop(&ring->lock);
+    lock_take(ring_lock(ring));
+    *state_of(ring) = progress;
+    lock_drop(ring_lock(ring));
 }
 
 void
 control_jobs(struct cmd_call *call)
 {
-    struct ring *ring = inside_worker(call)->node->ring;
+    struct ring *ring = worker_ring(worker_of_call(call));
     struct reply *reply = call->reply;
     struct transfer_progress progress;
 
@@ -30,9 +37,9 @@ control_jobs(struct cmd_call *call)
         admin_syntax_error(call);
         return;
     }
-    lock_take(&ring->lock);
-    progress = ring->transfer;
-    lock_drop(&ring->lock);
+    lock_take(ring_lock(ring));
+    progress = *state_of(ring);
+    lock_drop(ring_lock(ring));
     reply_map(reply, 8);
     reply_bulk_str(reply, "kind");
     reply_bulk_str(reply, progress.slots_left == 0 ? "none"
@@ -47,3 +54,9 @@ control_jobs(struct cmd_call *call)
     admin_pair_int(reply, "limit_bytes_per_s",
                    ring_setting(ring, SETTING_TRANSFER_RATE));
 }
+
+const struct service jobs_service = {
+    .id = SERVICE_JOBS,
+    .node_bytes = sizeof(struct transfer_progress),
+    .tick = jobs_tick,
+};

@@ -4,9 +4,7 @@
 #ifndef NODE_ADMIN_JOBS_H
 #define NODE_ADMIN_JOBS_H
 
-#include "base/base.h"
-
-struct worker;
+#include "service/service.h"
 
 struct transfer_progress {
     uint32_t slots_done, slots_left; /* no transfer runs if none are left */
@@ -17,7 +15,6 @@ struct transfer_progress {
     int64_t active_ms;   /* since the transfer began */
 };
 
-/* Call on every tick of worker 0, without the ring lock. */
-void jobs_tick(struct worker *worker);
+extern const struct service jobs_service;
 
 #endif

@@ -2,7 +2,8 @@
  * CONFIG SET pinned-databases. A ring moves the keys as for a co-location rule.
  */
 #include "node/colocation/placement_host.h"
-#include "node/inside.h"
+#include "node/settings/pinned.h"
+#include "service/api.h"
 
 #define FAILED                                                                 \
     "ERR CONFIG SET failed (possibly related to argument 'pinned-databases') " \
@@ -11,7 +12,7 @@
 void
 pinned_set(struct cmd_call *call, struct bytes value)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     struct rule_change change = {.verb = RULE_PIN};
     char why[SETTING_WHY_BYTES];
     const char *error = NULL;

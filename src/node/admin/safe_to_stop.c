@@ -12,9 +12,10 @@
 #include "diagnosis/impact.h"
 #include "member/layout.h"
 #include "node/admin/control.h"
-#include "node/inside.h"
+#include "node/links/bus.h"
 #include "node/reports/mistakes.h"
 #include "replication/host/sets.h"
+#include "service/api.h"
 #include "topology/stop_permit.h"
 #include "topology/topology.h"
 
@@ -40,7 +41,7 @@ static bool
 is_serving(const struct ring *ring, const uint8_t *peers, uint32_t number)
 {
     if (peers != NULL && peers[number] != PERMIT_PEER_AGREED) return false;
-    return (ring_view_health(ring->view, number) &
+    return (ring_view_health(ring_view(ring), number) &
             (PEER_REACHABLE | PEER_RETURNING)) == PEER_REACHABLE &&
            health_is_linked(ring, number);
 }
@@ -51,7 +52,7 @@ static bool
 keeps_quorum(const struct ring *ring, const uint8_t *peers,
              const struct ring_list *list, uint32_t *absent)
 {
-    const struct ring_view *view = ring->view;
+    const struct ring_view *view = ring_view(ring);
     uint32_t w = ring_view_w(view, list), r = ring_view_r(view, list);
     uint32_t serving = 0, others, i;
 
@@ -78,7 +79,7 @@ static void
 check_slots(const struct ring *ring, const uint8_t *peers,
             const struct ring_map *map, struct reasons *reasons)
 {
-    uint32_t self = ring->view->self, absent = RING_NOBODY;
+    uint32_t self = ring_view(ring)->self, absent = RING_NOBODY;
     uint32_t lost = 0, moving = 0, slot;
     char text[128] =
         "slots would lose their quorum: they have too few other owners";
@@ -106,8 +107,8 @@ has_learners(struct worker *worker)
     const struct layout *layout;
     bool has_any;
 
-    ring_enter(worker, NULL);
-    layout = members_layout(worker->node->ring->members);
+    ring_enter(worker);
+    layout = members_layout(ring_members(worker_ring(worker)));
     has_any = layout != NULL && layout_learning_set(layout) != NULL;
     ring_leave(worker);
     return has_any;
@@ -117,10 +118,10 @@ has_learners(struct worker *worker)
 static void
 check_secret(const struct worker *worker, struct reasons *reasons)
 {
-    if (secrets_changes(&worker->node->ring->link) == 0) return;
+    if (secrets_changes(ring_link(worker_ring(worker))) == 0) return;
     for (uint32_t i = 0;
-         i < worker->bus->peer_count && reasons->count < REASONS_MAX; i++) {
-        const struct bus_peer *peer = worker->bus->peers[i];
+         i < worker_peer_count(worker) && reasons->count < REASONS_MAX; i++) {
+        const struct bus_peer *peer = worker_bus(worker)->peers[i];
         const struct bus_link *link =
             bus_is_open(peer->dial.link) ? peer->dial.link : peer->answered;
 
@@ -137,8 +138,8 @@ check_secret(const struct worker *worker, struct reasons *reasons)
 static void
 check_node(struct worker *worker, const uint8_t *peers, struct reasons *reasons)
 {
-    const struct ring *ring = worker->node->ring;
-    const struct ring_map *map = ring_view_map(ring->view);
+    const struct ring *ring = worker_ring(worker);
+    const struct ring_map *map = ring_view_map(ring_view(ring));
 
     if (map == NULL) {
         *reasons = (struct reasons){{"this node is still starting"}, 1};
@@ -146,11 +147,11 @@ check_node(struct worker *worker, const uint8_t *peers, struct reasons *reasons)
     }
     check_slots(ring, peers, map, reasons);
     if (reasons->count == 0 && has_learners(worker))
-        add(reasons, ring_map_owned(map, ring->view->self),
+        add(reasons, ring_map_owned(map, ring_view(ring)->self),
             "slots have new copies that do not count in quorums yet");
-    add(reasons, sets_status(ring->sets)->hint_count,
+    add(reasons, sets_status(ring_sets(ring))->hint_count,
         "hints on this node are not delivered yet");
-    add(reasons, sets_status(ring->sets)->has_undelivered,
+    add(reasons, sets_status(ring_sets(ring))->has_undelivered,
         "node has writes that were made without a quorum and have not "
         "committed");
     check_secret(worker, reasons);
@@ -176,12 +177,12 @@ put_verdict(struct reply *reply, const struct reasons *reasons, uint32_t more)
 static bool
 reserve(struct worker *worker, int64_t until_ms, struct reasons *reasons)
 {
-    struct ring *ring = worker->node->ring;
-    struct stop_permit *permit = topology_permit(ring->topology), seen;
+    struct ring *ring = worker_ring(worker);
+    struct stop_permit *permit = topology_permit(ring_topology(ring)), seen;
     bool is_held;
 
-    ring_enter(worker, NULL);
-    topology_seek_permit(ring->topology, worker->env->now_ms);
+    ring_enter(worker);
+    topology_seek_permit(ring_topology(ring), worker_env(worker)->now_ms);
     seen = *permit;
     ring_leave(worker);
     if (seen.state == PERMIT_ASKING) {
@@ -194,7 +195,7 @@ reserve(struct worker *worker, int64_t until_ms, struct reasons *reasons)
                        seen.rival);
     else
         check_node(worker, seen.peers, reasons);
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     is_held =
         stop_permit_decide(permit, seen.round, reasons->count == 0, until_ms);
     ring_leave(worker);
@@ -206,7 +207,7 @@ reserve(struct worker *worker, int64_t until_ms, struct reasons *reasons)
 static void
 run_reserve(struct cmd_call *call)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     struct reasons reasons = {0};
     bool is_pending = false;
     int64_t seconds;
@@ -220,8 +221,8 @@ run_reserve(struct cmd_call *call)
     /* A node that cannot stop anyway must not keep the permit from others. */
     check_node(worker, NULL, &reasons);
     if (reasons.count == 0)
-        is_pending =
-            reserve(worker, worker->env->now_ms + seconds * 1000, &reasons);
+        is_pending = reserve(
+            worker, worker_env(worker)->now_ms + seconds * 1000, &reasons);
     put_verdict(call->reply, &reasons, 1);
     control_put_int(call->reply, "pending", is_pending);
 }
@@ -232,7 +233,7 @@ run_files(struct cmd_call *call)
     struct reasons reasons = {0};
     struct buf lines = {0};
 
-    mistakes_check_files(inside_worker(call)->node, &lines);
+    mistakes_check_files(worker_node(worker_of_call(call)), &lines);
     for (size_t from = 0, to = 0;
          to < lines.used && reasons.count < REASONS_MAX; to++) {
         if (lines.data[to] != '\n') continue;
@@ -250,7 +251,7 @@ control_check_safe(struct cmd_call *call)
 {
     struct reasons reasons = {0};
 
-    check_node(inside_worker(call), NULL, &reasons);
+    check_node(worker_of_call(call), NULL, &reasons);
     if (reasons.count == 0) return true;
     reply_errorf(call->reply, "ERR Errors trying to SHUTDOWN. Not safe: %s",
                  reasons.texts[0]);
@@ -260,7 +261,7 @@ control_check_safe(struct cmd_call *call)
 void
 control_safetostop(struct cmd_call *call)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     struct reasons reasons = {0};
 
     if (call->arg_count == 1) {
@@ -271,8 +272,9 @@ control_safetostop(struct cmd_call *call)
     } else if (call->arg_count == 2 && cmd_arg_is(call, 1, "files")) {
         run_files(call);
     } else if (call->arg_count == 2 && cmd_arg_is(call, 1, "release")) {
-        ring_enter(worker, NULL);
-        stop_permit_release(topology_permit(worker->node->ring->topology));
+        ring_enter(worker);
+        stop_permit_release(
+            topology_permit(ring_topology(worker_ring(worker))));
         ring_leave(worker);
         reply_ok(call->reply);
     } else {

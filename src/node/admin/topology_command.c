@@ -10,12 +10,13 @@
 #include "base/number.h"
 #include "member/layout.h"
 #include "node/admin/control.h"
-#include "node/inside.h"
+#include "node/links/bus.h"
 #include "node/reports/findings.h"
 #include "node/scaler.h"
 #include "node/settings/primaries.h"
 #include "node/settings/quorums.h"
 #include "node/topology_host.h"
+#include "service/api.h"
 #include "topology/gauges.h"
 #include "topology/topology.h"
 
@@ -201,7 +202,7 @@ put_nodes(struct reply *reply, const struct ring *ring,
     reply_bulk_str(reply, "nodes");
     place = reply_defer(reply);
     for (number = 1; number < RING_NUMBERS; number++) {
-        if (!members_by_number(ring->members, number, &view) ||
+        if (!members_by_number(ring_members(ring), number, &view) ||
             (!is_member(&view) && (plan == NULL || movement->now[number] == 0)))
             continue;
         count++;
@@ -218,12 +219,12 @@ put_nodes(struct reply *reply, const struct ring *ring,
             control_put_int(reply, "is_removed",
                             member != NULL ? member->is_leaving
                                            : layout_is_removed(plan, number));
-            put_weight(reply, "weight_before", members_layout(ring->members),
-                       &view);
+            put_weight(reply, "weight_before",
+                       members_layout(ring_members(ring)), &view);
             put_weight(reply, "weight_after", plan, &view);
         } else {
             control_put_text(reply, "role",
-                             topology_role(ring->topology, &view));
+                             topology_role(ring_topology(ring), &view));
             control_put_int(reply, "slots", movement->now[number]);
             control_put_int(reply, "target_slots", movement->target[number]);
         }
@@ -236,15 +237,15 @@ run_status(struct reply *reply, const struct ring *ring)
 {
     static const char *const outcomes[] = {"none", "pending", "agreed",
                                            "failed"};
-    const struct layout *layout = members_layout(ring->members);
+    const struct layout *layout = members_layout(ring_members(ring));
     bool is_changing = layout != NULL && layout->current != NULL;
     struct movement movement;
     const char *why;
 
-    measure(members_map(ring->members, &ring->replicas), &movement);
+    measure(members_map(ring_members(ring), ring_replicas(ring)), &movement);
     reply_map(reply, 9);
-    control_put_int(reply, "epoch", members_epoch(ring->members));
-    control_put_int(reply, "busy", topology_is_busy(ring->topology));
+    control_put_int(reply, "epoch", members_epoch(ring_members(ring)));
+    control_put_int(reply, "busy", topology_is_busy(ring_topology(ring)));
     control_put_text(reply, "change",
                      is_changing
                          ? topology_kind_name((enum topology_kind)layout->kind)
@@ -253,9 +254,10 @@ run_status(struct reply *reply, const struct ring *ring)
                      is_changing ? layout->description : "");
     control_put_int(reply, "slots_to_move", movement.copies);
     control_put_text(reply, "proposal",
-                     outcomes[topology_outcome(ring->topology, &why)]);
+                     outcomes[topology_outcome(ring_topology(ring), &why)]);
     control_put_text(reply, "error", why);
-    control_put_int(reply, "replicas", ring_replicas_total(&ring->replicas));
+    control_put_int(reply, "replicas",
+                    ring_replicas_total(ring_replicas(ring)));
     put_nodes(reply, ring, &movement, NULL);
 }
 
@@ -273,12 +275,12 @@ static void
 put_warnings(struct reply *reply, const struct ring *ring,
              const struct layout *plan, const struct movement *movement)
 {
-    struct ring_replicas from = nominal(ring->replicas),
+    struct ring_replicas from = nominal(*ring_replicas(ring)),
                          to = nominal(plan->replicas);
     uint32_t before = ring_replicas_total(&from),
              after = ring_replicas_total(&to);
     uint32_t w = quorums_w_with(ring, &to);
-    bool is_strict = atomic_load(&ring->view->is_strict);
+    bool is_strict = atomic_load(&ring_view(ring)->is_strict);
     bool is_safe = quorums_are_safe(ring, after);
     bool loses_locks = !is_safe && quorums_are_safe(ring, before);
     bool needs_more =
@@ -314,7 +316,7 @@ put_warnings(struct reply *reply, const struct ring *ring,
                       : "safe conditional writes (locks, queues, scripts)",
             ring_view_overlap(after, w), after);
     if (plan->kind == TOPOLOGY_REBALANCE &&
-        members_shape(ring->members).vnodes != RING_VNODES_UNSET) {
+        members_shape(ring_members(ring)).vnodes != RING_VNODES_UNSET) {
         reply_bulk_str(
             reply, "vnodes is set, but does not apply to a rebalanced ring");
         count++;
@@ -326,7 +328,7 @@ put_warnings(struct reply *reply, const struct ring *ring,
         count++;
     }
     if (!to.is_auto) topology_host_explain(ring, plan, copies);
-    copies_add_losses(plan, topology_load(ring->topology), copies,
+    copies_add_losses(plan, topology_load(ring_topology(ring)), copies,
                       sizeof(copies));
     if (copies[0] != '\0') {
         reply_bulk_str(reply, copies);
@@ -369,16 +371,16 @@ put_plan(struct reply *reply, const struct ring *ring,
                      topology_kind_name((enum topology_kind)plan->kind));
     control_put_text(reply, "description", plan->description);
     control_put_int(reply, "replicas_before",
-                    ring_replicas_total(&ring->replicas));
+                    ring_replicas_total(ring_replicas(ring)));
     control_put_int(reply, "replicas_after",
                     ring_replicas_total(&plan->replicas));
     control_put_int(reply, "slots_to_move", movement.copies);
     control_put_int(reply, "bytes_to_move",
-                    estimate_bytes(ring->members, &movement));
+                    estimate_bytes(ring_members(ring), &movement));
     put_warnings(reply, ring, plan, &movement);
     put_nodes(reply, ring, &movement, plan);
     control_put_int(reply, "sets_before",
-                    count_sets(members_layout(ring->members)));
+                    count_sets(members_layout(ring_members(ring))));
     control_put_int(reply, "sets_after", count_sets(plan));
 }
 
@@ -396,13 +398,13 @@ run_change(struct cmd_call *call, struct ring *ring, bool is_applied)
         return;
     }
     for (i = 0; i < request.node_count; i++) {
-        if (!parse_node(call->reply, ring->members, call->args[at + i],
+        if (!parse_node(call->reply, ring_members(ring), call->args[at + i],
                         &request.nodes[i]))
             return;
     }
-    plan = topology_plan(ring->topology, &request, why);
+    plan = topology_plan(ring_topology(ring), &request, why);
     if (plan == NULL ||
-        (is_applied && !topology_propose(ring->topology, &request, why)))
+        (is_applied && !topology_propose(ring_topology(ring), &request, why)))
         reply_errorf(call->reply, "ERR %s", why);
     else
         put_plan(call->reply, ring, plan);
@@ -416,9 +418,10 @@ run_primaries(struct cmd_call *call, const struct ring *ring)
     const char *error = usage;
     uint16_t number = 0;
 
-    if (!parse_node(call->reply, ring->members, call->args[3], &number)) return;
+    if (!parse_node(call->reply, ring_members(ring), call->args[3], &number))
+        return;
     if (is_off || bytes_is_nocase(call->args[2], "on"))
-        error = primaries_set(inside_worker(call), number, is_off);
+        error = primaries_set(worker_of_call(call), number, is_off);
     if (error != NULL)
         reply_error(call->reply, error);
     else
@@ -428,10 +431,10 @@ run_primaries(struct cmd_call *call, const struct ring *ring)
 void
 control_topology(struct cmd_call *call)
 {
-    struct worker *worker = inside_worker(call);
-    struct ring *ring = worker->node->ring;
+    struct worker *worker = worker_of_call(call);
+    struct ring *ring = worker_ring(worker);
 
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     if (call->arg_count == 2 && bytes_is_nocase(call->args[1], "status"))
         run_status(call->reply, ring);
     else if (call->arg_count > 2 && bytes_is_nocase(call->args[1], "plan"))

@@ -27,13 +27,15 @@
 #include "command/saved_call.h"
 #include "config/choices.h"
 #include "node/blocked/renewals.h"
+#include "node/blocked/state.h"
 #include "node/blocked/stream_replies.h"
 #include "node/blocked/wakeups.h"
-#include "node/inside.h"
+#include "node/settings/access.h"
 #include "pubsub/chain.h"
 #include "replication/host/sets.h"
 #include "resp/quorum_error.h"
 #include "resp/reply_limit.h"
+#include "service/api.h"
 
 enum { PROBE_MS = 1000, SOON_MS = 100, WAVE_MAX = 256 };
 
@@ -81,16 +83,16 @@ static struct waiter_id
 id_of(const struct worker *worker, uint64_t serial)
 {
     return (struct waiter_id){serial, mail_own_node(worker),
-                              (uint8_t)worker->index};
+                              (uint8_t)worker_index(worker)};
 }
 
 /* Serials start at the wall clock, so a restarted node does not repeat them. */
 static uint64_t
 next_serial(struct worker *worker)
 {
-    uint64_t *last = &worker->blocked.last_serial;
+    uint64_t *last = &blocked_clients(worker)->last_serial;
 
-    return *last = max_u64(*last + 1, worker->env->wall_us);
+    return *last = max_u64(*last + 1, worker_env(worker)->wall_us);
 }
 
 /* ---- creation and end ---- */
@@ -127,15 +129,15 @@ blocked_new(struct cmd_call *call, uint64_t serial)
     blocked->is_key_by_key = blocked->command.has_ids &&
                              call->env->router != NULL &&
                              !cmd_has_level(call->env->shared, FEATURE_LEVEL_6);
-    blocked->worker = inside_worker(call);
-    blocked->session = inside_session(call);
+    blocked->worker = worker_of_call(call);
+    blocked->session = session_of_call(call);
     blocked->serial = serial;
     blocked->session->blocked = blocked;
     call->client->flags |= CLIENT_WAITING;
-    if (blocked->worker->blocked.by_serial.count == 0)
-        blocked->worker->blocked.oldest_serial = serial;
-    hash_index_add(&blocked->worker->blocked.by_serial, &blocked->by_serial,
-                   hash_mix(serial, 0));
+    if (blocked_clients(blocked->worker)->by_serial.count == 0)
+        blocked_clients(blocked->worker)->oldest_serial = serial;
+    hash_index_add(&blocked_clients(blocked->worker)->by_serial,
+                   &blocked->by_serial, hash_mix(serial, 0));
     return blocked;
 }
 
@@ -154,12 +156,12 @@ unlist(struct blocked *blocked, uint32_t key)
 static struct cmd_call
 call_of(const struct blocked *blocked)
 {
-    return (struct cmd_call){.env = blocked->worker->env,
+    return (struct cmd_call){.env = worker_env(blocked->worker),
                              .client = &blocked->session->client,
                              .spec = blocked->command.spec,
                              .args = blocked->command.args,
                              .arg_count = blocked->command.arg_count,
-                             .wall_ms = blocked->worker->env->wall_ms};
+                             .wall_ms = worker_env(blocked->worker)->wall_ms};
 }
 
 /* As on a single node, a command is charged what it does before it blocks. */
@@ -185,12 +187,12 @@ blocked_free(struct blocked *blocked)
     for (i = 0; i < blocked->command.key_count; i++)
         unlist(blocked, i);
     if (is_retry(blocked))
-        metric_add(&worker->env->metrics.clients_blocked, (uint64_t)-1);
+        metric_add(&worker_env(worker)->metrics.clients_blocked, (uint64_t)-1);
     client->flags &=
         ~(uint32_t)(CLIENT_WAITING | CLIENT_BLOCKED | CLIENT_REPLY_SKIPPED);
     blocked->session->blocked = NULL;
-    timer_heap_cancel(&worker->blocked.timers, &blocked->timer);
-    hash_index_remove(&worker->blocked.by_serial, &blocked->by_serial);
+    timer_heap_cancel(&blocked_clients(worker)->timers, &blocked->timer);
+    hash_index_remove(&blocked_clients(worker)->by_serial, &blocked->by_serial);
     saved_call_deinit(&blocked->command);
     stream_replies_deinit(&blocked->gathered);
     buf_deinit(&blocked->verdict);
@@ -202,7 +204,7 @@ static void
 finish(struct blocked *blocked, struct reply *reply, size_t start)
 {
     struct session *session = blocked->session;
-    struct cmd_env *env = blocked->worker->env;
+    struct cmd_env *env = worker_env(blocked->worker);
     struct bytes text = buf_rest(&reply->out, start);
 
     if (text.size > 0 && text.data[0] == '-') {
@@ -238,7 +240,7 @@ is_over(const struct blocked *blocked)
 {
     return is_retry(blocked) &&
            (blocked->ending != END_NONE ||
-            blocked->worker->env->now_ms >= blocked->deadline_ms);
+            worker_env(blocked->worker)->now_ms >= blocked->deadline_ms);
 }
 
 static void
@@ -260,7 +262,7 @@ finish_empty(struct blocked *blocked, struct reply *reply)
 static bool
 is_spanning_move(const struct blocked *blocked)
 {
-    return blocked->worker->env->router != NULL &&
+    return worker_env(blocked->worker)->router != NULL &&
            blocked->command.spans_slots &&
            attempt_is_move(blocked->command.spec);
 }
@@ -268,7 +270,7 @@ is_spanning_move(const struct blocked *blocked)
 static bool
 is_paused(const struct blocked *blocked)
 {
-    const struct cmd_env *env = blocked->worker->env;
+    const struct cmd_env *env = worker_env(blocked->worker);
 
     return is_retry(blocked) &&
            atomic_load(&env->shared->pause_until_ms) > env->now_ms &&
@@ -280,25 +282,27 @@ is_paused(const struct blocked *blocked)
 static bool
 may_attempt(const struct worker *worker)
 {
-    const struct cmd_shared *shared = worker->env->shared;
-    const struct ring *ring = worker->node->ring;
+    const struct cmd_shared *shared = worker_shared(worker);
+    const struct ring *ring = worker_ring(worker);
 
     return (!atomic_load(&shared->is_loading) ||
-            (atomic_load(&shared->passes_on) && worker->env->router != NULL)) &&
-           (ring == NULL || atomic_load(&ring->stop.stage) == STOP_RUNNING);
+            (atomic_load(&shared->passes_on) &&
+             worker_env(worker)->router != NULL)) &&
+           (ring == NULL || ring_is_running(ring));
 }
 
 static void
 begin_pass(struct blocked *blocked, enum step step)
 {
-    bool is_split = blocked->worker->env->router != NULL &&
+    bool is_split = worker_env(blocked->worker)->router != NULL &&
                     blocked->command.spans_slots &&
                     blocked->command.key_count > 1;
 
-    blocked->pass = (struct pass){.step = step,
-                                  .is_split = is_split,
-                                  .began_ms = blocked->worker->env->now_ms,
-                                  .rest_ms = PROBE_MS};
+    blocked->pass =
+        (struct pass){.step = step,
+                      .is_split = is_split,
+                      .began_ms = worker_env(blocked->worker)->now_ms,
+                      .rest_ms = PROBE_MS};
     blocked->is_woken = false;
     for (uint32_t i = 0; i < blocked->command.key_count; i++)
         blocked->listings[i].state = KEY_UNTRIED;
@@ -307,7 +311,7 @@ begin_pass(struct blocked *blocked, enum step step)
 static bool
 needs_several_attempts(const struct blocked *blocked)
 {
-    const struct sets *sets = blocked->worker->node->ring->sets;
+    const struct sets *sets = ring_sets(worker_ring(blocked->worker));
     uint64_t set = sets_id(sets, blocked->listings[0].slot);
 
     if (blocked->is_key_by_key || set == 0 ||
@@ -338,7 +342,7 @@ begin_first_pass(struct blocked *blocked)
 static void
 set_timer(struct blocked *blocked, int64_t due_ms)
 {
-    timer_heap_set(&blocked->worker->blocked.timers, &blocked->timer,
+    timer_heap_set(&blocked_clients(blocked->worker)->timers, &blocked->timer,
                    due_ms < blocked->deadline_ms ? due_ms
                                                  : blocked->deadline_ms);
 }
@@ -346,7 +350,7 @@ set_timer(struct blocked *blocked, int64_t due_ms)
 static void
 park(struct blocked *blocked, int64_t delay_ms)
 {
-    struct cmd_env *env = blocked->worker->env;
+    struct cmd_env *env = worker_env(blocked->worker);
 
     count_once(blocked);
     if (!is_retry(blocked)) metric_add(&env->metrics.clients_blocked, 1);
@@ -405,7 +409,7 @@ static bool
 take_notice(struct blocked *blocked, const struct listing_group *group,
             const struct notice *notice)
 {
-    int64_t now_ms = blocked->worker->env->now_ms;
+    int64_t now_ms = worker_env(blocked->worker)->now_ms;
     uint32_t count =
         group->count > 0 ? group->count : blocked->command.key_count;
 
@@ -526,7 +530,7 @@ choose_keys(struct blocked *blocked, struct listing_group *group)
     takes = listings_choose(
         blocked->listings, pass->untried,
         (uint32_t)min_u64(pass->untried + most, blocked->command.key_count),
-        blocked->worker->node->ring->sets,
+        ring_sets(worker_ring(blocked->worker)),
         pass->step == TAKING && !blocked->command.has_ids);
     listings_group(blocked->listings, pass->untried, group);
     pass->is_watching = takes > 0;
@@ -541,7 +545,7 @@ send_attempt(struct blocked *blocked, struct listing_group *group,
              struct reply *reply)
 {
     const uint32_t silent = CLIENT_REPLY_OFF | CLIENT_REPLY_SKIP;
-    struct cmd_env *env = blocked->worker->env;
+    struct cmd_env *env = worker_env(blocked->worker);
     struct client *client = &blocked->session->client;
     uint32_t was_silent = client->flags & silent;
     struct attempt attempt = {
@@ -600,7 +604,7 @@ send_wave(struct blocked *blocked, struct reply *reply)
     size_t start = reply->out.used;
     struct listing_group group;
 
-    blocked->worker->env->ticks = ticks_now();
+    worker_env(blocked->worker)->ticks = ticks_now();
     pass->oldest = pass->untried;
     do {
         enum sending result = send_attempt(blocked, &group, reply);
@@ -624,7 +628,7 @@ send_wave(struct blocked *blocked, struct reply *reply)
 static bool
 collect_wave(struct blocked *blocked, struct reply *reply)
 {
-    const struct cmd_router *router = blocked->worker->env->coordinator;
+    const struct cmd_router *router = worker_env(blocked->worker)->coordinator;
     struct client *client = &blocked->session->client;
     struct pass *pass = &blocked->pass;
     size_t start = reply->out.used;
@@ -704,7 +708,7 @@ static void
 start_alone(struct cmd_call *call, bool has_key)
 {
     static const struct listing_group all_keys;
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     struct attempt attempt = {.id = id_of(worker, next_serial(worker))};
     struct reply *reply = call->reply;
     size_t start = reply->out.used;
@@ -740,7 +744,7 @@ start_in_ring(struct cmd_call *call)
 
     if (call->env->router != NULL) cmd_feed_monitors(call);
     call->client->attempt_ticks = 0;
-    blocked = blocked_new(call, next_serial(inside_worker(call)));
+    blocked = blocked_new(call, next_serial(worker_of_call(call)));
     if (blocked == NULL) return;
     blocked->is_uncounted = true;
     begin_first_pass(blocked);
@@ -787,14 +791,14 @@ can_skip_probe(const struct blocked *blocked)
     const struct saved_call *command = &blocked->command;
     const struct pass *pass = &blocked->pass;
     struct worker *worker = blocked->worker;
-    const struct cmd_env *env = worker->env;
+    const struct cmd_env *env = worker_env(worker);
 
     if (env->router == NULL || atomic_load(&env->shared->is_loading) ||
         blocked->is_woken || pass->must_probe || pass->has_failed ||
         pass->is_ready || env->now_ms - pass->began_ms >= WAITERS_LIFE_MS / 2)
         return false;
     for (uint32_t i = 0; i < command->key_count; i++) {
-        const struct sets *sets = worker->node->ring->sets;
+        const struct sets *sets = ring_sets(worker_ring(worker));
         const struct listing *listing = &blocked->listings[i];
         uint32_t slot =
             store_key(env->shared->store, blocked->session->client.db,
@@ -813,7 +817,7 @@ can_skip_probe(const struct blocked *blocked)
 void
 blocked_continue(struct worker *worker, struct session *session)
 {
-    const struct cmd_router *router = worker->env->coordinator;
+    const struct cmd_router *router = worker_env(worker)->coordinator;
     struct blocked *blocked = session->blocked;
     bool is_due = blocked->is_due;
 
@@ -825,11 +829,12 @@ blocked_continue(struct worker *worker, struct session *session)
         !(blocked->pass.sent > 0 && blocked->pass.step == TAKING)) {
         if (blocked->pass.sent > 0)
             router->forget(router->self, &session->client);
-        finish_empty(blocked, &worker->reply);
+        finish_empty(blocked, worker_reply(worker));
         return;
     }
     if (blocked->pass.step == PARKED) {
-        if (!is_due || !is_still_permitted(blocked, &worker->reply)) return;
+        if (!is_due || !is_still_permitted(blocked, worker_reply(worker)))
+            return;
         if (!may_attempt(worker)) {
             park(blocked, SOON_MS);
             return;
@@ -842,14 +847,14 @@ blocked_continue(struct worker *worker, struct session *session)
                    blocked->is_woken && !is_paused(blocked) ? TAKING : PROBING);
         set_timer(blocked, INT64_MAX);
     }
-    run_pass(blocked, &worker->reply);
+    run_pass(blocked, worker_reply(worker));
 }
 
 static void
 make_due(struct blocked *blocked)
 {
     blocked->is_due = true;
-    inside_wake(blocked->worker, blocked->session);
+    worker_wake(blocked->worker, blocked->session);
 }
 
 void
@@ -890,8 +895,8 @@ static void
 on_wake(struct worker *worker, const struct wakeup *wake)
 {
     uint64_t serial = wake->from.serial;
-    struct hash_link *link =
-        hash_index_first(&worker->blocked.by_serial, hash_mix(serial, 0));
+    struct hash_link *link = hash_index_first(
+        &blocked_clients(worker)->by_serial, hash_mix(serial, 0));
 
     for (; link != NULL; link = hash_index_next(link)) {
         struct blocked *blocked = CONTAINER_OF(link, struct blocked, by_serial);
@@ -905,7 +910,7 @@ on_wake(struct worker *worker, const struct wakeup *wake)
     wakeups_cancel(worker, wake->from.node, serial, wake->db, wake->key);
 }
 
-void
+static void
 blocked_on_letter(struct worker *worker, const struct letter *letter)
 {
     struct wakeup wakeup;
@@ -918,24 +923,25 @@ blocked_on_letter(struct worker *worker, const struct letter *letter)
 void
 blocked_turn_end(struct worker *worker)
 {
-    struct timer_heap *timers = &worker->blocked.timers;
+    struct timer_heap *timers = &blocked_clients(worker)->timers;
     struct timer *timer;
 
     while ((timer = timer_heap_first(timers)) != NULL &&
-           timer->due_ms <= worker->env->now_ms) {
+           timer->due_ms <= worker_env(worker)->now_ms) {
         timer_heap_cancel(timers, timer);
         make_due(CONTAINER_OF(timer, struct blocked, timer));
     }
 }
 
-int64_t
+static int64_t
 blocked_deadline_ms(const struct worker *worker)
 {
-    const struct timer *timer = timer_heap_first(&worker->blocked.timers);
+    const struct timer *timer =
+        timer_heap_first(&blocked_clients(worker)->timers);
 
-    if (worker->mailbag.filled != 0 ||
-        waiters_has_touched(worker->env->shared->waiters))
-        return worker->env->now_ms;
+    if (mail_is_waiting(worker) ||
+        waiters_has_touched(worker_shared(worker)->waiters))
+        return worker_env(worker)->now_ms;
     return timer != NULL ? timer->due_ms : INT64_MAX;
 }
 
@@ -943,36 +949,60 @@ blocked_deadline_ms(const struct worker *worker)
 static uint64_t
 view_ring(const struct worker *worker)
 {
-    const struct ring_view *view = worker->node->ring->view;
+    const struct ring_view *view = ring_view(worker_ring(worker));
     const struct ring_map *map = ring_view_map(view);
     uint64_t hash = map != NULL ? ring_map_hash(map) : 0;
     uint32_t i;
 
-    hash += sets_status(worker->node->ring->sets)->changes;
-    for (i = 0; i < worker->bus->peer_count; i++) {
+    hash += sets_status(ring_sets(worker_ring(worker)))->changes;
+    for (i = 0; i < worker_peer_count(worker); i++) {
         hash = hash_mix(hash,
-                        ring_view_health(view, worker->bus->peers[i]->number));
+                        ring_view_health(view, worker_peer(worker, i).number));
     }
     return hash;
 }
 
-void
+static void
 blocked_tick(struct worker *worker)
 {
     struct session *session;
     uint64_t view;
 
-    if (worker->index == 0)
-        waiters_expire(worker->env->shared->waiters, worker->env->now_ms);
-    if (worker->blocked.by_serial.count == 0 || worker->env->router == NULL)
+    if (worker_index(worker) == 0)
+        waiters_expire(worker_shared(worker)->waiters,
+                       worker_env(worker)->now_ms);
+    if (blocked_clients(worker)->by_serial.count == 0 ||
+        worker_env(worker)->router == NULL)
         return;
     renewals_tick(worker);
     view = view_ring(worker);
-    if (view == worker->blocked.ring_view) return;
-    worker->blocked.ring_view = view;
-    for (session = worker->first; session != NULL; session = session->next) {
+    if (view == blocked_clients(worker)->ring_view) return;
+    blocked_clients(worker)->ring_view = view;
+    for (session = worker_sessions(worker); session != NULL;
+         session = session->next) {
         if (session->blocked == NULL) continue;
         session->blocked->pass.must_probe = true;
         make_due(session->blocked);
     }
 }
+
+static void
+blocked_release(struct node *node)
+{
+    for (uint32_t i = 0; i < node_worker_count(node); i++) {
+        struct blocked_clients *clients = blocked_clients(node_worker(node, i));
+
+        timer_heap_deinit(&clients->timers);
+        mem_free(clients->renewals);
+    }
+}
+
+const struct service blocked_service = {
+    .id = SERVICE_BLOCKED,
+    .worker_bytes = sizeof(struct blocked_clients),
+    .tick = blocked_tick,
+    .deadline_ms = blocked_deadline_ms,
+    .mail = {MAIL_WAKE, MAIL_CANCEL},
+    .letter = blocked_on_letter,
+    .release = blocked_release,
+};

@@ -11,6 +11,7 @@
 #define NODE_BLOCKED_RENEWALS_H
 
 #include "node/messages/mail.h"
+#include "service/service.h"
 
 /* Keep renewing at this node for the next few seconds. */
 void renewals_want(struct worker *worker, uint16_t node);
@@ -19,6 +20,7 @@ void renewals_want(struct worker *worker, uint16_t node);
 bool renewals_cover(const struct worker *worker, uint16_t node,
                     int64_t since_ms);
 void renewals_tick(struct worker *worker);
-void renewals_on_letter(struct worker *worker, const struct letter *letter);
+
+extern const struct service renewals_service;
 
 #endif

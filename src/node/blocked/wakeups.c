@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 #include "command/supply.h"
-#include "node/inside.h"
+#include "service/api.h"
 
 enum { HEAD_BYTES = 12, KEYS_PER_TURN = 1024 };
 
@@ -16,7 +16,7 @@ send_letter(struct worker *worker, struct mail_address to, enum mail_kind kind,
     if (buf_reserve(&payload, HEAD_BYTES + wakeup->key.size) != ERR_OK)
         return false;
     wire_put_u16(&payload, mail_own_node(worker));
-    wire_put_u8(&payload, (uint8_t)worker->index);
+    wire_put_u8(&payload, (uint8_t)worker_index(worker));
     wire_put_u64(&payload, wakeup->from.serial);
     wire_put_u8(&payload, (uint8_t)wakeup->db);
     wire_put_raw(&payload, wakeup->key);
@@ -51,7 +51,7 @@ holds(void *self, const struct wait_condition *condition)
 {
     const struct waking *waking = self;
 
-    return supply_count(waking->worker->env->shared->store, waking->object,
+    return supply_count(worker_shared(waking->worker)->store, waking->object,
                         condition, 1) > 0;
 }
 
@@ -69,7 +69,7 @@ wake(void *self, struct waiter_id id)
 void
 wakeups_send(struct worker *worker)
 {
-    struct cmd_shared *shared = worker->env->shared;
+    struct cmd_shared *shared = worker_shared(worker);
     struct waking waking = {.worker = worker};
     struct waker waker = {holds, wake, &waking};
     struct buf name = {0};
@@ -82,9 +82,10 @@ wakeups_send(struct worker *worker)
         /* A rule may have moved it since it was registered. */
         waking.key = store_key(shared->store, waking.key.db, waking.key.name);
         store_lock(shared->store, waking.key.slot);
-        waking.object =
-            supply_find(shared->store, &waking.key, worker->env->wall_ms);
-        waiters_wake(shared->waiters, &waking.key, &waker, worker->env->now_ms);
+        waking.object = supply_find(shared->store, &waking.key,
+                                    worker_env(worker)->wall_ms);
+        waiters_wake(shared->waiters, &waking.key, &waker,
+                     worker_env(worker)->now_ms);
         store_unlock(shared->store, waking.key.slot);
     }
     buf_deinit(&name);
@@ -95,7 +96,7 @@ wakeups_send(struct worker *worker)
 void
 wakeups_on_cancel(struct worker *worker, const struct wakeup *cancel)
 {
-    struct cmd_shared *shared = worker->env->shared;
+    struct cmd_shared *shared = worker_shared(worker);
     struct store_key key;
 
     /* The store's hash key may be changing. The lease will expire instead. */
@@ -108,10 +109,11 @@ void
 wakeups_cancel(struct worker *worker, uint16_t node, uint64_t serial,
                uint32_t db, struct bytes key)
 {
-    struct wakeup cancel = {{serial, 0, (uint8_t)worker->index}, db, key};
+    struct wakeup cancel = {
+        {serial, 0, (uint8_t)worker_index(worker)}, db, key};
 
     /* This node's number may be changing. */
-    if (atomic_load(&worker->env->shared->is_loading)) return;
+    if (atomic_load(&worker_shared(worker)->is_loading)) return;
     cancel.from.node = mail_own_node(worker);
     if (node == cancel.from.node) {
         wakeups_on_cancel(worker, &cancel);

@@ -4,8 +4,8 @@
 #include "node/admin/control.h"
 
 #include "node/colocation/placement_host.h"
-#include "node/inside.h"
 #include "replication/host/sets.h"
+#include "service/api.h"
 #include "store/moving.h"
 
 static void
@@ -16,7 +16,7 @@ put_rule(struct cmd_call *call, const struct key_rule *rule)
         [KEY_RULE_TENTATIVE] = "tentative", [KEY_RULE_EXCLUDED] = "excluded",
         [KEY_RULE_OUTGROWN] = "outgrown",   [KEY_RULE_TOO_LARGE] = "too-large",
         [KEY_RULE_CACHE] = "too-large"};
-    const struct ring *ring = inside_worker(call)->node->ring;
+    const struct ring *ring = worker_ring(worker_of_call(call));
     struct bytes prefix = key_rule_prefix(rule);
     bool has_slot = key_rule_is_active(rule) && !key_rule_is_pattern(prefix);
     struct reply *reply = call->reply;
@@ -34,7 +34,7 @@ put_rule(struct cmd_call *call, const struct key_rule *rule)
             key_rules_match(&store_placement(call->store)->rules, prefix);
         slot = slot_crc16(prefix) % store_slot_count(call->store);
         control_put_int(reply, "slot", slot);
-        control_put_int(reply, "primary", sets_primary(ring->sets, slot));
+        control_put_int(reply, "primary", sets_primary(ring_sets(ring), slot));
     }
 }
 
@@ -58,11 +58,11 @@ list(struct cmd_call *call)
 static void
 change(struct cmd_call *call, enum rule_verb verb, struct bytes prefix)
 {
-    const struct ring *ring = inside_worker(call)->node->ring;
+    const struct ring *ring = worker_ring(worker_of_call(call));
     struct rule_change change = {.verb = (uint8_t)verb};
     const char *why = key_rule_check(prefix);
 
-    if (why == NULL && !atomic_load(&ring->is_active) &&
+    if (why == NULL && !ring_is_active(ring) &&
         store_placement(call->store) == NULL)
         why = "a single node has all keys together, and takes no rules";
     if (why != NULL) {

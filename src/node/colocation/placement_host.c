@@ -3,8 +3,9 @@
 #include "base/feature_level.h"
 #include "base/memory.h"
 #include "log/log.h"
-#include "node/inside.h"
+#include "node/settings/pinned.h"
 #include "replication/host/sets.h"
+#include "service/api.h"
 #include "store/moving.h"
 #include "store/pinning.h"
 #include "store/watch.h"
@@ -65,13 +66,19 @@ struct placement_host {
     struct reply reply;
 };
 
+static struct placement_host *
+state_of(const struct ring *ring)
+{
+    return node_state(ring_node(ring), SERVICE_PLACEMENT);
+}
+
 /* ---- Following the layout ---- */
 
 static void
 apply(struct ring *ring, struct placement *placement)
 {
-    struct placement_host *host = ring->placement;
-    struct cmd_shared *shared = &ring->node->shared;
+    struct placement_host *host = state_of(ring);
+    struct cmd_shared *shared = ring_shared(ring);
     bool is_moving = placement->phase >= PLACEMENT_HOLDING;
 
     if (host->applied == NULL || placement->phase == PLACEMENT_PENDING ||
@@ -85,28 +92,28 @@ apply(struct ring *ring, struct placement *placement)
     ring_retire_placement(ring, host->applied);
     host->applied = placement;
     host->is_active = true;
-    pinned_show(ring->node, placement->rules.pinned);
+    pinned_show(ring_node(ring), placement->rules.pinned);
 }
 
 /* Call between ring_enter and ring_leave. */
 static struct placement *
 take_placement(struct ring *ring)
 {
-    const struct layout *layout = members_layout(ring->members);
+    const struct layout *layout = members_layout(ring_members(ring));
 
-    if (layout == NULL || layout->epoch == ring->placement->epoch) return NULL;
-    ring->placement->epoch = layout->epoch;
+    if (layout == NULL || layout->epoch == state_of(ring)->epoch) return NULL;
+    state_of(ring)->epoch = layout->epoch;
     return layout->placement != NULL ? placement_copy(layout->placement) : NULL;
 }
 
 void
 placement_host_start(struct ring *ring)
 {
-    struct placement_host *host = ring->placement =
-        mem_must_zero(sizeof(*host));
+    struct placement_host *host =
+        node_add_state(ring_node(ring), SERVICE_PLACEMENT, sizeof(*host));
     struct placement *placement = take_placement(ring);
 
-    topology_mover(ring->topology)->store = ring->node->shared.store;
+    topology_mover(ring_topology(ring))->store = ring_shared(ring)->store;
     client_init(&host->client, 0, 0);
     host->client.quorum.mode = MODE_STRICT;
     reply_init(&host->reply);
@@ -116,29 +123,30 @@ placement_host_start(struct ring *ring)
 void
 placement_host_follow(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
+    struct ring *ring = worker_ring(worker);
     struct placement *placement;
 
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     placement = take_placement(ring);
     ring_leave(worker);
     if (placement == NULL) return;
-    if (store_is_holding(worker->env->shared->store))
-        sets_note_delay(ring->sets, worker->env->now_ms);
+    if (store_is_holding(worker_shared(worker)->store))
+        sets_note_delay(ring_sets(ring), worker_env(worker)->now_ms);
     apply(ring, placement);
-    ring->placement->worked_ms = ring->placement->next_ms = worker->env->now_ms;
+    state_of(ring)->worked_ms = state_of(ring)->next_ms =
+        worker_env(worker)->now_ms;
 }
 
 /* Outside a move, strays come from a snapshot with other rules. */
 void
 placement_host_after_load(struct node *node)
 {
-    struct placement_host *host = node->ring->placement;
-    struct store *store = node->shared.store;
+    struct placement_host *host = state_of(node_ring(node));
+    struct store *store = node_shared(node)->store;
 
     if (host->applied->phase >= PLACEMENT_HOLDING || !store_has_strays(store))
         return;
-    if (!atomic_load(&node->ring->is_active)) {
+    if (!ring_is_active(node_ring(node))) {
         (void)store_rehome(store, REHOME_MOVE);
         return;
     }
@@ -193,9 +201,9 @@ has_synced(struct probe *probe, const struct cmd_shared *shared)
 static bool
 is_ready(struct worker *worker, uint64_t round)
 {
-    struct node *node = worker->node;
-    struct placement_host *host = node->ring->placement;
-    const struct sets_status *status = sets_status(node->ring->sets);
+    struct node *node = worker_node(worker);
+    struct placement_host *host = state_of(node_ring(node));
+    const struct sets_status *status = sets_status(ring_sets(node_ring(node)));
     struct probe *probe = &host->probe;
 
     if (probe->round != round) {
@@ -206,17 +214,17 @@ is_ready(struct worker *worker, uint64_t round)
     }
     if (!retired_have_turned(node, probe->turns)) return false;
     if (!probe->has_turned && host->applied->phase == PLACEMENT_HOLDING)
-        note_leases(probe, &node->shared);
+        note_leases(probe, node_shared(node));
     probe->has_turned = true;
     if (placement_has_next(host->applied) &&
         (status->has_undelivered || status->hint_count > 0 ||
-         has_old_leases(probe, &node->shared)))
+         has_old_leases(probe, node_shared(node))))
         return false;
     if (host->applied->phase == PLACEMENT_PENDING &&
-        (host->survey.slot < store_slot_count(node->shared.store) ||
-         atomic_load(&node->ring->view->unsettled) > 0))
+        (host->survey.slot < store_slot_count(node_shared(node)->store) ||
+         atomic_load(&ring_view(node_ring(node))->unsettled) > 0))
         return false;
-    return has_synced(probe, &node->shared);
+    return has_synced(probe, node_shared(node));
 }
 
 /* ---- Moving keys ---- */
@@ -224,8 +232,9 @@ is_ready(struct worker *worker, uint64_t round)
 static void
 end_transfer(struct ring *ring)
 {
-    struct placement_host *host = ring->placement;
-    const struct cmd_router *router = ring->node->workers[0].env->coordinator;
+    struct placement_host *host = state_of(ring);
+    const struct cmd_router *router =
+        worker_env(node_worker(ring_node(ring), 0))->coordinator;
 
     if (host->transfer == NULL) return;
     router->forget(router->self, &host->client);
@@ -239,12 +248,12 @@ end_transfer(struct ring *ring)
 static void
 begin_transfer(struct ring *ring, enum mover_step step)
 {
-    const struct layout *layout = members_layout(ring->members);
+    const struct layout *layout = members_layout(ring_members(ring));
     enum move_verb verb = step == MOVER_COPY     ? MOVE_READ_LEAVING
                           : step == MOVER_RESCUE ? MOVE_READ_STRAYS
                                                  : MOVE_DROP_STRAYS;
 
-    ring->placement->transfer =
+    state_of(ring)->transfer =
         key_transfer_new(verb, layout->placement->change.id, layout->sets);
 }
 
@@ -253,16 +262,16 @@ begin_transfer(struct ring *ring, enum mover_step step)
 static bool
 run_transfer(struct worker *worker)
 {
-    struct placement_host *host = worker->node->ring->placement;
-    const struct cmd_router *router = worker->env->coordinator;
+    struct placement_host *host = state_of(worker_ring(worker));
+    const struct cmd_router *router = worker_env(worker)->coordinator;
     struct bytes args[KEY_TRANSFER_ARGS];
-    struct cmd_call call = {.env = worker->env,
+    struct cmd_call call = {.env = worker_env(worker),
                             .client = &host->client,
                             .args = args,
                             .arg_count = KEY_TRANSFER_ARGS,
                             .reply = &host->reply,
-                            .store = worker->env->shared->store,
-                            .wall_ms = worker->env->wall_ms};
+                            .store = worker_shared(worker)->store,
+                            .wall_ms = worker_env(worker)->wall_ms};
 
     if (host->client.ops != NULL &&
         !router->collect(router->self, &host->client, &host->reply.out,
@@ -292,22 +301,23 @@ move_alone(struct store *store, enum mover_step step)
 static void
 run_step(struct worker *worker, enum mover_step step)
 {
-    struct ring *ring = worker->node->ring;
-    struct placement_host *host = ring->placement;
+    struct ring *ring = worker_ring(worker);
+    struct placement_host *host = state_of(ring);
     const char *failure;
 
-    if (worker->env->router == NULL) {
-        failure = move_alone(worker->env->shared->store, step);
+    if (worker_env(worker)->router == NULL) {
+        failure = move_alone(worker_shared(worker)->store, step);
     } else if (run_transfer(worker)) {
         failure = key_transfer_failure(host->transfer);
     } else {
         return;
     }
     end_transfer(ring);
-    ring_enter(worker, NULL);
-    mover_end_step(topology_mover(ring->topology), host->step_serial, failure);
+    ring_enter(worker);
+    mover_end_step(topology_mover(ring_topology(ring)), host->step_serial,
+                   failure);
     ring_leave(worker);
-    host->next_ms = worker->env->now_ms;
+    host->next_ms = worker_env(worker)->now_ms;
 }
 
 /* ---- Requests ---- */
@@ -329,9 +339,10 @@ placement_host_limits(const struct ring *ring)
 bool
 placement_host_is_rescuing(const struct node *node)
 {
-    const struct placement *placement = store_placement(node->shared.store);
+    const struct placement *placement =
+        store_placement(node_shared(node)->store);
 
-    return node->ring->placement->needs_rescue ||
+    return state_of(node_ring(node))->needs_rescue ||
            (placement != NULL && placement->change.verb == RULE_RESCUE &&
             placement->phase != PLACEMENT_STABLE);
 }
@@ -339,74 +350,74 @@ placement_host_is_rescuing(const struct node *node)
 void
 placement_host_rouse(struct ring *ring)
 {
-    ring->placement->is_active = true;
-    ring->placement->has_news = true;
+    state_of(ring)->is_active = true;
+    state_of(ring)->has_news = true;
 }
 
 void
 placement_host_ask(struct cmd_call *call, const struct rule_change *change,
                    const char *lead)
 {
-    struct worker *worker = inside_worker(call);
-    struct ring *ring = worker->node->ring;
-    struct placement_host *host = ring->placement;
+    struct worker *worker = worker_of_call(call);
+    struct ring *ring = worker_ring(worker);
+    struct placement_host *host = state_of(ring);
     const char *why = NULL;
 
     ASSERT(!call->is_in_exec);
     if (!cmd_has_connection(call)) return;
     if (atomic_load(&call->env->shared->is_loading))
         why = "this node is still loading";
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     if (why == NULL && host->client_id != 0)
         why = "another client of this node is changing the rules";
     if (why == NULL) {
-        mover_request(topology_mover(ring->topology), change,
+        mover_request(topology_mover(ring_topology(ring)), change,
                       call->env->now_ms);
         host->client_id = call->client->id;
-        host->client_worker = worker->index;
+        host->client_worker = worker_index(worker);
         host->error_lead = lead;
         call->client->flags |= CLIENT_WAITING;
         placement_host_rouse(ring);
     }
     ring_leave(worker);
     if (why != NULL) reply_errorf(call->reply, "%s%s", lead, why);
-    if (why == NULL && worker->index != 0) ring_rouse(worker, 0);
+    if (why == NULL && worker_index(worker) != 0) ring_rouse(worker, 0);
 }
 
 bool
 placement_host_is_idle(const struct ring *ring)
 {
-    return !ring->placement->is_active;
+    return !state_of(ring)->is_active;
 }
 
 void
 placement_host_offer(struct worker *worker, const struct rule_change *change)
 {
-    struct ring *ring = worker->node->ring;
-    struct mover *mover = topology_mover(ring->topology);
+    struct ring *ring = worker_ring(worker);
+    struct mover *mover = topology_mover(ring_topology(ring));
 
-    ring_enter(worker, NULL);
-    if (ring->placement->client_id == 0 &&
+    ring_enter(worker);
+    if (state_of(ring)->client_id == 0 &&
         mover->request.outcome != MOVER_WAITING) {
-        mover_request(mover, change, worker->env->now_ms);
+        mover_request(mover, change, worker_env(worker)->now_ms);
         placement_host_rouse(ring);
     }
     ring_leave(worker);
-    if (worker->index != 0) ring_rouse(worker, 0);
+    if (worker_index(worker) != 0) ring_rouse(worker, 0);
 }
 
 static void
 answer_client(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
-    struct placement_host *host = ring->placement;
-    const struct mover *mover = topology_mover(ring->topology);
+    struct ring *ring = worker_ring(worker);
+    struct placement_host *host = state_of(ring);
+    const struct mover *mover = topology_mover(ring_topology(ring));
     char text[2 * PLACEMENT_TEXT_BYTES] = "+OK\r\n";
-    struct session *session = worker->first;
+    struct session *session = worker_sessions(worker);
     uint64_t id = 0;
 
-    ring_enter(worker, NULL);
-    if (host->has_answer && host->client_worker == worker->index) {
+    ring_enter(worker);
+    if (host->has_answer && host->client_worker == worker_index(worker)) {
         id = host->client_id;
         host->client_id = 0;
         host->has_answer = false;
@@ -421,8 +432,8 @@ answer_client(struct worker *worker)
     while (id != 0 && session != NULL && session->client.id != id)
         session = session->next;
     if (id == 0 || session == NULL) return;
-    session_finish(session, worker->env, bytes_str(text));
-    inside_wake(worker, session);
+    session_finish(session, worker_env(worker), bytes_str(text));
+    worker_wake(worker, session);
 }
 
 /* ---- Turns ---- */
@@ -430,11 +441,12 @@ answer_client(struct worker *worker)
 static void
 ask_for_rescue(struct worker *worker)
 {
-    struct placement_host *host = worker->node->ring->placement;
+    struct placement_host *host = state_of(worker_ring(worker));
 
     if (host->applied->phase == PLACEMENT_CLEANING) host->needs_rescue = false;
-    if (!host->needs_rescue || worker->env->now_ms < host->rescue_ms) return;
-    host->rescue_ms = worker->env->now_ms + RESCUE_MS;
+    if (!host->needs_rescue || worker_env(worker)->now_ms < host->rescue_ms)
+        return;
+    host->rescue_ms = worker_env(worker)->now_ms + RESCUE_MS;
     placement_host_offer(worker, &(struct rule_change){.verb = RULE_RESCUE});
 }
 
@@ -448,13 +460,13 @@ struct orders {
 static uint32_t
 find_unreachable(const struct ring *ring)
 {
-    const struct layout *layout = members_layout(ring->members);
+    const struct layout *layout = members_layout(ring_members(ring));
 
     for (uint32_t i = 0; layout != NULL && i < layout->count; i++) {
         uint32_t number = layout->members[i].number;
 
-        if (number != ring->view->self &&
-            !(ring_view_health(ring->view, number) & PEER_REACHABLE))
+        if (number != ring_view(ring)->self &&
+            !(ring_view_health(ring_view(ring), number) & PEER_REACHABLE))
             return number;
     }
     return RING_NOBODY;
@@ -464,27 +476,28 @@ find_unreachable(const struct ring *ring)
 static struct orders
 run_mover(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
-    struct placement_host *host = ring->placement;
-    struct mover *mover = topology_mover(ring->topology);
-    struct orders orders = {.has_majority = vote_has_majority(ring->members)};
+    struct ring *ring = worker_ring(worker);
+    struct placement_host *host = state_of(ring);
+    struct mover *mover = topology_mover(ring_topology(ring));
+    struct orders orders = {.has_majority =
+                                vote_has_majority(ring_members(ring))};
 
-    topology_move(
-        ring->topology,
-        (struct mover_input){
-            .now_ms = worker->env->now_ms,
-            .wall_ms = worker->env->wall_ms,
-            .pinned = store_pinned_dbs(worker->env->shared->store),
-            .unreachable = find_unreachable(ring),
-            .has_level_6 = cmd_has_level(worker->env->shared, FEATURE_LEVEL_6),
-            .limits = placement_host_limits(ring)});
+    topology_move(ring_topology(ring),
+                  (struct mover_input){
+                      .now_ms = worker_env(worker)->now_ms,
+                      .wall_ms = worker_env(worker)->wall_ms,
+                      .pinned = store_pinned_dbs(worker_shared(worker)->store),
+                      .unreachable = find_unreachable(ring),
+                      .has_level_6 =
+                          cmd_has_level(worker_shared(worker), FEATURE_LEVEL_6),
+                      .limits = placement_host_limits(ring)});
     if (mover->request.change.verb == RULE_RESCUE &&
         mover->request.outcome == MOVER_DONE)
         host->needs_rescue = false;
     host->has_answer =
         host->client_id != 0 && mover->request.outcome != MOVER_WAITING;
     host->is_active = mover_is_active(mover) || host->needs_rescue;
-    if (host->epoch != members_epoch(ring->members)) return orders;
+    if (host->epoch != members_epoch(ring_members(ring))) return orders;
     orders.round = mover_probe(mover);
     orders.gathers = mover->probe.gathers;
     orders.step = mover_step(mover, &orders.serial);
@@ -500,11 +513,11 @@ run_mover(struct worker *worker)
 static void
 confirm(struct worker *worker, uint64_t round)
 {
-    struct ring *ring = worker->node->ring;
-    const struct survey *survey = &ring->placement->survey;
+    struct ring *ring = worker_ring(worker);
+    const struct survey *survey = &state_of(ring)->survey;
 
-    ring_enter(worker, NULL);
-    mover_confirm(topology_mover(ring->topology), round,
+    ring_enter(worker);
+    mover_confirm(topology_mover(ring_topology(ring)), round,
                   &(struct mover_census){survey->keys, survey->bytes,
                                          survey->largest, survey->has_strays,
                                          survey->largest_key});
@@ -514,10 +527,10 @@ confirm(struct worker *worker, uint64_t round)
 static void
 work(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
-    struct placement_host *host = ring->placement;
-    struct store *store = worker->env->shared->store;
-    int64_t now_ms = worker->env->now_ms;
+    struct ring *ring = worker_ring(worker);
+    struct placement_host *host = state_of(ring);
+    struct store *store = worker_shared(worker)->store;
+    int64_t now_ms = worker_env(worker)->now_ms;
     struct orders orders;
 
     if (host->needs_rescue) {
@@ -525,13 +538,13 @@ work(struct worker *worker)
         if (host->survey.has_no_strays) host->survey = (struct survey){0};
         ask_for_rescue(worker);
     }
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     orders = run_mover(worker);
     ring_leave(worker);
     if (host->has_answer) ring_rouse_all(worker);
     /* Held commands wait as long as the ring can end the hold. */
     if (store_is_holding(store) && orders.has_majority)
-        sets_note_delay(ring->sets, now_ms);
+        sets_note_delay(ring_sets(ring), now_ms);
     if (host->applied != NULL && host->applied->phase != PLACEMENT_STABLE &&
         !store_survey(store, &host->survey, SURVEY_ENTRIES))
         host->worked_ms = now_ms;
@@ -552,22 +565,24 @@ work(struct worker *worker)
 void
 placement_host_turn(struct worker *worker)
 {
-    struct placement_host *host = worker->node->ring->placement;
+    struct placement_host *host = state_of(worker_ring(worker));
 
-    if (UNLIKELY(host->is_active) && worker->index == 0 &&
-        !atomic_load(&worker->node->shared.is_loading) &&
+    if (UNLIKELY(host->is_active) && worker_index(worker) == 0 &&
+        !atomic_load(&worker_shared(worker)->is_loading) &&
         (atomic_exchange(&host->has_news, false) ||
-         worker->env->now_ms >= host->next_ms))
+         worker_env(worker)->now_ms >= host->next_ms))
         work(worker);
     if (UNLIKELY(host->has_answer)) answer_client(worker);
 }
 
-int64_t
-placement_host_deadline_ms(const struct ring *ring)
+static int64_t
+placement_host_deadline_ms(const struct worker *worker)
 {
-    const struct placement_host *host = ring->placement;
+    const struct placement_host *host =
+        node_state(worker_node(worker), SERVICE_PLACEMENT);
 
-    if (LIKELY(!host->is_active) || atomic_load(&ring->node->shared.is_loading))
+    if (LIKELY(!host->is_active) ||
+        atomic_load(&worker_shared(worker)->is_loading))
         return INT64_MAX;
     return host->has_news ? 0 : host->next_ms;
 }
@@ -575,31 +590,37 @@ placement_host_deadline_ms(const struct ring *ring)
 bool
 placement_host_is_client(const struct ring *ring, const struct client *client)
 {
-    return client == &ring->placement->client;
+    return client == &state_of(ring)->client;
 }
 
 bool
 placement_host_collects(struct ring *ring, const struct client *client)
 {
     if (LIKELY(!placement_host_is_client(ring, client))) return false;
-    ring->placement->has_news = true;
+    state_of(ring)->has_news = true;
     return true;
 }
 
-void
-placement_host_stop(struct ring *ring)
+static void
+placement_host_stop(struct worker *worker)
 {
-    end_transfer(ring);
+    end_transfer(worker_ring(worker));
 }
 
-void
-placement_host_free(struct ring *ring)
+static void
+placement_host_free(struct node *node)
 {
-    struct placement_host *host = ring->placement;
+    struct placement_host *host = node_state(node, SERVICE_PLACEMENT);
 
     client_deinit(&host->client);
     reply_deinit(&host->reply);
     buf_deinit(&host->probe.leases);
     mem_free(host->applied);
-    mem_free(host);
 }
+
+const struct service placement_host_service = {
+    .id = SERVICE_PLACEMENT,
+    .deadline_ms = placement_host_deadline_ms,
+    .stop = placement_host_stop,
+    .release = placement_host_free,
+};

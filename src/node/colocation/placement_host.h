@@ -8,27 +8,21 @@
 #ifndef NODE_COLOCATION_PLACEMENT_HOST_H
 #define NODE_COLOCATION_PLACEMENT_HOST_H
 
+#include "service/service.h"
 #include "topology/colocation/rule_plan.h"
 
 struct client;
-struct cmd_call;
-struct node;
 struct ring;
-struct worker;
 
 /* Applies the saved placement. Call before the log is loaded. */
 void placement_host_start(struct ring *ring);
 /* Call after it, if the store has a placement. */
 void placement_host_after_load(struct node *node);
-/* Call before worker 0's coordinator is freed. */
-void placement_host_stop(struct ring *ring);
-void placement_host_free(struct ring *ring);
 
 /* Worker 0: apply the present layout, before the sets follow it. */
 void placement_host_follow(struct worker *worker);
 /* Any worker, after its coordinator's turn. */
 void placement_host_turn(struct worker *worker);
-int64_t placement_host_deadline_ms(const struct ring *ring);
 /* Have the mover run in worker 0's next turn. */
 void placement_host_rouse(struct ring *ring);
 /* Return true for the client that moves keys, which has no session. */
@@ -41,6 +35,8 @@ bool placement_host_collects(struct ring *ring, const struct client *client);
  * begins with `lead`, a static text. */
 void placement_host_ask(struct cmd_call *call, const struct rule_change *change,
                         const char *lead);
+/* CONFIG SET pinned-databases. The reply comes when the keys have moved. */
+void pinned_set(struct cmd_call *call, struct bytes value);
 /* Ask for one of the ring's own changes, unless another request is open. */
 void placement_host_offer(struct worker *worker,
                           const struct rule_change *change);
@@ -48,5 +44,7 @@ bool placement_host_is_idle(const struct ring *ring);
 /* Return true while restored keys may be outside their slots. */
 bool placement_host_is_rescuing(const struct node *node);
 struct rule_limits placement_host_limits(const struct ring *ring);
+
+extern const struct service placement_host_service;
 
 #endif

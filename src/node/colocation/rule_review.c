@@ -5,8 +5,8 @@
 #include "coord/learning.h"
 #include "node/colocation/placement_host.h"
 #include "node/colocation/rule_census.h"
-#include "node/inside.h"
 #include "replication/host/sets.h"
+#include "service/api.h"
 #include "store/reclaim.h"
 
 #include <stdio.h>
@@ -18,10 +18,20 @@ enum {
     FULL_PERCENT = 85, /* of maxmemory */
 };
 
+struct rule_review {
+    uint32_t reviewed_rules; /* worker 0 */
+};
+
+static struct rule_review *
+state_of(const struct node *node)
+{
+    return node_state(node, SERVICE_RULE_REVIEW);
+}
+
 static uint32_t
 held_slots(const struct ring *ring)
 {
-    return sets_status(ring->sets)->slots;
+    return sets_status(ring_sets(ring))->slots;
 }
 
 /* ---- Judging a group ---- */
@@ -44,7 +54,7 @@ is_cache(const struct key_group *group)
 static bool
 has_capacity(const struct ring *ring, struct group_size size)
 {
-    const struct store *store = ring->node->shared.store;
+    const struct store *store = ring_shared(ring)->store;
     uint64_t most = (uint64_t)ring_setting(ring, SETTING_MAXMEMORY);
     uint64_t share = size.bytes / store_slot_count(store) * held_slots(ring);
 
@@ -64,7 +74,7 @@ judge(const struct ring *ring, const struct key_rule *rule,
     if (rule->kind == KEY_RULE_TENTATIVE || exceeds(group->cached, limits))
         return "are too many for what may be a cache";
     if (group->all.keys > limits.keys &&
-        !settings_is_default(ring->node->shared.settings,
+        !settings_is_default(ring_shared(ring)->settings,
                              SETTING_COLOCATION_MAX_KEYS))
         return "exceed colocation-max-keys";
     return has_capacity(ring, group->all) ? NULL
@@ -79,7 +89,7 @@ applies(const struct worker *worker, struct key_rules *rules,
 {
     const char *why;
 
-    return rule_plan_apply(rules, change, worker->env->wall_ms, &why) ==
+    return rule_plan_apply(rules, change, worker_env(worker)->wall_ms, &why) ==
            RULE_PLAN_CHANGES;
 }
 
@@ -99,7 +109,7 @@ offer_undo(struct worker *worker, const struct key_rule *rule,
            struct group_size size, const char *why)
 {
     struct rule_change change = {.verb = RULE_UNLEARN, .rule = *rule};
-    struct key_rules *next = copy_rules(worker->env->shared->store);
+    struct key_rules *next = copy_rules(worker_shared(worker)->store);
     /* While one rule is spread, it needs no offer, and others mostly wait. */
     bool is_busy = key_rules_are_spreading(next);
     bool is_possible =
@@ -147,9 +157,9 @@ review_group(struct worker *worker, const struct key_rules *rules,
 
     if (rule == NULL) rule = group->pattern;
     if (rule == NULL || !key_rule_is_learned(rule) ||
-        rule_plan_is_backing_off(rule, worker->env->wall_ms))
+        rule_plan_is_backing_off(rule, worker_env(worker)->wall_ms))
         return;
-    why = judge(worker->node->ring, rule, group);
+    why = judge(worker_ring(worker), rule, group);
     if (why != NULL) {
         if (!offer_exception(worker, group, rule->kind, why))
             (void)offer_undo(worker, rule, group->all, why);
@@ -177,15 +187,15 @@ static void
 review_rule(struct worker *worker, const struct key_rules *rules,
             const struct key_rule *rule)
 {
-    const struct ring *ring = worker->node->ring;
-    struct store *store = worker->env->shared->store;
+    const struct ring *ring = worker_ring(worker);
+    struct store *store = worker_shared(worker)->store;
     struct rule_census census = {.rules = rules};
     struct rule_change change = {.verb = RULE_RETIRE, .rule = *rule};
     uint32_t slot = slot_crc16(key_rule_prefix(rule)) % store_slot_count(store);
 
     if (!rule_census_add(&census, store, slot) ||
         review_groups(worker, &census) || rules->count <= CROWDED_RULES ||
-        sets_primary(ring->sets, slot) != ring->view->self)
+        sets_primary(ring_sets(ring), slot) != ring_view(ring)->self)
         return;
     (void)snprintf(change.reason, sizeof(change.reason),
                    "it has no keys, and the ring has %u rules", rules->count);
@@ -196,8 +206,8 @@ static void
 review_next_literal(struct worker *worker, const struct key_rules *rules)
 {
     for (uint32_t i = 0; i < rules->literal_count; i++) {
-        uint32_t at =
-            worker->node->ring->reviewed_rules++ % rules->literal_count;
+        uint32_t at = state_of(worker_node(worker))->reviewed_rules++ %
+                      rules->literal_count;
         const struct key_rule *rule = &rules->all[rules->literals[at]];
 
         if (!key_rule_is_learned(rule)) continue;
@@ -215,9 +225,9 @@ review_patterns(struct worker *worker, const struct key_rules *rules)
     for (uint32_t i = 0; i < rules->pattern_count; i++)
         has_learned |= key_rule_is_learned(&rules->all[rules->patterns[i]]);
     if (!has_learned) return;
-    rule_census_add_fullest(&census, worker->env->shared->store,
-                            held_slots(worker->node->ring),
-                            (uint64_t)worker->env->now_ms);
+    rule_census_add_fullest(&census, worker_shared(worker)->store,
+                            held_slots(worker_ring(worker)),
+                            (uint64_t)worker_env(worker)->now_ms);
     (void)review_groups(worker, &census);
 }
 
@@ -228,8 +238,8 @@ review_patterns(struct worker *worker, const struct key_rules *rules)
 static bool
 protects_a_cache(struct worker *worker, const struct key_rules *next)
 {
-    const struct ring *ring = worker->node->ring;
-    struct store *store = worker->env->shared->store;
+    const struct ring *ring = worker_ring(worker);
+    struct store *store = worker_shared(worker)->store;
     const struct placement *placement = store_placement(store);
     struct rule_limits limits =
         rule_limits_of(placement_host_limits(ring), KEY_RULE_TENTATIVE);
@@ -255,26 +265,26 @@ may_guess(struct worker *worker, const struct rule_change *change)
     struct key_rules *next;
     bool may;
 
-    if (!cmd_has_level(worker->env->shared, FEATURE_LEVEL_5)) return false;
-    next = copy_rules(worker->env->shared->store);
+    if (!cmd_has_level(worker_shared(worker), FEATURE_LEVEL_5)) return false;
+    next = copy_rules(worker_shared(worker)->store);
     may = applies(worker, next, change) && !protects_a_cache(worker, next);
     mem_free(next);
     return may;
 }
 
-void
+static void
 rule_review_tick(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
-    struct store *store = worker->env->shared->store;
+    struct ring *ring = worker_ring(worker);
+    struct store *store = worker_shared(worker)->store;
     const struct placement *placement = store_placement(store);
     struct rule_change change;
 
     if (!placement_host_is_idle(ring) ||
-        atomic_load(&worker->node->shared.is_loading) ||
+        atomic_load(&worker_shared(worker)->is_loading) ||
         store_is_reclaiming(store))
         return;
-    if (worker->index == 0 && placement != NULL) {
+    if (worker_index(worker) == 0 && placement != NULL) {
         /* A slice may have waited for a node, or after a failure. */
         if (key_rules_are_spreading(&placement->rules))
             placement_host_rouse(ring);
@@ -282,7 +292,13 @@ rule_review_tick(struct worker *worker)
         review_patterns(worker, &placement->rules);
     }
     if (ring_setting(ring, SETTING_COLOCATION_LEARNING) &&
-        coord_take_learned(worker->coord, &change) &&
+        coord_take_learned(worker_coord(worker), &change) &&
         (!learning_is_guess(&change.rule) || may_guess(worker, &change)))
         placement_host_offer(worker, &change);
 }
+
+const struct service rule_review_service = {
+    .id = SERVICE_RULE_REVIEW,
+    .node_bytes = sizeof(struct rule_review),
+    .tick = rule_review_tick,
+};

@@ -4,10 +4,8 @@
 #ifndef NODE_COLOCATION_RULE_REVIEW_H
 #define NODE_COLOCATION_RULE_REVIEW_H
 
-struct worker;
+#include "service/service.h"
 
-/* Each worker offers what its coordinator has learned. Worker 0 also weighs
- * some of the keys that learned rules have gathered on this node. */
-void rule_review_tick(struct worker *worker);
+extern const struct service rule_review_service;
 
 #endif

@@ -6,10 +6,11 @@
  * A link is lost when it breaks, for whatever reason; it is freed when the loop
  * says that its connection is gone.
  */
-#include "node/inside.h"
+#include "node/links/bus.h"
 
 #include "base/memory.h"
 #include "coord/coord.h"
+#include "node/inside.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -105,7 +106,7 @@ lose(struct worker *worker, struct bus_link *link)
     bus_end_greeting(worker, link);
     unannounce(worker, link);
     if (link->is_counted) {
-        ring_enter(worker, NULL);
+        ring_enter(worker);
         members_unlinked(worker->node->ring->members, &link->link.peer,
                          &link->link.peer_life);
         ring_leave(worker);
@@ -116,7 +117,7 @@ lose(struct worker *worker, struct bus_link *link)
         if (link->peer->sets_link == link) link->peer->sets_link = NULL;
         redial(worker, &link->peer->dial, link);
         if (link->open_ms > 0 && !link->is_surplus && !link->is_tentative) {
-            atomic_fetch_add(&worker->node->ring->links_lost, 1);
+            atomic_fetch_add(&worker->node->ring->failures.links_lost, 1);
             ring_unreachable(worker, link->peer);
         }
     }
@@ -144,7 +145,7 @@ note_own_seed(struct worker *worker, struct bus_link *link)
 
     if (link->seed == NULL || link->link.was_refused_by_peer) return;
     link->seed->is_self = true;
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     members_seed_is_self(ring->members,
                          (uint32_t)(link->seed - worker->bus->seeds));
     ring_leave(worker);
@@ -153,7 +154,7 @@ note_own_seed(struct worker *worker, struct bus_link *link)
 static void
 be_twin(struct worker *worker, const struct bus_link *link)
 {
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     members_be_twin(worker->node->ring->members, link->address);
     ring_leave(worker);
 }
@@ -164,7 +165,7 @@ note_yielded(struct worker *worker, const struct link *link)
 {
     int64_t heard_ms = link->peer_wall_ms + link->skew_ms - link->own_wall_ms;
 
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     members_yielded(worker->node->ring->members, &link->peer, &link->peer_life,
                     heard_ms);
     ring_leave(worker);
@@ -186,7 +187,7 @@ on_refused(struct worker *worker, struct bus_link *link)
         return;
     }
     ring_log_refusal(worker->node->ring, link);
-    atomic_fetch_add(&worker->node->ring->refusals, 1);
+    atomic_fetch_add(&worker->node->ring->failures.refusals, 1);
     /* whoever has not proved itself may say what it likes */
     if (base->refusal == LINK_REFUSED_TWIN && base->was_refused_by_peer &&
         link->open_ms > 0) {
@@ -297,7 +298,7 @@ refuse_twin(struct worker *worker, struct bus_link *link,
     bool is_known;
 
     node_id_hex(id, hex);
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     is_known = members_find(worker->node->ring->members, id, &view);
     (void)snprintf(reason, sizeof(reason),
                    "%s (a copied data directory?): %s, at %.80s:%u",
@@ -317,7 +318,7 @@ meet_twin(struct worker *worker, struct bus_link *link)
     bool yields;
 
     link->is_surplus = true;
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     yields = members_meet_own(members, &link->link.peer_life,
                               link->link.peer_started_ms -
                                   link->link.ring->started_ms,
@@ -341,7 +342,7 @@ bus_meet(struct worker *worker, struct bus_link *link)
         meet_twin(worker, link);
         return false;
     }
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     meeting =
         members_meet(ring->members, &link->link.peer, &link->link.peer_life,
                      link->link.peer_started_ms, link->made_ms, env->now_ms,

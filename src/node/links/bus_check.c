@@ -15,7 +15,7 @@ is_known(struct worker *worker, const struct link *link)
     struct ring *ring = worker->node->ring;
     bool is;
 
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     is = members_knows(ring->members, &link->peer, &link->peer_life);
     ring_leave(worker);
     return is && !atomic_load(&ring->is_changed); /* and view->health too */
@@ -95,7 +95,7 @@ bus_check(struct worker *worker)
         if (link->link.state == LINK_OPEN && !was_stalled)
             check_silence(worker, link);
     }
-    if (worker->index == 0 && !inside_is_reading(worker)) {
+    if (worker->index == 0 && !worker_is_reading(worker)) {
         for (i = 0; i < bus->peer_count; i++)
             judge(worker, bus->peers[i]);
     }
@@ -154,7 +154,7 @@ bus_tick(struct worker *worker)
             drop_removed(worker, link);
         bus_look_at(worker, link);
     }
-    if (inside_is_reading(worker))
+    if (worker_is_reading(worker))
         health_update(worker); /* bus_check may not run meanwhile */
     else if (worker->index == 0)
         discovery_tick(worker);

@@ -11,9 +11,11 @@
 #include "coord/coord.h"
 #include "node/dead_keys.h"
 #include "node/links/busy.h"
+#include "node/links/features.h"
 #include "node/messages/letters.h"
 #include "node/sets_host.h"
 #include "node/sickness_host.h"
+#include "node/stop.h"
 
 static struct bus_link *
 of_link(struct link *link)
@@ -83,7 +85,7 @@ on_open(void *self, struct link *base)
     bus_end_greeting(worker, link);
     if (!bus_meet(worker, link)) return;
     if (link->seed != NULL && !take_seed(worker, link)) return;
-    access_send_features(worker, link);
+    features_send(worker, link);
     time_host_ask(worker, link);
     if (link->seed != NULL) {
         bus_send_kept(worker, link, &link->seed->dial.kept);
@@ -94,7 +96,7 @@ on_open(void *self, struct link *base)
     }
     bus_announce(worker, link);
     if ((link->peer == NULL || link->peer->number == 0) &&
-        !inside_is_reading(worker)) {
+        !worker_is_reading(worker)) {
         ring_exchange(worker, link, &base->peer);
     }
     if (link->peer != NULL && base->is_caller)
@@ -134,7 +136,7 @@ on_frame(void *self, struct link *base, const struct frame *frame)
         if (link->peer != NULL) link->peer->answered = link;
     }
     if (UNLIKELY(frame->type == FRAME_FEATURES)) {
-        access_take_features(worker, link, frame);
+        features_take(worker, link, frame);
         return;
     }
     if (UNLIKELY(frame->type == FRAME_CLOSING || frame->type == FRAME_CLOSED)) {
@@ -149,7 +151,7 @@ on_frame(void *self, struct link *base, const struct frame *frame)
         time_host_frame(worker, link, frame);
         return;
     }
-    if (UNLIKELY(inside_is_reading(worker))) {
+    if (UNLIKELY(worker_is_reading(worker))) {
         on_frame_reading(worker, link, frame);
         return;
     }
@@ -193,7 +195,7 @@ on_batch(void *self, struct link *base, const struct frame *parts,
 {
     struct worker *worker = self;
 
-    if (of_link(base)->number != 0 && !inside_is_reading(worker))
+    if (of_link(base)->number != 0 && !worker_is_reading(worker))
         coord_expect(worker->coord, parts, count);
 }
 
@@ -218,7 +220,7 @@ worker_bus_accept(struct worker *worker, const char *address, bool is_loopback)
     struct bus_link *link;
 
     if (ring == NULL || atomic_load(&ring->is_twin)) return NULL;
-    if (inside_is_reading(worker)) return NULL;
+    if (worker_is_reading(worker)) return NULL;
     if (ring->link.secret_bytes == 0 && !is_loopback) return NULL;
     /* members prove themselves at once: strangers are not to keep them out */
     if (worker->bus->greeting_count == BUS_GREETINGS_MAX)
@@ -245,7 +247,7 @@ note_pong(struct worker *worker, struct bus_link *link)
     struct link *base = &link->link;
 
     if (!(base->ponged_id & LINK_PING_OWN)) return;
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     members_shown(worker->node->ring->members, &base->peer, &base->peer_life,
                   base->ponged_id);
     ring_leave(worker);

@@ -96,7 +96,7 @@ mirror_seed(struct worker *worker, uint32_t index)
     uint32_t name;
     bool exists;
 
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     exists = members_seed_address(worker->node->ring->members, index, &name,
                                   &address);
     ring_leave(worker);
@@ -123,7 +123,7 @@ worker_seed_resolved(struct worker *worker, uint32_t seed,
         worker->bus->seeds[seed].has_resolved = true;
         worker->bus->seeds[seed].dial.fault.cause = DIAL_FINE;
     }
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     members_seed_resolved(ring->members, seed, addresses, count);
     ring_leave(worker);
     while (mirror_seed(worker, end))

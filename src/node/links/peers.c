@@ -256,7 +256,7 @@ bus_refresh(struct worker *worker)
     struct news *news;
     uint32_t count, size = 0, i;
 
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     own = members_find(members, self, &view) ? view.facts : NULL;
     count = members_count(members);
     news = mem_must((count + (size_t)1) * sizeof(*news));
@@ -317,7 +317,7 @@ dial_peer(struct worker *worker, struct bus_peer *peer)
     struct bus_link *link;
     uint16_t port = 0;
 
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     if (members_find(worker->node->ring->members, &peer->id, &view) &&
         view.facts != NULL) {
         memcpy(host, view.facts->host, sizeof(host));
@@ -402,7 +402,7 @@ bus_dial_due(struct worker *worker)
     uint32_t i;
 
     if (atomic_load(&worker->node->ring->is_twin)) return;
-    for (i = 0; i < bus->seed_count && !inside_is_reading(worker); i++) {
+    for (i = 0; i < bus->seed_count && !worker_is_reading(worker); i++) {
         if (wants_seed(bus, &bus->seeds[i]) &&
             is_due(worker, &bus->seeds[i].dial)) {
             dial_seed(worker, i);

@@ -11,8 +11,7 @@
 #define NODE_MESSAGES_MAIL_H
 
 #include "bus/wire.h"
-
-struct worker;
+#include "service/service.h"
 
 /* The numbers are part of the bus format. Unknown kinds are ignored. */
 enum mail_kind {
@@ -35,20 +34,14 @@ struct mail_address {
     uint8_t worker;
 };
 
-/* One worker's letters to the workers of its own node. */
-struct mailbag {
-    struct buf letters[64];
-    uint64_t filled; /* a bit per worker */
-};
-
-void mailbag_deinit(struct mailbag *bag);
-
 /* This node's number; 0 if it is not part of a ring. */
 uint16_t mail_own_node(const struct worker *worker);
 /* Return false if the node cannot be reached, or its link is congested. Takes
  * no lock and delivers nothing, so it can be called under any lock. */
 bool mail_send(struct worker *worker, struct mail_address to,
                enum mail_kind kind, struct bytes payload);
+/* Return true if mail_flush() has anything to do. */
+bool mail_is_waiting(const struct worker *worker);
 /* Post the letters to other workers. Move the worker's own to `own`. */
 void mail_flush(struct worker *worker, struct buf *own);
 
@@ -61,5 +54,7 @@ struct letter {
  * Return false at the end. */
 bool mail_next(struct worker *worker, struct wire_reader *letters,
                struct letter *letter);
+
+extern const struct service mail_service;
 
 #endif

@@ -12,6 +12,8 @@
 #include "command/subscriber.h"
 #include "node/inside.h"
 #include "node/messages/pushes.h"
+#include "node/readiness.h"
+#include "node/settings/access.h"
 #include "node/settings/agreed.h"
 #include "node/settings/ring_config.h"
 #include "store/moving.h"
@@ -88,7 +90,7 @@ messages_close(struct worker *worker, struct session *session)
 void
 messages_confirm(struct cmd_call *call)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     struct subscriber *subscriber;
     uint64_t ticket;
 
@@ -123,21 +125,21 @@ finish_confirmed(struct worker *worker, uint64_t confirmed)
             (void)hub_notify(hub_of(worker), &attach);
         session->client.flags &= ~(uint32_t)CLIENT_CONFIRMING;
         session_finish(session, worker->env, bytes_of(NULL, 0));
-        inside_wake(worker, session);
+        worker_wake(worker, session);
     }
 }
 
 void
 messages_throttle(struct cmd_call *call)
 {
-    inside_postpone(inside_worker(call), inside_session(call));
+    worker_postpone(worker_of_call(call), session_of_call(call));
     call->client->flags |= CLIENT_HAS_OUTBOX; /* ends the batch */
 }
 
 const char *
 messages_gate(struct cmd_call *call)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
 
     if (LIKELY(atomic_load(&signals_of(worker)->is_synced)) ||
         pubsub_changes_subscriptions(call->spec) || readiness_await_ring(call))
@@ -145,7 +147,7 @@ messages_gate(struct cmd_call *call)
     if (atomic_load(&call->env->shared->is_loading))
         return "LOADING this node does not know the ring's subscribers yet";
     hub_activate(hub_of(worker));
-    inside_postpone(worker, inside_session(call));
+    worker_postpone(worker, session_of_call(call));
     cmd_defer(call, CMD_FETCHING);
     return NULL;
 }
@@ -163,7 +165,7 @@ messages_send(void *worker, struct bytes items, struct hub_route route,
               struct client *sender)
 {
     if (hub_send(hub_of(worker), items, route).is_congested && sender != NULL)
-        inside_postpone(worker, (struct session *)(void *)sender);
+        worker_postpone(worker, (struct session *)(void *)sender);
 }
 
 static void
@@ -291,7 +293,7 @@ messages_key_lost(void *self, enum store_loss why, const struct store_key *key)
 void
 messages_events_changed(struct cmd_call *call)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     struct buf line = {0};
 
     read_events(worker->node);
@@ -435,7 +437,7 @@ messages_tick(struct worker *worker)
 {
     struct node *node = worker->node;
 
-    pushes_end_moved(worker);
+    pushes_end_moved(worker, &worker->messages.shards_version);
     if (worker->index != 0) return;
     read_events(node);
     hub_trim_tracked(node->shared.hub,

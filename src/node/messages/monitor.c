@@ -11,7 +11,7 @@
  * tick, and they mail it their lines. It reads those however slow its monitors
  * are. A line is dropped long before its link would hold back replication.
  */
-#include "node/inside.h"
+#include "node/messages/monitor.h"
 
 #include "base/err.h"
 #include "base/memory.h"
@@ -19,6 +19,7 @@
 #include "command/server/slowlog.h"
 #include "command/server/view.h"
 #include "coord/coord.h"
+#include "node/inside.h"
 #include "resp/count.h"
 
 #include <inttypes.h>
@@ -29,11 +30,26 @@ enum {
         LINK_OUT_SOFT / 4, /* of a line, and of a link's backlog */
 };
 
+/* The nodes that get this one's MONITOR lines. */
+struct watchers {
+    struct lock lock; /* for changes; taken last */
+    struct watcher {
+        _Atomic uint16_t node; /* 0: unused */
+        int64_t until_ms;
+    } list[64];
+};
+
+static struct watchers *
+watchers_of(const struct node *node)
+{
+    return node_state(node, SERVICE_MONITOR);
+}
+
 void
 monitor_start(struct cmd_call *call)
 {
-    struct worker *worker = inside_worker(call);
-    struct session *session = inside_session(call);
+    struct worker *worker = worker_of_call(call);
+    struct session *session = session_of_call(call);
     uint32_t count = atomic_load(&worker->monitor_count);
 
     session->client.flags |= CLIENT_MONITOR;
@@ -141,7 +157,7 @@ monitor_push(struct worker *worker, struct bytes line, bool is_relayed)
             reply_raw(&worker->reply, line);
         } else {
             session_push(session, worker->env, line);
-            inside_wake(worker, session);
+            worker_wake(worker, session);
         }
     }
 }
@@ -187,7 +203,7 @@ monitor_wants_ring(const struct worker *worker)
 bool
 monitor_subscribe(struct worker *worker, uint16_t node)
 {
-    struct watchers *watchers = &worker->node->watchers;
+    struct watchers *watchers = watchers_of(worker->node);
     struct watcher *found = NULL;
 
     if (node == 0) return false;
@@ -206,10 +222,10 @@ monitor_subscribe(struct worker *worker, uint16_t node)
     return found != NULL;
 }
 
-void
+static void
 monitor_tick(struct worker *worker)
 {
-    struct watchers *watchers = &worker->node->watchers;
+    struct watchers *watchers = watchers_of(worker->node);
 
     if (atomic_load(&worker->env->shared->monitor_count) == 0) return;
     lock_take(&watchers->lock);
@@ -223,9 +239,11 @@ monitor_tick(struct worker *worker)
     lock_drop(&watchers->lock);
 }
 
-void
-monitor_receive(struct worker *worker, struct bytes line)
+static void
+monitor_receive(struct worker *worker, const struct letter *letter)
 {
+    struct bytes line = letter->payload;
+
     if (resp_count(line) == 1 && line.data[0] == '+')
         show_here(worker, line, true);
 }
@@ -268,7 +286,7 @@ void
 monitor_show(void *self, struct bytes line)
 {
     struct worker *worker = self;
-    const struct watchers *watchers = &worker->node->watchers;
+    const struct watchers *watchers = watchers_of(worker->node);
 
     show_here(worker, line, false);
     for (size_t i = 0; i < ARRAY_LEN(watchers->list); i++) {
@@ -281,7 +299,7 @@ monitor_show(void *self, struct bytes line)
 void
 monitor_feed(struct cmd_call *call)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     uint32_t monitors = call->client->flags & CLIENT_MONITOR;
     struct buf line = {0};
 
@@ -297,3 +315,11 @@ monitor_feed(struct cmd_call *call)
     call->client->flags |= monitors;
     buf_deinit(&line);
 }
+
+const struct service monitor_service = {
+    .id = SERVICE_MONITOR,
+    .node_bytes = sizeof(struct watchers),
+    .tick = monitor_tick,
+    .mail = {MAIL_MONITOR},
+    .letter = monitor_receive,
+};

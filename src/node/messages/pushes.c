@@ -8,7 +8,7 @@
 #include "bus/wire.h"
 #include "command/server/cluster.h"
 #include "command/subscriber.h"
-#include "node/inside.h"
+#include "service/api.h"
 
 #include <stdlib.h>
 
@@ -32,9 +32,10 @@ struct pusher {
 static void
 disconnect(struct pusher *pusher, struct session *session)
 {
-    metric_add(&pusher->worker->env->metrics.output_limit_disconnections, 1);
+    metric_add(&worker_env(pusher->worker)->metrics.output_limit_disconnections,
+               1);
     session->client.flags |= CLIENT_KILLED;
-    inside_wake(pusher->worker, session);
+    worker_wake(pusher->worker, session);
 }
 
 /* A push follows the replies to all commands that have begun. An invalidation
@@ -43,7 +44,7 @@ static void
 push(struct pusher *pusher, struct client *client)
 {
     struct session *session = (struct session *)(void *)client;
-    struct cmd_env *env = pusher->worker->env;
+    struct cmd_env *env = worker_env(pusher->worker);
     struct bytes text = buf_bytes(&pusher->text.out);
     uint64_t most = session_out_limit(session, env)->hard_bytes;
     size_t waiting = 0;
@@ -59,10 +60,10 @@ push(struct pusher *pusher, struct client *client)
         waiting = session->pushed_behind += text.size;
         env->coordinator->behind(env->coordinator->self, client, text);
     } else if (session == pusher->running) {
-        reply_raw(&pusher->worker->reply, text);
+        reply_raw(worker_reply(pusher->worker), text);
     } else {
         session_push(session, env, text);
-        inside_wake(pusher->worker, session);
+        worker_wake(pusher->worker, session);
     }
     if (waiting == SIZE_MAX || (most > 0 && waiting > most))
         disconnect(pusher, session);
@@ -93,7 +94,7 @@ find_client(const struct pusher *pusher, uint64_t id)
 {
     const struct worker *worker = pusher->worker;
     struct hub_client *found =
-        hub_find_client(worker->env->shared->hub, id, worker->index);
+        hub_find_client(worker_shared(worker)->hub, id, worker_index(worker));
 
     return found != NULL ? CONTAINER_OF(found, struct client, in_hub) : NULL;
 }
@@ -110,7 +111,7 @@ subscriber_at(struct chain *link)
 static void
 end_moved(struct pusher *pusher, struct client *client)
 {
-    struct cmd_env *env = pusher->worker->env;
+    struct cmd_env *env = worker_env(pusher->worker);
     struct chain *link, *next;
 
     CHAIN_FOR_SAFE(link, next, &client->subscriber->topics.interests) {
@@ -128,16 +129,15 @@ end_moved(struct pusher *pusher, struct client *client)
 }
 
 void
-pushes_end_moved(struct worker *worker)
+pushes_end_moved(struct worker *worker, uint32_t *seen_version)
 {
-    const struct shards *shards = worker->env->shared->shards;
+    const struct shards *shards = worker_shared(worker)->shards;
     struct pusher pusher = {.worker = worker};
 
-    if (shards == NULL || shards->version == worker->messages.shards_version)
-        return;
-    worker->messages.shards_version = shards->version;
+    if (shards == NULL || shards->version == *seen_version) return;
+    *seen_version = shards->version;
     reply_init(&pusher.text);
-    for (struct session *each = worker->first; each != NULL;
+    for (struct session *each = worker_sessions(worker); each != NULL;
          each = each->next) {
         if (subscriber_count(&each->client, TOPIC_SHARD) > 0)
             end_moved(&pusher, &each->client);
@@ -213,7 +213,7 @@ invalidate(struct pusher *pusher, struct subscriber *subscriber,
     if (subscriber->redirect == 0) {
         if (client->proto == 3) push_invalidation(pusher, client, keys);
     } else if ((subscriber->tracking & TRACKING_BROKEN) ||
-               !hub_notify(pusher->worker->env->shared->hub, &notice)) {
+               !hub_notify(worker_shared(pusher->worker)->hub, &notice)) {
         break_redirect(pusher, subscriber);
     }
 }
@@ -232,7 +232,8 @@ on_notice(struct pusher *pusher, const struct item *notice)
             break_redirect(pusher, client->subscriber);
     } else {
         if ((notice->number ^ client->id) >> HUB_CLIENT_ID_BITS != 0)
-            subscriber_of(pusher->worker->env, client)->is_remote_target = true;
+            subscriber_of(worker_env(pusher->worker), client)
+                ->is_remote_target = true;
         if (notice->tag == NOTICE_ATTACH) return;
         push_invalidation(
             pusher, client,
@@ -245,7 +246,7 @@ on_notice(struct pusher *pusher, const struct item *notice)
 static void
 on_flush(struct pusher *pusher, const struct item *flush)
 {
-    struct cmd_env *env = pusher->worker->env;
+    struct cmd_env *env = worker_env(pusher->worker);
     struct chain *link;
 
     CHAIN_FOR(link, &env->subscribers) {
@@ -294,8 +295,8 @@ static void
 send_prefix(struct pusher *pusher, const struct broadcast *matches,
             size_t count)
 {
-    const struct topic *topic =
-        topics_find(pusher->worker->env->topics, TOPIC_PREFIX, matches->prefix);
+    const struct topic *topic = topics_find(worker_env(pusher->worker)->topics,
+                                            TOPIC_PREFIX, matches->prefix);
     struct chain *link;
 
     if (topic == NULL) return;
@@ -341,8 +342,9 @@ on_prefix(struct pusher *pusher, const struct item *match)
 static void
 on_message(struct pusher *pusher, const struct item *match)
 {
-    const struct topic *topic = topics_find(
-        pusher->worker->env->topics, (enum topic_kind)match->tag, match->topic);
+    const struct topic *topic =
+        topics_find(worker_env(pusher->worker)->topics,
+                    (enum topic_kind)match->tag, match->topic);
     struct chain *link;
     struct reply *text;
 

@@ -17,6 +17,6 @@ void pushes_send(struct worker *worker, struct session *session,
                  const struct reply *text);
 /* After slots have moved, end cluster clients' subscriptions to their shard
  * channels, and push `sunsubscribe`. Call it between turns. */
-void pushes_end_moved(struct worker *worker);
+void pushes_end_moved(struct worker *worker, uint32_t *seen_version);
 
 #endif

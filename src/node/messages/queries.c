@@ -4,13 +4,14 @@
 #include "command/server/info_keyspace.h"
 #include "command/server/key_census.h"
 #include "command/txn/nested.h"
-#include "node/inside.h"
+#include "node/links/bus.h"
 #include "node/reports/observe.h"
 #include "node/sentinel_host.h"
 #include "node/settings/catalog_sync.h"
 #include "node/settings/config_set.h"
 #include "node/view/part.h"
 #include "script/sharing.h"
+#include "service/api.h"
 
 /* Beyond these, a query is sent where it can be, but nobody waits for it. */
 enum { OPEN_MAX = 4096, OPEN_BYTES_MAX = 64 << 20 };
@@ -39,6 +40,21 @@ struct head {
     enum peer_topic topic;
 };
 
+/* One worker's open queries. */
+struct queries {
+    struct chain open;
+    uint32_t count;
+    size_t bytes;
+    uint64_t last_id;
+    bool has_unsent; /* some peer has no link yet */
+};
+
+static struct queries *
+state_of(const struct worker *worker)
+{
+    return worker_state(worker, SERVICE_QUERIES);
+}
+
 static struct query *
 query_at(struct chain *link)
 {
@@ -50,7 +66,7 @@ put_head(const struct worker *worker, struct buf *out, uint64_t id,
          enum peer_topic topic)
 {
     wire_put_u16(out, mail_own_node(worker));
-    wire_put_u8(out, (uint8_t)worker->index);
+    wire_put_u8(out, (uint8_t)worker_index(worker));
     wire_put_u64(out, id);
     wire_put_u8(out, (uint8_t)topic);
 }
@@ -59,9 +75,9 @@ static uint64_t
 next_id(struct worker *worker)
 {
     /* An answer to an earlier run of the process must not match. */
-    if (worker->queries.last_id == 0)
-        worker->queries.last_id = (uint64_t)worker->env->wall_ms << 20;
-    return ++worker->queries.last_id;
+    if (state_of(worker)->last_id == 0)
+        state_of(worker)->last_id = (uint64_t)worker_env(worker)->wall_ms << 20;
+    return ++state_of(worker)->last_id;
 }
 
 /* For no client. The answer goes to the topic all the same. */
@@ -93,17 +109,17 @@ answer(struct worker *worker, enum peer_topic topic, struct bytes question,
     if (is_of_catalog(topic)) {
         catalog_sync_answer(worker, topic, question, out);
     } else if (topic == TOPIC_MASTER_NAME) {
-        failover_host_take_name(worker->node, question);
+        failover_host_take_name(worker_node(worker), question);
     } else if (topic == TOPIC_DATABASES) {
-        info_keyspace_answer(worker->env->shared->store, out);
+        info_keyspace_answer(worker_shared(worker)->store, out);
     } else if (topic == TOPIC_KEY_CENSUS) {
-        key_census_answer(worker->env, out);
+        key_census_answer(worker_env(worker), out);
     } else if (topic == TOPIC_SETTING) {
         config_set_adopt(worker, question);
     } else if (topic == TOPIC_REPORTS) {
         observe_answer(worker, question, out);
     } else {
-        sharing_answer(worker->env, topic, question, out);
+        sharing_answer(worker_env(worker), topic, question, out);
     }
 }
 
@@ -114,7 +130,7 @@ take(struct worker *worker, const struct head *head, struct bytes body)
 
     if (head->topic >= TOPIC_MASTER_NAME) return 0; /* these have no sum */
     if (!is_of_catalog(head->topic))
-        return sharing_take(worker->env, head->topic, body);
+        return sharing_take(worker_env(worker), head->topic, body);
     if (catalog_sync_take(worker, head->topic, body, &records))
         ask_node(worker, head->from.node, TOPIC_CATALOG_MERGE,
                  buf_bytes(&records));
@@ -131,13 +147,14 @@ is_awaited(const struct worker *worker, const struct query *query,
     if (query->gathering.awaits != NULL)
         return query->gathering.awaits(query->gathering.self, (uint16_t)node);
     return node != mail_own_node(worker) &&
-           (ring_view_health(worker->node->ring->view, node) & PEER_REACHABLE);
+           (ring_view_health(ring_view(worker_ring(worker)), node) &
+            PEER_REACHABLE);
 }
 
 static void
 list_peers(const struct worker *worker, struct query *query)
 {
-    const struct bus *bus = worker->bus;
+    const struct bus *bus = worker_bus(worker);
     uint32_t i;
 
     if (bus == NULL) return;
@@ -168,7 +185,7 @@ send_unsent(struct worker *worker, struct query *query)
         peer->is_sent = mail_send(
             worker, (struct mail_address){peer->node, MAIL_ANY_WORKER},
             MAIL_QUESTION, buf_bytes(&query->letter));
-        worker->queries.has_unsent |= !peer->is_sent;
+        state_of(worker)->has_unsent |= !peer->is_sent;
     }
 }
 
@@ -202,16 +219,16 @@ free_query(struct query *query)
 bool
 queries_have_room(const struct worker *worker)
 {
-    return worker->queries.count < OPEN_MAX &&
-           worker->queries.bytes <= OPEN_BYTES_MAX;
+    return state_of(worker)->count < OPEN_MAX &&
+           state_of(worker)->bytes <= OPEN_BYTES_MAX;
 }
 
 /* Return false if there is nothing to wait for, or no room to. */
 static bool
 keep_open(struct worker *worker, struct query *query)
 {
-    struct queries *queries = &worker->queries;
-    const struct cmd_env *env = worker->env;
+    struct queries *queries = state_of(worker);
+    const struct cmd_env *env = worker_env(worker);
 
     if (query->gathering.awaits == NULL &&
         (query->peer_count == 0 || !queries_have_room(worker)))
@@ -263,7 +280,7 @@ begin_query(struct worker *worker, struct peer_query request,
     } while (request.follow_up != NULL &&
              request.follow_up(request.context, sum, &request));
     if (request.finish != NULL)
-        request.finish(worker->env, request.context, sum, reply);
+        request.finish(worker_env(worker), request.context, sum, reply);
     return false;
 }
 
@@ -282,11 +299,12 @@ reply_to_session(struct worker *worker, const struct query *query)
         request->follow_up(context, query->sum, &next)) {
         waits = begin_query(worker, next, query->session, &reply);
     } else if (request->finish != NULL) {
-        request->finish(worker->env, context, query->sum, &reply);
+        request->finish(worker_env(worker), context, query->sum, &reply);
     }
     if (!waits) {
-        session_finish(query->session, worker->env, buf_bytes(&reply.out));
-        inside_wake(worker, query->session);
+        session_finish(query->session, worker_env(worker),
+                       buf_bytes(&reply.out));
+        worker_wake(worker, query->session);
     }
     reply_deinit(&reply);
 }
@@ -295,8 +313,8 @@ static void
 close_query(struct worker *worker, struct query *query)
 {
     chain_remove(&query->link);
-    worker->queries.count--;
-    worker->queries.bytes -= query->letter.used + query->context.used;
+    state_of(worker)->count--;
+    state_of(worker)->bytes -= query->letter.used + query->context.used;
     if (query->is_done != NULL) *query->is_done = true;
     if (query->session != NULL) reply_to_session(worker, query);
     for (uint32_t i = 0; i < query->peer_count; i++) {
@@ -308,16 +326,10 @@ close_query(struct worker *worker, struct query *query)
     free_query(query);
 }
 
-void
-queries_init(struct worker *worker)
-{
-    chain_init(&worker->queries.open);
-}
-
-void
+static void
 queries_deinit(struct worker *worker)
 {
-    struct chain *open = &worker->queries.open, *link, *next;
+    struct chain *open = &state_of(worker)->open, *link, *next;
 
     for (link = open->next; link != open; link = next) {
         next = link->next;
@@ -328,19 +340,20 @@ queries_deinit(struct worker *worker)
 void
 queries_forget(struct worker *worker, const struct session *session)
 {
-    struct chain *open = &worker->queries.open, *link;
+    struct chain *open = &state_of(worker)->open, *link;
 
     for (link = open->next; link != open; link = link->next) {
         if (query_at(link)->session == session) query_at(link)->session = NULL;
     }
 }
 
-void
+/* Send what is unsent, and end queries that nobody will answer any more. */
+static void
 queries_advance(struct worker *worker)
 {
-    struct chain *open = &worker->queries.open, *link, *next;
+    struct chain *open = &state_of(worker)->open, *link, *next;
 
-    worker->queries.has_unsent = false;
+    state_of(worker)->has_unsent = false;
     for (link = open->next; link != open; link = next) {
         struct query *query = query_at(link);
         uint32_t kept = 0, i;
@@ -351,7 +364,7 @@ queries_advance(struct worker *worker)
                 query->peers[kept++] = query->peers[i];
         }
         query->peer_count = kept;
-        if (kept == 0 || worker->env->now_ms >= query->deadline_ms) {
+        if (kept == 0 || worker_env(worker)->now_ms >= query->deadline_ms) {
             close_query(worker, query);
         } else {
             send_unsent(worker, query);
@@ -364,8 +377,8 @@ queries_advance(struct worker *worker)
 void
 queries_ask_peers(struct cmd_call *call, const struct peer_query *request)
 {
-    if (begin_query(inside_worker(call), *request,
-                    call->is_in_exec ? NULL : inside_session(call),
+    if (begin_query(worker_of_call(call), *request,
+                    call->is_in_exec ? NULL : session_of_call(call),
                     call->reply))
         call->client->flags |= CLIENT_WAITING;
 }
@@ -373,7 +386,7 @@ queries_ask_peers(struct cmd_call *call, const struct peer_query *request)
 bool
 queries_await_peers(struct cmd_call *call, const struct peer_query *request)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     struct query *query = send_query(worker, request, next_id(worker), NULL);
     enum nested_result result = NESTED_DONE;
     bool is_done = false;
@@ -385,10 +398,10 @@ queries_await_peers(struct cmd_call *call, const struct peer_query *request)
     }
     query->is_done = &is_done;
     do {
-        turns = atomic_load(&worker->turns);
+        turns = worker_turns(worker);
         result = nested_wait(call);
     } while (!is_done && result == NESTED_DONE &&
-             turns != atomic_load(&worker->turns));
+             turns != worker_turns(worker));
     if (!is_done) query->is_done = NULL;
     return result == NESTED_DONE;
 }
@@ -397,14 +410,14 @@ queries_await_peers(struct cmd_call *call, const struct peer_query *request)
 bool
 queries_exchange(struct cmd_call *call, struct exchange *exchange)
 {
-    struct worker *worker = inside_worker(call);
-    const struct node_effects *effects = &worker->node->effects;
-    uint64_t turns = atomic_load(&worker->turns);
+    struct worker *worker = worker_of_call(call);
+    const struct node_effects *effects = node_effects(worker_node(worker));
+    uint64_t turns = worker_turns(worker);
     enum nested_result result = nested_wait(call);
     struct errand *errand = NULL;
 
     if (result == NESTED_DONE && effects->errand_start != NULL &&
-        turns != atomic_load(&worker->turns))
+        turns != worker_turns(worker))
         errand = effects->errand_start(exchange);
     if (errand == NULL) return result == NESTED_DONE;
     while (result == NESTED_DONE && !effects->errand_poll(errand, exchange))
@@ -419,7 +432,7 @@ queries_tell_peers(struct cmd_call *call, enum peer_topic topic,
 {
     const struct peer_query request = {.topic = topic, .question = question};
 
-    free_query(send_query(inside_worker(call), &request, 0, NULL));
+    free_query(send_query(worker_of_call(call), &request, 0, NULL));
 }
 
 void
@@ -432,20 +445,20 @@ queries_gather(struct worker *worker, enum peer_topic topic,
         send_query(worker, &request, next_id(worker), gathering);
 
     if (keep_open(worker, query)) {
-        worker->queries.has_unsent |= query->peer_count == 0; /* to end it */
-        query->deadline_ms = worker->env->now_ms + timeout_ms;
+        state_of(worker)->has_unsent |= query->peer_count == 0; /* to end it */
+        query->deadline_ms = worker_env(worker)->now_ms + timeout_ms;
     } else {
         free_query(query);
         gathering->end(gathering->self);
     }
 }
 
-void
+static void
 queries_tick(struct worker *worker)
 {
     struct buf question = {0};
     uint16_t node =
-        worker->index == 0 ? catalog_sync_tick(worker, &question) : 0;
+        worker_index(worker) == 0 ? catalog_sync_tick(worker, &question) : 0;
 
     if (node != 0)
         ask_node(worker, node, TOPIC_CATALOG_COMPARE, buf_bytes(&question));
@@ -484,9 +497,9 @@ count_answer(struct worker *worker, struct query *query, uint16_t node,
     query->peers[i] = query->peers[--query->peer_count];
     query->sum += number;
     if (query->request.merge != NULL) {
-        worker->queries.bytes -= query->context.used;
+        state_of(worker)->bytes -= query->context.used;
         query->request.merge(&query->context, body);
-        worker->queries.bytes += query->context.used;
+        state_of(worker)->bytes += query->context.used;
     }
     if (query->gathering.take != NULL)
         query->gathering.take(query->gathering.self, node, body);
@@ -497,7 +510,7 @@ count_answer(struct worker *worker, struct query *query, uint16_t node,
 static void
 on_answer(struct worker *worker, const struct head *head, struct bytes body)
 {
-    struct chain *open = &worker->queries.open, *link = open->next;
+    struct chain *open = &state_of(worker)->open, *link = open->next;
     uint64_t number = take(worker, head, body);
 
     while (link != open && query_at(link)->id != head->id)
@@ -506,7 +519,7 @@ on_answer(struct worker *worker, const struct head *head, struct bytes body)
         count_answer(worker, query_at(link), head->from.node, body, number);
 }
 
-void
+static void
 queries_on_letter(struct worker *worker, const struct letter *letter)
 {
     struct wire_reader reader = wire_reader(letter->payload);
@@ -525,3 +538,33 @@ queries_on_letter(struct worker *worker, const struct letter *letter)
         on_answer(worker, &head, body);
     }
 }
+
+void
+queries_turn_end(struct worker *worker)
+{
+    if (UNLIKELY(state_of(worker)->has_unsent)) queries_advance(worker);
+}
+
+static void
+queries_start(struct node *node, const struct node_config *config)
+{
+    for (uint32_t i = 0; i < config->worker_count; i++)
+        chain_init(&state_of(node_worker(node, i))->open);
+}
+
+static void
+queries_release(struct node *node)
+{
+    for (uint32_t i = 0; i < node_worker_count(node); i++)
+        queries_deinit(node_worker(node, i));
+}
+
+const struct service queries_service = {
+    .id = SERVICE_QUERIES,
+    .worker_bytes = sizeof(struct queries),
+    .start = queries_start,
+    .tick = queries_tick,
+    .mail = {MAIL_QUESTION, MAIL_ANSWER},
+    .letter = queries_on_letter,
+    .release = queries_release,
+};

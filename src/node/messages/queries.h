@@ -12,22 +12,9 @@
 #include "command/peer_query.h"
 #include "node/messages/mail.h"
 #include "pubsub/chain.h"
+#include "service/service.h"
 
-struct cmd_call;
 struct exchange;
-struct session;
-
-/* One worker's open queries. */
-struct queries {
-    struct chain open;
-    uint32_t count;
-    size_t bytes;
-    uint64_t last_id;
-    bool has_unsent; /* some peer has no link yet */
-};
-
-void queries_init(struct worker *worker);
-void queries_deinit(struct worker *worker);
 
 /* The members of cmd_host with the same names. */
 void queries_ask_peers(struct cmd_call *call, const struct peer_query *query);
@@ -58,12 +45,11 @@ void queries_gather(struct worker *worker, enum peer_topic topic,
                     const struct gathering *gathering);
 bool queries_have_room(const struct worker *worker);
 
-void queries_on_letter(struct worker *worker, const struct letter *letter);
 /* The session is closing. */
 void queries_forget(struct worker *worker, const struct session *session);
-/* Send what is unsent, and end queries that nobody will answer any more. Call
- * at the end of a turn if has_unsent. */
-void queries_advance(struct worker *worker);
-void queries_tick(struct worker *worker);
+
+void queries_turn_end(struct worker *worker);
+
+extern const struct service queries_service;
 
 #endif

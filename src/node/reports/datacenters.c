@@ -5,9 +5,10 @@
 
 #include "base/memory.h"
 #include "command/server/admin.h"
-#include "node/inside.h"
+#include "node/links/bus.h"
 #include "replication/host/lag.h"
 #include "replication/host/summary.h"
+#include "service/api.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,23 +16,35 @@
 
 enum { UPDATE_MS = 200 };
 
+struct lag_state {
+    _Atomic int64_t ms[RING_NUMBERS]; /* by member number */
+    int64_t next_ms;                  /* of the next update */
+};
+
+static struct lag_state *
+state_of(const struct ring *ring)
+{
+    return node_state(ring_node(ring), SERVICE_DATACENTERS);
+}
+
 /* ---- measuring ---- */
 
-void
+static void
 datacenters_tick(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
-    const struct bus *bus = worker->bus;
-    int64_t now_ms = worker->env->now_ms;
+    struct ring *ring = worker_ring(worker);
+    const struct bus *bus = worker_bus(worker);
+    int64_t now_ms = worker_env(worker)->now_ms;
     uint32_t i;
 
-    if (worker->index != 0 || now_ms < ring->lag.next_ms) return;
-    ring->lag.next_ms = now_ms + UPDATE_MS;
+    if (worker_index(worker) != 0 || now_ms < state_of(ring)->next_ms) return;
+    state_of(ring)->next_ms = now_ms + UPDATE_MS;
     for (i = 0; i < bus->peer_count; i++) {
         uint32_t number = bus->peers[i]->number;
 
         if (bus->by_number[number] != bus->peers[i]) continue;
-        atomic_store(&ring->lag.ms[number], sets_lag_ms(ring->sets, number));
+        atomic_store(&state_of(ring)->ms[number],
+                     sets_lag_ms(ring_sets(ring), number));
     }
 }
 
@@ -47,13 +60,14 @@ static void
 add_member(const struct ring *ring, const struct member_view *view,
            struct datacenter *dc)
 {
-    int64_t lag_ms = atomic_load(&ring->lag.ms[view->number]);
+    int64_t lag_ms = atomic_load(&state_of(ring)->ms[view->number]);
 
     dc->nodes++;
     dc->reachable +=
         view->is_self ||
-        (ring_view_health(ring->view, view->number) & PEER_REACHABLE) != 0;
-    dc->dirty_slots += summary_of_peer(ring->sets, view->number).dirty_slots;
+        (ring_view_health(ring_view(ring), view->number) & PEER_REACHABLE) != 0;
+    dc->dirty_slots +=
+        summary_of_peer(ring_sets(ring), view->number).dirty_slots;
     if (lag_ms > dc->lag_ms) dc->lag_ms = lag_ms;
 }
 
@@ -75,9 +89,9 @@ collect(struct ring *ring, uint32_t *count)
 
     *count = 0;
     if (ring == NULL) return NULL;
-    lock_take(&ring->lock);
-    dcs = mem_must_zero((members_count(ring->members) + 1) * sizeof(*dcs));
-    for (i = 0; members_at(ring->members, i, &view); i++) {
+    lock_take(ring_lock(ring));
+    dcs = mem_must_zero((members_count(ring_members(ring)) + 1) * sizeof(*dcs));
+    for (i = 0; members_at(ring_members(ring), i, &view); i++) {
         if (view.health == MEMBER_REMOVED || view.number == RING_NOBODY)
             continue;
         for (k = 0; k < *count && strcmp(dcs[k].name, view.facts->dc) != 0; k++)
@@ -89,7 +103,7 @@ collect(struct ring *ring, uint32_t *count)
         }
         add_member(ring, &view, &dcs[k]);
     }
-    lock_drop(&ring->lock);
+    lock_drop(ring_lock(ring));
     qsort(dcs, *count, sizeof(*dcs), by_name);
     return dcs;
 }
@@ -98,7 +112,7 @@ static const char *
 scope_name(const struct ring *ring)
 {
     return quorum_scope_name(
-        ring != NULL ? (enum quorum_scope)atomic_load(&ring->view->scope)
+        ring != NULL ? (enum quorum_scope)atomic_load(&ring_view(ring)->scope)
                      : SCOPE_ALL);
 }
 
@@ -106,8 +120,8 @@ scope_name(const struct ring *ring)
 static void
 show_home(const struct ring *ring, struct buf *out)
 {
-    if (ring != NULL && atomic_load(&ring->home_dc) != 0)
-        settings_show(ring->node->shared.settings, SETTING_HOME_DATACENTER,
+    if (ring != NULL && ring_has_home(ring))
+        settings_show(ring_shared(ring)->settings, SETTING_HOME_DATACENTER,
                       out);
 }
 
@@ -116,9 +130,9 @@ static bool
 is_outside_replicas(const struct ring *ring)
 {
     const struct ring_map *map =
-        ring != NULL ? ring_view_map(ring->view) : NULL;
+        ring != NULL ? ring_view_map(ring_view(ring)) : NULL;
 
-    return map != NULL && ring_map_holds_none(map, ring->view->self);
+    return map != NULL && ring_map_holds_none(map, ring_view(ring)->self);
 }
 
 void
@@ -169,3 +183,9 @@ datacenters_info(struct ring *ring, struct buf *out)
     }
     mem_free(dcs);
 }
+
+const struct service datacenters_service = {
+    .id = SERVICE_DATACENTERS,
+    .node_bytes = sizeof(struct lag_state),
+    .tick = datacenters_tick,
+};

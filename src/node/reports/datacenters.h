@@ -10,22 +10,17 @@
 
 #include "base/buf.h"
 #include "ring/map.h"
+#include "service/service.h"
 
 struct reply;
 struct ring;
-struct worker;
 
-struct lag_state {
-    _Atomic int64_t ms[RING_NUMBERS]; /* by member number */
-    int64_t next_ms;                  /* of the next update */
-};
-
-/* Update the lag. Only worker 0 does anything. */
-void datacenters_tick(struct worker *worker);
 /* Append the pairs of KULA.STATUS. `ring` may be NULL. */
 enum { DATACENTERS_PAIRS = 4 };
 void datacenters_status(struct ring *ring, struct reply *reply);
 /* Append the lines of INFO ring. `ring` may be NULL. */
 void datacenters_info(struct ring *ring, struct buf *out);
+
+extern const struct service datacenters_service;
 
 #endif

@@ -8,10 +8,13 @@
 #include "member/condition.h"
 #include "member/layout.h"
 #include "node/admin/control.h"
-#include "node/inside.h"
+#include "node/links/bus.h"
 #include "node/reports/mistakes.h"
+#include "node/settings/eviction_rules.h"
+#include "node/time/ring_time.h"
 #include "replication/host/sets.h"
 #include "replication/host/summary.h"
+#include "service/api.h"
 #include "topology/gauges.h"
 #include "topology/topology.h"
 
@@ -52,7 +55,7 @@ static struct diagnosis_member *
 collect_members(const struct ring *ring, struct diagnosis_input *input)
 {
     struct diagnosis_member *all =
-        mem_must_zero((members_count(ring->members) + 1) * sizeof(*all));
+        mem_must_zero((members_count(ring_members(ring)) + 1) * sizeof(*all));
     uint16_t slots[RING_NUMBERS] = {0};
     struct member_view view;
     uint32_t slot, i;
@@ -64,7 +67,7 @@ collect_members(const struct ring *ring, struct diagnosis_input *input)
         for (i = 0; i < list->count; i++)
             slots[list->owners[i]] += (uint16_t)ring_map_run(input->map, slot);
     }
-    for (i = 0; members_at(ring->members, i, &view); i++) {
+    for (i = 0; members_at(ring_members(ring), i, &view); i++) {
         struct diagnosis_member *member = &all[input->member_count];
         struct round_trip trip = round_trips_get(ring, view.number);
         struct gauge_limits limits = gauges_unpack_limits(view.extras->gauges);
@@ -78,16 +81,17 @@ collect_members(const struct ring *ring, struct diagnosis_input *input)
         if (member->capacity_mb == GAUGE_UNLIMITED) member->capacity_mb = 0;
         member->dc = ring_name_hash(bytes_str(view.facts->dc));
         member->is_self = view.is_self;
-        member->is_spare = topology_is_spare(ring->topology, &view);
+        member->is_spare = topology_is_spare(ring_topology(ring), &view);
         member->is_reachable =
             view.is_self ||
-            (ring_view_health(ring->view, view.number) & PEER_REACHABLE);
+            (ring_view_health(ring_view(ring), view.number) & PEER_REACHABLE);
         member->is_returning = view.facts->phase == MEMBER_RETURNING;
         member->is_failed = !member->is_reachable && view.health != MEMBER_UP;
         member->is_calling = health_is_called(ring, view.number);
-        member->has_heir = member->is_failed && has_heir(ring->members, &view);
-        member->sickness =
-            sickness_text(members_condition(ring->members, view.number).cause);
+        member->has_heir =
+            member->is_failed && has_heir(ring_members(ring), &view);
+        member->sickness = sickness_text(
+            members_condition(ring_members(ring), view.number).cause);
         member->has_clock = view.is_self || trip.us != 0;
         member->clock_offset_ms = trip.clock_offset_ms;
         (void)snprintf(member->name, sizeof(member->name), "%s",
@@ -109,8 +113,8 @@ collect_primaries(const struct ring *ring, uint32_t slot_count)
     uint16_t *primaries = mem_must_zero(slot_count * sizeof(*primaries));
 
     for (uint32_t slot = 0; slot < slot_count; slot++) {
-        if (sets_is_ordered(ring->sets, slot))
-            primaries[slot] = (uint16_t)sets_primary(ring->sets, slot);
+        if (sets_is_ordered(ring_sets(ring), slot))
+            primaries[slot] = (uint16_t)sets_primary(ring_sets(ring), slot);
     }
     return primaries;
 }
@@ -136,49 +140,37 @@ put_finding(void *self, const struct finding *finding)
     }
 }
 
-static int64_t
-ring_offset_ms(struct ring_time *time)
-{
-    int64_t ms = 0;
-
-    lock_take(&time->lock);
-    if (time->published.source != TIME_UNSET)
-        ms = time->published.offset_ms - time->published.host_offset_ms;
-    lock_drop(&time->lock);
-    return ms;
-}
-
 static void
 diagnose(struct ring *ring, struct diagnosis_input *input,
          struct output *output)
 {
-    const struct cmd_shared *shared = &ring->node->shared;
+    const struct cmd_shared *shared = ring_shared(ring);
     const struct prefixes *prefixes = atomic_load(&shared->prefixes);
     struct impact_quorums rules[PREFIXES_MAX];
     struct diagnosis_member *members;
-    struct summary_prepares prepares = summary_totals(ring->sets).prepares;
+    struct summary_prepares prepares = summary_totals(ring_sets(ring)).prepares;
     struct ring_replicas replicas;
     uint16_t *primaries =
         collect_primaries(ring, ring_map_slot_count(input->map));
     uint32_t i;
 
-    lock_take(&ring->lock);
-    replicas = ring->replicas;
+    lock_take(ring_lock(ring));
+    replicas = *ring_replicas(ring);
     members = collect_members(ring, input);
-    lock_drop(&ring->lock);
+    lock_drop(ring_lock(ring));
     for (i = 0; i < input->member_count; i++)
         members[i].is_awaited =
             ring_set_member_index(&prepares.awaited, members[i].number) >= 0;
     input->stuck_transactions = prepares.stuck;
     input->clock_skew_max_ms = ring_setting(ring, SETTING_CLOCK_SKEW_MAX_MS);
-    input->ring_offset_ms = ring_offset_ms(&ring->time);
+    input->ring_offset_ms = ring_time_offset_ms(ring);
     input->replicas = &replicas;
     input->primaries = primaries;
-    input->quorums = quorum_needs_of_rule(ring->view, NULL);
+    input->quorums = quorum_needs_of_rule(ring_view(ring), NULL);
     input->is_conditional_auto =
         ring_setting(ring, SETTING_CONDITIONAL_WRITES) == CONDITIONAL_AUTO;
     for (i = 0; prefixes != NULL && i < prefixes->count; i++) {
-        rules[i] = quorum_needs_of_rule(ring->view, &prefixes->rules[i]);
+        rules[i] = quorum_needs_of_rule(ring_view(ring), &prefixes->rules[i]);
         /* With a commit log, every owner keeps the values. */
         if (atomic_load(&shared->log) == NULL)
             rules[i].holders = prefixes->rules[i].copies;
@@ -194,7 +186,7 @@ diagnose(struct ring *ring, struct diagnosis_input *input,
 static void
 check_eviction_rules(const struct node *node, struct output *output)
 {
-    const struct policy_rules *rules = policy_rules(node->shared.store);
+    const struct policy_rules *rules = policy_rules(node_shared(node)->store);
     char text[POLICY_NAME_WARNING_BYTES];
     struct finding finding = {.kind = "warning", .text = text, .command = ""};
 
@@ -204,7 +196,7 @@ check_eviction_rules(const struct node *node, struct output *output)
         if (policy_name_warning(bytes_of(prefix->name, prefix->size), text))
             put_finding(output, &finding);
     }
-    if (node->ring == NULL || !atomic_load(&node->ring->file_rules.are_uneven))
+    if (node_ring(node) == NULL || !eviction_rules_are_uneven(node_ring(node)))
         return;
     finding.text =
         "The nodes' configuration files have different eviction rules. Each "
@@ -216,13 +208,13 @@ void
 findings_reply(const struct node *node, const char *refuses_writes,
                struct reply *reply)
 {
-    struct ring *ring = node->ring;
+    struct ring *ring = node_ring(node);
     struct diagnosis_input input = {.refuses_writes = refuses_writes};
     struct output output = {.reply = reply};
     size_t place = reply_defer(reply);
 
-    if (ring != NULL && !atomic_load(&ring->node->shared.is_loading))
-        input.map = ring_view_map(ring->view);
+    if (ring != NULL && !atomic_load(&ring_shared(ring)->is_loading))
+        input.map = ring_view_map(ring_view(ring));
     if (input.map != NULL) diagnose(ring, &input, &output);
     mistakes_report(node, &(struct diagnosis_sink){put_finding, &output});
     check_eviction_rules(node, &output);

@@ -580,7 +580,7 @@ look(struct mistakes *all)
     char host[MEMBER_ADDRESS_MAX + 1] = "";
 
     all->found.count = all->dial_count = 0;
-    if (node->ring != NULL && !inside_is_reading(all->worker) &&
+    if (node->ring != NULL && !worker_is_reading(all->worker) &&
         !atomic_load(&node->ring->is_twin)) {
         lock_take(&node->ring->lock);
         check_ring(all, host);

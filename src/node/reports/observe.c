@@ -4,8 +4,10 @@
 #include "base/ticks.h"
 #include "command/acl/login.h"
 #include "command/server/admin.h"
-#include "node/inside.h"
+#include "node/messages/mail.h"
+#include "node/messages/queries.h"
 #include "node/reports/own_call.h"
+#include "service/api.h"
 
 enum {
     GATHER_MS = 1000,
@@ -22,16 +24,6 @@ observation_deinit(struct observation *observation)
     buf_deinit(&observation->answers);
 }
 
-struct message *
-observe_message(struct observation *observation)
-{
-    struct message *message = mem_must_zero(sizeof(*message));
-
-    message->kind = MESSAGE_OBSERVE;
-    message->observation = observation;
-    return message;
-}
-
 static enum observe_outcome
 log_in(struct worker *worker, struct client *client,
        const struct observation *observation)
@@ -44,7 +36,7 @@ log_in(struct worker *worker, struct client *client,
 
     if (observation->observer < OBSERVER_USER) return OBSERVE_DONE;
     if (observation->observer == OBSERVER_REMOTE &&
-        login_accepts(worker->env->shared, args[1], BYTES_LIT("")))
+        login_accepts(worker_shared(worker), args[1], BYTES_LIT("")))
         return OBSERVE_NO_PASSWORD;
     reply_init(&reply);
     is_ok = own_call_run(worker, client, args, ARRAY_LEN(args), &reply);
@@ -112,8 +104,8 @@ observe_start(struct worker *worker, struct observation *observation)
     uint64_t began = ticks_now();
     struct client client;
 
-    client_init(&client, 0, worker->env->now_ms);
-    login_reset(worker->env, &client);
+    client_init(&client, 0, worker_env(worker)->now_ms);
+    login_reset(worker_env(worker), &client);
     memcpy(client.address, observation->address, sizeof(observation->address));
     observation->outcome = log_in(worker, &client, observation);
     if (observation->outcome == OBSERVE_DONE) {

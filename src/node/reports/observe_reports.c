@@ -1,7 +1,7 @@
 /*
  * Runs the commands whose replies make up one node's part of an observation.
  */
-#include "node/inside.h"
+#include "service/api.h"
 
 #include "node/reports/findings.h"
 #include "node/reports/observe.h"
@@ -91,7 +91,8 @@ observe_run_reports(struct worker *worker, struct client *client,
      * checks that permission. */
     if ((wanted & REPORT_FINDINGS) && !is_denial(error)) {
         reply_bulk_str(&reply, "findings");
-        findings_reply(worker->node, cmd_refuses_writes(worker->env), &reply);
+        findings_reply(worker_node(worker),
+                       cmd_refuses_writes(worker_env(worker)), &reply);
         count++;
     }
     if (is_denial(error)) {

@@ -1,13 +1,13 @@
 #include "node/reports/own_call.h"
 
 #include "command/gates.h"
-#include "node/inside.h"
+#include "service/api.h"
 
 bool
 own_call_run(struct worker *worker, struct client *client,
              const struct bytes *args, uint32_t count, struct reply *reply)
 {
-    struct cmd_env *env = worker->env;
+    struct cmd_env *env = worker_env(worker);
     struct client server = {0};
     struct cmd_call call = {.env = env,
                             .client = client != NULL ? client : &server,

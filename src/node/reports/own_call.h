@@ -7,7 +7,7 @@
 #ifndef NODE_REPORTS_OWN_CALL_H
 #define NODE_REPORTS_OWN_CALL_H
 
-#include "node/node.h"
+#include "service/host.h"
 
 /*
  * Append the reply, and return false if it is an error. With a client, the

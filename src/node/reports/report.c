@@ -15,12 +15,15 @@
 #include "coord/coord.h"
 #include "member/condition.h"
 #include "node/colocation/placement_host.h"
-#include "node/inside.h"
+#include "node/links/bus.h"
+#include "node/readiness.h"
+#include "node/reports/datacenters.h"
 #include "node/reports/findings.h"
 #include "node/reports/timing.h"
 #include "node/reports/vitals.h"
 #include "node/topology_host.h"
 #include "replication/host/summary.h"
+#include "service/api.h"
 #include "store/eviction/policy.h"
 #include "store/shed.h"
 
@@ -73,12 +76,12 @@ report_init(struct report *report, struct cmd_call *call)
     *report = (struct report){.call = call,
                               .reply = call->reply,
                               .node = node,
-                              .ring = node->ring,
+                              .ring = node_ring(node),
                               .status = &no_sets};
     if (report->ring == NULL) return;
-    report->view = report->ring->view;
-    report->status = sets_status(report->ring->sets);
-    report->totals = summary_totals(report->ring->sets);
+    report->view = ring_view(report->ring);
+    report->status = sets_status(ring_sets(report->ring));
+    report->totals = summary_totals(ring_sets(report->ring));
     report->map = ring_view_map(report->view);
     if (report->map != NULL) report->self = report->view->self;
 }
@@ -365,15 +368,16 @@ put_nodes(struct report *report)
         reply_set_array(report->reply, place, 1);
         return;
     }
-    lock_take(&report->ring->lock);
-    for (uint32_t i = 0; members_at(report->ring->members, i, &view); i++) {
+    lock_take(ring_lock(report->ring));
+    for (uint32_t i = 0; members_at(ring_members(report->ring), i, &view);
+         i++) {
         if (is_brief && !view.is_self && view.health == MEMBER_UP &&
             is_reachable(report, &view))
             continue;
         put_member(report, &view);
         count++;
     }
-    lock_drop(&report->ring->lock);
+    lock_drop(ring_lock(report->ring));
     reply_set_array(report->reply, place, count);
 }
 
@@ -382,7 +386,7 @@ put_nodes(struct report *report)
 static const char *
 ring_name(const struct report *report)
 {
-    return report->ring != NULL ? report->ring->link.name : "";
+    return report->ring != NULL ? ring_link(report->ring)->name : "";
 }
 
 enum { FACT_PAIRS = 7 };
@@ -451,10 +455,10 @@ put_primaries(struct report *report)
 
     for (uint32_t slot = 0; slot < slots; count++) {
         uint32_t from = slot++;
-        uint32_t primary = sets_primary(report->ring->sets, from);
+        uint32_t primary = sets_primary(ring_sets(report->ring), from);
 
         while (slot < slots &&
-               sets_primary(report->ring->sets, slot) == primary)
+               sets_primary(ring_sets(report->ring), slot) == primary)
             slot++;
         reply_array(report->reply, 3);
         reply_int(report->reply, from);
@@ -471,11 +475,11 @@ member_count(const struct report *report)
     uint32_t count = 0, i;
 
     if (report->ring == NULL) return 1;
-    lock_take(&report->ring->lock);
-    for (i = 0; members_at(report->ring->members, i, &view); i++) {
+    lock_take(ring_lock(report->ring));
+    for (i = 0; members_at(ring_members(report->ring), i, &view); i++) {
         if (view.health != MEMBER_REMOVED) count++;
     }
-    lock_drop(&report->ring->lock);
+    lock_drop(ring_lock(report->ring));
     return count;
 }
 
@@ -544,7 +548,7 @@ set_of(const struct report *report)
 {
     if (report->ring == NULL || atomic_load(&report->view->is_alone))
         return (struct summary_set){.is_settled = true};
-    return summary_of_slot(report->ring->sets, report->call->key.slot);
+    return summary_of_slot(ring_sets(report->ring), report->call->key.slot);
 }
 
 /* Owners of the slot that may lack what was written to it here. */
@@ -604,7 +608,8 @@ put_peers(struct report *report, bool is_hints)
     uint32_t number, count = 0;
 
     for (number = 1; report->ring != NULL && number < RING_NUMBERS; number++) {
-        struct summary_peer peer = summary_of_peer(report->ring->sets, number);
+        struct summary_peer peer =
+            summary_of_peer(ring_sets(report->ring), number);
         uint64_t amount = is_hints ? peer.hints : peer.dirty_slots;
 
         if (amount == 0) continue;
@@ -682,10 +687,10 @@ standing(struct report *report, uint32_t *majority)
 
     *majority = 1;
     if (report->ring == NULL) return "alone";
-    lock_take(&report->ring->lock);
-    standing = members_standing(report->ring->members);
-    *majority = members_majority(report->ring->members);
-    lock_drop(&report->ring->lock);
+    lock_take(ring_lock(report->ring));
+    standing = members_standing(ring_members(report->ring));
+    *majority = members_majority(ring_members(report->ring));
+    lock_drop(ring_lock(report->ring));
     return standings[standing];
 }
 
@@ -733,7 +738,7 @@ put_status(struct report *report)
     put_int(report, "partial_slots", partial_slots(report));
     put_int(report, "moves_restored_keys",
             report->ring != NULL &&
-                placement_host_is_rescuing(report->ring->node));
+                placement_host_is_rescuing(ring_node(report->ring)));
     datacenters_status(report->ring, report->reply);
     reply_bulk_str(report->reply, "findings");
     findings_reply(report->node, refuses, report->reply);
@@ -761,17 +766,16 @@ info_members(struct report *report)
     if (report->ring == NULL) {
         counts[MEMBER_UP] = 1;
     } else {
-        lock_take(&report->ring->lock);
-        for (i = 0; members_at(report->ring->members, i, &view); i++) {
+        lock_take(ring_lock(report->ring));
+        for (i = 0; members_at(ring_members(report->ring), i, &view); i++) {
             counts[view.health]++;
             if (view.health == MEMBER_REMOVED) continue;
             if (view.facts->phase == MEMBER_JOINING) joining++;
             if (view.facts->is_on_probation) probation++;
-            sick +=
-                members_condition(report->ring->members, view.number).cause !=
-                SICK_NONE;
+            sick += members_condition(ring_members(report->ring), view.number)
+                        .cause != SICK_NONE;
         }
-        lock_drop(&report->ring->lock);
+        lock_drop(ring_lock(report->ring));
     }
     line(report, "ring_nodes_up", counts[MEMBER_UP]);
     line(report, "ring_nodes_suspect", counts[MEMBER_SUSPECT]);
@@ -787,9 +791,9 @@ info_gossip(struct report *report)
     struct member_stats stats = {0};
 
     if (report->ring != NULL) {
-        lock_take(&report->ring->lock);
-        members_stats(report->ring->members, &stats);
-        lock_drop(&report->ring->lock);
+        lock_take(ring_lock(report->ring));
+        members_stats(ring_members(report->ring), &stats);
+        lock_drop(ring_lock(report->ring));
     }
     line(report, "gossip_frames_sent", stats.frames_sent);
     line(report, "gossip_bytes_sent", stats.bytes_sent);
@@ -798,9 +802,11 @@ info_gossip(struct report *report)
     line(report, "gossip_downs", stats.downs);
     line(report, "gossip_refutations", stats.refutations);
     line(report, "bus_refusals",
-         report->ring != NULL ? load_64(&report->ring->refusals) : 0);
+         report->ring != NULL ? load_64(&bus_failures(report->ring)->refusals)
+                              : 0);
     line(report, "bus_links_lost",
-         report->ring != NULL ? load_64(&report->ring->links_lost) : 0);
+         report->ring != NULL ? load_64(&bus_failures(report->ring)->links_lost)
+                              : 0);
 }
 
 /* Sums over the workers' coordinators. */
@@ -835,8 +841,9 @@ info_coord(struct report *report)
     for (i = 0; i < ARRAY_LEN(rows); i++) {
         uint64_t sum = 0;
 
-        for (worker = 0; worker < report->node->worker_count; worker++) {
-            struct coord *coord = report->node->workers[worker].coord;
+        for (worker = 0; worker < node_worker_count(report->node); worker++) {
+            struct coord *coord =
+                worker_coord(node_worker(report->node, worker));
 
             if (coord == NULL) continue;
             sum += load_64((
@@ -853,14 +860,15 @@ info_locality(struct report *report)
 {
     uint64_t reads = 0, local = 0, bytes = 0, cross_rack = 0;
 
-    for (uint32_t i = 0; i < report->node->worker_count; i++) {
-        const struct worker *worker = &report->node->workers[i];
+    for (uint32_t i = 0; i < node_worker_count(report->node); i++) {
+        const struct worker *worker = node_worker(report->node, i);
 
-        if (worker->coord == NULL || worker->bus == NULL) continue;
-        local += coord_stats(worker->coord)->local_reads;
-        reads += coord_stats(worker->coord)->reads;
-        cross_rack += worker->bus->cross_rack_bytes;
-        bytes += worker->bus->received_bytes;
+        if (worker_coord(worker) == NULL || worker_bus(worker) == NULL)
+            continue;
+        local += coord_stats(worker_coord(worker))->local_reads;
+        reads += coord_stats(worker_coord(worker))->reads;
+        cross_rack += worker_bus(worker)->cross_rack_bytes;
+        bytes += worker_bus(worker)->received_bytes;
     }
     line(report, "owner_reads", reads);
     line(report, "local_reads", local);
@@ -964,7 +972,7 @@ put_info(struct report *report)
     info_locality(report);
     datacenters_info(report->ring, &report->call->env->scratch);
     info_coord(report);
-    timing_info(inside_worker(report->call), &report->call->env->scratch);
+    timing_info(worker_of_call(report->call), &report->call->env->scratch);
     vitals_info(report->node, &report->call->env->scratch);
 }
 

@@ -1,8 +1,10 @@
 #include "node/reports/timing.h"
 
 #include "coord/waits.h"
-#include "node/inside.h"
+#include "node/links/bus.h"
+#include "node/links/round_trips.h"
 #include "replication/host/sets.h"
+#include "service/api.h"
 #include "store/replicate.h"
 
 #include <inttypes.h>
@@ -13,8 +15,8 @@ timing_waits(const struct node *node, bool is_write)
     struct timing_waits waits = {0};
     uint32_t worker, i;
 
-    for (worker = 0; worker < node->worker_count; worker++) {
-        const struct coord *coord = node->workers[worker].coord;
+    for (worker = 0; worker < node_worker_count(node); worker++) {
+        const struct coord *coord = worker_coord(node_worker(node, worker));
         const struct coord_latency *latency;
 
         if (coord == NULL) continue;
@@ -52,8 +54,8 @@ put_wait(const struct node *node, enum wait_reason reason, struct buf *out)
 {
     uint64_t count = 0, us = 0;
 
-    for (uint32_t i = 0; i < node->worker_count; i++) {
-        const struct coord *coord = node->workers[i].coord;
+    for (uint32_t i = 0; i < node_worker_count(node); i++) {
+        const struct coord *coord = worker_coord(node_worker(node, i));
 
         if (coord == NULL) continue;
         count += metric_get(&coord_stats(coord)->waits[reason].count);
@@ -83,36 +85,37 @@ largest_skew_ms(const struct ring *ring, const struct bus *bus)
 }
 
 void
-timing_confirm_time(struct worker *worker, int64_t elapsed_ms)
+timing_confirm_time(struct worker *worker, int64_t elapsed_ms,
+                    int64_t *confirmed_ms)
 {
-    const struct bus *bus = worker->bus;
-    struct ring *ring = worker->node->ring;
+    const struct bus *bus = worker_bus(worker);
+    struct ring *ring = worker_ring(worker);
     int64_t latest_ms = 0;
 
-    if (!ring->is_joined) return;
+    if (!ring_is_joined(ring)) return;
     for (uint32_t i = 0; i < bus->peer_count; i++) {
         const struct bus_link *dialled = bus->peers[i]->dial.link;
 
         if (bus_is_open(dialled) && dialled->link.peer_wall_ms > latest_ms)
             latest_ms = dialled->link.peer_wall_ms;
     }
-    if (bus->peer_count == 0) latest_ms = worker->env->wall_ms;
-    if (latest_ms == 0 && ring->confirmed_ms > 0)
-        latest_ms = ring->confirmed_ms + elapsed_ms;
-    ring->confirmed_ms = latest_ms;
+    if (bus->peer_count == 0) latest_ms = worker_env(worker)->wall_ms;
+    if (latest_ms == 0 && *confirmed_ms > 0)
+        latest_ms = *confirmed_ms + elapsed_ms;
+    *confirmed_ms = latest_ms;
     if (bus->peer_count > 0 &&
-        sets_status(ring->sets)->confirmed_ms < latest_ms)
-        latest_ms = sets_status(ring->sets)->confirmed_ms;
-    store_confirm_time(worker->node->shared.store, latest_ms);
+        sets_status(ring_sets(ring))->confirmed_ms < latest_ms)
+        latest_ms = sets_status(ring_sets(ring))->confirmed_ms;
+    store_confirm_time(worker_shared(worker)->store, latest_ms);
 }
 
 void
 timing_info(const struct worker *worker, struct buf *out)
 {
-    put_latency(worker->node, false, out);
-    put_latency(worker->node, true, out);
+    put_latency(worker_node(worker), false, out);
+    put_latency(worker_node(worker), true, out);
     for (enum wait_reason reason = 0; reason < WAIT_REASON_COUNT; reason++)
-        put_wait(worker->node, reason, out);
+        put_wait(worker_node(worker), reason, out);
     buf_must_printf(out, "clock_skew_ms_max:%" PRIu64 "\r\n",
-                    largest_skew_ms(worker->node->ring, worker->bus));
+                    largest_skew_ms(worker_ring(worker), worker_bus(worker)));
 }

@@ -15,7 +15,9 @@ struct timing_waits {
 struct timing_waits timing_waits(const struct node *node, bool is_write);
 void timing_info(const struct worker *worker, struct buf *out);
 /* Tell the store the latest wall time that a peer has shown. While none is
- * connected, that time advances by `elapsed_ms` of the monotonic clock. */
-void timing_confirm_time(struct worker *worker, int64_t elapsed_ms);
+ * connected, that time advances by `elapsed_ms` of the monotonic clock. The
+ * caller keeps it in `confirmed_ms`. */
+void timing_confirm_time(struct worker *worker, int64_t elapsed_ms,
+                         int64_t *confirmed_ms);
 
 #endif

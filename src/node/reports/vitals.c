@@ -3,9 +3,10 @@
 #include "base/memory.h"
 #include "command/server/admin.h"
 #include "command/server/latency.h"
-#include "node/inside.h"
+#include "node/links/round_trips.h"
 #include "node/reports/timing.h"
 #include "node/storage/disk_limit.h"
+#include "service/api.h"
 
 #include <inttypes.h>
 
@@ -40,10 +41,10 @@ struct vitals {
     _Atomic int64_t backup_s;
 };
 
-struct vitals *
-vitals_new(void)
+static struct vitals *
+state_of(const struct node *node)
 {
-    return mem_must_zero(sizeof(struct vitals));
+    return node_state(node, SERVICE_VITALS);
 }
 
 /* ---- histograms ---- */
@@ -89,16 +90,16 @@ longest_us(const struct timing_waits *waits, uint64_t skipped)
 static uint64_t
 count_primary_slots(const struct node *node)
 {
-    const struct ring *ring = node->ring;
+    const struct ring *ring = node_ring(node);
     const struct ring_map *map;
     uint32_t count = 0;
 
-    if (ring == NULL) return store_slot_count(node->shared.store);
-    map = ring_view_map(ring->view);
-    if (map == NULL || atomic_load(&node->shared.is_loading)) return 0;
+    if (ring == NULL) return store_slot_count(node_shared(node)->store);
+    map = ring_view_map(ring_view(ring));
+    if (map == NULL || atomic_load(&node_shared(node)->is_loading)) return 0;
     for (uint32_t slot = 0; slot < ring_map_slot_count(map);
          slot += ring_map_run(map, slot)) {
-        if (ring_primary(ring, slot) == ring->view->self)
+        if (ring_primary(ring, slot) == ring_view(ring)->self)
             count += ring_map_run(map, slot);
     }
     return count;
@@ -125,15 +126,15 @@ end_period(struct vitals *vitals, const struct reading *now)
     vitals->periods[PERIODS - 1] = *now;
 }
 
-void
+static void
 vitals_tick(struct worker *worker)
 {
     static const char *const events[] = {"ring-read", "ring-write"};
-    struct node *node = worker->node;
-    struct vitals *vitals = node->vitals;
-    const struct process_facts *facts = &node->shared.facts;
+    struct node *node = worker_node(worker);
+    struct vitals *vitals = state_of(node);
+    const struct process_facts *facts = &node_shared(node)->facts;
     const struct reading now = {
-        worker->env->now_ms,
+        worker_env(worker)->now_ms,
         metric_get(&facts->cpu_user_us) + metric_get(&facts->cpu_sys_us),
         {timing_waits(node, false), timing_waits(node, true)},
     };
@@ -144,8 +145,8 @@ vitals_tick(struct worker *worker)
         struct timing_waits waits =
             waits_between(&vitals->last_tick.waits[i], &now.waits[i]);
 
-        latency_note(&node->shared, events[i], longest_us(&waits, 0) / 1000,
-                     worker->env->wall_ms);
+        latency_note(node_shared(node), events[i], longest_us(&waits, 0) / 1000,
+                     worker_env(worker)->wall_ms);
     }
     vitals->last_tick = now;
     if (now.now_ms - vitals->periods[PERIODS - 1].now_ms >= PERIOD_MS)
@@ -155,21 +156,22 @@ vitals_tick(struct worker *worker)
 void
 vitals_note_disk(struct node *node, uint64_t free_bytes, uint64_t total_bytes)
 {
-    node->vitals->disk_free_bytes = free_bytes;
-    node->vitals->disk_total_bytes = total_bytes;
+    state_of(node)->disk_free_bytes = free_bytes;
+    state_of(node)->disk_total_bytes = total_bytes;
 }
 
 uint64_t
 vitals_free_bytes(const struct node *node)
 {
-    return node->vitals->disk_total_bytes > 0 ? node->vitals->disk_free_bytes
-                                              : UINT64_MAX;
+    return state_of(node)->disk_total_bytes > 0
+               ? state_of(node)->disk_free_bytes
+               : UINT64_MAX;
 }
 
 void
 vitals_note_backup(struct node *node, int64_t wall_ms)
 {
-    node->vitals->backup_s = wall_ms / 1000;
+    state_of(node)->backup_s = wall_ms / 1000;
 }
 
 /* ---- reports ---- */
@@ -177,9 +179,9 @@ vitals_note_backup(struct node *node, int64_t wall_ms)
 static uint64_t
 figure_of(const struct node *node, enum figure which)
 {
-    if (which == THREADS) return node->worker_count;
+    if (which == THREADS) return node_worker_count(node);
     if (which == PRIMARY_SLOTS) return count_primary_slots(node);
-    return node->vitals->figures[which];
+    return state_of(node)->figures[which];
 }
 
 /* Advance *number to the next member with a measured link. */
@@ -205,7 +207,7 @@ vitals_reply(const struct node *node, struct reply *reply)
         admin_pair_int(reply, names[which], (int64_t)figure_of(node, which));
     reply_bulk_str(reply, "links");
     place = reply_defer(reply);
-    for (; next_link(node->ring, &number, &trip); count++) {
+    for (; next_link(node_ring(node), &number, &trip); count++) {
         reply_map(reply, 3);
         admin_pair_int(reply, "number", number);
         admin_pair_int(reply, "round_trip_us", trip.us);
@@ -226,13 +228,19 @@ vitals_info(const struct node *node, struct buf *out)
     buf_must_printf(out,
                     "\r\ndir_free_bytes:%" PRIu64 "\r\ndir_total_bytes:%" PRIu64
                     "\r\nlast_backup_time:%" PRId64 "\r\n",
-                    atomic_load(&node->vitals->disk_free_bytes),
-                    atomic_load(&node->vitals->disk_total_bytes),
-                    atomic_load(&node->vitals->backup_s));
+                    atomic_load(&state_of(node)->disk_free_bytes),
+                    atomic_load(&state_of(node)->disk_total_bytes),
+                    atomic_load(&state_of(node)->backup_s));
     buf_must_printf(out, "log_capacity_bytes:%" PRIu64 "\r\n",
-                    disk_limit_log_capacity(&node->shared));
-    while (next_link(node->ring, &number, &trip))
+                    disk_limit_log_capacity(node_shared(node)));
+    while (next_link(node_ring(node), &number, &trip))
         buf_must_printf(out,
                         "link_%u:round_trip_us=%d,clock_offset_ms=%lld\r\n",
                         number, trip.us, (long long)trip.clock_offset_ms);
 }
+
+const struct service vitals_service = {
+    .id = SERVICE_VITALS,
+    .node_bytes = sizeof(struct vitals),
+    .tick = vitals_tick,
+};

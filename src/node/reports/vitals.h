@@ -9,18 +9,17 @@
 #define NODE_REPORTS_VITALS_H
 
 #include "node/node.h"
+#include "service/service.h"
 
-struct vitals *vitals_new(void); /* release it with mem_free() */
-/* Worker 0. Also records LATENCY's events ring-read and ring-write. */
-void vitals_tick(struct worker *worker);
 /* Write the map `vitals` of KULA.STATUS, or the same as lines of INFO. */
 void vitals_reply(const struct node *node, struct reply *reply);
 void vitals_info(const struct node *node, struct buf *out);
-/* Any thread: the file system of `dir`; a backup has finished with this node.
- */
+/* Any thread: the file system of `dir`. */
 void vitals_note_disk(struct node *node, uint64_t free_bytes,
                       uint64_t total_bytes);
-void vitals_note_backup(struct node *node, int64_t wall_ms);
 uint64_t vitals_free_bytes(const struct node *node); /* UINT64_MAX: unknown */
+
+/* Also records LATENCY's events ring-read and ring-write. */
+extern const struct service vitals_service;
 
 #endif

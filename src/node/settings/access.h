@@ -13,24 +13,9 @@
 #define NODE_SETTINGS_ACCESS_H
 
 #include "bus/link.h"
-#include "node/node.h"
-
-struct bus_link;
-struct frame;
-struct access {
-    struct lock lock;
-    /* The highest versions that a peer has named. */
-    uint64_t heard_users, heard_password;
-    uint32_t comparisons; /* of the catalog, while users are awaited */
-    bool is_new;          /* it has not yet served this ring with its users */
-    bool has_warned;      /* worker 0: about an open default user */
-    char name[NODE_NAME_BYTES];
-    struct link_keys keys;
-};
+#include "service/service.h"
 
 void access_start(struct node *node, const struct node_config *config);
-/* Call once the node has its ring, or is known to have none. */
-void access_begin(struct node *node);
 void access_end(struct node *node);
 /* A reload has found another requirepass in this node's files. */
 void access_reload_password(struct node *node, struct bytes password,
@@ -40,13 +25,14 @@ void access_open(struct worker *worker, struct client *client,
                  const struct open_info *info);
 /* Close the connections that changes to users have made invalid. */
 void access_review(struct worker *worker);
-void access_tick(struct worker *worker);
 
-/* Announce the supported feature level, and the versions of this node's users.
- * This must be the first frame on an open link, and may be repeated. */
-void access_send_features(struct worker *worker, struct bus_link *link);
-void access_take_features(struct worker *worker, struct bus_link *link,
-                          const struct frame *frame);
+/* The part of the FEATURES frame that names this node's users and passwords. */
+void access_put_announcement(struct node *node, const struct link *link,
+                             struct buf *out);
+void access_take_announcement(struct node *node, struct link *link,
+                              struct bytes announcement);
+/* Without a ring secret, the bus accepts the present requirepass. */
+void access_set_bus_password(struct node *node);
 /* The catalog may have changed. `is_comparison`: a peer has answered one. */
 void access_follow_catalog(struct node *node, bool is_comparison);
 /* The node has joined another ring, and has demoted its catalog. */
@@ -56,5 +42,11 @@ void access_join(struct node *node);
 const char *access_read_file(struct cmd_call *call, struct buf *text);
 const char *access_write_file(struct cmd_call *call, struct bytes text);
 bool access_random(struct cmd_call *call, void *out, size_t size);
+
+/* Apply what has changed in the users that this node's files define. */
+void node_adopt_users(struct node *node, const struct user_list *users,
+                      int64_t wall_ms);
+
+extern const struct service access_service;
 
 #endif

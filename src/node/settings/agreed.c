@@ -24,10 +24,11 @@
 #include "base/memory.h"
 #include "config/derived.h"
 #include "node/admin/events.h"
-#include "node/inside.h"
 #include "node/settings/eviction_rules.h"
 #include "node/settings/quorums.h"
 #include "node/settings/ring_config.h"
+#include "node/settings/state.h"
+#include "service/api.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -71,8 +72,8 @@ read_value(const struct ring *ring, uint32_t which, char out[AGREED_BYTES])
     struct buf text = {0};
 
     out[0] = '\0'; /* each node derives such a value, and none publishes it */
-    if (settings_is_derived(ring->node->shared.settings, agreed[which])) return;
-    settings_show(ring->node->shared.settings, agreed[which], &text);
+    if (settings_is_derived(ring_shared(ring)->settings, agreed[which])) return;
+    settings_show(ring_shared(ring)->settings, agreed[which], &text);
     ASSERT(text.used < AGREED_BYTES);
     memcpy(out, text.data, text.used);
     out[text.used] = '\0';
@@ -180,8 +181,8 @@ database_rule_of(const struct pair *pair, struct prefix_rule *rule)
 static void
 take_policies(struct ring *ring, const struct pairs *pairs)
 {
-    struct cmd_shared *shared = &ring->node->shared;
-    struct policy_rules *rules = eviction_rules_new(ring->node, true);
+    struct cmd_shared *shared = ring_shared(ring);
+    struct policy_rules *rules = eviction_rules_new(ring_node(ring), true);
     struct prefix_rule rule;
 
     for (uint32_t i = 0; pairs != NULL && i < pairs->count; i++) {
@@ -206,11 +207,11 @@ make_prefixes(const struct pairs *pairs)
     return prefixes;
 }
 
-/* Puts them in force; ring->lock is held. */
+/* Puts them in force; the ring lock is held. */
 static void
 take_prefixes(struct ring *ring, const struct pairs *pairs)
 {
-    struct cmd_shared *shared = &ring->node->shared;
+    struct cmd_shared *shared = ring_shared(ring);
     struct prefixes *now = make_prefixes(pairs);
     struct prefixes *before = atomic_load(&shared->prefixes);
     bool is_lean = false;
@@ -226,7 +227,7 @@ take_prefixes(struct ring *ring, const struct pairs *pairs)
     atomic_store_explicit(&shared->prefixes, now, memory_order_release);
     for (i = 0; now != NULL && i < now->count; i++)
         is_lean |= now->rules[i].copies != 0;
-    atomic_store(&ring->view->is_lean, is_lean);
+    atomic_store(&ring_view(ring)->is_lean, is_lean);
     ring_retire_prefixes(ring, before);
 }
 
@@ -247,10 +248,10 @@ count_prefixes(const struct pairs *pairs)
 static bool
 is_of_this_ring(const struct ring *ring)
 {
-    uint8_t seed[sizeof(ring->hash_seed)];
+    uint8_t seed[LINK_SEED_BYTES];
 
-    members_hash_seed(ring->members, seed);
-    return memcmp(seed, ring->hash_seed, sizeof(seed)) == 0;
+    members_hash_seed(ring_members(ring), seed);
+    return memcmp(seed, ring_hash_seed(ring), sizeof(seed)) == 0;
 }
 
 /* The text's: after the one there, and of no other node; so equal versions are
@@ -261,7 +262,7 @@ text_version(const struct ring *ring, uint64_t before, int64_t wall_ms)
     uint64_t ms = before / RING_NUMBERS + 1;
 
     if (ms < (uint64_t)wall_ms) ms = (uint64_t)wall_ms;
-    return ms * RING_NUMBERS + ring->view->self;
+    return ms * RING_NUMBERS + ring_view(ring)->self;
 }
 
 /* What they say now is this node's text, and published if it is news. The lock
@@ -271,7 +272,7 @@ keep(struct ring *ring, struct pairs *pairs, int64_t wall_ms)
 {
     struct buf text = {0};
     struct bytes there;
-    uint64_t version = members_settings(ring->members, &there);
+    uint64_t version = members_settings(ring_members(ring), &there);
 
     pairs_trim(pairs, prefix_word, deleted, DELETED_MAX);
     pairs_trim(pairs, BYTES_LIT("event:"), bytes_of(NULL, 0), EVENTS_MAX);
@@ -279,39 +280,40 @@ keep(struct ring *ring, struct pairs *pairs, int64_t wall_ms)
     if (!bytes_equal(buf_bytes(&text), there)) {
         version = text_version(ring, version, wall_ms);
         /* what is too long is not agreed on, but kept here */
-        (void)!members_publish_settings(ring->members, version,
+        (void)!members_publish_settings(ring_members(ring), version,
                                         buf_bytes(&text));
     }
     take_prefixes(ring, pairs);
     take_policies(ring, pairs);
-    buf_deinit(&ring->agreed_text);
-    ring->agreed_text = text;
+    buf_deinit(&ring_settings(ring)->agreed_text);
+    ring_settings(ring)->agreed_text = text;
 }
 
 bool
 agreed_put_all(struct worker *worker, const struct pair *lines, uint32_t count)
 {
-    struct ring *ring = worker->node->ring;
+    struct ring *ring = worker_ring(worker);
     struct pairs *pairs = mem_must_zero(sizeof(*pairs));
     bool is_taken = is_of_this_ring(ring);
     struct buf gossiped = {0};
     struct bytes text;
     uint32_t i;
 
-    (void)members_settings(ring->members, &text);
+    (void)members_settings(ring_members(ring), &text);
     buf_must_add(&gossiped, text.data, text.size);
-    pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    pairs_take(pairs, buf_bytes(&ring_settings(ring)->agreed_text));
     pairs_take(pairs, buf_bytes(&gossiped));
     for (i = 0; is_taken && i < count; i++) {
         struct pair line = lines[i];
 
-        line.version = next_version(pairs, line.name, worker->env->wall_ms);
+        line.version =
+            next_version(pairs, line.name, worker_env(worker)->wall_ms);
         pairs_put(pairs, &line);
         is_taken = pairs_version(pairs, line.name) == line.version;
     }
     if (is_taken) {
-        keep(ring, pairs, worker->env->wall_ms);
-        ring->is_agreed_new = true;
+        keep(ring, pairs, worker_env(worker)->wall_ms);
+        ring_settings(ring)->is_agreed_new = true;
     }
     buf_deinit(&gossiped);
     mem_free(pairs);
@@ -329,7 +331,7 @@ agreed_put(struct worker *worker, struct bytes name, struct bytes value)
 bool
 agreed_share(struct worker *worker, enum setting id, struct buf *line)
 {
-    struct ring *ring = worker->node->ring;
+    struct ring *ring = worker_ring(worker);
     struct ring_config_key key = ring_config_key(id);
     struct pairs *pairs = mem_must_zero(sizeof(*pairs));
     struct buf value = {0};
@@ -337,15 +339,15 @@ agreed_share(struct worker *worker, enum setting id, struct buf *line)
     bool is_taken;
 
     buf_must_add(&value, "=", 1);
-    ring_enter(worker, NULL);
-    settings_show(ring->node->shared.settings, id, &value);
-    pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    ring_enter(worker);
+    settings_show(ring_shared(ring)->settings, id, &value);
+    pairs_take(pairs, buf_bytes(&ring_settings(ring)->agreed_text));
     known = ring_config_find(pairs, key.text);
     is_taken = known != NULL && bytes_equal(known->value, buf_bytes(&value));
     if (!is_taken) {
         is_taken = agreed_put(worker, bytes_str(key.text), buf_bytes(&value));
         pairs->count = 0;
-        pairs_take(pairs, buf_bytes(&ring->agreed_text));
+        pairs_take(pairs, buf_bytes(&ring_settings(ring)->agreed_text));
     }
     if (is_taken) {
         pairs->list[0] = *ring_config_find(pairs, key.text);
@@ -363,7 +365,7 @@ agreed_share(struct worker *worker, enum setting id, struct buf *line)
 bool
 agreed_adopt(struct worker *worker, enum setting id, struct bytes lines)
 {
-    struct ring *ring = worker->node->ring;
+    struct ring *ring = worker_ring(worker);
     struct pairs *pairs = mem_must_zero(2 * sizeof(*pairs)), *news = pairs + 1;
     char why[SETTING_WHY_BYTES];
     const struct pair *line;
@@ -372,22 +374,22 @@ agreed_adopt(struct worker *worker, enum setting id, struct bytes lines)
 
     pairs_take(news, lines);
     line = ring_config_value(news, id, &value);
-    ring_enter(worker, NULL);
-    pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    ring_enter(worker);
+    pairs_take(pairs, buf_bytes(&ring_settings(ring)->agreed_text));
     /* The version in force counts too: the node may have another value. */
     is_news = line != NULL && is_of_this_ring(ring) &&
               line->version >= pairs_version(pairs, line->name) &&
               (ring_config_claim(ring, id, line) ||
-               line->version == ring->applied[id].version);
+               line->version == ring_settings(ring)->applied[id].version);
     if (is_news) {
         struct buf text = {0};
 
-        (void)!settings_set(ring->node->shared.settings, id, &value, 1, why);
+        (void)!settings_set(ring_shared(ring)->settings, id, &value, 1, why);
         pairs_put(pairs, line);
         pairs_print(pairs, &text);
-        buf_deinit(&ring->agreed_text);
-        ring->agreed_text = text;
-        ring->is_agreed_new = true;
+        buf_deinit(&ring_settings(ring)->agreed_text);
+        ring_settings(ring)->agreed_text = text;
+        ring_settings(ring)->is_agreed_new = true;
     }
     ring_leave(worker);
     mem_free(pairs);
@@ -397,8 +399,8 @@ agreed_adopt(struct worker *worker, enum setting id, struct bytes lines)
 const char *
 agreed_prefix(struct cmd_call *call, const struct prefix_rule *rule)
 {
-    struct worker *worker = inside_worker(call);
-    struct ring *ring = worker->node->ring;
+    struct worker *worker = worker_of_call(call);
+    struct ring *ring = worker_ring(worker);
     struct pairs *pairs;
     const char *error = NULL;
     char name[NAME_MAX];
@@ -411,8 +413,8 @@ agreed_prefix(struct cmd_call *call, const struct prefix_rule *rule)
     prefix_rule_print(rule, &value);
     if (value.used > 0) pair.value = buf_bytes(&value);
     pairs = mem_must_zero(sizeof(*pairs));
-    ring_enter(worker, NULL);
-    pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    ring_enter(worker);
+    pairs_take(pairs, buf_bytes(&ring_settings(ring)->agreed_text));
     pair.version = next_version(pairs, pair.name, call->wall_ms);
     before = count_prefixes(pairs);
     pairs_put(pairs, &pair);
@@ -447,7 +449,8 @@ is_set_here(const struct ring *ring, const struct agreed_values *now)
     uint32_t i;
 
     for (i = 0; i < ARRAY_LEN(agreed); i++)
-        if (strcmp(ring->agreed.text[i], now->text[i]) != 0) return true;
+        if (strcmp(ring_settings(ring)->agreed.text[i], now->text[i]) != 0)
+            return true;
     return false;
 }
 
@@ -462,7 +465,7 @@ put_own(const struct ring *ring, struct pairs *pairs,
         struct pair pair = {.name = bytes_str(settings_name(agreed[i])),
                             .value = bytes_str(now->text[i])};
 
-        if (strcmp(ring->agreed.text[i], now->text[i]) == 0 ||
+        if (strcmp(ring_settings(ring)->agreed.text[i], now->text[i]) == 0 ||
             pair.value.size == 0)
             continue;
         pair.version = next_version(pairs, pair.name, wall_ms);
@@ -470,11 +473,12 @@ put_own(const struct ring *ring, struct pairs *pairs,
     }
 }
 
-/* In place of the value that was read, which ring->agreed has now. */
+/* In place of the value that was read, which ring_settings(ring)->agreed has
+ * now. */
 static void
 take_setting(struct ring *ring, uint32_t which, struct bytes value)
 {
-    char *was = ring->agreed.text[which], now[AGREED_BYTES];
+    char *was = ring_settings(ring)->agreed.text[which], now[AGREED_BYTES];
     char why[SETTING_WHY_BYTES] = "the value is too long", text[192];
     bool is_unset =
         settings_can_derive(agreed[which]) && bytes_equal(value, deleted);
@@ -485,7 +489,7 @@ take_setting(struct ring *ring, uint32_t which, struct bytes value)
     read_value(ring, which, now);
     if (strcmp(now, was) != 0) return; /* set since: published next */
     if (is_unset) {
-        settings_unset(ring->node->shared.settings, agreed[which]);
+        settings_unset(ring_shared(ring)->settings, agreed[which]);
         (void)snprintf(
             text, sizeof(text),
             "settings: %s has its default now, as agreed in the ring",
@@ -496,7 +500,7 @@ take_setting(struct ring *ring, uint32_t which, struct bytes value)
     }
     if (now[0] == '\0') (void)snprintf(now, sizeof(now), "unset");
     if (value.size < AGREED_BYTES)
-        err = settings_set(ring->node->shared.settings, agreed[which], &value,
+        err = settings_set(ring_shared(ring)->settings, agreed[which], &value,
                            1, why);
     (void)snprintf(text, sizeof(text), "settings: %s is %.*s now%s%.64s",
                    settings_name(agreed[which]),
@@ -516,7 +520,7 @@ take_settings(struct ring *ring, const struct pairs *pairs,
 {
     uint32_t i, k;
 
-    ring->agreed = *now;
+    ring_settings(ring)->agreed = *now;
     for (i = 0; i < pairs->count; i++) {
         for (k = 0; k < ARRAY_LEN(agreed); k++) {
             if (bytes_equal(bytes_str(settings_name(agreed[k])),
@@ -529,38 +533,43 @@ take_settings(struct ring *ring, const struct pairs *pairs,
 bool
 agreed_take(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
+    struct ring *ring = worker_ring(worker);
     struct buf there = {0}, mine = {0};
-    uint64_t version = settings_version(ring->node->shared.settings);
+    uint64_t version = settings_version(ring_shared(ring)->settings);
     struct pairs *pairs;
     struct bytes text;
     bool is_news, is_founding;
 
-    if (version != ring->own_version) read_values(ring, &ring->own);
-    ring->own_version = version;
-    is_news = is_set_here(ring, &ring->own);
-    ring_enter(worker, NULL);
-    (void)members_settings(ring->members, &text);
-    if (!bytes_equal(text, buf_bytes(&ring->agreed_text))) is_news = true;
-    is_news |= ring->is_agreed_new;
-    ring->is_agreed_new = false;
-    is_founding = ring->is_first_run && ring->defaults == DEFAULTS_AVAILABLE &&
-                  members_is_alone(ring->members);
+    if (version != ring_settings(ring)->own_version)
+        read_values(ring, &ring_settings(ring)->own);
+    ring_settings(ring)->own_version = version;
+    is_news = is_set_here(ring, &ring_settings(ring)->own);
+    ring_enter(worker);
+    (void)members_settings(ring_members(ring), &text);
+    if (!bytes_equal(text, buf_bytes(&ring_settings(ring)->agreed_text)))
+        is_news = true;
+    is_news |= ring_settings(ring)->is_agreed_new;
+    ring_settings(ring)->is_agreed_new = false;
+    is_founding = ring_is_first_run(ring) &&
+                  ring_settings(ring)->defaults == DEFAULTS_AVAILABLE &&
+                  members_is_alone(ring_members(ring));
     if (!(is_news || is_founding) || !is_of_this_ring(ring)) {
         ring_leave(worker);
         return false;
     }
     buf_must_add(&there, text.data, text.size);
-    buf_must_add(&mine, ring->agreed_text.data, ring->agreed_text.used);
+    buf_must_add(&mine, ring_settings(ring)->agreed_text.data,
+                 ring_settings(ring)->agreed_text.used);
     pairs = mem_must_zero(sizeof(*pairs));
     pairs_take(pairs, buf_bytes(&mine));
     pairs_take(pairs, buf_bytes(&there));
     if (is_founding) pairs_put(pairs, &safe_default);
-    ring->defaults = pairs_version(pairs, safe_default.name);
-    put_own(ring, pairs, &ring->own, worker->env->wall_ms);
-    keep(ring, pairs, worker->env->wall_ms);
+    ring_settings(ring)->defaults = pairs_version(pairs, safe_default.name);
+    put_own(ring, pairs, &ring_settings(ring)->own,
+            worker_env(worker)->wall_ms);
+    keep(ring, pairs, worker_env(worker)->wall_ms);
     ring_leave(worker);
-    take_settings(ring, pairs, &ring->own);
+    take_settings(ring, pairs, &ring_settings(ring)->own);
     ring_config_apply(ring, pairs);
     mem_free(pairs);
     buf_deinit(&there);
@@ -574,7 +583,7 @@ agreed_recall(struct ring *ring)
     struct pairs *pairs = mem_must_zero(sizeof(*pairs));
     struct bytes text;
 
-    (void)members_settings(ring->members, &text);
+    (void)members_settings(ring_members(ring), &text);
     pairs_take(pairs, text);
     take_prefixes(ring, pairs); /* a replay compresses and samples values */
     take_policies(ring, pairs);
@@ -584,15 +593,16 @@ agreed_recall(struct ring *ring)
 void
 agreed_forget(struct ring *ring)
 {
-    lock_take(&ring->lock);
-    ring->agreed_text.used = 0;
-    ring->defaults = DEFAULTS_AVAILABLE;
-    memset(ring->applied, 0, sizeof(ring->applied));
+    lock_take(ring_lock(ring));
+    ring_settings(ring)->agreed_text.used = 0;
+    ring_settings(ring)->defaults = DEFAULTS_AVAILABLE;
+    memset(ring_settings(ring)->applied, 0,
+           sizeof(ring_settings(ring)->applied));
     ring_retire_prefixes(ring,
-                         atomic_exchange(&ring->node->shared.prefixes, NULL));
+                         atomic_exchange(&ring_shared(ring)->prefixes, NULL));
     take_policies(ring, NULL);
-    lock_drop(&ring->lock);
-    read_values(ring, &ring->agreed);
+    lock_drop(ring_lock(ring));
+    read_values(ring, &ring_settings(ring)->agreed);
 }
 
 /* What a key's prefix says to the store: bits of enum store_rule. */
@@ -618,10 +628,26 @@ rules_of(const void *self, struct bytes name)
 void
 agreed_start(struct ring *ring)
 {
-    const struct store_rules rules = {rules_of, &ring->node->shared};
+    const struct store_rules rules = {rules_of, ring_shared(ring)};
 
-    store_set_rules(ring->node->shared.store, &rules);
-    read_values(ring, &ring->agreed);
-    ring->node_timeout_ms =
-        settings_int(ring->node->shared.settings, SETTING_NODE_TIMEOUT_MS);
+    store_set_rules(ring_shared(ring)->store, &rules);
+    read_values(ring, &ring_settings(ring)->agreed);
 }
+
+struct bytes
+agreed_text(const struct ring *ring)
+{
+    return buf_bytes(&ring_settings(ring)->agreed_text);
+}
+
+static void
+release(struct node *node)
+{
+    buf_deinit(&ring_settings(node_ring(node))->agreed_text);
+}
+
+const struct service agreed_service = {
+    .id = SERVICE_AGREED,
+    .node_bytes = sizeof(struct ring_settings),
+    .release = release,
+};

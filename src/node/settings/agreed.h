@@ -6,8 +6,9 @@
 
 #include "config/settings.h"
 #include "node/settings/pairs.h"
+#include "service/service.h"
 
-struct worker;
+struct ring;
 
 /*
  * Save and publish lines, ignoring their `version`. Names contain no spaces;
@@ -26,5 +27,23 @@ bool agreed_share(struct worker *worker, enum setting id, struct buf *line);
 /* Apply such a line at once and return true if it is news. Takes the ring
  * lock. */
 bool agreed_adopt(struct worker *worker, enum setting id, struct bytes lines);
+
+/* Return all lines. Needs the ring lock. */
+struct bytes agreed_text(const struct ring *ring);
+
+/* Worker 0. */
+void agreed_start(struct ring *ring);
+/* Publishes what was set here, takes over what is news. Not before the store
+ * has the ring's key. Return false if there was no news. */
+bool agreed_take(struct worker *worker);
+/* Apply the saved eviction rules, before any key is loaded. */
+void agreed_recall(struct ring *ring);
+/* Another ring has other ones. */
+void agreed_forget(struct ring *ring);
+/* SET and DEL of KULA.PREFIX and KULA.DATABASE: any worker. */
+const char *agreed_prefix(struct cmd_call *call,
+                          const struct prefix_rule *rule);
+
+extern const struct service agreed_service;
 
 #endif

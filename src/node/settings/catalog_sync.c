@@ -1,25 +1,45 @@
 #include "node/settings/catalog_sync.h"
 
-#include "node/inside.h"
+#include "node/messages/mail.h"
+#include "node/settings/access.h"
+#include "service/api.h"
 
 enum { COMPARE_MS = 1000, SAVE_RETRY_MS = 5000 };
 
-void
-catalog_sync_init(struct catalog_sync *sync, struct bytes file)
+struct catalog_sync {
+    struct catalog *catalog;
+    struct lock save_lock;
+    _Atomic uint64_t saved_generation;
+    /* Worker 0. */
+    bool has_met[RING_NUMBERS]; /* since the peer became reachable */
+    uint32_t next_peer;
+    int64_t next_compare_ms, next_save_ms;
+};
+
+static struct catalog_sync *
+state_of(const struct node *node)
 {
+    return node_state(node, SERVICE_CATALOG);
+}
+
+struct catalog *
+catalog_sync_init(struct node *node, struct bytes file)
+{
+    struct catalog_sync *sync = state_of(node);
     struct bytes records;
 
     sync->catalog = catalog_new();
     if (catalog_decode_file(file, &records))
         (void)catalog_merge(sync->catalog, records);
     sync->saved_generation = catalog_generation(sync->catalog);
+    return sync->catalog;
 }
 
 bool
 catalog_sync_save(struct node *node)
 {
-    struct catalog_sync *sync = &node->catalog;
-    const struct node_effects *effects = &node->effects;
+    struct catalog_sync *sync = state_of(node);
+    const struct node_effects *effects = node_effects(node);
     uint64_t generation = catalog_generation(sync->catalog);
     struct buf file = {0};
     bool is_saved = true;
@@ -44,14 +64,14 @@ void
 catalog_sync_answer(struct worker *worker, enum peer_topic topic,
                     struct bytes question, struct buf *answer)
 {
-    struct catalog *catalog = worker->node->catalog.catalog;
+    struct catalog *catalog = state_of(worker_node(worker))->catalog;
     struct wire_reader reader = wire_reader(question);
     uint64_t digest;
 
     if (topic == TOPIC_CATALOG_MERGE) {
         if (!catalog_merge(catalog, question)) return;
-        access_follow_catalog(worker->node, false);
-        (void)catalog_sync_save(worker->node);
+        access_follow_catalog(worker_node(worker), false);
+        (void)catalog_sync_save(worker_node(worker));
         return;
     }
     digest = catalog_digest(catalog);
@@ -64,16 +84,16 @@ bool
 catalog_sync_take(struct worker *worker, enum peer_topic topic,
                   struct bytes answer, struct buf *records)
 {
-    struct catalog *catalog = worker->node->catalog.catalog;
+    struct catalog *catalog = state_of(worker_node(worker))->catalog;
     struct wire_reader reader = wire_reader(answer);
     uint64_t digest = wire_u64(&reader);
     bool is_merged;
 
     if (topic != TOPIC_CATALOG_COMPARE) return false;
     is_merged = !reader.is_bad && catalog_merge(catalog, wire_rest(&reader));
-    access_follow_catalog(worker->node, true);
+    access_follow_catalog(worker_node(worker), true);
     if (!is_merged) return false;
-    (void)catalog_sync_save(worker->node);
+    (void)catalog_sync_save(worker_node(worker));
     if (catalog_digest(catalog) == digest) return false;
     catalog_encode(catalog, records);
     return true;
@@ -83,16 +103,15 @@ catalog_sync_take(struct worker *worker, enum peer_topic topic,
 static uint16_t
 choose_peer(struct worker *worker, bool is_due)
 {
-    struct catalog_sync *sync = &worker->node->catalog;
-    const struct bus *bus = worker->bus;
+    struct catalog_sync *sync = state_of(worker_node(worker));
     uint32_t chosen = 0, next_peer = sync->next_peer, i;
 
-    for (i = 0; i < bus->peer_count; i++) {
-        uint32_t place = (sync->next_peer + i) % bus->peer_count;
-        uint32_t number = bus->peers[place]->number;
+    for (i = 0; i < worker_peer_count(worker); i++) {
+        uint32_t place = (sync->next_peer + i) % worker_peer_count(worker);
+        uint32_t number = worker_peer(worker, place).number;
 
         if (number == 0 || number == mail_own_node(worker)) continue;
-        if (!(ring_view_health(worker->node->ring->view, number) &
+        if (!(ring_view_health(ring_view(worker_ring(worker)), number) &
               PEER_REACHABLE)) {
             sync->has_met[number] = false;
         } else if (chosen == 0
@@ -110,16 +129,17 @@ choose_peer(struct worker *worker, bool is_due)
 uint16_t
 catalog_sync_tick(struct worker *worker, struct buf *question)
 {
-    struct node *node = worker->node;
-    struct catalog_sync *sync = &node->catalog;
-    int64_t now_ms = worker->env->now_ms;
+    struct node *node = worker_node(worker);
+    struct catalog_sync *sync = state_of(node);
+    int64_t now_ms = worker_env(worker)->now_ms;
     uint16_t peer;
 
     if (now_ms >= sync->next_save_ms && !catalog_sync_save(node))
         sync->next_save_ms = now_ms + SAVE_RETRY_MS;
-    if (worker->bus == NULL || (!atomic_load(&node->shared.users.is_awaited) &&
-                                (catalog_generation(sync->catalog) == 0 ||
-                                 atomic_load(&node->shared.is_loading))))
+    if (worker_ring(worker) == NULL ||
+        (!atomic_load(&node_shared(node)->users.is_awaited) &&
+         (catalog_generation(sync->catalog) == 0 ||
+          atomic_load(&node_shared(node)->is_loading))))
         return 0;
     peer = choose_peer(worker, now_ms >= sync->next_compare_ms);
     if (peer == 0) return 0;
@@ -127,3 +147,8 @@ catalog_sync_tick(struct worker *worker, struct buf *question)
     wire_put_u64(question, catalog_digest(sync->catalog));
     return peer;
 }
+
+const struct service catalog_sync_service = {
+    .id = SERVICE_CATALOG,
+    .node_bytes = sizeof(struct catalog_sync),
+};

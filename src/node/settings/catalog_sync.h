@@ -18,22 +18,11 @@
 #include "command/peer_query.h"
 #include "member/catalog.h"
 #include "ring/map.h"
+#include "service/service.h"
 
-struct node;
-struct worker;
-
-struct catalog_sync {
-    struct catalog *catalog;
-    struct lock save_lock;
-    _Atomic uint64_t saved_generation;
-    /* Worker 0. */
-    bool has_met[RING_NUMBERS]; /* since the peer became reachable */
-    uint32_t next_peer;
-    int64_t next_compare_ms, next_save_ms;
-};
-
-/* `file` is the saved NODE_FILE_CATALOG, or empty. */
-void catalog_sync_init(struct catalog_sync *sync, struct bytes file);
+/* `file` is the saved NODE_FILE_CATALOG, or empty. The caller frees the
+ * result. */
+struct catalog *catalog_sync_init(struct node *node, struct bytes file);
 /* Save any changes. Return false if that failed. */
 bool catalog_sync_save(struct node *node);
 
@@ -44,5 +33,7 @@ bool catalog_sync_take(struct worker *worker, enum peer_topic topic,
                        struct bytes answer, struct buf *records);
 /* Call on worker 0 with each tick. Return a node to compare with, or 0. */
 uint16_t catalog_sync_tick(struct worker *worker, struct buf *question);
+
+extern const struct service catalog_sync_service;
 
 #endif

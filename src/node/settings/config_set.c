@@ -1,7 +1,7 @@
 #include "node/settings/config_set.h"
 
-#include "node/inside.h"
 #include "node/settings/agreed.h"
+#include "service/api.h"
 
 /* Any owner would drop an expired key, and any primary can refuse a write. */
 static const enum setting shared[] = {SETTING_IMPORT_MODE,
@@ -22,12 +22,12 @@ is_shared(const struct cmd_call *call, enum setting id)
 void
 config_set_share(struct cmd_call *call, enum setting id)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     struct cmd_call asker = *call;
     struct buf line = {0};
 
-    if (!is_shared(call, id) || worker->bus == NULL ||
-        atomic_load(&worker->node->shared.is_loading))
+    if (!is_shared(call, id) || worker_ring(worker) == NULL ||
+        atomic_load(&worker_shared(worker)->is_loading))
         return;
     /* A reply can wait for only one thing, and only in a session. */
     if (call->arg_count > 4 || (call->client->flags & CLIENT_PROXY))
@@ -43,7 +43,7 @@ config_set_share(struct cmd_call *call, enum setting id)
 void
 config_set_adopt(struct worker *worker, struct bytes line)
 {
-    const struct node_effects *effects = &worker->node->effects;
+    const struct node_effects *effects = node_effects(worker_node(worker));
 
     for (size_t i = 0; i < ARRAY_LEN(shared); i++) {
         if (agreed_adopt(worker, shared[i], line))

@@ -4,7 +4,9 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "config/policy_name.h"
-#include "node/inside.h"
+#include "member/catalog.h"
+#include "node/settings/state.h"
+#include "service/api.h"
 
 #include <string.h>
 
@@ -17,6 +19,20 @@ enum {
 _Static_assert((int)PREFIX_BYTES_MAX == POLICY_PREFIX_BYTES_MAX &&
                    (int)PREFIX_BYTES_MAX == POLICY_NAME_PREFIX_MAX,
                "every valid prefix fits the table");
+
+struct file_rules {
+    _Atomic bool are_uneven; /* the members' files differ */
+    /* Worker 0. */
+    uint64_t generation; /* of the catalog, as last applied */
+    uint64_t orphans;    /* digest of the records without a member */
+    int64_t orphans_since_ms, review_ms;
+};
+
+static struct file_rules *
+state_of(const struct ring *ring)
+{
+    return node_state(ring_node(ring), SERVICE_EVICTION_RULES);
+}
 
 static void
 put(struct policy_rules **rules, bool is_database, struct bytes name,
@@ -167,7 +183,7 @@ list_records(const struct node *node)
 {
     struct records records;
 
-    records.list = catalog_list(node->catalog.catalog, CATALOG_EVICTION_RULES,
+    records.list = catalog_list(node_catalog(node), CATALOG_EVICTION_RULES,
                                 &records.count);
     return records;
 }
@@ -189,7 +205,7 @@ differs_from_first(struct records records, size_t index)
 struct policy_rules *
 eviction_rules_new(const struct node *node, bool is_in_ring)
 {
-    struct policy_rules *rules = read_file(node->shared.settings);
+    struct policy_rules *rules = read_file(node_shared(node)->settings);
     struct records records = list_records(node);
 
     for (size_t i = 0; is_in_ring && i < records.count; i++) {
@@ -214,25 +230,25 @@ has_member(const struct members *members, const struct catalog_record *record)
 static void
 drop_orphans(struct worker *worker, struct records records, struct buf *change)
 {
-    struct ring *ring = worker->node->ring;
-    struct file_rules *state = &ring->file_rules;
+    struct ring *ring = worker_ring(worker);
+    struct file_rules *state = state_of(ring);
     uint64_t orphans = 0;
 
     for (size_t i = 0; i < records.count; i++) {
-        if (!has_member(ring->members, records.list[i]))
+        if (!has_member(ring_members(ring), records.list[i]))
             orphans ^= records.list[i]->hash;
     }
     if (orphans != state->orphans)
-        state->orphans_since_ms = worker->env->now_ms;
+        state->orphans_since_ms = worker_env(worker)->now_ms;
     state->orphans = orphans;
     if (orphans == 0 ||
-        worker->env->now_ms - state->orphans_since_ms < ORPHAN_MS)
+        worker_env(worker)->now_ms - state->orphans_since_ms < ORPHAN_MS)
         return;
     for (size_t i = 0; i < records.count; i++) {
-        if (!has_member(ring->members, records.list[i]))
-            catalog_delete(worker->node->catalog.catalog, change,
+        if (!has_member(ring_members(ring), records.list[i]))
+            catalog_delete(node_catalog(worker_node(worker)), change,
                            CATALOG_EVICTION_RULES, records.list[i]->name,
-                           worker->env->wall_ms);
+                           worker_env(worker)->wall_ms);
     }
 }
 
@@ -240,7 +256,7 @@ static void
 publish(struct worker *worker, struct bytes id, struct records records,
         struct buf *change)
 {
-    struct catalog *catalog = worker->node->catalog.catalog;
+    struct catalog *catalog = node_catalog(worker_node(worker));
     struct bytes published = BYTES_LIT("");
     struct buf own = {0};
 
@@ -248,13 +264,13 @@ publish(struct worker *worker, struct bytes id, struct records records,
         if (bytes_equal(records.list[i]->name, id))
             published = records.list[i]->value;
     }
-    encode_file(worker->node->shared.settings, &own);
+    encode_file(worker_shared(worker)->settings, &own);
     if (own.used == 0 && published.size > 0) {
         catalog_delete(catalog, change, CATALOG_EVICTION_RULES, id,
-                       worker->env->wall_ms);
+                       worker_env(worker)->wall_ms);
     } else if (own.used > 0 && !bytes_equal(published, buf_bytes(&own))) {
         catalog_put(catalog, change, CATALOG_EVICTION_RULES, id,
-                    buf_bytes(&own), worker->env->wall_ms);
+                    buf_bytes(&own), worker_env(worker)->wall_ms);
     }
     buf_deinit(&own);
 }
@@ -263,13 +279,13 @@ publish(struct worker *worker, struct bytes id, struct records records,
 static void
 review(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
-    struct records records = list_records(worker->node);
+    struct ring *ring = worker_ring(worker);
+    struct records records = list_records(worker_node(worker));
     struct member_view view;
     struct buf change = {0};
     size_t members = 0, alike = 0;
 
-    for (uint32_t i = 0; members_at(ring->members, i, &view); i++) {
+    for (uint32_t i = 0; members_at(ring_members(ring), i, &view); i++) {
         if (view.health == MEMBER_REMOVED) continue;
         members++;
         if (view.is_self)
@@ -277,34 +293,35 @@ review(struct worker *worker)
                     records, &change);
     }
     for (size_t i = 0; i < records.count; i++)
-        alike += has_member(ring->members, records.list[i]) &&
+        alike += has_member(ring_members(ring), records.list[i]) &&
                  !differs_from_first(records, i);
-    atomic_store(&ring->file_rules.are_uneven,
+    atomic_store(&state_of(ring)->are_uneven,
                  records.count > 0 && alike < members);
     drop_orphans(worker, records, &change);
     if (change.used > 0)
-        (void)catalog_merge(worker->node->catalog.catalog, buf_bytes(&change));
+        (void)catalog_merge(node_catalog(worker_node(worker)),
+                            buf_bytes(&change));
     buf_deinit(&change);
     release_records(records);
 }
 
-void
+static void
 eviction_rules_tick(struct worker *worker)
 {
-    struct ring *ring = worker->node->ring;
-    struct file_rules *state = &ring->file_rules;
-    uint64_t generation = catalog_generation(worker->node->catalog.catalog);
+    struct ring *ring = worker_ring(worker);
+    struct file_rules *state = state_of(ring);
+    uint64_t generation = catalog_generation(node_catalog(worker_node(worker)));
     bool is_changed = generation != state->generation;
 
-    if (!cmd_has_level(worker->env->shared, FEATURE_LEVEL_6) ||
-        (!is_changed && worker->env->now_ms < state->review_ms))
+    if (!cmd_has_level(worker_shared(worker), FEATURE_LEVEL_6) ||
+        (!is_changed && worker_env(worker)->now_ms < state->review_ms))
         return;
     state->generation = generation;
-    state->review_ms = worker->env->now_ms + REVIEW_MS;
-    lock_take(&ring->lock);
-    ring->is_agreed_new |= is_changed; /* rebuilds the table */
+    state->review_ms = worker_env(worker)->now_ms + REVIEW_MS;
+    lock_take(ring_lock(ring));
+    ring_settings(ring)->is_agreed_new |= is_changed; /* rebuilds the table */
     review(worker);
-    lock_drop(&ring->lock);
+    lock_drop(ring_lock(ring));
 }
 
 /* ---- Commands ---- */
@@ -316,3 +333,15 @@ eviction_rules_add(struct policy_rules **rules, const struct prefix_rule *rule)
     put(rules, rule->is_database, bytes_of(rule->name, rule->size),
         (struct policy_rule){.policy = rule->policy});
 }
+
+bool
+eviction_rules_are_uneven(const struct ring *ring)
+{
+    return atomic_load(&state_of(ring)->are_uneven);
+}
+
+const struct service eviction_rules_service = {
+    .id = SERVICE_EVICTION_RULES,
+    .node_bytes = sizeof(struct file_rules),
+    .tick = eviction_rules_tick,
+};

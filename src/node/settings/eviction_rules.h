@@ -15,30 +15,24 @@
 
 #include "command/prefix.h"
 #include "config/settings.h"
+#include "service/service.h"
 #include "store/eviction/policy.h"
 
-struct node;
-struct worker;
-
-struct file_rules {
-    _Atomic bool are_uneven; /* the members' files differ */
-    /* Worker 0. */
-    uint64_t generation; /* of the catalog, as last applied */
-    uint64_t orphans;    /* digest of the records without a member */
-    int64_t orphans_since_ms, review_ms;
-};
+struct ring;
 
 /* Return a new table with the rules of all nodes' files, or NULL for none. */
 struct policy_rules *eviction_rules_new(const struct node *node,
                                         bool is_in_ring);
 /* Add the valid rules of a catalog record. */
 void eviction_rules_merge(struct policy_rules **rules, struct bytes record);
-/* Publish this node's file, and follow the others'. Call on worker 0. */
-void eviction_rules_tick(struct worker *worker);
+/* Return true if the members' files differ. Any thread. */
+bool eviction_rules_are_uneven(const struct ring *ring);
 /* Log a warning for each prefix in the file that looks like a pattern. */
 void eviction_rules_warn(const struct settings *settings);
 /* Add the policy of a ring-wide rule, if it has one. It replaces the file's. */
 void eviction_rules_add(struct policy_rules **rules,
                         const struct prefix_rule *rule);
+
+extern const struct service eviction_rules_service;
 
 #endif

@@ -9,15 +9,16 @@
 #include "node/settings/feature.h"
 
 #include "base/memory.h"
-#include "node/inside.h"
 #include "node/settings/pairs.h"
+#include "node/settings/state.h"
+#include "service/api.h"
 
 #define LINE_NAME "feature-level"
 
 uint32_t
 feature_level(const struct ring *ring)
 {
-    return atomic_load(&ring->node->shared.feature_level);
+    return atomic_load(&ring_shared(ring)->feature_level);
 }
 
 static uint32_t
@@ -37,8 +38,9 @@ level_in(struct bytes settings)
 static void
 keep_line(struct ring *ring, uint32_t level)
 {
-    if (level_in(buf_bytes(&ring->agreed_text)) < level)
-        buf_must_printf(&ring->agreed_text, LINE_NAME " %u on\n", level);
+    if (level_in(buf_bytes(&ring_settings(ring)->agreed_text)) < level)
+        buf_must_printf(&ring_settings(ring)->agreed_text, LINE_NAME " %u on\n",
+                        level);
 }
 
 void
@@ -50,40 +52,37 @@ feature_propose_highest(struct ring *ring)
 void
 feature_update(struct ring *ring)
 {
-    const struct node_effects *effects = &ring->node->effects;
+    const struct node_effects *effects = node_effects(ring_node(ring));
     struct bytes settings;
-    uint64_t version = members_settings(ring->members, &settings);
-    bool has_ring = members_has_ring(ring->members);
+    uint64_t version = members_settings(ring_members(ring), &settings);
+    bool has_ring = members_has_ring(ring_members(ring));
     uint32_t before = feature_level(ring), level;
 
     /* The lines of a ring that has yielded must not reach the other ring. */
-    if (version == 0 && !has_ring) ring->agreed_text.used = 0;
-    if (version == 0 && ring->is_first_run && members_is_alone(ring->members))
+    if (version == 0 && !has_ring) ring_settings(ring)->agreed_text.used = 0;
+    if (version == 0 && ring_is_first_run(ring) &&
+        members_is_alone(ring_members(ring)))
         feature_propose_highest(ring);
-    if (version == ring->feature.settings_version && before != 0) return;
-    ring->feature.settings_version = version;
+    if (version == ring_settings(ring)->feature.settings_version && before != 0)
+        return;
+    ring_settings(ring)->feature.settings_version = version;
     level = level_in(settings);
     if (level == before) return;
     /* A newer text may come from a node that has not heard of the raise. */
-    if (level < before && level_in(buf_bytes(&ring->agreed_text)) >= before)
+    if (level < before &&
+        level_in(buf_bytes(&ring_settings(ring)->agreed_text)) >= before)
         return;
     keep_line(ring, level);
     /* The level falls only if an empty one-node ring yields to an older one. */
     if (effects->require_level != NULL && (has_ring || before != 0))
         effects->require_level(effects->self, level);
     /* After a restart, the level says whether leases may have been granted. */
-    if (has_ring && before != 0) members_flush(ring->members);
-    atomic_store(&ring->node->shared.feature_level, level);
+    if (has_ring && before != 0) members_flush(ring_members(ring));
+    atomic_store(&ring_shared(ring)->feature_level, level);
 }
 
-/* ---- links ---- */
-
-bool
-feature_admits(struct worker *worker, struct bus_link *link)
+void
+feature_note_peer(struct ring *ring, uint32_t number, uint8_t level)
 {
-    if (link->peer_level >= feature_level(worker->node->ring)) return true;
-    link_refuse(&link->link, LINK_REFUSED_VERSION,
-                "the ring's feature level needs a newer kula-server",
-                worker->env->wall_ms);
-    return false;
+    atomic_store(&ring_settings(ring)->feature.supported[number], level);
 }

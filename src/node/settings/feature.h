@@ -11,7 +11,6 @@
 #include "base/base.h"
 #include "base/feature_level.h"
 
-struct bus_link;
 struct ring;
 struct worker;
 
@@ -21,7 +20,8 @@ uint32_t feature_level(const struct ring *ring);
 /* Read the level from the ring-wide settings. The ring lock is held. */
 void feature_update(struct ring *ring);
 void feature_propose_highest(struct ring *ring);
-/* Return false, and refuse the link, if its peer is too old for the ring. */
-bool feature_admits(struct worker *worker, struct bus_link *link);
+
+/* A peer that supports this level has become reachable. */
+void feature_note_peer(struct ring *ring, uint32_t number, uint8_t level);
 
 #endif

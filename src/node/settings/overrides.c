@@ -2,9 +2,10 @@
 
 #include "base/memory.h"
 #include "diagnosis/diagnosis.h"
-#include "node/inside.h"
 #include "node/settings/agreed.h"
 #include "node/settings/ring_config.h"
+#include "node/settings/state.h"
+#include "service/api.h"
 
 #include <stdio.h>
 
@@ -17,8 +18,8 @@ read_lines(const struct ring *ring)
     struct pairs *pairs = mem_must_zero(sizeof(*pairs));
     struct bytes gossiped;
 
-    (void)members_settings(ring->members, &gossiped);
-    pairs_take(pairs, buf_bytes(&ring->agreed_text));
+    (void)members_settings(ring_members(ring), &gossiped);
+    pairs_take(pairs, buf_bytes(&ring_settings(ring)->agreed_text));
     pairs_take(pairs, gossiped);
     return pairs;
 }
@@ -30,11 +31,12 @@ keeps_applied_value(const struct ring *ring, enum setting id, struct buf *value)
     struct buf line = {0};
     bool keeps;
 
-    if (ring->applied[id].version == 0) return false;
-    settings_show(ring->node->shared.settings, id, value);
+    if (ring_settings(ring)->applied[id].version == 0) return false;
+    settings_show(ring_shared(ring)->settings, id, value);
     buf_must_add(&line, "=", 1);
     buf_must_add(&line, value->data, value->used);
-    keeps = ring_name_hash(buf_bytes(&line)) == ring->applied[id].hash;
+    keeps = ring_name_hash(buf_bytes(&line)) ==
+            ring_settings(ring)->applied[id].hash;
     buf_deinit(&line);
     return keeps;
 }
@@ -55,7 +57,7 @@ find_one(const struct ring *ring, const struct pairs *pairs, enum setting id,
     } else if (agreed_has_setting(id) &&
                ring_config_find(pairs, settings_name(id)) != NULL) {
         /* A value of CONFIG SET is published in the next tick. */
-        settings_show(ring->node->shared.settings, id, value);
+        settings_show(ring_shared(ring)->settings, id, value);
     } else {
         return OVERRIDE_NONE;
     }
@@ -76,15 +78,15 @@ overrides_find(struct node *node, enum override out[SETTING_COUNT])
     struct pairs *pairs;
 
     memset(out, 0, SETTING_COUNT * sizeof(*out));
-    if (node->ring == NULL) return;
-    lock_take(&node->ring->lock);
-    pairs = read_lines(node->ring);
+    if (node_ring(node) == NULL) return;
+    lock_take(ring_lock(node_ring(node)));
+    pairs = read_lines(node_ring(node));
     for (enum setting id = 0; id < SETTING_COUNT; id++) {
-        out[id] = find_one(node->ring, pairs, id, &value);
+        out[id] = find_one(node_ring(node), pairs, id, &value);
         if (out[id] == OVERRIDE_ACTIVE && is_published_by_reload(id))
             out[id] = OVERRIDE_NONE;
     }
-    lock_drop(&node->ring->lock);
+    lock_drop(ring_lock(node_ring(node)));
     mem_free(pairs);
     buf_deinit(&value);
 }
@@ -92,16 +94,9 @@ overrides_find(struct node *node, enum override out[SETTING_COUNT])
 void
 overrides_forget(struct node *node, enum setting id)
 {
-    lock_take(&node->ring->lock);
-    node->ring->applied[id].hash = 0;
-    lock_drop(&node->ring->lock);
-}
-
-void
-overrides_publish(struct node *node)
-{
-    if (node->ring != NULL && !atomic_load(&node->shared.is_loading))
-        upkeep_take_settings(&node->workers[0]);
+    lock_take(ring_lock(node_ring(node)));
+    ring_settings(node_ring(node))->applied[id].hash = 0;
+    lock_drop(ring_lock(node_ring(node)));
 }
 
 struct quoted {
@@ -153,20 +148,20 @@ overrides_report(struct node *node,
     struct buf value = {0};
     struct pairs *pairs;
 
-    if (node->ring == NULL) return;
-    lock_take(&node->ring->lock);
-    pairs = read_lines(node->ring);
+    if (node_ring(node) == NULL) return;
+    lock_take(ring_lock(node_ring(node)));
+    pairs = read_lines(node_ring(node));
     for (enum setting id = 0; id < SETTING_COUNT; id++) {
         enum override state;
 
         if (!files[id].is_named) continue;
-        state = find_one(node->ring, pairs, id, &value);
+        state = find_one(node_ring(node), pairs, id, &value);
         if (state != OVERRIDE_NONE &&
             !bytes_equal(buf_bytes(&value), buf_bytes(&files[id].text)))
             report_one(id, state, quote(&value).text,
                        quote(&files[id].text).text, sink);
     }
-    lock_drop(&node->ring->lock);
+    lock_drop(ring_lock(node_ring(node)));
     mem_free(pairs);
     buf_deinit(&value);
 }

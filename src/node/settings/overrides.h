@@ -27,9 +27,6 @@ enum override {
 void overrides_find(struct node *node, enum override out[SETTING_COUNT]);
 /* Call after a reload has replaced an ENDED value. */
 void overrides_forget(struct node *node, enum setting id);
-/* Publish the ring-wide directives that a reload has set. A stop before the
- * next tick would lose them, and the old values would override the files. */
-void overrides_publish(struct node *node);
 /* Report each file value that is not in force because of a ring-wide one. */
 void overrides_report(struct node *node,
                       const struct file_value files[SETTING_COUNT],

@@ -3,13 +3,25 @@
 #include "base/err.h"
 #include "base/log_line.h"
 #include "base/memory.h"
-#include "node/inside.h"
 #include "node/settings/agreed.h"
 #include "node/settings/ring_config.h"
+#include "node/settings/state.h"
+#include "service/api.h"
 #include "store/moving.h"
 #include "store/pinning.h"
 
 #define NAME "pinned-databases"
+struct pinned {
+    struct lock lock; /* serializes changes; taken before all other locks */
+    bool is_from_log; /* the loaded keys have overruled the setting */
+};
+
+static struct pinned *
+state_of(const struct node *node)
+{
+    return node_state(node, SERVICE_PINNED);
+}
+
 static void
 print_dbs(uint32_t dbs, struct buf *out)
 {
@@ -60,12 +72,13 @@ pinned_show(struct node *node, uint32_t dbs)
     struct buf text = {0};
     struct bytes value;
 
-    if (settings_int(node->shared.settings, SETTING_PINNED_DATABASES) == dbs)
+    if (settings_int(node_shared(node)->settings, SETTING_PINNED_DATABASES) ==
+        dbs)
         return;
     print_dbs(dbs, &text);
     value = buf_bytes(&text);
-    (void)!settings_set(node->shared.settings, SETTING_PINNED_DATABASES, &value,
-                        1, why);
+    (void)!settings_set(node_shared(node)->settings, SETTING_PINNED_DATABASES,
+                        &value, 1, why);
     log_line(LOG_LEVEL_NOTICE, "settings: " NAME " is %.*s now",
              (int)value.size, value.data);
     buf_deinit(&text);
@@ -75,8 +88,8 @@ pinned_show(struct node *node, uint32_t dbs)
 static bool
 apply(struct node *node, uint32_t dbs)
 {
-    struct store *store = node->shared.store;
-    bool is_alone = node->ring == NULL || !atomic_load(&node->ring->is_active);
+    struct store *store = node_shared(node)->store;
+    bool is_alone = node_ring(node) == NULL || !ring_is_active(node_ring(node));
 
     if (store_placement(store) != NULL) return true;
     if (!store_pin(store, dbs, is_alone ? REHOME_MOVE : REHOME_DROP))
@@ -99,17 +112,17 @@ pinned_publish(struct worker *worker, uint32_t dbs)
 
 /* ---- following the ring ---- */
 
-void
-pinned_start(struct node *node)
+static void
+pinned_start(struct node *node, const struct node_config *config)
 {
-    const struct ring *ring = node->ring;
+    const struct ring *ring = node_ring(node);
     uint32_t dbs =
-        (uint32_t)settings_int(node->shared.settings, SETTING_PINNED_DATABASES);
+        (uint32_t)settings_int(config->settings, SETTING_PINNED_DATABASES);
     struct bytes text;
 
-    if (ring != NULL && !ring->is_first_run) {
-        if (!members_is_alone(ring->members)) dbs = 0;
-        (void)members_settings(ring->members, &text);
+    if (ring != NULL && !ring_is_first_run(ring)) {
+        if (!members_is_alone(ring_members(ring))) dbs = 0;
+        (void)members_settings(ring_members(ring), &text);
         (void)read_line(text, &dbs);
     }
     (void)apply(node, dbs);
@@ -118,43 +131,44 @@ pinned_start(struct node *node)
 void
 pinned_after_load(struct node *node)
 {
-    struct store *store = node->shared.store;
-    int64_t wall_ms = node->shared.facts.start_wall_ms;
+    struct store *store = node_shared(node)->store;
+    int64_t wall_ms = node_shared(node)->facts.start_wall_ms;
     uint32_t flipped = 0;
 
-    lock_take(&node->pinned.lock);
-    if (node->ring == NULL || !atomic_load(&node->ring->is_active))
+    lock_take(&state_of(node)->lock);
+    if (node_ring(node) == NULL || !ring_is_active(node_ring(node)))
         flipped = store_misplaced_dbs(store, wall_ms);
-    node->pinned.is_from_log = flipped != 0;
+    state_of(node)->is_from_log = flipped != 0;
     if (flipped != 0) {
         log_line(LOG_LEVEL_WARNING, "The log has keys that " NAME
                                     " would place elsewhere; keeping "
                                     "their databases as they were");
     }
     (void)apply(node, store_pinned_dbs(store) ^ flipped);
-    lock_drop(&node->pinned.lock);
+    lock_drop(&state_of(node)->lock);
 }
 
 void
 pinned_refresh(struct worker *worker)
 {
-    struct node *node = worker->node;
+    struct node *node = worker_node(worker);
     uint32_t own, dbs = 0;
     bool has_line;
 
-    lock_take(&node->pinned.lock);
-    own = store_pinned_dbs(node->shared.store);
-    ring_enter(worker, NULL);
-    has_line = read_line(buf_bytes(&node->ring->agreed_text), &dbs);
-    if (dbs != own && members_is_alone(node->ring->members) &&
-        (!has_line || node->pinned.is_from_log)) {
+    lock_take(&state_of(node)->lock);
+    own = store_pinned_dbs(node_shared(node)->store);
+    ring_enter(worker);
+    has_line = read_line(
+        buf_bytes(&ring_settings(node_ring(node))->agreed_text), &dbs);
+    if (dbs != own && members_is_alone(ring_members(node_ring(node))) &&
+        (!has_line || state_of(node)->is_from_log)) {
         dbs = own;
         (void)pinned_publish(worker, own);
     }
-    node->pinned.is_from_log = false;
+    state_of(node)->is_from_log = false;
     ring_leave(worker);
     (void)apply(node, dbs);
-    lock_drop(&node->pinned.lock);
+    lock_drop(&state_of(node)->lock);
 }
 
 /* ---- changing it ---- */
@@ -162,15 +176,15 @@ pinned_refresh(struct worker *worker)
 bool
 pinned_is_alone(struct worker *worker)
 {
-    const struct ring *ring = worker->node->ring;
+    const struct ring *ring = worker_ring(worker);
     bool is_alone;
 
     if (ring == NULL) return true;
-    ring_enter(worker, NULL);
-    is_alone = members_is_alone(ring->members);
+    ring_enter(worker);
+    is_alone = members_is_alone(ring_members(ring));
     ring_leave(worker);
-    return is_alone && !atomic_load(&ring->is_active) &&
-           store_placement(worker->node->shared.store) == NULL;
+    return is_alone && !ring_is_active(ring) &&
+           store_placement(worker_shared(worker)->store) == NULL;
 }
 
 /* Other workers may have computed slots, so commands check theirs from now on.
@@ -178,20 +192,26 @@ pinned_is_alone(struct worker *worker)
 bool
 pinned_set_alone(struct worker *worker, uint32_t dbs)
 {
-    struct node *node = worker->node;
+    struct node *node = worker_node(worker);
     uint32_t old;
     bool is_set;
 
-    lock_take(&node->pinned.lock);
-    old = store_pinned_dbs(node->shared.store);
-    if (dbs != old) node->shared.move_era |= 1;
+    lock_take(&state_of(node)->lock);
+    old = store_pinned_dbs(node_shared(node)->store);
+    if (dbs != old) node_shared(node)->move_era |= 1;
     is_set = apply(node, dbs);
-    if (is_set && node->ring != NULL) {
-        ring_enter(worker, NULL);
+    if (is_set && node_ring(node) != NULL) {
+        ring_enter(worker);
         is_set = pinned_publish(worker, dbs);
         ring_leave(worker);
         if (!is_set) (void)apply(node, old);
     }
-    lock_drop(&node->pinned.lock);
+    lock_drop(&state_of(node)->lock);
     return is_set;
 }
+
+const struct service pinned_service = {
+    .id = SERVICE_PINNED,
+    .node_bytes = sizeof(struct pinned),
+    .start = pinned_start,
+};

@@ -10,20 +10,11 @@
 
 #include "base/lock.h"
 #include "config/settings.h"
+#include "service/service.h"
 
-struct cmd_call;
-struct node;
-struct worker;
-
-struct pinned {
-    struct lock lock; /* serializes changes; taken before all other locks */
-    bool is_from_log; /* the loaded keys have overruled the setting */
-};
-
-/* Apply the saved value. Call before the log is loaded. */
-void pinned_start(struct node *node);
-/* Call after that. A node that is alone keeps whichever databases its keys show
- * to be pinned, so that a snapshot can be restored without the setting. */
+/* Call after the log is loaded. A node that is alone keeps whichever databases
+ * its keys show to be pinned, so that a snapshot can be restored without the
+ * setting. */
 void pinned_after_load(struct node *node);
 /* Apply the ring's line. Call without locks. */
 void pinned_refresh(struct worker *worker);
@@ -32,13 +23,13 @@ void pinned_show(struct node *node, uint32_t dbs);
 /* Write the ring's line. Call between ring_enter and ring_leave. */
 bool pinned_publish(struct worker *worker, uint32_t dbs);
 
-/* CONFIG SET pinned-databases. The reply comes when the keys have moved. */
-void pinned_set(struct cmd_call *call, struct bytes value);
 /* Return true if a change needs no vote. */
 bool pinned_is_alone(struct worker *worker);
 /* Make such a change. Return false if the keys could not be moved. */
 bool pinned_set_alone(struct worker *worker, uint32_t dbs);
 bool pinned_parse(struct bytes value, uint32_t *dbs,
                   char why[SETTING_WHY_BYTES]);
+
+extern const struct service pinned_service;
 
 #endif

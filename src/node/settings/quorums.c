@@ -2,14 +2,15 @@
 
 #include "config/derived.h"
 #include "coord/quorum.h"
-#include "node/inside.h"
+#include "node/settings/state.h"
 #include "ring/majority.h"
+#include "service/api.h"
 
 bool
 quorums_follow_n(const struct ring *ring, enum setting id)
 {
-    return ring->defaults >= DEFAULTS_FOLLOW_N &&
-           settings_is_derived(ring->node->shared.settings, id);
+    return ring_settings(ring)->defaults >= DEFAULTS_FOLLOW_N &&
+           settings_is_derived(ring_shared(ring)->settings, id);
 }
 
 uint32_t
@@ -27,19 +28,20 @@ quorums_are_safe(const struct ring *ring, uint32_t copies)
     int64_t w = ring_setting(ring, SETTING_WRITE_QUORUM);
 
     if (choice != CONDITIONAL_AUTO) return choice == CONDITIONAL_SAFE;
-    return (ring->defaults >= DEFAULTS_FOLLOW_N && w > 1) ||
-           (ring->defaults >= DEFAULTS_BY_MAJORITY && 2 * w > copies);
+    return (ring_settings(ring)->defaults >= DEFAULTS_FOLLOW_N && w > 1) ||
+           (ring_settings(ring)->defaults >= DEFAULTS_BY_MAJORITY &&
+            2 * w > copies);
 }
 
 static uint8_t
 derive(struct ring *ring, enum setting id)
 {
-    uint32_t majority =
-        ring->defaults >= DEFAULTS_FOLLOW_N && ring->view->auto_copies == 0
-            ? ring->majority
-            : 0;
+    uint32_t majority = ring_settings(ring)->defaults >= DEFAULTS_FOLLOW_N &&
+                                ring_view(ring)->auto_copies == 0
+                            ? ring_majority(ring)
+                            : 0;
 
-    settings_derive(ring->node->shared.settings, id,
+    settings_derive(ring_shared(ring)->settings, id,
                     (int64_t)max_u64(majority, MAJORITY_LEAST));
     return (uint8_t)ring_setting(ring, id);
 }
@@ -47,11 +49,11 @@ derive(struct ring *ring, enum setting id)
 void
 quorums_apply_lease(struct ring *ring)
 {
-    const struct cmd_shared *shared = &ring->node->shared;
+    const struct cmd_shared *shared = ring_shared(ring);
     bool is_on = shared->feature_level >= FEATURE_LEVEL_6 &&
                  settings_is_derived(shared->settings, SETTING_READ_QUORUM);
 
-    atomic_store(&ring->view->lease_ms,
+    atomic_store(&ring_view(ring)->lease_ms,
                  is_on ? (uint32_t)ring_setting(ring, SETTING_READ_LEASE_MS)
                        : 0);
 }
@@ -60,7 +62,7 @@ quorums_apply_lease(struct ring *ring)
 static void
 apply_sloppy(struct ring *ring)
 {
-    const struct cmd_shared *shared = &ring->node->shared;
+    const struct cmd_shared *shared = ring_shared(ring);
     uint8_t nodes = shared->feature_level >= FEATURE_LEVEL_8
                         ? (uint8_t)ring_setting(ring, SETTING_SLOPPY_QUORUM)
                         : 0;
@@ -68,22 +70,22 @@ apply_sloppy(struct ring *ring)
     bool has_w = !settings_is_derived(shared->settings, SETTING_WRITE_QUORUM) ||
                  ring_setting(ring, SETTING_MIN_REPLICAS_TO_WRITE) >= nodes;
 
-    atomic_store(&ring->view->sloppy_quorum, nodes);
-    atomic_store(&ring->view->sloppy_r, has_r ? 0 : nodes);
-    atomic_store(&ring->view->sloppy_w, has_w ? 0 : nodes);
+    atomic_store(&ring_view(ring)->sloppy_quorum, nodes);
+    atomic_store(&ring_view(ring)->sloppy_r, has_r ? 0 : nodes);
+    atomic_store(&ring_view(ring)->sloppy_w, has_w ? 0 : nodes);
 }
 
 void
 quorums_apply(struct ring *ring)
 {
-    struct ring_view *view = ring->view;
+    struct ring_view *view = ring_view(ring);
     struct quorum quorum;
 
     quorums_apply_lease(ring);
     apply_sloppy(ring);
     /* A majority of three voters would be only two copies. */
     atomic_store(&view->three_is_majority,
-                 ring->node->shared.feature_level >= FEATURE_LEVEL_8 &&
+                 ring_shared(ring)->feature_level >= FEATURE_LEVEL_8 &&
                      !view->is_spreading);
     atomic_store(&view->r_as_set, derive(ring, SETTING_READ_QUORUM));
     atomic_store(&view->w_as_set, derive(ring, SETTING_WRITE_QUORUM));
@@ -92,14 +94,14 @@ quorums_apply(struct ring *ring)
     atomic_store(&view->write_quorum, quorum.w);
     atomic_store(
         &view->is_conditional_safe,
-        quorums_are_safe(ring, ring->replicas.is_auto
+        quorums_are_safe(ring, ring_replicas(ring)->is_auto
                                    ? RING_AUTO_COPIES
-                                   : ring_replicas_total(&ring->replicas)));
+                                   : ring_replicas_total(ring_replicas(ring))));
 }
 
 void
 quorums_follow_auto(struct ring *ring, uint32_t auto_copies)
 {
-    atomic_store(&ring->view->auto_copies, auto_copies);
+    atomic_store(&ring_view(ring)->auto_copies, auto_copies);
     quorums_apply(ring);
 }

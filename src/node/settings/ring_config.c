@@ -8,7 +8,8 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "node/inside.h"
+#include "node/settings/state.h"
+#include "service/api.h"
 
 #include <stdio.h>
 
@@ -111,7 +112,7 @@ ring_config_value(const struct pairs *pairs, enum setting id,
 bool
 ring_config_claim(struct ring *ring, enum setting id, const struct pair *line)
 {
-    struct applied_line *applied = &ring->applied[id];
+    struct applied_line *applied = &ring_settings(ring)->applied[id];
     /* Concurrent changes can share a version and differ in value. */
     uint64_t hash = ring_name_hash(line->value);
 
@@ -126,16 +127,16 @@ static void
 apply_line(struct ring *ring, enum setting id, const struct pair *pair,
            struct bytes value)
 {
-    struct settings *settings = ring->node->shared.settings;
-    const struct node_effects *effects = &ring->node->effects;
+    struct settings *settings = ring_shared(ring)->settings;
+    const struct node_effects *effects = node_effects(ring_node(ring));
     char why[SETTING_WHY_BYTES];
     struct buf line = {0};
     bool is_claimed, is_set;
 
-    lock_take(&ring->lock);
+    lock_take(ring_lock(ring));
     is_claimed = ring_config_claim(ring, id, pair);
     is_set = is_claimed && settings_set(settings, id, &value, 1, why) == ERR_OK;
-    lock_drop(&ring->lock);
+    lock_drop(ring_lock(ring));
     if (!is_claimed) return;
     buf_must_printf(&line, "settings: ring-wide %s ", settings_name(id));
     if (is_set) {
@@ -168,7 +169,7 @@ ring_config_apply(struct ring *ring, const struct pairs *pairs)
 static void
 recall_value(struct ring *ring, enum setting id, struct bytes value)
 {
-    struct settings *settings = ring->node->shared.settings;
+    struct settings *settings = ring_shared(ring)->settings;
     struct buf own = {0}, now = {0}, line = {0};
     char why[SETTING_WHY_BYTES];
 
@@ -198,7 +199,7 @@ ring_config_recall(struct ring *ring)
     struct bytes text, value;
     size_t i;
 
-    (void)members_settings(ring->members, &text);
+    (void)members_settings(ring_members(ring), &text);
     pairs_take(pairs, text);
     for (i = 0; i < ARRAY_LEN(allowed); i++) {
         if (ring_config_value(pairs, allowed[i], &value) != NULL)

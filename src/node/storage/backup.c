@@ -7,11 +7,11 @@
 #include "command/prefix.h"
 #include "command/server/save.h"
 #include "config/policy_name.h"
+#include "member/catalog.h"
 #include "node/admin/control.h"
-#include "node/inside.h"
-#include "node/reports/vitals.h"
 #include "replication/host/access.h"
 #include "replication/host/pause.h"
+#include "service/api.h"
 #include "store/eviction/policy.h"
 #include "store/moving.h"
 #include "store/replicate.h"
@@ -24,19 +24,40 @@ enum {
     BIRTH_BYTES = 8, /* before a user's rules in the catalog */
 };
 
+enum backup_state { BACKUP_BEGUN, BACKUP_LINKING, BACKUP_CUT, BACKUP_FAILED };
+
+struct backup {
+    struct worker *_Atomic worker; /* of the connection; NULL: no backup */
+    /* Only that worker uses the rest. */
+    const struct session *owner; /* NULL: it has gone while LINKING */
+    enum backup_state state;
+    bool has_paused;
+    const struct log *log; /* while LINKING */
+    uint64_t snapshots;    /* of that log, before this one */
+    int error;             /* with FAILED, an errno */
+};
+
+static struct backup *
+state_of(const struct node *node)
+{
+    return node_state(node, SERVICE_BACKUP);
+}
+
 /* ---- The replica sets ---- */
 
 /* Return NULL if this node has all keys by itself. */
 static struct sets *
 enter_sets(const struct worker *worker)
 {
-    const struct node *node = worker->node;
+    const struct node *node = worker_node(worker);
 
-    if (node->ring == NULL || !atomic_load(&node->ring->is_active)) return NULL;
-    sets_enter(node->ring->sets,
-               (struct sets_time){worker->env->now_ms, worker->env->wall_ms});
-    guard_exclude(node->ring->sets);
-    return node->ring->sets;
+    if (node_ring(node) == NULL || !ring_is_active(node_ring(node)))
+        return NULL;
+    sets_enter(ring_sets(node_ring(node)),
+               (struct sets_time){worker_env(worker)->now_ms,
+                                  worker_env(worker)->wall_ms});
+    guard_exclude(ring_sets(node_ring(node)));
+    return ring_sets(node_ring(node));
 }
 
 static void
@@ -94,26 +115,26 @@ resume(struct backup *backup, struct sets *sets)
 static void
 end_linking(struct node *node, enum backup_state state)
 {
-    node->effects.backup->divert(node->effects.backup_self, false);
-    node->backup.state = state;
-    atomic_store(&node->shared.log_facts.save_state, SAVE_NONE);
+    node_effects(node)->backup->divert(node_effects(node)->backup_self, false);
+    state_of(node)->state = state;
+    atomic_store(&node_shared(node)->log_facts.save_state, SAVE_NONE);
 }
 
 /* The log makes one snapshot at a time, so this excludes SAVE meanwhile. */
 static bool
 begin_linking(struct node *node)
 {
-    struct backup *backup = &node->backup;
-    struct log *log = complete_log(&node->shared);
+    struct backup *backup = state_of(node);
+    struct log *log = complete_log(node_shared(node));
     struct log_stats stats;
     int none = SAVE_NONE;
 
-    if (log == NULL || atomic_load(&node->saving.stop) != 0 ||
-        !atomic_compare_exchange_strong(&node->shared.log_facts.save_state,
-                                        &none, SAVE_ASKED))
+    if (log == NULL || save_is_stopping(node) ||
+        !atomic_compare_exchange_strong(
+            &node_shared(node)->log_facts.save_state, &none, SAVE_ASKED))
         return false;
     log_stats(log, &stats);
-    node->effects.backup->divert(node->effects.backup_self, true);
+    node_effects(node)->backup->divert(node_effects(node)->backup_self, true);
     if (log_snapshot(log) != ERR_OK) {
         end_linking(node, BACKUP_BEGUN);
         return false;
@@ -127,8 +148,8 @@ begin_linking(struct node *node)
 static void
 look_at_links(struct node *node)
 {
-    struct backup *backup = &node->backup;
-    struct log *log = atomic_load(&node->shared.log);
+    struct backup *backup = state_of(node);
+    struct log *log = atomic_load(&node_shared(node)->log);
     struct log_stats stats = {.snapshot_error = ECANCELED};
 
     if (backup->state != BACKUP_LINKING) return;
@@ -141,25 +162,25 @@ look_at_links(struct node *node)
 
 /* ---- Beginning and ending ---- */
 
-void
+static void
 backup_tick(struct worker *worker)
 {
-    struct node *node = worker->node;
-    struct backup *backup = &node->backup;
+    struct node *node = worker_node(worker);
+    struct backup *backup = state_of(node);
 
     if (LIKELY(atomic_load(&backup->worker) != worker)) return;
     look_at_links(node);
     if (backup->owner != NULL || backup->state == BACKUP_LINKING) return;
-    node->effects.backup->remove(node->effects.backup_self);
+    node_effects(node)->backup->remove(node_effects(node)->backup_self);
     backup->state = BACKUP_BEGUN;
-    atomic_store(&backup->wants_log, false);
+    atomic_store(&save_log_request(node)->is_open, false);
     atomic_store(&backup->worker, NULL);
 }
 
 bool
 backup_is_owner(const struct worker *worker, const struct session *session)
 {
-    const struct backup *backup = &worker->node->backup;
+    const struct backup *backup = state_of(worker_node(worker));
 
     return atomic_load(&backup->worker) == worker && backup->owner == session;
 }
@@ -171,23 +192,23 @@ backup_forget(struct worker *worker, const struct session *session)
 
     if (LIKELY(!backup_is_owner(worker, session))) return;
     sets = enter_sets(worker);
-    resume(&worker->node->backup, sets);
+    resume(state_of(worker_node(worker)), sets);
     leave_sets(sets);
-    worker->node->backup.owner = NULL;
+    state_of(worker_node(worker))->owner = NULL;
     backup_tick(worker);
 }
 
 static bool
 claim(struct cmd_call *call)
 {
-    struct worker *worker = inside_worker(call), *nobody = NULL;
-    struct backup *backup = &worker->node->backup;
+    struct worker *worker = worker_of_call(call), *nobody = NULL;
+    struct backup *backup = state_of(worker_node(worker));
 
-    if (backup_is_owner(worker, inside_session(call))) return true;
+    if (backup_is_owner(worker, session_of_call(call))) return true;
     if (!atomic_compare_exchange_strong(&backup->worker, &nobody, worker))
         return false;
-    backup->owner = inside_session(call);
-    atomic_store(&backup->lacks_log, false);
+    backup->owner = session_of_call(call);
+    atomic_store(&save_log_request(worker_node(worker))->has_failed, false);
     return true;
 }
 
@@ -199,18 +220,21 @@ run_begin(struct cmd_call *call, struct backup *backup)
     const struct log *log = atomic_load(&call->env->shared->log);
     struct sets *sets;
 
+    (void)backup;
     if (log != NULL && log_error(log) != 0) {
         reply_errorf(call->reply, "ERR cannot write the log for a backup: %s",
                      log_error_text(log));
         return;
     }
-    if (atomic_load(&backup->lacks_log)) {
+    if (atomic_load(
+            &save_log_request(worker_node(worker_of_call(call)))->has_failed)) {
         reply_error(call->reply, "ERR cannot write the log for a backup: the "
                                  "data directory is full or not writable");
         return;
     }
-    atomic_store(&backup->wants_log, true);
-    sets = enter_sets(inside_worker(call));
+    atomic_store(&save_log_request(worker_node(worker_of_call(call)))->is_open,
+                 true);
+    sets = enter_sets(worker_of_call(call));
     reply_slots(call, sets, sets_add_led_slots);
     leave_sets(sets);
 }
@@ -218,7 +242,7 @@ run_begin(struct cmd_call *call, struct backup *backup)
 static void
 run_drain(struct cmd_call *call, struct backup *backup)
 {
-    struct sets *sets = enter_sets(inside_worker(call));
+    struct sets *sets = enter_sets(worker_of_call(call));
 
     if (sets != NULL && !backup->has_paused)
         sets_drain(sets, call->env->now_ms + PAUSE_MAX_MS);
@@ -230,7 +254,7 @@ run_drain(struct cmd_call *call, struct backup *backup)
 static void
 run_pause(struct cmd_call *call, struct backup *backup)
 {
-    struct sets *sets = enter_sets(inside_worker(call));
+    struct sets *sets = enter_sets(worker_of_call(call));
 
     (void)backup;
     if (sets != NULL) sets_pause(sets);
@@ -242,12 +266,13 @@ run_pause(struct cmd_call *call, struct backup *backup)
 static void
 run_cut(struct cmd_call *call, struct backup *backup)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     struct sets *sets = enter_sets(worker);
     bool is_cut;
 
     if (sets == NULL) store_lock_all(call->store);
-    is_cut = backup->state != BACKUP_LINKING && begin_linking(worker->node);
+    is_cut =
+        backup->state != BACKUP_LINKING && begin_linking(worker_node(worker));
     if (sets == NULL) store_unlock_all(call->store);
     if (is_cut) {
         reply_slots(call, sets, sets_add_quiet_slots);
@@ -260,7 +285,7 @@ run_cut(struct cmd_call *call, struct backup *backup)
 static void
 run_resume(struct cmd_call *call, struct backup *backup)
 {
-    struct sets *sets = enter_sets(inside_worker(call));
+    struct sets *sets = enter_sets(worker_of_call(call));
 
     reply_slots(call, sets, sets_add_quiet_slots);
     resume(backup, sets);
@@ -277,9 +302,9 @@ check_snapshot(struct cmd_call *call, const struct backup *backup, int error)
     } else if (backup->state == BACKUP_BEGUN) {
         reply_error(call->reply, "ERR KULA.BACKUP CUT must come first");
     } else if (backup->state == BACKUP_FAILED || error != 0) {
-        reply_errorf(
-            call->reply, "ERR the backup's snapshot: %s",
-            inside_worker(call)->node->effects.backup->describe(error));
+        reply_errorf(call->reply, "ERR the backup's snapshot: %s",
+                     node_effects(worker_node(worker_of_call(call)))
+                         ->backup->describe(error));
     } else {
         return true;
     }
@@ -289,13 +314,16 @@ check_snapshot(struct cmd_call *call, const struct backup *backup, int error)
 static void
 run_files(struct cmd_call *call, struct backup *backup)
 {
-    const struct node_effects *effects = &inside_worker(call)->node->effects;
+    const struct node_effects *effects =
+        node_effects(worker_node(worker_of_call(call)));
     struct buf list = {0};
 
     if (check_snapshot(call, backup, 0) &&
         check_snapshot(call, backup,
                        effects->backup->list(effects->backup_self, &list))) {
-        atomic_store(&backup->wants_log, false);
+        atomic_store(
+            &save_log_request(worker_node(worker_of_call(call)))->is_open,
+            false);
         reply_array(call->reply, (int64_t)(list.used / 8));
         for (size_t at = 0; at < list.used; at += 8)
             reply_int(call->reply, (int64_t)bytes_little(list.data + at, 8));
@@ -306,7 +334,8 @@ run_files(struct cmd_call *call, struct backup *backup)
 static void
 run_read(struct cmd_call *call, struct backup *backup)
 {
-    const struct node_effects *effects = &inside_worker(call)->node->effects;
+    const struct node_effects *effects =
+        node_effects(worker_node(worker_of_call(call)));
     struct buf part = {0};
     int64_t id, offset;
 
@@ -331,7 +360,7 @@ run_users(struct cmd_call *call, struct backup *backup)
 {
     size_t count;
     struct catalog_record **records = catalog_list(
-        inside_worker(call)->node->catalog.catalog, CATALOG_USERS, &count);
+        node_catalog(worker_node(worker_of_call(call))), CATALOG_USERS, &count);
 
     (void)backup;
     reply_map(call->reply, (int64_t)count);
@@ -408,8 +437,8 @@ run_end(struct cmd_call *call, struct backup *backup)
 {
     /* A backup that fails closes its connection instead. */
     if (backup->state == BACKUP_CUT)
-        vitals_note_backup(inside_worker(call)->node, call->wall_ms);
-    backup_forget(inside_worker(call), backup->owner);
+        vitals_note_backup(worker_node(worker_of_call(call)), call->wall_ms);
+    backup_forget(worker_of_call(call), backup->owner);
     reply_ok(call->reply);
 }
 
@@ -451,7 +480,8 @@ backup_admit(struct cmd_call *call)
     if (!may_see_all(call->client)) {
         reply_error(call->reply, "NOPERM a backup needs access to all keys, "
                                  "and to ACL LIST and KULA.BACKUP");
-    } else if (inside_worker(call)->node->effects.backup == NULL) {
+    } else if (node_effects(worker_node(worker_of_call(call)))->backup ==
+               NULL) {
         reply_error(call->reply, "ERR this server has no data directory");
     } else if (atomic_load(&call->env->shared->is_loading)) {
         reply_error(call->reply, "LOADING this node is still starting");
@@ -464,7 +494,7 @@ backup_admit(struct cmd_call *call)
 void
 backup_command(struct cmd_call *call)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     const struct subcommand *found = NULL;
 
     for (size_t i = 0; i < ARRAY_LEN(subcommands); i++) {
@@ -478,10 +508,22 @@ backup_command(struct cmd_call *call)
         return;
     } else if (found->run == run_begin && !claim(call)) {
         reply_error(call->reply, BACKUP_BUSY);
-    } else if (!backup_is_owner(worker, inside_session(call))) {
+    } else if (!backup_is_owner(worker, session_of_call(call))) {
         reply_error(call->reply, "ERR KULA.BACKUP BEGIN must come first");
     } else {
-        look_at_links(worker->node);
-        found->run(call, &worker->node->backup);
+        look_at_links(worker_node(worker));
+        found->run(call, state_of(worker_node(worker)));
     }
 }
+
+bool
+backup_is_running(const struct node *node)
+{
+    return atomic_load(&state_of(node)->worker) != NULL;
+}
+
+const struct service backup_service = {
+    .id = SERVICE_BACKUP,
+    .node_bytes = sizeof(struct backup),
+    .tick = backup_tick,
+};

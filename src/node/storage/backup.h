@@ -24,12 +24,11 @@
 #define NODE_STORAGE_BACKUP_H
 
 #include "command/command.h"
+#include "service/service.h"
 
 #define BACKUP_BUSY "BUSY another backup is in progress"
 
 struct backup_child;
-struct session;
-struct worker;
 
 /* A child's standard input, which carries both directions, and its output. */
 enum backup_channel { BACKUP_COMMANDS, BACKUP_OUTPUT, BACKUP_CHANNELS };
@@ -53,30 +52,18 @@ struct backup_files {
     void (*stop_child)(struct backup_child *child);
 };
 
-enum backup_state { BACKUP_BEGUN, BACKUP_LINKING, BACKUP_CUT, BACKUP_FAILED };
-
-struct backup {
-    struct worker *_Atomic worker; /* of the connection; NULL: no backup */
-    _Atomic bool wants_log;        /* save.c provides it */
-    _Atomic bool lacks_log;        /* it could not */
-    _Atomic bool has_child;        /* some worker serves a SYNC */
-    /* Only that worker uses the rest. */
-    const struct session *owner; /* NULL: it has gone while LINKING */
-    enum backup_state state;
-    bool has_paused;
-    const struct log *log; /* while LINKING */
-    uint64_t snapshots;    /* of that log, before this one */
-    int error;             /* with FAILED, an errno */
-};
-
 void backup_command(struct cmd_call *call);
 /* Return false after replying with an error if this client cannot have a
  * backup. */
 bool backup_admit(struct cmd_call *call);
 bool backup_is_owner(const struct worker *worker,
                      const struct session *session);
-void backup_tick(struct worker *worker);
 /* The session closes. */
 void backup_forget(struct worker *worker, const struct session *session);
+
+/* Any thread. */
+bool backup_is_running(const struct node *node);
+
+extern const struct service backup_service;
 
 #endif

@@ -1,8 +1,8 @@
 #include "node/storage/backup_relay.h"
 
 #include "base/memory.h"
-#include "node/inside.h"
 #include "node/reports/own_call.h"
+#include "service/api.h"
 
 enum {
     REQUESTS_BYTES = 16 * 1024,
@@ -26,6 +26,18 @@ struct backup_guest {
     uint32_t silent_ticks;
 };
 
+/* Both are NULL except during a SYNC. */
+struct relay_ends {
+    struct backup_relay *relay;
+    struct backup_guest *guest;
+};
+
+static struct relay_ends *
+state_of(const struct worker *worker)
+{
+    return worker_state(worker, SERVICE_BACKUP_RELAY);
+}
+
 static void
 begin_reply(struct reply *reply, uint64_t id, int64_t count)
 {
@@ -35,20 +47,20 @@ begin_reply(struct reply *reply, uint64_t id, int64_t count)
 
 /* ---- The guest ---- */
 
-void
+static void
 backup_relay_drop_guest(struct worker *worker)
 {
-    if (worker->backup_guest == NULL) return;
-    backup_forget(worker, &worker->backup_guest->session);
-    mem_free(worker->backup_guest);
-    worker->backup_guest = NULL;
+    if (state_of(worker)->guest == NULL) return;
+    backup_forget(worker, &state_of(worker)->guest->session);
+    mem_free(state_of(worker)->guest);
+    state_of(worker)->guest = NULL;
 }
 
-void
+static void
 backup_relay_tick(struct worker *worker)
 {
-    if (worker->backup_guest != NULL &&
-        ++worker->backup_guest->silent_ticks > GUEST_TICKS)
+    if (state_of(worker)->guest != NULL &&
+        ++state_of(worker)->guest->silent_ticks > GUEST_TICKS)
         backup_relay_drop_guest(worker);
 }
 
@@ -58,11 +70,11 @@ run_step(struct worker *worker, uint64_t token, struct bytes line,
          struct reply *reply)
 {
     struct bytes words[WORDS_MAX] = {BYTES_LIT("kula.backup"), {line.data, 0}};
-    struct cmd_call call = {.env = worker->env,
+    struct cmd_call call = {.env = worker_env(worker),
                             .args = words,
                             .arg_count = 2,
                             .reply = reply,
-                            .store = worker->node->shared.store};
+                            .store = worker_shared(worker)->store};
 
     for (size_t at = 0; at < line.size; at++) {
         if (line.data[at] == ' ' && call.arg_count < WORDS_MAX) {
@@ -71,16 +83,16 @@ run_step(struct worker *worker, uint64_t token, struct bytes line,
             words[call.arg_count - 1].size++;
         }
     }
-    if (worker->backup_guest == NULL) {
-        worker->backup_guest = mem_must_zero(sizeof(struct backup_guest));
-        worker->backup_guest->token = token;
-    } else if (worker->backup_guest->token != token) {
+    if (state_of(worker)->guest == NULL) {
+        state_of(worker)->guest = mem_must_zero(sizeof(struct backup_guest));
+        state_of(worker)->guest->token = token;
+    } else if (state_of(worker)->guest->token != token) {
         reply_error(reply, BACKUP_BUSY);
         return;
     }
-    call.client = &worker->backup_guest->session.client;
+    call.client = &state_of(worker)->guest->session.client;
     backup_command(&call);
-    if (!backup_is_owner(worker, &worker->backup_guest->session))
+    if (!backup_is_owner(worker, &state_of(worker)->guest->session))
         backup_relay_drop_guest(worker);
 }
 
@@ -93,8 +105,9 @@ on_step(struct worker *worker, struct wire_reader *letter)
     struct bytes line = wire_rest(letter);
     struct reply reply;
 
-    if (worker->backup_guest != NULL && worker->backup_guest->token == token)
-        worker->backup_guest->silent_ticks = 0;
+    if (state_of(worker)->guest != NULL &&
+        state_of(worker)->guest->token == token)
+        state_of(worker)->guest->silent_ticks = 0;
     if (letter->is_bad || line.size == 0) return;
     reply_init(&reply);
     wire_put_u64(&reply.out, token);
@@ -117,24 +130,26 @@ drop_front(struct buf *buffer, size_t size)
 static void
 write_replies(struct worker *worker, struct bytes more)
 {
-    struct backup_relay *relay = worker->backup_relay;
+    struct backup_relay *relay = state_of(worker)->relay;
 
     if (relay->replies.used < REPLIES_BYTES_MAX)
         wire_put_raw(&relay->replies, more);
     if (relay->replies.used == 0) return;
-    drop_front(&relay->replies, worker->node->effects.backup->write_child(
-                                    relay->child, buf_bytes(&relay->replies)));
+    drop_front(
+        &relay->replies,
+        node_effects(worker_node(worker))
+            ->backup->write_child(relay->child, buf_bytes(&relay->replies)));
 }
 
-void
+static void
 backup_relay_on_letter(struct worker *worker, const struct letter *letter)
 {
     struct wire_reader reader = wire_reader(letter->payload);
 
     if (letter->kind == MAIL_BACKUP_STEP) {
         on_step(worker, &reader);
-    } else if (worker->backup_relay != NULL &&
-               wire_u64(&reader) == worker->backup_relay->token) {
+    } else if (state_of(worker)->relay != NULL &&
+               wire_u64(&reader) == state_of(worker)->relay->token) {
         write_replies(worker, wire_rest(&reader));
     }
 }
@@ -145,10 +160,10 @@ send_step(struct worker *worker, uint16_t node, uint64_t id, struct bytes line)
     struct mail_address to = {node != 0 ? node : mail_own_node(worker), 0};
     struct buf letter = {0};
 
-    worker->backup_relay->was_asked[node] = true;
+    state_of(worker)->relay->was_asked[node] = true;
     wire_put_u16(&letter, mail_own_node(worker));
-    wire_put_u8(&letter, (uint8_t)worker->index);
-    wire_put_u64(&letter, worker->backup_relay->token);
+    wire_put_u8(&letter, (uint8_t)worker_index(worker));
+    wire_put_u64(&letter, state_of(worker)->relay->token);
     wire_put_u64(&letter, id);
     wire_put_raw(&letter, line);
     (void)mail_send(worker, to, MAIL_BACKUP_STEP, buf_bytes(&letter));
@@ -159,7 +174,7 @@ static void
 tell_guests(struct worker *worker, struct bytes line)
 {
     for (uint32_t node = 0; node < RING_NUMBERS; node++) {
-        if (worker->backup_relay->was_asked[node])
+        if (state_of(worker)->relay->was_asked[node])
             send_step(worker, (uint16_t)node, 0, line);
     }
 }
@@ -167,10 +182,11 @@ tell_guests(struct worker *worker, struct bytes line)
 static bool
 can_reach(const struct worker *worker, uint16_t node)
 {
-    const struct ring *ring = worker->node->ring;
+    const struct ring *ring = worker_ring(worker);
 
-    return node == 0 || (ring != NULL && node < RING_NUMBERS &&
-                         (ring_view_health(ring->view, node) & PEER_REACHABLE));
+    return node == 0 ||
+           (ring != NULL && node < RING_NUMBERS &&
+            (ring_view_health(ring_view(ring), node) & PEER_REACHABLE));
 }
 
 static void
@@ -202,11 +218,11 @@ take_request(struct worker *worker, uint16_t node, uint64_t id,
 void
 backup_relay_advance(struct worker *worker)
 {
-    struct backup_relay *relay = worker->backup_relay;
+    struct backup_relay *relay = state_of(worker)->relay;
 
     write_replies(worker, BYTES_LIT(""));
-    (void)worker->node->effects.backup->read_child(
-        relay->child, BACKUP_COMMANDS, &relay->requests);
+    (void)node_effects(worker_node(worker))
+        ->backup->read_child(relay->child, BACKUP_COMMANDS, &relay->requests);
     for (;;) {
         struct wire_reader reader = wire_reader(buf_bytes(&relay->requests));
         uint16_t node = wire_u16(&reader);
@@ -218,29 +234,38 @@ backup_relay_advance(struct worker *worker)
         drop_front(&relay->requests,
                    (size_t)(reader.at - relay->requests.data));
     }
-    if (worker->env->now_ms < relay->heartbeat_ms) return;
-    relay->heartbeat_ms = worker->env->now_ms + HEARTBEAT_MS;
+    if (worker_env(worker)->now_ms < relay->heartbeat_ms) return;
+    relay->heartbeat_ms = worker_env(worker)->now_ms + HEARTBEAT_MS;
     tell_guests(worker, BYTES_LIT(""));
 }
 
 void
 backup_relay_begin(struct worker *worker, struct backup_child *child)
 {
-    const struct node_effects *effects = &worker->node->effects;
+    const struct node_effects *effects = node_effects(worker_node(worker));
     struct backup_relay *relay = mem_must_zero(sizeof(*relay));
 
     relay->child = child;
     effects->random(effects->self, &relay->token, sizeof(relay->token));
     buf_must_reserve(&relay->requests, REQUESTS_BYTES);
-    worker->backup_relay = relay;
+    state_of(worker)->relay = relay;
 }
 
 void
 backup_relay_end(struct worker *worker)
 {
     tell_guests(worker, BYTES_LIT("END"));
-    buf_deinit(&worker->backup_relay->requests);
-    buf_deinit(&worker->backup_relay->replies);
-    mem_free(worker->backup_relay);
-    worker->backup_relay = NULL;
+    buf_deinit(&state_of(worker)->relay->requests);
+    buf_deinit(&state_of(worker)->relay->replies);
+    mem_free(state_of(worker)->relay);
+    state_of(worker)->relay = NULL;
 }
+
+const struct service backup_relay_service = {
+    .id = SERVICE_BACKUP_RELAY,
+    .worker_bytes = sizeof(struct relay_ends),
+    .tick = backup_relay_tick,
+    .mail = {MAIL_BACKUP_STEP, MAIL_BACKUP_REPLY},
+    .letter = backup_relay_on_letter,
+    .stop = backup_relay_drop_guest,
+};

@@ -19,14 +19,13 @@
 
 #include "node/messages/mail.h"
 #include "node/storage/backup.h"
+#include "service/service.h"
 
 void backup_relay_begin(struct worker *worker, struct backup_child *child);
 void backup_relay_advance(struct worker *worker);
 /* End the backup on all nodes. */
 void backup_relay_end(struct worker *worker);
 
-void backup_relay_on_letter(struct worker *worker, const struct letter *letter);
-void backup_relay_tick(struct worker *worker);
-void backup_relay_drop_guest(struct worker *worker);
+extern const struct service backup_relay_service;
 
 #endif

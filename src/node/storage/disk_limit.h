@@ -9,8 +9,6 @@
 struct cmd_shared;
 struct upkeep_log;
 
-/* Bytes of live data at which the log is full; 0 if it has no limit. */
-uint64_t disk_limit_capacity(const struct settings *settings);
 /* The limit for log_limit_unsynced(); 0 without a disk tier. */
 uint64_t disk_limit_unsynced(const struct settings *settings);
 /* Like disk_limit_capacity(), but the file system is a limit too. 0: no log. */

@@ -13,13 +13,15 @@
  * read in vain is remembered meanwhile: once there is nothing else left to
  * read, the command runs, finds out by itself, and other owners are asked.
  */
-#include "node/inside.h"
+#include "node/storage/fetch.h"
 
 #include "base/err.h"
 #include "base/memory.h"
 #include "coord/coord.h"
+#include "node/node.h"
 #include "persist/cold_reads.h"
 #include "replication/host/storage.h"
+#include "service/api.h"
 #include "store/collections/cold_collection.h"
 
 enum {
@@ -51,10 +53,35 @@ struct fetch {
     bool is_huge;           /* it has set the node's is_loading_huge */
 };
 
+enum { FETCH_CHAINS = 256, FETCH_VAIN_MOST = 32 };
+
+struct fetching {
+    struct fetch *fetches[FETCH_CHAINS]; /* owned; by place */
+    uint64_t fetch_bytes;                /* being read */
+    struct fetch *loads; /* those of collections, oldest first */
+    /* places of values that were read and are not back; forgotten together */
+    uint64_t vain_places[FETCH_VAIN_MOST];
+    uint32_t vain_count;
+    int64_t vain_until_ms;
+};
+
+static struct fetching *
+state_of(const struct worker *worker)
+{
+    return worker_state(worker, SERVICE_FETCH);
+}
+
+static atomic_bool *
+is_loading_huge(const struct node *node)
+{
+    return node_state(node, SERVICE_FETCH);
+}
+
 static struct fetch **
 chain_of(struct worker *worker, uint64_t place)
 {
-    return &worker->fetches[(place >> 4 ^ place >> 32) % FETCH_CHAINS];
+    return &state_of(worker)
+                ->fetches[(place >> 4 ^ place >> 32) % FETCH_CHAINS];
 }
 
 static bool
@@ -74,7 +101,7 @@ charge_of(const struct disk_extent *away)
 static void
 queue_load(struct worker *worker, struct fetch *fetch)
 {
-    struct fetch **end = &worker->loads;
+    struct fetch **end = &state_of(worker)->loads;
 
     while (*end != NULL)
         end = &(*end)->next_load;
@@ -85,13 +112,14 @@ static struct fetch *
 begin_fetch(struct worker *worker, const struct store_key *key,
             const struct disk_extent *away)
 {
-    const struct node_effects *effects = &worker->node->effects;
+    const struct node_effects *effects = node_effects(worker_node(worker));
     struct fetch **chain = chain_of(worker, away->place), *fetch;
 
     for (fetch = *chain; fetch != NULL; fetch = fetch->next) {
         if (fetch->away.place == away->place) return fetch;
     }
-    if (worker->fetch_bytes + charge_of(away) > BYTES_MAX) return NULL;
+    if (state_of(worker)->fetch_bytes + charge_of(away) > BYTES_MAX)
+        return NULL;
     fetch = mem_must_zero(sizeof(*fetch));
     if (!away->is_collection &&
         !prepare_read(fetch, away->place, away->bytes)) {
@@ -104,11 +132,11 @@ begin_fetch(struct worker *worker, const struct store_key *key,
     fetch->away = *away;
     fetch->next = *chain;
     *chain = fetch;
-    worker->fetch_bytes += charge_of(away);
+    state_of(worker)->fetch_bytes += charge_of(away);
     if (away->is_collection) {
         queue_load(worker, fetch);
     } else {
-        effects->read(effects->self, worker->index, &fetch->read);
+        effects->read(effects->self, worker_index(worker), &fetch->read);
     }
     return fetch;
 }
@@ -134,33 +162,34 @@ was_in_vain(struct worker *worker, uint64_t place)
 {
     uint32_t i;
 
-    if (worker->env->now_ms >= worker->vain_until_ms) worker->vain_count = 0;
-    for (i = 0; i < worker->vain_count; i++) {
-        if (worker->vain_places[i] == place) return true;
+    if (worker_env(worker)->now_ms >= state_of(worker)->vain_until_ms)
+        state_of(worker)->vain_count = 0;
+    for (i = 0; i < state_of(worker)->vain_count; i++) {
+        if (state_of(worker)->vain_places[i] == place) return true;
     }
-    return worker->vain_count == FETCH_VAIN_MOST;
+    return state_of(worker)->vain_count == FETCH_VAIN_MOST;
 }
 
 static void
 note_in_vain(struct worker *worker, uint64_t place)
 {
     if (!was_in_vain(worker, place))
-        worker->vain_places[worker->vain_count++] = place;
-    worker->vain_until_ms = worker->env->now_ms + VAIN_MS;
+        state_of(worker)->vain_places[state_of(worker)->vain_count++] = place;
+    state_of(worker)->vain_until_ms = worker_env(worker)->now_ms + VAIN_MS;
 }
 
 bool
 host_fetch(struct cmd_call *call, const struct store_key *key,
            const struct disk_extent *away)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     struct session *session =
         call->env->router == NULL && !(call->client->flags & CLIENT_PROXY)
-            ? inside_session(call)
+            ? session_of_call(call)
             : NULL;
     struct fetch *fetch;
 
-    if (worker->node->effects.read == NULL) return false;
+    if (node_effects(worker_node(worker))->read == NULL) return false;
     if (session != NULL && session->fetches == 0) {
         if (session->fetch_tries == TRIES_MAX) return false;
         session->fetch_tries++;
@@ -182,7 +211,7 @@ tell_waiters(struct worker *worker, struct fetch *fetch)
 
         fetch->waiters = waiter->next;
         if (waiter->session != NULL && session_fetched(waiter->session))
-            inside_wake(worker, waiter->session);
+            worker_wake(worker, waiter->session);
         mem_free(waiter);
     }
 }
@@ -194,7 +223,7 @@ tell_background(struct worker *worker, struct fetch *fetch, size_t got)
         struct cold_read *read = fetch->background;
 
         fetch->background = read->next;
-        cold_reads_finish(worker->node->shared.store, read,
+        cold_reads_finish(worker_shared(worker)->store, read,
                           bytes_of(fetch->read.out, got));
     }
 }
@@ -223,21 +252,22 @@ end_fetch(struct worker *worker, struct fetch *fetch, bool is_back, size_t got)
         at = &(*at)->next;
     *at = fetch->next;
     if (fetch->away.is_collection) {
-        for (at = &worker->loads; *at != fetch;)
+        for (at = &state_of(worker)->loads; *at != fetch;)
             at = &(*at)->next_load;
         *at = fetch->next_load;
-        if (fetch->is_huge) atomic_store(&worker->node->is_loading_huge, false);
+        if (fetch->is_huge)
+            atomic_store(is_loading_huge(worker_node(worker)), false);
     }
-    worker->fetch_bytes -= charge_of(&fetch->away);
+    state_of(worker)->fetch_bytes -= charge_of(&fetch->away);
     if (!is_back) note_in_vain(worker, fetch->away.place);
     tell_waiters(worker, fetch);
     if (fetch->background != NULL) {
         tell_background(worker, fetch, got);
-        if (worker->node->ring != NULL)
-            sets_note_value_read(worker->node->ring->sets);
+        if (worker_ring(worker) != NULL)
+            sets_note_value_read(ring_sets(worker_ring(worker)));
     }
-    if (worker->coord != NULL && fetch->is_for_store)
-        coord_changed(worker->coord);
+    if (worker_coord(worker) != NULL && fetch->is_for_store)
+        coord_changed(worker_coord(worker));
     fetch_free(fetch);
 }
 
@@ -245,13 +275,13 @@ end_fetch(struct worker *worker, struct fetch *fetch, bool is_back, size_t got)
 static void
 take_piece(struct worker *worker, struct fetch *fetch, struct bytes data)
 {
-    struct store *store = worker->env->shared->store;
+    struct store *store = worker_shared(worker)->store;
     struct cold_piece next;
 
     cold_load_add(fetch->load, store, data);
     mem_free(fetch->read.out);
     fetch->read.out = NULL;
-    store_tier_room(store, worker->env->wall_ms);
+    store_tier_room(store, worker_env(worker)->wall_ms);
     if (cold_load_next(fetch->load, &next)) return;
     end_fetch(worker, fetch,
               disk_tier_finish_load(store, &fetch->key, fetch->load), 0);
@@ -261,32 +291,32 @@ void
 worker_fetched(struct worker *worker, struct value_read *read, size_t got)
 {
     struct fetch *fetch = (struct fetch *)(void *)read;
-    struct store *store = worker->env->shared->store;
+    struct store *store = worker_shared(worker)->store;
 
     if (fetch->away.is_collection) {
         take_piece(worker, fetch, bytes_of(read->out, got));
         return;
     }
-    end_fetch(
-        worker, fetch,
-        !fetch->is_for_store ||
-            (store_make_room(store, got, worker->env->wall_ms) == ERR_OK &&
-             disk_tier_finish_fetch(store, &fetch->key, &fetch->away,
-                                    bytes_of(read->out, got))),
-        got);
+    end_fetch(worker, fetch,
+              !fetch->is_for_store ||
+                  (store_make_room(store, got, worker_env(worker)->wall_ms) ==
+                       ERR_OK &&
+                   disk_tier_finish_fetch(store, &fetch->key, &fetch->away,
+                                          bytes_of(read->out, got))),
+              got);
 }
 
 /* Ask for a collection's next piece, unless one is being read. */
 static void
 read_next_piece(struct worker *worker, struct fetch *fetch)
 {
-    const struct node_effects *effects = &worker->node->effects;
+    const struct node_effects *effects = node_effects(worker_node(worker));
     struct cold_piece piece;
     struct cold_load load;
 
     if (fetch->read.out != NULL) return;
     if (fetch->load == NULL) {
-        if (!disk_tier_begin_load(worker->env->shared->store, &fetch->key,
+        if (!disk_tier_begin_load(worker_shared(worker)->store, &fetch->key,
                                   &load)) {
             end_fetch(worker, fetch, true, 0);
             return;
@@ -296,7 +326,7 @@ read_next_piece(struct worker *worker, struct fetch *fetch)
     }
     if (cold_load_next(fetch->load, &piece) &&
         prepare_read(fetch, piece.place, piece.bytes)) {
-        effects->read(effects->self, worker->index, &fetch->read);
+        effects->read(effects->self, worker_index(worker), &fetch->read);
     } else {
         end_fetch(worker, fetch, false, 0);
     }
@@ -309,16 +339,17 @@ read_next_piece(struct worker *worker, struct fetch *fetch)
 static bool
 advance_loads(struct worker *worker)
 {
-    uint64_t node_budget = (uint64_t)settings_int(worker->env->shared->settings,
-                                                  SETTING_MAXMEMORY) /
-                           LOAD_SHARE;
-    uint64_t budget = node_budget / worker->node->worker_count;
+    uint64_t node_budget =
+        (uint64_t)settings_int(worker_shared(worker)->settings,
+                               SETTING_MAXMEMORY) /
+        LOAD_SHARE;
+    uint64_t budget = node_budget / node_worker_count(worker_node(worker));
     bool is_waiting = false;
     struct fetch *fetch, *next;
     bool has_large = false;
     uint64_t small_bytes = 0;
 
-    for (fetch = worker->loads; fetch != NULL; fetch = next) {
+    for (fetch = state_of(worker)->loads; fetch != NULL; fetch = next) {
         bool is_due;
 
         next = fetch->next_load;
@@ -331,9 +362,9 @@ advance_loads(struct worker *worker)
         }
         if (is_due && fetch->away.bytes > node_budget && !fetch->is_huge) {
             fetch->is_huge =
-                !atomic_exchange(&worker->node->is_loading_huge, true);
+                !atomic_exchange(is_loading_huge(worker_node(worker)), true);
             is_due = fetch->is_huge;
-            is_waiting |= !is_due && fetch == worker->loads;
+            is_waiting |= !is_due && fetch == state_of(worker)->loads;
         }
         if (is_due || fetch->load != NULL) read_next_piece(worker, fetch);
     }
@@ -343,7 +374,7 @@ advance_loads(struct worker *worker)
 static void
 start_background(struct worker *worker)
 {
-    struct store *store = worker->node->shared.store;
+    struct store *store = worker_shared(worker)->store;
     struct cold_read *read;
 
     while ((read = cold_reads_next(store)) != NULL) {
@@ -362,12 +393,14 @@ start_background(struct worker *worker)
 void
 fetch_turn_end(struct worker *worker)
 {
-    if (worker->node->effects.read == NULL) return;
+    if (node_effects(worker_node(worker))->read == NULL) return;
     start_background(worker);
     /* until a read is under way, whose end brings another turn */
-    while (UNLIKELY(worker->loads != NULL)) {
+    while (UNLIKELY(state_of(worker)->loads != NULL)) {
         if (advance_loads(worker)) break;
-        if (worker->loads != NULL && worker->loads->read.out != NULL) break;
+        if (state_of(worker)->loads != NULL &&
+            state_of(worker)->loads->read.out != NULL)
+            break;
     }
 }
 
@@ -379,7 +412,8 @@ fetch_forget(struct worker *worker, const struct session *session)
     for (i = 0; session->fetches > 0 && i < FETCH_CHAINS; i++) {
         const struct fetch *fetch;
 
-        for (fetch = worker->fetches[i]; fetch != NULL; fetch = fetch->next) {
+        for (fetch = state_of(worker)->fetches[i]; fetch != NULL;
+             fetch = fetch->next) {
             struct waiter *waiter;
 
             for (waiter = fetch->waiters; waiter != NULL; waiter = waiter->next)
@@ -388,19 +422,19 @@ fetch_forget(struct worker *worker, const struct session *session)
     }
 }
 
-void
+static void
 fetch_end(struct worker *worker)
 {
-    struct store *store = worker->node->shared.store;
+    struct store *store = worker_shared(worker)->store;
     struct cold_read *read;
     uint32_t i;
 
-    worker->loads = NULL;
+    state_of(worker)->loads = NULL;
     for (i = 0; i < FETCH_CHAINS; i++) {
-        while (worker->fetches[i] != NULL) {
-            struct fetch *fetch = worker->fetches[i];
+        while (state_of(worker)->fetches[i] != NULL) {
+            struct fetch *fetch = state_of(worker)->fetches[i];
 
-            worker->fetches[i] = fetch->next;
+            state_of(worker)->fetches[i] = fetch->next;
             while (fetch->waiters != NULL) {
                 struct waiter *next = fetch->waiters->next;
 
@@ -414,3 +448,10 @@ fetch_end(struct worker *worker)
     while ((read = cold_reads_next(store)) != NULL)
         cold_reads_finish(store, read, bytes_of(NULL, 0));
 }
+
+const struct service fetch_service = {
+    .id = SERVICE_FETCH,
+    .node_bytes = sizeof(atomic_bool),
+    .worker_bytes = sizeof(struct fetching),
+    .stop = fetch_end,
+};

@@ -41,7 +41,7 @@ flush_now(struct cmd_call *call, int32_t db)
 void
 host_flush(struct cmd_call *call, int32_t db)
 {
-    struct worker *worker = inside_worker(call);
+    struct worker *worker = worker_of_call(call);
     struct flush *flush;
     uint32_t slot = 0;
 
@@ -54,7 +54,7 @@ host_flush(struct cmd_call *call, int32_t db)
     }
     flush = mem_must(sizeof(*flush));
     *flush = (struct flush){.next = worker->flushes,
-                            .session = inside_session(call),
+                            .session = session_of_call(call),
                             .db = db,
                             .slot = slot};
     worker->flushes = flush;
@@ -83,7 +83,7 @@ flush_turn_end(struct worker *worker)
     if (flush->session != NULL) {
         session_finish(flush->session, worker->env, BYTES_LIT("+OK\r\n"));
         flush->session->is_unsynced = true;
-        inside_wake(worker, flush->session);
+        worker_wake(worker, flush->session);
     }
     mem_free(flush);
 }

@@ -27,6 +27,7 @@
 #include "node/colocation/placement_host.h"
 #include "node/evict.h"
 #include "node/inside.h"
+#include "node/settings/pinned.h"
 #include "node/storage/disk_limit.h"
 #include "persist/journal.h"
 #include "persist/nominees.h"
@@ -213,7 +214,7 @@ hold_release(struct worker *worker)
         struct session *session = worker->held;
 
         hold_forget(worker, session);
-        inside_wake(worker, session);
+        worker_wake(worker, session);
     }
 }
 
@@ -265,7 +266,7 @@ drop_waiting_clients(struct worker *worker)
             continue;
         session->client.flags |= CLIENT_KILLED;
         hold_forget(worker, session);
-        inside_wake(worker, session);
+        worker_wake(worker, session);
     }
 }
 
@@ -579,7 +580,7 @@ note_disk(struct worker *worker, const struct log *log)
     if (ring->sets != NULL) pass_on_disk(worker, is_hindered ? log : NULL);
     if (LIKELY(ring->is_hindered == is_hindered)) return;
     ring->is_hindered = is_hindered;
-    ring_enter(worker, NULL);
+    ring_enter(worker);
     members_hinder(ring->members, is_hindered);
     ring_leave(worker);
 }

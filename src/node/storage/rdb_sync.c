@@ -3,9 +3,9 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "config/renames.h"
-#include "node/inside.h"
 #include "node/storage/backup_relay.h"
 #include "rdb/format.h"
+#include "service/api.h"
 
 enum {
     CHUNK_BYTES = 256 * 1024,
@@ -33,12 +33,29 @@ struct rdb_sync {
     char mark[RDB_MARK_BYTES + 1]; /* follows the file; may be empty */
 };
 
+struct sync_queue {
+    struct rdb_sync *first;
+};
+
+static struct sync_queue *
+queue_of(const struct worker *worker)
+{
+    return worker_state(worker, SERVICE_RDB_SYNC);
+}
+
+/* Set while any worker serves a SYNC. */
+static atomic_bool *
+has_child(const struct worker *worker)
+{
+    return node_state(worker_node(worker), SERVICE_RDB_SYNC);
+}
+
 /* ---- The transfer ---- */
 
 void
 rdb_sync_forget(struct worker *worker, const struct session *session)
 {
-    struct rdb_sync **link = &worker->rdb_sync, *sync;
+    struct rdb_sync **link = &queue_of(worker)->first, *sync;
 
     while ((sync = *link) != NULL && sync->session != session)
         link = &sync->next;
@@ -46,8 +63,8 @@ rdb_sync_forget(struct worker *worker, const struct session *session)
     *link = sync->next;
     if (sync->child != NULL) {
         backup_relay_end(worker);
-        worker->node->effects.backup->stop_child(sync->child);
-        atomic_store(&worker->node->backup.has_child, false);
+        node_effects(worker_node(worker))->backup->stop_child(sync->child);
+        atomic_store(has_child(worker), false);
     }
     buf_deinit(&sync->chunk);
     mem_free(sync);
@@ -57,26 +74,26 @@ static void
 push_to(struct worker *worker, struct session *session, struct bytes data)
 {
     session->out_largest = 2 * (size_t)CHUNK_BYTES;
-    session->client.last_ms = worker->env->now_ms;
-    session_push(session, worker->env, data);
-    inside_wake(worker, session);
+    session->client.last_ms = worker_env(worker)->now_ms;
+    session_push(session, worker_env(worker), data);
+    worker_wake(worker, session);
 }
 
 static void
 push(struct worker *worker, struct bytes data)
 {
-    push_to(worker, worker->rdb_sync->session, data);
+    push_to(worker, queue_of(worker)->first->session, data);
 }
 
 /* Within the file, only the early end can tell the client of an error. */
 static void
 finish(struct worker *worker, struct bytes last)
 {
-    struct session *session = worker->rdb_sync->session;
+    struct session *session = queue_of(worker)->first->session;
 
-    push(worker, worker->rdb_sync->left == 0 ? last : BYTES_LIT(""));
+    push(worker, queue_of(worker)->first->left == 0 ? last : BYTES_LIT(""));
     session->client.flags |= CLIENT_CLOSE;
-    session_finish(session, worker->env, BYTES_LIT(""));
+    session_finish(session, worker_env(worker), BYTES_LIT(""));
     rdb_sync_forget(worker, session);
 }
 
@@ -84,8 +101,8 @@ finish(struct worker *worker, struct bytes last)
 static void
 announce_mark(struct worker *worker)
 {
-    const struct node_effects *effects = &worker->node->effects;
-    char *mark = worker->rdb_sync->mark;
+    const struct node_effects *effects = node_effects(worker_node(worker));
+    char *mark = queue_of(worker)->first->mark;
 
     effects->random(effects->self, mark, RDB_MARK_BYTES);
     for (size_t i = 0; i < RDB_MARK_BYTES; i++)
@@ -100,7 +117,7 @@ announce_mark(struct worker *worker)
 static bool
 begin_file(struct worker *worker, struct bytes *output)
 {
-    struct rdb_sync *sync = worker->rdb_sync;
+    struct rdb_sync *sync = queue_of(worker)->first;
     const char *end = memchr(output->data, '\n', output->size);
     size_t size = end != NULL ? (size_t)(end - output->data) + 1 : 0;
     int64_t length;
@@ -110,7 +127,7 @@ begin_file(struct worker *worker, struct bytes *output)
         return false;
     if (sync->is_psync) {
         push(worker, BYTES_LIT("+FULLRESYNC "));
-        push(worker, bytes_str(worker->node->shared.facts.run_id));
+        push(worker, bytes_str(worker_shared(worker)->facts.run_id));
         push(worker, BYTES_LIT(" 0\r\n"));
     }
     if (sync->session->replconf & REPLCONF_EOF) {
@@ -126,12 +143,12 @@ begin_file(struct worker *worker, struct bytes *output)
 static void
 pass_output(struct worker *worker)
 {
-    struct rdb_sync *sync = worker->rdb_sync;
+    struct rdb_sync *sync = queue_of(worker)->first;
     struct bytes output;
 
     sync->chunk.used = 0;
-    if (!worker->node->effects.backup->read_child(sync->child, BACKUP_OUTPUT,
-                                                  &sync->chunk)) {
+    if (!node_effects(worker_node(worker))
+             ->backup->read_child(sync->child, BACKUP_OUTPUT, &sync->chunk)) {
         finish(worker,
                BYTES_LIT("-ERR no snapshot: kula-ctl ended unexpectedly\r\n"));
         return;
@@ -150,11 +167,11 @@ pass_output(struct worker *worker)
 static void
 try_start_child(struct worker *worker)
 {
-    const struct node_effects *effects = &worker->node->effects;
-    struct rdb_sync *sync = worker->rdb_sync;
+    const struct node_effects *effects = node_effects(worker_node(worker));
+    struct rdb_sync *sync = queue_of(worker)->first;
     int error;
 
-    if (atomic_exchange(&worker->node->backup.has_child, true)) return;
+    if (atomic_exchange(has_child(worker), true)) return;
     error = effects->backup->start_child(
         effects->backup_self, sync->session->replconf & REPLCONF_FUNCTIONS,
         &sync->child);
@@ -163,7 +180,7 @@ try_start_child(struct worker *worker)
         backup_relay_begin(worker, sync->child);
         return;
     }
-    atomic_store(&worker->node->backup.has_child, false);
+    atomic_store(has_child(worker), false);
     buf_must_printf(&sync->chunk,
                     "-ERR cannot run the kula-ctl beside kula-server: %s\r\n",
                     effects->backup->describe(error));
@@ -173,12 +190,12 @@ try_start_child(struct worker *worker)
 static void
 send_newlines(struct worker *worker)
 {
-    for (struct rdb_sync *sync = worker->rdb_sync; sync != NULL;
+    for (struct rdb_sync *sync = queue_of(worker)->first; sync != NULL;
          sync = sync->next) {
-        if (sync->left > 0 || worker->env->now_ms < sync->newline_ms ||
+        if (sync->left > 0 || worker_env(worker)->now_ms < sync->newline_ms ||
             sync->session->client.out_used > 0)
             continue;
-        sync->newline_ms = worker->env->now_ms + NEWLINE_MS;
+        sync->newline_ms = worker_env(worker)->now_ms + NEWLINE_MS;
         push_to(worker, sync->session, BYTES_LIT("\n"));
     }
 }
@@ -186,22 +203,24 @@ send_newlines(struct worker *worker)
 void
 rdb_sync_advance(struct worker *worker)
 {
-    struct rdb_sync *sync = worker->rdb_sync;
-    struct client *client = &sync->session->client;
+    struct rdb_sync *sync = queue_of(worker)->first;
+    struct client *client;
 
-    if (sync->polled_ms == worker->env->now_ms) return;
-    sync->polled_ms = worker->env->now_ms;
+    if (LIKELY(sync == NULL) || sync->polled_ms == worker_env(worker)->now_ms)
+        return;
+    client = &sync->session->client;
+    sync->polled_ms = worker_env(worker)->now_ms;
     if (sync->child != NULL && sync->left == 0) backup_relay_advance(worker);
-    if (node_is_stopping(worker->node)) {
+    if (node_is_stopping(worker_node(worker))) {
         finish(worker,
                BYTES_LIT("-ERR no snapshot: this node is stopping\r\n"));
     } else if (sync->child == NULL) {
         try_start_child(worker);
     } else if (client->out_used < CHUNK_BYTES) {
         pass_output(worker);
-    } else if (worker->env->now_ms - client->last_ms > STALL_MS) {
+    } else if (worker_env(worker)->now_ms - client->last_ms > STALL_MS) {
         client->flags |= CLIENT_KILLED;
-        inside_wake(worker, sync->session);
+        worker_wake(worker, sync->session);
     }
     send_newlines(worker);
 }
@@ -211,7 +230,7 @@ rdb_sync_advance(struct worker *worker)
 static void
 enqueue(struct cmd_call *call, bool is_psync)
 {
-    struct rdb_sync **link = &inside_worker(call)->rdb_sync, *sync;
+    struct rdb_sync **link = &queue_of(worker_of_call(call))->first, *sync;
     uint32_t count = 0;
 
     for (; *link != NULL; link = &(*link)->next)
@@ -221,7 +240,7 @@ enqueue(struct cmd_call *call, bool is_psync)
         return;
     }
     *link = sync = mem_must_zero(sizeof(*sync));
-    sync->session = inside_session(call);
+    sync->session = session_of_call(call);
     sync->is_psync = is_psync;
     sync->newline_ms = call->env->now_ms + NEWLINE_MS;
     /* Unread input, such as REPLCONF ACK, would make the close a reset. */
@@ -233,7 +252,7 @@ enqueue(struct cmd_call *call, bool is_psync)
 static void
 run_sync(struct cmd_call *call, bool is_psync)
 {
-    const struct session *session = inside_session(call);
+    const struct session *session = session_of_call(call);
     struct bytes backup = BYTES_LIT("kula.backup");
 
     if ((session->replconf & REPLCONF_PSYNC2) ||
@@ -261,7 +280,7 @@ run_sync(struct cmd_call *call, bool is_psync)
 static void
 run_replconf(struct cmd_call *call)
 {
-    struct session *session = inside_session(call);
+    struct session *session = session_of_call(call);
 
     if (call->arg_count % 2 == 0) {
         reply_error(call->reply, "ERR syntax error");
@@ -302,3 +321,18 @@ rdb_sync_command(struct cmd_call *call)
         run_sync(call, strcmp(call->spec->name, "psync") == 0);
     }
 }
+
+/* Nothing wakes the worker for a child, so it polls. */
+static int64_t
+deadline_ms(const struct worker *worker)
+{
+    return queue_of(worker)->first != NULL ? worker_env(worker)->now_ms + 1
+                                           : INT64_MAX;
+}
+
+const struct service rdb_sync_service = {
+    .id = SERVICE_RDB_SYNC,
+    .node_bytes = sizeof(atomic_bool),
+    .worker_bytes = sizeof(struct sync_queue),
+    .deadline_ms = deadline_ms,
+};

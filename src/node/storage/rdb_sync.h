@@ -18,11 +18,14 @@
 #define NODE_STORAGE_RDB_SYNC_H
 
 #include "node/storage/backup.h"
+#include "service/service.h"
 
 /* Run REPLCONF, SYNC or PSYNC. */
 void rdb_sync_command(struct cmd_call *call);
-/* Call these only if worker->rdb_sync is set. Advance every millisecond. */
+/* Call at the end of each turn, and when a session closes. */
 void rdb_sync_advance(struct worker *worker);
 void rdb_sync_forget(struct worker *worker, const struct session *session);
+
+extern const struct service rdb_sync_service;
 
 #endif

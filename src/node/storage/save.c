@@ -5,8 +5,9 @@
 #include "command/server/save_rules.h"
 #include "config/choices.h"
 #include "node/admin/control.h"
-#include "node/inside.h"
+#include "node/stop.h"
 #include "replication/host/sets.h"
+#include "service/api.h"
 
 enum { ASK_AGAIN_MS = 5000 };
 
@@ -17,16 +18,47 @@ enum stop_request {
     STOP_DECIDED, /* too late for SHUTDOWN ABORT */
 };
 
+struct saving {
+    struct log_request request;
+    _Atomic int stop;               /* enum stop_request of save.c */
+    _Atomic bool is_stop_with_save; /* SHUTDOWN SAVE in a ring */
+    _Atomic bool is_recovering;     /* from an implied log */
+    _Atomic bool needed_log;        /* at the last tick */
+    bool began_with_log;            /* an implied one */
+    bool ignores_rules;             /* its directory cannot be written */
+    /* Worker 0. */
+    bool is_for_stop;     /* the end of the present save decides on the stop */
+    int64_t ask_again_ms; /* for a log that could not be opened */
+};
+
+/* One worker's sessions that wait for a save. */
+struct savers {
+    uint32_t count;
+};
+
+static struct savers *
+savers_of(const struct worker *worker)
+{
+    return worker_state(worker, SERVICE_SAVE);
+}
+
+static struct saving *
+state_of(const struct node *node)
+{
+    return node_state(node, SERVICE_SAVE);
+}
+
 bool
 save_was_in_ring(const struct node *node)
 {
-    return node->ring != NULL && members_count(node->ring->members) > 1;
+    return node_ring(node) != NULL &&
+           members_count(ring_members(node_ring(node))) > 1;
 }
 
 bool
 save_is_in_ring(const struct node *node)
 {
-    return node->ring != NULL && atomic_load(&node->ring->is_active);
+    return node_ring(node) != NULL && ring_is_active(node_ring(node));
 }
 
 static bool
@@ -40,34 +72,34 @@ move(struct saving *saving, int from, enum stop_request to)
 static bool
 has_appendonly(const struct node *node)
 {
-    return settings_int(node->shared.settings, SETTING_APPENDONLY) != 0;
+    return settings_int(node_shared(node)->settings, SETTING_APPENDONLY) != 0;
 }
 
 void
 save_begin_with_log(struct node *node)
 {
-    node->saving.began_with_log = true;
-    atomic_store(&node->saving.is_recovering, true);
-    atomic_store(&node->saving.needed_log, true);
+    state_of(node)->began_with_log = true;
+    atomic_store(&state_of(node)->is_recovering, true);
+    atomic_store(&state_of(node)->needed_log, true);
 }
 
 void
 save_ignore_rules(struct node *node)
 {
-    node->saving.ignores_rules = true;
+    state_of(node)->ignores_rules = true;
 }
 
 static bool
 has_rules(const struct node *node)
 {
-    return !node->saving.ignores_rules &&
-           save_rules_exist(node->shared.settings);
+    return !state_of(node)->ignores_rules &&
+           save_rules_exist(node_shared(node)->settings);
 }
 
 static bool
 needs_log_now(const struct node *node)
 {
-    const struct saving *saving = &node->saving;
+    const struct saving *saving = state_of(node);
 
     return atomic_load(&saving->is_stop_with_save) ||
            atomic_load(&saving->is_recovering) ||
@@ -80,15 +112,15 @@ needs_log_now(const struct node *node)
 bool
 save_needs_log(const struct node *node)
 {
-    return atomic_load(&node->saving.needed_log) || needs_log_now(node);
+    return atomic_load(&state_of(node)->needed_log) || needs_log_now(node);
 }
 
 /* Return true if the commit log has all keys, and the next start loads it. */
 static bool
 has_whole_log(const struct node *node)
 {
-    const struct log_facts *facts = &node->shared.log_facts;
-    const struct log *log = atomic_load(&node->shared.log);
+    const struct log_facts *facts = &node_shared(node)->log_facts;
+    const struct log *log = atomic_load(&node_shared(node)->log);
 
     return has_appendonly(node) && log != NULL && log_error(log) == 0 &&
            !atomic_load(&facts->is_on_demand) &&
@@ -101,32 +133,32 @@ has_recovered(const struct node *node)
 {
     const struct sets_status *status;
 
-    if (atomic_load(&node->shared.is_loading)) return false;
+    if (atomic_load(&node_shared(node)->is_loading)) return false;
     if (!save_is_in_ring(node)) return true;
-    status = sets_status(node->ring->sets);
+    status = sets_status(ring_sets(node_ring(node)));
     return status->total > 0 && status->map_epoch > 0 && status->unsettled == 0;
 }
 
 static void
 imply_log(struct worker *worker)
 {
-    struct node *node = worker->node;
-    struct saving *saving = &node->saving;
+    struct node *node = worker_node(worker);
+    struct saving *saving = state_of(node);
     bool needs_log;
 
     if (save_is_in_ring(node))
-        atomic_store(&node->shared.log_facts.is_reloaded, false);
+        atomic_store(&node_shared(node)->log_facts.is_reloaded, false);
     if (atomic_load(&saving->is_recovering) && has_recovered(node))
         atomic_store(&saving->is_recovering, false);
-    if (atomic_load(&node->shared.loading.is_on)) return;
+    if (atomic_load(&node_shared(node)->loading.is_on)) return;
     needs_log = needs_log_now(node);
     if (needs_log == atomic_load(&saving->needed_log) &&
         (!needs_log || has_appendonly(node) ||
-         worker->env->now_ms < saving->ask_again_ms))
+         worker_env(worker)->now_ms < saving->ask_again_ms))
         return;
     atomic_store(&saving->needed_log, needs_log);
-    saving->ask_again_ms = worker->env->now_ms + ASK_AGAIN_MS;
-    node->effects.config_changed(node->effects.self, SETTING_SAVE);
+    saving->ask_again_ms = worker_env(worker)->now_ms + ASK_AGAIN_MS;
+    node_effects(node)->config_changed(node_effects(node)->self, SETTING_SAVE);
 }
 
 /* ---- requests ---- */
@@ -141,13 +173,13 @@ saves_to_log(const struct node *node)
 bool
 save_is_stopping(const struct node *node)
 {
-    return atomic_load(&node->saving.stop) != NO_STOP;
+    return atomic_load(&state_of(node)->stop) != NO_STOP;
 }
 
 static bool
 must_save(const struct node *node, int64_t options)
 {
-    const struct cmd_shared *shared = &node->shared;
+    const struct cmd_shared *shared = node_shared(node);
 
     /* While loading, the store has only a part of the last snapshot. */
     if ((options & SHUTDOWN_NOSAVE) || atomic_load(&shared->is_loading))
@@ -169,32 +201,32 @@ save_before_stop(struct node *node, int64_t options)
 
     if ((options & SHUTDOWN_SAVE) && save_is_in_ring(node) &&
         (is_needed || has_appendonly(node)))
-        atomic_store(&node->saving.is_stop_with_save, true);
+        atomic_store(&state_of(node)->is_stop_with_save, true);
     if (!is_needed) return false;
-    if (move(&node->saving, NO_STOP, STOP_IF_SAVED))
+    if (move(state_of(node), NO_STOP, STOP_IF_SAVED))
         log_line(LOG_LEVEL_NOTICE,
                  saves_to_log(node) ? "Writing the commit log before stopping"
                                     : "Saving a snapshot before stopping");
     if (options & SHUTDOWN_FORCE)
-        (void)move(&node->saving, STOP_IF_SAVED, STOP_ANYWAY);
+        (void)move(state_of(node), STOP_IF_SAVED, STOP_ANYWAY);
     return true;
 }
 
 void
 save_wait_command(struct cmd_call *call)
 {
-    inside_session(call)->waits_for_save = true;
+    session_of_call(call)->waits_for_save = true;
     call->client->flags |= CLIENT_WAITING;
-    inside_worker(call)->saver_count++;
+    savers_of(worker_of_call(call))->count++;
 }
 
 /* While the log is being read, it has all that there is. */
 static bool
 can_save(const struct node *node, int64_t options)
 {
-    return atomic_load(&node->shared.loading.is_on) ||
-           save_rules_can_apply(&node->shared) || must_save(node, options) ||
-           has_whole_log(node);
+    return atomic_load(&node_shared(node)->loading.is_on) ||
+           save_rules_can_apply(node_shared(node)) ||
+           must_save(node, options) || has_whole_log(node);
 }
 
 void
@@ -211,29 +243,29 @@ save_stop_command(struct cmd_call *call)
         must_be_safe |= cmd_arg_is(call, i, "safe");
     }
     if ((options & SHUTDOWN_SAVE) && !(options & SHUTDOWN_FORCE) &&
-        !can_save(inside_worker(call)->node, options)) {
+        !can_save(worker_node(worker_of_call(call)), options)) {
         call->client->flags &= ~(uint32_t)CLIENT_CLOSE;
         reply_error(call->reply, "ERR Errors trying to SHUTDOWN. Check logs.");
         return;
     }
     if (must_be_safe && !(options & SHUTDOWN_FORCE) &&
-        save_is_in_ring(inside_worker(call)->node) &&
+        save_is_in_ring(worker_node(worker_of_call(call))) &&
         !control_check_safe(call)) {
         call->client->flags &= ~(uint32_t)CLIENT_CLOSE;
         return;
     }
-    if (!save_before_stop(inside_worker(call)->node, options)) {
+    if (!save_before_stop(worker_node(worker_of_call(call)), options)) {
         stop_command(call);
         return;
     }
-    inside_session(call)->waits_for_stop = true;
+    session_of_call(call)->waits_for_stop = true;
     save_wait_command(call);
 }
 
 void
 save_abort_command(struct cmd_call *call)
 {
-    struct saving *saving = &inside_worker(call)->node->saving;
+    struct saving *saving = state_of(worker_node(worker_of_call(call)));
 
     if (move(saving, STOP_IF_SAVED, NO_STOP) ||
         move(saving, STOP_ANYWAY, NO_STOP)) {
@@ -241,23 +273,24 @@ save_abort_command(struct cmd_call *call)
     } else {
         stop_abort_command(call);
     }
-    if (!save_is_stopping(inside_worker(call)->node) &&
-        !node_is_stopping(inside_worker(call)->node))
+    if (!save_is_stopping(worker_node(worker_of_call(call))) &&
+        !node_is_stopping(worker_node(worker_of_call(call))))
         atomic_store(&saving->is_stop_with_save, false);
 }
 
 static void
 answer_savers(struct worker *worker)
 {
-    const struct cmd_shared *shared = &worker->node->shared;
+    const struct cmd_shared *shared = worker_shared(worker);
     struct session *session;
 
-    for (session = worker->first; session != NULL; session = session->next) {
+    for (session = worker_sessions(worker); session != NULL;
+         session = session->next) {
         const char *reply = "-ERR Errors trying to SHUTDOWN. Check logs.\r\n";
 
         if (!session->waits_for_save) continue;
         if (session->waits_for_stop) {
-            if (save_is_stopping(worker->node)) continue;
+            if (save_is_stopping(worker_node(worker))) continue;
             session->client.flags &= ~(uint32_t)CLIENT_CLOSE;
         } else if (save_state(shared) != SAVE_NONE) {
             continue;
@@ -268,9 +301,9 @@ answer_savers(struct worker *worker)
                         : "+OK\r\n";
         }
         session->waits_for_save = session->waits_for_stop = false;
-        worker->saver_count--;
-        session_finish(session, worker->env, bytes_str(reply));
-        inside_wake(worker, session);
+        savers_of(worker)->count--;
+        session_finish(session, worker_env(worker), bytes_str(reply));
+        worker_wake(worker, session);
     }
 }
 
@@ -280,9 +313,9 @@ answer_savers(struct worker *worker)
 static bool
 is_saving_for_stop(const struct node *node)
 {
-    const struct log *log = atomic_load(&node->shared.log);
+    const struct log *log = atomic_load(&node_shared(node)->log);
 
-    if (save_state(&node->shared) != SAVE_NONE) return true;
+    if (save_state(node_shared(node)) != SAVE_NONE) return true;
     return has_appendonly(node) && log != NULL && log_error(log) == 0 &&
            !has_whole_log(node);
 }
@@ -290,9 +323,9 @@ is_saving_for_stop(const struct node *node)
 static void
 advance_stop(struct worker *worker)
 {
-    struct node *node = worker->node;
-    struct saving *saving = &node->saving;
-    struct log_facts *facts = &node->shared.log_facts;
+    struct node *node = worker_node(worker);
+    struct saving *saving = state_of(node);
+    struct log_facts *facts = &node_shared(node)->log_facts;
     int request = atomic_load(&saving->stop);
     bool has_log = saves_to_log(node);
     bool is_saved =
@@ -303,7 +336,8 @@ advance_stop(struct worker *worker)
     } else if (!saving->is_for_stop) {
         saving->is_for_stop = true;
         /* one that is under way will do */
-        if (!has_log) (void)save_schedule(&node->shared, worker->env->now_ms);
+        if (!has_log)
+            (void)save_schedule(node_shared(node), worker_env(worker)->now_ms);
     } else if (is_saving_for_stop(node)) {
         return;
     } else if (is_saved || request == STOP_ANYWAY) {
@@ -322,23 +356,24 @@ advance_stop(struct worker *worker)
 static void
 fail_for_lack_of_log(struct worker *worker)
 {
-    struct backup *backup = &worker->node->backup;
+    struct log_request *request = save_log_request(worker_node(worker));
 
-    if (save_state(worker->env->shared) == SAVE_WAITS)
-        save_end(worker->env, false);
-    if (atomic_exchange(&backup->wants_log, false))
-        atomic_store(&backup->lacks_log, true);
+    if (save_state(worker_shared(worker)) == SAVE_WAITS)
+        save_end(worker_env(worker), false);
+    if (atomic_exchange(&request->is_open, false))
+        atomic_store(&request->has_failed, true);
 }
 
 /* Have a log exactly while a save or a backup needs one. */
 static void
 provide_log(struct worker *worker)
 {
-    const struct node_effects *effects = &worker->node->effects;
-    struct cmd_shared *shared = &worker->node->shared;
+    const struct node_effects *effects = node_effects(worker_node(worker));
+    struct cmd_shared *shared = worker_shared(worker);
     const struct log_facts *facts = &shared->log_facts;
     struct log *log = atomic_load(&shared->log);
-    bool is_for_backup = atomic_load(&worker->node->backup.wants_log);
+    bool is_for_backup =
+        atomic_load(&save_log_request(worker_node(worker))->is_open);
     bool is_waiting = save_state(shared) == SAVE_WAITS || is_for_backup;
     struct log_stats stats;
 
@@ -356,26 +391,45 @@ provide_log(struct worker *worker)
         effects->close_save_log(effects->self);
 }
 
-void
+static void
 save_tick(struct worker *worker)
 {
-    struct cmd_shared *shared = &worker->node->shared;
+    struct cmd_shared *shared = worker_shared(worker);
 
-    if (worker->index == 0) {
+    if (worker_index(worker) == 0) {
         imply_log(worker);
         advance_stop(worker);
-        if (save_is_stopping(worker->node))
+        if (save_is_stopping(worker_node(worker)))
             atomic_store(&shared->log_facts.wants_cancel, false);
         /* This is no failure, which would make the node refuse writes. */
         if (save_state(shared) == SAVE_WAITS &&
             atomic_load(&shared->log_facts.wants_cancel))
             atomic_store(&shared->log_facts.save_state, SAVE_NONE);
         if (save_state(shared) == SAVE_NONE &&
-            !save_is_stopping(worker->node) &&
+            !save_is_stopping(worker_node(worker)) &&
             !atomic_load(&shared->is_loading) &&
-            save_rules_are_due(worker->env))
-            (void)save_schedule(shared, worker->env->now_ms);
+            save_rules_are_due(worker_env(worker)))
+            (void)save_schedule(shared, worker_env(worker)->now_ms);
         provide_log(worker);
     }
-    if (UNLIKELY(worker->saver_count > 0)) answer_savers(worker);
+    if (UNLIKELY(savers_of(worker)->count > 0)) answer_savers(worker);
 }
+
+struct log_request *
+save_log_request(const struct node *node)
+{
+    return &state_of(node)->request;
+}
+
+void
+save_forget(struct worker *worker, const struct session *session)
+{
+    if (session->waits_for_save) savers_of(worker)->count--;
+}
+
+const struct service save_service = {
+    .id = SERVICE_SAVE,
+    .node_bytes = sizeof(struct saving),
+    .worker_bytes = sizeof(struct savers),
+    .tick = save_tick,
+};

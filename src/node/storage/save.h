@@ -15,21 +15,7 @@
 #define NODE_STORAGE_SAVE_H
 
 #include "command/command.h"
-
-struct node;
-struct worker;
-
-struct saving {
-    _Atomic int stop;               /* enum stop_request of save.c */
-    _Atomic bool is_stop_with_save; /* SHUTDOWN SAVE in a ring */
-    _Atomic bool is_recovering;     /* from an implied log */
-    _Atomic bool needed_log;        /* at the last tick */
-    bool began_with_log;            /* an implied one */
-    bool ignores_rules;             /* its directory cannot be written */
-    /* Worker 0. */
-    bool is_for_stop;     /* the end of the present save decides on the stop */
-    int64_t ask_again_ms; /* for a log that could not be opened */
-};
+#include "service/service.h"
 
 /* Return true if the saved membership has other members. Call it before the
  * workers run. */
@@ -46,12 +32,15 @@ bool save_needs_log(const struct node *node);
 /* Begin the save that precedes a stop with these SHUTDOWN_* options. Return
  * false if none is needed; the caller then stops the node itself. */
 bool save_before_stop(struct node *node, int64_t options);
-bool save_is_stopping(const struct node *node);
 
-void save_tick(struct worker *worker);
+/* The session closes. */
+void save_forget(struct worker *worker, const struct session *session);
+
 /* For struct cmd_host. The last two fall back on stop.c. */
 void save_wait_command(struct cmd_call *call);
 void save_stop_command(struct cmd_call *call);
 void save_abort_command(struct cmd_call *call);
+
+extern const struct service save_service;
 
 #endif

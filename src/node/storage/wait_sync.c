@@ -1,6 +1,7 @@
 #include "node/storage/wait_sync.h"
 
 #include "node/inside.h"
+#include "node/storage/save.h"
 
 #define UNKNOWN_POSITION UINT64_MAX
 
@@ -41,8 +42,8 @@ reply_of(bool is_on_disk)
 void
 wait_sync_command(struct cmd_call *call, bool is_wanted, int64_t until_ms)
 {
-    struct worker *worker = inside_worker(call);
-    struct session *session = inside_session(call);
+    struct worker *worker = worker_of_call(call);
+    struct session *session = session_of_call(call);
     bool is_on_disk;
 
     /* coord/scatter/wait_synced.h passes it on if it cannot ask the owners. */
@@ -71,6 +72,7 @@ wait_sync_tick(struct worker *worker)
     struct session *session;
     bool has_any = false;
 
+    if (!atomic_load(&worker->sync_waits.has_any)) return;
     for (session = worker->first; session != NULL; session = session->next) {
         bool is_on_disk;
 
@@ -83,7 +85,7 @@ wait_sync_tick(struct worker *worker)
         }
         session->sync_until_ms = 0;
         session_finish(session, worker->env, reply_of(is_on_disk));
-        inside_wake(worker, session);
+        worker_wake(worker, session);
     }
     atomic_store(&worker->sync_waits.has_any, has_any);
 }

@@ -18,7 +18,7 @@ struct sync_waits {
 
 /* cmd_host.wait_for_sync */
 void wait_sync_command(struct cmd_call *call, bool is_wanted, int64_t until_ms);
-/* Answer those whose wait is over. Call them only while has_any is set. */
+/* Answer those whose wait is over. */
 void wait_sync_turn(struct worker *worker);
 void wait_sync_tick(struct worker *worker);
 

@@ -177,3 +177,16 @@ ring_time_save_lead(struct node *node)
                              bytes_of(bytes, sizeof(bytes)));
     time->saved_lead_ms = lead_ms;
 }
+
+int64_t
+ring_time_offset_ms(struct ring *ring)
+{
+    struct ring_time *time = &ring->time;
+    int64_t ms = 0;
+
+    lock_take(&time->lock);
+    if (time->published.source != TIME_UNSET)
+        ms = time->published.offset_ms - time->published.host_offset_ms;
+    lock_drop(&time->lock);
+    return ms;
+}

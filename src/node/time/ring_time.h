@@ -45,4 +45,7 @@ int64_t ring_time_stamp_ms(const struct worker *worker);
 /* Call it before a ceiling is saved. */
 void ring_time_save_lead(struct node *node);
 
+/* Return the ring's time minus the host's, or 0 while it is unset. */
+int64_t ring_time_offset_ms(struct ring *ring);
+
 #endif

@@ -82,7 +82,7 @@ may_be_ready(const struct worker *worker)
     const struct ring_time *time = &ring->time;
     const struct cmd_env *env = worker->env;
 
-    if (time->clock.source == TIME_UNSET || inside_is_reading(worker))
+    if (time->clock.source == TIME_UNSET || worker_is_reading(worker))
         return false;
     if (time->clock.offset_ms == time->clock.host_offset_ms) return true;
     return retired_have_turned(worker->node, time->turns) &&

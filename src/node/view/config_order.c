@@ -2,8 +2,9 @@
 
 #include "base/memory.h"
 #include "command/server/admin.h"
-#include "node/inside.h"
+#include "node/time/ring_time.h"
 #include "node/view/part.h"
+#include "service/api.h"
 
 struct config_order {
     /* Its holder may wait for all slots, so EXEC must never take it. */
@@ -12,10 +13,10 @@ struct config_order {
     struct stamp highest, versions[SETTING_COUNT];
 };
 
-struct config_order *
-config_order_new(void)
+static struct config_order *
+state_of(const struct node *node)
 {
-    return mem_must_zero(sizeof(struct config_order));
+    return node_state(node, SERVICE_CONFIG_ORDER);
 }
 
 /* Return false if the directive has a later change. */
@@ -35,7 +36,7 @@ raise_version(struct config_order *order, struct bytes name,
 void
 config_order_stamp(struct worker *worker, struct buf *question)
 {
-    struct config_order *order = worker->node->config_order;
+    struct config_order *order = state_of(worker_node(worker));
     struct wire_reader reader =
         wire_reader(buf_rest(question, PART_HEAD_BYTES));
     struct stamp version;
@@ -58,7 +59,7 @@ config_order_stamp(struct worker *worker, struct buf *question)
 bool
 config_order_apply(struct cmd_call *call)
 {
-    struct config_order *order = inside_worker(call)->node->config_order;
+    struct config_order *order = state_of(worker_node(worker_of_call(call)));
     struct cmd_call newer = *call;
     struct wire_reader reader;
     struct stamp version;
@@ -89,3 +90,8 @@ config_order_apply(struct cmd_call *call)
     buf_deinit(&args);
     return true;
 }
+
+const struct service config_order_service = {
+    .id = SERVICE_CONFIG_ORDER,
+    .node_bytes = sizeof(struct config_order),
+};

@@ -9,14 +9,13 @@
 #define NODE_VIEW_CONFIG_ORDER_H
 
 #include "command/command.h"
+#include "service/service.h"
 
-struct worker;
-
-/* Free it with mem_free(). */
-struct config_order *config_order_new(void);
 /* Turn a PART_RUN question, which has run here, into PART_CONFIG. */
 void config_order_stamp(struct worker *worker, struct buf *question);
 /* Answer PART_CONFIG. Return false if it is malformed. */
 bool config_order_apply(struct cmd_call *call);
+
+extern const struct service config_order_service;
 
 #endif

@@ -2,9 +2,11 @@
 
 #include "base/err.h"
 #include "command/reply_size.h"
-#include "node/inside.h"
+#include "node/admin/clients.h"
+#include "node/messages/monitor.h"
 #include "node/view/config_order.h"
 #include "resp/reply_limit.h"
+#include "service/api.h"
 
 /* Stands for the client at the asking node. */
 struct guest {
@@ -79,7 +81,7 @@ run_step(struct cmd_call *call, uint8_t step, uint16_t asker)
         part_clients(call, &(struct client_query){.counts_writers = true});
     } else if (step != PART_MONITOR) {
         reply_error(call->reply, MALFORMED);
-    } else if (monitor_subscribe(inside_worker(call), asker)) {
+    } else if (monitor_subscribe(worker_of_call(call), asker)) {
         reply_ok(call->reply);
     } else {
         reply_error(call->reply, "ERR too many nodes have monitors");
@@ -102,7 +104,7 @@ bool
 part_answer(struct worker *worker, struct mail_address from,
             struct bytes question, struct buf *letter)
 {
-    struct cmd_env *env = worker->env;
+    struct cmd_env *env = worker_env(worker);
     struct wire_reader reader = wire_reader(question);
     struct guest guest = {.from = from, .letter = buf_bytes(letter)};
     uint8_t step = wire_u8(&reader);

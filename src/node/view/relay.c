@@ -17,12 +17,16 @@
 #include "command/reply_size.h"
 #include "command/server/view.h"
 #include "command/server/view_merge.h"
-#include "node/inside.h"
+#include "node/admin/clients.h"
+#include "node/links/bus.h"
+#include "node/messages/monitor.h"
+#include "node/messages/queries.h"
 #include "node/view/config_order.h"
 #include "node/view/config_plan.h"
 #include "node/view/part.h"
 #include "resp/count.h"
 #include "resp/reply_limit.h"
+#include "service/api.h"
 
 enum {
     READ_MS = 1000,
@@ -59,7 +63,7 @@ relay_new(const struct cmd_call *call)
 {
     struct relay *relay = mem_must_zero(sizeof(*relay));
 
-    relay->worker = inside_worker(call);
+    relay->worker = worker_of_call(call);
     relay->spec = call->spec;
     relay->client_id = call->client->id;
     reply_init(&relay->reply);
@@ -94,7 +98,8 @@ static bool
 awaits(void *self, uint16_t node)
 {
     const struct relay *relay = self;
-    uint32_t health = ring_view_health(relay->worker->node->ring->view, node);
+    uint32_t health =
+        ring_view_health(ring_view(worker_ring(relay->worker)), node);
 
     if (node == mail_own_node(relay->worker))
         return relay->spec->view == CMD_VIEW_CLIENTS ||
@@ -139,7 +144,7 @@ take(void *self, uint16_t node, struct bytes answer)
         if (!bytes_equal(answer, buf_bytes(&relay->expected)))
             relay->differing = node;
     } else if (relay->parts.used + answer.size >
-               reply_size_limit(relay->worker->env, false)) {
+               reply_size_limit(worker_env(relay->worker), false)) {
         note_failure(relay, node, bytes_str(reply_limit_error(false)));
     } else {
         wire_put_raw(&relay->parts, answer);
@@ -163,8 +168,8 @@ name_node(struct worker *worker, uint16_t node, struct buf *out)
     struct member_view view;
 
     buf_must_printf(out, "node %u", node);
-    ring_enter(worker, NULL);
-    if (members_by_number(worker->node->ring->members, node, &view) &&
+    ring_enter(worker);
+    if (members_by_number(ring_members(worker_ring(worker)), node, &view) &&
         view.facts != NULL)
         buf_must_printf(out, " (%s:%u)", view.facts->host, view.facts->port);
     ring_leave(worker);
@@ -234,7 +239,7 @@ reply_merged(struct relay *relay)
 static void
 finish(struct relay *relay, struct session *session)
 {
-    struct cmd_env *env = relay->worker->env;
+    struct cmd_env *env = worker_env(relay->worker);
     struct cmd_call call = {
         .env = env, .client = &session->client, .reply = &relay->reply};
 
@@ -254,7 +259,7 @@ finish(struct relay *relay, struct session *session)
         call_stats_note_errors(&call, &env->stats[relay->spec->index]);
     if (call.reply->is_broken) session->client.flags |= CLIENT_KILLED;
     session_finish(session, env, buf_bytes(&call.reply->out));
-    inside_wake(relay->worker, session);
+    worker_wake(relay->worker, session);
 }
 
 /* ---- rounds ---- */
@@ -265,8 +270,9 @@ static void end_round(void *self);
 static int64_t
 change_timeout_ms(const struct relay *relay)
 {
-    int64_t timeout_ms = 2 * settings_int(relay->worker->env->shared->settings,
-                                          SETTING_NODE_TIMEOUT_MS);
+    int64_t timeout_ms =
+        2 * settings_int(worker_shared(relay->worker)->settings,
+                         SETTING_NODE_TIMEOUT_MS);
 
     return timeout_ms < CHANGE_MAX_MS ? timeout_ms : CHANGE_MAX_MS;
 }
@@ -283,7 +289,7 @@ begin_round(struct relay *relay, enum round round, const struct buf *question)
     int64_t timeout_ms = relay->is_change ? change_timeout_ms(relay) : READ_MS;
 
     if (relay->differing == 0)
-        relay->deadline_ms = relay->worker->env->now_ms + timeout_ms;
+        relay->deadline_ms = worker_env(relay->worker)->now_ms + timeout_ms;
     relay->round = round;
     relay->differing = 0;
     relay->expected.used = 0;
@@ -302,7 +308,8 @@ static void
 renew_late_pause(struct relay *relay)
 {
     if (relay->round != ROUND_CONFIRM || relay->differing != 0 ||
-        relay->late_ms == 0 || relay->worker->env->now_ms < relay->late_ms)
+        relay->late_ms == 0 ||
+        worker_env(relay->worker)->now_ms < relay->late_ms)
         return;
     relay->late_ms = 0;
     relay->round = ROUND_CHECK;
@@ -328,7 +335,7 @@ advance(struct relay *relay)
     if (relay->plan.confirm.used == 0 ||
         (relay->round == ROUND_CONFIRM &&
          (relay->differing == 0 ||
-          relay->worker->env->now_ms >= relay->deadline_ms)))
+          worker_env(relay->worker)->now_ms >= relay->deadline_ms)))
         return false;
     begin_round(relay, ROUND_CONFIRM, &relay->plan.confirm);
     return true;
@@ -366,7 +373,7 @@ admit(struct cmd_call *call)
     if (size > REQUEST_BYTES_MAX) {
         reply_error(call->reply,
                     "ERR a server command for other nodes is limited to 1 MiB");
-    } else if (!queries_have_room(inside_worker(call))) {
+    } else if (!queries_have_room(worker_of_call(call))) {
         reply_error(call->reply,
                     "ERR too many commands are waiting for other nodes");
     } else {
@@ -379,8 +386,8 @@ admit(struct cmd_call *call)
 static bool
 has_peers(const struct worker *worker, const struct client_query *query)
 {
-    for (uint32_t i = 0; i < worker->bus->peer_count; i++) {
-        const struct bus_peer *peer = worker->bus->peers[i];
+    for (uint32_t i = 0; i < worker_peer_count(worker); i++) {
+        const struct bus_peer *peer = worker_bus(worker)->peers[i];
 
         if (peer->number != 0 && !peer->is_gone &&
             clients_may_be_at(query, (uint16_t)peer->number))
@@ -450,7 +457,7 @@ start(struct relay *relay, struct cmd_call *call)
 void
 relay_run(struct cmd_call *call)
 {
-    if (!has_peers(inside_worker(call), &(struct client_query){0})) {
+    if (!has_peers(worker_of_call(call), &(struct client_query){0})) {
         call->spec->run_here(call);
     } else if (admit(call)) {
         struct relay *relay = relay_new(call);
@@ -484,7 +491,7 @@ relay_clients(struct cmd_call *call, const struct client_query *query)
     } else if (!view_may_relay(call) || (call->is_in_exec && !query->is_kill) ||
                (query->ids == NULL &&
                 !view_is_ring(call->env->shared, call->client)) ||
-               !has_peers(inside_worker(call), query)) {
+               !has_peers(worker_of_call(call), query)) {
         clients_ask(call, query);
     } else if (admit(call)) {
         start_for_clients(call, query);
@@ -498,7 +505,7 @@ relay_tick(struct worker *worker)
 
     if (!monitor_wants_ring(worker)) return;
     part_begin(&question, PART_MONITOR, 2, 0);
-    queries_tell_peers(&(struct cmd_call){.env = worker->env}, TOPIC_COMMAND,
-                       buf_bytes(&question));
+    queries_tell_peers(&(struct cmd_call){.env = worker_env(worker)},
+                       TOPIC_COMMAND, buf_bytes(&question));
     buf_deinit(&question);
 }

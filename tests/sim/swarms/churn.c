@@ -54,7 +54,7 @@ churn_propose(struct churn *churn, bool *may_lose)
         (request.kind == TOPOLOGY_LEAVE && rng_below(churn->dice, 3) == 0))
         (void)name_member(churn, node->ring->members, &request);
     if (loses && !*may_lose) return false;
-    ring_enter(&node->workers[0], NULL);
+    ring_enter(&node->workers[0]);
     is_started = topology_propose(node->ring->topology, &request, why);
     ring_leave(&node->workers[0]);
     if (is_started && loses) *may_lose = false;

@@ -20,6 +20,7 @@
 #include "base/feature_level.h"
 #include "member/inside.h"
 #include "node/inside.h"
+#include "node/settings/state.h"
 #include "sim/ordered_world.h"
 #include "support/plain.h"
 #include "support/scaled.h"
@@ -161,7 +162,7 @@ raise_early(struct run *run, uint32_t node)
 
     _Static_assert(FEATURE_LEVEL_MAX < 10, "a level is one digit");
     sim_finish_turns(run->world.sim, node);
-    texts[0] = buf_bytes(&ring->agreed_text);
+    texts[0] = buf_bytes(&ring_settings(ring)->agreed_text);
     (void)members_settings(ring->members, &texts[1]);
     for (uint32_t i = 0; i < ARRAY_LEN(texts); i++) {
         char *line = memmem(texts[i].data, texts[i].size, name.data, name.size);
@@ -170,7 +171,7 @@ raise_early(struct run *run, uint32_t node)
         line[name.size] = '0' + FEATURE_LEVEL_MAX;
     }
     (void)saved_write(ring->members); /* as gossip does for new settings */
-    ring->feature.settings_version = 0;
+    ring_settings(ring)->feature.settings_version = 0;
     run->is_raising = run->was_early = true;
 }
 

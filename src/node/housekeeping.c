@@ -1,0 +1,135 @@
+#include "node/housekeeping.h"
+
+#include "base/memory.h"
+#include "command/buffer_budget.h"
+#include "command/server/info.h"
+#include "node/inside.h"
+#include "node/readiness.h"
+#include "node/storage/backup.h"
+#include "sentinel/sentinel.h"
+#include "store/compression/compression.h"
+#include "store/compression/training.h"
+#include "store/eviction/overhead.h"
+
+enum {
+    REPLY_ROOM_IDLE = 256 * 1024, /* a larger reply buffer is freed */
+    CARE_LEAST = 16, /* sessions looked after in a tick, at least */
+    CARE_SHARE = 10, /* else a tenth: everybody once a second */
+    IDLE_REST_MS = 2000,
+    EXPIRE_BUDGET = 20 * 1000, /* keys looked at in a tick: some 2 ms */
+    EXPIRE_AGAIN_MS = 10,      /* if that was worth it */
+};
+
+/* A session's share of the housekeeping. */
+static void
+look_after(struct worker *worker, struct session *session, int64_t timeout_ms)
+{
+    struct client *client = &session->client;
+    int64_t idle_ms = worker->env->now_ms - client->last_ms;
+    bool may_read = session_may_read(session);
+
+    if (idle_ms >= IDLE_REST_MS || session->out.used > 0)
+        session_rest(session, worker->env);
+    if (timeout_ms > 0 && idle_ms > timeout_ms &&
+        !(client->flags &
+          (CLIENT_MONITOR | CLIENT_SUBSCRIBED | CLIENT_WAITING)) &&
+        client->ops == NULL && !session->is_postponed &&
+        !sentinel_is_subscribed(client)) {
+        client->flags |= CLIENT_KILLED;
+    }
+    /* or others have made room for what it has to ask */
+    if ((client->flags & CLIENT_KILLED) ||
+        session_may_read(session) != may_read)
+        worker_wake(worker, session);
+}
+
+/* Estimate the memory for a client's current or recent large replies. */
+static uint64_t
+transfer_bytes(const struct session *session, int64_t now_ms)
+{
+    const struct client *client = &session->client;
+    uint64_t largest = max_u64(session->out_largest, client->op_largest);
+
+    if (largest < BUFFER_BUDGET_FROM ||
+        (session->out.used == 0 && now_ms - client->last_ms >= IDLE_REST_MS))
+        return 0;
+    return max_u64(largest, session->out.room) + client->op_bytes;
+}
+
+static void
+look_after_some(struct worker *worker)
+{
+    int64_t timeout_ms =
+        1000 * settings_int(worker->env->shared->settings, SETTING_TIMEOUT);
+    uint64_t all = worker->session_count, bytes = 0;
+    uint64_t count = min_u64(all / CARE_SHARE + CARE_LEAST, all);
+
+    for (uint64_t i = 0; i < count; i++) {
+        struct session *session =
+            worker->cursor != NULL ? worker->cursor : worker->first;
+
+        worker->cursor = session->next;
+        bytes += transfer_bytes(session, worker->env->now_ms) * all / count;
+        look_after(worker, session, timeout_ms);
+    }
+    if (bytes > 0 || backup_is_running(worker->node))
+        store_note_transfer(worker->env->shared->store, bytes);
+}
+
+void
+housekeeping_clients(struct worker *worker)
+{
+    /* A new link may allow postponed commands to be forwarded. */
+    if (readiness_is_reconnecting(worker)) inside_resume(worker);
+    look_after_some(worker);
+    intake_tick(worker);
+    if (worker->reply.out.room > REPLY_ROOM_IDLE && worker->current == NULL)
+        buf_deinit(&worker->reply.out);
+}
+
+static void
+note_expiry(struct worker *worker, bool has_more)
+{
+    worker->expire_ms =
+        has_more ? worker->env->now_ms + EXPIRE_AGAIN_MS : INT64_MAX;
+}
+
+void
+housekeeping_expire(struct worker *worker)
+{
+    const struct cmd_env *env = worker->env;
+
+    note_expiry(worker,
+                store_expire(env->shared->store, EXPIRE_BUDGET, env->wall_ms));
+}
+
+void
+housekeeping_store(struct worker *worker)
+{
+    struct cmd_env *env = worker->env;
+    uint64_t rss_bytes = worker->rss_bytes;
+
+    mem_decay();
+    /* A ring's buffers are not measured, so they may explain any growth. */
+    store_note_memory(env->shared->store, env->shared->facts.memory_limit_bytes,
+                      env->router != NULL ? rss_bytes
+                                          : buffer_budget_held(env->shared));
+    store_pause_expiry(
+        env->shared->store,
+        atomic_load(&env->shared->pause_until_ms) > env->now_ms ||
+            (worker->bus != NULL && !worker->node->ring->time.is_ready));
+    if (worker_is_reading(worker)) {
+        note_expiry(worker, false);
+        store_measure(env->shared->store, rss_bytes);
+    } else {
+        bool has_level_8 = cmd_has_level(env->shared, FEATURE_LEVEL_8);
+
+        training_allow(env->shared->store, has_level_8);
+        compression_hold_back(env->shared->store, !has_level_8, env->wall_ms);
+        note_expiry(worker, store_tick(env->shared->store, rss_bytes,
+                                       EXPIRE_BUDGET, env->wall_ms));
+        store_age_key_use(env->shared->store, env->now_ms, env->wall_ms);
+        prefix_memory_tick(env);
+    }
+    info_sample(env->shared, env->now_ms);
+}

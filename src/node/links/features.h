@@ -1,0 +1,21 @@
+/*
+ * features.h - the FEATURES frame, which opens each link.
+ */
+#ifndef NODE_LINKS_FEATURES_H
+#define NODE_LINKS_FEATURES_H
+
+#include "service/service.h"
+
+struct bus_link;
+
+/* Announce the supported feature level, and the versions of this node's users.
+ * This must be the first frame on an open link, and may be repeated. */
+void features_send(struct worker *worker, struct bus_link *link);
+void features_take(struct worker *worker, struct bus_link *link,
+                   const struct frame *frame);
+/* Return false, and refuse the link, if its peer is too old for the ring. */
+bool features_admit(struct worker *worker, struct bus_link *link);
+
+extern const struct service features_service;
+
+#endif

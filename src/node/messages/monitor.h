@@ -1,0 +1,22 @@
+/*
+ * monitor.h - MONITOR, on one node or across the ring.
+ */
+#ifndef NODE_MESSAGES_MONITOR_H
+#define NODE_MESSAGES_MONITOR_H
+
+#include "service/service.h"
+
+void monitor_feed(struct cmd_call *call);
+void monitor_show(void *worker, struct bytes line); /* on all workers */
+void monitor_push(struct worker *worker, struct bytes line, bool is_relayed);
+void monitor_start(struct cmd_call *call);
+/* RESET and the end of the connection end monitoring. */
+void monitor_drop(struct worker *worker, struct session *session);
+/* Return true if a monitor of this worker has the ring's view. */
+bool monitor_wants_ring(const struct worker *worker);
+/* Send lines to a node for some seconds. Return false if too many get them. */
+bool monitor_subscribe(struct worker *worker, uint16_t node);
+
+extern const struct service monitor_service;
+
+#endif

@@ -7,7 +7,6 @@
 #include "base/memory.h"
 #include "config/settings.h"
 #include "node/reports/mistakes.h"
-#include "node/settings/eviction_rules.h"
 #include "os/arguments.h"
 #include "os/process.h"
 #include "os/tls.h"
@@ -16,6 +15,7 @@
 #include "server/prepare.h"
 #include "server/server.h"
 #include "server/start_errors.h"
+#include "settings/eviction_rules.h"
 
 #include <stdio.h>
 

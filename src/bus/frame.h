@@ -73,7 +73,7 @@ enum frame_type {
     FRAME_GOSSIP_FACTS = 50,
     FRAME_CLAIM = 51,
     FRAME_CLAIM_ANSWER = 52,
-    FRAME_MAIL = 60,      /* node/messages/mail.h */
+    FRAME_MAIL = 60,      /* service/mail.h */
     FRAME_FEED = 85,      /* pubsub/feed.h */
     FRAME_OUTBOX = 86,    /* coord/op_outbox.h */
     FRAME_DEAD_KEYS = 98, /* node/dead_keys.h */

@@ -15,7 +15,7 @@ struct cmd_env;
 
 /* The numbers are part of the bus format. */
 enum peer_topic {
-    TOPIC_CATALOG_MERGE = 1, /* node/settings/catalog_sync.h */
+    TOPIC_CATALOG_MERGE = 1, /* settings/catalog_sync.h */
     TOPIC_CATALOG_COMPARE = 2,
     TOPIC_SCRIPT_PUT = 3, /* script/sharing.h */
     TOPIC_SCRIPT_GET = 4,
@@ -23,7 +23,7 @@ enum peer_topic {
     TOPIC_SCRIPT_KILL = 6,
     TOPIC_MASTER_NAME = 20, /* sentinel/sentinel.h */
     TOPIC_DATABASES = 30,   /* command/server/info_keyspace.h */
-    TOPIC_SETTING = 31,     /* node/settings/config_set.h */
+    TOPIC_SETTING = 31,     /* settings/config_set.h */
     TOPIC_COMMAND = 35,     /* node/view/part.h */
     TOPIC_KEY_CENSUS = 36,  /* command/server/key_census.h */
     TOPIC_REPORTS = 40,     /* node/reports/observe.h */

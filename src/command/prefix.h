@@ -4,7 +4,7 @@
  *
  * A table is made once and constant from then on (cmd_shared.prefixes): a
  * change is a new table. Which ones are in force, all nodes agree on
- * (node/settings/agreed.c); here is what a rule is, as words and as text, and
+ * (settings/agreed.c); here is what a rule is, as words and as text, and
  * how a key's is found. Key and database: a rule holds in all databases.
  * Eviction policies are looked up in a table of their own
  * (store/eviction/policy.h).

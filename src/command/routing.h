@@ -36,7 +36,7 @@ enum cmd_route {
     CMD_ROUTE_PEER_READ,
     CMD_ROUTE_PEER_FLUSH,
     CMD_ROUTE_PEER_WAIT,
-    CMD_ROUTE_PEER_MOVE, /* topology/colocation/move_format.h */
+    CMD_ROUTE_PEER_MOVE, /* colocation/rules/move_format.h */
     /* Requests of a cross-node transaction (branch_format.h). They ignore the
      * order of commands. */
     CMD_ROUTE_STAGE,  /* runs at the node that it is sent to, or not at all */

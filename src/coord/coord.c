@@ -4,11 +4,11 @@
  */
 #include "coord/coord.h"
 
+#include "colocation/rules/learning.h"
 #include "command/txn/packed.h"
 #include "coord/coord_link.h"
 #include "coord/dispatch.h"
 #include "coord/forward.h"
-#include "coord/learning.h"
 #include "coord/one_set/direct_read.h"
 #include "coord/one_set/leased_read.h"
 #include "coord/one_set/release.h"

@@ -9,7 +9,7 @@
  * value file     "KULACAT1" | records | u64 XXH3 of the bytes before
  *
  * A deleted record with an empty name deletes all older records of its kind.
- * Unknown kinds are kept. node/settings/catalog_sync.c saves and spreads the
+ * Unknown kinds are kept. settings/catalog_sync.c saves and spreads the
  * catalog. All functions are thread-safe.
  */
 #ifndef MEMBER_CATALOG_H
@@ -28,7 +28,7 @@ enum catalog_kind {
     CATALOG_NODE_PASSWORDS = 5, /* command/acl/requirepass.h */
     CATALOG_RING_PASSWORD = 6,
     CATALOG_SENTINEL_PASSWORD = 7, /* command/acl/sentinel_password.h */
-    CATALOG_EVICTION_RULES = 8,    /* node/settings/eviction_rules.h */
+    CATALOG_EVICTION_RULES = 8,    /* settings/eviction_rules.h */
 };
 
 enum {

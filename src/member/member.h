@@ -84,7 +84,7 @@ struct member_extras {
     char name[MEMBER_NAME_MAX + 1]; /* node-name, or "" */
     char zone[MEMBER_NAME_MAX + 1]; /* availability-zone, or "" */
     bool is_spare;                  /* started with `ring-role spare` */
-    bool declines_slots;            /* see node/shard_view.c */
+    bool declines_slots;            /* see shards/shard_view.c */
     uint16_t tls_port;              /* of clients; 0: none */
     uint16_t cluster_port;          /* cluster-client-port; 0: none */
     uint64_t gauges[MEMBER_GAUGES]; /* load figures, opaque to this module */

@@ -1,11 +1,11 @@
 #include "node/housekeeping.h"
 
+#include "backup/backup.h"
 #include "base/memory.h"
 #include "command/buffer_budget.h"
 #include "command/server/info.h"
 #include "node/inside.h"
 #include "node/readiness.h"
-#include "node/storage/backup.h"
 #include "sentinel/sentinel.h"
 #include "store/compression/compression.h"
 #include "store/compression/training.h"

@@ -4,8 +4,8 @@
 #include "base/memory.h"
 #include "command/txn/nested.h"
 #include "node/links/bus.h"
-#include "node/messages/mail.h"
 #include "service/api.h"
+#include "service/mail.h"
 #include "store/read_marks.h"
 
 enum {

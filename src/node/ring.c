@@ -5,8 +5,8 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "node/settings/feature.h"
 #include "replication/host/sets.h"
+#include "settings/feature.h"
 #include "store/stamp_time.h"
 
 #include <stdio.h>

@@ -6,9 +6,9 @@
 
 #include "base/memory.h"
 #include "node/links/features.h"
-#include "node/settings/feature.h"
-#include "node/settings/primaries.h"
 #include "node/stop.h"
+#include "settings/feature.h"
+#include "settings/primaries.h"
 
 #include <string.h>
 

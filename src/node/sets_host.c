@@ -4,12 +4,12 @@
 #include "coord/coord.h"
 #include "member/layout.h"
 #include "node/inside.h"
-#include "node/settings/quorums.h"
 #include "node/sickness_host.h"
 #include "node/storage/log.h"
 #include "replication/host/outage.h"
 #include "replication/host/storage.h"
 #include "replication/log/channel.h"
+#include "settings/quorums.h"
 #include "topology/topology.h"
 
 enum {

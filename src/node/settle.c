@@ -14,16 +14,16 @@
 #include "node/inside.h"
 
 #include "base/memory.h"
+#include "colocation/placement_host.h"
 #include "member/catalog.h"
 #include "member/layout.h"
-#include "node/colocation/placement_host.h"
 #include "node/evict.h"
 #include "node/readiness.h"
 #include "node/sets_host.h"
-#include "node/settings/access.h"
-#include "node/settings/agreed.h"
-#include "node/settings/quorums.h"
 #include "ring/majority.h"
+#include "settings/access.h"
+#include "settings/agreed.h"
+#include "settings/quorums.h"
 
 #include <string.h>
 

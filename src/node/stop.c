@@ -23,9 +23,9 @@
 
 #include "coord/coord.h"
 #include "node/inside.h"
-#include "node/sentinel_host.h"
 #include "node/sets_host.h"
-#include "node/shard_view.h"
+#include "sentinel/sentinel_host.h"
+#include "shards/shard_view.h"
 
 #include <stdio.h>
 

@@ -11,17 +11,17 @@
 #include "node/inside.h"
 #include "node/reports/timing.h"
 
+#include "autoscale/scaler.h"
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "node/evict.h"
 #include "node/overfull.h"
-#include "node/scaler.h"
-#include "node/settings/agreed.h"
-#include "node/settings/pinned.h"
-#include "node/settings/primaries.h"
-#include "node/settings/quorums.h"
 #include "replication/host/sets.h"
 #include "replication/host/summary.h"
+#include "settings/agreed.h"
+#include "settings/pinned.h"
+#include "settings/primaries.h"
+#include "settings/quorums.h"
 #include "store/stamp_time.h"
 
 #include <string.h>

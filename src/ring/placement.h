@@ -1,7 +1,7 @@
 /*
  * placement.h - the co-location rules in force, and how far a change has come.
  *
- * It is part of the agreed layout. topology/colocation/mover.h takes it through
+ * It is part of the agreed layout. topology/mover.h takes it through
  * the phases.
  */
 #ifndef RING_PLACEMENT_H

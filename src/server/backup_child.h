@@ -1,11 +1,11 @@
 /*
  * backup_child.h - the kula-ctl process that serves a SYNC
- * (node/storage/rdb_sync.h). No function waits for it.
+ * (backup/rdb_sync.h). No function waits for it.
  */
 #ifndef SERVER_BACKUP_CHILD_H
 #define SERVER_BACKUP_CHILD_H
 
-#include "node/storage/backup.h"
+#include "backup/backup.h"
 
 /* Run the kula-ctl beside this program, in the data directory of a struct
  * log_setup. Return 0 or an errno. */

@@ -3,9 +3,9 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "node/settings/feature.h"
 #include "os/process.h"
 #include "os/small_file.h"
+#include "settings/feature.h"
 
 #include <errno.h>
 #include <fcntl.h>

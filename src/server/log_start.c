@@ -4,7 +4,6 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "command/server/save_rules.h"
-#include "node/settings/catalog_sync.h"
 #include "node/storage/log.h"
 #include "node/storage/save.h"
 #include "os/file_memory.h"
@@ -16,6 +15,7 @@
 #include "persist/footer.h"
 #include "persist/set_recovery.h"
 #include "server/log_survey.h"
+#include "settings/catalog_sync.h"
 #include "store/tier.h"
 
 #include <errno.h>

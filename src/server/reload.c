@@ -9,14 +9,14 @@
 #include "config/choices.h"
 #include "config/derived.h"
 #include "diagnosis/diagnosis.h"
-#include "node/reports/own_call.h"
-#include "node/settings/access.h"
 #include "server/acl_file.h"
 #include "server/config_file.h"
 #include "server/preflight.h"
 #include "server/prepare.h"
 #include "server/secret.h"
 #include "server/wall_time.h"
+#include "service/own_call.h"
+#include "settings/access.h"
 
 #include <fcntl.h>
 #include <limits.h>

@@ -10,9 +10,9 @@
 
 #include "base/lock.h"
 #include "node/node.h"
-#include "node/settings/overrides.h"
 #include "server/default_save.h"
 #include "server/options.h"
+#include "settings/overrides.h"
 
 struct reload {
     const struct options *options;  /* borrowed */

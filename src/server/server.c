@@ -11,6 +11,7 @@
 #include "server/server.h"
 
 #include "admin/http.h"
+#include "autoscale/scaler.h"
 #include "base/err.h"
 #include "base/lock.h"
 #include "base/log_line.h"
@@ -20,8 +21,6 @@
 #include "node/evict.h"
 #include "node/reports/mistakes.h"
 #include "node/reports/vitals.h"
-#include "node/scaler.h"
-#include "node/settings/feature.h"
 #include "node/storage/log.h"
 #include "node/storage/save.h"
 #include "node/topology_host.h"
@@ -55,6 +54,7 @@
 #include "server/upgrade.h"
 #include "server/usable_cores.h"
 #include "server/wall_time.h"
+#include "settings/feature.h"
 #include "store/eviction/pressure.h"
 
 #include <errno.h>

@@ -5,13 +5,13 @@
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "member/layout.h"
-#include "node/settings/feature.h"
 #include "node/storage/log.h"
 #include "os/log_disk.h"
 #include "os/small_file.h"
 #include "server/probe.h"
 #include "server/ring_setup.h"
 #include "server/seeds.h"
+#include "settings/feature.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -90,7 +90,7 @@ struct node_effects {
     void (*close_save_log)(void *self);
     /* Rename an outdated dump.rdb; one call at a time. May be NULL. */
     void (*retire_rdb)(void *self);
-    /* For node/storage/backup.h, with its own `self`. May be NULL. */
+    /* For backup/backup.h, with its own `self`. May be NULL. */
     const struct backup_files *backup;
     void *backup_self;
     /* Worker 0: look up a seed's name. If it returns true, worker_seed_resolved

@@ -80,7 +80,7 @@ struct session {
     bool waits_for_save; /* SAVE: its reply comes when that has ended */
     bool waits_for_stop; /* SHUTDOWN: waits, but gets no reply */
     bool is_unsynced;    /* `out` has got replies that may have to wait */
-    uint8_t replconf;    /* options for SYNC; see node/storage/rdb_sync.c */
+    uint8_t replconf;    /* options for SYNC; see backup/rdb_sync.c */
     uint8_t hold;        /* enum session_hold */
     uint64_t held_until; /* log_synced() */
 

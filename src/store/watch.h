@@ -4,7 +4,7 @@
  * Its token (store.h) is its slot's clock. It has changed if its entry, or its
  * last removal (removals.h), has a later stamp. Two things make that work in
  * another slot. Both happen while the keys are held
- * (topology/colocation/mover.h):
+ * (topology/mover.h):
  *
  *   - The move gets a stamp above every clock in the ring. Every node mints
  *     above that stamp before the switch, so later writes exceed all tokens.

@@ -4,8 +4,8 @@
 #ifndef TOPOLOGY_COPIES_H
 #define TOPOLOGY_COPIES_H
 
+#include "autoscale/policy/scale_forecast.h"
 #include "member/layout.h"
-#include "topology/scale_forecast.h"
 
 /* All but the first mean three copies. */
 enum copies_reason {

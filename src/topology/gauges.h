@@ -4,7 +4,7 @@
 #ifndef TOPOLOGY_GAUGES_H
 #define TOPOLOGY_GAUGES_H
 
-#include "topology/scale_policy.h"
+#include "autoscale/policy/scale_policy.h"
 
 /* The scaling signals come first. DATA, FREE and PAYLOAD are in bytes.
  * PAYLOAD is DATA without the index. Release 0.2 sends a TRAFFIC of 0, and

@@ -7,9 +7,9 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "topology/colocation/mover.h"
 #include "topology/generations.h"
 #include "topology/heal.h"
+#include "topology/mover.h"
 #include "topology/stop_permit.h"
 #include "topology/vote.h"
 

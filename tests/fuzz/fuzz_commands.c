@@ -12,8 +12,8 @@
 #include "base/err.h"
 #include "base/ticks.h"
 #include "node/inside.h"
-#include "node/sentinel_host.h"
 #include "resp/count.h"
+#include "sentinel/sentinel_host.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,9 +3,9 @@
  * same bytes also serve as a key, and as the reply of a step in a move.
  */
 #include "base/memory.h"
+#include "colocation/rules/key_transfer.h"
+#include "colocation/rules/rule_plan.h"
 #include "ring/slot.h"
-#include "topology/colocation/key_transfer.h"
-#include "topology/colocation/rule_plan.h"
 
 enum { SLOTS = 2 };
 

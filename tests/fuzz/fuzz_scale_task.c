@@ -1,7 +1,7 @@
 /*
  * Any text parses to a scaling task whose printed form is stable.
  */
-#include "topology/scale_task.h"
+#include "autoscale/policy/scale_task.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

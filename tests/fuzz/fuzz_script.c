@@ -7,10 +7,10 @@
  */
 #include "base/memory.h"
 #include "base/ticks.h"
-#include "node/settings/eviction_rules.h"
 #include "script/functions.h"
 #include "script/sandbox.h"
 #include "script/shebang.h"
+#include "settings/eviction_rules.h"
 
 #include <lualib.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
  * ring around it is a model: load spreads evenly with noise, a change takes two
  * minutes and costs CPU, and a launched machine takes a minute to boot.
  */
-#include "topology/autoscale.h"
+#include "autoscale/policy/autoscale.h"
 
 #include "base/rng.h"
 #include "support/case.h"

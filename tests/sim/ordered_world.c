@@ -2,10 +2,10 @@
 
 #include "member/layout.h"
 #include "node/inside.h"
-#include "node/settings/feature.h"
-#include "node/settings/quorums.h"
-#include "node/settings/state.h"
 #include "replication/host/sets.h"
+#include "settings/feature.h"
+#include "settings/quorums.h"
+#include "settings/state.h"
 #include "sim/check.h"
 #include "sim/inside.h"
 #include "store/overwrite.h"

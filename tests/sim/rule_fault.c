@@ -1,6 +1,6 @@
 #include "sim/rule_fault.h"
 
-#include "node/colocation/placement_host.h"
+#include "colocation/placement_host.h"
 #include "node/inside.h"
 #include "store/moving.h"
 

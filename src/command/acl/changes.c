@@ -1,6 +1,6 @@
 /*
  * A change is applied here, and the reply waits until every reachable node has
- * saved it. The others catch up through node/settings/catalog_sync.c.
+ * saved it. The others catch up through settings/catalog_sync.c.
  */
 #include "command/acl/changes.h"
 

@@ -8,7 +8,7 @@
  * Clients allow an address one role. So a node is a replica at a second one,
  * its cluster-replica-port, and is one of every master whose slots it owns.
  *
- * Worker 0 writes the table (node/shard_view.h). Any worker may read it, even
+ * Worker 0 writes the table (shards/shard_view.h). Any worker may read it, even
  * with slots locked.
  */
 #ifndef COMMAND_SERVER_SHARDS_H

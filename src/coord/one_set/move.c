@@ -4,6 +4,7 @@
  */
 #include "coord/one_set/move.h"
 
+#include "colocation/rules/move_format.h"
 #include "command/attempt.h"
 #include "command/txn/branch_format.h"
 #include "coord/state.h"
@@ -12,7 +13,6 @@
 #include "store/collections/field_expiry.h"
 #include "store/merge/receipts.h"
 #include "store/moving.h"
-#include "topology/colocation/move_format.h"
 
 /* One command stays near a millisecond. */
 enum { BATCH_BYTES = 128 * 1024, BATCH_KEYS = 256, BATCH_LOOKS = 8192 };

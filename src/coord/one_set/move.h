@@ -1,5 +1,5 @@
 /*
- * move.h - a primary's part in moving keys (topology/colocation/move_format.h).
+ * move.h - a primary's part in moving keys (colocation/rules/move_format.h).
  */
 #ifndef COORD_ONE_SET_MOVE_H
 #define COORD_ONE_SET_MOVE_H

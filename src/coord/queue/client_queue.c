@@ -177,7 +177,7 @@ client_queue_turn(struct coord *coord)
     }
 }
 
-/* node/blocked/blocked.c decides for the attempts of a blocking command. */
+/* blocked/blocked.c decides for the attempts of a blocking command. */
 static bool
 disconnects(const struct coord *coord, const struct client *client,
             const struct cmd_spec *spec)

@@ -1,6 +1,6 @@
 #include "coord/txn/cross_placement.h"
 
-#include "coord/learning.h"
+#include "colocation/rules/learning.h"
 #include "coord/one_set/waiting.h"
 #include "coord/route.h"
 #include "coord/txn/cross_state.h"

@@ -1,6 +1,6 @@
 /*
  * backup_cut.h - have the nodes take snapshots that together are the ring at
- * one moment. node/storage/backup.h has the commands.
+ * one moment. backup/backup.h has the commands.
  *
  * Each step goes to all nodes at once:
  *

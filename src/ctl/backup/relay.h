@@ -1,6 +1,6 @@
 /*
  * relay.h - the connection of `backup --relay` to the node that has started it.
- * node/storage/backup_relay.h and rdb_sync.h have the protocol.
+ * backup/backup_relay.h and rdb_sync.h have the protocol.
  */
 #ifndef CTL_BACKUP_RELAY_H
 #define CTL_BACKUP_RELAY_H

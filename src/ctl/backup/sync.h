@@ -1,6 +1,6 @@
 /*
  * sync.h - get a backup through the contacted node alone, with SYNC. That node
- * collects it over the bus (node/storage/rdb_sync.h).
+ * collects it over the bus (backup/rdb_sync.h).
  */
 #ifndef CTL_BACKUP_SYNC_H
 #define CTL_BACKUP_SYNC_H

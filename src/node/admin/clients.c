@@ -15,11 +15,11 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "blocked/blocked.h"
 #include "command/server/client_filter.h"
 #include "command/server/client_line.h"
 #include "command/server/view_merge.h"
 #include "coord/coord.h"
-#include "node/blocked/blocked.h"
 #include "node/inside.h"
 #include "resp/reply_limit.h"
 

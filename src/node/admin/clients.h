@@ -4,8 +4,8 @@
 #ifndef NODE_ADMIN_CLIENTS_H
 #define NODE_ADMIN_CLIENTS_H
 
-#include "node/messages/mail.h"
 #include "service/host.h"
+#include "service/mail.h"
 
 /* CLIENT LIST or KILL, with copies of all that the query borrows. */
 struct clients_job {

@@ -1,9 +1,9 @@
 /*
  * Dispatch the ring management commands to their handlers.
  */
-#include "node/admin/control.h"
+#include "service/control.h"
 
-#include "node/storage/rdb_sync.h"
+#include "backup/rdb_sync.h"
 #include "service/api.h"
 
 static const struct {

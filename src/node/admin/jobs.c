@@ -4,9 +4,9 @@
 #include "node/admin/jobs.h"
 
 #include "command/server/admin.h"
-#include "node/admin/control.h"
 #include "node/sets_host.h"
 #include "service/api.h"
+#include "service/control.h"
 
 /* As of the last tick. The ring lock guards it. */
 static struct transfer_progress *

@@ -11,11 +11,11 @@
 #include "bus/secrets.h"
 #include "diagnosis/impact.h"
 #include "member/layout.h"
-#include "node/admin/control.h"
 #include "node/links/bus.h"
 #include "node/reports/mistakes.h"
 #include "replication/host/sets.h"
 #include "service/api.h"
+#include "service/control.h"
 #include "topology/stop_permit.h"
 #include "topology/topology.h"
 

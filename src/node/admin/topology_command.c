@@ -6,17 +6,17 @@
  * APPLY replies with the plan as soon as the vote has started. STATUS on the
  * same node then shows the vote's outcome.
  */
+#include "autoscale/scaler.h"
 #include "base/err.h"
 #include "base/number.h"
 #include "member/layout.h"
-#include "node/admin/control.h"
 #include "node/links/bus.h"
 #include "node/reports/findings.h"
-#include "node/scaler.h"
-#include "node/settings/primaries.h"
-#include "node/settings/quorums.h"
 #include "node/topology_host.h"
 #include "service/api.h"
+#include "service/control.h"
+#include "settings/primaries.h"
+#include "settings/quorums.h"
 #include "topology/gauges.h"
 #include "topology/topology.h"
 

@@ -1,6 +1,6 @@
 #include "node/messages/letters.h"
 
-#include "node/blocked/wakeups.h"
+#include "blocked/wakeups.h"
 #include "node/services.h"
 #include "service/api.h"
 

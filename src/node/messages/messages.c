@@ -11,11 +11,11 @@
 #include "command/pubsub.h"
 #include "command/subscriber.h"
 #include "node/inside.h"
-#include "node/messages/pushes.h"
 #include "node/readiness.h"
-#include "node/settings/access.h"
-#include "node/settings/agreed.h"
-#include "node/settings/ring_config.h"
+#include "service/pushes.h"
+#include "settings/access.h"
+#include "settings/agreed.h"
+#include "settings/ring_config.h"
 #include "store/moving.h"
 
 enum { ROOM_KEPT = 256 * 1024 };

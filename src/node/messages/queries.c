@@ -6,12 +6,12 @@
 #include "command/txn/nested.h"
 #include "node/links/bus.h"
 #include "node/reports/observe.h"
-#include "node/sentinel_host.h"
-#include "node/settings/catalog_sync.h"
-#include "node/settings/config_set.h"
 #include "node/view/part.h"
 #include "script/sharing.h"
+#include "sentinel/sentinel_host.h"
 #include "service/api.h"
+#include "settings/catalog_sync.h"
+#include "settings/config_set.h"
 
 /* Beyond these, a query is sent where it can be, but nobody waits for it. */
 enum { OPEN_MAX = 4096, OPEN_BYTES_MAX = 64 << 20 };

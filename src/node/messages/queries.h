@@ -10,8 +10,8 @@
 #define NODE_MESSAGES_QUERIES_H
 
 #include "command/peer_query.h"
-#include "node/messages/mail.h"
 #include "pubsub/chain.h"
+#include "service/mail.h"
 #include "service/service.h"
 
 struct exchange;

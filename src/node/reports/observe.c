@@ -4,10 +4,10 @@
 #include "base/ticks.h"
 #include "command/acl/login.h"
 #include "command/server/admin.h"
-#include "node/messages/mail.h"
 #include "node/messages/queries.h"
-#include "node/reports/own_call.h"
 #include "service/api.h"
+#include "service/mail.h"
+#include "service/own_call.h"
 
 enum {
     GATHER_MS = 1000,

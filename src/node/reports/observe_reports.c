@@ -5,7 +5,7 @@
 
 #include "node/reports/findings.h"
 #include "node/reports/observe.h"
-#include "node/reports/own_call.h"
+#include "service/own_call.h"
 
 enum { WORDS_MAX = 9 };
 

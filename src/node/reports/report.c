@@ -10,11 +10,11 @@
 
 #include "base/memory.h"
 #include "base/ticks.h"
+#include "colocation/placement_host.h"
 #include "command/server/admin.h"
 #include "command/server/info.h"
 #include "coord/coord.h"
 #include "member/condition.h"
-#include "node/colocation/placement_host.h"
 #include "node/links/bus.h"
 #include "node/readiness.h"
 #include "node/reports/datacenters.h"

@@ -4,10 +4,10 @@
 #include "command/server/save.h"
 #include "command/server/save_rules.h"
 #include "config/choices.h"
-#include "node/admin/control.h"
 #include "node/stop.h"
 #include "replication/host/sets.h"
 #include "service/api.h"
+#include "service/control.h"
 
 enum { ASK_AGAIN_MS = 5000 };
 

@@ -11,7 +11,7 @@
 #define NODE_VIEW_PART_H
 
 #include "command/command.h"
-#include "node/messages/mail.h"
+#include "service/mail.h"
 
 /* The numbers are part of the bus format. */
 enum part_step {

@@ -1,9 +1,9 @@
 /*
  * `replicas auto`: its choices, its quorums, and the writes that wait for it.
  */
+#include "autoscale/load_meter.h"
 #include "member/layout.h"
 #include "node/inside.h"
-#include "node/load_meter.h"
 #include "replication/host/state.h"
 #include "sim/inside.h"
 #include "sim/stories/story.h"

@@ -3,10 +3,10 @@
  */
 #include "sim/stories/story.h"
 
+#include "autoscale/policy/scale_policy.h"
 #include "member/layout.h"
 #include "sim/inside.h"
 #include "support/scaled.h"
-#include "topology/scale_policy.h"
 
 #include <stdio.h>
 

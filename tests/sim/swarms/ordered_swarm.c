@@ -20,7 +20,7 @@
 #include "base/feature_level.h"
 #include "member/inside.h"
 #include "node/inside.h"
-#include "node/settings/state.h"
+#include "settings/state.h"
 #include "sim/ordered_world.h"
 #include "support/plain.h"
 #include "support/scaled.h"

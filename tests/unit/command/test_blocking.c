@@ -4,8 +4,8 @@
 #include "talk.h"
 
 #include "base/rng.h"
+#include "blocked/blocked.h"
 #include "command/attempt.h"
-#include "node/blocked/blocked.h"
 #include "node/messages/letters.h"
 #include "unit/bus/golden.h"
 

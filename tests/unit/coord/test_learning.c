@@ -1,4 +1,4 @@
-#include "coord/learning.h"
+#include "colocation/rules/learning.h"
 
 #include "base/rng.h"
 #include "support/case.h"

@@ -1,4 +1,4 @@
-#include "node/settings/pairs.h"
+#include "settings/pairs.h"
 
 #include "support/case.h"
 

@@ -1,7 +1,7 @@
 #include "unit/node/pump.h"
 
 #include "base/err.h"
-#include "node/settings/feature.h"
+#include "settings/feature.h"
 
 enum { FIRST = 1, SECOND = 2, THIRD = 4 }; /* seeds */
 

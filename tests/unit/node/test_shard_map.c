@@ -1,7 +1,7 @@
-/* The rules of node/shard_map.h, over random histories of a ring. */
+/* The rules of shards/shard_map.h, over random histories of a ring. */
 #include "../ring/make.h"
 #include "member/ring_view.h"
-#include "node/shard_map.h"
+#include "shards/shard_map.h"
 #include "support/case.h"
 
 enum { SLOTS = 256, NUMBERS = 24, SEEDS = 30, STEPS = 30 };

@@ -2,10 +2,10 @@
  * Learned patterns and their exceptions, beside the other entries.
  */
 #include "base/rng.h"
+#include "colocation/rules/rule_plan.h"
+#include "colocation/rules/rule_slices.h"
 #include "ring/slot.h"
 #include "support/case.h"
-#include "topology/colocation/rule_plan.h"
-#include "topology/colocation/rule_slices.h"
 
 #include <stdio.h>
 

@@ -16,6 +16,7 @@
  */
 #include "blocked/blocked.h"
 
+#include "base/chain.h"
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -30,7 +31,6 @@
 #include "command/gates.h"
 #include "command/saved_call.h"
 #include "config/choices.h"
-#include "pubsub/chain.h"
 #include "replication/host/sets.h"
 #include "resp/quorum_error.h"
 #include "resp/reply_limit.h"

@@ -4,8 +4,8 @@
 #ifndef BLOCKED_STATE_H
 #define BLOCKED_STATE_H
 
-#include "pubsub/hash_index.h"
-#include "pubsub/timer_heap.h"
+#include "base/hash_index.h"
+#include "base/timer_heap.h"
 #include "service/api.h"
 
 struct blocked_clients {

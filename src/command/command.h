@@ -17,6 +17,7 @@
 #define COMMAND_COMMAND_H
 
 #include "base/bytes.h"
+#include "base/chain.h"
 #include "base/feature_level.h"
 #include "base/histogram.h"
 #include "base/metrics.h"
@@ -37,7 +38,6 @@
 #include "config/settings.h"
 #include "log/log.h"
 #include "persist/disk_tier.h"
-#include "pubsub/chain.h"
 #include "resp/reply.h"
 #include "ring/slot.h"
 #include "store/store.h"

@@ -5,6 +5,7 @@
 #ifndef COORD_STATE_H
 #define COORD_STATE_H
 
+#include "base/hash_index.h"
 #include "base/memory.h"
 #include "command/cmd_batch.h"
 #include "command/reply_size.h"
@@ -14,7 +15,6 @@
 #include "coord/queue/queue_item.h"
 #include "coord/reads/state.h"
 #include "coord/slot_waits.h"
-#include "pubsub/hash_index.h"
 #include "store/write_context.h"
 
 struct coord {

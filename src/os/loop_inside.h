@@ -13,6 +13,7 @@
 #ifndef OS_LOOP_INSIDE_H
 #define OS_LOOP_INSIDE_H
 
+#include "base/chain.h"
 #include "base/lock.h"
 #include "os/bulk_budget.h"
 #include "os/inbox.h"
@@ -21,7 +22,6 @@
 #include "os/tls.h"
 #include "os/value_reads.h"
 #include "os/yield.h"
-#include "pubsub/chain.h"
 
 #include <pthread.h>
 #include <sys/epoll.h>

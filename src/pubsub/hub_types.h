@@ -4,7 +4,7 @@
 #ifndef PUBSUB_HUB_TYPES_H
 #define PUBSUB_HUB_TYPES_H
 
-#include "pubsub/hash_index.h"
+#include "base/hash_index.h"
 
 #include <stdatomic.h>
 

@@ -8,9 +8,9 @@
 #ifndef PUBSUB_TOPICS_H
 #define PUBSUB_TOPICS_H
 
+#include "base/chain.h"
 #include "base/hash.h"
-#include "pubsub/chain.h"
-#include "pubsub/hash_index.h"
+#include "base/hash_index.h"
 
 /* The numbers are part of the bus format. */
 enum topic_kind {

@@ -10,12 +10,12 @@
  */
 #include "pubsub/waiters.h"
 
+#include "base/chain.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/hash_index.h"
 #include "base/lock.h"
 #include "base/memory.h"
-#include "pubsub/chain.h"
-#include "pubsub/hash_index.h"
 
 enum { FILTER_SIZE = 4096, RECHECK_MS = 1000 };
 

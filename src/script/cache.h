@@ -7,9 +7,9 @@
 #ifndef SCRIPT_CACHE_H
 #define SCRIPT_CACHE_H
 
+#include "base/chain.h"
+#include "base/hash_index.h"
 #include "base/lock.h"
-#include "pubsub/chain.h"
-#include "pubsub/hash_index.h"
 #include "script/sha1.h"
 
 enum { CACHE_EVALED_MAX = 500 };

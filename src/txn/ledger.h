@@ -17,8 +17,8 @@
 #define TXN_LEDGER_H
 
 #include "base/buf.h"
-#include "pubsub/chain.h"
-#include "pubsub/hash_index.h"
+#include "base/chain.h"
+#include "base/hash_index.h"
 
 #include <stdatomic.h>
 

@@ -4,8 +4,8 @@
 #ifndef COORD_ONE_SET_STATE_H
 #define COORD_ONE_SET_STATE_H
 
+#include "base/hash_index.h"
 #include "coord/one_set/large_reads.h"
-#include "pubsub/hash_index.h"
 #include "replication/hints/copies.h"
 #include "replication/log/set.h"
 #include "store/write_context.h"

@@ -1,5 +1,6 @@
 #include "coord/txn/participant.h"
 
+#include "base/chain.h"
 #include "command/gates.h"
 #include "command/txn/branch_format.h"
 #include "coord/coord_link.h"
@@ -10,7 +11,6 @@
 #include "coord/route.h"
 #include "coord/txn/key_locks.h"
 #include "coord/txn/lease_queue.h"
-#include "pubsub/chain.h"
 #include "replication/host/execution.h"
 #include "replication/host/transactions.h"
 #include "txn/saved_keys.h"

@@ -9,8 +9,8 @@
 #ifndef NODE_MESSAGES_QUERIES_H
 #define NODE_MESSAGES_QUERIES_H
 
+#include "base/chain.h"
 #include "command/peer_query.h"
-#include "pubsub/chain.h"
 #include "service/mail.h"
 #include "service/service.h"
 

@@ -1,7 +1,7 @@
 #include "replication/hints/copies.h"
 
+#include "base/chain.h"
 #include "base/memory.h"
-#include "pubsub/chain.h"
 
 enum {
     OVERDUE_MS = 300,

@@ -6,7 +6,7 @@
 #ifndef REPLICATION_HINTS_COPIES_H
 #define REPLICATION_HINTS_COPIES_H
 
-#include "pubsub/hash_index.h"
+#include "base/hash_index.h"
 #include "replication/hints/message.h"
 
 enum { COPY_NODES_MAX = 16 };

@@ -1,5 +1,5 @@
 #include "base/rng.h"
-#include "pubsub/timer_heap.h"
+#include "base/timer_heap.h"
 #include "support/case.h"
 
 CASE(timer_heap, the_first_timer_is_always_the_earliest)

@@ -4,8 +4,8 @@
 #ifndef REPLICATION_HOST_LEAN_LEAN_STATE_H
 #define REPLICATION_HOST_LEAN_LEAN_STATE_H
 
+#include "base/hash_index.h"
 #include "member/ring_view.h"
-#include "pubsub/hash_index.h"
 #include "replication/host/local_set.h"
 #include "store/stubs.h"
 

@@ -1,4 +1,4 @@
-#include "pubsub/timer_heap.h"
+#include "base/timer_heap.h"
 
 #include "base/memory.h"
 

@@ -3,8 +3,8 @@
  *
  * A zeroed heap is empty, and a zeroed timer is not set.
  */
-#ifndef PUBSUB_TIMER_HEAP_H
-#define PUBSUB_TIMER_HEAP_H
+#ifndef BASE_TIMER_HEAP_H
+#define BASE_TIMER_HEAP_H
 
 #include "base/base.h"
 

@@ -1,8 +1,8 @@
 /*
  * chain.h - an intrusive, circular, doubly linked list. The head is a link too.
  */
-#ifndef PUBSUB_CHAIN_H
-#define PUBSUB_CHAIN_H
+#ifndef BASE_CHAIN_H
+#define BASE_CHAIN_H
 
 #include "base/base.h"
 

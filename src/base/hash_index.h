@@ -4,8 +4,8 @@
  * The caller compares keys. A zeroed index is empty, and an empty one holds no
  * memory.
  */
-#ifndef PUBSUB_HASH_INDEX_H
-#define PUBSUB_HASH_INDEX_H
+#ifndef BASE_HASH_INDEX_H
+#define BASE_HASH_INDEX_H
 
 #include "base/base.h"
 

@@ -1,6 +1,6 @@
 #include "admin/access.h"
 
-#include "os/socket.h"
+#include "os/net/socket.h"
 
 #include <strings.h>
 

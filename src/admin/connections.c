@@ -7,8 +7,8 @@
 #include "admin/connections.h"
 
 #include "base/memory.h"
-#include "os/clock.h"
-#include "os/loop.h"
+#include "os/loop/loop.h"
+#include "os/process/clock.h"
 
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>

@@ -11,8 +11,8 @@
 #include "base/err.h"
 #include "base/log_line.h"
 #include "base/memory.h"
-#include "os/crash.h"
-#include "os/signals.h"
+#include "os/process/crash.h"
+#include "os/process/signals.h"
 
 #include <errno.h>
 #include <event2/listener.h>

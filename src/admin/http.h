@@ -4,7 +4,7 @@
 #ifndef ADMIN_HTTP_H
 #define ADMIN_HTTP_H
 
-#include "os/loop.h"
+#include "os/loop/loop.h"
 
 enum { HTTP_FILES = 96 }; /* file descriptors to reserve */
 

@@ -10,7 +10,7 @@
 #include "admin/transitions.h"
 #include "base/memory.h"
 #include "node/reports/observe.h"
-#include "os/clock.h"
+#include "os/process/clock.h"
 
 enum {
     MEMBERS_MS = 1000,

@@ -6,7 +6,7 @@
 #define ADMIN_RECORDER_H
 
 #include "admin/document.h"
-#include "os/loop.h"
+#include "os/loop/loop.h"
 
 #include <event2/event.h>
 

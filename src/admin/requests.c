@@ -14,7 +14,7 @@
 #include "base/memory.h"
 #include "base/ticks.h"
 #include "node/readiness.h"
-#include "os/clock.h"
+#include "os/process/clock.h"
 
 #include <stdio.h>
 #include <sys/eventfd.h>

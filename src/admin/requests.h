@@ -6,7 +6,7 @@
 #define ADMIN_REQUESTS_H
 
 #include "admin/recorder.h"
-#include "os/loop.h"
+#include "os/loop/loop.h"
 
 #include <event2/event.h>
 #include <event2/http.h>

@@ -1,7 +1,7 @@
 #include "admin/response.h"
 
 #include "base/buf.h"
-#include "os/clock.h"
+#include "os/process/clock.h"
 
 #include <event2/buffer.h>
 #include <stdio.h>

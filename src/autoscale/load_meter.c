@@ -3,7 +3,7 @@
  */
 #include "autoscale/load_meter.h"
 
-#include "command/server/info.h"
+#include "command/server/info/info.h"
 #include "replication/host/sets.h"
 #include "service/api.h"
 #include "store/compression/compression.h"

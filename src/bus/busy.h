@@ -2,8 +2,8 @@
  * busy.h - signs of life for a worker that is in a long turn.
  *
  * Such a worker cannot answer a PING, so a watchdog sends BUSY frames on its
- * links. These are the rules that the server's watchdog (os/watchdog.c) and the
- * simulator's share.
+ * links. These are the rules that the server's watchdog (os/loop/watchdog.c)
+ * and the simulator's share.
  */
 #ifndef BUS_BUSY_H
 #define BUS_BUSY_H

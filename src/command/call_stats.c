@@ -4,8 +4,8 @@
 #include "command/call_stats.h"
 
 #include "base/memory.h"
-#include "command/server/latency.h"
-#include "command/server/slowlog.h"
+#include "command/server/stats/latency.h"
+#include "command/server/stats/slowlog.h"
 
 NOINLINE void
 call_stats_note_errors(struct cmd_call *call, struct cmd_stats *stats)

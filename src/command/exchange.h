@@ -1,8 +1,8 @@
 /*
  * exchange.h - send commands to another server and read its replies.
  *
- * This is MIGRATE's connection, which os/errand.h carries out. Each reply must
- * be one line.
+ * This is MIGRATE's connection, which os/net/errand.h carries out. Each reply
+ * must be one line.
  */
 #ifndef COMMAND_EXCHANGE_H
 #define COMMAND_EXCHANGE_H

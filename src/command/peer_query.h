@@ -22,10 +22,10 @@ enum peer_topic {
     TOPIC_SCRIPT_FLUSH = 5,
     TOPIC_SCRIPT_KILL = 6,
     TOPIC_MASTER_NAME = 20, /* sentinel/sentinel.h */
-    TOPIC_DATABASES = 30,   /* command/server/info_keyspace.h */
+    TOPIC_DATABASES = 30,   /* command/server/info/info_keyspace.h */
     TOPIC_SETTING = 31,     /* settings/config_set.h */
     TOPIC_COMMAND = 35,     /* node/view/part.h */
-    TOPIC_KEY_CENSUS = 36,  /* command/server/key_census.h */
+    TOPIC_KEY_CENSUS = 36,  /* command/server/info/key_census.h */
     TOPIC_REPORTS = 40,     /* node/reports/observe.h */
 };
 

@@ -11,7 +11,7 @@
 #include "command/families.h"
 #include "command/outbox.h"
 #include "command/server/admin.h"
-#include "command/server/cluster.h"
+#include "command/server/cluster/cluster.h"
 #include "command/subscriber.h"
 
 static enum topic_kind

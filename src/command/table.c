@@ -15,7 +15,7 @@
 #include "command/cmd_batch.h"
 #include "command/families.h"
 #include "command/rank.h"
-#include "command/server/view.h"
+#include "command/server/ring/view.h"
 
 enum { NAMES_BITS = 11, NAMES_SIZE = 1 << NAMES_BITS };
 

@@ -8,8 +8,8 @@
 
 #include "base/memory.h"
 #include "ctl/ctl.h"
-#include "os/log_disk.h"
-#include "os/log_manifest.h"
+#include "os/disk/log_disk.h"
+#include "os/disk/log_manifest.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -57,7 +57,7 @@ struct check {
 
 /* ---- which files ---- */
 
-/* As os/log_disk.h names them; 0: it is another name. */
+/* As os/disk/log_disk.h names them; 0: it is another name. */
 static uint64_t
 id_of(const char *path)
 {

@@ -10,7 +10,7 @@
 #include "base/spelling.h"
 #include "ctl/manual.h"
 #include "object/limits.h"
-#include "os/arguments.h"
+#include "os/process/arguments.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -9,7 +9,7 @@
 #define CTL_TUNNEL_H
 
 #include "ctl/ctl.h"
-#include "os/tls_context.h"
+#include "os/net/tls_context.h"
 
 struct tunnel;
 

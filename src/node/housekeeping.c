@@ -3,7 +3,7 @@
 #include "backup/backup.h"
 #include "base/memory.h"
 #include "command/buffer_budget.h"
-#include "command/server/info.h"
+#include "command/server/info/info.h"
 #include "node/inside.h"
 #include "node/readiness.h"
 #include "sentinel/sentinel.h"

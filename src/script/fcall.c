@@ -8,7 +8,7 @@
 #include "base/glob.h"
 #include "command/data.h"
 #include "command/server/admin.h"
-#include "command/server/cluster.h"
+#include "command/server/cluster/cluster.h"
 #include "rdb/format.h"
 #include "rdb/output.h"
 #include "rdb/reader.h"

@@ -3,7 +3,7 @@
 #include "base/log_line.h"
 #include "base/number.h"
 #include "command/acl/check.h"
-#include "command/server/info.h"
+#include "command/server/info/info.h"
 #include "command/txn/nested.h"
 #include "config/renames.h"
 #include "script/convert.h"

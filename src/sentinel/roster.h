@@ -5,7 +5,7 @@
 #define SENTINEL_ROSTER_H
 
 #include "base/lock.h"
-#include "command/server/role.h"
+#include "command/server/connection/role.h"
 #include "member/member.h"
 #include "sentinel/askers.h"
 

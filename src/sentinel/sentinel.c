@@ -10,7 +10,7 @@
 #include "command/acl/sentinel_password.h"
 #include "command/acl/user.h"
 #include "command/server/admin.h"
-#include "command/server/info.h"
+#include "command/server/info/info.h"
 
 #include <inttypes.h>
 

@@ -6,7 +6,7 @@
 
 #include "base/log_line.h"
 #include "base/memory.h"
-#include "command/server/maintenance.h"
+#include "command/server/connection/maintenance.h"
 #include "config/derived.h"
 #include "member/condition.h"
 #include "member/layout.h"

@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "command/acl/user_file.h"
-#include "os/small_file.h"
+#include "os/disk/small_file.h"
 #include "server/config_file.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 #include "server/backup_child.h"
 
 #include "base/memory.h"
-#include "os/hook.h"
+#include "os/process/hook.h"
 #include "server/log_setup.h"
 
 #include <errno.h>

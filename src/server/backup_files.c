@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "bus/wire.h"
-#include "os/snapshot_dir.h"
+#include "os/disk/snapshot_dir.h"
 #include "server/backup_child.h"
 #include "server/log_setup.h"
 

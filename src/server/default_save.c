@@ -3,7 +3,7 @@
 #include "command/server/save.h"
 #include "diagnosis/diagnosis.h"
 #include "node/storage/save.h"
-#include "os/snapshot_dir.h"
+#include "os/disk/snapshot_dir.h"
 #include "server/rdb_load.h"
 
 #include <unistd.h>

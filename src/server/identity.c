@@ -3,8 +3,8 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "os/process.h"
-#include "os/small_file.h"
+#include "os/disk/small_file.h"
+#include "os/process/process.h"
 #include "settings/feature.h"
 
 #include <errno.h>

@@ -8,7 +8,7 @@
 #define SERVER_LOG_LOAD_H
 
 #include "command/command.h"
-#include "os/log_disk.h"
+#include "os/disk/log_disk.h"
 
 enum { LOG_LOAD_WHY = 256, LOG_LOAD_THREADS_MAX = 8 };
 

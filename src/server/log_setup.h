@@ -8,7 +8,7 @@
 #include "base/lock.h"
 #include "config/settings.h"
 #include "node/node.h"
-#include "os/log_disk.h"
+#include "os/disk/log_disk.h"
 #include "server/log_load.h"
 #include "server/rdb_load.h"
 

@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "base/log_line.h"
 #include "node/storage/log.h"
-#include "os/clock.h"
+#include "os/process/clock.h"
 
 enum { PATIENCE_MS = 10 * 1000 }; /* for free space */
 

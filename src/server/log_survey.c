@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 #include "base/log_line.h"
-#include "os/log_manifest.h"
+#include "os/disk/log_manifest.h"
 
 #include <dirent.h>
 #include <errno.h>

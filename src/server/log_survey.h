@@ -4,7 +4,7 @@
 #ifndef SERVER_LOG_SURVEY_H
 #define SERVER_LOG_SURVEY_H
 
-#include "os/log_disk.h"
+#include "os/disk/log_disk.h"
 
 struct log_survey {
     const struct manifest *manifest; /* owned by the disk */

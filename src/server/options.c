@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "config/check.h"
 #include "config/settings.h"
-#include "os/arguments.h"
+#include "os/process/arguments.h"
 
 #include <string.h>
 

@@ -2,9 +2,9 @@
 
 #include "base/memory.h"
 #include "node/sickness_host.h"
-#include "os/cgroup.h"
-#include "os/chore.h"
-#include "os/clock.h"
+#include "os/process/cgroup.h"
+#include "os/process/clock.h"
+#include "os/threads/chore.h"
 
 #include <stdatomic.h>
 

@@ -6,7 +6,7 @@
 #include "command/command.h"
 #include "config/min_replicas.h"
 #include "config/renames.h"
-#include "os/socket.h"
+#include "os/net/socket.h"
 #include "server/acl_file.h"
 #include "server/secret.h"
 #include "server/seeds.h"

@@ -5,10 +5,10 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "config/choices.h"
-#include "os/listeners.h"
-#include "os/log_file.h"
-#include "os/log_reads.h"
-#include "os/process.h"
+#include "os/disk/log_file.h"
+#include "os/disk/log_reads.h"
+#include "os/net/listeners.h"
+#include "os/process/process.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -6,7 +6,7 @@
 #define SERVER_PREPARE_H
 
 #include "config/settings.h"
-#include "os/loop.h"
+#include "os/loop/loop.h"
 
 /* Before the log is open: to standard error. */
 WARN_UNUSED int prepare_directory(struct settings *settings);

@@ -2,9 +2,9 @@
 
 #include "base/memory.h"
 #include "bus/handshake.h"
-#include "os/clock.h"
-#include "os/socket.h"
-#include "os/tls.h"
+#include "os/net/socket.h"
+#include "os/net/tls.h"
+#include "os/process/clock.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -6,7 +6,7 @@
 #ifndef SERVER_PROBE_H
 #define SERVER_PROBE_H
 
-#include "os/loop.h"
+#include "os/loop/loop.h"
 
 struct probe_target {
     const char *host;

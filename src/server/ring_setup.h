@@ -14,7 +14,7 @@
 #include "bus/secrets.h"
 #include "config/settings.h"
 #include "node/node.h"
-#include "os/loop.h"
+#include "os/loop/loop.h"
 #include "server/identity.h"
 #include "server/reload.h"
 

@@ -1,7 +1,7 @@
 #include "server/saver.h"
 
 #include "node/sickness_host.h"
-#include "os/chore.h"
+#include "os/threads/chore.h"
 #include "server/wall_time.h"
 
 static bool

@@ -4,7 +4,7 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "config/text_file.h"
-#include "os/small_file.h"
+#include "os/disk/small_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -8,7 +8,7 @@
 #include "base/lock.h"
 #include "base/log_line.h"
 #include "base/memory.h"
-#include "os/log_file.h"
+#include "os/disk/log_file.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -5,8 +5,8 @@
 #include "server/start_timer.h"
 
 #include "base/memory.h"
-#include "os/process.h"
-#include "os/signals.h"
+#include "os/process/process.h"
+#include "os/process/signals.h"
 
 #include <errno.h>
 #include <inttypes.h>

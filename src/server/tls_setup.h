@@ -6,8 +6,8 @@
 #define SERVER_TLS_SETUP_H
 
 #include "base/lock.h"
-#include "os/loop.h"
-#include "os/tls_expiry.h"
+#include "os/loop/loop.h"
+#include "os/net/tls_expiry.h"
 
 struct tls_setup {
     const struct settings *settings;

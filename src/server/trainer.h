@@ -4,7 +4,7 @@
 #ifndef SERVER_TRAINER_H
 #define SERVER_TRAINER_H
 
-#include "os/chore.h"
+#include "os/threads/chore.h"
 
 struct node;
 

@@ -14,7 +14,7 @@
 
 #include "config/settings.h"
 #include "node/node.h"
-#include "os/loop.h"
+#include "os/loop/loop.h"
 #include "server/identity.h"
 
 struct upgrade {

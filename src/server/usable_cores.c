@@ -4,9 +4,9 @@
  */
 #include "server/usable_cores.h"
 
-#include "os/cgroup.h"
-#include "os/clock.h"
-#include "os/process.h"
+#include "os/process/cgroup.h"
+#include "os/process/clock.h"
+#include "os/process/process.h"
 
 #include <time.h>
 

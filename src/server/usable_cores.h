@@ -5,7 +5,7 @@
 #ifndef SERVER_USABLE_CORES_H
 #define SERVER_USABLE_CORES_H
 
-#include "os/loop.h"
+#include "os/loop/loop.h"
 
 /* All zero is the initial state. */
 struct usable_cores {

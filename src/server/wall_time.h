@@ -5,7 +5,7 @@
 #define SERVER_WALL_TIME_H
 
 #include "node/node.h"
-#include "os/clock.h"
+#include "os/process/clock.h"
 
 static inline uint64_t
 wall_time_us(void *node)

@@ -1,6 +1,6 @@
 /*
  * control.h - the commands that manage the ring
- * (command/server/kula_control.c).
+ * (command/server/ring/kula_control.c).
  */
 #ifndef SERVICE_CONTROL_H
 #define SERVICE_CONTROL_H

@@ -99,11 +99,12 @@ struct node_effects {
     /* Mark the data directory so that only a release that supports this feature
      * level opens it. May be NULL. */
     void (*require_level)(void *self, uint32_t level);
-    /* Worker 0: run a scaling hook, as in os/hook.h. Both may be NULL. */
+    /* Worker 0: run a scaling hook, as in os/process/hook.h. Both may be NULL.
+     */
     void (*hook_start)(void *self, const char *command, struct bytes input,
                        int64_t timeout_ms);
     const char *(*hook_poll)(void *self);
-    /* Any worker: MIGRATE's connections, as in os/errand.h. May be NULL. */
+    /* Any worker: MIGRATE's connections, as in os/net/errand.h. May be NULL. */
     struct errand *(*errand_start)(struct exchange *exchange);
     bool (*errand_poll)(struct errand *errand, struct exchange *out);
     void (*errand_release)(struct errand *errand);

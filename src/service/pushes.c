@@ -6,7 +6,7 @@
 
 #include "base/err.h"
 #include "bus/wire.h"
-#include "command/server/cluster.h"
+#include "command/server/cluster/cluster.h"
 #include "command/subscriber.h"
 #include "service/api.h"
 

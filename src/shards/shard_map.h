@@ -24,7 +24,7 @@
 #ifndef SHARDS_SHARD_MAP_H
 #define SHARDS_SHARD_MAP_H
 
-#include "command/server/shards.h"
+#include "command/server/cluster/shards.h"
 #include "ring/map.h"
 
 /* The nodes that have a cluster port. */

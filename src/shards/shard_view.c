@@ -12,7 +12,7 @@
 
 #include "base/feature_level.h"
 #include "base/memory.h"
-#include "command/server/shards.h"
+#include "command/server/cluster/shards.h"
 #include "replication/host/sets.h"
 #include "service/api.h"
 #include "shards/shard_map.h"

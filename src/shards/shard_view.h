@@ -1,6 +1,6 @@
 /*
- * shard_view.h - keep the table of command/server/shards.h in step with the
- * ring.
+ * shard_view.h - keep the table of command/server/cluster/shards.h in step with
+ * the ring.
  *
  * A slot's master is its primary. If that has no cluster-client-port, it is
  * another owner, or else any node, that has one. shard_map.h has the rules.

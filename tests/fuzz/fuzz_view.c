@@ -2,8 +2,8 @@
  * Whatever other nodes answer, the merged reply is one RESP value, and the
  * lines of INFO keyspace are whole. A '|' separates the nodes' parts.
  */
-#include "command/server/key_census.h"
-#include "command/server/view_merge.h"
+#include "command/server/info/key_census.h"
+#include "command/server/ring/view_merge.h"
 #include "resp/count.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -18,7 +18,8 @@ enum scale_role { SCALE_OWNER, SCALE_SPARE, SCALE_REMOVED };
 
 enum { SCALE_STEP_MAX = 16 /* nodes */, SCALE_MIX_WHOLE = 63 };
 
-/* The kinds of command/server/request_mix.h. All zero: the mix is unknown. */
+/* The kinds of command/server/stats/request_mix.h. All zero: the mix is
+ * unknown. */
 struct scale_mix {
     /* Shares of SCALE_MIX_WHOLE. The other requests read one slot. */
     uint8_t writes, gathers, transactions;

@@ -5,7 +5,7 @@
 #include "base/number.h"
 #include "command/acl/category.h"
 #include "command/key_specs.h"
-#include "command/server/view.h"
+#include "command/server/ring/view.h"
 
 enum { ARGS_FEW = 32 };
 

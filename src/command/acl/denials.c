@@ -6,8 +6,8 @@
 
 #include "base/memory.h"
 #include "command/server/admin.h"
-#include "command/server/client_line.h"
-#include "command/server/view.h"
+#include "command/server/connection/client_line.h"
+#include "command/server/ring/view.h"
 
 enum {
     GROUP_ENTRIES = 10,

@@ -7,8 +7,8 @@
 
 #include "base/log_line.h"
 #include "base/number.h"
-#include "command/server/latency.h"
-#include "command/server/slowlog.h"
+#include "command/server/stats/latency.h"
+#include "command/server/stats/slowlog.h"
 #include "config/choices.h"
 #include "store/replicate.h"
 

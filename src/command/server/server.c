@@ -4,7 +4,7 @@
  * that probe.
  */
 #include "command/server/admin.h"
-#include "command/server/info.h"
+#include "command/server/info/info.h"
 
 #include <stdio.h>
 

@@ -5,7 +5,7 @@
  * old SET would replace. But a client may also send a pipeline and close
  * without reading, and then expects it to run. So a closed connection is late
  * only if its commands have waited for a quorum, or through a suspension of
- * this node. os/conn.c notices those that waited in their socket.
+ * this node. os/loop/conn.c notices those that waited in their socket.
  *
  *                                after a suspension   after a wait for a quorum
  *     DEL, UNLINK                late_delete.h        late_delete.h

@@ -9,7 +9,7 @@
 #include "base/number.h"
 #include "bus/wire.h"
 #include "command/data/scan.h"
-#include "command/server/cluster.h"
+#include "command/server/cluster/cluster.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"

@@ -1,7 +1,7 @@
 #include "coord/scatter/scan_window.h"
 
 #include "base/memory.h"
-#include "command/server/cluster.h"
+#include "command/server/cluster/cluster.h"
 #include "coord/op.h"
 #include "coord/route.h"
 #include "store/moving.h"

@@ -11,7 +11,7 @@
 #include "ctl/migrate/tally.h"
 #include "ctl/table.h"
 #include "ctl/wait.h"
-#include "os/rdb_file.h"
+#include "os/disk/rdb_file.h"
 #include "rdb/crc64.h"
 #include "rdb/format.h"
 #include "rdb/writer.h"

@@ -6,7 +6,7 @@
 
 #include "ctl/migrate/directives.h"
 #include "ctl/table.h"
-#include "os/rdb_file.h"
+#include "os/disk/rdb_file.h"
 #include "rdb/reader.h"
 
 #include <errno.h>

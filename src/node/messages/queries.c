@@ -1,8 +1,8 @@
 #include "node/messages/queries.h"
 
 #include "base/memory.h"
-#include "command/server/info_keyspace.h"
-#include "command/server/key_census.h"
+#include "command/server/info/info_keyspace.h"
+#include "command/server/info/key_census.h"
 #include "command/txn/nested.h"
 #include "node/links/bus.h"
 #include "node/reports/observe.h"

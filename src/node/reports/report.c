@@ -12,7 +12,7 @@
 #include "base/ticks.h"
 #include "colocation/placement_host.h"
 #include "command/server/admin.h"
-#include "command/server/info.h"
+#include "command/server/info/info.h"
 #include "coord/coord.h"
 #include "member/condition.h"
 #include "node/links/bus.h"

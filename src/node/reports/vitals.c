@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "command/server/admin.h"
-#include "command/server/latency.h"
+#include "command/server/stats/latency.h"
 #include "node/links/round_trips.h"
 #include "node/reports/timing.h"
 #include "node/storage/disk_limit.h"

@@ -22,7 +22,7 @@
  */
 #include "node/storage/disk_limit.h"
 
-#include "command/server/info.h"
+#include "command/server/info/info.h"
 #include "command/server/save.h"
 #include "command/server/save_rules.h"
 #include "log/room.h"

@@ -21,7 +21,7 @@
 #include "base/feature_level.h"
 #include "base/memory.h"
 #include "colocation/placement_host.h"
-#include "command/server/info.h"
+#include "command/server/info/info.h"
 #include "command/server/save.h"
 #include "coord/coord.h"
 #include "log/room.h"

@@ -1,8 +1,8 @@
 #include "play.h"
 
 #include "base/memory.h"
-#include "command/server/latency.h"
-#include "command/server/slowlog.h"
+#include "command/server/stats/latency.h"
+#include "command/server/stats/slowlog.h"
 #include "resp/parse.h"
 
 #include <stdio.h>

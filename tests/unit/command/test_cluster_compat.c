@@ -1,4 +1,4 @@
-#include "command/server/cluster_compat.h"
+#include "command/server/cluster/cluster_compat.h"
 #include "play.h"
 
 #include <stdio.h>

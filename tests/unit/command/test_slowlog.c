@@ -1,5 +1,5 @@
-#include "command/server/latency.h"
-#include "command/server/slowlog.h"
+#include "command/server/stats/latency.h"
+#include "command/server/stats/slowlog.h"
 #include "node/inside.h"
 #include "unit/command/talk.h"
 

@@ -1,13 +1,13 @@
 /*
  * The log's files and thread. A plain program, since it has threads.
  */
-#include "os/log_disk.h"
+#include "os/disk/log_disk.h"
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "os/clock.h"
-#include "os/log_reads.h"
-#include "os/value_reads.h"
+#include "os/disk/log_reads.h"
+#include "os/loop/value_reads.h"
+#include "os/process/clock.h"
 #include "support/plain.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-#include "os/bulk_budget.h"
+#include "os/loop/bulk_budget.h"
 #include "support/case.h"
 
 enum { CLIENTS = 10, IN_A_TURN = 4, TURNS_IN_A_ROUND = 3, ROUNDS = 5 };

@@ -1,4 +1,4 @@
-#include "os/chore.h"
+#include "os/threads/chore.h"
 #include "support/case.h"
 
 #include <stdatomic.h>

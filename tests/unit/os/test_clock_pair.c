@@ -1,4 +1,4 @@
-#include "os/clock_pair.h"
+#include "os/process/clock_pair.h"
 #include "support/case.h"
 
 enum { OFFSET_MS = 5000 };

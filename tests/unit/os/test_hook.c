@@ -1,6 +1,6 @@
-#include "os/hook.h"
+#include "os/process/hook.h"
 
-#include "os/clock.h"
+#include "os/process/clock.h"
 #include "support/case.h"
 
 #include <stdio.h>

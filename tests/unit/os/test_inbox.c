@@ -1,4 +1,4 @@
-#include "os/inbox.h"
+#include "os/loop/inbox.h"
 
 #include "base/err.h"
 #include "support/case.h"

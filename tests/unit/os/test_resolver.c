@@ -2,8 +2,8 @@
  * Names that hang, and others beside them: getaddrinfo() is this program's own.
  */
 #include "base/memory.h"
-#include "os/clock.h"
-#include "os/resolver.h"
+#include "os/net/resolver.h"
+#include "os/process/clock.h"
 #include "support/case.h"
 
 #include <netdb.h>

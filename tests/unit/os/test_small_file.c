@@ -1,4 +1,4 @@
-#include "os/small_file.h"
+#include "os/disk/small_file.h"
 
 #include "base/err.h"
 #include "support/case.h"

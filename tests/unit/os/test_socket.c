@@ -1,4 +1,4 @@
-#include "os/socket.h"
+#include "os/net/socket.h"
 
 #include "base/err.h"
 #include "support/case.h"

@@ -1,5 +1,5 @@
 #include "base/hash.h"
-#include "os/thread_plan.h"
+#include "os/threads/thread_plan.h"
 #include "support/case.h"
 
 static uint32_t

@@ -1,7 +1,7 @@
 #include "fake_node.h"
 
 #include "bus/busy.h"
-#include "os/clock.h"
+#include "os/process/clock.h"
 #include "support/case.h"
 
 #include <arpa/inet.h>

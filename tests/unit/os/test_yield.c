@@ -1,4 +1,4 @@
-#include "os/yield.h"
+#include "os/threads/yield.h"
 #include "support/case.h"
 
 /* Count the yields in 100 ticks (10 s) with one event per turn. */

@@ -1,5 +1,5 @@
 /*
- * Splices, direct SETs and the intake, driven as os/conn.c drives them.
+ * Splices, direct SETs and the intake, driven as os/loop/conn.c drives them.
  */
 #include "unit/session/talk.h"
 

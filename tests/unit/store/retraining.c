@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "object/codec.h"
-#include "os/chore.h"
+#include "os/threads/chore.h"
 #include "persist/journal.h"
 #include "persist/recovery.h"
 #include "ring.h"

@@ -1,0 +1,122 @@
+/*
+ * The query's context is, in each view:
+ *
+ *     node   bitmap | bytes text before the lines | text after
+ *     ring   bytes text before | bytes text after | bytes answer ...
+ */
+#include "command/server/info/info_keyspace.h"
+
+#include "bus/wire.h"
+#include "command/server/info/key_census.h"
+#include "command/server/ring/view.h"
+
+#include <inttypes.h>
+
+enum {
+    BITMAP_BYTES = STORE_DBS / 8,
+    /* Health checks send INFO, and each key has further owners to ask. */
+    TIMEOUT_MS = 200,
+};
+
+void
+info_keyspace_answer(const struct store *store, struct buf *answer)
+{
+    uint8_t bitmap[BITMAP_BYTES] = {0};
+
+    for (uint32_t db = 0; db < STORE_DBS; db++)
+        bitmap[db / 8] |= (uint8_t)((store_count(store, db) > 0) << db % 8);
+    buf_must_add(answer, bitmap, sizeof(bitmap));
+}
+
+static void
+merge(struct buf *context, struct bytes answer)
+{
+    for (size_t i = 0; i < BITMAP_BYTES && i < answer.size; i++)
+        context->data[i] = (char)(context->data[i] | answer.data[i]);
+}
+
+static void
+finish(struct cmd_env *env, struct bytes context, uint64_t sum,
+       struct reply *reply)
+{
+    const struct store *store = env->shared->store;
+    struct wire_reader texts = wire_reader(
+        bytes_of(context.data + BITMAP_BYTES, context.size - BITMAP_BYTES));
+    struct buf out = {0};
+
+    (void)sum;
+    wire_put_raw(&out, wire_bytes(&texts));
+    for (uint32_t db = 0; db < STORE_DBS; db++) {
+        if (!((uint8_t)context.data[db / 8] >> db % 8 & 1)) continue;
+        buf_must_printf(
+            &out, "db%u:keys=%" PRIu64 ",expires=%" PRIu64 ",avg_ttl=0\r\n", db,
+            store_count(store, db), store_count_expires(store, db));
+    }
+    wire_put_raw(&out, wire_rest(&texts));
+    reply_verbatim(reply, "txt", buf_bytes(&out));
+    buf_deinit(&out);
+}
+
+static void
+finish_ring(struct cmd_env *env, struct bytes context, uint64_t sum,
+            struct reply *reply)
+{
+    struct wire_reader reader = wire_reader(context);
+    struct bytes before = wire_bytes(&reader), after = wire_bytes(&reader);
+    struct buf out = {0};
+
+    (void)sum;
+    wire_put_raw(&out, before);
+    key_census_print(wire_rest(&reader), store_slot_count(env->shared->store),
+                     &out);
+    wire_put_raw(&out, after);
+    reply_verbatim(reply, "txt", buf_bytes(&out));
+    buf_deinit(&out);
+}
+
+static void
+reply_ring(struct cmd_call *call, struct bytes text, size_t at)
+{
+    struct buf context = {0}, own = {0};
+
+    key_census_answer(call->env, &own);
+    wire_put_bytes(&context, bytes_of(text.data, at));
+    wire_put_bytes(&context, bytes_of(text.data + at, text.size - at));
+    wire_put_bytes(&context, buf_bytes(&own));
+    call->env->shared->host->ask_peers(
+        call, &(struct peer_query){.topic = TOPIC_KEY_CENSUS,
+                                   .timeout_ms = TIMEOUT_MS,
+                                   .merge = wire_put_bytes,
+                                   .finish = finish_ring,
+                                   .context = buf_bytes(&context)});
+    buf_deinit(&context);
+    buf_deinit(&own);
+}
+
+void
+info_keyspace_reply(struct cmd_call *call, struct bytes text, size_t at)
+{
+    struct cmd_env *env = call->env;
+    struct buf context = {0};
+
+    if (!call->is_in_exec && view_is_ring(env->shared, call->client)) {
+        reply_ring(call, text, at);
+        return;
+    }
+    info_keyspace_answer(env->shared->store, &context);
+    wire_put_bytes(&context, bytes_of(text.data, at));
+    wire_put_raw(&context, bytes_of(text.data + at, text.size - at));
+    if (env->router == NULL || call->is_in_exec ||
+        (call->client->flags & CLIENT_PROXY) || call->client->id == 0 ||
+        !cmd_has_level(env->shared, FEATURE_LEVEL_7)) {
+        finish(env, buf_bytes(&context), 0, call->reply);
+    } else {
+        env->shared->host->ask_peers(
+            call, &(struct peer_query){.topic = TOPIC_DATABASES,
+                                       .timeout_ms = TIMEOUT_MS,
+                                       .merge = merge,
+                                       .finish = finish,
+                                       .context = buf_bytes(&context)});
+    }
+    buf_deinit(&context);
+}

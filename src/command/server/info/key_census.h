@@ -1,0 +1,26 @@
+/*
+ * key_census.h - INFO keyspace in the ring's view: TOPIC_KEY_CENSUS.
+ *
+ * A key counts at its primary, as for DBSIZE. If the answers do not cover each
+ * slot once, the number is estimated from the copies. An answer is varints:
+ *
+ *     slots led | slots owned | for each database with keys:
+ *         number | keys led | copies | copies with a TTL | mean TTL in ms
+ */
+#ifndef COMMAND_SERVER_INFO_KEY_CENSUS_H
+#define COMMAND_SERVER_INFO_KEY_CENSUS_H
+
+#include "command/command.h"
+
+struct census_slots {
+    uint64_t led[SLOT_COUNT / 64]; /* this node is their primary */
+    uint32_t led_count, owned_count;
+};
+
+/* Append this node's answer. No slot may be locked. */
+void key_census_answer(const struct cmd_env *env, struct buf *answer);
+/* Append INFO's lines. Each of the answers is preceded by its length. */
+void key_census_print(struct bytes answers, uint32_t slot_count,
+                      struct buf *out);
+
+#endif

@@ -1,0 +1,51 @@
+/*
+ * runner.h - a thread that runs the turns of some workers.
+ *
+ * There are as many runners as workers. balancer.h assigns the workers; a
+ * runner without any sleeps. Sets of workers are bitmaps.
+ */
+#ifndef OS_THREADS_RUNNER_H
+#define OS_THREADS_RUNNER_H
+
+#include "os/loop/loop_inside.h"
+
+/* A turn that lasts this long may be holding up other workers. */
+enum { RUNNER_SLOW_US = 3000 };
+
+struct runner {
+    /* Shared with the balancer. */
+    _Alignas(64) _Atomic uint64_t assigned;
+    _Atomic uint64_t held;    /* those of `assigned` that it has taken over */
+    _Atomic uint64_t running; /* the worker whose turn it is, or 0 */
+    _Atomic uint64_t turn_us; /* when that turn began */
+    _Atomic uint64_t turn_cpu_us; /* its CPU time, up to 2 ms before that */
+    _Atomic bool is_overloaded;
+    pid_t id;
+    clockid_t clock; /* of its CPU time */
+    int bell_fd;     /* wakes it */
+    int alarm_fd;    /* expires during a slow turn, if the thread is shared */
+
+    struct loops *all;
+    pthread_t thread;
+    struct batch *batch;
+    struct yield_budget yield;
+    int epoll_fd; /* has the bell, and the epoll sets of `watched` */
+    uint64_t watched;
+    uint64_t now_us, tick_us;
+    uint64_t alarm_us; /* 0: it is off */
+    int64_t due_ms[LOOP_WORKERS_MAX];
+    /* The period in which its load is measured. */
+    uint64_t period_us, cpu_us; /* as it began */
+    uint64_t queued_us;         /* for a core, in total, when last read */
+    uint64_t spent_us[LOOP_WORKERS_MAX];
+    uint32_t rounds;
+    bool is_quiet; /* the last period had few rounds */
+};
+
+/* Return false, with errno, without descriptors. Deinit it in either case. */
+WARN_UNUSED bool runner_init(struct runner *runner, struct loops *all);
+void runner_deinit(struct runner *runner);
+/* On its own thread: run until all workers have ended. */
+void runner_run(struct runner *runner);
+
+#endif

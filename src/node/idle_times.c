@@ -259,11 +259,12 @@ static void
 idle_times_tick(struct worker *worker)
 {
     struct idle_times *times = state_of(worker_node(worker));
-    const struct ring_map *map = ring_view_map(ring_view(worker_ring(worker)));
+    const struct ring_map *map;
     int64_t now_ms = worker_env(worker)->now_ms;
     uint32_t before = times->flags;
 
     if (worker_ring(worker) == NULL) return;
+    map = ring_view_map(ring_view(worker_ring(worker)));
     if (times->started_ms == 0) times->started_ms = now_ms;
     if (map != NULL && ring_map_hash(map) != times->map_hash)
         follow_map(worker, map);

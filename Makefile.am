@@ -85,23 +85,28 @@ check_long_scripts =
 # Every C file under src/ is built, so a new one needs no entry anywhere.
 all_sources := $(sort $(shell cd $(top_srcdir) && \
 	find src -mindepth 2 -name '[a-z]*.c'))
-generated = $(nodist_src_libkulaos_a_SOURCES) src/ctl/manual_lines.c
+generated = src/admin/embedded.c src/ctl/manual_lines.c
 found = $(patsubst %.c,%.o,$(filter-out $(generated),$(all_sources)))
 ctl_OBJECTS = $(filter src/ctl/%,$(found))
 system_OBJECTS = $(filter src/os/% src/admin/% src/server/%,$(found))
 pure_OBJECTS = $(filter-out $(ctl_OBJECTS) $(system_OBJECTS),$(found))
 object_folders = $(addsuffix .made,$(sort $(dir $(found))))
-MOSTLYCLEANFILES = $(found) $(object_folders)
+MOSTLYCLEANFILES = $(found) $(object_folders) src/*.sources
 
 $(found): | $(object_folders)
 $(object_folders):
 	@$(MKDIR_P) $(@D) && : >$@
 
+# Named after the list, so that removing a source also rebuilds the libraries.
+sources_stamp := src/$(firstword $(shell echo $(found) | cksum)).sources
+$(sources_stamp):
+	@$(MKDIR_P) src && rm -f src/*.sources && : >$@
+
 src_libkula_a_SOURCES =
 src_libkula_a_LIBADD = $(pure_OBJECTS)
-src_libkula_a_DEPENDENCIES = $(pure_OBJECTS)
+src_libkula_a_DEPENDENCIES = $(pure_OBJECTS) $(sources_stamp)
 src_libkulaos_a_LIBADD = $(system_OBJECTS)
-src_libkulaos_a_DEPENDENCIES = $(system_OBJECTS)
+src_libkulaos_a_DEPENDENCIES = $(system_OBJECTS) $(sources_stamp)
 src_kula_server_SOURCES = src/main.c
 src_kula_server_LDFLAGS = $(KULA_LDFLAGS) $(LTO_FLAGS)
 
@@ -249,7 +254,7 @@ lint: all
 all_objects = $(sort $(foreach name,$(filter %_OBJECTS,$(.VARIABLES)),$($(name))))
 CLEANFILES += compile_commands.json
 
-compile_commands.json: Makefile
+compile_commands.json: Makefile $(sources_stamp)
 	$(AM_V_GEN)$(MAKE) -n V=1 'untracked_objects=$$(all_objects)' \
 	    all-am check-programs | \
 	    $(top_srcdir)/utils/lint/compile-commands >$@.new && mv $@.new $@

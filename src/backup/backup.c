@@ -43,6 +43,12 @@ state_of(const struct node *node)
     return node_state(node, SERVICE_BACKUP);
 }
 
+static struct node *
+node_of(const struct cmd_call *call)
+{
+    return worker_node(worker_of_call(call));
+}
+
 /* ---- The replica sets ---- */
 
 /* Return NULL if this node has all keys by itself. */
@@ -226,14 +232,12 @@ run_begin(struct cmd_call *call, struct backup *backup)
                      log_error_text(log));
         return;
     }
-    if (atomic_load(
-            &save_log_request(worker_node(worker_of_call(call)))->has_failed)) {
+    if (atomic_load(&save_log_request(node_of(call))->has_failed)) {
         reply_error(call->reply, "ERR cannot write the log for a backup: the "
                                  "data directory is full or not writable");
         return;
     }
-    atomic_store(&save_log_request(worker_node(worker_of_call(call)))->is_open,
-                 true);
+    atomic_store(&save_log_request(node_of(call))->is_open, true);
     sets = enter_sets(worker_of_call(call));
     reply_slots(call, sets, sets_add_led_slots);
     leave_sets(sets);
@@ -303,8 +307,7 @@ check_snapshot(struct cmd_call *call, const struct backup *backup, int error)
         reply_error(call->reply, "ERR KULA.BACKUP CUT must come first");
     } else if (backup->state == BACKUP_FAILED || error != 0) {
         reply_errorf(call->reply, "ERR the backup's snapshot: %s",
-                     node_effects(worker_node(worker_of_call(call)))
-                         ->backup->describe(error));
+                     node_effects(node_of(call))->backup->describe(error));
     } else {
         return true;
     }
@@ -314,16 +317,13 @@ check_snapshot(struct cmd_call *call, const struct backup *backup, int error)
 static void
 run_files(struct cmd_call *call, struct backup *backup)
 {
-    const struct node_effects *effects =
-        node_effects(worker_node(worker_of_call(call)));
+    const struct node_effects *effects = node_effects(node_of(call));
     struct buf list = {0};
 
     if (check_snapshot(call, backup, 0) &&
         check_snapshot(call, backup,
                        effects->backup->list(effects->backup_self, &list))) {
-        atomic_store(
-            &save_log_request(worker_node(worker_of_call(call)))->is_open,
-            false);
+        atomic_store(&save_log_request(node_of(call))->is_open, false);
         reply_array(call->reply, (int64_t)(list.used / 8));
         for (size_t at = 0; at < list.used; at += 8)
             reply_int(call->reply, (int64_t)bytes_little(list.data + at, 8));
@@ -334,8 +334,7 @@ run_files(struct cmd_call *call, struct backup *backup)
 static void
 run_read(struct cmd_call *call, struct backup *backup)
 {
-    const struct node_effects *effects =
-        node_effects(worker_node(worker_of_call(call)));
+    const struct node_effects *effects = node_effects(node_of(call));
     struct buf part = {0};
     int64_t id, offset;
 
@@ -359,8 +358,8 @@ static void
 run_users(struct cmd_call *call, struct backup *backup)
 {
     size_t count;
-    struct catalog_record **records = catalog_list(
-        node_catalog(worker_node(worker_of_call(call))), CATALOG_USERS, &count);
+    struct catalog_record **records =
+        catalog_list(node_catalog(node_of(call)), CATALOG_USERS, &count);
 
     (void)backup;
     reply_map(call->reply, (int64_t)count);
@@ -437,7 +436,7 @@ run_end(struct cmd_call *call, struct backup *backup)
 {
     /* A backup that fails closes its connection instead. */
     if (backup->state == BACKUP_CUT)
-        vitals_note_backup(worker_node(worker_of_call(call)), call->wall_ms);
+        vitals_note_backup(node_of(call), call->wall_ms);
     backup_forget(worker_of_call(call), backup->owner);
     reply_ok(call->reply);
 }
@@ -480,8 +479,7 @@ backup_admit(struct cmd_call *call)
     if (!may_see_all(call->client)) {
         reply_error(call->reply, "NOPERM a backup needs access to all keys, "
                                  "and to ACL LIST and KULA.BACKUP");
-    } else if (node_effects(worker_node(worker_of_call(call)))->backup ==
-               NULL) {
+    } else if (node_effects(node_of(call))->backup == NULL) {
         reply_error(call->reply, "ERR this server has no data directory");
     } else if (atomic_load(&call->env->shared->is_loading)) {
         reply_error(call->reply, "LOADING this node is still starting");

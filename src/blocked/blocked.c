@@ -26,7 +26,6 @@
 #include "blocked/wakeups.h"
 #include "command/acl/permit.h"
 #include "command/call_stats.h"
-#include "command/collections.h"
 #include "command/data.h"
 #include "command/gates.h"
 #include "command/saved_call.h"
@@ -945,28 +944,10 @@ blocked_deadline_ms(const struct worker *worker)
     return timer != NULL ? timer->due_ms : INT64_MAX;
 }
 
-/* Return a value that changes whenever a key's primary may have. */
-static uint64_t
-view_ring(const struct worker *worker)
-{
-    const struct ring_view *view = ring_view(worker_ring(worker));
-    const struct ring_map *map = ring_view_map(view);
-    uint64_t hash = map != NULL ? ring_map_hash(map) : 0;
-    uint32_t i;
-
-    hash += sets_status(ring_sets(worker_ring(worker)))->changes;
-    for (i = 0; i < worker_peer_count(worker); i++) {
-        hash = hash_mix(hash,
-                        ring_view_health(view, worker_peer(worker, i).number));
-    }
-    return hash;
-}
-
 static void
 blocked_tick(struct worker *worker)
 {
     struct session *session;
-    uint64_t view;
 
     if (worker_index(worker) == 0)
         waiters_expire(worker_shared(worker)->waiters,
@@ -975,9 +956,7 @@ blocked_tick(struct worker *worker)
         worker_env(worker)->router == NULL)
         return;
     renewals_tick(worker);
-    view = view_ring(worker);
-    if (view == blocked_clients(worker)->ring_view) return;
-    blocked_clients(worker)->ring_view = view;
+    if (!renewals_notice_ring_change(worker)) return;
     for (session = worker_sessions(worker); session != NULL;
          session = session->next) {
         if (session->blocked == NULL) continue;

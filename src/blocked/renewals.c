@@ -1,8 +1,10 @@
 #include "blocked/renewals.h"
 
+#include "base/hash.h"
 #include "base/memory.h"
 #include "blocked/state.h"
 #include "pubsub/waiters.h"
+#include "replication/host/sets.h"
 #include "service/api.h"
 
 enum { RENEW_MS = 500, ANSWER_LASTS_MS = 1200, LETTER_BYTES = 11 };
@@ -63,6 +65,24 @@ renewals_tick(struct worker *worker)
                     (struct mail_address){(uint16_t)node, MAIL_ANY_WORKER},
                     MAIL_RENEW, blocked_clients(worker)->oldest_serial);
     }
+}
+
+bool
+renewals_notice_ring_change(const struct worker *worker)
+{
+    const struct ring_view *view = ring_view(worker_ring(worker));
+    const struct ring_map *map = ring_view_map(view);
+    uint64_t hash = map != NULL ? ring_map_hash(map) : 0;
+    uint32_t i;
+
+    hash += sets_status(ring_sets(worker_ring(worker)))->changes;
+    for (i = 0; i < worker_peer_count(worker); i++) {
+        hash = hash_mix(hash,
+                        ring_view_health(view, worker_peer(worker, i).number));
+    }
+    if (hash == blocked_clients(worker)->ring_view) return false;
+    blocked_clients(worker)->ring_view = hash;
+    return true;
 }
 
 static void

@@ -20,6 +20,8 @@ void renewals_want(struct worker *worker, uint16_t node);
 bool renewals_cover(const struct worker *worker, uint16_t node,
                     int64_t since_ms);
 void renewals_tick(struct worker *worker);
+/* Return true if a key's primary may have changed since the last call. */
+bool renewals_notice_ring_change(const struct worker *worker);
 
 extern const struct service renewals_service;
 

@@ -272,6 +272,8 @@ may_guess(struct worker *worker, const struct rule_change *change)
     return may;
 }
 
+/* Each worker offers what its coordinator has learned. Worker 0 also weighs
+ * some of the keys that learned rules have gathered on this node. */
 static void
 rule_review_tick(struct worker *worker)
 {

@@ -1,7 +1,6 @@
 #include "node/dead_keys.h"
 
 #include "base/feature_level.h"
-#include "base/memory.h"
 #include "command/prefix.h"
 #include "coord/quorum.h"
 #include "node/links/bus.h"

@@ -11,8 +11,6 @@
 #include "base/buf.h"
 #include "service/service.h"
 
-struct ring;
-
 /* On any worker. Return false if the frame is malformed. */
 bool dead_keys_frame(struct worker *worker, uint32_t from,
                      struct bytes payload);

@@ -13,7 +13,6 @@
 #include "node/evict.h"
 
 #include "base/log_line.h"
-#include "base/memory.h"
 #include "bus/wire.h"
 #include "log/room.h"
 #include "node/links/bus.h"

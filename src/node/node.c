@@ -768,9 +768,7 @@ worker_turn_end(struct worker *worker)
 {
     const struct cmd_env *env = worker->env;
 
-    if (UNLIKELY(env->now_ms >= worker->expire_ms)) {
-        housekeeping_expire(worker);
-    }
+    if (UNLIKELY(env->now_ms >= worker->expire_ms)) housekeeping_expire(worker);
     if (UNLIKELY(worker->flushes != NULL)) {
         flush_turn_end(worker);
     } else {

@@ -12,7 +12,6 @@
  */
 #include "node/inside.h"
 
-#include "base/memory.h"
 #include "bus/wire.h"
 #include "replication/host/storage.h"
 

@@ -7,7 +7,6 @@
 #include "base/memory.h"
 #include "node/links/features.h"
 #include "node/stop.h"
-#include "settings/feature.h"
 #include "settings/primaries.h"
 
 #include <string.h>

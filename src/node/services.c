@@ -81,7 +81,7 @@ static const struct row {
     {&failover_host_service, ALWAYS}, /* sees a leave before the ring ends it */
     /* The ring. */
     {TICK(ring_tick), RING},
-    {&datacenters_service, RING},
+    {&datacenters_service, RING | WORKER_0},
     {TICK(sets_host_note_busy_peers), RING},
     {&rule_review_service, RING},
     {TICK(time_host_update), RING | WORKER_0},
@@ -93,7 +93,7 @@ static const struct row {
     {&eviction_rules_service, UPKEEP},
     {&agreed_service, UPKEEP},
     {TICK(upkeep_settings), UPKEEP},
-    {&dead_keys_service, UPKEEP},
+    {&dead_keys_service, UPKEEP}, /* must follow the sets' tick */
     {&jobs_service, UPKEEP},
     {&evict_service, UPKEEP},
     {&scaler_service, UPKEEP},
@@ -173,8 +173,7 @@ services_tick(struct worker *worker)
         if (rows[i].service->tick == NULL || !runs_on(&rows[i], worker))
             continue;
         if (rows[i].conditions & LOADED) {
-            /* A replay can end at any time, but a row may rely on earlier ones.
-             */
+            /* Skip the rest even if the replay ends: they rely on this row. */
             is_reading = is_reading || worker_is_reading(worker);
             if (is_reading) continue;
         }

@@ -13,7 +13,6 @@
  */
 #include "node/inside.h"
 
-#include "base/memory.h"
 #include "colocation/placement_host.h"
 #include "member/catalog.h"
 #include "member/layout.h"

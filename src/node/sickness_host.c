@@ -8,7 +8,6 @@
 #include "node/sickness_host.h"
 
 #include "base/feature_level.h"
-#include "base/memory.h"
 #include "log/log.h"
 #include "member/condition.h"
 #include "node/inside.h"

@@ -5,7 +5,6 @@
 #include "service/mail.h"
 
 #include "base/err.h"
-#include "base/memory.h"
 #include "service/api.h"
 
 enum { HEAD_BYTES_MAX = 2 + 10, BAG_BYTES_MAX = 64 << 20 };
@@ -20,15 +19,6 @@ static struct mailbag *
 bag_of(const struct worker *worker)
 {
     return worker_state(worker, SERVICE_MAIL);
-}
-
-static void
-mailbag_deinit(struct mailbag *bag)
-{
-    size_t i;
-
-    for (i = 0; i < ARRAY_LEN(bag->letters); i++)
-        buf_deinit(&bag->letters[i]);
 }
 
 uint16_t
@@ -146,8 +136,10 @@ mail_is_waiting(const struct worker *worker)
 static void
 release(struct node *node)
 {
-    for (uint32_t i = 0; i < node_worker_count(node); i++)
-        mailbag_deinit(bag_of(node_worker(node, i)));
+    for (uint32_t i = 0; i < node_worker_count(node); i++) {
+        for (uint32_t to = 0; to < node_worker_count(node); to++)
+            buf_deinit(&bag_of(node_worker(node, i))->letters[to]);
+    }
 }
 
 const struct service mail_service = {

@@ -10,7 +10,6 @@
 #include "config/choices.h"
 #include "member/catalog.h"
 #include "service/api.h"
-#include "settings/feature.h"
 
 /* A named version may never arrive, because its node joins another ring or
  * dies. After so many comparisons, this node has what the others have. */

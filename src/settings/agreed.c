@@ -301,7 +301,7 @@ agreed_put_all(struct worker *worker, const struct pair *lines, uint32_t count)
 
     (void)members_settings(ring_members(ring), &text);
     buf_must_add(&gossiped, text.data, text.size);
-    pairs_take(pairs, buf_bytes(&ring_settings(ring)->agreed_text));
+    pairs_take(pairs, agreed_text(ring));
     pairs_take(pairs, buf_bytes(&gossiped));
     for (i = 0; is_taken && i < count; i++) {
         struct pair line = lines[i];
@@ -341,13 +341,13 @@ agreed_share(struct worker *worker, enum setting id, struct buf *line)
     buf_must_add(&value, "=", 1);
     ring_enter(worker);
     settings_show(ring_shared(ring)->settings, id, &value);
-    pairs_take(pairs, buf_bytes(&ring_settings(ring)->agreed_text));
+    pairs_take(pairs, agreed_text(ring));
     known = ring_config_find(pairs, key.text);
     is_taken = known != NULL && bytes_equal(known->value, buf_bytes(&value));
     if (!is_taken) {
         is_taken = agreed_put(worker, bytes_str(key.text), buf_bytes(&value));
         pairs->count = 0;
-        pairs_take(pairs, buf_bytes(&ring_settings(ring)->agreed_text));
+        pairs_take(pairs, agreed_text(ring));
     }
     if (is_taken) {
         pairs->list[0] = *ring_config_find(pairs, key.text);
@@ -375,7 +375,7 @@ agreed_adopt(struct worker *worker, enum setting id, struct bytes lines)
     pairs_take(news, lines);
     line = ring_config_value(news, id, &value);
     ring_enter(worker);
-    pairs_take(pairs, buf_bytes(&ring_settings(ring)->agreed_text));
+    pairs_take(pairs, agreed_text(ring));
     /* The version in force counts too: the node may have another value. */
     is_news = line != NULL && is_of_this_ring(ring) &&
               line->version >= pairs_version(pairs, line->name) &&
@@ -414,7 +414,7 @@ agreed_prefix(struct cmd_call *call, const struct prefix_rule *rule)
     if (value.used > 0) pair.value = buf_bytes(&value);
     pairs = mem_must_zero(sizeof(*pairs));
     ring_enter(worker);
-    pairs_take(pairs, buf_bytes(&ring_settings(ring)->agreed_text));
+    pairs_take(pairs, agreed_text(ring));
     pair.version = next_version(pairs, pair.name, call->wall_ms);
     before = count_prefixes(pairs);
     pairs_put(pairs, &pair);
@@ -473,8 +473,7 @@ put_own(const struct ring *ring, struct pairs *pairs,
     }
 }
 
-/* In place of the value that was read, which ring_settings(ring)->agreed has
- * now. */
+/* In place of the value that was read, which `agreed` of the state has now. */
 static void
 take_setting(struct ring *ring, uint32_t which, struct bytes value)
 {
@@ -546,8 +545,7 @@ agreed_take(struct worker *worker)
     is_news = is_set_here(ring, &ring_settings(ring)->own);
     ring_enter(worker);
     (void)members_settings(ring_members(ring), &text);
-    if (!bytes_equal(text, buf_bytes(&ring_settings(ring)->agreed_text)))
-        is_news = true;
+    if (!bytes_equal(text, agreed_text(ring))) is_news = true;
     is_news |= ring_settings(ring)->is_agreed_new;
     ring_settings(ring)->is_agreed_new = false;
     is_founding = ring_is_first_run(ring) &&

@@ -64,7 +64,7 @@ void
 catalog_sync_answer(struct worker *worker, enum peer_topic topic,
                     struct bytes question, struct buf *answer)
 {
-    struct catalog *catalog = state_of(worker_node(worker))->catalog;
+    struct catalog *catalog = node_catalog(worker_node(worker));
     struct wire_reader reader = wire_reader(question);
     uint64_t digest;
 
@@ -84,7 +84,7 @@ bool
 catalog_sync_take(struct worker *worker, enum peer_topic topic,
                   struct bytes answer, struct buf *records)
 {
-    struct catalog *catalog = state_of(worker_node(worker))->catalog;
+    struct catalog *catalog = node_catalog(worker_node(worker));
     struct wire_reader reader = wire_reader(answer);
     uint64_t digest = wire_u64(&reader);
     bool is_merged;

@@ -305,6 +305,7 @@ review(struct worker *worker)
     release_records(records);
 }
 
+/* Publish this node's file, and follow the others'. */
 static void
 eviction_rules_tick(struct worker *worker)
 {

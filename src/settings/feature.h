@@ -12,7 +12,6 @@
 #include "base/feature_level.h"
 
 struct ring;
-struct worker;
 
 /* Any thread; needs no lock. */
 uint32_t feature_level(const struct ring *ring);

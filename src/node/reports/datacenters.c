@@ -37,7 +37,7 @@ datacenters_tick(struct worker *worker)
     int64_t now_ms = worker_env(worker)->now_ms;
     uint32_t i;
 
-    if (worker_index(worker) != 0 || now_ms < state_of(ring)->next_ms) return;
+    if (now_ms < state_of(ring)->next_ms) return;
     state_of(ring)->next_ms = now_ms + UPDATE_MS;
     for (i = 0; i < bus->peer_count; i++) {
         uint32_t number = bus->peers[i]->number;

@@ -1,9 +1,7 @@
 #include "node/reports/observe.h"
 
-#include "base/memory.h"
 #include "base/ticks.h"
 #include "command/acl/login.h"
-#include "command/server/admin.h"
 #include "node/messages/queries.h"
 #include "service/api.h"
 #include "service/mail.h"

@@ -123,18 +123,6 @@ count_shares(struct report *report)
     }
 }
 
-static uint32_t
-load_32(const _Atomic uint32_t *value)
-{
-    return atomic_load_explicit(value, memory_order_relaxed);
-}
-
-static uint64_t
-load_64(const _Atomic uint64_t *value)
-{
-    return atomic_load_explicit(value, memory_order_relaxed);
-}
-
 /* ---- pairs of maps ---- */
 
 static void
@@ -207,7 +195,7 @@ own_figures(const struct report *report)
     if (report->view == NULL) return figures;
     figures.hints = report->status->hint_count;
     figures.dirty = report->totals.dirty_slots;
-    figures.unsettled = load_32(&report->view->unsettled);
+    figures.unsettled = report->view->unsettled;
     return figures;
 }
 
@@ -263,17 +251,6 @@ put_place(struct report *report, const struct member_view *view)
     put_int(report, "pending", share->pending);
 }
 
-static void
-put_figures(struct report *report, const struct figures *figures)
-{
-    put_int(report, "unsettled", figures->unsettled);
-    put_int(report, "dirty_slots", figures->dirty);
-    put_int(report, "hints", figures->hints);
-    put_int(report, "keys", figures->keys);
-    put_int(report, "memory_bytes", figures->memory_bytes);
-    put_int(report, "ops_per_s", figures->ops_per_s);
-}
-
 /* The host is "" unless the node has a client-announce-address. */
 static void
 put_endpoint(struct report *report, const struct member_endpoint *endpoint)
@@ -286,7 +263,8 @@ put_endpoint(struct report *report, const struct member_endpoint *endpoint)
 }
 
 static void
-put_member(struct report *report, const struct member_view *view)
+put_member(struct report *report, const struct member_view *view,
+           const char *id)
 {
     const struct member_facts *facts = view->facts;
     struct figures figures = {
@@ -299,10 +277,8 @@ put_member(struct report *report, const struct member_view *view)
     };
     int64_t now_ms = report->call->env->now_ms;
     int64_t age_ms = now_ms - view->up_since_ms;
-    char id[NODE_ID_HEX];
 
     if (view->is_self) figures = own_figures(report);
-    node_id_hex(&view->id, id);
     reply_map(report->reply, NODE_PAIRS);
     put_text(report, "id", id);
     put_int(report, "number", view->number);
@@ -310,7 +286,12 @@ put_member(struct report *report, const struct member_view *view)
     put_int(report, "port", facts->port);
     put_int(report, "bus_port", facts->bus_port);
     put_place(report, view);
-    put_figures(report, &figures);
+    put_int(report, "unsettled", figures.unsettled);
+    put_int(report, "dirty_slots", figures.dirty);
+    put_int(report, "hints", figures.hints);
+    put_int(report, "keys", figures.keys);
+    put_int(report, "memory_bytes", figures.memory_bytes);
+    put_int(report, "ops_per_s", figures.ops_per_s);
     put_text(report, "version", facts->version);
     put_int(report, "age_s", age_ms > 0 ? (uint64_t)age_ms / 1000 : 0);
     put_bool(report, "self", view->is_self);
@@ -326,32 +307,24 @@ put_alone(struct report *report)
 {
     const struct cmd_shared *shared = report->call->env->shared;
     uint32_t slots = store_slot_count(report->call->store);
-    struct figures figures = own_figures(report);
     int64_t age_ms = report->call->env->host_ms - shared->facts.start_wall_ms;
     struct member_facts facts = {
         .port = (uint16_t)settings_main_port(shared->settings),
         .weight = 1,
         .phase = MEMBER_NORMAL,
+        .version = KULA_VERSION,
     };
-    struct member_view view = {.facts = &facts, .is_self = true};
+    struct member_extras extras = {
+        .tls_port = (uint16_t)settings_int(shared->settings, SETTING_TLS_PORT)};
+    struct member_view view = {.facts = &facts,
+                               .extras = &extras,
+                               .up_since_ms =
+                                   report->call->env->now_ms - age_ms,
+                               .is_self = true};
     struct share share = {.owned = slots, .first = slots};
 
     report->shares = &share;
-    reply_map(report->reply, NODE_PAIRS);
-    put_text(report, "id", shared->facts.run_id);
-    put_int(report, "number", 0);
-    put_text(report, "host", "");
-    put_int(report, "port", facts.port);
-    put_int(report, "bus_port", 0);
-    put_place(report, &view);
-    put_figures(report, &figures);
-    put_text(report, "version", KULA_VERSION);
-    put_int(report, "age_s", age_ms > 0 ? (uint64_t)age_ms / 1000 : 0);
-    put_bool(report, "self", true);
-    put_text(report, "name", "");
-    put_int(report, "tls_port",
-            (uint64_t)settings_int(shared->settings, SETTING_TLS_PORT));
-    put_endpoint(report, NULL);
+    put_member(report, &view, shared->facts.run_id);
     report->shares = NULL;
 }
 
@@ -361,6 +334,7 @@ put_nodes(struct report *report)
     bool is_brief = report->call->arg_count > 1; /* REPORT_BRIEF_STATUS */
     size_t place = reply_defer(report->reply);
     struct member_view view;
+    char id[NODE_ID_HEX];
     uint32_t count = 0;
 
     if (report->ring == NULL) {
@@ -374,7 +348,8 @@ put_nodes(struct report *report)
         if (is_brief && !view.is_self && view.health == MEMBER_UP &&
             is_reachable(report, &view))
             continue;
-        put_member(report, &view);
+        node_id_hex(&view.id, id);
+        put_member(report, &view, id);
         count++;
     }
     lock_drop(ring_lock(report->ring));
@@ -396,17 +371,14 @@ static void
 put_facts(struct report *report)
 {
     const struct ring_view *view = report->view;
-    bool is_strict = view != NULL && atomic_load_explicit(&view->is_strict,
-                                                          memory_order_relaxed);
+    bool is_strict = view != NULL && view->is_strict;
     uint64_t hash = report->map != NULL ? ring_map_hash(report->map) : 0;
 
     put_text(report, "name", ring_name(report));
     put_int(report, "slots", store_slot_count(report->call->store));
     put_int(report, "replicas", topology_host_copies(report->ring));
-    put_int(report, "read_quorum",
-            view != NULL ? load_32(&view->read_quorum) : 1);
-    put_int(report, "write_quorum",
-            view != NULL ? load_32(&view->write_quorum) : 1);
+    put_int(report, "read_quorum", view != NULL ? view->read_quorum : 1);
+    put_int(report, "write_quorum", view != NULL ? view->write_quorum : 1);
     put_text(report, "quorum_mode", is_strict ? "strict" : "sloppy");
     reply_bulk_str(report->reply, "map_hash");
     reply_bulkf(report->reply, "%016llx", (unsigned long long)hash);
@@ -630,7 +602,8 @@ put_hints(struct report *report)
     put_int(report, "total", report->status->hint_count);
     put_int(report, "bytes", report->status->hint_bytes);
     put_int(report, "max_bytes",
-            report->view != NULL ? load_64(&report->view->hints_max_bytes) : 0);
+            report->view != NULL ? metric_get(&report->view->hints_max_bytes)
+                                 : 0);
     put_bits(report, "oldest",
              oldest_ms != 0 ? stamp_next(STAMP_NEVER, oldest_ms, 0).bits : 0);
     put_int(report, "oldest_ms", (uint64_t)oldest_ms);
@@ -737,8 +710,7 @@ put_status(struct report *report)
     put_nodes(report);
     put_int(report, "partial_slots", partial_slots(report));
     put_int(report, "moves_restored_keys",
-            report->ring != NULL &&
-                placement_host_is_rescuing(ring_node(report->ring)));
+            report->ring != NULL && placement_host_is_rescuing(report->node));
     datacenters_status(report->ring, report->reply);
     reply_bulk_str(report->reply, "findings");
     findings_reply(report->node, refuses, report->reply);
@@ -802,11 +774,13 @@ info_gossip(struct report *report)
     line(report, "gossip_downs", stats.downs);
     line(report, "gossip_refutations", stats.refutations);
     line(report, "bus_refusals",
-         report->ring != NULL ? load_64(&bus_failures(report->ring)->refusals)
-                              : 0);
+         report->ring != NULL
+             ? metric_get(&bus_failures(report->ring)->refusals)
+             : 0);
     line(report, "bus_links_lost",
-         report->ring != NULL ? load_64(&bus_failures(report->ring)->links_lost)
-                              : 0);
+         report->ring != NULL
+             ? metric_get(&bus_failures(report->ring)->links_lost)
+             : 0);
 }
 
 /* Sums over the workers' coordinators. */
@@ -846,7 +820,7 @@ info_coord(struct report *report)
                 worker_coord(node_worker(report->node, worker));
 
             if (coord == NULL) continue;
-            sum += load_64((
+            sum += metric_get((
                 const _Atomic uint64_t *)(const void *)((const char *)
                                                             coord_stats(coord) +
                                                         rows[i].at));
@@ -947,10 +921,8 @@ info_replica(struct report *report)
     line(report, "ring_partial_slots", partial_slots(report));
     line(report, "ring_dirty_slots", figures.dirty);
     line(report, "replication_n", topology_host_copies(report->ring));
-    line(report, "replication_r",
-         view != NULL ? load_32(&view->read_quorum) : 1);
-    line(report, "replication_w",
-         view != NULL ? load_32(&view->write_quorum) : 1);
+    line(report, "replication_r", view != NULL ? view->read_quorum : 1);
+    line(report, "replication_w", view != NULL ? view->write_quorum : 1);
     line(report, "conflicts", stats.conflicts);
     line(report, "siblings_lost", stats.siblings_lost);
     info_tombstones(report);

@@ -1,6 +1,5 @@
 #include "node/reports/vitals.h"
 
-#include "base/memory.h"
 #include "command/server/admin.h"
 #include "command/server/stats/latency.h"
 #include "node/links/round_trips.h"
@@ -126,6 +125,7 @@ end_period(struct vitals *vitals, const struct reading *now)
     vitals->periods[PERIODS - 1] = *now;
 }
 
+/* Also records LATENCY's events ring-read and ring-write. */
 static void
 vitals_tick(struct worker *worker)
 {

@@ -1,6 +1,5 @@
 #include "node/view/config_order.h"
 
-#include "base/memory.h"
 #include "command/server/admin.h"
 #include "node/time/ring_time.h"
 #include "node/view/part.h"

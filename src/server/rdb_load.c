@@ -22,6 +22,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -29,6 +30,7 @@
 #include <unistd.h>
 
 #define MARKER "kula.import"
+#define FIRST_START "kula.first-start"
 
 enum { REST_US = 1000, SKIPPED_LINES_MAX = 1000, LOGGED_NAME_BYTES = 200 };
 
@@ -185,25 +187,93 @@ refuses_switch(const struct settings *settings)
     return true;
 }
 
+/* Kula's own exports begin with another field. */
+static bool
+is_saved_by_redis(const char *name)
+{
+    int fd = open(name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    char field[9];
+    bool is_read = fd >= 0 && pread(fd, field, 9, 11) == 9;
+
+    if (fd >= 0) (void)close(fd);
+    return is_read && (memcmp(field, "redis-ver", 9) == 0 ||
+                       memcmp(field, "valkey-ve", 9) == 0);
+}
+
+static bool
+is_after_first_start(const char *name)
+{
+    struct stat file, first;
+
+    return stat(FIRST_START, &first) == 0 && stat(name, &file) == 0 &&
+           (file.st_mtime != first.st_mtime
+                ? file.st_mtime > first.st_mtime
+                : file.st_mtim.tv_nsec > first.st_mtim.tv_nsec);
+}
+
+/* Both servers may have taken writes, so only the user can choose. */
+static bool
+refuses_newer_files(const struct settings *settings)
+{
+    char *rdb = settings_text(settings, SETTING_DBFILENAME);
+    char *dir = settings_text(settings, SETTING_APPENDDIRNAME);
+    char *aof = settings_text(settings, SETTING_APPENDFILENAME);
+    const char *found = is_after_first_start(aof) ? aof : NULL;
+    struct buf pattern = {0};
+    glob_t parts = {0};
+
+    if (is_after_first_start(rdb) && is_saved_by_redis(rdb)) found = rdb;
+    buf_must_printf(&pattern, "%s/%s.*.aof", dir, aof);
+    (void)glob(pattern.data, 0, NULL, &parts);
+    for (size_t i = 0; i < parts.gl_pathc; i++)
+        if (is_after_first_start(parts.gl_pathv[i])) found = pattern.data;
+    if (found != NULL)
+        log_line(LOG_LEVEL_WARNING,
+                 "cannot start: Redis wrote '%s' after Kula first ran here. "
+                 "For Redis's keys, start Redis, stop it with SHUTDOWN SAVE, "
+                 "and start Kula in a dir that holds only %s. For Kula's "
+                 "keys, move '%s' away",
+                 found, rdb, found);
+    globfree(&parts);
+    buf_deinit(&pattern);
+    mem_free(aof);
+    mem_free(dir);
+    mem_free(rdb);
+    return found != NULL;
+}
+
+static void
+touch(const char *name)
+{
+    int fd = open(name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+
+    if (fd < 0) return;
+    (void)futimens(fd, NULL);
+    (void)close(fd);
+}
+
 int
 rdb_load_prepare(struct rdb_load *load, const struct settings *settings)
 {
-    int fd;
-
-    if (access(IDENTITY_FILE, F_OK) == 0 && access(MARKER, F_OK) != 0)
+    if (access(IDENTITY_FILE, F_OK) == 0 && access(MARKER, F_OK) != 0) {
+        /* A ring's node may hold a file for kula-ctl import. */
+        if (settings_is_default(settings, SETTING_RING_SEEDS) &&
+            refuses_newer_files(settings))
+            return ERR_STATE;
         return refuses_switch(settings) ? ERR_STATE : ERR_OK;
+    }
     load->name = find_file(settings, AT_FDCWD);
     if (!has_own_data(settings) &&
         ((settings_int(settings, SETTING_APPENDONLY) &&
           refuses_aof(settings)) ||
          (load->name != NULL && refuses_rdb(settings, load->name))))
         return ERR_STATE;
+    touch(FIRST_START);
     if (access(IDENTITY_FILE, F_OK) == 0) return ERR_OK;
     /* Also without a file: Redis may still hold the port, and save when it
      * stops. In a read-only directory this fails, and every start is the first.
      */
-    fd = open(MARKER, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-    if (fd >= 0) (void)close(fd);
+    touch(MARKER);
     return ERR_OK;
 }
 

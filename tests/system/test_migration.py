@@ -381,7 +381,7 @@ def test_a_new_node_loads_dump_rdb_once(make_node, start_redis, appendonly):
 def test_a_save_leaves_no_outdated_dump_rdb(start_node):
     node = start_node()
     dump = node.dir / "dump.rdb"
-    shutil.copy(FILE, dump)
+    shutil.copy2(FILE, dump)
     (node.dir / "dump.rdb.old").write_text("earlier")
     assert "Ignoring Redis data file './dump.rdb'" in node.restart().log()
     assert node.call("BGSAVE") and not dump.exists()
@@ -400,7 +400,7 @@ def test_an_abandoned_load_leaves_no_keys(make_node):
     assert node.start(wait=False).process.wait(TIMEOUT) == 1
     (node.dir / "dump.rdb").unlink()
     assert contents(node.start()) == {}
-    shutil.copy(FILE, node.dir / "dump.rdb")
+    shutil.copy2(FILE, node.dir / "dump.rdb")
     assert contents(node.restart()) == {}
 
 

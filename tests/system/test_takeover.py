@@ -126,6 +126,7 @@ def test_only_a_new_directory_is_refused(make_node, name):
     assert "does not read AOF" in refusal(node)
     (node.dir / name).unlink()
     node.start().call("SET", "key", "value")
+    (node.dir / "kula.first-start").unlink()  # as in a directory of 0.6
     (node.dir / name).touch()
     assert node.restart().call("GET", "key") == "value"
 
@@ -295,3 +296,31 @@ def test_a_peer_ends_the_default_rules(node, make_node, setting, is_kept):
         wait_for(lambda: IN_MEMORY not in status())
         assert peer.call("GETSET", "key", "newer") == (
             value if is_kept else None)
+
+
+@ci
+@pytest.mark.parametrize("appendonly", ["no", "yes"])
+def test_going_back_and_taking_over_again(stock, make_node, appendonly):
+    stock.start().call("SET", "token", 1)
+    program, stock.server = stock.server, SERVER
+    options = stock.options = ["--appendonly", appendonly]
+    stock.restart().stop()
+
+    shutil.copy(stock.dir / "dump.rdb.old", stock.dir / "dump.rdb")
+    stock.server, stock.options = program, ["--appendonly", "no"]
+    stock.start().call("CONFIG", "SET", "appendonly", appendonly)
+    wait_for(lambda: not stock.info()["aof_rewrite_in_progress"])
+    stock.options = options
+    assert stock.restart().call("RENAME", "token", "new")
+    stock.stop()
+
+    stock.server = SERVER
+    assert "holds only dump.rdb" in refusal(stock)
+    fresh = make_node(*options)
+    shutil.move(stock.dir / "dump.rdb", fresh.dir)
+    assert fresh.start().call("KEYS", "*") == ["new"]
+    if appendonly == "yes":
+        for path in stock.dir.glob(refusal(stock).split("'")[-2]):
+            path.unlink()
+    assert stock.start().ctl("export", stock.dir / "dump.rdb").returncode == 0
+    assert stock.restart().call("KEYS", "*") == ["token"]

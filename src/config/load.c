@@ -339,6 +339,13 @@ load_line(struct loading *load, struct bytes text)
                      (uint32_t)count - 1, why) != ERR_OK) {
         return problem(load, line, why, NULL);
     }
+    if (count == 2 && load->file_name[0] != '\0' &&
+        line_before_comment(line, load->unquoted, 1, false).size < line.size)
+        log_line(LOG_LEVEL_WARNING,
+                 "%s:%u: the text from '#' on is the value of %s, not a "
+                 "comment; quote it if that is intended",
+                 load->file_name, load->line_number,
+                 settings_name((enum setting)id));
     if (text_file_confusable(line) != NULL) {
         log_line(LOG_LEVEL_WARNING, "%s:%u: the value of %s contains %s",
                  load->file_name, load->line_number,

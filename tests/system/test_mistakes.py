@@ -307,6 +307,9 @@ def test_full_disk(make_node):
     ("--disk-max-bytes 3mb", "disk-max-bytes is below 32mb"),
     ("--scale-cpu-low 80", "should not exceed scale-cpu-high 70"),
     ("--scale-min-nodes 20", "should not exceed scale-max-nodes 16"),
+    ("--sloppy-quorum 5", "sloppy-quorum 5 exceeds"),
+    ("--sloppy-quorum 1 --quorum-mode strict", "sloppy-quorum applies only"),
+    ("--sloppy-quorum 1", ""),
     ("--write-quorum 4", "write-quorum 4 exceeds"),
     ("--replicas dc1:3 dc2:3 --write-quorum 4 --scale-cpu-high 0", ""),
     ("--replicas 1 --maxmemory 60mb --disk-max-bytes 1gb", "")])
@@ -337,3 +340,12 @@ def test_a_bad_acl_rule_is_pointed_out(tmp_path, rules, message):
     (tmp_path / "acl").write_text(f"user app {rules}\n")
     result = run(SERVER, "--check-config", "--aclfile", "acl", cwd=tmp_path)
     assert f"acl:1: {message}\n" in result.stderr
+
+
+@pytest.mark.parametrize("name", ["ring-secret", "logfile"])
+def test_a_value_that_looks_like_a_comment(tmp_path, name):
+    for value, warns in ("#todo", True), ('"#todo"', False), ("a#todo", False):
+        (tmp_path / "conf").write_text(f"{name} {value}\n")
+        result = run(SERVER, "conf", "--check-config", cwd=tmp_path)
+        assert result.returncode == 0 and "todo" not in result.stderr
+        assert (f"value of {name}, not a comment" in result.stderr) == warns

@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "config/choices.h"
 #include "diagnosis/diagnosis.h"
 #include "member/founding.h"
 #include "node/inside.h"
@@ -481,8 +482,8 @@ static void
 check_quorums(struct mistakes *all, const struct settings *settings,
               const struct ring_replicas *replicas)
 {
-    static const enum setting ids[] = {SETTING_READ_QUORUM,
-                                       SETTING_WRITE_QUORUM};
+    static const enum setting ids[] = {
+        SETTING_READ_QUORUM, SETTING_WRITE_QUORUM, SETTING_SLOPPY_QUORUM};
     uint32_t copies =
         replicas->is_auto ? RING_AUTO_COPIES : ring_replicas_total(replicas);
 
@@ -494,6 +495,11 @@ check_quorums(struct mistakes *all, const struct settings *settings,
                 " exceeds the number of copies, so it acts as %u.",
                 settings_name(ids[i]), settings_int(settings, ids[i]), copies);
     }
+    if (settings_int(settings, SETTING_SLOPPY_QUORUM) > 0 &&
+        settings_int(settings, SETTING_QUORUM_MODE) == QUORUM_STRICT)
+        add(all, "setup",
+            "With quorum-mode strict, sloppy-quorum applies only to prefixes "
+            "and connections that choose sloppy mode.");
 }
 
 static void

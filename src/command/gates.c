@@ -196,6 +196,14 @@ gates_oom(const struct cmd_call *call)
         (void)snprintf(oom.text, sizeof(oom.text), "%s Full: %s.",
                        GATES_OOM_TEXT, label);
     lock_drop(&labels->lock);
+    if (store_is_disk_full(call->store) ||
+        exceeds_tier(call->env->shared,
+                     multi_bytes(call->client) + call_bytes(call))) {
+        size_t used = strlen(oom.text);
+
+        (void)snprintf(oom.text + used, sizeof(oom.text) - used,
+                       " The write does not fit into disk-max-bytes.");
+    }
     return oom;
 }
 

@@ -226,7 +226,8 @@ def test_full(folder):
             count += replies.count(False)
         check(any(replies), "a full disk refuses writes")
         reply = client("SET", "more", "x")
-        check(reply == OOM, "as a full memory does", reply)
+        check(reply == OOM + b" The write does not fit into disk-max-bytes.",
+              "as a full memory does", reply)
         check(count > DISK // SIZE // 3, "it had room for", count)
         check(server.disk_bytes() <= DISK, "the limit holds",
               server.disk_bytes())

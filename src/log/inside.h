@@ -106,7 +106,8 @@ struct log {
     uint64_t next_id;
     struct rng rng;
     uint32_t segment_bytes;
-    uint64_t wanted; /* bytes of a frame that found no segment large enough */
+    uint64_t wanted;  /* bytes of a frame that found no segment large enough */
+    bool lacks_large; /* has_lost is set for a missed frame without space */
     _Atomic int large_error; /* why there is none, until large_ms; or 0 */
     int64_t large_ms;
 

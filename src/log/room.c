@@ -88,14 +88,17 @@ log_judge(struct log *log)
     uint64_t left = log->has_failed_make ? room_left(log) : UINT64_MAX;
     uint64_t reserve = log->segment_bytes / RESERVE_SHARE;
     uint64_t least = cleaning_needs(log) + reserve;
+    /* Deleting the large value ends that failure. */
+    bool may_delete = log->lacks_large && log->write_error == 0;
 
     log->stats.lacks_room = left < least;
-    atomic_store_explicit(&log->is_refusing,
-                          left < least || log->has_failed_sync ||
-                              log_failed_at(log) != LOG_NO_FAILURE,
-                          memory_order_relaxed);
+    atomic_store_explicit(
+        &log->is_refusing,
+        left < least || log->has_failed_sync ||
+            (log_failed_at(log) != LOG_NO_FAILURE && !may_delete),
+        memory_order_relaxed);
     atomic_store_explicit(&log->refuses_growth,
-                          left < least + reserve ||
+                          left < least + reserve || log->lacks_large ||
                               (log->large_error != 0 &&
                                (log_is_missing(log) || log->clean.lacks_room)),
                           memory_order_relaxed);
@@ -216,6 +219,12 @@ uint64_t
 log_disk_bytes(const struct log *log)
 {
     return atomic_load(&log->disk_bytes);
+}
+
+uint64_t
+log_segment_size(const struct log *log)
+{
+    return log->segment_bytes;
 }
 
 void

@@ -32,5 +32,6 @@ uint64_t log_write_max(const struct log *log);
 void log_note_free(struct log *log, uint64_t free_bytes);
 /* Return the log's files plus the free space beside them; 0 if unknown. */
 uint64_t log_disk_bytes(const struct log *log);
+uint64_t log_segment_size(const struct log *log);
 
 #endif

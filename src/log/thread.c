@@ -493,7 +493,14 @@ could_not_make(struct log *log, const struct log_task *task, int error,
         log->large_error = error;
         log->large_ms = now_ms + REST_MS;
         log->wanted = 0;
-        if (log_is_missing(log)) atomic_store(&log->error, error);
+        if (!log_is_missing(log)) return;
+        atomic_store(&log->error, error);
+        /* As after a failed sync, replies might wait for ever. */
+        if (log_is_strict(log) && log_failed_at(log) == LOG_NO_FAILURE) {
+            log->lacks_large = true;
+            atomic_store(&log->failed_at, log->position + 1);
+            atomic_store(&log->has_lost, true);
+        }
         return;
     }
     /* one that was cut behind its last frame leaves room for one like it; if
@@ -661,7 +668,8 @@ log_done(struct log *log, const struct log_task *task, int error,
     case LOG_TASK_DONE: break;
     }
     publish(log);
-    if (log->lost_hold.from == UINT64_MAX &&
+    if (log->missed_hold.from == UINT64_MAX) log->lacks_large = false;
+    if (log->lost_hold.from == UINT64_MAX && !log->lacks_large &&
         atomic_exchange(&log->has_lost, false))
         end_write_failure(log);
     log_judge(log);

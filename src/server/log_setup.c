@@ -14,6 +14,7 @@
 #include "node/storage/log.h"
 #include "node/storage/save.h"
 #include "os/disk/file_memory.h"
+#include "os/disk/log_space.h"
 #include "os/disk/snapshot_dir.h"
 #include "os/process/process.h"
 #include "persist/set_recovery.h"
@@ -22,7 +23,7 @@
 #include <errno.h>
 #include <string.h>
 
-enum { TEMPORARY_SEGMENT_BYTES_MIN = 4 * 1024 * 1024 };
+enum { SEGMENT_BYTES_MIN = 4 * 1024 * 1024, SEGMENTS_PER_DISK = 16 };
 
 struct log_facts *
 log_setup_facts(const struct log_setup *setup)
@@ -192,6 +193,25 @@ empty_recovery(void)
     return recovery;
 }
 
+/* Compaction needs several segments, so a small disk gets small ones. On a full
+ * disk, a spare one must still hold the live data of any existing file. */
+static uint32_t
+fit_segment(const struct log_setup *setup, const struct log_disk_file *files,
+            uint32_t count)
+{
+    uint64_t share = log_space_free(setup->dir_fd) / SEGMENTS_PER_DISK;
+    uint64_t least = SEGMENT_BYTES_MIN;
+    uint32_t bytes = LOG_SEGMENT_BYTES;
+
+    for (uint32_t i = 0; i < count; i++) {
+        share += files[i].bytes / SEGMENTS_PER_DISK;
+        least = max_u64(least, files[i].bytes);
+    }
+    while (bytes > share && bytes / 2 >= least)
+        bytes /= 2;
+    return bytes;
+}
+
 int
 log_setup_open(struct log_setup *setup, const struct log_disk_file *files,
                uint32_t count, bool is_new)
@@ -209,8 +229,10 @@ log_setup_open(struct log_setup *setup, const struct log_disk_file *files,
 
         config.policy = LOG_SYNC_NO;
         while (config.segment_bytes > live / 8 &&
-               config.segment_bytes > TEMPORARY_SEGMENT_BYTES_MIN)
+               config.segment_bytes > SEGMENT_BYTES_MIN)
             config.segment_bytes /= 2;
+    } else if (!log_setup_has_tier(setup)) {
+        config.segment_bytes = fit_segment(setup, files, count);
     }
     process_random(&config.seed, sizeof(config.seed));
     setup->log = log_new(&config);

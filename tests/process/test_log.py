@@ -635,10 +635,11 @@ def test_full_disk(folder):
 def test_rewrite_without_room(folder):
     """Two segments take the disk: a third would leave none for writers."""
     cases.full_only()
-    if not mount(folder, 200):
+    if not mount(folder, 2000):  # for segments of the full size
         cases.skip("cannot mount tmpfs")
     try:
         server = Server(folder)
+        subprocess.run(["mount", "-o", "remount,size=200m", folder], check=True)
         with server.client() as client:
             check(fill(client, 82_000, b"v" * 950) is None, "there is room")
             client("BGREWRITEAOF")
@@ -672,15 +673,21 @@ def full_disk(folder):
         check(client("DEL", *gone) == len(gone), "keys can be removed")
         check(wait_until(lambda: client("SET", "more", 1) == b"+OK"),
               "which makes room")
-        while (reply := client("SET", f"key:{count}", b"x" * 100_000)) == b"+OK":
-            count += 1
-        check(reply == FULL, "until it is full again", reply)
-        check("cannot be written: No space left on device" in server.log(),
-              "the server's log says so, too", server.log())
+
+        def is_full():  # compaction may still end a refusal
+            nonlocal count
+            while (reply := client("SET", f"key:{count}",
+                                   b"x" * 100_000)) == b"+OK":
+                count += 1
+            return reply == FULL and "be written: No space left" in server.log()
+
+        check(peer.wait_until(is_full), "full again, as the log says",
+              server.log())
         os.remove(ballast)
         check(wait_until(lambda: client("SET", "again", 1) == b"+OK"),
               "with room again, writes are taken")
-        check("can be written again" in server.log(), "and that", server.log())
+        check(peer.wait_until(lambda: "can be written again" in server.log()),
+              "and that", server.log())
     server.kill()
     server = Server(folder)
     with server.client() as client:

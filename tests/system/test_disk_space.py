@@ -42,7 +42,8 @@ def check_recovers(client):
 def test_a_value_beyond_the_tier_gets_oom(start_node):
     client = start_tier(start_node, 16, "allkeys-lru")
     client.set("kept", 1)
-    assert not is_stored(client, "SET", "large", bytes(15 * MIB))
+    with pytest.raises(redis.ResponseError, match="fit into disk-max-bytes"):
+        client.set("large", bytes(15 * MIB))
     assert client.incr("kept") == 2
 
 
@@ -161,7 +162,7 @@ def test_a_cache_evicts_before_its_disk_is_full(make_ring, count):
 
 @pytest.mark.ci
 @pytest.mark.parametrize("options, mib, warning", [
-    (("--appendonly", "yes"), 200, "too small for the commit log"),
+    (("--appendonly", "yes"), 110, "too small for the commit log"),
     (("--save", "3600 1"), 80, "too full for the next snapshot"),
     (("--disk-max-bytes", "112mb"), 200, "near what disk-max-bytes can hold"),
 ])
@@ -176,6 +177,33 @@ def test_status_warns_before_a_disk_refuses(make_node, options, mib, warning):
         assert client.set("small", 1)
         client.flushall()
         wait_for(lambda: warning not in status_text(node))
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("policy", ["allkeys-lru", "noeviction"])
+def test_a_small_disk_holds_its_capacity(make_node, policy):
+    node = make_node("--appendonly", "yes", "--maxmemory-policy", policy)
+    with small_disks([node], 100):
+        client = node.start().client()
+        for number in range(4000):
+            client.set(number % 1100, os.urandom(50_000))
+        assert "cannot be written" not in node.log()
+        with pytest.raises(redis.ResponseError, match="MISCONF"):
+            for number in range(4000):
+                client.set(f"more:{number}", os.urandom(50_000))
+        client.flushall()
+        wait_for(lambda: client.pipeline(False).set("a", 1).execute(False)
+                 == [True])
+
+
+@pytest.mark.ci
+def test_a_missing_spare_segment_is_only_a_warning(make_node):
+    node = make_node("--appendonly", "yes", "--disk-max-bytes", "2gb")
+    with small_disks([node], 136):
+        node.start()
+        wait_for(lambda: "log's next segment" in status_text(node))
+        assert node.call("SET", "key", 1)
+        assert "cannot be written" not in node.log()
 
 
 def edit_of(number):

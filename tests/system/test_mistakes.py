@@ -295,7 +295,7 @@ def test_full_disk(make_node):
         wait_for(lambda: "Repair its disk, or free space on it" in
                  node.ctl("status").stdout)
         assert verdict(node) == ("NOT HEALTHY", 1)
-        assert "No space left" in node.log()
+        wait_for(lambda: "No space left" in node.log())
     finally:
         node.close()
         run("umount", "-l", node.dir)

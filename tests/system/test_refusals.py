@@ -11,7 +11,7 @@ import pytest
 import redis
 
 from admin_port import AdminPort
-from harness import TOP, wait_for
+from harness import TOP, run, wait_for
 from small_disk import small_disks, status_text
 
 SOURCE = (TOP / "src/command/gates.c").read_text()
@@ -70,7 +70,8 @@ class Cases:
         return node, "the last save failed"
 
     def log_growth(self):
-        node = self.make_node(*LOG)
+        # A tier's segments do not shrink with the disk.
+        node = self.make_node(*LOG, "--disk-max-bytes", "2gb")
         fill(self._start(node, small=[node]), "MISCONF")
         assert node.call("DEL", 1) == 1
         return node, "No space left on device"
@@ -110,3 +111,25 @@ def test_a_refusal_is_reported(make_node, make_ring, gate):
         wait_for(is_reported, "status and the metric")
         wait_for(lambda: is_reported()
                  and f"refuses writes: {reason}" in node.log(), "the log")
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("cure", ["delete", "enlarge"])
+def test_no_reply_waits_for_a_value_beyond_the_disk(make_node, cure):
+    node = make_node(*LOG, "--appendfsync", "always")
+    with small_disks([node], 30):
+        node.start().call("SET", "kept", 1)
+        with pytest.raises(redis.RedisError, match="closed|reset|MISCONF"):
+            node.call("EVAL", "redis.call('SET', KEYS[1], ARGV[1]:rep(400))",
+                      1, "large", os.urandom(100_000))
+        repeat_until("MISCONF", lambda _: node.call("INCR", "kept"))
+        assert node.call("GET", "kept") == "1"
+        if cure == "delete":
+            repeat_until("command ran", lambda _: node.call("DEL", "large"))
+        else:
+            run("mount", "-o", "remount,size=200m", node.dir, check=True)
+        client = node.client()
+        wait_for(lambda: client.pipeline(False).set("a", 1).execute(False)
+                 == [True])
+        node.kill()
+        assert node.start().call("DBSIZE") == 2 + (cure == "enlarge")

@@ -70,9 +70,9 @@ struct marks {
 /* Compaction cannot free the segments in use and ahead. So they always fit
  * below `waits`, even if that exceeds a tiny limit. */
 static struct marks
-marks_of(const struct settings *settings, uint64_t most)
+marks_of(uint64_t segment_size, uint64_t most)
 {
-    uint64_t segment = most > 0 ? segment_bytes(settings) : 0;
+    uint64_t segment = most > 0 ? segment_size : 0;
     uint64_t cleaned = most - min_u64(most / 2, SEGMENTS_SPARE * segment);
 
     return (struct marks){cleaned / 5 * 4, cleaned,
@@ -82,7 +82,7 @@ marks_of(const struct settings *settings, uint64_t most)
 uint64_t
 disk_limit_capacity(const struct settings *settings)
 {
-    return marks_of(settings, most_bytes(settings)).lives;
+    return marks_of(segment_bytes(settings), most_bytes(settings)).lives;
 }
 
 uint64_t
@@ -94,7 +94,7 @@ disk_limit_log_capacity(const struct cmd_shared *shared)
     if (log == NULL || shared->log_facts.is_on_demand) return 0;
     disk = log_disk_bytes(log);
     if (disk > 0 && (most == 0 || disk < most)) most = disk;
-    return marks_of(shared->settings, most).lives;
+    return marks_of(log_segment_size(log), most).lives;
 }
 
 /* Return the live bytes above which keys are evicted for the file system, or 0
@@ -114,6 +114,7 @@ cache_capacity(const struct cmd_shared *shared)
 const char *
 disk_limit_warning(const struct cmd_shared *shared, uint64_t free_bytes)
 {
+    const struct log *log = atomic_load(&shared->log);
     uint64_t capacity = disk_limit_log_capacity(shared);
     uint64_t live = info_live_bytes(shared->store);
 
@@ -121,7 +122,12 @@ disk_limit_warning(const struct cmd_shared *shared, uint64_t free_bytes)
         save_state(shared) == SAVE_NONE && live > free_bytes / 5 * 4)
         return "The disk is nearly too full for the next snapshot. Writes are "
                "refused if a save fails. Free some space, or enlarge the disk.";
-    if (capacity == 0 || live <= capacity / 5 * 4) return NULL;
+    if (capacity == 0 || log == NULL) return NULL;
+    if (live <= capacity / 5 * 4)
+        return free_bytes >= log_segment_size(log)
+                   ? NULL
+                   : "The disk has no space for the commit log's next segment. "
+                     "Free some space, or enlarge the disk.";
     if (capacity == cache_capacity(shared))
         return "The disk limits this cache: the commit log is near its "
                "capacity, where keys are evicted. If none can be, writes will "
@@ -147,7 +153,8 @@ void
 node_size_log(const struct settings *settings, struct log_config *config)
 {
     config->segment_bytes = segment_bytes(settings);
-    config->wait_bytes = marks_of(settings, most_bytes(settings)).waits;
+    config->wait_bytes =
+        marks_of(config->segment_bytes, most_bytes(settings)).waits;
 }
 
 /* Other primaries count memory, and a cold key frees very little. So the
@@ -242,17 +249,17 @@ fit_file_system(struct worker *worker, struct log *log,
 {
     const struct cmd_shared *shared = &worker->node->shared;
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
-    struct marks marks = marks_of(shared->settings, log_disk_bytes(log));
+    struct marks marks = marks_of(log_segment_size(log), log_disk_bytes(log));
     uint64_t lives = cache_capacity(shared);
-    bool applies =
-        lives > 0 && !shared->is_loading && !store_is_reclaiming(shared->store);
+    bool applies = disk_limit_log_capacity(shared) > 0 && !shared->is_loading &&
+                   !store_is_reclaiming(shared->store);
 
     upkeep->is_short = applies && stats->bytes > marks.cleaned &&
                        stats->bytes > live_bytes + live_bytes / 8;
     upkeep->in_vain = stats->file_bytes > marks.waits ? upkeep->in_vain + 1 : 0;
     if (!upkeep->is_short || upkeep->in_vain > WAIT_TICKS_MOST) marks.waits = 0;
     log_wait_above(log, marks.waits);
-    if (applies && live_bytes > lives)
+    if (applies && lives > 0 && live_bytes > lives)
         evict_excess(worker, log, live_bytes, live_bytes - lives);
     upkeep->was_live = live_bytes;
 }
@@ -263,7 +270,8 @@ fit_tier(struct worker *worker, struct log *log, const struct log_stats *stats,
 {
     const struct settings *settings = worker->node->shared.settings;
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
-    struct marks marks = marks_of(settings, most_bytes(settings));
+    struct marks marks =
+        marks_of(segment_bytes(settings), most_bytes(settings));
     uint64_t cleaned = marks.cleaned, lives = marks.lives;
     /* while writers wait for cleaning there has to be some, even if what takes
      * the room are segments made ahead */
@@ -314,7 +322,8 @@ disk_limit_tick(struct worker *worker, const struct log_stats *stats,
      */
     live_bytes += log_hidden_bytes(
         log, live_bytes,
-        marks_of(settings, most > 0 ? most : log_disk_bytes(log)).cleaned,
+        marks_of(log_segment_size(log), most > 0 ? most : log_disk_bytes(log))
+            .cleaned,
         worker->node->log_upkeep.is_short);
     if (most > 0) {
         fit_tier(worker, log, stats, live_bytes);

@@ -842,6 +842,9 @@ tell_error(struct log_disk *disk)
     int error = log_error(disk->log);
 
     if (error == disk->told_error) return;
+    /* Only a spare segment is missing. */
+    if (error == ENOSPC && log_may_write(disk->log) && log_may_grow(disk->log))
+        return;
     disk->told_error = error;
     if (error != 0) {
         log_line(LOG_LEVEL_WARNING, "the commit log cannot be written: %s",

@@ -164,7 +164,7 @@ def test_a_cache_evicts_before_its_disk_is_full(make_ring, count):
 @pytest.mark.parametrize("options, mib, warning", [
     (("--appendonly", "yes"), 110, "too small for the commit log"),
     (("--save", "3600 1"), 80, "too full for the next snapshot"),
-    (("--disk-max-bytes", "112mb"), 200, "near what disk-max-bytes can hold"),
+    (("--disk-max-bytes", "124mb"), 200, "near what disk-max-bytes can hold"),
 ])
 def test_status_warns_before_a_disk_refuses(make_node, options, mib, warning):
     node = make_node(*options)

@@ -2,6 +2,7 @@
 
 #include "bus/wire.h"
 #include "command/outbox.h"
+#include "command/txn/branch_format.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/one_set/parallel.h"
@@ -233,6 +234,22 @@ look_up(struct execution *exec, struct cmd_call *call, struct local_set *local,
     return outcome;
 }
 
+/* Only the primary knows which tombstones deleted nothing (store/watch.h). */
+static bool
+confirms_absent_watch(const struct cmd_call *call)
+{
+    struct branch_head head;
+    struct branch_key key;
+
+    if (call->spec->route != CMD_ROUTE_COMMIT ||
+        !branch_read_head(call->args[1], &head))
+        return false;
+    while (branch_read_key(&head.keys, &key)) {
+        if (key.flags & BRANCH_KEY_WATCH_ABSENT) return true;
+    }
+    return false;
+}
+
 /* Even a stale read must not go back behind one that another copy has answered.
  * After WATCH, that would lose an update. */
 static bool
@@ -251,7 +268,8 @@ can_serve(const struct coord *coord, const struct op *op,
         return false;
     if (info->primary == RSET_NO_OWNER) return plan.is_local;
     if (!info->holds_tenure &&
-        (info->may_lag || (!op_is_batch(op) && !set_locks_allow(local, call))))
+        (info->may_lag || confirms_absent_watch(call) ||
+         (!op_is_batch(op) && !set_locks_allow(local, call))))
         return false;
     return plan.is_local ||
            count_usable(coord, local->set, plan.copies) >= plan.copies;

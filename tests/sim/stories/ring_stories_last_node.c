@@ -166,6 +166,10 @@ CASE(last_node, deleting_a_missing_key_aborts_no_exec_even_after_a_stall)
     for (uint32_t node = 0; node < 5; node++)
         answers(sim, node, DELETE_WATCHED("{page}2"), 5,
                 BEFORE_EXEC "*1\r\n+PONG\r\n");
+    /* These keys make the transaction span replica sets. */
+    for (uint32_t node = 0; node < 5; node++)
+        answers(sim, node, "WATCH a b c d\r\n" DELETE_WATCHED("{page}2"), 6,
+                OK BEFORE_EXEC "*1\r\n+PONG\r\n");
     answers(sim, owners[0],
             "WATCH {page}2\r\nSET {page}2 v\r\nDEL {page}2\r\n" DELETE_WATCHED(
                 "{page}2"),

@@ -270,10 +270,10 @@ struct cmd_host {
     void (*after_command)(struct cmd_env *env, struct client *client);
     /* Answer any request of a client with CLIENT_SENTINEL. */
     void (*sentinel)(struct cmd_call *call);
-    /* For a client of role-port: see server/role.h. */
+    /* For a client of role-port: see connection/role.h. */
     void (*role)(const struct cmd_call *call, struct role *role);
     uint16_t (*node_number)(const struct cmd_call *call);
-    /* Run a command in the ring's view: server/view.h. */
+    /* Run a command in the ring's view: server/ring/view.h. */
     void (*relay)(struct cmd_call *call);
     void (*own_slots)(const struct cmd_env *env, struct census_slots *slots);
     /* Query the other nodes. The client's reply waits for the query to end,

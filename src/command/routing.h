@@ -78,7 +78,7 @@ enum cmd_merge {
     CMD_MERGE_ANY,    /* any reply that is not null; not for CMD_ROUTE_SPLIT */
 };
 
-/* How a server command covers the ring; see server/view.h. */
+/* How a server command covers the ring; see server/ring/view.h. */
 enum cmd_view {
     CMD_VIEW_NONE, /* the default: it concerns one node */
     CMD_VIEW_SUM,  /* add integers */

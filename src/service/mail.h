@@ -23,7 +23,7 @@ enum mail_kind {
     MAIL_ANSWER = 81,
     MAIL_MONITOR = 82,     /* a line, as RESP: monitor.c */
     MAIL_IDLE_TIMES = 89,  /* idle_times.h */
-    MAIL_BACKUP_STEP = 90, /* storage/backup_relay.h */
+    MAIL_BACKUP_STEP = 90, /* backup/backup_relay.h */
     MAIL_BACKUP_REPLY = 91,
 };
 

@@ -7,6 +7,7 @@
 #include "command/prefix.h"
 #include "command/server/save.h"
 #include "config/policy_name.h"
+#include "log/room.h"
 #include "member/catalog.h"
 #include "replication/host/access.h"
 #include "replication/host/pause.h"
@@ -145,6 +146,7 @@ begin_linking(struct node *node)
         end_linking(node, BACKUP_BEGUN);
         return false;
     }
+    log_note_backup(log, true);
     backup->log = log;
     backup->snapshots = stats.snapshots;
     backup->state = BACKUP_LINKING;
@@ -173,11 +175,13 @@ backup_tick(struct worker *worker)
 {
     struct node *node = worker_node(worker);
     struct backup *backup = state_of(node);
+    struct log *log = atomic_load(&node_shared(node)->log);
 
     if (LIKELY(atomic_load(&backup->worker) != worker)) return;
     look_at_links(node);
     if (backup->owner != NULL || backup->state == BACKUP_LINKING) return;
     node_effects(node)->backup->remove(node_effects(node)->backup_self);
+    if (log != NULL) log_note_backup(log, false);
     backup->state = BACKUP_BEGUN;
     atomic_store(&save_log_request(node)->is_open, false);
     atomic_store(&backup->worker, NULL);

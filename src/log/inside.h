@@ -165,7 +165,8 @@ struct log {
     _Atomic bool waits_for_peer;     /* room.h */
     uint64_t wait_bytes, file_bytes; /* log_config; file_bytes() in thread.c */
     _Atomic uint64_t wait_above, write_max, disk_bytes; /* room.h */
-    _Atomic bool awaits_compaction;
+    _Atomic uint64_t snapshot_shared, snapshot_own, backup_end;
+    _Atomic bool awaits_compaction, refuses_save;
     _Atomic bool is_congested;
     _Atomic bool is_behind; /* the next segment is late, this one nearly full */
 };

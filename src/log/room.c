@@ -228,6 +228,43 @@ log_segment_size(const struct log *log)
 }
 
 void
+log_note_snapshot(struct log *log, struct snapshot_space space)
+{
+    log->snapshot_shared = space.shared;
+    log->snapshot_own = space.own;
+}
+
+struct snapshot_space
+log_snapshot_space(const struct log *log)
+{
+    return (struct snapshot_space){log->snapshot_shared, log->snapshot_own};
+}
+
+void
+log_set_refuses_save(struct log *log, bool refuses)
+{
+    atomic_store(&log->refuses_save, refuses);
+}
+
+bool
+log_refuses_save(const struct log *log)
+{
+    return atomic_load(&log->refuses_save);
+}
+
+void
+log_note_backup(struct log *log, bool has_links)
+{
+    atomic_store(&log->backup_end, has_links ? log_here(log) >> 32 : 0);
+}
+
+bool
+log_backup_pins_oldest(struct log *log)
+{
+    return log_first(log) >> 32 < atomic_load(&log->backup_end);
+}
+
+void
 log_limit_unsynced(struct log *log, uint64_t bytes)
 {
     lock_take(&log->lock);

@@ -34,4 +34,21 @@ void log_note_free(struct log *log, uint64_t free_bytes);
 uint64_t log_disk_bytes(const struct log *log);
 uint64_t log_segment_size(const struct log *log);
 
+/* The bytes of the segments in dir/snapshot. */
+struct snapshot_space {
+    uint64_t shared; /* also in the log, but compaction cannot free them */
+    uint64_t own;    /* the next snapshot frees them */
+};
+
+void log_note_snapshot(struct log *log, struct snapshot_space space);
+struct snapshot_space log_snapshot_space(const struct log *log);
+
+/* Whether a new snapshot would leave the log too little of the disk. */
+void log_set_refuses_save(struct log *log, bool refuses);
+bool log_refuses_save(const struct log *log);
+
+/* Call it when a backup has linked the closed segments, and when it ends. */
+void log_note_backup(struct log *log, bool has_links);
+bool log_backup_pins_oldest(struct log *log);
+
 #endif

@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "base/number.h"
 #include "command/server/admin.h"
+#include "log/room.h"
 
 static bool
 claim(struct log_facts *facts, int64_t now_ms)
@@ -91,6 +92,12 @@ ask_save(struct cmd_call *call, bool may_wait)
 
     if (log == NULL && !is_on_demand) {
         reply_error(call->reply, no_log);
+        return false;
+    }
+    if (!is_on_demand && log_refuses_save(log)) {
+        reply_error(call->reply,
+                    "ERR a snapshot would leave too little disk space for the "
+                    "commit log; use kula-ctl backup, or enlarge the disk");
         return false;
     }
     if (!claim(facts, call->env->now_ms)) {

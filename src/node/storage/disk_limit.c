@@ -85,6 +85,28 @@ disk_limit_capacity(const struct settings *settings)
     return marks_of(segment_bytes(settings), most_bytes(settings)).lives;
 }
 
+/* Return maxmemory if keys are evicted for the file system, or else 0. */
+static uint64_t
+cache_memory(const struct cmd_shared *shared)
+{
+    if (most_bytes(shared->settings) > 0 || !cmd_may_evict(shared)) return 0;
+    return (uint64_t)settings_int(shared->settings, SETTING_MAXMEMORY);
+}
+
+/* Return the part of `disk` that the log may plan with. Compaction frees
+ * nothing that a snapshot or backup pins. So a cache keeps a fifth free for the
+ * writes during a backup, as far as maxmemory still fits. */
+static uint64_t
+usable_bytes(const struct cmd_shared *shared, const struct log *log,
+             uint64_t disk, uint64_t pinned)
+{
+    uint64_t rest = disk - min_u64(disk, pinned), memory = cache_memory(shared);
+
+    if (memory == 0) return rest;
+    return min_u64(rest, max_u64(rest / 5 * 4, (memory / 4 + 1) * 5) +
+                             SEGMENTS_SPARE * log_segment_size(log));
+}
+
 uint64_t
 disk_limit_log_capacity(const struct cmd_shared *shared)
 {
@@ -92,7 +114,8 @@ disk_limit_log_capacity(const struct cmd_shared *shared)
     uint64_t most = most_bytes(shared->settings), disk;
 
     if (log == NULL || shared->log_facts.is_on_demand) return 0;
-    disk = log_disk_bytes(log);
+    disk = usable_bytes(shared, log, log_disk_bytes(log),
+                        log_snapshot_space(log).shared);
     if (disk > 0 && (most == 0 || disk < most)) most = disk;
     return marks_of(log_segment_size(log), most).lives;
 }
@@ -102,13 +125,10 @@ disk_limit_log_capacity(const struct cmd_shared *shared)
 static uint64_t
 cache_capacity(const struct cmd_shared *shared)
 {
-    int64_t memory = settings_int(shared->settings, SETTING_MAXMEMORY);
+    uint64_t memory = cache_memory(shared);
     uint64_t capacity = disk_limit_log_capacity(shared);
 
-    if (capacity == 0 || memory == 0 || most_bytes(shared->settings) > 0 ||
-        !cmd_may_evict(shared))
-        return 0;
-    return max_u64(capacity, (uint64_t)memory);
+    return capacity > 0 && memory > 0 ? max_u64(capacity, memory) : 0;
 }
 
 const char *
@@ -243,6 +263,21 @@ evict_excess(struct worker *worker, const struct log *log, uint64_t live_bytes,
     (void)store_evict_from_disk(store, step, worker->env->wall_ms);
 }
 
+/* A snapshot pins the whole log, and frees the previous one. The rest must hold
+ * the present keys, and maxmemory if the disk can: eviction stops there. */
+static bool
+fits_snapshot(const struct cmd_shared *shared, const struct log *log,
+              uint64_t log_bytes, uint64_t live_bytes)
+{
+    uint64_t segment = log_segment_size(log), memory = cache_memory(shared);
+    uint64_t disk = log_disk_bytes(log) + log_snapshot_space(log).own;
+    uint64_t rest =
+        usable_bytes(shared, log, disk, max_u64(log_bytes, live_bytes));
+
+    if (marks_of(segment, disk).lives < memory) memory = 0;
+    return marks_of(segment, rest).lives >= max_u64(live_bytes, memory);
+}
+
 static void
 fit_file_system(struct worker *worker, struct log *log,
                 const struct log_stats *stats, uint64_t live_bytes)
@@ -254,6 +289,10 @@ fit_file_system(struct worker *worker, struct log *log,
     bool applies = disk_limit_log_capacity(shared) > 0 && !shared->is_loading &&
                    !store_is_reclaiming(shared->store);
 
+    log_set_refuses_save(
+        log,
+        lives > 0 && !fits_snapshot(shared, log, stats->bytes, live_bytes));
+    if (lives > 0) marks.cleaned = disk_limit_log_capacity(shared) / 4 * 5;
     upkeep->is_short = applies && stats->bytes > marks.cleaned &&
                        stats->bytes > live_bytes + live_bytes / 8;
     upkeep->in_vain = stats->file_bytes > marks.waits ? upkeep->in_vain + 1 : 0;

@@ -742,6 +742,12 @@ static void
 begin_cleaning(struct worker *worker, struct log *log,
                const struct log_stats *stats)
 {
+    /* The copies would use up the space that is left, and free none. A disk
+     * tier is short of its own limit, to which a backup does not count. */
+    if ((worker->node->log_upkeep.is_short || log_error(log) != 0) &&
+        disk_limit_capacity(worker->node->shared.settings) == 0 &&
+        log_backup_pins_oldest(log))
+        return;
     /* on a full disk the present segment may be all there is */
     if ((log_error(log) != 0 || log_awaits_compaction(log)) &&
         log_here(log) >> 32 == stats->first_id)

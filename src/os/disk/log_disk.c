@@ -897,7 +897,8 @@ work(struct log_disk *disk, struct log_task *task)
     for (;;) {
         int error;
 
-        log_space_measure(disk->log, disk->dir_fd, &disk->space_due_ms);
+        log_space_measure(disk->log, disk->dir_fd, disk->data_fd,
+                          &disk->space_due_ms);
         log_next(disk->log, clock_mono_ms(), task);
         tell_error(disk);
         if (task->kind == LOG_TASK_WAIT || task->kind == LOG_TASK_DONE) return;

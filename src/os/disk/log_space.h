@@ -9,7 +9,8 @@
 enum { LOG_SPACE_MS = 2000 }; /* between measurements */
 
 uint64_t log_space_free(int fd); /* UINT64_MAX: unknown */
-/* Call log_note_free() if *due_ms has passed, and advance that time. */
-void log_space_measure(struct log *log, int dir_fd, int64_t *due_ms);
+/* Tell the log its space if *due_ms has passed, and advance that time. */
+void log_space_measure(struct log *log, int dir_fd, int data_fd,
+                       int64_t *due_ms);
 
 #endif

@@ -60,17 +60,16 @@ struct session {
     size_t out_largest; /* the largest reply since out was empty */
     int64_t out_soft_since_ms; /* over the soft limit since; 0: not */
     struct buf held;           /* what a WAITING command has already replied */
-    size_t pushed_behind; /* bytes of pushes behind its commands in flight */
-    struct blocked
-        *blocked;           /* its WAITING blocking command; blocked/ owns it */
-    int64_t sleep_until_ms; /* monotonic, of a WAITING sleeper; 0: none */
-    bool is_closing;        /* flush, then close */
-    bool is_draining;       /* a request was refused: input is discarded */
-    bool wants_more;        /* has whole commands left: give it another turn */
-    bool is_stalled;        /* query may begin with a whole command */
-    bool may_read_ahead;    /* there is room for requests that can't run yet */
-    bool has_more;          /* replies that are due, but for what is unsent */
-    bool is_postponed;      /* its next command is held back */
+    size_t pushed_behind;    /* bytes of pushes behind its commands in flight */
+    struct blocked *blocked; /* its WAITING command; blocked/ owns it */
+    int64_t sleep_until_ms;  /* monotonic, of a WAITING sleeper; 0: none */
+    bool is_closing;         /* flush, then close */
+    bool is_draining;        /* a request was refused: input is discarded */
+    bool wants_more;         /* has whole commands left: give it another turn */
+    bool is_stalled;         /* query may begin with a whole command */
+    bool may_read_ahead;     /* there is room for requests that can't run yet */
+    bool has_more;           /* replies that are due, but for what is unsent */
+    bool is_postponed;       /* its next command is held back */
     bool is_paused;  /* by CLIENT PAUSE or a restart; the command is dropped if
                       * the client closes */
     bool is_behind;  /* its next command waits for those under way */

@@ -62,7 +62,8 @@ finish(struct coord *coord, struct op *op)
     if (UNLIKELY(op->set.holder != RING_NOBODY))
         own_reads_note_reply(coord, op);
     op_end(coord, op);
-    if (UNLIKELY(op->outbox.used > 0)) op_outbox_finish(coord, op);
+    if (UNLIKELY(op->outbox.used > 0 || op->must_fill))
+        op_outbox_finish(coord, op);
     if (op->batch != NULL) finish_members(coord, op);
     if (op->is_uncounted) op_stats_count(coord, op);
     if (asker->item != NULL) {

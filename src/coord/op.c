@@ -666,6 +666,7 @@ op_end(struct coord *coord, struct op *op)
 static void
 free_op(struct coord *coord, struct op *op)
 {
+    ASSERT(op->place == NULL);
     if (op->older != NULL) op->older->newer = op->newer;
     if (op->older == NULL) coord->oldest = op->newer;
     if (op->newer != NULL) op->newer->older = op->older;
@@ -709,6 +710,7 @@ op_free_pool(struct coord *coord)
         parts_free(op->parts);
         op_free_args(op);
         buf_deinit(&op->reply);
+        if (op->place != NULL) op_outbox_void(op);
         buf_deinit(&op->outbox);
         mem_free(op);
     }

@@ -111,6 +111,7 @@ struct op {
     uint8_t wait;       /* enum wait_reason: the latest */
     uint32_t spent;     /* executing it, in 100 ns */
     bool is_untracked;  /* it wrote before any client tracked keys */
+    bool must_fill;     /* its place */
     uint32_t arg_count; /* of args; 0: they were not kept */
     size_t weight;      /* bytes charged to its client or link */
     uint32_t touched_count;
@@ -123,6 +124,8 @@ struct op {
     struct lease *waiter;    /* owned; its place in the queues, in STEP_RETRY */
     uint64_t ticket;         /* see lease_queue_ticket() */
     int64_t parked_ms;       /* when it first waited for a lease */
+
+    struct lane_place *place; /* op_outbox.h; NULL: none */
 
     struct touched *touched, one; /* &one, or an owned array */
 

@@ -4,10 +4,11 @@
 #include "command/notify.h"
 #include "coord/coord_link.h"
 #include "coord/queue/batch.h"
-#include "pubsub/hub.h"
+#include "pubsub/lanes.h"
 
 enum {
     MESSAGES = ITEM_BIT(ITEM_MESSAGE),
+    EVENTS = ITEM_BIT(ITEM_EVENT),
     INVALIDATIONS = ITEM_BIT(ITEM_INVALIDATE),
     FLUSHES = ITEM_BIT(ITEM_FLUSH),
 };
@@ -43,9 +44,52 @@ op_outbox_add(struct op *op, struct bytes items)
         buf_must_add(&op->outbox, items.data, items.size);
 }
 
+static bool
+has_any(const struct buf *outbox, uint32_t types)
+{
+    struct bytes items = buf_bytes(outbox);
+    struct item item;
+
+    while (item_read(&items, &item) == ITEM_READ) {
+        if (item.type < 32 && (types & ITEM_BIT(item.type))) return true;
+    }
+    return false;
+}
+
+void
+op_outbox_reserve(const struct execution *exec)
+{
+    const struct cmd_env *env = exec->coord->env;
+    struct op *op = exec->op;
+
+    ASSERT(op->place == NULL);
+    if (!has_any(&env->outbox, EVENTS)) return;
+    op->place = lanes_reserve(env->shared->hub, op->set.id);
+    op->must_fill = true;
+}
+
+static void
+leave_place(struct op *op)
+{
+    if (op->must_fill) lanes_fill(op->place, BYTES_LIT(""));
+    lanes_leave(op->place);
+    op->place = NULL;
+    op->must_fill = false;
+}
+
+static void
+fill_place(struct op *op)
+{
+    lanes_fill(op->place, buf_bytes(&op->outbox));
+    op->must_fill = false;
+    leave_place(op);
+    item_filter(&op->outbox, 0, ~(uint32_t)EVENTS);
+}
+
 void
 op_outbox_void(struct op *op)
 {
+    if (op->place != NULL) leave_place(op);
     item_filter(&op->outbox, 0, INVALIDATIONS | FLUSHES);
 }
 
@@ -90,6 +134,8 @@ op_outbox_finish(struct coord *coord, struct op *op)
     struct hub_route route = {.types = ~(uint32_t)MESSAGES,
                               .writer = writer_of(op)};
 
+    if (op->must_fill) fill_place(op);
+    if (op->outbox.used == 0) return;
     if (link != NULL && link->state != LINK_OPEN) link = NULL;
     if (link != NULL) route.skip_node = coord_link_of(link)->number;
     send_items(coord, buf_bytes(&op->outbox), route, NULL);
@@ -129,18 +175,6 @@ op_outbox_link_lost(struct coord *coord, uint32_t number)
         hub_flush_node(coord->env->shared->hub, number);
 }
 
-static bool
-has_invalidation(const struct op *op)
-{
-    struct bytes items = buf_bytes(&op->outbox);
-    struct item item;
-
-    while (item_read(&items, &item) == ITEM_READ) {
-        if (item.type == ITEM_INVALIDATE) return true;
-    }
-    return false;
-}
-
 void
 op_outbox_note_tracking(struct coord *coord)
 {
@@ -152,7 +186,7 @@ op_outbox_note_tracking(struct coord *coord)
     for (op = coord->oldest; has_begun && op != NULL; op = op->newer) {
         op->is_untracked = op->step == STEP_IN_SET && op->is_write &&
                            op->spec->route != CMD_ROUTE_PEER_FLUSH &&
-                           !has_invalidation(op);
+                           !has_any(&op->outbox, INVALIDATIONS);
         coord->has_untracked |= op->is_untracked;
     }
 }

@@ -16,6 +16,9 @@
 
 /* The items are lost without memory. */
 void op_outbox_add(struct op *op, struct bytes items);
+/* The op's entry is being appended, under the locks of the sets and its slots.
+ */
+void op_outbox_reserve(const struct execution *exec);
 /* The execution does not count. Only its invalidations are kept. */
 void op_outbox_void(struct op *op);
 /* If tracking has just begun, mark the open writes as having run before. Call

@@ -24,6 +24,7 @@ hub_new(uint32_t worker_count, const uint8_t hash_seed[32],
     topics_init(&hub->topics, &hub->key);
     topics_init(&hub->tracked, &hub->key);
     chain_init(&hub->peers);
+    chain_init(&hub->lanes);
     for (i = 0; i < worker_count; i++)
         holder_init(&hub->workers[i].interests, false);
     atomic_store(&signals->confirmed, hub->ticket);
@@ -44,6 +45,7 @@ hub_free(struct hub *hub)
         feed_deinit(&peer->feed);
         mem_free(peer);
     }
+    ASSERT(chain_is_empty(&hub->lanes) && hub->lane_bytes == 0);
     ASSERT(hub->topics.bytes + hub->tracked.bytes + hub->clients.count == 0);
     for (i = 0; i < hub->worker_count; i++)
         buf_deinit(&hub->workers[i].queue);
@@ -390,7 +392,8 @@ hub_is_congested(struct hub *hub)
     bool is_congested;
 
     lock_take(&hub->lock);
-    is_congested = hub_route_has_full_queue(hub);
+    is_congested =
+        hub_route_has_full_queue(hub) || hub->lane_bytes > HUB_SOFT_BYTES;
     CHAIN_FOR(link, &hub->peers)
         is_congested |= hub_route_is_congested(PEER_OF(link));
     lock_drop(&hub->lock);

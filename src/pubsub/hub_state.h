@@ -10,7 +10,8 @@
 #include "ring/map.h"
 
 enum {
-    HUB_SOFT_BYTES = 4 << 20,  /* in a queue or feed: publishers wait */
+    HUB_SOFT_BYTES =
+        4 << 20, /* in a queue, feed or all lanes: publishers wait */
     HUB_HARD_BYTES = 64 << 20, /* its content is given up */
 };
 
@@ -53,6 +54,8 @@ struct hub {
     uint64_t local_topics[TOPIC_KINDS];
     struct buf channel; /* of the event that is being routed */
     struct buf setting; /* of the last hub_announce() */
+    struct chain lanes;
+    size_t lane_bytes; /* of filled places */
     uint32_t worker_count;
     struct hub_worker workers[64];
 };

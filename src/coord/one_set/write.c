@@ -43,6 +43,8 @@ append(struct execution *exec, struct bytes reply, struct bytes changes,
     set->ticket = local_set_append_notes(exec->local, &set->request, reply,
                                          changes, notes);
     exec->has_appended = true;
+    if (UNLIKELY(exec->coord->env->outbox.used > 0) && set->verdict == SET_DONE)
+        op_outbox_reserve(exec);
 }
 
 static bool

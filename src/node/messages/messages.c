@@ -12,6 +12,8 @@
 #include "command/subscriber.h"
 #include "node/inside.h"
 #include "node/readiness.h"
+#include "pubsub/lanes.h"
+#include "replication/host/sets.h"
 #include "service/pushes.h"
 #include "settings/access.h"
 #include "settings/agreed.h"
@@ -247,11 +249,13 @@ send_event(struct node *node, uint32_t kind, const char *name,
                          .number = kind,
                          .name = key->name,
                          .data = bytes_str(name)};
+    const struct sets *sets = node->ring != NULL ? node->ring->sets : NULL;
 
     if ((atomic_load(&node->shared.hub_signals.listening) & kind) &&
         (kind == EVENTS_EVICTED ||
          !notify_defer_expiry(node->shared.store, key->slot, &event)))
-        hub_send_one(node->shared.hub, &event);
+        lanes_send(node->shared.hub,
+                   sets != NULL ? sets_id(sets, key->slot) : 0, &event);
 }
 
 /* Every owner expires a key, but only its primary evicts it. */

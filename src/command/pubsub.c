@@ -157,6 +157,7 @@ publish(struct cmd_call *call, enum topic_kind kind)
 
     if (!call->is_in_exec) {
         sent = hub_publish(shared->hub, kind, message.name, message.data);
+        subscriber_note_sent(call->env, call->client, sent.receipt);
         if (UNLIKELY(sent.is_congested)) shared->host->throttle(call);
     } else {
         sent.receivers = hub_receivers(shared->hub, kind, message.name);

@@ -118,3 +118,18 @@ subscriber_reset(struct cmd_env *env, struct client *client)
     remove_from(env, client, TOPIC_CHANNEL);
     return true;
 }
+
+void
+subscriber_note_sent(struct cmd_env *env, struct client *client,
+                     struct hub_receipt receipt)
+{
+    struct subscriber *sender;
+
+    if (receipt.peers == 0 || (client->flags & CLIENT_PROXY)) return;
+    sender = subscriber_of(env, client);
+    sender->receipt.serial = receipt.serial;
+    sender->receipt.peers |= receipt.peers;
+    /* Holding the replies of ops would stop a pipeline at each of them. */
+    if (client->ops == NULL && sender->wait == HUB_WAIT_NONE)
+        sender->wait = HUB_WAIT_PROMPT;
+}

@@ -1,5 +1,6 @@
 /*
- * subscriber.h - a client that receives pushes: messages or invalidations.
+ * subscriber.h - a client that receives pushes, or whose messages other nodes
+ * do.
  *
  * Its interests are in its worker's table, env->topics, and are counted in the
  * hub. Only its worker touches it, except for `reader`, which is the hub's.
@@ -25,6 +26,10 @@ struct subscriber {
     /* While a reply waits for other nodes; node/messages/messages.c. */
     struct chain in_confirming;
     uint64_t ticket;
+    /* Its own messages, and how its output waits for them. */
+    struct hub_receipt receipt;
+    enum hub_wait wait;
+    struct chain in_awaiting; /* with HOLD_ARRIVAL */
     /* With CLIENT_TRACKING. */
     struct hub_reader reader;
     uint32_t tracking;    /* enum tracking_flag */
@@ -37,6 +42,9 @@ struct subscriber {
 /* Return the client's subscriber, which lasts until subscriber_free(). */
 struct subscriber *subscriber_of(struct cmd_env *env, struct client *client);
 void subscriber_free(struct cmd_env *env, struct client *client);
+/* This node has sent messages of the client. */
+void subscriber_note_sent(struct cmd_env *env, struct client *client,
+                          struct hub_receipt receipt);
 
 /* Return false if a table is full. */
 bool subscriber_add(struct cmd_env *env, struct client *client,

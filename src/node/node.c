@@ -629,6 +629,9 @@ worker_output(struct worker *worker, struct session *session,
     uint32_t count = 0;
 
     if (session->client.flags & CLIENT_KILLED) return 0;
+    if (UNLIKELY(session->client.subscriber != NULL) &&
+        messages_hold_output(worker, session))
+        return 0;
     if (UNLIKELY(worker->strict_log != NULL || session->hold != HOLD_NONE) &&
         hold_output(worker, session)) {
         return 0;

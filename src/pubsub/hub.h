@@ -83,7 +83,25 @@ void hub_stats(struct hub *hub, struct hub_stats *stats);
 
 /* ---- sending ---- */
 
+/* Messages that are on their way to other nodes of this data centre. */
+struct hub_receipt {
+    uint64_t serial; /* of the last */
+    uint64_t peers;  /* a bit for each node's number, modulo 64 */
+};
+
+enum hub_wait {
+    HUB_WAIT_NONE,
+    HUB_WAIT_PROMPT, /* for the nodes that are less than 100 ms behind */
+    HUB_WAIT_ALL,
+};
+
+/* Strike off the nodes that have the messages, or whose feed has ended. After
+ * false, the worker becomes due when it should ask again. */
+bool hub_has_arrived(struct hub *hub, uint32_t worker,
+                     struct hub_receipt *receipt, enum hub_wait wait);
+
 struct hub_sent {
+    struct hub_receipt receipt;
     uint64_t receivers;
     bool is_congested; /* the sender should wait: hub_is_congested() */
 };
@@ -129,6 +147,7 @@ struct hub_time {
 struct hub_member {
     uint16_t node;
     enum hub_reach reach;
+    bool is_far; /* in another data centre */
 };
 
 struct hub_ring {

@@ -53,6 +53,7 @@ forget(struct hub *hub, struct hub_peer *peer, bool was_open)
     hub_route_update_listening(hub);
     peer->sent_ticket = peer->acked_ticket = peer->seen_ticket = 0;
     peer->is_broken = peer->is_busy = false;
+    arrival_confirm(hub, peer, UINT64_MAX);
     hub->feeds_lost += was_open;
     if (was_open) hub_route_flush(hub, FLUSH_LOST);
 }
@@ -131,7 +132,7 @@ hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
     hub->self = ring->self;
     hub->is_joining = ring->is_joining;
     for (i = 0; i < ring->count; i++) {
-        (void)add_peer(hub, members[i].node, time);
+        add_peer(hub, members[i].node, time)->is_far = members[i].is_far;
         reaches[members[i].node] = (uint8_t)members[i].reach;
     }
     CHAIN_FOR(link, &hub->peers)
@@ -224,6 +225,7 @@ on_ack(struct hub *hub, struct hub_peer *peer, const struct feed_packet *packet,
     struct feed *feed = &peer->feed;
 
     if (!feed_on_ack(feed, packet, now_ms)) return;
+    arrival_confirm(hub, peer, feed->acked);
     peer->is_busy = (packet->flags & FEED_BUSY) != 0;
     if (peer->is_busy) feed->heartbeat_ms = now_ms + BUSY_POLL_MS;
     if (peer->is_busy || feed->sent - feed->acked < feed_backlog(feed))
@@ -317,6 +319,8 @@ hub_ship(struct hub *hub, const struct hub_wire *wire, struct hub_time time)
         if (!keep_lease(hub, PEER_OF(link), time)) continue;
         next_ms = min_u64(
             next_ms, (uint64_t)ship_to(hub, PEER_OF(link), wire, time.now_ms));
+        next_ms = min_u64(
+            next_ms, (uint64_t)arrival_ship(hub, PEER_OF(link), time.now_ms));
     }
     update_signals(hub);
     atomic_store(&hub->signals->must_ship, false);

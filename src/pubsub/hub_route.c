@@ -11,30 +11,6 @@
 
 /* ---- queues and feeds ---- */
 
-static void
-set_bit(_Atomic uint64_t *bits, uint32_t worker)
-{
-    uint64_t bit = UINT64_C(1) << worker;
-
-    if (!(atomic_load(bits) & bit)) atomic_fetch_or(bits, bit);
-}
-
-void
-hub_route_wake(struct hub *hub, uint32_t worker)
-{
-    if (atomic_load(&hub->signals->due) >> worker & 1) return;
-    set_bit(&hub->signals->due, worker);
-    set_bit(&hub->signals->unroused, worker);
-}
-
-void
-hub_route_ship_soon(struct hub *hub)
-{
-    if (atomic_load(&hub->signals->must_ship)) return;
-    atomic_store(&hub->signals->must_ship, true);
-    set_bit(&hub->signals->unroused, 0);
-}
-
 void
 hub_route_to_worker(struct hub *hub, uint32_t worker, const struct item *item)
 {
@@ -128,6 +104,7 @@ struct delivery {
     const struct item *item;
     const struct hub_route *route;
     struct hub_sent *sent;
+    bool is_awaited; /* a message, and not that of an event */
 };
 
 static void
@@ -142,6 +119,7 @@ deliver_to_peer(struct hub *hub, struct hub_peer *peer,
         return;
     peer->last_item = hub->item_serial;
     hub_route_to_peer(hub, peer, delivery->item);
+    if (delivery->is_awaited) arrival_mark(hub, peer, &delivery->sent->receipt);
     delivery->sent->is_congested |= hub_route_is_congested(peer);
 }
 
@@ -222,8 +200,8 @@ publish_event(struct hub *hub, const struct delivery *delivery,
     buf_must_add(channel, "__:", 3);
     buf_must_add(channel, suffix.data, suffix.size);
     message.name = buf_bytes(channel);
-    route_message(
-        hub, &(struct delivery){&message, delivery->route, delivery->sent});
+    route_message(hub, &(struct delivery){&message, delivery->route,
+                                          delivery->sent, false});
     if (channel->room > FEED_PACKET_BYTES) buf_deinit(channel);
 }
 
@@ -354,7 +332,8 @@ void
 hub_route_item(struct hub *hub, const struct item *item,
                const struct hub_route *route, struct hub_sent *sent)
 {
-    const struct delivery delivery = {item, route, sent};
+    const struct delivery delivery = {item, route, sent,
+                                      item->type == ITEM_MESSAGE};
 
     if (item->type >= 32 || !(route->types & ITEM_BIT(item->type))) return;
     switch (item->type) {

@@ -38,6 +38,8 @@ struct hub_peer {
     bool is_new;   /* it has not been reachable yet, nor been given up */
     bool is_heard; /* its feed has worked since it last became unreachable */
     bool is_busy, is_wanted;
+    bool is_far, is_behind;
+    struct buf marks; /* arrival.c */
 };
 
 struct hub {
@@ -56,6 +58,7 @@ struct hub {
     struct buf setting; /* of the last hub_announce() */
     struct chain lanes;
     size_t lane_bytes; /* of filled places */
+    uint64_t awaiting; /* a bit per worker, for arrival_wake() */
     uint32_t worker_count;
     struct hub_worker workers[64];
 };
@@ -70,8 +73,39 @@ hub_peer_is_present(const struct hub_peer *peer)
            (peer->is_new && peer->reach != HUB_SILENT);
 }
 
-void hub_route_wake(struct hub *hub, uint32_t worker);
-void hub_route_ship_soon(struct hub *hub);
+/* The current message has been appended to the peer's feed. */
+void arrival_mark(struct hub *hub, struct hub_peer *peer,
+                  struct hub_receipt *receipt);
+/* Nothing before this offset of the feed is on its way any more. */
+void arrival_confirm(struct hub *hub, struct hub_peer *peer, uint64_t offset);
+/* Return when the peer will be behind. */
+int64_t arrival_ship(struct hub *hub, struct hub_peer *peer, int64_t now_ms);
+void arrival_wake(struct hub *hub);
+
+static inline void
+hub_set_bit(_Atomic uint64_t *bits, uint32_t worker)
+{
+    uint64_t bit = UINT64_C(1) << worker;
+
+    if (!(atomic_load(bits) & bit)) atomic_fetch_or(bits, bit);
+}
+
+static inline void
+hub_route_wake(struct hub *hub, uint32_t worker)
+{
+    if (atomic_load(&hub->signals->due) >> worker & 1) return;
+    hub_set_bit(&hub->signals->due, worker);
+    hub_set_bit(&hub->signals->unroused, worker);
+}
+
+static inline void
+hub_route_ship_soon(struct hub *hub)
+{
+    if (atomic_load(&hub->signals->must_ship)) return;
+    atomic_store(&hub->signals->must_ship, true);
+    hub_set_bit(&hub->signals->unroused, 0);
+}
+
 void hub_route_to_worker(struct hub *hub, uint32_t worker,
                          const struct item *item);
 void hub_route_to_peer(struct hub *hub, struct hub_peer *peer,

@@ -44,6 +44,7 @@ enum {
 enum session_hold {
     HOLD_NONE,
     HOLD_WAITING, /* nothing is sent, nothing runs */
+    HOLD_ARRIVAL, /* likewise, until other nodes have the client's messages */
     HOLD_OVER,    /* what waited is to be sent first */
 };
 

@@ -1,7 +1,8 @@
 /*
- * Clients wait for the hub in two ways. A reply that other nodes must confirm
+ * Clients wait for the hub in three ways. A reply that other nodes must confirm
  * is held (CLIENT_CONFIRMING). A publisher is postponed, as by CLIENT PAUSE,
  * while its messages cannot leave or the ring's subscriptions are not known.
+ * Its output is then held until they have arrived (HOLD_ARRIVAL).
  */
 #include "node/messages/messages.h"
 
@@ -65,6 +66,7 @@ messages_start(struct node *node, const struct node_config *config)
         topics_init(worker->env->topics, hub_hash_key(hub));
         chain_init(&worker->env->subscribers);
         chain_init(&worker->messages.confirming);
+        chain_init(&worker->messages.awaiting);
         worker->messages.ship_ms = INT64_MAX;
     }
 }
@@ -85,6 +87,8 @@ messages_open(struct worker *worker, struct session *session)
 void
 messages_close(struct worker *worker, struct session *session)
 {
+    if (session->hold == HOLD_ARRIVAL)
+        chain_remove(&session->client.subscriber->in_awaiting);
     subscriber_free(worker->env, &session->client);
     hub_remove_client(hub_of(worker), &session->client.in_hub);
 }
@@ -160,13 +164,61 @@ messages_holds_back(const struct worker *worker)
     return hub_is_congested(hub_of(worker)) || hub_is_syncing(hub_of(worker));
 }
 
+static bool
+ends_wait(struct worker *worker, struct subscriber *sender)
+{
+    if (sender->wait != HUB_WAIT_NONE &&
+        hub_has_arrived(hub_of(worker), worker->index, &sender->receipt,
+                        sender->wait))
+        sender->wait = HUB_WAIT_NONE;
+    return sender->wait == HUB_WAIT_NONE;
+}
+
+bool
+messages_hold_output(struct worker *worker, struct session *session)
+{
+    struct subscriber *sender = session->client.subscriber;
+
+    if (session->hold == HOLD_ARRIVAL) return true;
+    if (ends_wait(worker, sender)) return false;
+    /* The wait for the log follows, and a failed sync drops the client. */
+    hold_forget(worker, session);
+    session->is_unsynced = true;
+    session->hold = HOLD_ARRIVAL;
+    session->wants_more = false;
+    chain_append(&worker->messages.awaiting, &sender->in_awaiting);
+    return true;
+}
+
+static void
+finish_arrived(struct worker *worker)
+{
+    struct chain *link, *next;
+
+    CHAIN_FOR_SAFE(link, next, &worker->messages.awaiting) {
+        struct subscriber *sender =
+            CONTAINER_OF(link, struct subscriber, in_awaiting);
+        struct session *session = (struct session *)(void *)sender->client;
+
+        if (!ends_wait(worker, sender)) continue;
+        chain_remove(link);
+        session->hold = session->out.used > 0 ? HOLD_OVER : HOLD_NONE;
+        worker_wake(worker, session);
+    }
+}
+
 /* ---- sending and delivering ---- */
 
 void
-messages_send(void *worker, struct bytes items, struct hub_route route,
+messages_send(void *self, struct bytes items, struct hub_route route,
               struct client *sender)
 {
-    if (hub_send(hub_of(worker), items, route).is_congested && sender != NULL)
+    struct worker *worker = self;
+    struct hub_sent sent = hub_send(hub_of(worker), items, route);
+
+    if (sender == NULL) return;
+    subscriber_note_sent(worker->env, sender, sent.receipt);
+    if (sent.is_congested)
         worker_postpone(worker, (struct session *)(void *)sender);
 }
 
@@ -205,7 +257,9 @@ deliver(struct worker *worker, struct session *running)
         if (items->room > ROOM_KEPT) buf_deinit(items);
         if (running == NULL) {
             finish_confirmed(worker, confirmed);
-        } else if (!chain_is_empty(&worker->messages.confirming)) {
+            finish_arrived(worker);
+        } else if (!chain_is_empty(&worker->messages.confirming) ||
+                   !chain_is_empty(&worker->messages.awaiting)) {
             worker->messages.may_confirm = true;
         }
     }
@@ -386,7 +440,9 @@ report_members(struct worker *worker)
 
         if (bus->by_number[node] != bus->peers[i]) continue;
         members[count++] =
-            (struct hub_member){(uint16_t)node, reach_of(ring, node)};
+            (struct hub_member){(uint16_t)node, reach_of(ring, node),
+                                ring_view_dc(ring->view, node) !=
+                                    ring_view_dc(ring->view, ring->view->self)};
     }
     atomic_store(&worker->node->own_number, ring->view->self);
     hub_set_ring(hub_of(worker),
@@ -428,6 +484,7 @@ messages_turn_end(struct worker *worker)
     if (UNLIKELY(worker->messages.may_confirm)) {
         worker->messages.may_confirm = false;
         finish_confirmed(worker, atomic_load(&signals->confirmed));
+        finish_arrived(worker);
     }
     messages_deliver(worker);
     if (LIKELY(atomic_load(&signals->unroused) == 0)) return;

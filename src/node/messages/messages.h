@@ -15,6 +15,7 @@ struct worker;
 
 struct messages {
     struct chain confirming; /* subscribers, by ticket */
+    struct chain awaiting;   /* publishers with HOLD_ARRIVAL */
     struct buf items;        /* the queue, while it is delivered */
     bool may_confirm;
     uint32_t shards_version; /* as last seen */
@@ -36,7 +37,7 @@ void messages_after_command(struct cmd_env *env, struct client *client);
 void messages_events_changed(struct cmd_call *call);
 
 /* ---- for coord_effects ---- */
-void messages_send(void *worker, struct bytes items, struct hub_route route,
+void messages_send(void *self, struct bytes items, struct hub_route route,
                    struct client *sender);
 
 /* ---- for store_listener ---- */
@@ -46,6 +47,9 @@ void messages_key_lost(void *node, enum store_loss why,
 /* ---- events ---- */
 void messages_frame(struct worker *worker, struct bus_link *link,
                     const struct frame *frame);
+/* Return true while the output of a client with a subscriber waits for its
+ * messages to arrive. */
+bool messages_hold_output(struct worker *worker, struct session *session);
 /* Return true while postponed publishers must go on waiting. */
 bool messages_holds_back(const struct worker *worker);
 /* Deliver the queue, outside any client's turn. */

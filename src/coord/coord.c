@@ -268,6 +268,7 @@ coord_free(struct coord *coord)
     set_turn_deinit(coord);
     learning_free(coord->learning);
     mem_free(coord->short_history);
+    buf_deinit(&coord->held);
     buf_deinit(&coord->lock_waiters);
     mem_free(coord->awaits);
     mem_free(coord->reads.choices);
@@ -337,8 +338,9 @@ coord_is_idle(const struct coord *coord)
         if (has_data && op->step != STEP_DONE && op->step != STEP_AWAIT)
             return false;
     }
-    return coord->parked == NULL && coord->branches == NULL &&
-           coord->reads.unanswered == 0 && !batching_is_due(coord);
+    return coord->held.used == 0 && coord->parked == NULL &&
+           coord->branches == NULL && coord->reads.unanswered == 0 &&
+           !batching_is_due(coord);
 }
 
 void
@@ -446,6 +448,8 @@ coord_turn(struct coord *coord)
     op_outbox_turn(coord);
     if (UNLIKELY(coord->parked != NULL)) replies_turn(coord);
     if (coord->await_count > 0) timers_poll_awaits(coord);
+    while (UNLIKELY(coord->held.used > 0) && dispatch_held(coord))
+        ;
     if (coord->items.due != NULL) client_queue_turn(coord);
     if (coord_now(coord) > coord->items.spare_until_ms)
         queue_item_free_spares(coord);
@@ -470,6 +474,9 @@ coord_deadline_ms(const struct coord *coord)
     if (coord->items.due != NULL || coord->workers_to_wake != 0 ||
         lease_queue_has_ready(coord) || set_turn_is_due(coord) ||
         set_locks_are_due(coord) || batching_is_due(coord))
+        return 0;
+    if (UNLIKELY(coord->held.used > 0) &&
+        coord->held_progress != lanes_progress(coord->env->shared->hub))
         return 0;
     if (coord->deadline_ms < at) at = coord->deadline_ms;
     if (coord->oldest == NULL) at = INT64_MAX;

@@ -51,19 +51,12 @@ finish_members(struct coord *coord, struct op *op)
 }
 
 /* Deliver the reply. Return the outcome of the op's parent, if it has one. */
-static struct outcome
-finish(struct coord *coord, struct op *op)
+static inline struct outcome
+answer(struct coord *coord, struct op *op, enum reply_status status)
 {
     struct asker *asker = &op->asker;
-    enum reply_status status = (enum reply_status)verdict_finish(coord, op);
     struct outcome next = outcome_none();
 
-    if (op_has(op, OP_HAS_RUN)) replies_check_logged(coord, op);
-    if (UNLIKELY(op->set.holder != RING_NOBODY))
-        own_reads_note_reply(coord, op);
-    op_end(coord, op);
-    if (UNLIKELY(op->outbox.used > 0 || op->must_fill))
-        op_outbox_finish(coord, op);
     if (op->batch != NULL) finish_members(coord, op);
     if (op->is_uncounted) op_stats_count(coord, op);
     if (asker->item != NULL) {
@@ -82,6 +75,63 @@ finish(struct coord *coord, struct op *op)
     }
     op_release(coord, op);
     return next;
+}
+
+/* Of an op that has ended, and whose messages are on their way. */
+struct held_reply {
+    struct op *op;
+    enum reply_status status;
+    struct hub_receipt receipt;
+};
+
+static NOINLINE bool
+holds_reply(struct coord *coord, struct op *op, enum reply_status status)
+{
+    struct held_reply held = {.op = op, .status = status};
+
+    op_outbox_finish(coord, op);
+    if (!op->set.publishes_in_log ||
+        op_outbox_has_arrived(coord, op, &held.receipt))
+        return false;
+    buf_must_add(&coord->held, &held, sizeof(held));
+    return true;
+}
+
+bool
+dispatch_held(struct coord *coord)
+{
+    struct held_reply *all = (void *)coord->held.data;
+    size_t count = coord->held.used / sizeof(*all), kept = 0;
+    uint64_t before = coord->held_progress;
+
+    coord->held_progress = lanes_progress(coord->env->shared->hub);
+    for (struct held_reply *held = all; held < all + count; held++) {
+        if ((coord->held_progress != before || held->op->outbox.used > 0) &&
+            op_outbox_has_arrived(coord, held->op, &held->receipt)) {
+            struct outcome next = answer(coord, held->op, held->status);
+
+            ASSERT(next.kind == OUTCOME_NONE); /* it has no parent */
+        } else {
+            all[kept++] = *held;
+        }
+    }
+    coord->held.used = kept * sizeof(*all);
+    return kept < count;
+}
+
+static struct outcome
+finish(struct coord *coord, struct op *op)
+{
+    enum reply_status status = (enum reply_status)verdict_finish(coord, op);
+
+    if (op_has(op, OP_HAS_RUN)) replies_check_logged(coord, op);
+    if (UNLIKELY(op->set.holder != RING_NOBODY))
+        own_reads_note_reply(coord, op);
+    op_end(coord, op);
+    if (UNLIKELY(op->outbox.used > 0 || op->place != NULL) &&
+        holds_reply(coord, op, status))
+        return outcome_none();
+    return answer(coord, op, status);
 }
 
 /* End an op that has had no effect. Its item waits again. */

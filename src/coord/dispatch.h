@@ -18,4 +18,8 @@ dispatch(struct coord *coord, struct outcome outcome)
     if (outcome.kind != OUTCOME_NONE) dispatch_apply(coord, outcome);
 }
 
+/* Pass on the replies whose messages have arrived. Return true if there was
+ * one, which may let another go on. */
+bool dispatch_held(struct coord *coord);
+
 #endif

@@ -15,6 +15,7 @@
 #include "coord/queue/ranking.h"
 #include "coord/replies.h"
 #include "coord/scatter/parts.h"
+#include "coord/sender.h"
 #include "coord/slot_waits.h"
 #include "coord/state.h"
 #include "coord/txn/lease_queue.h"
@@ -238,6 +239,9 @@ op_for_item(struct coord *coord, struct queue_item *item)
     if (UNLIKELY(item->user != NULL)) op->user = user_retain(item->user);
     if (item->was_held) op_mark(op, OP_WAS_BEHIND);
     if (item->queue == NULL) queue_item_free(coord, item);
+    if (op->asker.item != NULL &&
+        ((op->spec->flags & CMD_NESTS) || op->spec->run == packed_run))
+        sender_choose(coord, op, op->asker.item->queue);
     return op;
 }
 

@@ -1,13 +1,15 @@
 #include "coord/op_outbox.h"
 
 #include "base/err.h"
+#include "base/hash.h"
 #include "command/notify.h"
 #include "coord/coord_link.h"
 #include "coord/queue/batch.h"
 #include "pubsub/lanes.h"
+#include "replication/host/access.h"
 
 enum {
-    MESSAGES = ITEM_BIT(ITEM_MESSAGE),
+    MESSAGES = ITEM_BIT(ITEM_MESSAGE) | ITEM_BIT(ITEM_TENURE),
     EVENTS = ITEM_BIT(ITEM_EVENT),
     INVALIDATIONS = ITEM_BIT(ITEM_INVALIDATE),
     FLUSHES = ITEM_BIT(ITEM_FLUSH),
@@ -56,16 +58,49 @@ has_any(const struct buf *outbox, uint32_t types)
     return false;
 }
 
+/* A request can outlive a division. Different sets' tenures are not ordered. */
+static struct lane_author
+author_of(const struct coord *coord, const struct op *op,
+          const struct local_set *local)
+{
+    const struct rset_request *request = &op->set.request;
+    const uint64_t name[] = {op->set.id, request->session, request->run,
+                             request->sequence};
+    bool is_undivided =
+        local->set->slot_count == store_slot_count(coord->store);
+
+    return (struct lane_author){ring_set_epoch(op->set.id),
+                                is_undivided ? rset_info(local->log).tenure : 1,
+                                hash_plain(bytes_of(name, sizeof(name)))};
+}
+
+void
+op_outbox_rejoin(struct coord *coord, struct op *op,
+                 const struct local_set *local)
+{
+    struct lane_author author = author_of(coord, op, local);
+
+    ASSERT(op->place == NULL);
+    op->place = lanes_join(coord->env->shared->hub, author.request);
+    (void)item_put(&op->outbox, &(struct item){.type = ITEM_TENURE,
+                                               .client = author.generation,
+                                               .number = author.tenure});
+}
+
 void
 op_outbox_reserve(const struct execution *exec)
 {
     const struct cmd_env *env = exec->coord->env;
     struct op *op = exec->op;
+    bool has_messages =
+        op->set.publishes_in_log && has_any(&env->outbox, MESSAGES);
 
     ASSERT(op->place == NULL);
-    if (!has_any(&env->outbox, EVENTS)) return;
+    if (!has_messages && !has_any(&env->outbox, EVENTS)) return;
     op->place = lanes_reserve(env->shared->hub, op->set.id);
     op->must_fill = true;
+    if (has_messages)
+        lanes_add_messages(op->place, author_of(exec->coord, op, exec->local));
 }
 
 static void
@@ -80,10 +115,12 @@ leave_place(struct op *op)
 static void
 fill_place(struct op *op)
 {
+    uint32_t types = op->set.publishes_in_log ? MESSAGES | EVENTS : EVENTS;
+
     lanes_fill(op->place, buf_bytes(&op->outbox));
     op->must_fill = false;
-    leave_place(op);
-    item_filter(&op->outbox, 0, ~(uint32_t)EVENTS);
+    if (!has_any(&op->outbox, types & MESSAGES)) leave_place(op);
+    item_filter(&op->outbox, 0, ~types);
 }
 
 void
@@ -150,7 +187,28 @@ op_outbox_finish(struct coord *coord, struct op *op)
     if (parent != NULL &&
         buf_add(&parent->outbox, op->outbox.data, op->outbox.used) == ERR_OK)
         op->outbox.used = 0;
-    if (op->asker.client == NULL) op_outbox_publish(coord, op);
+    if (op->asker.item == NULL) op_outbox_publish(coord, op);
+}
+
+bool
+op_outbox_has_arrived(struct coord *coord, struct op *op,
+                      struct hub_receipt *receipt)
+{
+    struct hub *hub = coord->env->shared->hub;
+    uint32_t worker = coord->env->worker;
+
+    if (op->outbox.used > 0) { /* this node is the sender after all */
+        if (op->asker.item != op->asker.item->queue->open) return false;
+        *receipt = hub_send(hub, buf_bytes(&op->outbox),
+                            (struct hub_route){.types = MESSAGES})
+                       .receipt;
+        op->outbox.used = 0;
+    }
+    if ((op->place != NULL && !lanes_has_sent(op->place, worker, receipt)) ||
+        !hub_has_arrived(hub, worker, receipt, HUB_WAIT_ALL))
+        return false;
+    if (op->place != NULL) leave_place(op);
+    return true;
 }
 
 void

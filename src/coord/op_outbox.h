@@ -6,6 +6,9 @@
  * the client's node, in the order of its commands. The asking node also gets
  * its invalidations that way, so that they reach the client with the reply.
  *
+ * With op_set.publishes_in_log, messages leave with the events instead, and the
+ * reply waits for them. See "Order" in pubsub/README.
+ *
  * An OUTBOX frame precedes the REPLY with the same request id. Its payload is
  * items (pubsub/item.h).
  */
@@ -13,7 +16,15 @@
 #define COORD_OP_OUTBOX_H
 
 #include "coord/state.h"
+#include "pubsub/lanes.h"
 
+/* An earlier attempt has run, and its messages may be on their way. */
+void op_outbox_rejoin(struct coord *coord, struct op *op,
+                      const struct local_set *local);
+/* After op_outbox_finish(), with publishes_in_log: return true if the reply may
+ * leave. `receipt` starts as zero, and is kept between calls. */
+bool op_outbox_has_arrived(struct coord *coord, struct op *op,
+                           struct hub_receipt *receipt);
 /* The items are lost without memory. */
 void op_outbox_add(struct op *op, struct bytes items);
 /* The op's entry is being appended, under the locks of the sets and its slots.

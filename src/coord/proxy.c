@@ -191,6 +191,7 @@ take_set(struct op_set *set, const struct request_set *from)
     set->is_foreign = from->id != 0;
     set->request = from->request;
     set->must_cancel = from->must_cancel;
+    set->publishes_in_log = from->publishes_in_log;
     set->direct.set = from->direct_id;
 }
 

@@ -57,6 +57,10 @@ struct coord {
     /* op_outbox.c */
     bool is_tracking, has_untracked;
 
+    /* dispatch.c */
+    struct buf held;        /* struct held_reply */
+    uint64_t held_progress; /* lanes_progress(), when those were checked */
+
     /* replies.c */
     struct parked *parked, *parked_last; /* oldest first */
 

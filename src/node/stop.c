@@ -24,6 +24,7 @@
 #include "coord/coord.h"
 #include "node/inside.h"
 #include "node/sets_host.h"
+#include "pubsub/lanes.h"
 #include "sentinel/sentinel_host.h"
 #include "shards/shard_view.h"
 
@@ -223,6 +224,19 @@ close_worker(struct worker *worker)
         atomic_fetch_and(idle, ~bit);
 }
 
+/* Messages of scripts would be dropped if a successor's overtook them. */
+static bool
+awaits_messages(struct worker *worker, int64_t limit_ms)
+{
+    struct hub *hub = worker->node->shared.hub;
+    int64_t *began_ms = &worker->node->ring->stop.began_ms;
+
+    if (!lanes_are_paused(hub)) *began_ms = worker->env->now_ms;
+    lanes_pause(hub, true);
+    return lanes_have_messages(hub) &&
+           worker->env->now_ms - *began_ms < limit_ms / 4;
+}
+
 static void
 begin_handover(struct worker *worker)
 {
@@ -230,8 +244,8 @@ begin_handover(struct worker *worker)
     struct member_view view;
     uint32_t i;
 
-    ring->stop.began_ms = worker->env->now_ms;
     sets_host_stop(worker, true);
+    lanes_pause(worker->node->shared.hub, false);
     ring_enter(worker);
     if (members_find(ring->members, &ring->link.self, &view) &&
         view.health != MEMBER_REMOVED) {
@@ -256,6 +270,7 @@ undo_handover(struct worker *worker)
     struct ring *ring = worker->node->ring;
 
     sets_host_stop(worker, false);
+    lanes_pause(worker->node->shared.hub, false);
     ring_enter(worker);
     members_hinder(ring->members, ring->is_hindered);
     ring_leave(worker);
@@ -332,7 +347,9 @@ advance(struct worker *worker)
     ring->stop.next_ms = worker->env->now_ms + POLL_MS;
     switch (stage_of(ring)) {
     case STOP_ABORTED: undo_handover(worker); break;
-    case STOP_REQUESTED: begin_handover(worker); break;
+    case STOP_REQUESTED:
+        if (!awaits_messages(worker, limit_ms)) begin_handover(worker);
+        break;
     case STOP_HANDOVER:
         if (ends_handover(worker, elapsed_ms, limit_ms))
             (void)move(worker, STOP_HANDOVER, STOP_CLOSING);

@@ -47,6 +47,7 @@ arrival_mark(struct hub *hub, struct hub_peer *peer,
 void
 arrival_wake(struct hub *hub)
 {
+    if (hub->awaiting != 0) hub->progress++;
     for (; hub->awaiting != 0; hub->awaiting &= hub->awaiting - 1)
         hub_route_wake(hub, (uint32_t)__builtin_ctzll(hub->awaiting));
 }

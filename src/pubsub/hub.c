@@ -25,6 +25,7 @@ hub_new(uint32_t worker_count, const uint8_t hash_seed[32],
     topics_init(&hub->tracked, &hub->key);
     chain_init(&hub->peers);
     chain_init(&hub->lanes);
+    chain_init(&hub->publishing);
     for (i = 0; i < worker_count; i++)
         holder_init(&hub->workers[i].interests, false);
     atomic_store(&signals->confirmed, hub->ticket);
@@ -442,6 +443,7 @@ hub_take(struct hub *hub, uint32_t worker, struct buf *items)
     *items = from->queue;
     from->queue = empty;
     atomic_fetch_and(&hub->signals->due, ~(UINT64_C(1) << worker));
+    if (items->used > HUB_SOFT_BYTES) arrival_wake(hub);
     confirmed = atomic_load(&hub->signals->confirmed);
     lock_drop(&hub->lock);
     return confirmed;

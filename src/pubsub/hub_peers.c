@@ -125,6 +125,7 @@ hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
 {
     const struct hub_member *members = ring->members;
     uint8_t reaches[RING_NUMBERS] = {HUB_SILENT};
+    bool has_far_peer = false;
     struct chain *link;
     uint32_t i;
 
@@ -134,7 +135,9 @@ hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
     for (i = 0; i < ring->count; i++) {
         add_peer(hub, members[i].node, time)->is_far = members[i].is_far;
         reaches[members[i].node] = (uint8_t)members[i].reach;
+        has_far_peer |= members[i].is_far;
     }
+    hub->has_far_peer = has_far_peer;
     CHAIN_FOR(link, &hub->peers)
         set_reach(PEER_OF(link), (enum hub_reach)reaches[PEER_OF(link)->node]);
     update_signals(hub);
@@ -174,12 +177,16 @@ static void
 take_item(struct hub *hub, struct hub_peer *peer, const struct item *item,
           struct hub_received *received)
 {
-    const struct hub_route route = {.types = ITEM_BIT(ITEM_MESSAGE) |
-                                             ITEM_BIT(ITEM_INVALIDATE) |
-                                             ITEM_BIT(ITEM_FLUSH),
-                                    .is_local = true};
+    const struct hub_route route = {
+        .types = ITEM_BIT(ITEM_MESSAGE) | ITEM_BIT(ITEM_TENURE) |
+                 ITEM_BIT(ITEM_INVALIDATE) | ITEM_BIT(ITEM_FLUSH),
+        .is_local = true};
     struct hub_sent sent = {0};
 
+    /* After a freeze, a primary no longer waits for what the socket still
+     * holds. Its client's next message may have come another way. */
+    if (peer->is_broken && item->type == ITEM_MESSAGE && item->number != 0)
+        return;
     switch (item->type) {
     case ITEM_INTEREST: set_interest(hub, peer, item); break;
     case ITEM_SYNC: peer->seen_ticket = item->number; break;
@@ -251,6 +258,7 @@ hub_receive(struct hub *hub, uint32_t node, struct bytes payload,
     lock_take(&hub->lock);
     peer = add_peer(hub, node, time);
     was_open = feed_is_open(&peer->feed);
+    peer->is_broken |= was_open && time.now_ms >= feed_expiry_ms(&peer->feed);
     if (feed_adopt(&peer->feed, &packet, time.now_ms)) {
         forget(hub, peer, was_open);
         write_snapshot(hub, peer);
@@ -315,6 +323,11 @@ hub_ship(struct hub *hub, const struct hub_wire *wire, struct hub_time time)
     struct chain *link;
 
     lock_take(&hub->lock);
+    /* A ring that is founded again counts from the start. */
+    if (hub->primary.until_ms == 0)
+        hub->primary.until_ms = time.now_ms + FEED_LEASE_MS;
+    if (time.now_ms > hub->primary.until_ms)
+        hub->primary.generation = hub->primary.tenure = 0;
     CHAIN_FOR(link, &hub->peers) {
         if (!keep_lease(hub, PEER_OF(link), time)) continue;
         next_ms = min_u64(

@@ -165,6 +165,20 @@ deliver(struct hub *hub, const struct topic *topic,
 
 /* ---- messages and events ---- */
 
+/* Return false if a successor of the item's primary has been heard. */
+static bool
+take_tenure(struct hub *hub, const struct item *item)
+{
+    if (item->client != hub->primary.generation
+            ? item->client < hub->primary.generation
+            : item->number < hub->primary.tenure)
+        return false;
+    hub->primary.generation = item->client;
+    hub->primary.tenure = item->number;
+    hub->primary.until_ms = 0;
+    return true;
+}
+
 static void
 route_message(struct hub *hub, const struct delivery *delivery)
 {
@@ -173,6 +187,7 @@ route_message(struct hub *hub, const struct delivery *delivery)
     struct chain *link;
 
     if (kind != TOPIC_CHANNEL && kind != TOPIC_SHARD) return;
+    if (item->number != 0 && !take_tenure(hub, item)) return;
     hub->item_serial++;
     deliver(hub, topics_find(&hub->topics, kind, item->name), delivery);
     if (kind == TOPIC_SHARD) return;
@@ -338,6 +353,10 @@ hub_route_item(struct hub *hub, const struct item *item,
     if (item->type >= 32 || !(route->types & ITEM_BIT(item->type))) return;
     switch (item->type) {
     case ITEM_MESSAGE: route_message(hub, &delivery); break;
+    case ITEM_TENURE:
+        (void)take_tenure(hub, item);
+        if (!route->is_local) hub_route_to_peers(hub, item);
+        break;
     case ITEM_EVENT: route_event(hub, &delivery); break;
     case ITEM_INVALIDATE: route_invalidation(hub, &delivery); break;
     case ITEM_FLUSH: route_flush(hub, &delivery); break;

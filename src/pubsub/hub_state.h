@@ -57,8 +57,15 @@ struct hub {
     struct buf channel; /* of the event that is being routed */
     struct buf setting; /* of the last hub_announce() */
     struct chain lanes;
-    size_t lane_bytes; /* of filled places */
-    uint64_t awaiting; /* a bit per worker, for arrival_wake() */
+    size_t lane_bytes;         /* of filled places */
+    uint64_t awaiting;         /* a bit per worker, for arrival_wake() */
+    _Atomic uint64_t progress; /* see lanes_progress() */
+    _Atomic bool has_far_peer, is_paused;
+    struct chain publishing; /* places with messages */
+    struct {
+        uint64_t generation, tenure;
+        int64_t until_ms; /* 0: it has just been used */
+    } primary;            /* the latest whose messages have come */
     uint32_t worker_count;
     struct hub_worker workers[64];
 };

@@ -14,7 +14,8 @@
 
 /* The numbers are part of the bus format. */
 enum item_type {
-    /* tag: TOPIC_CHANNEL or TOPIC_SHARD; name: channel; data: payload */
+    /* tag: TOPIC_CHANNEL or TOPIC_SHARD; name: channel; data: payload.
+     * From a lane, it has the fields of ITEM_TENURE too. */
     ITEM_MESSAGE = 1,
     /* tag: database; number: class; name: key; data: the event's name */
     ITEM_EVENT = 2,
@@ -30,6 +31,9 @@ enum item_type {
     /* A message or invalidation for a topic's subscribers on one worker.
      * tag: enum topic_kind; topic; name; data; client: who changed the key */
     ITEM_MATCH = 9,
+    /* client: a generation; number: a tenure in it. Messages of earlier
+     * primaries are dropped from now on. Level 9. */
+    ITEM_TENURE = 10,
 };
 
 enum flush_cause {

@@ -15,8 +15,9 @@ struct lane {
 struct lane_place {
     struct hub *hub;
     struct lane *lane; /* NULL: it has been sent */
-    struct chain in_lane;
-    struct buf items; /* not empty: it is filled */
+    struct chain in_lane, in_publishing;
+    struct lane_author author; /* zero: it has no messages */
+    struct buf items;          /* not empty: it is filled */
     uint32_t users, types;
     struct hub_sent sent;
 };
@@ -57,6 +58,7 @@ static void
 free_if_unused(struct lane_place *place)
 {
     if (place->users > 0 || place->lane != NULL) return;
+    if (place->author.tenure != 0) chain_remove(&place->in_publishing);
     mem_free(place);
 }
 
@@ -67,10 +69,15 @@ send_place(struct hub *hub, struct lane_place *place, struct bytes items)
     struct item item;
 
     while (item_read(&items, &item) == ITEM_READ) {
+        if (item.type == ITEM_MESSAGE) {
+            item.client = place->author.generation;
+            item.number = place->author.tenure;
+        }
         hub_route_item(hub, &item, &route, &place->sent);
     }
     chain_remove(&place->in_lane);
     place->lane = NULL;
+    if (place->users > 1 || place->items.used > 0) arrival_wake(hub);
 }
 
 static void
@@ -135,4 +142,84 @@ lanes_send(struct hub *hub, uint64_t set, const struct item *event)
     lanes_fill(place, buf_bytes(&items));
     lanes_leave(place);
     buf_deinit(&items);
+}
+
+bool
+lanes_carry_messages(const struct hub *hub)
+{
+    return !hub->has_far_peer;
+}
+
+void
+lanes_pause(struct hub *hub, bool is_paused)
+{
+    hub->is_paused = is_paused;
+}
+
+bool
+lanes_are_paused(const struct hub *hub)
+{
+    return hub->is_paused;
+}
+
+bool
+lanes_have_messages(struct hub *hub)
+{
+    bool has_any;
+
+    lock_take(&hub->lock);
+    has_any = !chain_is_empty(&hub->publishing);
+    lock_drop(&hub->lock);
+    return has_any;
+}
+
+void
+lanes_add_messages(struct lane_place *place, struct lane_author author)
+{
+    ASSERT(author.tenure != 0);
+    lock_take(&place->hub->lock);
+    place->author = author;
+    place->types |= ITEM_BIT(ITEM_MESSAGE);
+    chain_append(&place->hub->publishing, &place->in_publishing);
+    lock_drop(&place->hub->lock);
+}
+
+struct lane_place *
+lanes_join(struct hub *hub, uint64_t request)
+{
+    struct lane_place *found = NULL;
+    struct chain *link;
+
+    lock_take(&hub->lock);
+    CHAIN_FOR(link, &hub->publishing) {
+        struct lane_place *place =
+            CONTAINER_OF(link, struct lane_place, in_publishing);
+
+        if (place->author.request == request) found = place;
+    }
+    if (found != NULL) found->users++;
+    lock_drop(&hub->lock);
+    return found;
+}
+
+bool
+lanes_has_sent(struct lane_place *place, uint32_t worker,
+               struct hub_receipt *receipt)
+{
+    struct hub *hub = place->hub;
+    bool is_sent, was_congested;
+
+    lock_take(&hub->lock);
+    is_sent = place->lane == NULL;
+    was_congested = place->sent.is_congested;
+    *receipt = place->sent.receipt;
+    if (!is_sent || was_congested) hub->awaiting |= UINT64_C(1) << worker;
+    lock_drop(&hub->lock);
+    return is_sent && !(was_congested && hub_is_congested(hub));
+}
+
+uint64_t
+lanes_progress(const struct hub *hub)
+{
+    return hub->progress;
 }

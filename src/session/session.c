@@ -25,6 +25,7 @@
 #include "command/reply_size.h"
 #include "command/txn/multi.h"
 #include "config/renames.h"
+#include "coord/sender.h"
 #include "resp/reply_limit.h"
 #include "ring/slot.h"
 
@@ -481,6 +482,8 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
             session->is_behind = true;
             return STOPPED;
         }
+        if (UNLIKELY(client->subscriber != NULL) && sender_must_wait(&call))
+            return STOPPED;
         if (LIKELY(next->has_key)) call.key = next->key;
         client->last_command = next->spec;
         client->commands++;

@@ -2,7 +2,7 @@
  * request.h - what a REQUEST has in front of its payload (frames.h).
  *
  *     a numbered write   varint set, session, run, sequence, after, answered,
- *                        since | u8 1: cancel it
+ *                        since | u8 enum request_option
  *     anything else      varint 0 | varint set of a direct read, or 0
  */
 #ifndef COORD_ONE_SET_REQUEST_H
@@ -11,6 +11,11 @@
 #include "bus/wire.h"
 #include "coord/one_set/state.h"
 #include "ring/map.h"
+
+enum request_option {
+    REQUEST_CANCEL = 1,
+    REQUEST_PUBLISH = 2, /* from level 9 */
+};
 
 static inline void
 request_put_set(struct buf *out, const struct op_set *set)
@@ -28,14 +33,15 @@ request_put_set(struct buf *out, const struct op_set *set)
     wire_put_varint(out, request->after);
     wire_put_varint(out, request->answered);
     wire_put_varint(out, request->since);
-    wire_put_u8(out, set->must_cancel);
+    wire_put_u8(out, (set->must_cancel ? REQUEST_CANCEL : 0) |
+                         (set->publishes_in_log ? REQUEST_PUBLISH : 0));
 }
 
 struct request_set {
     uint64_t id; /* 0: it is no numbered write */
     uint64_t direct_id;
     struct rset_request request;
-    bool must_cancel;
+    bool must_cancel, publishes_in_log;
 };
 
 static inline struct request_set
@@ -43,6 +49,7 @@ request_read_set(struct wire_reader *reader)
 {
     struct request_set set = {.id = wire_varint(reader)};
     struct rset_request *request = &set.request;
+    uint8_t options;
 
     if (set.id == 0) {
         set.direct_id = wire_varint(reader);
@@ -54,7 +61,9 @@ request_read_set(struct wire_reader *reader)
     request->after = wire_varint(reader);
     request->answered = wire_varint(reader);
     request->since = wire_varint(reader);
-    set.must_cancel = wire_u8(reader) != 0;
+    options = wire_u8(reader);
+    set.must_cancel = (options & REQUEST_CANCEL) != 0;
+    set.publishes_in_log = (options & REQUEST_PUBLISH) != 0;
     if (request->sequence <= max_u64(request->after, request->answered))
         reader->is_bad = true;
     return set;

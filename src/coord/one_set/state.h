@@ -66,6 +66,7 @@ struct op_set {
     bool is_foreign;             /* another node has numbered it */
     bool has_committed;          /* whatever became of this node's log */
     bool must_cancel;      /* the request that it follows will never run */
+    bool publishes_in_log; /* its primary sends its messages: op_outbox.h */
     uint8_t tries;         /* picks the member that relays it */
     uint8_t holds;         /* how often it has come too early */
     uint64_t first_tenure; /* that was known before it was in doubt */

@@ -408,6 +408,10 @@ run_admitted(struct execution *exec, struct cmd_call *call,
         execute_take_reply(op, call, exec->reply_start);
         return verdict_apply(coord, op, SET_NOT_RUN);
     }
+    if (op->set.publishes_in_log && lanes_are_paused(coord->env->shared->hub)) {
+        waits_stop_timeout(op, WAIT_ADMISSION, coord_now(coord));
+        return outcome_wait(op, WAIT_ADMISSION);
+    }
     exec->local = local;
     coord->ordered.changes.used = 0;
     if (needs_exclusive_use(exec, call) || parallel_is_ruled_out(local)) {
@@ -477,6 +481,8 @@ run_locked(struct execution *exec, struct cmd_call *call, bool is_refused)
         /* An earlier attempt has an entry, which may not have committed yet. */
         if (reply.size == 0) op->set.verdict = SET_CANCELLED;
         op_set_reply(op, reply);
+        if (op->set.publishes_in_log && reply.size > 0)
+            op_outbox_rejoin(coord, op, local);
         op_mark(op, OP_HAS_RUN);
         return await_commit(coord, op, local);
     case RSET_SEALED:

@@ -106,6 +106,7 @@ struct client_queue {
     bool is_due;     /* it is in the list of client_queue.c */
     bool has_failed; /* its latest reply was a quorum error */
     bool has_late_delete;
+    bool publishes_here;    /* see sender_choose() */
     struct lateness late;   /* see abandoned.h */
     uint64_t first_dropped; /* a serial; 0: none */
 

@@ -1,0 +1,57 @@
+#include "coord/sender.h"
+
+#include "base/feature_level.h"
+#include "command/subscriber.h"
+#include "coord/queue/order_rule.h"
+#include "pubsub/lanes.h"
+#include "replication/host/sets.h"
+
+static bool
+may_publish_in_log(const struct coord *coord, struct quorum own)
+{
+    return !coord_is_alone(coord) &&
+           cmd_has_level(coord->env->shared, FEATURE_LEVEL_9) &&
+           sets_status(coord->ordered.sets)->total == 1 &&
+           (own.scope != 0 ? own.scope : coord->view->scope) != SCOPE_LOCAL &&
+           lanes_carry_messages(coord->env->shared->hub);
+}
+
+/* Return true for a script or transaction with keys. */
+static bool
+may_leave_node(const struct cmd_call *call)
+{
+    if (call->client->flags & CLIENT_MULTI)
+        return call->spec->route == CMD_ROUTE_EXEC &&
+               !(call->client->flags & CLIENT_DIRTY_EXEC) &&
+               packed_kind(call->client) != PACKED_HERE;
+    return (call->spec->flags & CMD_NESTS) && call->arg_count > 2 &&
+           !bytes_equal(call->args[2], BYTES_LIT("0"));
+}
+
+bool
+sender_must_wait(const struct cmd_call *call)
+{
+    struct subscriber *sender = call->client->subscriber;
+    const struct coord *coord;
+
+    if (sender->receipt.peers == 0 || call->spec == NULL ||
+        !may_leave_node(call))
+        return false;
+    coord = call->env->coordinator->self;
+    if (!may_publish_in_log(coord, call->client->quorum) ||
+        !order_rule_is_chain(coord, call->client) ||
+        hub_has_arrived(call->env->shared->hub, call->env->worker,
+                        &sender->receipt, HUB_WAIT_ALL))
+        return false;
+    sender->wait = HUB_WAIT_ALL;
+    return true;
+}
+
+void
+sender_choose(const struct coord *coord, struct op *op,
+              struct client_queue *queue)
+{
+    queue->publishes_here |=
+        !queue->is_chain || !may_publish_in_log(coord, op->own);
+    op->set.publishes_in_log = !queue->publishes_here;
+}

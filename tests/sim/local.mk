@@ -257,3 +257,16 @@ tests_sim_ordered_stories_SOURCES = tests/sim/stories/ordered_stories.c \
 	tests/sim/stories/ordered_stories_forks.c tests/sim/stories/ordered_stories_log.c $(ordered_world_sources)
 tests_sim_ordered_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ordered_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
+
+# The order of messages and events.
+check_PROGRAMS += tests/sim/message_swarm tests/sim/message_stories
+unsanitized_programs += tests/sim/message_stories
+tests_sim_message_swarm_SOURCES = tests/sim/swarms/message_swarm.c \
+	tests/sim/swarms/message_clients.c tests/sim/ordered_world.c
+tests_sim_message_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_message_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
+tests_sim_message_stories_SOURCES = tests/sim/stories/message_stories.c \
+	tests/sim/stories/event_sweep.c tests/sim/stories/pubsub_client.c \
+	tests/sim/stories/story.c
+tests_sim_message_stories_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_message_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)

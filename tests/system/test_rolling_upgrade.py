@@ -337,3 +337,35 @@ def test_a_thinned_log_can_roll_back(start_node, old):
     assert all(client.get(key) == body for key in range(200, 1900))
     assert node.info()["log_lost_segments"] == 0
     assert node.info()["log_damaged_bytes"] == 0
+
+
+def check_messages(ring):
+    """Each connection's messages arrive once and in order, at every node."""
+    script = "redis.call('INCR', KEYS[1]) redis.call('PUBLISH', 'c', ARGV[1])"
+    with contextlib.ExitStack() as stack:
+        listeners = [stack.enter_context(node.client().pubsub())
+                     for node in ring]
+        for listener in listeners:
+            listener.subscribe("c")
+            assert listener.get_message(timeout=TIMEOUT)["type"] == "subscribe"
+        for node in ring:
+            pipeline = node.client().pipeline(transaction=False)
+            for i in range(0, 60, 3):
+                pipeline.publish("c", i).eval(script, 1, "n", i + 1)
+                for line in "MULTI", "DEL m", f"PUBLISH c {i + 2}", "EXEC":
+                    pipeline.execute_command(*line.split())
+            pipeline.response_callbacks = {}  # QUEUED is not a number
+            pipeline.execute()
+            for listener in listeners:
+                assert [int(listener.get_message(timeout=TIMEOUT)["data"])
+                        for _ in range(60)] == list(range(60))
+
+
+def test_messages_keep_their_order_in_a_mixed_ring(old_ring):
+    ring = old_ring(3)
+    for node in ring:
+        node.stop()
+        node.server = SERVER
+        check_messages(ring.start())
+    finalize(ring, OLD_LEVEL)
+    check_messages(ring)

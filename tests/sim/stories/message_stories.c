@@ -1,0 +1,229 @@
+/*
+ * What publishers wait for in an undivided ring, and the limits of that.
+ */
+#include "sim/stories/pubsub_client.h"
+
+#include "pubsub/feed.h"
+
+#define SCRIPT(channel)                                                        \
+    "EVAL \"return redis.call('PUBLISH', '" channel                            \
+    "', redis.call('INCR', 'n'))\" 1 n"
+#define LARGE_SCRIPT "EVAL \"redis.call('PUBLISH', 'c', ('x'):rep(2^20))\" 1 n"
+
+/* The publisher and the subscriber are at different followers. */
+struct scene {
+    struct sim *sim;
+    uint32_t primary, home, far;
+    struct peer *sender, *listener;
+};
+
+static struct scene
+scene_in(struct sim *sim)
+{
+    struct scene s = {.sim = sim, .primary = primary_of(sim, 0, 3, "n")};
+
+    s.home = (s.primary + 1) % 3;
+    s.far = (s.primary + 2) % 3;
+    s.sender = peer_open(sim, s.home, sim_workers(sim) - 1);
+    s.listener = peer_open(sim, s.far, 0);
+    ASKS(s.listener, "SUBSCRIBE c", "subscribe c 1");
+    ASKS(s.sender, "PUBLISH nobody x", "0");
+    return s;
+}
+
+static struct scene
+scene_new(void)
+{
+    return scene_in(ring_with_spares(3, 3, 1));
+}
+
+static void
+scene_end(struct scene *s)
+{
+    peer_close(s->sender);
+    peer_close(s->listener);
+    sim_free(s->sim);
+}
+
+static int64_t
+duration_ms(struct peer *peer, const char *line)
+{
+    int64_t began_ms = sim_now_ms(peer->sim);
+
+    peer_send(peer, "%s", line);
+    cr_assert(strlen(peer_next(peer, RECOVERY_MS)) == 1, "%s", peer->text);
+    return sim_now_ms(peer->sim) - began_ms;
+}
+
+CASE(messages, an_answered_publish_is_not_overtaken)
+{
+    struct scene s = scene_new();
+
+    sim_slow(s.sim, s.home, s.far, 40);
+    ASKS(s.sender, "PUBLISH c 1", "1");
+    SAYS(s.sim, s.far, "PUBLISH c 2", ":1\r\n");
+    HEARS(s.listener, "message c 1");
+    HEARS(s.listener, "message c 2");
+    scene_end(&s);
+}
+
+CASE(messages, a_client_without_replies_or_one_that_quits_goes_on)
+{
+    struct scene s = scene_new();
+
+    peer_send(s.sender, "CLIENT REPLY OFF\nPUBLISH c 0\n" SCRIPT("c"));
+    HEARS(s.listener, "message c 0");
+    HEARS(s.listener, "message c 1");
+    ASKS(s.sender, "CLIENT REPLY ON\nPUBLISH c 2\nQUIT", "OK");
+    HEARS(s.sender, "1");
+    HEARS(s.sender, "OK");
+    scene_end(&s);
+}
+
+CASE(messages, a_frozen_node_delays_only_those_who_publish_to_it)
+{
+    struct scene s = scene_new();
+    struct peer *other = peer_open(s.sim, s.home, 1);
+    struct peer *near = peer_open(s.sim, s.primary, 1);
+
+    ASKS(near, "SUBSCRIBE d", "subscribe d 1");
+    sim_pause(s.sim, s.far, sim_now_ms(s.sim) + 9000);
+    sim_say(s.sim, s.home, 0, SCRIPT("c") "\n");
+    cr_expect(duration_ms(s.sender, "PUBLISH c x") < 120);
+    cr_expect(duration_ms(s.sender, "PUBLISH c x") < 20);
+    for (int i = 0; i < 2; i++) {
+        cr_expect(duration_ms(other, "PUBLISH d x") < 50);
+        cr_expect(duration_ms(other, SCRIPT("d")) < 50);
+    }
+    cr_expect(duration_ms(s.sender, SCRIPT("c")) <= FEED_LEASE_MS);
+    cr_expect(duration_ms(s.sender, SCRIPT("c")) < 50);
+    peer_close(other);
+    peer_close(near);
+    scene_end(&s);
+}
+
+CASE(messages, a_script_awaits_the_node_that_publish_has_skipped)
+{
+    struct scene s = scene_new();
+
+    sim_slow(s.sim, s.home, s.far, 200);
+    ASKS(s.sender, "PUBLISH c 0", "1");
+    ASKS(s.sender, SCRIPT("c"), "1");
+    HEARS(s.listener, "message c 0");
+    HEARS(s.listener, "message c 1");
+    scene_end(&s);
+}
+
+CASE(messages, those_of_an_answered_script_survive_its_primary)
+{
+    struct scene s = scene_new();
+
+    sim_slow(s.sim, s.primary, s.far, 150);
+    ASKS(s.sender, SCRIPT("c"), "1");
+    sim_reset_between(s.sim, s.primary, s.far);
+    sim_crash(s.sim, s.primary, true);
+    HEARS(s.listener, "message c 1");
+    scene_end(&s);
+}
+
+static void
+publish_over_slow_link(struct scene *s)
+{
+    ASKS(s->sender, SCRIPT("c"), "1");
+    HEARS(s->listener, "message c 1");
+    sim_slow(s->sim, s->primary, s->far, 200);
+    peer_send(s->sender, SCRIPT("c") "\nPUBLISH c 3");
+    (void)sim_run_for(s->sim, 30);
+}
+
+CASE(messages, a_resent_script_awaits_those_of_its_first_attempt)
+{
+    struct scene s = scene_new();
+
+    publish_over_slow_link(&s);
+    sim_reset_between(s.sim, s.primary, s.home);
+    HEARS(s.listener, "message c 2");
+    HEARS(s.listener, "message c 3");
+    scene_end(&s);
+}
+
+CASE(messages, a_stopping_primary_lets_them_arrive)
+{
+    struct scene s = scene_new();
+
+    sim_exit_when_stopped(s.sim);
+    publish_over_slow_link(&s);
+    sim_say(s.sim, s.primary, 0, "SHUTDOWN\n");
+    HEARS(s.listener, "message c 2");
+    HEARS(s.listener, "message c 3");
+    scene_end(&s);
+}
+
+CASE(messages, those_of_a_former_primary_do_not_come_late)
+{
+    struct scene s = scene_new();
+
+    sim_cut(s.sim, s.primary, s.far, true);
+    peer_send(s.sender, SCRIPT("c") "\nPUBLISH c 2");
+    (void)sim_run_for(s.sim, 50);
+    sim_partition(s.sim, 1U << s.primary, 7 ^ 1U << s.primary);
+    HEARS(s.listener, "message c 2");
+    sim_heal(s.sim);
+    cr_expect(eq(str, peer_next(s.listener, 3000), ""));
+    scene_end(&s);
+}
+
+CASE(messages, nobody_waits_for_another_data_centre)
+{
+    struct sim_ring ring = SLOPPY;
+    struct scene s;
+
+    ring.datacenters = 3;
+    ring.replicas = 1;
+    s = scene_in(ring_of(&ring, 3, 1));
+    sim_cut(s.sim, s.primary, s.far, true);
+    sim_slow(s.sim, s.home, s.far, 90);
+    cr_expect(duration_ms(s.sender, "PUBLISH c 0") < 20);
+    cr_expect(duration_ms(s.sender, SCRIPT("c")) < 60);
+    HEARS(s.listener, "message c 0");
+    HEARS(s.listener, "message c 1");
+    scene_end(&s);
+}
+
+/* ---- limits ---- */
+
+CASE(messages, a_subscriber_that_never_reads_is_dropped_and_stops_no_script)
+{
+    struct scene s = scene_new();
+
+    SAYS(s.sim, s.far,
+         "CONFIG SET client-output-buffer-limit \"pubsub 2mb 0 0\"", "+OK\r\n");
+    (void)sim_run_for(s.sim, 200);
+    sim_hold_output(s.sim, s.listener->conn, true);
+    for (int i = 0; i < 6; i++)
+        ASKS(s.sender, LARGE_SCRIPT, "nil");
+    cr_expect(sim_is_closed(s.listener->conn));
+    scene_end(&s);
+}
+
+FULL_CASE(messages, the_feed_to_a_frozen_node_is_dropped_at_its_limit)
+{
+    enum { COUNT = 70 };
+    struct scene s = scene_new();
+    int64_t began_ms = sim_now_ms(s.sim);
+    struct peer *senders[COUNT];
+
+    sim_pause(s.sim, s.far, began_ms + 9000);
+    for (int i = 0; i < COUNT; i++) {
+        senders[i] = peer_open(s.sim, s.home, 0);
+        peer_send(senders[i], LARGE_SCRIPT);
+    }
+    for (int i = 0; i < COUNT; i++) {
+        HEARS(senders[i], "nil");
+        peer_close(senders[i]);
+    }
+    cr_expect(sim_now_ms(s.sim) - began_ms < FEED_LEASE_MS - FEED_HEARTBEAT_MS);
+    cr_expect(strstr(sim_call(s.sim, s.primary, "INFO stats"),
+                     "pubsub_feeds_lost:1") != NULL);
+    scene_end(&s);
+}

@@ -1,0 +1,297 @@
+#include "sim/swarms/message_clients.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { BURST = 5, HANG_MS = 30 * 1000, REST_MS = 1500 };
+
+struct sent {
+    uint32_t connection, kind;
+    uint32_t heard_by; /* a bit for each subscriber */
+    bool is_calm, is_answered, is_refused, is_chained;
+};
+
+struct heard {
+    uint64_t index, number;
+};
+
+#define PLAIN "redis.call('PUBLISH', 'c', '=@,0')"
+#define NUMBERED                                                               \
+    "EVAL \"redis.call('PUBLISH', 'c', '=@,' .. redis.call('INCR', 'n'))\" 1 " \
+    "n\n"
+
+/* `@` is the message's index, and `#` a key with events. DBSIZE makes a
+ * cross-node transaction. */
+static const char *const KINDS[] = {
+    "PUBLISH c =@,0\n",
+    "EVAL \"" PLAIN "\" 0\n",
+    "MULTI\nPUBLISH c =@,0\nEXEC\n",
+    "MULTI\nINCR m\nPUBLISH c =@,0\nEXEC\n",
+    "MULTI\nDBSIZE\nINCR m\nPUBLISH c =@,0\nEXEC\n",
+    "EVAL \"redis.call('DBSIZE') " PLAIN "\" 1 m\n",
+    "EVAL \"" PLAIN "\" 1 m\n",
+    "MULTI\n" NUMBERED "EXEC\n",
+    NUMBERED,
+    NUMBERED,
+    NUMBERED,
+    NUMBERED,
+    "SET # x\n",
+    "SET # x PX 5\n",
+    "DEL #\n",
+    "DEL #\n",
+    "MULTI\nSETRANGE # 150000 x\nEXPIRE # 99\nEXEC\n",
+};
+
+static uint32_t
+roll(const struct message_clients *all, uint32_t below)
+{
+    return (uint32_t)rng_below(sim_rng(all->world->sim), below);
+}
+
+static struct sent *
+sent_at(const struct message_clients *all, uint64_t index)
+{
+    ASSERT(index < all->messages.used / sizeof(struct sent));
+    return (struct sent *)(void *)all->messages.data + index;
+}
+
+static void
+drop_front(struct buf *buf, size_t size)
+{
+    buf->used -= size;
+    memmove(buf->data, buf->data + size, buf->used);
+}
+
+static void
+take_reply(struct message_client *client, const char *text)
+{
+    int64_t index = *(int64_t *)(void *)client->due.data;
+    struct sent *sent;
+
+    drop_front(&client->due, sizeof(index));
+    if (strncmp(text, "-ERR", 4) == 0)
+        ordered_fail(client->all->world, "%s", text);
+    if (index < 0) return;
+    sent = sent_at(client->all, (uint64_t)index);
+    sent->is_answered = text[0] != '-' && strstr(text, "\n-") == NULL;
+    sent->is_refused = strncmp(text, "-NOQUORUM", 9) == 0;
+    sent->is_chained = !(client->all->unchained >> client->node & 1);
+}
+
+static void
+take_event(struct message_client *client, char *text)
+{
+    struct message_clients *all = client->all;
+    uint64_t key = strtoull(text, &text, 10);
+    bool *is_present = &client->is_present[key % EVENT_KEYS];
+    const char *name = strchr(text + 2, '\n') + 1;
+    bool is_expired = strcmp(name, "expired\r\n") == 0;
+    bool is_evicted = strcmp(name, "evicted\r\n") == 0;
+
+    if (!all->is_calm || key / EVENT_KEYS != all->period) return;
+    if (*is_present == (strcmp(name, "new\r\n") == 0))
+        ordered_fail(all->world, "node %u: key %u is %s, but gets %s",
+                     client->node, (uint32_t)key,
+                     *is_present ? "present" : "absent", name);
+    *is_present = !is_expired && !is_evicted && strcmp(name, "del\r\n") != 0;
+    all->events++;
+    all->expired += is_expired;
+    all->evicted += is_evicted;
+}
+
+static void
+on_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
+{
+    struct message_client *client = context;
+    size_t size;
+
+    (void)conn;
+    if (bytes.size == 0) return;
+    buf_must_add(&client->in, bytes.data, bytes.size);
+    while ((size = sim_reply_size(buf_bytes(&client->in))) > 0) {
+        char text[200], *at;
+
+        (void)snprintf(text, sizeof(text), "%.*s", (int)size, client->in.data);
+        drop_front(&client->in, size);
+        if (client->due.used > 0 && strstr(text, "pmessage") == NULL) {
+            take_reply(client, text);
+        } else if ((at = strchr(text, '=')) != NULL) {
+            struct heard heard = {.index = strtoull(at + 1, &at, 10)};
+
+            heard.number = strtoull(at + 1, NULL, 10);
+            buf_must_add(&client->heard, &heard, sizeof(heard));
+        } else if ((at = strstr(text, "__:e")) != NULL) {
+            take_event(client, at + 4);
+        }
+    }
+}
+
+static void
+send_lines(struct message_client *client, const char *lines, int64_t index)
+{
+    struct message_clients *all = client->all;
+    uint32_t key = all->period * EVENT_KEYS + roll(all, EVENT_KEYS);
+    struct buf out = {0};
+
+    for (; *lines != '\0'; lines++) {
+        if (*lines == '@') {
+            buf_must_printf(&out, "%lld", (long long)index);
+        } else if (*lines == '#') {
+            buf_must_printf(&out, "e%u", key);
+        } else {
+            buf_must_add(&out, lines, 1);
+        }
+        if (*lines == '\n')
+            buf_must_add(&client->due,
+                         &(int64_t){lines[1] == '\0' ? index : -1},
+                         sizeof(index));
+    }
+    sim_to_arrays(&out);
+    sim_send(all->world->sim, client->conn, buf_bytes(&out));
+    buf_deinit(&out);
+}
+
+static void
+send_any(struct message_client *client)
+{
+    struct message_clients *all = client->all;
+    struct sent sent = {.connection = client->connection,
+                        .kind = roll(all, ARRAY_LEN(KINDS)),
+                        .is_calm = all->is_calm};
+    int64_t index = -1;
+
+    if (strchr(KINDS[sent.kind], '@') != NULL) {
+        index = (int64_t)(all->messages.used / sizeof(sent));
+        buf_must_add(&all->messages, &sent, sizeof(sent));
+    }
+    send_lines(client, KINDS[sent.kind], index);
+}
+
+static bool
+reconnects(struct message_clients *all, struct message_client *client,
+           uint32_t node)
+{
+    struct sim *sim = all->world->sim;
+
+    if (client->conn != NULL && !sim_is_closed(client->conn)) return false;
+    if (client->conn != NULL) sim_disconnect(sim, client->conn);
+    client->all = all;
+    client->node = node;
+    client->connection = all->connections++;
+    client->in.used = client->due.used = 0;
+    client->conn = sim_connect(sim, node, roll(all, sim_workers(sim)), client,
+                               NULL, on_bytes);
+    ASSERT(client->conn != NULL);
+    return true;
+}
+
+static void
+await_replies(const struct message_client *client)
+{
+    for (int ms = 0; ms < HANG_MS; ms++) {
+        if (client->due.used == 0 || sim_is_closed(client->conn)) return;
+        (void)sim_run_for(client->all->world->sim, 1);
+    }
+    ordered_fail(client->all->world, "a client of node %u hangs", client->node);
+}
+
+void
+message_clients_begin(struct message_clients *all, bool is_calm)
+{
+    all->period++;
+    all->is_calm = is_calm;
+    for (uint32_t i = 0; i < HOMES; i++) {
+        struct message_client *client = &all->subscribers[i];
+
+        if (reconnects(all, client, i))
+            send_lines(client, "PSUBSCRIBE *\n", -1);
+        await_replies(client);
+        memset(client->is_present, 0, sizeof(client->is_present));
+    }
+    for (uint32_t i = 0; i < SENDERS; i++)
+        (void)reconnects(all, &all->senders[i], i % HOMES);
+}
+
+void
+message_clients_work(struct message_clients *all, int64_t ms)
+{
+    for (; ms > 0; ms--) {
+        struct message_client *client = &all->senders[roll(all, SENDERS)];
+
+        if (!sim_is_closed(client->conn) &&
+            client->due.used <= sizeof(int64_t)) {
+            for (uint32_t left = 1 + roll(all, BURST); left > 0; left--)
+                send_any(client);
+        }
+        (void)sim_run_for(all->world->sim, 1);
+    }
+}
+
+void
+message_clients_rest(struct message_clients *all)
+{
+    for (uint32_t i = 0; i < SENDERS; i++)
+        await_replies(&all->senders[i]);
+    (void)sim_run_for(all->world->sim, REST_MS);
+}
+
+static void
+check_order(struct message_clients *all, const struct message_client *client)
+{
+    const struct heard *heard = (const void *)client->heard.data;
+    uint64_t last[SIM_CONNS_MAX] = {0}, number = 0;
+
+    for (size_t i = 0; i < client->heard.used / sizeof(*heard); i++) {
+        struct sent *sent = sent_at(all, heard[i].index);
+        const char *fault = NULL;
+
+        if (sent->is_answered) {
+            if (heard[i].index < last[sent->connection])
+                fault = "after a later one of its connection";
+            last[sent->connection] = heard[i].index;
+        }
+        if (sent->is_chained && heard[i].number != 0) {
+            if (heard[i].number <= number)
+                fault = "after a later one of the log";
+            number = heard[i].number;
+            all->numbers++;
+        }
+        if (sent->is_refused) fault = "despite NOQUORUM";
+        if (sent->heard_by >> client->node & 1) fault = "twice";
+        sent->heard_by |= 1U << client->node;
+        if (fault != NULL)
+            ordered_fail(all->world, "node %u gets message %u of kind %u %s",
+                         client->node, (uint32_t)heard[i].index, sent->kind,
+                         fault);
+    }
+}
+
+static void
+close_client(struct message_client *client)
+{
+    sim_disconnect(client->all->world->sim, client->conn);
+    buf_deinit(&client->in);
+    buf_deinit(&client->due);
+    buf_deinit(&client->heard);
+}
+
+void
+message_clients_end(struct message_clients *all)
+{
+    for (uint32_t i = 0; i < HOMES; i++) {
+        check_order(all, &all->subscribers[i]);
+        close_client(&all->subscribers[i]);
+    }
+    for (uint32_t i = 0; i < all->messages.used / sizeof(struct sent); i++) {
+        const struct sent *sent = sent_at(all, i);
+
+        if (sent->is_calm && sent->is_answered &&
+            sent->heard_by != (1U << HOMES) - 1)
+            ordered_fail(all->world, "message %u of kind %u is lost", i,
+                         sent->kind);
+    }
+    if (all->events == 0) ordered_fail(all->world, "no event has come");
+    for (uint32_t i = 0; i < SENDERS; i++)
+        close_client(&all->senders[i]);
+    buf_deinit(&all->messages);
+}

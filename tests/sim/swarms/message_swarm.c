@@ -1,0 +1,179 @@
+/*
+ * The order of messages and events through delays, failures and a division.
+ * message_clients.h has the oracles.
+ *
+ *     message_swarm [--seed FIRST] [--count SEEDS] [--noisy 1]
+ */
+#include "base/memory.h"
+#include "replication/host/sets.h"
+#include "sim/swarms/message_clients.h"
+#include "support/plain.h"
+
+enum {
+    DEFAULT_SEEDS = 3,
+    WORK_MS = 200,
+    LONG_MS =
+        2600, /* feeds end, and so do the chains of a node that is cut off */
+    HANG_MS = 60 * 1000,
+    FREE_BYTES = 250 * 1000,
+    ALL_HOMES = (1 << HOMES) - 1,
+};
+
+static uint32_t
+roll(const struct ordered_world *world, uint32_t below)
+{
+    return (uint32_t)rng_below(sim_rng(world->sim), below);
+}
+
+static void
+limit_memory(struct sim *sim, bool is_limited)
+{
+    for (uint32_t i = 0; i < HOMES; i++) {
+        struct store *store = sim_store(sim, i);
+
+        sim_finish_turns(sim, i);
+        store_limit(store,
+                    is_limited ? (uint64_t)store_used_bytes(store) + FREE_BYTES
+                               : 0,
+                    POLICY_VOLATILE_LRU);
+    }
+}
+
+/* Worker 0 sends the feeds, so the node's replies overtake its messages. */
+static void
+stall_feeds(const struct ordered_world *world, uint32_t node)
+{
+    sim_stall_worker(world->sim, node, 0,
+                     sim_now_ms(world->sim) + roll(world, 160));
+}
+
+static void
+run_calm(struct ordered_world *world, struct message_clients *clients)
+{
+    struct sim_conn *slow;
+
+    message_clients_begin(clients, true);
+    slow = clients->subscribers[roll(world, HOMES)].conn;
+    limit_memory(world->sim, roll(world, 2) == 0);
+    sim_hold_output(world->sim, slow, true);
+    message_clients_work(clients, WORK_MS);
+    stall_feeds(world, roll(world, HOMES));
+    message_clients_work(clients, WORK_MS);
+    sim_hold_output(world->sim, slow, false);
+    message_clients_rest(clients);
+    limit_memory(world->sim, false);
+}
+
+static void
+recover(struct ordered_world *world, struct message_clients *clients)
+{
+    message_clients_work(clients, WORK_MS);
+    message_clients_rest(clients);
+    (void)ordered_settle(world);
+    (void)sim_run_for(world->sim, LONG_MS);
+}
+
+static void
+run_failure(struct ordered_world *world, struct message_clients *clients)
+{
+    struct sim *sim = world->sim;
+    uint32_t node = HOMES - 1, other;
+    int64_t ms = roll(world, 5) == 0 ? LONG_MS : 300 + roll(world, 600);
+
+    message_clients_begin(clients, false);
+    while (node > 0 &&
+           ordered_number(world, node) != sets_primary(sim_sets(sim, 0), 0))
+        node--;
+    if (roll(world, 4) == 0) node = roll(world, HOMES);
+    other = (node + 1 + roll(world, 2)) % HOMES;
+    message_clients_work(clients, WORK_MS / 2);
+    stall_feeds(world, node);
+    message_clients_work(clients, 30);
+    if (ms == LONG_MS) clients->unchained = 1U << node;
+    switch (roll(world, 6)) {
+    case 0: sim_pause(sim, node, sim_now_ms(sim) + ms); break;
+    case 1: sim_partition(sim, 1U << node, ALL_HOMES ^ 1U << node); break;
+    case 2: sim_reset_between(sim, node, other); break;
+    case 3: sim_cut(sim, node, other, true); break;
+    case 4: (void)sim_call(sim, node, "SHUTDOWN"); break;
+    default: sim_crash(sim, node, roll(world, 2) == 0); break;
+    }
+    message_clients_work(clients, ms);
+    sim_heal(sim);
+    if (!sim_is_up(sim, node)) sim_start(sim, node);
+    recover(world, clients);
+    clients->unchained = 0;
+}
+
+static void
+run_division(struct ordered_world *world, struct message_clients *clients)
+{
+    const struct sets_status *status = sets_status(sim_sets(world->sim, 0));
+
+    message_clients_begin(clients, false);
+    clients->unchained = ALL_HOMES;
+    sim_start(world->sim, HOMES);
+    for (int ms = 0; status->total == 1 && ms < HANG_MS; ms++)
+        message_clients_work(clients, 1);
+    if (status->total == 1) ordered_fail(world, "the ring has not divided");
+    recover(world, clients);
+}
+
+static void
+run_seed(struct ordered_world *world, struct message_clients *clients,
+         uint64_t seed, bool is_noisy)
+{
+    static const struct sim_log log = {.policy = LOG_SYNC_ALWAYS,
+                                       .segment_bytes = 1024 * 1024,
+                                       .task_most_ms = 2};
+    bool divides = seed % 3 == 0;
+    struct rng dice = {seed};
+
+    world->nodes = HOMES + divides;
+    world->ring.replicas = HOMES;
+    world->ring.net_delay_ms = 1 + (int64_t)rng_below(&dice, 6);
+    world->has_threads = rng_below(&dice, 2) == 0;
+    world->log = rng_below(&dice, 4) == 0 ? &log : NULL;
+    ordered_start(world, seed, 2 + seed % 2, HOMES, is_noisy);
+    if (rng_below(&dice, 3) == 0)
+        sim_set_setting(world->sim, SETTING_PIPELINE_ORDER, "strict");
+    (void)sim_call(world->sim, 0, "CONFIG SET notify-keyspace-events KAn");
+    run_calm(world, clients);
+    run_failure(world, clients);
+    if (divides) run_division(world, clients);
+    run_calm(world, clients);
+    message_clients_end(clients);
+    sim_free(world->sim);
+}
+
+int
+main(int argc, char **argv)
+{
+    uint64_t first = plain_option(argc, argv, "--seed", 1);
+    uint64_t end = first + plain_option(argc, argv, "--count", DEFAULT_SEEDS);
+    unsigned long long numbers = 0, events = 0, expired = 0, evicted = 0;
+    struct plain tally = {0};
+
+    (void)setvbuf(stdout, NULL, _IOLBF, 0);
+    for (uint64_t seed = first; seed < end; seed++) {
+        struct ordered_world world = {0};
+        struct message_clients clients = {.world = &world};
+        uint64_t blocks = mem_live_count();
+
+        run_seed(&world, &clients, seed,
+                 plain_option(argc, argv, "--noisy", 0));
+        PLAIN_CHECK(&tally,
+                    world.failure[0] == '\0' && mem_live_count() == blocks,
+                    "%s\nreplay: tests/sim/message_swarm --seed %llu --count 1",
+                    world.failure[0] != '\0' ? world.failure : "memory leaks",
+                    (unsigned long long)seed);
+        numbers += clients.numbers;
+        events += clients.events;
+        expired += clients.expired;
+        evicted += clients.evicted;
+    }
+    printf("%llu numbered messages; %llu events, of which %llu expired and "
+           "%llu evicted\n",
+           numbers, events, expired, evicted);
+    return plain_end(&tally);
+}

@@ -1,0 +1,62 @@
+#include "pubsub/lanes.h"
+
+#include "pubsub/hub_state.h"
+#include "support/case.h"
+
+CASE(lanes, a_lane_behind_a_stuck_write_has_a_limit)
+{
+    static char name[1 << 20];
+    const struct item event = {.type = ITEM_EVENT,
+                               .name = {name, sizeof(name)}};
+    struct hub_signals signals = {0};
+    struct hub *hub = hub_new(1, (uint8_t[32]){0}, &signals);
+    struct lane_place *stuck = lanes_reserve(hub, 1);
+
+    for (int i = 0; i < 80; i++)
+        lanes_send(hub, 1, &event);
+    cr_expect(hub_is_congested(hub));
+    cr_expect(hub->lane_bytes < HUB_HARD_BYTES + 3 * sizeof(name));
+    lanes_fill(stuck, BYTES_LIT(""));
+    lanes_leave(stuck);
+    cr_expect(!hub_is_congested(hub));
+    hub_free(hub);
+}
+
+/* Pass one message of another node, and return true if it is delivered. */
+static bool
+delivers(struct hub *hub, struct feed_packet *packet, uint64_t tenure,
+         int64_t now_ms)
+{
+    struct buf frame = {0}, queue = {0};
+    struct hub_received received;
+    bool is_delivered;
+
+    feed_packet_write(packet, &frame);
+    cr_assert(item_put(&frame, &(struct item){.type = ITEM_MESSAGE,
+                                              .number = tenure,
+                                              .name = BYTES_LIT("c")}));
+    hub_receive(hub, 2, buf_bytes(&frame), (struct hub_time){now_ms, 1},
+                &received);
+    packet->offset = received.ack.offset;
+    (void)hub_take(hub, 0, &queue);
+    is_delivered = queue.used > 0;
+    buf_deinit(&frame);
+    buf_deinit(&queue);
+    return is_delivered;
+}
+
+CASE(lanes, messages_of_a_former_primary_or_an_expired_feed_are_dropped)
+{
+    struct hub_signals signals = {0};
+    struct hub *hub = hub_new(1, (uint8_t[32]){0}, &signals);
+    struct feed_packet packet = {.epoch = 1, .echo = 1};
+
+    cr_assert(hub_subscribe(hub, 0, TOPIC_CHANNEL, BYTES_LIT("c")));
+    cr_expect(delivers(hub, &packet, 7, 0));
+    cr_expect(!delivers(hub, &packet, 6, 0));
+    cr_expect(delivers(hub, &packet, 7, FEED_LEASE_MS - 1));
+    cr_expect(!delivers(hub, &packet, 7, FEED_LEASE_MS));
+    cr_expect(delivers(hub, &packet, 0, FEED_LEASE_MS));
+    hub_unsubscribe(hub, 0, TOPIC_CHANNEL, BYTES_LIT("c"));
+    hub_free(hub);
+}

@@ -21,6 +21,7 @@
 #include "command/gates.h"
 #include "command/key_locks.h"
 #include "command/notify.h"
+#include "command/outbox.h"
 #include "command/pubsub.h"
 #include "command/txn/multi.h"
 #include "command/txn/nest.h"
@@ -147,6 +148,7 @@ run_guarded(struct cmd_call *call)
         cmd_defer(call, CMD_REFUSED);
     } else if (LIKELY(guard == NULL)) {
         run_whole(call);
+        if (UNLIKELY(call->env->outbox.used > 0)) outbox_send_locked(call);
     } else if (guard->enter(guard->self, call)) {
         run_whole(call);
         guard->leave(guard->self, call);

@@ -1,6 +1,7 @@
 #include "command/outbox.h"
 
 #include "base/err.h"
+#include "pubsub/hub.h"
 #include "pubsub/item.h"
 
 bool
@@ -27,4 +28,20 @@ outbox_restore(struct cmd_env *env, struct bytes taken)
 {
     if (taken.size > 0 && buf_reserve(&env->outbox, taken.size) == ERR_OK)
         buf_must_add(&env->outbox, taken.data, taken.size);
+}
+
+void
+outbox_send_locked(struct cmd_call *call)
+{
+    const struct hub_route route = {.types = ITEM_BIT(ITEM_MESSAGE) |
+                                             ITEM_BIT(ITEM_EVENT)};
+    struct cmd_env *env = call->env;
+
+    if (env->outbox.used == 0 || env->router != NULL ||
+        env->shared->host == NULL || call->is_in_exec ||
+        call->result != CMD_DONE || (call->client->flags & CLIENT_PROXY))
+        return;
+    if (hub_send(env->shared->hub, buf_bytes(&env->outbox), route).is_congested)
+        env->shared->host->throttle(call);
+    item_filter(&env->outbox, 0, ~route.types);
 }

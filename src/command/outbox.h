@@ -35,4 +35,8 @@ void outbox_take(struct cmd_env *env, size_t mark, struct buf *out);
 /* Append taken bytes, on any worker of any node. They need not be trusted. */
 void outbox_restore(struct cmd_env *env, struct bytes taken);
 
+/* The command has ended, and its slots are still locked. A node without a ring
+ * sends its messages and events now, ahead of those of other threads. */
+void outbox_send_locked(struct cmd_call *call);
+
 #endif

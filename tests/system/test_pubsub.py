@@ -1,5 +1,6 @@
 """Pub/Sub, keyspace notifications and client tracking with real processes."""
 
+import contextlib
 import socket
 import threading
 
@@ -240,3 +241,22 @@ def test_the_tracking_table_is_limited(start_node):
     assert (info["tracking_clients"], info["tracking_total_keys"]) == (1, 10)
     client.execute_command("CLIENT TRACKING OFF")
     assert node.info()["tracking_total_items"] == 0
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("in_multi", [False, True])
+def test_threads_of_one_node_publish_in_the_order_of_writes(start_node,
+                                                            in_multi):
+    node = start_node("--io-threads", "4")
+    script = "redis.call('PUBLISH', 'c', redis.call('INCR', KEYS[1]))"
+    line = f'EVAL "{script}" 1 n\n'
+    lines = (f"MULTI\n{line}EXEC\n" if in_multi else line).encode() * 2000
+    with node.client().pubsub() as listener, contextlib.ExitStack() as stack:
+        listener.subscribe("c")
+        assert listener.get_message(timeout=TIMEOUT)["type"] == "subscribe"
+        senders = [stack.enter_context(socket.create_connection(
+            ("127.0.0.1", node.port))) for _ in range(8)]
+        for sender in senders:
+            sender.sendall(lines)
+        for number in range(1, 8 * 2000 + 1):
+            assert int(listener.get_message(timeout=TIMEOUT)["data"]) == number

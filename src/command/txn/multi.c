@@ -18,6 +18,7 @@
 #include "command/collections.h"
 #include "command/families.h"
 #include "command/key_locks.h"
+#include "command/outbox.h"
 #include "command/server/admin.h"
 #include "command/txn/large_copy.h"
 #include "command/txn/multi_inside.h"
@@ -413,6 +414,7 @@ multi_exec(struct cmd_call *call)
     if (watched_are_unchanged(call)) {
         multi_unwatch(client);
         run_queue(call, multi);
+        outbox_send_locked(call);
     } else {
         multi_unwatch(client);
         reply_null_array(call->reply);

@@ -4,9 +4,11 @@
 #include "base/hash.h"
 #include "command/notify.h"
 #include "coord/coord_link.h"
+#include "coord/one_set/waiting.h"
 #include "coord/queue/batch.h"
 #include "pubsub/lanes.h"
 #include "replication/host/access.h"
+#include "replication/log/pin.h"
 
 enum {
     MESSAGES = ITEM_BIT(ITEM_MESSAGE) | ITEM_BIT(ITEM_TENURE),
@@ -87,20 +89,57 @@ op_outbox_rejoin(struct coord *coord, struct op *op,
                                                .number = author.tenure});
 }
 
+static bool
+may_be_heard(const struct cmd_env *env)
+{
+    struct bytes items = buf_bytes(&env->outbox);
+    struct item item;
+
+    while (item_read(&items, &item) == ITEM_READ) {
+        if (item.type == ITEM_MESSAGE &&
+            hub_may_be_heard(env->shared->hub, (enum topic_kind)item.tag,
+                             item.name))
+            return true;
+    }
+    return false;
+}
+
 void
 op_outbox_reserve(const struct execution *exec)
 {
-    const struct cmd_env *env = exec->coord->env;
+    struct cmd_env *env = exec->coord->env;
     struct op *op = exec->op;
-    bool has_messages =
-        op->set.publishes_in_log && has_any(&env->outbox, MESSAGES);
+    bool has_messages = op->set.publishes_in_log && may_be_heard(env);
 
     ASSERT(op->place == NULL);
+    if (op->set.publishes_in_log && !has_messages)
+        item_filter(&env->outbox, 0, ~(uint32_t)MESSAGES);
     if (!has_messages && !has_any(&env->outbox, EVENTS)) return;
     op->place = lanes_reserve(env->shared->hub, op->set.id);
     op->must_fill = true;
-    if (has_messages)
-        lanes_add_messages(op->place, author_of(exec->coord, op, exec->local));
+    if (!has_messages) return;
+    lanes_add_messages(op->place, author_of(exec->coord, op, exec->local));
+    if (lanes_pinned_set(env->shared->hub) != 0) return;
+    lanes_note_pin(env->shared->hub, op->set.id);
+    rset_pin(exec->local->log);
+}
+
+/* A successor's messages can no longer overtake this primary's. */
+static NOINLINE void
+unpin_if_arrived(struct coord *coord, struct hub *hub)
+{
+    struct local_set *local;
+
+    if (lanes_have_messages(hub)) return;
+    waiting_lock(coord);
+    if (lanes_pinned_set(hub) != 0 && !lanes_have_messages(hub)) {
+        local = sets_find(coord->ordered.sets, lanes_pinned_set(hub));
+        lanes_note_pin(hub, 0);
+        if (local != NULL && rset_is_draining(local->log))
+            guard_note_progress(local->sets);
+        if (local != NULL) rset_unpin(local->log);
+    }
+    sets_leave(coord->ordered.sets);
 }
 
 static void
@@ -252,12 +291,14 @@ op_outbox_note_tracking(struct coord *coord)
 void
 op_outbox_turn(struct coord *coord)
 {
+    struct hub *hub = coord->env->shared->hub;
+
+    if (UNLIKELY(lanes_pinned_set(hub) != 0)) unpin_if_arrived(coord, hub);
     op_outbox_note_tracking(coord);
     if (LIKELY(!coord->has_untracked)) return;
     for (const struct op *op = coord->oldest; op != NULL; op = op->newer) {
         if (op->is_untracked && op->step != STEP_DONE) return;
     }
     coord->has_untracked = false;
-    hub_send_one(coord->env->shared->hub,
-                 &(struct item){.type = ITEM_FLUSH, .tag = FLUSH_MISSED});
+    hub_send_one(hub, &(struct item){.type = ITEM_FLUSH, .tag = FLUSH_MISSED});
 }

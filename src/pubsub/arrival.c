@@ -83,6 +83,28 @@ arrival_ship(struct hub *hub, struct hub_peer *peer, int64_t now_ms)
     return INT64_MAX;
 }
 
+static bool
+lacks(const struct hub_peer *peer, const struct hub_receipt *receipt)
+{
+    size_t count;
+    const struct mark *marks = marks_of(peer, &count);
+
+    return (receipt->peers & bit_of(peer)) && count > 0 &&
+           marks->serial <= receipt->serial;
+}
+
+bool
+arrival_is_expected(const struct hub *hub, const struct hub_receipt *receipt)
+{
+    struct chain *link;
+
+    CHAIN_FOR(link, &hub->peers) {
+        if (hub_peer_is_present(PEER_OF(link)) && lacks(PEER_OF(link), receipt))
+            return true;
+    }
+    return false;
+}
+
 bool
 hub_has_arrived(struct hub *hub, uint32_t worker, struct hub_receipt *receipt,
                 enum hub_wait wait)
@@ -95,12 +117,8 @@ hub_has_arrived(struct hub *hub, uint32_t worker, struct hub_receipt *receipt,
     lock_take(&hub->lock);
     CHAIN_FOR(link, &hub->peers) {
         const struct hub_peer *peer = PEER_OF(link);
-        size_t count;
-        const struct mark *marks = marks_of(peer, &count);
 
-        if (!(receipt->peers & bit_of(peer)) || count == 0 ||
-            marks->serial > receipt->serial)
-            continue;
+        if (!lacks(peer, receipt)) continue;
         missing |= bit_of(peer);
         must_wait |= wait == HUB_WAIT_ALL || !peer->is_behind;
     }

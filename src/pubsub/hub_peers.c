@@ -185,8 +185,10 @@ take_item(struct hub *hub, struct hub_peer *peer, const struct item *item,
 
     /* After a freeze, a primary no longer waits for what the socket still
      * holds. Its client's next message may have come another way. */
-    if (peer->is_broken && item->type == ITEM_MESSAGE && item->number != 0)
+    if (peer->is_broken && item->type == ITEM_MESSAGE && item->number != 0) {
+        hub->dropped++;
         return;
+    }
     switch (item->type) {
     case ITEM_INTEREST: set_interest(hub, peer, item); break;
     case ITEM_SYNC: peer->seen_ticket = item->number; break;

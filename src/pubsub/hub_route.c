@@ -187,7 +187,10 @@ route_message(struct hub *hub, const struct delivery *delivery)
     struct chain *link;
 
     if (kind != TOPIC_CHANNEL && kind != TOPIC_SHARD) return;
-    if (item->number != 0 && !take_tenure(hub, item)) return;
+    if (item->number != 0 && !take_tenure(hub, item)) {
+        hub->dropped++;
+        return;
+    }
     hub->item_serial++;
     deliver(hub, topics_find(&hub->topics, kind, item->name), delivery);
     if (kind == TOPIC_SHARD) return;

@@ -60,6 +60,7 @@ struct hub {
     size_t lane_bytes;         /* of filled places */
     uint64_t awaiting;         /* a bit per worker, for arrival_wake() */
     _Atomic uint64_t progress; /* see lanes_progress() */
+    _Atomic uint64_t pinned_set, dropped;
     _Atomic bool has_far_peer, is_paused;
     struct chain publishing; /* places with messages */
     struct {
@@ -88,6 +89,9 @@ void arrival_confirm(struct hub *hub, struct hub_peer *peer, uint64_t offset);
 /* Return when the peer will be behind. */
 int64_t arrival_ship(struct hub *hub, struct hub_peer *peer, int64_t now_ms);
 void arrival_wake(struct hub *hub);
+/* Return true if a peer that is present lacks any of the messages. */
+bool arrival_is_expected(const struct hub *hub,
+                         const struct hub_receipt *receipt);
 
 static inline void
 hub_set_bit(_Atomic uint64_t *bits, uint32_t worker)

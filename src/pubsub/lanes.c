@@ -115,6 +115,7 @@ lanes_fill(struct lane_place *place, struct bytes items)
                buf_add(&place->items, items.data, items.size) == ERR_OK) {
         hub->lane_bytes += sizeof(*place) + place->items.room;
     } else {
+        hub->dropped += items.size > 0;
         send_place(hub, place, BYTES_LIT(""));
     }
     lock_drop(&hub->lock);
@@ -163,12 +164,46 @@ lanes_are_paused(const struct hub *hub)
 }
 
 bool
+lanes_admit(struct hub *hub)
+{
+    if (atomic_load(&hub->signals->is_synced)) return !hub->is_paused;
+    hub_activate(hub);
+    return false;
+}
+
+uint64_t
+lanes_pinned_set(const struct hub *hub)
+{
+    return hub->pinned_set;
+}
+
+void
+lanes_note_pin(struct hub *hub, uint64_t set)
+{
+    hub->pinned_set = set;
+}
+
+uint64_t
+lanes_dropped(const struct hub *hub)
+{
+    return hub->dropped;
+}
+
+bool
 lanes_have_messages(struct hub *hub)
 {
-    bool has_any;
+    bool has_any = false;
+    struct chain *link;
 
     lock_take(&hub->lock);
-    has_any = !chain_is_empty(&hub->publishing);
+    CHAIN_FOR(link, &hub->publishing) {
+        const struct lane_place *place =
+            CONTAINER_OF(link, struct lane_place, in_publishing);
+
+        has_any = place->lane != NULL ||
+                  arrival_is_expected(hub, &place->sent.receipt);
+        if (has_any) break;
+    }
     lock_drop(&hub->lock);
     return has_any;
 }

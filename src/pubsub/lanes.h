@@ -31,7 +31,14 @@ bool lanes_carry_messages(const struct hub *hub);
 /* In a pause, no write that may put messages in a lane is to begin. */
 void lanes_pause(struct hub *hub, bool is_paused);
 bool lanes_are_paused(const struct hub *hub);
-/* Return true while a write awaits the arrival of its messages. */
+/* Return false in a pause, and until the peers' subscribers are known. */
+bool lanes_admit(struct hub *hub);
+/* The set that has rset_pin(), or 0. Change it under the sets' lock. */
+uint64_t lanes_pinned_set(const struct hub *hub);
+void lanes_note_pin(struct hub *hub, uint64_t set);
+/* Count the late messages, and the places that found the lanes full. */
+uint64_t lanes_dropped(const struct hub *hub);
+/* Return true while a write's messages have yet to get to a reachable node. */
 bool lanes_have_messages(struct hub *hub);
 /* Make lanes_fill() take the messages too. */
 void lanes_add_messages(struct lane_place *place, struct lane_author author);

@@ -1,7 +1,9 @@
 """Pub/Sub, keyspace notifications and client tracking with real processes."""
 
 import contextlib
+import shutil
 import socket
+import subprocess
 import threading
 
 import pytest
@@ -260,3 +262,22 @@ def test_threads_of_one_node_publish_in_the_order_of_writes(start_node,
             sender.sendall(lines)
         for number in range(1, 8 * 2000 + 1):
             assert int(listener.get_message(timeout=TIMEOUT)["data"]) == number
+
+
+@pytest.mark.full
+@pytest.mark.skipif(not shutil.which("strace"), reason="needs strace")
+def test_an_awaited_publish_leaves_epoll_alone(start_ring):
+    ring = start_ring(2)
+    client = ring[0].client()
+    command = ["strace", "-f", "-e", "trace=epoll_ctl", "-p",
+               str(ring[0].info()["process_id"])]
+    with subscribe(ring[1], "c"), subprocess.Popen(
+            command, stderr=subprocess.PIPE, text=True) as tracer:
+        try:
+            if "attached" not in tracer.stderr.readline():
+                pytest.skip("tracing is not permitted")
+            for _ in range(100):
+                assert client.publish("c", "x") == 1
+        finally:
+            tracer.terminate()
+        assert tracer.stderr.read().count("EPOLL_CTL_MOD") < 50

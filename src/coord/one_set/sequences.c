@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "coord/state.h"
 #include "coord/waits.h"
+#include "pubsub/feed.h"
 #include "replication/host/sets.h"
 #include "ring/sets.h"
 
@@ -143,6 +144,11 @@ sequences_close(struct coord *coord, struct op *op, bool is_void)
         sequences->large_ms = coord_now(coord);
     /* The log refuses requests while it keeps too many bytes of replies. */
     if (is_void) waits_stop_timeout(op, WAIT_REFUSED, sequences->large_ms);
+    /* It keeps them while an earlier reply waits for its messages. */
+    if (is_void && request->sequence > sequences->answered + 1 &&
+        sequences->reply_bytes >= LARGE_BYTES &&
+        coord_now(coord) < sequences->large_ms + FEED_LEASE_MS)
+        waits_stop_timeout(op, WAIT_REFUSED, coord_now(coord));
     while (sequences->answered < sequences->last &&
            request_at(sequences, sequences->answered + 1)->users == 0)
         sequences->answered++;

@@ -28,6 +28,7 @@
 #include "replication/host/forks/sloppy.h"
 #include "replication/host/pause.h"
 #include "replication/host/read_leases.h"
+#include "replication/log/pin.h"
 
 enum { HOLDS_MAX = 20, SEARCH_MAX = 256 };
 
@@ -408,7 +409,8 @@ run_admitted(struct execution *exec, struct cmd_call *call,
         execute_take_reply(op, call, exec->reply_start);
         return verdict_apply(coord, op, SET_NOT_RUN);
     }
-    if (op->set.publishes_in_log && lanes_are_paused(coord->env->shared->hub)) {
+    if (op->set.publishes_in_log && (rset_is_draining(local->log) ||
+                                     !lanes_admit(coord->env->shared->hub))) {
         waits_stop_timeout(op, WAIT_ADMISSION, coord_now(coord));
         return outcome_wait(op, WAIT_ADMISSION);
     }

@@ -323,6 +323,14 @@ linger(const struct loop *loop, const struct conn *conn)
     return shutdown(conn->source.fd, SHUT_WR) == 0;
 }
 
+/* The disk or a peer answers sooner than most clients ask again. So EPOLLIN
+ * stays until conn_is_early(). */
+static bool
+waits_briefly(const struct session *session)
+{
+    return session->fetches > 0 || session->hold == HOLD_ARRIVAL;
+}
+
 bool
 conn_settle(struct loop *loop, struct conn *conn)
 {
@@ -342,8 +350,7 @@ conn_settle(struct loop *loop, struct conn *conn)
         if (session_may_read(session)) event.events |= EPOLLIN;
         if (UNLIKELY(is_held) && (session->is_paused || event.events == 0))
             event.events |= EPOLLRDHUP;
-        /* the disk answers sooner than most clients ask again: conn_is_early */
-        if (session->fetches > 0) event.events |= conn->interest & EPOLLIN;
+        if (waits_briefly(session)) event.events |= conn->interest & EPOLLIN;
     }
     if (conn->is_full) event.events |= EPOLLOUT;
     if (UNLIKELY(event.events != conn->interest)) {
@@ -358,7 +365,7 @@ conn_is_early(struct loop *loop, struct conn *conn)
 {
     struct epoll_event event = {.data.ptr = conn};
 
-    if (LIKELY(conn->session == NULL || conn->session->fetches == 0) ||
+    if (LIKELY(conn->session == NULL || !waits_briefly(conn->session)) ||
         !(conn->interest & EPOLLIN)) {
         return false;
     }

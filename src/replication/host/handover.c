@@ -6,6 +6,7 @@
 #include "replication/host/local_set.h"
 #include "replication/host/recovered.h"
 #include "replication/host/transactions.h"
+#include "replication/log/pin.h"
 
 /* How long a whole copy waits for a seal that others have already built on.
  * This only saves a repair. */
@@ -338,7 +339,8 @@ seal(struct local_set *local)
 {
     guard_exclude(local->sets);
     transactions_forget(local);
-    if (ledger_next(&local->ledger, NULL) == NULL && local_set_may_write(local))
+    if (ledger_next(&local->ledger, NULL) == NULL &&
+        local_set_may_write(local) && rset_request_seal(local->log))
         rset_seal(local->log);
 }
 
@@ -353,6 +355,8 @@ handover_advance(struct sets *sets)
         struct local_set *local = before->views[before->own[i]].local;
 
         if (local != NULL && local_set_may_write(local)) seal(local);
+        if (local != NULL && rset_is_draining(local->log))
+            next_ms = sets->time.now_ms + 1;
     }
     for (uint32_t i = 0; i < present->own_count; i++) {
         uint32_t index = present->own[i];

@@ -153,6 +153,9 @@ preferred_owner(const struct rset *set)
     uint32_t rank = set->own->role == SET_PRIMARY ? (uint32_t)set->rank
                                                   : set->own->wants_to_lead;
 
+    if (set->is_pinned && set->own->role == SET_PRIMARY &&
+        set->own->leader == SET_PRIMARY)
+        return NULL;
     for (uint32_t i = 0; i < set->options.owners; i++) {
         const struct set_owner *owner = &set->owners[i];
 

@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "replication/log/pin.h"
 
 _Static_assert(RING_OWNERS_MAX <= 8, "a scope's groups are 8-bit masks");
 
@@ -183,6 +184,32 @@ rset_prefer(struct rset *set, enum rset_rank rank)
 {
     set->rank = rank;
     advance(set);
+}
+
+void
+rset_pin(struct rset *set)
+{
+    set->is_pinned = true;
+}
+
+void
+rset_unpin(struct rset *set)
+{
+    set->is_pinned = false;
+    if (!rset_is_steady(set)) advance(set);
+}
+
+bool
+rset_request_seal(struct rset *set)
+{
+    set->wants_seal = true;
+    return !set->is_pinned;
+}
+
+bool
+rset_is_draining(const struct rset *set)
+{
+    return set->is_pinned && (set->wants_seal || !rset_is_steady(set));
 }
 
 void

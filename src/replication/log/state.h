@@ -94,6 +94,7 @@ struct rset {
 
     uint32_t executing; /* writes; see rset_begin_write() */
     bool has_delayed_election;
+    bool is_pinned, wants_seal; /* pin.h */
 
     /* At a follower; see rset_defer(). */
     enum { PACE_IN_STEP, PACE_DEFERRING, PACE_CATCHING_UP } pace;

@@ -182,13 +182,14 @@ check_coverage(struct race *race)
 }
 
 static void
-sweep(bool has_threads)
+sweep(bool has_threads, bool is_forwarded)
 {
     struct sim *sim = ring_with_spares(3, 3, 1);
     uint32_t primary = primary_of(sim, 0, 3, "k");
     struct race race = {.sim = sim,
                         .first = peer_open(sim, primary, 0),
-                        .rival = peer_open(sim, primary, 1),
+                        .rival =
+                            peer_open(sim, (primary + is_forwarded) % 3, 1),
                         .listener = peer_open(sim, (primary + 1) % 3, 1)};
 
     ASKS(race.rival, "CONFIG SET notify-keyspace-events KA", "OK");
@@ -212,10 +213,15 @@ sweep(bool has_threads)
 
 CASE(events, follow_writes_that_end_out_of_order)
 {
-    sweep(false);
+    sweep(false, false);
+}
+
+CASE(events, follow_forwarded_writes)
+{
+    sweep(false, true);
 }
 
 FULL_CASE(events, follow_the_writes_of_threads)
 {
-    sweep(true);
+    sweep(true, false);
 }

@@ -159,6 +159,127 @@ CASE(messages, a_stopping_primary_lets_them_arrive)
     scene_end(&s);
 }
 
+/* Transactions publish for 4 s. */
+static void
+expect_no_loss(struct scene *s)
+{
+    enum { SENDERS = 40, COUNT = 400 };
+    struct peer *senders[SENDERS];
+
+    for (int i = 0; i < SENDERS; i++)
+        senders[i] = peer_open(s->sim, s->home, 0);
+    for (int i = 0; i < COUNT; i++) {
+        peer_send(senders[i % SENDERS], "MULTI\nINCR n\nPUBLISH c x\nEXEC");
+        (void)sim_run_for(s->sim, 10);
+    }
+    for (int i = 0; i < COUNT; i++)
+        cr_assert(eq(str, peer_next(s->listener, 3000), "message c x"), "%d",
+                  i);
+    for (int i = 0; i < SENDERS; i++)
+        peer_close(senders[i]);
+}
+
+/* The preferred primary is starting again, and `home` leads meanwhile. */
+static struct scene
+scene_of_return(void)
+{
+    struct scene s = scene_new();
+
+    sim_crash(s.sim, s.primary, false);
+    (void)sim_run_for(s.sim, 5000);
+    s.home = primary_of(s.sim, s.home, 3, "n");
+    s.far = 3 - s.primary - s.home;
+    peer_close(s.listener);
+    s.listener = peer_open(s.sim, s.far, 0);
+    ASKS(s.listener, "SUBSCRIBE c", "subscribe c 1");
+    sim_start(s.sim, s.primary);
+    return s;
+}
+
+CASE(messages, a_primary_that_hands_back_lets_them_arrive)
+{
+    struct scene s = scene_of_return();
+
+    sim_slow(s.sim, s.home, s.far, 90);
+    expect_no_loss(&s);
+    cr_expect(primary_of(s.sim, 0, 3, "n") == s.primary);
+    scene_end(&s);
+}
+
+CASE(messages, a_primary_whose_feeds_have_ended_awaits_new_ones)
+{
+    struct scene s = scene_new();
+
+    sim_pause(s.sim, s.primary, sim_now_ms(s.sim) + 3000);
+    (void)sim_run_for(s.sim, 2990);
+    sim_slow(s.sim, s.far, s.primary, 90);
+    expect_no_loss(&s);
+    scene_end(&s);
+}
+
+CASE(messages, a_primary_that_leaves_the_ring_lets_them_arrive)
+{
+    struct scene s = scene_new();
+
+    sim_slow(s.sim, s.primary, s.far, 90);
+    peer_send(s.sender, "KULA.TOPOLOGY APPLY FORCE LEAVE node%u:6379",
+              s.primary);
+    expect_no_loss(&s);
+    cr_expect(primary_of(s.sim, s.home, 3, "n") != s.primary, "%s",
+              peer_next(s.sender, 0));
+    scene_end(&s);
+}
+
+CASE(messages, a_held_reply_fails_no_other_write)
+{
+    struct scene s = scene_new();
+    struct peer *other = peer_open(s.sim, s.home, sim_workers(s.sim) - 1);
+
+    sim_set_setting(s.sim, SETTING_QUORUM_TIMEOUT_MS, "300");
+    ASKS(s.sender, SCRIPT("c"), "1");
+    sim_pause(s.sim, s.far, sim_now_ms(s.sim) + 9000);
+    peer_send(s.sender, SCRIPT("c"));
+    for (int i = 0; i < 20; i++)
+        ASKS(other,
+             "CLIENT REPLY SKIP\nEVAL \"redis.call('INCR', 'm') return "
+             "('x'):rep(2^20)\" 1 m\nEXISTS m",
+             "1");
+    ASKS(other, "GET m", "20");
+    HEARS(s.sender, "1");
+    peer_close(other);
+    scene_end(&s);
+}
+
+CASE(messages, a_script_that_nobody_hears_passes_an_open_write)
+{
+    struct scene s = scene_new();
+    struct peer *other = peer_open(s.sim, s.primary, 0);
+
+    ASKS(other, "KULA.QUORUM W 3", "OK");
+    ASKS(other, SCRIPT("c"), "1");
+    sim_slow(s.sim, s.primary, s.far, 150);
+    peer_send(other, SCRIPT("c"));
+    (void)sim_run_for(s.sim, 5);
+    cr_expect(duration_ms(s.sender, SCRIPT("nobody")) < 50);
+    peer_close(other);
+    scene_end(&s);
+}
+
+CASE(messages, a_stopping_primary_awaits_no_unreachable_node)
+{
+    struct scene s = scene_new();
+
+    ASKS(s.sender, SCRIPT("c"), "1");
+    sim_cut(s.sim, s.primary, s.far, true);
+    sim_reset_between(s.sim, s.primary, s.far);
+    sim_say(s.sim, s.home, 0, SCRIPT("c") "\n");
+    (void)sim_run_for(s.sim, 30);
+    sim_say(s.sim, s.primary, 0, "SHUTDOWN\n");
+    (void)sim_run_for(s.sim, 30);
+    cr_expect(duration_ms(s.sender, SCRIPT("nobody")) < 1000);
+    scene_end(&s);
+}
+
 CASE(messages, those_of_a_former_primary_do_not_come_late)
 {
     struct scene s = scene_new();

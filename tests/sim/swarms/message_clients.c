@@ -1,5 +1,7 @@
 #include "sim/swarms/message_clients.h"
 
+#include "replication/host/sets.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -7,8 +9,8 @@ enum { BURST = 5, HANG_MS = 30 * 1000, REST_MS = 1500 };
 
 struct sent {
     uint32_t connection, kind;
-    uint32_t heard_by; /* a bit for each subscriber */
-    bool is_calm, is_answered, is_refused, is_chained;
+    uint32_t heard_by, hearers; /* a bit for each subscriber */
+    bool is_event, is_answered, is_refused, is_chained;
 };
 
 struct heard {
@@ -35,6 +37,7 @@ static const char *const KINDS[] = {
     NUMBERED,
     NUMBERED,
     NUMBERED,
+    "SET =@,0 x\n",
     "SET # x\n",
     "SET # x PX 5\n",
     "DEL #\n",
@@ -75,6 +78,7 @@ take_reply(struct message_client *client, const char *text)
     sent = sent_at(client->all, (uint64_t)index);
     sent->is_answered = text[0] != '-' && strstr(text, "\n-") == NULL;
     sent->is_refused = strncmp(text, "-NOQUORUM", 9) == 0;
+    if (sent->is_event && !client->all->is_calm) sent->hearers = 0;
     sent->is_chained = !(client->all->unchained >> client->node & 1);
 }
 
@@ -119,7 +123,8 @@ on_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
             struct heard heard = {.index = strtoull(at + 1, &at, 10)};
 
             heard.number = strtoull(at + 1, NULL, 10);
-            buf_must_add(&client->heard, &heard, sizeof(heard));
+            if (strstr(at, "\nnew") == NULL)
+                buf_must_add(&client->heard, &heard, sizeof(heard));
         } else if ((at = strstr(text, "__:e")) != NULL) {
             take_event(client, at + 4);
         }
@@ -157,9 +162,10 @@ send_any(struct message_client *client)
     struct message_clients *all = client->all;
     struct sent sent = {.connection = client->connection,
                         .kind = roll(all, ARRAY_LEN(KINDS)),
-                        .is_calm = all->is_calm};
+                        .hearers = all->hearers};
     int64_t index = -1;
 
+    sent.is_event = KINDS[sent.kind][0] == 'S';
     if (strchr(KINDS[sent.kind], '@') != NULL) {
         index = (int64_t)(all->messages.used / sizeof(sent));
         buf_must_add(&all->messages, &sent, sizeof(sent));
@@ -200,6 +206,8 @@ message_clients_begin(struct message_clients *all, bool is_calm)
 {
     all->period++;
     all->is_calm = is_calm;
+    all->hearers = is_calm ? (1U << HOMES) - 1 : 0;
+    all->primary = sets_primary(sim_sets(all->world->sim, 0), 0);
     for (uint32_t i = 0; i < HOMES; i++) {
         struct message_client *client = &all->subscribers[i];
 
@@ -210,6 +218,19 @@ message_clients_begin(struct message_clients *all, bool is_calm)
     }
     for (uint32_t i = 0; i < SENDERS; i++)
         (void)reconnects(all, &all->senders[i], i % HOMES);
+}
+
+/* Events of different primaries have no order. */
+static void
+watch_primary(struct message_clients *all)
+{
+    struct sim *sim = all->world->sim;
+
+    for (uint32_t i = 0; i < HOMES && all->is_calm; i++) {
+        if (ordered_number(all->world, i) == all->primary)
+            all->is_calm = sim_is_up(sim, i) &&
+                           sets_primary(sim_sets(sim, i), 0) == all->primary;
+    }
 }
 
 void
@@ -224,6 +245,7 @@ message_clients_work(struct message_clients *all, int64_t ms)
                 send_any(client);
         }
         (void)sim_run_for(all->world->sim, 1);
+        watch_primary(all);
     }
 }
 
@@ -245,7 +267,7 @@ check_order(struct message_clients *all, const struct message_client *client)
         struct sent *sent = sent_at(all, heard[i].index);
         const char *fault = NULL;
 
-        if (sent->is_answered) {
+        if (sent->is_answered && !sent->is_event) {
             if (heard[i].index < last[sent->connection])
                 fault = "after a later one of its connection";
             last[sent->connection] = heard[i].index;
@@ -285,8 +307,7 @@ message_clients_end(struct message_clients *all)
     for (uint32_t i = 0; i < all->messages.used / sizeof(struct sent); i++) {
         const struct sent *sent = sent_at(all, i);
 
-        if (sent->is_calm && sent->is_answered &&
-            sent->heard_by != (1U << HOMES) - 1)
+        if (sent->is_answered && (sent->hearers & ~sent->heard_by) != 0)
             ordered_fail(all->world, "message %u of kind %u is lost", i,
                          sent->kind);
     }

@@ -6,8 +6,10 @@
  * - No message arrives twice, or after NOQUORUM.
  * - A connection's answered messages arrive in order.
  * - So do the numbers that scripts take from a counter, while there is one log.
- * - In a calm period, no message is lost, and each event fits the state that
- * the key's earlier events have left.
+ * - No event arrives twice.
+ * - Without a failure, no answered message is lost between nodes that stay up.
+ *   Until the primary changes, no event is lost either, and each fits the state
+ *   that the key's earlier events have left.
  */
 #ifndef SIM_MESSAGE_CLIENTS_H
 #define SIM_MESSAGE_CLIENTS_H
@@ -32,6 +34,8 @@ struct message_clients {
     struct buf messages;
     uint32_t connections, period;
     uint32_t unchained; /* a bit for each node that may lack one log */
+    uint32_t hearers;   /* a bit for each node that must lose no message */
+    uint32_t primary;
     bool is_calm;
     uint64_t numbers, events, expired, evicted; /* that were checked */
 };

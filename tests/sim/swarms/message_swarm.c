@@ -19,6 +19,8 @@ enum {
     ALL_HOMES = (1 << HOMES) - 1,
 };
 
+enum { PAUSE, PARTITION, RESET, CUT, SHUTDOWN, CRASH };
+
 static uint32_t
 roll(const struct ordered_world *world, uint32_t below)
 {
@@ -77,30 +79,35 @@ static void
 run_failure(struct ordered_world *world, struct message_clients *clients)
 {
     struct sim *sim = world->sim;
-    uint32_t node = HOMES - 1, other;
+    uint32_t node = HOMES - 1, other, fault = roll(world, CRASH + 1);
     int64_t ms = roll(world, 5) == 0 ? LONG_MS : 300 + roll(world, 600);
 
-    message_clients_begin(clients, false);
+    message_clients_begin(clients, fault == RESET || fault == SHUTDOWN);
     while (node > 0 &&
            ordered_number(world, node) != sets_primary(sim_sets(sim, 0), 0))
         node--;
     if (roll(world, 4) == 0) node = roll(world, HOMES);
+    if (fault == SHUTDOWN) clients->hearers ^= 1U << node;
     other = (node + 1 + roll(world, 2)) % HOMES;
     message_clients_work(clients, WORK_MS / 2);
     stall_feeds(world, node);
     message_clients_work(clients, 30);
     if (ms == LONG_MS) clients->unchained = 1U << node;
-    switch (roll(world, 6)) {
-    case 0: sim_pause(sim, node, sim_now_ms(sim) + ms); break;
-    case 1: sim_partition(sim, 1U << node, ALL_HOMES ^ 1U << node); break;
-    case 2: sim_reset_between(sim, node, other); break;
-    case 3: sim_cut(sim, node, other, true); break;
-    case 4: (void)sim_call(sim, node, "SHUTDOWN"); break;
+    switch (fault) {
+    case PAUSE: sim_pause(sim, node, sim_now_ms(sim) + ms); break;
+    case PARTITION:
+        sim_partition(sim, 1U << node, ALL_HOMES ^ 1U << node);
+        break;
+    case RESET: sim_reset_between(sim, node, other); break;
+    case CUT: sim_cut(sim, node, other, true); break;
+    case SHUTDOWN: (void)sim_call(sim, node, "SHUTDOWN"); break;
     default: sim_crash(sim, node, roll(world, 2) == 0); break;
     }
     message_clients_work(clients, ms);
     sim_heal(sim);
     if (!sim_is_up(sim, node)) sim_start(sim, node);
+    if (fault == SHUTDOWN)
+        message_clients_work(clients, 3 * WORK_MS); /* it leads again */
     recover(world, clients);
     clients->unchained = 0;
 }
@@ -109,12 +116,16 @@ static void
 run_division(struct ordered_world *world, struct message_clients *clients)
 {
     const struct sets_status *status = sets_status(sim_sets(world->sim, 0));
+    uint32_t slow = roll(world, HOMES);
 
-    message_clients_begin(clients, false);
+    message_clients_begin(clients, true);
     clients->unchained = ALL_HOMES;
+    /* The next generation's messages can overtake those on this link. */
+    sim_slow(world->sim, slow, (slow + 1) % HOMES, roll(world, 90));
     sim_start(world->sim, HOMES);
     for (int ms = 0; status->total == 1 && ms < HANG_MS; ms++)
         message_clients_work(clients, 1);
+    clients->is_calm = false;
     if (status->total == 1) ordered_fail(world, "the ring has not divided");
     recover(world, clients);
 }

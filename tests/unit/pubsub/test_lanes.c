@@ -16,6 +16,7 @@ CASE(lanes, a_lane_behind_a_stuck_write_has_a_limit)
         lanes_send(hub, 1, &event);
     cr_expect(hub_is_congested(hub));
     cr_expect(hub->lane_bytes < HUB_HARD_BYTES + 3 * sizeof(name));
+    cr_expect(lanes_dropped(hub) >= 80 - 65);
     lanes_fill(stuck, BYTES_LIT(""));
     lanes_leave(stuck);
     cr_expect(!hub_is_congested(hub));
@@ -57,6 +58,7 @@ CASE(lanes, messages_of_a_former_primary_or_an_expired_feed_are_dropped)
     cr_expect(delivers(hub, &packet, 7, FEED_LEASE_MS - 1));
     cr_expect(!delivers(hub, &packet, 7, FEED_LEASE_MS));
     cr_expect(delivers(hub, &packet, 0, FEED_LEASE_MS));
+    cr_expect(lanes_dropped(hub) == 2);
     hub_unsubscribe(hub, 0, TOPIC_CHANNEL, BYTES_LIT("c"));
     hub_free(hub);
 }

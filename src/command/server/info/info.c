@@ -15,7 +15,7 @@
 #include "command/server/save.h"
 #include "config/derived.h"
 #include "config/policy_name.h"
-#include "pubsub/hub.h"
+#include "pubsub/lanes.h"
 #include "pubsub/waiters.h"
 #include "store/compression/compression.h"
 #include "store/compression/training.h"
@@ -564,6 +564,7 @@ info_stats(struct info *info)
     put_int(info, "pubsub_patterns", (int64_t)hub.topics[TOPIC_PATTERN]);
     put_int(info, "pubsubshard_channels", (int64_t)hub.topics[TOPIC_SHARD]);
     put_int(info, "pubsub_feeds_lost", (int64_t)hub.feeds_lost);
+    put_int(info, "pubsub_dropped", (int64_t)lanes_dropped(info->shared->hub));
     put_fixed(info,
               "latest_fork_usec:0\r\n"
               "total_forks:0\r\nmigrate_cached_sockets:0\r\n"

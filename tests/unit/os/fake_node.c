@@ -95,10 +95,10 @@ fake_say(struct worker *worker, struct link *link, struct bytes text)
 /* ---- what the loop calls ---- */
 
 struct worker *
-node_worker(struct node *node, uint32_t index)
+node_worker(const struct node *node, uint32_t index)
 {
     cr_assert(index == 0);
-    return &node->worker;
+    return (struct worker *)&node->worker;
 }
 
 struct link *

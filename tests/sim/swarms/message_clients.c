@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { BURST = 5, HANG_MS = 30 * 1000, REST_MS = 1500 };
+enum { BURST = 5, HANG_MS = 30 * 1000, REST_MS = 1500, KEYLESS_KINDS = 3 };
 
 struct sent {
     uint32_t connection, kind;
@@ -23,7 +23,7 @@ struct heard {
     "n\n"
 
 /* `@` is the message's index, and `#` a key with events. DBSIZE makes a
- * cross-node transaction. */
+ * cross-node transaction. Those without keys come first. */
 static const char *const KINDS[] = {
     "PUBLISH c =@,0\n",
     "EVAL \"" PLAIN "\" 0\n",
@@ -79,6 +79,8 @@ take_reply(struct message_client *client, const char *text)
     sent->is_answered = text[0] != '-' && strstr(text, "\n-") == NULL;
     sent->is_refused = strncmp(text, "-NOQUORUM", 9) == 0;
     if (sent->is_event && !client->all->is_calm) sent->hearers = 0;
+    if (client->all->has_new_sets && sent->kind >= KEYLESS_KINDS)
+        sent->hearers = 0;
     sent->is_chained = !(client->all->unchained >> client->node & 1);
 }
 

@@ -127,7 +127,9 @@ run_division(struct ordered_world *world, struct message_clients *clients)
         message_clients_work(clients, 1);
     clients->is_calm = false;
     if (status->total == 1) ordered_fail(world, "the ring has not divided");
+    clients->has_new_sets = true;
     recover(world, clients);
+    clients->has_new_sets = false;
 }
 
 static void

@@ -119,38 +119,6 @@ tests:
 
   - interval: 1m
     input_series:
-      - series: kula_log_live_bytes{job="kula", instance="a"}
-        values: 90x30
-      - series: kula_log_capacity_bytes{job="kula", instance="a"}
-        values: 100x30
-      - series: redis_instance_info{job="kula", instance="a", maxmemory_policy="noeviction"}
-        values: _x15 1x15
-    alert_rule_test:
-      - {alertname: KulaDiskNearLimit, eval_time: 14m}
-      - alertname: KulaDiskNearLimit
-        eval_time: 26m
-        exp_alerts:
-          - exp_labels: {job: kula, instance: a, severity: warning}
-            exp_annotations:
-              summary: a is running out of disk space.
-
-  - interval: 1m
-    input_series:
-      - series: kula_log_live_bytes{job="kula", instance="a"}
-        values: 102x14 115x15
-      - series: kula_log_capacity_bytes{job="kula", instance="a"}
-        values: 100x30
-    alert_rule_test:
-      - {alertname: KulaDiskNearLimit, eval_time: 14m}
-      - alertname: KulaDiskNearLimit
-        eval_time: 26m
-        exp_alerts:
-          - exp_labels: {job: kula, instance: a, severity: warning}
-            exp_annotations:
-              summary: a is running out of disk space.
-
-  - interval: 1m
-    input_series:
       - series: redis_memory_used_rss_bytes{job="kula", instance="a"}
         values: 95x30
       - series: redis_memory_max_bytes{job="kula", instance="a"}
@@ -192,6 +160,38 @@ tests:
           - exp_labels: {job: kula, instance: a, severity: warning}
             exp_annotations:
               summary: a is near maxmemory and does not evict.
+
+  - interval: 1m
+    input_series:
+      - series: kula_log_live_bytes{job="kula", instance="a"}
+        values: 90x30
+      - series: kula_log_capacity_bytes{job="kula", instance="a"}
+        values: 100x30
+      - series: redis_instance_info{job="kula", instance="a", maxmemory_policy="noeviction"}
+        values: _x15 1x15
+    alert_rule_test:
+      - {alertname: KulaDiskNearLimit, eval_time: 14m}
+      - alertname: KulaDiskNearLimit
+        eval_time: 26m
+        exp_alerts:
+          - exp_labels: {job: kula, instance: a, severity: warning}
+            exp_annotations:
+              summary: a is running out of disk space.
+
+  - interval: 1m
+    input_series:
+      - series: kula_log_live_bytes{job="kula", instance="a"}
+        values: 102x14 115x15
+      - series: kula_log_capacity_bytes{job="kula", instance="a"}
+        values: 100x30
+    alert_rule_test:
+      - {alertname: KulaDiskNearLimit, eval_time: 14m}
+      - alertname: KulaDiskNearLimit
+        eval_time: 26m
+        exp_alerts:
+          - exp_labels: {job: kula, instance: a, severity: warning}
+            exp_annotations:
+              summary: a is running out of disk space.
 
   - interval: 1m
     input_series:

@@ -24,7 +24,7 @@ update_signals(struct hub *hub)
 {
     uint64_t before = atomic_load(&hub->signals->confirmed);
     uint64_t confirmed = hub->is_joining ? 0 : hub->ticket;
-    bool is_synced = !hub->is_joining;
+    bool is_synced = !hub->is_joining, lacks_subscribers = false;
     struct chain *link;
     uint32_t i;
 
@@ -34,7 +34,9 @@ update_signals(struct hub *hub)
         if (!is_awaited(peer)) continue;
         confirmed = min_u64(confirmed, peer->acked_ticket);
         is_synced &= peer->seen_ticket > 0;
+        lacks_subscribers |= peer->seen_ticket == 0 && peer->had_subscribers;
     }
+    hub->lacks_subscribers = lacks_subscribers;
     if (atomic_load(&hub->signals->is_synced) != is_synced)
         atomic_store(&hub->signals->is_synced, is_synced);
     if (confirmed <= before) return;
@@ -49,6 +51,8 @@ update_signals(struct hub *hub)
 static void
 forget(struct hub *hub, struct hub_peer *peer, bool was_open)
 {
+    if (peer->seen_ticket > 0)
+        peer->had_subscribers = !chain_is_empty(&peer->interests.interests);
     topics_remove_holder(&hub->topics, &peer->interests);
     hub_route_update_listening(hub);
     peer->sent_ticket = peer->acked_ticket = peer->seen_ticket = 0;

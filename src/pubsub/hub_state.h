@@ -39,7 +39,8 @@ struct hub_peer {
     bool is_heard; /* its feed has worked since it last became unreachable */
     bool is_busy, is_wanted;
     bool is_far, is_behind;
-    struct buf marks; /* arrival.c */
+    bool had_subscribers; /* when its last feed ended */
+    struct buf marks;     /* arrival.c */
 };
 
 struct hub {
@@ -62,7 +63,8 @@ struct hub {
     _Atomic uint64_t progress; /* see lanes_progress() */
     _Atomic uint64_t pinned_set, dropped;
     _Atomic bool has_far_peer, is_paused;
-    struct chain publishing; /* places with messages */
+    _Atomic bool lacks_subscribers; /* see lanes_admit() */
+    struct chain publishing;        /* places with messages */
     struct {
         uint64_t generation, tenure;
         int64_t until_ms; /* 0: it has just been used */

@@ -166,7 +166,7 @@ lanes_are_paused(const struct hub *hub)
 bool
 lanes_admit(struct hub *hub)
 {
-    if (atomic_load(&hub->signals->is_synced)) return !hub->is_paused;
+    if (!hub->lacks_subscribers) return !hub->is_paused;
     hub_activate(hub);
     return false;
 }

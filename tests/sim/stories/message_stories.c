@@ -102,6 +102,18 @@ CASE(messages, a_frozen_node_delays_only_those_who_publish_to_it)
     scene_end(&s);
 }
 
+CASE(messages, a_frozen_node_without_subscribers_delays_no_first_script)
+{
+    struct sim *sim = ring_with_spares(3, 3, 1);
+    uint32_t primary = primary_of(sim, 0, 3, "n");
+    struct peer *client = peer_open(sim, primary, 0);
+
+    sim_pause(sim, (primary + 1) % 3, sim_now_ms(sim) + 9000);
+    cr_expect(duration_ms(client, SCRIPT("c")) < 50);
+    peer_close(client);
+    sim_free(sim);
+}
+
 CASE(messages, a_script_awaits_the_node_that_publish_has_skipped)
 {
     struct scene s = scene_new();

@@ -284,7 +284,8 @@ struct bytes
 settings_strip_comment(struct bytes line, char *scratch)
 {
     int id = settings_find(name_of(line));
-    enum setting_kind kind = id >= 0 ? table_row(id)->kind : KIND_TEXT;
+    enum setting_kind kind =
+        id >= 0 ? table_row((enum setting)id)->kind : KIND_TEXT;
     struct bytes rest;
 
     if (is_user(line) || id == SETTING_PREFIX_POLICY)

@@ -192,6 +192,8 @@ class Runner:
                 self.prefix + command, env=environment, stdout=output,
                 stderr=output, stdin=subprocess.DEVNULL)
         self.running.add(process.pid)
+        if self.is_interrupted:  # interrupt() may have come too early to see it
+            signal_group(process.pid, signal.SIGTERM)
         os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
         signal_group(process.pid, signal.SIGKILL)
         self.running.remove(process.pid)

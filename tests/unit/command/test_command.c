@@ -151,7 +151,8 @@ CASE(command, without_room_on_disk_only_what_removes_is_taken)
     store_set_disk_full(node_shared(talk.node)->store, true);
     for (i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
         SAYS(peer, lines[i],
-             "-OOM command not allowed when used memory > 'maxmemory'.\r\n");
+             "-OOM command not allowed when used memory > 'maxmemory'. "
+             "The write does not fit into disk-max-bytes.\r\n");
     SAYS(peer, "GET a\r\nDEL a\r\n", "$1\r\n1\r\n:1\r\n");
     store_set_disk_full(node_shared(talk.node)->store, false);
     SAYS(peer, "SET a 1\r\nEXPIRE a 10\r\n", "+OK\r\n:1\r\n");

@@ -61,6 +61,7 @@ struct command {
     bool is_refused, is_unclear; /* unclear: refused in part */
     uint8_t inner;               /* commands between MULTI and EXEC */
     bool is_group;               /* all of it or nothing */
+    bool is_unlogged;            /* it ran, but a restart may undo it */
 };
 
 struct user {
@@ -313,7 +314,9 @@ take_reply(struct user *user, struct bytes reply)
         return;
     }
     user->in_multi = 0;
-    if (reply.data[0] == '-') command->is_refused = true;
+    command->is_unlogged =
+        memmem(reply.data, reply.size, "the command ran", 15) != NULL;
+    command->is_refused = reply.data[0] == '-' && !command->is_unlogged;
     if (memmem(reply.data, reply.size, "\n-", 2) != NULL)
         command->is_unclear = true;
     world->refused += command->is_refused;
@@ -492,7 +495,8 @@ least_of(const struct user *user, bool keeps_all, uint64_t synced)
     while (i > 0 && !keeps_all && user->commands[i].position > synced)
         i--;
     while (i > 0 &&
-           (user->commands[i].is_refused || user->commands[i].is_unclear))
+           (user->commands[i].is_refused || user->commands[i].is_unclear ||
+            user->commands[i].is_unlogged))
         i--;
     return i;
 }

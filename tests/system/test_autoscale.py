@@ -92,7 +92,7 @@ def with_spares(ring, count):
     return ring.start()
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_traffic_promotes_and_retires_a_spare(start_ring):
     ring = with_spares(start_ring(3, *BY_TRAFFIC), 2)
 

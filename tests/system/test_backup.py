@@ -78,10 +78,10 @@ def check_bank(client):
     assert int(client.get(TWINS[0])) - steps[-1] in (0, 1)
 
 
-@pytest.mark.ci
+@pytest.mark.full
 @pytest.mark.parametrize("appendonly, rounds", [
     ("no", 2),
-    pytest.param("yes", 25, marks=pytest.mark.full)])
+    ("yes", 25)])
 def test_a_bank_moves_from_five_nodes_to_three(start_ring, tmp_path,
                                                appendonly, rounds):
     source = start_ring(5, "--appendonly", appendonly)
@@ -189,8 +189,8 @@ def test_users_are_restored_although_keys_are_evicted(start_node, tmp_path):
     assert "app" in target.call("ACL", "USERS")
 
 
-@pytest.mark.ci
-@pytest.mark.parametrize("size", [1, pytest.param(5, marks=pytest.mark.full)])
+@pytest.mark.full
+@pytest.mark.parametrize("size", [1, 5])
 def test_eviction_rules_protect_restored_keys(start_node, start_ring, tmp_path,
                                               size):
     policy, value = "maxmemory-policy", os.urandom(20_000)

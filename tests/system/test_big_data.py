@@ -49,12 +49,12 @@ def by_role(ring):
     return sorted(ring, key=lambda node: -node.info()["replica_sets_led"])
 
 
-@pytest.mark.ci
+@pytest.mark.full
 @pytest.mark.parametrize("disks", [
     (64, 128, 48),
-    pytest.param((48, 128, 128), marks=pytest.mark.full),
-    pytest.param((48, 48, 48), marks=pytest.mark.full),
-    pytest.param((48,) * 5, marks=pytest.mark.full)], ids=str)
+    (48, 128, 128),
+    (48, 48, 48),
+    (48,) * 5], ids=str)
 def test_a_full_disk_evicts_as_much_as_it_takes_in(make_ring, disks):
     ring = make_ring(len(disks), "--maxmemory-policy", "allkeys-lru",
                      "--ring-weight", 1)
@@ -244,7 +244,7 @@ def slow_reads(start_node, tmp_path):
     return dict(os.environ, LD_PRELOAD=str(shim))
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_no_worker_waits_for_the_disk(make_ring, slow_reads):
     ring = make_ring(2, *tier(), "--io-threads", 2)
     for node in ring:

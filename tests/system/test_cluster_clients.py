@@ -541,7 +541,7 @@ def test_a_node_gets_no_slots_while_clients_back_off_from_it(make_ring):
     agree(ring)
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_clients_survive_a_crash_and_a_return(make_ring):
     ring = make_ring(3)
     enable(*ring)

@@ -51,7 +51,7 @@ def test_a_small_write_logs_little(start_node):
     assert 0 < log_bytes(node) - before < 20 * len(KEYS) * 1000
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_owners_catch_up_and_move(start_ring):
     ring = start_ring(4, "--appendonly", "yes")
     client = ring[0].client()

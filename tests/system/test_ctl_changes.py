@@ -84,7 +84,7 @@ def sent_bytes(nodes):
     return sum(node.info("ring")["repair_record_bytes"] for node in nodes)
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_throttled_join_then_leave(start_ring):
     ring = start_ring(3, *OPTIONS)
     first = ring[0]

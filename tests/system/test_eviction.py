@@ -48,7 +48,7 @@ def test_large_values_are_evicted(start_ring, count, policy):
     assert_evicts(ring, 50000)
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_a_full_ring_can_start_evicting(start_ring):
     ring = start_ring(3, *OPTIONS, "--maxmemory-policy", "noeviction")
     with pytest.raises(redis.ResponseError, match="> 'maxmemory'"):
@@ -58,9 +58,9 @@ def test_a_full_ring_can_start_evicting(start_ring):
     assert_evicts(ring, 4000)
 
 
-@pytest.mark.ci
+@pytest.mark.full
 @pytest.mark.parametrize("policy", [
-    "allkeys-lru", pytest.param("noeviction", marks=pytest.mark.full)])
+    "allkeys-lru", "noeviction"])
 def test_a_lower_limit_evicts_only_the_excess(start_ring, policy):
     ring = start_ring(5, "--node-timeout-ms", 30000,
                       "--maxmemory-policy", policy)

@@ -149,7 +149,7 @@ def await_policy(nodes, policy):
         == policy for node in nodes), f"the policy {policy}", 2 * TIMEOUT)
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_one_file_protects_the_ring(make_ring):
     ring = make_ring(3, *CACHE)
     ring[2].options += ["--eviction-policy-prefix", "bull:", "noeviction"]

@@ -150,7 +150,7 @@ def test_late_writes_wait_until_their_node_has_rejoined(make_ring):
     wait_for(lambda: ring[1].call("MGET", "count", "stale") == ["1", None])
 
 
-@pytest.mark.ci
+@pytest.mark.full
 @pytest.mark.parametrize("count", [1, 3])
 def test_long_pipelines_of_deletes_over_tls(tmp_path, count):
     """The first reply resets each connection, before the rest has been read.

@@ -42,7 +42,7 @@ def round_trip(start_redis, source, ring, **options):
     return exported
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_redis_to_five_nodes_to_redis(start_redis, start_ring):
     source, ring = start_redis(), start_ring(5)
     fill(source, LARGE, functions=True)

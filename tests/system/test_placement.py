@@ -67,7 +67,7 @@ def test_a_new_ring_has_one_set_for_each_node(common_ring):
     assert not re.search("^vnodes", (TOP / "utils/kula.conf").read_text(), re.M)
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_a_ring_with_vnodes_converts_on_command(start_ring):
     ring = start_ring(5, "--vnodes", 64, "--ring-weight", 1)
     assert {pairs(row)["tokens"] for row in ring[0].call("KULA.NODES")} == {64}

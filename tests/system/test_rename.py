@@ -80,9 +80,9 @@ LARGE_CASES = [
 ]
 
 
-@pytest.mark.ci
+@pytest.mark.full
 @pytest.mark.parametrize("count", [
-    1, pytest.param(3, marks=pytest.mark.full), 5])
+    1, 3, 5])
 def test_values_in_pieces_survive_a_crash(start_node, start_ring, count):
     options = "--appendonly", "yes"
     nodes = start_ring(count, *options) if count > 1 else [

@@ -160,7 +160,7 @@ def test_light_traffic_gets_advice_and_divides_nothing(six):
     assert status(ring)["replicas_note"].startswith("a copy on every node")
 
 
-@pytest.mark.ci
+@pytest.mark.full
 def test_a_zone_can_fail_while_further_copies_are_filled(six):
     ring = six(3, "--appendonly", "yes", "--quorum-mode", "strict")
     count = load(ring.nodes, 8 << 20)

@@ -69,8 +69,8 @@ def write_and_read_all(node, rounds):
         assert client.exists(*ACCOUNTS) in (0, len(ACCOUNTS))
 
 
-@pytest.mark.ci
-@pytest.mark.parametrize("count", [pytest.param(3, marks=pytest.mark.full), 5])
+@pytest.mark.full
+@pytest.mark.parametrize("count", [3, 5])
 def test_multi_key_isolation(start_ring, count):
     ring = start_ring(count, "--multi-key-isolation", "yes")
     with ThreadPoolExecutor(count) as pool:

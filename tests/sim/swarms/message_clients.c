@@ -79,7 +79,8 @@ take_reply(struct message_client *client, const char *text)
     sent->is_answered = text[0] != '-' && strstr(text, "\n-") == NULL;
     sent->is_refused = strncmp(text, "-NOQUORUM", 9) == 0;
     if (sent->is_event && !client->all->is_calm) sent->hearers = 0;
-    if (client->all->has_new_sets && sent->kind >= KEYLESS_KINDS)
+    if (client->all->has_open_election && !client->all->is_calm &&
+        sent->kind >= KEYLESS_KINDS)
         sent->hearers = 0;
     sent->is_chained = !(client->all->unchained >> client->node & 1);
 }

@@ -10,8 +10,8 @@
  * - Without a failure, no answered message is lost between nodes that stay up.
  *   Until the primary changes, no event is lost either, and each fits the state
  *   that the key's earlier events have left.
- *   Just after a division, a new set's primary can be replaced before a write
- *   has committed. Its successor then answers, without the write's messages.
+ *   After a stop or a division, a rival can depose the new primary before a
+ *   write has committed, and then answers without the write's messages.
  */
 #ifndef SIM_MESSAGE_CLIENTS_H
 #define SIM_MESSAGE_CLIENTS_H
@@ -39,7 +39,7 @@ struct message_clients {
     uint32_t hearers;   /* a bit for each node that must lose no message */
     uint32_t primary;
     bool is_calm;
-    bool has_new_sets; /* whose primaries may still change */
+    bool has_open_election; /* several owners may stand at once */
     uint64_t numbers, events, expired, evicted; /* that were checked */
 };
 

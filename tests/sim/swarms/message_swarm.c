@@ -103,7 +103,9 @@ run_failure(struct ordered_world *world, struct message_clients *clients)
     case SHUTDOWN: (void)sim_call(sim, node, "SHUTDOWN"); break;
     default: sim_crash(sim, node, roll(world, 2) == 0); break;
     }
+    clients->has_open_election = fault == SHUTDOWN;
     message_clients_work(clients, ms);
+    clients->has_open_election = false;
     sim_heal(sim);
     if (!sim_is_up(sim, node)) sim_start(sim, node);
     if (fault == SHUTDOWN)
@@ -127,9 +129,9 @@ run_division(struct ordered_world *world, struct message_clients *clients)
         message_clients_work(clients, 1);
     clients->is_calm = false;
     if (status->total == 1) ordered_fail(world, "the ring has not divided");
-    clients->has_new_sets = true;
+    clients->has_open_election = true;
     recover(world, clients);
-    clients->has_new_sets = false;
+    clients->has_open_election = false;
 }
 
 static void

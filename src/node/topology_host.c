@@ -220,7 +220,8 @@ topology_host_status(struct ring *ring, struct reply *reply)
     if (ring != NULL) {
         lock_take(&ring->lock);
         is_auto = ring->replicas.is_auto;
-        is_small = small_node_is(ring->members, ring->view->self);
+        is_small =
+            small_node_is(ring->members, members_self_number(ring->members));
         topology_host_explain(ring, members_layout(ring->members), text);
         lock_drop(&ring->lock);
     }

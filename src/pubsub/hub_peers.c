@@ -116,11 +116,14 @@ add_peer(struct hub *hub, uint32_t node, struct hub_time time)
 }
 
 static void
-set_reach(struct hub_peer *peer, enum hub_reach reach)
+set_reach(struct hub *hub, struct hub_peer *peer, enum hub_reach reach,
+          struct hub_time time)
 {
     if (reach == peer->reach) return;
     if (peer->reach == HUB_REACHABLE) peer->is_heard = false;
     if (reach == HUB_REACHABLE) peer->is_new = peer->is_late = false;
+    if (reach == HUB_REACHABLE)
+        hub->unheard_until_ms = time.now_ms + FEED_LEASE_MS;
     peer->reach = reach;
 }
 
@@ -143,7 +146,8 @@ hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
     }
     hub->has_far_peer = has_far_peer;
     CHAIN_FOR(link, &hub->peers)
-        set_reach(PEER_OF(link), (enum hub_reach)reaches[PEER_OF(link)->node]);
+        set_reach(hub, PEER_OF(link),
+                  (enum hub_reach)reaches[PEER_OF(link)->node], time);
     update_signals(hub);
     hub_route_ship_soon(hub);
     lock_drop(&hub->lock);

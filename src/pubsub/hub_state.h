@@ -64,7 +64,9 @@ struct hub {
     _Atomic uint64_t pinned_set, dropped;
     _Atomic bool has_far_peer, is_paused;
     _Atomic bool lacks_subscribers; /* see lanes_admit() */
-    struct chain publishing;        /* places with messages */
+    /* By then, a peer with subscribers has opened its feed by itself. */
+    _Atomic int64_t unheard_until_ms;
+    struct chain publishing; /* places with messages */
     struct {
         uint64_t generation, tenure;
         int64_t until_ms; /* 0: it has just been used */

@@ -164,9 +164,11 @@ lanes_are_paused(const struct hub *hub)
 }
 
 bool
-lanes_admit(struct hub *hub)
+lanes_admit(struct hub *hub, int64_t now_ms)
 {
-    if (!hub->lacks_subscribers) return !hub->is_paused;
+    if (atomic_load(&hub->signals->is_synced) ||
+        (!hub->lacks_subscribers && now_ms >= hub->unheard_until_ms))
+        return !hub->is_paused;
     hub_activate(hub);
     return false;
 }

@@ -31,9 +31,9 @@ bool lanes_carry_messages(const struct hub *hub);
 /* In a pause, no write that may put messages in a lane is to begin. */
 void lanes_pause(struct hub *hub, bool is_paused);
 bool lanes_are_paused(const struct hub *hub);
-/* Return false in a pause, and while the feed of a subscriber's node reopens.
+/* Return false in a pause, and while a peer may have unknown subscribers.
  */
-bool lanes_admit(struct hub *hub);
+bool lanes_admit(struct hub *hub, int64_t now_ms);
 /* The set that has rset_pin(), or 0. Change it under the sets' lock. */
 uint64_t lanes_pinned_set(const struct hub *hub);
 void lanes_note_pin(struct hub *hub, uint64_t set);

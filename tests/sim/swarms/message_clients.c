@@ -51,6 +51,19 @@ roll(const struct message_clients *all, uint32_t below)
     return (uint32_t)rng_below(sim_rng(all->world->sim), below);
 }
 
+/* A stopping primary can be the last to learn of its successor. */
+static bool
+follows_election(const struct message_client *client)
+{
+    const struct message_clients *all = client->all;
+    struct sim *sim = all->world->sim;
+
+    return all->has_open_election &&
+           (!all->is_calm ||
+            (sim_is_up(sim, client->node) &&
+             sets_primary(sim_sets(sim, client->node), 0) != all->primary));
+}
+
 static struct sent *
 sent_at(const struct message_clients *all, uint64_t index)
 {
@@ -79,8 +92,7 @@ take_reply(struct message_client *client, const char *text)
     sent->is_answered = text[0] != '-' && strstr(text, "\n-") == NULL;
     sent->is_refused = strncmp(text, "-NOQUORUM", 9) == 0;
     if (sent->is_event && !client->all->is_calm) sent->hearers = 0;
-    if (client->all->has_open_election && !client->all->is_calm &&
-        sent->kind >= KEYLESS_KINDS)
+    if (follows_election(client) && sent->kind >= KEYLESS_KINDS)
         sent->hearers = 0;
     sent->is_chained = !(client->all->unchained >> client->node & 1);
 }

@@ -1,6 +1,6 @@
 #include "sim/swarms/message_clients.h"
 
-#include "replication/host/sets.h"
+#include "replication/host/state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,17 +51,31 @@ roll(const struct message_clients *all, uint32_t below)
     return (uint32_t)rng_below(sim_rng(all->world->sim), below);
 }
 
-/* A stopping primary can be the last to learn of its successor. */
-static bool
-follows_election(const struct message_client *client)
+/* Return 0 if nobody leads. sets_primary() would still name the last primary.
+ */
+static uint64_t
+held_tenure(struct sim *sim)
 {
-    const struct message_clients *all = client->all;
-    struct sim *sim = all->world->sim;
+    uint64_t tenure = 0;
 
-    return all->has_open_election &&
-           (!all->is_calm ||
-            (sim_is_up(sim, client->node) &&
-             sets_primary(sim_sets(sim, client->node), 0) != all->primary));
+    for (uint32_t i = 0; i < HOMES; i++) {
+        const struct sets *sets = sim_is_up(sim, i) ? sim_sets(sim, i) : NULL;
+        const struct local_set *local =
+            sets != NULL && sets->present.own_count > 0
+                ? sets->present.views[0].local
+                : NULL;
+
+        if (local != NULL)
+            tenure = max_u64(tenure, rset_held_tenure(local->log));
+    }
+    return tenure;
+}
+
+/* Events of different primaries have no order. */
+static void
+watch_primary(struct message_clients *all)
+{
+    all->is_calm &= held_tenure(all->world->sim) == all->tenure;
 }
 
 static struct sent *
@@ -91,8 +105,10 @@ take_reply(struct message_client *client, const char *text)
     sent = sent_at(client->all, (uint64_t)index);
     sent->is_answered = text[0] != '-' && strstr(text, "\n-") == NULL;
     sent->is_refused = strncmp(text, "-NOQUORUM", 9) == 0;
+    watch_primary(client->all);
     if (sent->is_event && !client->all->is_calm) sent->hearers = 0;
-    if (follows_election(client) && sent->kind >= KEYLESS_KINDS)
+    if (client->all->has_open_election && !client->all->is_calm &&
+        sent->kind >= KEYLESS_KINDS)
         sent->hearers = 0;
     sent->is_chained = !(client->all->unchained >> client->node & 1);
 }
@@ -107,6 +123,7 @@ take_event(struct message_client *client, char *text)
     bool is_expired = strcmp(name, "expired\r\n") == 0;
     bool is_evicted = strcmp(name, "evicted\r\n") == 0;
 
+    watch_primary(all);
     if (!all->is_calm || key / EVENT_KEYS != all->period) return;
     if (*is_present == (strcmp(name, "new\r\n") == 0))
         ordered_fail(all->world, "node %u: key %u is %s, but gets %s",
@@ -222,7 +239,7 @@ message_clients_begin(struct message_clients *all, bool is_calm)
     all->period++;
     all->is_calm = is_calm;
     all->hearers = is_calm ? (1U << HOMES) - 1 : 0;
-    all->primary = sets_primary(sim_sets(all->world->sim, 0), 0);
+    all->tenure = held_tenure(all->world->sim);
     for (uint32_t i = 0; i < HOMES; i++) {
         struct message_client *client = &all->subscribers[i];
 
@@ -233,19 +250,6 @@ message_clients_begin(struct message_clients *all, bool is_calm)
     }
     for (uint32_t i = 0; i < SENDERS; i++)
         (void)reconnects(all, &all->senders[i], i % HOMES);
-}
-
-/* Events of different primaries have no order. */
-static void
-watch_primary(struct message_clients *all)
-{
-    struct sim *sim = all->world->sim;
-
-    for (uint32_t i = 0; i < HOMES && all->is_calm; i++) {
-        if (ordered_number(all->world, i) == all->primary)
-            all->is_calm = sim_is_up(sim, i) &&
-                           sets_primary(sim_sets(sim, i), 0) == all->primary;
-    }
 }
 
 void

@@ -37,7 +37,7 @@ struct message_clients {
     uint32_t connections, period;
     uint32_t unchained; /* a bit for each node that may lack one log */
     uint32_t hearers;   /* a bit for each node that must lose no message */
-    uint32_t primary;
+    uint64_t tenure;
     bool is_calm;
     bool has_open_election; /* several owners may stand at once */
     uint64_t numbers, events, expired, evicted; /* that were checked */

@@ -93,6 +93,7 @@ run_failure(struct ordered_world *world, struct message_clients *clients)
     stall_feeds(world, node);
     message_clients_work(clients, 30);
     if (ms == LONG_MS) clients->unchained = 1U << node;
+    clients->has_open_election = fault == SHUTDOWN;
     switch (fault) {
     case PAUSE: sim_pause(sim, node, sim_now_ms(sim) + ms); break;
     case PARTITION:
@@ -103,7 +104,6 @@ run_failure(struct ordered_world *world, struct message_clients *clients)
     case SHUTDOWN: (void)sim_call(sim, node, "SHUTDOWN"); break;
     default: sim_crash(sim, node, roll(world, 2) == 0); break;
     }
-    clients->has_open_election = fault == SHUTDOWN;
     message_clients_work(clients, ms);
     clients->has_open_election = false;
     sim_heal(sim);

@@ -179,10 +179,12 @@ def test_a_node_relearns_its_dictionaries(make_node, source):
         node.start()
     client = node.client()
     info = client.info("memory")
-    assert info["compression_saved_bytes"] > 28 << 20
-    # Only a log has the three kinds of record one after another.
-    assert info["compression_dictionaries_trained"] >= (
-        1 if source == "dump.rdb" else 3)
+    assert info["compression_dictionaries_trained"] > 0
+    assert info["used_memory"] < info["maxmemory"]
+    # Below maxmemory, the load does not wait for the trainer's thread. Values
+    # that arrive meanwhile are compressed later. This needs all three kinds.
+    wait_for(lambda: client.info()["compression_saved_bytes"] > 28 << 20,
+             "every kind of record to be compressed")
     assert all(client.mget(*batch) == [*batch.values()] for batch in batches)
     client.flushall()
     wait_for(lambda: client.info("memory")["compression_dictionaries"] == 0,

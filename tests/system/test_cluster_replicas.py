@@ -99,9 +99,11 @@ def test_each_replica_has_one_master_in_nodes_and_shards(ring):
     for node in ring:
         own = wire(node.replica_port).call
         name = own("CLUSTER", "MYID")
-        master, = (first for first, *rest in shards
-                   if name in [each["id"] for each in rest])
-        assert own("ROLE")[2] == master["port"] != node.cluster_port
+        (master, *replicas), = (shard for shard in shards
+                                if name in [each["id"] for each in shard[1:]])
+        assert own("ROLE")[2] == master["port"]
+        # A node is its own replica only if its master would have none.
+        assert master["port"] != node.cluster_port or len(replicas) == 1
         assert own("CLUSTER", "MYSHARDID") == master["id"]
         assert f"myself,slave {master['id']}" in own("CLUSTER", "NODES")
         assert name in str(call("CLUSTER", "REPLICAS", master["id"]))

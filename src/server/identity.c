@@ -22,7 +22,9 @@ enum { FILE_ROOM = 1024 };
 static int
 fail(char why[256], const char *step, int code)
 {
-    (void)snprintf(why, 256, FILE_NAME ": %s: %s", step, strerror(errno));
+    (void)snprintf(why, 256, FILE_NAME ": %s: %s%s", step, strerror(errno),
+                   errno == EACCES ? "; run chown -R on the data directory"
+                                   : "");
     return code;
 }
 

@@ -251,6 +251,9 @@ def test_a_volume_of_another_user(node, mode):
         node.start(**image).call("APPEND", "key", "s")
         node.stop()
         assert node.start(**image).call("GET", "key") == "values"
+        node.stop()
+        run("chown", 0, node.dir / "kula.node", check=True)
+        assert "chown" in refusal(node, **image)
 
 
 @ci

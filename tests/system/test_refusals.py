@@ -114,6 +114,16 @@ def test_a_refusal_is_reported(make_node, make_ring, gate):
 
 
 @pytest.mark.ci
+def test_the_log_says_when_a_refusal_ends(start_node):
+    node = start_node("--maxmemory", "64mb")
+    assert node.call("CONFIG", "SET", "maxmemory", 1)
+    wait_for(lambda: "refuses writes: maxmemory" in node.log())
+    assert "accepts writes again" not in node.log()
+    assert node.call("CONFIG", "SET", "maxmemory", "64mb")
+    wait_for(lambda: "accepts writes again" in node.log())
+
+
+@pytest.mark.ci
 @pytest.mark.parametrize("cure", ["delete", "enlarge"])
 def test_no_reply_waits_for_a_value_beyond_the_disk(make_node, cure):
     node = make_node(*LOG, "--appendfsync", "always")

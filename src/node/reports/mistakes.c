@@ -30,6 +30,7 @@ enum {
     LOOK_MS = 1000,     /* while there is no finding; otherwise in each tick */
     PATIENCE_MS = 2000, /* a shorter failure may be a node that starts */
     UNCALLED_MS = 5000,
+    REOPENED_MS = 5000, /* so that a nearly full node does not flood the log */
     LOG_AGAIN_MS = 60 * 1000, /* after a finding was last seen */
 };
 
@@ -50,6 +51,8 @@ struct mistakes {
     struct list found;
     int64_t started_ms, looked_ms;
     int64_t uncalled_ms; /* since when others should have connected; 0: not */
+    int64_t refused_ms;  /* the last refusal of writes; 0: it has ended */
+    uint64_t refusals_ended;
     uint32_t dial_count;
     char dialled[DIALS_MAX][BUS_ADDRESS_MAX];
     struct {
@@ -602,10 +605,11 @@ look(struct mistakes *all)
 }
 
 static void
-log_once(struct mistakes *all, const char *text, const char *command)
+log_once(struct mistakes *all, const char *text, const char *command,
+         uint64_t episode)
 {
     uint64_t hash =
-        hash_plain(bytes_str(text)) ^ hash_plain(bytes_str(command));
+        hash_plain(bytes_str(text)) ^ hash_plain(bytes_str(command)) ^ episode;
     int64_t now_ms = all->worker->env->now_ms;
     size_t at = 0;
 
@@ -631,9 +635,17 @@ check_space(struct mistakes *all)
     const char *warning =
         disk_limit_warning(&node->shared, vitals_free_bytes(node));
     const char *why = cmd_refuses_writes(all->worker->env);
+    int64_t now_ms = all->worker->env->now_ms;
 
     if (warning != NULL) add(all, "setup", "%s", warning);
-    if (why != NULL) log_once(all, "This node refuses writes:", why);
+    if (why != NULL) {
+        log_once(all, "This node refuses writes:", why, all->refusals_ended);
+        all->refused_ms = now_ms;
+    } else if (all->refused_ms != 0 && now_ms - all->refused_ms > REOPENED_MS) {
+        log_line(LOG_LEVEL_NOTICE, "This node accepts writes again");
+        all->refused_ms = 0;
+        all->refusals_ended++;
+    }
 }
 
 struct mistakes *
@@ -662,7 +674,7 @@ mistakes_tick(struct node *node)
            all->found.count * sizeof(*all->found.items));
     lock_drop(&all->lock);
     for (uint32_t i = 0; i < all->found.count; i++)
-        log_once(all, all->found.items[i].text, all->found.items[i].command);
+        log_once(all, all->found.items[i].text, all->found.items[i].command, 0);
 }
 
 void

@@ -14,6 +14,7 @@ from admin_port import AdminPort
 from harness import wait_for
 from production_ring import production_ring
 from small_disk import MIB, small_disks, status_text
+from test_sick import primary_first
 from values import size_of, value_of, write_commands
 
 CACHE = ("--maxmemory-policy", "allkeys-lru")
@@ -39,11 +40,13 @@ def check_recovers(client):
     wait_for(lambda: is_stored(client, "SET", "small", 1))
 
 
-def test_a_value_beyond_the_tier_gets_oom(start_node):
-    client = start_tier(start_node, 16, "allkeys-lru")
+@pytest.mark.parametrize("policy", ["allkeys-lru", "noeviction"])
+def test_a_value_beyond_the_tier_gets_oom(start_node, policy):
+    client = start_tier(start_node, 16, policy)
     client.set("kept", 1)
-    with pytest.raises(redis.ResponseError, match="fit into disk-max-bytes"):
-        client.set("large", bytes(15 * MIB))
+    for size in 15 * MIB, client.info("ring")["log_capacity_bytes"] + 1:
+        with pytest.raises(redis.ResponseError, match="into disk-max-bytes"):
+            client.set("large", bytes(size))
     assert client.incr("kept") == 2
 
 
@@ -98,10 +101,14 @@ def test_a_ring_of_tiers_answers_large_writes(start_ring, policy):
 
 
 @pytest.mark.full
-def test_exec_is_refused_whole_for_a_full_owner(make_ring):
-    ring = make_ring(3)
-    ring[2].options += ["--disk-max-bytes", "16mb"]
-    client = ring.start()[0].client()
+def test_exec_is_refused_whole_for_a_full_owner(start_ring):
+    """A primary would judge the expansion by its own free memory."""
+    ring = start_ring(3)
+    primary, follower, _ = primary_first(ring)
+    follower.stop()
+    follower.options += ["--disk-max-bytes", "16mb"]
+    ring.start()
+    client = primary.client()
     client.hset("hash", mapping={"a": 1, "b": 2})
     while is_stored(client, "SET", os.urandom(8), os.urandom(30000)):
         pass
@@ -160,6 +167,17 @@ def test_a_cache_evicts_before_its_disk_is_full(make_ring, count):
         assert "The disk limits this cache" in status_text(ring[0])
 
 
+@pytest.mark.full
+def test_a_bulk_load_waits_for_eviction(make_node):
+    """The values shrink only in memory, and arrive faster than ticks evict."""
+    node = make_node("--appendonly", "yes", "--maxmemory", "40mb", *CACHE)
+    text = os.urandom(1600)
+    with small_disks([node], 100):
+        client = node.start().client()
+        for batch in range(180):
+            client.mset({f"{batch}:{n}": text for n in range(500)})
+
+
 @pytest.mark.ci
 @pytest.mark.parametrize("options, mib, warning", [
     (("--appendonly", "yes"), 110, "too small for the commit log"),
@@ -194,6 +212,13 @@ def test_a_small_disk_holds_its_capacity(make_node, policy):
         client.flushall()
         wait_for(lambda: client.pipeline(False).set("a", 1).execute(False)
                  == [True])
+
+
+def test_status_warns_of_a_tier_beyond_its_disk(make_node):
+    node = make_node("--disk-max-bytes", "256mb")
+    with small_disks([node], 100):
+        node.start()
+        wait_for(lambda: "smaller than disk-max-bytes" in status_text(node))
 
 
 @pytest.mark.ci

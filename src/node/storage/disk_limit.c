@@ -137,22 +137,26 @@ disk_limit_warning(const struct cmd_shared *shared, uint64_t free_bytes)
     const struct log *log = atomic_load(&shared->log);
     uint64_t capacity = disk_limit_log_capacity(shared);
     uint64_t live = info_live_bytes(shared->store);
+    uint64_t most = most_bytes(shared->settings);
 
     if (capacity == 0 && save_rules_apply(shared) &&
         save_state(shared) == SAVE_NONE && live > free_bytes / 5 * 4)
         return "The disk is nearly too full for the next snapshot. Writes are "
                "refused if a save fails. Free some space, or enlarge the disk.";
     if (capacity == 0 || log == NULL) return NULL;
-    if (live <= capacity / 5 * 4)
-        return free_bytes >= log_segment_size(log)
-                   ? NULL
-                   : "The disk has no space for the commit log's next segment. "
-                     "Free some space, or enlarge the disk.";
+    if (live <= capacity / 5 * 4 && free_bytes < log_segment_size(log))
+        return "The disk has no space for the commit log's next segment. "
+               "Free some space, or enlarge the disk.";
+    if (capacity < marks_of(log_segment_size(log), most).lives)
+        return "The disk's space is smaller than disk-max-bytes, so writes "
+               "will be refused when it is full. Lower that limit, free some "
+               "space, or enlarge the disk.";
+    if (live <= capacity / 5 * 4) return NULL;
     if (capacity == cache_capacity(shared))
         return "The disk limits this cache: the commit log is near its "
                "capacity, where keys are evicted. If none can be, writes will "
                "be refused. A larger disk holds more.";
-    if (capacity != disk_limit_capacity(shared->settings))
+    if (most == 0)
         return "The disk is nearly too small for the commit log. Writes are "
                "refused when it is full. Free some space, or enlarge the disk.";
     if (cmd_may_evict(shared)) return NULL;
@@ -246,8 +250,8 @@ awaits_sync(const struct node *node, uint64_t live_bytes)
 }
 
 /* A copy that receives no entries would not see the evictions that it asks for,
- * and would go on until the other owners are empty. */
-static void
+ * and would go on until the other owners are empty. Return true if keys go. */
+static bool
 evict_excess(struct worker *worker, const struct log *log, uint64_t live_bytes,
              uint64_t over)
 {
@@ -255,12 +259,14 @@ evict_excess(struct worker *worker, const struct log *log, uint64_t live_bytes,
     struct store *store = node->shared.store;
     uint64_t step = min_u64(over / ASKERS + 1, EVICT_STEP);
     double in_memory = (double)store_data_bytes(store) / (double)live_bytes;
-
-    if (worker->bus != NULL && node->ring->sets != NULL && log_may_grow(log) &&
+    bool has_asked =
+        worker->bus != NULL && node->ring->sets != NULL && log_may_grow(log) &&
         sets_status(node->ring->sets)->unsettled == 0 &&
-        live_bytes != node->log_upkeep.was_live)
-        (void)evict_ask_for_bytes(worker, (uint64_t)((double)step * in_memory));
-    (void)store_evict_from_disk(store, step, worker->env->wall_ms);
+        live_bytes != node->log_upkeep.was_live &&
+        evict_ask_for_bytes(worker, (uint64_t)((double)step * in_memory));
+
+    return store_evict_from_disk(store, step, worker->env->wall_ms) > 0 ||
+           has_asked;
 }
 
 /* A snapshot pins the whole log, and frees the previous one. The rest must hold
@@ -286,20 +292,27 @@ fit_file_system(struct worker *worker, struct log *log,
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
     struct marks marks = marks_of(log_segment_size(log), log_disk_bytes(log));
     uint64_t lives = cache_capacity(shared);
-    bool applies = disk_limit_log_capacity(shared) > 0 && !shared->is_loading &&
+    uint64_t capacity = disk_limit_log_capacity(shared);
+    bool applies = capacity > 0 && !shared->is_loading &&
                    !store_is_reclaiming(shared->store);
+    bool will_fit;
 
     log_set_refuses_save(
         log,
         lives > 0 && !fits_snapshot(shared, log, stats->bytes, live_bytes));
-    if (lives > 0) marks.cleaned = disk_limit_log_capacity(shared) / 4 * 5;
+    if (lives > 0) marks.cleaned = capacity / 4 * 5;
     upkeep->is_short = applies && stats->bytes > marks.cleaned &&
                        stats->bytes > live_bytes + live_bytes / 8;
     upkeep->in_vain = stats->file_bytes > marks.waits ? upkeep->in_vain + 1 : 0;
-    if (!upkeep->is_short || upkeep->in_vain > WAIT_TICKS_MOST) marks.waits = 0;
+    /* A bulk load can fill a small disk between two ticks. So a cache's writers
+     * also wait for compaction that is not due yet. */
+    will_fit = applies && lives > 0 &&
+               (live_bytes > lives
+                    ? evict_excess(worker, log, live_bytes, live_bytes - lives)
+                    : live_bytes <= capacity);
+    if (!(upkeep->is_short || will_fit) || upkeep->in_vain > WAIT_TICKS_MOST)
+        marks.waits = 0;
     log_wait_above(log, marks.waits);
-    if (applies && lives > 0 && live_bytes > lives)
-        evict_excess(worker, log, live_bytes, live_bytes - lives);
     upkeep->was_live = live_bytes;
 }
 
@@ -344,8 +357,9 @@ fit_tier(struct worker *worker, struct log *log, const struct log_stats *stats,
                             is_full(worker, live_bytes - lives));
     if (store_is_disk_full(worker->env->shared->store)) marks.waits = 0;
     log_wait_above(log, marks.waits);
-    log_set_write_max(log,
-                      may_drop ? lives : cleaned - min_u64(live_bytes, lives));
+    log_set_write_max(
+        log, may_drop ? lives
+                      : min_u64(lives, cleaned - min_u64(live_bytes, lives)));
 }
 
 void

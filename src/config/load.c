@@ -293,8 +293,8 @@ settings_strip_comment(struct bytes line, char *scratch)
     if (!table_takes_words(kind)) return line;
     rest = line_before_comment(line, scratch, 1, false);
     /* Release 0.6 started with only a comment here, so that is no error. */
-    if (kind == KIND_OTHER && rest.size < line.size &&
-        rest.size == name_of(line).size)
+    if ((kind == KIND_OTHER || id == SETTING_ADMIN_BIND) &&
+        rest.size < line.size && rest.size == name_of(line).size)
         rest.size = 0;
     return rest;
 }

@@ -279,6 +279,7 @@ CASE(load, a_comment_after_a_list_is_no_value)
         {SETTING_SENTINEL_MASTER_NAMES, "a b\t#don't", "a b"},
         {SETTING_SENTINEL_MASTER_NAMES, "a#1 \"#2\"", "a#1 #2"},
         {SETTING_SENTINEL_MASTER_NAMES, "# none yet", "mymaster"},
+        {SETTING_ADMIN_BIND, "# none yet", "127.0.0.1"},
         {SETTING_BIND, "127.0.0.1 #::1", "127.0.0.1"},
         {SETTING_SAVE, "60 1 # 300 10", "60 1"},
         {SETTING_PREFIX_POLICY, "# noeviction #a noeviction # tags",

@@ -78,6 +78,42 @@ watch_primary(struct message_clients *all)
     all->is_calm &= held_tenure(all->world->sim) == all->tenure;
 }
 
+static uint64_t
+elections_of(const struct message_clients *all, uint32_t node)
+{
+    return sets_status(sim_sets(all->world->sim, node))->elections;
+}
+
+/* A deposed primary's tenure can be too short to be seen, so count instead. */
+static bool
+has_rival(const struct message_clients *all)
+{
+    uint64_t count = 0;
+
+    for (uint32_t i = 0; i < HOMES; i++) {
+        if (all->hearers >> i & 1)
+            count += elections_of(all, i) - all->elections[i];
+    }
+    return count > 1;
+}
+
+static bool
+is_promised(const struct message_clients *all, const struct sent *sent)
+{
+    bool is_keyless = sent->kind < KEYLESS_KINDS;
+
+    if (sent->is_event && !all->is_calm) return false;
+    switch (all->promise) {
+    case PROMISE_ALL: return true;
+    case PROMISE_UNTIL_RIVAL: return is_keyless || !has_rival(all);
+    case PROMISE_KEYLESS: return is_keyless;
+    case PROMISE_LOGGED:
+        return !is_keyless && strstr(KINDS[sent->kind], "DBSIZE") == NULL;
+    case PROMISE_NONE: break;
+    }
+    return false;
+}
+
 static struct sent *
 sent_at(const struct message_clients *all, uint64_t index)
 {
@@ -106,10 +142,7 @@ take_reply(struct message_client *client, const char *text)
     sent->is_answered = text[0] != '-' && strstr(text, "\n-") == NULL;
     sent->is_refused = strncmp(text, "-NOQUORUM", 9) == 0;
     watch_primary(client->all);
-    if (sent->is_event && !client->all->is_calm) sent->hearers = 0;
-    if (client->all->has_open_election && !client->all->is_calm &&
-        sent->kind >= KEYLESS_KINDS)
-        sent->hearers = 0;
+    if (!is_promised(client->all, sent)) sent->hearers = 0;
     sent->is_chained = !(client->all->unchained >> client->node & 1);
 }
 
@@ -238,11 +271,13 @@ message_clients_begin(struct message_clients *all, bool is_calm)
 {
     all->period++;
     all->is_calm = is_calm;
-    all->hearers = is_calm ? (1U << HOMES) - 1 : 0;
+    all->hearers = (1U << HOMES) - 1;
+    all->promise = is_calm ? PROMISE_ALL : PROMISE_LOGGED;
     all->tenure = held_tenure(all->world->sim);
     for (uint32_t i = 0; i < HOMES; i++) {
         struct message_client *client = &all->subscribers[i];
 
+        all->elections[i] = elections_of(all, i);
         if (reconnects(all, client, i))
             send_lines(client, "PSUBSCRIBE *\n", -1);
         await_replies(client);

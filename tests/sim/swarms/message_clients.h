@@ -10,8 +10,11 @@
  * - Without a failure, no answered message is lost between nodes that stay up.
  *   Until the primary changes, no event is lost either, and each fits the state
  *   that the key's earlier events have left.
- *   After a stop or a division, a rival can depose the new primary before a
- *   write has committed, and then answers without the write's messages.
+ * - A failure loses no message of a script or transaction that the primary has
+ *   answered before.
+ * - A rival can depose a new primary before a write has committed, and then
+ *   answers without the write's messages. That is excused in the new sets of a
+ *   division, and in a stop once there has been a second candidate.
  */
 #ifndef SIM_MESSAGE_CLIENTS_H
 #define SIM_MESSAGE_CLIENTS_H
@@ -19,6 +22,15 @@
 #include "sim/ordered_world.h"
 
 enum { HOMES = 3, SENDERS = 2 * HOMES, EVENT_KEYS = 8 };
+
+/* Which answered messages must reach the hearers. */
+enum promise {
+    PROMISE_ALL,
+    PROMISE_UNTIL_RIVAL, /* then as PROMISE_KEYLESS */
+    PROMISE_KEYLESS,
+    PROMISE_LOGGED, /* those that the primary sends */
+    PROMISE_NONE,
+};
 
 struct message_client {
     struct message_clients *all;
@@ -38,8 +50,9 @@ struct message_clients {
     uint32_t unchained; /* a bit for each node that may lack one log */
     uint32_t hearers;   /* a bit for each node that must lose no message */
     uint64_t tenure;
+    uint64_t elections[HOMES]; /* in which each stood before the period */
     bool is_calm;
-    bool has_open_election; /* several owners may stand at once */
+    enum promise promise;
     uint64_t numbers, events, expired, evicted; /* that were checked */
 };
 

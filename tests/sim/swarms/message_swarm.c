@@ -87,13 +87,15 @@ run_failure(struct ordered_world *world, struct message_clients *clients)
            ordered_number(world, node) != sets_primary(sim_sets(sim, 0), 0))
         node--;
     if (roll(world, 4) == 0) node = roll(world, HOMES);
-    if (fault == SHUTDOWN) clients->hearers ^= 1U << node;
+    if (fault != RESET) clients->hearers ^= 1U << node;
     other = (node + 1 + roll(world, 2)) % HOMES;
     message_clients_work(clients, WORK_MS / 2);
     stall_feeds(world, node);
     message_clients_work(clients, 30);
     if (ms == LONG_MS) clients->unchained = 1U << node;
-    clients->has_open_election = fault == SHUTDOWN;
+    if (fault != RESET)
+        clients->promise =
+            fault == SHUTDOWN ? PROMISE_UNTIL_RIVAL : PROMISE_NONE;
     switch (fault) {
     case PAUSE: sim_pause(sim, node, sim_now_ms(sim) + ms); break;
     case PARTITION:
@@ -105,7 +107,7 @@ run_failure(struct ordered_world *world, struct message_clients *clients)
     default: sim_crash(sim, node, roll(world, 2) == 0); break;
     }
     message_clients_work(clients, ms);
-    clients->has_open_election = false;
+    if (fault == SHUTDOWN) clients->promise = PROMISE_ALL;
     sim_heal(sim);
     if (!sim_is_up(sim, node)) sim_start(sim, node);
     if (fault == SHUTDOWN)
@@ -129,9 +131,8 @@ run_division(struct ordered_world *world, struct message_clients *clients)
         message_clients_work(clients, 1);
     clients->is_calm = false;
     if (status->total == 1) ordered_fail(world, "the ring has not divided");
-    clients->has_open_election = true;
+    clients->promise = PROMISE_KEYLESS;
     recover(world, clients);
-    clients->has_open_election = false;
 }
 
 static void

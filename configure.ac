@@ -156,7 +156,7 @@ KULA_TRY_LINK_FLAGS([CRITERION_LIBS], [
   -Wl,--export-dynamic-symbol=mbedtls_x509_crt_parse_file
   -Wl,--export-dynamic-symbol=mbedtls_x509_crt_parse_path])
 
-dnl Optimising across files saves a tenth of the processor time (utils/bench/ring).
+dnl Optimising across files saves a tenth of the processor time.
 dnl Tests are many programs that each link the libraries: for them the objects
 dnl hold ordinary code as well. clang has no such plugin, and does without.
 AS_IF([test "x$enable_lto$sanitize$enable_coverage$GCC" = xyesnonoyes], [

@@ -7,7 +7,6 @@
 #include "admin/recorder.h"
 
 #include "admin/history.h"
-#include "admin/transitions.h"
 #include "base/memory.h"
 #include "node/reports/observe.h"
 #include "os/process/clock.h"
@@ -30,7 +29,6 @@ struct recorder {
     int64_t began_ms, point_ms; /* monotonic */
     uint32_t member_count;
     struct history *history;
-    struct transitions transitions;
 };
 
 /* On the worker's thread. */
@@ -109,16 +107,14 @@ take_result(struct recorder *recorder)
     const struct observation *observation = &recorder->observation;
     json_t *reports = document_reports(buf_bytes(&observation->replies));
     const json_t *rows = json_object_get(reports, "members");
-    int64_t wall_ms = now_wall_ms();
 
     recorder->is_posted = false;
     recorder->member_count = count_members(rows);
-    transitions_note(&recorder->transitions, rows, wall_ms);
     json_decref(reports);
     if (observation->ring_reports != 0) {
         json_t *nodes = document_answers(buf_bytes(&observation->answers));
 
-        history_add(recorder->history, nodes, wall_ms);
+        history_add(recorder->history, nodes, now_wall_ms());
         json_decref(nodes);
     }
 }
@@ -167,7 +163,6 @@ recorder_free(struct recorder *recorder)
     event_free(recorder->timer);
     observation_deinit(&recorder->observation);
     history_free(recorder->history);
-    transitions_deinit(&recorder->transitions);
     mem_free(recorder);
 }
 
@@ -177,10 +172,4 @@ recorder_history(const struct recorder *recorder)
     return json_pack("{s:I,s:o}", "interval_ms",
                      (json_int_t)interval_ms(recorder), "points",
                      history_points(recorder->history, now_wall_ms()));
-}
-
-json_t *
-recorder_transitions(const struct recorder *recorder)
-{
-    return transitions_events(&recorder->transitions);
 }

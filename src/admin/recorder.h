@@ -17,9 +17,7 @@ struct recorder *recorder_new(struct event_base *base, struct node *node,
 /* The node must not deliver anything afterwards. NULL is fine. */
 void recorder_free(struct recorder *recorder);
 
-/* Each returns a new reference: {interval_ms, points} of history.h, and the
- * events of transitions.h. */
+/* Returns a new reference: {interval_ms, points} of history.h. */
 json_t *recorder_history(const struct recorder *recorder);
-json_t *recorder_transitions(const struct recorder *recorder);
 
 #endif

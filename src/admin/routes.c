@@ -75,6 +75,21 @@ send_metrics(struct evhttp_request *request, const struct route *route,
     json_decref(reports);
 }
 
+/* The events about one member. Only those have its number. */
+static json_t *
+transitions_of(const json_t *events)
+{
+    json_t *transitions = json_array();
+
+    for (size_t i = 0; i < json_array_size(events); i++) {
+        json_t *event = json_array_get(events, i);
+
+        if (json_object_get(event, "number") != NULL)
+            (void)json_array_append(transitions, event);
+    }
+    return transitions;
+}
+
 static void
 send_reports(struct evhttp_request *request, const struct route *route,
              const struct observation *observation,
@@ -82,13 +97,15 @@ send_reports(struct evhttp_request *request, const struct route *route,
 {
     json_t *body = document_reports(buf_bytes(&observation->replies));
 
+    (void)recorder;
     if (route->ring_reports != 0)
         (void)json_object_set_new(
             body, "nodes", document_answers(buf_bytes(&observation->answers)));
     if (route->ring_reports & REPORT_STATUS) health_add(body);
     if ((route->reports & WITH_TRANSITIONS) == WITH_TRANSITIONS)
-        (void)json_object_set_new(body, "transitions",
-                                  recorder_transitions(recorder));
+        (void)json_object_set_new(
+            body, "transitions",
+            transitions_of(json_object_get(body, "events")));
     response_json(request, route->path + strlen(API), body);
     json_decref(body);
 }

@@ -77,7 +77,9 @@ write_new_events(struct demo_traffic *traffic, const redisReply *events,
     for (i = 0; i < value_count(events); i++) {
         const char *id = value_text(value_at(events, i), "id");
 
-        if (strcmp(id, traffic->last_event) <= 0) continue;
+        if (strcmp(id, traffic->last_event) <= 0 ||
+            value_is(value_at(events, i), "source", "gossip"))
+            continue;
         (void)snprintf(traffic->last_event, sizeof(traffic->last_event), "%s",
                        id);
         events_write_line(value_at(events, i), out);

@@ -36,6 +36,7 @@
 #include "settings/access.h"
 #include "settings/agreed.h"
 #include "settings/catalog_sync.h"
+#include "settings/events.h"
 #include "settings/eviction_rules.h"
 #include "settings/pinned.h"
 #include "shards/shard_view.h"
@@ -93,6 +94,7 @@ static const struct row {
     {&eviction_rules_service, UPKEEP},
     {&agreed_service, UPKEEP},
     {TICK(upkeep_settings), UPKEEP},
+    {TICK(events_tick), UPKEEP},
     {&dead_keys_service, UPKEEP}, /* must follow the sets' tick */
     {&jobs_service, UPKEEP},
     {&evict_service, UPKEEP},

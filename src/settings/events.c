@@ -5,7 +5,8 @@
  *
  *     event:TIME-NODE-SEQUENCE  version (Unix ms)  SOURCE ACTION TEXT
  *
- * The name sorts by time.
+ * The name sorts by time. KULA.EVENTS merges these with the transitions that
+ * this node has seen (member/transitions.h).
  */
 #include "settings/events.h"
 
@@ -73,6 +74,17 @@ events_record(struct worker *worker, enum event_source source,
     replicate(worker, line);
 }
 
+void
+events_tick(struct worker *worker)
+{
+    struct ring *ring = worker_ring(worker);
+
+    lock_take(ring_lock(ring));
+    transitions_note(&ring_settings(ring)->transitions, ring_members(ring),
+                     worker_env(worker)->wall_ms);
+    lock_drop(ring_lock(ring));
+}
+
 static void
 put_field(struct reply *reply, const char *name, struct bytes value)
 {
@@ -111,18 +123,42 @@ without_key_names(const struct cmd_call *call, struct bytes text)
     return bytes_of(text.data, (size_t)(quote - 1 - text.data));
 }
 
+/* Write the transitions from `at` up to a time. Return the index of the next.
+ */
+static uint32_t
+put_transitions(struct reply *reply, const struct transitions *transitions,
+                uint32_t at, uint64_t until_ms)
+{
+    for (; at < transitions->count; at++) {
+        const struct transition *one = &transitions->list[at];
+
+        if ((uint64_t)one->wall_ms > until_ms) break;
+        reply_map(reply, 6);
+        reply_bulk_str(reply, "id");
+        reply_bulkf(reply, "%013lld-%u-seen", (long long)one->wall_ms,
+                    one->number);
+        control_put_int(reply, "time_ms", (uint64_t)one->wall_ms);
+        control_put_text(reply, "source", "gossip");
+        control_put_text(reply, "action", one->kind->action);
+        reply_bulk_str(reply, "text");
+        reply_bulkf(reply, "node %u %s", one->number, one->kind->text);
+        control_put_int(reply, "number", one->number);
+    }
+    return at;
+}
+
 void
 control_events(struct cmd_call *call)
 {
     struct worker *worker = worker_of_call(call);
     struct pairs *pairs = mem_must_zero(sizeof(*pairs));
+    const struct ring_settings *state = ring_settings(worker_ring(worker));
     struct reply *reply = call->reply;
     size_t place = reply_defer(reply);
-    uint32_t count = 0, i;
+    uint32_t count = 0, seen = 0, i;
 
     ring_enter(worker);
-    pairs_take(pairs,
-               buf_bytes(&ring_settings(worker_ring(worker))->agreed_text));
+    pairs_take(pairs, buf_bytes(&state->agreed_text));
     for (i = 0; i < pairs->count; i++) {
         const struct pair *pair = &pairs->list[i];
         struct bytes name = pair->name, rest;
@@ -130,6 +166,7 @@ control_events(struct cmd_call *call)
         if (name.size < prefix.size ||
             memcmp(name.data, prefix.data, prefix.size) != 0)
             continue;
+        seen = put_transitions(reply, &state->transitions, seen, pair->version);
         reply_map(reply, 5);
         put_field(reply, "id",
                   bytes_of(name.data + prefix.size, name.size - prefix.size));
@@ -139,7 +176,8 @@ control_events(struct cmd_call *call)
         put_field(reply, "text", rest);
         count++;
     }
+    seen = put_transitions(reply, &state->transitions, seen, UINT64_MAX);
     ring_leave(worker);
-    reply_set_array(reply, place, count);
+    reply_set_array(reply, place, count + seen);
     mem_free(pairs);
 }

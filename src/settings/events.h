@@ -25,5 +25,7 @@ enum event_source {
 void events_record(struct worker *worker, enum event_source source,
                    const char *action, const char *format, ...)
     PRINTF_LIKE(4, 5);
+/* Note the members' failures, returns and joins, for this node's list only. */
+void events_tick(struct worker *worker);
 
 #endif

@@ -4,6 +4,7 @@
 #ifndef SETTINGS_STATE_H
 #define SETTINGS_STATE_H
 
+#include "member/transitions.h"
 #include "service/api.h"
 
 enum {
@@ -24,8 +25,9 @@ struct feature_state {
 struct ring_settings {
     struct feature_state feature;
     /* Under the ring lock. */
-    struct buf agreed_text; /* as published, or to be */
-    bool is_agreed_new;     /* it has lines that are not applied yet */
+    struct buf agreed_text;         /* as published, or to be */
+    bool is_agreed_new;             /* it has lines that are not applied yet */
+    struct transitions transitions; /* events.c */
     /* ring_config.c, under the lock: the last line of each setting */
     struct applied_line {
         uint64_t version, hash;

@@ -1,12 +1,9 @@
 #include "admin/history.h"
-#include "admin/transitions.h"
 
 #include "support/case.h"
 
 #include <math.h>
 #include <stdio.h>
-
-/* ---- history ---- */
 
 /* A node that has run `commands`, half of them in the bucket up to 64 us. */
 static json_t *
@@ -86,47 +83,4 @@ CASE(history, keeps_an_hour)
     json_decref(points);
     json_decref(nodes);
     history_free(history);
-}
-
-/* ---- transitions ---- */
-
-/* Show this node, and member 2 in a state. Return the newest action. */
-static const char *
-see(struct transitions *seen, const char *health, const char *phase, int age_s)
-{
-    json_t *rows = json_pack("[{s:s,s:i,s:s,s:s,s:b}]", "id", "a", "number", 1,
-                             "health", "up", "phase", "normal", "self", true);
-
-    if (health != NULL)
-        (void)json_array_append_new(
-            rows, json_pack("{s:s,s:i,s:s,s:s,s:i}", "id", "b", "number", 2,
-                            "health", health, "phase", phase, "age_s", age_s));
-    transitions_note(seen, rows, 0);
-    json_decref(rows);
-    return json_string_value(json_object_get(
-        json_array_get(seen->events, json_array_size(seen->events) - 1),
-        "action"));
-}
-
-CASE(transitions, follow_a_member_from_join_to_removal)
-{
-    struct transitions seen = {0};
-    int i;
-
-    cr_assert_str_eq(see(&seen, NULL, NULL, 0), "started");
-    cr_assert_str_eq(see(&seen, "up", "joining", 1), "joining");
-    cr_assert_str_eq(see(&seen, "up", "normal", 50), "joined");
-    cr_assert_str_eq(see(&seen, "up", "normal", 49), "joined");
-    cr_assert_str_eq(see(&seen, "up", "returning", 0), "restarted");
-    cr_assert_str_eq(see(&seen, "suspect", "normal", 9), "suspect");
-    cr_assert_str_eq(see(&seen, "down", "normal", 9), "down");
-    cr_assert_eq(json_array_size(seen.events), 5);
-    cr_assert_str_eq(see(&seen, "up", "returning", 0), "up");
-    cr_assert_str_eq(see(&seen, "up", "probation", 1), "probation");
-    cr_assert_str_eq(see(&seen, "up", "normal", 2), "stable");
-    for (i = 0; i < 2 * TRANSITIONS_MAX; i++)
-        (void)see(&seen, i % 2 ? "up" : "down", "normal", 3);
-    cr_assert_str_eq(see(&seen, "removed", "normal", 3), "removed");
-    cr_assert_eq(json_array_size(seen.events), TRANSITIONS_MAX);
-    transitions_deinit(&seen);
 }

@@ -40,7 +40,7 @@ const struct cmd_spec cmd_kula_control_table[] = {
      .syntax = "subcommand [argument ...]"},
     {.name = "kula.events", CONTROL, .flags = FLAGS,
      .args_min = 1, .args_max = 1,
-     .summary = "Lists recent ring changes and scaling decisions.",
+     .summary = "Lists recent failures, ring changes and scaling decisions.",
      .syntax = ""},
     {.name = "kula.feature", CONTROL, .flags = FLAGS,
      .args_min = 1, .args_max = CMD_ARGS_ANY,

@@ -38,7 +38,7 @@ enum {
 
 struct demo_node {
     pid_t pid; /* 0: does not run */
-    uint16_t port;
+    uint16_t port, admin_port;
 };
 
 struct demo {
@@ -115,6 +115,11 @@ find_ports(struct demo *demo)
             continue;
         demo->nodes[found++].port = (uint16_t)port;
     }
+    /* The consoles follow, so that the nodes' ports are consecutive. */
+    for (found = 0; found < demo->count && port <= PORT_END; port++) {
+        if (is_free((uint16_t)port))
+            demo->nodes[found++].admin_port = (uint16_t)port;
+    }
     return found == demo->count;
 }
 
@@ -142,7 +147,7 @@ static void NORETURN
 become_server(const struct demo *demo, uint32_t index, pid_t parent)
 {
     char dir[300], log[310], port[8], rack[16], seeds[NODES_MAX][24];
-    char high[16];
+    char high[16], admin_port[8];
     const char *args[ARGS_MAX];
     uint32_t count = 0, i;
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
@@ -150,10 +155,14 @@ become_server(const struct demo *demo, uint32_t index, pid_t parent)
     (void)snprintf(dir, sizeof(dir), "%s/%u", demo->dir, index + 1);
     (void)snprintf(log, sizeof(log), "%s/log", dir);
     (void)snprintf(port, sizeof(port), "%u", demo->nodes[index].port);
+    (void)snprintf(admin_port, sizeof(admin_port), "%u",
+                   demo->nodes[index].admin_port);
     (void)snprintf(rack, sizeof(rack), "rack%u", index + 1);
     args[count++] = demo->server;
     args[count++] = "--port";
     args[count++] = port;
+    args[count++] = "--admin-port";
+    args[count++] = admin_port;
     args[count++] = "--bind";
     args[count++] = "127.0.0.1";
     args[count++] = "--bus-bind";
@@ -378,6 +387,7 @@ tell_json(const struct demo *demo)
         json_open(&json, NULL, '{');
         json_text(&json, "host", "127.0.0.1");
         json_int(&json, "port", demo->nodes[i].port);
+        json_int(&json, "admin_port", demo->nodes[i].admin_port);
         json_int(&json, "pid", demo->nodes[i].pid);
         json_close(&json, '}');
     }
@@ -400,7 +410,8 @@ tell(const struct demo *demo)
     printf("A ring of %u node%s (%s), in %s:\n\n", demo->count,
            demo->count == 1 ? "" : "s", demo->name, demo->dir);
     for (i = 0; i < demo->count; i++) {
-        printf("  127.0.0.1:%u   pid %d%s\n", demo->nodes[i].port,
+        printf("  127.0.0.1:%u   console http://127.0.0.1:%u/   pid %d%s\n",
+               demo->nodes[i].port, demo->nodes[i].admin_port,
                (int)demo->nodes[i].pid, i < demo->members ? "" : "   spare");
     }
     printf("\n"
@@ -456,7 +467,7 @@ run(struct demo *demo)
     find_server(demo);
     if (!find_ports(demo)) {
         return ctl_fail(demo->ctl, CTL_NEGATIVE,
-                        "cannot find %u free ports up to %d", demo->count,
+                        "cannot find %u free ports up to %d", 2 * demo->count,
                         PORT_END);
     }
     if (!make_dir(demo)) {

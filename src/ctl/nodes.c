@@ -171,6 +171,7 @@ write_hints_json(const struct gather *gather, struct buf *out)
             json_text(&json, "oldest", value_text(answer, "oldest"));
             json_int(&json, "oldest_ms", value_int(answer, "oldest_ms"));
             json_counts(&json, answer, "targets", "count");
+            json_counts(&json, answer, "dirty", "slots");
         }
         json_close(&json, '}');
     }
@@ -200,6 +201,49 @@ put_hint_rows(const struct gather *gather, const struct gathered *node,
     }
 }
 
+/* The slots whose primaries have writes that this node lacks. */
+static int64_t
+slots_missed(const struct gather *gather, int64_t number)
+{
+    int64_t slots = 0;
+
+    for (uint32_t i = 0; i < gather->count; i++) {
+        const redisReply *rows = value_find(gather->nodes[i].answer, "dirty");
+
+        for (size_t k = 0; k < value_count(rows); k++) {
+            if (value_int(value_at(rows, k), "number") == number)
+                slots += value_int(value_at(rows, k), "slots");
+        }
+    }
+    return slots;
+}
+
+/* Most missed writes never become hints, so a count alone would mislead. */
+static void
+put_catching_up(const struct gather *gather, struct buf *out)
+{
+    bool is_any_behind = false;
+
+    for (uint32_t i = 0; i < gather->count; i++) {
+        const struct gathered *node = &gather->nodes[i];
+        int64_t slots = slots_missed(gather, node->number);
+
+        if (slots == 0 && value_bool(node->row, "reachable")) continue;
+        buf_must_printf(out, "%snode %lld ", is_any_behind ? "" : "\n",
+                        (long long)node->number);
+        if (slots > 0)
+            buf_must_printf(out, "is behind in %lld slots\n", (long long)slots);
+        else
+            buf_must_printf(out, "may be missing writes\n");
+        is_any_behind = true;
+    }
+    if (!is_any_behind) return;
+    buf_must_printf(
+        out, "A write that reaches a quorum of its owners needs no hint.\n"
+             "An owner that missed it catches up from the primary's backlog,\n"
+             "or else by Merkle repair; see 'kula-ctl repair status'.\n");
+}
+
 static int
 write_hints(const struct ctl *ctl, const struct gather *gather, struct buf *out)
 {
@@ -219,14 +263,15 @@ write_hints(const struct ctl *ctl, const struct gather *gather, struct buf *out)
         bytes += value_int(gather->nodes[i].answer, "bytes");
         put_hint_rows(gather, &gather->nodes[i], &table);
     }
-    buf_must_printf(out, "%lld hints, %s\n", (long long)total,
-                    table_size(bytes).text);
+    buf_must_printf(out, "%lld hint%s, %s\n", (long long)total,
+                    total == 1 ? "" : "s", table_size(bytes).text);
     gather_put_missing(gather, out);
     if (table.count > 0) {
         buf_must_add(out, "\n", 1);
         table_write(&table, out);
     }
     table_discard(&table);
+    put_catching_up(gather, out);
     return CTL_OK;
 }
 
@@ -248,6 +293,7 @@ static const struct field repair_fields[] = {
     {"conflicts", FIELD_INT},         {"short_tenures", FIELD_INT},
     {"short_settles", FIELD_INT},     {"tenures_taken", FIELD_INT},
     {"tenures_lost", FIELD_INT},      {"stale_writes", FIELD_INT},
+    {"record_bytes", FIELD_INT},
 };
 
 static void
@@ -290,6 +336,10 @@ put_repair_row(const struct gathered *node, struct table *table)
 {
     const redisReply *answer = node->answer;
     int64_t ago_ms = value_int(answer, "last_round_ago_ms");
+    /* Release 0.6 has only the total, which includes the digests. */
+    const char *bytes = value_find(answer, "record_bytes") != NULL
+                            ? "record_bytes"
+                            : "repair_bytes";
 
     table_put(table, TABLE_PLAIN, "%lld", (long long)node->number);
     table_put(table, TABLE_PLAIN, "%s", node->address);
@@ -302,7 +352,7 @@ put_repair_row(const struct gathered *node, struct table *table)
     table_put(table, TABLE_PLAIN, "%lld",
               (long long)value_int(answer, "repaired_keys"));
     table_put(table, TABLE_PLAIN, "%s",
-              table_size(value_int(answer, "repair_bytes")).text);
+              table_size(value_int(answer, bytes)).text);
     table_put(table, TABLE_PLAIN, "%lld",
               (long long)value_int(answer, "waiting_settle"));
     table_put(table, TABLE_PLAIN, "%lld",

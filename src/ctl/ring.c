@@ -205,6 +205,21 @@ is_shown(const struct copies *copies, const struct gathered *node)
 }
 
 static void
+json_vector(struct json *json, const redisReply *vector)
+{
+    json_open(json, "vector", '[');
+    for (size_t i = 0; i < value_count(vector); i++) {
+        const redisReply *dot = value_at(vector, i);
+
+        json_open(json, NULL, '{');
+        json_int(json, "node", value_number(value_at(dot, 0)));
+        json_bytes(json, "stamp", value_bytes(value_at(dot, 1)));
+        json_close(json, '}');
+    }
+    json_close(json, ']');
+}
+
+static void
 write_copies_json(const struct copies *copies, struct buf *out)
 {
     const redisReply *tenure = value_find(copies->slot, "tenure");
@@ -240,6 +255,8 @@ write_copies_json(const struct copies *copies, struct buf *out)
             json_text(&json, "stamp", value_text(node->answer, "stamp"));
             json_text(&json, "version", value_text(node->answer, "version"));
             json_text(&json, "check", value_text(node->answer, "check"));
+            json_vector(&json, value_find(node->answer, "vector"));
+            json_int(&json, "siblings", value_int(node->answer, "siblings"));
         } else {
             json_text(&json, "error", node->error);
         }
@@ -269,6 +286,42 @@ put_copy(const struct copies *copies, const struct gathered *node,
               value_text(node->answer, "version"));
     table_put(table, copies->do_agree ? TABLE_GOOD : TABLE_BAD, "%s",
               value_text(node->answer, "check"));
+}
+
+/* A table of their own, because a vector can fill a line. */
+static void
+write_vectors(const struct copies *copies, struct buf *out)
+{
+    static const char *const heads[] = {">NODE", ">SIBLINGS",
+                                        "VERSION VECTOR (NODE:STAMP)"};
+    struct table table;
+
+    table_init(&table, heads, ARRAY_LEN(heads), copies->ctl->has_color);
+    for (uint32_t i = 0; i < copies->gather.count; i++) {
+        const struct gathered *node = &copies->gather.nodes[i];
+        const redisReply *vector = value_find(node->answer, "vector");
+        struct buf text = {0};
+
+        if (value_count(vector) == 0) continue;
+        for (size_t k = 0; k < value_count(vector); k++) {
+            const redisReply *dot = value_at(vector, k);
+            struct bytes stamp = value_bytes(value_at(dot, 1));
+
+            buf_must_printf(&text, "%s%lld:%.*s", k > 0 ? " " : "",
+                            (long long)value_number(value_at(dot, 0)),
+                            (int)stamp.size, stamp.data);
+        }
+        table_put(&table, TABLE_PLAIN, "%lld", (long long)node->number);
+        table_put(&table, TABLE_PLAIN, "%lld",
+                  (long long)value_int(node->answer, "siblings"));
+        table_put(&table, TABLE_PLAIN, "%.*s", (int)text.used, text.data);
+        buf_deinit(&text);
+    }
+    if (table.count > 0) {
+        buf_must_add(out, "\n", 1);
+        table_write(&table, out);
+    }
+    table_discard(&table);
 }
 
 static void
@@ -310,6 +363,7 @@ tell(const struct copies *copies)
         write_copies_json(copies, &out);
     } else {
         write_copies(copies, &out);
+        write_vectors(copies, &out);
     }
     ctl_print(&out);
     if (!copies->do_agree) return CTL_NEGATIVE;

@@ -4,6 +4,7 @@ killed; exit codes, texts, JSON. Also the commands KULA.* that it uses.
 Needs nothing but Python. Exit 77 where kula-ctl was not built."""
 
 import calendar
+import http.client
 import json
 import os
 import re
@@ -665,6 +666,12 @@ def test_demo():
                       for each in (first, last))
         check(one("SET", "hello", "world") == "+OK", "SET")
         check(other("GET", "hello") == b"world", "GET elsewhere")
+        for node in report["nodes"]:
+            console = http.client.HTTPConnection("127.0.0.1",
+                                                 node["admin_port"])
+            console.request("GET", "/")
+            check(b"<title>Kula" in console.getresponse().read(), "a console")
+            console.close()
     except (ValueError, KeyError) as problem:
         check(False, "demo", (problem, line))
         report = {"nodes": [], "dir": ""}

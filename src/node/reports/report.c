@@ -598,7 +598,7 @@ put_hints(struct report *report)
 {
     int64_t oldest_ms = report->totals.oldest_hint_ms;
 
-    reply_map(report->reply, 6);
+    reply_map(report->reply, 7);
     put_int(report, "total", report->status->hint_count);
     put_int(report, "bytes", report->status->hint_bytes);
     put_int(report, "max_bytes",
@@ -609,6 +609,8 @@ put_hints(struct report *report)
     put_int(report, "oldest_ms", (uint64_t)oldest_ms);
     reply_bulk_str(report->reply, "targets");
     put_peers(report, true);
+    reply_bulk_str(report->reply, "dirty");
+    put_peers(report, false);
 }
 
 static uint64_t
@@ -630,7 +632,7 @@ put_repair(struct report *report)
     uint32_t i;
 
     store_ring_stats(report->call->store, &stats);
-    reply_map(report->reply, 14 + ARRAY_LEN(retired));
+    reply_map(report->reply, 15 + ARRAY_LEN(retired));
     put_bool(report, "comparing", report->totals.is_repairing);
     put_int(report, "rounds", status->rounds);
     admin_pair_int(report->reply, "last_round_ago_ms",
@@ -643,6 +645,7 @@ put_repair(struct report *report)
     put_int(report, "waiting_tenure", report->totals.leaderless);
     put_int(report, "repaired_keys", repaired_keys(status));
     put_int(report, "repair_bytes", status->sent_bytes);
+    put_int(report, "record_bytes", status->repair.record_bytes);
     put_int(report, "tenures_taken", status->elections);
     for (i = 0; i < ARRAY_LEN(retired); i++)
         put_int(report, retired[i], 0);

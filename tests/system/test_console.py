@@ -6,6 +6,7 @@ KULA_SCREENSHOTS=FOLDER saves the page in both colour schemes and two widths.
 import os
 import re
 import shutil
+import signal
 import threading
 from pathlib import Path
 
@@ -155,6 +156,9 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
     wait_for(lambda: page.top("#hotkeys") < page.top("#slowlog") + 1
              < page.top("#traffic") < page.top("#scale"))
     assert page.text("#memory-limit").startswith("Every copy; fullest node")
+    page.wait_text("#tiles", r"Hit ratio7\d.*Evictions per second0")
+    assert page.top("#tiles") < page.top("#nodes") < page.top("#hints")
+    assert page.text("#tier").startswith("Off")
 
     ring[4].kill()
     page.wait_text(f'#ring [data-node="{number}"] .state', "^down$")
@@ -163,6 +167,8 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
     assert page.text("#verdict") == "NOT HEALTHY"
     problem = f"cache-4 (127.0.0.1:{ring[4].port}) is DOWN"
     assert problem in page.texts("#problems li")
+    assert page.top("#problems li") < page.top("#problems li + li")
+    page.wait_text("#repair", r"BehindA copy of [\d,]+ slots")
     assert page.text("#findings").startswith("No command fails")
     assert page.texts("#findings code") == ["kula-ctl remove cache-4"]
     assert not re.search(r"[Nn]ode \d", page.text("body"))
@@ -193,6 +199,39 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
     ring.start()
     page.wait_text("#verdict", "^HEALTHY")
     assert not page.driver.find_element("id", "offline").is_displayed()
+
+
+def test_full_cache_with_a_disk_tier(make_node, page):
+    admin = AdminPort(make_node("--maxmemory", "48mb", "--disk-max-bytes",
+                                "96mb", "--maxmemory-policy", "allkeys-lru"))
+    client = admin.node.start().client()
+    for key in range(1500):
+        client.set(key, os.urandom(100_000))
+    page.driver.get(f"http://{admin.address}/")
+    page.wait_text("#tier", r"Only on disk[1-9].* of 96 MiB")
+    page.wait_text("#tiles", r"[1-9][\d,]* keys so far")
+    client.config_set("maxmemory", client.info()["used_memory_dataset"])
+    page.wait_text("#nodes .badge", "^up full$")
+    page.wait_text("#tiles .warn", "is full")
+    page.check_layouts("full")
+
+
+def test_hints_appear_and_are_handed_off(make_ring, traffic, page):
+    ring = make_ring(5)
+    admin = start_with_admin(ring)[0]
+    traffic(ring[0])
+    page.driver.get(f"http://{admin.address}/")
+    page.wait_text("#hints", "WaitingNone")
+    owners = admin.api("key?name=k")["placement"]["owners"]
+    ports = [node["port"] for node in admin.api("status")["status"]["nodes"]
+             if node["number"] in owners and not node["self"]][:2]
+    frozen = [node.process for node in ring if node.port in ports]
+    for process in frozen:
+        process.send_signal(signal.SIGSTOP)
+    page.wait_text("#hints", r"Waiting[\d,]+ hints.*Kept byNode")
+    for process in frozen:
+        process.send_signal(signal.SIGCONT)
+    page.wait_text("#hints", "WaitingNone.*Handed off[1-9]")
 
 
 def test_node_view_and_another_nodes_finding(make_ring, authority, page,

@@ -69,14 +69,11 @@
  * @typedef {{time_ms: number, source: string, action: string, text: string}}
  *     RingEvent
  *
- * @typedef {{time_ms: number, action: string, number: number}} Transition
- *
  * @typedef {{time_ms: number} & Partial<Fields>} Figures A point of history.
  * @typedef {{interval_ms: number, points: Figures[]}} History
  *
  * @typedef {object} Overview
  * @property {number} time_ms
- * @property {Transition[]} transitions
  * @property {Status} status
  * @property {{verdict: string, reason: string, problems: string[],
  *     findings: Finding[]}} health As in kula-ctl status.

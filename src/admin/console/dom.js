@@ -1,6 +1,9 @@
 /** Build elements. A string always becomes a text node, never markup. */
 
-/** @typedef {Node | string} Child */
+/**
+ * @typedef {Node | string} Child
+ * @typedef {[string, ...Child[]]} Fact A name and its value.
+ */
 
 const COLOURS = 8; // as in console.css
 
@@ -75,6 +78,12 @@ export function empty(...children) {
  */
 export function badge(tone, text) {
     return html("span", `badge ${tone}`, text);
+}
+
+/** @param {Fact[]} rows */
+export function facts(rows) {
+    return html("dl", "", ...rows.flatMap(([name, ...value]) =>
+        [html("dt", "", name), html("dd", "", ...value)]));
 }
 
 /**

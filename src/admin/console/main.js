@@ -9,6 +9,7 @@ import {labelOf, learnNames} from "./names.js";
 import {chosenNode, showNodeView} from "./node_view.js";
 import * as panels from "./panels.js";
 import {drawRing} from "./ring.js";
+import {showSummary} from "./summary.js";
 
 /** @typedef {import("./api.js").Overview} Overview */
 
@@ -84,11 +85,8 @@ function showHeader({status}) {
 
 /** @param {Overview} overview */
 function showCharts(overview) {
-    const fullest = Math.max(...nodes.map(({report}) =>
-        report && report.info.memory.maxmemory > 0
-            ? report.info.memory.used_memory_rss / report.info.memory.maxmemory
-            : 0));
-    const kept = model.totalMemory(nodes, "used_memory_protected");
+    const fullest = Math.max(...nodes.map(model.memoryShare));
+    const kept = model.total(nodes, "memory", "used_memory_protected");
 
     charts.addPoint(model.figuresOf(overview, nodes));
     fill(byId("latency-kind"), model.measuresQuorums(overview)
@@ -154,6 +152,7 @@ async function updateOverview() {
     showHealth(overview);
     showCharts(overview);
     drawRing(nodes, map.primaries, map.slots, placement);
+    showSummary(nodes);
     panels.showNodes(status, nodes);
     showNodeView(nodes, status.slots);
     panels.showVitals(status, nodes);

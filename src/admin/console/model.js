@@ -27,6 +27,7 @@
  */
 
 const FAULTS = ["OOM", "MISCONF", "NOQUORUM", "UNCERTAIN"];
+const FULL_SHARE = 0.9; // eviction keeps a node a little below its limit
 
 /**
  * In a ring, most of a command's time is spent waiting for other nodes.
@@ -59,13 +60,13 @@ function addBuckets(buckets, cumulative, factor) {
     for (const histogram of cumulative) {
         let below = 0;
 
-        for (const [name, total] of Object.entries(histogram)) {
+        for (const [name, upTo] of Object.entries(histogram)) {
             const bound = Number(name.replace("le_", ""));
 
             if (Number.isNaN(bound)) continue;
             buckets.set(
-                bound, (buckets.get(bound) || 0) + factor * (total - below));
-            below = total;
+                bound, (buckets.get(bound) || 0) + factor * (upTo - below));
+            below = upTo;
         }
     }
 }
@@ -176,19 +177,37 @@ export function nodesOf(overview, previous) {
  * @param {Exclude<keyof Activity, "refusals" | "latency">} name
  * @returns {number} NaN if no node has a rate yet.
  */
-function totalRate(nodes, name) {
+export function totalRate(nodes, name) {
     const rates = nodes.flatMap(({activity}) => activity ? activity[name] : []);
 
     return rates.length > 0 ? rates.reduce((a, b) => a + b) : NaN;
 }
 
 /**
+ * Add up a field of INFO. An older node lacks some.
+ *
  * @param {RingNode[]} nodes
- * @param {string} name A field of INFO memory.
+ * @param {"memory" | "stats" | "ring" | "persistence"} section
+ * @param {string} name
  */
-export function totalMemory(nodes, name) {
-    return nodes.reduce(
-        (sum, {report}) => sum + (report?.info.memory[name] ?? 0), 0);
+export function total(nodes, section, name) {
+    return nodes.reduce((sum, {report}) =>
+        sum + Number(report?.info[section]?.[name] ?? 0), 0);
+}
+
+/**
+ * @param {RingNode} node
+ * @returns {number} Of maxmemory; 0 without a limit or an answer.
+ */
+export function memoryShare({report}) {
+    const memory = report?.info.memory;
+
+    return memory?.maxmemory ? memory.used_memory_rss / memory.maxmemory : 0;
+}
+
+/** @param {RingNode} node */
+export function isFull(node) {
+    return memoryShare(node) >= FULL_SHARE;
 }
 
 /**
@@ -242,8 +261,8 @@ export function figuresOf(overview, nodes) {
         cross_rack_bytes_per_s: totalRate(nodes, "crossRackBytes"),
         cpu_mean: cpus.reduce((a, b) => a + b, 0) / cpus.length,
         cpu_busiest: cpus.length > 0 ? Math.max(...cpus) : NaN,
-        resident_bytes: totalMemory(nodes, "used_memory_rss"),
-        dataset_bytes: totalMemory(nodes, "used_memory_dataset"),
+        resident_bytes: total(nodes, "memory", "used_memory_rss"),
+        dataset_bytes: total(nodes, "memory", "used_memory_dataset"),
         latency_median_us: latencyQuantile(nodes, 0.5),
         latency_p99_us: latencyQuantile(nodes, 0.99),
     };

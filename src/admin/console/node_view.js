@@ -1,6 +1,6 @@
 /** One node's own view, at the address #node-NUMBER. */
 
-import {badge, byId, empty, fill, html} from "./dom.js";
+import {badge, byId, empty, facts, fill, html} from "./dom.js";
 import * as format from "./format.js";
 import {labelOf, nameOf} from "./names.js";
 import {address, bar} from "./panels.js";
@@ -9,7 +9,7 @@ import {address, bar} from "./panels.js";
  * @typedef {import("./model.js").RingNode} RingNode
  * @typedef {import("./api.js").Info} Info
  * @typedef {import("./dom.js").Child} Child
- * @typedef {[string, ...Child[]]} Fact A name and its value.
+ * @typedef {import("./dom.js").Fact} Fact
  */
 
 /** @returns {number | undefined} The node whose view is open. */
@@ -21,12 +21,11 @@ export function chosenNode() {
 
 /**
  * @param {string} id
- * @param {Fact[]} facts
+ * @param {Fact[]} rows
  */
-function showFacts(id, facts) {
-    fill(byId(id), facts.length === 0 ? empty("The node does not answer.")
-        : html("dl", "", ...facts.flatMap(([name, ...value]) =>
-            [html("dt", "", name), html("dd", "", ...value)])));
+function showFacts(id, rows) {
+    fill(byId(id),
+        rows.length === 0 ? empty("The node does not answer.") : facts(rows));
 }
 
 /**
@@ -34,7 +33,7 @@ function showFacts(id, facts) {
  * @param {number} limit
  * @returns {Child[]}
  */
-function usage(used, limit) {
+export function usage(used, limit) {
     if (!(limit > 0)) return [`${format.bytes(used)}, no limit`];
     return [`${format.bytes(used)} of ${format.bytes(limit)} ` +
         `(${format.percent(used / limit)})`, bar(Math.min(used / limit, 1), 1)];

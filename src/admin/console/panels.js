@@ -2,6 +2,7 @@
 
 import {badge, byId, coloured, empty, fill, html, table} from "./dom.js";
 import * as format from "./format.js";
+import {isFull} from "./model.js";
 import {labelOf, nameOf, withNames} from "./names.js";
 
 /**
@@ -20,18 +21,16 @@ const PREFIXES = 10;
 const CHILD_PREFIXES = 3;
 const CHILD_SHARE_LEAST = 0.05; // of its parent
 
-/** @type {Record<string, string[]>} Tone and text, by action. */
-const TRANSITIONS = {
-    started: ["", "started and began this record"],
-    suspect: ["bad", "stopped answering"],
-    down: ["bad", "went down"],
-    up: ["good", "is back"],
-    restarted: ["warn", "restarted"],
-    joining: ["warn", "began to join"],
-    joined: ["good", "joined the ring"],
-    probation: ["warn", "was put on probation"],
-    stable: ["good", "left probation"],
-    removed: ["", "is no longer a member"],
+/** @type {Record<string, string>} By the action of an event. */
+const TONES = {
+    suspect: "bad",
+    down: "bad",
+    up: "good",
+    restarted: "warn",
+    joining: "warn",
+    joined: "good",
+    probation: "warn",
+    stable: "good",
 };
 
 /**
@@ -111,7 +110,8 @@ export function showNodes(status, nodes) {
         ["#", "", node => `${node.number}`],
         ["Node", "", node => [nodeName(node.number, labelOf(node)),
             html("small", "", address(node))]],
-        ["State", "", node => badge(node.tone, node.state)],
+        ["State", "", node => [badge(node.tone, node.state),
+            isFull(node) ? badge("warn", "full") : ""]],
         ["Rack", "wide", node => [node.rack,
             html("small", "", node.datacenter)]],
         ["Slots held", "number medium",
@@ -232,21 +232,12 @@ export function showScale({scale}) {
 }
 
 /** @param {Overview} overview */
-export function showEvents({events = [], transitions}) {
-    const changes = events.map(event =>
-        ({...event, tone: "", text: withNames(event.text)}));
-    const seen = transitions.map(({time_ms, action, number}) => {
-        const [tone, text] = TRANSITIONS[action] || ["", action];
-
-        return {time_ms, action, tone, source: "",
-            text: `${nameOf(number)} ${text}`};
-    });
-    const rows = [...changes, ...seen].sort((a, b) => a.time_ms - b.time_ms)
-        .map(event => entry([
-            badge(event.tone, event.action),
-            html("p", "", event.text, " ", html("small", "", event.source)),
-            html("small", "", format.time(event.time_ms)),
-        ])).reverse();
+export function showEvents({events = []}) {
+    const rows = events.map(({time_ms, source, action, text}) => entry([
+        badge(TONES[action] ?? "", action),
+        html("p", "", withNames(text), " ", html("small", "", source)),
+        html("small", "", format.time(time_ms)),
+    ])).reverse();
 
     fill(byId("events"),
         ...rows.length > 0 ? rows : [empty("Nothing has happened yet.")]);

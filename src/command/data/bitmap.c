@@ -2,6 +2,7 @@
  * Strings as arrays of bits. Bit 0 is the most significant bit of byte 0.
  */
 #include "base/number.h"
+#include "base/simd.h"
 #include "command/data.h"
 #include "command/data/string_patch.h"
 #include "store/compression/compression.h"
@@ -95,6 +96,33 @@ load_word(const char *at) /* big endian: bit 0 is on top */
     return word;
 }
 
+/* Add the set bits of whole vectors to *count. Each byte counts its own. */
+static ALWAYS_INLINE void
+count_vectors_body(const char *at, size_t vectors, int64_t *count)
+{
+    enum { SUMMED_MAX = UINT8_MAX / 8 };
+    const uint64_t ones = UINT64_MAX / 0xff, pairs = UINT64_MAX / 0xffff;
+
+    while (vectors > 0) {
+        simd_words sums = {0}, bits;
+
+        for (size_t left = min_u64(vectors, SUMMED_MAX); left > 0; left--) {
+            memcpy(&bits, at, SIMD_BYTES);
+            bits -= bits >> 1 & 0x55 * ones;
+            bits = (bits & 0x33 * ones) + (bits >> 2 & 0x33 * ones);
+            sums += (bits + (bits >> 4)) & 0x0f * ones;
+            at += SIMD_BYTES;
+            vectors--;
+        }
+        sums = (sums & 0xff * pairs) + (sums >> 8 & 0xff * pairs);
+        *count +=
+            (int64_t)((sums[0] + sums[1] + sums[2] + sums[3]) * pairs >> 48);
+    }
+}
+
+SIMD_FUNCTION(count_vectors, (const char *at, size_t vectors, int64_t *count),
+              (at, vectors, count))
+
 /* Set bits among first .. last, which are within the text. */
 static int64_t
 count_bits(struct bytes text, int64_t first, int64_t last)
@@ -109,9 +137,8 @@ count_bits(struct bytes text, int64_t first, int64_t last)
     count -= __builtin_popcount(edge);
     edge = (unsigned char)text.data[end] & (0x7fu >> (last & 7));
     count -= __builtin_popcount(edge);
-    for (; end - at >= 8; at += 8)
-        count += __builtin_popcountll(load_word(text.data + at));
-    for (; at <= end; at++)
+    count_vectors(text.data + at, (end - at) / SIMD_BYTES, &count);
+    for (at = end - (end - at) % SIMD_BYTES; at <= end; at++)
         count += __builtin_popcount((unsigned char)text.data[at]);
     return count;
 }
@@ -277,52 +304,55 @@ operation_arg(struct cmd_call *call, enum bit_operation *operation)
     return false;
 }
 
-/* Combines a source, which goes on in zeros, into the result. For BIT_ONE,
- * `size` more bytes follow, with the bits that have been seen. */
-static void
-combine(enum bit_operation operation, char *result, size_t size,
-        struct bytes source)
+static size_t
+whole_vectors(size_t size)
 {
-    size_t i;
-
-    ASSERT(source.size <= size);
-    switch (operation) {
-    case BIT_AND:
-    case BIT_ANDOR:
-        for (i = 0; i < source.size; i++)
-            result[i] &= source.data[i];
-        memset(result + source.size, 0, size - source.size);
-        break;
-    case BIT_OR:
-        for (i = 0; i < source.size; i++)
-            result[i] |= source.data[i];
-        break;
-    case BIT_XOR:
-        for (i = 0; i < source.size; i++)
-            result[i] ^= source.data[i];
-        break;
-    case BIT_NOT:
-        for (i = 0; i < source.size; i++)
-            result[i] = (char)~source.data[i];
-        break;
-    case BIT_ONE:
-        for (i = 0; i < source.size; i++) {
-            result[i] = (char)((result[i] & ~source.data[i]) |
-                               (source.data[i] & ~result[size + i]));
-            result[size + i] |= source.data[i];
-        }
-        break;
-    case BIT_DIFF:
-        for (i = 0; i < source.size; i++)
-            result[i] = (char)(source.data[i] & ~result[i]);
-        memset(result + source.size, 0, size - source.size);
-        break;
-    case BIT_DIFF1:
-        for (i = 0; i < source.size; i++)
-            result[i] &= (char)~source.data[i];
-        break;
-    }
+    return (size + SIMD_BYTES - 1) / SIMD_BYTES * SIMD_BYTES;
 }
+
+/* Combine a source, which goes on in zeros, into a result of whole vectors. For
+ * BIT_ONE, `size` more bytes follow, with the bits that have been seen. */
+static ALWAYS_INLINE void
+combine_body(enum bit_operation operation, char *result, size_t size,
+             struct bytes source)
+{
+    size_t end = whole_vectors(source.size);
+
+    ASSERT(end <= size);
+    for (size_t at = 0; at < end; at += SIMD_BYTES) {
+        char last[SIMD_BYTES];
+        const char *next = source.data + at;
+        simd_words to, from, seen;
+
+        if (UNLIKELY(source.size - at < SIMD_BYTES))
+            next = memcpy(memset(last, 0, SIMD_BYTES), next, source.size - at);
+        memcpy(&from, next, SIMD_BYTES);
+        memcpy(&to, result + at, SIMD_BYTES);
+        switch (operation) {
+        case BIT_AND:
+        case BIT_ANDOR: to &= from; break;
+        case BIT_OR: to |= from; break;
+        case BIT_XOR: to ^= from; break;
+        case BIT_NOT: to = ~from; break;
+        case BIT_DIFF: to = from & ~to; break;
+        case BIT_DIFF1: to &= ~from; break;
+        case BIT_ONE:
+            memcpy(&seen, result + size + at, SIMD_BYTES);
+            to = (to & ~from) | (from & ~seen);
+            seen |= from;
+            memcpy(result + size + at, &seen, SIMD_BYTES);
+            break;
+        }
+        memcpy(result + at, &to, SIMD_BYTES);
+    }
+    if (operation == BIT_AND || operation == BIT_ANDOR || operation == BIT_DIFF)
+        memset(result + end, 0, size - end);
+}
+
+SIMD_FUNCTION(combine,
+              (enum bit_operation operation, char *result, size_t size,
+               struct bytes source),
+              (operation, result, size, source))
 
 /* The size of the longest source; false and an error if one is no string. */
 static bool
@@ -387,7 +417,7 @@ run_bitop(struct cmd_call *call)
         return;
     }
     result->used = 0;
-    room = operation == BIT_ONE ? 2 * size : size;
+    room = whole_vectors(size) * (operation == BIT_ONE ? 2 : 1);
     if (!effects_borrow(call, room) || !effects_borrow_value(call, size) ||
         buf_reserve(result, room) != ERR_OK) {
         effects_repay(call);
@@ -395,7 +425,7 @@ run_bitop(struct cmd_call *call)
         return;
     }
     memset(result->data, 0, room);
-    combine_sources(call, operation, result->data, size);
+    combine_sources(call, operation, result->data, whole_vectors(size));
     write.parts[0] = bytes_of(result->data, size);
     write.is_raw = true;
     if (store_put(call->store, &to, &write, call->wall_ms, NULL) != ERR_OK) {

@@ -1,5 +1,8 @@
 #include "play.h"
 
+#include <stdio.h>
+#include <stdlib.h>
+
 #define BAD_OFFSET "-ERR bit offset is not an integer or out of range"
 
 CASE(bitmap, one_bit)
@@ -87,6 +90,82 @@ CASE(bitmap, combining_strings)
     play("BITOP NOT d a b",
          "-ERR BITOP NOT must be called with a single source key.");
     play("BITOP NAND d a b", SYNTAX);
+    play_end();
+}
+
+enum { LONG_BYTES = 2100 };
+
+/* Store `size` random bytes, or ones without `rng`. The rest is zero. */
+static void
+set_bytes(const char *key, struct rng *rng, uint8_t *bytes, size_t size)
+{
+    const struct bytes args[] = {BYTES_LIT("SET"), bytes_str(key),
+                                 bytes_of((const char *)bytes, size)};
+
+    memset(bytes, 0, LONG_BYTES);
+    for (size_t i = 0; i < size; i++)
+        bytes[i] = rng != NULL ? (uint8_t)rng_below(rng, 256) : 0xff;
+    cr_assert(play_run_args(args, ARRAY_LEN(args), NULL)[0] == '+');
+}
+
+CASE(bitmap, long_ranges_are_counted_bit_by_bit)
+{
+    uint8_t bytes[LONG_BYTES];
+    struct rng rng = {1};
+    char line[64];
+
+    play_begin();
+    set_bytes("k", NULL, bytes, LONG_BYTES);
+    play("BITCOUNT k", ":16800");
+    set_bytes("k", &rng, bytes, LONG_BYTES);
+    for (int run = 0; run < 300; run++) {
+        int first = (int)rng_below(&rng, 300), count = 0;
+        int last = first + (int)rng_below(&rng, run % 2 ? 600 : 16000);
+
+        for (int bit = first; bit <= last; bit++)
+            count += bytes[bit / 8] >> (7 - bit % 8) & 1;
+        (void)snprintf(line, sizeof(line), "BITCOUNT k %d %d BIT", first, last);
+        cr_assert(strtol(play_run(line, NULL) + 1, NULL, 10) == count);
+    }
+    play_end();
+}
+
+CASE(bitmap, strings_of_any_lengths_combine_byte_by_byte)
+{
+    static const char *const lines[] = {
+        "BITOP NOT r a",       "BITOP AND r a b c",  "BITOP OR r a b c",
+        "BITOP XOR r a b c",   "BITOP ONE r a b c",  "BITOP DIFF r a b c",
+        "BITOP DIFF1 r a b c", "BITOP ANDOR r a b c"};
+    uint8_t as[LONG_BYTES], bs[LONG_BYTES], cs[LONG_BYTES];
+    struct rng rng = {1};
+
+    play_begin();
+    for (size_t run = 0; run < 800; run++) {
+        size_t sizes[] = {1 + rng_below(&rng, 100), rng_below(&rng, 100),
+                          rng_below(&rng, 100)};
+        size_t which = run % ARRAY_LEN(lines), size = sizes[0];
+        const char *result;
+
+        set_bytes("a", &rng, as, sizes[0]);
+        set_bytes("b", &rng, bs, sizes[1]);
+        set_bytes("c", &rng, cs, sizes[2]);
+        if (which > 0) size = max_u64(size, max_u64(sizes[1], sizes[2]));
+        cr_assert(strtoul(play_run(lines[which], NULL) + 1, NULL, 10) == size);
+        result = strchr(play_run("GET r", NULL), '\n') + 1;
+        for (size_t i = 0; i < size; i++) {
+            int a = as[i], b = bs[i], c = cs[i];
+            const int expected[] = {~a,
+                                    a & b & c,
+                                    a | b | c,
+                                    a ^ b ^ c,
+                                    (a ^ b ^ c) & ~(a & b & c),
+                                    a & ~(b | c),
+                                    ~a & (b | c),
+                                    a & (b | c)};
+
+            cr_assert(result[i] == (char)expected[which], "%s", lines[which]);
+        }
+    }
     play_end();
 }
 

@@ -578,6 +578,7 @@ struct cmd_env {
     struct cmd_batch *batch; /* owned; NULL until needed */
     struct local_nest *local_nest;      /* owned; NULL until needed */
     struct saved_keys *branch_undo;     /* likewise; empty between commands */
+    struct known_count *known_counts;   /* likewise; of PFCOUNT */
     uint64_t slot_set[SLOT_COUNT / 64]; /* slots to lock; empty in between */
     uint16_t *slots; /* the same as an ascending list; owned, SLOT_COUNT */
     uint32_t slot_count;

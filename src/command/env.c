@@ -51,6 +51,7 @@ cmd_env_deinit(struct cmd_env *env)
     local_nest_free(env->local_nest);
     if (env->branch_undo != NULL) saved_keys_deinit(env->branch_undo);
     mem_free(env->branch_undo);
+    mem_free(env->known_counts);
     buf_deinit(&env->scratch);
     buf_deinit(&env->outbox);
     buf_deinit(&env->handler_events);

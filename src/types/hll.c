@@ -8,6 +8,7 @@
 #include "types/hll.h"
 
 #include "base/err.h"
+#include "base/simd.h"
 
 #include <math.h>
 
@@ -123,14 +124,61 @@ raise_dense(struct buf *sketch, struct hll_register to)
     return HLL_CHANGED;
 }
 
-/* Return registers `index` to `index + 3`, which fill three bytes. */
-static inline uint32_t
-four_registers(struct bytes sketch, uint32_t index)
-{
-    const uint8_t *at =
-        (const uint8_t *)sketch.data + HLL_HEADER_BYTES + (size_t)index / 4 * 3;
+/* Eight registers fill six bytes. To give each a byte, a word is split into
+ * halves, quarters and eighths. These masks select the lower parts. */
+#define LOW_HALF UINT64_C(0x0000000000ffffff)
+#define LOW_QUARTERS UINT64_C(0x00000fff00000fff)
+#define LOW_EIGHTHS UINT64_C(0x003f003f003f003f)
 
-    return (uint32_t)at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16;
+static ALWAYS_INLINE void
+merge_dense_body(uint8_t *registers, const char *sketch)
+{
+    const uint64_t tops = UINT64_MAX / 0xff * 0x80;
+    /* Each word begins two bytes early, so the last one ends with the sketch.
+     */
+    const char *at = sketch + HLL_HEADER_BYTES - 2;
+
+    for (uint32_t i = 0; i < HLL_REGISTERS; i += SIMD_BYTES, at += 24) {
+        simd_words from = {bytes_little(at, 8), bytes_little(at + 6, 8),
+                           bytes_little(at + 12, 8), bytes_little(at + 18, 8)};
+        simd_words to, gain, rises;
+
+        from = (from >> 16 & LOW_HALF) | from >> 40 << 32;
+        from = (from & LOW_QUARTERS) | (from >> 12 & LOW_QUARTERS) << 16;
+        from = (from & LOW_EIGHTHS) | (from >> 6 & LOW_EIGHTHS) << 8;
+#if __BYTE_ORDER__ == __ORDER_BIG_ENDIAN__
+        for (uint32_t word = 0; word < SIMD_WORDS; word++)
+            from[word] = __builtin_bswap64(from[word]);
+#endif
+        memcpy(&to, registers + i, SIMD_BYTES);
+        gain = (from | tops) - to; /* a byte keeps its top bit if from >= to */
+        rises = gain & tops;
+        to += gain & (rises - (rises >> 7));
+        memcpy(registers + i, &to, SIMD_BYTES);
+    }
+}
+
+SIMD_FUNCTION(merge_dense, (uint8_t * registers, const char *sketch),
+              (registers, sketch))
+
+enum hll_result
+hll_set_dense(struct buf *sketch, const uint8_t registers[HLL_REGISTERS])
+{
+    char *at;
+
+    if (buf_reserve(sketch, HLL_DENSE_BYTES) != ERR_OK) return HLL_NO_MEMORY;
+    sketch->data[AT_ENCODING] = DENSE;
+    sketch->used = HLL_DENSE_BYTES;
+    at = sketch->data + HLL_HEADER_BYTES;
+    for (uint32_t i = 0; i < HLL_REGISTERS; i += 8, at += 6) {
+        uint64_t word = bytes_little((const char *)registers + i, 8);
+
+        word = (word & LOW_EIGHTHS) | (word >> 8 & LOW_EIGHTHS) << 6;
+        word = (word & LOW_QUARTERS) | (word >> 16 & LOW_QUARTERS) << 12;
+        /* The buffer has space for the two bytes that the last word adds. */
+        bytes_put_little(at, (word & LOW_HALF) | word >> 32 << 24, 8);
+    }
+    return HLL_CHANGED;
 }
 
 /* ---- sparse ---- */
@@ -213,18 +261,10 @@ enum hll_result
 hll_make_dense(struct buf *sketch)
 {
     uint8_t registers[HLL_REGISTERS] = {0};
-    uint32_t i;
 
     if (hll_is_dense(buf_bytes(sketch))) return HLL_UNCHANGED;
     if (!hll_merge(registers, buf_bytes(sketch))) return HLL_CORRUPT;
-    if (buf_reserve(sketch, HLL_DENSE_BYTES) != ERR_OK) return HLL_NO_MEMORY;
-    sketch->data[AT_ENCODING] = DENSE;
-    sketch->used = HLL_DENSE_BYTES;
-    memset(sketch->data + HLL_HEADER_BYTES, 0,
-           HLL_DENSE_BYTES - HLL_HEADER_BYTES);
-    for (i = 0; i < HLL_REGISTERS; i++)
-        (void)raise_dense(sketch, (struct hll_register){i, registers[i]});
-    return HLL_CHANGED;
+    return hll_set_dense(sketch, registers);
 }
 
 static enum hll_result
@@ -281,12 +321,7 @@ hll_merge(uint8_t registers[HLL_REGISTERS], struct bytes sketch)
     size_t at;
 
     if (hll_is_dense(sketch)) {
-        for (; index < HLL_REGISTERS; index += 4) {
-            uint32_t bits = four_registers(sketch, index);
-
-            for (i = 0; i < 4; i++)
-                raise_to(&registers[index + i], (bits >> 6 * i) % VALUES);
-        }
+        merge_dense(registers, sketch.data);
         return true;
     }
     for (at = HLL_HEADER_BYTES; read_run(sketch, at, &run); at += run.bytes) {
@@ -366,25 +401,23 @@ hll_cached_count(struct bytes sketch, int64_t *count)
 bool
 hll_count(struct bytes sketch, int64_t *count)
 {
-    uint32_t histogram[VALUES] = {0}, index = 0, i;
+    uint32_t histogram[VALUES] = {0}, index = 0;
     size_t at = HLL_HEADER_BYTES;
     struct run run;
 
     if (hll_is_dense(sketch)) {
-        for (; index < HLL_REGISTERS; index += 4) {
-            uint32_t bits = four_registers(sketch, index);
+        uint8_t registers[HLL_REGISTERS] = {0};
 
-            for (i = 0; i < 4; i++)
-                histogram[(bits >> 6 * i) % VALUES]++;
-        }
-    } else {
-        for (; index <= HLL_REGISTERS && read_run(sketch, at, &run);
-             at += run.bytes) {
-            histogram[run.value] += run.length;
-            index += run.length;
-        }
-        if (at != sketch.size || index != HLL_REGISTERS) return false;
+        merge_dense(registers, sketch.data);
+        *count = hll_estimate(registers);
+        return true;
     }
+    for (; index <= HLL_REGISTERS && read_run(sketch, at, &run);
+         at += run.bytes) {
+        histogram[run.value] += run.length;
+        index += run.length;
+    }
+    if (at != sketch.size || index != HLL_REGISTERS) return false;
     *count = estimate_histogram(histogram);
     return true;
 }

@@ -41,9 +41,9 @@ enum hll_result { HLL_UNCHANGED, HLL_CHANGED, HLL_CORRUPT, HLL_NO_MEMORY };
 struct bytes hll_empty(void);
 bool hll_is_sketch(struct bytes value);
 bool hll_is_dense(struct bytes sketch);
-/* Return the register that an element raises, and the value it gives it. */
 /* MurmurHash64A, which Bloom filters use too. */
 uint64_t hll_murmur(struct bytes text, uint64_t seed);
+/* Return the register that an element raises, and the value it gives it. */
 struct hll_register hll_hash(struct bytes element);
 
 /* Return true if the patch is needed to raise a register of a dense sketch. */
@@ -57,6 +57,9 @@ bool hll_plan_stale(struct bytes sketch, struct hll_patch *patch);
 enum hll_result hll_raise(struct buf *sketch, struct hll_register to,
                           uint64_t sparse_max_bytes);
 enum hll_result hll_make_dense(struct buf *sketch);
+/* Replace all registers, and keep the rest of the header. */
+enum hll_result hll_set_dense(struct buf *sketch,
+                              const uint8_t registers[HLL_REGISTERS]);
 void hll_mark_stale(struct buf *sketch);
 
 /* Raise `registers` to those of the sketch. Return false if it is corrupt. */

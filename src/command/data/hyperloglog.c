@@ -3,8 +3,11 @@
  *
  * PFADD patches a dense sketch in place. Every other write edits a copy in the
  * scratch buffer and stores it whole. PFCOUNT never updates the cached count,
- * so it is a read that any owner can serve.
+ * so it is a read that any owner can serve. Each worker remembers recent counts
+ * instead.
  */
+#include "base/hash.h"
+#include "base/memory.h"
 #include "command/data.h"
 #include "command/data/string_patch.h"
 #include "store/compression/compression.h"
@@ -122,6 +125,50 @@ add_to_copy(struct cmd_call *call, struct bytes sketch)
     if (!has_changed || copy_store(call)) reply_int(call->reply, has_changed);
 }
 
+/* ---- remembered counts ---- */
+
+/* A key's hash selects a bucket, in which the oldest count makes way. */
+enum { BUCKETS = 1024, BUCKET_COUNTS = 4 };
+
+struct known_count {
+    uint64_t tag;
+    int64_t count;
+};
+
+/* A transaction can undo a value or try out another, so the stamp alone is not
+ * trusted. An edited string has no checksum, but hashing it is far cheaper than
+ * counting it. */
+static uint64_t
+identify(const struct object *object, struct bytes sketch)
+{
+    return object_is_plain_string(object) && object->check != 0
+               ? hash_mix(object->stamp.bits, object->check)
+               : hash_plain(sketch);
+}
+
+/* Return false if the sketch of the call's key is corrupt. */
+static bool
+count_sketch(struct cmd_call *call, const struct object *object,
+             struct bytes sketch, int64_t *count)
+{
+    uint64_t tag = hash_mix(call->key.hash, identify(object, sketch));
+    struct cmd_env *env = call->env;
+    struct known_count *bucket;
+
+    if (env->known_counts == NULL)
+        env->known_counts =
+            mem_must_zero(sizeof(*bucket) * BUCKET_COUNTS * BUCKETS);
+    bucket = &env->known_counts[call->key.hash % BUCKETS * BUCKET_COUNTS];
+    for (uint32_t i = 0; i < BUCKET_COUNTS; i++) {
+        *count = bucket[i].count;
+        if (bucket[i].tag == tag) return true;
+    }
+    if (!hll_count(sketch, count)) return false;
+    memmove(bucket + 1, bucket, sizeof(*bucket) * (BUCKET_COUNTS - 1));
+    *bucket = (struct known_count){tag, *count};
+    return true;
+}
+
 /* ---- commands ---- */
 
 static void
@@ -174,6 +221,7 @@ count_union(struct cmd_call *call)
 static void
 run_pfcount(struct cmd_call *call)
 {
+    struct object *object;
     struct bytes sketch;
     int64_t count = 0;
 
@@ -181,9 +229,10 @@ run_pfcount(struct cmd_call *call)
         count_union(call);
         return;
     }
-    if (!sketch_of(call, cmd_read(call, &call->key), &sketch)) return;
+    object = cmd_read(call, &call->key);
+    if (!sketch_of(call, object, &sketch)) return;
     if (sketch.size == 0 || hll_cached_count(sketch, &count) ||
-        hll_count(sketch, &count) || check(call, HLL_CORRUPT))
+        count_sketch(call, object, sketch, &count) || check(call, HLL_CORRUPT))
         reply_int(call->reply, count);
 }
 
@@ -199,8 +248,8 @@ merge_into_copy(struct cmd_call *call)
         !sketch_of(call, cmd_peek(call, &call->key), &sketch) ||
         !copy_begin(call, sketch))
         return false;
-    if (has_dense && !check(call, hll_make_dense(&call->env->scratch)))
-        return false;
+    if (has_dense)
+        return check(call, hll_set_dense(&call->env->scratch, registers));
     for (i = 0; i < HLL_REGISTERS; i++) {
         struct hll_register to = {i, registers[i]};
 

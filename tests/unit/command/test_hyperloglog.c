@@ -67,6 +67,45 @@ CASE(hyperloglog, estimates_match_redis_in_both_encodings)
     play_end();
 }
 
+CASE(hyperloglog, a_remembered_count_follows_the_contents)
+{
+    play_begin();
+    add_numbers("k", 500, 20000);
+    add_numbers("small", 0, 1000);
+    play("PFCOUNT k", ":19371");
+    cr_assert(play_env()->known_counts != NULL);
+    play("PFCOUNT k", ":19371");
+    add_numbers("k", 0, 500);
+    play("PFCOUNT k", ":19891");
+    play("RENAME small k", "+OK");
+    play("PFCOUNT k", ":1001");
+    play_end();
+}
+
+CASE(hyperloglog, dense_sketches_merge_register_by_register)
+{
+    uint8_t merged[HLL_REGISTERS], expected[HLL_REGISTERS];
+    struct buf raised = {0}, packed = {0};
+    struct rng rng = {1};
+
+    buf_must_add(&raised, hll_empty().data, hll_empty().size);
+    buf_must_add(&packed, hll_empty().data, hll_empty().size);
+    for (uint32_t i = 0; i < HLL_REGISTERS; i++)
+        expected[i] = (uint8_t)rng_below(&rng, 64);
+    cr_assert(hll_make_dense(&raised) == HLL_CHANGED);
+    cr_assert(hll_set_dense(&packed, expected) == HLL_CHANGED);
+    for (uint32_t i = 0; i < HLL_REGISTERS; i++) {
+        (void)hll_raise(&raised, (struct hll_register){i, expected[i]}, 0);
+        merged[i] = (uint8_t)rng_below(&rng, 64);
+        expected[i] = (uint8_t)max_u64(expected[i], merged[i]);
+    }
+    cr_assert(bytes_equal(buf_bytes(&raised), buf_bytes(&packed)));
+    cr_assert(hll_merge(merged, buf_bytes(&raised)));
+    cr_assert(memcmp(merged, expected, HLL_REGISTERS) == 0);
+    buf_deinit(&raised);
+    buf_deinit(&packed);
+}
+
 CASE(hyperloglog, counting_does_not_write)
 {
     play_begin();

@@ -37,10 +37,10 @@ collection_count(const struct collection *collection)
     return collection->elements.count - hidden_count(collection);
 }
 
-bool
-collection_has_expired(const struct collection *collection)
+uint64_t
+collection_stored_count(const struct collection *collection)
 {
-    return hidden_count(collection) > 0;
+    return collection->elements.count;
 }
 
 uint64_t
@@ -89,15 +89,19 @@ collection_rank(const struct collection *collection, enum collection_key key,
 static uint64_t
 stored_rank(const struct collection *collection, uint64_t rank)
 {
+    uint64_t stored = collection->elements.count;
+    uint64_t visible = stored - hidden_count(collection);
+    bool is_reverse = rank > visible / 2;
     struct tree_cursor cursor;
     struct element element;
-    uint64_t stored;
 
-    if (LIKELY(hidden_count(collection) == 0)) return rank;
-    tree_seek(&collection->elements, 0, &cursor);
-    for (stored = 0;; stored++, tree_step(&cursor, false)) {
+    if (LIKELY(visible == stored)) return rank;
+    if (is_reverse) rank = visible - 1 - rank;
+    tree_seek(&collection->elements, is_reverse ? stored - 1 : 0, &cursor);
+    for (;; tree_step(&cursor, is_reverse)) {
         hash_ops.decode(collection, tree_entry(&cursor), &element);
-        if (!is_hidden(collection, &element) && rank-- == 0) return stored;
+        if (!is_hidden(collection, &element) && rank-- == 0)
+            return tree_rank(&cursor);
     }
 }
 
@@ -122,15 +126,22 @@ collection_walk(const struct collection *collection, uint64_t rank,
 }
 
 bool
-collection_at(const struct collection *collection, uint64_t rank,
-              struct element *out)
+collection_stored_at(const struct collection *collection, uint64_t position,
+                     struct element *out)
 {
     struct tree_cursor cursor;
 
-    if (rank >= collection_count(collection)) return false;
-    tree_seek(&collection->elements, stored_rank(collection, rank), &cursor);
+    tree_seek(&collection->elements, position, &cursor);
     type_ops_of(collection)->decode(collection, tree_entry(&cursor), out);
-    return true;
+    return !is_hidden(collection, out);
+}
+
+bool
+collection_at(const struct collection *collection, uint64_t rank,
+              struct element *out)
+{
+    return rank < collection_count(collection) &&
+           collection_stored_at(collection, stored_rank(collection, rank), out);
 }
 
 static uint32_t

@@ -40,8 +40,9 @@ struct element {
 enum value_type collection_type(const struct collection *collection);
 /* Expired hash fields are neither counted nor returned. */
 uint64_t collection_count(const struct collection *collection);
-/* Return true if it still holds some. Access by rank then takes linear time. */
-bool collection_has_expired(const struct collection *collection);
+/* Count those that it still holds too. If there are any, access by rank takes
+ * time in proportion to the distance from the nearer end. */
+uint64_t collection_stored_count(const struct collection *collection);
 /* Approximate size of all names and values. */
 uint64_t collection_payload_bytes(const struct collection *collection);
 bool collection_has_failed(const struct collection *collection);
@@ -55,6 +56,10 @@ bool collection_find(const struct collection *collection, struct bytes name,
                      struct element *out);
 bool collection_at(const struct collection *collection, uint64_t rank,
                    struct element *out);
+/* Read a position below collection_stored_count(), always in O(log n). Return
+ * false if it holds an expired field. */
+bool collection_stored_at(const struct collection *collection,
+                          uint64_t position, struct element *out);
 
 enum collection_key { BY_SCORE, BY_NAME, BY_SCORE_AND_NAME };
 

@@ -10,19 +10,22 @@
 
 #include <stdlib.h>
 
-static uint64_t
-random_rank(struct cmd_call *call, const struct collection *collection)
-{
-    return rng_below(&call->env->rng, collection_count(collection));
-}
-
-/* What is drawn from. Finding a rank among expired hash fields takes a walk, so
- * the visible ones are then listed once. */
+/* What is drawn from. Finding a rank among expired hash fields takes a walk. So
+ * a small sample draws stored positions until it meets visible fields, and a
+ * large one lists those fields once. */
 struct population {
     const struct collection *collection;
+    uint64_t size;
+    bool has_gaps;          /* its ranks are stored positions */
     struct element *listed; /* owned; NULL: ranks are looked up */
     uint64_t listed_count;
 };
+
+static bool
+is_large_sample(uint64_t count, uint64_t size)
+{
+    return count > size / 8;
+}
 
 static bool
 list_element(void *context, const struct element *element)
@@ -34,17 +37,37 @@ list_element(void *context, const struct element *element)
 }
 
 static struct population
-population_of(const struct cmd_call *call, const struct collection *collection)
+population_of(const struct cmd_call *call, const struct collection *collection,
+              uint64_t draws)
 {
-    struct population population = {.collection = collection};
     uint64_t size = collection_count(collection);
+    uint64_t stored = collection_stored_count(collection);
+    struct population population = {.collection = collection, .size = size};
 
-    if (collection_has_expired(collection) &&
-        effects_borrow(call, size * sizeof(*population.listed)))
+    if (size == stored) return population;
+    if (!is_large_sample(draws, size)) {
+        population.size = stored;
+        population.has_gaps = true;
+    } else if (draws > 1 &&
+               effects_borrow(call, size * sizeof(*population.listed))) {
         population.listed = mem_try(size * sizeof(*population.listed));
+    }
     if (population.listed != NULL)
         collection_walk(collection, 0, size, false, list_element, &population);
     return population;
+}
+
+static uint64_t
+random_rank(struct rng *rng, const struct population *population)
+{
+    struct element element;
+    uint64_t rank;
+
+    do {
+        rank = rng_below(rng, population->size);
+    } while (population->has_gaps &&
+             !collection_stored_at(population->collection, rank, &element));
+    return rank;
 }
 
 static bool
@@ -56,7 +79,9 @@ write_rank(struct element_writer *writer, const struct population *population,
 
     if (population->listed != NULL)
         return elements_write(writer, &population->listed[rank]);
-    exists = collection_at(population->collection, rank, &element);
+    exists = population->has_gaps
+                 ? collection_stored_at(population->collection, rank, &element)
+                 : collection_at(population->collection, rank, &element);
     ASSERT(exists);
     return elements_write(writer, &element);
 }
@@ -92,27 +117,28 @@ reply_repeating(struct cmd_call *call, const struct population *population,
             return;
         }
         if (!write_rank(&writer, population,
-                        random_rank(call, population->collection)))
+                        random_rank(&call->env->rng, population)))
             return;
     }
 }
 
 /* ---- a positive count: distinct elements ---- */
 
-/* Choose `count` different ranks below `size`. */
+/* Choose `count` different ranks. */
 static void
-choose_ranks(struct rng *rng, uint64_t size, uint64_t *ranks, uint64_t count)
+choose_ranks(struct rng *rng, const struct population *population,
+             uint64_t *ranks, uint64_t count)
 {
-    uint64_t chosen = 0, i;
+    uint64_t size = population->size, chosen = 0, i;
 
-    if (count > size / 8) { /* selection sampling: Knuth's Algorithm S */
+    if (is_large_sample(count, size)) { /* Knuth's Algorithm S */
         for (i = 0; chosen < count; i++) {
             if (rng_below(rng, size - i) < count - chosen) ranks[chosen++] = i;
         }
     }
     while (chosen < count) { /* few draws collide; draw those again */
         for (i = chosen; i < count; i++)
-            ranks[i] = rng_below(rng, size);
+            ranks[i] = random_rank(rng, population);
         qsort(ranks, count, sizeof(*ranks), compare_u64);
         for (i = chosen = 1; i < count; i++) {
             if (ranks[i] != ranks[chosen - 1]) ranks[chosen++] = ranks[i];
@@ -133,8 +159,7 @@ reply_distinct(struct cmd_call *call, const struct population *population,
         data_no_memory(call);
         return;
     }
-    choose_ranks(&call->env->rng, collection_count(population->collection),
-                 ranks, count);
+    choose_ranks(&call->env->rng, population, ranks, count);
     writer = elements_begin_array(call->reply, parts, count);
     for (; count > 0; count--) { /* in random order */
         uint64_t pick = rng_below(&call->env->rng, count);
@@ -153,14 +178,14 @@ reply_one(struct cmd_call *call, const struct collection *collection,
           uint64_t *rank)
 {
     struct element_writer writer = {call->reply, SHOW_NAME, false};
+    struct population population = population_of(call, collection, 1);
 
-    if (collection_count(collection) == 0) {
+    if (population.size == 0) {
         reply_null(call->reply);
         return false;
     }
-    *rank = random_rank(call, collection);
-    (void)write_rank(&writer, &(struct population){.collection = collection},
-                     *rank);
+    *rank = random_rank(&call->env->rng, &population);
+    (void)write_rank(&writer, &population, *rank);
     return true;
 }
 
@@ -201,7 +226,8 @@ sample(struct cmd_call *call, enum value_type type)
     } else if (count == 0 || size == 0) {
         reply_array(call->reply, 0);
     } else if (count < 0 || (uint64_t)count < size) {
-        struct population population = population_of(call, collection);
+        struct population population =
+            population_of(call, collection, (uint64_t)llabs(count));
 
         if (count < 0) {
             reply_repeating(call, &population, parts, (uint64_t)-count);

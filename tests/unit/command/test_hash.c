@@ -1,5 +1,8 @@
 #include "play.h"
 
+#include <stdio.h>
+#include <stdlib.h>
+
 CASE(hash, fields_are_set_read_and_deleted)
 {
     play_begin();
@@ -72,6 +75,63 @@ CASE(hash, fields_expire_one_by_one)
     play("HLEN h", ":0");
     play("EXISTS h", ":0");
     play_end();
+}
+
+enum { FIELDS = 300 };
+
+/* Count a sample's names, which are numbers. Return how many there are. */
+static int
+tally(const char *line, int seen[FIELDS])
+{
+    const char *at = play_run(line, NULL);
+    int count = 0;
+
+    for (; (at = strchr(at, '$')) != NULL; count++) {
+        at = strchr(at, '\n');
+        seen[strtol(at, NULL, 10)]++;
+    }
+    return count;
+}
+
+CASE(hash, samples_have_all_visible_fields_and_no_expired_one)
+{
+    static const struct {
+        const char *line;
+        int count;
+    } samples[] = {{"HRANDFIELD h", 1},
+                   {"HRANDFIELD h 4", 4},
+                   {"HRANDFIELD h -4", 4},
+                   {"HRANDFIELD h 5", 5},
+                   {"HRANDFIELD h -100", 100}};
+    char line[64];
+
+    /* 150 or 6 fields stay, so a sample is drawn again, or listed. */
+    for (int step = 2; step <= 50; step += 48) {
+        play_begin();
+        for (int i = 0; i < FIELDS; i++) {
+            (void)snprintf(line, sizeof(line), "HSETEX h PX %d FIELDS 1 %d v",
+                           i % step == 0 ? 1000 : 1, i);
+            play(line, ":1");
+        }
+        play_wait_ms(2);
+        for (size_t s = 0; s < ARRAY_LEN(samples); s++) {
+            int seen[FIELDS] = {0};
+
+            for (int drawn = 0; drawn < 20 * FIELDS / step;
+                 drawn += samples[s].count)
+                cr_assert(tally(samples[s].line, seen) == samples[s].count);
+            for (int i = 0; i < FIELDS; i++)
+                cr_assert((seen[i] > 0) == (i % step == 0) && seen[i] < 60);
+        }
+        for (int run = 0; run < 100; run++) {
+            int seen[FIELDS] = {0};
+
+            (void)tally("HRANDFIELD h 5", seen);
+            for (int i = 0; i < FIELDS; i++)
+                cr_assert(seen[i] <= 1);
+        }
+        play_end();
+    }
 }
 
 CASE(hash, expiry_follows_its_conditions)

@@ -1,4 +1,4 @@
-"""Commands that store part of a large collection on another node."""
+"""Commands that store or count part of a large collection on another node."""
 
 import pytest
 
@@ -88,6 +88,66 @@ def test_the_source_does_not_travel(five, line):
 
     # A follower may still be logging earlier writes.
     assert any(cost() < 10 * SIZE for _ in range(10))
+
+
+@pytest.mark.ci
+@pytest.mark.sanitize
+def test_limited_counts_equal_those_of_one_node(five, start_node):
+    single = start_node()
+    fill(single)
+    for node in single, five[0]:
+        node.call("SADD", "rare", *(f"{'x' if i % 200 else 'm'}{i}"
+                                    for i in range(SIZE)))
+        node.call("SADD", "limit", *(f"m{i}" for i in range(SIZE)))
+        node.call("COPY", "limit", "2")
+        node.call("SET", "text", "x" * 100000)
+    lines = [f"{command} {len(keys.split())} {keys} {options}"
+             for command in ("SINTERCARD", "ZINTERCARD")
+             for keys in ("w0 w1", "w1 w2 set", "rare w0", "w1 rare w2", LARGE,
+                          "few " + LARGE, "text set", "w0 w1 absent", "limit 2",
+                          "w0 w1 limit 2", "zset geo", "w2 w0 w2")
+             for options in ("", "LIMIT 1", "LIMIT 15", "LIMIT 30", "LIMIT 0",
+                             "LIMIT 0 LIMIT 3", "x LIMIT 3", "LIMIT 9999")]
+
+    def counts(node, is_multi):
+        pipe = node.client().pipeline(transaction=is_multi)
+        pipe.sadd("rare", "m1")
+        for line in lines[::7] if is_multi else lines:
+            pipe.execute_command(*line.split())
+        pipe.eval("""
+            local counts = {}
+            for i = 1, 4 do
+                redis.call('SREM', 'rare', 'm0')
+                counts[i] = redis.call('SINTERCARD', 2, 'rare', 'w' .. i % 3,
+                                       'LIMIT', 7 * i)
+                redis.call('SADD', 'rare', 'm0')
+            end
+            return counts""", 1, "rare")
+        pipe.srem("rare", "m1")
+        return [*map(str, pipe.execute(raise_on_error=False))]
+
+    for is_multi in False, True:
+        expected = counts(single, is_multi)
+        assert expected[-2] == "[7, 14, 20, 20]"
+        assert counts(five[1], is_multi) == expected
+
+
+def test_a_limited_count_fetches_only_a_part(five):
+    def received():
+        return sum(node.info("ring")["bus_input_bytes"] for node in five)
+
+    def cost(command, keys):
+        before = received()
+        assert five[0].call(command, len(keys), *keys, "LIMIT", 2) == 2
+        return received() - before
+
+    keys, size = [f"wide{i}" for i in range(4)], 1 << 20
+    for key in keys:
+        five[0].call("SADD", key, *(f"{i:0512}" for i in range(size // 512)))
+    for command in "SINTERCARD", "ZINTERCARD":
+        for some in keys[:2], keys[2:], keys:
+            # A follower may still be receiving earlier writes.
+            assert any(cost(command, some) < size / 2 for _ in range(10))
 
 
 def test_a_script_selects_from_its_own_writes(five):

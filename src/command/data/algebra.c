@@ -345,18 +345,19 @@ open_sources(struct algebra *algebra, uint32_t first, uint32_t count)
         struct store_key key = cmd_key(call, first + i);
         const struct collection *collection;
         enum value_type type;
+        uint64_t size;
 
         if (!cmd_key_type(call, &key, &type) || type != TYPE_SET)
             type = algebra->type;
         collection = cmd_open_read(call, &key, type);
         if (collection == NULL) return false;
+        size = collection_count(collection);
         algebra->sources[i] = (struct source){
-            collection,
-            collection_count(collection),
-            span_source_size(call, key.name, collection_count(collection)),
-            i,
-            1,
-            type == TYPE_SET};
+            collection, size,
+            /* A count has no sums, whose rounding depends on the order. */
+            algebra->output == COUNT ? size
+                                     : span_source_size(call, key.name, size),
+            i, 1, type == TYPE_SET};
     }
     return true;
 }

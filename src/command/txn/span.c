@@ -2,17 +2,17 @@
 
 #include "base/number.h"
 
-/* Return how many elements a pop takes at most. */
+/* Return the positive number of the call's last option, or 0. */
 static uint64_t
-pop_count(const struct cmd_call *call)
+last_option(const struct cmd_call *call, const char *name)
 {
-    int64_t count;
+    int64_t number;
 
-    return cmd_arg_is(call, call->arg_count - 2, "count") &&
-                   number_parse_int(call->args[call->arg_count - 1], &count) &&
-                   count > 0
-               ? (uint64_t)count
-               : 1;
+    return cmd_arg_is(call, call->arg_count - 2, name) &&
+                   number_parse_int(call->args[call->arg_count - 1], &number) &&
+                   number > 0
+               ? (uint64_t)number
+               : 0;
 }
 
 struct key_use
@@ -36,7 +36,9 @@ span_key_use(const struct cmd_call *call, uint32_t at)
         use.range.ends = 1;
         use.range.member = call->args[call->arg_count - 1];
         break;
-    case CMD_SPAN_POP: use.range.ends = pop_count(call); break;
+    case CMD_SPAN_POP:
+        use.range.ends = max_u64(1, last_option(call, "count"));
+        break;
     case CMD_SPAN_EXISTS: use.range.ends = 1; break;
     }
     return use;
@@ -59,4 +61,13 @@ span_bound_of(const struct cmd_spec *spec)
     return strncmp(spec->name + 1, "diff", strlen("diff")) == 0
                ? SPAN_WITHIN_FIRST
                : SPAN_UNBOUNDED;
+}
+
+uint64_t
+span_count_limit(const struct cmd_call *call, uint32_t key_count)
+{
+    return strcmp(call->spec->name + 1, "intercard") == 0 &&
+                   call->arg_count >= key_count + 4
+               ? last_option(call, "limit")
+               : 0;
 }

@@ -30,6 +30,8 @@ enum span_bound { SPAN_UNBOUNDED, SPAN_WITHIN_EACH, SPAN_WITHIN_FIRST };
 enum { SPAN_FILTERED_KEYS_MAX = 128 }; /* of a command with filtered sources */
 
 enum span_bound span_bound_of(const struct cmd_spec *spec);
+/* Return the LIMIT of a SINTERCARD or ZINTERCARD with so many keys, or 0. */
+uint64_t span_count_limit(const struct cmd_call *call, uint32_t key_count);
 /* Return the size of a source that has `count` members here. It is larger if
  * the call runs on a filtered excerpt. branch.c defines it. */
 uint64_t span_source_size(const struct cmd_call *call, struct bytes name,

@@ -5,6 +5,7 @@
  */
 #include "coord/txn/cross_plan.h"
 
+#include "base/ascii.h"
 #include "base/err.h"
 #include "base/feature_level.h"
 #include "base/number.h"
@@ -20,6 +21,8 @@
 #include "coord/txn/cross_preload.h"
 #include "coord/txn/cross_scan.h"
 #include "coord/txn/cross_stage.h"
+
+#include <stdio.h>
 
 /* Sending less of a source costs no more than another round. */
 enum { SELECT_FROM_BYTES = 4096 };
@@ -587,14 +590,14 @@ cross_filter_pays(uint64_t source_bytes, uint64_t filter_bytes)
     return source_bytes > 4 * filter_bytes + 4096;
 }
 
-/* As cross_stage(), but filter large exports by the key `filter`. It takes one
- * more round. Earlier commands of the transaction may have enlarged the filter.
+/* As cross_stage(), but filter large exports by the export `small`. It takes
+ * one more round. Earlier commands of the transaction may have enlarged the
+ * filter.
  */
 static void
-cross_filter_stage(struct cross *cross, uint32_t filter,
+cross_filter_stage(struct cross *cross, struct cross_export small,
                    struct cross_export *exports, uint32_t count)
 {
-    struct cross_export small = {.key = filter};
     struct buf members = {0};
 
     cross_stage(cross, &small, 1);
@@ -640,38 +643,114 @@ find_filter(const struct cross *cross, const struct plan *plan)
     return KEY_SET_NONE;
 }
 
-/* Return the position of the command's first step. */
-static uint32_t
-plan_whole(struct cross *cross, const struct plan *plan)
+/* Add the command as a step of each site that runs it. */
+static void
+add_runs(struct cross *cross, const struct plan *plan, const bool *runs,
+         const struct cross_export *exports, uint32_t count)
 {
     const struct cmd_call *call = plan->call;
-    bool *runs = mem_must_zero(cross_site_count(cross));
-    struct cross_export *exports =
-        mem_must_array(NULL, plan_count(plan), sizeof(*exports));
-    uint32_t count = list_exports(cross, plan, runs,
-                                  choose_sites(cross, plan, runs), exports);
-    uint32_t first = cross_step_count(cross), i;
-    uint32_t filter = find_filter(cross, plan);
-    struct cross_step step;
+    struct cross_step step =
+        new_step(cross, call, site_of(cross, plan_keys(plan)));
 
-    if (cross->limits.has_level_5 && large_copy_is_possible(call->spec) &&
-        plan_count(plan) == 2) {
-        cross_preload_stage(cross, plan_keys(plan)[0].key,
-                            plan_keys(plan)[1].key, exports, count);
-    } else if (filter != KEY_SET_NONE) {
-        cross_filter_stage(cross, filter, exports, count);
-    } else if (count > 0) {
-        cross_stage(cross, exports, count);
-    }
-    step = new_step(cross, call, site_of(cross, plan_keys(plan)));
     add_args(cross, &step, call->args, call->arg_count);
     add_keys(cross, &step, plan_keys(plan), plan_count(plan));
-    for (i = 0; i < cross_site_count(cross) && cross_is_running(cross); i++) {
+    for (uint32_t i = 0; i < cross_site_count(cross) && cross_is_running(cross);
+         i++) {
         if (!runs[i]) continue;
         step.site = i;
         step.imports = add_imports(cross, i, exports, count);
         add_step(cross, &step);
         step.is_twin = step.is_answered = true;
+    }
+}
+
+/* Forget the steps from `first` on, which have written nothing. */
+static void
+drop_steps(struct cross *cross, uint32_t first)
+{
+    cross->log.used = cross_steps(cross)[first].args.at;
+    cross->steps.used = first * sizeof(struct cross_step);
+    cross->first_pending = first;
+}
+
+/* Run a SINTERCARD or ZINTERCARD with LIMIT on growing parts of one source. A
+ * part can only give too low a count, so an error or the limit is the reply.
+ * Return false if whole sources are needed after all. */
+static bool
+count_in_parts(struct cross *cross, const struct plan *plan, const bool *runs,
+               struct cross_export *exports, uint32_t count)
+{
+    enum { FIRST_ENDS = 4, ELEMENT_BYTES = 16, GROWTH = 8 };
+    uint64_t limit = span_count_limit(plan->call, plan_count(plan)), bytes;
+    uint32_t first = cross_step_count(cross);
+    struct cross_export part = {.key = find_filter(cross, plan)};
+    char reached[sizeof(":4294967295\r\n")];
+
+    if (limit == 0 || limit > UINT32_MAX || count == 0 ||
+        !cmd_has_level(cross->coord->env->shared, FEATURE_LEVEL_9))
+        return false;
+    (void)snprintf(reached, sizeof(reached), ":%u\r\n", (uint32_t)limit);
+    if (part.key == KEY_SET_NONE) part.key = exports[0].key;
+    part.range.ends = FIRST_ENDS * limit;
+    bytes = 2 * part.range.ends * ELEMENT_BYTES;
+    while (cross_filter_pays(cross_keys(cross)[part.key].bytes, bytes)) {
+        const struct cross_step *step;
+        struct bytes reply;
+
+        if (count == 1 && exports[0].key == part.key) {
+            exports[0] = part;
+            cross_stage(cross, exports, 1);
+        } else {
+            cross_filter_stage(cross, part, exports, count);
+        }
+        add_runs(cross, plan, runs, exports, count);
+        if (cross_is_running(cross)) cross_stage(cross, NULL, 0);
+        if (!cross_is_running(cross)) return true;
+        step = &cross_steps(cross)[first];
+        reply = extent_bytes(&cross->answers, step->reply);
+        if (!ascii_starts_with(reply, ":") ||
+            bytes_equal(reply, bytes_str(reached)))
+            return true;
+        bytes = GROWTH * max_u64(bytes, step->imports.size);
+        part.range.ends *= GROWTH;
+        drop_steps(cross, first);
+        for (uint32_t i = 0; i < count; i++)
+            exports[i].range = (struct excerpt_range){0};
+    }
+    return false;
+}
+
+static void
+fetch_exports(struct cross *cross, const struct plan *plan,
+              struct cross_export *exports, uint32_t count)
+{
+    struct cross_export filter = {.key = find_filter(cross, plan)};
+
+    if (cross->limits.has_level_5 && large_copy_is_possible(plan->call->spec) &&
+        plan_count(plan) == 2) {
+        cross_preload_stage(cross, plan_keys(plan)[0].key,
+                            plan_keys(plan)[1].key, exports, count);
+    } else if (filter.key != KEY_SET_NONE) {
+        cross_filter_stage(cross, filter, exports, count);
+    } else if (count > 0) {
+        cross_stage(cross, exports, count);
+    }
+}
+
+/* Return the position of the command's first step. */
+static uint32_t
+plan_whole(struct cross *cross, const struct plan *plan)
+{
+    bool *runs = mem_must_zero(cross_site_count(cross));
+    struct cross_export *exports =
+        mem_must_array(NULL, plan_count(plan), sizeof(*exports));
+    uint32_t count = list_exports(cross, plan, runs,
+                                  choose_sites(cross, plan, runs), exports);
+    uint32_t first = cross_step_count(cross);
+
+    if (!count_in_parts(cross, plan, runs, exports, count)) {
+        fetch_exports(cross, plan, exports, count);
+        add_runs(cross, plan, runs, exports, count);
     }
     note_moves(cross, plan);
     mem_free(exports);
@@ -799,9 +878,7 @@ learn_claimed_keys(struct cross *cross, struct plan *plan, uint32_t first)
 
         plan_key(cross, plan, &key, (struct key_use){0});
     }
-    cross->log.used = step->args.at;
-    cross->steps.used = first * sizeof(*step);
-    cross->first_pending = first;
+    drop_steps(cross, first);
     return true;
 }
 

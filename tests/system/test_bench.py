@@ -8,6 +8,7 @@ import shutil
 
 import pytest
 
+import growth_table
 from guide_ring import Files
 from harness import CTL, SERVER, TOP, free_port, run
 from test_applications import require
@@ -39,6 +40,25 @@ def test_a_peer_can_be_named_without_its_path():
     require("redis-server")
     assert "Redis server v=" in bench(
         "writes", "--runs", 1, "--sizes", 100, "--seconds", 0.1)
+
+
+def test_growth_has_a_row_or_a_reason_for_every_command(start_node):
+    client = start_node().client()
+    client.response_callbacks.clear()
+    names = set()
+    for name, *_, subcommands in client.execute_command("COMMAND"):
+        names.add(name.upper())
+        names.update(sub[0].upper() for sub in subcommands if sub[3] > 0)
+    assert {"GET", "XINFO|STREAM"} < names
+    assert names - growth_table.measured_names() == growth_table.excused_names()
+
+
+@pytest.mark.ci
+def test_growth_compares_selected_rows():
+    require("redis-server")
+    output = bench("growth", "--brief", "--nodes", 1, "--only", "HLEN", "--all")
+    kula, peer, times = map(float, row(output, "HLEN hash"))
+    assert min(kula, peer, times) > 0 and "HGETALL" not in output
 
 
 def test_the_generator_s_values_do_not_compress_together(start_node):

@@ -287,15 +287,15 @@ def wait_for_ring(nodes: list[Server]) -> None:
         raise Failure("the ring did not come up: " + done.stdout)
 
 
-def start_replicated(stack, address_of=None):
+def start_replicated(stack, address_of=None, cores=(0,)):
     """A Redis and two replicas of it. address_of is as for start_ring."""
     servers = [stack.enter_context(
-        start("redis", ["--repl-diskless-sync-delay", 0]))]
+        start("redis", ["--repl-diskless-sync-delay", 0], cores=cores))]
     host = address_of(0, servers[0].port) if address_of else "127.0.0.1"
     primary = f"{host} {servers[0].port}"
     while len(servers) < 3:
         servers.append(stack.enter_context(
-            start("redis", ["--replicaof", primary])))
+            start("redis", ["--replicaof", primary], cores=cores)))
     wait_for_replicas(servers[0], 2)
     return servers
 

@@ -54,16 +54,20 @@ buf_must_grow(struct buf *buf, size_t more)
 void
 buf_must_printf(struct buf *buf, const char *format, ...)
 {
+    size_t spare = buf->room - buf->used;
     va_list args, again;
     int size;
 
     va_start(args, format);
     va_copy(again, args);
-    size = vsnprintf(NULL, 0, format, args);
+    size = vsnprintf(spare > 0 ? buf->data + buf->used : NULL, spare, format,
+                     args);
     va_end(args);
     ASSERT(size >= 0);
-    if (buf_reserve(buf, (size_t)size + 1) != ERR_OK) abort();
-    (void)vsnprintf(buf->data + buf->used, (size_t)size + 1, format, again);
+    if ((size_t)size >= spare) {
+        buf_must_grow(buf, (size_t)size + 1);
+        (void)vsnprintf(buf->data + buf->used, (size_t)size + 1, format, again);
+    }
     va_end(again);
     buf->used += (size_t)size;
 }

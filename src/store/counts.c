@@ -85,11 +85,11 @@ store_slot_tombstones(const struct store *store, uint32_t slot)
 uint32_t
 store_slot_keys(const struct store *store, uint32_t slot, uint32_t db)
 {
-    const uint32_t *keys = store->db_keys[db];
+    const _Atomic uint32_t *keys = store->db_keys[db];
 
-    if (db > 0) return keys != NULL ? keys[slot] : 0;
-    return store->slots[slot].used - store_slot_tombstones(store, slot) -
-           store->dbs[slot].other_keys;
+    return keys != NULL
+               ? atomic_load_explicit(&keys[slot], memory_order_relaxed)
+               : 0;
 }
 
 void

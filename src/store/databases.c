@@ -10,16 +10,6 @@ word_count(const struct store *store)
 }
 
 void
-databases_init(struct store *store)
-{
-    store->dbs = mem_must_zero(store->slot_count * sizeof(struct slot_dbs));
-    store->db_marks[0] =
-        mem_must_zero(store->slot_count * sizeof(struct db_marks));
-    store->db_slots[0] = mem_must_zero(word_count(store) * sizeof(uint64_t));
-    store->db_end = 1;
-}
-
-void
 databases_deinit(struct store *store)
 {
     mem_free(store->dbs);
@@ -40,6 +30,13 @@ add_database(struct store *store, uint32_t db)
             mem_must_zero(store->slot_count * sizeof(struct db_marks));
     store->db_keys[db] = mem_must_zero(store->slot_count * sizeof(uint32_t));
     store->db_slots[db] = mem_must_zero(word_count(store) * sizeof(uint64_t));
+}
+
+void
+databases_init(struct store *store)
+{
+    store->dbs = mem_must_zero(store->slot_count * sizeof(struct slot_dbs));
+    add_database(store, 0);
 }
 
 /* The lock also orders this against store_begin_flush(). */

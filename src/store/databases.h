@@ -1,10 +1,9 @@
 /*
  * databases.h - which databases a slot has, and how many keys of each.
  *
- * A database's arrays are allocated with its first entry. Database 0 has the
- * keys that the others do not have. A database occupies a slot from its first
- * entry there until a flush has been reclaimed. The slot must be locked, except
- * to read an atomic.
+ * A database's arrays are allocated with its first entry. A database occupies a
+ * slot from its first entry there until a flush has been reclaimed. The slot
+ * must be locked, except to read an atomic.
  */
 #ifndef STORE_DATABASES_H
 #define STORE_DATABASES_H
@@ -12,7 +11,6 @@
 #include "store/state.h"
 
 struct slot_dbs {
-    uint32_t other_keys; /* outside database 0 */
     _Atomic bool has_flushed;
     uint16_t reclaimed; /* the tables before this one have no flushed entry */
 };
@@ -80,9 +78,12 @@ static inline void
 databases_count_key(struct store *store, uint32_t slot, uint32_t db,
                     int32_t delta)
 {
-    if (LIKELY(db == 0)) return;
-    store->db_keys[db][slot] += (uint32_t)delta;
-    store->dbs[slot].other_keys += (uint32_t)delta;
+    _Atomic uint32_t *keys = &store->db_keys[db][slot];
+
+    atomic_store_explicit(keys,
+                          atomic_load_explicit(keys, memory_order_relaxed) +
+                              (uint32_t)delta,
+                          memory_order_relaxed);
 }
 
 #endif

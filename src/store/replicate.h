@@ -128,7 +128,8 @@ uint64_t store_range_digest(struct store *store, uint32_t slot, uint64_t from,
 bool store_head_of(struct store *store, uint32_t slot, uint64_t hash,
                    int64_t wall_ms, struct record *record);
 uint32_t store_slot_entries(const struct store *store, uint32_t slot);
-/* The slot's keys in one database, including strays and expired ones. */
+/* The slot's keys in one database, including strays and expired ones. Without
+ * the lock, it can show a part of a running command. */
 uint32_t store_slot_keys(const struct store *store, uint32_t slot, uint32_t db);
 uint32_t store_slot_tombstones(const struct store *store, uint32_t slot);
 

@@ -285,7 +285,7 @@ struct store {
     struct compression compression;
     /* databases.h: owned arrays by slot, NULL until they are needed. */
     struct db_marks *_Atomic db_marks[STORE_DBS / STORE_LOW_DBS];
-    uint32_t *_Atomic db_keys[STORE_DBS];
+    _Atomic uint32_t *_Atomic db_keys[STORE_DBS];
     _Atomic uint64_t *_Atomic db_slots[STORE_DBS]; /* bitmaps */
     struct lock db_lock; /* for adding an array or a bit; taken last */
     _Alignas(64) _Atomic int64_t keys[STORE_DBS];

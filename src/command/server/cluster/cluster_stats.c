@@ -6,6 +6,7 @@
 #include "command/data/arguments.h"
 #include "command/server/admin.h"
 #include "command/server/cluster/cluster.h"
+#include "store/reclaim.h"
 #include "store/replicate.h"
 
 #include <stdlib.h>
@@ -100,15 +101,15 @@ compare_rows(const void *one, const void *other)
 }
 
 static uint32_t
-count_keys(struct store *store, uint32_t slot)
+count_keys(const struct store *store, uint32_t slot)
 {
-    uint32_t count;
+    uint32_t count = 0;
 
     if (slot >= store_slot_count(store)) return 0;
-    store_lock(store, slot);
-    count =
-        store_slot_entries(store, slot) - store_slot_tombstones(store, slot);
-    store_unlock(store, slot);
+    for (uint32_t db = 0; db < store_db_end(store); db++) {
+        if (!store_is_flushed(store, slot, db))
+            count += store_slot_keys(store, slot, db);
+    }
     return count;
 }
 

@@ -269,6 +269,7 @@ coord_free(struct coord *coord)
     learning_free(coord->learning);
     mem_free(coord->short_history);
     buf_deinit(&coord->held);
+    buf_deinit(&coord->primaries);
     buf_deinit(&coord->lock_waiters);
     mem_free(coord->awaits);
     mem_free(coord->reads.choices);

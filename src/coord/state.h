@@ -68,6 +68,10 @@ struct coord {
     uint64_t *awaits; /* owned; ids of the ops in STEP_AWAIT */
     uint32_t await_count;
 
+    /* primary_slots.c */
+    struct buf primaries;       /* struct primary_slots */
+    uint64_t primaries_changes; /* of sets_status, when they were listed */
+
     /* lease_queue.c */
     uint64_t workers_to_wake; /* bitmap */
 

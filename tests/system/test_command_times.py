@@ -19,7 +19,6 @@ COMMANDS = {
     "split read": ["EXISTS", *range(5000)],
     "split write": ["UNLINK", *range(5000)],
     "all keys": ["KEYS", PATTERN],
-    "count": ["DBSIZE"],
     "scan of all": ["SCAN", 0, "MATCH", PATTERN, "COUNT", 99999],
     "scan of a window": ["SCAN", 0, "MATCH", PATTERN, "COUNT", 200],
 }
@@ -82,7 +81,7 @@ def test_commands_of_the_connection(calls):
         (time,) = charged(calls, call, "WATCH",
                           ["WATCH", *range(2000)], ["UNWATCH"])
         assert time >= THRESHOLD_US
-        for command in ["SELECT", 0], ["WAIT", 1, 0], ["RANDOMKEY"]:
+        for command in ["SELECT", 0], ["WAIT", 1, 0], ["RANDOMKEY"], ["DBSIZE"]:
             assert len(charged(calls, call, command[0], command)) == 1
 
 

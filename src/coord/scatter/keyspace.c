@@ -15,12 +15,14 @@
 #include "coord/forward.h"
 #include "coord/op.h"
 #include "coord/route.h"
+#include "coord/scatter/leased_keyspace.h"
 #include "coord/scatter/parts.h"
+#include "coord/scatter/primary_slots.h"
 #include "coord/scatter/scan_window.h"
 #include "coord/state.h"
 #include "coord/txn/finishing.h"
+#include "store/census.h"
 #include "store/moving.h"
-#include "store/reclaim.h"
 
 /*
  * Send a command to a set of nodes that together serve all slots.
@@ -42,26 +44,19 @@ bitmap_bytes(uint32_t slot_count)
     return (slot_count + 7) / 8;
 }
 
-/* Write the leading words of a request, with no slot assigned. */
-static void
-assign_begin(struct part *part, uint32_t slot_count)
+/* Add a part with the leading words of a request. */
+static struct part *
+assign(const struct coord *coord, const struct cmd_call *call,
+       struct parts *parts, uint32_t number, const uint8_t *bitmap)
 {
-    static const char empty[SLOT_COUNT / 8] = {0};
+    struct part *part = parts_add(parts, number);
     const struct bytes args[BROADCAST_ASSIGN_ARGS] = {
         BYTES_LIT("scan"), BYTES_LIT("slots"),
-        bytes_of(empty, bitmap_bytes(slot_count))};
+        bytes_of(bitmap, bitmap_bytes(coord->view->slot_count))};
 
+    part->db = (uint8_t)call->client->db;
     parts_put_args(part, args, BROADCAST_ASSIGN_ARGS);
-}
-
-/* The bitmap must still be the last word in `args`. */
-static void
-assign_add(struct buf *args, uint32_t slot_count, uint32_t slot)
-{
-    uint8_t *bitmap =
-        (uint8_t *)args->data + args->used - bitmap_bytes(slot_count);
-
-    bitmap[slot / 8] |= (uint8_t)(1u << slot % 8);
+    return part;
 }
 
 /* Return parts that run the call's peer_command with these further arguments.
@@ -72,29 +67,22 @@ broadcast_parts(struct coord *coord, const struct cmd_call *call,
 {
     struct parts *parts = parts_new(join, call->client->proto);
     struct bytes name = bytes_str(call->spec->peer_command);
-    uint32_t slots = coord->view->slot_count, slot, i;
-    const _Atomic uint64_t *foreign = cluster_foreign_slots(call);
+    const struct store_span span = {.end = coord->view->slot_count,
+                                    .skipped = cluster_foreign_slots(call)};
+    uint32_t primaries;
+    const struct primary_slots *all = primary_slots_all(coord, &primaries);
+    uint8_t bitmap[SLOT_COUNT / 8];
 
-    for (slot = 0; slot < slots; slot++) {
-        uint32_t number;
+    for (uint32_t i = 0; i < primaries; i++) {
+        uint32_t count = primary_slots_write(&all[i], span, bitmap);
+        struct part *part;
 
-        if (foreign != NULL && shards_has(foreign, slot)) continue;
-        parts->slot_count++;
-        number = route_primary(coord, slot);
-        parts->has_gap |= number == RING_NOBODY;
-        if (number == RING_NOBODY) continue;
-        for (i = 0; i < parts->count && parts->part[i].number != number; i++)
-            ;
-        if (i == parts->count) {
-            (void)parts_add(parts, number);
-            assign_begin(&parts->part[i], slots);
-        }
-        assign_add(&parts->part[i].args, slots, slot);
-    }
-    for (i = 0; i < parts->count; i++) {
-        parts->part[i].db = (uint8_t)call->client->db;
-        parts_put_args(&parts->part[i], &name, 1);
-        parts_put_args(&parts->part[i], args, arg_count);
+        parts->slot_count += count;
+        parts->has_gap |= count > 0 && all[i].number == RING_NOBODY;
+        if (count == 0 || all[i].number == RING_NOBODY) continue;
+        part = assign(coord, call, parts, all[i].number, bitmap);
+        parts_put_args(part, &name, 1);
+        parts_put_args(part, args, arg_count);
     }
     return parts;
 }
@@ -123,12 +111,9 @@ broadcast_is_assignment(const struct coord *coord,
 }
 
 static bool
-owns_all(const struct coord *coord)
+owns_all(struct coord *coord)
 {
-    for (uint32_t slot = 0; slot < coord->view->slot_count; slot++) {
-        if (!route_has_whole_slot(coord, slot)) return false;
-    }
-    return true;
+    return primary_slots_own(coord)->count == coord->view->slot_count;
 }
 
 /* ---- one node's share ---- */
@@ -184,6 +169,29 @@ struct found_keys {
     uint64_t pick; /* random state for pick_key() */
 };
 
+/* Write the requested slots, and return their number. Return 0, and set
+ * is_partial, unless this node leads them all. */
+static uint32_t
+read_assignment(struct coord *coord, struct found_keys *found,
+                struct slot_bitmap *slots)
+{
+    const struct primary_slots *own = primary_slots_own(coord);
+    size_t size = bitmap_bytes(coord->view->slot_count);
+    uint32_t count = 0;
+
+    *slots = own->slots;
+    if (found->assigned.size == 0) return own->count;
+    for (size_t at = 0; at < size; at += 8) {
+        uint64_t word =
+            bytes_little(found->assigned.data + at, min_u64(size - at, 8));
+
+        found->is_partial |= (word & ~slots->words[at / 8]) != 0;
+        slots->words[at / 8] &= word;
+        count += (uint32_t)__builtin_popcountll(word);
+    }
+    return found->is_partial ? 0 : count;
+}
+
 static void
 add_key(void *context, struct bytes name)
 {
@@ -234,17 +242,6 @@ look_for_any(struct coord *coord, const struct cmd_call *call, uint32_t slot,
     return found->count == 0;
 }
 
-static bool
-look_how_many(struct coord *coord, const struct cmd_call *call, uint32_t slot,
-              struct found_keys *found)
-{
-    store_lock(coord->store, slot);
-    found->count += store_slot_keys(coord->store, slot, call->client->db) -
-                    store_count_strays(coord->store, slot, call->client->db);
-    store_unlock(coord->store, slot);
-    return true;
-}
-
 /* Visit the requested slots, starting at `from`, until one is not in sync here.
  * Returns how many were visited. */
 static uint32_t
@@ -266,7 +263,9 @@ visit_slots(struct coord *coord, const struct cmd_call *call, uint32_t from,
             break;
         }
         count++;
-        if (store_is_flushed(coord->store, slot, call->client->db)) continue;
+        if (!store_is_occupied(coord->store, slot, call->client->db) ||
+            store_is_flushed(coord->store, slot, call->client->db))
+            continue;
         if (!look(coord, call, slot, found)) break;
     }
     return count;
@@ -290,14 +289,6 @@ add_scanned(void *context, const struct object *object)
         add_key(few->found, name);
 }
 
-static bool
-look_at_nothing(struct coord *coord, const struct cmd_call *call, uint32_t slot,
-                struct found_keys *found)
-{
-    (void)coord, (void)call, (void)slot, (void)found;
-    return true;
-}
-
 /* Return the slots served: none unless one step of SCAN covers this node. */
 static uint32_t
 scan_few(struct coord *coord, const struct cmd_call *call,
@@ -305,6 +296,7 @@ scan_few(struct coord *coord, const struct cmd_call *call,
 {
     struct few_keys few = {.store = coord->store, .found = found};
     struct cmd_call scan = *call;
+    struct slot_bitmap assigned;
     size_t start = call->reply->out.used;
     uint32_t slots;
 
@@ -315,7 +307,7 @@ scan_few(struct coord *coord, const struct cmd_call *call,
         return 0;
     }
     found->pattern = BYTES_LIT("*");
-    slots = visit_slots(coord, call, 0, look_at_nothing, found);
+    slots = read_assignment(coord, found, &assigned);
     return store_scan(coord->store, call->client->db, (struct store_span){0},
                       (uint64_t)few.options.count, false, coord_wall(coord),
                       add_scanned, &few) == 0
@@ -345,7 +337,11 @@ serve(struct coord *coord, struct routing *routing, struct cmd_call *call,
     }
     if (at > 0) found.assigned = call->args[at - 1];
     if (spec->merge == CMD_MERGE_SUM) {
-        slots = visit_slots(coord, call, 0, look_how_many, &found);
+        struct slot_bitmap assigned;
+
+        slots = read_assignment(coord, &found, &assigned);
+        found.count =
+            census_count(coord->store, call->client->db, &assigned, true);
         reply_array(reply, 2);
         reply_int(reply, slots);
         reply_int(reply, (int64_t)found.count);
@@ -397,6 +393,7 @@ serve_ahead(struct coord *coord, struct routing *routing, struct cmd_call *call)
     struct reply *reply = call->reply;
     struct found_keys found = {.most = reply->most};
     struct few_keys few = {.found = &found};
+    struct slot_bitmap assigned;
     _Atomic uint64_t skipped[SLOT_COUNT / 64];
     struct store_span span = {.cursor = wire_u64(&head), .skipped = skipped};
     uint64_t count = wire_u64(&head), next;
@@ -409,9 +406,9 @@ serve_ahead(struct coord *coord, struct routing *routing, struct cmd_call *call)
                               "ERR malformed request from another node");
     if (!scan_parse_options(call, 2, &few.options))
         return execute_finish(coord, routing, call, start);
+    (void)read_assignment(coord, &found, &assigned);
     for (size_t i = 0; i < ARRAY_LEN(skipped); i++)
-        atomic_init(&skipped[i], ~bytes_little(found.assigned.data + 8 * i, 8));
-    (void)visit_slots(coord, call, 0, look_at_nothing, &found);
+        atomic_init(&skipped[i], ~assigned.words[i]);
     next = store_scan(coord->store, call->client->db, span, count, false,
                       coord_wall(coord), add_ahead, &few);
     if (found.is_partial || found.out.used > found.most ||
@@ -445,11 +442,18 @@ join_of(const struct cmd_spec *spec)
     return spec->merge == CMD_MERGE_CONCAT ? JOIN_KEYS : JOIN_ANY;
 }
 
+static bool
+is_first_attempt(const struct routing *routing)
+{
+    return routing->op == NULL && routing->asker.client != NULL;
+}
+
 struct outcome
 keyspace_read(struct coord *coord, struct routing *routing,
               struct cmd_call *call)
 {
     const struct op *parent = routing->asker.parent;
+    size_t start = call->reply->out.used;
     struct parts *parts;
 
     /* A transaction acts on the result, so it asks the primaries. */
@@ -457,6 +461,10 @@ keyspace_read(struct coord *coord, struct routing *routing,
         !store_is_reclaiming(coord->store) && !cluster_is_client(call) &&
         !cmd_keys_are_moving(coord->env->shared))
         return execute_local(coord, routing, call);
+    /* KEYS takes long, and writes wait for the holder of a lease. */
+    if (is_first_attempt(routing) && call->spec->merge != CMD_MERGE_CONCAT &&
+        leased_keyspace_run(coord, call))
+        return execute_finish(coord, routing, call, start);
     parts = broadcast_parts(coord, call, join_of(call->spec), call->args + 1,
                             call->arg_count - 1);
     (void)op_keep_call(coord, routing, call);
@@ -471,9 +479,9 @@ keyspace_read_slot(struct coord *coord, struct routing *routing,
                                  BYTES_LIT("*")};
     bool lists = call->spec->merge == CMD_MERGE_CONCAT;
     uint32_t slots = coord->view->slot_count, number;
+    uint8_t bitmap[SLOT_COUNT / 8] = {0};
     int64_t slot, most = 0;
     struct parts *parts;
-    struct part *part;
 
     if (!cluster_is_client(call) || !number_parse_int(call->args[2], &slot) ||
         slot < 0 || slot >= slots ||
@@ -489,11 +497,9 @@ keyspace_read_slot(struct coord *coord, struct routing *routing,
     parts = parts_new(join_of(call->spec), call->client->proto);
     parts->slot_count = 1;
     parts->key_count = (uint32_t)min_u64((uint64_t)most, UINT32_MAX);
-    part = parts_add(parts, number);
-    part->db = (uint8_t)call->client->db;
-    assign_begin(part, slots);
-    assign_add(&part->args, slots, (uint32_t)slot);
-    parts_put_args(part, args, lists ? 2 : 1);
+    bitmap[slot / 8] = (uint8_t)(1U << slot % 8);
+    parts_put_args(assign(coord, call, parts, number, bitmap), args,
+                   lists ? 2 : 1);
     (void)op_keep_call(coord, routing, call);
     return op_scatter(coord, routing->op, parts);
 }
@@ -587,6 +593,7 @@ struct outcome
 keyspace_scan(struct coord *coord, struct routing *routing,
               struct cmd_call *call)
 {
+    size_t start = call->reply->out.used;
     uint32_t slot, number;
     uint64_t cursor;
 
@@ -598,8 +605,10 @@ keyspace_scan(struct coord *coord, struct routing *routing,
     call->scan_end = 0;
     if (owns_all(coord) || !scan_read_cursor(call->args[1], &cursor))
         return scan_here(coord, routing, call);
-    if (routing->op == NULL && routing->asker.client != NULL)
-        return begin_scan(coord, routing, call, cursor);
+    if (is_first_attempt(routing))
+        return leased_keyspace_run(coord, call)
+                   ? execute_finish(coord, routing, call, start)
+                   : begin_scan(coord, routing, call, cursor);
     if (routing->op != NULL &&
         (routing->op->parts != NULL || (routing->asker.parent != NULL &&
                                         routing->asker.parent->cross != NULL)))

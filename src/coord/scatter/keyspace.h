@@ -1,10 +1,11 @@
 /*
  * keyspace.h - KEYS, DBSIZE, RANDOMKEY and SCAN in a ring.
  *
- * They run here if this node owns every slot and all are settled. Otherwise,
- * and in a cross-node transaction, the first three are broadcast. SCAN reads a
- * window of slots (scan_window.h), or takes steps. A step covers slots of one
- * node, and is followed by further steps as long as it finds nothing.
+ * They run here if this node leads every slot, or has a lease on all
+ * (leased_keyspace.h). Otherwise, and in a cross-node transaction, the first
+ * three are broadcast. SCAN reads a window of slots (scan_window.h), or takes
+ * steps. A step covers slots of one node, and is followed by further steps as
+ * long as it finds nothing.
  */
 #ifndef COORD_SCATTER_KEYSPACE_H
 #define COORD_SCATTER_KEYSPACE_H

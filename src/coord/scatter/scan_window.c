@@ -1,11 +1,10 @@
 #include "coord/scatter/scan_window.h"
 
-#include "base/memory.h"
 #include "command/server/cluster/cluster.h"
 #include "coord/op.h"
 #include "coord/route.h"
+#include "coord/scatter/primary_slots.h"
 #include "store/moving.h"
-#include "store/reclaim.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,43 +12,33 @@
 enum { FIRST_OPTION = 2, LOCAL_SLOTS_MAX = 256 };
 
 struct parts *
-scan_window_requests(const struct coord *coord, const struct cmd_call *call,
+scan_window_requests(struct coord *coord, const struct cmd_call *call,
                      enum join join, struct store_span window, uint64_t count)
 {
     struct parts *parts = parts_new(join, 2);
-    uint8_t(*bitmaps)[SLOT_COUNT / 8] = NULL;
+    uint32_t primaries;
+    const struct primary_slots *all = primary_slots_all(coord, &primaries);
+    uint8_t bitmap[SLOT_COUNT / 8];
     struct buf head = {0};
 
-    ASSERT(parts->count == 0);
-    for (uint64_t slot = window.cursor >> 32; slot < window.end; slot++) {
-        uint32_t number = route_primary(coord, (uint32_t)slot), i = 0;
+    for (uint32_t i = 0; i < primaries; i++) {
+        struct part *part;
 
-        if (window.skipped != NULL &&
-            shards_has(window.skipped, (uint32_t)slot))
-            continue;
-        while (i < parts->count && parts->part[i].number != number)
-            i++;
-        if (i == parts->count) {
-            parts_add(parts, number)->db = (uint8_t)call->client->db;
-            parts->has_gap |= number == RING_NOBODY;
-            bitmaps = mem_must_array(bitmaps, i + 1, sizeof(*bitmaps));
-            memset(bitmaps[i], 0, sizeof(*bitmaps));
-        }
-        bitmaps[i][slot / 8] |= (uint8_t)(1U << slot % 8);
-    }
-    for (uint32_t i = 0; i < parts->count; i++) {
+        if (primary_slots_write(&all[i], window, bitmap) == 0) continue;
+        part = parts_add(parts, all[i].number);
+        part->db = (uint8_t)call->client->db;
+        parts->has_gap |= all[i].number == RING_NOBODY;
         head.used = 0;
         wire_put_u64(&head, window.cursor);
         wire_put_u64(&head, count);
-        wire_put_raw(&head, bytes_of(bitmaps[i], sizeof(*bitmaps)));
-        parts_put_args(&parts->part[i],
+        wire_put_raw(&head, bytes_of(bitmap, sizeof(bitmap)));
+        parts_put_args(part,
                        (const struct bytes[]){BYTES_LIT("kula.scan_ahead"),
                                               buf_bytes(&head)},
                        FIRST_OPTION);
-        parts_put_args(&parts->part[i], call->args + FIRST_OPTION,
+        parts_put_args(part, call->args + FIRST_OPTION,
                        call->arg_count - FIRST_OPTION);
     }
-    mem_free(bitmaps);
     buf_deinit(&head);
     if (parts->count > 0 && !parts->has_gap) return parts;
     parts_free(parts);
@@ -70,7 +59,7 @@ scan_window_open(struct wire_reader *reply, uint32_t switches)
 /* Find the end of a window, by taking this node's slots as a sample of all.
  * Return false if the window is short, and all here. */
 static bool
-measure(const struct coord *coord, uint32_t db, uint64_t count,
+measure(struct coord *coord, uint32_t db, uint64_t count,
         struct store_span *window)
 {
     /* The margin keeps most windows above COUNT, despite the sampling. */
@@ -78,6 +67,8 @@ measure(const struct coord *coord, uint32_t db, uint64_t count,
     double share = 1 - (double)(window->cursor & UINT32_MAX) / 0x1p32;
     uint32_t slots = 0, own = 0;
 
+    window->end = coord->view->slot_count;
+    if (primary_slots_own(coord)->count == 0) return true;
     for (window->end = (uint32_t)(window->cursor >> 32);
          window->end < coord->view->slot_count &&
          (keys == 0 || keys * slots < wanted * own);
@@ -89,15 +80,13 @@ measure(const struct coord *coord, uint32_t db, uint64_t count,
         slots++;
         if (!route_has_whole_slot(coord, slot)) continue;
         own++;
-        store_lock_lazily(coord->store, slot); /* an estimate will do */
         keys += share * (double)store_slot_keys(coord->store, slot, db);
-        store_unlock(coord->store, slot);
     }
     return own < slots || slots > LOCAL_SLOTS_MAX;
 }
 
 struct parts *
-scan_window_plan(const struct coord *coord, const struct cmd_call *call,
+scan_window_plan(struct coord *coord, const struct cmd_call *call,
                  uint64_t cursor, uint64_t count)
 {
     struct store_span window = {

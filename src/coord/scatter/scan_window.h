@@ -24,7 +24,7 @@ scan_window_position(const struct store_key *key)
 
 /* Return a request for each primary of the window that looks at up to `count`
  * keys, or NULL if a slot has no primary. */
-struct parts *scan_window_requests(const struct coord *coord,
+struct parts *scan_window_requests(struct coord *coord,
                                    const struct cmd_call *call, enum join join,
                                    struct store_span window, uint64_t count);
 /* Read a reply up to its names. Return where the primary has stopped, or 0
@@ -33,9 +33,8 @@ uint64_t scan_window_open(struct wire_reader *reply, uint32_t switches);
 
 /* Return the requests for a valid SCAN. Return NULL if a local step would do,
  * or if the primaries cannot be asked. */
-struct parts *scan_window_plan(const struct coord *coord,
-                               const struct cmd_call *call, uint64_t cursor,
-                               uint64_t count);
+struct parts *scan_window_plan(struct coord *coord, const struct cmd_call *call,
+                               uint64_t cursor, uint64_t count);
 /* Write the op's reply. Return false if some primary has not answered. */
 bool scan_window_join(const struct coord *coord, struct op *op);
 

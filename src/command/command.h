@@ -20,6 +20,7 @@
 #include "base/chain.h"
 #include "base/feature_level.h"
 #include "base/histogram.h"
+#include "base/memory.h"
 #include "base/metrics.h"
 #include "base/rng.h"
 #include "command/acl/state.h"
@@ -588,6 +589,8 @@ struct cmd_env {
     struct disk_tier_buffer passing_room;
     /* Of the current input, or NULL: received_args.h */
     struct received_args *received;
+    struct mem_facts allocator; /* for INFO and MEMORY */
+    int64_t allocator_until_ms;
 };
 
 /* Prepare zeroed memory for commands. Call cmd_table_init() first. */

@@ -21,6 +21,7 @@
 #include "command/server/stats/slowlog.h"
 #include "command/txn/multi.h"
 #include "coord/coord.h"
+#include "coord/scatter/primary_slots.h"
 #include "log/room.h"
 #include "node/direct_set.h"
 #include "node/housekeeping.h"
@@ -38,6 +39,7 @@
 #include "node/view/relay.h"
 #include "pubsub/hub.h"
 #include "pubsub/waiters.h"
+#include "replication/host/read_leases.h"
 #include "script/scripts.h"
 #include "sentinel/sentinel.h"
 #include "sentinel/sentinel_host.h"
@@ -163,16 +165,18 @@ host_own_slots(const struct cmd_env *env, struct census_slots *slots)
     const struct ring *ring = node->ring;
     const struct ring_map *map =
         ring != NULL ? ring_view_map(ring->view) : NULL;
-    uint32_t end = store_slot_count(env->shared->store);
+    const struct primary_slots *own;
 
-    slots->owned_count =
-        map != NULL ? ring_map_owned(map, ring->view->self) : end;
-    for (uint32_t slot = 0; slot < end; slot++) {
-        if (map != NULL && ring_primary(ring, slot) != ring->view->self)
-            continue;
-        slots->led[slot / 64] |= UINT64_C(1) << slot % 64;
-        slots->led_count++;
-    }
+    slots->owned_count = map != NULL ? ring_map_owned(map, ring->view->self)
+                                     : store_slot_count(env->shared->store);
+    slots->is_alone = map == NULL || ring->view->is_alone;
+    if (slots->is_alone) return;
+    own = primary_slots_own(env->coordinator->self);
+    slots->led = own->slots;
+    slots->led_count = own->count;
+    slots->has_lease =
+        sets_status(ring->sets)->total == 1 &&
+        read_leases_cover(ring->sets, 0, read_leases_now_ms(ring->sets));
 }
 
 static const struct cmd_host host = {

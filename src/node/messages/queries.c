@@ -113,7 +113,7 @@ answer(struct worker *worker, enum peer_topic topic, struct bytes question,
     } else if (topic == TOPIC_DATABASES) {
         info_keyspace_answer(worker_shared(worker)->store, out);
     } else if (topic == TOPIC_KEY_CENSUS) {
-        key_census_answer(worker_env(worker), out);
+        (void)key_census_answer(worker_env(worker), false, out);
     } else if (topic == TOPIC_SETTING) {
         config_set_adopt(worker, question);
     } else if (topic == TOPIC_REPORTS) {

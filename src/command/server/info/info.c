@@ -8,6 +8,7 @@
 #include "command/server/cluster/cluster.h"
 
 #include "base/memory.h"
+#include "base/number.h"
 #include "command/server/admin.h"
 #include "command/server/connection/role.h"
 #include "command/server/info/info_keyspace.h"
@@ -69,10 +70,15 @@ info_human(char out[24], uint64_t bytes)
     }
 }
 
+/* Some clients send INFO on each connection, and printf is slow. */
 static void
 put_int(struct info *info, const char *name, int64_t value)
 {
-    buf_must_printf(info->out, "%s:%lld\r\n", name, (long long)value);
+    char digits[24] = ":";
+
+    buf_must_add(info->out, name, strlen(name));
+    buf_must_add(info->out, digits, 1 + number_format_int(digits + 1, value));
+    buf_must_add(info->out, "\r\n", 2);
 }
 
 /* A value may be a path, which must not end the line. */
@@ -313,7 +319,7 @@ info_memory_section(struct info *info)
 {
     struct info_memory memory;
 
-    info_memory(info->shared, &memory);
+    info_memory(info->call->env, &memory);
     info_memory_used(info, &memory);
     put_size(info, "maxmemory",
              (uint64_t)settings_int(info->shared->settings, SETTING_MAXMEMORY));

@@ -29,7 +29,7 @@ struct info_memory {
     uint64_t allocated_bytes, active_bytes, resident_bytes;
     uint64_t keys;
 };
-void info_memory(const struct cmd_shared *shared, struct info_memory *memory);
+void info_memory(struct cmd_env *env, struct info_memory *memory);
 /* What lives in the log: all objects, with the heads of their frames. */
 uint64_t info_live_bytes(const struct store *store);
 /* "1.39M", as Redis writes sizes for people. */

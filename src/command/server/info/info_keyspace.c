@@ -78,17 +78,21 @@ static void
 reply_ring(struct cmd_call *call, struct bytes text, size_t at)
 {
     struct buf context = {0}, own = {0};
+    bool is_complete = key_census_answer(call->env, true, &own);
 
-    key_census_answer(call->env, &own);
     wire_put_bytes(&context, bytes_of(text.data, at));
     wire_put_bytes(&context, bytes_of(text.data + at, text.size - at));
     wire_put_bytes(&context, buf_bytes(&own));
-    call->env->shared->host->ask_peers(
-        call, &(struct peer_query){.topic = TOPIC_KEY_CENSUS,
-                                   .timeout_ms = TIMEOUT_MS,
-                                   .merge = wire_put_bytes,
-                                   .finish = finish_ring,
-                                   .context = buf_bytes(&context)});
+    if (is_complete) {
+        finish_ring(call->env, buf_bytes(&context), 0, call->reply);
+    } else {
+        call->env->shared->host->ask_peers(
+            call, &(struct peer_query){.topic = TOPIC_KEY_CENSUS,
+                                       .timeout_ms = TIMEOUT_MS,
+                                       .merge = wire_put_bytes,
+                                       .finish = finish_ring,
+                                       .context = buf_bytes(&context)});
+    }
     buf_deinit(&context);
     buf_deinit(&own);
 }

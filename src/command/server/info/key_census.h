@@ -11,14 +11,19 @@
 #define COMMAND_SERVER_INFO_KEY_CENSUS_H
 
 #include "command/command.h"
+#include "store/reclaim.h"
 
 struct census_slots {
-    uint64_t led[SLOT_COUNT / 64]; /* this node is their primary */
+    struct slot_bitmap led; /* this node is their primary */
     uint32_t led_count, owned_count;
+    bool is_alone;  /* then it leads all slots, whatever `led` says */
+    bool has_lease; /* on all slots, so its copy is current */
 };
 
-/* Append this node's answer. No slot may be locked. */
-void key_census_answer(const struct cmd_env *env, struct buf *answer);
+/* Append this node's answer, and return true if no other is needed. No slot may
+ * be locked. */
+bool key_census_answer(const struct cmd_env *env, bool is_for_self,
+                       struct buf *answer);
 /* Append INFO's lines. Each of the answers is preceded by its length. */
 void key_census_print(struct bytes answers, uint32_t slot_count,
                       struct buf *out);

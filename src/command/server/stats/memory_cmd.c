@@ -29,15 +29,27 @@ info_used_bytes(const struct cmd_shared *shared)
     return live_bytes(&stats);
 }
 
-void
-info_memory(const struct cmd_shared *shared, struct info_memory *memory)
+/* The allocator takes as long for them as the rest of INFO. As in Redis, they
+ * may be 100 ms old. */
+static struct mem_facts
+recent_facts(struct cmd_env *env)
 {
+    if (env->now_ms >= env->allocator_until_ms) {
+        mem_facts(&env->allocator);
+        env->allocator_until_ms = env->now_ms + 100;
+    }
+    return env->allocator;
+}
+
+void
+info_memory(struct cmd_env *env, struct info_memory *memory)
+{
+    const struct cmd_shared *shared = env->shared;
+    struct mem_facts facts = recent_facts(env);
     struct store_stats stats;
-    struct mem_facts facts;
     uint32_t i;
 
     store_stats(shared->store, &stats);
-    mem_facts(&facts);
     *memory = (struct info_memory){
         .limited_bytes = stats.used_bytes,
         .used_bytes = live_bytes(&stats),
@@ -138,7 +150,7 @@ admin_memory_stats(struct cmd_call *call)
     int64_t pairs = 27;
     uint64_t net;
 
-    info_memory(call->env->shared, &memory);
+    info_memory(call->env, &memory);
     net = memory.used_bytes - min_u64(memory.startup_bytes, memory.used_bytes);
     admin_pair_int(reply, "peak.allocated", (int64_t)memory.peak_bytes);
     admin_pair_int(reply, "total.allocated", (int64_t)memory.used_bytes);
@@ -245,7 +257,7 @@ admin_memory_doctor(struct cmd_call *call)
     struct info_memory memory;
     uint64_t limit = (uint64_t)settings_int(settings, SETTING_MAXMEMORY);
 
-    info_memory(call->env->shared, &memory);
+    info_memory(call->env, &memory);
     out->used = 0;
     if (memory.used_bytes < memory.startup_bytes + 5 * 1024 * 1024) {
         buf_must_printf(out, "Hardly any memory is used: there is nothing to "

@@ -158,6 +158,13 @@ key_locks_prefetch(struct cmd_call *call)
 }
 
 bool
+key_locks_add_placeholder(struct cmd_call *call)
+{
+    call->key = store_key(call->store, call->client->db, BYTES_LIT(""));
+    return key_locks_append(call, &call->env->keys, &call->key);
+}
+
+bool
 key_locks_locate(struct cmd_call *call)
 {
     const struct named_command command = {call->spec, call->args,
@@ -169,14 +176,11 @@ key_locks_locate(struct cmd_call *call)
               : key_locks_append_command(call, &command)))
         return false;
     /* A script without declared keys is routed to its pinned database's slot.
-     */
+     * One that has a guard has been routed by the same key. */
     if (UNLIKELY(call->key_count == 0) && (call->spec->flags & CMD_NESTS) &&
-        slot_db_is_pinned(store_pinned_dbs(call->store), command.db)) {
-        struct store_key key =
-            store_key(call->store, command.db, BYTES_LIT(""));
-
-        if (!key_locks_append(call, &call->env->keys, &key)) return false;
-    }
+        (slot_db_is_pinned(store_pinned_dbs(call->store), command.db) ||
+         (call->guard != NULL && call->nest == NULL)))
+        return key_locks_add_placeholder(call);
     if (call->key_count > 0) call->key = call->keys[0];
     return true;
 }

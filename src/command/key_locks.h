@@ -14,6 +14,10 @@ bool key_locks_locate(struct cmd_call *call);
 WARN_UNUSED bool key_locks_append(struct cmd_call *call, struct key_list *list,
                                   const struct store_key *key);
 
+/* Give a script that declares no key the empty one, to be routed by it. Return
+ * false if out of memory. */
+WARN_UNUSED bool key_locks_add_placeholder(struct cmd_call *call);
+
 struct named_command {
     const struct cmd_spec *spec;
     const struct bytes *args; /* as many as its row allows */

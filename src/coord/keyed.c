@@ -1,9 +1,15 @@
 #include "coord/keyed.h"
 
+#include "base/feature_level.h"
+#include "command/key_locks.h"
+#include "command/scripting.h"
+#include "command/txn/nest.h"
+#include "command/txn/nested.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
 #include "coord/one_set/route.h"
+#include "coord/queue/client_order.h"
 #include "coord/route.h"
 #include "coord/scatter/multi_key.h"
 #include "coord/state.h"
@@ -42,14 +48,69 @@ run_at_any_peer(struct coord *coord, struct routing *routing,
         "LOADING this node is starting and reaches no other; retry");
 }
 
+/* As a write, a script that cannot write would have its reply logged, and be
+ * refused by a full disk. */
+static bool
+is_read_sent_as_write(const struct cmd_call *call)
+{
+    const struct cmd_spec *spec = call->spec;
+
+    return (spec->flags & CMD_WRITE) &&
+           (scripting_is_eval(spec) || scripting_is_evalsha(spec)) &&
+           call->env->shared->scripting->only_reads(call->env, spec,
+                                                    call->args[1]);
+}
+
+/* Return true if a script that has stopped here can run in the only set. An
+ * older primary would run it without the guard of its log. */
+static bool
+belongs_in_set(const struct coord *coord, const struct op *op,
+               const struct cmd_call *call)
+{
+    const struct sets *sets = coord->ordered.sets;
+
+    return op->asker.parent == NULL && local_nest_has_met_key(call->env) &&
+           cmd_has_level(call->env->shared, FEATURE_LEVEL_9) &&
+           sets_status(sets)->total == 1 && sets_is_ordered(sets, 0) &&
+           !is_read_sent_as_write(call);
+}
+
+/* A script that declares no key starts here, so it needs no quorum unless it
+ * touches one. Then it starts again, like a script that declares an unused key,
+ * or else as a cross-node transaction. */
+static struct outcome
+run_keyless_script(struct coord *coord, struct routing *routing,
+                   struct cmd_call *call)
+{
+    struct op *op = routing->op;
+
+    if (op == NULL || !(set_route_is_bound(op) || op_has(op, OP_HAS_TRIED))) {
+        struct outcome outcome = execute_local(coord, routing, call);
+
+        op = outcome.op;
+        if (outcome.kind != OUTCOME_RUN_AGAIN ||
+            !belongs_in_set(coord, op, call))
+            return outcome;
+        op->history &= (uint16_t)~OP_CROSS;
+        client_order_stop(op->asker.client);
+    }
+    return key_locks_add_placeholder(call)
+               ? run_in_set(coord, routing, call)
+               : op_error(coord, op, "ERR out of memory");
+}
+
 struct outcome
 keyed_run(struct coord *coord, struct routing *routing, struct cmd_call *call)
 {
     uint32_t count;
 
     (void)cmd_located_keys(call, &count);
-    if (UNLIKELY(count == 0 || coord_is_alone(coord)))
+    if (UNLIKELY(coord_is_alone(coord)))
         return execute_local(coord, routing, call);
+    if (UNLIKELY(count == 0))
+        return nested_is_script(call->spec)
+                   ? run_keyless_script(coord, routing, call)
+                   : execute_local(coord, routing, call);
     return ring_view_map(coord->view) != NULL
                ? run_in_set(coord, routing, call)
                : run_at_any_peer(coord, routing, call);

@@ -66,6 +66,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_forget.c \
 	tests/sim/stories/coord_probe.c \
 	tests/sim/stories/ring_stories_holders.c \
+	tests/sim/stories/ring_stories_keyless.c \
 	tests/sim/stories/ring_stories_keys.c \
 	tests/sim/stories/ring_stories_last_node.c \
 	tests/sim/stories/ring_stories_lean.c \

@@ -57,7 +57,7 @@ struct local_nest {
     uint32_t depth;
     uint32_t declared; /* how many keys the command names */
     uint64_t work, writes, started_ticks;
-    bool has_room;
+    bool has_room, has_met_key;
     uint32_t lane; /* of this command; TIMELINE_LANES: it has run no function */
     uint64_t undone[TIMELINE_LANES]; /* each undo begins a new timeline */
 };
@@ -191,6 +191,7 @@ admit(struct nest *nest, const struct store_key *key)
 
     if (outer->all_held || key_set_find(&local->admitted, key) != KEY_SET_NONE)
         return true;
+    local->has_met_key = true;
     if (holder == NULL) { /* a batch of reads cannot take further keys */
         hand_over(local);
         return false;
@@ -416,7 +417,7 @@ local_nest_run(struct cmd_call *call)
         is_patient(call) ? PATIENT_EFFECTS * EFFECTS_MOST : EFFECTS_MOST;
 
     local->outer = call;
-    local->nest.is_abandoned = false;
+    local->nest.is_abandoned = local->has_met_key = false;
     local->has_room |= call->all_held;
     local->lane = TIMELINE_LANES;
     local->work = local->writes = 0;
@@ -449,6 +450,12 @@ void
 local_nest_forget(struct cmd_call *call)
 {
     call->key_count = call->env->local_nest->declared;
+}
+
+bool
+local_nest_has_met_key(const struct cmd_env *env)
+{
+    return env->local_nest->has_met_key;
 }
 
 void

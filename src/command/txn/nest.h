@@ -75,6 +75,10 @@ void local_nest_join(struct cmd_call *call, struct cmd_call *batch,
  */
 void local_nest_run(struct cmd_call *call);
 void local_nest_forget(struct cmd_call *call);
+/* Return true if the worker's last such command has asked for an undeclared
+ * key.
+ */
+bool local_nest_has_met_key(const struct cmd_env *env);
 void local_nest_free(struct local_nest *local);
 
 #endif

@@ -80,9 +80,8 @@ post(struct recorder *recorder)
     }
     atomic_store(&recorder->is_done, false);
     message = observe_message(observation);
-    recorder->is_posted =
-        loops_post(recorder->loops,
-                   node_shared(recorder->node)->worker_count - 1, message);
+    recorder->is_posted = loops_post(
+        recorder->loops, loops_idlest_worker(recorder->loops), message);
     if (!recorder->is_posted) message_free(message);
 }
 

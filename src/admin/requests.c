@@ -123,14 +123,13 @@ pause_after(struct requests *all, const struct job *job)
                      min_u64((uint64_t)busy_us * PAUSE_FACTOR, PAUSE_MAX_US);
 }
 
-/* Worker 0 has the most background work, so use the last one. */
 static void
 post(struct requests *all, struct job *job)
 {
     struct message *message = observe_message(&job->observation);
 
-    job->is_posted = loops_post(
-        all->loops, node_shared(all->node)->worker_count - 1, message);
+    job->is_posted =
+        loops_post(all->loops, loops_idlest_worker(all->loops), message);
     if (job->is_posted) {
         all->posted_count++;
     } else {

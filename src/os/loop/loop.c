@@ -366,6 +366,23 @@ loops_post(struct loops *all, uint32_t to, struct message *message)
     return inbox_put_message(&all->loops[to].inbox, message);
 }
 
+uint32_t
+loops_idlest_worker(const struct loops *all)
+{
+    uint32_t best = 0;
+    int64_t best_ms = 0;
+
+    for (uint32_t i = all->worker_count; i-- > 0;) {
+        int64_t turn_ms = atomic_load(&all->loops[i].turn_ms);
+
+        if (turn_ms == 0) return i;
+        if (turn_ms <= best_ms) continue;
+        best = i;
+        best_ms = turn_ms;
+    }
+    return best;
+}
+
 void
 loops_wake(struct loops *all, uint32_t worker, struct session *session)
 {

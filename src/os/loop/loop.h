@@ -49,6 +49,9 @@ WARN_UNUSED int loops_run(struct loops *loops, struct node *node,
  * starts at 0. A turn in progress counts with its length. Any thread. */
 uint64_t loops_busy_us(const struct loops *all, uint32_t worker,
                        uint64_t *total_us);
+/* Return the last worker that is between turns, or else the one whose turn is
+ * the youngest. Worker 0 has the most background work. Any thread. */
+uint32_t loops_idlest_worker(const struct loops *all);
 /* A graceful stop; any thread, repeated calls are fine. */
 void loops_stop(struct loops *loops);
 /* tcp-keepalive of connections to come, both ways; any thread. */

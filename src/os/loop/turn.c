@@ -49,18 +49,23 @@ counter(struct loop *loop, bool is_bus)
     return is_bus ? &loop->peer_count : &loop->conn_count;
 }
 
-/* The worker with the fewest connections of the kind; on a tie this one. */
+/* The worker with the fewest connections of the kind; on a tie this one. A new
+ * client, which may be a health check, is kept from a slow command. */
 static struct loop *
 pick_worker(struct loop *loop, bool is_bus)
 {
+    enum { SLOW_TURN_MS = 250 };
     struct loop *best = loop;
     uint32_t least = atomic_load(counter(loop, is_bus)), i;
 
     for (i = 0; i < loop->all->worker_count; i++) {
         struct loop *other = &loop->all->loops[i];
         uint32_t count = atomic_load(counter(other, is_bus));
+        int64_t turn_ms = atomic_load(&other->turn_ms);
 
-        if (count >= least) continue;
+        if (count >= least ||
+            (!is_bus && turn_ms != 0 && loop->now_ms - turn_ms >= SLOW_TURN_MS))
+            continue;
         least = count;
         best = other;
     }

@@ -242,6 +242,8 @@ struct cmd_host {
     void (*feed)(struct cmd_call *call);
     /* what this node knows of its ring (or that it is alone): the reply */
     void (*ring)(struct cmd_call *call, enum cmd_ring_report what);
+    /* append the lines of INFO services to env->scratch */
+    void (*services)(struct cmd_call *call);
     /* KULA.PREFIX SET and DEL (all of the rule says nothing): all nodes are
      * told; NULL, or the error text for the client */
     const char *(*prefix)(struct cmd_call *call,

@@ -125,6 +125,13 @@ worker_running(const struct worker *worker)
     return worker->running;
 }
 
+void
+worker_request_steps(struct worker *worker)
+{
+    if (worker->steps_since_ms == INT64_MAX)
+        worker->steps_since_ms = worker->env->now_ms;
+}
+
 struct reply *
 worker_reply(struct worker *worker)
 {

@@ -26,17 +26,18 @@
 
 enum {
     UNSENT_MOST = LINK_OUT_HARD / 2, /* above any backlog of entries */
-    STEP_KEYS = 1024,                /* evicted for one member in one turn */
+    STEP_KEYS = 64,                  /* evicted for one member in one step */
     ASK_SHARE = 256,         /* ask once this part of maxmemory is due ... */
     ASK_BYTES = 1024 * 1024, /* ... or this much */
     ASK_AGAIN_MS = 20,       /* while a shortage lasts */
     DEBT_SHARE = 8,   /* at most this part of the data is owed to one member */
     DEFER_SHARE = 16, /* a node that leads less of its keys defers eviction */
     CENSUS_MS = 250,
-    ANSWER_MS = 2000,  /* until an EVICT_KEYS frame counts as lost */
-    DELAY_MS = 1000,   /* a request to delay writes lasts so long ... */
-    RENEW_MS = 200,    /* ... and is repeated so often */
-    GOSSIP_TICKS = 30, /* until all members' flags reflect a new policy */
+    CENSUS_SLOTS = 1024, /* in one step */
+    ANSWER_MS = 2000,    /* until an EVICT_KEYS frame counts as lost */
+    DELAY_MS = 1000,     /* a request to delay writes lasts so long ... */
+    RENEW_MS = 200,      /* ... and is repeated so often */
+    GOSSIP_TICKS = 30,   /* until all members' flags reflect a new policy */
 };
 
 /* A member that owns slots together with this node, or this node itself. */
@@ -46,6 +47,12 @@ struct fellow {
     uint64_t keys;   /* unprotected, in the slots that it leads */
     uint64_t debt;   /* bytes to evict for it */
     uint64_t credit; /* bytes recently evicted in `shared` without its asking */
+};
+
+/* The same figures, while a census is under way. */
+struct tally {
+    uint32_t shared, led;
+    uint64_t keys;
 };
 
 struct evictions {
@@ -63,6 +70,8 @@ struct evictions {
     struct fellow fellows[RING_NUMBERS]; /* by member number */
     uint32_t fellow_end;                 /* above the highest number in use */
     uint64_t keys;                       /* the sum over all fellows */
+    struct tally tallies[RING_NUMBERS];
+    uint32_t uncounted; /* slots; 0: no census is under way */
     int64_t census_due_ms, ask_due_ms, answer_due_ms;
     uint64_t lists_sent;
     uint64_t unmatched_bytes; /* evicted here since the others were asked */
@@ -123,38 +132,46 @@ count_slot(struct ring *ring, uint32_t slot, const struct ring_list *list)
     keys = store_slot_candidates(view->store, slot);
     primary = is_led ? view->self : ring_primary(ring, slot);
     if (primary == view->self && !is_led) return;
-    evictions->fellows[primary].led++;
-    evictions->fellows[primary].keys += keys;
-    evictions->keys += keys;
+    evictions->tallies[primary].led++;
+    evictions->tallies[primary].keys += keys;
     for (i = 0; i < list->count; i++) {
-        evictions->fellows[list->owners[i]].shared += is_led;
+        evictions->tallies[list->owners[i]].shared += is_led;
         if (list->owners[i] >= evictions->fellow_end)
             evictions->fellow_end = list->owners[i] + 1u;
     }
 }
 
-/* Count who leads how many of this node's keys, unless that was just done. */
 static void
-take_census(struct worker *worker)
+end_census(struct evictions *evictions, const struct ring_view *view)
 {
-    struct ring *ring = worker_ring(worker);
+    evictions->keys = 0;
+    for (uint32_t i = 0; i < evictions->fellow_end; i++) {
+        evictions->fellows[i].shared = evictions->tallies[i].shared;
+        evictions->fellows[i].led = evictions->tallies[i].led;
+        evictions->fellows[i].keys = evictions->tallies[i].keys;
+        evictions->keys += evictions->tallies[i].keys;
+    }
+    store_share_eviction(view->store,
+                         evictions->fellows[view->self].keys < evictions->keys);
+    store_defer_eviction(view->store,
+                         evictions->fellows[view->self].keys * DEFER_SHARE <
+                             evictions->keys);
+}
+
+/* Go on with any census, for up to so many slots. */
+static void
+count_slots(struct ring *ring, uint32_t count)
+{
     struct evictions *evictions = state_of(ring);
     const struct ring_view *view = ring_view(ring);
     const struct ring_map *map = ring_view_map(view);
     bool may_wait = true;
-    uint32_t i;
 
     /* Locking every slot would free all flushed keys in one turn. */
-    if (worker_env(worker)->now_ms < evictions->census_due_ms ||
-        store_is_reclaiming(view->store))
-        return;
-    evictions->census_due_ms = worker_env(worker)->now_ms + CENSUS_MS;
-    evictions->keys = 0;
-    for (i = 0; i < evictions->fellow_end; i++) {
-        evictions->fellows[i].shared = evictions->fellows[i].led = 0;
-        evictions->fellows[i].keys = 0;
-    }
-    for (i = 0; i < view->slot_count; i++) {
+    if (store_is_reclaiming(view->store)) evictions->uncounted = 0;
+    if (evictions->uncounted == 0) return;
+    for (; count > 0 && evictions->uncounted > 0; count--) {
+        uint32_t i = view->slot_count - evictions->uncounted--;
         const struct ring_list *list = ring_map_list(map, i);
 
         if (!ring_list_owns(list, view->self)) continue;
@@ -165,11 +182,24 @@ take_census(struct worker *worker)
             may_wait = false; /* a slow command may have many slots */
         }
     }
-    store_share_eviction(view->store,
-                         evictions->fellows[view->self].keys < evictions->keys);
-    store_defer_eviction(view->store,
-                         evictions->fellows[view->self].keys * DEFER_SHARE <
-                             evictions->keys);
+    if (evictions->uncounted == 0) end_census(evictions, view);
+}
+
+/* Have the steps count who leads how many of this node's keys, unless that was
+ * just done. Until they have, the last figures apply. */
+static void
+begin_census(struct worker *worker)
+{
+    const struct ring *ring = worker_ring(worker);
+    struct evictions *evictions = state_of(ring);
+
+    if (worker_env(worker)->now_ms < evictions->census_due_ms ||
+        evictions->uncounted > 0 || store_is_reclaiming(ring_view(ring)->store))
+        return;
+    evictions->census_due_ms = worker_env(worker)->now_ms + CENSUS_MS;
+    evictions->uncounted = ring_view(ring)->slot_count;
+    memset(evictions->tallies, 0, evictions->fellow_end * sizeof(struct tally));
+    worker_request_steps(worker);
 }
 
 /* Evicting for one member also frees memory on the slots' other owners. */
@@ -228,7 +258,7 @@ share_evictions(struct worker *worker, const struct store_pressure *pressure)
     uint32_t self = ring_view(ring)->self;
     uint64_t own;
 
-    take_census(worker);
+    begin_census(worker);
     own = max_u64(evictions->fellows[self].keys, evictions->keys / DEFER_SHARE);
     credit_others(ring, self, pressure->evicted_bytes);
     evictions->unmatched_bytes += pressure->evicted_bytes;
@@ -256,7 +286,7 @@ share_shortage(struct worker *worker, uint64_t short_bytes)
     }
     evictions->short_bytes = short_bytes;
     if (bytes == 0) return;
-    take_census(worker);
+    begin_census(worker);
     ask_others(worker, bytes, evictions->keys);
     own->debt += scaled(bytes, own->keys, evictions->keys);
     atomic_store(&evictions->has_debt, true);
@@ -298,7 +328,6 @@ pay_debts(struct worker *worker)
     uint32_t i;
 
     atomic_store(&state_of(ring)->has_debt, false);
-    take_census(worker);
     store_stats(ring_view(ring)->store, &stats);
     for (i = 1; i < state_of(ring)->fellow_end; i++)
         pay_debt(worker, i, stats.object_bytes);
@@ -342,17 +371,36 @@ evict_ship(struct worker *worker)
         store_relieve(ring_view(ring)->store, worker_env(worker)->wall_ms);
     if (pressure.evicted_bytes > 0) share_evictions(worker, &pressure);
     share_shortage(worker, pressure.short_bytes);
+    if (evict_is_waiting(ring)) worker_request_steps(worker);
+}
+
+static bool
+may_count(const struct worker *worker)
+{
+    const struct ring *ring = worker_ring(worker);
+
+    return ring_is_joined(ring) && ring_view_map(ring_view(ring)) != NULL &&
+           !worker_shared(worker)->awaits_division;
+}
+
+/* Debts are paid by fresh figures, so a census comes first. */
+static bool
+evict_step(struct worker *worker)
+{
+    struct ring *ring = worker_ring(worker);
+
+    if (!may_count(worker)) return false;
+    if (evict_is_waiting(ring)) begin_census(worker);
+    count_slots(ring, CENSUS_SLOTS);
+    if (state_of(ring)->uncounted > 0) return true;
     if (evict_is_waiting(ring)) pay_debts(worker);
+    return evict_is_waiting(ring);
 }
 
 void
 evict_second(struct worker *worker)
 {
-    struct ring *ring = worker_ring(worker);
-
-    if (ring_is_joined(ring) && ring_view_map(ring_view(ring)) != NULL &&
-        !worker_shared(worker)->awaits_division)
-        take_census(worker);
+    if (may_count(worker)) begin_census(worker);
 }
 
 /* Two workers may race here. Worker 0 then corrects it in its next turn. */
@@ -444,7 +492,8 @@ evict_ask_for_keys(struct worker *worker, struct bytes nominees)
     struct buf *out = &worker_bus(worker)->scratch;
 
     if (!ring_is_joined(ring) || ring_view_map(ring_view(ring)) == NULL) return;
-    take_census(worker);
+    begin_census(worker);
+    count_slots(ring, UINT32_MAX);
     if (!evict_awaits_answer(worker)) /* discount lost and late answers */
         state_of(ring)->lists_sent = state_of(ring)->lists_answered;
     state_of(ring)->answer_due_ms = worker_env(worker)->now_ms + ANSWER_MS;
@@ -472,7 +521,8 @@ evict_ask_for_bytes(struct worker *worker, uint64_t bytes)
 
     if (!ring_is_joined(ring) || ring_view_map(ring_view(ring)) == NULL)
         return false;
-    take_census(worker);
+    begin_census(worker);
+    count_slots(ring, UINT32_MAX);
     ask_others(worker, bytes, evictions->keys);
     return evictions->keys > evictions->fellows[ring_view(ring)->self].keys;
 }
@@ -542,5 +592,6 @@ const struct service evict_service = {
     .id = SERVICE_EVICT,
     .node_bytes = sizeof(struct evictions),
     .tick = evict_tick,
+    .step = evict_step,
     .deadline_ms = deadline_ms,
 };

@@ -126,10 +126,16 @@ housekeeping_store(struct worker *worker)
 
         training_allow(env->shared->store, has_level_8);
         compression_hold_back(env->shared->store, !has_level_8, env->wall_ms);
-        note_expiry(worker, store_tick(env->shared->store, rss_bytes,
-                                       EXPIRE_BUDGET, env->wall_ms));
+        note_expiry(worker, store_begin_tick(env->shared->store, rss_bytes,
+                                             EXPIRE_BUDGET, env->wall_ms));
         store_age_key_use(env->shared->store, env->now_ms, env->wall_ms);
         prefix_memory_tick(env);
     }
     info_sample(env->shared, env->now_ms);
+}
+
+bool
+housekeeping_step(struct worker *worker)
+{
+    return store_step(worker->env->shared->store);
 }

@@ -4,11 +4,14 @@
 #ifndef NODE_HOUSEKEEPING_H
 #define NODE_HOUSEKEEPING_H
 
+#include <stdbool.h>
+
 struct worker;
 
 /* Check a tenth of the sessions for timeouts, output limits and idle memory. */
 void housekeeping_clients(struct worker *worker);
 void housekeeping_store(struct worker *worker); /* worker 0 */
+bool housekeeping_step(struct worker *worker);  /* the rest of that work */
 /* Drop more expired keys, once worker->expire_ms has come. */
 void housekeeping_expire(struct worker *worker);
 

@@ -49,12 +49,19 @@ struct coord;
 struct sets;
 struct ring;
 
+/* In units of base/ticks.h. Any worker reads it. */
+struct service_time {
+    _Atomic uint64_t total, longest;
+};
+
 struct worker {
     struct node *node;
     struct cmd_env *env;
     uint32_t index;
     void *states[SERVICE_IDS]; /* owned; see worker_state() */
     uint64_t timed_rows;       /* services.c: a bit for each with a deadline */
+    int64_t steps_since_ms;    /* since when steps wait; INT64_MAX: none do */
+    bool has_event;            /* this turn had bytes, a message or a tick */
     uint64_t rss_bytes;        /* as of this tick; 0: unknown */
     struct reply reply;        /* of the session whose turn it is */
     struct session *current;   /* whose replies are in there; NULL: nobody's */
@@ -86,6 +93,7 @@ struct worker {
     bool has_ended_turn;             /* the log's thread was asked to look */
     struct intake intake;
     struct messages messages;
+    struct service_time times[64]; /* by row of services.c */
 };
 
 enum log_state {
@@ -105,6 +113,7 @@ struct upkeep_log {
     struct log_rewrite missed; /* a slot of which the log lacks something */
     bool has_missed;
     int64_t next_ms;       /* monotonic: of the next slice */
+    uint64_t steps;        /* granted by go_on(), and not yet done */
     uint64_t clean_below;  /* BGREWRITEAOF: until these segments are gone */
     int64_t search_ms;     /* for room on a full disk: not again before */
     uint64_t search_until; /* in the segments up to there */
@@ -162,7 +171,7 @@ void hold_forget(struct worker *worker, struct session *session);
 void hold_release(struct worker *worker);
 void log_turn(struct worker *worker);
 void log_turn_end(struct worker *worker);
-void log_tick(struct worker *worker);
+extern const struct service log_service;
 int64_t log_deadline_ms(const struct worker *worker);
 
 /* ---- a ring ---- */

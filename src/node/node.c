@@ -199,6 +199,7 @@ static const struct cmd_host host = {
     .config_changed = host_config_changed,
     .feed = monitor_feed,
     .ring = report_ring,
+    .services = services_info,
     .prefix = agreed_prefix,
     .pin = pinned_set,
     .control = control_run,
@@ -225,6 +226,7 @@ static const struct cmd_host host = {
 void
 worker_deliver(struct worker *worker, struct message *message)
 {
+    worker->has_event = true;
     switch (message->kind) {
     case MESSAGE_CLIENTS:
         clients_deliver(worker, message); /* takes it */
@@ -300,7 +302,7 @@ node_new(const struct node_config *config)
 
         worker->node = node;
         worker->index = i;
-        worker->expire_ms = INT64_MAX;
+        worker->expire_ms = worker->steps_since_ms = INT64_MAX;
         worker->env = &node->shared.envs[i];
         cmd_env_init(worker->env, &node->shared, i);
         worker->env->rng.state = hash_mix(config->store.rng_seed, i);
@@ -576,6 +578,7 @@ worker_input(struct worker *worker, struct session *session, const char *data,
     if (UNLIKELY(session->is_in_backlog)) backlog_remove(worker, session);
     if (UNLIKELY(session->client.subscriber != NULL)) messages_deliver(worker);
     worker->current = worker->running = session;
+    worker->has_event = true;
     worker->reply.out.used = 0;
     if (size > 0) {
         metric_add(&env->metrics.reads_processed, 1);
@@ -759,6 +762,7 @@ worker_turn(struct worker *worker, int64_t now_ms, uint64_t host_us)
     struct cmd_env *env = worker->env;
 
     env->now_ms = now_ms;
+    worker->has_event = false;
     ring_time_turn(worker, host_us);
     metric_add(&env->metrics.turns, 1);
     if (worker->bus != NULL) atomic_fetch_add(&worker->turns, 1);
@@ -776,6 +780,7 @@ worker_turn_end(struct worker *worker)
     const struct cmd_env *env = worker->env;
 
     if (UNLIKELY(env->now_ms >= worker->expire_ms)) housekeeping_expire(worker);
+    if (UNLIKELY(worker->steps_since_ms != INT64_MAX)) services_slice(worker);
     if (UNLIKELY(worker->flushes != NULL)) {
         flush_turn_end(worker);
     } else {
@@ -798,6 +803,7 @@ void
 worker_tick(struct worker *worker, uint64_t rss_bytes)
 {
     worker->rss_bytes = rss_bytes;
+    worker->has_event = true;
     cmd_env_refresh(worker->env);
     services_tick(worker);
 }
@@ -819,7 +825,7 @@ worker_deadline_ms(const struct worker *worker)
     if (worker->sleeper_count > 0 && worker->wake_ms < deadline)
         deadline = worker->wake_ms;
     if (worker->expire_ms < deadline) deadline = worker->expire_ms;
-    if (worker->flushes != NULL ||
+    if (worker->flushes != NULL || worker->steps_since_ms != INT64_MAX ||
         store_is_reclaiming(worker->env->shared->store))
         deadline = worker->env->now_ms;
     if (worker->bus != NULL) {

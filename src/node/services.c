@@ -1,6 +1,11 @@
 /*
  * The table of services. Rows start, tick and stop from the top, and are
  * released from the bottom. Their order decides what a simulator seed does.
+ *
+ * A slice is up to ROUNDS of all rows' steps. It ends a turn that had no event,
+ * so it delays no reply, and the next request waits for about SLICE_US. If no
+ * such turn comes within PATIENCE_MS, every turn ends with a slice. These grow
+ * with the wait, so that the work keeps up at saturation.
  */
 #include "node/services.h"
 
@@ -8,6 +13,7 @@
 #include "backup/backup_relay.h"
 #include "backup/rdb_sync.h"
 #include "base/memory.h"
+#include "base/ticks.h"
 #include "blocked/blocked.h"
 #include "blocked/renewals.h"
 #include "colocation/placement_host.h"
@@ -49,10 +55,20 @@ enum condition {
     UPKEEP = RING | WORKER_0 | LOADED,
 };
 
-enum { CACHE_LINE_BYTES = 64 };
+enum { CACHE_LINE_BYTES = 64, SLICE_US = 200, PATIENCE_MS = 2, ROUNDS = 16 };
 
-/* A step that needs only a tick. */
-#define TICK(function) (&(const struct service){.tick = (function)})
+/* A row's name and service. The last two make one of a single function. */
+#define SERVICE(name) #name, &name##_service
+#define TICK(function)                                                         \
+#function, &(const struct service)                                         \
+    {                                                                          \
+        .tick = (function)                                                     \
+    }
+#define STEP(function)                                                         \
+#function, &(const struct service)                                         \
+    {                                                                          \
+        .step = (function)                                                     \
+    }
 
 static void
 tick_scripts(struct worker *worker)
@@ -61,64 +77,67 @@ tick_scripts(struct worker *worker)
 }
 
 static const struct row {
+    const char *name;
     const struct service *service;
     unsigned conditions;
 } rows[] = {
     /* Clients. */
-    {&mail_service, ALWAYS},
-    {&catalog_sync_service, ALWAYS},
+    {SERVICE(mail), ALWAYS},
+    {SERVICE(catalog_sync), ALWAYS},
     {TICK(access_review), ALWAYS},
-    {&features_service, RING},
-    {&access_service, WORKER_0},
-    {&pinned_service, ALWAYS},
+    {SERVICE(features), RING},
+    {SERVICE(access), WORKER_0},
+    {SERVICE(pinned), ALWAYS},
     {TICK(housekeeping_clients), ALWAYS},
-    {&blocked_service, ALWAYS},
-    {&renewals_service, ALWAYS},
+    {SERVICE(blocked), ALWAYS},
+    {SERVICE(renewals), ALWAYS},
     {TICK(tick_scripts), ALWAYS},
-    {&queries_service, ALWAYS},
+    {SERVICE(queries), ALWAYS},
     {TICK(relay_tick), ALWAYS},
-    {&config_order_service, ALWAYS},
+    {SERVICE(config_order), ALWAYS},
     {TICK(messages_tick), ALWAYS},
-    {&failover_host_service, ALWAYS}, /* sees a leave before the ring ends it */
+    {SERVICE(failover_host), ALWAYS}, /* sees a leave before the ring ends it */
     /* The ring. */
     {TICK(ring_tick), RING},
-    {&datacenters_service, RING | WORKER_0},
+    {SERVICE(datacenters), RING | WORKER_0},
     {TICK(sets_host_note_busy_peers), RING},
-    {&rule_review_service, RING},
+    {SERVICE(rule_review), RING},
     {TICK(time_host_update), RING | WORKER_0},
     {TICK(restart_tick), RING | WORKER_0},
     {TICK(ring_members_tick), UPKEEP},
-    {&sickness_host_service, UPKEEP},
+    {SERVICE(sickness_host), UPKEEP},
     {TICK(sets_host_tick), UPKEEP},
     {TICK(topology_host_turn), UPKEEP}, /* a division may spare an eviction */
-    {&eviction_rules_service, UPKEEP},
-    {&agreed_service, UPKEEP},
+    {SERVICE(eviction_rules), UPKEEP},
+    {SERVICE(agreed), UPKEEP},
     {TICK(upkeep_settings), UPKEEP},
     {TICK(events_tick), UPKEEP},
-    {&dead_keys_service, UPKEEP}, /* must follow the sets' tick */
-    {&jobs_service, UPKEEP},
-    {&evict_service, UPKEEP},
-    {&scaler_service, UPKEEP},
+    {SERVICE(dead_keys), UPKEEP}, /* must follow the sets' tick */
+    {SERVICE(jobs), UPKEEP},
+    {SERVICE(evict), UPKEEP},
+    {SERVICE(scaler), UPKEEP},
     {TICK(upkeep_tick), UPKEEP},
     {TICK(topology_host_tick), UPKEEP},
-    {&placement_host_service, UPKEEP},
-    {&readiness_service, UPKEEP},
+    {SERVICE(placement_host), UPKEEP},
+    {SERVICE(readiness), UPKEEP},
     /* Storage. */
-    {TICK(log_tick), ALWAYS},
-    {&backup_relay_service, ALWAYS},
-    {&backup_service, ALWAYS},
-    {&rdb_sync_service, ALWAYS},
-    {&save_service, ALWAYS},
+    {SERVICE(log), WORKER_0},
+    {SERVICE(backup_relay), ALWAYS},
+    {SERVICE(backup), ALWAYS},
+    {SERVICE(rdb_sync), ALWAYS},
+    {SERVICE(save), ALWAYS},
     {TICK(wait_sync_tick), ALWAYS},
-    {&fetch_service, ALWAYS},
+    {SERVICE(fetch), ALWAYS},
     /* Reports, and the store. */
-    {&shard_view_service, WORKER_0},
-    {&monitor_service, WORKER_0},
-    {&vitals_service, WORKER_0},
-    {&idle_times_service, WORKER_0},
+    {SERVICE(shard_view), WORKER_0},
+    {SERVICE(monitor), WORKER_0},
+    {SERVICE(vitals), WORKER_0},
+    {SERVICE(idle_times), WORKER_0},
     {TICK(housekeeping_store), WORKER_0},
+    {STEP(housekeeping_step), WORKER_0 | LOADED},
+    {STEP(sets_host_scrub), UPKEEP},
 };
-_Static_assert(ARRAY_LEN(rows) <= 64, "see timed_rows");
+_Static_assert(ARRAY_LEN(rows) <= 64, "see timed_rows and times");
 
 static bool
 runs_on(const struct row *row, const struct worker *worker)
@@ -166,9 +185,67 @@ services_start(struct node *node, const struct node_config *config)
     }
 }
 
+/* Count the time since *ticks for a row, and advance *ticks. */
+static void
+charge(struct worker *worker, size_t row, uint64_t *ticks)
+{
+    struct service_time *time = &worker->times[row];
+    uint64_t spent = max_u64(ticks_now(), *ticks) - *ticks;
+
+    metric_add(&time->total, spent);
+    if (spent > metric_get(&time->longest)) time->longest = spent;
+    *ticks += spent;
+}
+
+/* Return true if more is left. */
+static bool
+run_round(struct worker *worker, uint64_t *ticks)
+{
+    bool has_more = false;
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        if (rows[i].service->step == NULL || !runs_on(&rows[i], worker) ||
+            ((rows[i].conditions & LOADED) && worker_is_reading(worker)))
+            continue;
+        if (rows[i].service->step(worker)) has_more = true;
+        charge(worker, i, ticks);
+    }
+    return has_more;
+}
+
+/* Without the cycle counter, as in the simulator, only ROUNDS ends a slice. */
+static void
+run_slice(struct worker *worker, uint64_t began_ticks, int64_t limit_us)
+{
+    double limit_ticks = (double)limit_us * ticks_per_us;
+    uint64_t ticks = ticks_now();
+
+    for (uint32_t round = 0;
+         round < ROUNDS && (double)(ticks - began_ticks) <= limit_ticks;
+         round++) {
+        if (run_round(worker, &ticks)) continue;
+        worker->steps_since_ms = INT64_MAX;
+        return;
+    }
+}
+
+void
+services_slice(struct worker *worker)
+{
+    int64_t waited_ms = worker->env->now_ms - worker->steps_since_ms;
+
+    if (!worker->has_event) {
+        worker->steps_since_ms = worker->env->now_ms;
+        run_slice(worker, ticks_now(), SLICE_US);
+    } else if (waited_ms >= PATIENCE_MS) {
+        run_slice(worker, ticks_now(), SLICE_US * waited_ms / PATIENCE_MS);
+    }
+}
+
 void
 services_tick(struct worker *worker)
 {
+    uint64_t began_ticks = ticks_now(), ticks = began_ticks;
     bool is_reading = false;
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -180,7 +257,11 @@ services_tick(struct worker *worker)
             if (is_reading) continue;
         }
         rows[i].service->tick(worker);
+        charge(worker, i, &ticks);
     }
+    /* A short tick leaves time for the steps, which saves a turn. */
+    worker_request_steps(worker);
+    run_slice(worker, began_ticks, SLICE_US / 2);
 }
 
 int64_t
@@ -241,5 +322,24 @@ services_free(struct node *node)
         mem_free(node->states[id]);
         for (uint32_t k = 0; k < node->worker_count; k++)
             mem_free(node->workers[k].states[id]);
+    }
+}
+
+void
+services_info(struct cmd_call *call)
+{
+    const struct node *node = worker_of_call(call)->node;
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        uint64_t total = 0, longest = 0;
+
+        for (uint32_t k = 0; k < node->worker_count; k++) {
+            total += node->workers[k].times[i].total;
+            longest = max_u64(longest, node->workers[k].times[i].longest);
+        }
+        buf_must_printf(&call->env->scratch,
+                        "service_%s:usec=%.0f,max_usec=%.0f\r\n", rows[i].name,
+                        (double)total / ticks_per_us,
+                        (double)longest / ticks_per_us);
     }
 }

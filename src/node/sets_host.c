@@ -529,6 +529,12 @@ sets_host_tick(struct worker *worker)
     atomic_store(&ring->view->unsettled, unsettled);
 }
 
+bool
+sets_host_scrub(struct worker *worker)
+{
+    return sets_scrub(worker->node->ring->sets, time_of(worker));
+}
+
 /* The generation before must last until this node's requests to it have ended.
  */
 uint8_t

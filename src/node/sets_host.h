@@ -22,6 +22,7 @@ void sets_host_note_busy_peers(struct worker *worker); /* on each tick */
 /* Follow the present layout. */
 void sets_host_follow(struct worker *worker);
 void sets_host_tick(struct worker *worker);
+bool sets_host_scrub(struct worker *worker); /* a step: service.h */
 struct transfer_progress sets_host_transfer(struct worker *worker);
 /* Return bits of enum topology_progress, as of the last tick. */
 uint8_t sets_host_progress(const struct ring *ring);

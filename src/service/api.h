@@ -59,6 +59,8 @@ bool worker_is_reading(const struct worker *worker);
 void worker_wake(struct worker *worker, struct session *session);
 /* Stop reading the client's commands until nothing pauses this worker. */
 void worker_postpone(struct worker *worker, struct session *session);
+/* Have the services' steps run, as soon as no client waits for this worker. */
+void worker_request_steps(struct worker *worker);
 /* Have other workers take a turn soon. */
 void ring_rouse(struct worker *worker, uint32_t to);
 void ring_rouse_all(struct worker *worker);

@@ -55,6 +55,9 @@ struct service {
     /* The workers and any ring exist, but the log is not loaded yet. */
     void (*start)(struct node *node, const struct node_config *config);
     void (*tick)(struct worker *worker); /* every 100 ms */
+    /* Do up to 100 us of background work, and return true if more is left.
+     * Steps follow each tick, and worker_request_steps(). */
+    bool (*step)(struct worker *worker);
     /* Return when the worker must take a turn, or INT64_MAX. This is called in
      * every turn. */
     int64_t (*deadline_ms)(const struct worker *worker);

@@ -84,6 +84,8 @@ struct evictor {
     struct demand demand;
     _Atomic uint16_t missed[8192]; /* fingerprints of keys that await a write */
     struct overhead overhead;      /* the tick's; it decides other_bytes */
+    uint64_t trim_slabs; /* the tick's: these two are left to its steps */
+    bool must_purge;
 };
 
 /* key_use.h. Only the tick writes it, apart from `counts`. */
@@ -113,6 +115,12 @@ struct use_times {
  */
 enum hot_share { HOT_SHARE_LENT, HOT_SHARE_REVOKED, HOT_SHARE_KEPT };
 
+/* Some work of the hand of compression/compressor.h. */
+struct compressor_pass {
+    bool is_hurried;
+    uint64_t entries, tries, tried_bytes, saved_bytes;
+};
+
 /* compression/plain.h */
 struct compression {
     struct plain_slot *_Atomic slots; /* owned; NULL until needed */
@@ -131,9 +139,12 @@ struct compression {
     _Alignas(64) _Atomic int64_t hot_bytes;
     _Atomic int64_t saved_bytes, unlogged_saved_bytes;
     _Atomic uint64_t wanted_bytes; /* by a hot value that found no space */
-    struct hand hand;              /* these two under the evictor's lock */
+    struct hand hand;              /* these three under the evictor's lock */
     uint64_t evicted_at_revoking;
-    uint32_t idle_ticks; /* see slabs_return_saved() */
+    uint64_t failures; /* values in a row that the hand has left plain */
+    struct compressor_pass pass; /* of this tick, */
+    uint64_t allowance;          /* and the entries that it may visit */
+    uint32_t idle_ticks;         /* see slabs_return_saved() */
 };
 
 /* policy.h */

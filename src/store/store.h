@@ -252,6 +252,11 @@ int64_t store_expiry_clock(const struct store *store, int64_t wall_ms);
  * store_expire(). */
 bool store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
                 int64_t wall_ms);
+/* The same in parts: call store_step() from that thread until it returns false.
+ * The next tick does any steps that are left. */
+bool store_begin_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
+                      int64_t wall_ms);
+bool store_step(struct store *store);
 
 /* Advance the keys' idle times. Call it beside store_tick(). */
 void store_age_key_use(struct store *store, int64_t now_ms, int64_t wall_ms);

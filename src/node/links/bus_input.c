@@ -298,6 +298,7 @@ worker_bus_input(struct worker *worker, struct link *link, struct bytes bytes)
     uint64_t signs = link->signs, ponged_id = link->ponged_id;
     int64_t heard_ms = link->heard_ms;
 
+    worker->has_event = true;
     sickness_host_note_bytes(worker->node->ring, bytes.size);
     count_input(worker->bus, of_link(link)->peer, bytes.size);
     link_input(link, &events, bytes, env->now_ms, env->wall_ms);

@@ -43,6 +43,7 @@
 enum {
     SLICE_BYTES = 256 * 1024, /* of a rewrite, between two turns */
     SLICES_LATE = 4,          /* at once, if writers wait */
+    SLICE_STEPS = 8,          /* parts of a slice, if none waits */
     SLICE_EVERY_MS = 1,
     ROOM_EVERY_MS = 100, /* cleaning waits for room for a large value */
     UNREAD_MS = 1000, /* until values that could not be read are tried again */
@@ -400,7 +401,8 @@ slice_bytes(const struct log *log)
 
 /* Return true at the end of the segment. */
 static bool
-clean_slice(struct worker *worker, struct log *log, struct bytes segment)
+clean_slice(struct worker *worker, struct log *log, struct bytes segment,
+            uint64_t bytes)
 {
     struct compaction *clean = &worker->node->log_upkeep.clean;
     const struct sets *sets = sets_of(worker->node);
@@ -410,7 +412,7 @@ clean_slice(struct worker *worker, struct log *log, struct bytes segment)
 
     if (clean->thinned_id != 0) {
         return thinning_step(worker->env->shared->store, clean, segment,
-                             log_thin_remnant(log), slice_bytes(log));
+                             log_thin_remnant(log), bytes);
     }
     clean->evicts_disk_values = worker->node->log_upkeep.evicts_disk_values;
     clean->nominees = &nominees;
@@ -421,8 +423,8 @@ clean_slice(struct worker *worker, struct log *log, struct bytes segment)
     clean->awaits_nominees =
         now_ms - clean->nominated_ms <
         (log_is_behind(log) ? NOMINEES_LATE_MS : NOMINEES_MS);
-    is_over = compaction_step(worker->env->shared->store, clean, segment,
-                              slice_bytes(log));
+    is_over =
+        compaction_step(worker->env->shared->store, clean, segment, bytes);
     clean->nominees = NULL;
     if (nominees.used > 0) {
         (void)nominees_evict(worker->env->shared->store, buf_bytes(&nominees),
@@ -435,7 +437,7 @@ clean_slice(struct worker *worker, struct log *log, struct bytes segment)
 }
 
 static void
-clean_on(struct worker *worker, struct log *log)
+clean_on(struct worker *worker, struct log *log, uint64_t bytes)
 {
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
     struct bytes segment;
@@ -446,7 +448,7 @@ clean_on(struct worker *worker, struct log *log)
         upkeep->next_ms += SLICE_EVERY_MS; /* the disk reads it */
         return;
     }
-    is_over = clean_slice(worker, log, segment);
+    is_over = clean_slice(worker, log, segment, bytes);
     if (is_over && is_open(worker, log)) {
         finish_cleaning(worker, log);
     } else {
@@ -496,20 +498,14 @@ has_upkeep(const struct worker *worker, const struct log *log)
             (UNLIKELY(log_is_behind(log)) && upkeep->is_short));
 }
 
-/* The next slice, if it is time and the disk keeps up. */
+/* Go through about so many bytes, if the disk keeps up. */
 static void
-go_on(struct worker *worker, struct log *log)
+advance(struct worker *worker, struct log *log, uint64_t bytes)
 {
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
     const struct cmd_env *env = worker->env;
     struct log_stats stats;
 
-    if (env->now_ms < upkeep->next_ms) return;
-    upkeep->next_ms = env->now_ms + SLICE_EVERY_MS;
-    if (upkeep->state == LOG_IDLE) {
-        begin_segment(worker, log);
-        return;
-    }
     if (log_is_congested(log)) return;
     log_stats(log, &stats); /* log_synced() stands still after a failed sync */
     if (stats.unsynced > UNSYNCED_MOST && !log_is_behind(log)) {
@@ -518,9 +514,9 @@ go_on(struct worker *worker, struct log *log)
     } else if (!log_has_room(log, 2 * slice_bytes(log))) {
         upkeep->next_ms += 10 * SLICE_EVERY_MS;
     } else if (upkeep->state == LOG_CLEANING) {
-        clean_on(worker, log);
+        clean_on(worker, log, bytes);
     } else if (rewrite_step(env->shared->store, &upkeep->rewrite,
-                            SLICE_BYTES)) {
+                            min_u64(bytes, SLICE_BYTES))) {
         if (!is_open(worker, log)) return;
         if (upkeep->state == LOG_RESCUING) {
             finish_rescue(worker, log);
@@ -530,6 +526,40 @@ go_on(struct worker *worker, struct log *log)
     } else if (upkeep->rewrite.is_waiting) {
         upkeep->next_ms = env->now_ms + UNREAD_MS;
     }
+}
+
+/* If it is time, leave the next slice to the steps, unless writers may wait. */
+static void
+go_on(struct worker *worker, struct log *log)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+
+    if (worker->env->now_ms < upkeep->next_ms) return;
+    upkeep->next_ms = worker->env->now_ms + SLICE_EVERY_MS;
+    if (upkeep->state == LOG_IDLE) {
+        begin_segment(worker, log);
+    } else if (log_is_behind(log) || upkeep->is_short) {
+        advance(worker, log, slice_bytes(log));
+    } else {
+        upkeep->steps = min_u64(upkeep->steps, SLICE_STEPS) + SLICE_STEPS;
+        worker_request_steps(worker);
+    }
+}
+
+static bool
+log_step(struct worker *worker)
+{
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    struct log *log = log_of(worker);
+    int64_t next_ms = upkeep->next_ms;
+
+    if (upkeep->steps == 0 || log != upkeep->log || upkeep->state == LOG_IDLE)
+        return false;
+    upkeep->steps--;
+    advance(worker, log, SLICE_BYTES / SLICE_STEPS);
+    if (upkeep->next_ms != next_ms || upkeep->clean.is_blocked)
+        upkeep->steps = 0; /* it waits for something */
+    return upkeep->steps > 0;
 }
 
 /* The log may have been closed, and another one opened, at any time. */
@@ -916,21 +946,21 @@ tell_unreadable(struct worker *worker)
     node->effects.log(node->effects.self, line);
 }
 
-void
+static void
 log_tick(struct worker *worker)
 {
     struct log *log = log_of(worker);
 
-    if (worker->index == 0) {
-        follow(worker, log);
-        tell_unreadable(worker);
-        if (log != NULL) {
-            look_after_log(worker, log);
-        } else if (save_state(&worker->node->shared) == SAVE_RUNS) {
-            save_end(worker->env, false);
-        }
+    follow(worker, log);
+    tell_unreadable(worker);
+    if (log != NULL) {
+        look_after_log(worker, log);
+    } else if (save_state(&worker->node->shared) == SAVE_RUNS) {
+        save_end(worker->env, false);
     }
 }
+
+const struct service log_service = {.tick = log_tick, .step = log_step};
 
 /* ---- the start ---- */
 

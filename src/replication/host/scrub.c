@@ -12,10 +12,11 @@
 #include <stdio.h>
 
 enum {
-    STEP_MS = 100,
-    PASS_STEPS = 512,     /* so a pass takes at least 50 s */
-    STEP_BYTES = 2 << 20, /* read by one step */
-    STEP_ENTRIES_MIN = 256,
+    TICK_MS = 100,
+    PASS_TICKS = 512,     /* so a pass takes at least 50 s */
+    TICK_BYTES = 2 << 20, /* read in the steps of one tick */
+    TICK_ENTRIES_MIN = 256,
+    STEP_BYTES = 32 * 1024,
     ENTRY_COST = 2, /* visits: for its checksum, and for the digest */
 };
 
@@ -38,6 +39,7 @@ note_damage(struct local_set *local, uint32_t slot, const char *what)
 
     if (local->is_damaged) return;
     local->is_damaged = true;
+    local->sets->is_calm = false;
     read_leases_publish(local);
     (void)snprintf(
         line, sizeof(line),
@@ -109,35 +111,6 @@ is_suspect(const struct local_set *local)
     return info.is_repairing || store_unreadable(local->sets->config.store) > 0;
 }
 
-static void
-scrub_slots(struct sets *sets)
-{
-    struct store *store = sets->config.store;
-    uint32_t count = store_slot_count(store), budget = RECLAIM_STEP_ENTRIES;
-    uint64_t demand =
-        counts_all_keys(store) * ENTRY_COST / PASS_STEPS + STEP_ENTRIES_MIN;
-    uint64_t allowance = sweep_allowance(store, SWEEP_SCRUB, demand), bytes = 0;
-
-    for (uint32_t left = count / PASS_STEPS + 1;
-         left > 0 && bytes < STEP_BYTES && sets->scrub_debt < allowance;
-         left--) {
-        uint32_t slot = sets->scrub_slot++ % count;
-        struct local_set *local = repairable(sets, slot);
-        bool is_urgent;
-
-        if (local == NULL || !store_visit_within(store, slot, &budget))
-            continue;
-        is_urgent = is_suspect(local);
-        if (!is_urgent && allowance < demand)
-            sets->scrub_debt += (uint64_t)store->slots[slot].used * ENTRY_COST;
-        if ((is_urgent ? store_scrub_slot : scrub_resident)(store, slot,
-                                                            &bytes))
-            note_damage(local, slot, "corrupt");
-        store_unlock(store, slot);
-    }
-    sets->scrub_debt -= min_u64(sets->scrub_debt, allowance);
-}
-
 /* In a handover, a slot's keys belong to sets of two generations. */
 static bool
 is_paused(const struct sets *sets)
@@ -157,16 +130,60 @@ sets_scrub_will_replace(const struct sets *sets, uint32_t slot)
     return local != NULL && has_other_whole_copy(local);
 }
 
+static uint64_t
+demand_of(const struct store *store)
+{
+    return counts_all_keys(store) * ENTRY_COST / PASS_TICKS + TICK_ENTRIES_MIN;
+}
+
+bool
+sets_scrub_step(struct sets *sets)
+{
+    struct store *store = sets->config.store;
+    uint32_t count = store_slot_count(store), budget = RECLAIM_STEP_ENTRIES;
+    uint64_t end_bytes = sets->scrub_bytes + STEP_BYTES;
+    bool is_limited = sets->scrub_allowance < demand_of(store);
+
+    for (; sets->scrub_slots > 0 && sets->scrub_bytes < TICK_BYTES &&
+           sets->scrub_debt < sets->scrub_allowance && !is_paused(sets);
+         sets->scrub_slots--) {
+        uint32_t slot = sets->scrub_slot % count;
+        struct local_set *local = repairable(sets, slot);
+        bool is_urgent;
+
+        if (sets->scrub_bytes >= end_bytes) return true;
+        sets->scrub_slot++;
+        if (local == NULL || !store_visit_within(store, slot, &budget))
+            continue;
+        is_urgent = is_suspect(local);
+        if (!is_urgent && is_limited)
+            sets->scrub_debt += (uint64_t)store->slots[slot].used * ENTRY_COST;
+        if ((is_urgent ? store_scrub_slot : scrub_resident)(store, slot,
+                                                            &sets->scrub_bytes))
+            note_damage(local, slot, "corrupt");
+        store_unlock(store, slot);
+    }
+    sets->scrub_slots = 0;
+    return false;
+}
+
 void
 sets_scrub_tick(struct sets *sets)
 {
+    struct store *store = sets->config.store;
     struct store_key keys[UNREADABLE_KEYS_MAX];
     uint32_t count;
 
     if (sets->time.now_ms < sets->scrub_ms || is_paused(sets)) return;
-    sets->scrub_ms = sets->time.now_ms + STEP_MS;
-    count = store_take_unreadable(sets->config.store, keys);
+    sets->scrub_ms = sets->time.now_ms + TICK_MS;
+    count = store_take_unreadable(store, keys);
     for (uint32_t i = 0; i < count; i++)
         drop_unreadable(sets, keys[i]);
-    scrub_slots(sets);
+    while (sets_scrub_step(sets))
+        ;
+    sets->scrub_debt -= min_u64(sets->scrub_debt, sets->scrub_allowance);
+    sets->scrub_slots = store_slot_count(store) / PASS_TICKS + 1;
+    sets->scrub_bytes = 0;
+    sets->scrub_allowance =
+        sweep_allowance(store, SWEEP_SCRUB, demand_of(store));
 }

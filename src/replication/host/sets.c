@@ -525,6 +525,19 @@ sets_tick(struct sets *sets, const struct ring_map *map, uint64_t repair_rate,
     guard_leave(sets);
 }
 
+bool
+sets_scrub(struct sets *sets, struct sets_time time)
+{
+    bool has_more;
+
+    if (sets->scrub_slots == 0) return false;
+    guard_share(sets, time);
+    has_more = sets_scrub_step(sets);
+    check_all(sets);
+    guard_leave(sets);
+    return has_more;
+}
+
 void
 sets_set_limits(struct sets *sets, const struct sets_limits *limits,
                 struct sets_time time)

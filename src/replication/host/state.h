@@ -349,6 +349,8 @@ struct sets {
     uint32_t scrub_slot;
     int64_t scrub_ms;
     uint64_t scrub_debt; /* entries beyond its allowance */
+    /* Of this tick: the slots left, the bytes read, and the entries allowed. */
+    uint64_t scrub_slots, scrub_bytes, scrub_allowance;
 
     /* upkeep.c */
     struct buf dropped; /* struct dropped_key */

@@ -10,6 +10,7 @@
 #include "object/codec.h"
 #include "store/compression/compression.h"
 #include "store/compression/encoder.h"
+#include "store/compression/training.h"
 #include "store/counts.h"
 #include "store/eviction/heat.h"
 #include "store/eviction/slabs.h"
@@ -20,14 +21,13 @@ enum {
     TICK_ENTRIES_MIN = 256,
     TICK_BYTES = 1024 * 1024, /* some milliseconds */
     TICK_TRIES = 512,
+    STEP_ENTRIES = 128,
+    STEP_BYTES = 16 * 1024,
+    VAIN_FAILURES = 256, /* in a row; then one value in VAIN_SHARE is tried */
+    VAIN_SHARE = 16,
     LOCK_BUCKETS = 8,
     LOCK_BYTES = 256 * 1024,
     ENTRY_COST = 16, /* of looking at an entry or slot, in bytes compressed */
-};
-
-struct pass {
-    bool is_hurried;
-    uint64_t entries, tries, tried_bytes, saved_bytes;
 };
 
 /* Lower the entry's heat. Return true if it was cold already. */
@@ -48,11 +48,12 @@ has_stayed_cold(struct place place)
 }
 
 static void
-compress(struct store *store, struct found *found, struct pass *pass)
+compress(struct store *store, struct found *found, struct compressor_pass *pass)
 {
     size_t size = object_value(place_object(found->place)).size;
 
     if (compression_compress(store, found)) {
+        store->compression.failures = 0;
         pass->saved_bytes +=
             size - min_u64(size, object_value(place_object(found->place)).size);
     } else {
@@ -60,8 +61,21 @@ compress(struct store *store, struct found *found, struct pass *pass)
     }
 }
 
+/* Values that never shrink would be tried in every lap. A lap that eviction
+ * waits for must try all, and small values fail until there is a dictionary. */
+static bool
+backs_off(struct store *store, const struct object *object)
+{
+    uint64_t failures = ++store->compression.failures;
+
+    return failures > VAIN_FAILURES && failures % VAIN_SHARE != 0 &&
+           !compressor_is_due(store) &&
+           !training_wants(store, object, object_value(object));
+}
+
 static void
-visit_entry(struct store *store, struct found *found, struct pass *pass)
+visit_entry(struct store *store, struct found *found,
+            struct compressor_pass *pass)
 {
     /* Eviction ranks by heat, so only the passing of time may lower it. */
     bool is_cold = !pass->is_hurried && has_stayed_cold(found->place);
@@ -81,19 +95,21 @@ visit_entry(struct store *store, struct found *found, struct pass *pass)
         return;
     }
     if (!is_cold && plain_is_held_back(store, object)) return;
-    pass->tries++;
-    pass->tried_bytes += size;
     if (plain_may_stay(store, found->place, (int64_t)size)) {
         if (compression_would_pay(store, object))
             plain_charge(store, slot_index(store, found->slot), (int64_t)size);
+    } else if (backs_off(store, object)) {
+        return;
     } else {
         compress(store, found, pass);
     }
+    pass->tries++;
+    pass->tried_bytes += size;
 }
 
 /* Visit some buckets. Return false if a slow command has the slot. */
 static bool
-advance(struct store *store, struct pass *pass)
+advance(struct store *store, struct compressor_pass *pass)
 {
     struct hand *hand = &store->compression.hand;
     uint64_t end_bytes = pass->tried_bytes + LOCK_BYTES;
@@ -128,41 +144,54 @@ advance(struct store *store, struct pass *pass)
 
 /* slabs_gather() tolerates free cells, since writes reuse them. Those that cold
  * values leave behind may never be used again. */
-static void
-gather(struct store *store, uint64_t bytes)
+static bool
+gather(struct store *store, struct compressor_pass *pass)
 {
-    lock_take(&store->evictor.lock);
-    for (uint64_t done = 0; done < bytes; done += HEAP_SLAB_BYTES) {
-        if (!slabs_empty_one(store)) break;
-    }
-    lock_drop(&store->evictor.lock);
+    if (pass->saved_bytes == 0 || !slabs_empty_one(store)) return false;
+    pass->saved_bytes -= min_u64(pass->saved_bytes, HEAP_SLAB_BYTES / 2);
+    return true;
 }
 
 void
 compressor_tick(struct store *store)
 {
-    uint64_t entries = sweep_allowance(
+    store->compression.pass = (struct compressor_pass){0};
+    store->compression.allowance = sweep_allowance(
         store, SWEEP_COMPRESSION,
         plain_is_compressing(store)
             ? (store->slot_count + counts_all_keys(store)) / LAP_TICKS +
                   TICK_ENTRIES_MIN
             : 0);
-    bool may_go_on = plain_is_compressing(store);
-    struct pass pass = {0};
+}
 
-    while (may_go_on && pass.entries < entries && pass.tries < TICK_TRIES &&
-           pass.tried_bytes < TICK_BYTES) {
-        lock_take(&store->evictor.lock);
-        may_go_on = advance(store, &pass);
-        lock_drop(&store->evictor.lock);
+bool
+compressor_step(struct store *store)
+{
+    struct compression *compression = &store->compression;
+    struct compressor_pass *pass = &compression->pass, before = *pass;
+    bool has_more = true;
+
+    if (compression->allowance == 0 || !plain_is_compressing(store))
+        return false;
+    lock_take(&store->evictor.lock);
+    while (pass->entries < before.entries + STEP_ENTRIES &&
+           pass->tried_bytes < before.tried_bytes + STEP_BYTES) {
+        if (pass->entries < compression->allowance &&
+            pass->tries < TICK_TRIES && pass->tried_bytes < TICK_BYTES &&
+            advance(store, pass))
+            continue;
+        has_more = gather(store, pass);
+        break;
     }
-    if (pass.saved_bytes > 0) gather(store, 2 * pass.saved_bytes);
+    lock_drop(&store->evictor.lock);
+    if (!has_more) compression->allowance = 0;
+    return has_more;
 }
 
 uint64_t
 compressor_hurry(struct store *store, uint64_t budget)
 {
-    struct pass pass = {.is_hurried = true};
+    struct compressor_pass pass = {.is_hurried = true};
 
     while (compressor_is_due(store) &&
            pass.tried_bytes + pass.entries * ENTRY_COST < budget &&

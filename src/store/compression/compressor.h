@@ -7,8 +7,10 @@
 
 #include "store/compression/plain.h"
 
-/* Advance the hand at its usual pace. Takes the evictor's lock. */
+/* Advance the hand at its usual pace: a tick allows the work, and steps do it
+ * until one returns false. They take the evictor's lock. */
 void compressor_tick(struct store *store);
+bool compressor_step(struct store *store);
 
 /* Return true if hurrying the hand may free memory. */
 static inline bool

@@ -59,7 +59,8 @@ enum {
     VAIN_MOST_MS = 2000, /* the longest */
     ROUNDS_MAX = 100000, /* if others take what one call frees */
     IDLE_MUCH = 8 * 1024 * 1024,
-    TRIM_SLABS = 64,     /* each tick */
+    TRIM_SLABS = 64, /* each tick */
+    STEP_SLABS = 8,
     OVERSHOOT_SHARE = 8, /* of maxmemory, while waiting for peers to evict */
     MINOR_SHARE = 2,     /* of maxmemory: see is_data_minor */
     REPAY_TIMES =
@@ -808,19 +809,19 @@ store_step_limit(struct store *store)
 /* Idle memory goes back at once above maxmemory, else little by little while
  * there is much of it. What commands have freed is exempt for only one tick. */
 static void
-give_back(struct store *store, uint64_t rss_bytes, uint64_t max_bytes)
+plan_give_back(struct store *store, uint64_t rss_bytes, uint64_t max_bytes)
 {
     uint64_t idle = heap_idle_bytes(store->heap);
 
     if (max_bytes > 0 && rss_bytes > max_bytes) {
-        heap_trim(store->heap, UINT32_MAX);
-        heap_purge(store->heap);
+        store->evictor.trim_slabs = idle / HEAP_SLAB_BYTES;
+        store->evictor.must_purge = true;
     } else if (max_bytes > 0 && store->evictor.overhead.freed_bytes > 0 &&
                (int64_t)rss_bytes >
                    aim_bytes(max_bytes) - reserve_bytes(max_bytes)) {
-        heap_purge(store->heap);
+        store->evictor.must_purge = true;
     } else if (idle > IDLE_MUCH + heap_taken_bytes(store->heap) / 8) {
-        heap_trim(store->heap, TRIM_SLABS);
+        store->evictor.trim_slabs = TRIM_SLABS;
     }
 }
 
@@ -892,8 +893,26 @@ store_measure(struct store *store, uint64_t rss_bytes)
 }
 
 bool
-store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
-           int64_t wall_ms)
+store_step(struct store *store)
+{
+    struct evictor *evictor = &store->evictor;
+    uint32_t slabs = (uint32_t)min_u64(evictor->trim_slabs, STEP_SLABS);
+
+    if (slabs > 0) {
+        evictor->trim_slabs -= slabs;
+        heap_trim(store->heap, slabs);
+    } else if (evictor->must_purge) {
+        evictor->must_purge = false;
+        heap_purge(store->heap);
+    } else {
+        return !store_is_reclaiming(store) && compressor_step(store);
+    }
+    return true;
+}
+
+bool
+store_begin_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
+                 int64_t wall_ms)
 {
     uint64_t max_bytes =
         atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
@@ -901,6 +920,8 @@ store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
     uint32_t i;
 
     store_measure(store, rss_bytes);
+    while (store_step(store))
+        ;
     store->evictor.ahead_bytes = 0; /* the peers may owe nothing */
     heap_age_released(store->heap);
     /* The walks below would reclaim every slot that they lock. */
@@ -925,11 +946,22 @@ store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
     lock_drop(&store->evictor.lock);
     training_tick(store);
     slabs_return_saved(store);
-    give_back(store, rss_bytes, max_bytes);
+    plan_give_back(store, rss_bytes, max_bytes);
     for (i = 0; max_bytes > 0 && i < TICK_STEPS; i++) {
         if (store_make_room(store, 0, wall_ms) != ERR_OK) break; /* as it is */
         if (used_bytes(store) <= aim_bytes(max_bytes)) break;
     }
+    return has_more;
+}
+
+bool
+store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
+           int64_t wall_ms)
+{
+    bool has_more = store_begin_tick(store, rss_bytes, budget, wall_ms);
+
+    while (store_step(store))
+        ;
     return has_more;
 }
 

@@ -1,6 +1,7 @@
 #include "unit/session/talk.h"
 
 #include "node/messages/letters.h"
+#include "store/compression/compression.h"
 
 static uint32_t
 count(const char *text, const char *what)
@@ -360,5 +361,98 @@ CASE(node, letters_about_idle_times_are_ignored_without_a_ring)
         letters_turn_end(worker);
     }
     cr_expect(eq(u32, count(talk_say(&talk, peer, "PING\r\n"), "+PONG"), 1));
+    talk_end(&talk);
+}
+
+/* Tick a node whose compressor has more work than one slice does. */
+static struct talk_peer *
+start_with_steps(struct talk *talk)
+{
+    struct talk_peer *peer;
+    char line[64];
+
+    talk_start(talk, 1);
+    peer = talk_open(talk, 0);
+    for (uint32_t i = 0; i < 200; i++) {
+        (void)snprintf(line, sizeof(line), "SETRANGE key%u 4000 x\r\n", i);
+        cr_assert(eq(str, talk_say(talk, peer, line), (char *)":4001\r\n"));
+    }
+    compression_force(node_shared(talk->node)->store);
+    worker_tick(peer->worker, 0);
+    worker_turn_end(peer->worker);
+    return peer;
+}
+
+/* Return true if the turn has compressed something. */
+static bool
+turn_compresses(struct talk *talk, int64_t now_ms, const char *input)
+{
+    const struct store *store = node_shared(talk->node)->store;
+    uint64_t before = compression_saved_bytes(store);
+
+    talk_time(talk, now_ms);
+    if (input != NULL) talk_bytes(&talk->peers[0], input, strlen(input));
+    worker_turn_end(talk->peers[0].worker);
+    return compression_saved_bytes(store) > before;
+}
+
+CASE(node, background_work_waits_for_a_turn_without_requests)
+{
+    struct talk talk;
+    struct talk_peer *peer = start_with_steps(&talk);
+
+    cr_expect(eq(i64, worker_deadline_ms(peer->worker), 1000));
+    cr_expect(not(turn_compresses(&talk, 1000, "PING\r\n")));
+    cr_expect(not(turn_compresses(&talk, 1001, "PING\r\n")));
+    cr_expect(turn_compresses(&talk, 1001, NULL));
+    cr_expect(not(turn_compresses(&talk, 1002, "PING\r\n")));
+    while (turn_compresses(&talk, 1002, NULL))
+        ;
+    cr_expect(gt(i64, worker_deadline_ms(peer->worker), 1002));
+    talk_end(&talk);
+}
+
+CASE(node, background_work_ends_although_every_turn_has_requests)
+{
+    struct talk talk;
+    struct talk_peer *peer = start_with_steps(&talk);
+
+    cr_expect(turn_compresses(&talk, 1002, "PING\r\n"));
+    while (turn_compresses(&talk, 1002, "PING\r\n"))
+        ;
+    cr_expect(gt(i64, worker_deadline_ms(peer->worker), 1002));
+    talk_end(&talk);
+}
+
+CASE(node, a_tick_finishes_the_steps_of_the_last_one)
+{
+    struct talk talk;
+    struct store *store;
+
+    (void)start_with_steps(&talk);
+    store = node_shared(talk.node)->store;
+    cr_expect(lt(u64, compression_saved_bytes(store), 150 * 3900));
+    (void)store_begin_tick(store, 0, 0, 1800000000000);
+    cr_expect(gt(u64, compression_saved_bytes(store), 190 * 3900));
+    talk_end(&talk);
+}
+
+CASE(node, info_gives_the_time_of_each_service_on_request)
+{
+    struct talk talk;
+    struct talk_peer *peer = start_with_steps(&talk);
+    const char *unused = "service_housekeeping_store:usec=0,max_usec=0\r\n";
+    double before = ticks_per_us;
+
+    cr_expect(eq(u32, count(talk_say(&talk, peer, "INFO\r\n"), "service_"), 0));
+    cr_expect(
+        eq(u32, count(talk_say(&talk, peer, "INFO services\r\n"), unused), 1));
+    ticks_off = false;
+    ticks_per_us = 1e-3; /* any work takes many microseconds */
+    worker_tick(peer->worker, 0);
+    ticks_off = true;
+    cr_expect(
+        eq(u32, count(talk_say(&talk, peer, "INFO services\r\n"), unused), 0));
+    ticks_per_us = before;
     talk_end(&talk);
 }

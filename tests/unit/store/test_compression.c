@@ -247,6 +247,8 @@ ticks_of_cold_lap(size_t noise)
         uint32_t slot = store->compression.hand.slot;
 
         compressor_tick(store);
+        while (compressor_step(store))
+            ;
         ticks += laps == LAPS - 1;
         laps += store->compression.hand.slot < slot;
     }
@@ -259,6 +261,23 @@ CASE(compression, the_hand_slows_over_values_that_do_not_shrink)
 {
     cr_expect(gt(u32, ticks_of_cold_lap(CODEC_VALUE_MIN),
                  ticks_of_cold_lap(8) * 5 / 4));
+}
+
+CASE(compression, only_a_required_lap_retries_all_values_that_do_not_shrink)
+{
+    struct store *store = ring_store(SLOTS, 1);
+    const struct compressor_pass *pass = &store->compression.pass;
+
+    store_compress_cold(store, true);
+    write_pages(store, 0, 1000, PAGE_BYTES);
+    tick(store, 40);
+    cr_assert(not(compressor_is_due(store)));
+    cr_expect(gt(u64, pass->tries, 0));
+    cr_expect(lt(u64, pass->tried_bytes / PAGE_BYTES, pass->entries / 8));
+    plain_require_lap(store);
+    tick(store, 1);
+    cr_expect(gt(u64, pass->tried_bytes / PAGE_BYTES, pass->entries / 2));
+    store_free(store);
 }
 
 CASE(compression, copies_last_until_the_slot_is_unlocked)

@@ -682,6 +682,14 @@ info_ring(struct info *info)
         host->ring(info->call, CMD_RING_INFO);
 }
 
+static void
+info_services(struct info *info)
+{
+    const struct cmd_host *host = info->shared->host;
+
+    if (host != NULL && host->services != NULL) host->services(info->call);
+}
+
 /* info_keyspace_reply() inserts the lines. */
 static void
 info_keyspace(struct info *info)
@@ -713,6 +721,7 @@ static const struct section {
     {"keyspace", "Keyspace", 7, info_keyspace},
     {"tls", "TLS", SECTION_EVERYTHING, info_tls},
     {"ring", "Ring", SECTION_EVERYTHING, info_ring},
+    {"services", "Services", SECTION_EVERYTHING, info_services},
 };
 
 static uint32_t

@@ -609,6 +609,36 @@ CASE(ring_types, a_rename_waits_for_the_copies_of_a_large_hash)
     finish(&scene);
 }
 
+/* The hash has a new name before the repair can ask for it. So it arrives only
+ * because the entries carry its elements. */
+CASE(ring_types, a_repair_ends_while_a_hash_keeps_being_renamed)
+{
+    struct scene scene = scene_of(&SLOPPY, 3, 21, NULL);
+    int64_t until_ms;
+    uint32_t i;
+    char line[64];
+
+    fill(&scene, "k0", 100);
+    for (i = 0; i < 1000; i++) {
+        (void)snprintf(line, sizeof(line), "SET other%u 1", i);
+        SAYS(scene.sim, scene.a, line, "+OK\r\n");
+    }
+    sim_crash(scene.sim, scene.c, false);
+    (void)sim_run_for(scene.sim, DETECTED_MS);
+    sim_slow(scene.sim, scene.c, scene.a, 30);
+    sim_start(scene.sim, scene.c);
+    until_ms = sim_now_ms(scene.sim) + UP_MS;
+    i = 0;
+    do {
+        (void)snprintf(line, sizeof(line), "RENAME k%u k%u", i, i + 1);
+        SAYS(scene.sim, scene.a, line, "+OK\r\n");
+        cr_assert(sim_now_ms(scene.sim) < until_ms);
+        (void)snprintf(line, sizeof(line), "k%u", ++i);
+    } while (copy_at(&scene, scene.c, line).count == 0 ||
+             sets_status(sim_sets(scene.sim, scene.c))->unsettled > 0);
+    finish(&scene);
+}
+
 /* A fourth node takes over three quarters of the slots. */
 CASE(ring_types, large_hashes_move_to_a_new_owner_while_they_are_written)
 {

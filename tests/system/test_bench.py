@@ -58,7 +58,8 @@ def test_growth_compares_selected_rows():
     require("redis-server")
     output = bench("growth", "--brief", "--nodes", 1, "--only", "HLEN", "--all")
     kula, peer, times = map(float, row(output, "HLEN hash"))
-    assert min(kula, peer, times) > 0 and "HGETALL" not in output
+    assert min(kula, peer) > 0 and times >= 0  # the ratio may round to 0.0
+    assert "HGETALL" not in output
 
 
 def test_the_generator_s_values_do_not_compress_together(start_node):

@@ -147,7 +147,7 @@ def test_a_limited_count_fetches_only_a_part(five):
     for command in "SINTERCARD", "ZINTERCARD":
         for some in keys[:2], keys[2:], keys:
             # A follower may still be receiving earlier writes.
-            assert any(cost(command, some) < size / 2 for _ in range(10))
+            wait_for(lambda: cost(command, some) < size / 2)
 
 
 def test_a_script_selects_from_its_own_writes(five):

@@ -114,8 +114,8 @@ void worker_bus_input(struct worker *worker, struct link *link,
  * LINK_BROKEN, send what is there once, close, and call this. */
 /* The connection is gone, or could not be made: the link is freed. */
 void worker_bus_closed(struct worker *worker, struct link *link);
-/* Once per turn, after all its events and before the output of woken links
- * and sessions is sent: acknowledgements, time-outs, control work. */
+/* After a turn's events, and again after its tick; each time before the output
+ * of woken links and sessions: acknowledgements, time-outs, control work. */
 void worker_turn_end(struct worker *worker);
 
 /* ---- the commit log: log/log.h ---- */

@@ -104,7 +104,7 @@ conn_open(struct loop *loop, const struct arrival *arrival, struct tls *tls)
     session->loop_data = conn;
     session->splices.is_enabled = true;
     event.data.ptr = conn;
-    if (epoll_ctl(loop->epoll_fd, EPOLL_CTL_ADD, arrival->fd, &event) < 0) {
+    if (epoll_ctl(loop->own.epoll_fd, EPOLL_CTL_ADD, arrival->fd, &event) < 0) {
         conn_close(loop, conn);
     }
 }
@@ -355,7 +355,8 @@ conn_settle(struct loop *loop, struct conn *conn)
     if (conn->is_full) event.events |= EPOLLOUT;
     if (UNLIKELY(event.events != conn->interest)) {
         conn->interest = event.events;
-        (void)epoll_ctl(loop->epoll_fd, EPOLL_CTL_MOD, conn->source.fd, &event);
+        (void)epoll_ctl(loop->own.epoll_fd, EPOLL_CTL_MOD, conn->source.fd,
+                        &event);
     }
     return true;
 }
@@ -371,7 +372,7 @@ conn_is_early(struct loop *loop, struct conn *conn)
     }
     conn->interest &= ~(uint32_t)EPOLLIN;
     event.events = conn->interest;
-    (void)epoll_ctl(loop->epoll_fd, EPOLL_CTL_MOD, conn->source.fd, &event);
+    (void)epoll_ctl(loop->own.epoll_fd, EPOLL_CTL_MOD, conn->source.fd, &event);
     return true;
 }
 

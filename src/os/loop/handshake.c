@@ -131,7 +131,7 @@ wait_for(struct loop *loop, struct handshake *handshake, int how,
     chain_remove(&handshake->link);
     chain_append(&queue_of(loop, handshake)->waiting, &handshake->link);
     handshake->since_ms = loop->now_ms;
-    if (epoll_ctl(loop->epoll_fd, how, handshake->source.fd, &event) < 0)
+    if (epoll_ctl(loop->own.epoll_fd, how, handshake->source.fd, &event) < 0)
         drop(loop, handshake, strerror(errno));
 }
 

@@ -2,38 +2,29 @@
 
 #include "base/err.h"
 
-#include <errno.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
 int
-inbox_init(struct inbox *inbox)
+inbox_init(struct inbox *inbox, struct wait_set *waits_in)
 {
     memset(inbox, 0, sizeof(*inbox));
     inbox->last = &inbox->first;
+    inbox->waits_in = waits_in;
     inbox->event_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     return inbox->event_fd < 0 ? ERR_SYSTEM : ERR_OK;
-}
-
-static void
-write_event(struct inbox *inbox)
-{
-    uint64_t one = 1;
-
-    /* EAGAIN: the counter is full, so the owner is awake anyway. */
-    if (write(inbox->event_fd, &one, sizeof(one)) < 0) errno = 0;
 }
 
 /* Drops the lock; only the first of several visitors pays for the bell. */
 static void
 drop_and_ring(struct inbox *inbox)
 {
-    bool must_ring = !inbox->is_signalled;
+    bool is_first = !atomic_exchange(&inbox->has_news, true);
 
-    inbox->is_signalled = true;
     lock_drop(&inbox->lock);
-    if (must_ring) write_event(inbox);
+    if (is_first && atomic_load(&inbox->waits_in)->is_asleep)
+        (void)eventfd_write(inbox->event_fd, 1);
 }
 
 bool
@@ -75,11 +66,8 @@ inbox_ring(struct inbox *inbox)
 void
 inbox_take(struct inbox *inbox, struct inbox_load *load)
 {
-    uint64_t count;
-
-    if (read(inbox->event_fd, &count, sizeof(count)) < 0) errno = 0;
     lock_take(&inbox->lock);
-    inbox->is_signalled = false;
+    inbox->has_news = false;
     load->first = inbox->first;
     inbox->first = NULL;
     inbox->last = &inbox->first;

@@ -31,7 +31,7 @@ loop_deinit(struct loop *loop)
 {
     batch_free(loop->batch);
     inbox_deinit(&loop->inbox);
-    if (loop->epoll_fd >= 0) (void)close(loop->epoll_fd);
+    if (loop->own.epoll_fd >= 0) (void)close(loop->own.epoll_fd);
     mem_free(loop->input);
     mem_free(loop->peer_input);
     mem_free(loop->load);
@@ -42,7 +42,9 @@ watch(struct loop *loop, struct source *source)
 {
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = source};
 
-    return epoll_ctl(loop->epoll_fd, EPOLL_CTL_ADD, source->fd, &event) == 0;
+    if (source->type == SOURCE_INBOX) event.events |= EPOLLET;
+    return epoll_ctl(loop->own.epoll_fd, EPOLL_CTL_ADD, source->fd, &event) ==
+           0;
 }
 
 static int
@@ -54,8 +56,9 @@ loop_init(struct loop *loop, struct loops *all, uint32_t index)
     handshake_init(loop);
     loop->input = mem_must(LOOP_LONG_INPUT_BYTES);
     loop->load = mem_must(sizeof(*loop->load));
-    loop->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    if (inbox_init(&loop->inbox) != ERR_OK || loop->epoll_fd < 0) {
+    loop->own.epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    if (inbox_init(&loop->inbox, &loop->own) != ERR_OK ||
+        loop->own.epoll_fd < 0) {
         return ERR_SYSTEM;
     }
     loop->inbox_source = (struct source){SOURCE_INBOX, loop->inbox.event_fd};
@@ -207,7 +210,6 @@ begin_serving(struct loop *loop)
     if (loop->all->log_files != NULL) open_reads(loop);
     turn_listen(loop, true);
     loop->now_ms = clock_mono_ms();
-    loop->next_tick_ms = loop->now_ms;
 }
 
 static void
@@ -215,7 +217,7 @@ run_only_worker(struct loop *loop)
 {
     if (loop->all->has_batches) loop->batch = batch_new();
     while (!turn_is_last(loop))
-        (void)turn_run(loop, false);
+        turn_run(loop);
     turn_finish(loop);
 }
 

@@ -138,7 +138,7 @@ struct loop {
     struct loops *all;
     uint32_t index;
     struct worker *worker;
-    int epoll_fd;
+    struct wait_set own; /* lacks the links while its thread is shared */
     struct yield_budget yield;
     struct bulk_budget bulk;
     bool is_busy;          /* the last wait returned events */
@@ -162,7 +162,8 @@ struct loop {
     bool has_failed_peers;
     bool is_held; /* what links have to send waits for the next turn, which is
                    * for clients, too */
-    bool is_over; /* no peer any more */
+    bool has_talked; /* the last turn has used a link */
+    bool is_over;    /* no peer any more */
     uint64_t last_ticket;
     int64_t resolver_complained_ms;
     char *peer_input;          /* LOOP_PEER_BYTES; NULL until it is needed */
@@ -212,6 +213,14 @@ struct loops {
     _Atomic uint64_t live_workers; /* a bit for each that has not ended */
 };
 
+/* A runner must tell a source's worker without reading the source, which
+ * another thread may have freed. Addresses leave the top bits unused. */
+static inline uint64_t
+loop_tag(const struct loop *loop, const void *source)
+{
+    return (uint64_t)(uintptr_t)source * LOOP_WORKERS_MAX + loop->index;
+}
+
 /* ---- loop_tls.c ---- */
 /* Count a TLS failure, and log it unless another was logged lately. */
 void loop_report_tls(struct loop *loop, bool is_bus, int fd, const char *why);
@@ -225,11 +234,13 @@ void turn_listen(struct loop *loop, bool is_on);
 static inline void
 loop_unwatch(const struct loop *loop, const struct source *source)
 {
-    (void)epoll_ctl(loop->epoll_fd, EPOLL_CTL_DEL, source->fd, NULL);
+    (void)epoll_ctl(loop->own.epoll_fd, EPOLL_CTL_DEL, source->fd, NULL);
 }
 
-/* Return the number of events. On a shared thread, it does not wait for any. */
-uint32_t turn_run(struct loop *loop, bool is_shared);
+/* On a thread of its own: wait for events, and run a turn. */
+void turn_run(struct loop *loop);
+/* Run a turn for `count` events, in an array of LOOP_EVENTS_MAX. */
+void turn_serve(struct loop *loop, struct epoll_event *events, int count);
 /* Return how long after loop->now_ms the next turn is due without an event. */
 int turn_wait_ms(const struct loop *loop);
 /* Yield the core, if the budget allows it. */
@@ -309,6 +320,9 @@ void conn_bury(struct loop *loop);
 void peer_accept(struct loop *loop, const struct arrival *arrival,
                  struct tls *tls);
 void peer_event(struct loop *loop, struct peer *peer, uint32_t events);
+/* Between turns: say where the worker's thread waits, and move the links there.
+ * In any set but its own, their events have loop_tag() as their data. */
+void peer_move_all(struct loop *loop, struct wait_set *to);
 /* What the resolver has found. */
 void peer_answers(struct loop *loop);
 /* Tells the node of connections that could not be made. */

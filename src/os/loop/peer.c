@@ -71,10 +71,12 @@ wake(struct loop *loop, struct peer *peer)
 static bool
 watch(const struct loop *loop, struct peer *peer, int how, uint32_t interest)
 {
+    const struct wait_set *set = loop->inbox.waits_in;
     struct epoll_event event = {.events = interest, .data.ptr = peer};
 
+    if (set != &loop->own) event.data.u64 = loop_tag(loop, peer);
     peer->interest = interest;
-    return epoll_ctl(loop->epoll_fd, how, peer->source.fd, &event) == 0;
+    return epoll_ctl(set->epoll_fd, how, peer->source.fd, &event) == 0;
 }
 
 static void
@@ -84,7 +86,7 @@ close_socket(const struct loop *loop, struct peer *peer)
     if (peer->tls != NULL) tls_close(peer->tls);
     tls_free(peer->tls);
     peer->tls = NULL;
-    loop_unwatch(loop, &peer->source);
+    (void)watch(loop, peer, EPOLL_CTL_DEL, 0); /* see loop_unwatch() */
     socket_close_gently(peer->source.fd);
     peer->source.fd = -1;
 }
@@ -504,6 +506,20 @@ loops_bus_wake(struct loops *all, uint32_t worker, struct link *link)
 }
 
 /* ---- the turn ---- */
+
+void
+peer_move_all(struct loop *loop, struct wait_set *to)
+{
+    const struct wait_set *from = loop->inbox.waits_in;
+
+    if (from == to) return;
+    loop->inbox.waits_in = to;
+    for (struct peer *peer = loop->peers; peer != NULL; peer = peer->next) {
+        if (peer->source.fd < 0) continue;
+        (void)epoll_ctl(from->epoll_fd, EPOLL_CTL_DEL, peer->source.fd, NULL);
+        if (!watch(loop, peer, EPOLL_CTL_ADD, peer->interest)) fail(loop, peer);
+    }
+}
 
 void
 peer_flush_woken(struct loop *loop)

@@ -1,7 +1,7 @@
 /*
  * One turn: a single wait for many events, one reading of the clock, then
  * whatever is ready; at the end those whose state changed from elsewhere, and
- * what all of them have written to other nodes.
+ * what all of them have written to other nodes. The tick follows that output.
  */
 #include "os/loop/loop_inside.h"
 
@@ -32,7 +32,7 @@ set_listening(struct loop *loop, size_t at, bool is_on)
 
     if ((loop->listened >> at & 1) == is_on) return;
     loop->listened ^= UINT64_C(1) << at;
-    (void)epoll_ctl(loop->epoll_fd, is_on ? EPOLL_CTL_ADD : EPOLL_CTL_DEL,
+    (void)epoll_ctl(loop->own.epoll_fd, is_on ? EPOLL_CTL_ADD : EPOLL_CTL_DEL,
                     listening->source.fd, &event);
 }
 
@@ -162,6 +162,7 @@ empty_inbox(struct loop *loop)
     struct message *message;
     uint32_t i;
 
+    if (!loop->inbox.has_news) return;
     inbox_take(&loop->inbox, loop->load);
     message = loop->load->first;
     while (message != NULL) {
@@ -299,7 +300,7 @@ serve(struct loop *loop, const struct epoll_event *event)
     case SOURCE_PEER: peer_event(loop, event->data.ptr, event->events); break;
     case SOURCE_HANDSHAKE: handshake_event(loop, event->data.ptr); break;
     case SOURCE_LISTENER: accept_some(loop, event->data.ptr); break;
-    case SOURCE_INBOX: empty_inbox(loop); break;
+    case SOURCE_INBOX: break; /* it only ends the wait */
     case SOURCE_SIGNALS: read_signals(loop); break;
     case SOURCE_READS: end_event(source); break;
     }
@@ -445,8 +446,9 @@ serve_with_late(struct loop *loop, struct epoll_event *events, int count)
     for (uint32_t polls = 0; count > 0; polls++) {
         serve_all(loop, events, count);
         if (polls == LATE_POLLS_MAX || clock_mono_us() >= until_us) return;
-        count = epoll_wait(loop->epoll_fd, events, LOOP_EVENTS_MAX, 0);
+        count = epoll_wait(loop->own.epoll_fd, events, LOOP_EVENTS_MAX, 0);
         if (count > 0) loop->yield.events += (uint32_t)count;
+        empty_inbox(loop);
     }
 }
 
@@ -489,30 +491,41 @@ begin_turn(struct loop *loop)
         worker_was_busy(loop->worker, atomic_exchange(&loop->busy_ms, 0));
 }
 
+static void
+send_output(struct loop *loop, bool may_hold, bool has_left_events)
+{
+    worker_turn_end(loop->worker);
+    loop->is_held = may_hold && (has_left_events || is_many(loop->woken));
+    /* Sessions first: what they have to tell other nodes goes along. */
+    if (loop->woken != NULL) run_woken(loop);
+    loop->has_talked = loop->woken_peers != NULL;
+    if (loop->has_talked && (!loop->is_held || was_long(loop)))
+        peer_flush_woken(loop);
+}
+
 /*
  * Other nodes bring answers for clients, and clients who have an answer say the
  * next thing at once. So where both have sent something, a turn for the nodes
  * comes first, then one for the clients; and what links have to send waits from
  * one to the other. That makes few large batches for other nodes out of many
  * small ones. Output that has already waited for a long turn is not held.
+ *
+ * Output does not wait for the tick, unless a whole tick was missed: at the
+ * start or after a stall, the node must catch up before it acts.
  */
-uint32_t
-turn_run(struct loop *loop, bool is_shared)
+void
+turn_serve(struct loop *loop, struct epoll_event *events, int count)
 {
-    struct epoll_event events[LOOP_EVENTS_MAX];
+    bool is_shared = loop->inbox.waits_in != &loop->own;
     bool may_hold = loop->peers != NULL && !loop->is_held;
-    int count, served = 0;
+    int served = 0;
 
-    if (!is_shared) maybe_yield(loop);
-    count = epoll_wait(loop->epoll_fd, events, LOOP_EVENTS_MAX,
-                       is_shared ? 0 : turn_wait_ms(loop));
-    loop->is_busy = count > 0;
-    if (loop->is_busy) loop->yield.events += (uint32_t)count;
     for (int i = 0; i < count; i++)
         PREFETCH(events[i].data.ptr);
     begin_turn(loop);
     bulk_budget_begin_turn(&loop->bulk);
     if (loop->has_failed_peers) peer_close_failed(loop);
+    empty_inbox(loop);
     if (may_hold) served = serve_peers(loop, events, count);
     if (served == 0 && count > 1 && loop->peers != NULL && !is_shared) {
         serve_with_late(loop, events, count);
@@ -522,14 +535,12 @@ turn_run(struct loop *loop, bool is_shared)
     if (worker_has_backlog(loop->worker) && !loop->is_stopping)
         run_backlog(loop);
     if (UNLIKELY(loop->has_reads)) run_reads(loop);
-    if (loop->now_ms >= loop->next_tick_ms) tick(loop);
-    worker_turn_end(loop->worker);
-    loop->is_held =
-        may_hold && ((served > 0 && served < count) || is_many(loop->woken));
-    /* Sessions first: what they have to tell other nodes goes along. */
-    if (loop->woken != NULL) run_woken(loop);
-    if (loop->woken_peers != NULL && (!loop->is_held || was_long(loop)))
-        peer_flush_woken(loop);
+    if (UNLIKELY(loop->now_ms >= loop->next_tick_ms)) {
+        if (loop->now_ms < loop->next_tick_ms + LOOP_TICK_MS)
+            send_output(loop, false, false);
+        tick(loop);
+    }
+    send_output(loop, may_hold, served > 0 && served < count);
     if (UNLIKELY(handshake_has_ready(loop))) handshake_run(loop);
     if (UNLIKELY(atomic_load_explicit(&loop->all->is_stopping,
                                       memory_order_relaxed)) &&
@@ -540,7 +551,23 @@ turn_run(struct loop *loop, bool is_shared)
     if (loop->dead_peers != NULL) peer_bury(loop);
     if (loop->dead_handshakes != NULL) handshake_bury(loop);
     atomic_store_explicit(&loop->turn_ms, 0, memory_order_relaxed);
-    return count > 0 ? (uint32_t)count : 0;
+}
+
+void
+turn_run(struct loop *loop)
+{
+    struct epoll_event events[LOOP_EVENTS_MAX];
+    int timeout_ms, count;
+
+    maybe_yield(loop);
+    timeout_ms = turn_wait_ms(loop);
+    loop->own.is_asleep = timeout_ms > 0;
+    count = epoll_wait(loop->own.epoll_fd, events, LOOP_EVENTS_MAX,
+                       loop->inbox.has_news ? 0 : timeout_ms);
+    atomic_store_explicit(&loop->own.is_asleep, false, memory_order_relaxed);
+    loop->is_busy = count > 0;
+    if (loop->is_busy) loop->yield.events += (uint32_t)count;
+    turn_serve(loop, events, count);
 }
 
 void

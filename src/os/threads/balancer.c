@@ -27,9 +27,9 @@
 
 enum {
     REVIEW_MS = 250,
-    POLL_MS = 1,
-    SLOW_CPU_US = RUNNER_SLOW_US + 2000, /* since turn_cpu_us */
-    SLOW_MOST_US = 100 * 1000,           /* whatever the cause */
+    POLL_MS = 2,
+    SLOW_CPU_US = 1000,        /* since the turn was seen to be long */
+    SLOW_MOST_US = 100 * 1000, /* whatever the cause */
 };
 
 struct balancer {
@@ -40,6 +40,7 @@ struct balancer {
     uint64_t now_us, planned_us, reviewed_us;
     uint64_t busy_us[LOOP_WORKERS_MAX]; /* of each worker, at reviewed_us */
     uint64_t slow_us[LOOP_WORKERS_MAX]; /* start of the last slow turn seen */
+    uint64_t slow_cpu_us[LOOP_WORKERS_MAX]; /* its runner's CPU time then */
 };
 
 /* Return how many runners the load since the last call needs. */
@@ -66,12 +67,8 @@ assign(struct balancer *balancer, uint32_t count)
     struct loops *all = balancer->all;
     uint32_t workers = all->worker_count;
 
-    for (uint32_t i = 0; i < workers; i++) {
-        struct runner *runner = &all->runners[i];
-
-        running[i] = runner->running;
-        if (running[i] != 0) runner->turn_cpu_us = clock_cpu_us(runner->clock);
-    }
+    for (uint32_t i = 0; i < workers; i++)
+        running[i] = all->runners[i].running;
     thread_plan_make(plan, running, workers, count);
     /* Take away first. A runner would not know the deadline that a later turn
      * on the previous one has set. */
@@ -98,7 +95,8 @@ change(struct balancer *balancer, uint32_t count, const char *reason)
              balancer->all->worker_count, reason);
 }
 
-/* Return false if the thread sleeps, as for a lock or the disk. */
+/* Return false if the thread sleeps, as for a lock or the disk. A tracer, such
+ * as strace, would stop further threads just as well. */
 static bool
 is_runnable(pid_t thread)
 {
@@ -111,7 +109,7 @@ is_runnable(pid_t thread)
     if (fd < 0) return false;
     size = read(fd, text, sizeof(text) - 1);
     (void)close(fd);
-    return size > 0 && strstr(text, ") R ") != NULL;
+    return size > 0 && (strstr(text, ") R ") || strstr(text, ") t "));
 }
 
 enum verdict { VERDICT_FINE, VERDICT_UNSURE, VERDICT_HOLDS_UP };
@@ -129,15 +127,18 @@ judge(struct balancer *balancer, uint32_t index)
     if (own == running) return VERDICT_FINE;
     /* A turn from before the plan may include a wait, and have no alarm. */
     if (!is_settled) turn_us = max_u64(turn_us, balancer->planned_us);
-    if (running == 0 || balancer->now_us < turn_us + RUNNER_SLOW_US)
+    if (running == 0 || balancer->now_us < turn_us + RUNNER_LONG_US)
         return is_settled ? VERDICT_FINE : VERDICT_UNSURE;
     if (balancer->slow_us[index] != turn_us) {
         balancer->slow_us[index] = turn_us;
+        balancer->slow_cpu_us[index] = clock_cpu_us(runner->clock);
         return VERDICT_UNSURE;
     }
-    is_slow =
-        clock_cpu_us(runner->clock) >= runner->turn_cpu_us + SLOW_CPU_US ||
-        balancer->now_us >= turn_us + SLOW_MOST_US || !is_runnable(runner->id);
+    if (balancer->now_us < turn_us + RUNNER_SLOW_US) return VERDICT_UNSURE;
+    is_slow = clock_cpu_us(runner->clock) >=
+                  balancer->slow_cpu_us[index] + SLOW_CPU_US ||
+              balancer->now_us >= turn_us + SLOW_MOST_US ||
+              !is_runnable(runner->id);
     /* The turn may have ended while this thread waited for a core. */
     return is_slow && runner->running != 0 && runner->turn_us == began_us
                ? VERDICT_HOLDS_UP

@@ -9,8 +9,10 @@
 
 #include "os/loop/loop_inside.h"
 
-/* A turn that lasts this long may be holding up other workers. */
-enum { RUNNER_SLOW_US = 3000 };
+/* On a shared thread, the alarm expires in a turn only after the first of
+ * these, and at the second at the latest. That turn may be holding up other
+ * workers. */
+enum { RUNNER_LONG_US = 1000, RUNNER_SLOW_US = 4000 };
 
 struct runner {
     /* Shared with the balancer. */
@@ -18,7 +20,6 @@ struct runner {
     _Atomic uint64_t held;    /* those of `assigned` that it has taken over */
     _Atomic uint64_t running; /* the worker whose turn it is, or 0 */
     _Atomic uint64_t turn_us; /* when that turn began */
-    _Atomic uint64_t turn_cpu_us; /* its CPU time, up to 2 ms before that */
     _Atomic bool is_overloaded;
     pid_t id;
     clockid_t clock; /* of its CPU time */
@@ -29,15 +30,19 @@ struct runner {
     pthread_t thread;
     struct batch *batch;
     struct yield_budget yield;
-    int epoll_fd; /* has the bell, and the epoll sets of `watched` */
+    struct wait_set set; /* the bell; the links and epoll sets of `watched` */
     uint64_t watched;
-    uint64_t now_us, tick_us;
+    struct epoll_event events[LOOP_EVENTS_MAX]; /* of this round */
+    int event_count;
+    bool has_talked; /* this round has used a link */
+    uint64_t now_us;
+    int64_t tick_ms;
     uint64_t alarm_us; /* 0: it is off */
     int64_t due_ms[LOOP_WORKERS_MAX];
     /* The period in which its load is measured. */
     uint64_t period_us, cpu_us; /* as it began */
     uint64_t queued_us;         /* for a core, in total, when last read */
-    uint64_t spent_us[LOOP_WORKERS_MAX];
+    uint64_t spent_us[LOOP_WORKERS_MAX], all_spent_us;
     uint32_t rounds;
     bool is_quiet; /* the last period had few rounds */
 };

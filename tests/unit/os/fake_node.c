@@ -1,7 +1,6 @@
 #include "fake_node.h"
 
 #include "base/err.h"
-#include "node/sickness_host.h"
 #include "support/case.h"
 #include "support/listen.h"
 
@@ -153,7 +152,9 @@ worker_seed_resolved(struct worker *worker, uint32_t seed,
 void
 worker_turn_end(struct worker *worker)
 {
+    if (worker->has_stepped) return; /* this call follows a tick */
     worker->turn_count++;
+    worker->has_stepped = true;
     worker->step(worker);
 }
 
@@ -161,6 +162,7 @@ void
 worker_tick(struct worker *worker, uint64_t rss_bytes)
 {
     (void)rss_bytes;
+    if (worker->tick != NULL) worker->tick(worker);
     if (++worker->tick_count < 200) return;
     cr_expect(false, "nothing happened for long");
     loops_stop(worker->loops);
@@ -169,8 +171,8 @@ worker_tick(struct worker *worker, uint64_t rss_bytes)
 int64_t
 worker_turn(struct worker *worker, int64_t now_ms, uint64_t host_us)
 {
-    (void)worker;
     (void)now_ms;
+    worker->has_stepped = false;
     return (int64_t)(host_us / 1000);
 }
 
@@ -187,90 +189,11 @@ worker_deadline_ms(const struct worker *worker)
     return INT64_MAX;
 }
 
-/* ---- no clients here ---- */
-
-struct session *
-worker_open(struct worker *worker, const struct open_info *info,
-            const char **refusal)
-{
-    (void)worker;
-    (void)info;
-    *refusal = "ERR none";
-    return NULL;
-}
-
-void
-worker_expect(struct worker *worker, const struct expected_input *inputs,
-              uint32_t count)
-{
-    (void)worker;
-    (void)inputs;
-    (void)count;
-}
-
-void
-worker_input(struct worker *worker, struct session *session, const char *data,
-             size_t size)
-{
-    (void)worker;
-    (void)session;
-    (void)data;
-    (void)size;
-}
-
-char *
-worker_room(struct worker *worker, struct session *session, size_t *room)
-{
-    (void)worker;
-    (void)session;
-    (void)room;
-    return NULL;
-}
-
-uint32_t
-worker_output(struct worker *worker, struct session *session,
-              struct bytes pieces[2])
-{
-    (void)worker;
-    (void)session;
-    (void)pieces;
-    return 0;
-}
-
-void
-worker_sent(struct worker *worker, struct session *session, size_t sent)
-{
-    (void)worker;
-    (void)session;
-    (void)sent;
-}
-
-void
-worker_close(struct worker *worker, struct session *session)
-{
-    (void)worker;
-    (void)session;
-}
-
 void
 worker_deliver(struct worker *worker, struct message *message)
 {
     (void)worker;
     (void)message;
-}
-
-bool
-worker_has_backlog(const struct worker *worker)
-{
-    (void)worker;
-    return false;
-}
-
-struct session *
-worker_next_backlog(struct worker *worker)
-{
-    (void)worker;
-    return NULL;
 }
 
 struct message **
@@ -284,19 +207,4 @@ void
 message_free(struct message *message)
 {
     (void)message;
-}
-
-void
-worker_fetched(struct worker *worker, struct value_read *read, size_t got)
-{
-    (void)worker;
-    (void)read;
-    (void)got;
-}
-
-uint64_t
-sickness_host_pending_save(const struct node *node)
-{
-    (void)node;
-    return 0;
 }

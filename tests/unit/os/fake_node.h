@@ -24,7 +24,9 @@ struct worker {
     uint32_t turn_count, tick_count;
     int64_t busy_ms; /* the sum of worker_was_busy */
     bool refuses;
+    bool has_stepped; /* in this turn */
     void (*step)(struct worker *worker);
+    void (*tick)(struct worker *worker); /* may be NULL */
     void *self;
 };
 

@@ -17,6 +17,7 @@ tests_unit_os_test_os_LDADD = $(TEST_LDADD)
 # A program of its own: here the node is a fake.
 tests_unit_os_test_peer_SOURCES = \
 	tests/unit/os/fake_node.c \
+	tests/unit/os/no_clients.c \
 	tests/unit/os/test_peer.c \
 	tests/unit/os/test_watchdog.c
 tests_unit_os_test_peer_CPPFLAGS = $(TEST_CPPFLAGS) \
@@ -32,3 +33,10 @@ thread_tests += tests/unit/os/log_disk
 tests_unit_os_log_disk_SOURCES = tests/unit/os/log_disk.c
 tests_unit_os_log_disk_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_os_log_disk_LDADD = $(PLAIN_LDADD)
+check_PROGRAMS += tests/unit/os/wake_threads
+thread_tests += tests/unit/os/wake_threads
+tests_unit_os_wake_threads_SOURCES = \
+	tests/unit/os/no_clients.c \
+	tests/unit/os/wake_threads.c
+tests_unit_os_wake_threads_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_unit_os_wake_threads_LDADD = $(PLAIN_LDADD)

@@ -336,3 +336,37 @@ CASE(peer, a_stop_closes_all_links)
     cr_expect(node.worker.links[0].is_closed);
     cr_expect(node.worker.links[1].is_closed);
 }
+
+static void
+speak_after_output(struct worker *worker)
+{
+    struct fake_link *caller = &worker->links[0];
+
+    if (!caller->is_connected || !worker->has_stepped) return;
+    cr_expect(eq(sz, link_unsent(caller->link), 0));
+    fake_say(worker, caller->link, bytes_str("!"));
+    worker->tick = NULL;
+}
+
+/* Every turn has output, until a tick has followed it. */
+static void
+speak_until_tick(struct worker *worker)
+{
+    struct fake_link *caller = &worker->links[0];
+    const struct buf *heard = &worker->links[1].got;
+
+    if (worker->link_count == 0)
+        (void)fake_call(worker, "127.0.0.1", fake_port());
+    if (caller->is_connected && worker->tick != NULL)
+        fake_say(worker, caller->link, bytes_str("."));
+    if (heard->used > 0 && heard->data[heard->used - 1] == '!')
+        loops_stop(worker->loops);
+}
+
+CASE(peer, output_precedes_the_tick_and_the_ticks_own_is_sent_too)
+{
+    struct node node = {.worker = {.tick = speak_after_output}};
+
+    fake_run(&node, speak_until_tick);
+    cr_expect(node.worker.tick == NULL);
+}

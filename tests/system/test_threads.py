@@ -1,11 +1,16 @@
 """Workers share threads until the load, or a slow command, needs more."""
 
 import contextlib
+import os
 import re
+import shutil
 import socket
+import subprocess
 import time
+from bisect import bisect
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from statistics import median
 
 import pytest
 import redis
@@ -53,6 +58,74 @@ def test_light_load_wakes_few_threads(start_node):
     node = start_node("--io-threads", 8)
     clients = [node.client() for _ in range(8)]
     wait_for(lambda: 1 <= count_serving_threads(node, clients) <= 2)
+
+
+@pytest.fixture
+def high_priority():
+    """If permitted, this test and its processes do not wait for a core."""
+    before = os.getpriority(os.PRIO_PROCESS, 0)
+    with contextlib.suppress(PermissionError):
+        os.setpriority(os.PRIO_PROCESS, 0, -20)
+    yield
+    os.setpriority(os.PRIO_PROCESS, 0, before)
+
+
+@contextlib.contextmanager
+def traced(ring, path):
+    """Write the time of every system call of every thread to `path`."""
+    command = ["strace", "-f", "-ttt", "-e", "raw=all", "-o", path,
+               *(f"-p{node.process.pid}" for node in ring)]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as tracer:
+        try:
+            if not all("attached" in tracer.stderr.readline() for _ in ring):
+                pytest.skip("tracing is not permitted")
+            yield
+        finally:
+            tracer.terminate()
+
+
+def calls_per_set(ring, clients, path, count=80):
+    """Count all calls from the start of each SET to that of the next. Return
+    the median of the quickest quarter: a SET that waits for a core includes
+    more timers and background work."""
+    times = []
+    with traced(ring, path):
+        for client in clients * (count // len(clients)):
+            start = time.time()
+            client.set("key", "value")
+            answered = time.time()
+            time.sleep(0.006)  # for the other follower, and the timers
+            times.append((answered - start, start, time.time()))
+    calls = sorted(map(float, re.findall(r" (\d+\.\d+) \w+\(",
+                                         path.read_text())))
+    return median(bisect(calls, end) - bisect(calls, start)
+                  for _, start, end in sorted(times)[:count // 4])
+
+
+@pytest.mark.full
+@pytest.mark.skipif(not shutil.which("strace"), reason="needs strace")
+@pytest.mark.usefixtures("high_priority")
+@pytest.mark.parametrize("loop", ["io_uring", "epoll"])
+def test_a_lone_set_takes_few_system_calls(start_ring, monkeypatch, tmp_path,
+                                           loop):
+    """pytest -s shows the figures. A tracer that waits for a core makes turns
+    slow, which adds calls. So a higher figure is measured again."""
+    monkeypatch.setenv("KULA_LOOP", loop)
+    ring = start_ring(3, "--io-threads", 8)
+
+    def is_cheap(node):
+        clients = [node.client() for _ in range(8)]
+        assert all(client.ping() for client in clients)
+        calls = calls_per_set(ring, clients, tmp_path / "trace")
+        leads = node.info()["replica_sets_led"]
+        role = "the primary" if leads else "a follower"
+        print(f"{loop}: a SET at {role} takes {calls} system calls")
+        return 10 <= calls <= 35
+
+    by_role = {node.info()["replica_sets_led"]: node for node in ring}
+    assert sorted(by_role) == [0, 1]
+    for node in by_role.values():
+        assert any(is_cheap(node) for _ in range(12))
 
 
 def test_a_new_connection_does_not_visit_every_worker(start_node):

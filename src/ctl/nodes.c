@@ -201,7 +201,8 @@ put_hint_rows(const struct gather *gather, const struct gathered *node,
     }
 }
 
-/* The slots whose primaries have writes that this node lacks. */
+/* The slots in which this node lags. One missed write counts for all slots that
+ * have the same owners. */
 static int64_t
 slots_missed(const struct gather *gather, int64_t number)
 {
@@ -228,11 +229,14 @@ put_catching_up(const struct gather *gather, struct buf *out)
         const struct gathered *node = &gather->nodes[i];
         int64_t slots = slots_missed(gather, node->number);
 
-        if (slots == 0 && value_bool(node->row, "reachable")) continue;
+        if (slots == 0 && (value_bool(node->row, "reachable") ||
+                           value_int(node->row, "owns") == 0))
+            continue;
         buf_must_printf(out, "%snode %lld ", is_any_behind ? "" : "\n",
                         (long long)node->number);
         if (slots > 0)
-            buf_must_printf(out, "is behind in %lld slots\n", (long long)slots);
+            buf_must_printf(out, "is behind the primary of %lld slots\n",
+                            (long long)slots);
         else
             buf_must_printf(out, "may be missing writes\n");
         is_any_behind = true;
@@ -259,8 +263,11 @@ write_hints(const struct ctl *ctl, const struct gather *gather, struct buf *out)
     }
     table_init(&table, heads, ARRAY_LEN(heads), ctl->has_color);
     for (i = 0; i < gather->count; i++) {
-        total += value_int(gather->nodes[i].answer, "total");
-        bytes += value_int(gather->nodes[i].answer, "bytes");
+        int64_t count = value_int(gather->nodes[i].answer, "total");
+
+        total += count;
+        /* The bytes include a table that outlasts its hints. */
+        if (count > 0) bytes += value_int(gather->nodes[i].answer, "bytes");
         put_hint_rows(gather, &gather->nodes[i], &table);
     }
     buf_must_printf(out, "%lld hint%s, %s\n", (long long)total,

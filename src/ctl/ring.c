@@ -302,15 +302,17 @@ write_vectors(const struct copies *copies, struct buf *out)
         const redisReply *vector = value_find(node->answer, "vector");
         struct buf text = {0};
 
-        if (value_count(vector) == 0) continue;
         for (size_t k = 0; k < value_count(vector); k++) {
             const redisReply *dot = value_at(vector, k);
+            long long number = value_number(value_at(dot, 0));
             struct bytes stamp = value_bytes(value_at(dot, 1));
 
-            buf_must_printf(&text, "%s%lld:%.*s", k > 0 ? " " : "",
-                            (long long)value_number(value_at(dot, 0)),
-                            (int)stamp.size, stamp.data);
+            /* No node wrote the zero at which a new counter starts. */
+            if (number == 0) continue;
+            buf_must_printf(&text, "%s%lld:%.*s", text.used > 0 ? " " : "",
+                            number, (int)stamp.size, stamp.data);
         }
+        if (text.used == 0) continue;
         table_put(&table, TABLE_PLAIN, "%lld", (long long)node->number);
         table_put(&table, TABLE_PLAIN, "%lld",
                   (long long)value_int(node->answer, "siblings"));

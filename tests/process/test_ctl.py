@@ -650,7 +650,7 @@ def test_datacenters():
 def test_demo():
     if SANITIZED:
         cases.full_only()
-    port = free_port()
+    port = free_port(6)  # three nodes and their consoles
     env = dict(os.environ, TMPDIR=new_folder())
     demo = subprocess.Popen([CTL, "--json", "demo", "3", "-p", str(port)],
                             env=env, stdout=subprocess.PIPE,

@@ -293,7 +293,7 @@ def test_events_list_operator_and_self_healing_changes(start_ring):
 def test_demo_scales_out_and_in(tmp_path):
     output = tmp_path / "output"
     with output.open("w") as file, subprocess.Popen(
-            [CTL, "demo", "--autoscale", "--port", str(free_port())],
+            [CTL, "demo", "--autoscale", "--port", str(free_port(10))],
             stdout=file, env={**os.environ, "TMPDIR": tmp_path}) as demo:
         try:
             wait_for(lambda: "5 nodes are in use" in output.read_text())

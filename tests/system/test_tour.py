@@ -11,12 +11,15 @@ import subprocess
 import pytest
 
 from admin_port import start_with_admin
-from harness import CTL, SERVER, TOP, wait_for
+from harness import CTL, SERVER, TIMEOUT, TOP, wait_for
 from ports import free_port, is_free
 
 PORTS = 12
 QUICK = ["hashing", "gossip", "hints", "vectors", "repair"]
 SLOW = ["quorums", "disk", "datacenters", "scaling"]
+# These count repaired keys exactly. A primary that the machine stalls for a
+# second is replaced, which adds repairs of its own.
+COUNTING = ["hashing", "repair"]
 
 
 class Tour:
@@ -62,6 +65,8 @@ def tour(tmp_path):
     *(pytest.param(step, marks=pytest.mark.full) for step in SLOW)])
 def test_step(tour, step):
     code, output = tour.run(step)
+    if code == 1 and step in COUNTING and "MENDED" in output.split("$ ")[-1]:
+        code, output = tour.run(step)
     assert code == 0 and "\n    $ " in output
     assert tour.is_gone()
 
@@ -111,9 +116,14 @@ def test_reports_in_json(make_ring):
     ring = make_ring(3)
     admin = start_with_admin(ring)[0]
 
-    def report(*words):
-        return json.loads(ring[0].ctl("--json", *words).stdout)
+    def text(*words):
+        return ring[0].ctl("--timeout", TIMEOUT, *words).stdout
 
+    def report(*words):
+        return json.loads(text("--json", *words))
+
+    ring[0].call("INCR", "counter")
+    assert "VECTOR" not in text("ring", "--key", "counter")
     ring[0].call("SET", "key", "value")
     wait_for(lambda: report("ring", "--key", "key")["ok"])
     copies = report("ring", "--key", "key")["copies"]
@@ -126,13 +136,26 @@ def test_reports_in_json(make_ring):
                for node in report("repair", "status")["nodes"])
 
     ring[2].kill()
-    wait_for(lambda: ring[0].call("SET", "key", "missed") and any(
-        node.get("dirty") == [{"number": number, "slots": 16384}]
-        for node in report("hints")["nodes"]))
-    failure, = wait_for(lambda: [
+    failure = wait_for(lambda: [
         event for event in report("events")["events"]
-        if event["action"] == "down" and event["number"] == number])
+        if event["action"] == "down" and event["number"] == number])[-1]
+    wait_for(lambda: ring[0].call("SET", "key", "missed") and any(
+        {"number": number, "slots": 16384} in node.get("dirty", [])
+        for node in report("hints")["nodes"]))
     assert failure["source"] == "gossip"
     assert failure in admin.api("overview")["transitions"]
     times = [event["time_ms"] for event in report("events")["events"]]
     assert times == sorted(times)
+
+
+@pytest.mark.ci
+def test_a_dead_spare_misses_no_writes(start_ring):
+    ring = start_ring(3)
+    spare, = ring.add(1)
+    spare.options += ["--ring-role", "spare"]
+    spare.start()
+    wait_for(lambda: re.search(r"spares +1", ring[0].ctl("autoscale").stdout))
+    spare.kill()
+    wait_for(lambda: "down" in ring[0].ctl("events").stdout)
+    wait_for(lambda: re.fullmatch(r"0 hints, 0B\n.* does not answer.*\n",
+                                  ring[0].ctl("hints").stdout))

@@ -15,8 +15,8 @@ from harness import CTL, SERVER, TIMEOUT, TOP, wait_for
 from ports import free_port, is_free
 
 PORTS = 12
-QUICK = ["hashing", "gossip", "hints", "vectors", "repair"]
-SLOW = ["quorums", "disk", "datacenters", "scaling"]
+QUICK = ["gossip", "hints", "vectors"]
+SLOW = ["hashing", "quorums", "repair", "disk", "datacenters", "scaling"]
 # These count repaired keys exactly. A primary that the machine stalls for a
 # second is replaced, which adds repairs of its own.
 COUNTING = ["hashing", "repair"]

@@ -42,6 +42,13 @@ def test_a_peer_can_be_named_without_its_path():
         "writes", "--runs", 1, "--sizes", 100, "--seconds", 0.1)
 
 
+@pytest.mark.full
+def test_the_stock_benchmark_runs_at_a_follower():
+    require("redis-server")
+    output = bench("stock", "--runs", 1, "--requests", 500)
+    assert len(row(output, "Kula, three, at a follower")) == 8
+
+
 def test_growth_has_a_row_or_a_reason_for_every_command(start_node):
     client = start_node().client()
     client.response_callbacks.clear()

@@ -4,8 +4,9 @@
  *
  * A slice is up to ROUNDS of all rows' steps. It ends a turn that had no event,
  * so it delays no reply, and the next request waits for about SLICE_US. If no
- * such turn comes within PATIENCE_MS, every turn ends with a slice. These grow
- * with the wait, so that the work keeps up at saturation.
+ * such turn comes within PATIENCE_MS, every turn ends with a slice. Slices grow
+ * with the wait, so that the work keeps up at saturation. That includes turns
+ * without events, which are rare if busy workers share the thread.
  */
 #include "node/services.h"
 
@@ -59,16 +60,9 @@ enum { CACHE_LINE_BYTES = 64, SLICE_US = 200, PATIENCE_MS = 2, ROUNDS = 16 };
 
 /* A row's name and service. The last two make one of a single function. */
 #define SERVICE(name) #name, &name##_service
-#define TICK(function)                                                         \
-#function, &(const struct service)                                         \
-    {                                                                          \
-        .tick = (function)                                                     \
-    }
-#define STEP(function)                                                         \
-#function, &(const struct service)                                         \
-    {                                                                          \
-        .step = (function)                                                     \
-    }
+#define ONLY(field, function) (&(const struct service){.field = (function)})
+#define TICK(function) #function, ONLY(tick, function)
+#define STEP(function) #function, ONLY(step, function)
 
 static void
 tick_scripts(struct worker *worker)
@@ -234,12 +228,12 @@ services_slice(struct worker *worker)
 {
     int64_t waited_ms = worker->env->now_ms - worker->steps_since_ms;
 
-    if (!worker->has_event) {
-        worker->steps_since_ms = worker->env->now_ms;
-        run_slice(worker, ticks_now(), SLICE_US);
-    } else if (waited_ms >= PATIENCE_MS) {
-        run_slice(worker, ticks_now(), SLICE_US * waited_ms / PATIENCE_MS);
+    if (waited_ms < PATIENCE_MS) {
+        if (worker->has_event) return;
+        waited_ms = PATIENCE_MS;
     }
+    if (!worker->has_event) worker->steps_since_ms = worker->env->now_ms;
+    run_slice(worker, ticks_now(), SLICE_US * waited_ms / PATIENCE_MS);
 }
 
 void

@@ -424,6 +424,20 @@ CASE(node, background_work_ends_although_every_turn_has_requests)
     talk_end(&talk);
 }
 
+CASE(node, a_slice_grows_with_the_wait_also_in_a_turn_without_requests)
+{
+    struct talk talk;
+    double before = ticks_per_us;
+
+    (void)start_with_steps(&talk);
+    ticks_off = false;
+    ticks_per_us = 1e-3; /* an ordinary slice ends before its first step */
+    cr_expect(turn_compresses(&talk, INT64_C(1000000000000), NULL));
+    ticks_off = true;
+    ticks_per_us = before;
+    talk_end(&talk);
+}
+
 CASE(node, a_tick_finishes_the_steps_of_the_last_one)
 {
     struct talk talk;

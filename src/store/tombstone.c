@@ -37,10 +37,11 @@ tombstone_put(struct store *store, struct found *found,
 }
 
 enum {
-    PURGE_COST = 80,  /* forgetting one takes as long as passing so many */
-    SHED_TIMES = 8,   /* the budget, while tombstones take too much memory */
-    LAP_ENTRIES = 64, /* that a lap passes for each tombstone, on average */
-    IDLE_LAPS = 256,  /* between visits of a slot with nothing new to shed */
+    PURGE_COST = 80,   /* forgetting one takes as long as passing so many */
+    SHED_TIMES = 8,    /* the budget, while tombstones take too much memory */
+    LAP_ENTRIES = 64,  /* that a lap passes for each tombstone, on average */
+    IDLE_LAPS = 256,   /* between visits of a slot with nothing new to shed */
+    TICK_SLOTS = 2048, /* passed by one call, unless tombstones are shed */
 };
 
 /* Return true if the tombstone is shed. Otherwise record why it stays. */
@@ -152,12 +153,13 @@ tombstone_purge(struct store *store, uint32_t budget, int64_t wall_ms)
 {
     struct ring *ring = store->ring;
     uint64_t shed = ring->shedding.expired;
-    uint32_t i;
+    uint64_t slots =
+        min_u64(store->slot_count, shed != 0 ? UINT32_MAX : TICK_SLOTS);
 
     if (atomic_load_explicit(&ring->tombstones, memory_order_relaxed) == 0)
         return;
     if (shed != 0) budget *= SHED_TIMES;
-    for (i = 0; i < store->slot_count; i++) {
+    for (; slots > 0; slots--) {
         uint32_t at = ring->purge_slot;
         bool is_done = true;
 

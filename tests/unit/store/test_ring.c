@@ -761,6 +761,33 @@ CASE(ring, a_large_slot_is_not_searched_for_each_tombstone)
     store_free(store);
 }
 
+CASE(ring, a_tick_passes_all_slots_only_to_shed_tombstones)
+{
+    const struct shed_hooks hooks = {all_committed, spares_none, NULL};
+    const struct stamp bound = stamp_next(STAMP_NEVER, WALL + 1000, 0);
+
+    for (uint32_t sheds = 0; sheds <= 1; sheds++) {
+        struct store *store = ring_store(SLOT_COUNT, 1);
+        uint32_t ticks = 0;
+        char name[16];
+
+        for (uint32_t i = 0; i < 200; i++) {
+            (void)snprintf(name, sizeof(name), "%u", i);
+            put_text(store, name, "v", WALL);
+            delete_key(store, name, WALL);
+        }
+        all_repaired(store, WALL + 1);
+        if (sheds)
+            shed_set_plan(store, &(struct shed_plan){.hooks = &hooks,
+                                                     .expired = bound,
+                                                     .deleted = bound});
+        for (; tombstones(store) > 0 && ticks < 100; ticks++)
+            (void)store_tick(store, 0, 20000, LATER);
+        cr_expect(eq(u32, ticks, sheds ? 1 : 8));
+        store_free(store);
+    }
+}
+
 CASE(flush, locks_only_the_slots_of_its_database)
 {
     static const uint32_t dbs[] = {0, 2, 200};

@@ -202,7 +202,8 @@ run_shared(struct runner *runner, struct loop *loop)
             events[count++] = event;
     }
     peer_move_all(loop, &runner->set);
-    if (has_more || !has_links)
+    /* A held worker owes its clients this turn, even if news has caused it. */
+    if (has_more || !has_links || loop->is_held)
         more = epoll_wait(loop->own.epoll_fd, events + count,
                           LOOP_EVENTS_MAX - count, 0);
     if (more > 0) count += more;

@@ -6,6 +6,7 @@ tests_unit_os_test_os_SOURCES = \
 	tests/unit/os/test_file_memory.c \
 	tests/unit/os/test_hook.c \
 	tests/unit/os/test_inbox.c \
+	tests/unit/os/test_runner.c \
 	tests/unit/os/test_seeds.c \
 	tests/unit/os/test_small_file.c \
 	tests/unit/os/test_socket.c \

@@ -1,7 +1,6 @@
 """Workers share threads until the load, or a slow command, needs more."""
 
 import contextlib
-import os
 import re
 import shutil
 import socket
@@ -60,16 +59,6 @@ def test_light_load_wakes_few_threads(start_node):
     wait_for(lambda: 1 <= count_serving_threads(node, clients) <= 2)
 
 
-@pytest.fixture
-def high_priority():
-    """If permitted, this test and its processes do not wait for a core."""
-    before = os.getpriority(os.PRIO_PROCESS, 0)
-    with contextlib.suppress(PermissionError):
-        os.setpriority(os.PRIO_PROCESS, 0, -20)
-    yield
-    os.setpriority(os.PRIO_PROCESS, 0, before)
-
-
 @contextlib.contextmanager
 def traced(ring, path):
     """Write the time of every system call of every thread to `path`."""
@@ -104,7 +93,6 @@ def calls_per_set(ring, clients, path, count=80):
 
 @pytest.mark.full
 @pytest.mark.skipif(not shutil.which("strace"), reason="needs strace")
-@pytest.mark.usefixtures("high_priority")
 @pytest.mark.parametrize("loop", ["io_uring", "epoll"])
 def test_a_lone_set_takes_few_system_calls(start_ring, monkeypatch, tmp_path,
                                            loop):

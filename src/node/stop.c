@@ -137,6 +137,7 @@ stop_frame(struct worker *worker, struct bus_link *link, uint8_t type)
     } else if (link->peer_close == CLOSE_NONE) {
         link->peer_close = CLOSE_PENDING;
         worker->bus->owes_closed = true;
+        hub_note_closing(worker->node->shared.hub, link->number);
         if (link->peer != NULL) ring_unreachable(worker, link->peer);
     }
 }
@@ -216,6 +217,7 @@ close_worker(struct worker *worker)
     atomic_store(&shared->pause_only_writes, false);
     atomic_store(&shared->pause_until_ms, INT64_MAX);
     if (!drain(worker)) return;
+    hub_close(shared->hub);
     for (link = worker->bus->links; link != NULL; link = link->next)
         is_idle &= close_link(worker, link);
     if (is_idle)

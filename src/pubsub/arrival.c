@@ -89,7 +89,7 @@ lacks(const struct hub_peer *peer, const struct hub_receipt *receipt)
     size_t count;
     const struct mark *marks = marks_of(peer, &count);
 
-    return (receipt->peers & bit_of(peer)) && count > 0 &&
+    return (receipt->peers & bit_of(peer)) && count > 0 && !peer->is_closing &&
            marks->serial <= receipt->serial;
 }
 

@@ -161,6 +161,12 @@ void hub_set_ring(struct hub *hub, const struct hub_ring *ring,
                   struct hub_time time);
 /* Open feeds to all members from now on. Until then the hub only answers. */
 void hub_activate(struct hub *hub);
+/* Deliver no more messages of other nodes. Call it before they learn of a stop:
+ * they then wait no longer, so their messages could overtake each other. */
+void hub_close(struct hub *hub);
+/* That node is about to exit. Until its next ACK or feed, nobody counts its
+ * subscribers or waits for it. What it still sends is delivered. */
+void hub_note_closing(struct hub *hub, uint32_t node);
 
 enum { HUB_SETTING_BYTES_MAX = 256 };
 

@@ -56,7 +56,7 @@ forget(struct hub *hub, struct hub_peer *peer, bool was_open)
     topics_remove_holder(&hub->topics, &peer->interests);
     hub_route_update_listening(hub);
     peer->sent_ticket = peer->acked_ticket = peer->seen_ticket = 0;
-    peer->is_broken = peer->is_busy = false;
+    peer->is_broken = peer->is_busy = peer->is_closing = false;
     arrival_confirm(hub, peer, UINT64_MAX);
     hub->feeds_lost += was_open;
     if (was_open) hub_route_flush(hub, FLUSH_LOST);
@@ -153,6 +153,24 @@ hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
     lock_drop(&hub->lock);
 }
 
+void
+hub_close(struct hub *hub)
+{
+    lock_take(&hub->lock);
+    hub->is_closed = true;
+    lock_drop(&hub->lock);
+}
+
+void
+hub_note_closing(struct hub *hub, uint32_t node)
+{
+    lock_take(&hub->lock);
+    if (hub->by_node[node] != NULL) hub->by_node[node]->is_closing = true;
+    arrival_wake(hub);
+    update_signals(hub);
+    lock_drop(&hub->lock);
+}
+
 /* ---- receiving ---- */
 
 static void
@@ -191,6 +209,7 @@ take_item(struct hub *hub, struct hub_peer *peer, const struct item *item,
         .is_local = true};
     struct hub_sent sent = {0};
 
+    if (hub->is_closed && item->type == ITEM_MESSAGE) return;
     /* After a freeze, a primary no longer waits for what the socket still
      * holds. Its client's next message may have come another way. */
     if (peer->is_broken && item->type == ITEM_MESSAGE && item->number != 0) {
@@ -242,6 +261,7 @@ on_ack(struct hub *hub, struct hub_peer *peer, const struct feed_packet *packet,
     struct feed *feed = &peer->feed;
 
     if (!feed_on_ack(feed, packet, now_ms)) return;
+    peer->is_closing = false; /* the notice may have been an earlier run's */
     arrival_confirm(hub, peer, feed->acked);
     peer->is_busy = (packet->flags & FEED_BUSY) != 0;
     if (peer->is_busy) feed->heartbeat_ms = now_ms + BUSY_POLL_MS;

@@ -46,7 +46,8 @@ hub_route_to_peers(struct hub *hub, const struct item *item)
 bool
 hub_route_is_congested(const struct hub_peer *peer)
 {
-    return peer->is_busy || feed_backlog(&peer->feed) > HUB_SOFT_BYTES;
+    return !peer->is_closing &&
+           (peer->is_busy || feed_backlog(&peer->feed) > HUB_SOFT_BYTES);
 }
 
 bool

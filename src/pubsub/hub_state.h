@@ -35,8 +35,9 @@ struct hub_peer {
     bool is_broken; /* an item was dropped: the feed must restart */
     bool is_late;   /* its feed did not open: nobody waits until it does */
     /* The node's view of who is reachable lags behind a start or a return. */
-    bool is_new;   /* it has not been reachable yet, nor been given up */
-    bool is_heard; /* its feed has worked since it last became unreachable */
+    bool is_new;     /* it has not been reachable yet, nor been given up */
+    bool is_heard;   /* its feed has worked since it last became unreachable */
+    bool is_closing; /* see hub_note_closing() */
     bool is_busy, is_wanted;
     bool is_far, is_behind;
     bool had_subscribers; /* when its last feed ended */
@@ -52,7 +53,7 @@ struct hub {
     struct chain peers;
     struct hub_peer *by_node[RING_NUMBERS];
     uint32_t self, events;
-    bool is_active, is_joining;
+    bool is_active, is_joining, is_closed;
     uint64_t ticket, item_serial, feeds_lost;
     uint64_t local_topics[TOPIC_KINDS];
     struct buf channel; /* of the event that is being routed */
@@ -81,6 +82,7 @@ struct hub {
 static inline bool
 hub_peer_is_present(const struct hub_peer *peer)
 {
+    if (peer->is_closing) return false;
     return peer->reach == HUB_REACHABLE || peer->is_heard ||
            (peer->is_new && peer->reach != HUB_SILENT);
 }

@@ -386,6 +386,8 @@ messages_frame(struct worker *worker, struct bus_link *link,
 
     hub_receive(hub_of(worker), link->number, frame->payload, time_of(worker),
                 &received);
+    if (link->peer_close != CLOSE_NONE) /* an ACK may follow CLOSING */
+        hub_note_closing(hub_of(worker), link->number);
     if (received.settings.used > 0) {
         (void)agreed_adopt(worker, SETTING_NOTIFY_KEYSPACE_EVENTS,
                            buf_bytes(&received.settings));

@@ -171,6 +171,86 @@ CASE(messages, a_stopping_primary_lets_them_arrive)
     scene_end(&s);
 }
 
+/* Publish until the subscriber's node has exited and its feed has ended. */
+static void
+expect_no_stall(struct scene *s)
+{
+    int64_t began_ms = sim_now_ms(s->sim), up_ms = began_ms;
+
+    sim_exit_when_stopped(s->sim);
+    while (sim_now_ms(s->sim) < up_ms + 2 * FEED_LEASE_MS) {
+        cr_assert(lt(i64, duration_ms(s->sender, SCRIPT("c")), 500));
+        cr_assert(lt(i64, duration_ms(s->sender, "PUBLISH c x"), 500));
+        if (sim_is_up(s->sim, s->far)) {
+            up_ms = sim_now_ms(s->sim);
+            cr_assert(up_ms - began_ms < RECOVERY_MS, "it does not stop");
+        } else {
+            cr_assert(eq(str, s->sender->text, "0"));
+        }
+        (void)sim_run_for(s->sim, 5);
+    }
+}
+
+CASE(messages, nobody_waits_for_a_node_that_has_stopped)
+{
+    struct scene s = scene_new();
+
+    sim_say(s.sim, s.far, 0, "SHUTDOWN\n");
+    expect_no_stall(&s);
+    scene_end(&s);
+}
+
+CASE(messages, nobody_waits_for_a_node_that_has_left)
+{
+    struct scene s = scene_new();
+    struct peer *admin = peer_open(s.sim, s.primary, 0);
+
+    peer_send(admin, "KULA.TOPOLOGY APPLY FORCE LEAVE node%u:6379", s.far);
+    expect_no_stall(&s);
+    peer_close(admin);
+    scene_end(&s);
+}
+
+CASE(messages, a_node_is_awaited_again_after_its_restart)
+{
+    struct scene s = scene_new();
+
+    sim_exit_when_stopped(s.sim);
+    sim_say(s.sim, s.far, 0, "SHUTDOWN\n");
+    for (int ms = 0; ms < RECOVERY_MS && sim_is_up(s.sim, s.far); ms++)
+        (void)sim_run_for(s.sim, 1);
+    peer_close(s.listener);
+    sim_start(s.sim, s.far);
+    s.listener = peer_open(s.sim, s.far, 0);
+    ASKS(s.listener, "SUBSCRIBE c", "subscribe c 1");
+    sim_slow(s.sim, s.primary, s.far, 150);
+    ASKS(s.sender, SCRIPT("c") "\nPUBLISH c 2", "1");
+    HEARS(s.listener, "message c 1");
+    HEARS(s.listener, "message c 2");
+    scene_end(&s);
+}
+
+/* The primary learns of the stop first, and its last message is slow. */
+CASE(messages, a_stopping_node_delivers_none_out_of_order)
+{
+    struct scene s = scene_new();
+    int count = 0;
+
+    sim_exit_when_stopped(s.sim);
+    sim_slow(s.sim, s.primary, s.far, 200);
+    sim_slow(s.sim, s.far, s.home, 60);
+    sim_say(s.sim, s.far, 0, "SHUTDOWN\n");
+    while (sim_is_up(s.sim, s.far)) {
+        cr_assert(sim_now_ms(s.sim) < 10 * RECOVERY_MS, "it does not stop");
+        (void)duration_ms(s.sender, SCRIPT("c"));
+        (void)duration_ms(s.sender, "PUBLISH c x");
+    }
+    for (; *peer_next(s.listener, 0) != '\0'; count++)
+        cr_assert((strcmp(s.listener->text, "message c x") == 0) == count % 2,
+                  "%d: %s", count, s.listener->text);
+    scene_end(&s);
+}
+
 /* Transactions publish for 4 s. */
 static void
 expect_no_loss(struct scene *s)

@@ -388,7 +388,7 @@ handle_frame(struct coord *coord, struct link *link, const struct frame *frame)
     case FRAME_MONITOR: script_monitor_frame(coord, link, frame); break;
     case FRAME_OUTBOX:
         op_outbox_frame(coord, op_find(coord, frame->request_id),
-                        frame->payload);
+                        !op_exists(coord, frame->request_id), frame->payload);
         break;
     default: break; /* from a newer version */
     }

@@ -167,6 +167,7 @@ blank_op(struct coord *coord, const struct asker *asker,
 
     ASSERT_SLOW(op_may_change_step(op->step, STEP_RETRY));
     op_renew_id(op);
+    op->first_id = op->id;
     op->step = STEP_RETRY;
     coord->waiting_count++; /* it names no slot yet */
     op->retry_ms = INT64_MAX;
@@ -342,6 +343,16 @@ op_find(struct coord *coord, uint64_t id)
     if (place >= coord->pool_count) return NULL;
     op = coord->pool[place];
     return op->id == id && op->step != STEP_FREE ? op : NULL;
+}
+
+bool
+op_exists(const struct coord *coord, uint64_t id)
+{
+    uint32_t place = (uint32_t)id;
+    const struct op *op = place < coord->pool_count ? coord->pool[place] : NULL;
+
+    return op != NULL && op->step != STEP_FREE &&
+           id - op->first_id <= op->id - op->first_id;
 }
 
 int64_t

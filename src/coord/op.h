@@ -82,6 +82,7 @@ enum op_history {
 
 struct op {
     uint64_t id;              /* generation << 32 | position in the pool */
+    uint64_t first_id;        /* of its first attempt */
     struct op *next;          /* in the free list */
     struct op *older, *newer; /* all live ops, by age */
     uint64_t serial;          /* larger in younger ops */
@@ -340,6 +341,8 @@ void op_free_args(struct op *op);
 bool op_decode_args(struct coord *coord, struct bytes wire, uint32_t count);
 /* Return NULL if the op has ended or has a new id. */
 struct op *op_find(struct coord *coord, uint64_t id);
+/* Return true if an op that has had this id still exists. */
+bool op_exists(const struct coord *coord, uint64_t id);
 /* Replace op->touched by the call's keys, so later commands can wait for it. */
 void op_note_slots(struct op *op, const struct cmd_call *call);
 /* The same if a co-location rule has given one of them another slot. */

@@ -251,7 +251,8 @@ op_outbox_has_arrived(struct coord *coord, struct op *op,
 }
 
 void
-op_outbox_frame(struct coord *coord, struct op *op, struct bytes items)
+op_outbox_frame(struct coord *coord, struct op *op, bool has_ended,
+                struct bytes items)
 {
     struct hub_route route = {
         .types = INVALIDATIONS, .writer = writer_of(op), .is_local = true};
@@ -260,7 +261,7 @@ op_outbox_frame(struct coord *coord, struct op *op, struct bytes items)
     if (op != NULL && op->step == STEP_FORWARDED &&
         buf_add(&op->outbox, items.data, items.size) == ERR_OK) {
         item_filter(&op->outbox, op->outbox.used - items.size, MESSAGES);
-    } else {
+    } else if (!has_ended) {
         send_items(coord, items, (struct hub_route){.types = MESSAGES}, NULL);
     }
 }

@@ -41,7 +41,10 @@ void op_outbox_flush(struct op *op);
 void op_outbox_finish(struct coord *coord, struct op *op);
 /* Send the op's messages: its client has the reply, or has gone. */
 void op_outbox_publish(struct coord *coord, struct op *op);
-void op_outbox_frame(struct coord *coord, struct op *op, struct bytes items);
+/* If the op has ended, drop the messages: its client's later ones may have
+ * left. */
+void op_outbox_frame(struct coord *coord, struct op *op, bool has_ended,
+                     struct bytes items);
 /* Invalidations may have been lost with the link to this node. */
 void op_outbox_link_lost(struct coord *coord, uint32_t number);
 /* Make tracking clients flush for writes that ran before they were known. */

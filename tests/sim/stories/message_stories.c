@@ -237,6 +237,8 @@ CASE(messages, a_stopping_node_delivers_none_out_of_order)
     int count = 0;
 
     sim_exit_when_stopped(s.sim);
+    ASKS(s.sender, SCRIPT("c"), "1");
+    HEARS(s.listener, "message c 1");
     sim_slow(s.sim, s.primary, s.far, 200);
     sim_slow(s.sim, s.far, s.home, 60);
     sim_say(s.sim, s.far, 0, "SHUTDOWN\n");
@@ -382,6 +384,27 @@ CASE(messages, those_of_a_former_primary_do_not_come_late)
     sim_partition(s.sim, 1U << s.primary, 7 ^ 1U << s.primary);
     HEARS(s.listener, "message c 2");
     sim_heal(s.sim);
+    cr_expect(eq(str, peer_next(s.listener, 3000), ""));
+    scene_end(&s);
+}
+
+/* The script is resent through another node, and answered without them. */
+CASE(messages, those_of_a_first_attempt_do_not_come_late_in_a_divided_ring)
+{
+    struct sim *sim = five_nodes(&SLOPPY, 1);
+    uint32_t primary = primary_of(sim, 0, NODES, "n");
+    uint32_t home = (primary + 1) % NODES;
+    struct scene s = {.sim = sim,
+                      .sender = peer_open(sim, home, 0),
+                      .listener = peer_open(sim, home, 0)};
+
+    ASKS(s.listener, "SUBSCRIBE c", "subscribe c 1");
+    ASKS(s.sender, SCRIPT("c"), "1");
+    HEARS(s.listener, "message c 1");
+    sim_cut(sim, primary, home, true);
+    ASKS(s.sender, SCRIPT("c") "\nPUBLISH c 3", "1");
+    HEARS(s.listener, "message c 3");
+    sim_heal(sim);
     cr_expect(eq(str, peer_next(s.listener, 3000), ""));
     scene_end(&s);
 }

@@ -16,6 +16,7 @@
  */
 #include "blocked/blocked.h"
 
+#include "base/ascii.h"
 #include "base/chain.h"
 #include "base/err.h"
 #include "base/hash.h"
@@ -445,23 +446,18 @@ take_notice(struct blocked *blocked, const struct listing_group *group,
                               notice->rewrites);
 }
 
-static bool
-starts_with(struct bytes text, const char *prefix)
-{
-    return text.size >= strlen(prefix) &&
-           memcmp(text.data, prefix, strlen(prefix)) == 0;
-}
-
 /* Return true for an error that the client need not see. */
 static bool
 is_passing_error(const struct blocked *blocked, struct bytes text)
 {
     if (!is_retry(blocked)) return false;
-    if (starts_with(text, "-NOQUORUM") || starts_with(text, "-LOADING") ||
-        starts_with(text, "-BUSY "))
+    if (ascii_starts_with(text, "-NOQUORUM") ||
+        ascii_starts_with(text, "-LOADING") ||
+        ascii_starts_with(text, "-BUSY "))
         return true;
     return blocked->pass.step == PROBING &&
-           (starts_with(text, "-UNCERTAIN") || starts_with(text, "-MISCONF"));
+           (ascii_starts_with(text, "-UNCERTAIN") ||
+            ascii_starts_with(text, "-MISCONF"));
 }
 
 /* Keep the wave's first error. */
@@ -472,7 +468,8 @@ take_error(struct blocked *blocked, struct bytes text)
     /* The client must get the error of the first stream that has one. */
     if (blocked->command.has_ids && !blocked->is_key_by_key &&
         blocked->pass.step == PROBING && !is_retry(blocked) &&
-        (starts_with(text, "-NOGROUP") || starts_with(text, "-WRONGTYPE"))) {
+        (ascii_starts_with(text, "-NOGROUP") ||
+         ascii_starts_with(text, "-WRONGTYPE"))) {
         blocked->pass.must_regroup = true;
         return true;
     }
@@ -496,7 +493,7 @@ absorb(struct blocked *blocked, const struct listing_group *group,
         fits = false;
     } else if (attempt_read_notice(text, &notice)) {
         fits = take_notice(blocked, group, &notice);
-    } else if (starts_with(text, "-" ATTEMPT_REGROUP)) {
+    } else if (ascii_starts_with(text, "-" ATTEMPT_REGROUP)) {
         blocked->pass.must_regroup = true;
         next = KEY_UNTRIED;
     } else if (text.data[0] == '-') {

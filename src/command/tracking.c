@@ -129,9 +129,8 @@ static int
 compare_prefixes(const void *one, const void *other)
 {
     const struct bytes *a = one, *b = other;
-    int order = compare_starts(*a, *b);
 
-    return order != 0 ? order : (a->size > b->size) - (a->size < b->size);
+    return bytes_compare(*a, *b);
 }
 
 /* Return the client's prefixes, sorted, in memory that the caller frees. */

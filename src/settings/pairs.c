@@ -4,16 +4,6 @@
 
 #include <string.h>
 
-static int
-compare(struct bytes one, struct bytes other)
-{
-    size_t common = one.size < other.size ? one.size : other.size;
-    int order = common > 0 ? memcmp(one.data, other.data, common) : 0;
-
-    if (order != 0) return order;
-    return one.size < other.size ? -1 : one.size > other.size;
-}
-
 /* Where the name is, or would be. */
 static uint32_t
 place_of(const struct pairs *pairs, struct bytes name)
@@ -23,7 +13,7 @@ place_of(const struct pairs *pairs, struct bytes name)
     while (low < high) {
         uint32_t middle = (low + high) / 2;
 
-        if (compare(pairs->list[middle].name, name) < 0) {
+        if (bytes_compare(pairs->list[middle].name, name) < 0) {
             low = middle + 1;
         } else {
             high = middle;
@@ -63,7 +53,7 @@ pairs_put(struct pairs *pairs, const struct pair *pair)
     if (is_at(pairs, at, pair->name)) {
         if (pair->version > there->version ||
             (pair->version == there->version &&
-             compare(pair->value, there->value) > 0)) {
+             bytes_compare(pair->value, there->value) > 0)) {
             *there = *pair;
         }
         return;

@@ -19,20 +19,10 @@ struct user_entry {
 
 /* ---- lists ---- */
 
-/* The order of the catalog. */
-static int
-compare_names(struct bytes a, struct bytes b)
-{
-    size_t common = min_u64(a.size, b.size);
-    int order = common > 0 ? memcmp(a.data, b.data, common) : 0;
-
-    return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
-}
-
 static int
 by_name(const void *a, const void *b)
 {
-    return compare_names((*(struct user *const *)a)->name,
+    return bytes_compare((*(struct user *const *)a)->name,
                          (*(struct user *const *)b)->name);
 }
 
@@ -70,7 +60,7 @@ user_list_deinit(struct user_list *list)
 static int
 compare_entry(const void *name, const void *entry)
 {
-    return compare_names(*(const struct bytes *)name,
+    return bytes_compare(*(const struct bytes *)name,
                          ((const struct user_entry *)entry)->user->name);
 }
 

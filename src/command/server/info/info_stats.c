@@ -5,12 +5,6 @@
 
 #include <stdlib.h>
 
-static uint64_t
-get(const _Atomic uint64_t *counter)
-{
-    return atomic_load_explicit(counter, memory_order_relaxed);
-}
-
 void
 info_commandstats(struct info *info)
 {
@@ -22,10 +16,10 @@ info_commandstats(struct info *info)
         for (j = 0; j < info->shared->worker_count; j++) {
             const struct cmd_stats *stats = &info->shared->envs[j].stats[i];
 
-            calls += get(&stats->calls);
-            failed += get(&stats->failed);
-            rejected += get(&stats->rejected);
-            ticks += get(&stats->ticks);
+            calls += metric_get(&stats->calls);
+            failed += metric_get(&stats->failed);
+            rejected += metric_get(&stats->rejected);
+            ticks += metric_get(&stats->ticks);
         }
         if (calls == 0 && failed == 0 && rejected == 0) continue;
         usec = ticks_per_us > 0 ? (uint64_t)((double)ticks / ticks_per_us) : 0;
@@ -62,7 +56,7 @@ info_errorstats(struct info *info)
     for (i = 0; i < used; i++) {
         buf_must_printf(info->out, "errorstat_%s:count=%llu\r\n",
                         sum->entries[i].prefix,
-                        (unsigned long long)get(&sum->entries[i].count));
+                        (unsigned long long)metric_get(&sum->entries[i].count));
     }
     mem_free(sum);
 }

@@ -1,5 +1,5 @@
 /*
- * ascii.h - white space, prefixes and hexadecimal digits, in any locale.
+ * ascii.h - white space, prefixes, words and hexadecimal digits, in any locale.
  */
 #ifndef BASE_ASCII_H
 #define BASE_ASCII_H
@@ -17,6 +17,30 @@ ascii_starts_with(struct bytes text, const char *prefix)
 {
     return text.size >= strlen(prefix) &&
            memcmp(text.data, prefix, strlen(prefix)) == 0;
+}
+
+/* Remove and return what precedes the first separator, or all of the text. */
+static inline struct bytes
+ascii_take_until(struct bytes *text, char separator)
+{
+    const char *end =
+        text->size > 0 ? memchr(text->data, separator, text->size) : NULL;
+    struct bytes head = *text;
+
+    if (end != NULL) head.size = (size_t)(end - head.data);
+    *text = end != NULL ? bytes_of(end + 1, text->size - head.size - 1)
+                        : BYTES_LIT("");
+    return head;
+}
+
+/* The same for a C string whose words are separated by single spaces. */
+static inline struct bytes
+ascii_take_word(const char **text)
+{
+    struct bytes word = bytes_of(*text, strcspn(*text, " "));
+
+    *text += word.size + (word.data[word.size] == ' ');
+    return word;
 }
 
 /* Return the value of a digit in either case, or -1. */

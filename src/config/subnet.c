@@ -1,5 +1,6 @@
 #include "config/subnet.h"
 
+#include "base/ascii.h"
 #include "base/number.h"
 
 #include <arpa/inet.h>
@@ -55,21 +56,13 @@ subnet_match(const struct subnets *subnets, const struct subnet *host)
     return longest;
 }
 
-static struct bytes
-take_word(const char **text)
-{
-    struct bytes word = bytes_of(*text, strcspn(*text, " "));
-
-    *text += word.size + (word.data[word.size] == ' ');
-    return word;
-}
-
 void
 subnet_of_rack(const char *pairs, const char *rack, struct subnets *found)
 {
     *found = (struct subnets){0};
     while (pairs[0] != '\0' && found->count < SUBNETS_MAX) {
-        struct bytes name = take_word(&pairs), range = take_word(&pairs);
+        struct bytes name = ascii_take_word(&pairs),
+                     range = ascii_take_word(&pairs);
 
         if (bytes_equal(name, bytes_str(rack)) &&
             subnet_parse(range, &found->list[found->count]))

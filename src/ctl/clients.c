@@ -7,6 +7,7 @@
 #include "ctl/table.h"
 #include "ctl/wait.h"
 
+#include "base/ascii.h"
 #include "base/memory.h"
 #include "base/number.h"
 
@@ -39,27 +40,14 @@ struct sample {
     int64_t now_ms;
 };
 
-/* Remove and return what precedes the first separator. */
-static struct bytes
-take_until(struct bytes *text, char separator)
-{
-    const char *end =
-        text->size > 0 ? memchr(text->data, separator, text->size) : NULL;
-    struct bytes head = *text;
-
-    if (end != NULL) head.size = (size_t)(end - head.data);
-    *text = end != NULL ? bytes_of(end + 1, text->size - head.size - 1)
-                        : BYTES_LIT("");
-    return head;
-}
-
 static struct bytes
 field_of(struct bytes line, const char *name)
 {
     while (line.size > 0) {
-        struct bytes value = take_until(&line, ' ');
+        struct bytes value = ascii_take_until(&line, ' ');
 
-        if (bytes_equal(take_until(&value, '='), bytes_str(name))) return value;
+        if (bytes_equal(ascii_take_until(&value, '='), bytes_str(name)))
+            return value;
     }
     return line;
 }
@@ -104,7 +92,7 @@ take_sample(struct ranking *ranking)
         struct bytes lines = value_bytes(node->answer);
 
         while (lines.size > 0)
-            add_connection(&sample, node, take_until(&lines, '\n'));
+            add_connection(&sample, node, ascii_take_until(&lines, '\n'));
     }
     return sample;
 }

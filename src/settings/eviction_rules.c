@@ -1,5 +1,6 @@
 #include "settings/eviction_rules.h"
 
+#include "base/ascii.h"
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "base/number.h"
@@ -50,15 +51,6 @@ put(struct policy_rules **rules, bool is_database, struct bytes name,
 
 /* ---- This node's file ---- */
 
-static struct bytes
-next_word(const char **text)
-{
-    struct bytes word = bytes_of(*text, strcspn(*text, " "));
-
-    *text += word.size + (word.data[word.size] == ' ');
-    return word;
-}
-
 /* config/value.c has validated the pairs. */
 static void
 put_directive(struct policy_rules **rules, const struct settings *settings,
@@ -67,8 +59,8 @@ put_directive(struct policy_rules **rules, const struct settings *settings,
     char *text = settings_text(settings, id);
 
     for (const char *at = text; *at != '\0';) {
-        struct bytes name = next_word(&at);
-        uint8_t policy = (uint8_t)policy_name_find(next_word(&at));
+        struct bytes name = ascii_take_word(&at);
+        uint8_t policy = (uint8_t)policy_name_find(ascii_take_word(&at));
 
         put(rules, id == SETTING_DATABASE_POLICY, name,
             (struct policy_rule){.is_from_file = true, .policy = policy});

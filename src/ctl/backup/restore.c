@@ -4,6 +4,7 @@
  */
 #include "ctl/backup/backup.h"
 
+#include "base/ascii.h"
 #include "bus/wire.h"
 #include "ctl/backup/restore_rules.h"
 #include "ctl/migrate/import.h"
@@ -112,7 +113,7 @@ set_users(struct restore *restore)
 
         while (!wire_is_done(&lines)) {
             struct bytes rules = wire_bytes(&lines),
-                         name = user_rules_next(&rules);
+                         name = ascii_take_until(&rules, ' ');
 
             if (bytes_equal(name, own) == (round == 1) &&
                 !restore_user(restore, name, rules))

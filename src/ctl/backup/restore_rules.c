@@ -1,5 +1,6 @@
 #include "ctl/backup/restore_rules.h"
 
+#include "base/ascii.h"
 #include "base/number.h"
 #include "bus/wire.h"
 #include "config/policy_name.h"
@@ -167,9 +168,9 @@ restore_kind(struct pipeline *ring, struct bytes lines, const char *kind,
         struct rule rule = {
             .command = command, .option = option, .name = wire_bytes(&reader)};
 
-        if (!bytes_equal(user_rules_next(&rule.name), bytes_str(kind)))
+        if (!bytes_equal(ascii_take_until(&rule.name, ' '), bytes_str(kind)))
             continue;
-        rule.value = user_rules_next(&rule.name);
+        rule.value = ascii_take_until(&rule.name, ' ');
         if (set_rule(ring, &rule)) buf_must_add(&rules, &rule, sizeof(rule));
     }
     while (rules.used > 0 && ring->failure->code == CTL_OK &&

@@ -1,5 +1,6 @@
 #include "ctl/migrate/carry_over.h"
 
+#include "base/ascii.h"
 #include "bus/wire.h"
 #include "ctl/migrate/meter.h"
 #include "ctl/migrate/user_rules.h"
@@ -172,8 +173,8 @@ static struct bytes
 user_at(const redisReply *list, size_t index, struct bytes *rules)
 {
     *rules = value_bytes(value_at(list, index));
-    (void)user_rules_next(rules);
-    return user_rules_next(rules);
+    (void)ascii_take_until(rules, ' ');
+    return ascii_take_until(rules, ' ');
 }
 
 static bool
@@ -191,7 +192,7 @@ next_rule(struct bytes *rules)
     struct bytes word;
 
     do {
-        word = user_rules_next(rules);
+        word = ascii_take_until(rules, ' ');
     } while (user_rules_has(BYTES_LIT(NEUTRAL_RULES " resetchannels"), word));
     return word;
 }

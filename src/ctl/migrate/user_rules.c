@@ -1,23 +1,12 @@
 #include "ctl/migrate/user_rules.h"
 
-struct bytes
-user_rules_next(struct bytes *line)
-{
-    const char *space =
-        line->size > 0 ? memchr(line->data, ' ', line->size) : NULL;
-    struct bytes word = *line;
-
-    if (space != NULL) word.size = (size_t)(space - line->data);
-    *line = space != NULL ? bytes_of(space + 1, line->size - word.size - 1)
-                          : BYTES_LIT("");
-    return word;
-}
+#include "base/ascii.h"
 
 bool
 user_rules_has(struct bytes line, struct bytes word)
 {
     while (line.size > 0) {
-        if (bytes_equal(user_rules_next(&line), word)) return true;
+        if (bytes_equal(ascii_take_until(&line, ' '), word)) return true;
     }
     return false;
 }
@@ -26,7 +15,7 @@ static void
 add_words(struct buf *words, struct bytes line, const char *omitted)
 {
     while (line.size > 0) {
-        struct bytes word = user_rules_next(&line);
+        struct bytes word = ascii_take_until(&line, ' ');
 
         if (!user_rules_has(bytes_str(omitted), word))
             buf_must_add(words, &word, sizeof(word));

@@ -6,8 +6,6 @@
 
 #include "ctl/migrate/pipeline.h"
 
-/* Remove the first word from the line, and return it. */
-struct bytes user_rules_next(struct bytes *line);
 bool user_rules_has(struct bytes line, struct bytes word);
 /* Run ACL SETUSER with the words of `reset`, and those of `rules` that are not
  * in `omitted`. Returns as pipeline_try() does. */

@@ -102,6 +102,21 @@ rdb_input_little(struct rdb_input *input, size_t size)
     return bytes_little(bytes, sizeof(bytes));
 }
 
+void
+rdb_input_line(struct rdb_input *input, char *line, size_t room)
+{
+    size_t size = 0;
+
+    while (size < room - 1) {
+        char c = (char)rdb_input_little(input, 1);
+
+        if (!rdb_input_is_ok(input)) size = 0;
+        if (!rdb_input_is_ok(input) || (c == '\n' && size > 0)) break;
+        if (c != '\n' && c != '\r') line[size++] = c;
+    }
+    line[size] = '\0';
+}
+
 static uint64_t
 length_after(struct rdb_input *input, uint64_t lead)
 {

@@ -77,6 +77,9 @@ void rdb_input_copy(struct rdb_input *input, char *out, size_t size);
 /* A little-endian integer of up to 8 bytes. */
 uint64_t rdb_input_little(struct rdb_input *input, size_t size);
 uint64_t rdb_input_length(struct rdb_input *input);
+/* The next line that is not empty, without its end, and cut to fit `room`. It
+ * is "" if the input ends first. */
+void rdb_input_line(struct rdb_input *input, char *line, size_t room);
 /* The result is valid until `room` is used again. */
 struct bytes rdb_input_string(struct rdb_input *input, struct buf *room);
 

@@ -49,16 +49,8 @@ static void
 read_line(struct download *download, char line[CTL_ERROR_MAX])
 {
     struct rdb_input input = rdb_input_of_source(next_chunk, download);
-    size_t size = 0;
 
-    while (size < CTL_ERROR_MAX - 1) {
-        char c = (char)rdb_input_little(&input, 1);
-
-        if (!rdb_input_is_ok(&input)) size = 0;
-        if (!rdb_input_is_ok(&input) || (c == '\n' && size > 0)) break;
-        if (c != '\n' && c != '\r') line[size++] = c;
-    }
-    line[size] = '\0';
+    rdb_input_line(&input, line, CTL_ERROR_MAX);
     download->unread = rdb_input_rest(&input);
 }
 

@@ -142,16 +142,8 @@ static const char *
 read_line(struct psync *psync, char line[LINE_BYTES])
 {
     struct rdb_input input = rdb_input_of_source(next_chunk, psync);
-    size_t size = 0;
 
-    while (size < LINE_BYTES - 1) {
-        char c = (char)rdb_input_little(&input, 1);
-
-        if (!rdb_input_is_ok(&input)) size = 0;
-        if (!rdb_input_is_ok(&input) || (c == '\n' && size > 0)) break;
-        if (c != '\n' && c != '\r') line[size++] = c;
-    }
-    line[size] = '\0';
+    rdb_input_line(&input, line, LINE_BYTES);
     psync->unread = rdb_input_rest(&input);
     return line;
 }

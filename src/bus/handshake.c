@@ -119,12 +119,6 @@ handshake_refused(struct link *link, struct bytes payload)
 /* ---- proofs ---- */
 
 static void
-put_id(struct buf *out, const struct node_id *id)
-{
-    wire_put_raw(out, bytes_of(id->bytes, NODE_ID_BYTES));
-}
-
-static void
 put_nonce(struct buf *out, const uint8_t nonce[LINK_NONCE_BYTES])
 {
     wire_put_raw(out, bytes_of(nonce, LINK_NONCE_BYTES));
@@ -169,8 +163,8 @@ make_proof(const struct link *link, enum role role, enum key key,
     wire_put_u8(&text, link->versions[0]);
     wire_put_u8(&text, link->versions[1]);
     wire_put_bytes(&text, bytes_str(ring->name));
-    put_id(&text, is_caller ? &ring->self : &link->peer);
-    put_id(&text, is_caller ? &link->peer : &ring->self);
+    wire_put_node_id(&text, is_caller ? &ring->self : &link->peer);
+    wire_put_node_id(&text, is_caller ? &link->peer : &ring->self);
     put_nonce(&text, is_caller ? link->own_nonce : link->peer_nonce);
     put_nonce(&text, is_caller ? link->peer_nonce : link->own_nonce);
     put_life(&text, is_caller ? &ring->life : &link->peer_life);
@@ -227,8 +221,8 @@ handshake_start(struct link *link, int64_t now_ms, int64_t wall_ms)
     wire_put_u8(out, VERSION_LOWEST);
     wire_put_u8(out, highest_version(link));
     wire_put_bytes(out, bytes_str(link->ring->name));
-    put_id(out, &link->ring->self);
-    put_id(out, link->expects_peer ? &link->peer : &nobody);
+    wire_put_node_id(out, &link->ring->self);
+    wire_put_node_id(out, link->expects_peer ? &link->peer : &nobody);
     put_nonce(out, link->own_nonce);
     put_life(out, &link->ring->life);
     wire_put_bytes(out, bytes_str(atomic_load(&link->ring->has_agreed_replicas)
@@ -256,7 +250,7 @@ write_challenge(struct link *link, int64_t now_ms, int64_t wall_ms)
     enum key key;
 
     wire_put_u8(out, link->version);
-    put_id(out, &link->ring->self);
+    wire_put_node_id(out, &link->ring->self);
     put_nonce(out, link->own_nonce);
     put_life(out, &link->ring->life);
     for (key = 0; key < key_count(link->version); key++) {
@@ -285,16 +279,6 @@ write_proof(struct link *link, enum key key, int64_t now_ms, int64_t wall_ms)
 
 /* ---- the steps ---- */
 
-static struct node_id
-take_id(struct wire_reader *reader)
-{
-    struct bytes bytes = wire_take(reader, NODE_ID_BYTES);
-    struct node_id id = {{0}};
-
-    if (bytes.size == NODE_ID_BYTES) memcpy(id.bytes, bytes.data, bytes.size);
-    return id;
-}
-
 static struct node_life
 take_life(struct wire_reader *reader)
 {
@@ -314,8 +298,8 @@ read_hello(struct bytes payload, struct hello *hello)
     hello->lowest = wire_u8(&reader);
     hello->highest = wire_u8(&reader);
     hello->ring = wire_bytes(&reader);
-    hello->from = take_id(&reader);
-    hello->to = take_id(&reader);
+    hello->from = wire_node_id(&reader);
+    hello->to = wire_node_id(&reader);
     hello->nonce = wire_take(&reader, LINK_NONCE_BYTES);
     hello->life = take_life(&reader);
     if (!wire_is_done(&reader)) hello->replicas = wire_bytes(&reader);
@@ -434,7 +418,7 @@ on_challenge(struct link *link, struct bytes payload, int64_t now_ms,
 {
     struct wire_reader reader = wire_reader(payload);
     uint8_t version = wire_u8(&reader);
-    struct node_id id = take_id(&reader);
+    struct node_id id = wire_node_id(&reader);
     struct bytes nonce = wire_take(&reader, LINK_NONCE_BYTES);
     struct node_life life = take_life(&reader);
     struct bytes proofs =
@@ -533,8 +517,8 @@ handshake_write_probe(struct buf *out, const char *ring_name, int64_t wall_ms)
     wire_put_u8(out, 1);
     wire_put_u8(out, UINT8_MAX);
     wire_put_bytes(out, bytes_str(ring_name));
-    put_id(out, &somebody);
-    put_id(out, &nobody);
+    wire_put_node_id(out, &somebody);
+    wire_put_node_id(out, &nobody);
     put_nonce(out, nonce);
     put_life(out, &(struct node_life){0});
     frame_end(out, place);

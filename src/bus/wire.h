@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "base/bytes.h"
+#include "base/node_id.h"
 
 struct wire_reader {
     const char *at, *end;
@@ -97,6 +98,17 @@ wire_bytes(struct wire_reader *reader)
 }
 /* The rest, borrowed. */
 struct bytes wire_rest(struct wire_reader *reader);
+/* All zero if too few bytes are left. */
+static inline struct node_id
+wire_node_id(struct wire_reader *reader)
+{
+    struct bytes bytes = wire_take(reader, NODE_ID_BYTES);
+    struct node_id id = {{0}};
+
+    if (bytes.size == NODE_ID_BYTES) memcpy(id.bytes, bytes.data, bytes.size);
+    return id;
+}
+
 static inline bool
 wire_is_done(const struct wire_reader *reader)
 {
@@ -168,6 +180,12 @@ static inline void
 wire_put_raw(struct buf *out, struct bytes bytes)
 {
     buf_must_add(out, bytes.data, bytes.size);
+}
+
+static inline void
+wire_put_node_id(struct buf *out, const struct node_id *id)
+{
+    wire_put_raw(out, bytes_of(id->bytes, NODE_ID_BYTES));
 }
 
 #endif

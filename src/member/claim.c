@@ -168,7 +168,7 @@ answer(struct members *members, const struct node_id *to, uint64_t round,
     wire_put_varint(out, number);
     wire_put_varint(out, voter_count(members));
     wire_put_varint(out, free_number(members, to));
-    codec_node_id(out, other != NULL ? other : &nobody);
+    wire_put_node_id(out, other != NULL ? other : &nobody);
     members_send(members, to, 0, FRAME_CLAIM_ANSWER, round);
 }
 
@@ -177,7 +177,7 @@ on_claim(struct members *members, const struct node_id *from,
          const struct frame *frame)
 {
     struct wire_reader reader = wire_reader(frame->payload);
-    struct node_id ring = codec_take_id(&reader);
+    struct node_id ring = wire_node_id(&reader);
     uint64_t number = wire_varint(&reader);
     const struct member *member = rows_find(members, from);
     const struct node_id *other;
@@ -229,7 +229,7 @@ send_claim(struct members *members, uint32_t number)
     uint32_t i;
 
     members->out.used = 0;
-    codec_node_id(&members->out, &members->ring);
+    wire_put_node_id(&members->out, &members->ring);
     wire_put_varint(&members->out, number);
     for (i = 1; i < members->number_end; i++) {
         const struct member *row = members->by_number[i];
@@ -347,7 +347,7 @@ on_answer(struct members *members, const struct node_id *from,
     uint64_t number = wire_varint(&reader);
     uint64_t electorate = wire_varint(&reader);
     uint64_t hint = wire_varint(&reader);
-    struct node_id other = codec_take_id(&reader);
+    struct node_id other = wire_node_id(&reader);
     const struct member *voter = rows_find(members, from);
 
     if (!wire_is_done(&reader) || verdict > NO_VOTE ||

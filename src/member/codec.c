@@ -6,23 +6,6 @@
 
 enum { LOADS = 3 }; /* in one frame */
 
-void
-codec_node_id(struct buf *out, const struct node_id *id)
-{
-    wire_put_raw(out, bytes_of(id->bytes, NODE_ID_BYTES));
-}
-
-struct node_id
-codec_take_id(struct wire_reader *reader)
-{
-    struct bytes bytes = wire_take(reader, NODE_ID_BYTES);
-    struct node_id id = {{0}};
-
-    if (bytes.size == NODE_ID_BYTES)
-        memcpy(id.bytes, bytes.data, NODE_ID_BYTES);
-    return id;
-}
-
 uint64_t
 codec_zigzag(uint64_t base, uint64_t value)
 {
@@ -48,7 +31,7 @@ codec_start(struct members *members, uint8_t flags)
     out->used = 0;
     wire_put_u8(out, PAYLOAD_FORMAT);
     wire_put_u8(out, (uint8_t)(flags | found_flags(members)));
-    codec_node_id(out, &members->ring);
+    wire_put_node_id(out, &members->ring);
     wire_put_varint(out, self->number);
     wire_put_u64(out, self->incarnation);
     wire_put_varint(out, self->pulse->heartbeat);
@@ -69,7 +52,7 @@ codec_head(struct wire_reader *reader, struct head *head)
 
     if (wire_u8(reader) != PAYLOAD_FORMAT) return false;
     head->flags = wire_u8(reader);
-    head->ring = codec_take_id(reader);
+    head->ring = wire_node_id(reader);
     number = wire_varint(reader);
     head->incarnation = wire_u64(reader);
     head->heartbeat = wire_varint(reader);
@@ -197,9 +180,9 @@ codec_digest(struct members *members)
                                    members->count - WINDOW_ROWS + 1);
         to = from + WINDOW_ROWS;
     }
-    codec_node_id(out, from == 0 ? &lowest : &members->rows[from]->id);
-    codec_node_id(out,
-                  to == members->count ? &highest : &members->rows[to - 1]->id);
+    wire_put_node_id(out, from == 0 ? &lowest : &members->rows[from]->id);
+    wire_put_node_id(out, to == members->count ? &highest
+                                               : &members->rows[to - 1]->id);
     for (i = from; i < to; i++) {
         const struct member *row = members->rows[i];
 
@@ -300,7 +283,7 @@ codec_fresh(struct members *members)
         if (!bids &&
             (!peer->is_direct || members->now_ms - peer->heard_ms > 2000))
             continue;
-        codec_node_id(&members->out, &peer->id);
+        wire_put_node_id(&members->out, &peer->id);
         wire_put_u8(&members->out,
                     (uint8_t)((peer->is_seed ? FRESH_IS_SEED : 0) |
                               (peer->has_keys ? FRESH_HAS_KEYS : 0) |

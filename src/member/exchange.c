@@ -200,8 +200,8 @@ exchange_digest(struct members *members, const struct node_id *to,
                 struct bytes body)
 {
     struct wire_reader reader = wire_reader(body);
-    struct node_id first = codec_take_id(&reader);
-    struct node_id last = codec_take_id(&reader);
+    struct node_id first = wire_node_id(&reader);
+    struct node_id last = wire_node_id(&reader);
     struct comparison comparison = {members, {0}, {0}};
     struct digest_row theirs = {0};
     uint32_t i = 0;

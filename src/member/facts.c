@@ -106,7 +106,7 @@ facts_put(struct buf *out, const struct members *members,
           const struct member *member)
 {
     wire_put_u8(out, member->is_removed ? RECORD_REMOVED : RECORD_FACTS);
-    codec_node_id(out, &member->id);
+    wire_put_node_id(out, &member->id);
     wire_put_varint(out, member->number);
     if (member->is_removed) return;
     wire_put_u64(out, member->incarnation);
@@ -240,7 +240,7 @@ facts_read(struct bytes bytes, uint32_t slot_count, struct facts_record *record)
 
     memset(record, 0, sizeof(*record));
     kind = wire_u8(&reader);
-    record->id = codec_take_id(&reader);
+    record->id = wire_node_id(&reader);
     number = wire_varint(&reader);
     if (number >= RING_NUMBERS || node_id_is_zero(&record->id)) return false;
     record->number = (uint32_t)number;

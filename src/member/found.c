@@ -253,7 +253,7 @@ found_fresh_list(struct members *members, const struct frame *frame,
 
     if (body.size > FRESH_MAX * (NODE_ID_BYTES + 1u)) return false;
     while (!reader.is_bad && reader.at < reader.end) {
-        struct node_id id = codec_take_id(&reader);
+        struct node_id id = wire_node_id(&reader);
         uint32_t bits = wire_u8(&reader);
         bool is_self = node_id_equal(&id, &members->self->id);
 

@@ -395,8 +395,6 @@ void codec_put_news(struct members *members, const struct news *news);
 void codec_loads(struct members *members);
 void codec_settings(struct members *members);
 void codec_fresh(struct members *members);
-void codec_node_id(struct buf *out, const struct node_id *id);
-struct node_id codec_take_id(struct wire_reader *reader);
 uint64_t codec_zigzag(uint64_t base, uint64_t value); /* of base - value */
 uint64_t codec_unzigzag(uint64_t base, uint64_t coded);
 

@@ -47,8 +47,8 @@ encode(struct members *members)
                 (uint8_t)((members->is_founder ? SAVED_FOUNDER : 0) |
                           (members->has_written ? SAVED_WROTE : 0) |
                           (members->is_self_removed ? SAVED_REMOVED : 0)));
-    codec_node_id(&out, &members->self->id);
-    codec_node_id(&out, &members->ring);
+    wire_put_node_id(&out, &members->self->id);
+    wire_put_node_id(&out, &members->ring);
     wire_put_raw(&out, bytes_of(members->hash_seed, 32));
     wire_put_varint(&out, members->self->number);
     wire_put_u64(&out, members->self->incarnation);
@@ -57,7 +57,7 @@ encode(struct members *members)
     wire_put_varint(&out, members->promise_count);
     for (i = 0; i < members->promise_count; i++) {
         wire_put_varint(&out, members->promises[i].number);
-        codec_node_id(&out, &members->promises[i].id);
+        wire_put_node_id(&out, &members->promises[i].id);
     }
     probation_put(members, &out);
     put_rows(&out, members);
@@ -168,7 +168,7 @@ read_promises(struct members *members, struct wire_reader *reader)
     if (count > PROMISES_MAX) return false;
     while (count-- > 0 && !reader->is_bad) {
         uint64_t number = wire_varint(reader);
-        struct node_id id = codec_take_id(reader);
+        struct node_id id = wire_node_id(reader);
 
         if (number == 0 || number >= RING_NUMBERS) return false;
         members->promises[members->promise_count++] =
@@ -213,9 +213,9 @@ saved_read(struct members *members, struct bytes bytes)
     reader = wire_reader(bytes);
     if (wire_u32(&reader) != SAVED_MAGIC) return false;
     flags = wire_u8(&reader);
-    id = codec_take_id(&reader);
+    id = wire_node_id(&reader);
     if (!node_id_equal(&id, &members->self->id)) return false;
-    members->ring = codec_take_id(&reader);
+    members->ring = wire_node_id(&reader);
     secret = wire_take(&reader, 32);
     number = wire_varint(&reader);
     incarnation = wire_u64(&reader);

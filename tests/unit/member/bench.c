@@ -200,11 +200,11 @@ bench_head(const struct bench *bench, const struct bench_peer *peer,
     if (flags & HEAD_FRESH) {
         static const struct node_id nobody;
 
-        codec_node_id(&out, &nobody);
+        wire_put_node_id(&out, &nobody);
     } else {
         struct node_id ring = bench->members->ring;
 
-        codec_node_id(&out, &ring);
+        wire_put_node_id(&out, &ring);
     }
     wire_put_varint(&out, peer->number);
     wire_put_u64(&out, peer->incarnation);

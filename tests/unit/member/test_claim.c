@@ -10,7 +10,7 @@ claim(struct bench *bench, uint8_t id, uint32_t number)
     struct buf out = {0};
     struct node_id ring = bench->members->ring;
 
-    codec_node_id(&out, &ring);
+    wire_put_node_id(&out, &ring);
     wire_put_varint(&out, number);
     bench_give(bench, bench_id(id), FRAME_CLAIM, 77, buf_bytes(&out));
     buf_deinit(&out);
@@ -154,7 +154,7 @@ asked(const struct bench *bench, uint64_t *round)
     cr_assert(frame != NULL);
     *round = frame->request_id;
     reader = wire_reader(bytes_of(frame->payload, frame->size));
-    (void)codec_take_id(&reader);
+    (void)wire_node_id(&reader);
     return (uint32_t)wire_varint(&reader);
 }
 
@@ -171,7 +171,7 @@ vote(struct bench *bench, const struct bench_peer *peer, int what,
     wire_put_varint(&out, number);
     wire_put_varint(&out, electorate);
     wire_put_varint(&out, 4);
-    codec_node_id(&out, &nobody);
+    wire_put_node_id(&out, &nobody);
     bench_give(bench, peer->id, FRAME_CLAIM_ANSWER, round, buf_bytes(&out));
     buf_deinit(&out);
 }

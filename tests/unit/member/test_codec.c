@@ -193,7 +193,7 @@ CASE(codec, payloads_are_what_the_readme_says)
                   bytes_of(bench_last(&bench, FRAME_GOSSIP_ANSWER)->payload,
                            bench_last(&bench, FRAME_GOSSIP_ANSWER)->size)));
     ring = bench.members->ring;
-    codec_node_id(&claim, &ring);
+    wire_put_node_id(&claim, &ring);
     wire_put_varint(&claim, 4);
     bench_give(&bench, bench_id(7), FRAME_CLAIM, 9, buf_bytes(&claim));
     cr_expect(golden_is("member-claim", buf_bytes(&claim)));

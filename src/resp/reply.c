@@ -243,6 +243,13 @@ reply_bulk_int(struct reply *reply, int64_t value)
 }
 
 void
+reply_field(struct reply *reply, const char *name, const char *text)
+{
+    reply_bulk_str(reply, name);
+    reply_bulk_str(reply, text);
+}
+
+void
 reply_bulkf(struct reply *reply, const char *format, ...)
 {
     char text[512], *large;

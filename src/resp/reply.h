@@ -50,6 +50,8 @@ void reply_bulk(struct reply *reply, struct bytes data);
 bool reply_bulk_hole(struct reply *reply, size_t size, size_t *at);
 void reply_bulk_str(struct reply *reply, const char *text);
 void reply_bulk_int(struct reply *reply, int64_t value); /* "$2\r\n42\r\n" */
+/* One entry of a map: two bulk strings. */
+void reply_field(struct reply *reply, const char *name, const char *text);
 void reply_bulkf(struct reply *reply, const char *format, ...)
     PRINTF_LIKE(2, 3);
 void reply_null(struct reply *reply);       /* $-1 or _ */

@@ -400,8 +400,7 @@ put_library(struct reply *reply, const struct catalog_record *library,
     reply_map(reply, 3 + with_code);
     reply_bulk_str(reply, "library_name");
     reply_bulk(reply, library->name);
-    reply_bulk_str(reply, "engine");
-    reply_bulk_str(reply, "LUA");
+    reply_field(reply, "engine", "LUA");
     reply_bulk_str(reply, "functions");
     place = reply_defer(reply);
     for (; functions_next(&reader, &function); count++)

@@ -256,13 +256,6 @@ sentinel_role(const struct cmd_call *call, struct directory *directory,
 /* ---- entries: maps whose values are all strings ---- */
 
 static void
-put_text(struct reply *reply, const char *field, const char *value)
-{
-    reply_bulk_str(reply, field);
-    reply_bulk_str(reply, value);
-}
-
-static void
 put_number(struct reply *reply, const char *field, int64_t value)
 {
     reply_bulk_str(reply, field);
@@ -277,10 +270,10 @@ begin_entry(struct reply *reply, int64_t more_fields, struct bytes name,
     reply_map(reply, 5 + more_fields);
     reply_bulk_str(reply, "name");
     reply_bulk(reply, name);
-    put_text(reply, "ip", address->host);
+    reply_field(reply, "ip", address->host);
     put_number(reply, "port", address->port);
-    put_text(reply, "runid", id);
-    put_text(reply, "flags", flags);
+    reply_field(reply, "runid", id);
+    reply_field(reply, "flags", flags);
 }
 
 static void
@@ -291,7 +284,7 @@ put_master(const struct view *view, struct bytes name)
 
     begin_entry(reply, 5, name, &view->address, is_up ? view->master->id : "",
                 is_up ? "master" : "master,s_down,disconnected");
-    put_text(reply, "role-reported", "master");
+    reply_field(reply, "role-reported", "master");
     put_number(reply, "config-epoch", 0);
     put_number(reply, "num-slaves", count_nodes(view, is_replica));
     put_number(reply, "num-other-sentinels",
@@ -308,10 +301,10 @@ put_replica(const struct view *view, const struct roster_node *node)
 
     buf_must_printf(&name, "%s:%u", address.host, address.port);
     begin_entry(reply, 7, buf_bytes(&name), &address, node->id, "slave");
-    put_text(reply, "role-reported", "slave");
+    reply_field(reply, "role-reported", "slave");
     put_number(reply, "master-link-down-time", 0);
-    put_text(reply, "master-link-status", "ok");
-    put_text(reply, "master-host", view->address.host);
+    reply_field(reply, "master-link-status", "ok");
+    reply_field(reply, "master-host", view->address.host);
     put_number(reply, "master-port", view->address.port);
     put_number(reply, "slave-priority", 100);
     put_number(reply, "slave-repl-offset", 0);

@@ -134,7 +134,7 @@ run_hincrbyfloat(struct cmd_call *call)
 /* ---- reads ---- */
 
 static inline void
-reply_field(struct cmd_call *call, const struct collection *hash, uint32_t at)
+reply_value(struct cmd_call *call, const struct collection *hash, uint32_t at)
 {
     struct element field;
 
@@ -150,7 +150,7 @@ run_hget(struct cmd_call *call)
 {
     const struct collection *hash = cmd_open_read(call, &call->key, TYPE_HASH);
 
-    if (hash != NULL) reply_field(call, hash, 2);
+    if (hash != NULL) reply_value(call, hash, 2);
 }
 
 static void
@@ -162,7 +162,7 @@ run_hmget(struct cmd_call *call)
     if (hash == NULL) return;
     reply_array(call->reply, call->arg_count - 2);
     for (at = 2; at < call->arg_count; at++)
-        reply_field(call, hash, at);
+        reply_value(call, hash, at);
 }
 
 static void

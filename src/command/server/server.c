@@ -151,12 +151,10 @@ admin_module_list(struct cmd_call *call)
     reply_array(reply, ARRAY_LEN(modules));
     for (i = 0; i < ARRAY_LEN(modules); i++) {
         reply_map(reply, 4);
-        reply_bulk_str(reply, "name");
-        reply_bulk_str(reply, modules[i]);
+        reply_field(reply, "name", modules[i]);
         reply_bulk_str(reply, "ver");
         reply_int(reply, MODULE_VERSION);
-        reply_bulk_str(reply, "path");
-        reply_bulk_str(reply, "");
+        reply_field(reply, "path", "");
         reply_bulk_str(reply, "args");
         reply_array(reply, 0);
     }

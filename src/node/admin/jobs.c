@@ -41,10 +41,10 @@ control_jobs(struct cmd_call *call)
     progress = *state_of(ring);
     lock_drop(ring_lock(ring));
     reply_map(reply, 8);
-    reply_bulk_str(reply, "kind");
-    reply_bulk_str(reply, progress.slots_left == 0 ? "none"
-                          : progress.is_resync     ? "resync"
-                                                   : "fill");
+    reply_field(reply, "kind",
+                progress.slots_left == 0 ? "none"
+                : progress.is_resync     ? "resync"
+                                         : "fill");
     admin_pair_int(reply, "slots_done", progress.slots_done);
     admin_pair_int(reply, "slots_left", progress.slots_left);
     admin_pair_int(reply, "bytes", (int64_t)progress.bytes);

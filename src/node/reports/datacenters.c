@@ -142,20 +142,17 @@ datacenters_status(struct ring *ring, struct reply *reply)
     struct datacenter *dcs = collect(ring, &count);
     struct buf home = {0};
 
-    reply_bulk_str(reply, "scope");
-    reply_bulk_str(reply, scope_name(ring));
+    reply_field(reply, "scope", scope_name(ring));
     show_home(ring, &home);
     buf_must_add(&home, "", 1);
-    reply_bulk_str(reply, "home_datacenter");
-    reply_bulk_str(reply, home.data);
+    reply_field(reply, "home_datacenter", home.data);
     buf_deinit(&home);
     admin_pair_int(reply, "outside_replicas", is_outside_replicas(ring));
     reply_bulk_str(reply, "datacenters");
     reply_array(reply, count);
     for (i = 0; i < count; i++) {
         reply_map(reply, 5);
-        reply_bulk_str(reply, "name");
-        reply_bulk_str(reply, dcs[i].name);
+        reply_field(reply, "name", dcs[i].name);
         admin_pair_int(reply, "nodes", dcs[i].nodes);
         admin_pair_int(reply, "reachable", dcs[i].reachable);
         admin_pair_int(reply, "dirty_slots", dcs[i].dirty_slots);

@@ -382,8 +382,7 @@ static void
 put_zone(struct reply *reply, const struct shard_node *node)
 {
     if (node->zone[0] == '\0') return;
-    reply_bulk_str(reply, "availability-zone");
-    reply_bulk_str(reply, node->zone);
+    reply_field(reply, "availability-zone", node->zone);
 }
 
 static void
@@ -510,13 +509,6 @@ write_slots(struct cmd_call *call, struct topology_view *view)
 }
 
 static void
-put_text(struct reply *reply, const char *name, const char *text)
-{
-    reply_bulk_str(reply, name);
-    reply_bulk_str(reply, text);
-}
-
-static void
 put_shard_node(struct cmd_call *call, const struct shard_node *node,
                const char *role)
 {
@@ -525,13 +517,13 @@ put_shard_node(struct cmd_call *call, const struct shard_node *node,
     struct reply *reply = call->reply;
 
     reply_map(reply, 7 + (node->zone[0] != '\0'));
-    put_text(reply, "id", id_of(call, node));
+    reply_field(reply, "id", id_of(call, node));
     admin_pair_int(reply, is_tls ? "tls-port" : "port", node->port);
-    put_text(reply, "ip", host.text);
-    put_text(reply, "endpoint", host.text);
-    put_text(reply, "role", role);
+    reply_field(reply, "ip", host.text);
+    reply_field(reply, "endpoint", host.text);
+    reply_field(reply, "role", role);
     admin_pair_int(reply, "replication-offset", role_offset(call));
-    put_text(reply, "health", node->is_reachable ? "online" : "fail");
+    reply_field(reply, "health", node->is_reachable ? "online" : "fail");
     put_zone(reply, node);
 }
 

@@ -87,10 +87,8 @@ hello_facts(struct cmd_call *call)
     char *zone = settings_zone(call->env->shared->settings);
 
     reply_map(reply, (is_sentinel ? 6 : 7) + (zone[0] != '\0'));
-    reply_bulk_str(reply, "server");
-    reply_bulk_str(reply, "redis");
-    reply_bulk_str(reply, "version");
-    reply_bulk_str(reply, KULA_REDIS_VERSION);
+    reply_field(reply, "server", "redis");
+    reply_field(reply, "version", KULA_REDIS_VERSION);
     reply_bulk_str(reply, "proto");
     reply_int(reply, call->client->proto);
     reply_bulk_str(reply, "id");
@@ -101,8 +99,8 @@ hello_facts(struct cmd_call *call)
     } else {
         reply_bulk_str(reply,
                        cluster_is_client(call) ? "cluster" : "standalone");
-        reply_bulk_str(reply, "role");
-        reply_bulk_str(reply, role_is_replica(call) ? "replica" : "master");
+        reply_field(reply, "role",
+                    role_is_replica(call) ? "replica" : "master");
     }
     reply_bulk_str(reply, "modules");
     if (is_sentinel)
@@ -110,8 +108,7 @@ hello_facts(struct cmd_call *call)
     else
         admin_module_list(call);
     if (zone[0] != '\0') {
-        reply_bulk_str(reply, "availability_zone");
-        reply_bulk_str(reply, zone);
+        reply_field(reply, "availability_zone", zone);
     }
     mem_free(zone);
 }

@@ -131,8 +131,7 @@ begin_section(struct reply *reply, const char *name, const char *type,
 {
     reply_bulk_str(reply, name);
     reply_map(reply, 2);
-    reply_bulk_str(reply, "type");
-    reply_bulk_str(reply, type);
+    reply_field(reply, "type", type);
     reply_bulk_str(reply, "spec");
     reply_map(reply, pairs);
 }
@@ -144,8 +143,7 @@ reply_begin_search(struct reply *reply, const struct key_spec *key)
         begin_section(reply, "begin_search", "unknown", 0);
     } else if (key->keyword != NULL) {
         begin_section(reply, "begin_search", "keyword", 2);
-        reply_bulk_str(reply, "keyword");
-        reply_bulk_str(reply, key->keyword);
+        reply_field(reply, "keyword", key->keyword);
         admin_pair_int(reply, "startfrom", key->first);
     } else {
         begin_section(reply, "begin_search", "index", 1);
@@ -178,8 +176,7 @@ reply_key_spec(struct reply *reply, const struct key_spec *key)
 {
     reply_map(reply, key->notes != NULL ? 4 : 3);
     if (key->notes != NULL) {
-        reply_bulk_str(reply, "notes");
-        reply_bulk_str(reply, key->notes);
+        reply_field(reply, "notes", key->notes);
     }
     reply_bulk_str(reply, "flags");
     reply_words(reply, key->flags, ' ', true);

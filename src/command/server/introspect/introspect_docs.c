@@ -25,13 +25,6 @@ struct docs {
 };
 
 static void
-pair(struct reply *reply, const char *name, const char *value)
-{
-    reply_bulk_str(reply, name);
-    reply_bulk_str(reply, value);
-}
-
-static void
 reply_arg_flags(struct reply *reply, const struct syntax_node *node)
 {
     reply_bulk_str(reply, "flags");
@@ -55,8 +48,8 @@ reply_args(struct docs *docs, const struct syntax_node *node)
 
         reply_map(reply, 2 + has_key + (node->token.size > 0) + has_flags +
                              (node->first != NULL));
-        pair(reply, "name", node->name);
-        pair(reply, "type", syntax_type_name(node->type));
+        reply_field(reply, "name", node->name);
+        reply_field(reply, "type", syntax_type_name(node->type));
         if (has_key) {
             uint32_t which = docs->keys_seen++;
 
@@ -89,8 +82,8 @@ reply_flags(struct reply *reply, const struct cmd_spec *spec)
         reply_bulk_str(reply, "doc_flags");
         reply_set(reply, 1);
         reply_status(reply, "deprecated");
-        pair(reply, "deprecated_since", deprecated[i].since);
-        pair(reply, "replaced_by", deprecated[i].instead);
+        reply_field(reply, "deprecated_since", deprecated[i].since);
+        reply_field(reply, "replaced_by", deprecated[i].instead);
         return 3;
     }
     if (!is_internal) return 0;
@@ -153,11 +146,11 @@ reply_docs(struct reply *reply, const struct cmd_spec *spec,
 
     reply_bulk_str(reply, spec->name);
     place = reply_defer(reply);
-    pair(reply, "summary", spec->summary);
-    pair(reply, "since", spec->since);
-    pair(reply, "group", spec->group);
+    reply_field(reply, "summary", spec->summary);
+    reply_field(reply, "since", spec->since);
+    reply_field(reply, "group", spec->group);
     if (spec->complexity != NULL) {
-        pair(reply, "complexity", spec->complexity);
+        reply_field(reply, "complexity", spec->complexity);
         pairs++;
     }
     pairs += reply_flags(reply, spec);

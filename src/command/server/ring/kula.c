@@ -142,8 +142,7 @@ put_version(struct cmd_call *call, const struct store_key *key)
     if (is_known) floor = floor_of(record, floor);
     reply_bulk_str(reply, "slot");
     reply_int(reply, key->slot);
-    reply_bulk_str(reply, "kind");
-    reply_bulk_str(reply, is_known ? kind_of(record) : "none");
+    reply_field(reply, "kind", is_known ? kind_of(record) : "none");
     reply_bulk_str(reply, "stamp");
     put_stamp(reply, sight.newest);
     reply_bulk_str(reply, "version");

@@ -43,12 +43,10 @@ show_quorum(struct cmd_call *call)
     reply_int(reply, quorum.r);
     reply_bulk_str(reply, "w");
     reply_int(reply, quorum.w);
-    reply_bulk_str(reply, "mode");
-    reply_bulk_str(reply, quorum_mode_name((enum quorum_mode)quorum.mode));
+    reply_field(reply, "mode", quorum_mode_name((enum quorum_mode)quorum.mode));
     if (has_scope) {
-        reply_bulk_str(reply, "scope");
-        reply_bulk_str(reply,
-                       quorum_scope_name((enum quorum_scope)quorum.scope));
+        reply_field(reply, "scope",
+                    quorum_scope_name((enum quorum_scope)quorum.scope));
     }
     reply_bulk_str(reply, "own");
     reply_array(reply, (own.r != 0) + (own.w != 0) +
@@ -126,8 +124,7 @@ policies(const struct cmd_call *call)
 static void
 put_policy(struct reply *reply, struct policy_rule rule)
 {
-    reply_bulk_str(reply, "maxmemory-policy");
-    reply_bulk_str(reply, policy_name_of(rule.policy));
+    reply_field(reply, "maxmemory-policy", policy_name_of(rule.policy));
 }
 
 /* `options` is NULL if the prefix has only an eviction policy. */

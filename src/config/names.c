@@ -15,12 +15,6 @@ settings_name(enum setting id)
 }
 
 const char *
-settings_alias(enum setting id)
-{
-    return table_alias(id);
-}
-
-const char *
 settings_reason(enum setting id)
 {
     return table_row(id)->reason;
@@ -50,7 +44,7 @@ settings_find(struct bytes name)
     uint32_t i;
 
     for (i = 0; i < SETTING_COUNT; i++) {
-        const char *alias = table_alias((enum setting)i);
+        const char *alias = settings_alias((enum setting)i);
         const char *newer = table_newer_name((enum setting)i);
 
         if (bytes_is_nocase(name, settings_name((enum setting)i)) ||
@@ -68,7 +62,7 @@ settings_suggest(struct bytes name)
     struct spelling spelling = spelling_of(name);
 
     for (uint32_t i = 0; i < SETTING_COUNT; i++) {
-        const char *alias = table_alias((enum setting)i);
+        const char *alias = settings_alias((enum setting)i);
 
         spelling_offer(&spelling, settings_name((enum setting)i));
         if (alias != NULL) spelling_offer(&spelling, alias);

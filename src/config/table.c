@@ -116,7 +116,7 @@ table_row(enum setting id)
 }
 
 const char *
-table_alias(enum setting id)
+settings_alias(enum setting id)
 {
     ASSERT((uint32_t)id < SETTING_COUNT);
     return aliases[id];

@@ -55,7 +55,6 @@ struct setting_row {
 };
 
 const struct setting_row *table_row(enum setting id);
-const char *table_alias(enum setting id);      /* NULL: none */
 const char *table_newer_name(enum setting id); /* NULL: none */
 /* The choices as Redis's message lists them, if not in their own order. */
 const char *table_listed(enum setting id);

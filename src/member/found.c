@@ -239,7 +239,6 @@ found_head(struct members *members, const struct node_id *from,
      * only once it has had a question of this bid. */
     seed->has_granted =
         seed->was_fresh && frame->request_id >> 32 == members->founding.bid;
-    seed->was_complete = head->flags & HEAD_COMPLETE;
     seed->is_rival = false;
     seed->answered_ms = members->now_ms;
 }

@@ -116,7 +116,6 @@ struct seed {
     bool has_id;
     struct node_id id;   /* who answered there last */
     bool was_fresh;      /* and had no ring */
-    bool was_complete;   /* and had heard all its own seeds */
     bool has_granted;    /* and held this node's bid, and no other */
     bool is_rival;       /* or was in a ring that will not merge */
     int64_t answered_ms; /* 0: never */

@@ -204,7 +204,7 @@ void members_exchange(struct members *members, const struct node_id *with,
 /* This worker's links say: reachable or not. For the local view and as one
  * witness, never as a verdict. */
 void members_reached(struct members *members, const struct node_id *id,
-                     bool is_reached, int64_t now_ms);
+                     bool is_reached);
 /* That run of a member is alive, but may be too busy to gossip. Advance its
  * heartbeat by the time that has passed; gossip spreads it from here. */
 void members_heard_busy(struct members *members, const struct node_id *id,

@@ -341,11 +341,10 @@ members_exchange(struct members *members, const struct node_id *with,
 
 void
 members_reached(struct members *members, const struct node_id *id,
-                bool is_reached, int64_t now_ms)
+                bool is_reached)
 {
     struct member *member = rows_find(members, id);
 
-    (void)now_ms;
     if (member != NULL) member->is_unreached = !is_reached;
 }
 

@@ -118,8 +118,7 @@ static void
 tell_reached(struct worker *worker, const struct bus_peer *peer, bool is_there)
 {
     ring_enter(worker);
-    members_reached(worker->node->ring->members, &peer->id, is_there,
-                    worker->env->now_ms);
+    members_reached(worker->node->ring->members, &peer->id, is_there);
     ring_leave(worker);
 }
 

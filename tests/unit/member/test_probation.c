@@ -24,7 +24,7 @@ reach(struct bench *bench, uint32_t count, bool is_reached)
     for (i = 0; i < count; i++) {
         struct node_id id = bench_id((uint8_t)(5 + i));
 
-        members_reached(bench->members, &id, is_reached, bench->now_ms);
+        members_reached(bench->members, &id, is_reached);
     }
 }
 

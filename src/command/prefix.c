@@ -12,7 +12,8 @@
 
 /* ---- quorums ---- */
 
-uint8_t
+/* "1" .. "8"; else 0. */
+static uint8_t
 quorum_parse_count(struct bytes word)
 {
     if (word.size != 1 || word.data[0] < '1' ||

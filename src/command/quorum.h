@@ -26,8 +26,6 @@ struct quorum {
     uint8_t scope; /* enum quorum_scope */
 };
 
-/* "1" .. "8"; else 0. */
-uint8_t quorum_parse_count(struct bytes word);
 /* "sloppy", "strict" */
 const char *quorum_mode_name(enum quorum_mode mode);
 /* "all", "local", "each" */

@@ -306,7 +306,8 @@ circle_at(const struct circle *circle, uint32_t slot)
     return slot;
 }
 
-uint32_t
+/* The next one before `position`, which need not have one. */
+static uint32_t
 circle_before(const struct circle *circle, uint32_t position)
 {
     ASSERT(circle->token_count > 0);

@@ -79,8 +79,6 @@ uint16_t circle_find(const struct circle *circle, uint32_t number);
 /* The first position with a token at or after `slot`, going round; there must
  * be one. */
 uint32_t circle_at(const struct circle *circle, uint32_t slot);
-/* The next one before `position`, which need not have one. */
-uint32_t circle_before(const struct circle *circle, uint32_t position);
 /* Index of the first that claims a position, which somebody does. */
 static inline uint16_t
 circle_holder(const struct circle *circle, uint32_t position)

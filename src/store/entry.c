@@ -576,7 +576,8 @@ rewrite_head(struct object *object, const struct draft *draft, uint32_t flags,
     object->check = check; /* the value is the same */
 }
 
-struct draft
+/* Describe an existing object. The draft points to `value` and `tail`. */
+static struct draft
 entry_draft(const struct object *object, struct bytes *value, struct tail *tail)
 {
     *value = object_value(object);

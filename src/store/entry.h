@@ -64,9 +64,6 @@ WARN_UNUSED int entry_put_image(struct store *store, struct found *found,
 
 /* Describe an object's tail in `room`. Return NULL if it has none. */
 const struct tail *entry_tail(const struct object *object, struct tail *room);
-/* Describe an existing object. The draft points to `value` and `tail`. */
-struct draft entry_draft(const struct object *object, struct bytes *value,
-                         struct tail *tail);
 /* Change only the expiry, and tell the observer. */
 WARN_UNUSED int entry_put_expiry(struct store *store, struct found *found,
                                  const struct store_key *key, int64_t expire_ms,

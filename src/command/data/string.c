@@ -32,7 +32,8 @@ struct set_options {
     struct string_condition condition;
 };
 
-void
+/* The text of an object, or nil for NULL. */
+static void
 string_reply(struct cmd_call *call, const struct object *object)
 {
     char scratch[OBJECT_TEXT_ROOM];

@@ -6,8 +6,6 @@
 
 #include "command/command.h"
 
-/* The text of an object, or nil for NULL. */
-void string_reply(struct cmd_call *call, const struct object *object);
 /* Stores a string; an EXPIRE_AT in the past deletes the key instead. False
  * and -OOM without memory. */
 bool string_put(struct cmd_call *call, const struct store_key *key,

@@ -32,7 +32,7 @@ multi_taint(struct client *client)
     if (client->flags & CLIENT_MULTI) client->flags |= CLIENT_DIRTY_EXEC;
 }
 
-void
+static void
 multi_free(struct multi_state *multi)
 {
     uint32_t i;
@@ -44,7 +44,7 @@ multi_free(struct multi_state *multi)
     mem_free(multi);
 }
 
-void
+static void
 multi_unwatch(struct client *client)
 {
     uint32_t i;

@@ -21,6 +21,4 @@ struct multi_state {
     size_t bytes;   /* of all queued commands */
 };
 
-void multi_free(struct multi_state *multi);
-
 #endif

@@ -523,8 +523,7 @@ const struct cmd_spec cmd_json_read_table[] = {
      .run = admin_help, .acl = "slow json",
      .since = "1.0.0",
      .complexity = "O(1)",
-     .summary = "Lists the subcommands.",
-     .syntax = ""},
+     .summary = "Lists the subcommands."},
     {.name = NULL},
 };
 /* clang-format on */

@@ -161,8 +161,7 @@ const struct cmd_spec cmd_stream_groups_table[] = {
      .run = admin_container, .acl = "slow",
      .since = "5.0.0",
      .complexity = "depends on the subcommand",
-     .summary = "Manages consumer groups.",
-     .syntax = ""},
+     .summary = "Manages consumer groups."},
     {.name = "xgroup|create", .group = "stream",
      .args_min = 5, .args_max = CMD_ARGS_ANY,
      .flags = CMD_WRITE | CMD_DENYOOM,
@@ -214,8 +213,7 @@ const struct cmd_spec cmd_stream_groups_table[] = {
      .run = admin_help, .acl = "stream slow",
      .since = "5.0.0",
      .complexity = "O(1)",
-     .summary = "Lists the subcommands.",
-     .syntax = ""},
+     .summary = "Lists the subcommands."},
     {.name = NULL},
 };
 /* clang-format on */

@@ -283,8 +283,7 @@ const struct cmd_spec cmd_stream_info_table[] = {
      .run = admin_container, .acl = "slow",
      .since = "5.0.0",
      .complexity = "depends on the subcommand",
-     .summary = "Describes streams.",
-     .syntax = ""},
+     .summary = "Describes streams."},
     {.name = "xinfo|stream", .group = "stream",
      .args_min = 3, .args_max = CMD_ARGS_ANY,
      .flags = CMD_READONLY,
@@ -319,8 +318,7 @@ const struct cmd_spec cmd_stream_info_table[] = {
      .run = admin_help, .acl = "stream slow",
      .since = "5.0.0",
      .complexity = "O(1)",
-     .summary = "Lists the subcommands.",
-     .syntax = ""},
+     .summary = "Lists the subcommands."},
     {.name = NULL},
 };
 /* clang-format on */

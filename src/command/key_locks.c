@@ -5,6 +5,7 @@
 #include "command/key_locks.h"
 
 #include "base/feature_level.h"
+#include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "persist/journal.h"
@@ -157,11 +158,25 @@ key_locks_prefetch(struct cmd_call *call)
     store_prefetch(call->store, call->keys, count);
 }
 
+static bool
+add_name(struct cmd_call *call, struct bytes name)
+{
+    call->key = store_key(call->store, call->client->db, name);
+    return key_locks_append(call, &call->env->keys, &call->key);
+}
+
+/* With one name for all, a slow script would hold up the others. All nodes must
+ * choose alike, and no usual prefix may match. */
 bool
 key_locks_add_placeholder(struct cmd_call *call)
 {
-    call->key = store_key(call->store, call->client->db, BYTES_LIT(""));
-    return key_locks_append(call, &call->env->keys, &call->key);
+    static const char names[] = "\1\2\3\4\5\6\7\10\11\12\13\14\15\16\17\20"
+                                "\21\22\23\24\25\26\27\30\31\32\33\34\35\36\37";
+    uint64_t hash = 0;
+
+    for (uint32_t i = 1; i < call->arg_count; i++)
+        hash += hash_plain(call->args[i]);
+    return add_name(call, bytes_of(&names[hash % (sizeof(names) - 1)], 1));
 }
 
 bool
@@ -175,12 +190,14 @@ key_locks_locate(struct cmd_call *call)
               ? call->spec->locate(call)
               : key_locks_append_command(call, &command)))
         return false;
-    /* A script without declared keys is routed to its pinned database's slot.
-     * One that has a guard has been routed by the same key. */
-    if (UNLIKELY(call->key_count == 0) && (call->spec->flags & CMD_NESTS) &&
-        (slot_db_is_pinned(store_pinned_dbs(call->store), command.db) ||
-         (call->guard != NULL && call->nest == NULL)))
-        return key_locks_add_placeholder(call);
+    if (UNLIKELY(call->key_count == 0) && (call->spec->flags & CMD_NESTS)) {
+        /* Such a script is routed to its pinned database's slot. */
+        if (slot_db_is_pinned(store_pinned_dbs(call->store), command.db))
+            return add_name(call, BYTES_LIT(""));
+        /* One that has a guard has been routed by its placeholder. */
+        if (call->guard != NULL && call->nest == NULL)
+            return key_locks_add_placeholder(call);
+    }
     if (call->key_count > 0) call->key = call->keys[0];
     return true;
 }

@@ -14,8 +14,8 @@ bool key_locks_locate(struct cmd_call *call);
 WARN_UNUSED bool key_locks_append(struct cmd_call *call, struct key_list *list,
                                   const struct store_key *key);
 
-/* Give a script that declares no key the empty one, to be routed by it. Return
- * false if out of memory. */
+/* Give a script that declares no key an arbitrary one, to be routed by it.
+ * Return false if out of memory. */
 WARN_UNUSED bool key_locks_add_placeholder(struct cmd_call *call);
 
 struct named_command {

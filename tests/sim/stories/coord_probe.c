@@ -3,6 +3,7 @@
 #include "coord/coord_link.h"
 #include "coord/txn/cross.h"
 #include "node/inside.h"
+#include "replication/host/state.h"
 
 uint64_t
 coord_probe_ops_used(const struct coord *coord)
@@ -26,4 +27,14 @@ coord_probe_fill_transactions(struct node *node, bool is_full)
 {
     for (uint32_t i = 0; i < node->worker_count; i++)
         node->workers[i].coord->cross_count = is_full ? CROSSES_MAX : 0;
+}
+
+uint32_t
+coord_probe_slots_written(const struct coord *coord)
+{
+    uint32_t count = 0;
+
+    for (uint32_t slot = 0; slot < coord->view->slot_count; slot++)
+        count += coord->ordered.sets->leases.last_entries[slot] != 0;
+    return count;
 }

@@ -9,6 +9,8 @@
 
 /* Return a number that grows with each use of an op. */
 uint64_t coord_probe_ops_used(const struct coord *coord);
+/* Count the slots that some write in a set has locked. */
+uint32_t coord_probe_slots_written(const struct coord *coord);
 /* Let reads return to nodes that were slow. */
 void coord_probe_end_avoidance(struct coord *coord);
 

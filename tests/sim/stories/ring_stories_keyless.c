@@ -166,6 +166,22 @@ CASE(keyless, a_script_that_touches_a_key_runs_in_the_set)
     end();
 }
 
+/* A slow one would hold up all others in that slot. */
+CASE(keyless, scripts_do_not_all_lock_one_slot)
+{
+    enum { SCRIPTS = 8 };
+
+    begin();
+    for (uint32_t i = 0; i < SCRIPTS; i++) {
+        char line[96];
+
+        (void)snprintf(line, sizeof(line), INCR " %u", i);
+        cr_assert(ask(line)[0] == ':');
+    }
+    cr_assert(coord_probe_slots_written(coord_of(primary, 0)) > SCRIPTS / 2);
+    end();
+}
+
 CASE(keyless, a_script_is_not_sent_to_an_older_primary)
 {
     begin();

@@ -171,7 +171,7 @@ def sweep_commands(node, cases):
                 reply = client(*(w.replace("{id}", node_id) for w in words))
                 if str(reply).startswith("-"):
                     errors[row] = reply
-    assert set(errors) == REFUSED, errors
+    assert set(errors) == REFUSED & {row for row, _ in cases}, errors
 
 
 def sweep_routes(admin):
@@ -194,7 +194,13 @@ def test_watching_never_waits_for_data(make_ring, count):
     admin = next(admin for admin in start_with_admin(ring)
                  if count == 1 or is_primary(admin.node))
     node, node_id, cases = admin.node, admin.node.id(), cases_of(admin.node)
-    node.call("PUBSUB", "NUMPAT")  # the first one waits for worker 0
+    if count == 1:
+        node.call("PUBSUB", "NUMPAT")  # the first one waits for worker 0
+    else:
+        # These need word from the other nodes, whose links may end at the slow
+        # worker. PUBSUB then waits for it, and SCRIPT for the quorum timeout.
+        cases = [case for case in cases
+                 if not case[0].startswith(("pubsub|", "script|"))]
     with contextlib.ExitStack() as stack:
         stack.callback(node.kill)
         clients = [stack.enter_context(resp.Client(node.connect()))

@@ -593,6 +593,11 @@ struct cmd_env {
     struct received_args *received;
     struct mem_facts allocator; /* for INFO and MEMORY */
     int64_t allocator_until_ms;
+    struct keyspace_lines {
+        struct buf text;
+        int64_t until_ms;
+        uint32_t queries;
+    } keyspace_lines[2]; /* the node's view and the ring's: info_keyspace.c */
 };
 
 /* Prepare zeroed memory for commands. Call cmd_table_init() first. */

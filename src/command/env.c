@@ -52,6 +52,8 @@ cmd_env_deinit(struct cmd_env *env)
     if (env->branch_undo != NULL) saved_keys_deinit(env->branch_undo);
     mem_free(env->branch_undo);
     mem_free(env->known_counts);
+    for (i = 0; i < ARRAY_LEN(env->keyspace_lines); i++)
+        buf_deinit(&env->keyspace_lines[i].text);
     buf_deinit(&env->scratch);
     buf_deinit(&env->outbox);
     buf_deinit(&env->handler_events);

@@ -109,6 +109,37 @@ CASE(keyless, info_under_a_lease_counts_each_acknowledged_write)
     end();
 }
 
+static bool
+lists_db(uint32_t connection, const char *line, const char *db)
+{
+    return strstr(sim_call_on(sim, follower, connection, line), db) != NULL;
+}
+
+CASE(keyless, only_a_burst_of_greetings_shares_the_keyspace_lines)
+{
+    static const char *const views[] = {"node", "ring"};
+
+    for (uint32_t i = 0; i < ARRAY_LEN(views); i++) {
+        begin();
+        sim_set_setting(sim, SETTING_SERVER_VIEW, views[i]);
+        for (uint32_t n = 0; n < 3; n++)
+            cr_assert(!lists_db(0, "INFO", "db0:"));
+        SAYS(sim, other, "SET n 1", "+OK\r\n");
+        cr_assert(lists_db(0, "INFO", "db0:"));
+        SAYS(sim, other, "FLUSHALL", "+OK\r\n");
+        cr_assert(lists_db(1, "INFO", "db0:"), "the fifth asks nobody");
+        cr_assert(!lists_db(1, "INFO keyspace", "db0:"));
+        SAYS(sim, other, "SET n 1", "+OK\r\n");
+        for (uint32_t n = 0; n < 4; n++)
+            cr_assert(ask("PING")[0] == '+');
+        cr_assert(lists_db(0, "INFO", "db0:"), "it is no longer new");
+        SAYS(sim, other, "FLUSHALL", "+OK\r\n");
+        (void)sim_run_for(sim, 100);
+        cr_assert(!lists_db(1, "INFO", "db0:"));
+        end();
+    }
+}
+
 CASE(keyless, a_follower_that_is_cut_off_shows_no_old_count)
 {
     begin();

@@ -3,6 +3,10 @@
  *
  *     node   bitmap | bytes text before the lines | text after
  *     ring   bytes text before | bytes text after | bytes answer ...
+ *
+ * Some clients begin each connection with a plain INFO, and serverless programs
+ * connect for each request. So that they do not load every node, such an INFO
+ * repeats recent lines once its worker has asked often enough.
  */
 #include "command/server/info/info_keyspace.h"
 
@@ -16,6 +20,9 @@ enum {
     BITMAP_BYTES = STORE_DBS / 8,
     /* Health checks send INFO, and each key has further owners to ask. */
     TIMEOUT_MS = 200,
+    GREETING_COMMANDS = 8, /* AUTH, SELECT and the like come first */
+    PERIOD_MS = 100,
+    PERIOD_QUERIES = 4,
 };
 
 void
@@ -36,42 +43,75 @@ merge(struct buf *context, struct bytes answer)
 }
 
 static void
-finish(struct cmd_env *env, struct bytes context, uint64_t sum,
-       struct reply *reply)
+reply_lines(struct reply *reply, struct bytes before, struct bytes lines,
+            struct bytes after)
 {
-    const struct store *store = env->shared->store;
-    struct wire_reader texts = wire_reader(
-        bytes_of(context.data + BITMAP_BYTES, context.size - BITMAP_BYTES));
     struct buf out = {0};
 
-    (void)sum;
-    wire_put_raw(&out, wire_bytes(&texts));
+    wire_put_raw(&out, before);
+    wire_put_raw(&out, lines);
+    wire_put_raw(&out, after);
+    reply_verbatim(reply, "txt", buf_bytes(&out));
+    buf_deinit(&out);
+}
+
+/* Count a query that has ended. Return the emptied buffer for its lines. */
+static struct buf *
+note_query(struct cmd_env *env, bool is_ring)
+{
+    struct keyspace_lines *recent = &env->keyspace_lines[is_ring];
+
+    if (env->now_ms >= recent->until_ms) {
+        recent->until_ms = env->now_ms + PERIOD_MS;
+        recent->queries = 0;
+    }
+    recent->queries++;
+    recent->text.used = 0;
+    return &recent->text;
+}
+
+static void
+print_node(const struct store *store, struct bytes context, struct buf *lines,
+           struct reply *reply)
+{
+    struct wire_reader texts = wire_reader(
+        bytes_of(context.data + BITMAP_BYTES, context.size - BITMAP_BYTES));
+    struct bytes before = wire_bytes(&texts);
+
     for (uint32_t db = 0; db < STORE_DBS; db++) {
         if (!((uint8_t)context.data[db / 8] >> db % 8 & 1)) continue;
         buf_must_printf(
-            &out, "db%u:keys=%" PRIu64 ",expires=%" PRIu64 ",avg_ttl=0\r\n", db,
-            store_count(store, db), store_count_expires(store, db));
+            lines, "db%u:keys=%" PRIu64 ",expires=%" PRIu64 ",avg_ttl=0\r\n",
+            db, store_count(store, db), store_count_expires(store, db));
     }
-    wire_put_raw(&out, wire_rest(&texts));
-    reply_verbatim(reply, "txt", buf_bytes(&out));
-    buf_deinit(&out);
+    reply_lines(reply, before, buf_bytes(lines), wire_rest(&texts));
+}
+
+static void
+finish(struct cmd_env *env, struct bytes context, uint64_t sum,
+       struct reply *reply)
+{
+    (void)sum;
+    print_node(env->shared->store, context, note_query(env, false), reply);
+}
+
+static void
+print_ring(const struct store *store, struct bytes context, struct buf *lines,
+           struct reply *reply)
+{
+    struct wire_reader reader = wire_reader(context);
+    struct bytes before = wire_bytes(&reader), after = wire_bytes(&reader);
+
+    key_census_print(wire_rest(&reader), store_slot_count(store), lines);
+    reply_lines(reply, before, buf_bytes(lines), after);
 }
 
 static void
 finish_ring(struct cmd_env *env, struct bytes context, uint64_t sum,
             struct reply *reply)
 {
-    struct wire_reader reader = wire_reader(context);
-    struct bytes before = wire_bytes(&reader), after = wire_bytes(&reader);
-    struct buf out = {0};
-
     (void)sum;
-    wire_put_raw(&out, before);
-    key_census_print(wire_rest(&reader), store_slot_count(env->shared->store),
-                     &out);
-    wire_put_raw(&out, after);
-    reply_verbatim(reply, "txt", buf_bytes(&out));
-    buf_deinit(&out);
+    print_ring(env->shared->store, context, note_query(env, true), reply);
 }
 
 static void
@@ -84,7 +124,9 @@ reply_ring(struct cmd_call *call, struct bytes text, size_t at)
     wire_put_bytes(&context, bytes_of(text.data + at, text.size - at));
     wire_put_bytes(&context, buf_bytes(&own));
     if (is_complete) {
-        finish_ring(call->env, buf_bytes(&context), 0, call->reply);
+        own.used = 0;
+        print_ring(call->env->shared->store, buf_bytes(&context), &own,
+                   call->reply);
     } else {
         call->env->shared->host->ask_peers(
             call, &(struct peer_query){.topic = TOPIC_KEY_CENSUS,
@@ -101,9 +143,19 @@ void
 info_keyspace_reply(struct cmd_call *call, struct bytes text, size_t at)
 {
     struct cmd_env *env = call->env;
-    struct buf context = {0};
+    bool is_ring = !call->is_in_exec && view_is_ring(env->shared, call->client);
+    const struct keyspace_lines *recent = &env->keyspace_lines[is_ring];
+    struct buf context = {0}, lines = {0};
 
-    if (!call->is_in_exec && view_is_ring(env->shared, call->client)) {
+    if (call->arg_count == 1 && !call->is_in_exec &&
+        call->client->commands <= GREETING_COMMANDS &&
+        recent->queries >= PERIOD_QUERIES && env->now_ms < recent->until_ms) {
+        reply_lines(call->reply, bytes_of(text.data, at),
+                    buf_bytes(&recent->text),
+                    bytes_of(text.data + at, text.size - at));
+        return;
+    }
+    if (is_ring) {
         reply_ring(call, text, at);
         return;
     }
@@ -113,7 +165,8 @@ info_keyspace_reply(struct cmd_call *call, struct bytes text, size_t at)
     if (env->router == NULL || call->is_in_exec ||
         (call->client->flags & CLIENT_PROXY) || call->client->id == 0 ||
         !cmd_has_level(env->shared, FEATURE_LEVEL_7)) {
-        finish(env, buf_bytes(&context), 0, call->reply);
+        print_node(env->shared->store, buf_bytes(&context), &lines,
+                   call->reply);
     } else {
         env->shared->host->ask_peers(
             call, &(struct peer_query){.topic = TOPIC_DATABASES,
@@ -123,4 +176,5 @@ info_keyspace_reply(struct cmd_call *call, struct bytes text, size_t at)
                                        .context = buf_bytes(&context)});
     }
     buf_deinit(&context);
+    buf_deinit(&lines);
 }

@@ -596,6 +596,7 @@ struct cmd_env {
     struct keyspace_lines {
         struct buf text;
         int64_t until_ms;
+        uint64_t databases;
         uint32_t queries;
     } keyspace_lines[2]; /* the node's view and the ring's: info_keyspace.c */
 };

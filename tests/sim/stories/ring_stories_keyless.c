@@ -110,9 +110,17 @@ CASE(keyless, info_under_a_lease_counts_each_acknowledged_write)
 }
 
 static bool
-lists_db(uint32_t connection, const char *line, const char *db)
+lists(uint32_t connection, const char *line, const char *text)
 {
-    return strstr(sim_call_on(sim, follower, connection, line), db) != NULL;
+    return strstr(sim_call_on(sim, follower, connection, line), text) != NULL;
+}
+
+/* Run it, and let the follower's copy get it. */
+static void
+change(const char *line)
+{
+    SAYS(sim, other, line, "+OK\r\n");
+    (void)sim_run_for(sim, 3);
 }
 
 CASE(keyless, only_a_burst_of_greetings_shares_the_keyspace_lines)
@@ -122,20 +130,22 @@ CASE(keyless, only_a_burst_of_greetings_shares_the_keyspace_lines)
     for (uint32_t i = 0; i < ARRAY_LEN(views); i++) {
         begin();
         sim_set_setting(sim, SETTING_SERVER_VIEW, views[i]);
-        for (uint32_t n = 0; n < 3; n++)
-            cr_assert(!lists_db(0, "INFO", "db0:"));
-        SAYS(sim, other, "SET n 1", "+OK\r\n");
-        cr_assert(lists_db(0, "INFO", "db0:"));
-        SAYS(sim, other, "FLUSHALL", "+OK\r\n");
-        cr_assert(lists_db(1, "INFO", "db0:"), "the fifth asks nobody");
-        cr_assert(!lists_db(1, "INFO keyspace", "db0:"));
-        SAYS(sim, other, "SET n 1", "+OK\r\n");
+        cr_assert(!lists(2, "INFO", "db0:"));
+        (void)sim_run_for(sim, 1000);
+        change("SET a 1");
+        for (uint32_t n = 0; n < 4; n++)
+            cr_assert(lists(0, "INFO", "db0:keys=1,"));
+        change("SET b 1");
+        cr_assert(lists(1, "INFO", "db0:keys=1,"), "the fifth asks nobody");
+        cr_assert(lists(1, "INFO keyspace", "db0:keys=2,"));
+        change("SET c 1");
+        cr_assert(lists(2, "INFO", "db0:keys=3,"), "it is old");
+        change("SET d 1");
         for (uint32_t n = 0; n < 4; n++)
             cr_assert(ask("PING")[0] == '+');
-        cr_assert(lists_db(0, "INFO", "db0:"), "it is no longer new");
-        SAYS(sim, other, "FLUSHALL", "+OK\r\n");
-        (void)sim_run_for(sim, 100);
-        cr_assert(!lists_db(1, "INFO", "db0:"));
+        cr_assert(lists(0, "INFO", "db0:keys=4,"), "it has done more");
+        change("FLUSHALL");
+        cr_assert(!lists(1, "INFO", "db0:"));
         end();
     }
 }

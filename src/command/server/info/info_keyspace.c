@@ -21,6 +21,7 @@ enum {
     /* Health checks send INFO, and each key has further owners to ask. */
     TIMEOUT_MS = 200,
     GREETING_COMMANDS = 8, /* AUTH, SELECT and the like come first */
+    GREETING_MS = 1000,
     PERIOD_MS = 100,
     PERIOD_QUERIES = 4,
 };
@@ -55,6 +56,30 @@ reply_lines(struct reply *reply, struct bytes before, struct bytes lines,
     buf_deinit(&out);
 }
 
+/* This changes when a database is flushed, or gets its first key here. */
+static uint64_t
+databases_in_use(const struct store *store)
+{
+    uint64_t hash = 0;
+
+    for (uint32_t db = 0; db < store_db_end(store); db++)
+        hash = hash * 31 + (store_count(store, db) > 0);
+    return hash;
+}
+
+static bool
+may_repeat(const struct cmd_call *call, const struct keyspace_lines *recent)
+{
+    const struct cmd_env *env = call->env;
+
+    return call->arg_count == 1 && !call->is_in_exec &&
+           call->client->commands <= GREETING_COMMANDS &&
+           env->now_ms - call->client->created_ms < GREETING_MS &&
+           recent->queries >= PERIOD_QUERIES &&
+           env->now_ms < recent->until_ms &&
+           recent->databases == databases_in_use(env->shared->store);
+}
+
 /* Count a query that has ended. Return the emptied buffer for its lines. */
 static struct buf *
 note_query(struct cmd_env *env, bool is_ring)
@@ -66,6 +91,7 @@ note_query(struct cmd_env *env, bool is_ring)
         recent->queries = 0;
     }
     recent->queries++;
+    recent->databases = databases_in_use(env->shared->store);
     recent->text.used = 0;
     return &recent->text;
 }
@@ -147,9 +173,7 @@ info_keyspace_reply(struct cmd_call *call, struct bytes text, size_t at)
     const struct keyspace_lines *recent = &env->keyspace_lines[is_ring];
     struct buf context = {0}, lines = {0};
 
-    if (call->arg_count == 1 && !call->is_in_exec &&
-        call->client->commands <= GREETING_COMMANDS &&
-        recent->queries >= PERIOD_QUERIES && env->now_ms < recent->until_ms) {
+    if (may_repeat(call, recent)) {
         reply_lines(call->reply, bytes_of(text.data, at),
                     buf_bytes(&recent->text),
                     bytes_of(text.data + at, text.size - at));

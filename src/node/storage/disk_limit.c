@@ -304,10 +304,10 @@ fit_file_system(struct worker *worker, struct log *log,
     upkeep->is_short = applies && stats->bytes > marks.cleaned &&
                        stats->bytes > live_bytes + live_bytes / 8;
     upkeep->in_vain = stats->file_bytes > marks.waits ? upkeep->in_vain + 1 : 0;
-    /* A bulk load can fill a small disk between two ticks. So a cache's writers
-     * also wait for compaction that is not due yet. */
-    will_fit = applies && lives > 0 &&
-               (live_bytes > lives
+    /* A bulk load can fill a small disk between two ticks. So writers also wait
+     * for compaction that is not due yet. */
+    will_fit = applies &&
+               (lives > 0 && live_bytes > lives
                     ? evict_excess(worker, log, live_bytes, live_bytes - lives)
                     : live_bytes <= capacity);
     if (!(upkeep->is_short || will_fit) || upkeep->in_vain > WAIT_TICKS_MOST)

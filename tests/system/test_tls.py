@@ -285,8 +285,11 @@ def test_silent_connections_lock_nobody_out(start_secure, authority, start):
 
 @pytest.mark.full
 def test_idle_connections_leave_the_memory_to_keys(start_secure, authority):
-    """Other overhead counts against maxmemory after half a minute."""
-    client = start_secure("--maxmemory", "40mb").client()
+    """Other overhead counts against maxmemory after half a minute.
+
+    The keys take 19 MB, and the program with the clients' share about 21. The
+    connections add 24, so the limit lies midway between the two outcomes."""
+    client = start_secure("--maxmemory", "52mb").client()
     port = client.connection.port
     for number in range(450):
         client.mset({f"{number}:{i}": os.urandom(4000) for i in range(10)})

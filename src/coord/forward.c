@@ -228,6 +228,9 @@ forward_answer(struct coord *coord, struct link *link,
         op->order.shown = position;
         status = REPLY_DONE;
     }
+    if (op->set.id != 0 && op->is_write && status == REPLY_DONE &&
+        !reply_is_quorum_error(text))
+        own_reads_note_commit(coord, op, coord_link_of(link)->number);
     if (op->set.id != 0)
         return take_verdict(coord, op, frame, status, text, position);
     op->spent = frame->duration;

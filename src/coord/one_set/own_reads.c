@@ -33,6 +33,17 @@ own_reads_note_reply(struct coord *coord, const struct op *op)
         mark_slots(coord, op);
 }
 
+void
+own_reads_note_commit(struct coord *coord, const struct op *op, uint32_t node)
+{
+    if (LIKELY(op->touched_count == 0 ||
+               sets_is_ordered(coord->ordered.sets, op->touched->slot)))
+        return;
+    waiting_lock(coord);
+    sets_note_relay(coord->ordered.sets, op->set.id, node);
+    sets_leave(coord->ordered.sets);
+}
+
 /* A write in doubt must get its verdict. A phase may hold the locks that a
  * delivery waits for, so its transaction has waited before it began. Another
  * node checks its own reads, and its writes before it numbers them. */

@@ -17,6 +17,10 @@
  */
 void own_reads_note_reply(struct coord *coord, const struct op *op);
 
+/* `node` has committed the op's write, or has passed it on to the primary. */
+void own_reads_note_commit(struct coord *coord, const struct op *op,
+                           uint32_t node);
+
 /* As own_writes_locate(), for several keys. */
 uint32_t own_reads_locate(struct coord *coord, const struct store_key *keys,
                           uint32_t count);

@@ -221,6 +221,10 @@ try_sloppy(struct coord *coord, struct op *op, struct cmd_call *call,
         return true;
     }
     if (executor == RING_NOBODY || op_is_batch(op)) return false;
+    /* A marked slot stays at its fork, and a guest must not go in a circle. */
+    if (op->set.must_run_at == RING_NOBODY && op->asker.hops == 0 &&
+        op->touched_count > 0 && is_other_and_usable(coord, route.relay))
+        executor = route.relay;
     op_set_restart(&op->set);
     op->order.shown = (struct position){0};
     if (route.acting == RING_NOBODY && needs_several_standins(coord, op)) {

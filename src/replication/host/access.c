@@ -35,11 +35,20 @@ sets_route(const struct sets *sets, uint64_t id, struct set_route *route)
         .primary = set_view_primary(view),
         .acting = set_view_acting(view),
         .cut_off = view->acting,
+        .relay = view->relay,
         .is_waiting = view->outage.is_waiting,
         .tenure = view->tenure,
         .local = view->local,
     };
     return true;
+}
+
+void
+sets_note_relay(struct sets *sets, uint64_t id, uint32_t node)
+{
+    struct set_view *view = sets_view(sets, id);
+
+    if (view != NULL && view->outage.lacks_quorum) view->relay = (uint16_t)node;
 }
 
 int64_t

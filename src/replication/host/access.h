@@ -19,6 +19,7 @@ struct set_route {
     uint32_t primary;        /* a reachable one, or RING_NOBODY */
     uint32_t acting;         /* see set_view_acting() */
     uint32_t cut_off;        /* a member that acts, even beside a primary */
+    uint32_t relay;          /* see sets_note_relay() */
     bool is_waiting;         /* for a quorum, so nothing is refused yet */
     uint64_t tenure;         /* the highest that is known to have begun */
     struct local_set *local; /* NULL if it does not run here */
@@ -26,6 +27,9 @@ struct set_route {
 
 /* Return false if the set is in neither of the two generations. */
 bool sets_route(const struct sets *sets, uint64_t id, struct set_route *route);
+/* `node` has had a write committed. If this node finds no quorum of the set, it
+ * prefers that relay to the acting node, whose fork lacks the write. */
+void sets_note_relay(struct sets *sets, uint64_t id, uint32_t node);
 /* Return for how long since `since_ms` a command may have waited for a quorum:
  * in the last outage of its slot's set, or behind another in any set's wait. */
 int64_t sets_waited_ms(const struct sets *sets, uint32_t slot,

@@ -162,6 +162,7 @@ update_outage(const struct sets *sets, struct set_view *view)
             .wait_ms = sets->sloppy.limits.wait_ms,
             .now_ms = sets->time.now_ms,
         });
+    if (!view->outage.lacks_quorum) view->relay = RING_NOBODY;
     return view->outage.lacks_quorum != known.lacks_quorum ||
            view->outage.is_waiting != known.is_waiting ||
            view->outage.wait_ends_ms != known.wait_ends_ms;

@@ -124,6 +124,7 @@ struct set_view {
     uint16_t announced;      /* that primary, if it is reachable */
     uint16_t primary;
     uint16_t acting;    /* a reachable node that takes provisional writes */
+    uint16_t relay;     /* see sets_note_relay() */
     uint16_t published; /* see sets->primaries */
     bool is_blind;      /* `acting` has no keys */
     bool has_old_keys;  /* but it can read those of the set's predecessors */

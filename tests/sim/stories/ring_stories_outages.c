@@ -384,6 +384,35 @@ CASE(ring_outages, a_relayed_write_does_not_pass_an_own_write)
     sim_free(sim);
 }
 
+/* The client's node reaches a fork, and the primary only through a follower. */
+CASE(ring_outages, a_write_through_a_relay_is_not_sought_in_a_fork)
+{
+    struct scene scene = scene_of(&SLOPPY, 840);
+    struct sim *sim = scene.sim;
+    uint32_t node = scene.others[0];
+
+    /* No side has a majority, so none declares the primary DOWN. */
+    sim_partition(sim, 1U << scene.others[1], 1U << node | 1U << scene.lone);
+    cut_for(&scene, LONG_MS);
+    SAYS(sim, node, "GET k", "$3\r\nold\r\n");
+    sim_cut(sim, node, scene.follower, false);
+    sim_cut(sim, scene.follower, node, false);
+    for (uint32_t ms = 0; sim_call(sim, node, "SET k 5 XX")[0] == '-'; ms++) {
+        cr_assert(lt(u32, ms, UP_MS));
+        (void)sim_run_for(sim, 1);
+    }
+    SAYS(sim, node, "GET k", "$1\r\n5\r\n");
+    SAYS(sim, node, "INCR k", ":6\r\n");
+    /* Without the relay, the fork serves again. */
+    cut_for(&scene, LONG_MS);
+    SAYS(sim, node, "SET k new", "+OK\r\n");
+    sim_heal(sim);
+    await_quorum(&scene, node);
+    SAYS(sim, node, "GET k", "$3\r\nnew\r\n");
+    is_equal(sim, NODES);
+    sim_free(sim);
+}
+
 /* A stand-in delivers the write, while the client's node finds only a fork. */
 CASE(ring_outages, a_committed_own_write_is_not_sought_in_a_fork)
 {

@@ -40,6 +40,7 @@ struct lock_order {
     uint8_t worker;   /* with EXECUTING and RETURNED */
     bool is_writing;  /* likewise */
     bool is_dropping; /* see store/order.h */
+    bool needs_room;  /* see store_visit_slot() */
 };
 
 extern _Thread_local struct lock_order lock_order;

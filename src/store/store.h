@@ -67,7 +67,8 @@ void store_lock(struct store *store, uint32_t slot);
 void store_unlock(struct store *store, uint32_t slot);
 WARN_UNUSED bool store_try_lock(struct store *store, uint32_t slot);
 /* Lock a slot for background work, with no other slot locked. Return false if
- * a slow command of a ring is in the way. */
+ * a slow command is in the way. Only a single node that is making room waits:
+ * it has no peers to evict for it, and would otherwise refuse a write. */
 WARN_UNUSED bool store_visit_slot(struct store *store, uint32_t slot);
 /* While a transaction has a slot, its keys are neither evicted nor removed by
  * active expiry. These two need no lock. */

@@ -138,12 +138,14 @@ def thread_of(node, client):
     return max(before, key=lambda tid: after.get(tid, 0) - before[tid])
 
 
-def hold_slot(node, clients):
-    """Start a match of many minutes, and return its client.
+def hold_slot(node, clients, *first):
+    """Run the commands `first`. Start a match of many minutes, and return its
+    client.
 
     It runs on the last worker, which the admin port prefers."""
     clients[0]("SADD", KEY, "a" * 1_000_000)
     clients[0]("EXPIRE", KEY, 3600)  # INFO looks for such keys
+    clients[0].many(first)
     threads = {thread_of(node, client): client for client in clients}
     slow = threads[max(threads)]
     before = sum(cpu_by_thread(node).values())
@@ -213,4 +215,23 @@ def test_watching_never_waits_for_data(make_ring, count):
         sweep_commands(node, cases)
         sweep_routes(admin)
         assert node_id[:8] in node.ctl("status", "--json").stdout
+        assert not select.select([slow.sock], [], [], 0)[0]
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("has_ring", [False, True])
+def test_background_work_passes_a_slow_command(start_node, start_ring,
+                                               has_ring):
+    options = "--io-threads", WORKERS
+    node = start_ring(1, *options)[0] if has_ring else start_node(*options)
+    with contextlib.ExitStack() as stack:
+        stack.callback(node.kill)
+        clients = [stack.enter_context(resp.Client(node.connect()))
+                   for _ in range(2 * WORKERS)]
+        # The pause holds back expiry, which reaches "a" after the slow slot.
+        slow = hold_slot(node, clients, ("SET", "{slow}brief", 1, "PX", 50),
+                         ("SET", "a", 1, "PX", 50),
+                         ("CLIENT", "PAUSE", 3_600_000, "WRITE"))
+        node.call("CLIENT", "UNPAUSE")
+        wait_for(lambda: node.info("stats")["expired_keys"] > 0)
         assert not select.select([slow.sock], [], [], 0)[0]

@@ -536,6 +536,24 @@ has_ample_room(const struct store *store, uint64_t max_bytes, size_t bytes)
            max_bytes;
 }
 
+static const struct store_order *
+begin_room(struct store *store)
+{
+    const struct store_order *order = order_begin(store);
+
+    lock_take(&store->evictor.lock);
+    lock_order.needs_room = true;
+    return order;
+}
+
+static void
+end_room(struct store *store, const struct store_order *order)
+{
+    lock_order.needs_room = false;
+    lock_drop(&store->evictor.lock);
+    order_end(order);
+}
+
 int
 store_make_room(struct store *store, size_t bytes, int64_t wall_ms)
 {
@@ -551,11 +569,9 @@ store_make_room(struct store *store, size_t bytes, int64_t wall_ms)
         store_tier_room(store, wall_ms);
         return fits_meanwhile(store, max_bytes, bytes) ? ERR_OK : ERR_MEMORY;
     }
-    order = order_begin(store);
-    lock_take(&store->evictor.lock);
+    order = begin_room(store);
     err = find_room(store, max_bytes, bytes, wall_ms);
-    lock_drop(&store->evictor.lock);
-    order_end(order);
+    end_room(store, order);
     return err;
 }
 
@@ -601,11 +617,10 @@ store_tier_room(struct store *store, int64_t wall_ms)
 
     if (store->tier == NULL || max_bytes == 0) return;
     if (LIKELY(look_at_room(store, max_bytes, 0).is_enough)) return;
-    order = order_begin(store);
+    order = begin_room(store);
     /* The collections that are logged here are no part of a write's step, which
      * would take the sets' lock after the evictor's. */
     lock_order.is_writing = false;
-    lock_take(&store->evictor.lock);
     while (!look_at_room(store, max_bytes, 0).is_enough) {
         if (store_reclaim(store)) continue;
         if (store->pool.garbage_count > 0) {
@@ -626,9 +641,8 @@ store_tier_room(struct store *store, int64_t wall_ms)
     if (used_bytes(store) + (int64_t)heap_idle_bytes(store->heap) >
         (int64_t)max_bytes)
         heap_trim(store->heap, UINT32_MAX);
-    lock_drop(&store->evictor.lock);
     lock_order.is_writing = is_writing;
-    order_end(order);
+    end_room(store, order);
 }
 
 uint64_t
@@ -645,14 +659,12 @@ store_evict_bytes(struct store *store, uint64_t bytes,
                             .is_gentle = true, /* the request is repeated */
                             .enough = bytes,
                             .spares = store->heads};
-    const struct store_order *order = order_begin(store);
+    const struct store_order *order = begin_room(store);
 
-    lock_take(&store->evictor.lock);
     while (search.bytes < bytes && !store_is_reclaiming(store) &&
            evict_batch(store, &search, EVICT_BATCH) > 0) {
     }
-    lock_drop(&store->evictor.lock);
-    order_end(order);
+    end_room(store, order);
     return search.bytes;
 }
 
@@ -662,14 +674,12 @@ store_evict_from_disk(struct store *store, uint64_t bytes, int64_t wall_ms)
     struct search search = {.policy = atomic_load_explicit(
                                 &store->evictor.policy, memory_order_relaxed),
                             .wall_ms = wall_ms};
-    const struct store_order *order = order_begin(store);
+    const struct store_order *order = begin_room(store);
 
-    lock_take(&store->evictor.lock);
     while (search.disk_bytes < bytes &&
            evict_batch(store, &search, EVICT_BATCH) > 0) {
     }
-    lock_drop(&store->evictor.lock);
-    order_end(order);
+    end_room(store, order);
     return search.disk_bytes;
 }
 

@@ -483,3 +483,36 @@ CASE(compression, a_much_lower_limit_waits_for_compression)
     write_pages(store, PAGES / 2, PAGES, PAGE_NOISE);
     finish(store);
 }
+
+static uint32_t waits;
+
+/* The slow command ends only for a thread that waits without a time limit. */
+static void
+end_if_awaited(const struct lock *awaited, bool may_give_up)
+{
+    if (awaited == NULL || may_give_up) return;
+    waits++;
+    lock_drop((struct lock *)awaited);
+}
+
+CASE(compression, a_single_node_waits_for_a_busy_slot_only_to_make_room)
+{
+    struct store *store = make_store(1, false);
+
+    store_compress_cold(store, true);
+    write_pages(store, 0, 2800, PAGE_BYTES);
+    lock_scheduler = end_if_awaited;
+    store_lock(store, 0);
+    tick(store, 10);
+    cr_assert(waits == 0);
+    store_limit(store, PAGES_LIMIT / 2, POLICY_ALLKEYS_LRU);
+    cr_expect(store_make_room(store, PAGE_BYTES, WALL) == ERR_OK);
+    cr_assert(waits == 1);
+    store_limit(store, 0, POLICY_ALLKEYS_LRU);
+    store_lock(store, 0);
+    tick(store, 10);
+    cr_assert(waits == 1);
+    store_unlock(store, 0);
+    lock_scheduler = NULL;
+    finish(store);
+}

@@ -212,6 +212,9 @@ forward_answer(struct coord *coord, struct link *link,
     op->asked = NULL;
     op->set.holder =
         status == SET_PROVISIONAL ? (uint16_t)position.index : RING_NOBODY;
+    own_reads_note_answer(coord, op, coord_link_of(link)->number,
+                          (status == REPLY_DONE || status == SET_READ) &&
+                              !reply_is_quorum_error(text));
     if (status == SET_PROVISIONAL) status = REPLY_DONE;
     if (UNLIKELY(own_reads_refuse_reply(coord, op, text)))
         return outcome_wait(op, WAIT_STANDIN);
@@ -228,9 +231,6 @@ forward_answer(struct coord *coord, struct link *link,
         op->order.shown = position;
         status = REPLY_DONE;
     }
-    if (op->set.id != 0 && op->is_write && status == REPLY_DONE &&
-        !reply_is_quorum_error(text))
-        own_reads_note_commit(coord, op, coord_link_of(link)->number);
     if (op->set.id != 0)
         return take_verdict(coord, op, frame, status, text, position);
     op->spent = frame->duration;

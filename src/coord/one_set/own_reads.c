@@ -33,15 +33,23 @@ own_reads_note_reply(struct coord *coord, const struct op *op)
         mark_slots(coord, op);
 }
 
+/* Without marks, a relay would hide the provisional writes instead. */
 void
-own_reads_note_commit(struct coord *coord, const struct op *op, uint32_t node)
+own_reads_note_answer(struct coord *coord, const struct op *op, uint32_t node,
+                      bool is_served)
 {
-    if (LIKELY(op->touched_count == 0 ||
-               sets_is_ordered(coord->ordered.sets, op->touched->slot)))
+    struct sets *sets = coord->ordered.sets;
+    bool is_numbered = op->is_write && op->set.id != 0;
+
+    /* Only a numbered write proves a quorum, and only others use the relay. */
+    if (LIKELY(is_served ? !is_numbered : op->set.id != 0) ||
+        op->touched_count == 0 || coord_is_alone(coord) ||
+        LIKELY(sets_is_ordered(sets, op->touched->slot)) ||
+        !cmd_has_level(coord->env->shared, FEATURE_LEVEL_7))
         return;
     waiting_lock(coord);
-    sets_note_relay(coord->ordered.sets, op->set.id, node);
-    sets_leave(coord->ordered.sets);
+    sets_note_relay(sets, sets_id(sets, op->touched->slot), node, is_served);
+    sets_leave(sets);
 }
 
 /* A write in doubt must get its verdict. A phase may hold the locks that a

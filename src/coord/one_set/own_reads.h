@@ -17,9 +17,10 @@
  */
 void own_reads_note_reply(struct coord *coord, const struct op *op);
 
-/* `node` has committed the op's write, or has passed it on to the primary. */
-void own_reads_note_commit(struct coord *coord, const struct op *op,
-                           uint32_t node);
+/* `node` has answered the op, perhaps as a relay to the primary. `is_served`
+ * says that the command has run, and not provisionally. */
+void own_reads_note_answer(struct coord *coord, const struct op *op,
+                           uint32_t node, bool is_served);
 
 /* As own_writes_locate(), for several keys. */
 uint32_t own_reads_locate(struct coord *coord, const struct store_key *keys,

@@ -44,11 +44,13 @@ sets_route(const struct sets *sets, uint64_t id, struct set_route *route)
 }
 
 void
-sets_note_relay(struct sets *sets, uint64_t id, uint32_t node)
+sets_note_relay(struct sets *sets, uint64_t id, uint32_t node, bool has_quorum)
 {
     struct set_view *view = sets_view(sets, id);
 
-    if (view != NULL && view->outage.lacks_quorum) view->relay = (uint16_t)node;
+    if (view == NULL || !view->outage.lacks_quorum) return;
+    if (has_quorum || view->relay == node)
+        view->relay = has_quorum ? (uint16_t)node : RING_NOBODY;
 }
 
 int64_t

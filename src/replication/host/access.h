@@ -27,9 +27,11 @@ struct set_route {
 
 /* Return false if the set is in neither of the two generations. */
 bool sets_route(const struct sets *sets, uint64_t id, struct set_route *route);
-/* `node` has had a write committed. If this node finds no quorum of the set, it
- * prefers that relay to the acting node, whose fork lacks the write. */
-void sets_note_relay(struct sets *sets, uint64_t id, uint32_t node);
+/* `node` has had a write committed, or has shown that it lacks a quorum. While
+ * this node finds none itself, it prefers a relay that has one to the acting
+ * node, whose fork lacks the write. */
+void sets_note_relay(struct sets *sets, uint64_t id, uint32_t node,
+                     bool has_quorum);
 /* Return for how long since `since_ms` a command may have waited for a quorum:
  * in the last outage of its slot's set, or behind another in any set's wait. */
 int64_t sets_waited_ms(const struct sets *sets, uint32_t slot,

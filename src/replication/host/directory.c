@@ -162,7 +162,6 @@ update_outage(const struct sets *sets, struct set_view *view)
             .wait_ms = sets->sloppy.limits.wait_ms,
             .now_ms = sets->time.now_ms,
         });
-    if (!view->outage.lacks_quorum) view->relay = RING_NOBODY;
     return view->outage.lacks_quorum != known.lacks_quorum ||
            view->outage.is_waiting != known.is_waiting ||
            view->outage.wait_ends_ms != known.wait_ends_ms;
@@ -200,6 +199,10 @@ update_primary(struct sets *sets, struct set_view *view)
                     keys_of(true, view->interim.has_old_keys));
     }
     has_changed = update_outage(sets, view);
+    if (view->relay != RING_NOBODY &&
+        (!view->outage.lacks_quorum ||
+         !directory_peer(sets, view->relay)->is_reachable))
+        view->relay = RING_NOBODY;
     shown = view->primary;
     if (view->outage.is_waiting) {
         shown = SLOT_IS_WAITING;

@@ -403,8 +403,13 @@ CASE(ring_outages, a_write_through_a_relay_is_not_sought_in_a_fork)
     }
     SAYS(sim, node, "GET k", "$1\r\n5\r\n");
     SAYS(sim, node, "INCR k", ":6\r\n");
-    /* Without the relay, the fork serves again. */
-    cut_for(&scene, LONG_MS);
+    /* The relay returns without keys or a quorum, so the fork serves again. */
+    sim_crash(sim, scene.follower, false);
+    sim_partition(sim, 1U << scene.primary, 1U << scene.follower);
+    (void)sim_run_for(sim, BLIP_MS);
+    sim_start(sim, scene.follower);
+    (void)sim_run_for(sim, LONG_MS);
+    SAYS(sim, node, "GET k", "$3\r\nold\r\n");
     SAYS(sim, node, "SET k new", "+OK\r\n");
     sim_heal(sim);
     await_quorum(&scene, node);

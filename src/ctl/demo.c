@@ -415,7 +415,7 @@ tell(const struct demo *demo)
                (int)demo->nodes[i].pid, i < demo->members ? "" : "   spare");
     }
     printf("\n"
-           "Any node answers for all keys:\n"
+           "Any node answers for all keys, and status gives node numbers:\n"
            "  redis-cli -p %u SET hello world\n"
            "  redis-cli -p %u GET hello\n"
            "  kula-ctl -p %u status\n"

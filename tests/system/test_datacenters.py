@@ -80,7 +80,8 @@ def test_settings_and_lag_are_reported(make_ring):
 
     west.kill()
     wait_for(lambda: east.call("SET", "key", "value"))
-    wait_for(lambda: east.info("ring")["datacenter_west"]["lag_ms"] > 0)
+    # A smaller lag can be from before the kill, and fall back to zero.
+    wait_for(lambda: east.info("ring")["datacenter_west"]["lag_ms"] > 1000)
     assert lags(east)["west"] > lags(east)["east"] == 0
     url = f"http://{east.host}:{port}/metrics"
     with urlopen(url, timeout=TIMEOUT) as page:

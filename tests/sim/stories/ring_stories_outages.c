@@ -385,7 +385,8 @@ CASE(ring_outages, a_relayed_write_does_not_pass_an_own_write)
 }
 
 /* The client's node reaches a fork, and the primary only through a follower. */
-CASE(ring_outages, a_write_through_a_relay_is_not_sought_in_a_fork)
+static struct scene
+scene_with_relay(void)
 {
     struct scene scene = scene_of(&SLOPPY, 840);
     struct sim *sim = scene.sim;
@@ -402,6 +403,15 @@ CASE(ring_outages, a_write_through_a_relay_is_not_sought_in_a_fork)
         (void)sim_run_for(sim, 1);
     }
     SAYS(sim, node, "GET k", "$1\r\n5\r\n");
+    return scene;
+}
+
+CASE(ring_outages, a_write_through_a_relay_is_not_sought_in_a_fork)
+{
+    struct scene scene = scene_with_relay();
+    struct sim *sim = scene.sim;
+    uint32_t node = scene.others[0];
+
     SAYS(sim, node, "INCR k", ":6\r\n");
     /* The relay returns without keys or a quorum, so the fork serves again. */
     sim_crash(sim, scene.follower, false);
@@ -415,6 +425,17 @@ CASE(ring_outages, a_write_through_a_relay_is_not_sought_in_a_fork)
     await_quorum(&scene, node);
     SAYS(sim, node, "GET k", "$3\r\nnew\r\n");
     is_equal(sim, NODES);
+    sim_free(sim);
+}
+
+/* The relay stays reachable, so only its answer shows that it cannot serve. */
+CASE(ring_outages, a_relay_without_a_quorum_is_given_up)
+{
+    struct scene scene = scene_with_relay();
+    struct sim *sim = scene.sim;
+
+    sim_partition(sim, 1U << scene.primary, 1U << scene.follower);
+    (void)timed(sim, scene.others[0], "GET k", "$");
     sim_free(sim);
 }
 

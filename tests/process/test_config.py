@@ -179,7 +179,8 @@ def test_names(folder):
         skip("redis-server is not installed")
     with served(folder) as client:
         ours = client.config()
-    with served(folder, program=program) as client:
+    # Kula would refuse the dump.rdb that Redis saves when it stops.
+    with served(folder, "--save", "", program=program) as client:
         theirs = client.config()
         is_newer = "redis_version:7.0." not in client("INFO", "server")
     missing = sorted(set(theirs) - set(ours))

@@ -368,11 +368,14 @@ X(MPTCP, "mptcp", BOOL, LATER, F_HIDDEN | F_FIXED, "no", 0, 1, NONE, NOT_YET) \
 X(REPL_MPTCP, "repl-mptcp", BOOL, KEPT, F_HIDDEN, "no", 0, 1, NONE, NO_REPLICAS) \
 X(RDMA_PORT, "rdma-port", INT, LATER, F_HIDDEN, "0", 0, 65535, NONE, NOT_YET) \
 X(RDMA_BIND, "rdma-bind", OTHER, LATER, F_HIDDEN, "", 0, 0, NONE, NOT_YET) \
+X(RDMA_RX_SIZE, "rdma-rx-size", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OTHER_SERVER) \
+X(RDMA_COMPLETION_VECTOR, "rdma-completion-vector", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OTHER_SERVER) \
 X(LOG_FORMAT, "log-format", ENUM, LATER, F_HIDDEN, "legacy", 0, 0, LOG_FORMAT, NOT_YET) \
 X(LOG_TIMESTAMP_FORMAT, "log-timestamp-format", ENUM, LATER, F_HIDDEN, "legacy", 0, 0, LOG_TIME, NOT_YET) \
 X(ARRAY_SLICE_SIZE, "array-slice-size", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_TYPE) \
 X(ARRAY_SPARSE_KMAX, "array-sparse-kmax", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_TYPE) \
 X(ARRAY_SPARSE_KMIN, "array-sparse-kmin", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_TYPE) \
+X(VSET_FORCE_SINGLE_THREADED_EXECUTION, "vset-force-single-threaded-execution", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_TYPE) \
 X(STREAM_IDMP_DURATION, "stream-idmp-duration", INT, WORKS, F_HIDDEN, "100", 1, 86400, NONE, NONE) \
 X(STREAM_IDMP_MAXSIZE, "stream-idmp-maxsize", INT, WORKS, F_HIDDEN, "100", 1, 10000, NONE, NONE) \
 X(KEY_MEMORY_HISTOGRAMS, "key-memory-histograms", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OTHER_SERVER) \
@@ -381,6 +384,8 @@ X(LAZYEXPIRE_NESTED_ARBITRARY_KEYS, "lazyexpire-nested-arbitrary-keys", OTHER, K
 X(SLOWLOG_ENTRY_MAX_ARGC, "slowlog-entry-max-argc", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OTHER_SERVER) \
 X(SLOWLOG_ENTRY_MAX_STRING_LEN, "slowlog-entry-max-string-len", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OTHER_SERVER) \
 X(CLUSTER_DATABASES, "cluster-databases", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_CLUSTER) \
+X(CLUSTER_CONFIG_SAVE_BEHAVIOR, "cluster-config-save-behavior", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_CLUSTER) \
+X(SLOT_MIGRATION_MAX_FAILOVER_REPL_BYTES, "slot-migration-max-failover-repl-bytes", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_CLUSTER) \
 X(REPLICA_WEIGHTING_FACTOR, "replica-weighting-factor", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, NO_REPLICAS) \
 X(HASH_SEED, "hash-seed", TEXT, KEPT, F_HIDDEN | F_FIXED, "", 0, 0, NONE, OWN_TABLES) \
 X(MAXMEMORY_SOFT_SCALE, "maxmemory-soft-scale", OTHER, KEPT, F_HIDDEN, "", 0, 0, NONE, OWN_EVICTION)

@@ -118,6 +118,22 @@ CASE(load, all_problems_of_a_file_are_told_at_once)
     settings_free(settings);
 }
 
+CASE(load, names_of_the_newest_servers_are_accepted)
+{
+    struct settings *settings = settings_new();
+    struct buf problems = {0};
+
+    (void)load(settings,
+               "vset-force-single-threaded-execution no\n"
+               "cluster-config-save-behavior sync\n"
+               "slot-migration-max-failover-repl-bytes 0\n"
+               "rdma-rx-size 1048576\nrdma-completion-vector -1\n",
+               &problems, NULL);
+    cr_expect(problems.data[0] == '\0', "%s", problems.data);
+    buf_deinit(&problems);
+    settings_free(settings);
+}
+
 CASE(load, unknown_ones_can_be_let_through)
 {
     struct settings *settings = settings_new();

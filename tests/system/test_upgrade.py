@@ -55,6 +55,10 @@ def finish(ring):
 
 
 def prepare(ring, *options, code=0):
+    if code == 0 and "--force" not in options:
+        # An old node that stalls misses writes, and needs a repair first.
+        wait_for(lambda: ring[0].ctl("upgrade", "prepare", "--dry-run")
+                 .returncode == 0, "a healthy ring")
     result = ring[0].ctl("upgrade", "prepare", "--yes", "--json", *options)
     assert result.returncode == code, result.stderr
     if code == 0 and "--dry-run" not in options:
@@ -193,7 +197,8 @@ def test_ring_that_is_killed_during_a_join(old_ring):
     ring = old_ring(PREVIOUS, 3, *LOGGED)
     data = {key: value * 50 for key, value in STRINGS.items()}
     ring[0].client().mset(data)
-    assert ring[0].ctl("weight", 1, 2, "--yes", "--wait").returncode == 0
+    assert ring[0].ctl("--timeout", TIMEOUT, "weight", 1, 2, "--yes",
+                       "--wait").returncode == 0
     assert ring[0].ctl("jobs", "throttle", "1kb").returncode == 0
     joiner, = ring.add()
     joiner.server = ring[0].server

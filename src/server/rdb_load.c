@@ -19,6 +19,7 @@
 #include "script/scripts.h"
 #include "server/identity.h"
 #include "store/collections/collection_edit.h"
+#include "store/compression/training.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -526,6 +527,9 @@ store_loaded(struct loading *loading, struct bytes text)
         store_key(loading->store, (uint32_t)loading->key.db, loading->key.name);
     bool is_stored;
 
+    /* Otherwise the keys can fill the memory before their dictionary exists. */
+    while (training_is_pending(loading->store) && !loading->load->is_stopped)
+        clock_rest(REST_US);
     if (!wait_for_log(loading, false)) return false;
     if (store_make_room(loading->store, key.name.size + text.size,
                         loading->wall_ms) != ERR_OK)

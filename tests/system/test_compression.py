@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import itertools
+import os
 import random
 import re
 import shutil
@@ -12,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import wait_for
+from harness import run, wait_for
 from test_backup import succeed
 
 LIMIT = 80 << 20
@@ -153,11 +154,26 @@ def test_a_node_replays_more_log_than_its_memory(start_node):
     assert client.set("more", pages[0])
 
 
+def with_late_threads(folder):
+    """Return an environment in which the trainer's thread wakes late."""
+    source, shim = folder / "late.c", folder / "late.so"
+    source.write_text("""#include <pthread.h>
+        #include <unistd.h>
+        int pthread_cond_wait(pthread_cond_t *cond, pthread_mutex_t *mutex) {
+            pthread_mutex_unlock(mutex);
+            sleep(2);
+            return pthread_mutex_lock(mutex);
+        }""")
+    built = run("cc", "-shared", "-fPIC", "-o", shim, source)
+    assert built.returncode == 0, built.stderr
+    return dict(os.environ, LD_PRELOAD=str(shim))
+
+
 @pytest.mark.ci
 @pytest.mark.parametrize("source", [
     "log", pytest.param("snapshot", marks=pytest.mark.full),
     pytest.param("dump.rdb", marks=pytest.mark.full)])
-def test_a_node_relearns_its_dictionaries(make_node, source):
+def test_a_node_relearns_its_dictionaries(make_node, tmp_path, source):
     options = ("--maxmemory", "48mb", "--appendonly", "yes",
                "--maxmemory-policy", "noeviction", "--io-threads", 2)
     node = make_node(*options).start()
@@ -176,7 +192,8 @@ def test_a_node_relearns_its_dictionaries(make_node, source):
             shutil.copytree(first.dir / source, node.dir / "appendonlydir")
         else:
             succeed(first, "export", node.dir / source)
-        node.start()
+        node.start(env=with_late_threads(tmp_path) if source == "dump.rdb"
+                   else None)
     client = node.client()
     info = client.info("memory")
     assert info["compression_dictionaries_trained"] > 0

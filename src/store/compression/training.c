@@ -166,6 +166,14 @@ training_run(struct store *store)
     lock_drop(&training->lock);
 }
 
+bool
+training_is_pending(const struct store *store)
+{
+    const struct training *training = store->compression.training;
+
+    return training != NULL && training->phase == PHASE_TRAINING;
+}
+
 /* ---- values ---- */
 
 bool

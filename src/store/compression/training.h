@@ -21,6 +21,8 @@ struct store;
 void training_start(struct store *store, void (*wake)(void *self), void *self);
 /* Does nothing unless a sample is waiting. Touches no key. */
 void training_run(struct store *store);
+/* Return true from a complete sample until training_run() has finished. */
+bool training_is_pending(const struct store *store);
 /* For tests, after training_start(): retrain after every few values. */
 void training_force(struct store *store);
 

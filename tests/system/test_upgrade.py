@@ -55,7 +55,7 @@ def finish(ring):
 
 
 def prepare(ring, *options, code=0):
-    if code == 0 and "--force" not in options:
+    if code == 0:
         # An old node that stalls misses writes, and needs a repair first.
         wait_for(lambda: ring[0].ctl("upgrade", "prepare", "--dry-run")
                  .returncode == 0, "a healthy ring")

@@ -435,7 +435,7 @@ CASE(ring_outages, a_relay_without_a_quorum_is_given_up)
     struct sim *sim = scene.sim;
 
     sim_partition(sim, 1U << scene.primary, 1U << scene.follower);
-    (void)timed(sim, scene.others[0], "GET k", "$");
+    (void)timed(sim, scene.others[0], "GET k", "$3\r\nold\r\n");
     sim_free(sim);
 }
 

@@ -198,7 +198,7 @@ def test_a_node_relearns_its_dictionaries(make_node, tmp_path, source):
     info = client.info("memory")
     assert info["compression_dictionaries_trained"] > 0
     assert info["used_memory"] < info["maxmemory"]
-    # Below maxmemory, the load does not wait for the trainer's thread. Values
+    # A log or snapshot loads without waiting for the trainer's thread. Values
     # that arrive meanwhile are compressed later. This needs all three kinds.
     wait_for(lambda: client.info()["compression_saved_bytes"] > 28 << 20,
              "every kind of record to be compressed")

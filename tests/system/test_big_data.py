@@ -144,14 +144,16 @@ def test_repaired_keys_are_evicted_in_order(start_ring, count, missed,
             sizes.append(client.dbsize())
         return min(sizes, default=0)
 
-    write(2700 * count)
-    before = client.dbsize()
+    write(2500 * count)
+    before = write(200 * count)
     absent.kill()
     if is_wiped:
         shutil.rmtree(absent.dir / "appendonlydir")
     write(missed)
     ring.start()
-    assert write(2400 * count) > 0.9 * before
+    # A repair orders the keys in eight bands. Within one, the owners' logs
+    # disagree, so a repair of every key can leave an eighth of a log dead.
+    assert write(2400 * count) > before * (7 / 8 if is_wiped else 0.9)
 
 
 @pytest.mark.full

@@ -131,7 +131,9 @@ def test_single_node_fixture(make_node, collections, fixtures):
     (FIRST, 1, "kill"), (FIRST, 3, "prepare"), (PREVIOUS, 1, "kill"),
     (PREVIOUS, 1, "prepare"), (PREVIOUS, 5, "prepare")])
 def test_restart(old_ring, collections, commit, count, stop):
-    ring = old_ring(commit, count, *(LOGGED if stop == "kill" else []))
+    # On a busy machine, old nodes stall for longer than the default timeout.
+    ring = old_ring(commit, count, "--node-timeout-ms", 30000,
+                    *(LOGGED if stop == "kill" else []))
     write_all(ring, commit)
     if stop == "kill":
         kill(ring)

@@ -13,7 +13,8 @@ enum {
     FEATURE_LEVEL_7 = 7,         /* release 0.5 */
     FEATURE_LEVEL_8 = 8,         /* release 0.6 */
     FEATURE_LEVEL_9 = 9,         /* release 0.7 */
-    FEATURE_LEVEL_MAX = FEATURE_LEVEL_9,
+    FEATURE_LEVEL_10 = 10,       /* release 0.8 */
+    FEATURE_LEVEL_MAX = FEATURE_LEVEL_10,
 };
 
 #endif

@@ -25,12 +25,13 @@ LEVEL5 = "cf24b13"  # release 0.3
 LEVEL6 = "061cc2e"  # release 0.4
 LEVEL7 = "5f9a9e3"  # release 0.5
 LEVEL8 = "7279775e"  # release 0.6
-LATEST = LEVEL8
-HIGHEST_LEVEL = 9
+LEVEL9 = "517ea12d"  # release 0.7
+LATEST = LEVEL9
+HIGHEST_LEVEL = 10
 VARIABLES = {FIRST: "KULA_RELEASED_SERVER", PREVIOUS: "KULA_PREVIOUS_SERVER",
              LEVEL4: "KULA_LEVEL4_SERVER", LEVEL5: "KULA_LEVEL5_SERVER",
              LEVEL6: "KULA_LEVEL6_SERVER", LEVEL7: "KULA_LEVEL7_SERVER",
-             LEVEL8: "KULA_LEVEL8_SERVER"}
+             LEVEL8: "KULA_LEVEL8_SERVER", LEVEL9: "KULA_LEVEL9_SERVER"}
 STRINGS = {f"key{i}": str(i) * (i % 20) for i in range(2000)}
 LIBRARY = """#!lua name=upgraded
 redis.register_function('answer', function() return 42 end)"""

@@ -150,6 +150,24 @@ watch_levels(void *context)
         run->mixed_ms += WATCH_MS;
 }
 
+static void
+write_highest_level(struct buf *text)
+{
+    const struct bytes name = BYTES_LIT("feature-level "),
+                       old = buf_bytes(text);
+    const char *line = memmem(old.data, old.size, name.data, name.size), *rest;
+    struct buf changed = {0};
+
+    ASSERT(line != NULL);
+    line += name.size;
+    rest = line + strspn(line, "0123456789");
+    buf_must_add(&changed, old.data, (size_t)(line - old.data));
+    buf_must_printf(&changed, "%d", FEATURE_LEVEL_MAX);
+    buf_must_add(&changed, rest, (size_t)(old.data + old.size - rest));
+    buf_deinit(text);
+    *text = changed;
+}
+
 /* Gossip takes only a few ms. It compares the versions of the ring-wide
  * settings, so a level that is changed in place does not spread before the next
  * change. That node has heard of a raise, and the others have not. */
@@ -157,19 +175,10 @@ static void
 raise_early(struct run *run, uint32_t node)
 {
     struct ring *ring = sim_node(run->world.sim, node)->ring;
-    struct bytes texts[2];
-    const struct bytes name = BYTES_LIT("feature-level ");
 
-    _Static_assert(FEATURE_LEVEL_MAX < 10, "a level is one digit");
     sim_finish_turns(run->world.sim, node);
-    texts[0] = buf_bytes(&ring_settings(ring)->agreed_text);
-    (void)members_settings(ring->members, &texts[1]);
-    for (uint32_t i = 0; i < ARRAY_LEN(texts); i++) {
-        char *line = memmem(texts[i].data, texts[i].size, name.data, name.size);
-
-        ASSERT(line != NULL);
-        line[name.size] = '0' + FEATURE_LEVEL_MAX;
-    }
+    write_highest_level(&ring_settings(ring)->agreed_text);
+    write_highest_level(&ring->members->settings);
     (void)saved_write(ring->members); /* as gossip does for new settings */
     ring_settings(ring)->feature.settings_version = 0;
     run->is_raising = run->was_early = true;

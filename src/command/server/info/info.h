@@ -8,7 +8,7 @@
 
 #define KULA_REDIS_VERSION "7.2.4" /* the series whose clients we serve */
 #ifndef KULA_VERSION
-#define KULA_VERSION "0.7.0"
+#define KULA_VERSION "0.8.0"
 #endif
 
 /* Every 100 ms, by worker 0: takes the samples of the instantaneous figures.

@@ -1,5 +1,5 @@
-"""The files of releases 0.2 to 0.6 open whole. level4_data.py to
-level8_data.py describe them."""
+"""The files of releases 0.2 to 0.7 open whole. level4_data.py to
+level9_data.py describe them."""
 
 import json
 import shutil
@@ -11,6 +11,7 @@ import redis
 import level6_data
 import level7_data
 import level8_data
+import level9_data
 from harness import TOP, wait_for
 from level4_data import (HINTED, check_keys, check_rules,
                          check_users_and_functions)
@@ -18,7 +19,7 @@ from level5_data import OPTIONS, TIER_OPTIONS, check_more, check_tier
 from releases import HIGHEST_LEVEL, finalize, level
 
 
-@pytest.fixture(scope="module", params=[4, 5, 6, 7, 8])
+@pytest.fixture(scope="module", params=[4, 5, 6, 7, 8, 9])
 def files(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("level") / str(request.param)
     with tarfile.open(TOP / f"tests/golden/level{folder.name}.tar.xz") as tar:
@@ -80,6 +81,8 @@ def test_backup(start_node, files):
     result = node.ctl("restore", files / "backup")
     assert result.returncode == 0, result.stderr
     check(node, files)
+    if int(files.name) >= 9:
+        level9_data.check_compression_rule(node)
 
 
 @only_level(5)
@@ -91,7 +94,7 @@ def test_disk_tier(make_node, files):
     check_tier(node.restart())
 
 
-@only_level(6, 7, 8)
+@only_level(6, 7, 8, 9)
 def test_disk_tier_with_changed_collections(make_node, files):
     node = make_node(*TIER_OPTIONS)
     shutil.copytree(files / "tier", node.dir, dirs_exist_ok=True)
@@ -139,13 +142,13 @@ def test_ring_with_automatic_copies(make_ring, files):
 
 
 @pytest.mark.ci
-@only_level(8)
+@only_level(8, 9)
 def test_log_that_fits_only_with_a_dictionary(make_node, files):
     node = make_node(*level8_data.FULL_OPTIONS)
     shutil.copytree(files / "full", node.dir, dirs_exist_ok=True)
     level8_data.check_full(node.start())
     assert node.call("SET", "more", "data")
-    finalize([node], 8)
+    finalize([node], int(files.name))
     level8_data.check_full(node.restart())
 
 
@@ -160,6 +163,26 @@ def test_ring_without_logs_keeps_its_users_and_settings(make_ring, files):
     ring[0].call("SET", "key", "value")
     reader = ring[1].client(username="reader", password="secret")
     assert reader.get("key") == "value"
+
+
+@only_level(9)
+def test_ring_whose_scripts_published(make_ring, files):
+    ring = make_ring(3, "--appendonly", "yes")
+    for node in ring:
+        shutil.copytree(files / "messages" / node.dir.name, node.dir,
+                        dirs_exist_ok=True)
+    for node in ring.start():
+        level9_data.check_messages(node)
+    finalize(ring, 9)
+
+
+@only_level(9)
+def test_node_that_began_with_dump_rdb(make_node, files):
+    node = make_node()
+    shutil.copytree(files / "imported", node.dir, dirs_exist_ok=True)
+    level9_data.check_imported(node.start())
+    finalize([node], 9)
+    level9_data.check_imported(node.restart())
 
 
 @only_level(5)

@@ -85,10 +85,10 @@ check_long_scripts =
 # Every C file under src/ is built, so a new one needs no entry anywhere.
 all_sources := $(sort $(shell cd $(top_srcdir) && \
 	find src -mindepth 2 -name '[a-z]*.c'))
-generated = src/admin/embedded.c src/ctl/manual_lines.c
+generated = src/system/admin/embedded.c src/ctl/manual_lines.c
 found = $(patsubst %.c,%.o,$(filter-out $(generated),$(all_sources)))
 ctl_OBJECTS = $(filter src/ctl/%,$(found))
-system_OBJECTS = $(filter src/os/% src/admin/% src/server/%,$(found))
+system_OBJECTS = $(filter src/system/%,$(found))
 pure_OBJECTS = $(filter-out $(ctl_OBJECTS) $(system_OBJECTS),$(found))
 object_folders = $(addsuffix .made,$(sort $(dir $(found))))
 MOSTLYCLEANFILES = $(found) $(object_folders) src/*.sources
@@ -110,7 +110,7 @@ src_libkulaos_a_DEPENDENCIES = $(system_OBJECTS) $(sources_stamp)
 src_kula_server_SOURCES = src/main.c
 src_kula_server_LDFLAGS = $(KULA_LDFLAGS) $(LTO_FLAGS)
 
-include src/admin/local.mk
+include src/system/admin/local.mk
 include src/ctl/local.mk
 include tests/unit/base/local.mk
 include tests/unit/config/local.mk
@@ -188,8 +188,9 @@ sanitize_programs = $(filter-out $(unsanitized_programs),$(check_PROGRAMS)) \
 
 # Optimising instrumented code takes five times as long as compiling it. If
 # CFLAGS has no -O, only the code in which tests spend their time is optimised.
-hot_folders = base version ring resp bus log object types store persist \
-	replication member topology
+hot_folders = base bus ring redis/resp \
+	$(addprefix storage/,version log object types store persist) \
+	$(addprefix cluster/,replication member topology)
 hot_objects = $(foreach folder,$(hot_folders),src/$(folder)/%.o)
 $(hot_objects) src/config/line.o tests/support/%.o: AM_CFLAGS += -O1
 

@@ -9,7 +9,7 @@
 #include "coord/scatter/scatter_gather.h"
 #include "coord/scatter/wait_track.h"
 #include "coord/waits.h"
-#include "resp/quorum_error.h"
+#include "redis/resp/quorum_error.h"
 
 #include <string.h>
 

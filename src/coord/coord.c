@@ -4,8 +4,8 @@
  */
 #include "coord/coord.h"
 
-#include "colocation/rules/learning.h"
-#include "command/txn/packed.h"
+#include "cluster/replication/host/read_leases.h"
+#include "cluster/topology/key_rules/learning.h"
 #include "coord/coord_link.h"
 #include "coord/dispatch.h"
 #include "coord/forward.h"
@@ -37,7 +37,7 @@
 #include "coord/txn/lease_queue.h"
 #include "coord/txn/participant.h"
 #include "coord/txn/recovery.h"
-#include "replication/host/read_leases.h"
+#include "redis/command/txn/packed.h"
 
 enum {
     TIMEOUT_MS = 1000,

@@ -10,9 +10,9 @@
 #define COORD_COORD_H
 
 #include "bus/link.h"
-#include "command/command.h"
+#include "cluster/member/ring_view.h"
 #include "coord/wait_reason.h"
-#include "member/ring_view.h"
+#include "redis/command/command.h"
 
 struct coord;
 struct rule_change;

@@ -4,8 +4,8 @@
 #include "coord/coord_link.h"
 
 #include "base/hash.h"
+#include "cluster/replication/host/access.h"
 #include "coord/state.h"
-#include "replication/host/access.h"
 
 void
 coord_link_attach(struct coord *coord, struct link *link, uint32_t number)

@@ -1,13 +1,13 @@
 #include "coord/execute.h"
 
-#include "command/call_stats.h"
-#include "command/outbox.h"
 #include "coord/op.h"
 #include "coord/op_stats.h"
 #include "coord/outcome.h"
 #include "coord/replies.h"
 #include "coord/state.h"
-#include "resp/reply_limit.h"
+#include "redis/command/call_stats.h"
+#include "redis/command/outbox.h"
+#include "redis/resp/reply_limit.h"
 
 void
 execute_check_reply(const struct cmd_call *call, size_t start)

@@ -4,8 +4,8 @@
 #ifndef COORD_EXECUTE_H
 #define COORD_EXECUTE_H
 
-#include "command/txn/branch_format.h"
 #include "coord/state.h"
+#include "storage/txn/branch_format.h"
 
 /* Run a command whose changes, if any, need no entry. */
 WARN_UNUSED struct outcome execute_local(struct coord *coord,

@@ -3,7 +3,6 @@
  */
 #include "coord/forward.h"
 
-#include "command/acl/user.h"
 #include "coord/coord_link.h"
 #include "coord/frames.h"
 #include "coord/one_set/direct_read.h"
@@ -19,6 +18,7 @@
 #include "coord/scatter/wait_track.h"
 #include "coord/script_monitor.h"
 #include "coord/state.h"
+#include "redis/command/acl/user.h"
 
 enum { LOADING_MS = 500 }; /* until a peer without a map is asked again */
 

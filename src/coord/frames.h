@@ -12,7 +12,7 @@
 #define COORD_FRAMES_H
 
 #include "bus/wire.h"
-#include "command/client.h"
+#include "redis/command/client.h"
 
 /* The reply to a request that its receiver does not know. Nothing has run. */
 #define REQUEST_UNKNOWN_ERROR                                                  \

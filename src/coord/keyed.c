@@ -1,10 +1,7 @@
 #include "coord/keyed.h"
 
 #include "base/feature_level.h"
-#include "command/key_locks.h"
-#include "command/scripting.h"
-#include "command/txn/nest.h"
-#include "command/txn/nested.h"
+#include "cluster/replication/host/sets.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
@@ -13,7 +10,10 @@
 #include "coord/route.h"
 #include "coord/scatter/multi_key.h"
 #include "coord/state.h"
-#include "replication/host/sets.h"
+#include "redis/command/key_locks.h"
+#include "redis/command/scripting.h"
+#include "redis/command/txn/nest.h"
+#include "redis/command/txn/nested.h"
 
 static struct outcome
 run_in_set(struct coord *coord, struct routing *routing, struct cmd_call *call)

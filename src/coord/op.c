@@ -6,8 +6,7 @@
 
 #include "base/err.h"
 #include "bus/wire.h"
-#include "command/acl/user.h"
-#include "command/txn/packed.h"
+#include "cluster/replication/host/pause.h"
 #include "coord/coord_link.h"
 #include "coord/op_outbox.h"
 #include "coord/outcome.h"
@@ -20,8 +19,9 @@
 #include "coord/state.h"
 #include "coord/txn/lease_queue.h"
 #include "coord/waits.h"
-#include "replication/host/pause.h"
-#include "store/moving.h"
+#include "redis/command/acl/user.h"
+#include "redis/command/txn/packed.h"
+#include "storage/store/moving.h"
 
 enum { REPLY_TAIL_BYTES = 24 }; /* for the position that a peer is told */
 enum { EXTRA_BYTES_PER_MS = 16 * 1024 };

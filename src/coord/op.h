@@ -20,11 +20,11 @@
 #include "base/slice.h"
 #include "bus/link.h"
 #include "bus/wire.h"
-#include "command/acl/user.h"
-#include "command/command.h"
-#include "command/txn/packed.h"
 #include "coord/one_set/state.h"
 #include "coord/outcome.h"
+#include "redis/command/acl/user.h"
+#include "redis/command/command.h"
+#include "redis/command/txn/packed.h"
 #include "ring/map.h"
 
 struct batch_kind;

@@ -2,13 +2,13 @@
 
 #include "base/err.h"
 #include "base/hash.h"
-#include "command/notify.h"
+#include "cluster/replication/host/access.h"
+#include "cluster/replication/log/pin.h"
 #include "coord/coord_link.h"
 #include "coord/one_set/waiting.h"
 #include "coord/queue/batch.h"
-#include "pubsub/lanes.h"
-#include "replication/host/access.h"
-#include "replication/log/pin.h"
+#include "redis/command/notify.h"
+#include "redis/pubsub/lanes.h"
 
 enum {
     MESSAGES = ITEM_BIT(ITEM_MESSAGE) | ITEM_BIT(ITEM_TENURE),

@@ -16,7 +16,7 @@
 #define COORD_OP_OUTBOX_H
 
 #include "coord/state.h"
-#include "pubsub/lanes.h"
+#include "redis/pubsub/lanes.h"
 
 /* An earlier attempt has run, and its messages may be on their way. */
 void op_outbox_rejoin(struct coord *coord, struct op *op,

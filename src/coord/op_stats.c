@@ -1,8 +1,8 @@
 #include "coord/op_stats.h"
 
 #include "bus/wire.h"
-#include "command/call_stats.h"
-#include "command/txn/packed.h"
+#include "redis/command/call_stats.h"
+#include "redis/command/txn/packed.h"
 
 /* Return the arguments in memory that the caller frees, or NULL. */
 static struct bytes *

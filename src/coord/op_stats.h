@@ -8,8 +8,8 @@
 #ifndef COORD_OP_STATS_H
 #define COORD_OP_STATS_H
 
-#include "command/call_stats.h"
 #include "coord/state.h"
+#include "redis/command/call_stats.h"
 
 /* The time of an execution that did not count itself, as in op->spent. */
 static inline uint32_t

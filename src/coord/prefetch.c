@@ -5,10 +5,10 @@
 #include "coord/prefetch.h"
 
 #include "bus/wire.h"
+#include "cluster/replication/host/sets.h"
 #include "coord/frames.h"
 #include "coord/one_set/request.h"
 #include "coord/op.h"
-#include "replication/host/sets.h"
 
 static bool
 key_of_request(const struct coord *coord, struct bytes payload,

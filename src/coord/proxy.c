@@ -6,10 +6,6 @@
 #include "coord/proxy.h"
 
 #include "base/ticks.h"
-#include "command/acl/users.h"
-#include "command/attempt.h"
-#include "command/txn/branch_format.h"
-#include "command/txn/packed.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/frames.h"
@@ -21,6 +17,10 @@
 #include "coord/route.h"
 #include "coord/start.h"
 #include "coord/state.h"
+#include "redis/command/acl/users.h"
+#include "redis/command/attempt.h"
+#include "redis/command/txn/packed.h"
+#include "storage/txn/branch_format.h"
 
 /* After coord_set_proxy(). Takes the reference. */
 static NOINLINE void

@@ -1,10 +1,10 @@
 #include "coord/quorum.h"
 
+#include "cluster/replication/host/sets.h"
 #include "config/settings.h"
 #include "coord/coord_link.h"
 #include "coord/state.h"
-#include "replication/host/sets.h"
-#include "store/eviction/policy.h"
+#include "storage/store/eviction/policy.h"
 
 /* ---- what is needed ---- */
 

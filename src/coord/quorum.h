@@ -4,8 +4,8 @@
 #ifndef COORD_QUORUM_H
 #define COORD_QUORUM_H
 
+#include "cluster/diagnosis/impact.h"
 #include "coord/state.h"
-#include "diagnosis/impact.h"
 #include "ring/quorum_plan.h"
 
 enum { STANDINS_MAX = 8 }; /* nodes considered after a slot's owners */

@@ -7,7 +7,7 @@
 
 #include "coord/coord_link.h"
 #include "coord/state.h"
-#include "log/log.h"
+#include "storage/log/log.h"
 
 struct parked {
     struct parked *next;

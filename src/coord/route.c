@@ -1,9 +1,9 @@
 #include "coord/route.h"
 
+#include "cluster/replication/host/sets.h"
 #include "coord/op.h"
 #include "coord/outcome.h"
 #include "coord/state.h"
-#include "replication/host/sets.h"
 
 enum { HOPS_QUICK = 3 }; /* after this many, a command rests before each hop */
 

@@ -1,10 +1,10 @@
 #include "coord/sender.h"
 
 #include "base/feature_level.h"
-#include "command/subscriber.h"
+#include "cluster/replication/host/sets.h"
 #include "coord/queue/order_rule.h"
-#include "pubsub/lanes.h"
-#include "replication/host/sets.h"
+#include "redis/command/subscriber.h"
+#include "redis/pubsub/lanes.h"
 
 static bool
 may_publish_in_log(const struct coord *coord, struct quorum own)

@@ -5,7 +5,7 @@
 #ifndef COORD_SENDER_H
 #define COORD_SENDER_H
 
-#include "command/command.h"
+#include "redis/command/command.h"
 
 struct coord;
 struct op;

@@ -20,7 +20,7 @@
 #include "coord/txn/participant.h"
 #include "coord/txn/phases.h"
 #include "coord/txn/transaction.h"
-#include "store/moving.h"
+#include "storage/store/moving.h"
 
 static bool
 walks_all_slots(const struct cmd_spec *spec)

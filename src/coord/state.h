@@ -7,15 +7,15 @@
 
 #include "base/hash_index.h"
 #include "base/memory.h"
-#include "command/cmd_batch.h"
-#include "command/reply_size.h"
 #include "coord/coord.h"
 #include "coord/op.h"
 #include "coord/queue/admission.h"
 #include "coord/queue/queue_item.h"
 #include "coord/reads/state.h"
 #include "coord/slot_waits.h"
-#include "store/write_context.h"
+#include "redis/command/cmd_batch.h"
+#include "redis/command/reply_size.h"
+#include "storage/store/write_context.h"
 
 struct coord {
     struct ring_view *view; /* NULL: the node has no bus */

@@ -9,7 +9,7 @@
 #include "ctl/manual.h"
 #include "ctl/peer.h"
 #include "ctl/value.h"
-#include "os/process/arguments.h"
+#include "system/os/process/arguments.h"
 
 #include <signal.h>
 #include <stdarg.h>

@@ -7,7 +7,7 @@
 #include "ctl/events.h"
 #include "ctl/peer.h"
 #include "ctl/value.h"
-#include "os/process/clock.h"
+#include "system/os/process/clock.h"
 
 #include <stdio.h>
 #include <stdlib.h>

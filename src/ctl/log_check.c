@@ -8,8 +8,8 @@
 
 #include "base/memory.h"
 #include "ctl/ctl.h"
-#include "os/disk/log_disk.h"
-#include "os/disk/log_manifest.h"
+#include "system/os/disk/log_disk.h"
+#include "system/os/disk/log_manifest.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -9,8 +9,8 @@
 #include "base/number.h"
 #include "base/spelling.h"
 #include "ctl/manual.h"
-#include "object/limits.h"
-#include "os/process/arguments.h"
+#include "storage/object/limits.h"
+#include "system/os/process/arguments.h"
 
 #include <stdio.h>
 #include <stdlib.h>

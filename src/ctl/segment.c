@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "persist/inspect.h"
+#include "storage/persist/inspect.h"
 
 enum {
     KNOWN_MOST = 3,      /* entries that are named of one damaged range */

@@ -6,7 +6,7 @@
 #define CTL_SEGMENT_H
 
 #include "base/buf.h"
-#include "persist/journal_format.h"
+#include "storage/persist/journal_format.h"
 
 /* Keys that have been seen, by their hashes: of 2^32 one or two are missed. */
 struct key_set {

@@ -2,7 +2,7 @@
 
 #include "base/lock.h"
 #include "base/memory.h"
-#include "os/net/tls.h"
+#include "system/os/net/tls.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -9,7 +9,7 @@
 #define CTL_TUNNEL_H
 
 #include "ctl/ctl.h"
-#include "os/net/tls_context.h"
+#include "system/os/net/tls_context.h"
 
 struct tunnel;
 

@@ -8,7 +8,7 @@
 #define CTL_VALUE_H
 
 #include "base/bytes.h"
-#include "diagnosis/datum.h"
+#include "cluster/diagnosis/datum.h"
 
 #include <hiredis/hiredis.h>
 

@@ -1,16 +1,16 @@
 #include "node/dead_keys.h"
 
 #include "base/feature_level.h"
-#include "command/prefix.h"
+#include "cluster/replication/hints/confirmation.h"
+#include "cluster/replication/host/lag.h"
+#include "cluster/replication/host/sets.h"
 #include "coord/quorum.h"
 #include "node/links/bus.h"
+#include "node/services/service/api.h"
 #include "node/time/ring_time.h"
-#include "replication/hints/confirmation.h"
-#include "replication/host/lag.h"
-#include "replication/host/sets.h"
-#include "service/api.h"
-#include "store/eviction/policy.h"
-#include "store/shed.h"
+#include "redis/command/prefix.h"
+#include "storage/store/eviction/policy.h"
+#include "storage/store/shed.h"
 
 enum {
     /* Parts of maxmemory. Deletions count among the tombstones. */

@@ -9,7 +9,7 @@
 #define NODE_DEAD_KEYS_H
 
 #include "base/buf.h"
-#include "service/service.h"
+#include "node/services/service/service.h"
 
 /* On any worker. Return false if the frame is malformed. */
 bool dead_keys_frame(struct worker *worker, uint32_t from,

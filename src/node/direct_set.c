@@ -2,8 +2,8 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "command/received_args.h"
-#include "store/large_values.h"
+#include "redis/command/received_args.h"
+#include "storage/store/large_values.h"
 
 enum {
     VALUE_MAX = 8 << 20, /* it is allocated before it has arrived */

@@ -14,15 +14,15 @@
 
 #include "base/log_line.h"
 #include "bus/wire.h"
-#include "log/room.h"
+#include "cluster/replication/host/sets.h"
 #include "node/links/bus.h"
 #include "node/overfull.h"
+#include "node/services/service/api.h"
 #include "node/storage/backpressure.h"
-#include "persist/nominees.h"
-#include "replication/host/sets.h"
-#include "service/api.h"
-#include "store/eviction/pressure.h"
-#include "store/reclaim.h"
+#include "storage/log/room.h"
+#include "storage/persist/nominees.h"
+#include "storage/store/eviction/pressure.h"
+#include "storage/store/reclaim.h"
 
 enum {
     UNSENT_MOST = LINK_OUT_HARD / 2, /* above any backlog of entries */

@@ -5,7 +5,7 @@
 #ifndef NODE_EVICT_H
 #define NODE_EVICT_H
 
-#include "service/service.h"
+#include "node/services/service/service.h"
 
 struct bus_link;
 struct log;

@@ -1,15 +1,15 @@
 #include "node/housekeeping.h"
 
-#include "backup/backup.h"
 #include "base/memory.h"
-#include "command/buffer_budget.h"
-#include "command/server/info/info.h"
 #include "node/inside.h"
 #include "node/readiness.h"
-#include "sentinel/sentinel.h"
-#include "store/compression/compression.h"
-#include "store/compression/training.h"
-#include "store/eviction/overhead.h"
+#include "node/services/backup/backup.h"
+#include "node/services/sentinel/sentinel.h"
+#include "redis/command/buffer_budget.h"
+#include "redis/command/server/info/info.h"
+#include "storage/store/compression/compression.h"
+#include "storage/store/compression/training.h"
+#include "storage/store/eviction/overhead.h"
 
 enum {
     REPLY_ROOM_IDLE = 256 * 1024, /* a larger reply buffer is freed */

@@ -2,11 +2,11 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "command/txn/nested.h"
 #include "node/links/bus.h"
-#include "service/api.h"
-#include "service/mail.h"
-#include "store/read_marks.h"
+#include "node/services/service/api.h"
+#include "node/services/service/mail.h"
+#include "redis/command/txn/nested.h"
+#include "storage/store/read_marks.h"
 
 enum {
     DEMAND_MS = 60 * 1000,  /* after a client's last command */

@@ -26,7 +26,7 @@
 #ifndef NODE_IDLE_TIMES_H
 #define NODE_IDLE_TIMES_H
 
-#include "service/service.h"
+#include "node/services/service/service.h"
 
 /* See await_key_use in struct cmd_host. */
 bool idle_times_await(struct cmd_call *call);

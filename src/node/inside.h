@@ -8,7 +8,7 @@
 #define NODE_INSIDE_H
 
 #include "base/lock.h"
-#include "member/ring_view.h"
+#include "cluster/member/ring_view.h"
 #include "node/admin/clients.h"
 #include "node/intake.h"
 #include "node/links/bus.h"
@@ -16,9 +16,9 @@
 #include "node/node.h"
 #include "node/storage/wait_sync.h"
 #include "node/time/ring_time.h"
-#include "persist/compaction.h"
-#include "persist/disk_tier.h"
-#include "persist/rewrite.h"
+#include "storage/persist/compaction.h"
+#include "storage/persist/disk_tier.h"
+#include "storage/persist/rewrite.h"
 
 enum message_kind {
     MESSAGE_CLIENTS, /* a CLIENT LIST or KILL on its way round the workers */

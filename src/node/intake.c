@@ -1,8 +1,8 @@
 #include "node/intake.h"
 
 #include "base/memory.h"
-#include "command/buffer_budget.h"
 #include "node/inside.h"
+#include "redis/command/buffer_budget.h"
 
 /* The times until an upload is overdue. */
 enum { SILENT_MS = 3, RECEIVING_MS = 100, RUNNING_MS = 1000 };

@@ -17,8 +17,8 @@
 #ifndef NODE_NODE_H
 #define NODE_NODE_H
 
-#include "service/api.h"
-#include "service/host.h"
+#include "node/services/service/api.h"
+#include "node/services/service/host.h"
 
 struct node *node_new(const struct node_config *config);
 void node_free(struct node *node); /* all sessions are closed first */

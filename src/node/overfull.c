@@ -1,7 +1,7 @@
 #include "node/overfull.h"
 
-#include "service/api.h"
-#include "topology/gauges.h"
+#include "cluster/topology/gauges.h"
+#include "node/services/service/api.h"
 
 #include <stdio.h>
 

@@ -15,11 +15,11 @@
 #include "node/readiness.h"
 
 #include "base/memory.h"
-#include "member/layout.h"
+#include "cluster/member/layout.h"
+#include "cluster/replication/host/storage.h"
+#include "cluster/replication/host/summary.h"
 #include "node/links/bus.h"
-#include "replication/host/storage.h"
-#include "replication/host/summary.h"
-#include "service/api.h"
+#include "node/services/service/api.h"
 
 enum { FOUNDER_WAIT_MS = 3 * BUS_BACKOFF_MAX_MS };
 

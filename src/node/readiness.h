@@ -6,7 +6,7 @@
 #define NODE_READINESS_H
 
 #include "node/node.h"
-#include "service/service.h"
+#include "node/services/service/service.h"
 
 /* It outlasts the wait for the clock after a crash; see restart.c. */
 enum { READINESS_RECONNECT_MS = 4000 };

@@ -13,7 +13,7 @@
 #include "node/inside.h"
 
 #include "bus/wire.h"
-#include "replication/host/storage.h"
+#include "cluster/replication/host/storage.h"
 
 enum { WAIT_MAX_MS = 3000, ABOVE_MS = 2 };
 

@@ -5,9 +5,9 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "replication/host/sets.h"
-#include "settings/feature.h"
-#include "store/stamp_time.h"
+#include "cluster/replication/host/sets.h"
+#include "node/services/settings/feature.h"
+#include "storage/store/stamp_time.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -6,8 +6,8 @@
 
 #include "base/memory.h"
 #include "node/links/features.h"
+#include "node/services/settings/primaries.h"
 #include "node/stop.h"
-#include "settings/primaries.h"
 
 #include <string.h>
 

@@ -8,19 +8,19 @@
 #include "node/inside.h"
 
 #include "base/memory.h"
-#include "colocation/placement_host.h"
+#include "cluster/member/layout.h"
 #include "coord/coord.h"
 #include "coord/queue/order_rule.h"
-#include "member/layout.h"
 #include "node/evict.h"
 #include "node/messages/monitor.h"
+#include "node/services/colocation/placement_host.h"
+#include "node/services/settings/agreed.h"
+#include "node/services/settings/feature.h"
+#include "node/services/settings/ring_config.h"
 #include "node/sets_host.h"
 #include "node/sickness_host.h"
 #include "node/stop.h"
 #include "node/topology_host.h"
-#include "settings/agreed.h"
-#include "settings/feature.h"
-#include "settings/ring_config.h"
 
 #include <string.h>
 

@@ -4,7 +4,7 @@
 #ifndef NODE_SERVICES_H
 #define NODE_SERVICES_H
 
-#include "service/service.h"
+#include "node/services/service/service.h"
 
 /* In the order of a node's life. */
 void services_allocate(struct node *node, const struct node_config *config);

@@ -1,16 +1,16 @@
 #include "node/sets_host.h"
 
 #include "base/feature_level.h"
+#include "cluster/member/layout.h"
+#include "cluster/replication/host/outage.h"
+#include "cluster/replication/host/storage.h"
+#include "cluster/replication/log/channel.h"
+#include "cluster/topology/topology.h"
 #include "coord/coord.h"
-#include "member/layout.h"
 #include "node/inside.h"
+#include "node/services/settings/quorums.h"
 #include "node/sickness_host.h"
 #include "node/storage/log.h"
-#include "replication/host/outage.h"
-#include "replication/host/storage.h"
-#include "replication/log/channel.h"
-#include "settings/quorums.h"
-#include "topology/topology.h"
 
 enum {
     BACKLOG_SHARE = 32, /* of maxmemory */

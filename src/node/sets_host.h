@@ -5,9 +5,9 @@
 #ifndef NODE_SETS_HOST_H
 #define NODE_SETS_HOST_H
 
+#include "cluster/replication/host/sets.h"
 #include "node/admin/jobs.h"
 #include "node/links/bus.h"
-#include "replication/host/sets.h"
 
 /* Create ring->sets. */
 void sets_host_start(struct ring *ring, const struct node_config *config);

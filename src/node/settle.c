@@ -13,16 +13,16 @@
  */
 #include "node/inside.h"
 
-#include "colocation/placement_host.h"
-#include "member/catalog.h"
-#include "member/layout.h"
+#include "cluster/member/catalog.h"
+#include "cluster/member/layout.h"
 #include "node/evict.h"
 #include "node/readiness.h"
+#include "node/services/colocation/placement_host.h"
+#include "node/services/settings/access.h"
+#include "node/services/settings/agreed.h"
+#include "node/services/settings/quorums.h"
 #include "node/sets_host.h"
 #include "ring/majority.h"
-#include "settings/access.h"
-#include "settings/agreed.h"
-#include "settings/quorums.h"
 
 #include <string.h>
 

@@ -8,11 +8,11 @@
 #include "node/sickness_host.h"
 
 #include "base/feature_level.h"
-#include "log/log.h"
-#include "member/condition.h"
+#include "cluster/member/condition.h"
+#include "cluster/topology/small_node.h"
+#include "cluster/topology/topology.h"
 #include "node/inside.h"
-#include "topology/small_node.h"
-#include "topology/topology.h"
+#include "storage/log/log.h"
 
 enum {
     READING_MS = 1000,

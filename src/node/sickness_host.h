@@ -6,7 +6,7 @@
 #define NODE_SICKNESS_HOST_H
 
 #include "node/node.h"
-#include "service/service.h"
+#include "node/services/service/service.h"
 
 struct ring;
 

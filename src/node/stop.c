@@ -23,10 +23,10 @@
 
 #include "coord/coord.h"
 #include "node/inside.h"
+#include "node/services/sentinel/sentinel_host.h"
+#include "node/services/shards/shard_view.h"
 #include "node/sets_host.h"
-#include "pubsub/lanes.h"
-#include "sentinel/sentinel_host.h"
-#include "shards/shard_view.h"
+#include "redis/pubsub/lanes.h"
 
 #include <stdio.h>
 

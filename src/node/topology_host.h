@@ -4,7 +4,7 @@
 #ifndef NODE_TOPOLOGY_HOST_H
 #define NODE_TOPOLOGY_HOST_H
 
-#include "topology/topology.h"
+#include "cluster/topology/topology.h"
 
 struct node;
 struct reply;

@@ -11,18 +11,18 @@
 #include "node/inside.h"
 #include "node/reports/timing.h"
 
-#include "autoscale/scaler.h"
 #include "base/memory.h"
 #include "bus/wire.h"
+#include "cluster/replication/host/sets.h"
+#include "cluster/replication/host/summary.h"
 #include "node/evict.h"
 #include "node/overfull.h"
-#include "replication/host/sets.h"
-#include "replication/host/summary.h"
-#include "settings/agreed.h"
-#include "settings/pinned.h"
-#include "settings/primaries.h"
-#include "settings/quorums.h"
-#include "store/stamp_time.h"
+#include "node/services/autoscale/scaler.h"
+#include "node/services/settings/agreed.h"
+#include "node/services/settings/pinned.h"
+#include "node/services/settings/primaries.h"
+#include "node/services/settings/quorums.h"
+#include "storage/store/stamp_time.h"
 
 #include <string.h>
 

@@ -20,9 +20,9 @@
 #ifndef SESSION_SESSION_H
 #define SESSION_SESSION_H
 
-#include "command/command.h"
-#include "command/splices.h"
-#include "resp/parse.h"
+#include "redis/command/command.h"
+#include "redis/command/splices.h"
+#include "redis/resp/parse.h"
 
 enum {
     SESSION_BATCH_MAX = 64,          /* commands parsed ahead */

@@ -3,10 +3,10 @@
  * must be rebuilt exactly from its description, because that is how it reaches
  * other nodes and survives a restart.
  */
-#include "command/acl/check.h"
-#include "command/acl/rules.h"
-#include "command/acl/user_file.h"
 #include "config/text_file.h"
+#include "redis/command/acl/check.h"
+#include "redis/command/acl/rules.h"
+#include "redis/command/acl/user_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,10 +2,10 @@
  * The admin port's parsers. The input is tried as two request headers, and as
  * a node's reports, which must become valid JSON and lines of metrics.
  */
-#include "admin/access.h"
-#include "admin/history.h"
-#include "admin/prometheus.h"
 #include "base/memory.h"
+#include "system/admin/access.h"
+#include "system/admin/history.h"
+#include "system/admin/prometheus.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
  * The reply and the arguments of a batch. An input is read as both; its
  * arguments are separated by spaces.
  */
-#include "command/cmd_batch.h"
+#include "redis/command/cmd_batch.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

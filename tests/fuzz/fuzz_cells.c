@@ -2,7 +2,7 @@
  * Any bytes may arrive as a message about provisional writes. They are refused,
  * or their cells are joined, and the store stays sound.
  */
-#include "replication/hints/message.h"
+#include "cluster/replication/hints/message.h"
 #include "unit/store/collections.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -12,8 +12,8 @@
 #include "base/err.h"
 #include "base/ticks.h"
 #include "node/inside.h"
-#include "resp/count.h"
-#include "sentinel/sentinel_host.h"
+#include "node/services/sentinel/sentinel_host.h"
+#include "redis/resp/count.h"
 
 #include <stdio.h>
 #include <stdlib.h>

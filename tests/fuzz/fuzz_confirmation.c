@@ -2,7 +2,7 @@
  * A DEAD_KEYS frame is refused, or it sheds nothing from the future and can be
  * written again.
  */
-#include "replication/hints/confirmation.h"
+#include "cluster/replication/hints/confirmation.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

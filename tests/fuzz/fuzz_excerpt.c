@@ -2,9 +2,9 @@
  * Any bytes may arrive as an excerpt, or as the filter for one. A filtered
  * excerpt is well formed, and has its key's type and size.
  */
-#include "store/collections/preload.h"
-#include "store/excerpt.h"
-#include "types/operation.h"
+#include "storage/store/collections/preload.h"
+#include "storage/store/excerpt.h"
+#include "storage/types/operation.h"
 #include "unit/store/collections.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -3,9 +3,9 @@
  * used as a segment, and as the rows of a group, since few changes to a segment
  * get past its checksums.
  */
-#include "persist/extract.h"
-#include "persist/journal_format.h"
-#include "rdb/writer.h"
+#include "storage/persist/extract.h"
+#include "storage/persist/journal_format.h"
+#include "storage/rdb/writer.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -7,7 +7,7 @@
  */
 #include "base/err.h"
 #include "bus/wire.h"
-#include "pubsub/hub.h"
+#include "redis/pubsub/hub.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,8 +2,8 @@
  * The input is the sections of a gossip frame: extras, layouts, votes and the
  * rest. It reaches one of two members, which has just proposed a change.
  */
-#include "member/inside.h"
-#include "topology/topology.h"
+#include "cluster/member/inside.h"
+#include "cluster/topology/topology.h"
 
 enum { SLOTS = 64, NOW_MS = 100000, TIMEOUT_MS = 5000 };
 

@@ -2,7 +2,7 @@
  * Any string may be taken for a sketch. If it is well formed, both encodings
  * give the same count, and raising a register changes only that register.
  */
-#include "types/hll.h"
+#include "storage/types/hll.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

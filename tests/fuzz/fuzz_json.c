@@ -3,9 +3,9 @@
  * that prints the same. It is then merged into another document and removed
  * again, which must leave no row behind.
  */
-#include "types/json/compare.h"
-#include "types/json/parse.h"
-#include "types/json/print.h"
+#include "storage/types/json/compare.h"
+#include "storage/types/json/parse.h"
+#include "storage/types/json/print.h"
 
 #include <stdlib.h>
 

@@ -2,8 +2,8 @@
  * A path, which is run on a fixed document. Every match must be a value of that
  * document, and a second run must find the same.
  */
-#include "types/json/jsonpath.h"
-#include "types/json/parse.h"
+#include "storage/types/json/jsonpath.h"
+#include "storage/types/json/parse.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /*
  * A layout that decodes yields a map, and the same map after a round trip.
  */
-#include "member/layout.h"
+#include "cluster/member/layout.h"
 
 enum { SLOTS = 64 };
 

@@ -2,8 +2,8 @@
  * Any bytes may arrive as a message about a value with fewer copies. They are
  * refused, or encode to the same bytes. No value but its own fills a stub.
  */
-#include "object/checksum.h"
-#include "replication/host/lean/lean_message.h"
+#include "cluster/replication/host/lean/lean_message.h"
+#include "storage/object/checksum.h"
 #include "unit/store/collections.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -3,9 +3,9 @@
  * leaves no lock behind. The heads of its prepares are parsed too, and so
  * is the input as the step of a flush.
  */
-#include "command/txn/branch_format.h"
 #include "coord/one_set/flush_step.h"
-#include "txn/ledger.h"
+#include "storage/txn/branch_format.h"
+#include "storage/txn/ledger.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

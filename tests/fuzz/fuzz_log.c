@@ -10,14 +10,14 @@
  * ordered; bit 5: the machine has rebooted.
  */
 #include "base/hash.h"
-#include "log/manifest.h"
-#include "object/checksum.h"
-#include "persist/disk_tier.h"
-#include "persist/journal_format.h"
-#include "persist/nominees.h"
-#include "persist/recovery.h"
-#include "persist/set_recovery.h"
-#include "store/replicate.h"
+#include "storage/log/manifest.h"
+#include "storage/object/checksum.h"
+#include "storage/persist/disk_tier.h"
+#include "storage/persist/journal_format.h"
+#include "storage/persist/nominees.h"
+#include "storage/persist/recovery.h"
+#include "storage/persist/set_recovery.h"
+#include "storage/store/replicate.h"
 
 #include "base/buf.h"
 #include "base/err.h"

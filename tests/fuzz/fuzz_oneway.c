@@ -6,12 +6,12 @@
  * u8 kind | u8 size | payload. See enum row for the kinds.
  */
 #include "base/memory.h"
-#include "replication/log/byte_queue.h"
-#include "replication/repair/changes.h"
-#include "replication/repair/sink.h"
-#include "replication/repair/source.h"
-#include "store/collections/preload.h"
-#include "store/write_context.h"
+#include "cluster/replication/log/byte_queue.h"
+#include "cluster/replication/repair/changes.h"
+#include "cluster/replication/repair/sink.h"
+#include "cluster/replication/repair/source.h"
+#include "storage/store/collections/preload.h"
+#include "storage/store/write_context.h"
 #include "unit/store/collections.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
  * No sequence of messages makes a node hold the permit to stop, or makes a
  * holder agree. The input is a list of: u8 sender, u8 size, message.
  */
-#include "topology/stop_permit.h"
+#include "cluster/topology/stop_permit.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

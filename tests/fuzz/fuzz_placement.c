@@ -3,8 +3,8 @@
  * same bytes also serve as a key, and as the reply of a step in a move.
  */
 #include "base/memory.h"
-#include "colocation/rules/key_transfer.h"
-#include "colocation/rules/rule_plan.h"
+#include "cluster/topology/key_rules/key_transfer.h"
+#include "cluster/topology/key_rules/rule_plan.h"
 #include "ring/slot.h"
 
 enum { SLOTS = 2 };

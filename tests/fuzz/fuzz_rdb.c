@@ -3,12 +3,12 @@
  * payload. Each collection that can be read is built, copied in pieces through
  * the writer and the reader, and must then have the same payload.
  */
-#include "rdb/builder.h"
-#include "rdb/format.h"
-#include "rdb/reader.h"
-#include "rdb/walker.h"
-#include "rdb/writer.h"
-#include "types/layout.h"
+#include "storage/rdb/builder.h"
+#include "storage/rdb/format.h"
+#include "storage/rdb/reader.h"
+#include "storage/rdb/walker.h"
+#include "storage/rdb/writer.h"
+#include "storage/types/layout.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

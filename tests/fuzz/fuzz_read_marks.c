@@ -2,7 +2,7 @@
  * Any bytes may arrive as another owner's marks. They make no key more idle,
  * and the marks that the store then sends are well formed.
  */
-#include "store/read_marks.h"
+#include "storage/store/read_marks.h"
 #include "unit/store/ring.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

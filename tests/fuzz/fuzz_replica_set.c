@@ -6,8 +6,8 @@
  *     u8 how it starts, bytes checkpoint, bytes entry, { u8 event, bytes } ...
  */
 #include "bus/wire.h"
-#include "replication/log/channel.h"
-#include "replication/log/message.h"
+#include "cluster/replication/log/channel.h"
+#include "cluster/replication/log/message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

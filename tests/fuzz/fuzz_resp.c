@@ -3,7 +3,7 @@
  * the one that gets all at once, consumes what it says it does, and its
  * arguments lie within the buffer. The first byte chooses the cuts.
  */
-#include "resp/parse.h"
+#include "redis/resp/parse.h"
 
 #include "base/buf.h"
 #include "base/rng.h"

@@ -1,7 +1,7 @@
 /*
  * Any text parses to a scaling task whose printed form is stable.
  */
-#include "autoscale/policy/scale_task.h"
+#include "cluster/topology/scale_policy/scale_task.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

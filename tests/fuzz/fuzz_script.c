@@ -7,10 +7,10 @@
  */
 #include "base/memory.h"
 #include "base/ticks.h"
-#include "script/functions.h"
-#include "script/sandbox.h"
-#include "script/shebang.h"
-#include "settings/eviction_rules.h"
+#include "node/services/settings/eviction_rules.h"
+#include "redis/script/functions.h"
+#include "redis/script/sandbox.h"
+#include "redis/script/shebang.h"
 
 #include <lualib.h>
 #include <stdio.h>

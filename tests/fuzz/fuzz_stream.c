@@ -2,9 +2,9 @@
  * The input is a stream's elements, each a name and a value with their lengths.
  * Whatever they hold, reading and changing the stream ends without a crash.
  */
-#include "types/layout.h"
-#include "types/stream_producer.h"
-#include "types/stream_removal.h"
+#include "storage/types/layout.h"
+#include "storage/types/stream_producer.h"
+#include "storage/types/stream_removal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,9 +2,9 @@
  * Whatever other nodes answer, the merged reply is one RESP value, and the
  * lines of INFO keyspace are whole. A '|' separates the nodes' parts.
  */
-#include "command/server/info/key_census.h"
-#include "command/server/ring/view_merge.h"
-#include "resp/count.h"
+#include "redis/command/server/info/key_census.h"
+#include "redis/command/server/ring/view_merge.h"
+#include "redis/resp/count.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

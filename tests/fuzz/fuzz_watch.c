@@ -2,7 +2,7 @@
  * Any bytes may arrive as a node's report for WATCH. Accepted or not, the
  * summary that follows is well formed.
  */
-#include "store/watch.h"
+#include "storage/store/watch.h"
 #include "unit/store/ring.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,5 +1,5 @@
 /*
- * Slots pass from one generation of replica sets to the next (src/replication/host).
+ * Slots pass from one generation of replica sets to the next (src/cluster/replication/host).
  *
  * set.pml covers messages and rival primaries. Here an election is one step, a
  * set has at most one primary, and a follower takes all its entries at once.

@@ -1,5 +1,5 @@
 /*
- * Read leases in a set of three owners (src/replication/log/README).
+ * Read leases in a set of three owners (src/cluster/replication/log/README).
  *
  * Owner 0 leads tenure 1, and owner 1 may win tenure 2. Each tenure has one
  * entry, so a position is the number of its tenure, or 0. HOLDER takes leases

@@ -14,7 +14,7 @@ GENERATED = {".git", "build", "autom4te.cache", "node_modules", "__pycache__",
 # A script depends on the whole source tree, except for these paths. Each counts
 # only if the script, or a module that it imports, matches the second pattern.
 RARE_INPUTS = {
-    r"src/(?!.*\.mk$)": r'"src/(?!kula-)|src/command|tests/sim',
+    r"src/(?!.*\.mk$)": r'"src/(?!kula-)|src/redis/command|tests/sim',
     r"tests/(sim/|unit/|support/.*\.h$)": r"tests/sim",
     r"tests/trial/|utils/(trial|bench/)": r"trial|bench\b",
     r"utils/docs/|.*README$": r'docs|README"|trial|bench\b',

@@ -3,11 +3,11 @@
  * ring around it is a model: load spreads evenly with noise, a change takes two
  * minutes and costs CPU, and a launched machine takes a minute to boot.
  */
-#include "autoscale/policy/autoscale.h"
+#include "cluster/topology/scale_policy/autoscale.h"
 
 #include "base/rng.h"
+#include "cluster/topology/gauges.h"
 #include "support/case.h"
-#include "topology/gauges.h"
 
 #include <math.h>
 #include <stdio.h>

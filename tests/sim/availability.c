@@ -1,8 +1,8 @@
 #include "sim/availability.h"
 
 #include "base/memory.h"
-#include "member/layout.h"
-#include "replication/host/sets.h"
+#include "cluster/member/layout.h"
+#include "cluster/replication/host/sets.h"
 #include "sim/check.h"
 
 enum {

@@ -4,16 +4,16 @@
 #include "sim/check.h"
 
 #include "base/memory.h"
-#include "member/layout.h"
+#include "cluster/member/layout.h"
+#include "cluster/replication/host/lag.h"
+#include "cluster/replication/host/sets.h"
+#include "cluster/topology/topology.h"
 #include "node/inside.h"
-#include "replication/host/lag.h"
-#include "replication/host/sets.h"
 #include "sim/threads.h"
-#include "store/moving.h"
-#include "store/replicate.h"
+#include "storage/store/moving.h"
+#include "storage/store/replicate.h"
+#include "storage/types/image.h"
 #include "support/record.h"
-#include "topology/topology.h"
-#include "types/image.h"
 
 #include <stdio.h>
 

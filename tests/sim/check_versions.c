@@ -14,9 +14,9 @@
 
 #include "base/memory.h"
 #include "base/number.h"
-#include "store/lookup.h"
-#include "store/merge/sibling_set.h"
-#include "version/counter.h"
+#include "storage/store/lookup.h"
+#include "storage/store/merge/sibling_set.h"
+#include "storage/version/counter.h"
 
 #include <stdio.h>
 

@@ -7,7 +7,7 @@
 #ifndef SIM_GOSSIP_WORLD_H
 #define SIM_GOSSIP_WORLD_H
 
-#include "member/inside.h"
+#include "cluster/member/inside.h"
 #include "support/plain.h"
 
 enum { NODES_MAX = 1000, SLOTS = 1024, WALL0 = 1700000000 };

@@ -4,8 +4,8 @@
 #ifndef SIM_INSIDE_H
 #define SIM_INSIDE_H
 
-#include "persist/recovery.h"
 #include "sim/threads.h"
+#include "storage/persist/recovery.h"
 
 enum { CALL_CONNS = 9, TICK_MS = 100, FILES = NODE_FILES, WORKERS_MAX = 4 };
 

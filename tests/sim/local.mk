@@ -141,7 +141,7 @@ tests_sim_shed_swarm_SOURCES = tests/sim/swarms/shed_swarm.c
 tests_sim_shed_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_shed_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
-# One replica set of src/replication/log, without nodes.
+# One replica set of src/cluster/replication/log, without nodes.
 set_world_sources = tests/sim/set_world.c \
 	tests/sim/set_owner.c tests/sim/set_clients.c tests/sim/check_set.c \
 	tests/sim/set_resend.c

@@ -8,7 +8,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "node/storage/log.h"
-#include "persist/set_recovery.h"
+#include "storage/persist/set_recovery.h"
 
 #include <errno.h>
 

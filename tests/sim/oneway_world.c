@@ -8,9 +8,9 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "store/collections/collection_view.h"
-#include "store/lookup.h"
-#include "types/overlay.h"
+#include "storage/store/collections/collection_view.h"
+#include "storage/store/lookup.h"
+#include "storage/types/overlay.h"
 #include "unit/store/ring.h"
 
 enum { TURNS_MAX = 200000 };

@@ -5,9 +5,9 @@
 #define SIM_ONEWAY_WORLD_H
 
 #include "base/rng.h"
-#include "replication/log/byte_queue.h"
-#include "replication/repair/changes.h"
-#include "replication/repair/oneway.h"
+#include "cluster/replication/log/byte_queue.h"
+#include "cluster/replication/repair/changes.h"
+#include "cluster/replication/repair/oneway.h"
 #include "support/plain.h"
 
 enum { OWNERS_MAX = 3 };

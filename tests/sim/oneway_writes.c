@@ -4,7 +4,7 @@
 #include "oneway_world.h"
 
 #include "base/err.h"
-#include "store/write_context.h"
+#include "storage/store/write_context.h"
 #include "unit/store/collections.h"
 
 enum { STRING_MAX = 4 * CHUNK_BYTES };

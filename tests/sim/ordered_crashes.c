@@ -1,11 +1,11 @@
 /*
  * ordered_crashes.c - faults that only a ring with commit logs survives.
  */
-#include "log/order.h"
+#include "cluster/replication/host/state.h"
 #include "node/inside.h"
-#include "replication/host/state.h"
 #include "sim/inside.h"
 #include "sim/ordered_world.h"
+#include "storage/log/order.h"
 
 #include <errno.h>
 

@@ -1,15 +1,15 @@
 #include "sim/ordered_world.h"
 
-#include "member/layout.h"
+#include "cluster/member/layout.h"
+#include "cluster/replication/host/sets.h"
+#include "cluster/topology/topology.h"
 #include "node/inside.h"
-#include "replication/host/sets.h"
-#include "settings/feature.h"
-#include "settings/quorums.h"
-#include "settings/state.h"
+#include "node/services/settings/feature.h"
+#include "node/services/settings/quorums.h"
+#include "node/services/settings/state.h"
 #include "sim/check.h"
 #include "sim/inside.h"
-#include "store/overwrite.h"
-#include "topology/topology.h"
+#include "storage/store/overwrite.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "sim/probes.h"
 
 #include "base/memory.h"
-#include "replication/host/sets.h"
+#include "cluster/replication/host/sets.h"
 
 #include <stdio.h>
 

@@ -1,8 +1,8 @@
 #include "sim/rule_fault.h"
 
-#include "colocation/placement_host.h"
 #include "node/inside.h"
-#include "store/moving.h"
+#include "node/services/colocation/placement_host.h"
+#include "storage/store/moving.h"
 
 #include <stdio.h>
 

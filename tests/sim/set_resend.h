@@ -9,8 +9,8 @@
 #ifndef SIM_SET_RESEND_H
 #define SIM_SET_RESEND_H
 
-#include "replication/log/byte_queue.h"
-#include "replication/log/set.h"
+#include "cluster/replication/log/byte_queue.h"
+#include "cluster/replication/log/set.h"
 
 /* Set the first three fields, and zero the others. */
 struct resend {

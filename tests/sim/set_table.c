@@ -5,9 +5,9 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/rng.h"
-#include "replication/log/byte_queue.h"
-#include "replication/log/channel.h"
-#include "replication/log/table.h"
+#include "cluster/replication/log/byte_queue.h"
+#include "cluster/replication/log/channel.h"
+#include "cluster/replication/log/table.h"
 #include "support/plain.h"
 
 enum {

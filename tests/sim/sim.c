@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/ticks.h"
-#include "store/state.h"
+#include "storage/store/state.h"
 
 #include <stdio.h>
 #include <stdlib.h>

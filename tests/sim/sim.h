@@ -25,7 +25,7 @@
 
 #include "base/buf.h"
 #include "base/rng.h"
-#include "member/ring_view.h"
+#include "cluster/member/ring_view.h"
 #include "node/node.h"
 #include "support/disk.h"
 

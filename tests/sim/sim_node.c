@@ -7,11 +7,11 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "bus/busy.h"
+#include "cluster/replication/host/state.h"
 #include "coord/waits.h"
 #include "node/inside.h"
-#include "replication/host/state.h"
-#include "store/compression/compression.h"
-#include "store/compression/training.h"
+#include "storage/store/compression/compression.h"
+#include "storage/store/compression/training.h"
 
 #include <stdio.h>
 #include <stdlib.h>

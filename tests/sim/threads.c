@@ -14,7 +14,7 @@
 #include "base/memory.h"
 #include "bus/busy.h"
 #include "sim/inside.h"
-#include "store/state.h"
+#include "storage/store/state.h"
 
 #include <stdio.h>
 #include <stdlib.h>

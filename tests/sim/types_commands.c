@@ -32,7 +32,8 @@ static const struct {
     {TYPES_LEDGER, TYPE_HASH, false},
 };
 
-/* Each lies near a threshold of src/types/README, or well above the last. */
+/* Each lies near a threshold of src/storage/types/README, or well above the
+ * last. */
 static const struct {
     uint32_t elements, pad;
 } SIZES[] = {

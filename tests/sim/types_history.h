@@ -13,8 +13,8 @@
 #ifndef SIM_TYPES_HISTORY_H
 #define SIM_TYPES_HISTORY_H
 
-#include "object/value_type.h"
 #include "sim/check.h"
+#include "storage/object/value_type.h"
 
 enum { TYPES_KEYS_MAX = 5, TYPES_ELEMENTS_MAX = 200 };
 

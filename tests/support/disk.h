@@ -1,6 +1,6 @@
 /*
- * disk.h - files in memory that carry out the tasks of src/log, and lose what a
- * real disk may lose.
+ * disk.h - files in memory that carry out the tasks of src/storage/log, and
+ * lose what a real disk may lose.
  *
  * Of each file there is what the kernel has and what is on the disk for good.
  * When the process is killed the first remains. When the power goes, any page
@@ -11,7 +11,7 @@
 #define SUPPORT_DISK_H
 
 #include "base/rng.h"
-#include "log/log.h"
+#include "storage/log/log.h"
 
 enum { DISK_PAGE = 4096, DISK_FILES_MAX = 1000 };
 

@@ -5,7 +5,7 @@
 #define SUPPORT_LISTEN_H
 
 #include "base/err.h"
-#include "os/net/socket.h"
+#include "system/os/net/socket.h"
 
 static inline int
 socket_listen_tcp(struct socket_listener *listener, const char *host,

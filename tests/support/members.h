@@ -5,7 +5,7 @@
 #define SUPPORT_MEMBERS_H
 
 #include "base/err.h"
-#include "member/inside.h"
+#include "cluster/member/inside.h"
 
 static inline int
 members_remove(struct members *members, const struct node_id *id,

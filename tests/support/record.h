@@ -4,7 +4,7 @@
 #ifndef SUPPORT_RECORD_H
 #define SUPPORT_RECORD_H
 
-#include "store/replicate.h"
+#include "storage/store/replicate.h"
 
 static inline bool
 store_record_of(struct store *store, uint32_t slot, uint64_t hash,

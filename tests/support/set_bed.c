@@ -1,9 +1,9 @@
 #include "support/set_bed.h"
 
 #include "base/err.h"
-#include "log/summary.h"
-#include "persist/journal.h"
-#include "persist/recovery.h"
+#include "storage/log/summary.h"
+#include "storage/persist/journal.h"
+#include "storage/persist/recovery.h"
 
 struct replay {
     struct set_bed *bed;

@@ -5,9 +5,9 @@
 #ifndef SUPPORT_SET_BED_H
 #define SUPPORT_SET_BED_H
 
-#include "log/order.h"
-#include "persist/set_log.h"
-#include "store/store.h"
+#include "storage/log/order.h"
+#include "storage/persist/set_log.h"
+#include "storage/store/store.h"
 #include "support/disk.h"
 
 enum { SET_BED_SLOTS = 8 };

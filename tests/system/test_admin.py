@@ -132,7 +132,7 @@ def test_ring_reports_follow_a_crash(make_ring):
     with pytest.raises(redis.ResponseError):
         client.execute_command("NOSUCH")
     table = set(re.findall(r'{"(\w+)",', (
-        TOP / "src/admin/metric_table.c").read_text()))
+        TOP / "src/system/admin/metric_table.c").read_text()))
     # These need TLS or a transfer; see below and test_console.py.
     assert table - names_of(admin.metrics()) <= {
         "kula_tls_cert_expiry_timestamp_seconds", "kula_job_progress_ratio",
@@ -259,7 +259,7 @@ def test_foreign_host_is_refused_on_loopback(start_admin):
 
 def test_console_is_embedded_whole(start_admin):
     admin = start_admin()
-    for source in (TOP / "src/admin/console").iterdir():
+    for source in (TOP / "src/system/admin/console").iterdir():
         response = admin.request(f"/{source.name}")
         assert response.body == source.read_text()
         assert "default-src 'none'" in response.getheader(

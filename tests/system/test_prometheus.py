@@ -30,7 +30,7 @@ def promtool(*arguments, **options):
                                   "docs/reference/monitoring.md"])
 def test_only_existing_metrics_are_named(name):
     table = set(re.findall(r'{"(\w+)",', (
-        TOP / "src/admin/metric_table.c").read_text()))
+        TOP / "src/system/admin/metric_table.c").read_text()))
     used = set(re.findall(r"\b((?:kula|redis)_\w+?)(?:_bucket)?\b",
                           (TOP / "utils" / name).read_text()))
     assert used and used - table <= {"redis_exporter"}

@@ -14,7 +14,7 @@ from admin_port import AdminPort
 from harness import TOP, run, wait_for
 from small_disk import small_disks, status_text
 
-SOURCE = (TOP / "src/command/gates.c").read_text()
+SOURCE = (TOP / "src/redis/command/gates.c").read_text()
 GATES = re.findall(r"GATE_(?!OPEN)(\w+)",
                    re.search(r"enum gate \{(.*?)\}", SOURCE, re.S)[1])
 LOG = ("--appendonly", "yes")

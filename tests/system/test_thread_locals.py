@@ -12,11 +12,11 @@ COMPILER = "aarch64-linux-gnu-gcc"
 THREAD_POINTER = "tpidr_el0"
 CALLS = {
     "base/memory.c": "mem_free(p)",
-    "command/command.c": "cmd_run(p, n); n = cmd_execute(p, n)",
-    "command/env.c": "n = cmd_clock_read(p)",
-    "replication/host/guard.c": "guard_take(p, n); guard_drop(p, n); "
+    "redis/command/command.c": "cmd_run(p, n); n = cmd_execute(p, n)",
+    "redis/command/env.c": "n = cmd_clock_read(p)",
+    "cluster/replication/host/guard.c": "guard_take(p, n); guard_drop(p, n); "
     "guard_share(p, (struct sets_time){0}); guard_exclude(p)",
-    "store/slot.c": "store_lock_lazily(p, n)",
+    "storage/store/slot.c": "store_lock_lazily(p, n)",
 }
 # `flatten` inlines all that link-time optimisation could.
 PROBE = """#include "{source}"

@@ -1,16 +1,16 @@
 #include "coord/one_set/changes.h"
 
 #include "base/err.h"
-#include "command/gates.h"
+#include "cluster/replication/host/execution.h"
+#include "cluster/replication/host/lean/lean_retained.h"
+#include "cluster/replication/host/local_set.h"
+#include "cluster/replication/repair/changes.h"
+#include "cluster/replication/repair/copied.h"
 #include "coord/state.h"
-#include "replication/host/execution.h"
-#include "replication/host/lean/lean_retained.h"
-#include "replication/host/local_set.h"
-#include "replication/repair/changes.h"
-#include "replication/repair/copied.h"
-#include "store/eviction/policy.h"
-#include "store/merge/receipts.h"
-#include "types/image.h"
+#include "redis/command/gates.h"
+#include "storage/store/eviction/policy.h"
+#include "storage/store/merge/receipts.h"
+#include "storage/types/image.h"
 
 #include <stdlib.h>
 

@@ -10,8 +10,8 @@
 #ifndef COORD_ONE_SET_EARLY_REPLY_H
 #define COORD_ONE_SET_EARLY_REPLY_H
 
+#include "cluster/replication/host/access.h"
 #include "coord/op.h"
-#include "replication/host/access.h"
 
 /* At the primary, under the sets' lock, after the op's entry was appended.
  * Answer it if that is safe. It still waits for the commit, without an asker.

@@ -3,7 +3,7 @@
 #include "base/feature_level.h"
 #include "base/number.h"
 #include "coord/state.h"
-#include "store/reclaim.h"
+#include "storage/store/reclaim.h"
 
 enum { ARGS = 5, SETS_MAX = 4096 };
 

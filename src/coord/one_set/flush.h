@@ -6,8 +6,8 @@
 #ifndef COORD_ONE_SET_FLUSH_H
 #define COORD_ONE_SET_FLUSH_H
 
+#include "cluster/replication/host/access.h"
 #include "coord/scatter/parts.h"
-#include "replication/host/access.h"
 
 struct cmd_call;
 struct coord;

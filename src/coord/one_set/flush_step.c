@@ -1,11 +1,11 @@
 #include "coord/one_set/flush_step.h"
 
-#include "command/txn/branch_format.h"
+#include "cluster/replication/host/transactions.h"
 #include "coord/coord_link.h"
 #include "coord/one_set/flush.h"
-#include "replication/host/transactions.h"
-#include "store/moving.h"
-#include "store/reclaim.h"
+#include "storage/store/moving.h"
+#include "storage/store/reclaim.h"
+#include "storage/txn/branch_format.h"
 
 static void
 write_step(struct buf *out, const struct flush_step *step)

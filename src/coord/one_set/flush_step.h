@@ -15,9 +15,9 @@
 #ifndef COORD_ONE_SET_FLUSH_STEP_H
 #define COORD_ONE_SET_FLUSH_STEP_H
 
+#include "cluster/replication/host/access.h"
 #include "coord/scatter/parts.h"
 #include "coord/state.h"
-#include "replication/host/access.h"
 
 enum flush_phase {
     FLUSH_ALONE,   /* flush the ring's only set */

@@ -1,10 +1,10 @@
 #include "coord/one_set/large_reads.h"
 
-#include "command/buffer_budget.h"
 #include "coord/op.h"
 #include "coord/state.h"
-#include "store/eviction/overhead.h"
-#include "store/large_values.h"
+#include "redis/command/buffer_budget.h"
+#include "storage/store/eviction/overhead.h"
+#include "storage/store/large_values.h"
 
 enum {
     UNSENT_MAX = 1 << 20,

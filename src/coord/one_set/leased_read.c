@@ -1,14 +1,14 @@
 #include "coord/one_set/leased_read.h"
 
-#include "command/buffer_budget.h"
-#include "command/outbox.h"
-#include "command/splices.h"
+#include "cluster/replication/host/execution.h"
+#include "cluster/replication/host/forks/own_writes.h"
+#include "cluster/replication/host/read_leases.h"
 #include "coord/quorum.h"
 #include "coord/route.h"
-#include "replication/host/execution.h"
-#include "replication/host/forks/own_writes.h"
-#include "replication/host/read_leases.h"
-#include "store/reclaim.h"
+#include "redis/command/buffer_budget.h"
+#include "redis/command/outbox.h"
+#include "redis/command/splices.h"
+#include "storage/store/reclaim.h"
 
 enum { KEYS_MAX = 256 };
 

@@ -4,15 +4,15 @@
  */
 #include "coord/one_set/move.h"
 
-#include "colocation/rules/move_format.h"
-#include "command/attempt.h"
-#include "command/txn/branch_format.h"
+#include "cluster/replication/host/access.h"
+#include "cluster/replication/repair/changes.h"
+#include "cluster/topology/key_rules/move_format.h"
 #include "coord/state.h"
-#include "replication/host/access.h"
-#include "replication/repair/changes.h"
-#include "store/collections/field_expiry.h"
-#include "store/merge/receipts.h"
-#include "store/moving.h"
+#include "redis/command/attempt.h"
+#include "storage/store/collections/field_expiry.h"
+#include "storage/store/merge/receipts.h"
+#include "storage/store/moving.h"
+#include "storage/txn/branch_format.h"
 
 /* One command stays near a millisecond. */
 enum { BATCH_BYTES = 128 * 1024, BATCH_KEYS = 256, BATCH_LOOKS = 8192 };

@@ -1,11 +1,11 @@
 /*
- * move.h - a primary's part in moving keys (colocation/rules/move_format.h).
+ * move.h - a primary's part in moving keys (topology/key_rules/move_format.h).
  */
 #ifndef COORD_ONE_SET_MOVE_H
 #define COORD_ONE_SET_MOVE_H
 
+#include "cluster/replication/host/local_set.h"
 #include "coord/op.h"
-#include "replication/host/local_set.h"
 
 /* Return the set that the command names, or 0 if it is malformed. */
 uint64_t set_move_target(const struct cmd_call *call);

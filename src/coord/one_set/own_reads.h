@@ -8,9 +8,9 @@
 #ifndef COORD_ONE_SET_OWN_READS_H
 #define COORD_ONE_SET_OWN_READS_H
 
+#include "cluster/replication/host/forks/own_writes.h"
 #include "coord/state.h"
-#include "replication/host/forks/own_writes.h"
-#include "resp/quorum_error.h"
+#include "redis/resp/quorum_error.h"
 
 /* The op is about to answer. Mark its slots if it wrote provisionally for a
  * client of this node, or else pass its holder on to the op that it is part of.

@@ -3,7 +3,7 @@
 #include "coord/one_set/flush_step.h"
 #include "coord/op.h"
 #include "coord/waits.h"
-#include "store/reclaim.h"
+#include "storage/store/reclaim.h"
 
 enum { YOUNG_MS = 20 };
 

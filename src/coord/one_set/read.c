@@ -1,8 +1,7 @@
 #include "coord/one_set/read.h"
 
 #include "bus/wire.h"
-#include "command/outbox.h"
-#include "command/txn/branch_format.h"
+#include "cluster/replication/host/read_leases.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/one_set/parallel.h"
@@ -13,7 +12,8 @@
 #include "coord/queue/batch.h"
 #include "coord/quorum.h"
 #include "coord/txn/key_locks.h"
-#include "replication/host/read_leases.h"
+#include "redis/command/outbox.h"
+#include "storage/txn/branch_format.h"
 
 struct read_plan {
     uint32_t copies;   /* members whose positions count, this one included */

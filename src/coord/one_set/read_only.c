@@ -2,10 +2,10 @@
 
 #include "base/feature_level.h"
 #include "bus/wire.h"
-#include "command/scripting.h"
-#include "command/txn/packed.h"
+#include "cluster/replication/host/sets.h"
 #include "coord/state.h"
-#include "replication/host/sets.h"
+#include "redis/command/scripting.h"
+#include "redis/command/txn/packed.h"
 
 /* Only the primary can check the token of a watched key. */
 static bool

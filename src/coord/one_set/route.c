@@ -1,6 +1,6 @@
 #include "coord/one_set/route.h"
 
-#include "command/attempt.h"
+#include "cluster/replication/host/transactions.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
@@ -21,7 +21,7 @@
 #include "coord/quorum.h"
 #include "coord/scatter/parts.h"
 #include "coord/waits.h"
-#include "replication/host/transactions.h"
+#include "redis/command/attempt.h"
 
 enum { HOPS_MAX = 2 };
 

@@ -1,8 +1,8 @@
 #include "coord/one_set/scope.h"
 
+#include "cluster/replication/host/access.h"
 #include "coord/coord_link.h"
 #include "coord/quorum.h"
-#include "replication/host/access.h"
 
 enum { LOCAL_LATE_MS = 250 };
 

@@ -1,10 +1,10 @@
 #include "coord/one_set/sequences.h"
 
 #include "base/memory.h"
+#include "cluster/replication/host/sets.h"
 #include "coord/state.h"
 #include "coord/waits.h"
-#include "pubsub/feed.h"
-#include "replication/host/sets.h"
+#include "redis/pubsub/feed.h"
 #include "ring/sets.h"
 
 enum { OPEN_MAX = 1 << 20, FIRST_ROOM = 16, ROOM_KEPT = 4096 };

@@ -1,6 +1,6 @@
 #include "coord/one_set/sloppy.h"
 
-#include "command/attempt.h"
+#include "cluster/replication/host/forks/sloppy.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/one_set/changes.h"
@@ -11,8 +11,8 @@
 #include "coord/quorum.h"
 #include "coord/txn/key_locks.h"
 #include "coord/txn/phases.h"
-#include "replication/host/forks/sloppy.h"
-#include "store/eviction/policy.h"
+#include "redis/command/attempt.h"
+#include "storage/store/eviction/policy.h"
 
 /* ---- Who may run it ---- */
 

@@ -7,9 +7,9 @@
 #ifndef COORD_ONE_SET_SLOPPY_H
 #define COORD_ONE_SET_SLOPPY_H
 
+#include "cluster/replication/host/access.h"
 #include "coord/outcome.h"
 #include "coord/state.h"
-#include "replication/host/access.h"
 
 /* Return true if the failure detector leaves the command enough nodes to run
  * without a quorum of the set. */

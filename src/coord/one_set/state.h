@@ -5,10 +5,11 @@
 #define COORD_ONE_SET_STATE_H
 
 #include "base/hash_index.h"
+#include "cluster/replication/hints/copies.h"
+#include "cluster/replication/log/set.h"
 #include "coord/one_set/large_reads.h"
-#include "replication/hints/copies.h"
-#include "replication/log/set.h"
-#include "store/write_context.h"
+#include "redis/command/quorum.h"
+#include "storage/store/write_context.h"
 
 /* How an attempt to run a command in a set has ended. These are also statuses
  * of a REPLY (replies.h). */

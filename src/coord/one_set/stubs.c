@@ -1,10 +1,10 @@
 #include "coord/one_set/stubs.h"
 
-#include "command/disk_values.h"
+#include "cluster/replication/host/lean/lean_exchange.h"
 #include "coord/one_set/waiting.h"
 #include "coord/quorum.h"
 #include "coord/waits.h"
-#include "replication/host/lean/lean_exchange.h"
+#include "redis/command/disk_values.h"
 
 enum {
     SLOW_MS = 200,

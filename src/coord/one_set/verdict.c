@@ -1,5 +1,8 @@
 #include "coord/one_set/verdict.h"
 
+#include "cluster/replication/host/access.h"
+#include "cluster/replication/host/forks/sloppy.h"
+#include "cluster/replication/host/read_leases.h"
 #include "coord/one_set/sequences.h"
 #include "coord/one_set/waiting.h"
 #include "coord/op_outbox.h"
@@ -7,10 +10,7 @@
 #include "coord/scatter/wait_track.h"
 #include "coord/state.h"
 #include "coord/waits.h"
-#include "replication/host/access.h"
-#include "replication/host/forks/sloppy.h"
-#include "replication/host/read_leases.h"
-#include "resp/quorum_error.h"
+#include "redis/resp/quorum_error.h"
 
 static struct outcome
 pass_back(struct op *op, enum verdict_of_set verdict)

@@ -1,12 +1,12 @@
 #include "coord/one_set/waiting.h"
 
 #include "base/hash.h"
+#include "cluster/replication/host/forks/sloppy.h"
+#include "cluster/replication/host/scrub.h"
 #include "coord/one_set/scope.h"
 #include "coord/one_set/verdict.h"
 #include "coord/scatter/wait_track.h"
 #include "coord/waits.h"
-#include "replication/host/forks/sloppy.h"
-#include "replication/host/scrub.h"
 
 enum {
     OVERDUE_MS = 50,

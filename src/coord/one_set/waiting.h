@@ -7,9 +7,9 @@
 #ifndef COORD_ONE_SET_WAITING_H
 #define COORD_ONE_SET_WAITING_H
 
+#include "cluster/replication/host/access.h"
 #include "coord/op.h"
 #include "coord/state.h"
-#include "replication/host/access.h"
 
 /* Elections and retries extend a request to at most this many timeouts. */
 enum { WAITING_TIMEOUTS_MAX = 30 };

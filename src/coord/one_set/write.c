@@ -5,7 +5,10 @@
  */
 #include "coord/one_set/write.h"
 
-#include "command/attempt.h"
+#include "cluster/replication/host/forks/sloppy.h"
+#include "cluster/replication/host/pause.h"
+#include "cluster/replication/host/read_leases.h"
+#include "cluster/replication/log/pin.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/one_set/changes.h"
@@ -25,10 +28,7 @@
 #include "coord/txn/key_locks.h"
 #include "coord/txn/phases.h"
 #include "coord/waits.h"
-#include "replication/host/forks/sloppy.h"
-#include "replication/host/pause.h"
-#include "replication/host/read_leases.h"
-#include "replication/log/pin.h"
+#include "redis/command/attempt.h"
 
 enum { HOLDS_MAX = 20, SEARCH_MAX = 256 };
 

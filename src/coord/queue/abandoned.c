@@ -1,10 +1,10 @@
 #include "coord/queue/abandoned.h"
 
-#include "command/txn/branch_format.h"
 #include "coord/one_set/waiting.h"
 #include "coord/queue/batch.h"
 #include "coord/queue/late_delete.h"
 #include "coord/txn/cross_state.h"
+#include "storage/txn/branch_format.h"
 
 /* ---- Which commands run ---- */
 

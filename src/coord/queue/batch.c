@@ -1,13 +1,13 @@
 #include "coord/queue/batch.h"
 
 #include "base/hash.h"
-#include "command/received_args.h"
+#include "cluster/replication/host/forks/own_writes.h"
+#include "cluster/replication/host/sets.h"
 #include "coord/one_set/sequences.h"
 #include "coord/queue/abandoned.h"
 #include "coord/quorum.h"
 #include "coord/scatter/wait_track.h"
-#include "replication/host/forks/own_writes.h"
-#include "replication/host/sets.h"
+#include "redis/command/received_args.h"
 
 #include <string.h>
 

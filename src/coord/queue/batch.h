@@ -9,8 +9,8 @@
 #ifndef COORD_QUEUE_BATCH_H
 #define COORD_QUEUE_BATCH_H
 
+#include "cluster/replication/host/sets.h"
 #include "coord/state.h"
-#include "replication/host/sets.h"
 
 struct set_batch {
     struct batch_kind kind;

@@ -1,7 +1,6 @@
 #include "coord/queue/batching.h"
 
 #include "bus/wire.h"
-#include "command/notify.h"
 #include "config/events.h"
 #include "coord/dispatch.h"
 #include "coord/one_set/waiting.h"
@@ -9,6 +8,7 @@
 #include "coord/queue/batch.h"
 #include "coord/queue/client_order.h"
 #include "coord/reads/send.h"
+#include "redis/command/notify.h"
 
 enum { TWINS = 64, READS_BYTES = 2048 };
 

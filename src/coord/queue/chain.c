@@ -5,9 +5,9 @@
  */
 #include "coord/queue/chain.h"
 
+#include "cluster/replication/host/read_leases.h"
 #include "coord/queue/batch.h"
 #include "coord/queue/early_read.h"
-#include "replication/host/read_leases.h"
 
 static const struct position unreachable = {UINT64_MAX, UINT64_MAX};
 

@@ -6,10 +6,7 @@
  */
 #include "coord/queue/client_order.h"
 
-#include "command/attempt.h"
-#include "command/scripting.h"
-#include "command/txn/multi.h"
-#include "command/txn/packed.h"
+#include "cluster/replication/host/sets.h"
 #include "coord/one_set/read_only.h"
 #include "coord/one_set/sequences.h"
 #include "coord/queue/abandoned.h"
@@ -19,7 +16,10 @@
 #include "coord/queue/ranking.h"
 #include "coord/reads/choice.h"
 #include "coord/reads/send.h"
-#include "replication/host/sets.h"
+#include "redis/command/attempt.h"
+#include "redis/command/scripting.h"
+#include "redis/command/txn/multi.h"
+#include "redis/command/txn/packed.h"
 
 enum { QUEUE_ITEMS_MAX = 1024, QUEUE_BYTES_MAX = 16 << 20 };
 

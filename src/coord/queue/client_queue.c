@@ -8,7 +8,7 @@
 #include "coord/op_outbox.h"
 #include "coord/queue/abandoned.h"
 #include "coord/queue/ranking.h"
-#include "resp/quorum_error.h"
+#include "redis/resp/quorum_error.h"
 
 enum {
     SMALL_REPLY = 1024, /* bytes; takes less memory once collected */

@@ -6,14 +6,14 @@
 
 #include "base/ticks.h"
 #include "bus/wire.h"
-#include "command/buffer_budget.h"
-#include "command/call_stats.h"
-#include "command/outbox.h"
+#include "cluster/replication/host/execution.h"
+#include "cluster/replication/host/read_leases.h"
 #include "coord/one_set/leased_read.h"
 #include "coord/one_set/waiting.h"
-#include "replication/host/execution.h"
-#include "replication/host/read_leases.h"
-#include "store/reclaim.h"
+#include "redis/command/buffer_budget.h"
+#include "redis/command/call_stats.h"
+#include "redis/command/outbox.h"
+#include "storage/store/reclaim.h"
 
 enum { KEYS_MAX = UINT8_MAX - 1, ARGS_BYTES_MAX = 16 * 1024, SEARCH_MAX = 8 };
 

@@ -5,7 +5,7 @@
 
 #include "base/number.h"
 #include "coord/coord_link.h"
-#include "store/stamp_time.h"
+#include "storage/store/stamp_time.h"
 
 enum {
     HASHES_MAX = 1024,     /* a full list counts as having every key */

@@ -6,8 +6,8 @@
 #include "coord/queue/order_rule.h"
 
 #include "base/feature_level.h"
+#include "cluster/replication/host/sets.h"
 #include "config/choices.h"
-#include "replication/host/sets.h"
 
 static bool
 has_one_log(const struct sets *sets)

@@ -3,8 +3,8 @@
  */
 #include "coord/queue/queue_item.h"
 
-#include "command/acl/user.h"
 #include "coord/queue/order_rule.h"
+#include "redis/command/acl/user.h"
 
 enum { SPARE_BYTES_MAX = 4 << 20, BUFFER_KEPT = 4096 };
 

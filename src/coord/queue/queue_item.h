@@ -9,9 +9,9 @@
 #ifndef COORD_QUEUE_QUEUE_ITEM_H
 #define COORD_QUEUE_QUEUE_ITEM_H
 
-#include "command/rank.h"
-#include "command/txn/nested.h"
 #include "coord/op.h"
+#include "redis/command/rank.h"
+#include "redis/command/txn/nested.h"
 
 enum queue_state { QUEUE_WAITING, QUEUE_SENT, QUEUE_ANSWERED };
 

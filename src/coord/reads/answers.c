@@ -8,7 +8,7 @@
 #include "coord/reads/send.h"
 #include "coord/replies.h"
 #include "coord/scatter/scatter_gather.h"
-#include "resp/quorum_error.h"
+#include "redis/resp/quorum_error.h"
 
 enum { POSTPONED_MAX = 1024 }; /* on a link; each reply searches them */
 enum { OVERDUE_CHECKS = 5 };

@@ -1,9 +1,9 @@
 #include "coord/reads/choice.h"
 
+#include "cluster/replication/host/read_leases.h"
 #include "coord/coord_link.h"
 #include "coord/one_set/scope.h"
 #include "coord/one_set/waiting.h"
-#include "replication/host/read_leases.h"
 
 enum {
     KEPT_MS = 50,

@@ -14,8 +14,8 @@
 #define COORD_READS_FORMAT_H
 
 #include "bus/wire.h"
-#include "command/command.h"
-#include "replication/log/set.h"
+#include "cluster/replication/log/set.h"
+#include "redis/command/command.h"
 
 enum { READS_MAX = 256, READ_HEAD_BYTES = 15, READ_ANSWER_BYTES = 24 };
 enum { READ_NO_SLOT = UINT16_MAX }; /* the receiver locates the keys */

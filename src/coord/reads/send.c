@@ -1,13 +1,13 @@
 #include "coord/reads/send.h"
 
-#include "command/buffer_budget.h"
-#include "command/notify.h"
+#include "cluster/replication/host/forks/own_writes.h"
 #include "config/events.h"
 #include "coord/frames.h"
 #include "coord/one_set/leased_read.h"
 #include "coord/quorum.h"
 #include "coord/reads/format.h"
-#include "replication/host/forks/own_writes.h"
+#include "redis/command/buffer_budget.h"
+#include "redis/command/notify.h"
 
 enum { FRAME_BYTES_MAX = 256 * 1024 };
 

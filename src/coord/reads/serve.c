@@ -4,6 +4,7 @@
  */
 #include "coord/reads/serve.h"
 
+#include "cluster/replication/host/read_leases.h"
 #include "coord/coord_link.h"
 #include "coord/dispatch.h"
 #include "coord/frames.h"
@@ -13,8 +14,7 @@
 #include "coord/proxy.h"
 #include "coord/reads/format.h"
 #include "coord/replies.h"
-#include "pubsub/hub.h"
-#include "replication/host/read_leases.h"
+#include "redis/pubsub/hub.h"
 
 enum { GROUP_MAX = 32, GROUP_ARGS_MAX = 128 };
 

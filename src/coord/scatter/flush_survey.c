@@ -1,10 +1,10 @@
 #include "coord/scatter/flush_survey.h"
 
 #include "base/feature_level.h"
+#include "cluster/replication/host/forks/handoff.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/one_set/waiting.h"
-#include "replication/host/forks/handoff.h"
 
 struct parts *
 flush_survey_parts(const struct coord *coord)

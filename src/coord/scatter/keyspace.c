@@ -8,8 +8,6 @@
 #include "base/hash.h"
 #include "base/number.h"
 #include "bus/wire.h"
-#include "command/data/scan.h"
-#include "command/server/cluster/cluster.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
@@ -21,8 +19,10 @@
 #include "coord/scatter/scan_window.h"
 #include "coord/state.h"
 #include "coord/txn/finishing.h"
-#include "store/census.h"
-#include "store/moving.h"
+#include "redis/command/data/scan.h"
+#include "redis/command/server/cluster/cluster.h"
+#include "storage/store/census.h"
+#include "storage/store/moving.h"
 
 /*
  * Send a command to a set of nodes that together serve all slots.

@@ -1,13 +1,13 @@
 #include "coord/scatter/leased_keyspace.h"
 
-#include "command/call_stats.h"
-#include "command/clock.h"
-#include "command/server/cluster/cluster.h"
+#include "cluster/replication/host/access.h"
+#include "cluster/replication/host/read_leases.h"
 #include "coord/one_set/waiting.h"
 #include "coord/quorum.h"
-#include "replication/host/access.h"
-#include "replication/host/read_leases.h"
-#include "store/reclaim.h"
+#include "redis/command/call_stats.h"
+#include "redis/command/clock.h"
+#include "redis/command/server/cluster/cluster.h"
+#include "storage/store/reclaim.h"
 
 /* Return the serial of a lease that shows all acknowledged writes now, or 0.
  * Those of a short commit may still be in a prepare. */

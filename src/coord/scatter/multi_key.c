@@ -7,8 +7,7 @@
  */
 #include "coord/scatter/multi_key.h"
 
-#include "command/attempt.h"
-#include "command/outbox.h"
+#include "cluster/replication/host/sets.h"
 #include "coord/execute.h"
 #include "coord/one_set/leased_read.h"
 #include "coord/op.h"
@@ -22,7 +21,8 @@
 #include "coord/scatter/parts.h"
 #include "coord/scatter/split_writes.h"
 #include "coord/txn/cross.h"
-#include "replication/host/sets.h"
+#include "redis/command/attempt.h"
+#include "redis/command/outbox.h"
 
 /* Return the node that reads the set's keys under its lease, or RING_NOBODY. */
 static inline uint32_t

@@ -1,7 +1,7 @@
 #include "coord/scatter/primary_slots.h"
 
+#include "cluster/replication/host/sets.h"
 #include "coord/route.h"
-#include "replication/host/sets.h"
 
 static struct primary_slots *
 find(const struct buf *list, uint32_t number)

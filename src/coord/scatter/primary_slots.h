@@ -7,7 +7,7 @@
 #ifndef COORD_SCATTER_PRIMARY_SLOTS_H
 #define COORD_SCATTER_PRIMARY_SLOTS_H
 
-#include "store/reclaim.h"
+#include "storage/store/reclaim.h"
 
 struct coord;
 

@@ -1,10 +1,10 @@
 #include "coord/scatter/scan_window.h"
 
-#include "command/server/cluster/cluster.h"
 #include "coord/op.h"
 #include "coord/route.h"
 #include "coord/scatter/primary_slots.h"
-#include "store/moving.h"
+#include "redis/command/server/cluster/cluster.h"
+#include "storage/store/moving.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -5,8 +5,7 @@
 #include "coord/scatter/scatter_gather.h"
 
 #include "base/hash.h"
-#include "command/notify.h"
-#include "command/txn/branch_format.h"
+#include "cluster/replication/host/sets.h"
 #include "coord/coord_link.h"
 #include "coord/forward.h"
 #include "coord/op.h"
@@ -24,9 +23,10 @@
 #include "coord/txn/finishing.h"
 #include "coord/txn/recovery.h"
 #include "coord/txn/transaction.h"
-#include "pubsub/hub.h"
-#include "replication/host/sets.h"
-#include "store/moving.h"
+#include "redis/command/notify.h"
+#include "redis/pubsub/hub.h"
+#include "storage/store/moving.h"
+#include "storage/txn/branch_format.h"
 
 enum {
     STEPS_MOST = 64, /* of a SCAN that finds nothing */

@@ -1,6 +1,6 @@
 #include "coord/scatter/split_writes.h"
 
-#include "replication/host/pause.h"
+#include "cluster/replication/host/pause.h"
 
 /* A part that is split again counts through its parent. */
 bool

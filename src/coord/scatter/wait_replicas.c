@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/number.h"
 #include "bus/wire.h"
+#include "cluster/replication/log/set.h"
 #include "coord/execute.h"
 #include "coord/one_set/waiting.h"
 #include "coord/op.h"
@@ -14,7 +15,6 @@
 #include "coord/scatter/parts.h"
 #include "coord/scatter/wait_track.h"
 #include "coord/state.h"
-#include "replication/log/set.h"
 
 /*
  * WAIT at a primary: count the followers that have reached the

@@ -2,12 +2,12 @@
 
 #include "base/number.h"
 #include "bus/wire.h"
+#include "cluster/replication/host/durable.h"
 #include "coord/execute.h"
 #include "coord/one_set/waiting.h"
 #include "coord/op.h"
 #include "coord/outcome.h"
 #include "coord/scatter/parts.h"
-#include "replication/host/durable.h"
 
 enum {
     FOR_EVER_MS = 1000 * 3600 * 24, /* stands for no timeout */

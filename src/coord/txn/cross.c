@@ -11,11 +11,6 @@
 #include "coord/txn/cross.h"
 
 #include "base/ticks.h"
-#include "command/acl/permit.h"
-#include "command/call_stats.h"
-#include "command/clock.h"
-#include "command/txn/nested.h"
-#include "command/txn/packed.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
@@ -41,7 +36,12 @@
 #include "coord/txn/cross_snapshot.h"
 #include "coord/txn/cross_stage.h"
 #include "coord/waits.h"
-#include "resp/reply_limit.h"
+#include "redis/command/acl/permit.h"
+#include "redis/command/call_stats.h"
+#include "redis/command/clock.h"
+#include "redis/command/txn/nested.h"
+#include "redis/command/txn/packed.h"
+#include "redis/resp/reply_limit.h"
 
 enum {
     FIBERS_KEPT = 256,

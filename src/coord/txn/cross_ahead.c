@@ -9,11 +9,11 @@
 #include "coord/txn/cross_ahead.h"
 
 #include "base/ticks.h"
-#include "command/txn/nested.h"
-#include "command/txn/packed.h"
 #include "coord/txn/cross_effects.h"
 #include "coord/txn/cross_plan.h"
 #include "coord/txn/cross_stage.h"
+#include "redis/command/txn/nested.h"
+#include "redis/command/txn/packed.h"
 
 enum {
     /* Fewer round trips are not worth the risk of a restart. */

@@ -1,8 +1,8 @@
 #include "coord/txn/cross_copies.h"
 
 #include "base/err.h"
-#include "command/outbox.h"
-#include "command/txn/trial.h"
+#include "redis/command/outbox.h"
+#include "redis/command/txn/trial.h"
 
 enum { COPY_BYTES_MAX = 4 << 20 }; /* of one transaction */
 enum { SPLIT_ARGS_MAX = 3 };       /* name, key and value */

@@ -1,12 +1,12 @@
 #include "coord/txn/cross_dry.h"
 
 #include "base/err.h"
-#include "command/outbox.h"
-#include "command/txn/packed.h"
 #include "coord/txn/cross_ahead.h"
 #include "coord/txn/cross_copies.h"
 #include "coord/txn/cross_short.h"
-#include "store/reclaim.h"
+#include "redis/command/outbox.h"
+#include "redis/command/txn/packed.h"
+#include "storage/store/reclaim.h"
 
 enum {
     DRY_RUNS_MAX = 2,

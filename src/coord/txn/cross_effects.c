@@ -4,8 +4,8 @@
  */
 #include "coord/txn/cross_effects.h"
 
-#include "command/notify.h"
-#include "pubsub/hub.h"
+#include "redis/command/notify.h"
+#include "redis/pubsub/hub.h"
 
 enum { COMPACT_FROM_BYTES = 256 * 1024, SIFT_FROM_BYTES = 8 * 1024 * 1024 };
 

@@ -1,13 +1,13 @@
 #include "coord/txn/cross_phases.h"
 
-#include "command/notify.h"
 #include "coord/one_set/waiting.h"
 #include "coord/quorum.h"
 #include "coord/txn/cross_request.h"
 #include "coord/txn/cross_short.h"
 #include "coord/txn/cross_stage.h"
 #include "coord/txn/finishing.h"
-#include "pubsub/hub.h"
+#include "redis/command/notify.h"
+#include "redis/pubsub/hub.h"
 #include "ring/slot.h"
 
 struct commit {

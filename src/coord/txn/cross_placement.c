@@ -1,10 +1,10 @@
 #include "coord/txn/cross_placement.h"
 
-#include "colocation/rules/learning.h"
+#include "cluster/topology/key_rules/learning.h"
 #include "coord/one_set/waiting.h"
 #include "coord/route.h"
 #include "coord/txn/cross_state.h"
-#include "store/moving.h"
+#include "storage/store/moving.h"
 
 /* Return true if one of the keys is held. */
 static bool

@@ -10,10 +10,6 @@
 #include "base/feature_level.h"
 #include "base/number.h"
 #include "base/ticks.h"
-#include "command/call_stats.h"
-#include "command/outbox.h"
-#include "command/txn/large_copy.h"
-#include "command/txn/span.h"
 #include "coord/one_set/waiting.h"
 #include "coord/txn/cross_commit.h"
 #include "coord/txn/cross_effects.h"
@@ -21,6 +17,10 @@
 #include "coord/txn/cross_preload.h"
 #include "coord/txn/cross_scan.h"
 #include "coord/txn/cross_stage.h"
+#include "redis/command/call_stats.h"
+#include "redis/command/outbox.h"
+#include "redis/command/txn/large_copy.h"
+#include "redis/command/txn/span.h"
 
 #include <stdio.h>
 

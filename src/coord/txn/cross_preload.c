@@ -15,7 +15,7 @@
 
 #include "base/ticks.h"
 #include "coord/txn/cross_request.h"
-#include "store/collections/preload.h"
+#include "storage/store/collections/preload.h"
 
 enum { TRANSFERS_MAX = 16, STARTS_MAX = 2, REFERENCES_MAX = 3 };
 

@@ -1,10 +1,10 @@
 #include "coord/txn/cross_scan.h"
 
 #include "base/glob.h"
-#include "command/data/scan.h"
 #include "coord/scatter/scan_window.h"
 #include "coord/txn/cross_stage.h"
-#include "store/moving.h"
+#include "redis/command/data/scan.h"
+#include "storage/store/moving.h"
 
 #include <stdlib.h>
 

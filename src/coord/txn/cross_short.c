@@ -1,8 +1,8 @@
 #include "coord/txn/cross_short.h"
 
 #include "base/feature_level.h"
+#include "cluster/replication/host/sets.h"
 #include "coord/one_set/stubs.h"
-#include "replication/host/sets.h"
 
 enum {
     ATTEMPTS_MAX = 2, /* later ones take leases, whose queues are fair */

@@ -1,11 +1,11 @@
 #include "coord/txn/cross_stage.h"
 
 #include "base/number.h"
-#include "command/clock.h"
 #include "coord/coord_link.h"
 #include "coord/txn/cross_copies.h"
 #include "coord/txn/cross_request.h"
 #include "coord/txn/cross_short.h"
+#include "redis/command/clock.h"
 
 /* What a round is to do. */
 struct stage_round {

@@ -3,11 +3,11 @@
 #include "base/err.h"
 #include "base/feature_level.h"
 #include "base/hash.h"
-#include "command/gates.h"
 #include "coord/coord_link.h"
 #include "coord/one_set/waiting.h"
 #include "coord/route.h"
 #include "coord/txn/participant.h"
+#include "redis/command/gates.h"
 
 /* Of any one buffer. A request must fit a frame. */
 #define BUFFER_BYTES_MAX ((size_t)1 << 30)

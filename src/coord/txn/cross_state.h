@@ -8,11 +8,11 @@
 #define COORD_TXN_CROSS_STATE_H
 
 #include "base/fiber.h"
-#include "command/txn/branch_format.h"
-#include "command/txn/nest.h"
 #include "coord/scatter/parts.h"
 #include "coord/state.h"
-#include "txn/key_set.h"
+#include "redis/command/txn/nest.h"
+#include "storage/txn/branch_format.h"
+#include "storage/txn/key_set.h"
 
 #define CROSS_NOWHERE UINT32_MAX
 

@@ -1,9 +1,9 @@
 #include "coord/txn/finishing.h"
 
-#include "command/txn/branch_format.h"
 #include "coord/one_set/waiting.h"
 #include "coord/route.h"
 #include "coord/txn/participant.h"
+#include "storage/txn/branch_format.h"
 
 void
 finishing_begin(struct coord *coord, struct parts *round, const struct op *exec,

@@ -1,10 +1,10 @@
 #include "coord/txn/key_locks.h"
 
-#include "command/txn/branch_format.h"
 #include "coord/execute.h"
 #include "coord/one_set/flush_step.h"
 #include "coord/one_set/waiting.h"
 #include "coord/waits.h"
+#include "storage/txn/branch_format.h"
 
 enum {
     CLAIM_MS = 50,       /* at least */

@@ -8,8 +8,8 @@
 #ifndef COORD_TXN_KEY_LOCKS_H
 #define COORD_TXN_KEY_LOCKS_H
 
+#include "cluster/replication/host/access.h"
 #include "coord/state.h"
-#include "replication/host/access.h"
 
 /* ---- With the sets' lock. `local` may be NULL. ---- */
 

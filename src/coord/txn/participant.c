@@ -1,8 +1,8 @@
 #include "coord/txn/participant.h"
 
 #include "base/chain.h"
-#include "command/gates.h"
-#include "command/txn/branch_format.h"
+#include "cluster/replication/host/execution.h"
+#include "cluster/replication/host/transactions.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/forward.h"
@@ -11,9 +11,9 @@
 #include "coord/route.h"
 #include "coord/txn/key_locks.h"
 #include "coord/txn/lease_queue.h"
-#include "replication/host/execution.h"
-#include "replication/host/transactions.h"
-#include "txn/saved_keys.h"
+#include "redis/command/gates.h"
+#include "storage/txn/branch_format.h"
+#include "storage/txn/saved_keys.h"
 
 enum { BRANCHES_MAX = 65536, SWEEP_MS = 100 };
 

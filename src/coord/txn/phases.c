@@ -1,13 +1,13 @@
 #include "coord/txn/phases.h"
 
+#include "cluster/replication/host/guard.h"
+#include "cluster/replication/host/pause.h"
+#include "cluster/replication/host/transactions.h"
 #include "coord/execute.h"
 #include "coord/one_set/parallel.h"
 #include "coord/txn/key_locks.h"
 #include "coord/waits.h"
-#include "replication/host/guard.h"
-#include "replication/host/pause.h"
-#include "replication/host/transactions.h"
-#include "txn/key_set.h"
+#include "storage/txn/key_set.h"
 
 enum {
     RECORDS_MAX = 1 << 18, /* of a set */

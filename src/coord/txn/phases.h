@@ -7,8 +7,8 @@
 #ifndef COORD_TXN_PHASES_H
 #define COORD_TXN_PHASES_H
 
-#include "command/txn/branch_format.h"
 #include "coord/state.h"
+#include "storage/txn/branch_format.h"
 
 static inline enum branch_phase
 phase_of(const struct cmd_call *call)

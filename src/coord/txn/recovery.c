@@ -4,12 +4,12 @@
  */
 #include "coord/txn/recovery.h"
 
-#include "command/txn/branch_format.h"
+#include "cluster/replication/host/transactions.h"
 #include "coord/one_set/flush_step.h"
 #include "coord/one_set/waiting.h"
 #include "coord/scatter/parts.h"
 #include "coord/txn/lease_queue.h"
-#include "replication/host/transactions.h"
+#include "storage/txn/branch_format.h"
 
 enum { ATTEMPTS_MAX = 1024, SWEEP_MS = 50, AGAIN_MS = 200 };
 

@@ -4,9 +4,6 @@
 #include "coord/txn/transaction.h"
 
 #include "base/feature_level.h"
-#include "command/call_stats.h"
-#include "command/txn/multi.h"
-#include "command/txn/packed.h"
 #include "config/settings.h"
 #include "coord/execute.h"
 #include "coord/keyed.h"
@@ -16,6 +13,9 @@
 #include "coord/scatter/parts.h"
 #include "coord/state.h"
 #include "coord/txn/cross.h"
+#include "redis/command/call_stats.h"
+#include "redis/command/txn/multi.h"
+#include "redis/command/txn/packed.h"
 
 #define ABORTED "EXECABORT Transaction discarded because of: "
 

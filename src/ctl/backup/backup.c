@@ -16,7 +16,7 @@
 #include "ctl/backup/sync.h"
 #include "ctl/migrate/export.h"
 #include "ctl/table.h"
-#include "store/collections/collection_view.h"
+#include "storage/store/collections/collection_view.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -10,7 +10,7 @@
 #ifndef CTL_BACKUP_BACKUP_H
 #define CTL_BACKUP_BACKUP_H
 
-#include "rdb/format.h"
+#include "storage/rdb/format.h"
 
 #define BACKUP_FILE "backup.rdb"
 #define BACKUP_AUX_TIME RDB_AUX_BACKUP

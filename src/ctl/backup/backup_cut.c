@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "ctl/migrate/pipeline.h"
 #include "ctl/wait.h"
-#include "os/process/clock.h"
+#include "system/os/process/clock.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -9,7 +9,7 @@
 #define CTL_BACKUP_FRAME_FILE_H
 
 #include "ctl/migrate/failure.h"
-#include "persist/extract.h"
+#include "storage/persist/extract.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,7 @@
 #include "ctl/peer.h"
 #include "ctl/table.h"
 #include "ctl/wait.h"
-#include "rdb/reader.h"
+#include "storage/rdb/reader.h"
 
 enum {
     CHUNK_BYTES = 64 * 1024,

@@ -7,7 +7,7 @@
 
 #include "ctl/migrate/failure.h"
 #include "ctl/migrate/meter.h"
-#include "rdb/item.h"
+#include "storage/rdb/item.h"
 
 /* Visit the backup's items. Returns false after setting the failure. */
 bool sync_read_backup(const struct ctl *ctl, rdb_visitor *visit, void *context,

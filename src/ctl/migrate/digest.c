@@ -2,9 +2,9 @@
 
 #include "base/hash.h"
 #include "ctl/wait.h"
-#include "rdb/module.h"
-#include "types/hll.h"
-#include "types/layout.h"
+#include "storage/rdb/module.h"
+#include "storage/types/hll.h"
+#include "storage/types/layout.h"
 
 /* A HyperLogLog's encoding and cached count can differ for equal registers. */
 static uint64_t

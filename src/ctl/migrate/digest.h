@@ -4,7 +4,7 @@
 #ifndef CTL_MIGRATE_DIGEST_H
 #define CTL_MIGRATE_DIGEST_H
 
-#include "rdb/item.h"
+#include "storage/rdb/item.h"
 
 /* Zeroed memory is an absent key. KEY starts again. */
 struct digest {

@@ -11,10 +11,10 @@
 #include "ctl/migrate/tally.h"
 #include "ctl/table.h"
 #include "ctl/wait.h"
-#include "os/disk/rdb_file.h"
-#include "rdb/crc64.h"
-#include "rdb/format.h"
-#include "rdb/writer.h"
+#include "storage/rdb/crc64.h"
+#include "storage/rdb/format.h"
+#include "storage/rdb/writer.h"
+#include "system/os/disk/rdb_file.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

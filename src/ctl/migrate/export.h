@@ -7,7 +7,7 @@
 #include "ctl/migrate/failure.h"
 #include "ctl/migrate/tally.h"
 #include "ctl/value.h"
-#include "rdb/item.h"
+#include "storage/rdb/item.h"
 
 struct export_source {
     /* Pass AUX items and keys to `write`. Both return false on failure. */

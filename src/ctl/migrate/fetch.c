@@ -5,7 +5,7 @@
 #include "ctl/migrate/fetch.h"
 
 #include "ctl/gather.h"
-#include "rdb/reader.h"
+#include "storage/rdb/reader.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 
 #include "ctl/migrate/key_list.h"
 #include "ctl/migrate/pipeline.h"
-#include "rdb/item.h"
+#include "storage/rdb/item.h"
 
 enum { FETCH_KEYS_MAX = 256 };
 

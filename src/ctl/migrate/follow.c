@@ -18,8 +18,8 @@
 #include "ctl/migrate/replay.h"
 #include "ctl/table.h"
 #include "ctl/wait.h"
-#include "object/limits.h"
-#include "resp/parse.h"
+#include "redis/resp/parse.h"
+#include "storage/object/limits.h"
 
 #include <inttypes.h>
 #include <stdio.h>

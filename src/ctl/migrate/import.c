@@ -6,8 +6,8 @@
 
 #include "ctl/migrate/directives.h"
 #include "ctl/table.h"
-#include "os/disk/rdb_file.h"
-#include "rdb/reader.h"
+#include "storage/rdb/reader.h"
+#include "system/os/disk/rdb_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -7,7 +7,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "os/process/process.h"
+#include "system/os/process/process.h"
 
 #include <stdlib.h>
 

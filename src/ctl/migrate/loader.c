@@ -2,8 +2,8 @@
 
 #include "ctl/migrate/meter.h"
 #include "ctl/wait.h"
-#include "object/limits.h"
-#include "types/bloom.h"
+#include "storage/object/limits.h"
+#include "storage/types/bloom.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -16,7 +16,7 @@
 
 #include "ctl/migrate/source.h"
 #include "ctl/migrate/tally.h"
-#include "rdb/writer.h"
+#include "storage/rdb/writer.h"
 
 #define LOADER_LOST_EXTRAS                                                     \
     "the target has no XNACK or XADD IDMP: released entries now belong to "    \

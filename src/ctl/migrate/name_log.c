@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "ctl/migrate/spool.h"
-#include "rdb/input.h"
+#include "storage/rdb/input.h"
 
 #include <errno.h>
 #include <unistd.h>

@@ -5,7 +5,7 @@
 #define CTL_MIGRATE_NAME_LOG_H
 
 #include "ctl/migrate/fetch.h"
-#include "rdb/output.h"
+#include "storage/rdb/output.h"
 
 struct name_log {
     struct failure *failure;

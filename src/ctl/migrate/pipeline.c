@@ -3,7 +3,7 @@
 #include "base/number.h"
 #include "ctl/migrate/meter.h"
 #include "ctl/wait.h"
-#include "object/limits.h"
+#include "storage/object/limits.h"
 
 #include <stdio.h>
 

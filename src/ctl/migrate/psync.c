@@ -14,7 +14,7 @@
 #include "ctl/migrate/psync.h"
 
 #include "ctl/wait.h"
-#include "rdb/reader.h"
+#include "storage/rdb/reader.h"
 
 #include <inttypes.h>
 #include <stdio.h>

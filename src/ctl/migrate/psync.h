@@ -11,7 +11,7 @@
 #include "ctl/migrate/source.h"
 #include "ctl/migrate/spool.h"
 #include "ctl/peer.h"
-#include "rdb/item.h"
+#include "storage/rdb/item.h"
 
 enum { PSYNC_ID_BYTES = 40, PSYNC_CHUNK_BYTES = 64 * 1024 };
 

@@ -6,7 +6,7 @@
 #define CTL_MIGRATE_SHADOW_H
 
 #include "ctl/migrate/key_list.h"
-#include "rdb/item.h"
+#include "storage/rdb/item.h"
 
 #include <sys/queue.h>
 

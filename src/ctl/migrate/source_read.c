@@ -10,8 +10,8 @@
 #include "ctl/migrate/source_read.h"
 
 #include "base/number.h"
-#include "object/limits.h"
-#include "rdb/reader.h"
+#include "storage/object/limits.h"
+#include "storage/rdb/reader.h"
 
 #include <stdlib.h>
 

@@ -5,7 +5,7 @@
 #define CTL_MIGRATE_TALLY_H
 
 #include "ctl/json.h"
-#include "object/value_type.h"
+#include "storage/object/value_type.h"
 
 struct tally {
     uint64_t keys[VALUE_TYPE_COUNT]; /* by enum value_type */

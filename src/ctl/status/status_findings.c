@@ -1,8 +1,8 @@
 #include "ctl/status/status_findings.h"
 
+#include "cluster/diagnosis/advice.h"
 #include "ctl/status/status_settings.h"
 #include "ctl/table.h"
-#include "diagnosis/advice.h"
 
 enum { DEFAULT_PORT = 6379 };
 

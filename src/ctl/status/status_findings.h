@@ -4,8 +4,8 @@
 #ifndef CTL_STATUS_STATUS_FINDINGS_H
 #define CTL_STATUS_STATUS_FINDINGS_H
 
+#include "cluster/diagnosis/verdict.h"
 #include "ctl/gather.h"
-#include "diagnosis/verdict.h"
 
 /* The node-name of a row of KULA.NODES, or "node 3" if it has none. */
 struct verdict_text status_findings_label(const redisReply *row);

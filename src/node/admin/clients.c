@@ -15,13 +15,13 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "blocked/blocked.h"
-#include "command/server/connection/client_filter.h"
-#include "command/server/connection/client_line.h"
-#include "command/server/ring/view_merge.h"
 #include "coord/coord.h"
 #include "node/inside.h"
-#include "resp/reply_limit.h"
+#include "node/services/blocked/blocked.h"
+#include "redis/command/server/connection/client_filter.h"
+#include "redis/command/server/connection/client_line.h"
+#include "redis/command/server/ring/view_merge.h"
+#include "redis/resp/reply_limit.h"
 
 #include <stdlib.h>
 

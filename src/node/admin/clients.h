@@ -4,8 +4,8 @@
 #ifndef NODE_ADMIN_CLIENTS_H
 #define NODE_ADMIN_CLIENTS_H
 
-#include "service/host.h"
-#include "service/mail.h"
+#include "node/services/service/host.h"
+#include "node/services/service/mail.h"
 
 /* CLIENT LIST or KILL, with copies of all that the query borrows. */
 struct clients_job {

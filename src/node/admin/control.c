@@ -1,10 +1,10 @@
 /*
  * Dispatch the ring management commands to their handlers.
  */
-#include "service/control.h"
+#include "node/services/service/control.h"
 
-#include "backup/rdb_sync.h"
-#include "service/api.h"
+#include "node/services/backup/rdb_sync.h"
+#include "node/services/service/api.h"
 
 static const struct {
     const char *name;

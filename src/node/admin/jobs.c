@@ -3,10 +3,10 @@
  */
 #include "node/admin/jobs.h"
 
-#include "command/server/admin.h"
+#include "node/services/service/api.h"
+#include "node/services/service/control.h"
 #include "node/sets_host.h"
-#include "service/api.h"
-#include "service/control.h"
+#include "redis/command/server/admin.h"
 
 /* As of the last tick. The ring lock guards it. */
 static struct transfer_progress *

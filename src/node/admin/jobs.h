@@ -4,7 +4,7 @@
 #ifndef NODE_ADMIN_JOBS_H
 #define NODE_ADMIN_JOBS_H
 
-#include "service/service.h"
+#include "node/services/service/service.h"
 
 struct transfer_progress {
     uint32_t slots_done, slots_left; /* no transfer runs if none are left */

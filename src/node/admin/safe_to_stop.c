@@ -9,15 +9,15 @@
  */
 #include "base/number.h"
 #include "bus/secrets.h"
-#include "diagnosis/impact.h"
-#include "member/layout.h"
+#include "cluster/diagnosis/impact.h"
+#include "cluster/member/layout.h"
+#include "cluster/replication/host/sets.h"
+#include "cluster/topology/stop_permit.h"
+#include "cluster/topology/topology.h"
 #include "node/links/bus.h"
 #include "node/reports/mistakes.h"
-#include "replication/host/sets.h"
-#include "service/api.h"
-#include "service/control.h"
-#include "topology/stop_permit.h"
-#include "topology/topology.h"
+#include "node/services/service/api.h"
+#include "node/services/service/control.h"
 
 #include <inttypes.h>
 #include <stdio.h>

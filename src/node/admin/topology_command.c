@@ -6,19 +6,19 @@
  * APPLY replies with the plan as soon as the vote has started. STATUS on the
  * same node then shows the vote's outcome.
  */
-#include "autoscale/scaler.h"
 #include "base/err.h"
 #include "base/number.h"
-#include "member/layout.h"
+#include "cluster/member/layout.h"
+#include "cluster/topology/gauges.h"
+#include "cluster/topology/topology.h"
 #include "node/links/bus.h"
 #include "node/reports/findings.h"
+#include "node/services/autoscale/scaler.h"
+#include "node/services/service/api.h"
+#include "node/services/service/control.h"
+#include "node/services/settings/primaries.h"
+#include "node/services/settings/quorums.h"
 #include "node/topology_host.h"
-#include "service/api.h"
-#include "service/control.h"
-#include "settings/primaries.h"
-#include "settings/quorums.h"
-#include "topology/gauges.h"
-#include "topology/topology.h"
 
 #include <stdio.h>
 

@@ -5,7 +5,7 @@
 
 #include "bus/busy.h"
 #include "node/links/bus.h"
-#include "service/api.h"
+#include "node/services/service/api.h"
 
 void
 busy_peer_heard(struct worker *worker, const struct link *link)

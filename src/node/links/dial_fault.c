@@ -1,7 +1,7 @@
 #include "node/links/dial_fault.h"
 
 #include "node/links/bus.h"
-#include "service/api.h"
+#include "node/services/service/api.h"
 
 #include <stdio.h>
 

@@ -3,9 +3,9 @@
 #include "bus/secrets.h"
 #include "bus/wire.h"
 #include "node/links/bus.h"
-#include "service/api.h"
-#include "settings/access.h"
-#include "settings/feature.h"
+#include "node/services/service/api.h"
+#include "node/services/settings/access.h"
+#include "node/services/settings/feature.h"
 
 void
 features_send(struct worker *worker, struct bus_link *link)

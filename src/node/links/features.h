@@ -4,7 +4,7 @@
 #ifndef NODE_LINKS_FEATURES_H
 #define NODE_LINKS_FEATURES_H
 
-#include "service/service.h"
+#include "node/services/service/service.h"
 
 struct bus_link;
 

@@ -1,8 +1,8 @@
 #include "node/messages/letters.h"
 
-#include "blocked/wakeups.h"
 #include "node/services.h"
-#include "service/api.h"
+#include "node/services/blocked/wakeups.h"
+#include "node/services/service/api.h"
 
 void
 letters_read(struct worker *worker, struct bytes letters)

@@ -4,7 +4,7 @@
 #ifndef NODE_MESSAGES_LETTERS_H
 #define NODE_MESSAGES_LETTERS_H
 
-#include "service/mail.h"
+#include "node/services/service/mail.h"
 
 void letters_read(struct worker *worker, struct bytes letters);
 /* Post the turn's letters and wake-ups, and read the worker's own. */

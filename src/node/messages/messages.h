@@ -1,6 +1,6 @@
 /*
  * messages.h - connect a worker to the hub: Pub/Sub, keyspace events and
- * client tracking. src/pubsub/README describes the protocol.
+ * client tracking. src/redis/pubsub/README describes the protocol.
  */
 #ifndef NODE_MESSAGES_MESSAGES_H
 #define NODE_MESSAGES_MESSAGES_H

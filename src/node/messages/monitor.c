@@ -15,12 +15,12 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "command/server/admin.h"
-#include "command/server/ring/view.h"
-#include "command/server/stats/slowlog.h"
 #include "coord/coord.h"
 #include "node/inside.h"
-#include "resp/count.h"
+#include "redis/command/server/admin.h"
+#include "redis/command/server/ring/view.h"
+#include "redis/command/server/stats/slowlog.h"
+#include "redis/resp/count.h"
 
 #include <inttypes.h>
 

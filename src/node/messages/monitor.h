@@ -4,7 +4,7 @@
 #ifndef NODE_MESSAGES_MONITOR_H
 #define NODE_MESSAGES_MONITOR_H
 
-#include "service/service.h"
+#include "node/services/service/service.h"
 
 void monitor_feed(struct cmd_call *call);
 void monitor_show(void *worker, struct bytes line); /* on all workers */

@@ -1,17 +1,17 @@
 #include "node/messages/queries.h"
 
 #include "base/memory.h"
-#include "command/server/info/info_keyspace.h"
-#include "command/server/info/key_census.h"
-#include "command/txn/nested.h"
 #include "node/links/bus.h"
 #include "node/reports/observe.h"
+#include "node/services/sentinel/sentinel_host.h"
+#include "node/services/service/api.h"
+#include "node/services/settings/catalog_sync.h"
+#include "node/services/settings/config_set.h"
 #include "node/view/part.h"
-#include "script/sharing.h"
-#include "sentinel/sentinel_host.h"
-#include "service/api.h"
-#include "settings/catalog_sync.h"
-#include "settings/config_set.h"
+#include "redis/command/server/info/info_keyspace.h"
+#include "redis/command/server/info/key_census.h"
+#include "redis/command/txn/nested.h"
+#include "redis/script/sharing.h"
 
 /* Beyond these, a query is sent where it can be, but nobody waits for it. */
 enum { OPEN_MAX = 4096, OPEN_BYTES_MAX = 64 << 20 };

@@ -10,9 +10,9 @@
 #define NODE_MESSAGES_QUERIES_H
 
 #include "base/chain.h"
-#include "command/peer_query.h"
-#include "service/mail.h"
-#include "service/service.h"
+#include "node/services/service/mail.h"
+#include "node/services/service/service.h"
+#include "redis/command/peer_query.h"
 
 struct exchange;
 

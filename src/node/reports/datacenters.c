@@ -4,11 +4,11 @@
 #include "node/reports/datacenters.h"
 
 #include "base/memory.h"
-#include "command/server/admin.h"
+#include "cluster/replication/host/lag.h"
+#include "cluster/replication/host/summary.h"
 #include "node/links/bus.h"
-#include "replication/host/lag.h"
-#include "replication/host/summary.h"
-#include "service/api.h"
+#include "node/services/service/api.h"
+#include "redis/command/server/admin.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -9,8 +9,8 @@
 #define NODE_REPORTS_DATACENTERS_H
 
 #include "base/buf.h"
+#include "node/services/service/service.h"
 #include "ring/map.h"
-#include "service/service.h"
 
 struct reply;
 struct ring;

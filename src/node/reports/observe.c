@@ -1,11 +1,11 @@
 #include "node/reports/observe.h"
 
 #include "base/ticks.h"
-#include "command/acl/login.h"
 #include "node/messages/queries.h"
-#include "service/api.h"
-#include "service/mail.h"
-#include "service/own_call.h"
+#include "node/services/service/api.h"
+#include "node/services/service/mail.h"
+#include "node/services/service/own_call.h"
+#include "redis/command/acl/login.h"
 
 enum {
     GATHER_MS = 1000,

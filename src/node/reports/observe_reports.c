@@ -1,11 +1,11 @@
 /*
  * Runs the commands whose replies make up one node's part of an observation.
  */
-#include "service/api.h"
+#include "node/services/service/api.h"
 
 #include "node/reports/findings.h"
 #include "node/reports/observe.h"
-#include "service/own_call.h"
+#include "node/services/service/own_call.h"
 
 enum { WORDS_MAX = 9 };
 

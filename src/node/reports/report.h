@@ -5,7 +5,7 @@
 #ifndef NODE_REPORTS_REPORT_H
 #define NODE_REPORTS_REPORT_H
 
-#include "command/command.h"
+#include "redis/command/command.h"
 
 /* cmd_host.ring; any worker. */
 void report_ring(struct cmd_call *call, enum cmd_ring_report what);

@@ -1,11 +1,11 @@
 #include "node/reports/timing.h"
 
+#include "cluster/replication/host/sets.h"
 #include "coord/waits.h"
 #include "node/links/bus.h"
 #include "node/links/round_trips.h"
-#include "replication/host/sets.h"
-#include "service/api.h"
-#include "store/replicate.h"
+#include "node/services/service/api.h"
+#include "storage/store/replicate.h"
 
 #include <inttypes.h>
 

@@ -1,11 +1,11 @@
 #include "node/reports/vitals.h"
 
-#include "command/server/admin.h"
-#include "command/server/stats/latency.h"
 #include "node/links/round_trips.h"
 #include "node/reports/timing.h"
+#include "node/services/service/api.h"
 #include "node/storage/disk_limit.h"
-#include "service/api.h"
+#include "redis/command/server/admin.h"
+#include "redis/command/server/stats/latency.h"
 
 #include <inttypes.h>
 

@@ -9,7 +9,7 @@
 #define NODE_REPORTS_VITALS_H
 
 #include "node/node.h"
-#include "service/service.h"
+#include "node/services/service/service.h"
 
 /* Write the map `vitals` of KULA.STATUS, or the same as lines of INFO. */
 void vitals_reply(const struct node *node, struct reply *reply);

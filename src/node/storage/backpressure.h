@@ -9,7 +9,7 @@
 #ifndef NODE_STORAGE_BACKPRESSURE_H
 #define NODE_STORAGE_BACKPRESSURE_H
 
-#include "log/log.h"
+#include "storage/log/log.h"
 
 enum {
     BACKPRESSURE_DRAIN_MS = 1000,    /* earlier writes still arrive */

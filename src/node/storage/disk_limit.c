@@ -22,15 +22,15 @@
  */
 #include "node/storage/disk_limit.h"
 
-#include "command/server/info/info.h"
-#include "command/server/save.h"
-#include "command/server/save_rules.h"
-#include "log/room.h"
+#include "cluster/replication/host/sets.h"
 #include "node/evict.h"
 #include "node/inside.h"
-#include "replication/host/sets.h"
-#include "store/reclaim.h"
-#include "store/tier.h"
+#include "redis/command/server/info/info.h"
+#include "redis/command/server/save.h"
+#include "redis/command/server/save_rules.h"
+#include "storage/log/room.h"
+#include "storage/store/reclaim.h"
+#include "storage/store/tier.h"
 
 enum {
     SEGMENTS_LEAST = 32, /* that the log should have */

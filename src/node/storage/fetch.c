@@ -17,12 +17,12 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "cluster/replication/host/storage.h"
 #include "coord/coord.h"
 #include "node/node.h"
-#include "persist/cold_reads.h"
-#include "replication/host/storage.h"
-#include "service/api.h"
-#include "store/collections/cold_collection.h"
+#include "node/services/service/api.h"
+#include "storage/persist/cold_reads.h"
+#include "storage/store/collections/cold_collection.h"
 
 enum {
     TRIES_MAX = 3, /* then the command reads by itself: memory is too short for

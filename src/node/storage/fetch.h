@@ -4,7 +4,7 @@
 #ifndef NODE_STORAGE_FETCH_H
 #define NODE_STORAGE_FETCH_H
 
-#include "service/service.h"
+#include "node/services/service/service.h"
 
 bool host_fetch(struct cmd_call *call, const struct store_key *key,
                 const struct disk_extent *away);

@@ -6,9 +6,9 @@
 #include "node/inside.h"
 
 #include "base/memory.h"
-#include "command/notify.h"
-#include "persist/journal.h"
-#include "store/reclaim.h"
+#include "redis/command/notify.h"
+#include "storage/persist/journal.h"
+#include "storage/store/reclaim.h"
 
 struct flush {
     struct flush *next;

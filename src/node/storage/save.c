@@ -1,13 +1,13 @@
 #include "node/storage/save.h"
 
 #include "base/log_line.h"
-#include "command/server/save.h"
-#include "command/server/save_rules.h"
+#include "cluster/replication/host/sets.h"
 #include "config/choices.h"
+#include "node/services/service/api.h"
+#include "node/services/service/control.h"
 #include "node/stop.h"
-#include "replication/host/sets.h"
-#include "service/api.h"
-#include "service/control.h"
+#include "redis/command/server/save.h"
+#include "redis/command/server/save_rules.h"
 
 enum { ASK_AGAIN_MS = 5000 };
 

@@ -14,8 +14,8 @@
 #ifndef NODE_STORAGE_SAVE_H
 #define NODE_STORAGE_SAVE_H
 
-#include "command/command.h"
-#include "service/service.h"
+#include "node/services/service/service.h"
+#include "redis/command/command.h"
 
 /* Return true if the saved membership has other members. Call it before the
  * workers run. */

@@ -7,7 +7,7 @@
 #ifndef NODE_STORAGE_WAIT_SYNC_H
 #define NODE_STORAGE_WAIT_SYNC_H
 
-#include "command/command.h"
+#include "redis/command/command.h"
 
 struct worker;
 

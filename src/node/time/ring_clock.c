@@ -4,7 +4,7 @@
  */
 #include "node/time/ring_clock.h"
 
-#include "store/stamp_time.h"
+#include "storage/store/stamp_time.h"
 
 enum {
     GUESS_AFTER_MS = 2000, /* every live member has been dialled by then */

@@ -1,7 +1,7 @@
 #include "node/time/ring_time.h"
 
 #include "node/inside.h"
-#include "store/stamp_time.h"
+#include "storage/store/stamp_time.h"
 
 enum { LEAD_UNIT_MS = 10 * 1000 }; /* a decaying lead is rarely saved */
 

@@ -3,11 +3,11 @@
 #include "base/feature_level.h"
 #include "base/memory.h"
 #include "bus/busy.h"
-#include "command/clock.h"
+#include "cluster/replication/host/sets.h"
 #include "node/inside.h"
 #include "node/time/clock_frame.h"
-#include "replication/host/sets.h"
-#include "store/stamp_time.h"
+#include "redis/command/clock.h"
+#include "storage/store/stamp_time.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,9 +1,9 @@
 #include "node/view/config_order.h"
 
-#include "command/server/admin.h"
+#include "node/services/service/api.h"
 #include "node/time/ring_time.h"
 #include "node/view/part.h"
-#include "service/api.h"
+#include "redis/command/server/admin.h"
 
 struct config_order {
     /* Its holder may wait for all slots, so EXEC must never take it. */

@@ -8,8 +8,8 @@
 #ifndef NODE_VIEW_CONFIG_ORDER_H
 #define NODE_VIEW_CONFIG_ORDER_H
 
-#include "command/command.h"
-#include "service/service.h"
+#include "node/services/service/service.h"
+#include "redis/command/command.h"
 
 /* Turn a PART_RUN question, which has run here, into PART_CONFIG. */
 void config_order_stamp(struct worker *worker, struct buf *question);

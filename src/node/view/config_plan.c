@@ -4,8 +4,8 @@
  */
 #include "node/view/config_plan.h"
 
+#include "node/services/settings/agreed.h"
 #include "node/view/part.h"
-#include "settings/agreed.h"
 
 /* Addresses, paths, zones and certificates. */
 static bool

@@ -4,7 +4,7 @@
 #ifndef NODE_VIEW_CONFIG_PLAN_H
 #define NODE_VIEW_CONFIG_PLAN_H
 
-#include "command/command.h"
+#include "redis/command/command.h"
 
 /* The questions of a relay's rounds (part.h). An empty one is skipped. */
 struct relay_plan {

@@ -1,12 +1,12 @@
 #include "node/view/part.h"
 
 #include "base/err.h"
-#include "command/reply_size.h"
 #include "node/admin/clients.h"
 #include "node/messages/monitor.h"
+#include "node/services/service/api.h"
 #include "node/view/config_order.h"
-#include "resp/reply_limit.h"
-#include "service/api.h"
+#include "redis/command/reply_size.h"
+#include "redis/resp/reply_limit.h"
 
 /* Stands for the client at the asking node. */
 struct guest {

@@ -10,8 +10,8 @@
 #ifndef NODE_VIEW_PART_H
 #define NODE_VIEW_PART_H
 
-#include "command/command.h"
-#include "service/mail.h"
+#include "node/services/service/mail.h"
+#include "redis/command/command.h"
 
 /* The numbers are part of the bus format. */
 enum part_step {

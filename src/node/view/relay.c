@@ -13,20 +13,20 @@
 
 #include "base/feature_level.h"
 #include "base/memory.h"
-#include "command/call_stats.h"
-#include "command/reply_size.h"
-#include "command/server/ring/view.h"
-#include "command/server/ring/view_merge.h"
 #include "node/admin/clients.h"
 #include "node/links/bus.h"
 #include "node/messages/monitor.h"
 #include "node/messages/queries.h"
+#include "node/services/service/api.h"
 #include "node/view/config_order.h"
 #include "node/view/config_plan.h"
 #include "node/view/part.h"
-#include "resp/count.h"
-#include "resp/reply_limit.h"
-#include "service/api.h"
+#include "redis/command/call_stats.h"
+#include "redis/command/reply_size.h"
+#include "redis/command/server/ring/view.h"
+#include "redis/command/server/ring/view_merge.h"
+#include "redis/resp/count.h"
+#include "redis/resp/reply_limit.h"
 
 enum {
     READ_MS = 1000,

@@ -9,7 +9,7 @@
 #ifndef NODE_VIEW_RELAY_H
 #define NODE_VIEW_RELAY_H
 
-#include "command/command.h"
+#include "redis/command/command.h"
 
 struct worker;
 

@@ -1,9 +1,9 @@
 #include "sim/stories/coord_probe.h"
 
+#include "cluster/replication/host/state.h"
 #include "coord/coord_link.h"
 #include "coord/txn/cross.h"
 #include "node/inside.h"
-#include "replication/host/state.h"
 
 uint64_t
 coord_probe_ops_used(const struct coord *coord)

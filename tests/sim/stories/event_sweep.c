@@ -6,7 +6,7 @@
  */
 #include "sim/stories/pubsub_client.h"
 
-#include "command/notify_rules.h"
+#include "redis/command/notify_rules.h"
 #include "sim/stories/memory_sweep_rows.h"
 #include "sim/threads.h"
 

@@ -6,9 +6,9 @@
 #include "sim/stories/story.h"
 
 #include "base/memory.h"
-#include "replication/host/sets.h"
-#include "store/lookup.h"
-#include "store/tier.h"
+#include "cluster/replication/host/sets.h"
+#include "storage/store/lookup.h"
+#include "storage/store/tier.h"
 
 #include <errno.h>
 #include <inttypes.h>

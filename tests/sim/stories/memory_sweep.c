@@ -7,9 +7,9 @@
  */
 #include "sim/stories/story.h"
 
-#include "command/command.h"
+#include "redis/command/command.h"
 #include "sim/stories/memory_sweep_rows.h"
-#include "store/compression/compression.h"
+#include "storage/store/compression/compression.h"
 
 #include <strings.h>
 

@@ -3,7 +3,7 @@
  */
 #include "sim/stories/pubsub_client.h"
 
-#include "pubsub/feed.h"
+#include "redis/pubsub/feed.h"
 
 #define SCRIPT(channel)                                                        \
     "EVAL \"return redis.call('PUBLISH', '" channel                            \

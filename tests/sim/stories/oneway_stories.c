@@ -5,8 +5,8 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "store/collections/collection_view.h"
-#include "store/write_context.h"
+#include "storage/store/collections/collection_view.h"
+#include "storage/store/write_context.h"
 #include "unit/store/collections.h"
 
 struct story {

@@ -1,8 +1,8 @@
 /*
  * Scripted scenarios of ordered replication on whole nodes.
  */
+#include "cluster/replication/host/state.h"
 #include "node/inside.h"
-#include "replication/host/state.h"
 #include "sim/ordered_world.h"
 #include "sim/stories/story.h"
 

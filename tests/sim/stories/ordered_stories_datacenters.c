@@ -2,8 +2,8 @@
  * Ordered replication in two data centres, 80 ms apart. The even nodes are in
  * dc1, which is the home, and the odd ones in dc2.
  */
+#include "cluster/replication/host/sets.h"
 #include "node/inside.h"
-#include "replication/host/sets.h"
 #include "sim/ordered_world.h"
 #include "sim/stories/story.h"
 

@@ -1,10 +1,10 @@
 /*
  * Scripted scenarios of writes without a quorum of owners.
  */
-#include "replication/host/access.h"
+#include "cluster/replication/host/access.h"
 #include "sim/ordered_world.h"
 #include "sim/stories/story.h"
-#include "store/eviction/pressure.h"
+#include "storage/store/eviction/pressure.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,13 +1,13 @@
 /*
  * Scripted scenarios of ordered replication with commit logs.
  */
+#include "cluster/replication/host/state.h"
 #include "coord/coord.h"
 #include "node/inside.h"
-#include "replication/host/state.h"
 #include "sim/inside.h"
 #include "sim/ordered_world.h"
 #include "sim/stories/story.h"
-#include "store/overwrite.h"
+#include "storage/store/overwrite.h"
 
 #include <errno.h>
 #include <stdio.h>

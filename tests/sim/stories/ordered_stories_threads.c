@@ -3,11 +3,11 @@
  * Connection i of a node belongs to worker i, modulo their number.
  */
 #include "base/lock_order.h"
-#include "replication/host/state.h"
+#include "cluster/replication/host/state.h"
 #include "sim/ordered_world.h"
 #include "sim/stories/story.h"
-#include "store/lookup.h"
-#include "store/tier.h"
+#include "storage/store/lookup.h"
+#include "storage/store/tier.h"
 
 #include <stdio.h>
 

@@ -4,8 +4,8 @@
 #include "sim/stories/story.h"
 
 #include "base/memory.h"
-#include "replication/host/access.h"
-#include "store/state.h"
+#include "cluster/replication/host/access.h"
+#include "storage/store/state.h"
 
 #define FOUR(text) text text text text
 

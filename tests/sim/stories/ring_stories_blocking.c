@@ -3,8 +3,8 @@
  */
 #include "sim/stories/story.h"
 
-#include "pubsub/waiters.h"
-#include "store/replicate.h"
+#include "redis/pubsub/waiters.h"
+#include "storage/store/replicate.h"
 
 #include <stdio.h>
 #include <stdlib.h>

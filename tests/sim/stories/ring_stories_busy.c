@@ -4,8 +4,8 @@
 #include "sim/stories/story.h"
 
 #include "bus/busy.h"
-#include "member/layout.h"
-#include "member/ring_view.h"
+#include "cluster/member/layout.h"
+#include "cluster/member/ring_view.h"
 
 enum { NODES = 3, STEP_MS = 10, SLOW_MS = 10 * 1000 };
 

@@ -1,13 +1,13 @@
 /*
  * The ring's time (src/node/time/README). clock_swarm.c has the common cases.
  */
+#include "cluster/replication/host/lean/lean_state.h"
+#include "cluster/replication/host/state.h"
 #include "node/inside.h"
-#include "replication/host/lean/lean_state.h"
-#include "replication/host/state.h"
 #include "sim/drift.h"
 #include "sim/inside.h"
 #include "sim/stories/story.h"
-#include "store/shed.h"
+#include "storage/store/shed.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,9 +4,9 @@
 #include "sim/stories/story.h"
 
 #include "base/rng.h"
-#include "store/collections/cold_collection.h"
-#include "store/lookup.h"
-#include "store/tier.h"
+#include "storage/store/collections/cold_collection.h"
+#include "storage/store/lookup.h"
+#include "storage/store/tier.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
  * Two-phase commit. A transaction writes {a} and {b}, whose sets share no more
  * than one node. It writes more to {a}, so that set decides.
  */
-#include "replication/host/state.h"
+#include "cluster/replication/host/state.h"
 #include "sim/stories/story.h"
 
 #include <stdio.h>

@@ -1,18 +1,18 @@
 /*
  * `replicas auto`: its choices, its quorums, and the writes that wait for it.
  */
-#include "autoscale/load_meter.h"
-#include "member/layout.h"
+#include "cluster/member/layout.h"
+#include "cluster/replication/host/state.h"
+#include "cluster/topology/gauges.h"
+#include "cluster/topology/topology.h"
 #include "node/inside.h"
-#include "replication/host/state.h"
+#include "node/services/autoscale/load_meter.h"
 #include "sim/inside.h"
 #include "sim/stories/story.h"
-#include "store/compression/compression.h"
-#include "store/eviction/pressure.h"
-#include "store/replicate.h"
+#include "storage/store/compression/compression.h"
+#include "storage/store/eviction/pressure.h"
+#include "storage/store/replicate.h"
 #include "support/scaled.h"
-#include "topology/gauges.h"
-#include "topology/topology.h"
 
 #include <stdio.h>
 

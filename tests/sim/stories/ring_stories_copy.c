@@ -1,10 +1,10 @@
 /*
  * RENAME and COPY of a collection that is sent and logged in pieces.
  */
-#include "replication/host/sets.h"
+#include "cluster/replication/host/sets.h"
 #include "sim/stories/story.h"
-#include "store/collections/preload.h"
-#include "store/state.h"
+#include "storage/store/collections/preload.h"
+#include "storage/store/state.h"
 
 #include <stdio.h>
 

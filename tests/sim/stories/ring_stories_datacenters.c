@@ -4,8 +4,8 @@
  */
 #include "sim/stories/story.h"
 
+#include "cluster/replication/host/sets.h"
 #include "node/inside.h"
-#include "replication/host/sets.h"
 
 #include <stdio.h>
 #include <stdlib.h>

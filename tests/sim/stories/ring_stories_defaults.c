@@ -3,7 +3,7 @@
  */
 #include "sim/stories/story.h"
 
-#include "member/ring_view.h"
+#include "cluster/member/ring_view.h"
 
 #define OK "+OK\r\n"
 

@@ -3,7 +3,7 @@
  */
 #include "sim/stories/story.h"
 
-#include "replication/host/state.h"
+#include "cluster/replication/host/state.h"
 
 enum { NODES = 5, DELAY_MS = 20 };
 

@@ -6,9 +6,9 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "store/eviction/pressure.h"
-#include "store/replicate.h"
-#include "store/state.h"
+#include "storage/store/eviction/pressure.h"
+#include "storage/store/replicate.h"
+#include "storage/store/state.h"
 #include "support/scaled.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
  * may be absent afterwards, but must not have the other side's older values.
  */
 #include "sim/stories/story.h"
-#include "store/state.h"
+#include "storage/store/state.h"
 
 #include <stdio.h>
 

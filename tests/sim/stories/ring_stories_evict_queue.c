@@ -4,7 +4,7 @@
  */
 #include "sim/stories/story.h"
 
-#include "store/replicate.h"
+#include "storage/store/replicate.h"
 
 #include <stdio.h>
 

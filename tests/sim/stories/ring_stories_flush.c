@@ -3,7 +3,7 @@
  * on all nodes read old keys, and write pairs of new keys in transactions or
  * single ones.
  */
-#include "replication/host/state.h"
+#include "cluster/replication/host/state.h"
 #include "sim/stories/story.h"
 
 #include <stdio.h>

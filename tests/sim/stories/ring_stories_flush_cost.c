@@ -2,7 +2,7 @@
  * A flush leaves empty slots and other databases alone, and still outdates the
  * provisional writes before it.
  */
-#include "replication/host/state.h"
+#include "cluster/replication/host/state.h"
 #include "sim/stories/story.h"
 
 enum { NODES = 5, KEYS = 32, SEED = 2000000001, DETECTION_MS = 9000 };

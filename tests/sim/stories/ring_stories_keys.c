@@ -2,7 +2,7 @@
  * Stories of keys: what counters, deletes, floors, clocks and commands over
  * several keys may do to each other.
  */
-#include "replication/host/sets.h"
+#include "cluster/replication/host/sets.h"
 #include "sim/stories/story.h"
 #include "support/scaled.h"
 

@@ -3,8 +3,8 @@
  */
 #include "sim/stories/story.h"
 
+#include "cluster/replication/host/sets.h"
 #include "node/inside.h"
-#include "replication/host/sets.h"
 
 #include <stdio.h>
 

@@ -4,8 +4,8 @@
  */
 #include "sim/stories/story.h"
 
-#include "replication/host/lean/lean_state.h"
-#include "store/tier.h"
+#include "cluster/replication/host/lean/lean_state.h"
+#include "storage/store/tier.h"
 
 #include <stdio.h>
 

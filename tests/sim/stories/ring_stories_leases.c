@@ -3,9 +3,9 @@
  */
 #include "sim/stories/story.h"
 
+#include "cluster/replication/host/read_leases.h"
 #include "coord/coord.h"
 #include "node/inside.h"
-#include "replication/host/read_leases.h"
 
 #include <stdio.h>
 

@@ -5,7 +5,7 @@
 #include "sim/stories/story.h"
 #include "support/scaled.h"
 
-#include "store/replicate.h"
+#include "storage/store/replicate.h"
 
 #include <stdio.h>
 

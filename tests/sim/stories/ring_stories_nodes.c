@@ -1,7 +1,7 @@
 /*
  * Stories of nodes: joins, stand-ins, numbers, links that come and go.
  */
-#include "replication/host/sets.h"
+#include "cluster/replication/host/sets.h"
 #include "sim/stories/story.h"
 #include "support/scaled.h"
 

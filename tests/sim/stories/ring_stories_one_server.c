@@ -4,8 +4,8 @@
 #include "sim/stories/story.h"
 
 #include "node/messages/letters.h"
-#include "store/lookup.h"
-#include "store/read_marks.h"
+#include "storage/store/lookup.h"
+#include "storage/store/read_marks.h"
 
 #include <stdio.h>
 #include <stdlib.h>

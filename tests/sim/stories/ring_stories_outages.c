@@ -4,7 +4,7 @@
  */
 #include "sim/stories/story.h"
 
-#include "replication/host/sets.h"
+#include "cluster/replication/host/sets.h"
 
 #include <stdio.h>
 

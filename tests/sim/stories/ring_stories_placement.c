@@ -5,7 +5,7 @@
 #include "sim/stories/pubsub_client.h"
 
 #include "sim/rule_fault.h"
-#include "store/moving.h"
+#include "storage/store/moving.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
  */
 #include "sim/stories/story.h"
 
-#include "replication/host/state.h"
+#include "cluster/replication/host/state.h"
 
 #include <stdio.h>
 

@@ -4,7 +4,7 @@
 #include "sim/stories/story.h"
 #include "support/scaled.h"
 
-#include "member/ring_view.h"
+#include "cluster/member/ring_view.h"
 
 #include <stdio.h>
 #include <stdlib.h>

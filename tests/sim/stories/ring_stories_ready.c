@@ -3,7 +3,7 @@
  * A low transfer-rate stands for a large data set.
  */
 #include "base/memory.h"
-#include "diagnosis/diagnosis.h"
+#include "cluster/diagnosis/diagnosis.h"
 #include "node/inside.h"
 #include "node/readiness.h"
 #include "node/reports/mistakes.h"

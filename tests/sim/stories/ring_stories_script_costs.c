@@ -4,7 +4,7 @@
  */
 #include "sim/stories/story.h"
 
-#include "replication/host/access.h"
+#include "cluster/replication/host/access.h"
 
 #include <stdio.h>
 

@@ -4,10 +4,10 @@
  */
 #include "base/feature_level.h"
 #include "sim/stories/story.h"
-#include "store/moving.h"
-#include "store/replicate.h"
-#include "store/shed.h"
-#include "store/state.h"
+#include "storage/store/moving.h"
+#include "storage/store/replicate.h"
+#include "storage/store/shed.h"
+#include "storage/store/state.h"
 
 #include <stdio.h>
 

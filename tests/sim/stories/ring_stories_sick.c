@@ -4,7 +4,7 @@
  */
 #include "sim/stories/story.h"
 
-#include "member/condition.h"
+#include "cluster/member/condition.h"
 #include "node/sickness_host.h"
 
 #include <stdio.h>

@@ -3,11 +3,11 @@
  */
 #include "sim/stories/pubsub_client.h"
 
-#include "replication/host/access.h"
+#include "cluster/replication/host/access.h"
 #include "sim/rule_fault.h"
-#include "store/moving.h"
-#include "store/removals.h"
-#include "store/state.h"
+#include "storage/store/moving.h"
+#include "storage/store/removals.h"
+#include "storage/store/state.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
  * Planned changes that clients must not notice: graceful stops, joins, leaves.
  * SIM_SEEDS=N in the environment runs the scenarios under load with N seeds.
  */
-#include "replication/host/sets.h"
+#include "cluster/replication/host/sets.h"
 #include "sim/inside.h"
 #include "sim/stories/steady_load.h"
 #include "sim/stories/story.h"

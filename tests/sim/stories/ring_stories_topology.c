@@ -3,8 +3,8 @@
  */
 #include "sim/stories/story.h"
 
-#include "autoscale/policy/scale_policy.h"
-#include "member/layout.h"
+#include "cluster/member/layout.h"
+#include "cluster/topology/scale_policy/scale_policy.h"
 #include "sim/inside.h"
 #include "support/scaled.h"
 

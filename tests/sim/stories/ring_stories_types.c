@@ -4,9 +4,9 @@
  */
 #include "sim/stories/story.h"
 
-#include "command/command.h"
-#include "replication/host/state.h"
-#include "types/layout.h"
+#include "cluster/replication/host/state.h"
+#include "redis/command/command.h"
+#include "storage/types/layout.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -3,8 +3,8 @@
  */
 #include "sim/stories/story.h"
 
-#include "command/acl/users.h"
 #include "node/node.h"
+#include "redis/command/acl/users.h"
 
 #include <stdio.h>
 

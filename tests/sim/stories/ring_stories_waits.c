@@ -2,8 +2,8 @@
  * Waits that other stories rarely meet. Each is counted, and ends well.
  */
 #include "bus/link.h"
-#include "replication/host/access.h"
-#include "replication/host/pause.h"
+#include "cluster/replication/host/access.h"
+#include "cluster/replication/host/pause.h"
 #include "sim/stories/coord_probe.h"
 #include "sim/stories/story.h"
 

@@ -4,8 +4,8 @@
  */
 #include "base/feature_level.h"
 #include "sim/stories/story.h"
-#include "store/moving.h"
-#include "store/state.h"
+#include "storage/store/moving.h"
+#include "storage/store/state.h"
 
 #include <stdio.h>
 

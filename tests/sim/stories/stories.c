@@ -2,7 +2,7 @@
  * Scripted stories on one node of two workers. Each reads as what happens.
  */
 #include "sim/sim.h"
-#include "store/store.h"
+#include "storage/store/store.h"
 #include "support/case.h"
 
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #define SIM_STORY_H
 
 #include "sim/check.h"
-#include "store/store.h"
+#include "storage/store/store.h"
 #include "support/case.h"
 
 enum {

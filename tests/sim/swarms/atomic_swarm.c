@@ -16,11 +16,11 @@
  * No write may be applied in part, and availability.h applies.
  */
 #include "base/memory.h"
-#include "replication/host/access.h"
+#include "cluster/replication/host/access.h"
 #include "sim/rule_fault.h"
 #include "sim/swarms/atomic.h"
 #include "sim/threads.h"
-#include "store/store.h"
+#include "storage/store/store.h"
 #include "support/plain.h"
 
 #include <signal.h>

@@ -1,7 +1,7 @@
 #include "sim/swarms/bank.h"
 
 #include "base/memory.h"
-#include "replication/host/sets.h"
+#include "cluster/replication/host/sets.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -11,7 +11,7 @@
  * Seeds from 1000000000 on have two data centres and scope local.
  */
 #include "base/memory.h"
-#include "replication/host/state.h"
+#include "cluster/replication/host/state.h"
 #include "sim/rule_fault.h"
 #include "sim/swarms/bank.h"
 #include "sim/threads.h"

@@ -4,9 +4,9 @@
  */
 #include "sim/swarms/chain_clients.h"
 
-#include "store/lookup.h"
-#include "store/reclaim.h"
-#include "store/tier.h"
+#include "storage/store/lookup.h"
+#include "storage/store/reclaim.h"
+#include "storage/store/tier.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,7 +8,7 @@
  * with `pipeline-order strict` that a fourth divides.
  */
 #include "base/memory.h"
-#include "replication/host/sets.h"
+#include "cluster/replication/host/sets.h"
 #include "sim/swarms/chain_clients.h"
 #include "support/plain.h"
 

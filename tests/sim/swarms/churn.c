@@ -4,10 +4,10 @@
 #include "sim/swarms/churn.h"
 
 #include "base/hash.h"
-#include "member/layout.h"
+#include "cluster/member/layout.h"
+#include "cluster/topology/topology.h"
 #include "node/inside.h"
 #include "sim/inside.h"
-#include "topology/topology.h"
 
 #include <stdio.h>
 

@@ -7,12 +7,12 @@
  * or a rack during the ring's change. "Automatic copies" in the README has the
  * oracles.
  */
-#include "member/layout.h"
+#include "cluster/member/layout.h"
+#include "cluster/topology/topology.h"
 #include "node/inside.h"
 #include "sim/swarms/lease_clients.h"
 #include "support/plain.h"
 #include "support/scaled.h"
-#include "topology/topology.h"
 
 #include <signal.h>
 

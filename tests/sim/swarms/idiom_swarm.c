@@ -12,7 +12,7 @@
  */
 #include "base/feature_level.h"
 #include "base/memory.h"
-#include "replication/host/sets.h"
+#include "cluster/replication/host/sets.h"
 #include "sim/swarms/idioms.h"
 #include "support/plain.h"
 

@@ -7,7 +7,7 @@
 #include "sim/swarms/idioms.h"
 
 #include "base/memory.h"
-#include "store/lookup.h"
+#include "storage/store/lookup.h"
 
 #include <stdio.h>
 

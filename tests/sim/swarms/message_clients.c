@@ -1,6 +1,6 @@
 #include "sim/swarms/message_clients.h"
 
-#include "replication/host/state.h"
+#include "cluster/replication/host/state.h"
 
 #include <stdio.h>
 #include <stdlib.h>

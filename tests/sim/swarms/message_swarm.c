@@ -5,7 +5,7 @@
  *     message_swarm [--seed FIRST] [--count SEEDS] [--noisy 1]
  */
 #include "base/memory.h"
-#include "replication/host/sets.h"
+#include "cluster/replication/host/sets.h"
 #include "sim/swarms/message_clients.h"
 #include "support/plain.h"
 

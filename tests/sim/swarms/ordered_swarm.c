@@ -18,9 +18,9 @@
  * seed has this option.
  */
 #include "base/feature_level.h"
-#include "member/inside.h"
+#include "cluster/member/inside.h"
 #include "node/inside.h"
-#include "settings/state.h"
+#include "node/services/settings/state.h"
 #include "sim/ordered_world.h"
 #include "support/plain.h"
 #include "support/scaled.h"

@@ -7,7 +7,7 @@
 
 #include "base/memory.h"
 #include "ring/map.h"
-#include "store/store.h"
+#include "storage/store/store.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,7 +7,7 @@
  */
 #include "sim/swarms/ring_swarm.h"
 
-#include "replication/host/sets.h"
+#include "cluster/replication/host/sets.h"
 #include "sim/inside.h"
 
 #include <stdio.h>

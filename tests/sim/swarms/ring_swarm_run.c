@@ -12,7 +12,7 @@
 #include "sim/swarms/ring_swarm.h"
 
 #include "base/memory.h"
-#include "replication/host/state.h"
+#include "cluster/replication/host/state.h"
 #include "sim/threads.h"
 
 #include <stdio.h>

@@ -10,7 +10,7 @@
  */
 #include "base/memory.h"
 #include "sim/check.h"
-#include "store/shed.h"
+#include "storage/store/shed.h"
 #include "support/plain.h"
 
 enum {

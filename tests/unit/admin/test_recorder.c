@@ -1,4 +1,4 @@
-#include "admin/history.h"
+#include "system/admin/history.h"
 
 #include "support/case.h"
 

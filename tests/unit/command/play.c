@@ -1,9 +1,9 @@
 #include "play.h"
 
 #include "base/memory.h"
-#include "command/server/stats/latency.h"
-#include "command/server/stats/slowlog.h"
-#include "resp/parse.h"
+#include "redis/command/server/stats/latency.h"
+#include "redis/command/server/stats/slowlog.h"
+#include "redis/resp/parse.h"
 
 #include <stdio.h>
 

@@ -13,7 +13,7 @@
 #ifndef COMMAND_PLAY_H
 #define COMMAND_PLAY_H
 
-#include "command/command.h"
+#include "redis/command/command.h"
 #include "support/case.h"
 
 #define PLAY_START_MS INT64_C(1700000000000)

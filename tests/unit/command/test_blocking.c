@@ -4,9 +4,9 @@
 #include "talk.h"
 
 #include "base/rng.h"
-#include "blocked/blocked.h"
-#include "command/attempt.h"
 #include "node/messages/letters.h"
+#include "node/services/blocked/blocked.h"
+#include "redis/command/attempt.h"
 #include "unit/bus/golden.h"
 
 #define POPPED(key, value) "*2\r\n$1\r\n" key "\r\n$1\r\n" value "\r\n"

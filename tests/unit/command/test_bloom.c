@@ -1,8 +1,8 @@
 /* The expected replies follow the command references; see tests/README. */
 #include "play.h"
 
-#include "types/bloom.h"
-#include "types/layout.h"
+#include "storage/types/bloom.h"
+#include "storage/types/layout.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
-#include "command/server/cluster/cluster_compat.h"
 #include "play.h"
+#include "redis/command/server/cluster/cluster_compat.h"
 
 #include <stdio.h>
 

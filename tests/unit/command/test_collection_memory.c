@@ -4,7 +4,7 @@
  */
 #include "base/memory.h"
 #include "play.h"
-#include "resp/parse.h"
+#include "redis/resp/parse.h"
 
 #include <stdio.h>
 

@@ -2,8 +2,8 @@
  * Commands on values that are stored compressed.
  */
 #include "base/memory.h"
-#include "store/compression/compression.h"
-#include "store/compression/training.h"
+#include "storage/store/compression/compression.h"
+#include "storage/store/compression/training.h"
 #include "talk.h"
 
 static const char *const LINES[] = {

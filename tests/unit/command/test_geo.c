@@ -1,5 +1,5 @@
 #include "play.h"
-#include "types/geohash.h"
+#include "storage/types/geohash.h"
 
 #include <math.h>
 

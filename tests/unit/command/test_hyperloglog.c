@@ -1,6 +1,6 @@
 #include "play.h"
 
-#include "types/hll.h"
+#include "storage/types/hll.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-#include "command/server/info/info.h"
+#include "redis/command/server/info/info.h"
 #include "unit/command/talk.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
-#include "command/error_stats.h"
-#include "command/notify_rules.h"
-#include "command/server/introspect/syntax.h"
+#include "redis/command/error_stats.h"
+#include "redis/command/notify_rules.h"
+#include "redis/command/server/introspect/syntax.h"
 #include "unit/command/talk.h"
 
 CASE(introspect, command_info_is_as_redis_has_it)

@@ -1,4 +1,4 @@
-#include "command/prefix.h"
+#include "redis/command/prefix.h"
 
 #include "unit/command/talk.h"
 

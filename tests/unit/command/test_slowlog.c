@@ -1,6 +1,6 @@
-#include "command/server/stats/latency.h"
-#include "command/server/stats/slowlog.h"
 #include "node/inside.h"
+#include "redis/command/server/stats/latency.h"
+#include "redis/command/server/stats/slowlog.h"
 #include "unit/command/talk.h"
 
 static void

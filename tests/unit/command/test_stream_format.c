@@ -4,8 +4,8 @@
  */
 #include "play.h"
 
-#include "store/collections/collection_view.h"
-#include "types/stream.h"
+#include "storage/store/collections/collection_view.h"
+#include "storage/types/stream.h"
 #include "unit/bus/golden.h"
 
 static bool

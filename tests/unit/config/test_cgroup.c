@@ -1,5 +1,5 @@
-#include "os/process/cgroup.h"
 #include "support/case.h"
+#include "system/os/process/cgroup.h"
 
 #include <ftw.h>
 #include <stdio.h>

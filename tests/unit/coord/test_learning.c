@@ -1,4 +1,4 @@
-#include "colocation/rules/learning.h"
+#include "cluster/topology/key_rules/learning.h"
 
 #include "base/rng.h"
 #include "support/case.h"

@@ -1,8 +1,8 @@
-#include "diagnosis/diagnosis.h"
+#include "cluster/diagnosis/diagnosis.h"
 
-#include "admin/health.h"
 #include "base/buf.h"
 #include "support/case.h"
+#include "system/admin/health.h"
 
 #include <stdio.h>
 

@@ -4,7 +4,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "log/frame.h"
+#include "storage/log/frame.h"
 #include "support/case.h"
 #include "unit/bus/golden.h"
 

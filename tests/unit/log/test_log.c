@@ -5,7 +5,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/memory.h"
-#include "log/inside.h"
+#include "storage/log/inside.h"
 #include "support/case.h"
 #include "support/disk.h"
 

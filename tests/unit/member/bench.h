@@ -5,7 +5,7 @@
 #ifndef MEMBER_BENCH_H
 #define MEMBER_BENCH_H
 
-#include "member/inside.h"
+#include "cluster/member/inside.h"
 #include "support/case.h"
 
 enum { BENCH_SENT_MAX = 512, BENCH_SLOTS = 256 };

@@ -1,4 +1,4 @@
-#include "member/transitions.h"
+#include "cluster/member/transitions.h"
 
 #include "support/case.h"
 

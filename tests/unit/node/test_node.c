@@ -1,7 +1,7 @@
 #include "unit/session/talk.h"
 
 #include "node/messages/letters.h"
-#include "store/compression/compression.h"
+#include "storage/store/compression/compression.h"
 
 static uint32_t
 count(const char *text, const char *what)

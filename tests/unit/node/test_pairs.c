@@ -1,4 +1,4 @@
-#include "settings/pairs.h"
+#include "node/services/settings/pairs.h"
 
 #include "support/case.h"
 

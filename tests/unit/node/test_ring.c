@@ -1,7 +1,7 @@
 #include "unit/node/pump.h"
 
 #include "base/err.h"
-#include "settings/feature.h"
+#include "node/services/settings/feature.h"
 
 enum { FIRST = 1, SECOND = 2, THIRD = 4 }; /* seeds */
 

@@ -1,7 +1,7 @@
 /* The rules of shards/shard_map.h, over random histories of a ring. */
 #include "../ring/make.h"
-#include "member/ring_view.h"
-#include "shards/shard_map.h"
+#include "cluster/member/ring_view.h"
+#include "node/services/shards/shard_map.h"
 #include "support/case.h"
 
 enum { SLOTS = 256, NUMBERS = 24, SEEDS = 30, STEPS = 30 };

@@ -1,6 +1,6 @@
 /* Cells: close-fitting, distinct, writable, and slabs can be emptied. */
 #include "base/rng.h"
-#include "object/heap.h"
+#include "storage/object/heap.h"
 #include "support/case.h"
 #include "support/scaled.h"
 

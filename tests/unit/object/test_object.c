@@ -1,5 +1,5 @@
 /* The accessors against the stored bits, which logs and peers depend on. */
-#include "object/object.h"
+#include "storage/object/object.h"
 #include "support/case.h"
 
 static const struct {

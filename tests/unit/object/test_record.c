@@ -1,10 +1,10 @@
 /* Records to the byte, and what is not one. */
 #include "base/rng.h"
-#include "store/merge/sibling_set.h"
+#include "storage/store/merge/sibling_set.h"
+#include "storage/version/counter.h"
 #include "support/case.h"
 #include "unit/bus/golden.h"
 #include "unit/store/ring.h"
-#include "version/counter.h"
 
 enum { EXAMPLES = 11 };
 

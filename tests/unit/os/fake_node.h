@@ -6,7 +6,7 @@
 #ifndef TESTS_OS_FAKE_NODE_H
 #define TESTS_OS_FAKE_NODE_H
 
-#include "os/loop/loop.h"
+#include "system/os/loop/loop.h"
 
 enum { FAKE_LINKS_MAX = 8 };
 

@@ -1,14 +1,14 @@
 /*
  * The log's files and thread. A plain program, since it has threads.
  */
-#include "os/disk/log_disk.h"
+#include "system/os/disk/log_disk.h"
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "os/disk/log_reads.h"
-#include "os/loop/value_reads.h"
-#include "os/process/clock.h"
 #include "support/plain.h"
+#include "system/os/disk/log_reads.h"
+#include "system/os/loop/value_reads.h"
+#include "system/os/process/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 /* The balancer's verdict on a long turn. This thread stands for the runner. */
 #define clock_cpu_us fake_cpu_us
-#include "os/threads/balancer.c" /* NOLINT(bugprone-suspicious-include) */
+#include "system/os/threads/balancer.c" /* NOLINT(bugprone-suspicious-include) */
 
 #include "support/case.h"
 

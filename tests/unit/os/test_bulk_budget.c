@@ -1,5 +1,5 @@
-#include "os/loop/bulk_budget.h"
 #include "support/case.h"
+#include "system/os/loop/bulk_budget.h"
 
 enum { CLIENTS = 10, IN_A_TURN = 4, TURNS_IN_A_ROUND = 3, ROUNDS = 5 };
 

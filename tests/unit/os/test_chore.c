@@ -1,5 +1,5 @@
-#include "os/threads/chore.h"
 #include "support/case.h"
+#include "system/os/threads/chore.h"
 
 #include <stdatomic.h>
 #include <unistd.h>

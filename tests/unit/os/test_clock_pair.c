@@ -1,5 +1,5 @@
-#include "os/process/clock_pair.h"
 #include "support/case.h"
+#include "system/os/process/clock_pair.h"
 
 enum { OFFSET_MS = 5000 };
 

@@ -1,4 +1,4 @@
-#include "os/disk/file_memory.h"
+#include "system/os/disk/file_memory.h"
 
 #include "base/bytes.h"
 #include "support/case.h"

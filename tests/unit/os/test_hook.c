@@ -1,7 +1,7 @@
-#include "os/process/hook.h"
+#include "system/os/process/hook.h"
 
-#include "os/process/clock.h"
 #include "support/case.h"
+#include "system/os/process/clock.h"
 
 #include <stdio.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-#include "os/loop/inbox.h"
+#include "system/os/loop/inbox.h"
 
 #include "base/err.h"
 #include "support/case.h"

@@ -2,9 +2,9 @@
  * Names that hang, and others beside them: getaddrinfo() is this program's own.
  */
 #include "base/memory.h"
-#include "os/net/resolver.h"
-#include "os/process/clock.h"
 #include "support/case.h"
+#include "system/os/net/resolver.h"
+#include "system/os/process/clock.h"
 
 #include <netdb.h>
 #include <stdio.h>

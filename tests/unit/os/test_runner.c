@@ -1,7 +1,7 @@
 /* Which events a runner gives to a worker's turn. The turn itself is a fake. */
 #define turn_serve fake_serve
 #define turn_wait_ms fake_wait_ms
-#include "os/threads/runner.c" /* NOLINT(bugprone-suspicious-include) */
+#include "system/os/threads/runner.c" /* NOLINT(bugprone-suspicious-include) */
 
 #include "support/case.h"
 

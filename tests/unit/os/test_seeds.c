@@ -1,5 +1,5 @@
-#include "server/ring_setup.h"
-#include "server/seeds.h"
+#include "system/server/ring_setup.h"
+#include "system/server/seeds.h"
 
 #include "base/err.h"
 #include "base/hash.h"

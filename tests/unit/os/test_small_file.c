@@ -1,4 +1,4 @@
-#include "os/disk/small_file.h"
+#include "system/os/disk/small_file.h"
 
 #include "base/err.h"
 #include "support/case.h"

@@ -1,4 +1,4 @@
-#include "os/net/socket.h"
+#include "system/os/net/socket.h"
 
 #include "base/err.h"
 #include "support/case.h"

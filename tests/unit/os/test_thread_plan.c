@@ -1,6 +1,6 @@
 #include "base/hash.h"
-#include "os/threads/thread_plan.h"
 #include "support/case.h"
+#include "system/os/threads/thread_plan.h"
 
 static uint32_t
 count_for_even_load(uint32_t workers, double percent)

@@ -1,8 +1,8 @@
 #include "fake_node.h"
 
 #include "bus/busy.h"
-#include "os/process/clock.h"
 #include "support/case.h"
+#include "system/os/process/clock.h"
 
 #include <arpa/inet.h>
 #include <poll.h>

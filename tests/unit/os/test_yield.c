@@ -1,5 +1,5 @@
-#include "os/threads/yield.h"
 #include "support/case.h"
+#include "system/os/threads/yield.h"
 
 /* Count the yields in 100 ticks (10 s) with one event per turn. */
 static uint32_t

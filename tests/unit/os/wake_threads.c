@@ -8,7 +8,7 @@
  */
 #define balancer_start unused_start
 #define balancer_stop unused_stop
-#include "os/threads/balancer.c" /* NOLINT(bugprone-suspicious-include) */
+#include "system/os/threads/balancer.c" /* NOLINT(bugprone-suspicious-include) */
 #undef balancer_start
 #undef balancer_stop
 

@@ -3,12 +3,12 @@
  * moves its collections to disk, loads them and compacts its log in between.
  */
 #include "base/lock_order.h"
-#include "persist/footer.h"
-#include "persist/recovery.h"
-#include "persist/relog.h"
-#include "store/collections/cold_collection.h"
-#include "store/overwrite.h"
-#include "store/tier.h"
+#include "storage/persist/footer.h"
+#include "storage/persist/recovery.h"
+#include "storage/persist/relog.h"
+#include "storage/store/collections/cold_collection.h"
+#include "storage/store/overwrite.h"
+#include "storage/store/tier.h"
 #include "support/case.h"
 #include "support/scaled.h"
 #include "tier_bed.h"

@@ -1,7 +1,7 @@
 /* Compaction of a closed log, and of a value larger than a segment. */
 #include "journal_world.h"
 
-#include "store/reclaim.h"
+#include "storage/store/reclaim.h"
 
 static struct bytes
 first_segment(const struct world *world)

@@ -4,10 +4,10 @@
  * same at the same time, one of which sends its values away all the time.
  */
 #include "base/buf.h"
-#include "persist/nominees.h"
-#include "persist/recovery.h"
-#include "store/eviction/pressure.h"
-#include "store/scrub.h"
+#include "storage/persist/nominees.h"
+#include "storage/persist/recovery.h"
+#include "storage/store/eviction/pressure.h"
+#include "storage/store/scrub.h"
 #include "support/case.h"
 #include "support/fault.h"
 #include "support/scaled.h"

@@ -1,7 +1,7 @@
 /* Collections whose elements are logged before the write that stores them. */
 #include "journal_world.h"
-#include "store/collections/collection_entry.h"
-#include "store/collections/preload.h"
+#include "storage/store/collections/collection_entry.h"
+#include "storage/store/collections/preload.h"
 
 static const char ELEMENT[5000];
 

@@ -2,10 +2,10 @@
  * The repair of a follower from a disk tier that evicts. The primary holds keys
  * back, so that they arrive oldest first.
  */
-#include "replication/log/byte_queue.h"
-#include "replication/repair/changes.h"
-#include "replication/repair/sink.h"
-#include "replication/repair/source.h"
+#include "cluster/replication/log/byte_queue.h"
+#include "cluster/replication/repair/changes.h"
+#include "cluster/replication/repair/sink.h"
+#include "cluster/replication/repair/source.h"
 #include "support/case.h"
 #include "tier_bed.h"
 #include "unit/store/ring.h"

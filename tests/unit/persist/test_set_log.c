@@ -1,11 +1,11 @@
 /* Entries and checkpoints of replica sets. See also sim/swarms/set_log_swarm.c.
  */
 #include "base/err.h"
-#include "log/inside.h"
-#include "log/order.h"
-#include "persist/inspect.h"
-#include "persist/journal.h"
-#include "persist/set_format.h"
+#include "storage/log/inside.h"
+#include "storage/log/order.h"
+#include "storage/persist/inspect.h"
+#include "storage/persist/journal.h"
+#include "storage/persist/set_format.h"
 #include "support/case.h"
 #include "support/set_bed.h"
 #include "unit/bus/golden.h"

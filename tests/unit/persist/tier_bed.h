@@ -4,12 +4,12 @@
 
 #include "base/err.h"
 #include "base/memory.h"
-#include "persist/compaction.h"
-#include "persist/disk_tier.h"
-#include "persist/journal.h"
-#include "persist/rewrite.h"
-#include "store/compression/compression.h"
-#include "store/lookup.h"
+#include "storage/persist/compaction.h"
+#include "storage/persist/disk_tier.h"
+#include "storage/persist/journal.h"
+#include "storage/persist/rewrite.h"
+#include "storage/store/compression/compression.h"
+#include "storage/store/lookup.h"
 #include "support/disk.h"
 
 enum { BED_SEGMENT = 128 * 1024, BED_HEADS = 2 * MAPPED_HEAP_GROWTH };

@@ -1,6 +1,6 @@
-#include "pubsub/lanes.h"
+#include "redis/pubsub/lanes.h"
 
-#include "pubsub/hub_state.h"
+#include "redis/pubsub/hub_state.h"
 #include "support/case.h"
 
 CASE(lanes, a_lane_behind_a_stuck_write_has_a_limit)

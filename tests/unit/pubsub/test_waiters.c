@@ -1,4 +1,4 @@
-#include "pubsub/waiters.h"
+#include "redis/pubsub/waiters.h"
 #include "support/case.h"
 
 /* Waiters are named by a letter. Both keys have the same hash. */

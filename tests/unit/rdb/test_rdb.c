@@ -2,10 +2,10 @@
  * Encodings that no current server writes, damage, and lack of memory. The
  * files of real servers are read in tests/system/test_migration.py.
  */
-#include "rdb/crc64.h"
-#include "rdb/format.h"
-#include "rdb/reader.h"
-#include "rdb/writer.h"
+#include "storage/rdb/crc64.h"
+#include "storage/rdb/format.h"
+#include "storage/rdb/reader.h"
+#include "storage/rdb/writer.h"
 #include "support/case.h"
 #include "support/fault.h"
 

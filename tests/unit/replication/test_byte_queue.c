@@ -1,6 +1,6 @@
 #include "base/memory.h"
 #include "base/rng.h"
-#include "replication/log/byte_queue.h"
+#include "cluster/replication/log/byte_queue.h"
 #include "support/case.h"
 
 enum { ITEM_MAX = 1100 };

@@ -1,6 +1,6 @@
 #include "base/err.h"
 #include "base/rng.h"
-#include "replication/log/channel.h"
+#include "cluster/replication/log/channel.h"
 #include "support/case.h"
 
 enum { MESSAGE_MAX = 300, MESSAGES = 200 };

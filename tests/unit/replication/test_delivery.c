@@ -1,6 +1,6 @@
 /* When a delivery sends again. Each slot has a target of its own. */
-#include "replication/hints/delivery.h"
-#include "store/merge/provisional.h"
+#include "cluster/replication/hints/delivery.h"
+#include "storage/store/merge/provisional.h"
 #include "support/case.h"
 #include "unit/store/ring.h"
 

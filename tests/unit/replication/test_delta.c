@@ -1,6 +1,6 @@
 #include "base/err.h"
 #include "base/feature_level.h"
-#include "replication/log/state.h"
+#include "cluster/replication/log/state.h"
 #include "support/case.h"
 
 static struct buf sent;

@@ -1,5 +1,5 @@
-#include "replication/log/message.h"
-#include "replication/log/set.h"
+#include "cluster/replication/log/message.h"
+#include "cluster/replication/log/set.h"
 #include "support/case.h"
 
 CASE(set_status, the_numbers_among_its_flags_do_not_overlap)

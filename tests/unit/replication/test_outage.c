@@ -1,4 +1,4 @@
-#include "replication/host/outage.h"
+#include "cluster/replication/host/outage.h"
 #include "support/case.h"
 
 enum { WAIT_MS = 3000, START_MS = 100 * 1000 };

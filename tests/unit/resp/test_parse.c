@@ -1,4 +1,4 @@
-#include "resp/parse.h"
+#include "redis/resp/parse.h"
 
 #include "base/buf.h"
 #include "support/case.h"

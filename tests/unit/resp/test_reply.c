@@ -1,4 +1,4 @@
-#include "resp/reply.h"
+#include "redis/resp/reply.h"
 #include "support/case.h"
 
 #include <math.h>

@@ -2,8 +2,8 @@
  * Learned patterns and their exceptions, beside the other entries.
  */
 #include "base/rng.h"
-#include "colocation/rules/rule_plan.h"
-#include "colocation/rules/rule_slices.h"
+#include "cluster/topology/key_rules/rule_plan.h"
+#include "cluster/topology/key_rules/rule_slices.h"
 #include "ring/slot.h"
 #include "support/case.h"
 

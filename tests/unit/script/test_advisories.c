@@ -1,5 +1,5 @@
 /*
- * One case for each row of the table of advisories in src/script/README.
+ * One case for each row of the table of advisories in src/redis/script/README.
  */
 #include "unit/script/eval.h"
 

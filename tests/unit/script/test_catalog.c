@@ -1,5 +1,5 @@
 #include "base/rng.h"
-#include "script/functions.h"
+#include "redis/script/functions.h"
 #include "support/case.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "unit/script/eval.h"
 
 #include "config/renames.h"
-#include "script/cache.h"
+#include "redis/script/cache.h"
 
 #define LIBRARY(name, function, result)                                        \
     "#!lua name=" name "\nredis.register_function('" function                  \

@@ -8,7 +8,7 @@
 
 #include "base/ticks.h"
 #include "node/inside.h"
-#include "settings/access.h"
+#include "node/services/settings/access.h"
 #include "support/case.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "unit/session/talk.h"
 
 #include "base/rng.h"
-#include "store/large_values.h"
+#include "storage/store/large_values.h"
 
 static void
 send_some(struct talk_peer *peer, size_t most)

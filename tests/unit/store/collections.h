@@ -4,7 +4,7 @@
 
 #include "base/rng.h"
 #include "ring.h"
-#include "store/collections/collection_edit.h"
+#include "storage/store/collections/collection_edit.h"
 
 /* Begin an edit of the key. Return NULL if it holds another type. */
 static inline struct collection *

@@ -3,7 +3,7 @@
  * another one defragments. Meant for ThreadSanitizer.
  */
 #include "collections.h"
-#include "store/collections/collection_defrag.h"
+#include "storage/store/collections/collection_defrag.h"
 #include "support/plain.h"
 
 #include <pthread.h>

@@ -2,7 +2,7 @@
 #ifndef UNIT_STORE_MAKE_H
 #define UNIT_STORE_MAKE_H
 
-#include "store/store.h"
+#include "storage/store/store.h"
 
 #define WALL INT64_C(1790000000000)
 

@@ -3,18 +3,18 @@
  */
 #include "base/err.h"
 #include "base/memory.h"
-#include "object/codec.h"
-#include "os/threads/chore.h"
-#include "persist/journal.h"
-#include "persist/recovery.h"
 #include "ring.h"
-#include "store/compression/compression.h"
-#include "store/compression/training.h"
-#include "store/entry_copy.h"
-#include "store/overwrite.h"
-#include "store/state.h"
+#include "storage/object/codec.h"
+#include "storage/persist/journal.h"
+#include "storage/persist/recovery.h"
+#include "storage/store/compression/compression.h"
+#include "storage/store/compression/training.h"
+#include "storage/store/entry_copy.h"
+#include "storage/store/overwrite.h"
+#include "storage/store/state.h"
 #include "support/disk.h"
 #include "support/plain.h"
+#include "system/os/threads/chore.h"
 
 #include <pthread.h>
 

@@ -4,7 +4,7 @@
 
 #include "base/err.h"
 #include "make.h"
-#include "store/replicate.h"
+#include "storage/store/replicate.h"
 
 #include <stdlib.h>
 

@@ -5,9 +5,9 @@
  */
 #include "base/rng.h"
 #include "collections.h"
-#include "store/collections/collection_changes.h"
-#include "store/collections/collection_merge.h"
-#include "store/write_context.h"
+#include "storage/store/collections/collection_changes.h"
+#include "storage/store/collections/collection_merge.h"
+#include "storage/store/write_context.h"
 #include "support/case.h"
 #include "support/scaled.h"
 

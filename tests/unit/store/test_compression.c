@@ -1,15 +1,15 @@
 /*
  * Data that fits only when compressed is read, copied, logged and replayed.
  */
-#include "object/codec.h"
 #include "pages.h"
-#include "persist/journal.h"
-#include "persist/recovery.h"
 #include "ring.h"
-#include "store/compression/compression.h"
-#include "store/compression/compressor.h"
-#include "store/eviction/pressure.h"
-#include "store/overwrite.h"
+#include "storage/object/codec.h"
+#include "storage/persist/journal.h"
+#include "storage/persist/recovery.h"
+#include "storage/store/compression/compression.h"
+#include "storage/store/compression/compressor.h"
+#include "storage/store/eviction/pressure.h"
+#include "storage/store/overwrite.h"
 #include "support/case.h"
 #include "support/disk.h"
 

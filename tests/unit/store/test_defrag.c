@@ -1,9 +1,9 @@
 /* Memory that collections free can hold data of other types and sizes. */
 #include "collections.h"
-#include "store/collections/collection_defrag.h"
-#include "store/entry_copy.h"
-#include "store/state.h"
-#include "store/write_context.h"
+#include "storage/store/collections/collection_defrag.h"
+#include "storage/store/entry_copy.h"
+#include "storage/store/state.h"
+#include "storage/store/write_context.h"
 #include "support/case.h"
 #include "support/fault.h"
 

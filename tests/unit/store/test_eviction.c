@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "base/rng.h"
 #include "make.h"
-#include "store/eviction/pressure.h"
+#include "storage/store/eviction/pressure.h"
 #include "support/case.h"
 
 #include <math.h>

@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "base/rng.h"
 #include "make.h"
-#include "store/state.h"
+#include "storage/store/state.h"
 #include "support/case.h"
 #include "support/fault.h"
 

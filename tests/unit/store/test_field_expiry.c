@@ -1,12 +1,12 @@
 /* Each owner frees expired hash fields by itself, and none of them returns. */
 #include "collections.h"
-#include "store/collections/collection_changes.h"
-#include "store/collections/collection_merge.h"
-#include "store/overwrite.h"
-#include "store/state.h"
-#include "store/write_context.h"
+#include "storage/store/collections/collection_changes.h"
+#include "storage/store/collections/collection_merge.h"
+#include "storage/store/overwrite.h"
+#include "storage/store/state.h"
+#include "storage/store/write_context.h"
+#include "storage/types/overlay.h"
 #include "support/case.h"
-#include "types/overlay.h"
 
 #include <stdio.h>
 

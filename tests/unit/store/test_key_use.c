@@ -2,8 +2,8 @@
 #include "base/err.h"
 #include "base/rng.h"
 #include "make.h"
-#include "store/read_marks.h"
-#include "store/state.h"
+#include "storage/store/read_marks.h"
+#include "storage/store/state.h"
 #include "support/case.h"
 
 #include <stdio.h>

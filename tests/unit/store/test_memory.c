@@ -2,8 +2,8 @@
 #include "base/err.h"
 #include "base/rng.h"
 #include "make.h"
-#include "store/eviction/evict.h"
-#include "store/eviction/heat.h"
+#include "storage/store/eviction/evict.h"
+#include "storage/store/eviction/heat.h"
 #include "support/case.h"
 
 #include <stdio.h>

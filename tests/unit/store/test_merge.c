@@ -4,9 +4,9 @@
  */
 #include "base/rng.h"
 #include "ring.h"
+#include "storage/version/counter.h"
 #include "support/case.h"
 #include "support/scaled.h"
-#include "version/counter.h"
 
 #include <stdio.h>
 

@@ -8,7 +8,7 @@
 #include "base/number.h"
 #include "base/rng.h"
 #include "ring.h"
-#include "store/tier.h"
+#include "storage/store/tier.h"
 #include "support/case.h"
 #include "support/scaled.h"
 #include "unit/persist/tier_bed.h"

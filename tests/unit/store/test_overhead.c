@@ -1,4 +1,4 @@
-#include "store/eviction/overhead.h"
+#include "storage/store/eviction/overhead.h"
 #include "support/case.h"
 
 #define MB(count) ((uint64_t)(count) << 20)

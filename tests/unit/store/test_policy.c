@@ -1,9 +1,9 @@
 /* Eviction rules for prefixes and databases. */
 #include "base/memory.h"
 #include "ring.h"
-#include "store/eviction/policy.h"
-#include "store/merge/provisional.h"
-#include "store/reclaim.h"
+#include "storage/store/eviction/policy.h"
+#include "storage/store/merge/provisional.h"
+#include "storage/store/reclaim.h"
 #include "support/case.h"
 
 #include <stdio.h>

@@ -3,11 +3,11 @@
 #include "base/memory.h"
 #include "base/rng.h"
 #include "ring.h"
-#include "store/overwrite.h"
-#include "store/reclaim.h"
-#include "store/shed.h"
+#include "storage/store/overwrite.h"
+#include "storage/store/reclaim.h"
+#include "storage/store/shed.h"
+#include "storage/version/counter.h"
 #include "support/case.h"
-#include "version/counter.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* Writes side by side, kept until somebody who has seen them writes. */
 #include "base/rng.h"
 #include "ring.h"
-#include "store/merge/sibling_set.h"
+#include "storage/store/merge/sibling_set.h"
 #include "support/case.h"
 #include "support/scaled.h"
 

@@ -2,7 +2,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "make.h"
-#include "store/state.h"
+#include "storage/store/state.h"
 #include "support/case.h"
 
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* Stubs: entries whose values only other owners keep. */
 #include "base/rng.h"
 #include "ring.h"
-#include "store/overwrite.h"
-#include "store/stubs.h"
+#include "storage/store/overwrite.h"
+#include "storage/store/stubs.h"
 #include "support/case.h"
 #include "support/scaled.h"
 

@@ -1,7 +1,7 @@
 /* The table alone: full fill, overflow counts, every size. */
 #include "base/err.h"
 #include "base/rng.h"
-#include "store/table.h"
+#include "storage/store/table.h"
 #include "support/case.h"
 
 enum { OBJECTS = 1600 };

@@ -2,12 +2,12 @@
 #include "base/memory.h"
 #include "base/rng.h"
 #include "ring.h"
-#include "store/entry.h"
-#include "store/entry_copy.h"
-#include "store/lookup.h"
-#include "store/merge/provisional.h"
-#include "store/removals.h"
-#include "store/watch.h"
+#include "storage/store/entry.h"
+#include "storage/store/entry_copy.h"
+#include "storage/store/lookup.h"
+#include "storage/store/merge/provisional.h"
+#include "storage/store/removals.h"
+#include "storage/store/watch.h"
 #include "support/case.h"
 
 #include <stdio.h>

@@ -9,10 +9,10 @@
  * --from F, the first F nodes start together, and the ring shrinks only to F.
  */
 #include "base/memory.h"
+#include "cluster/topology/ranges.h"
+#include "cluster/topology/steps.h"
 #include "support/plain.h"
 #include "support/scaled.h"
-#include "topology/ranges.h"
-#include "topology/steps.h"
 
 #include <math.h>
 

@@ -1,7 +1,7 @@
 /*
  * The permit to stop, on nodes 1 to 5 with a network that the test controls.
  */
-#include "topology/stop_permit.h"
+#include "cluster/topology/stop_permit.h"
 
 #include "base/rng.h"
 #include "support/case.h"

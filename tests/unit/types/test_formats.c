@@ -1,7 +1,7 @@
 /* The encodings of collections are part of the log and bus formats. */
+#include "storage/types/change_set.h"
+#include "storage/types/image.h"
 #include "support/case.h"
-#include "types/change_set.h"
-#include "types/image.h"
 #include "unit/bus/golden.h"
 
 struct bed {

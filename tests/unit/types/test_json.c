@@ -1,10 +1,10 @@
 /*
  * Parsing, printing and paths. In the texts, ` stands for a double quote.
  */
+#include "storage/types/json/jsonpath.h"
+#include "storage/types/json/parse.h"
+#include "storage/types/json/print.h"
 #include "support/case.h"
-#include "types/json/jsonpath.h"
-#include "types/json/parse.h"
-#include "types/json/print.h"
 
 struct example {
     const char *input, *expected;

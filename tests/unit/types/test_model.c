@@ -4,11 +4,11 @@
  * sets, from an image, and as a snapshot.
  */
 #include "base/rng.h"
+#include "storage/types/change_set.h"
+#include "storage/types/image.h"
 #include "support/case.h"
 #include "support/fault.h"
 #include "support/scaled.h"
-#include "types/change_set.h"
-#include "types/image.h"
 
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
 #include "base/rng.h"
+#include "storage/version/counter.h"
 #include "support/case.h"
-#include "version/counter.h"
 
 struct counter {
     uint8_t data[COUNTER_BYTES_MAX];

@@ -1,5 +1,5 @@
+#include "storage/version/stamp.h"
 #include "support/case.h"
-#include "version/stamp.h"
 
 enum { NODE = 7 };
 

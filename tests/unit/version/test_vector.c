@@ -1,6 +1,6 @@
 #include "base/rng.h"
+#include "storage/version/vector.h"
 #include "support/case.h"
-#include "version/vector.h"
 
 static struct stamp
 dot(uint64_t ms, uint32_t node)

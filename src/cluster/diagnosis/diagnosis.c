@@ -1,0 +1,878 @@
+#include "cluster/diagnosis/diagnosis.h"
+
+#include "base/buf.h"
+
+enum {
+    NAMES_LISTED = 6, /* in a sentence; a command has all */
+    KEYED = (1 << IMPACT_KEYED_CLASSES) - 1,
+    WRITES = KEYED & ~(1 << IMPACT_READS),
+};
+
+static const struct {
+    const char *name, *text;
+} classes[IMPACT_CLASSES] = {
+    {"reads", "reads"},
+    {"blind-writes", "plain writes (SET, DEL, INCR)"},
+    {"mergeable-writes", "updates (HSET, SADD, ZADD, EXPIRE)"},
+    {"conditional-writes", "conditional writes (SET NX, lists, scripts)"},
+    {"listing", "KEYS, DBSIZE"},
+    {"flush", "FLUSHDB and FLUSHALL"},
+};
+
+struct writer {
+    const struct diagnosis_input *input;
+    const struct diagnosis_sink *sink;
+    struct buf text, command;
+};
+
+typedef bool member_test(const struct diagnosis_input *input,
+                         const struct diagnosis_member *member);
+
+const char *
+diagnosis_class_name(enum impact_class which)
+{
+    return classes[which].name;
+}
+
+/* ---- words ---- */
+
+static void
+say(struct writer *writer, const char *text)
+{
+    buf_must_add(&writer->text, text, strlen(text));
+}
+
+/* Pass on what has been written, and start the next finding. */
+static void
+emit(struct writer *writer, const char *kind, uint32_t failing, uint32_t slots)
+{
+    struct finding finding = {kind, failing, slots, NULL, NULL};
+    size_t i;
+
+    for (i = 0; i < writer->text.used; i++) {
+        char *c = &writer->text.data[i];
+
+        if (*c < ' ' || *c > '~') *c = '?';
+    }
+    buf_must_add(&writer->text, "", 1);
+    buf_must_add(&writer->command, "", 1);
+    finding.text = writer->text.data;
+    finding.command = writer->command.data;
+    writer->sink->take(writer->sink->self, &finding);
+    buf_deinit(&writer->text);
+    buf_deinit(&writer->command);
+    writer->text = writer->command = (struct buf){0};
+}
+
+/* A part is never rounded to none or all. */
+static void
+say_share(struct writer *writer, uint32_t slots)
+{
+    uint32_t all = ring_map_slot_count(writer->input->map);
+    uint32_t tenths = (uint32_t)max_u64(slots * 1000 / all, 1);
+
+    if (slots == all)
+        say(writer, "all keys");
+    else
+        buf_must_printf(&writer->text, "%u.%u%% of the keys", tenths / 10,
+                        tenths % 10);
+}
+
+static void
+say_separator(struct writer *writer, uint32_t index, uint32_t count)
+{
+    if (index > 0) say(writer, index + 1 == count ? " and " : ", ");
+}
+
+/* Return true if kula-ctl and a shell take the name to mean this member. */
+static bool
+has_usable_name(const struct diagnosis_input *input,
+                const struct diagnosis_member *member)
+{
+    const char *c;
+    bool has_letter = false;
+    uint32_t i;
+
+    for (c = member->name; *c != '\0'; c++) {
+        bool is_letter = (*c | 0x20) >= 'a' && (*c | 0x20) <= 'z';
+
+        if (!is_letter && strchr("0123456789._-", *c) == NULL) return false;
+        has_letter |= is_letter;
+    }
+    for (i = 0; i < input->member_count; i++) {
+        if (&input->members[i] != member &&
+            strcmp(input->members[i].name, member->name) == 0)
+            return false;
+    }
+    return has_letter && member->name[0] != '-';
+}
+
+static void
+say_name(struct writer *writer, const struct diagnosis_member *member)
+{
+    if (has_usable_name(writer->input, member))
+        say(writer, member->name);
+    else if (member->address[0] != '\0')
+        buf_must_printf(&writer->text, "node %u (%s)", member->number,
+                        member->address);
+    else
+        buf_must_printf(&writer->text, "node %u", member->number);
+}
+
+static void
+add_argument(struct writer *writer, const struct diagnosis_member *member)
+{
+    if (has_usable_name(writer->input, member) && !member->has_heir)
+        buf_must_printf(&writer->command, " %s", member->name);
+    else
+        buf_must_printf(&writer->command, " %u", member->number);
+}
+
+static uint32_t
+count_members(const struct diagnosis_input *input, member_test *test)
+{
+    uint32_t count = 0, i;
+
+    for (i = 0; i < input->member_count; i++)
+        count += test(input, &input->members[i]);
+    return count;
+}
+
+static void
+say_names(struct writer *writer, member_test *test)
+{
+    const struct diagnosis_input *input = writer->input;
+    uint32_t count = count_members(input, test), said = 0, i;
+
+    for (i = 0; i < input->member_count && said < NAMES_LISTED; i++) {
+        if (!test(input, &input->members[i])) continue;
+        say_separator(writer, said++, count);
+        say_name(writer, &input->members[i]);
+    }
+    if (said < count)
+        buf_must_printf(&writer->text, " and %u more", count - said);
+}
+
+/* ---- consequences ---- */
+
+static void
+say_classes(struct writer *writer, uint32_t failing)
+{
+    uint32_t count = (uint32_t)__builtin_popcount(failing), said = 0, i;
+
+    if ((failing & WRITES) == WRITES) {
+        say(writer, failing == WRITES ? "Writes" : "Reads and writes");
+        return;
+    }
+    for (i = 0; i < IMPACT_KEYED_CLASSES; i++) {
+        if (!(failing >> i & 1)) continue;
+        say_separator(writer, said++, count);
+        say(writer, classes[i].text);
+    }
+    writer->text.data[0] = (char)(writer->text.data[0] - 'a' + 'A');
+}
+
+/* Classes that fail on equally many slots share a sentence. */
+static void
+report_failures(struct writer *writer, const struct impact *impact)
+{
+    uint32_t done = 0, i, k;
+
+    for (i = 0; i < IMPACT_KEYED_CLASSES; i++) {
+        uint32_t slots = impact->failing[i], failing = 0;
+
+        if (slots == 0 || (done >> i & 1)) continue;
+        for (k = i; k < IMPACT_KEYED_CLASSES; k++)
+            failing |= (uint32_t)(impact->failing[k] == slots) << k;
+        done |= failing;
+        say_classes(writer, failing);
+        say(writer, " fail on ");
+        say_share(writer, slots);
+        say(writer, ".");
+        emit(writer, "failing", failing, slots);
+    }
+    if (impact->failing[IMPACT_FLUSH] == 0) return;
+    done = 1U << IMPACT_FLUSH;
+    if (impact->failing[IMPACT_LISTING] > 0) {
+        done |= 1U << IMPACT_LISTING;
+        buf_must_printf(&writer->text, "%s, ", classes[IMPACT_LISTING].text);
+    }
+    buf_must_printf(&writer->text, "%s fail.", classes[IMPACT_FLUSH].text);
+    emit(writer, "failing", done, ring_map_slot_count(writer->input->map));
+}
+
+/* The prefixes are users' data, which KULA.STATUS does not show. Return true if
+ * any rule fares worse than the ring's quorums. */
+static bool
+report_rules(struct writer *writer, const enum impact_state *states,
+             const struct impact *usual)
+{
+    const struct diagnosis_input *input = writer->input;
+    uint32_t count = 0, slots = 0, failing = 0, i, k;
+
+    for (i = 0; i < input->rule_count; i++) {
+        struct impact impact = impact_measure(input->map, input->primaries,
+                                              states, &input->rules[i]);
+        uint32_t worse = 0;
+
+        for (k = 0; k < IMPACT_KEYED_CLASSES; k++)
+            worse |= (uint32_t)(impact.failing[k] > usual->failing[k]) << k;
+        if (worse == 0) continue;
+        count++;
+        failing |= worse;
+        slots = (uint32_t)max_u64(slots, impact.affected);
+    }
+    if (count == 0) return false;
+    say_classes(writer, failing);
+    if (count > 1)
+        buf_must_printf(&writer->text,
+                        " fail under %u stricter prefix rules, at worst",
+                        count);
+    say(writer, count > 1 ? " on " : " fail on ");
+    say_share(writer, slots);
+    say(writer, count > 1 ? ". See:" : " under 1 stricter prefix rule. See:");
+    buf_must_printf(&writer->command, "kula-ctl prefixes");
+    emit(writer, "failing", failing, slots);
+    return true;
+}
+
+static void
+report_margin(struct writer *writer, const struct impact *impact,
+              bool has_failures)
+{
+    if (impact->affected > 0) {
+        if (impact->failing[IMPACT_BLIND_WRITES] > 0) return;
+        say(writer, "Plain writes (SET, DEL, INCR) still work on all keys.");
+        emit(writer, "working", 0, ring_map_slot_count(writer->input->map));
+        return;
+    }
+    say(writer, has_failures ? "No other command fails" : "No command fails");
+    if (impact->degraded > 0) {
+        say(writer, ", but ");
+        say_share(writer, impact->degraded);
+        say(writer, " have an unreachable copy");
+    }
+    if (impact->degraded > 0 && impact->at_risk > 0) {
+        say(writer, ". One more failure could stop commands on ");
+        say_share(writer, impact->at_risk);
+    }
+    say(writer, ".");
+    emit(writer, "working", 0, impact->degraded);
+}
+
+/* ---- remedies ---- */
+
+static bool
+is_unreachable(const struct diagnosis_input *input,
+               const struct diagnosis_member *member)
+{
+    (void)input;
+    return !member->is_reachable;
+}
+
+static bool
+is_one_way(const struct diagnosis_input *input,
+           const struct diagnosis_member *member)
+{
+    (void)input;
+    return !member->is_reachable && !member->is_failed && member->is_calling;
+}
+
+static bool
+is_failed(const struct diagnosis_input *input,
+          const struct diagnosis_member *member)
+{
+    (void)input;
+    return member->is_failed;
+}
+
+static bool
+is_failed_owner(const struct diagnosis_input *input,
+                const struct diagnosis_member *member)
+{
+    (void)input;
+    return member->is_failed && !member->is_spare;
+}
+
+/* Return true if the two members draw on the same count of copies. */
+static bool
+share_copies(const struct diagnosis_input *input,
+             const struct diagnosis_member *a, const struct diagnosis_member *b)
+{
+    return input->replicas->dc_count == 0 || a->dc == b->dc;
+}
+
+/* Return true if too few live owners are left to hold a failed one's copies. */
+static bool
+is_indispensable(const struct diagnosis_input *input,
+                 const struct diagnosis_member *member)
+{
+    const struct ring_replicas *replicas = input->replicas;
+    uint32_t wanted = replicas->dc_count == 0 ? replicas->count : 0;
+    uint32_t live = 0, i;
+
+    if (!is_failed_owner(input, member)) return false;
+    if (replicas->is_auto) wanted = RING_AUTO_COPIES;
+    for (i = 0; i < replicas->dc_count; i++)
+        if (replicas->dcs[i].dc == member->dc) wanted = replicas->dcs[i].count;
+    for (i = 0; i < input->member_count; i++) {
+        const struct diagnosis_member *other = &input->members[i];
+
+        live += !other->is_failed && other->slots > 0 &&
+                share_copies(input, member, other);
+    }
+    return live < wanted;
+}
+
+/* Write a `replace` command if a live spare can succeed a failed owner. */
+static bool
+recommend_spare(struct writer *writer)
+{
+    const struct diagnosis_input *input = writer->input;
+    const struct diagnosis_member *end = input->members + input->member_count;
+    const struct diagnosis_member *old, *spare;
+
+    for (old = input->members; old < end; old++) {
+        if (!is_failed_owner(input, old)) continue;
+        for (spare = input->members; spare < end; spare++) {
+            if (!spare->is_spare || !spare->is_reachable ||
+                !share_copies(input, old, spare))
+                continue;
+            say(writer, " If ");
+            say_name(writer, old);
+            say(writer, " is lost for good, replace it with a spare");
+            buf_must_printf(&writer->command, "kula-ctl replace");
+            add_argument(writer, old);
+            add_argument(writer, spare);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void
+write_removal(struct writer *writer)
+{
+    const struct diagnosis_input *input = writer->input;
+
+    buf_must_printf(&writer->command, "kula-ctl remove");
+    for (uint32_t i = 0; i < input->member_count; i++)
+        if (input->members[i].is_failed)
+            add_argument(writer, &input->members[i]);
+}
+
+static bool
+is_in_lost_datacenter(const struct diagnosis_input *input,
+                      const struct diagnosis_member *member)
+{
+    for (uint32_t i = 0; i < input->member_count; i++) {
+        if (!input->members[i].is_failed &&
+            share_copies(input, member, &input->members[i]))
+            return false;
+    }
+    return member->slots > 0;
+}
+
+static void
+recommend_takeover(struct writer *writer)
+{
+    say(writer, " To take over from the lost data centre, make sure that its "
+                "nodes are stopped. Then remove them, which loses the data "
+                "that no live node has:");
+    write_removal(writer);
+    buf_must_printf(&writer->command, " --force");
+}
+
+static void
+recommend_removal(struct writer *writer, bool lacks_a_copy)
+{
+    const struct diagnosis_input *input = writer->input;
+    uint32_t failed = count_members(input, is_failed);
+    uint32_t missing = count_members(input, is_failed_owner) + lacks_a_copy;
+    bool has_majority = 2 * failed < input->member_count;
+
+    if (!has_majority || !recommend_spare(writer)) {
+        say(writer, failed == 1 ? " If it is lost for good, "
+                                : " If they are lost for good, ");
+        if (has_majority && count_members(input, is_indispensable) > 0) {
+            say(writer, failed == 1 ? "start an empty node with its"
+                                    : "start empty nodes with the same");
+            say(writer, " node-name or address.");
+            return;
+        }
+        say(writer, failed == 1 ? "remove it" : "remove them");
+        write_removal(writer);
+    }
+    if (!has_majority || (missing > 1 && missing >= input->quorums.w)) {
+        say(writer, ", which loses the data that no live node has");
+        buf_must_printf(&writer->command, " --force");
+    }
+    say(writer, ":");
+}
+
+static bool
+is_replaced(const struct diagnosis_input *input,
+            const struct diagnosis_member *member)
+{
+    (void)input;
+    return member->is_failed && member->has_heir;
+}
+
+/* With a majority, the heirs would take over by themselves. */
+static bool
+are_heirs_stuck(const struct diagnosis_input *input, uint32_t unreachable)
+{
+    return count_members(input, is_replaced) == unreachable &&
+           2 * unreachable >= input->member_count;
+}
+
+static void
+recommend_heirs(struct writer *writer)
+{
+    say(writer, "The ring has no majority, because ");
+    say_names(writer, is_replaced);
+    say(writer, " came back without data and cannot join. Restore the data "
+                "directories. If they are lost for good, remove the old "
+                "members, which loses the data that no live node has:");
+    write_removal(writer);
+    buf_must_printf(&writer->command, " --force");
+}
+
+/* A removed node stays in the map until its copies have been rebuilt. */
+static bool
+has_removed_owner(const struct diagnosis_input *input)
+{
+    bool is_member[RING_NUMBERS] = {0};
+    uint32_t slot, i;
+
+    for (i = 0; i < input->member_count; i++)
+        is_member[input->members[i].number] = true;
+    for (slot = 0; slot < ring_map_slot_count(input->map);
+         slot += ring_map_run(input->map, slot)) {
+        const struct ring_list *list = ring_map_list(input->map, slot);
+
+        for (i = 0; i < list->count; i++)
+            if (!is_member[list->owners[i]]) return true;
+    }
+    return false;
+}
+
+static void
+report_outage(struct writer *writer)
+{
+    const struct diagnosis_input *input = writer->input;
+    uint32_t unreachable = count_members(input, is_unreachable), i;
+    bool is_rebuilding = has_removed_owner(input), has_failures;
+    bool have_failed = count_members(input, is_failed) == unreachable;
+    bool may_lack_data = false;
+    enum impact_state states[RING_NUMBERS] = {0};
+    struct impact impact;
+
+    if (unreachable == 0 && !is_rebuilding) return;
+    for (i = 0; i < input->member_count; i++) {
+        const struct diagnosis_member *member = &input->members[i];
+
+        if (!member->is_reachable) continue;
+        states[member->number] =
+            member->is_returning ? IMPACT_RETURNING : IMPACT_UP;
+        may_lack_data |= member->is_returning;
+    }
+    impact =
+        impact_measure(input->map, input->primaries, states, &input->quorums);
+    report_failures(writer, &impact);
+    has_failures = report_rules(writer, states, &impact);
+    report_margin(writer, &impact,
+                  has_failures || input->refuses_writes != NULL);
+    if (unreachable == 0) {
+        say(writer, "The ring is rebuilding a removed node's copies. Wait:");
+        buf_must_printf(&writer->command, "kula-ctl jobs --wait");
+    } else if (are_heirs_stuck(input, unreachable)) {
+        recommend_heirs(writer);
+    } else if (count_members(input, is_one_way) == unreachable) {
+        say(writer, "Restore the network from this node to ");
+        say_names(writer, is_one_way);
+        say(writer, ". Connections in the other direction are open.");
+    } else {
+        say(writer, "Restart ");
+        say_names(writer, is_unreachable);
+        say(writer, ", or restore the network.");
+        if (have_failed && impact.affected > 0 &&
+            count_members(input, is_in_lost_datacenter) > 0)
+            recommend_takeover(writer);
+        else if (have_failed)
+            recommend_removal(writer, is_rebuilding || (may_lack_data &&
+                                                        impact.affected > 0));
+    }
+    emit(writer, "fix", 0, impact.degraded);
+}
+
+static bool
+is_awaited(const struct diagnosis_input *input,
+           const struct diagnosis_member *member)
+{
+    (void)input;
+    return member->is_awaited;
+}
+
+static void
+report_transactions(struct writer *writer)
+{
+    uint32_t count = writer->input->stuck_transactions;
+
+    buf_must_printf(&writer->text,
+                    "%u prepared %s stuck, and commands on %s keys get BUSY. "
+                    "The replica set of ",
+                    count, count == 1 ? "transaction is" : "transactions are",
+                    count == 1 ? "its" : "their");
+    say_names(writer, is_awaited);
+    say(writer, " needs a quorum again, or its lost members must be removed.");
+    emit(writer, "failing", 0, 0);
+}
+
+static void
+report_full(struct writer *writer, const struct diagnosis_member *self)
+{
+    const char *why = writer->input->refuses_writes;
+    uint32_t slots = ring_map_owned(writer->input->map, self->number);
+
+    /* The other owner reports itself, with the remedy. */
+    if (slots == 0 || strstr(why, "another owner") != NULL) return;
+    say(writer, "Writes that add data can fail on ");
+    say_share(writer, slots);
+    say(writer, ", because ");
+    say_name(writer, self);
+    if (strcmp(why, "maxmemory") == 0) {
+        say(writer, " has reached maxmemory. Delete keys, add a node, or raise "
+                    "the limit:");
+        buf_must_printf(&writer->command, "kula-ctl config set maxmemory SIZE");
+    } else if (strcmp(why, "disk-max-bytes") == 0) {
+        say(writer, " has reached disk-max-bytes. Delete keys, add a node, or "
+                    "restart it with a higher limit.");
+    } else {
+        say(writer, " cannot write its commit log. Repair its disk, or free "
+                    "space on it. See:");
+        buf_must_printf(&writer->command, "kula-ctl disk");
+    }
+    emit(writer, "full", WRITES, slots);
+}
+
+static void
+report_sick(struct writer *writer, const struct diagnosis_member *member)
+{
+    say_name(writer, member);
+    buf_must_printf(
+        &writer->text,
+        " %s. It yields its primaries until it has been stable for a while.",
+        member->sickness);
+    emit(writer, "sick", 0, member->slots);
+}
+
+/* ---- clocks ---- */
+
+/* Return the member with the median clock, or NULL if all are close enough.
+ * The ring's time has half a vote, which decides between two clocks. */
+static const struct diagnosis_member *
+find_reference_clock(const struct diagnosis_input *input)
+{
+    const struct diagnosis_member *end = input->members + input->member_count;
+    const struct diagnosis_member *median = NULL, *one, *other;
+    uint64_t least_ms = UINT64_MAX;
+    bool is_skewed = false;
+
+    for (one = input->members; one < end; one++) {
+        int64_t off_ms = one->clock_offset_ms - input->ring_offset_ms;
+        uint64_t sum_ms = (uint64_t)(off_ms < 0 ? -off_ms : off_ms) / 2;
+
+        if (!one->has_clock) continue;
+        for (other = input->members; other < end; other++) {
+            int64_t ms = one->clock_offset_ms - other->clock_offset_ms;
+
+            if (!other->has_clock) continue;
+            sum_ms += (uint64_t)(ms < 0 ? -ms : ms);
+            is_skewed |= ms > input->clock_skew_max_ms;
+        }
+        if (sum_ms >= least_ms) continue;
+        least_ms = sum_ms;
+        median = one;
+    }
+    return is_skewed ? median : NULL;
+}
+
+/* Of two clocks that are too far apart, one is over half that from the median.
+ */
+static void
+check_clocks(struct writer *writer)
+{
+    const struct diagnosis_input *input = writer->input;
+    const struct diagnosis_member *reference = find_reference_clock(input);
+
+    for (uint32_t i = 0; reference != NULL && i < input->member_count; i++) {
+        const struct diagnosis_member *member = &input->members[i];
+        int64_t ms = member->clock_offset_ms - reference->clock_offset_ms;
+        int64_t size_ms = ms < 0 ? -ms : ms;
+
+        if (!member->has_clock || 2 * size_ms <= input->clock_skew_max_ms)
+            continue;
+        say(writer, "The clock of ");
+        say_name(writer, member);
+        buf_must_printf(&writer->text, " is %.2f s %s that of ",
+                        (double)size_ms / 1000, ms > 0 ? "ahead of" : "behind");
+        say_name(writer, reference);
+        say(writer, ". If more clocks go wrong, keys and locks can expire "
+                    "early or late. Synchronize the clocks with NTP.");
+        emit(writer, "clock", 0, member->slots);
+    }
+}
+
+/* ---- settings ---- */
+
+/* A quorum of 1 was never a default, so it counts as deliberate. */
+static void
+check_quorums(struct writer *writer)
+{
+    const struct diagnosis_input *input = writer->input;
+    const struct impact_quorums *quorums = &input->quorums;
+    uint32_t copies = ring_map_copies(input->map), majority = copies / 2 + 1;
+    uint32_t slots = ring_map_slot_count(input->map);
+
+    if (quorums->w < 2 || copies < 2) return;
+    if (input->replicas->dc_count <= 1 && !input->replicas->is_auto &&
+        quorums->r > 1 && quorums->r + quorums->w <= copies) {
+        buf_must_printf(&writer->text,
+                        "With %u copies, read-quorum %u and write-quorum %u do "
+                        "not overlap, so a read can miss an acknowledged "
+                        "write. Use majorities:",
+                        copies, quorums->r, quorums->w);
+        buf_must_printf(&writer->command,
+                        "kula-ctl config set read-quorum %u write-quorum %u",
+                        majority, majority);
+        emit(writer, "warning", 0, slots);
+    }
+    if (!input->is_conditional_auto || quorums->is_conditional_safe ||
+        quorums->is_strict)
+        return;
+    say(writer, "In this ring, conditional-writes auto means available: a "
+                "partition can grant a lock twice, and lose or repeat queued "
+                "jobs. Set it to available to accept that, or to safe");
+    if (input->replicas->dc_count > 1)
+        say(writer, ", which waits for the WAN under scope local");
+    say(writer, ":");
+    buf_must_printf(&writer->command,
+                    "kula-ctl config set conditional-writes safe");
+    emit(writer, "warning", 0, slots);
+}
+
+/* ---- racks ---- */
+
+static bool
+is_same_rack(const struct diagnosis_member *a, const struct diagnosis_member *b)
+{
+    return a->dc == b->dc && strcmp(a->rack, b->rack) == 0;
+}
+
+static bool
+is_alone_in_rack(const struct diagnosis_input *input,
+                 const struct diagnosis_member *member)
+{
+    uint32_t i;
+
+    for (i = 0; i < input->member_count; i++) {
+        const struct diagnosis_member *other = &input->members[i];
+
+        if (other != member && other->slots > 0 && is_same_rack(member, other))
+            return false;
+    }
+    return true;
+}
+
+/* Return true if the member owns every slot because it is its rack's only node,
+ * while the nodes of another rack share theirs. */
+static bool
+is_bottleneck(const struct diagnosis_input *input,
+              const struct diagnosis_member *member)
+{
+    uint32_t all = ring_map_slot_count(input->map), i;
+
+    if (member->slots < all || !is_alone_in_rack(input, member)) return false;
+    for (i = 0; i < input->member_count; i++) {
+        const struct diagnosis_member *other = &input->members[i];
+
+        if (other->slots > 0 && other->slots < all &&
+            share_copies(input, member, other) &&
+            !is_alone_in_rack(input, other))
+            return true;
+    }
+    return false;
+}
+
+void
+diagnosis_check_racks(const struct diagnosis_input *input,
+                      const struct diagnosis_sink *sink)
+{
+    struct writer writer = {.input = input, .sink = sink};
+    uint32_t count = count_members(input, is_bottleneck), said = 0, i;
+
+    if (count == 0) return;
+    say(&writer, "The racks are uneven: ");
+    say_names(&writer, is_bottleneck);
+    say(&writer, count == 1 ? " is alone in its rack and holds every key, so "
+                              "the ring holds no more than that node can. Add "
+                              "a node to rack "
+                            : " are alone in their racks and hold every key, "
+                              "so the ring holds no more than one node can. "
+                              "Add a node to each of the racks ");
+    for (i = 0; i < input->member_count; i++) {
+        if (!is_bottleneck(input, &input->members[i])) continue;
+        say_separator(&writer, said++, count);
+        say(&writer, input->members[i].rack);
+    }
+    say(&writer, ".");
+    emit(&writer, "warning", 0, ring_map_slot_count(input->map));
+}
+
+/* ---- a fragile or lopsided layout ---- */
+
+static bool
+is_owner(const struct diagnosis_input *input,
+         const struct diagnosis_member *member)
+{
+    (void)input;
+    return member->slots > 0;
+}
+
+static bool
+is_unsteady(const struct diagnosis_input *input,
+            const struct diagnosis_member *member)
+{
+    return !member->is_reachable ||
+           member->slots != ring_map_owned(input->map, member->number);
+}
+
+/* Return true for the first owner in each rack of a data centre with two. */
+static bool
+heads_one_of_two_racks(const struct diagnosis_input *input,
+                       const struct diagnosis_member *member)
+{
+    const struct diagnosis_member *second = NULL;
+
+    for (uint32_t i = 0; i < input->member_count; i++) {
+        const struct diagnosis_member *other = &input->members[i];
+
+        if (other->slots == 0 || other->dc != member->dc) continue;
+        if (is_same_rack(member, other)) {
+            if (other < member) return false;
+            continue;
+        }
+        if (second != NULL && !is_same_rack(second, other)) return false;
+        second = other;
+    }
+    return member->slots > 0 && second != NULL;
+}
+
+/* With a `lost` of NULL, all members are up. */
+static struct impact
+measure_without_rack(const struct diagnosis_input *input,
+                     const struct diagnosis_member *lost)
+{
+    enum impact_state states[RING_NUMBERS] = {IMPACT_UNREACHABLE};
+
+    for (uint32_t i = 0; i < input->member_count; i++) {
+        if (lost == NULL || !is_same_rack(lost, &input->members[i]))
+            states[input->members[i].number] = IMPACT_UP;
+    }
+    return impact_measure(input->map, input->primaries, states,
+                          &input->quorums);
+}
+
+static void
+check_fragility(struct writer *writer)
+{
+    const struct diagnosis_input *input = writer->input;
+    uint32_t slots = measure_without_rack(input, NULL).at_risk;
+
+    if (slots > 0) {
+        say(writer, "Losing one node would stop some commands on ");
+        say_share(writer, slots);
+        say(writer, ". Three copies on three nodes, with the default quorums, "
+                    "prevent that.");
+        emit(writer, "warning", 0, slots);
+        return;
+    }
+    for (uint32_t i = 0; i < input->member_count; i++) {
+        const struct diagnosis_member *member = &input->members[i];
+
+        if (!heads_one_of_two_racks(input, member)) continue;
+        slots = measure_without_rack(input, member).affected;
+        if (slots == 0) continue;
+        buf_must_printf(&writer->text,
+                        "Losing rack %s would stop some commands on ",
+                        member->rack);
+        say_share(writer, slots);
+        say(writer,
+            ". Put a node in a third rack; with a disk tier, it can be small.");
+        emit(writer, "warning", 0, slots);
+    }
+}
+
+static double
+room_per_slot(const struct diagnosis_member *member)
+{
+    return (double)member->capacity_mb / member->slots;
+}
+
+/* Equal nodes with unequal shares are a matter of racks, and a small node with
+ * a small weight is no limit. Disks are often far larger than they need be, so
+ * one larger node means nothing either. */
+static void
+check_smallest(struct writer *writer)
+{
+    const double clearly = 1.25;
+    const struct diagnosis_input *input = writer->input;
+    const struct diagnosis_member *end = input->members + input->member_count;
+    const struct diagnosis_member *least = NULL, *one;
+    uint32_t larger = 0;
+
+    for (one = input->members; one < end; one++) {
+        if (one->slots > 0 && one->capacity_mb > 0 &&
+            (least == NULL || room_per_slot(one) < room_per_slot(least)))
+            least = one;
+    }
+    if (least == NULL) return;
+    for (one = input->members; one < end; one++)
+        larger += one->slots > 0 &&
+                  one->capacity_mb > clearly * least->capacity_mb &&
+                  room_per_slot(one) > clearly * room_per_slot(least);
+    if (2 * larger < count_members(input, is_owner)) return;
+    say(writer, "The smallest owner limits the ring: ");
+    say_name(writer, least);
+    buf_must_printf(&writer->text,
+                    " is full at %u MB, while others have space left. Raise "
+                    "its maxmemory, or its disk-max-bytes.",
+                    least->capacity_mb);
+    emit(writer, "warning", 0, least->slots);
+}
+
+void
+diagnosis_run(const struct diagnosis_input *input,
+              const struct diagnosis_sink *sink)
+{
+    struct writer writer = {.input = input, .sink = sink};
+    uint32_t i;
+
+    report_outage(&writer);
+    if (input->stuck_transactions > 0) report_transactions(&writer);
+    for (i = 0; i < input->member_count; i++) {
+        if (input->members[i].is_self && input->refuses_writes != NULL)
+            report_full(&writer, &input->members[i]);
+        if (input->members[i].sickness != NULL && !input->members[i].is_failed)
+            report_sick(&writer, &input->members[i]);
+    }
+    check_clocks(&writer);
+    check_quorums(&writer);
+    diagnosis_check_racks(input, sink);
+    if (count_members(input, is_owner) < 2 ||
+        count_members(input, is_unsteady) > 0)
+        return;
+    check_fragility(&writer);
+    check_smallest(&writer);
+}

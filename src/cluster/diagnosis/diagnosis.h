@@ -1,0 +1,77 @@
+/*
+ * diagnosis.h - describe a ring's state as sentences for an operator.
+ */
+#ifndef CLUSTER_DIAGNOSIS_DIAGNOSIS_H
+#define CLUSTER_DIAGNOSIS_DIAGNOSIS_H
+
+#include "cluster/diagnosis/impact.h"
+
+enum { DIAGNOSIS_NAME_BYTES = 65, DIAGNOSIS_ADDRESS_BYTES = 264 };
+
+/* A numbered member that has not been removed. */
+struct diagnosis_member {
+    uint32_t number;
+    uint32_t slots;       /* that it owns once running changes have finished */
+    uint32_t capacity_mb; /* of its disk tier, or else memory; 0: unknown */
+    uint64_t dc;          /* ring_name_hash */
+    char name[DIAGNOSIS_NAME_BYTES], rack[DIAGNOSIS_NAME_BYTES];
+    char address[DIAGNOSIS_ADDRESS_BYTES]; /* HOST:PORT, or "" */
+    bool is_self, is_spare, is_reachable, is_returning;
+    bool is_failed;  /* SUSPECT or DOWN */
+    bool is_awaited; /* by the oldest of `stuck_transactions` */
+    bool has_heir;   /* a new node with its name or address waits to join */
+    bool is_calling; /* it has a connection to this node */
+    bool has_clock;  /* clock_offset_ms is known */
+    int64_t clock_offset_ms; /* ahead of this node */
+    const char *sickness;    /* a phrase that follows its name, or NULL */
+};
+
+struct diagnosis_input {
+    const struct ring_map *map;
+    const uint16_t *primaries; /* by slot; see impact_measure() */
+    const struct ring_replicas *replicas;
+    const struct diagnosis_member *members; /* in the order to list them */
+    uint32_t member_count;
+    struct impact_quorums quorums;
+    const struct impact_quorums *rules; /* in effect for each prefix rule */
+    uint32_t rule_count;
+    bool is_conditional_auto;   /* conditional-writes */
+    const char *refuses_writes; /* why this node does, or NULL */
+    uint32_t stuck_transactions;
+    int64_t clock_skew_max_ms;
+    int64_t ring_offset_ms; /* of the ring's time, ahead of this node's clock */
+};
+
+struct finding {
+    /* "failing": commands fail; "working": they do not, despite an outage;
+     * "fix": how to end the outage; "full": this node refuses writes;
+     * "sick": a node is slow; "clock": its clock is wrong;
+     * "warning": the ring works, but is badly laid out or configured.
+     * From node/reports/mistakes.h, about the reporting node:
+     * "unusable": its clients fail, or see another ring's data;
+     * "certificate": those that verify its certificate fail;
+     * "setup": why it cannot connect, or another mistake. */
+    const char *kind;
+    uint32_t classes;    /* bitmap of the enum impact_class that fail */
+    uint32_t slots;      /* that it is about */
+    const char *text;    /* whole sentences in printable ASCII */
+    const char *command; /* that the text ends by recommending, or "" */
+};
+
+/* The finding is borrowed for the call. */
+struct diagnosis_sink {
+    void (*take)(void *self, const struct finding *finding);
+    void *self;
+};
+
+/* Report every finding, the most urgent first. A sound ring has none. */
+void diagnosis_run(const struct diagnosis_input *input,
+                   const struct diagnosis_sink *sink);
+/* Report only the warning about racks. Uses `map` for its number of slots, and
+ * `members`. */
+void diagnosis_check_racks(const struct diagnosis_input *input,
+                           const struct diagnosis_sink *sink);
+/* A word for JSON, such as "conditional-writes". */
+const char *diagnosis_class_name(enum impact_class which);
+
+#endif

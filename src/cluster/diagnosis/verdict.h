@@ -1,0 +1,60 @@
+/*
+ * verdict.h - judge a ring from its nodes' replies to KULA.STATUS.
+ *
+ * kula-ctl status and the web console both show this result.
+ */
+#ifndef CLUSTER_DIAGNOSIS_VERDICT_H
+#define CLUSTER_DIAGNOSIS_VERDICT_H
+
+#include "base/buf.h"
+#include "cluster/diagnosis/datum.h"
+
+/* A member that has not been removed. */
+struct verdict_node {
+    struct datum row;    /* in the first node's list */
+    struct datum answer; /* its own KULA.STATUS; may be absent */
+    bool is_heard;       /* it has answered, or the first node vouches for it */
+    const char *error;   /* why it is not heard */
+};
+
+struct verdict_input {
+    struct datum status, topology; /* of the node that was asked first */
+    const char *host;              /* of a node that announces none */
+    struct verdict_node *nodes;    /* in the order to list them */
+    uint32_t count;
+    int64_t expected_count; /* 0: any */
+};
+
+struct verdict {
+    struct buf problems; /* owned; each ends with a zero byte */
+    uint32_t problem_count;
+    bool is_degraded;
+};
+
+struct verdict_text {
+    char text[352];
+};
+
+/* The most important problem comes first. */
+struct verdict verdict_judge(const struct verdict_input *input);
+/* HEALTHY, DEGRADED or NOT HEALTHY. */
+const char *verdict_word(const struct verdict *verdict);
+/* Return true if a finding of this kind makes the ring DEGRADED. */
+bool verdict_degrades(const char *kind);
+
+/* What a node says of itself, or else what the first one knows of it. */
+struct datum verdict_own_row(const struct verdict_node *node);
+/* member, spare, joining, leaving or retiring */
+const char *verdict_role(const struct verdict_input *input,
+                         const struct verdict_node *node);
+/* "UP", or what is the matter. */
+struct verdict_text verdict_state(const struct verdict_input *input,
+                                  const struct verdict_node *node);
+bool verdict_is_normal(const struct verdict_text *state);
+/* A row's node-name, or "node 3". */
+struct verdict_text verdict_name(struct datum row);
+/* A row's node-name, or "node 3 (HOST:PORT)". */
+struct verdict_text verdict_label(const struct verdict_input *input,
+                                  struct datum row);
+
+#endif

@@ -1,0 +1,510 @@
+/*
+ * One array, sorted by kind and name. The record that deletes a whole kind has
+ * an empty name, so it is the first of that kind.
+ */
+#include "cluster/member/catalog.h"
+
+#include "base/hash.h"
+#include "base/lock.h"
+#include "base/memory.h"
+#include "bus/wire.h"
+
+#include <stdlib.h>
+
+#define MAGIC "KULACAT1"
+#define VERSION_LIMIT (UINT64_C(1) << 62)
+
+enum { MAGIC_BYTES = 8, CHECK_BYTES = 8, HEAD_BYTES = 20, MERGE_SLACK = 4 };
+
+struct catalog {
+    struct lock lock;
+    struct catalog_record **records;
+    size_t count, room;
+    size_t bytes;
+    uint64_t highest; /* version issued or seen */
+    _Atomic uint64_t generation;
+};
+
+struct catalog *
+catalog_new(void)
+{
+    return mem_must_zero(sizeof(struct catalog));
+}
+
+struct catalog_record *
+catalog_retain(struct catalog_record *record)
+{
+    atomic_fetch_add(&record->references, 1);
+    return record;
+}
+
+void
+catalog_release(struct catalog_record *record)
+{
+    if (atomic_fetch_sub(&record->references, 1) == 1) mem_free(record);
+}
+
+void
+catalog_free(struct catalog *catalog)
+{
+    size_t i;
+
+    if (catalog == NULL) return;
+    for (i = 0; i < catalog->count; i++)
+        catalog_release(catalog->records[i]);
+    mem_free(catalog->records);
+    mem_free(catalog);
+}
+
+/* ---- records ---- */
+
+static size_t
+size_of(const struct catalog_record *record)
+{
+    return HEAD_BYTES + record->name.size + record->value.size;
+}
+
+void
+catalog_encode_record(struct buf *out, const struct catalog_record *record)
+{
+    wire_put_u8(out, record->kind);
+    wire_put_u8(out, record->is_deleted);
+    wire_put_u64(out, record->version);
+    wire_put_bytes(out, record->name);
+    wire_put_bytes(out, record->value);
+}
+
+/* The record borrows from the reader, and has no hash yet. */
+static bool
+read_record(struct wire_reader *reader, struct catalog_record *record)
+{
+    uint8_t is_deleted;
+
+    if (reader->at == reader->end) return false;
+    record->kind = wire_u8(reader);
+    is_deleted = wire_u8(reader);
+    record->is_deleted = is_deleted != 0;
+    record->version = wire_u64(reader);
+    record->name = wire_bytes(reader);
+    record->value = wire_bytes(reader);
+    if (is_deleted > 1 || record->version == 0 ||
+        record->version >= VERSION_LIMIT ||
+        (is_deleted ? record->value.size > 0 : record->name.size == 0))
+        reader->is_bad = true;
+    return !reader->is_bad;
+}
+
+static uint64_t
+hash_of(const struct catalog_record *record)
+{
+    uint64_t head = hash_mix(record->version,
+                             2u * record->kind + (unsigned)record->is_deleted);
+
+    return hash_mix(hash_mix(head, hash_plain(record->name)),
+                    hash_plain(record->value));
+}
+
+static struct catalog_record *
+copy_record(const struct catalog_record *from)
+{
+    size_t name_size = from->name.size, value_size = from->value.size;
+    struct catalog_record *record =
+        mem_must(sizeof(*record) + name_size + value_size);
+    char *data = (char *)(record + 1);
+
+    *record = (struct catalog_record){
+        .references = 1,
+        .kind = from->kind,
+        .is_deleted = from->is_deleted,
+        .version = from->version,
+        .hash = from->hash,
+        .name = bytes_of(data, name_size),
+        .value = bytes_of(data + name_size, value_size),
+    };
+    if (name_size > 0) memcpy(data, from->name.data, name_size);
+    if (value_size > 0) memcpy(data + name_size, from->value.data, value_size);
+    return record;
+}
+
+static int
+compare_key(const struct catalog_record *record, uint8_t kind,
+            struct bytes name)
+{
+    size_t common = min_u64(record->name.size, name.size);
+    int order = record->kind - kind;
+
+    if (order == 0 && common > 0)
+        order = memcmp(record->name.data, name.data, common);
+    if (order != 0) return order;
+    return (record->name.size > name.size) - (record->name.size < name.size);
+}
+
+/* Return the record or NULL, and in any case its place. */
+static struct catalog_record *
+find(const struct catalog *catalog, uint8_t kind, struct bytes name,
+     size_t *place)
+{
+    size_t low = 0, high = catalog->count;
+
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+
+        if (compare_key(catalog->records[middle], kind, name) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    *place = low;
+    if (low == catalog->count ||
+        compare_key(catalog->records[low], kind, name) != 0)
+        return NULL;
+    return catalog->records[low];
+}
+
+static uint64_t
+floor_of(const struct catalog *catalog, uint8_t kind)
+{
+    size_t place;
+    const struct catalog_record *record =
+        find(catalog, kind, bytes_of(NULL, 0), &place);
+
+    return record != NULL ? record->version : 0;
+}
+
+/* ---- merging ---- */
+
+static bool
+outranks(const struct catalog_record *a, const struct catalog_record *b)
+{
+    return a->version != b->version ? a->version > b->version
+                                    : a->hash > b->hash;
+}
+
+static bool
+is_tombstone(const struct catalog_record *record)
+{
+    return record->is_deleted && record->name.size > 0;
+}
+
+/* Remove what the floors have deleted, and tombstones below `oldest`. */
+static void
+sweep(struct catalog *catalog, uint64_t oldest)
+{
+    const struct catalog_record *floor = NULL;
+    size_t kept = 0, i;
+
+    for (i = 0; i < catalog->count; i++) {
+        struct catalog_record *record = catalog->records[i];
+
+        if (record->name.size == 0) {
+            floor = record;
+        } else if ((record->is_deleted && record->version < oldest) ||
+                   (floor != NULL && floor->kind == record->kind &&
+                    record->version <= floor->version)) {
+            catalog->bytes -= size_of(record);
+            catalog_release(record);
+            continue;
+        }
+        catalog->records[kept++] = record;
+    }
+    catalog->count = kept;
+}
+
+static int
+newer_first(const void *a, const void *b)
+{
+    uint64_t first = *(const uint64_t *)a, second = *(const uint64_t *)b;
+
+    return (first < second) - (first > second);
+}
+
+static void
+trim_tombstones(struct catalog *catalog)
+{
+    uint64_t *versions;
+    size_t count = 0, i;
+
+    if (catalog->count <= CATALOG_TOMBSTONES_MAX) return;
+    versions = mem_must_array(NULL, catalog->count, sizeof(*versions));
+    for (i = 0; i < catalog->count; i++) {
+        if (is_tombstone(catalog->records[i]))
+            versions[count++] = catalog->records[i]->version;
+    }
+    if (count > CATALOG_TOMBSTONES_MAX) {
+        qsort(versions, count, sizeof(*versions), newer_first);
+        sweep(catalog, versions[CATALOG_TOMBSTONES_MAX] + 1);
+    }
+    mem_free(versions);
+}
+
+static void
+open_gap(struct catalog *catalog, size_t place)
+{
+    const size_t pointer_bytes = sizeof(struct catalog_record *);
+
+    if (catalog->count == catalog->room) {
+        catalog->room = 2 * catalog->room + 8;
+        catalog->records =
+            mem_must_array(catalog->records, catalog->room, pointer_bytes);
+    }
+    memmove(&catalog->records[place + 1], &catalog->records[place],
+            (catalog->count++ - place) * pointer_bytes);
+}
+
+static bool
+merge_record(struct catalog *catalog, struct catalog_record *record)
+{
+    size_t place;
+    struct catalog_record *old =
+        find(catalog, record->kind, record->name, &place);
+
+    catalog->highest = max_u64(catalog->highest, record->version);
+    record->hash = hash_of(record);
+    if (record->version <= floor_of(catalog, record->kind) ||
+        (old != NULL && !outranks(record, old)))
+        return false;
+    if (record->name.size > 0 && (old == NULL || !record->is_deleted) &&
+        (catalog->count >= MERGE_SLACK * CATALOG_RECORDS_MAX ||
+         catalog->bytes + size_of(record) > MERGE_SLACK * CATALOG_BYTES_MAX))
+        return false;
+    if (old != NULL) {
+        catalog->bytes -= size_of(old);
+        catalog_release(old);
+    } else {
+        open_gap(catalog, place);
+    }
+    catalog->records[place] = copy_record(record);
+    catalog->bytes += size_of(record);
+    if (record->name.size == 0) sweep(catalog, 0);
+    return true;
+}
+
+bool
+catalog_merge(struct catalog *catalog, struct bytes records)
+{
+    struct wire_reader reader = wire_reader(records);
+    struct catalog_record record;
+    bool has_changed = false;
+
+    while (read_record(&reader, &record))
+        continue;
+    if (reader.is_bad) return false;
+    reader = wire_reader(records);
+    lock_take(&catalog->lock);
+    while (read_record(&reader, &record))
+        has_changed |= merge_record(catalog, &record);
+    if (has_changed) {
+        trim_tombstones(catalog);
+        atomic_fetch_add(&catalog->generation, 1);
+    }
+    lock_drop(&catalog->lock);
+    return true;
+}
+
+void
+catalog_demote(struct catalog *catalog)
+{
+    size_t count, i;
+
+    lock_take(&catalog->lock);
+    count = catalog->count;
+    catalog->count = catalog->bytes = 0;
+    for (i = 0; i < count; i++) {
+        struct catalog_record *old = catalog->records[i];
+
+        if (!old->is_deleted) {
+            struct catalog_record *record = copy_record(old);
+
+            record->version = 1;
+            record->hash = hash_of(record);
+            catalog->records[catalog->count++] = record;
+            catalog->bytes += size_of(record);
+        }
+        catalog_release(old);
+    }
+    if (count > 0) atomic_fetch_add(&catalog->generation, 1);
+    lock_drop(&catalog->lock);
+}
+
+void
+catalog_forget(struct catalog *catalog, enum catalog_kind kind)
+{
+    size_t kept = 0, i;
+
+    lock_take(&catalog->lock);
+    for (i = 0; i < catalog->count; i++) {
+        struct catalog_record *record = catalog->records[i];
+
+        if (record->kind != kind) {
+            catalog->records[kept++] = record;
+        } else {
+            catalog->bytes -= size_of(record);
+            catalog_release(record);
+        }
+    }
+    if (kept < catalog->count) atomic_fetch_add(&catalog->generation, 1);
+    catalog->count = kept;
+    lock_drop(&catalog->lock);
+}
+
+/* ---- changes ---- */
+
+static void
+put_versioned(struct catalog *catalog, struct buf *change,
+              struct catalog_record *record, int64_t wall_ms)
+{
+    lock_take(&catalog->lock);
+    catalog->highest = max_u64(catalog->highest + 1, (uint64_t)wall_ms);
+    record->version = catalog->highest;
+    lock_drop(&catalog->lock);
+    catalog_encode_record(change, record);
+}
+
+void
+catalog_put(struct catalog *catalog, struct buf *change, enum catalog_kind kind,
+            struct bytes name, struct bytes value, int64_t wall_ms)
+{
+    struct catalog_record record = {
+        .kind = (uint8_t)kind, .name = name, .value = value};
+
+    ASSERT(name.size > 0);
+    put_versioned(catalog, change, &record, wall_ms);
+}
+
+void
+catalog_delete(struct catalog *catalog, struct buf *change,
+               enum catalog_kind kind, struct bytes name, int64_t wall_ms)
+{
+    struct catalog_record record = {
+        .kind = (uint8_t)kind, .is_deleted = true, .name = name};
+
+    put_versioned(catalog, change, &record, wall_ms);
+}
+
+bool
+catalog_has_room(struct catalog *catalog, struct bytes change)
+{
+    struct catalog *trial = catalog_new();
+    size_t bytes = 0, count = 0, i;
+
+    if (change.size > CATALOG_BYTES_MAX) {
+        catalog_free(trial);
+        return false;
+    }
+    lock_take(&catalog->lock);
+    for (i = 0; i < catalog->count; i++) {
+        open_gap(trial, i);
+        trial->records[i] = catalog_retain(catalog->records[i]);
+    }
+    trial->bytes = catalog->bytes;
+    lock_drop(&catalog->lock);
+    (void)catalog_merge(trial, change);
+    for (i = 0; i < trial->count; i++) {
+        if (trial->records[i]->is_deleted) continue;
+        bytes += size_of(trial->records[i]);
+        count++;
+    }
+    catalog_free(trial);
+    return bytes <= CATALOG_BYTES_MAX && count <= CATALOG_RECORDS_MAX;
+}
+
+/* ---- reading ---- */
+
+uint64_t
+catalog_generation(const struct catalog *catalog)
+{
+    return atomic_load(&catalog->generation);
+}
+
+uint64_t
+catalog_digest(struct catalog *catalog)
+{
+    uint64_t digest = 0;
+    size_t i;
+
+    lock_take(&catalog->lock);
+    for (i = 0; i < catalog->count; i++)
+        digest += catalog->records[i]->hash;
+    lock_drop(&catalog->lock);
+    return digest;
+}
+
+uint64_t
+catalog_floor(struct catalog *catalog, enum catalog_kind kind)
+{
+    uint64_t version;
+
+    lock_take(&catalog->lock);
+    version = floor_of(catalog, (uint8_t)kind);
+    lock_drop(&catalog->lock);
+    return version;
+}
+
+uint64_t
+catalog_newest(struct catalog *catalog, enum catalog_kind kind)
+{
+    uint64_t version = 0;
+    size_t i;
+
+    lock_take(&catalog->lock);
+    for (i = 0; i < catalog->count; i++) {
+        if (catalog->records[i]->kind == kind)
+            version = max_u64(version, catalog->records[i]->version);
+    }
+    lock_drop(&catalog->lock);
+    return version;
+}
+
+struct catalog_record **
+catalog_list(struct catalog *catalog, enum catalog_kind kind, size_t *count)
+{
+    struct catalog_record **list;
+    size_t i;
+
+    *count = 0;
+    lock_take(&catalog->lock);
+    list =
+        mem_must_array(NULL, catalog->count, sizeof(struct catalog_record *));
+    for (i = 0; i < catalog->count; i++) {
+        struct catalog_record *record = catalog->records[i];
+
+        if (record->kind == kind && !record->is_deleted)
+            list[(*count)++] = catalog_retain(record);
+    }
+    lock_drop(&catalog->lock);
+    return list;
+}
+
+void
+catalog_encode(struct catalog *catalog, struct buf *out)
+{
+    size_t i;
+
+    lock_take(&catalog->lock);
+    for (i = 0; i < catalog->count; i++)
+        catalog_encode_record(out, catalog->records[i]);
+    lock_drop(&catalog->lock);
+}
+
+void
+catalog_encode_file(struct catalog *catalog, struct buf *out)
+{
+    wire_put_raw(out, BYTES_LIT(MAGIC));
+    catalog_encode(catalog, out);
+    wire_put_u64(out, hash_plain(buf_bytes(out)));
+}
+
+bool
+catalog_decode_file(struct bytes file, struct bytes *records)
+{
+    size_t size = file.size - CHECK_BYTES;
+
+    if (file.size < MAGIC_BYTES + CHECK_BYTES ||
+        memcmp(file.data, MAGIC, MAGIC_BYTES) != 0 ||
+        bytes_little(file.data + size, CHECK_BYTES) !=
+            hash_plain(bytes_of(file.data, size)))
+        return false;
+    *records = bytes_of(file.data + MAGIC_BYTES, size - MAGIC_BYTES);
+    return true;
+}

@@ -1,0 +1,36 @@
+/*
+ * urgent.h - deliver single slots ahead of the others, for own_writes.h.
+ *
+ * The ordinary deliveries visit all slots, and can take minutes. A second pair
+ * visits only those that some node's command waits for. Delivering a cell twice
+ * changes nothing, so the pairs know nothing of each other. Only the ordinary
+ * one lets this node drop hints or have its keys repaired.
+ *
+ * The lock must be held.
+ */
+#ifndef CLUSTER_REPLICATION_HOST_FORKS_URGENT_H
+#define CLUSTER_REPLICATION_HOST_FORKS_URGENT_H
+
+#include "cluster/replication/host/state.h"
+
+void urgent_init(struct sets *sets);
+void urgent_deinit(struct sets *sets);
+
+/* Take CELLS_HURRY. */
+void urgent_ask(struct sets *sets, uint16_t node,
+                const struct cells_message *question);
+/* Take a target's answer to any delivery, after the ordinary ones have. */
+void urgent_answer(struct sets *sets, const struct cells_message *answer);
+/* Needs exclusive use unless it is idle. Return when to be called again. */
+int64_t urgent_turn(struct sets *sets);
+
+static inline bool
+urgent_is_idle(const struct sets *sets)
+{
+    const struct urgent *urgent = &sets->sloppy.urgent;
+
+    return urgent->keys.slots == NULL && urgent->hints.slots == NULL &&
+           urgent->questions.used == 0;
+}
+
+#endif

@@ -1,0 +1,139 @@
+#include "cluster/replication/host/lag.h"
+
+#include "cluster/replication/host/directory.h"
+#include "cluster/replication/host/local_set.h"
+
+enum { SAMPLE_MS = 5 };
+
+/* A fork's writes have no positions. A member that it could not reach lacks
+ * them until they are delivered, or this copy leads and the member catches up.
+ */
+static void
+sample_fork(struct local_set *local, uint64_t index, int64_t now_ms)
+{
+    for (uint32_t i = 0; i < local->set->member_count; i++) {
+        if (i != local->self && local->lag[i].index == 0 &&
+            local->acting_term != 0 &&
+            !directory_peer(local->sets, local->set->members[i])->is_reachable)
+            local->lag[i] =
+                (struct lag_probe){.index = index + 1, .since_ms = now_ms};
+    }
+}
+
+static void
+sample(struct local_set *local, int64_t now_ms)
+{
+    struct rset_info info = rset_info(local->log);
+
+    if (!info.holds_tenure && local->has_provisional) {
+        sample_fork(local, info.position.index, now_ms);
+        return;
+    }
+    for (uint32_t i = 0; i < local->set->member_count; i++) {
+        struct lag_probe *probe = &local->lag[i];
+        uint64_t acknowledged = info.holds_tenure
+                                    ? rset_follower(local->log, i).acknowledged
+                                    : UINT64_MAX;
+
+        if (acknowledged >= info.position.index) {
+            *probe = (struct lag_probe){0};
+        } else if (acknowledged >= probe->index) {
+            probe->took_ms = probe->index != 0 ? now_ms - probe->since_ms : 0;
+            probe->index = info.position.index;
+            probe->since_ms = now_ms;
+        }
+    }
+}
+
+static void
+sample_commit(struct local_set *local)
+{
+    struct rset_info info = rset_info(local->log);
+
+    if (!info.is_established || info.tenure != local->commit_probe.tenure) {
+        local->commit_probe.committed_ms = 0;
+    } else if (info.commit >= local->commit_probe.index) {
+        local->commit_probe.committed_ms = local->commit_probe.wall_ms - 1;
+    } else {
+        return;
+    }
+    local->commit_probe.tenure = info.is_established ? info.tenure : 0;
+    local->commit_probe.index = info.position.index;
+    local->commit_probe.wall_ms = sets_stamp_ms(local->sets);
+}
+
+int64_t
+sets_lag_committed_ms(const struct sets *sets, uint32_t slot)
+{
+    const struct generation *present = &sets->present;
+    const struct local_set *local =
+        present->views[present->table->of_slot[slot]].local;
+
+    return local_set_may_write(local) ? local->commit_probe.committed_ms : 0;
+}
+
+static bool
+is_behind(const struct local_set *local, uint32_t member)
+{
+    return local->lag[member].index != 0 && member != local->self &&
+           !(local->removed >> member & 1) && !local->is_handed_over;
+}
+
+/* The follower has all entries from before the position that was timed last. */
+static int64_t
+slowest_ms(const struct local_set *local, int64_t now_ms, int64_t ms)
+{
+    for (uint32_t i = 0; i < local->set->member_count; i++) {
+        const struct lag_probe *probe = &local->lag[i];
+        int64_t age_ms = now_ms - probe->since_ms + probe->took_ms;
+
+        if (is_behind(local, i) && age_ms > ms &&
+            rset_follower(local->log, i).keeps_up)
+            ms = age_ms;
+    }
+    return ms;
+}
+
+void
+sets_lag_sample(struct sets *sets)
+{
+    struct local_set *local;
+    int64_t ms = 0;
+
+    if (sets->time.now_ms < sets->lag_ms) return;
+    sets->lag_ms = sets->time.now_ms + SAMPLE_MS;
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        sample(local, sets->time.now_ms);
+        sample_commit(local);
+        ms = slowest_ms(local, sets->time.now_ms, ms);
+    }
+    sets->status.lag_ms = ms;
+}
+
+bool
+sets_lag_is_dirty(const struct local_set *local, uint32_t member)
+{
+    return is_behind(local, member) &&
+           !rset_follower(local->log, member).keeps_up;
+}
+
+int64_t
+sets_lag_ms(struct sets *sets, uint32_t node)
+{
+    const struct local_set *local;
+    int64_t ms = 0;
+
+    lock_take(&sets->lock);
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        int member = ring_set_member_index(local->set, node);
+        const struct lag_probe *probe;
+
+        if (member < 0 || !is_behind(local, (uint32_t)member)) continue;
+        probe = &local->lag[member];
+        if (probe->took_ms > ms) ms = probe->took_ms;
+        if (sets->time.now_ms - probe->since_ms > ms)
+            ms = sets->time.now_ms - probe->since_ms;
+    }
+    lock_drop(&sets->lock);
+    return ms;
+}

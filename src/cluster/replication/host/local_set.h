@@ -1,0 +1,68 @@
+/*
+ * local_set.h - one set's log on this node's store. The lock must be held.
+ *
+ * The changes of an entry are empty, or:
+ *
+ *     u8 enum local_set_flag | with HORIZON: u64 stamp |
+ *     with DROPS: varint expired, varint evicted | replication/repair/changes.h
+ */
+#ifndef CLUSTER_REPLICATION_HOST_LOCAL_SET_H
+#define CLUSTER_REPLICATION_HOST_LOCAL_SET_H
+
+#include "cluster/replication/host/state.h"
+
+enum local_set_flag {
+    /* Tombstones up to the stamp may be purged in all of the set's slots. */
+    LOCAL_SET_HORIZON = 2,
+    /* Keys that no command has removed. Every copy counts them for INFO. */
+    LOCAL_SET_DROPS = 4,
+};
+
+struct local_start {
+    enum rset_start how;
+    struct position base;    /* see rset_inherit(); zero: none */
+    bool is_heir;            /* see struct local_set */
+    struct bytes checkpoint; /* with RSET_STOPPED, or if it is recovered */
+
+    bool is_recovered;           /* from the commit log, with these: */
+    struct bytes entries;        /* after the checkpoint (set_recovery.h) */
+    bool has_voted, has_changed; /* see struct local_set */
+};
+
+struct local_set *local_set_new(struct sets *sets,
+                                const struct ring_sets *table, uint32_t index,
+                                struct local_start start);
+void local_set_free(struct local_set *local); /* accepts NULL */
+
+/* Pass on the node's state: removals, whether it may lead, and its stop. */
+void local_set_refresh(struct local_set *local);
+/* Have the copy repaired if it is damaged, or if the other members know a later
+ * run. */
+void local_set_check(struct local_set *local);
+/* Return true if the copy is whole, and its set is running. */
+bool local_set_is_settled(const struct local_set *local);
+/* Return a bit for each member that is SUSPECT, DOWN or REMOVED. */
+uint32_t local_set_silent(const struct local_set *local);
+
+/* Return true at a primary that may execute a write now. */
+bool local_set_may_write(const struct local_set *local);
+/* At the primary: return true if a disk that commits need is nearly full. */
+bool local_set_lacks_space(const struct local_set *local);
+/* Return true if the copy has left the log, and so expires and evicts its keys
+ * without entries. */
+bool local_set_drops_alone(const struct local_set *local);
+/* Log changes that the primary has made. `request` is NULL for its own. */
+struct rset_ticket local_set_append(struct local_set *local,
+                                    const struct rset_request *request,
+                                    struct bytes reply, struct bytes changes);
+/* The same, with notes for the ledger. The caller has noted the changed slots
+ * (read_leases.h). */
+struct rset_ticket local_set_append_notes(struct local_set *local,
+                                          const struct rset_request *request,
+                                          struct bytes reply,
+                                          struct bytes changes,
+                                          struct bytes notes);
+/* At the primary or such a copy: let tombstones up to `horizon` be purged. */
+void local_set_raise_horizon(struct local_set *local, struct stamp horizon);
+
+#endif

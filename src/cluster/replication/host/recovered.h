@@ -1,0 +1,20 @@
+/*
+ * recovered.h - what the commit log says about the sets of earlier runs.
+ *
+ * The lock must be held. The answers hold until durable_end_recovery().
+ */
+#ifndef CLUSTER_REPLICATION_HOST_RECOVERED_H
+#define CLUSTER_REPLICATION_HOST_RECOVERED_H
+
+#include "cluster/replication/host/local_set.h"
+
+/* Call it with the first layout, before the others. `before` may be NULL. */
+void recovered_judge(struct sets *sets, const struct ring_sets *table,
+                     const struct ring_sets *before);
+/* Return false if no set of this epoch has ever run on this node. */
+bool recovered_may_have_run(const struct sets *sets, uint64_t epoch);
+/* Return false if the log knows nothing of the set. */
+bool recovered_find(const struct sets *sets, uint64_t id,
+                    struct local_start *start);
+
+#endif

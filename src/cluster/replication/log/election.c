@@ -1,0 +1,390 @@
+/*
+ * election.c - promises, votes and the choice of a primary.
+ *
+ * A vote is a status whose promise is the candidate's tenure. An owner stands
+ * only if the statuses say that it would win, and withdraws when they say that
+ * it cannot. Of two rivals, the one with the lower tenure yields. So elections
+ * need no timers.
+ */
+#include "cluster/replication/log/state.h"
+
+/* Groups of owners are bit masks. */
+static bool
+includes(uint32_t group, uint32_t owner)
+{
+    return (group >> owner) & 1;
+}
+
+/* Return true if the votes prove that `candidate` has every committed entry.
+ * The group must also be large enough to commit. */
+static bool
+has_quorum(const struct rset *set, uint32_t group, uint32_t candidate)
+{
+    const struct set_status *own = &set->owners[candidate].status;
+    uint32_t votes = 0;
+
+    if (!set_status_is_whole(own) && (!own->is_forked || own->may_have_lost))
+        return false;
+    group &= ~set->options.learners;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_status *voter = &set->owners[i].status;
+
+        votes += includes(group, i) && !voter->may_have_lost &&
+                 !position_less(own->position, set_status_claim(voter));
+    }
+    return votes >= set_election_quorum(set) &&
+           set_mask_count(group) >= set->options.quorum;
+}
+
+/* While fewer than a commit quorum have lost anything, an undamaged copy has
+ * every committed entry. Otherwise a damaged one may have the most. */
+static bool
+is_better(const struct rset *set, const struct set_status *a,
+          const struct set_status *b)
+{
+    uint32_t losses = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_status *status = &set->owners[i].status;
+
+        if (!set_is_voter(set, i)) continue;
+        losses += status->may_have_lost || status->is_damaged ||
+                  position_less(status->position, status->floor);
+    }
+    if (a->is_damaged != b->is_damaged && losses < set->options.quorum)
+        return b->is_damaged;
+    if (position_equal(a->position, b->position))
+        return 2 * (a->is_repairing + a->is_damaged) - a->is_forked <
+               2 * (b->is_repairing + b->is_damaged) - b->is_forked;
+    return position_less(b->position, a->position);
+}
+
+/* When every owner has answered and none can prove that it has all committed
+ * entries, waiting gains nothing. The best copy that remains goes on. */
+static bool
+is_last_resort(const struct rset *set, uint32_t group)
+{
+    if (set_mask_count(group) < set_remaining(set)) return false;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (has_quorum(set, group, i) ||
+            is_better(set, &set->owners[i].status, set->own))
+            return false;
+    }
+    return true;
+}
+
+static bool
+wins_with(const struct rset *set, uint32_t group)
+{
+    return has_quorum(set, group, set->options.self) ||
+           is_last_resort(set, group);
+}
+
+/* The reachable owners whose leader's role is at most `leader`. */
+static uint32_t
+reachable(const struct rset *set, enum set_role leader)
+{
+    uint32_t group = 1U << set->options.self;
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_owner *owner = &set->owners[i];
+
+        if (owner->is_reachable && owner->is_heard &&
+            owner->status.leader <= leader)
+            group |= 1U << i;
+    }
+    return group;
+}
+
+bool
+set_election_is_possible(const struct rset *set)
+{
+    uint32_t group = reachable(set, SET_PRIMARY);
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (includes(group, i) &&
+            (set->owners[i].status.leader == SET_PRIMARY ||
+             has_quorum(set, group, i)))
+            return true;
+    }
+    return set_mask_count(group) >= set_remaining(set);
+}
+
+/* All other copies would have to be repaired from a forked one. */
+static bool
+defers_to_whole_copy(const struct rset *set, uint32_t group)
+{
+    for (uint32_t i = 0; set->own->is_forked && i < set->options.owners; i++) {
+        if (includes(group, i) && set_status_is_whole(&set->owners[i].status) &&
+            has_quorum(set, group, i))
+            return true;
+    }
+    return false;
+}
+
+static uint32_t
+voters(const struct rset *set)
+{
+    uint32_t group = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (set->owners[i].status.promise == set->own->promise)
+            group |= 1U << i;
+    }
+    return group;
+}
+
+static uint64_t
+highest_promise(const struct rset *set)
+{
+    uint64_t highest = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        highest = max_u64(highest, set->owners[i].status.promise);
+    return highest;
+}
+
+/* Return the reachable owner that should lead instead of us, if any. */
+static const struct set_owner *
+preferred_owner(const struct rset *set)
+{
+    const struct set_owner *best = NULL;
+    /* A primary needs no election, so it keeps its rank without the votes. */
+    uint32_t rank = set->own->role == SET_PRIMARY ? (uint32_t)set->rank
+                                                  : set->own->wants_to_lead;
+
+    if (set->is_pinned && set->own->role == SET_PRIMARY &&
+        set->own->leader == SET_PRIMARY)
+        return NULL;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_owner *owner = &set->owners[i];
+
+        if (!owner->is_reachable || owner->status.wants_to_lead <= rank)
+            continue;
+        best = owner;
+        rank = owner->status.wants_to_lead;
+    }
+    return best;
+}
+
+/* The others may hear of a preferred owner's wish later than of the handover to
+ * it. If one of them won, that owner would be behind, and so on for ever. */
+static bool
+is_another_awaited(const struct rset *set)
+{
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_owner *owner = &set->owners[i];
+
+        if ((i == set->options.self || owner->is_reachable) &&
+            owner->status.awaited_rank > set->own->wants_to_lead)
+            return true;
+    }
+    return false;
+}
+
+static void
+update_ranks(struct rset *set)
+{
+    struct set_status *own = set->own;
+    const struct set_owner *preferred;
+
+    own->wants_to_lead = own->awaited_rank = RSET_ANY;
+    if (set->rank != RSET_ANY && !own->is_stopping && !own->is_forked &&
+        has_quorum(set, reachable(set, SET_PRIMARY), set->options.self))
+        own->wants_to_lead = (uint8_t)set->rank;
+    if (own->leader == SET_FOLLOWER && (preferred = preferred_owner(set)))
+        own->awaited_rank = preferred->status.wants_to_lead;
+}
+
+/* Of two owners that stop at once, neither may rely on the other. */
+static bool
+can_take_over(const struct rset *set, const struct set_owner *owner)
+{
+    const struct set_status *status = &owner->status;
+
+    return owner->is_heard && owner->is_reachable && !status->is_stopping &&
+           status->echo >= set->stop_round && set_status_is_whole(status) &&
+           !position_less(status->position, set_status_claim(set->own));
+}
+
+/* Return true if an owner that should replace us has all that we have. */
+static bool
+has_handed_over(const struct rset *set)
+{
+    const struct set_owner *preferred = preferred_owner(set);
+
+    if (!set->own->is_stopping)
+        return preferred != NULL && can_take_over(set, preferred);
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (can_take_over(set, &set->owners[i])) return true;
+    }
+    return false;
+}
+
+/* The pause for a preferred owner starts only when it has been sent everything,
+ * and so lasts about one round trip. */
+bool
+set_election_is_yielding(const struct rset *set)
+{
+    const struct set_owner *preferred = preferred_owner(set);
+
+    return set->own->is_stopping ||
+           (preferred != NULL && preferred->stream.state == STREAM_ENTRIES &&
+            preferred->stream.sent == set->own->position.index);
+}
+
+/* Owners that may have lost entries count if the group lets them recover. */
+static bool
+can_commit(const struct rset *set, uint32_t group)
+{
+    uint32_t reliable = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        reliable += includes(group, i) && set_is_voter(set, i) &&
+                    !set->owners[i].status.may_have_lost;
+    return set_count_voters(set, group) >= set->options.quorum &&
+           (reliable >=
+                min_u64(set->options.quorum, set_election_quorum(set)) ||
+            set_mask_count(group) == set_remaining(set));
+}
+
+/* A primary that cannot commit frees its followers to elect another. It keeps
+ * its tenure meanwhile, because a commit may need fewer owners than that. */
+static void
+take_role(struct rset *set, enum set_role role)
+{
+    struct set_status *own = set->own;
+    uint32_t leader;
+
+    own->role = own->leader = role;
+    leader = set_peers_leader(set);
+    if (leader != RSET_NO_OWNER)
+        own->leader = set->owners[leader].status.leader;
+    if (role == SET_PRIMARY && !can_commit(set, reachable(set, SET_PRIMARY)))
+        own->leader = SET_FOLLOWER;
+}
+
+static void
+promise(struct rset *set, uint64_t tenure, enum set_role role)
+{
+    ASSERT(tenure > set->own->promise);
+    set->own->promise = tenure;
+    set->own->is_withholding = set->has_provisional;
+    set->is_receiving = false; /* a repair belongs to one tenure */
+    set->recovery_end = (struct position){0};
+    take_role(set, role);
+    set_copy_save(set);
+}
+
+/* A copy under repair has every write that it acknowledged, and parts of others
+ * that never were. It becomes the start of a new log, which no other copy
+ * matches, and its record of requests cannot be trusted. A seal that it has
+ * acknowledged stays, because other sets may already continue from it. */
+static void
+continue_from_mixed_copy(struct rset *set)
+{
+    struct set_status *own = set->own;
+    struct position seal = set->sessions.seal;
+
+    if (position_less(own->position, seal) || own->position.index < seal.index)
+        seal = (struct position){0};
+    own->is_repairing = own->is_damaged = false;
+    set_copy_jump(set,
+                  (struct position){own->promise, own->position.index + 1});
+    set_sessions_clear(&set->sessions);
+    set->sessions.seal = seal;
+    set->sessions.mixed_tenure = own->promise;
+    if (set->options.host->lead_from_mixed_copy != NULL)
+        set->options.host->lead_from_mixed_copy(set->options.context,
+                                                own->position);
+    set_copy_save(set);
+}
+
+/* Its provisional writes become part of a log that no other copy matches. */
+static void
+continue_from_forked_copy(struct rset *set)
+{
+    struct set_status *own = set->own;
+
+    own->is_repairing = own->is_forked = false;
+    set_copy_jump(set,
+                  (struct position){own->promise, own->position.index + 1});
+    set_copy_save(set);
+}
+
+static void
+begin_tenure(struct rset *set)
+{
+    struct set_entry first = {.kind = SET_ENTRY_FIRST};
+
+    take_role(set, SET_PRIMARY);
+    for (uint32_t i = 0; i < set->options.owners; i++)
+        set->owners[i].stream.state = STREAM_NONE;
+    if (set->own->is_forked) continue_from_forked_copy(set);
+    if (set->own->is_repairing) continue_from_mixed_copy(set);
+    set_copy_append(set, &first);
+    set->first_index = first.position.index;
+    if (!set->own->may_have_lost) return;
+    set->own->may_have_lost = false;
+    set_copy_save(set);
+}
+
+static bool
+may_keep_role(const struct rset *set)
+{
+    if (highest_promise(set) > set->own->promise || has_handed_over(set))
+        return false;
+    return set->own->role == SET_PRIMARY ||
+           wins_with(set, voters(set) | reachable(set, SET_CANDIDATE));
+}
+
+/* Follow a later primary. Vote for a later candidate only without a primary, so
+ * that an owner with a bad link cannot depose one that works. */
+static void
+follow_later_tenures(struct rset *set)
+{
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_status *status = &set->owners[i].status;
+
+        if (status->promise <= set->own->promise) continue;
+        if (status->role == SET_PRIMARY ||
+            (status->role == SET_CANDIDATE && set->own->leader != SET_PRIMARY))
+            promise(set, status->promise, SET_FOLLOWER);
+    }
+}
+
+static void
+stand(struct rset *set)
+{
+    uint64_t highest = highest_promise(set);
+    uint64_t tenure =
+        set->options.host->new_tenure(set->options.context, highest);
+
+    if (tenure > highest) promise(set, tenure, SET_CANDIDATE);
+}
+
+void
+set_election_advance(struct rset *set)
+{
+    struct set_status *own = set->own;
+
+    take_role(set, own->role != SET_FOLLOWER && may_keep_role(set)
+                       ? own->role
+                       : SET_FOLLOWER);
+    follow_later_tenures(set);
+    update_ranks(set);
+    if (own->role == SET_FOLLOWER && own->leader == SET_FOLLOWER &&
+        !is_another_awaited(set) && !has_handed_over(set) &&
+        !defers_to_whole_copy(set, reachable(set, SET_FOLLOWER)) &&
+        wins_with(set, reachable(set, SET_FOLLOWER)))
+        stand(set);
+    if (own->role == SET_CANDIDATE && wins_with(set, voters(set)))
+        begin_tenure(set);
+}
+
+bool
+rset_may_stop(const struct rset *set)
+{
+    return set->own->is_stopping && set->own->role == SET_FOLLOWER &&
+           has_handed_over(set);
+}

@@ -1,0 +1,172 @@
+/*
+ * follow.c - the follower's side of replication, repair and recovery.
+ */
+#include "cluster/replication/log/state.h"
+
+#include "base/err.h"
+
+bool
+set_follow_is_primary(const struct rset *set, uint32_t owner)
+{
+    const struct set_status *status = &set->owners[owner].status;
+
+    return set->own->role == SET_FOLLOWER && status->role == SET_PRIMARY &&
+           status->promise == set->own->promise;
+}
+
+/* The copy stays whole, like one that is behind the backlog. It can still be
+ * elected, and the primary decides when it is safe to overwrite. */
+void
+rset_ask_for_repair(struct rset *set)
+{
+    set->own->has_declined = true;
+    set->declined_tenure = set->own->promise;
+    set_peers_restart_streams(set);
+}
+
+static bool
+takes_entries(const struct rset *set)
+{
+    return !set->own->has_declined && set->pace != PACE_DEFERRING;
+}
+
+/* An entry that does not follow is a duplicate, or comes after a lost message.
+ * In that case the primary is told of the loss and starts again. */
+static void
+take_entry(struct rset *set, const struct set_entry *entry, struct bytes bytes)
+{
+    bool is_repairing = set->own->is_repairing;
+
+    if (is_repairing ? !set->is_receiving : !takes_entries(set)) return;
+    if (!set_entry_follows(entry,
+                           is_repairing ? set->cursor : set->own->position))
+        return;
+    if (entry->changes.size > 0)
+        set->options.host->apply(set->options.context, entry->changes);
+    if (is_repairing) {
+        set_copy_record(set, entry);
+        set->cursor = entry->position;
+    } else if (takes_entries(set)) {
+        bytes.size -= entry->changes.size;
+        set_copy_add(set, entry, bytes);
+    }
+}
+
+static int
+take_entries(struct rset *set, struct bytes body)
+{
+    struct wire_reader in = wire_reader(body);
+
+    while (!wire_is_done(&in)) {
+        struct bytes bytes[RSET_EXPECT_MAX], changes[RSET_EXPECT_MAX];
+        struct set_entry entries[RSET_EXPECT_MAX];
+        uint32_t count = 0;
+
+        for (; count < RSET_EXPECT_MAX && !wire_is_done(&in); count++) {
+            bytes[count] = wire_bytes(&in);
+            if (!set_entry_read(bytes[count], &entries[count]) ||
+                entries[count].position.tenure > set->own->promise)
+                return ERR_SYNTAX;
+            changes[count] = entries[count].changes;
+        }
+        if (count > 1 && set->options.host->expect != NULL)
+            set->options.host->expect(set->options.context, changes, count);
+        for (uint32_t i = 0; i < count; i++)
+            take_entry(set, &entries[i], bytes[i]);
+    }
+    return ERR_OK;
+}
+
+/* The copy keeps its last whole position, and goes on voting with it. */
+static int
+begin_repair(struct rset *set, const struct set_message *message)
+{
+    if (set->own->is_withholding) {
+        set_peers_restart_streams(set);
+        return ERR_OK;
+    }
+    if (!set_copy_read_records(set, message->body)) return ERR_SYNTAX;
+    set->own->is_forked = false;
+    set->is_receiving = true;
+    set->cursor = message->status.position;
+    set->repairs++;
+    set->own->is_repairing = true;
+    set_copy_jump(set, set->own->position);
+    set_copy_save(set);
+    return ERR_OK;
+}
+
+static void
+end_repair(struct rset *set)
+{
+    if (!set->options.host->has_all_keys(set->options.context)) return;
+    set->is_receiving = false;
+    set->own->is_repairing = set->own->is_damaged = false;
+    set_copy_jump(set, set->cursor);
+    set_copy_save(set);
+}
+
+int
+set_follow_receive(struct rset *set, uint32_t from,
+                   const struct set_message *message)
+{
+    if (set->recovery_end.tenure == 0)
+        set->recovery_end = message->status.position;
+    switch (message->kind) {
+    case SET_BODY_ENTRIES: return take_entries(set, message->body);
+    case SET_BODY_BEGIN: return begin_repair(set, message);
+    case SET_BODY_PIECE:
+        if (set->is_receiving) {
+            set->options.host->receive_piece(set->options.context, from,
+                                             message->body);
+        }
+        break;
+    case SET_BODY_END:
+        if (set->is_receiving) end_repair(set);
+        break;
+    case SET_BODY_CHECK:
+        if (set->options.host->receive_check != NULL &&
+            set_status_is_whole(set->own) &&
+            position_equal(set->own->position, message->status.position)) {
+            set->options.host->receive_check(set->options.context, from,
+                                             message->body);
+        }
+        break;
+    }
+    return ERR_OK;
+}
+
+/* Return true if no later tenure can have counted on our earlier run. A quorum
+ * of other owners must say so. If too many of them have lost data as well, the
+ * word of all of them is the best there is. */
+static bool
+is_tenure_confirmed(const struct rset *set)
+{
+    uint32_t answers = 0, reliable = 0;
+
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        const struct set_owner *owner = &set->owners[i];
+
+        if (i == set->options.self || !owner->is_heard ||
+            owner->status.promise > set->own->promise)
+            continue;
+        answers++;
+        reliable += set_is_voter(set, i) && !owner->status.may_have_lost;
+    }
+    return reliable >= set_election_quorum(set) ||
+           answers == set_remaining(set) - 1;
+}
+
+void
+set_follow_recover(struct rset *set)
+{
+    struct set_status *own = set->own;
+
+    if (!own->may_have_lost || own->is_repairing ||
+        set->recovery_end.tenure == 0 ||
+        position_less(own->position, set->recovery_end) ||
+        !is_tenure_confirmed(set))
+        return;
+    own->may_have_lost = false;
+    set_copy_save(set);
+}

@@ -1,0 +1,614 @@
+#include "cluster/replication/repair/source.h"
+
+#include "base/memory.h"
+#include "cluster/replication/repair/changes.h"
+#include "storage/log/log.h"
+#include "storage/persist/cold_reads.h"
+#include "storage/persist/journal.h"
+#include "storage/store/eviction/policy.h"
+#include "storage/store/lookup.h"
+#include "storage/store/tier.h"
+#include "storage/types/image.h"
+
+enum {
+    RANGE_ENTRIES_MIN = 8,
+    BANDS = 8,
+    UNORDERED_SHARE = 64, /* a repair of fewer keys needs no extra pass */
+};
+
+/* A disk tier that evicts sends its keys oldest first, one band of segments in
+ * each pass (README). The numbers are those of segments. */
+struct bands {
+    uint64_t width;     /* 0: no key is held back */
+    uint64_t end;       /* of the log when the repair began */
+    uint64_t limit;     /* this pass holds back the keys from here on */
+    uint64_t next;      /* the lowest that it has held back, or `end` */
+    uint64_t unordered; /* keys that may still be sent ahead of their band */
+};
+
+struct request {
+    enum piece_kind kind;
+    struct hash_range range;
+    uint32_t key_count, keys_sent;
+    uint32_t slots[FANOUT];
+    uint64_t hashes[FANOUT];
+    bool is_listed; /* for ASK_VALUES: the keys that it is expected to cover */
+    uint32_t keys_located;           /* so many have an element in `reads` */
+    struct cold_read *reads[FANOUT]; /* owned; NULL: none is needed */
+};
+
+/* How far the current key has been sent. */
+enum transfer {
+    TRANSFER_NONE,
+    TRANSFER_STRING,
+    TRANSFER_IMAGE,
+    TRANSFER_IMAGE_END,
+    TRANSFER_WAITING, /* for TELL_BEHIND or TELL_TAKEN */
+};
+
+struct repair_source {
+    struct repair_scope scope;
+    struct repair_link link;
+    struct request *requests[WINDOW_MAX]; /* a ring; owned */
+    uint32_t first, count;
+    enum transfer transfer;
+    uint64_t position;          /* in the string or image */
+    struct stamp stamp;         /* of the string */
+    struct collection snapshot; /* during TRANSFER_IMAGE */
+    struct bands bands;
+    struct buf piece;
+    struct store_entry entries[SPAN];
+};
+
+static bool
+send_piece(struct repair_source *source)
+{
+    return source->link.send(source->link.context, source->link.to,
+                             buf_bytes(&source->piece));
+}
+
+/* ---- oldest first ---- */
+
+static struct bands
+plan_bands(const struct repair_scope *scope)
+{
+    struct store *store = scope->store;
+    struct log_stats stats = {0};
+
+    if (store_disk_bytes(store) == 0 || !policy_evicts_some(store))
+        return (struct bands){0};
+    store_lock(store, 0); /* keeps the log attached */
+    if (journal_log(store) != NULL) log_stats(journal_log(store), &stats);
+    store_unlock(store, 0);
+    return (struct bands){
+        .width = (stats.segments + BANDS - 1) / BANDS,
+        .end = stats.first_id + stats.segments,
+        .next = stats.first_id,
+        .unordered = store_external_count(store) * scope->slot_count /
+                     store_slot_count(store) / UNORDERED_SHARE,
+    };
+}
+
+/* Every pass raises the limit, so at most BANDS - 1 hold keys back. */
+static void
+begin_band(struct bands *bands)
+{
+    bands->limit = bands->next + bands->width;
+    bands->next = bands->end;
+    if (bands->limit >= bands->end) bands->width = 0;
+}
+
+/* Return true if the key must wait for a later pass. */
+static bool
+hold_back(struct repair_source *source, uint32_t slot, uint64_t hash)
+{
+    struct store *store = source->scope.store;
+    struct bands *bands = &source->bands;
+    uint64_t segment = 0;
+    struct found found;
+
+    if (bands->width == 0) return false;
+    store_lock(store, slot);
+    found = lookup_by_hash(store, slot, hash);
+    if (found.place.bucket != NULL)
+        segment = object_place(place_object(found.place)) >> 32;
+    store_unlock(store, slot);
+    if (segment < bands->limit) return false;
+    if (bands->unordered > 0) {
+        bands->unordered--;
+        return false;
+    }
+    bands->next = min_u64(bands->next, segment);
+    return true;
+}
+
+static void
+restrict_to_band(struct repair_source *source, struct request *request)
+{
+    uint32_t kept = 0;
+
+    /* A pass begins with the last groups. */
+    if (request->kind == ASK_GROUPS &&
+        request->range.index + SPAN >= source->scope.slot_count)
+        begin_band(&source->bands);
+    if (request->kind == ASK_VALUES && source->bands.width > 0)
+        request->kind = ASK_ENTRIES;
+    for (uint32_t i = 0; i < request->key_count; i++) {
+        if (hold_back(source, request->slots[i], request->hashes[i])) continue;
+        request->slots[kept] = request->slots[i];
+        request->hashes[kept++] = request->hashes[i];
+    }
+    request->key_count = kept;
+}
+
+/* ---- life ---- */
+
+struct repair_source *
+repair_source_new(const struct repair_scope *scope, struct repair_link link)
+{
+    struct repair_source *source = mem_must_zero(sizeof(*source));
+
+    source->scope = *scope;
+    source->link = link;
+    return source;
+}
+
+void
+repair_source_start(struct repair_source *source)
+{
+    source->bands = plan_bands(&source->scope);
+    source->piece.used = 0;
+    wire_put_u8(&source->piece, PIECE_START);
+    wire_put_u64(&source->piece, scope_list_digest(&source->scope));
+    (void)send_piece(source);
+}
+
+static void
+finish_request(struct repair_source *source)
+{
+    struct request *request = source->requests[source->first];
+
+    for (uint32_t i = 0; i < request->keys_located; i++)
+        cold_reads_end(source->scope.store, request->reads[i]);
+    mem_free(request);
+    source->first = (source->first + 1) % WINDOW_MAX;
+    source->count--;
+}
+
+void
+repair_source_free(struct repair_source *source)
+{
+    if (source == NULL) return;
+    while (source->count > 0)
+        finish_request(source);
+    if (source->transfer == TRANSFER_IMAGE) layout_deinit(&source->snapshot);
+    buf_deinit(&source->piece);
+    mem_free(source);
+}
+
+/* ---- requests ---- */
+
+static bool
+read_request(const struct repair_scope *scope, struct wire_reader *reader,
+             struct request *request)
+{
+    do {
+        uint64_t index = wire_varint(reader), hash = wire_u64(reader);
+
+        if (reader->is_bad || index >= scope->slot_count ||
+            request->key_count == FANOUT)
+            return false;
+        if (request->kind != ASK_KEYS) {
+            request->range =
+                (struct hash_range){(uint32_t)index, hash, wire_u64(reader)};
+            return wire_is_done(reader) && hash <= request->range.last;
+        }
+        request->slots[request->key_count] = scope->slots[index];
+        request->hashes[request->key_count++] = hash;
+    } while (!wire_is_done(reader));
+    return true;
+}
+
+bool
+repair_source_receive(struct repair_source *source, struct bytes piece)
+{
+    struct wire_reader reader = wire_reader(piece);
+    uint8_t kind = wire_u8(&reader);
+    struct request *request;
+
+    if (kind >= ASK_KINDS) {
+        if (!wire_is_done(&reader) || source->transfer != TRANSFER_WAITING ||
+            (kind != TELL_BEHIND && kind != TELL_TAKEN))
+            return false;
+        source->transfer =
+            kind == TELL_BEHIND ? TRANSFER_IMAGE_END : TRANSFER_NONE;
+        return true;
+    }
+    if (source->count == WINDOW_MAX) return false;
+    request = mem_must(sizeof(*request));
+    request->kind = kind;
+    request->key_count = request->keys_sent = request->keys_located = 0;
+    if (!read_request(&source->scope, &reader, request)) {
+        mem_free(request);
+        return false;
+    }
+    restrict_to_band(source, request);
+    request->is_listed = request->kind != ASK_VALUES;
+    source->requests[(source->first + source->count++) % WINDOW_MAX] = request;
+    return true;
+}
+
+/* ---- digests ---- */
+
+static void
+put_digests(struct repair_source *source, const struct request *request)
+{
+    uint64_t digests[FANOUT];
+    uint32_t count = scope_digests(&source->scope, request->kind,
+                                   request->range.index, digests);
+
+    wire_put_u8(&source->piece, PIECE_DIGESTS);
+    for (uint32_t i = 0; i < count; i++)
+        wire_put_u64(&source->piece, digests[i]);
+}
+
+static void
+put_entries(struct repair_source *source, uint32_t count, uint64_t last)
+{
+    wire_put_u8(&source->piece, PIECE_ENTRIES);
+    wire_put_u64(&source->piece, last);
+    for (uint32_t i = 0; i < count; i++) {
+        wire_put_u64(&source->piece, source->entries[i].hash);
+        wire_put_u64(&source->piece, source->entries[i].version);
+    }
+}
+
+/* The first answer about a slot also has its floors and horizons. */
+static void
+put_ranges(struct repair_source *source, const struct request *request,
+           uint32_t count, uint64_t last)
+{
+    uint32_t width =
+        (uint32_t)max_u64((count + FANOUT - 1) / FANOUT, RANGE_ENTRIES_MIN);
+    struct buf *piece = &source->piece, stamps = {0};
+    uint32_t at = 0;
+
+    if (request->kind == ASK_SPAN) width = SPAN;
+    if (request->kind == ASK_SPAN && request->range.first == 0) {
+        changes_put_stamps(&stamps, source->scope.store,
+                           source->scope.slots[request->range.index]);
+    }
+    wire_put_u8(piece, PIECE_RANGES);
+    wire_put_bytes(piece, buf_bytes(&stamps));
+    buf_deinit(&stamps);
+    do {
+        const struct store_entry *entries = source->entries + at;
+        uint32_t size = (uint32_t)min_u64(width, count - at);
+
+        at += size;
+        wire_put_u64(piece, at == count ? last : entries[size - 1].hash);
+        wire_put_u64(piece, scope_entries_digest(entries, size));
+    } while (at < count);
+}
+
+static void
+answer_range(struct repair_source *source, const struct request *request)
+{
+    struct hash_range range = request->range;
+    uint32_t slot = source->scope.slots[range.index], count;
+
+    store_lock(source->scope.store, slot);
+    count = scope_entries(&source->scope, &range,
+                          request->kind >= ASK_ENTRIES ? FANOUT : SPAN,
+                          source->entries);
+    if (request->kind != ASK_SPAN && count <= FANOUT) {
+        put_entries(source, count, range.last);
+    } else {
+        put_ranges(source, request, count, range.last);
+    }
+    store_unlock(source->scope.store, slot);
+}
+
+/* ---- values ---- */
+
+static bool
+is_large(const struct record *record)
+{
+    return record->source != NULL ? image_bytes(record->source) > CHUNK_BYTES
+                                  : record->value.size > CHUNK_BYTES;
+}
+
+/* List the first entries of the range, and shorten it to them. Return false
+ * unless they fit one piece. Beside larger ones, sending the list first costs
+ * little. The slot must be locked. */
+static bool
+list_values(struct repair_source *source, uint32_t slot,
+            struct hash_range *range, uint32_t *count)
+{
+    uint64_t next, bytes = 0;
+
+    *count = store_entries(source->scope.store, slot, range->first, FANOUT,
+                           source->entries, &next);
+    while (*count > 0 && source->entries[*count - 1].hash > range->last)
+        --*count;
+    for (uint32_t i = 0; i < *count; i++)
+        bytes += source->entries[i].bytes;
+    range->last = min_u64(next - 1, range->last);
+    return bytes <= CHUNK_BYTES;
+}
+
+static void
+list_request(struct repair_source *source, struct request *request)
+{
+    struct hash_range range = request->range;
+    uint32_t slot = source->scope.slots[range.index];
+
+    store_lock(source->scope.store, slot);
+    if (!list_values(source, slot, &range, &request->key_count))
+        request->key_count = 0;
+    store_unlock(source->scope.store, slot);
+    for (uint32_t i = 0; i < request->key_count; i++) {
+        request->slots[i] = slot;
+        request->hashes[i] = source->entries[i].hash;
+    }
+    request->is_listed = true;
+}
+
+/* The slot must be locked. */
+static void
+begin_read(struct store *store, struct request *request, uint32_t at)
+{
+    request->reads[at] = cold_reads_begin(store, request->slots[at],
+                                          request->hashes[at], CHUNK_BYTES);
+}
+
+/* Start reading the values of the waiting requests, as far as memory allows. */
+static void
+read_ahead(struct repair_source *source)
+{
+    struct store *store = source->scope.store;
+
+    for (uint32_t i = 0; i < source->count; i++) {
+        struct request *request =
+            source->requests[(source->first + i) % WINDOW_MAX];
+
+        if (!request->is_listed) list_request(source, request);
+        for (; request->keys_located < request->key_count;
+             request->keys_located++) {
+            uint32_t at = request->keys_located;
+            bool is_next = i == 0 && request->kind == ASK_VALUES;
+
+            if (!is_next && cold_reads_are_many(store)) return;
+            store_lock(store, request->slots[at]);
+            begin_read(store, request, at);
+            store_unlock(store, request->slots[at]);
+        }
+    }
+}
+
+static bool
+has_pending_reads(const struct request *request)
+{
+    for (uint32_t i = 0; i < request->keys_located; i++) {
+        if (cold_reads_is_pending(request->reads[i])) return true;
+    }
+    return false;
+}
+
+/* The slot must be locked. */
+static bool
+export_value(struct store *store, const struct request *request, uint32_t slot,
+             uint64_t hash, struct record *record)
+{
+    for (uint32_t i = 0; i < request->keys_located; i++) {
+        if (request->hashes[i] == hash && request->slots[i] == slot &&
+            cold_reads_export(store, request->reads[i], record))
+            return true;
+    }
+    return overwrite_export(store, slot, hash, record);
+}
+
+/* Return false unless the values fit one piece. The slot must be locked. */
+static bool
+put_values(struct repair_source *source, uint32_t slot,
+           const struct request *request)
+{
+    const struct store_entry *entries = source->entries;
+    struct store *store = source->scope.store;
+    struct hash_range range = request->range;
+    struct buf *piece = &source->piece;
+    uint32_t count;
+
+    if (!list_values(source, slot, &range, &count)) return false;
+    wire_put_u8(piece, PIECE_VALUES);
+    wire_put_u64(piece, range.last);
+    wire_put_u8(piece, (uint8_t)count);
+    for (uint32_t i = 0; i < count; i++) {
+        struct record record;
+
+        if (piece->used > CHUNK_BYTES ||
+            !export_value(store, request, slot, entries[i].hash, &record) ||
+            is_large(&record))
+            return false;
+        changes_put_record(piece, store, slot, &record);
+    }
+    source->scope.counts->keys_sent += count;
+    source->scope.counts->record_bytes += piece->used;
+    return true;
+}
+
+static bool
+answer_values(struct repair_source *source, const struct request *request)
+{
+    uint32_t slot = source->scope.slots[request->range.index];
+    bool fits;
+
+    store_lock(source->scope.store, slot);
+    fits = put_values(source, slot, request);
+    store_unlock(source->scope.store, slot);
+    if (!fits) source->piece.used = 0;
+    return fits;
+}
+
+/* A string has no snapshot. If it changes, it is left to the entry that changed
+ * it, or to the next pass. Its expiry is read last. */
+static void
+put_string_chunk(struct repair_source *source, uint32_t slot, uint64_t hash)
+{
+    struct buf *piece = &source->piece;
+    struct record record;
+
+    if (!overwrite_export(source->scope.store, slot, hash, &record) ||
+        record.kind != RECORD_VALUE || !record_is_plain_string(&record) ||
+        record.stamp.bits != source->stamp.bits) {
+        source->transfer = TRANSFER_NONE;
+    } else if (source->position < record.value.size) {
+        size_t size =
+            min_u64(CHUNK_BYTES, record.value.size - source->position);
+
+        wire_put_u8(piece, PIECE_STRING);
+        wire_put_varint(piece, source->position);
+        wire_put_raw(piece,
+                     bytes_of(record.value.data + source->position, size));
+        source->position += size;
+    } else {
+        record.value = bytes_of(NULL, 0);
+        wire_put_u8(piece, PIECE_STRING_END);
+        changes_put_record(piece, source->scope.store, slot, &record);
+        source->transfer = TRANSFER_NONE;
+    }
+}
+
+static void
+begin_transfer(struct repair_source *source, uint32_t slot,
+               struct record *record)
+{
+    source->piece.used = 0;
+    source->position = 0;
+    source->stamp = record->stamp;
+    source->transfer = TRANSFER_STRING;
+    if (record->source == NULL) return;
+    source->transfer = TRANSFER_IMAGE;
+    layout_share(&source->snapshot, record->source);
+    record->is_header = true;
+    wire_put_u8(&source->piece, PIECE_IMAGE_BEGIN);
+    changes_put_record(&source->piece, source->scope.store, slot, record);
+}
+
+static bool
+put_image_chunk(struct repair_source *source)
+{
+    enum image_progress progress;
+
+    wire_put_u8(&source->piece, PIECE_IMAGE);
+    progress = image_write(&source->snapshot, &source->position, CHUNK_BYTES,
+                           &source->piece);
+    if (progress == IMAGE_DONE) {
+        layout_deinit(&source->snapshot);
+        source->transfer = TRANSFER_IMAGE_END;
+    }
+    return progress != IMAGE_NO_MEMORY;
+}
+
+/* Add the request's next key, or begin the transfer of a large value. Return
+ * false if it must wait for another piece. The slot must be locked. */
+static bool
+put_next_key(struct repair_source *source, struct request *request)
+{
+    uint32_t at = request->keys_sent, slot = request->slots[at];
+    struct store *store = source->scope.store;
+    uint64_t hash = request->hashes[at];
+    struct record record;
+
+    if (at == request->keys_located)
+        request->reads[request->keys_located++] = NULL;
+    if (request->reads[at] == NULL) begin_read(store, request, at);
+    if (cold_reads_is_pending(request->reads[at])) return false;
+    if (!export_value(store, request, slot, hash, &record)) {
+        if (!changes_put_key(&source->piece, store, slot, hash)) return false;
+    } else if (!is_large(&record)) {
+        changes_put_record(&source->piece, store, slot, &record);
+    } else if (source->piece.used == 1) {
+        begin_transfer(source, slot, &record);
+    } else {
+        return false;
+    }
+    cold_reads_end(store, request->reads[at]);
+    request->reads[request->keys_sent++] = NULL;
+    return true;
+}
+
+/* Fill a piece with small values, or begin the transfer of a large one. */
+static bool
+put_keys(struct repair_source *source, struct request *request)
+{
+    struct store *store = source->scope.store;
+    struct buf *piece = &source->piece;
+
+    wire_put_u8(piece, PIECE_KEYS);
+    while (request->keys_sent < request->key_count) {
+        uint32_t slot = request->slots[request->keys_sent];
+        bool is_sent;
+
+        if (piece->used >= CHUNK_BYTES) return true;
+        store_lock(store, slot);
+        is_sent = put_next_key(source, request);
+        store_unlock(store, slot);
+        if (source->transfer != TRANSFER_NONE) return true;
+        if (!is_sent) return piece->used > 1;
+    }
+    piece->data[0] = PIECE_KEYS_END;
+    source->scope.counts->keys_sent += request->key_count;
+    finish_request(source);
+    return true;
+}
+
+static bool
+answer_keys(struct repair_source *source, struct request *request)
+{
+    uint32_t slot;
+
+    switch (source->transfer) {
+    case TRANSFER_NONE: return put_keys(source, request);
+    case TRANSFER_IMAGE: return put_image_chunk(source);
+    case TRANSFER_STRING:
+        slot = request->slots[request->keys_sent - 1];
+        store_lock(source->scope.store, slot);
+        put_string_chunk(source, slot, request->hashes[request->keys_sent - 1]);
+        store_unlock(source->scope.store, slot);
+        break;
+    case TRANSFER_IMAGE_END:
+        wire_put_u8(&source->piece, PIECE_IMAGE_END);
+        source->transfer = TRANSFER_WAITING;
+        break;
+    case TRANSFER_WAITING: break;
+    }
+    return true;
+}
+
+enum repair_step
+repair_source_step(struct repair_source *source)
+{
+    struct request *request = source->requests[source->first];
+
+    if (source->count == 0 || source->transfer == TRANSFER_WAITING)
+        return REPAIR_IDLE;
+    if (store_disk_bytes(source->scope.store) > 0) read_ahead(source);
+    if (request->kind == ASK_VALUES && has_pending_reads(request))
+        return REPAIR_NO_VALUE;
+    source->piece.used = 0;
+    if (request->kind == ASK_KEYS) {
+        if (!answer_keys(source, request)) return REPAIR_NO_VALUE;
+        source->scope.counts->record_bytes += source->piece.used;
+    } else {
+        if (request->kind <= ASK_SLOTS) {
+            put_digests(source, request);
+        } else if (request->kind != ASK_VALUES ||
+                   !answer_values(source, request)) {
+            answer_range(source, request);
+        }
+        finish_request(source);
+    }
+    return source->piece.used == 0 || send_piece(source) ? REPAIR_WORKED
+                                                         : REPAIR_ABANDONED;
+}

@@ -1,0 +1,21 @@
+/*
+ * generations.h - the leader's steps in a ring with ordered replication.
+ *
+ * The layout's owner lists say which copies are wanted. Its replica sets
+ * (ring/sets.h) follow them one generation at a time, and the lists take their
+ * next step only when the sets have arrived.
+ */
+#ifndef CLUSTER_TOPOLOGY_GENERATIONS_H
+#define CLUSTER_TOPOLOGY_GENERATIONS_H
+
+#include "cluster/topology/topology.h"
+
+/* Return true if the leader needs the members' progress. */
+bool generations_are_changing(const struct members *members,
+                              const struct topology_input *input);
+/* Return the next layout, which the caller frees, or NULL if none is due. */
+struct layout *generations_step(const struct members *members,
+                                const struct topology_input *input,
+                                const uint8_t *progress);
+
+#endif

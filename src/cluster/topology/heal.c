@@ -1,0 +1,122 @@
+/*
+ * These functions only suggest requests. The planner checks them like an
+ * operator's, and they are never forced.
+ */
+#include "cluster/topology/heal.h"
+
+#include "cluster/topology/gauges.h"
+
+#include <stdio.h>
+
+static bool
+has_tokens(const struct members *members, const struct member_view *view)
+{
+    const struct layout *layout = members_layout(members);
+    const struct layout_member *member;
+
+    if (layout == NULL) return view->facts->token_count > 0;
+    member = layout_find(layout, view->number);
+    return member != NULL && member->target.token_count > 0;
+}
+
+/* The choice of copies needs a new node's memory, which it reports within a
+ * second. */
+static bool
+awaits_gauges(const struct members *members, const struct member_view *view)
+{
+    return members_shape(members).replicas->is_auto &&
+           !(view->extras->gauges[GAUGE_FLAGS] & FLAG_VALID);
+}
+
+/* Return the number of a live node that has taken the member's place, or 0. */
+static uint32_t
+find_successor(const struct members *members, const struct member_view *dead)
+{
+    struct member_view view, old;
+    uint32_t i;
+
+    for (i = 0; members_at(members, i, &view); i++) {
+        if (view.health != MEMBER_UP || view.number == 0 ||
+            awaits_gauges(members, &view))
+            continue;
+        /* A change that drains the member would wait for it for ever. */
+        if (!members_is_newcomer(members, dead) &&
+            !members_is_newcomer(members, &view) &&
+            (has_tokens(members, dead) || view.number < dead->number))
+            continue;
+        if (members_predecessor(members, &view, &old) &&
+            old.number == dead->number)
+            return view.number;
+    }
+    return 0;
+}
+
+/* Return a spare of the member's data centre, preferably of its rack, or 0. */
+static uint32_t
+find_spare(const struct members *members, const struct member_view *dead)
+{
+    struct member_view view;
+    uint32_t found = 0, i;
+
+    for (i = 0; members_at(members, i, &view); i++) {
+        if (view.health != MEMBER_UP || !plan_is_spare(members, &view) ||
+            strcmp(view.facts->dc, dead->facts->dc) != 0)
+            continue;
+        if (found == 0 || strcmp(view.facts->rack, dead->facts->rack) == 0)
+            found = view.number;
+    }
+    return found;
+}
+
+bool
+heal_member(const struct members *members, const struct topology_input *input,
+            const struct member_view *view, bool is_stable,
+            struct topology_request *request)
+{
+    const char *reason = "an empty node took its address or name";
+    uint32_t heir;
+
+    if (view->number == 0 || view->health == MEMBER_UP ||
+        view->health == MEMBER_REMOVED)
+        return false;
+    heir = find_successor(members, view);
+    if (heir == 0) {
+        if (!is_stable || view->health != MEMBER_DOWN ||
+            input->replace_after_ms == 0 ||
+            input->now_ms - view->heard_ms < input->replace_after_ms)
+            return false;
+        reason = "it was down for longer than replace-after";
+        heir = find_spare(members, view);
+    }
+    if (!has_tokens(members, view)) heir = 0;
+    *request = (struct topology_request){
+        .kind = heir != 0 ? TOPOLOGY_REPLACE : TOPOLOGY_REMOVE,
+        .source = TOPOLOGY_SELF_HEALING,
+        .nodes = {(uint16_t)view->number, (uint16_t)heir},
+        .node_count = heir != 0 ? 2 : 1,
+    };
+    (void)snprintf(request->reason, sizeof(request->reason), "%s", reason);
+    return true;
+}
+
+bool
+heal_admissions(const struct members *members, const uint8_t *progress,
+                struct topology_request *request)
+{
+    struct member_view view, old;
+    uint32_t i;
+
+    if (members_layout(members) == NULL) return false;
+    *request = (struct topology_request){.kind = TOPOLOGY_JOIN};
+    for (i = 0; members_at(members, i, &view) &&
+                request->node_count < TOPOLOGY_NODES_MAX;
+         i++) {
+        if (view.health != MEMBER_UP || progress[view.number] == 0 ||
+            !members_is_newcomer(members, &view) ||
+            members_predecessor(members, &view, &old))
+            continue;
+        if (awaits_gauges(members, &view)) return false;
+        request->nodes[request->node_count++] = (uint16_t)view.number;
+    }
+    return request->node_count > 0;
+}

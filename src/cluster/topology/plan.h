@@ -1,0 +1,36 @@
+/*
+ * plan.h - the planner: computes the next layout and changes nothing itself.
+ */
+#ifndef CLUSTER_TOPOLOGY_PLAN_H
+#define CLUSTER_TOPOLOGY_PLAN_H
+
+#include "cluster/member/layout.h"
+#include "cluster/topology/topology.h"
+
+/* As members_draft(). Below level 7, the directive `auto` counts as 3. */
+struct layout *plan_draft(const struct members *members,
+                          const struct topology_input *input);
+/* Return the layout whose target fulfils the request, or NULL and the reason.
+ */
+struct layout *plan_change(const struct members *members,
+                           const struct topology_input *input,
+                           const struct topology_request *request,
+                           char why[TOPOLOGY_TEXT_BYTES]);
+/* Return the layout in which every slot is one owner closer to the target, or
+ * in which the change has ended. Return NULL while a member is not ready for
+ * that. `progress` has the bits of enum topology_progress by node number, and
+ * plan_are_members_ready() has returned true. */
+struct layout *plan_step(const struct members *members, const uint8_t *progress,
+                         const bool *is_absent);
+/* Return true if the member holds no slots and can be promoted. */
+bool plan_is_spare(const struct members *members,
+                   const struct member_view *view);
+bool plan_is_up(const struct members *members, uint32_t number);
+/* Mark the members that a step can do without: those that are down, and in a
+ * division those that catch up. Return true if all others with slots are filled
+ * and in sync. */
+bool plan_are_members_ready(const struct members *members,
+                            const uint8_t *progress,
+                            bool is_absent[RING_NUMBERS]);
+
+#endif

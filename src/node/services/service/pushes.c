@@ -1,0 +1,387 @@
+/*
+ * A push is encoded once, as a RESP2 array. RESP3 differs in the first byte,
+ * except for invalidations.
+ */
+#include "node/services/service/pushes.h"
+
+#include "base/err.h"
+#include "bus/wire.h"
+#include "node/services/service/api.h"
+#include "redis/command/server/cluster/cluster.h"
+#include "redis/command/subscriber.h"
+
+#include <stdlib.h>
+
+#define INVALIDATE_CHANNEL "__redis__:invalidate"
+
+/* A changed key that matches a prefix of BCAST. */
+struct broadcast {
+    struct bytes prefix, key;
+    uint64_t writer;
+};
+
+struct pusher {
+    struct worker *worker;
+    struct session *running;
+    struct reply text;
+    struct buf broadcasts; /* struct broadcast, until the items end */
+};
+
+/* ---- one client ---- */
+
+static void
+disconnect(struct pusher *pusher, struct session *session)
+{
+    metric_add(&worker_env(pusher->worker)->metrics.output_limit_disconnections,
+               1);
+    session->client.flags |= CLIENT_KILLED;
+    worker_wake(pusher->worker, session);
+}
+
+/* A push follows the replies to all commands that have begun. An invalidation
+ * must not precede the value that it concerns. */
+static void
+push(struct pusher *pusher, struct client *client)
+{
+    struct session *session = (struct session *)(void *)client;
+    struct cmd_env *env = worker_env(pusher->worker);
+    struct bytes text = buf_bytes(&pusher->text.out);
+    uint64_t most = session_out_limit(session, env)->hard_bytes;
+    size_t waiting = 0;
+
+    if (session->is_closing || (client->flags & CLIENT_KILLED)) return;
+    if (pusher->text.is_broken) {
+        waiting = SIZE_MAX;
+    } else if (client->flags & CLIENT_CONFIRMING) {
+        waiting = buf_add(&session->held, text.data, text.size) == ERR_OK
+                      ? session->held.used
+                      : SIZE_MAX;
+    } else if (client->ops != NULL && session->blocked == NULL) {
+        waiting = session->pushed_behind += text.size;
+        env->coordinator->behind(env->coordinator->self, client, text);
+    } else if (session == pusher->running) {
+        reply_raw(worker_reply(pusher->worker), text);
+    } else {
+        session_push(session, env, text);
+        worker_wake(pusher->worker, session);
+    }
+    if (waiting == SIZE_MAX || (most > 0 && waiting > most))
+        disconnect(pusher, session);
+}
+
+void
+pushes_send(struct worker *worker, struct session *session,
+            const struct reply *text)
+{
+    push(&(struct pusher){.worker = worker, .text = *text}, &session->client);
+}
+
+static struct reply *
+begin(struct pusher *pusher, uint8_t proto, int64_t count, const char *kind)
+{
+    struct reply *text = &pusher->text;
+
+    text->out.used = 0;
+    text->is_broken = false;
+    text->proto = proto;
+    reply_push(text, count);
+    reply_bulk_str(text, kind);
+    return text;
+}
+
+static struct client *
+find_client(const struct pusher *pusher, uint64_t id)
+{
+    const struct worker *worker = pusher->worker;
+    struct hub_client *found =
+        hub_find_client(worker_shared(worker)->hub, id, worker_index(worker));
+
+    return found != NULL ? CONTAINER_OF(found, struct client, in_hub) : NULL;
+}
+
+static struct subscriber *
+subscriber_at(struct chain *link)
+{
+    return CONTAINER_OF(INTEREST_IN_TOPIC(link)->holder, struct subscriber,
+                        topics);
+}
+
+/* ---- shard channels ---- */
+
+static void
+end_moved(struct pusher *pusher, struct client *client)
+{
+    struct cmd_env *env = worker_env(pusher->worker);
+    struct chain *link, *next;
+
+    CHAIN_FOR_SAFE(link, next, &client->subscriber->topics.interests) {
+        struct interest *interest = INTEREST_IN_HOLDER(link);
+        struct bytes name = interest->topic->name;
+
+        if (interest->topic->kind != TOPIC_SHARD ||
+            !cluster_channel_has_moved(env->shared, client, name))
+            continue;
+        reply_bulk(begin(pusher, client->proto, 3, "sunsubscribe"), name);
+        subscriber_remove(env, client, interest);
+        reply_int(&pusher->text, subscriber_count(client, TOPIC_SHARD));
+        push(pusher, client);
+    }
+}
+
+void
+pushes_end_moved(struct worker *worker, uint32_t *seen_version)
+{
+    const struct shards *shards = worker_shared(worker)->shards;
+    struct pusher pusher = {.worker = worker};
+
+    if (shards == NULL || shards->version == *seen_version) return;
+    *seen_version = shards->version;
+    reply_init(&pusher.text);
+    for (struct session *each = worker_sessions(worker); each != NULL;
+         each = each->next) {
+        if (subscriber_count(&each->client, TOPIC_SHARD) > 0)
+            end_moved(&pusher, &each->client);
+    }
+    reply_deinit(&pusher.text);
+}
+
+/* ---- invalidations ---- */
+
+static void
+reply_names(struct reply *text, struct bytes names)
+{
+    struct wire_reader reader = wire_reader(names);
+    size_t place = reply_defer(text);
+    int64_t count = 0;
+
+    for (; reader.at < reader.end && !reader.is_bad; count++)
+        reply_bulk(text, wire_bytes(&reader));
+    reply_set_array(text, place, count);
+}
+
+/* `keys` is the notice that names them, or NULL for all keys. */
+static void
+push_invalidation(struct pusher *pusher, struct client *client,
+                  const struct item *keys)
+{
+    struct reply *text;
+
+    if (client->proto == 3) {
+        text = begin(pusher, 3, 2, "invalidate");
+    } else if (client->flags & CLIENT_SUBSCRIBED) {
+        text = begin(pusher, 2, 3, "message");
+        reply_bulk_str(text, INVALIDATE_CHANNEL);
+    } else {
+        return;
+    }
+    if (keys == NULL) {
+        reply_null(text);
+    } else if (keys->tag == NOTICE_KEYS) {
+        reply_names(text, keys->data);
+    } else {
+        reply_array(text, 1);
+        reply_bulk(text, keys->name);
+    }
+    push(pusher, client);
+}
+
+static void
+break_redirect(struct pusher *pusher, struct subscriber *subscriber)
+{
+    subscriber->tracking |= TRACKING_BROKEN;
+    if (subscriber->client->proto != 3) return;
+    reply_int(begin(pusher, 3, 2, "tracking-redir-broken"),
+              (int64_t)subscriber->redirect);
+    push(pusher, subscriber->client);
+}
+
+static void
+invalidate(struct pusher *pusher, struct subscriber *subscriber,
+           const struct item *keys)
+{
+    struct client *client = subscriber->client;
+    struct item notice = {.type = ITEM_NOTICE,
+                          .tag = NOTICE_FLUSH,
+                          .number = client->id,
+                          .client = subscriber->redirect};
+
+    if (keys != NULL) {
+        notice.tag = keys->tag == NOTICE_KEYS ? NOTICE_KEYS : NOTICE_KEY;
+        notice.name = keys->name;
+        notice.data = keys->data;
+    }
+    if (subscriber->redirect == 0) {
+        if (client->proto == 3) push_invalidation(pusher, client, keys);
+    } else if ((subscriber->tracking & TRACKING_BROKEN) ||
+               !hub_notify(worker_shared(pusher->worker)->hub, &notice)) {
+        break_redirect(pusher, subscriber);
+    }
+}
+
+static void
+on_notice(struct pusher *pusher, const struct item *notice)
+{
+    struct client *client = find_client(pusher, notice->client);
+    bool is_tracking = client != NULL && (client->flags & CLIENT_TRACKING);
+
+    if (client == NULL) return;
+    if (notice->tag == NOTICE_OWN_KEY) {
+        if (is_tracking) invalidate(pusher, client->subscriber, notice);
+    } else if (notice->tag == NOTICE_DETACHED) {
+        if (is_tracking && client->subscriber->redirect == notice->number)
+            break_redirect(pusher, client->subscriber);
+    } else {
+        if ((notice->number ^ client->id) >> HUB_CLIENT_ID_BITS != 0)
+            subscriber_of(worker_env(pusher->worker), client)
+                ->is_remote_target = true;
+        if (notice->tag == NOTICE_ATTACH) return;
+        push_invalidation(
+            pusher, client,
+            notice->tag == NOTICE_KEY || notice->tag == NOTICE_KEYS ? notice
+                                                                    : NULL);
+    }
+}
+
+/* A client that still waited for CLIENT TRACKING ON has cached nothing. */
+static void
+on_flush(struct pusher *pusher, const struct item *flush)
+{
+    struct cmd_env *env = worker_env(pusher->worker);
+    struct chain *link;
+
+    CHAIN_FOR(link, &env->subscribers) {
+        struct subscriber *one = CONTAINER_OF(link, struct subscriber, in_env);
+
+        if (one->is_remote_target && flush->tag == FLUSH_LOST)
+            push_invalidation(pusher, one->client, NULL);
+        if (!(one->client->flags & CLIENT_TRACKING) ||
+            one->tracking_since > flush->number)
+            continue;
+        hub_untrack(env->shared->hub, &one->reader);
+        invalidate(pusher, one, NULL);
+    }
+}
+
+/* ---- BCAST: one sorted list of distinct keys for each prefix ---- */
+
+/* The matches have one prefix, and are sorted by key. Without memory for the
+ * list, the client is told to drop all keys. */
+static void
+send_list(struct pusher *pusher, struct subscriber *one,
+          const struct broadcast *matches, size_t count)
+{
+    struct item keys = {.tag = NOTICE_KEY};
+    struct buf names = {0};
+    size_t listed = 0, i;
+
+    for (i = 0; i < count; i++) {
+        if (((one->tracking & TRACKING_NOLOOP) &&
+             one->client->id == matches[i].writer) ||
+            (listed > 0 && bytes_equal(keys.name, matches[i].key)))
+            continue;
+        keys.name = matches[i].key;
+        if (buf_reserve(&names, keys.name.size + 10) != ERR_OK) break;
+        wire_put_bytes(&names, keys.name);
+        listed++;
+    }
+    if (listed > 1)
+        keys = (struct item){.tag = NOTICE_KEYS, .data = buf_bytes(&names)};
+    if (i < count || listed > 0)
+        invalidate(pusher, one, i < count ? NULL : &keys);
+    buf_deinit(&names);
+}
+
+static void
+send_prefix(struct pusher *pusher, const struct broadcast *matches,
+            size_t count)
+{
+    const struct topic *topic = topics_find(worker_env(pusher->worker)->topics,
+                                            TOPIC_PREFIX, matches->prefix);
+    struct chain *link;
+
+    if (topic == NULL) return;
+    CHAIN_FOR(link, &topic->interests)
+        send_list(pusher, subscriber_at(link), matches, count);
+}
+
+static int
+compare_broadcasts(const void *left, const void *right)
+{
+    const struct broadcast *a = left, *b = right;
+    int order = bytes_compare(a->prefix, b->prefix);
+
+    return order != 0 ? order : bytes_compare(a->key, b->key);
+}
+
+static void
+send_broadcasts(struct pusher *pusher)
+{
+    struct broadcast *all = (void *)pusher->broadcasts.data;
+    size_t count = pusher->broadcasts.used / sizeof(*all), first, end;
+
+    if (count > 1) qsort(all, count, sizeof(*all), compare_broadcasts);
+    for (first = 0; first < count; first = end) {
+        end = first + 1;
+        while (end < count && bytes_equal(all[end].prefix, all[first].prefix))
+            end++;
+        send_prefix(pusher, all + first, end - first);
+    }
+}
+
+static void
+on_prefix(struct pusher *pusher, const struct item *match)
+{
+    const struct broadcast one = {match->topic, match->name, match->client};
+
+    if (buf_add(&pusher->broadcasts, &one, sizeof(one)) != ERR_OK)
+        send_prefix(pusher, &one, 1);
+}
+
+/* ---- messages ---- */
+
+static void
+on_message(struct pusher *pusher, const struct item *match)
+{
+    const struct topic *topic =
+        topics_find(worker_env(pusher->worker)->topics,
+                    (enum topic_kind)match->tag, match->topic);
+    struct chain *link;
+    struct reply *text;
+
+    if (topic == NULL) return;
+    if (topic->kind == TOPIC_PATTERN) {
+        text = begin(pusher, 2, 4, "pmessage");
+        reply_bulk(text, topic->name);
+    } else {
+        text = begin(pusher, 2, 3,
+                     topic->kind == TOPIC_SHARD ? "smessage" : "message");
+    }
+    reply_bulk(text, match->name);
+    reply_bulk(text, match->data);
+    CHAIN_FOR(link, &topic->interests) {
+        struct client *client = subscriber_at(link)->client;
+
+        if (!text->is_broken)
+            text->out.data[0] = client->proto == 3 ? '>' : '*';
+        push(pusher, client);
+    }
+}
+
+void
+pushes_deliver(struct worker *worker, struct bytes items,
+               struct session *running)
+{
+    struct pusher pusher = {.worker = worker, .running = running};
+    struct item item;
+
+    reply_init(&pusher.text);
+    while (item_read(&items, &item) == ITEM_READ) {
+        if (item.type == ITEM_MATCH)
+            (item.tag == TOPIC_PREFIX ? on_prefix : on_message)(&pusher, &item);
+        if (item.type == ITEM_NOTICE) on_notice(&pusher, &item);
+        if (item.type == ITEM_FLUSH) on_flush(&pusher, &item);
+    }
+    send_broadcasts(&pusher);
+    buf_deinit(&pusher.broadcasts);
+    reply_deinit(&pusher.text);
+}

@@ -1,0 +1,154 @@
+#include "node/services/settings/catalog_sync.h"
+
+#include "node/services/service/api.h"
+#include "node/services/service/mail.h"
+#include "node/services/settings/access.h"
+
+enum { COMPARE_MS = 1000, SAVE_RETRY_MS = 5000 };
+
+struct catalog_sync {
+    struct catalog *catalog;
+    struct lock save_lock;
+    _Atomic uint64_t saved_generation;
+    /* Worker 0. */
+    bool has_met[RING_NUMBERS]; /* since the peer became reachable */
+    uint32_t next_peer;
+    int64_t next_compare_ms, next_save_ms;
+};
+
+static struct catalog_sync *
+state_of(const struct node *node)
+{
+    return node_state(node, SERVICE_CATALOG);
+}
+
+struct catalog *
+catalog_sync_init(struct node *node, struct bytes file)
+{
+    struct catalog_sync *sync = state_of(node);
+    struct bytes records;
+
+    sync->catalog = catalog_new();
+    if (catalog_decode_file(file, &records))
+        (void)catalog_merge(sync->catalog, records);
+    sync->saved_generation = catalog_generation(sync->catalog);
+    return sync->catalog;
+}
+
+bool
+catalog_sync_save(struct node *node)
+{
+    struct catalog_sync *sync = state_of(node);
+    const struct node_effects *effects = node_effects(node);
+    uint64_t generation = catalog_generation(sync->catalog);
+    struct buf file = {0};
+    bool is_saved = true;
+
+    if (effects->save == NULL ||
+        generation == atomic_load(&sync->saved_generation))
+        return true;
+    lock_take(&sync->save_lock);
+    generation = catalog_generation(sync->catalog);
+    if (generation != atomic_load(&sync->saved_generation)) {
+        catalog_encode_file(sync->catalog, &file);
+        is_saved =
+            effects->save(effects->self, NODE_FILE_CATALOG, buf_bytes(&file));
+        if (is_saved) atomic_store(&sync->saved_generation, generation);
+    }
+    lock_drop(&sync->save_lock);
+    buf_deinit(&file);
+    return is_saved;
+}
+
+void
+catalog_sync_answer(struct worker *worker, enum peer_topic topic,
+                    struct bytes question, struct buf *answer)
+{
+    struct catalog *catalog = node_catalog(worker_node(worker));
+    struct wire_reader reader = wire_reader(question);
+    uint64_t digest;
+
+    if (topic == TOPIC_CATALOG_MERGE) {
+        if (!catalog_merge(catalog, question)) return;
+        access_follow_catalog(worker_node(worker), false);
+        (void)catalog_sync_save(worker_node(worker));
+        return;
+    }
+    digest = catalog_digest(catalog);
+    if (wire_u64(&reader) == digest) return;
+    wire_put_u64(answer, digest);
+    catalog_encode(catalog, answer);
+}
+
+bool
+catalog_sync_take(struct worker *worker, enum peer_topic topic,
+                  struct bytes answer, struct buf *records)
+{
+    struct catalog *catalog = node_catalog(worker_node(worker));
+    struct wire_reader reader = wire_reader(answer);
+    uint64_t digest = wire_u64(&reader);
+    bool is_merged;
+
+    if (topic != TOPIC_CATALOG_COMPARE) return false;
+    is_merged = !reader.is_bad && catalog_merge(catalog, wire_rest(&reader));
+    access_follow_catalog(worker_node(worker), true);
+    if (!is_merged) return false;
+    (void)catalog_sync_save(worker_node(worker));
+    if (catalog_digest(catalog) == digest) return false;
+    catalog_encode(catalog, records);
+    return true;
+}
+
+/* Return the next reachable peer, preferring one that has just become so. */
+static uint16_t
+choose_peer(struct worker *worker, bool is_due)
+{
+    struct catalog_sync *sync = state_of(worker_node(worker));
+    uint32_t chosen = 0, next_peer = sync->next_peer, i;
+
+    for (i = 0; i < worker_peer_count(worker); i++) {
+        uint32_t place = (sync->next_peer + i) % worker_peer_count(worker);
+        uint32_t number = worker_peer(worker, place).number;
+
+        if (number == 0 || number == mail_own_node(worker)) continue;
+        if (!(ring_view_health(ring_view(worker_ring(worker)), number) &
+              PEER_REACHABLE)) {
+            sync->has_met[number] = false;
+        } else if (chosen == 0
+                       ? is_due || !sync->has_met[number]
+                       : sync->has_met[chosen] && !sync->has_met[number]) {
+            chosen = number;
+            next_peer = place + 1;
+        }
+    }
+    sync->next_peer = next_peer;
+    sync->has_met[chosen] = true;
+    return (uint16_t)chosen;
+}
+
+uint16_t
+catalog_sync_tick(struct worker *worker, struct buf *question)
+{
+    struct node *node = worker_node(worker);
+    struct catalog_sync *sync = state_of(node);
+    int64_t now_ms = worker_env(worker)->now_ms;
+    uint16_t peer;
+
+    if (now_ms >= sync->next_save_ms && !catalog_sync_save(node))
+        sync->next_save_ms = now_ms + SAVE_RETRY_MS;
+    if (worker_ring(worker) == NULL ||
+        (!atomic_load(&node_shared(node)->users.is_awaited) &&
+         (catalog_generation(sync->catalog) == 0 ||
+          atomic_load(&node_shared(node)->is_loading))))
+        return 0;
+    peer = choose_peer(worker, now_ms >= sync->next_compare_ms);
+    if (peer == 0) return 0;
+    sync->next_compare_ms = now_ms + COMPARE_MS;
+    wire_put_u64(question, catalog_digest(sync->catalog));
+    return peer;
+}
+
+const struct service catalog_sync_service = {
+    .id = SERVICE_CATALOG,
+    .node_bytes = sizeof(struct catalog_sync),
+};

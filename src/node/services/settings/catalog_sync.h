@@ -1,0 +1,39 @@
+/*
+ * catalog_sync.h - save the catalog (member/catalog.h), and keep it equal on
+ * all nodes.
+ *
+ *     topic             question     answer
+ *     CATALOG_MERGE     records      nothing, once they are merged and saved
+ *     CATALOG_COMPARE   u64 digest   nothing if equal; u64 digest | all records
+ *
+ * To change the catalog, a command asks CATALOG_MERGE with includes_self. For
+ * what that misses, a node compares its catalog with each peer that becomes
+ * reachable, and then with one peer a second. If the peer's turns out to lack
+ * something, it gets all records. A ring without records sends nothing.
+ */
+#ifndef NODE_SERVICES_SETTINGS_CATALOG_SYNC_H
+#define NODE_SERVICES_SETTINGS_CATALOG_SYNC_H
+
+#include "base/lock.h"
+#include "cluster/member/catalog.h"
+#include "node/services/service/service.h"
+#include "redis/command/peer_query.h"
+#include "ring/map.h"
+
+/* `file` is the saved NODE_FILE_CATALOG, or empty. The caller frees the
+ * result. */
+struct catalog *catalog_sync_init(struct node *node, struct bytes file);
+/* Save any changes. Return false if that failed. */
+bool catalog_sync_save(struct node *node);
+
+void catalog_sync_answer(struct worker *worker, enum peer_topic topic,
+                         struct bytes question, struct buf *answer);
+/* Return true, with all records, if the answering node lacks some. */
+bool catalog_sync_take(struct worker *worker, enum peer_topic topic,
+                       struct bytes answer, struct buf *records);
+/* Call on worker 0 with each tick. Return a node to compare with, or 0. */
+uint16_t catalog_sync_tick(struct worker *worker, struct buf *question);
+
+extern const struct service catalog_sync_service;
+
+#endif

@@ -1,0 +1,52 @@
+#include "node/services/settings/config_set.h"
+
+#include "node/services/service/api.h"
+#include "node/services/settings/agreed.h"
+
+/* Any owner would drop an expired key, and any primary can refuse a write. */
+static const enum setting shared[] = {SETTING_IMPORT_MODE,
+                                      SETTING_MAXMEMORY_POLICY};
+
+/* A ring-wide value outlasts restarts. A single server, and a reload of the
+ * node's own file, must leave the policy to that file. */
+static bool
+is_shared(const struct cmd_call *call, enum setting id)
+{
+    bool is_reload = call->client->id == 0 && !call->is_in_exec;
+
+    return id == SETTING_IMPORT_MODE ||
+           (id == SETTING_MAXMEMORY_POLICY && call->env->router != NULL &&
+            !is_reload);
+}
+
+void
+config_set_share(struct cmd_call *call, enum setting id)
+{
+    struct worker *worker = worker_of_call(call);
+    struct cmd_call asker = *call;
+    struct buf line = {0};
+
+    if (!is_shared(call, id) || worker_ring(worker) == NULL ||
+        atomic_load(&worker_shared(worker)->is_loading))
+        return;
+    /* A reply can wait for only one thing, and only in a session. */
+    if (call->arg_count > 4 || (call->client->flags & CLIENT_PROXY))
+        asker.is_in_exec = true;
+    if (agreed_share(worker, id, &line) &&
+        cmd_has_level(call->env->shared, FEATURE_LEVEL_7))
+        call->env->shared->host->ask_peers(
+            &asker, &(struct peer_query){.topic = TOPIC_SETTING,
+                                         .question = buf_bytes(&line)});
+    buf_deinit(&line);
+}
+
+void
+config_set_adopt(struct worker *worker, struct bytes line)
+{
+    const struct node_effects *effects = node_effects(worker_node(worker));
+
+    for (size_t i = 0; i < ARRAY_LEN(shared); i++) {
+        if (agreed_adopt(worker, shared[i], line))
+            effects->config_changed(effects->self, shared[i]);
+    }
+}

@@ -1,0 +1,88 @@
+/*
+ * The level is a line of the ring-wide settings, so every release gossips and
+ * saves it. The line's version is the level, so a merge never lowers it.
+ *
+ * What a member supports is a property of its running process, so it is learned
+ * from the link and not from saved facts. A peer that sends no FEATURES frame
+ * supports the lowest level of its bus protocol.
+ */
+#include "node/services/settings/feature.h"
+
+#include "base/memory.h"
+#include "node/services/service/api.h"
+#include "node/services/settings/pairs.h"
+#include "node/services/settings/state.h"
+
+#define LINE_NAME "feature-level"
+
+uint32_t
+feature_level(const struct ring *ring)
+{
+    return atomic_load(&ring_shared(ring)->feature_level);
+}
+
+static uint32_t
+level_in(struct bytes settings)
+{
+    struct pairs *pairs = mem_must_zero(sizeof(*pairs));
+    uint64_t level;
+
+    pairs_take(pairs, settings);
+    level = pairs_version(pairs, BYTES_LIT(LINE_NAME));
+    mem_free(pairs);
+    return (uint32_t)min_u64(max_u64(level, FEATURE_LEVEL_ORDERED),
+                             FEATURE_LEVEL_MAX);
+}
+
+/* The next agreed_take publishes the line. The ring lock is held. */
+static void
+keep_line(struct ring *ring, uint32_t level)
+{
+    if (level_in(buf_bytes(&ring_settings(ring)->agreed_text)) < level)
+        buf_must_printf(&ring_settings(ring)->agreed_text, LINE_NAME " %u on\n",
+                        level);
+}
+
+void
+feature_propose_highest(struct ring *ring)
+{
+    keep_line(ring, FEATURE_LEVEL_MAX);
+}
+
+void
+feature_update(struct ring *ring)
+{
+    const struct node_effects *effects = node_effects(ring_node(ring));
+    struct bytes settings;
+    uint64_t version = members_settings(ring_members(ring), &settings);
+    bool has_ring = members_has_ring(ring_members(ring));
+    uint32_t before = feature_level(ring), level;
+
+    /* The lines of a ring that has yielded must not reach the other ring. */
+    if (version == 0 && !has_ring) ring_settings(ring)->agreed_text.used = 0;
+    if (version == 0 && ring_is_first_run(ring) &&
+        members_is_alone(ring_members(ring)))
+        feature_propose_highest(ring);
+    if (version == ring_settings(ring)->feature.settings_version && before != 0)
+        return;
+    ring_settings(ring)->feature.settings_version = version;
+    level = level_in(settings);
+    if (level == before) return;
+    /* A newer text may come from a node that has not heard of the raise. */
+    if (level < before &&
+        level_in(buf_bytes(&ring_settings(ring)->agreed_text)) >= before)
+        return;
+    keep_line(ring, level);
+    /* The level falls only if an empty one-node ring yields to an older one. */
+    if (effects->require_level != NULL && (has_ring || before != 0))
+        effects->require_level(effects->self, level);
+    /* After a restart, the level says whether leases may have been granted. */
+    if (has_ring && before != 0) members_flush(ring_members(ring));
+    atomic_store(&ring_shared(ring)->feature_level, level);
+}
+
+void
+feature_note_peer(struct ring *ring, uint32_t number, uint8_t level)
+{
+    atomic_store(&ring_settings(ring)->feature.supported[number], level);
+}

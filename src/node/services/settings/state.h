@@ -1,0 +1,48 @@
+/*
+ * state.h - what the files of this folder share.
+ */
+#ifndef NODE_SERVICES_SETTINGS_STATE_H
+#define NODE_SERVICES_SETTINGS_STATE_H
+
+#include "cluster/member/transitions.h"
+#include "node/services/service/api.h"
+
+enum {
+    AGREED_COUNT_MAX = 32, /* settings of the whole ring */
+    AGREED_BYTES = 72,     /* of a value, and its end */
+};
+
+/* As CONFIG GET shows them. */
+struct agreed_values {
+    char text[AGREED_COUNT_MAX][AGREED_BYTES];
+};
+
+struct feature_state {
+    _Atomic uint8_t supported[RING_NUMBERS]; /* valid while it is reachable */
+    uint64_t settings_version; /* last read; under the ring lock */
+};
+
+struct ring_settings {
+    struct feature_state feature;
+    /* Under the ring lock. */
+    struct buf agreed_text;         /* as published, or to be */
+    bool is_agreed_new;             /* it has lines that are not applied yet */
+    struct transitions transitions; /* events.c */
+    /* ring_config.c, under the lock: the last line of each setting */
+    struct applied_line {
+        uint64_t version, hash;
+    } applied[SETTING_COUNT];
+    /* Worker 0. */
+    uint64_t defaults; /* enum quorum_defaults; written under the lock */
+    struct agreed_values agreed; /* settings of the whole ring, as agreed */
+    struct agreed_values own;    /* and as this node has them */
+    uint64_t own_version;        /* settings_version() of `own` */
+};
+
+static inline struct ring_settings *
+ring_settings(const struct ring *ring)
+{
+    return node_state(ring_node(ring), SERVICE_AGREED);
+}
+
+#endif

@@ -1,0 +1,35 @@
+/*
+ * buffer_budget.h - how many bytes of large values a worker has in flight.
+ */
+#ifndef REDIS_COMMAND_BUFFER_BUDGET_H
+#define REDIS_COMMAND_BUFFER_BUDGET_H
+
+#include "redis/command/command.h"
+
+enum { BUFFER_BUDGET_FROM = 64 * 1024 }; /* smaller ones never wait for it */
+
+/* Requests and replies each have a budget of this size. */
+static inline uint64_t
+buffer_budget_bytes(const struct cmd_env *env)
+{
+    enum { SHARE = 64, LEAST = 1 << 20, MOST = 32 << 20 };
+    uint64_t memory =
+        (uint64_t)settings_int(env->shared->settings, SETTING_MAXMEMORY);
+    uint64_t workers = max_u64(env->shared->worker_count, 1);
+
+    if (memory == 0) return MOST;
+    return min_u64(max_u64(memory / SHARE / workers, LEAST), MOST);
+}
+
+/* Return the size of the client buffers of all workers. */
+static inline uint64_t
+buffer_budget_held(const struct cmd_shared *shared)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < shared->worker_count; i++)
+        bytes += metric_get(&shared->envs[i].metrics.client_buffers_bytes);
+    return bytes;
+}
+
+#endif

@@ -1,0 +1,14 @@
+/*
+ * pubsub.h - what the gates and sessions need to know of Pub/Sub commands.
+ */
+#ifndef REDIS_COMMAND_PUBSUB_H
+#define REDIS_COMMAND_PUBSUB_H
+
+#include "redis/command/command.h"
+
+/* Return true for SUBSCRIBE, UNSUBSCRIBE and their variants. Accepts NULL. */
+bool pubsub_changes_subscriptions(const struct cmd_spec *spec);
+/* Return true if a subscribed RESP2 client may send the command. */
+bool pubsub_allows(const struct cmd_spec *spec);
+
+#endif

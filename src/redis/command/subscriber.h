@@ -1,0 +1,61 @@
+/*
+ * subscriber.h - a client that receives pushes, or whose messages other nodes
+ * do.
+ *
+ * Its interests are in its worker's table, env->topics, and are counted in the
+ * hub. Only its worker touches it, except for `reader`, which is the hub's.
+ */
+#ifndef REDIS_COMMAND_SUBSCRIBER_H
+#define REDIS_COMMAND_SUBSCRIBER_H
+
+#include "redis/command/command.h"
+#include "redis/pubsub/hub.h"
+
+enum tracking_flag {
+    TRACKING_BCAST = 1 << 0,
+    TRACKING_OPTIN = 1 << 1,
+    TRACKING_OPTOUT = 1 << 2,
+    TRACKING_NOLOOP = 1 << 3,
+    TRACKING_BROKEN = 1 << 4, /* the target of REDIRECT is gone */
+};
+
+struct subscriber {
+    struct topic_holder topics;
+    struct chain in_env;
+    struct client *client;
+    /* While a reply waits for other nodes; node/messages/messages.c. */
+    struct chain in_confirming;
+    uint64_t ticket;
+    /* Its own messages, and how its output waits for them. */
+    struct hub_receipt receipt;
+    enum hub_wait wait;
+    struct chain in_awaiting; /* with HOLD_ARRIVAL */
+    /* With CLIENT_TRACKING. */
+    struct hub_reader reader;
+    uint32_t tracking;    /* enum tracking_flag */
+    uint64_t redirect;    /* a client id, or 0 */
+    uint64_t caching_for; /* the client's command that CLIENT CACHING meant */
+    uint64_t tracking_since; /* the ticket of CLIENT TRACKING ON */
+    bool is_remote_target;   /* a client of another node redirects to it */
+};
+
+/* Return the client's subscriber, which lasts until subscriber_free(). */
+struct subscriber *subscriber_of(struct cmd_env *env, struct client *client);
+void subscriber_free(struct cmd_env *env, struct client *client);
+/* This node has sent messages of the client. */
+void subscriber_note_sent(struct cmd_env *env, struct client *client,
+                          struct hub_receipt receipt);
+
+/* Return false if a table is full. */
+bool subscriber_add(struct cmd_env *env, struct client *client,
+                    enum topic_kind kind, struct bytes name);
+void subscriber_remove(struct cmd_env *env, struct client *client,
+                       struct interest *interest);
+/* Any client. */
+uint32_t subscriber_count(const struct client *client, enum topic_kind kind);
+
+void subscriber_stop_tracking(struct cmd_env *env, struct client *client);
+/* End all subscriptions and tracking. Return false if there were none. */
+bool subscriber_reset(struct cmd_env *env, struct client *client);
+
+#endif

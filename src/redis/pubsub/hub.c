@@ -1,0 +1,450 @@
+/*
+ * The hub's entry points for this node's own clients and commands.
+ */
+#include "redis/pubsub/hub_state.h"
+
+#include "base/glob.h"
+#include "base/memory.h"
+
+enum { TRIM_KEYS = 10 * 1000 };
+
+struct hub *
+hub_new(uint32_t worker_count, const uint8_t hash_seed[32],
+        struct hub_signals *signals)
+{
+    struct hub *hub = mem_try_aligned(sizeof(*hub), 64);
+    uint32_t i;
+
+    ASSERT(hub != NULL && worker_count <= ARRAY_LEN(hub->workers));
+    memset(hub, 0, sizeof(*hub));
+    hash_key_init(&hub->key, hash_seed);
+    hub->signals = signals;
+    hub->worker_count = worker_count;
+    hub->ticket = 1;
+    topics_init(&hub->topics, &hub->key);
+    topics_init(&hub->tracked, &hub->key);
+    chain_init(&hub->peers);
+    chain_init(&hub->lanes);
+    chain_init(&hub->publishing);
+    for (i = 0; i < worker_count; i++)
+        holder_init(&hub->workers[i].interests, false);
+    atomic_store(&signals->confirmed, hub->ticket);
+    atomic_store(&signals->is_synced, true);
+    return hub;
+}
+
+void
+hub_free(struct hub *hub)
+{
+    struct chain *link, *next;
+    uint32_t i;
+
+    CHAIN_FOR_SAFE(link, next, &hub->peers) {
+        struct hub_peer *peer = PEER_OF(link);
+
+        topics_remove_holder(&hub->topics, &peer->interests);
+        feed_deinit(&peer->feed);
+        buf_deinit(&peer->marks);
+        mem_free(peer);
+    }
+    ASSERT(chain_is_empty(&hub->lanes) && hub->lane_bytes == 0);
+    ASSERT(hub->topics.bytes + hub->tracked.bytes + hub->clients.count == 0);
+    for (i = 0; i < hub->worker_count; i++)
+        buf_deinit(&hub->workers[i].queue);
+    buf_deinit(&hub->channel);
+    buf_deinit(&hub->setting);
+    mem_free(hub);
+}
+
+const struct hash_key *
+hub_hash_key(const struct hub *hub)
+{
+    return &hub->key;
+}
+
+void
+hub_read_events(struct hub *hub, const struct settings *settings)
+{
+    lock_take(&hub->lock);
+    hub->events =
+        (uint32_t)settings_int(settings, SETTING_NOTIFY_KEYSPACE_EVENTS);
+    hub_route_update_listening(hub);
+    lock_drop(&hub->lock);
+}
+
+/* ---- clients ---- */
+
+void
+hub_add_client(struct hub *hub, struct hub_client *client)
+{
+    lock_take(&hub->lock);
+    hash_index_add(&hub->clients, &client->by_id, hash_mix(client->id, 0));
+    lock_drop(&hub->lock);
+}
+
+void
+hub_remove_client(struct hub *hub, const struct hub_client *client)
+{
+    lock_take(&hub->lock);
+    hash_index_remove(&hub->clients, &client->by_id);
+    lock_drop(&hub->lock);
+}
+
+struct hub_client *
+hub_find_client(struct hub *hub, uint64_t id, uint32_t worker)
+{
+    struct hub_client *client;
+
+    lock_take(&hub->lock);
+    client = hub_route_find_client(hub, id);
+    if (client != NULL && client->worker != worker) client = NULL;
+    lock_drop(&hub->lock);
+    return client;
+}
+
+/* ---- subscriptions ---- */
+
+static void
+change_interest(struct hub *hub, struct interest *interest, bool is_added)
+{
+    const struct topic *topic = interest->topic;
+    struct item item = {.type = ITEM_INTEREST,
+                        .tag = (uint8_t)topic->kind,
+                        .name = topic->name};
+
+    interest->count += is_added ? 1 : UINT64_MAX;
+    item.number = hub_route_count(topic, true);
+    if (is_added && item.number == 1) hub->local_topics[topic->kind]++;
+    if (item.number == 0) hub->local_topics[topic->kind]--;
+    hub_route_to_peers(hub, &item);
+    if (interest->count == 0) topics_remove(&hub->topics, interest);
+    hub_route_update_listening(hub);
+}
+
+bool
+hub_subscribe(struct hub *hub, uint32_t worker, enum topic_kind kind,
+              struct bytes name)
+{
+    struct interest *interest;
+
+    hub_activate(hub);
+    lock_take(&hub->lock);
+    interest =
+        topics_add(&hub->topics, kind, name, &hub->workers[worker].interests);
+    if (interest != NULL) change_interest(hub, interest, true);
+    lock_drop(&hub->lock);
+    return interest != NULL;
+}
+
+void
+hub_unsubscribe(struct hub *hub, uint32_t worker, enum topic_kind kind,
+                struct bytes name)
+{
+    struct interest *interest;
+
+    lock_take(&hub->lock);
+    interest =
+        topics_interest(&hub->topics, topics_find(&hub->topics, kind, name),
+                        &hub->workers[worker].interests);
+    ASSERT(interest != NULL);
+    change_interest(hub, interest, false);
+    lock_drop(&hub->lock);
+}
+
+void
+hub_activate(struct hub *hub)
+{
+    lock_take(&hub->lock);
+    if (!hub->is_active) hub_route_ship_soon(hub);
+    hub->is_active = true;
+    lock_drop(&hub->lock);
+}
+
+uint64_t
+hub_ticket(struct hub *hub, uint32_t worker)
+{
+    uint64_t ticket = 0;
+
+    lock_take(&hub->lock);
+    if (hub->is_joining || !chain_is_empty(&hub->peers)) {
+        ticket = hub->workers[worker].ticket = ++hub->ticket;
+        hub->is_active = true;
+        hub_route_ship_soon(hub);
+    }
+    lock_drop(&hub->lock);
+    return ticket;
+}
+
+/* ---- tracked keys ---- */
+
+static void
+trim(struct hub *hub, uint64_t most, uint32_t budget)
+{
+    struct topics *tracked = &hub->tracked;
+
+    for (; budget > 0 && most > 0 && tracked->topic_counts[TOPIC_KEY] > most;
+         budget--)
+        hub_route_invalidate(hub, TOPIC_OF(tracked->kinds[TOPIC_KEY].next), 0);
+}
+
+void
+hub_track(struct hub *hub, struct hub_reader *reader, struct bytes key,
+          uint64_t most)
+{
+    struct item notice = {.type = ITEM_NOTICE,
+                          .tag = NOTICE_OWN_KEY,
+                          .client = reader->client->id,
+                          .name = key};
+
+    lock_take(&hub->lock);
+    if (topics_add(&hub->tracked, TOPIC_KEY, key, &reader->keys) == NULL) {
+        hub_route_to_worker(hub, reader->client->worker, &notice);
+        most = hub->tracked.topic_counts[TOPIC_KEY] - 1;
+    }
+    trim(hub, most, 2);
+    lock_drop(&hub->lock);
+}
+
+void
+hub_untrack(struct hub *hub, struct hub_reader *reader)
+{
+    lock_take(&hub->lock);
+    topics_remove_holder(&hub->tracked, &reader->keys);
+    lock_drop(&hub->lock);
+}
+
+void
+hub_trim_tracked(struct hub *hub, uint64_t most)
+{
+    lock_take(&hub->lock);
+    trim(hub, most, TRIM_KEYS);
+    lock_drop(&hub->lock);
+}
+
+/* ---- queries ---- */
+
+uint64_t
+hub_subscribers(struct hub *hub, enum topic_kind kind, struct bytes name,
+                bool is_local)
+{
+    uint64_t count;
+
+    lock_take(&hub->lock);
+    count = hub_route_count(topics_find(&hub->topics, kind, name), is_local);
+    lock_drop(&hub->lock);
+    return count;
+}
+
+uint64_t
+hub_receivers(struct hub *hub, enum topic_kind kind, struct bytes channel)
+{
+    uint64_t count = hub_subscribers(hub, kind, channel, false);
+    struct chain *link;
+
+    if (kind != TOPIC_CHANNEL) return count;
+    lock_take(&hub->lock);
+    CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PATTERN]) {
+        if (glob_match(TOPIC_OF(link)->name, channel, false))
+            count += hub_route_count(TOPIC_OF(link), false);
+    }
+    lock_drop(&hub->lock);
+    return count;
+}
+
+bool
+hub_may_be_heard(struct hub *hub, enum topic_kind kind, struct bytes channel)
+{
+    struct chain *link;
+    bool is_unknown, has_topic;
+
+    lock_take(&hub->lock);
+    is_unknown = hub->is_joining;
+    CHAIN_FOR(link, &hub->peers)
+        is_unknown |= PEER_OF(link)->reach != HUB_SILENT &&
+                      PEER_OF(link)->seen_ticket == 0;
+    has_topic = topics_find(&hub->topics, kind, channel) != NULL;
+    CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PATTERN])
+        has_topic |= kind == TOPIC_CHANNEL &&
+                     glob_match(TOPIC_OF(link)->name, channel, false);
+    lock_drop(&hub->lock);
+    return is_unknown || has_topic;
+}
+
+uint64_t
+hub_list(struct hub *hub, enum topic_kind kind, bool is_local,
+         void (*visit)(void *self, struct bytes name), void *self)
+{
+    struct chain *link;
+    uint64_t count = 0;
+
+    lock_take(&hub->lock);
+    CHAIN_FOR(link, &hub->topics.kinds[kind]) {
+        if (hub_route_count(TOPIC_OF(link), is_local) == 0) continue;
+        count++;
+        if (visit != NULL) visit(self, TOPIC_OF(link)->name);
+    }
+    lock_drop(&hub->lock);
+    return count;
+}
+
+void
+hub_stats(struct hub *hub, struct hub_stats *stats)
+{
+    lock_take(&hub->lock);
+    memcpy(stats->topics, hub->local_topics, sizeof(stats->topics));
+    stats->topics[TOPIC_KEY] = hub->tracked.topic_counts[TOPIC_KEY];
+    stats->tracked_items = hub->tracked.interest_counts[TOPIC_KEY];
+    stats->feeds_lost = hub->feeds_lost;
+    lock_drop(&hub->lock);
+}
+
+/* ---- sending ---- */
+
+static struct hub_sent
+send_one(struct hub *hub, const struct item *item)
+{
+    const struct hub_route route = {.types = UINT32_MAX};
+    struct hub_sent sent = {0};
+
+    lock_take(&hub->lock);
+    hub_route_item(hub, item, &route, &sent);
+    lock_drop(&hub->lock);
+    return sent;
+}
+
+struct hub_sent
+hub_publish(struct hub *hub, enum topic_kind kind, struct bytes channel,
+            struct bytes payload)
+{
+    return send_one(hub, &(struct item){.type = ITEM_MESSAGE,
+                                        .tag = (uint8_t)kind,
+                                        .name = channel,
+                                        .data = payload});
+}
+
+void
+hub_send_one(struct hub *hub, const struct item *item)
+{
+    (void)send_one(hub, item);
+}
+
+struct hub_sent
+hub_send(struct hub *hub, struct bytes items, struct hub_route route)
+{
+    struct hub_sent sent = {0};
+    struct item item;
+
+    lock_take(&hub->lock);
+    while (item_read(&items, &item) == ITEM_READ)
+        hub_route_item(hub, &item, &route, &sent);
+    lock_drop(&hub->lock);
+    return sent;
+}
+
+static struct hub_peer *
+find_peer(const struct hub *hub, uint64_t node)
+{
+    return node < RING_NUMBERS && node != hub->self ? hub->by_node[node] : NULL;
+}
+
+bool
+hub_notify(struct hub *hub, const struct item *notice)
+{
+    struct hub_peer *peer;
+    bool is_here;
+
+    lock_take(&hub->lock);
+    peer = find_peer(hub, (notice->client >> HUB_CLIENT_ID_BITS) + 1);
+    if (peer != NULL && peer->reach == HUB_SILENT && !feed_is_open(&peer->feed))
+        peer = NULL;
+    is_here = hub_route_notice(hub, notice);
+    if (!is_here && peer != NULL) hub_route_to_peer(hub, peer, notice);
+    lock_drop(&hub->lock);
+    return is_here || peer != NULL;
+}
+
+void
+hub_flush_node(struct hub *hub, uint32_t node)
+{
+    const struct item flush = {.type = ITEM_FLUSH, .tag = FLUSH_MISSED};
+    struct hub_peer *peer;
+
+    lock_take(&hub->lock);
+    peer = find_peer(hub, node);
+    if (peer != NULL) hub_route_to_peer(hub, peer, &flush);
+    lock_drop(&hub->lock);
+}
+
+void
+hub_announce(struct hub *hub, struct bytes line)
+{
+    const struct item item = {.type = ITEM_SETTING, .data = line};
+
+    lock_take(&hub->lock);
+    hub->setting.used = 0;
+    buf_must_add(&hub->setting, line.data, line.size);
+    hub_route_to_peers(hub, &item);
+    lock_drop(&hub->lock);
+}
+
+bool
+hub_is_congested(struct hub *hub)
+{
+    struct chain *link;
+    bool is_congested;
+
+    lock_take(&hub->lock);
+    is_congested =
+        hub_route_has_full_queue(hub) || hub->lane_bytes > HUB_SOFT_BYTES;
+    CHAIN_FOR(link, &hub->peers)
+        is_congested |= hub_route_is_congested(PEER_OF(link));
+    lock_drop(&hub->lock);
+    return is_congested;
+}
+
+bool
+hub_is_syncing(struct hub *hub)
+{
+    bool is_syncing;
+
+    lock_take(&hub->lock);
+    is_syncing = hub->is_active && !hub->is_joining &&
+                 !atomic_load(&hub->signals->is_synced);
+    lock_drop(&hub->lock);
+    return is_syncing;
+}
+
+bool
+hub_is_tracking(struct hub *hub, uint32_t node)
+{
+    const struct hub_peer *peer;
+    bool is_tracking;
+
+    lock_take(&hub->lock);
+    peer = find_peer(hub, node);
+    is_tracking = peer != NULL && hub_route_is_tracking(&peer->interests);
+    lock_drop(&hub->lock);
+    return is_tracking;
+}
+
+uint64_t
+hub_take(struct hub *hub, uint32_t worker, struct buf *items)
+{
+    const struct item flush = {
+        .type = ITEM_FLUSH, .tag = FLUSH_LOST, .number = UINT64_MAX};
+    struct hub_worker *from = &hub->workers[worker];
+    struct buf empty = *items;
+    uint64_t confirmed;
+
+    ASSERT(empty.used == 0);
+    lock_take(&hub->lock);
+    if (from->has_overflowed && item_put(&from->queue, &flush))
+        from->has_overflowed = false;
+    *items = from->queue;
+    from->queue = empty;
+    atomic_fetch_and(&hub->signals->due, ~(UINT64_C(1) << worker));
+    if (items->used > HUB_SOFT_BYTES) arrival_wake(hub);
+    confirmed = atomic_load(&hub->signals->confirmed);
+    lock_drop(&hub->lock);
+    return confirmed;
+}

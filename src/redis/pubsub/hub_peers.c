@@ -1,0 +1,372 @@
+/*
+ * The hub's feeds. A new feed starts with all of this node's interests and an
+ * ITEM_SYNC. When a feed ends, the peer's interests go with it.
+ */
+#include "redis/pubsub/hub_state.h"
+
+#include "base/memory.h"
+
+enum {
+    RETRY_MS = 20,    /* while there is no link */
+    BUSY_POLL_MS = 2, /* while the peer is busy */
+};
+
+/* ---- tickets ---- */
+
+static bool
+is_awaited(const struct hub_peer *peer)
+{
+    return hub_peer_is_present(peer) && !peer->is_late;
+}
+
+static void
+update_signals(struct hub *hub)
+{
+    uint64_t before = atomic_load(&hub->signals->confirmed);
+    uint64_t confirmed = hub->is_joining ? 0 : hub->ticket;
+    bool is_synced = !hub->is_joining, lacks_subscribers = false;
+    struct chain *link;
+    uint32_t i;
+
+    CHAIN_FOR(link, &hub->peers) {
+        const struct hub_peer *peer = PEER_OF(link);
+
+        if (!is_awaited(peer)) continue;
+        confirmed = min_u64(confirmed, peer->acked_ticket);
+        is_synced &= peer->seen_ticket > 0;
+        lacks_subscribers |= peer->seen_ticket == 0 && peer->had_subscribers;
+    }
+    hub->lacks_subscribers = lacks_subscribers;
+    if (atomic_load(&hub->signals->is_synced) != is_synced)
+        atomic_store(&hub->signals->is_synced, is_synced);
+    if (confirmed <= before) return;
+    atomic_store(&hub->signals->confirmed, confirmed);
+    for (i = 0; i < hub->worker_count; i++) {
+        if (hub->workers[i].ticket > before) hub_route_wake(hub, i);
+    }
+}
+
+/* ---- starting and ending ---- */
+
+static void
+forget(struct hub *hub, struct hub_peer *peer, bool was_open)
+{
+    if (peer->seen_ticket > 0)
+        peer->had_subscribers = !chain_is_empty(&peer->interests.interests);
+    topics_remove_holder(&hub->topics, &peer->interests);
+    hub_route_update_listening(hub);
+    peer->sent_ticket = peer->acked_ticket = peer->seen_ticket = 0;
+    peer->is_broken = peer->is_busy = peer->is_closing = false;
+    arrival_confirm(hub, peer, UINT64_MAX);
+    hub->feeds_lost += was_open;
+    if (was_open) hub_route_flush(hub, FLUSH_LOST);
+}
+
+static void
+give_up(struct hub *hub, struct hub_peer *peer, struct hub_time time)
+{
+    bool was_open = feed_is_open(&peer->feed);
+
+    forget(hub, peer, was_open);
+    peer->is_new = peer->is_heard = false;
+    feed_restart(&peer->feed, time.now_ms, time.wall_us);
+    /* It is alive, and may be writing keys that this node's clients read. */
+    if (!was_open) hub_route_flush(hub, FLUSH_MISSED);
+}
+
+static void
+write_snapshot(struct hub *hub, struct hub_peer *peer)
+{
+    struct chain *link;
+    uint32_t kind;
+
+    peer->snapshot_bytes = TOPICS_BYTES_MAX;
+    if (hub->setting.used > 0) {
+        hub_route_to_peer(hub, peer,
+                          &(struct item){.type = ITEM_SETTING,
+                                         .data = buf_bytes(&hub->setting)});
+    }
+    for (kind = 0; kind < TOPIC_KEY; kind++) {
+        CHAIN_FOR(link, &hub->topics.kinds[kind]) {
+            struct item item = {.type = ITEM_INTEREST,
+                                .tag = (uint8_t)kind,
+                                .number = hub_route_count(TOPIC_OF(link), true),
+                                .name = TOPIC_OF(link)->name};
+
+            if (item.number > 0) hub_route_to_peer(hub, peer, &item);
+        }
+    }
+    peer->snapshot_bytes = feed_backlog(&peer->feed);
+    hub_route_ship_soon(hub);
+}
+
+static struct hub_peer *
+add_peer(struct hub *hub, uint32_t node, struct hub_time time)
+{
+    struct hub_peer *peer = hub->by_node[node];
+
+    if (peer != NULL) return peer;
+    peer = hub->by_node[node] = mem_must_zero(sizeof(*peer));
+    peer->node = node;
+    peer->is_new = true;
+    holder_init(&peer->interests, true);
+    chain_append(&hub->peers, &peer->in_hub);
+    feed_restart(&peer->feed, time.now_ms, time.wall_us);
+    return peer;
+}
+
+static void
+set_reach(struct hub *hub, struct hub_peer *peer, enum hub_reach reach,
+          struct hub_time time)
+{
+    if (reach == peer->reach) return;
+    if (peer->reach == HUB_REACHABLE) peer->is_heard = false;
+    if (reach == HUB_REACHABLE) peer->is_new = peer->is_late = false;
+    if (reach == HUB_REACHABLE)
+        hub->unheard_until_ms = time.now_ms + FEED_LEASE_MS;
+    peer->reach = reach;
+}
+
+void
+hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
+{
+    const struct hub_member *members = ring->members;
+    uint8_t reaches[RING_NUMBERS] = {HUB_SILENT};
+    bool has_far_peer = false;
+    struct chain *link;
+    uint32_t i;
+
+    lock_take(&hub->lock);
+    hub->self = ring->self;
+    hub->is_joining = ring->is_joining;
+    for (i = 0; i < ring->count; i++) {
+        add_peer(hub, members[i].node, time)->is_far = members[i].is_far;
+        reaches[members[i].node] = (uint8_t)members[i].reach;
+        has_far_peer |= members[i].is_far;
+    }
+    hub->has_far_peer = has_far_peer;
+    CHAIN_FOR(link, &hub->peers)
+        set_reach(hub, PEER_OF(link),
+                  (enum hub_reach)reaches[PEER_OF(link)->node], time);
+    update_signals(hub);
+    hub_route_ship_soon(hub);
+    lock_drop(&hub->lock);
+}
+
+void
+hub_close(struct hub *hub)
+{
+    lock_take(&hub->lock);
+    hub->is_closed = true;
+    lock_drop(&hub->lock);
+}
+
+void
+hub_note_closing(struct hub *hub, uint32_t node)
+{
+    lock_take(&hub->lock);
+    if (hub->by_node[node] != NULL) hub->by_node[node]->is_closing = true;
+    arrival_wake(hub);
+    update_signals(hub);
+    lock_drop(&hub->lock);
+}
+
+/* ---- receiving ---- */
+
+static void
+set_interest(struct hub *hub, struct hub_peer *peer, const struct item *item)
+{
+    struct interest *interest;
+
+    if (item->tag >= TOPIC_KEY) return;
+    interest = topics_add(&hub->topics, (enum topic_kind)item->tag, item->name,
+                          &peer->interests);
+    if (interest == NULL) return;
+    interest->count = min_u64(item->number, UINT32_MAX);
+    if (item->number == 0) topics_remove(&hub->topics, interest);
+    hub_route_update_listening(hub);
+}
+
+static void
+pass_notice(struct hub *hub, struct hub_peer *peer, const struct item *notice)
+{
+    struct item answer = {.type = ITEM_NOTICE,
+                          .tag = NOTICE_DETACHED,
+                          .number = notice->client,
+                          .client = notice->number};
+
+    if (!hub_route_notice(hub, notice) && notice->tag != NOTICE_DETACHED)
+        hub_route_to_peer(hub, peer, &answer);
+}
+
+static void
+take_item(struct hub *hub, struct hub_peer *peer, const struct item *item,
+          struct hub_received *received)
+{
+    const struct hub_route route = {
+        .types = ITEM_BIT(ITEM_MESSAGE) | ITEM_BIT(ITEM_TENURE) |
+                 ITEM_BIT(ITEM_INVALIDATE) | ITEM_BIT(ITEM_FLUSH),
+        .is_local = true};
+    struct hub_sent sent = {0};
+
+    if (hub->is_closed && item->type == ITEM_MESSAGE) return;
+    /* After a freeze, a primary no longer waits for what the socket still
+     * holds. Its client's next message may have come another way. */
+    if (peer->is_broken && item->type == ITEM_MESSAGE && item->number != 0) {
+        hub->dropped++;
+        return;
+    }
+    switch (item->type) {
+    case ITEM_INTEREST: set_interest(hub, peer, item); break;
+    case ITEM_SYNC: peer->seen_ticket = item->number; break;
+    case ITEM_NOTICE: pass_notice(hub, peer, item); break;
+    case ITEM_SETTING:
+        if (item->data.size <= HUB_SETTING_BYTES_MAX)
+            buf_must_add(&received->settings, item->data.data, item->data.size);
+        break;
+    default: hub_route_item(hub, item, &route, &sent); break;
+    }
+}
+
+static void
+on_data(struct hub *hub, struct hub_peer *peer,
+        const struct feed_packet *packet, int64_t now_ms,
+        struct hub_received *received)
+{
+    struct feed_packet ack = feed_on_data(&peer->feed, packet, now_ms);
+    struct buf *in = &peer->feed.in;
+    struct bytes rest = buf_bytes(in);
+    enum item_result result;
+    struct item item;
+
+    while ((result = item_read(&rest, &item)) == ITEM_READ)
+        take_item(hub, peer, &item, received);
+    if (result == ITEM_MALFORMED) {
+        rest.size = 0;
+        peer->is_broken = true;
+        hub_route_ship_soon(hub);
+    }
+    if (rest.size > 0 && rest.size < in->used)
+        memmove(in->data, rest.data, rest.size);
+    in->used = rest.size;
+    ack.ticket = peer->seen_ticket;
+    if (hub_route_has_full_queue(hub)) ack.flags |= FEED_BUSY;
+    received->ack = ack;
+}
+
+static void
+on_ack(struct hub *hub, struct hub_peer *peer, const struct feed_packet *packet,
+       int64_t now_ms)
+{
+    struct feed *feed = &peer->feed;
+
+    if (!feed_on_ack(feed, packet, now_ms)) return;
+    peer->is_closing = false; /* the notice may have been an earlier run's */
+    arrival_confirm(hub, peer, feed->acked);
+    peer->is_busy = (packet->flags & FEED_BUSY) != 0;
+    if (peer->is_busy) feed->heartbeat_ms = now_ms + BUSY_POLL_MS;
+    if (peer->is_busy || feed->sent - feed->acked < feed_backlog(feed))
+        hub_route_ship_soon(hub);
+    if (packet->ticket <= peer->acked_ticket || packet->ticket > hub->ticket)
+        return;
+    /* Until now it did not know that clients of this node track keys. */
+    if (peer->acked_ticket == 0) hub_route_flush(hub, FLUSH_MISSED);
+    peer->acked_ticket = packet->ticket;
+    peer->is_late = false;
+}
+
+void
+hub_receive(struct hub *hub, uint32_t node, struct bytes payload,
+            struct hub_time time, struct hub_received *received)
+{
+    struct feed_packet packet;
+    struct hub_peer *peer;
+    bool was_open;
+
+    *received = (struct hub_received){0};
+    if (node >= RING_NUMBERS || !feed_packet_read(payload, &packet)) return;
+    lock_take(&hub->lock);
+    peer = add_peer(hub, node, time);
+    was_open = feed_is_open(&peer->feed);
+    peer->is_broken |= was_open && time.now_ms >= feed_expiry_ms(&peer->feed);
+    if (feed_adopt(&peer->feed, &packet, time.now_ms)) {
+        forget(hub, peer, was_open);
+        write_snapshot(hub, peer);
+    }
+    peer->is_heard |= feed_is_current(&peer->feed, &packet);
+    if (packet.flags & FEED_ACK) {
+        on_ack(hub, peer, &packet, time.now_ms);
+    } else {
+        on_data(hub, peer, &packet, time.now_ms, received);
+    }
+    update_signals(hub);
+    lock_drop(&hub->lock);
+}
+
+/* ---- sending ---- */
+
+/* Return false if there is no feed and none is to be opened. */
+static bool
+keep_lease(struct hub *hub, struct hub_peer *peer, struct hub_time time)
+{
+    bool is_open = feed_is_open(&peer->feed);
+    bool is_wanted = hub->is_active && peer->reach != HUB_SILENT;
+
+    if (is_wanted && !peer->is_wanted && !is_open)
+        feed_restart(&peer->feed, time.now_ms, time.wall_us);
+    peer->is_wanted = is_wanted;
+    if (!is_wanted && !is_open) return false;
+    if (peer->is_broken || time.now_ms >= feed_expiry_ms(&peer->feed)) {
+        peer->is_late = !is_open;
+        give_up(hub, peer, time);
+    }
+    return is_wanted || feed_is_open(&peer->feed);
+}
+
+/* Return when the peer needs another look. */
+static int64_t
+ship_to(struct hub *hub, struct hub_peer *peer, const struct hub_wire *wire,
+        int64_t now_ms)
+{
+    const struct item sync = {.type = ITEM_SYNC, .number = hub->ticket};
+    struct feed *feed = &peer->feed;
+    struct feed_packet packet;
+
+    if (feed_is_open(feed) && peer->sent_ticket < hub->ticket) {
+        peer->sent_ticket = hub->ticket;
+        hub_route_to_peer(hub, peer, &sync);
+    }
+    for (;;) {
+        if (peer->is_broken) return now_ms;
+        if (!wire->has_room(wire->self, peer->node)) return now_ms + RETRY_MS;
+        if (!feed_next(feed, now_ms, &packet)) break;
+        wire->send(wire->self, peer->node, &packet);
+    }
+    return (int64_t)min_u64((uint64_t)feed->heartbeat_ms,
+                            (uint64_t)feed_expiry_ms(feed));
+}
+
+int64_t
+hub_ship(struct hub *hub, const struct hub_wire *wire, struct hub_time time)
+{
+    uint64_t next_ms = INT64_MAX;
+    struct chain *link;
+
+    lock_take(&hub->lock);
+    /* A ring that is founded again counts from the start. */
+    if (hub->primary.until_ms == 0)
+        hub->primary.until_ms = time.now_ms + FEED_LEASE_MS;
+    if (time.now_ms > hub->primary.until_ms)
+        hub->primary.generation = hub->primary.tenure = 0;
+    CHAIN_FOR(link, &hub->peers) {
+        if (!keep_lease(hub, PEER_OF(link), time)) continue;
+        next_ms = min_u64(
+            next_ms, (uint64_t)ship_to(hub, PEER_OF(link), wire, time.now_ms));
+        next_ms = min_u64(
+            next_ms, (uint64_t)arrival_ship(hub, PEER_OF(link), time.now_ms));
+    }
+    update_signals(hub);
+    atomic_store(&hub->signals->must_ship, false);
+    lock_drop(&hub->lock);
+    return (int64_t)next_ms;
+}

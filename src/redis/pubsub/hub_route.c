@@ -1,0 +1,369 @@
+/*
+ * A worker gets an item for each topic that matches, so that it need not match
+ * patterns again. A peer gets the item once, and routes it to its own workers.
+ */
+#include "redis/pubsub/hub_state.h"
+
+#include "base/err.h"
+#include "base/glob.h"
+#include "base/number.h"
+#include "config/events.h"
+
+/* ---- queues and feeds ---- */
+
+void
+hub_route_to_worker(struct hub *hub, uint32_t worker, const struct item *item)
+{
+    struct hub_worker *to = &hub->workers[worker];
+
+    if (to->queue.used > HUB_HARD_BYTES || !item_put(&to->queue, item))
+        to->has_overflowed = true;
+    hub_route_wake(hub, worker);
+}
+
+void
+hub_route_to_peer(struct hub *hub, struct hub_peer *peer,
+                  const struct item *item)
+{
+    if (!feed_is_open(&peer->feed) || peer->is_broken) return;
+    peer->is_broken =
+        feed_backlog(&peer->feed) > HUB_HARD_BYTES + peer->snapshot_bytes ||
+        !item_put(&peer->feed.out, item);
+    hub_route_ship_soon(hub);
+}
+
+void
+hub_route_to_peers(struct hub *hub, const struct item *item)
+{
+    struct chain *link;
+
+    CHAIN_FOR(link, &hub->peers)
+        hub_route_to_peer(hub, PEER_OF(link), item);
+}
+
+/* An unreachable peer counts too, until its lease expires: it may only have
+ * stalled. */
+bool
+hub_route_is_congested(const struct hub_peer *peer)
+{
+    return !peer->is_closing &&
+           (peer->is_busy || feed_backlog(&peer->feed) > HUB_SOFT_BYTES);
+}
+
+bool
+hub_route_has_full_queue(const struct hub *hub)
+{
+    uint32_t i;
+
+    for (i = 0; i < hub->worker_count; i++) {
+        if (hub->workers[i].queue.used > HUB_SOFT_BYTES) return true;
+    }
+    return false;
+}
+
+void
+hub_route_update_listening(struct hub *hub)
+{
+    const uint64_t *counts = hub->topics.topic_counts;
+    uint32_t listening = 0;
+
+    if (counts[TOPIC_CHANNEL] + counts[TOPIC_PATTERN] > 0 &&
+        (hub->events & (EVENTS_KEYSPACE | EVENTS_KEYEVENT)))
+        listening = hub->events;
+    if (counts[TOPIC_PREFIX] + counts[TOPIC_ANY_KEY] > 0)
+        listening |= HUB_TRACKING;
+    if (atomic_load(&hub->signals->listening) != listening)
+        atomic_store(&hub->signals->listening, listening);
+}
+
+/* ---- topics ---- */
+
+static struct hub_peer *
+peer_of(const struct interest *interest)
+{
+    return CONTAINER_OF(interest->holder, struct hub_peer, interests);
+}
+
+uint64_t
+hub_route_count(const struct topic *topic, bool is_local)
+{
+    struct chain *link;
+    uint64_t count = 0;
+
+    if (topic == NULL) return 0;
+    CHAIN_FOR(link, &topic->interests) {
+        const struct interest *interest = INTEREST_IN_TOPIC(link);
+
+        if (!interest->holder->is_remote ||
+            (!is_local && hub_peer_is_present(peer_of(interest))))
+            count += interest->count;
+    }
+    return count;
+}
+
+struct delivery {
+    const struct item *item;
+    const struct hub_route *route;
+    struct hub_sent *sent;
+    bool is_awaited; /* a message, and not that of an event */
+};
+
+static void
+deliver_to_peer(struct hub *hub, struct hub_peer *peer,
+                const struct delivery *delivery)
+{
+    bool is_skipped = delivery->item->type == ITEM_INVALIDATE &&
+                      peer->node == delivery->route->skip_node;
+
+    if (delivery->route->is_local || is_skipped ||
+        peer->last_item == hub->item_serial)
+        return;
+    peer->last_item = hub->item_serial;
+    hub_route_to_peer(hub, peer, delivery->item);
+    if (delivery->is_awaited) arrival_mark(hub, peer, &delivery->sent->receipt);
+    delivery->sent->is_congested |= hub_route_is_congested(peer);
+}
+
+static void
+deliver_to_worker(struct hub *hub, const struct interest *interest,
+                  const struct delivery *delivery)
+{
+    const struct hub_worker *worker =
+        CONTAINER_OF(interest->holder, struct hub_worker, interests);
+    const struct topic *topic = interest->topic;
+    struct item match = {.type = ITEM_MATCH,
+                         .tag = (uint8_t)topic->kind,
+                         .client = delivery->route->writer,
+                         .topic = topic->name,
+                         .name = delivery->item->name,
+                         .data = delivery->item->data};
+
+    if (topic->kind == TOPIC_ANY_KEY) return; /* hub->tracked says who */
+    hub_route_to_worker(hub, (uint32_t)(worker - hub->workers), &match);
+    delivery->sent->is_congested |= worker->queue.used > HUB_SOFT_BYTES;
+}
+
+static void
+deliver(struct hub *hub, const struct topic *topic,
+        const struct delivery *delivery)
+{
+    struct chain *link;
+
+    if (topic == NULL) return;
+    CHAIN_FOR(link, &topic->interests) {
+        const struct interest *interest = INTEREST_IN_TOPIC(link);
+        bool is_remote = interest->holder->is_remote;
+
+        if (is_remote) {
+            deliver_to_peer(hub, peer_of(interest), delivery);
+        } else {
+            deliver_to_worker(hub, interest, delivery);
+        }
+        if (!is_remote || hub_peer_is_present(peer_of(interest)))
+            delivery->sent->receivers += interest->count;
+    }
+}
+
+/* ---- messages and events ---- */
+
+/* Return false if a successor of the item's primary has been heard. */
+static bool
+take_tenure(struct hub *hub, const struct item *item)
+{
+    if (item->client != hub->primary.generation
+            ? item->client < hub->primary.generation
+            : item->number < hub->primary.tenure)
+        return false;
+    hub->primary.generation = item->client;
+    hub->primary.tenure = item->number;
+    hub->primary.until_ms = 0;
+    return true;
+}
+
+static void
+route_message(struct hub *hub, const struct delivery *delivery)
+{
+    const struct item *item = delivery->item;
+    enum topic_kind kind = (enum topic_kind)item->tag;
+    struct chain *link;
+
+    if (kind != TOPIC_CHANNEL && kind != TOPIC_SHARD) return;
+    if (item->number != 0 && !take_tenure(hub, item)) {
+        hub->dropped++;
+        return;
+    }
+    hub->item_serial++;
+    deliver(hub, topics_find(&hub->topics, kind, item->name), delivery);
+    if (kind == TOPIC_SHARD) return;
+    CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PATTERN]) {
+        if (glob_match(TOPIC_OF(link)->name, item->name, false))
+            deliver(hub, TOPIC_OF(link), delivery);
+    }
+}
+
+/* Publish `payload` on <prefix><database>__:<suffix>. */
+static void
+publish_event(struct hub *hub, const struct delivery *delivery,
+              struct bytes prefix, struct bytes suffix, struct bytes payload)
+{
+    struct item message = {.type = ITEM_MESSAGE, .data = payload};
+    struct buf *channel = &hub->channel;
+    char db[NUMBER_INT_ROOM];
+
+    channel->used = 0;
+    if (buf_reserve(channel, prefix.size + sizeof(db) + 3 + suffix.size) !=
+        ERR_OK)
+        return;
+    buf_must_add(channel, prefix.data, prefix.size);
+    buf_must_add(channel, db, number_format_int(db, delivery->item->tag));
+    buf_must_add(channel, "__:", 3);
+    buf_must_add(channel, suffix.data, suffix.size);
+    message.name = buf_bytes(channel);
+    route_message(hub, &(struct delivery){&message, delivery->route,
+                                          delivery->sent, false});
+    if (channel->room > FEED_PACKET_BYTES) buf_deinit(channel);
+}
+
+static void
+route_event(struct hub *hub, const struct delivery *delivery)
+{
+    const struct item *item = delivery->item;
+
+    if (!(hub->events & item->number)) return;
+    if (hub->events & EVENTS_KEYSPACE) {
+        publish_event(hub, delivery, BYTES_LIT("__keyspace@"), item->name,
+                      item->data);
+    }
+    if (hub->events & EVENTS_KEYEVENT) {
+        publish_event(hub, delivery, BYTES_LIT("__keyevent@"), item->data,
+                      item->name);
+    }
+}
+
+/* ---- invalidations ---- */
+
+/* A NOLOOP writer stays: it may have read the key again since its write. */
+void
+hub_route_invalidate(struct hub *hub, struct topic *key, uint64_t writer)
+{
+    struct chain *head = &key->interests, *link = head->next;
+    bool is_last = false;
+
+    while (!is_last) { /* the last removal frees the head */
+        struct interest *interest = INTEREST_IN_TOPIC(link);
+        const struct hub_reader *reader =
+            CONTAINER_OF(interest->holder, struct hub_reader, keys);
+        struct item notice = {.type = ITEM_NOTICE,
+                              .tag = NOTICE_OWN_KEY,
+                              .client = reader->client->id,
+                              .name = key->name};
+
+        link = link->next;
+        is_last = link == head;
+        if (atomic_load(&reader->skips_own) && reader->client->id == writer)
+            continue;
+        hub_route_to_worker(hub, reader->client->worker, &notice);
+        topics_remove(&hub->tracked, interest);
+    }
+}
+
+static void
+route_invalidation(struct hub *hub, const struct delivery *delivery)
+{
+    struct bytes name = delivery->item->name;
+    struct topic *key = topics_find(&hub->tracked, TOPIC_KEY, name);
+    struct chain *link;
+
+    hub->item_serial++;
+    if (key != NULL) hub_route_invalidate(hub, key, delivery->route->writer);
+    CHAIN_FOR(link, &hub->topics.kinds[TOPIC_ANY_KEY])
+        deliver(hub, TOPIC_OF(link), delivery);
+    CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PREFIX]) {
+        struct bytes prefix = TOPIC_OF(link)->name;
+
+        if (prefix.size <= name.size &&
+            bytes_equal(prefix, bytes_of(name.data, prefix.size)))
+            deliver(hub, TOPIC_OF(link), delivery);
+    }
+}
+
+bool
+hub_route_is_tracking(const struct topic_holder *holder)
+{
+    return holder->counts[TOPIC_PREFIX] + holder->counts[TOPIC_ANY_KEY] > 0;
+}
+
+void
+hub_route_flush(struct hub *hub, enum flush_cause cause)
+{
+    struct item flush = {.type = ITEM_FLUSH,
+                         .tag = (uint8_t)cause,
+                         .number = atomic_load(&hub->signals->confirmed)};
+    uint32_t i;
+
+    for (i = 0; i < hub->worker_count; i++) {
+        struct topic_holder *interests = &hub->workers[i].interests;
+
+        if (hub_route_is_tracking(interests) || cause == FLUSH_LOST)
+            hub_route_to_worker(hub, i, &flush);
+    }
+}
+
+static void
+route_flush(struct hub *hub, const struct delivery *delivery)
+{
+    struct chain *link;
+
+    if (delivery->item->tag > FLUSH_MISSED) return;
+    hub_route_flush(hub, (enum flush_cause)delivery->item->tag);
+    hub->item_serial++;
+    CHAIN_FOR(link, &hub->peers) {
+        if (hub_route_is_tracking(&PEER_OF(link)->interests))
+            deliver_to_peer(hub, PEER_OF(link), delivery);
+    }
+}
+
+struct hub_client *
+hub_route_find_client(const struct hub *hub, uint64_t id)
+{
+    struct hash_link *link = hash_index_first(&hub->clients, hash_mix(id, 0));
+
+    for (; link != NULL; link = hash_index_next(link)) {
+        struct hub_client *client =
+            CONTAINER_OF(link, struct hub_client, by_id);
+
+        if (client->id == id) return client;
+    }
+    return NULL;
+}
+
+bool
+hub_route_notice(struct hub *hub, const struct item *notice)
+{
+    const struct hub_client *client =
+        hub_route_find_client(hub, notice->client);
+
+    if (client != NULL) hub_route_to_worker(hub, client->worker, notice);
+    return client != NULL;
+}
+
+void
+hub_route_item(struct hub *hub, const struct item *item,
+               const struct hub_route *route, struct hub_sent *sent)
+{
+    const struct delivery delivery = {item, route, sent,
+                                      item->type == ITEM_MESSAGE};
+
+    if (item->type >= 32 || !(route->types & ITEM_BIT(item->type))) return;
+    switch (item->type) {
+    case ITEM_MESSAGE: route_message(hub, &delivery); break;
+    case ITEM_TENURE:
+        (void)take_tenure(hub, item);
+        if (!route->is_local) hub_route_to_peers(hub, item);
+        break;
+    case ITEM_EVENT: route_event(hub, &delivery); break;
+    case ITEM_INVALIDATE: route_invalidation(hub, &delivery); break;
+    case ITEM_FLUSH: route_flush(hub, &delivery); break;
+    default: break;
+    }
+}

@@ -1,0 +1,147 @@
+/*
+ * hub_state.h - the hub's data, and what hub_route.c offers to hub.c and
+ * hub_peers.c. Every function here needs the lock.
+ */
+#ifndef REDIS_PUBSUB_HUB_STATE_H
+#define REDIS_PUBSUB_HUB_STATE_H
+
+#include "base/lock.h"
+#include "redis/pubsub/hub.h"
+#include "ring/map.h"
+
+enum {
+    HUB_SOFT_BYTES =
+        4 << 20, /* in a queue, feed or all lanes: publishers wait */
+    HUB_HARD_BYTES = 64 << 20, /* its content is given up */
+};
+
+struct hub_worker {
+    struct topic_holder
+        interests; /* first; the counts are numbers of clients */
+    struct buf queue;
+    uint64_t ticket; /* the last that it asked for */
+    bool has_overflowed;
+};
+
+struct hub_peer {
+    struct topic_holder interests; /* first */
+    struct chain in_hub;
+    uint32_t node;
+    enum hub_reach reach;
+    struct feed feed;
+    size_t snapshot_bytes; /* do not count towards the hard limit */
+    uint64_t sent_ticket, acked_ticket, seen_ticket; /* of ITEM_SYNC */
+    uint64_t last_item;                              /* hub.item_serial */
+    bool is_broken; /* an item was dropped: the feed must restart */
+    bool is_late;   /* its feed did not open: nobody waits until it does */
+    /* The node's view of who is reachable lags behind a start or a return. */
+    bool is_new;     /* it has not been reachable yet, nor been given up */
+    bool is_heard;   /* its feed has worked since it last became unreachable */
+    bool is_closing; /* see hub_note_closing() */
+    bool is_busy, is_wanted;
+    bool is_far, is_behind;
+    bool had_subscribers; /* when its last feed ended */
+    struct buf marks;     /* arrival.c */
+};
+
+struct hub {
+    struct hash_key key;
+    struct lock lock;
+    struct hub_signals *signals;
+    struct topics topics, tracked;
+    struct hash_index clients;
+    struct chain peers;
+    struct hub_peer *by_node[RING_NUMBERS];
+    uint32_t self, events;
+    bool is_active, is_joining, is_closed;
+    uint64_t ticket, item_serial, feeds_lost;
+    uint64_t local_topics[TOPIC_KINDS];
+    struct buf channel; /* of the event that is being routed */
+    struct buf setting; /* of the last hub_announce() */
+    struct chain lanes;
+    size_t lane_bytes;         /* of filled places */
+    uint64_t awaiting;         /* a bit per worker, for arrival_wake() */
+    _Atomic uint64_t progress; /* see lanes_progress() */
+    _Atomic uint64_t pinned_set, dropped;
+    _Atomic bool has_far_peer, is_paused;
+    _Atomic bool lacks_subscribers; /* see lanes_admit() */
+    /* By then, a peer with subscribers has opened its feed by itself. */
+    _Atomic int64_t unheard_until_ms;
+    struct chain publishing; /* places with messages */
+    struct {
+        uint64_t generation, tenure;
+        int64_t until_ms; /* 0: it has just been used */
+    } primary;            /* the latest whose messages have come */
+    uint32_t worker_count;
+    struct hub_worker workers[64];
+};
+
+#define PEER_OF(link) CONTAINER_OF(link, struct hub_peer, in_hub)
+
+/* Return true if the peer's subscribers count. */
+static inline bool
+hub_peer_is_present(const struct hub_peer *peer)
+{
+    if (peer->is_closing) return false;
+    return peer->reach == HUB_REACHABLE || peer->is_heard ||
+           (peer->is_new && peer->reach != HUB_SILENT);
+}
+
+/* The current message has been appended to the peer's feed. */
+void arrival_mark(struct hub *hub, struct hub_peer *peer,
+                  struct hub_receipt *receipt);
+/* Nothing before this offset of the feed is on its way any more. */
+void arrival_confirm(struct hub *hub, struct hub_peer *peer, uint64_t offset);
+/* Return when the peer will be behind. */
+int64_t arrival_ship(struct hub *hub, struct hub_peer *peer, int64_t now_ms);
+void arrival_wake(struct hub *hub);
+/* Return true if a peer that is present lacks any of the messages. */
+bool arrival_is_expected(const struct hub *hub,
+                         const struct hub_receipt *receipt);
+
+static inline void
+hub_set_bit(_Atomic uint64_t *bits, uint32_t worker)
+{
+    uint64_t bit = UINT64_C(1) << worker;
+
+    if (!(atomic_load(bits) & bit)) atomic_fetch_or(bits, bit);
+}
+
+static inline void
+hub_route_wake(struct hub *hub, uint32_t worker)
+{
+    if (atomic_load(&hub->signals->due) >> worker & 1) return;
+    hub_set_bit(&hub->signals->due, worker);
+    hub_set_bit(&hub->signals->unroused, worker);
+}
+
+static inline void
+hub_route_ship_soon(struct hub *hub)
+{
+    if (atomic_load(&hub->signals->must_ship)) return;
+    atomic_store(&hub->signals->must_ship, true);
+    hub_set_bit(&hub->signals->unroused, 0);
+}
+
+void hub_route_to_worker(struct hub *hub, uint32_t worker,
+                         const struct item *item);
+void hub_route_to_peer(struct hub *hub, struct hub_peer *peer,
+                       const struct item *item);
+void hub_route_to_peers(struct hub *hub, const struct item *item);
+bool hub_route_is_congested(const struct hub_peer *peer);
+bool hub_route_has_full_queue(const struct hub *hub);
+/* Call it after topics have come or gone. */
+void hub_route_update_listening(struct hub *hub);
+
+/* The sum of a topic's counts: this node's, or those of all reachable nodes. */
+uint64_t hub_route_count(const struct topic *topic, bool is_local);
+struct hub_client *hub_route_find_client(const struct hub *hub, uint64_t id);
+bool hub_route_is_tracking(const struct topic_holder *holder);
+/* Notify the key's readers and forget it. */
+void hub_route_invalidate(struct hub *hub, struct topic *key, uint64_t writer);
+void hub_route_flush(struct hub *hub, enum flush_cause cause);
+bool hub_route_notice(struct hub *hub, const struct item *notice);
+void hub_route_item(struct hub *hub, const struct item *item,
+                    const struct hub_route *route, struct hub_sent *sent);
+
+#endif

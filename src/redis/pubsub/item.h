@@ -1,0 +1,81 @@
+/*
+ * item.h - the unit of outboxes, worker queues and feeds between nodes.
+ *
+ *     u32 size of the rest | u8 type | u8 tag | varint number | varint client |
+ *     bytes topic | bytes name | data
+ *
+ * Unused fields are zero or empty. A reader ignores types that it does not
+ * expect.
+ */
+#ifndef REDIS_PUBSUB_ITEM_H
+#define REDIS_PUBSUB_ITEM_H
+
+#include "base/buf.h"
+
+/* The numbers are part of the bus format. */
+enum item_type {
+    /* tag: TOPIC_CHANNEL or TOPIC_SHARD; name: channel; data: payload.
+     * From a lane, it has the fields of ITEM_TENURE too. */
+    ITEM_MESSAGE = 1,
+    /* tag: database; number: class; name: key; data: the event's name */
+    ITEM_EVENT = 2,
+    ITEM_INVALIDATE = 3, /* tag: database, unused by clients; name: key */
+    /* tag: enum flush_cause. In a queue, number: the confirmed ticket */
+    ITEM_FLUSH = 4,
+    /* tag: enum topic_kind; name; number: the node's subscribers, or 0 */
+    ITEM_INTEREST = 5,
+    ITEM_SYNC = 6, /* number: a ticket, to be acknowledged */
+    /* For `client`, from the tracking client `number`. tag: enum notice_kind */
+    ITEM_NOTICE = 7,
+    ITEM_SETTING = 8, /* data: a line of the ring-wide settings */
+    /* A message or invalidation for a topic's subscribers on one worker.
+     * tag: enum topic_kind; topic; name; data; client: who changed the key */
+    ITEM_MATCH = 9,
+    /* client: a generation; number: a tenure in it. Messages of earlier
+     * primaries are dropped from now on. Level 9. */
+    ITEM_TENURE = 10,
+};
+
+enum flush_cause {
+    FLUSH_COMMAND = 0, /* FLUSHDB or FLUSHALL */
+    FLUSH_MISSED = 1,  /* invalidations may have been missed */
+    FLUSH_LOST = 2,    /* redirected ones too */
+};
+
+enum notice_kind {
+    NOTICE_OWN_KEY = 0,  /* name: a key that the client itself tracks */
+    NOTICE_KEY = 1,      /* the same, redirected to it */
+    NOTICE_FLUSH = 2,    /* a redirected flush */
+    NOTICE_ATTACH = 3,   /* a client of another node redirects to it */
+    NOTICE_DETACHED = 4, /* its own target, `number`, is gone */
+    /* Several redirected keys; data: their names as bus/wire.h's bytes. An
+     * older node takes it for NOTICE_FLUSH. */
+    NOTICE_KEYS = 5,
+};
+
+struct item {
+    uint8_t type, tag;
+    uint64_t number, client;
+    struct bytes topic, name, data; /* borrowed */
+};
+
+enum { ITEM_BYTES_MAX = 1 << 30 };
+
+/* Return false if the item is too large, or without memory. */
+bool item_put(struct buf *out, const struct item *item);
+
+enum item_result { ITEM_READ, ITEM_INCOMPLETE, ITEM_MALFORMED };
+
+/* Decode the first item and, on success, remove it from `items`. */
+enum item_result item_read(struct bytes *items, struct item *item);
+
+#define ITEM_BIT(type) (1u << (type))
+
+/* Of the items from offset `from` on, keep those that pass a test, or whose
+ * ITEM_BIT is in `types`. */
+void item_select(struct buf *items, size_t from,
+                 bool (*passes)(const void *self, const struct item *item),
+                 const void *self);
+void item_filter(struct buf *items, size_t from, uint32_t types);
+
+#endif

@@ -1,0 +1,262 @@
+/*
+ * A lane exists while it has places, and its first place is never filled.
+ */
+#include "redis/pubsub/lanes.h"
+
+#include "base/err.h"
+#include "base/memory.h"
+#include "redis/pubsub/hub_state.h"
+
+struct lane {
+    struct chain in_hub, places;
+    uint64_t set;
+};
+
+struct lane_place {
+    struct hub *hub;
+    struct lane *lane; /* NULL: it has been sent */
+    struct chain in_lane, in_publishing;
+    struct lane_author author; /* zero: it has no messages */
+    struct buf items;          /* not empty: it is filled */
+    uint32_t users, types;
+    struct hub_sent sent;
+};
+
+static struct lane *
+find_lane(const struct hub *hub, uint64_t set)
+{
+    struct chain *link;
+
+    CHAIN_FOR(link, &hub->lanes) {
+        struct lane *lane = CONTAINER_OF(link, struct lane, in_hub);
+
+        if (lane->set == set) return lane;
+    }
+    return NULL;
+}
+
+struct lane_place *
+lanes_reserve(struct hub *hub, uint64_t set)
+{
+    struct lane_place *place = mem_must(sizeof(*place));
+
+    *place = (struct lane_place){
+        .hub = hub, .users = 1, .types = ITEM_BIT(ITEM_EVENT)};
+    lock_take(&hub->lock);
+    if ((place->lane = find_lane(hub, set)) == NULL) {
+        place->lane = mem_must(sizeof(*place->lane));
+        place->lane->set = set;
+        chain_init(&place->lane->places);
+        chain_append(&hub->lanes, &place->lane->in_hub);
+    }
+    chain_append(&place->lane->places, &place->in_lane);
+    lock_drop(&hub->lock);
+    return place;
+}
+
+static void
+free_if_unused(struct lane_place *place)
+{
+    if (place->users > 0 || place->lane != NULL) return;
+    if (place->author.tenure != 0) chain_remove(&place->in_publishing);
+    mem_free(place);
+}
+
+static void
+send_place(struct hub *hub, struct lane_place *place, struct bytes items)
+{
+    const struct hub_route route = {.types = place->types};
+    struct item item;
+
+    while (item_read(&items, &item) == ITEM_READ) {
+        if (item.type == ITEM_MESSAGE) {
+            item.client = place->author.generation;
+            item.number = place->author.tenure;
+        }
+        hub_route_item(hub, &item, &route, &place->sent);
+    }
+    chain_remove(&place->in_lane);
+    place->lane = NULL;
+    if (place->users > 1 || place->items.used > 0) arrival_wake(hub);
+}
+
+static void
+advance(struct hub *hub, struct lane *lane)
+{
+    struct chain *link, *next;
+
+    CHAIN_FOR_SAFE(link, next, &lane->places) {
+        struct lane_place *place =
+            CONTAINER_OF(link, struct lane_place, in_lane);
+
+        if (place->items.used == 0) return;
+        send_place(hub, place, buf_bytes(&place->items));
+        hub->lane_bytes -= sizeof(*place) + place->items.room;
+        buf_deinit(&place->items);
+        free_if_unused(place);
+    }
+    chain_remove(&lane->in_hub);
+    mem_free(lane);
+}
+
+void
+lanes_fill(struct lane_place *place, struct bytes items)
+{
+    struct hub *hub = place->hub;
+    struct lane *lane;
+
+    lock_take(&hub->lock);
+    lane = place->lane;
+    ASSERT(lane != NULL && place->items.used == 0);
+    if (lane->places.next == &place->in_lane) {
+        send_place(hub, place, items);
+        advance(hub, lane);
+    } else if (items.size > 0 && hub->lane_bytes <= HUB_HARD_BYTES &&
+               buf_add(&place->items, items.data, items.size) == ERR_OK) {
+        hub->lane_bytes += sizeof(*place) + place->items.room;
+    } else {
+        hub->dropped += items.size > 0;
+        send_place(hub, place, BYTES_LIT(""));
+    }
+    lock_drop(&hub->lock);
+}
+
+void
+lanes_leave(struct lane_place *place)
+{
+    struct hub *hub = place->hub;
+
+    lock_take(&hub->lock);
+    place->users--;
+    ASSERT(place->users > 0 || place->lane == NULL || place->items.used > 0);
+    free_if_unused(place);
+    lock_drop(&hub->lock);
+}
+
+void
+lanes_send(struct hub *hub, uint64_t set, const struct item *event)
+{
+    struct lane_place *place = lanes_reserve(hub, set);
+    struct buf items = {0};
+
+    (void)item_put(&items, event);
+    lanes_fill(place, buf_bytes(&items));
+    lanes_leave(place);
+    buf_deinit(&items);
+}
+
+bool
+lanes_carry_messages(const struct hub *hub)
+{
+    return !hub->has_far_peer;
+}
+
+void
+lanes_pause(struct hub *hub, bool is_paused)
+{
+    hub->is_paused = is_paused;
+}
+
+bool
+lanes_are_paused(const struct hub *hub)
+{
+    return hub->is_paused;
+}
+
+bool
+lanes_admit(struct hub *hub, int64_t now_ms)
+{
+    if (atomic_load(&hub->signals->is_synced) ||
+        (!hub->lacks_subscribers && now_ms >= hub->unheard_until_ms))
+        return !hub->is_paused;
+    hub_activate(hub);
+    return false;
+}
+
+uint64_t
+lanes_pinned_set(const struct hub *hub)
+{
+    return hub->pinned_set;
+}
+
+void
+lanes_note_pin(struct hub *hub, uint64_t set)
+{
+    hub->pinned_set = set;
+}
+
+uint64_t
+lanes_dropped(const struct hub *hub)
+{
+    return hub->dropped;
+}
+
+bool
+lanes_have_messages(struct hub *hub)
+{
+    bool has_any = false;
+    struct chain *link;
+
+    lock_take(&hub->lock);
+    CHAIN_FOR(link, &hub->publishing) {
+        const struct lane_place *place =
+            CONTAINER_OF(link, struct lane_place, in_publishing);
+
+        has_any = place->lane != NULL ||
+                  arrival_is_expected(hub, &place->sent.receipt);
+        if (has_any) break;
+    }
+    lock_drop(&hub->lock);
+    return has_any;
+}
+
+void
+lanes_add_messages(struct lane_place *place, struct lane_author author)
+{
+    ASSERT(author.tenure != 0);
+    lock_take(&place->hub->lock);
+    place->author = author;
+    place->types |= ITEM_BIT(ITEM_MESSAGE);
+    chain_append(&place->hub->publishing, &place->in_publishing);
+    lock_drop(&place->hub->lock);
+}
+
+struct lane_place *
+lanes_join(struct hub *hub, uint64_t request)
+{
+    struct lane_place *found = NULL;
+    struct chain *link;
+
+    lock_take(&hub->lock);
+    CHAIN_FOR(link, &hub->publishing) {
+        struct lane_place *place =
+            CONTAINER_OF(link, struct lane_place, in_publishing);
+
+        if (place->author.request == request) found = place;
+    }
+    if (found != NULL) found->users++;
+    lock_drop(&hub->lock);
+    return found;
+}
+
+bool
+lanes_has_sent(struct lane_place *place, uint32_t worker,
+               struct hub_receipt *receipt)
+{
+    struct hub *hub = place->hub;
+    bool is_sent, was_congested;
+
+    lock_take(&hub->lock);
+    is_sent = place->lane == NULL;
+    was_congested = place->sent.is_congested;
+    *receipt = place->sent.receipt;
+    if (!is_sent || was_congested) hub->awaiting |= UINT64_C(1) << worker;
+    lock_drop(&hub->lock);
+    return is_sent && !(was_congested && hub_is_congested(hub));
+}
+
+uint64_t
+lanes_progress(const struct hub *hub)
+{
+    return hub->progress;
+}

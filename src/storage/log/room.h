@@ -1,0 +1,54 @@
+/*
+ * room.h - the space that the log may use, and when its writers wait.
+ */
+#ifndef STORAGE_LOG_ROOM_H
+#define STORAGE_LOG_ROOM_H
+
+#include "storage/log/log.h"
+
+void log_wait_for_peer(struct log *log, bool is_waiting);
+/* Return true if clients' writes must wait, for this log or for a peer's. */
+bool log_delays_writes(const struct log *log);
+
+/* Make writers wait for compaction while the files exceed `bytes`, which starts
+ * as log_config's wait_bytes. Pass 0 while compaction cannot get below it. */
+void log_wait_above(struct log *log, uint64_t bytes);
+bool log_awaits_compaction(const struct log *log);
+
+/* Return the live bytes that an estimate lacks. They show when an unbroken lap
+ * of compaction copies more than `goal_bytes`, and count until the estimate
+ * falls. Call it in each tick. */
+uint64_t log_hidden_bytes(struct log *log, uint64_t live_bytes,
+                          uint64_t goal_bytes, bool is_compacting);
+
+/* Return true for a few seconds after the disk has refused a large segment. */
+bool log_refuses_large(const struct log *log);
+
+/* The largest write that a client may make. The log itself takes any. */
+void log_set_write_max(struct log *log, uint64_t bytes);
+uint64_t log_write_max(const struct log *log);
+
+/* For the log's thread, between tasks: no file of the log changes size then. */
+void log_note_free(struct log *log, uint64_t free_bytes);
+/* Return the log's files plus the free space beside them; 0 if unknown. */
+uint64_t log_disk_bytes(const struct log *log);
+uint64_t log_segment_size(const struct log *log);
+
+/* The bytes of the segments in dir/snapshot. */
+struct snapshot_space {
+    uint64_t shared; /* also in the log, but compaction cannot free them */
+    uint64_t own;    /* the next snapshot frees them */
+};
+
+void log_note_snapshot(struct log *log, struct snapshot_space space);
+struct snapshot_space log_snapshot_space(const struct log *log);
+
+/* Whether a new snapshot would leave the log too little of the disk. */
+void log_set_refuses_save(struct log *log, bool refuses);
+bool log_refuses_save(const struct log *log);
+
+/* Call it when a backup has linked the closed segments, and when it ends. */
+void log_note_backup(struct log *log, bool has_links);
+bool log_backup_pins_oldest(struct log *log);
+
+#endif

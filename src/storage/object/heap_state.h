@@ -1,0 +1,90 @@
+/*
+ * heap_state.h - the heap's data structures, for heap.c and heap_check.c.
+ */
+#ifndef STORAGE_OBJECT_HEAP_STATE_H
+#define STORAGE_OBJECT_HEAP_STATE_H
+
+#include "base/lock.h"
+#include "storage/object/heap.h"
+#include "storage/object/pins.h"
+
+enum {
+    SLAB_HEADER = 64,
+    CHUNK_SLABS = 32,
+    CLASS_SMALL = 64, /* classes up to 1 KiB */
+    CELLS_MOST_ABOVE = 62,
+    CELLS_LEAST_ABOVE = 4,
+    CLASS_COUNT = CLASS_SMALL + CELLS_MOST_ABOVE - CELLS_LEAST_ABOVE + 1,
+    ALL_CLASSES = 2 * CLASS_COUNT, /* those of objects, then those of blocks */
+    COARSE_BELOW = 64 * 1024 * 1024,   /* limit: a fourth of the classes */
+    COARSEST_BELOW = 24 * 1024 * 1024, /* an eighth */
+    BLOCKS_COARSE_BELOW = 128 * 1024 * 1024, /* of bytes taken */
+    BLOCKS_COARSEST_BELOW = 8 * 1024 * 1024,
+    DRAIN_LOOK = 32,         /* slabs looked at for the sparsest */
+    IDLE_KEEP = CHUNK_SLABS, /* idle slabs kept when a chunk could go */
+    LARGE_CLASSES = 4 * 64,  /* four for each power of two */
+    FILL_LEVELS = 64,        /* into which an evacuation sorts slabs */
+    STOCK_CELLS = 64,        /* taken at once, at most ... */
+    STOCK_PART = 4,          /* ... and that part of a slab */
+};
+
+struct free_cell {
+    struct free_cell *next;
+};
+
+struct heap_slab {
+    struct heap_slab *next, *prev; /* in a ring of its class, or NULL */
+    struct free_cell *free;
+    uint32_t cell_bytes;
+    uint16_t cells; /* that fit */
+    uint16_t fresh; /* cells never used yet: the last `fresh` ones */
+    uint16_t used;  /* live cells */
+    uint16_t index; /* in its chunk */
+    uint32_t chunk_at;
+    bool is_draining;
+    uint32_t class_at;
+    _Atomic uint16_t *owner;
+    char *first; /* cell 0 */
+};
+
+_Static_assert(sizeof(struct heap_slab) <= SLAB_HEADER, "slab header");
+
+struct class_state {
+    _Alignas(64) struct lock lock;
+    struct heap_slab *open;      /* ring of slabs with free cells */
+    struct heap_slab *evacuated; /* ring of draining slabs of blocks */
+    uint64_t slabs, used;        /* draining ones included */
+    uint32_t cell_bytes;
+    uint32_t cells_per_slab;
+};
+
+struct chunk {
+    char *base;         /* HEAP_CHUNK_BYTES, aligned to as much */
+    uint32_t idle_mask; /* bit i: slab i belongs to no class */
+    uint32_t away_mask; /* of those: trimmed, not resident */
+};
+
+/* Cells that one of the threads which fill the heap has taken in advance. */
+struct stock {
+    _Alignas(64) struct free_cell *cells[CLASS_COUNT];
+};
+
+struct heap {
+    struct class_state classes[ALL_CLASSES];
+    _Alignas(64) struct lock lock; /* chunks */
+    struct chunk *chunks;
+    size_t chunk_count, chunk_room;
+    size_t chunk_hint; /* no chunk below this has an idle slab */
+    _Atomic uint64_t taken_bytes, idle_bytes, away_bytes, free_cell_bytes;
+    _Atomic uint64_t released_bytes;    /* the sum of `released` */
+    uint64_t released[LARGE_CLASSES];   /* bytes; under the chunk lock */
+    _Atomic uint64_t large_bytes;       /* part of taken_bytes */
+    _Atomic uint64_t large_block_bytes; /* part of large_bytes */
+    _Atomic uint32_t coarse; /* class indices are taken with these bits set */
+    bool is_shared;
+    struct stock *stocks; /* owned; NULL: nobody fills it */
+    uint32_t stock_count;
+    struct pins pins;
+};
+
+#endif

@@ -1,0 +1,72 @@
+/*
+ * counts.h - store-wide totals of keys, tombstones and external values.
+ */
+#ifndef STORAGE_STORE_COUNTS_H
+#define STORAGE_STORE_COUNTS_H
+
+#include "base/metrics.h"
+#include "storage/store/databases.h"
+
+/* Avoids the atomic instruction when the store has a single thread. */
+static inline void
+counts_add(const struct store *store, _Atomic int64_t *counter, int64_t delta)
+{
+    if (store->is_single) {
+        atomic_store_explicit(
+            counter,
+            atomic_load_explicit(counter, memory_order_relaxed) + delta,
+            memory_order_relaxed);
+    } else {
+        atomic_fetch_add_explicit(counter, delta, memory_order_relaxed);
+    }
+}
+
+/* While a slot's counter has this bit, it does not advance. */
+#define COUNTS_CHANGES_PAUSED (UINT64_C(1) << 63)
+
+static inline _Atomic uint64_t *
+counts_changes(struct store *store, uint32_t slot)
+{
+    return &store->changes[store->is_single ? 0 : slot];
+}
+
+static inline void
+counts_add_change(struct store *store, uint32_t slot)
+{
+    _Atomic uint64_t *changes = counts_changes(store, slot);
+
+    metric_add(changes, metric_get(changes) < COUNTS_CHANGES_PAUSED);
+}
+
+static inline void
+counts_add_key(struct store *store, const struct store_key *key, int32_t delta)
+{
+    counts_add(store, &store->keys[key->db], delta);
+    databases_count_key(store, key->slot, key->db, delta);
+}
+
+static inline void
+counts_add_expiry(struct store *store, uint32_t db, int64_t delta)
+{
+    counts_add(store, &store->expires[db], delta);
+}
+
+/* The number of external values whose header is in ordinary memory. */
+static inline int64_t
+counts_unpaged_headers(const struct store *store)
+{
+    return atomic_load_explicit(&store->external_count, memory_order_relaxed) -
+           atomic_load_explicit(&store->paged_count, memory_order_relaxed);
+}
+
+/* Count one more (1) or one fewer (-1). The slot must be locked. */
+void counts_add_tombstone(struct store *store, uint32_t slot,
+                          const struct object *object, int32_t delta);
+void counts_add_external(struct store *store, const struct slot *slot,
+                         uint32_t bytes, bool is_stub, int32_t sign);
+
+/* Sums over all databases. */
+uint64_t counts_all_keys(const struct store *store);
+uint64_t counts_all_expires(const struct store *store);
+
+#endif

@@ -1,0 +1,1013 @@
+/*
+ * Enforce maxmemory: account for memory, empty sparse slabs, and call evict.c.
+ *
+ * used     = other (resident, neither heap nor tables; see overhead.h)
+ *            + heap slabs, large objects and large blocks + tables
+ * resident = used + idle slabs; grows by whole chunks (huge pages)
+ *            + large objects released, as long as the allocator keeps pages
+ * aim      = what used may be: maxmemory less some room for clients' buffers
+ *
+ * Room is kept ahead: a command starts only when there are RESERVE bytes in
+ * idle memory or free cells, so no command has to evict while it holds a lock.
+ * Free cells serve only their own size class. When whole slabs run short, the
+ * sparsest slab of the class with most free cells is emptied by moving its
+ * objects, and then collections are defragmented (collection_defrag.h). Only
+ * when neither can free a slab, and nothing is left to compress, is more
+ * evicted for it.
+ *
+ * One call's work is bounded, so no client waits for a whole turn of a hand:
+ * a search that has judged many entries in vain takes warmer ones, too, and
+ * far above the limit (maxmemory was lowered) each call goes down a step.
+ */
+#include "storage/store/state.h"
+
+#include "base/err.h"
+#include "base/memory.h"
+#include "storage/store/collections/collection_defrag.h"
+#include "storage/store/collections/collection_tidy.h"
+#include "storage/store/compression/compressor.h"
+#include "storage/store/compression/training.h"
+#include "storage/store/eviction/candidates.h"
+#include "storage/store/eviction/evict.h"
+#include "storage/store/eviction/policy.h"
+#include "storage/store/eviction/pressure.h"
+#include "storage/store/eviction/slabs.h"
+#include "storage/store/order.h"
+#include "storage/store/reclaim.h"
+#include "storage/store/replicate.h"
+#include "storage/store/store.h"
+#include "storage/store/tier.h"
+#include "storage/store/tombstone.h"
+#include "storage/types/tree.h"
+
+enum {
+    RESERVE_MOST = 4 * 1024 * 1024,
+    RESERVE_SHARE = 64, /* at most this part of maxmemory */
+    BUFFERS_MOST = 8 * 1024 * 1024,
+    BUFFERS_SHARE = 64,       /* at most this part of maxmemory */
+    STEP_BYTES = 1024 * 1024, /* a call that freed so much has done its part */
+    DISK_STEP_BYTES = 4 * 1024 * 1024, /* asked of others while it is full */
+    PURGE_TIMES = 10, /* as many entries: only tombstones are looked at */
+    TICK_STEPS = 16,
+    SWEEP_NODES = 1024, /* of deleted collections, between looks at the room */
+    SPARSE_SHARE = 8,   /* of the data in collections: see search.is_sparse */
+    EVICT_BATCH = 16,
+    EVICT_EACH = 1024,        /* one more in a batch for so many bytes wanted */
+    EVICT_BATCH_MOST = 512,   /* evictions between two looks at what is free */
+    BATCH_BYTES = 256 * 1024, /* or so many bytes more than what is wanted */
+    SWEEPS_MS = 1024,    /* in vain: a pause of a millisecond for so many */
+    VAIN_MOST_MS = 2000, /* the longest */
+    ROUNDS_MAX = 100000, /* if others take what one call frees */
+    IDLE_MUCH = 8 * 1024 * 1024,
+    TRIM_SLABS = 64, /* each tick */
+    STEP_SLABS = 8,
+    OVERSHOOT_SHARE = 8, /* of maxmemory, while waiting for peers to evict */
+    MINOR_SHARE = 2,     /* of maxmemory: see is_data_minor */
+    REPAY_TIMES =
+        8, /* above the limit, a write frees this multiple of itself */
+    DESCENT_SHARE = 16, /* of the distance to a lower limit, in one step */
+    DESCENT_LEAST_SHARE = 256,          /* of the limit */
+    SHARED_STEP_SHARE = 256,            /* of maxmemory: see awaits_peers */
+    REUSE_FROM = 16 * HEAP_CHUNK_BYTES, /* least maxmemory: see has_reusable */
+    COMPRESS_TIMES = 64, /* of its size, a write looks at: see compress_step */
+    COMPRESS_LEAST = 32 * 1024,
+    HURRY_EIGHTHS = 5, /* of maxmemory: see compress_ahead */
+    AMPLE_EIGHTHS = 7,
+};
+
+static inline int64_t
+data_bytes(const struct store *store)
+{
+    return (int64_t)heap_taken_bytes(store->heap) +
+           atomic_load_explicit(&store->table_bytes, memory_order_relaxed);
+}
+
+static int64_t
+used_bytes(const struct store *store)
+{
+    return atomic_load_explicit(&store->evictor.other_bytes,
+                                memory_order_relaxed) +
+           data_bytes(store);
+}
+
+int64_t
+store_data_bytes(const struct store *store)
+{
+    return data_bytes(store);
+}
+
+/* Work towards a free slab. Return false if none can be gained. */
+static bool
+defragment(struct store *store, uint32_t *steps)
+{
+    enum { STEPS_MAX = 32 }; /* in one call; the tick continues the pass */
+
+    return slabs_empty_one(store) ||
+           ((*steps)++ < STEPS_MAX &&
+            collection_defrag_step(store, (uint64_t)data_bytes(store)));
+}
+
+int64_t
+store_used_bytes(const struct store *store)
+{
+    return used_bytes(store);
+}
+
+bool
+store_is_over_maxmemory(const struct store *store)
+{
+    uint64_t max_bytes =
+        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
+
+    return max_bytes > 0 && used_bytes(store) > (int64_t)max_bytes;
+}
+
+/* What may be used: clients' buffers grow before anything can go for them, and
+ * before a tick has seen it. */
+static int64_t
+aim_bytes(uint64_t max_bytes)
+{
+    return (int64_t)(max_bytes -
+                     min_u64(max_bytes / BUFFERS_SHARE, BUFFERS_MOST));
+}
+
+static int64_t
+reserve_bytes(uint64_t max_bytes)
+{
+    uint64_t share = max_bytes / RESERVE_SHARE;
+
+    return (int64_t)(share < RESERVE_MOST ? share : RESERVE_MOST);
+}
+
+struct room {
+    bool is_enough; /* a command may start */
+    bool has_slabs; /* whole slabs (and large objects) fit, too */
+    bool can_purge; /* pages of released objects are worth a call */
+    bool must_trim; /* idle slabs are in the way of a large object */
+    uint64_t lacks; /* bytes, at least, even if free cells became slabs */
+};
+
+/* By how much the heap's slabs may still grow the process, given that it may
+ * grow by `headroom`. */
+static int64_t
+growth(const struct store *store, int64_t headroom)
+{
+    int64_t away = (int64_t)heap_away_bytes(store->heap);
+
+    if (headroom <= away) return headroom;
+    return away + (headroom - away) / HEAP_CHUNK_BYTES * HEAP_CHUNK_BYTES;
+}
+
+/*
+ * Large values are evicted slightly early, so that new ones reuse their pages.
+ * Otherwise every page would be returned to the kernel and faulted in again.
+ * A few of them are not worth that space. `free_bytes` includes the released
+ * pages.
+ */
+static bool
+has_reusable(const struct store *store, uint64_t max_bytes, int64_t free_bytes,
+             size_t bytes)
+{
+    return max_bytes < REUSE_FROM ||
+           heap_large_bytes(store->heap) < REUSE_FROM / 4 ||
+           free_bytes >=
+               HEAP_CHUNK_BYTES + reserve_bytes(max_bytes) + (int64_t)bytes;
+}
+
+/* As if an object of `added` bytes had been stored. */
+static inline struct room
+look_beyond(const struct store *store, uint64_t max_bytes, size_t bytes,
+            size_t added)
+{
+    int64_t reserve = reserve_bytes(max_bytes);
+    int64_t idle = (int64_t)heap_idle_bytes(store->heap);
+    int64_t released = (int64_t)heap_released_bytes(store->heap);
+    int64_t headroom = aim_bytes(max_bytes) + collection_defrag_credit(store) -
+                       used_bytes(store) - idle - released -
+                       (added > HEAP_CELL_MAX ? (int64_t)added : 0);
+    int64_t slack =
+        idle + growth(store, headroom) - (added > 0 ? HEAP_SLAB_BYTES : 0);
+    int64_t cells = (int64_t)heap_free_cell_bytes(store->heap);
+    /* A large write uses the reserve too. It may well replace as much as it
+     * adds, and the next command restores the reserve if not. */
+    int64_t lacks =
+        (int64_t)max_u64((uint64_t)reserve, bytes) - slack - cells - released;
+    bool is_large = bytes > HEAP_CELL_MAX;
+    struct room room;
+
+    room.must_trim = is_large && headroom < (int64_t)bytes && idle > 0;
+    room.has_slabs = slack >= reserve / 2 && !room.must_trim &&
+                     (!is_large || headroom >= (int64_t)bytes);
+    room.can_purge = !room.has_slabs && released >= reserve / 2 && released > 0;
+    if (is_large &&
+        !has_reusable(store, max_bytes, headroom + idle + released, bytes))
+        room.has_slabs = false;
+    room.is_enough = room.has_slabs && lacks <= 0;
+    room.lacks = lacks > 0 ? (uint64_t)lacks : 0;
+    return room;
+}
+
+/* Only writes evict for hot values; see store_ask_spare_room. */
+static struct room
+look_at_room(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    return look_beyond(store, max_bytes, bytes,
+                       store->compression.hot_share == HOT_SHARE_KEPT &&
+                               bytes > 0
+                           ? store->compression.wanted_bytes
+                           : 0);
+}
+
+bool
+store_ask_spare_room(struct store *store, size_t bytes)
+{
+    if (look_beyond(store, store->evictor.max_bytes, 0, bytes).is_enough)
+        return true;
+    if (bytes > store->compression.wanted_bytes)
+        store->compression.wanted_bytes = bytes;
+    return false;
+}
+
+/* The hands may run out of laps before enough values are cold, for example
+ * among many small keys. Any value will then do. If memory is full of a few
+ * collections, one of them is a good result. */
+static uint32_t
+send_warm(struct store *store, struct search *search, uint32_t sent,
+          uint32_t wanted)
+{
+    uint32_t least = search->is_sparse ? 1 : wanted;
+
+    if (sent < least && !store_tier_is_busy(store)) {
+        search->is_hurried = true;
+        sent += evict_batch(store, search, least - sent);
+        search->is_hurried = false;
+    }
+    return sent >= least ? wanted : sent;
+}
+
+/*
+ * Return true if a shortage is not worth any key. The buffers of a replica set
+ * can fill memory for a moment. A key whose value is on disk frees about 60
+ * bytes, so evicting for them would remove nearly all keys.
+ */
+static bool
+is_data_minor(const struct store *store)
+{
+    uint64_t max_bytes = atomic_load(&store->evictor.max_bytes);
+
+    return store->tier != NULL && atomic_load(&store->order) != NULL &&
+           data_bytes(store) < (int64_t)(max_bytes / MINOR_SHARE);
+}
+
+/* New values end the pause after a search that found too few. */
+static bool
+has_new_values(const struct store *store)
+{
+    const struct evictor *evictor = &store->evictor;
+
+    return pool_bytes(&store->pool) >= evictor->vain_pool_bytes + STEP_BYTES ||
+           (evictor->was_data_minor && !is_data_minor(store));
+}
+
+/* Values leave memory. False: none is left that can, or so few that looking for
+ * them takes too long: then nobody looks for a while, longer each time. */
+static bool
+send_batch(struct store *store, struct search *search, uint32_t wanted)
+{
+    struct evictor *evictor = &store->evictor;
+    int64_t waited_ms = search->wall_ms - evictor->vain_ms;
+    uint64_t before = search->sweeps, pool = pool_bytes(&store->pool);
+    uint32_t sent;
+
+    if (store->tier == NULL || store_tier_is_behind(store)) return false;
+    atomic_store(&store->is_tier_behind, false);
+    if (!atomic_load(&store->is_tier_spent)) evictor->vain_pause_ms = 0;
+    if (waited_ms >= 0 && waited_ms < evictor->vain_pause_ms &&
+        !has_new_values(store))
+        return false;
+    search->is_sparse = (int64_t)pool > data_bytes(store) / SPARSE_SHARE;
+    sent = evict_batch(store, search, wanted);
+    sent = send_warm(store, search, sent, wanted);
+    if (sent < wanted && store_tier_is_busy(store)) {
+        atomic_store(&store->is_tier_spent, false);
+        atomic_store(&store->is_tier_behind, sent == 0);
+        return sent > 0;
+    }
+    atomic_store_explicit(&store->is_tier_spent, sent < wanted,
+                          memory_order_relaxed);
+    if (sent < wanted) {
+        evictor->vain_ms = search->wall_ms;
+        evictor->vain_pool_bytes = pool_bytes(&store->pool);
+        evictor->was_data_minor = is_data_minor(store);
+        evictor->vain_pause_ms = evictor->vain_pause_ms * 2 +
+                                 (int64_t)(search->sweeps - before) / SWEEPS_MS;
+        if (evictor->vain_pause_ms > VAIN_MOST_MS)
+            evictor->vain_pause_ms = VAIN_MOST_MS;
+    }
+    return sent > 0;
+}
+
+static bool
+fits_overshoot(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    return (uint64_t)used_bytes(store) + bytes <=
+           max_bytes + max_bytes / OVERSHOOT_SHARE;
+}
+
+/* Return true if a write may proceed while other primaries evict for it. */
+static bool
+may_overshoot(const struct store *store, uint64_t max_bytes, size_t bytes,
+              uint32_t policy)
+{
+    return atomic_load(&store->evictor.is_deferred) &&
+           evict_has_candidates(store, policy) &&
+           fits_overshoot(store, max_bytes, bytes);
+}
+
+/* A collection that is being loaded cannot leave memory, but soon can. No key
+ * is evicted and no write refused for it. */
+static bool
+fits_after_loads(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    enum { DECODED_TIMES = 3 }; /* its size on disk */
+    uint64_t loading = atomic_load(&store->loading_bytes);
+
+    return loading > 0 &&
+           used_bytes(store) + (int64_t)bytes <=
+               aim_bytes(max_bytes) + (int64_t)(DECODED_TIMES * loading);
+}
+
+/* Above the limit, a write in a ring frees only a multiple of its own size, and
+ * store_relieve does the rest. A full step for every write of a turn would keep
+ * the worker from its peers until their requests time out. */
+static bool
+has_repaid(const struct store *store, const struct search *search,
+           uint64_t max_bytes, size_t bytes)
+{
+    return store->hooks.may_evict != NULL && bytes > 0 &&
+           search->bytes / REPAY_TIMES >= bytes &&
+           used_bytes(store) > aim_bytes(max_bytes);
+}
+
+static uint64_t
+shared_step_bytes(uint64_t max_bytes)
+{
+    return min_u64(max_bytes / SHARED_STEP_SHARE + 1, STEP_BYTES);
+}
+
+/* The other primaries match each step, which with three copies frees twice as
+ * much again. A node that covered a large value's shortage alone would
+ * therefore lose keys for several such values. */
+static bool
+awaits_peers(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    uint64_t ahead = store->evictor.ahead_bytes;
+    uint64_t step = shared_step_bytes(max_bytes);
+
+    return store->evictor.is_shared && ahead >= step &&
+           (uint64_t)used_bytes(store) + bytes <=
+               max_bytes + 2 * (ahead - step) &&
+           fits_overshoot(store, max_bytes, bytes);
+}
+
+/* Return true if compression may yet make room, so that nothing is evicted or
+ * refused meanwhile. */
+static bool
+awaits_compression(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    return (compressor_is_due(store) || collection_tidy_is_due(store)) &&
+           fits_overshoot(store, max_bytes, bytes);
+}
+
+/*
+ * Compress for a write of `bytes` to a full store. Return true if that has
+ * paid. A lap over values that do not shrink takes seconds, so a write does
+ * only its part. The writes that are admitted during a lap add a 64th of the
+ * data.
+ */
+static bool
+compress_step(struct store *store, size_t bytes, int64_t wall_ms)
+{
+    uint64_t budget =
+        bytes == 0
+            ? STEP_BYTES
+            : COMPRESS_LEAST + COMPRESS_TIMES * min_u64(bytes, STEP_BYTES);
+
+    if (!plain_is_compressing(store)) return false;
+    compressor_note_full(store,
+                         evict_has_candidates(store, store->evictor.policy));
+    return compressor_hurry(store, budget) +
+               collection_tidy_hurry(store, budget, wall_ms) >
+           budget / COMPRESS_TIMES;
+}
+
+/* Hurry the hand well below the limit, so that writers seldom wait for it, and
+ * the ring does not take this node for full. */
+static void
+compress_ahead(struct store *store, uint64_t budget)
+{
+    uint64_t max_bytes = store->evictor.goal_bytes;
+
+    if (max_bytes == 0 ||
+        (uint64_t)used_bytes(store) <= max_bytes / 8 * HURRY_EIGHTHS ||
+        !compressor_is_due(store) || store_is_reclaiming(store) ||
+        !lock_try(&store->evictor.lock))
+        return;
+    slabs_gather(store, 2 * compressor_hurry(store, budget));
+    lock_drop(&store->evictor.lock);
+}
+
+/* Return true if evicting every key would not be enough. */
+static bool
+can_never_fit(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    int64_t most = aim_bytes(max_bytes) - store->evictor.other_bytes;
+
+    return most > 0 && (int64_t)bytes > most &&
+           !(is_data_minor(store) && bytes < max_bytes / OVERSHOOT_SHARE);
+}
+
+static NOINLINE int
+find_room(struct store *store, uint64_t max_bytes, size_t bytes,
+          int64_t wall_ms)
+{
+    uint32_t policy =
+        atomic_load_explicit(&store->evictor.policy, memory_order_relaxed);
+    bool has_tier = store->tier != NULL;
+    bool may_compress = true;
+    uint32_t steps = 0;
+    uint32_t round, batch = (uint32_t)min_u64(EVICT_BATCH + bytes / EVICT_EACH,
+                                              EVICT_BATCH_MOST);
+    struct search search = {
+        .policy = policy, .wall_ms = wall_ms, .spares = store->heads};
+    struct search to_disk = {
+        .policy = POLICY_ALLKEYS_LRU, .wall_ms = wall_ms, .is_to_disk = true};
+    int64_t step_end = used_bytes(store) - (int64_t)bytes - STEP_BYTES;
+
+    if (can_never_fit(store, max_bytes, bytes)) return ERR_MEMORY;
+    for (round = 0; round < ROUNDS_MAX; round++) {
+        struct room room = look_at_room(store, max_bytes, bytes);
+
+        if (room.is_enough) return ERR_OK;
+        if ((policy != POLICY_NOEVICTION || has_tier ||
+             compressor_is_gaining(store)) &&
+            used_bytes(store) < step_end) {
+            return ERR_OK; /* on the way down */
+        }
+        if (store_reclaim(store)) continue;
+        if (store->pool.garbage_count > 0) {
+            (void)tree_sweep(&store->pool, SWEEP_NODES);
+            continue;
+        }
+        if (room.can_purge) {
+            heap_purge(store->heap);
+            continue;
+        }
+        if (room.must_trim) {
+            heap_trim(store->heap, UINT32_MAX);
+            continue;
+        }
+        if (!room.has_slabs && defragment(store, &steps)) continue;
+        may_compress = may_compress && used_bytes(store) >= step_end &&
+                       compress_step(store, bytes, wall_ms);
+        if (may_compress) continue;
+        if (awaits_compression(store, max_bytes, bytes)) return ERR_OK;
+        to_disk.enough = to_disk.bytes + bytes + BATCH_BYTES;
+        search.enough =
+            search.bytes +
+            (store->evictor.is_shared
+                 ? shared_step_bytes(max_bytes)
+                 : min_u64(room.lacks, bytes + BATCH_BYTES) + HEAP_SLAB_BYTES);
+        if (send_batch(store, &to_disk, batch)) continue;
+        /* the flag alone, because the collection may have left just now */
+        if (atomic_load(&store->is_tier_behind)) return ERR_OK;
+        if (has_tier && store->tier->page_out(store, wall_ms)) continue;
+        if (is_data_minor(store) || fits_after_loads(store, max_bytes, bytes) ||
+            may_overshoot(store, max_bytes, bytes, policy) ||
+            awaits_peers(store, max_bytes, bytes) ||
+            has_repaid(store, &search, max_bytes, bytes))
+            return ERR_OK;
+        /* while owners change, this node may lead only a few keys */
+        search.is_gentle = store->hooks.may_evict != NULL &&
+                           fits_overshoot(store, max_bytes, bytes);
+        if (evict_batch(store, &search, batch) == 0) break;
+    }
+    if (store->hooks.may_evict != NULL && evict_has_candidates(store, policy))
+        store_defer_eviction(store, true);
+    if (may_overshoot(store, max_bytes, bytes, policy)) return ERR_OK;
+    if (used_bytes(store) + (int64_t)bytes <= aim_bytes(max_bytes))
+        return ERR_OK;
+    return ERR_MEMORY;
+}
+
+/* A command that executes cannot evict. It was given room at its admission, and
+ * other workers may have used that since. */
+static bool
+fits_meanwhile(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    return used_bytes(store) + (int64_t)bytes <= aim_bytes(max_bytes) ||
+           (store->tier != NULL && !atomic_load(&store->is_tier_spent)) ||
+           is_data_minor(store) ||
+           awaits_compression(store, max_bytes, bytes) ||
+           (evict_has_candidates(store, atomic_load(&store->evictor.policy)) &&
+            fits_overshoot(store, max_bytes, bytes));
+}
+
+/* A cache that evicts by itself has done so at the command's admission, even if
+ * it is still far above a lowered limit. */
+bool
+store_has_room(const struct store *store, size_t bytes)
+{
+    uint64_t max_bytes = store->evictor.max_bytes;
+
+    return max_bytes == 0 || fits_meanwhile(store, max_bytes, bytes) ||
+           (!store->evictor.is_deferred &&
+            evict_has_candidates(store, store->evictor.policy));
+}
+
+/* A cheaper test than look_at_room(), for a store that is far from full. */
+static inline bool
+has_ample_room(const struct store *store, uint64_t max_bytes, size_t bytes)
+{
+    enum { MARGIN = BUFFERS_MOST + RESERVE_MOST + 2 * HEAP_CHUNK_BYTES };
+
+    return (uint64_t)used_bytes(store) + heap_idle_bytes(store->heap) +
+               heap_released_bytes(store->heap) + bytes + MARGIN <
+           max_bytes;
+}
+
+static const struct store_order *
+begin_room(struct store *store)
+{
+    const struct store_order *order = order_begin(store);
+
+    lock_take(&store->evictor.lock);
+    lock_order.needs_room = true;
+    return order;
+}
+
+static void
+end_room(struct store *store, const struct store_order *order)
+{
+    lock_order.needs_room = false;
+    lock_drop(&store->evictor.lock);
+    order_end(order);
+}
+
+int
+store_make_room(struct store *store, size_t bytes, int64_t wall_ms)
+{
+    uint64_t max_bytes =
+        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
+    const struct store_order *order;
+    int err;
+
+    if (max_bytes == 0 || has_ample_room(store, max_bytes, bytes))
+        return ERR_OK;
+    if (LIKELY(look_at_room(store, max_bytes, bytes).is_enough)) return ERR_OK;
+    if (lock_order.sets == SETS_HOLD_EXECUTING) {
+        store_tier_room(store, wall_ms);
+        return fits_meanwhile(store, max_bytes, bytes) ? ERR_OK : ERR_MEMORY;
+    }
+    order = begin_room(store);
+    err = find_room(store, max_bytes, bytes, wall_ms);
+    end_room(store, order);
+    return err;
+}
+
+void
+store_tier_retry(struct store *store)
+{
+    atomic_store(&store->is_tier_spent, false);
+}
+
+bool
+store_tier_is_busy(const struct store *store)
+{
+    return atomic_load_explicit(&store->is_tier_busy, memory_order_acquire);
+}
+
+bool
+store_tier_is_behind(const struct store *store)
+{
+    return store_tier_is_busy(store) && atomic_load(&store->is_tier_behind);
+}
+
+bool
+store_tier_lacks(const struct store *store, uint64_t bytes)
+{
+    uint64_t max_bytes =
+        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
+    int64_t room =
+        aim_bytes(max_bytes) - used_bytes(store) - 2 * reserve_bytes(max_bytes);
+
+    return store->tier != NULL && max_bytes > 0 && room < (int64_t)bytes;
+}
+
+void
+store_tier_room(struct store *store, int64_t wall_ms)
+{
+    uint64_t max_bytes =
+        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
+    struct search search = {
+        .policy = POLICY_ALLKEYS_LRU, .wall_ms = wall_ms, .is_to_disk = true};
+    bool is_writing = lock_order.is_writing;
+    const struct store_order *order;
+    uint32_t steps = 0;
+
+    if (store->tier == NULL || max_bytes == 0) return;
+    if (LIKELY(look_at_room(store, max_bytes, 0).is_enough)) return;
+    order = begin_room(store);
+    /* The collections that are logged here are no part of a write's step, which
+     * would take the sets' lock after the evictor's. */
+    lock_order.is_writing = false;
+    while (!look_at_room(store, max_bytes, 0).is_enough) {
+        if (store_reclaim(store)) continue;
+        if (store->pool.garbage_count > 0) {
+            (void)tree_sweep(&store->pool, SWEEP_NODES);
+            continue;
+        }
+        search.enough = search.bytes + BATCH_BYTES;
+        if (look_at_room(store, max_bytes, 0).can_purge) {
+            heap_purge(store->heap);
+            continue;
+        }
+        if (!look_at_room(store, max_bytes, 0).has_slabs &&
+            defragment(store, &steps))
+            continue;
+        if (!send_batch(store, &search, EVICT_BATCH_MOST)) break;
+    }
+    /* a recovery has no tick that would return them */
+    if (used_bytes(store) + (int64_t)heap_idle_bytes(store->heap) >
+        (int64_t)max_bytes)
+        heap_trim(store->heap, UINT32_MAX);
+    lock_order.is_writing = is_writing;
+    end_room(store, order);
+}
+
+uint64_t
+store_evict_bytes(struct store *store, uint64_t bytes,
+                  bool (*may)(void *self, uint32_t slot), void *self,
+                  int64_t wall_ms)
+{
+    struct search search = {.policy = atomic_load_explicit(
+                                &store->evictor.policy, memory_order_relaxed),
+                            .wall_ms = wall_ms,
+                            .may = may,
+                            .self = self,
+                            .is_requested = true,
+                            .is_gentle = true, /* the request is repeated */
+                            .enough = bytes,
+                            .spares = store->heads};
+    const struct store_order *order = begin_room(store);
+
+    while (search.bytes < bytes && !store_is_reclaiming(store) &&
+           evict_batch(store, &search, EVICT_BATCH) > 0) {
+    }
+    end_room(store, order);
+    return search.bytes;
+}
+
+uint64_t
+store_evict_from_disk(struct store *store, uint64_t bytes, int64_t wall_ms)
+{
+    struct search search = {.policy = atomic_load_explicit(
+                                &store->evictor.policy, memory_order_relaxed),
+                            .wall_ms = wall_ms};
+    const struct store_order *order = begin_room(store);
+
+    while (search.disk_bytes < bytes &&
+           evict_batch(store, &search, EVICT_BATCH) > 0) {
+    }
+    end_room(store, order);
+    return search.disk_bytes;
+}
+
+uint64_t
+store_short_bytes(const struct store *store)
+{
+    uint64_t max_bytes =
+        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
+    int64_t over;
+
+    if (store_is_reclaiming(store)) return 0;
+    if (store_is_disk_full(store)) return DISK_STEP_BYTES;
+    if (store->tier != NULL &&
+        !atomic_load_explicit(&store->is_tier_spent, memory_order_relaxed)) {
+        return 0; /* values go to disk: nobody has to lose a key for that */
+    }
+    if (max_bytes == 0 || is_data_minor(store) ||
+        look_at_room(store, max_bytes, 0).is_enough ||
+        awaits_compression(store, max_bytes, 0))
+        return 0;
+    over = used_bytes(store) + reserve_bytes(max_bytes) - aim_bytes(max_bytes);
+    return over > 0 ? (uint64_t)over : (uint64_t)reserve_bytes(max_bytes);
+}
+
+struct store_pressure
+store_relieve(struct store *store, int64_t wall_ms)
+{
+    struct evictor *evictor = &store->evictor;
+    struct store_pressure pressure = {.max_bytes =
+                                          atomic_load(&evictor->max_bytes)};
+
+    /* Values that do not shrink are left to the tick. */
+    if (compressor_is_gaining(store)) compress_ahead(store, BATCH_BYTES);
+    if (atomic_load(&evictor->policy) == POLICY_NOEVICTION &&
+        !compressor_is_due(store) && !collection_tidy_is_due(store)) {
+        store_tier_room(store, wall_ms);
+        return pressure;
+    }
+    if ((store_make_room(store, 0, wall_ms) != ERR_OK ||
+         atomic_load(&evictor->is_deferred)) &&
+        !store_is_disk_full(store) && evictor->policy != POLICY_NOEVICTION)
+        pressure.short_bytes = store_short_bytes(store);
+    if (atomic_load(&evictor->pressure_bytes) > 0)
+        pressure.evicted_bytes = atomic_exchange(&evictor->pressure_bytes, 0);
+    return pressure;
+}
+
+bool
+store_is_overfull(const struct store *store)
+{
+    uint64_t max_bytes = atomic_load(&store->evictor.max_bytes);
+
+    if (store_is_disk_full(store))
+        return !evict_has_candidates(store,
+                                     atomic_load(&store->evictor.policy));
+    if ((store->tier != NULL && !atomic_load(&store->is_tier_spent)) ||
+        is_data_minor(store))
+        return false;
+    return max_bytes > 0 &&
+           (uint64_t)used_bytes(store) >
+               max_bytes + max_bytes / OVERSHOOT_SHARE &&
+           !evict_has_candidates(store, atomic_load(&store->evictor.policy));
+}
+
+void
+store_defer_eviction(struct store *store, bool is_deferred)
+{
+    atomic_store(&store->evictor.is_deferred, is_deferred);
+}
+
+void
+store_share_eviction(struct store *store, bool is_shared)
+{
+    store->evictor.is_shared = is_shared;
+}
+
+static void
+set_limits(struct store *store, uint64_t max_bytes, uint64_t goal_bytes,
+           enum store_policy policy)
+{
+    struct evictor *evictor = &store->evictor;
+
+    /* Another worker must not evict for a limit that was meant to refuse. */
+    if (policy == POLICY_NOEVICTION) policy_set_default(store, policy);
+    heap_set_limit(store->heap, goal_bytes);
+    atomic_store(&evictor->goal_bytes, goal_bytes);
+    atomic_store(&evictor->max_bytes, max_bytes);
+    policy_set_default(store, policy);
+}
+
+void
+store_limit(struct store *store, uint64_t max_bytes, enum store_policy policy)
+{
+    set_limits(store, max_bytes, max_bytes, policy);
+}
+
+void
+store_approach_limit(struct store *store, uint64_t max_bytes,
+                     enum store_policy policy)
+{
+    const struct evictor *evictor = &store->evictor;
+    uint64_t before = atomic_load(&evictor->max_bytes);
+    uint64_t used = (uint64_t)used_bytes(store);
+    /* the limit under which the store would be just full */
+    uint64_t start =
+        2 * used - (uint64_t)(aim_bytes(used) - reserve_bytes(used));
+
+    if (before != 0 && atomic_load(&evictor->policy) != POLICY_NOEVICTION)
+        start = min_u64(start, before);
+    /* No limit, or one that leaves no space for keys, applies at once. */
+    if (order_of_store(store) == NULL ||
+        !evict_has_candidates(store, policy_combined(store, policy)) ||
+        max_bytes <= (uint64_t)atomic_load(&evictor->other_bytes))
+        start = 0;
+    set_limits(store, max_u64(start, max_bytes), max_bytes, policy);
+}
+
+void
+store_step_limit(struct store *store)
+{
+    struct evictor *evictor = &store->evictor;
+    uint64_t limit = atomic_load(&evictor->max_bytes);
+    uint64_t goal = atomic_load(&evictor->goal_bytes);
+    uint64_t step = limit / DESCENT_LEAST_SHARE + 1;
+
+    if (limit == goal || limit == 0 || goal == 0) return;
+    /* Compression may meet the goal without any eviction. */
+    if (compressor_is_gaining(store) && used_bytes(store) > (int64_t)goal)
+        return;
+    if (limit > goal && !store_is_over_maxmemory(store))
+        step = max_u64(step, (limit - goal) / DESCENT_SHARE);
+    /* A limit that was set meanwhile stays. */
+    (void)atomic_compare_exchange_strong(&evictor->max_bytes, &limit,
+                                         max_u64(limit - step, goal));
+}
+
+/* Idle memory goes back at once above maxmemory, else little by little while
+ * there is much of it. What commands have freed is exempt for only one tick. */
+static void
+plan_give_back(struct store *store, uint64_t rss_bytes, uint64_t max_bytes)
+{
+    uint64_t idle = heap_idle_bytes(store->heap);
+
+    if (max_bytes > 0 && rss_bytes > max_bytes) {
+        store->evictor.trim_slabs = idle / HEAP_SLAB_BYTES;
+        store->evictor.must_purge = true;
+    } else if (max_bytes > 0 && store->evictor.overhead.freed_bytes > 0 &&
+               (int64_t)rss_bytes >
+                   aim_bytes(max_bytes) - reserve_bytes(max_bytes)) {
+        store->evictor.must_purge = true;
+    } else if (idle > IDLE_MUCH + heap_taken_bytes(store->heap) / 8) {
+        store->evictor.trim_slabs = TRIM_SLABS;
+    }
+}
+
+void
+store_note_memory(struct store *store, uint64_t host_bytes,
+                  uint64_t buffer_bytes)
+{
+    struct overhead *overhead = &store->evictor.overhead;
+
+    overhead->host_bytes = host_bytes;
+    overhead->buffer_bytes = max_u64(overhead->buffer_bytes, buffer_bytes);
+}
+
+void
+store_note_scripts(struct store *store, uint64_t bytes)
+{
+    atomic_store(&store->evictor.overhead.script_bytes, bytes);
+}
+
+void
+store_note_clients(struct store *store, uint64_t bytes)
+{
+    atomic_store(&store->evictor.overhead.client_bytes, bytes);
+}
+
+void
+store_note_transfer(struct store *store, uint64_t bytes)
+{
+    atomic_fetch_add(&store->evictor.overhead.transfer_bytes,
+                     max_u64(bytes, 1));
+}
+
+/* Return how much of the resident memory outside the data counts. */
+static uint64_t
+charge(struct store *store, uint64_t bytes)
+{
+    struct overhead *overhead = &store->evictor.overhead;
+    uint64_t max_bytes = atomic_load(&store->evictor.max_bytes);
+    uint64_t data = (uint64_t)data_bytes(store);
+
+    /* Simulated nodes share a heap, and have no host. */
+    if (overhead->host_bytes > 0)
+        overhead_note_heap(overhead, mem_live_bytes(),
+                           data + heap_idle_bytes(store->heap) +
+                               heap_away_bytes(store->heap),
+                           mem_take_fall());
+    bytes = overhead_exempt(overhead, bytes, max_bytes);
+    /* With a disk tier, making space for a burst costs no key. */
+    return store->tier != NULL
+               ? bytes
+               : overhead_charge(overhead, bytes, data, max_bytes);
+}
+
+void
+store_measure(struct store *store, uint64_t rss_bytes)
+{
+    int64_t other = (int64_t)rss_bytes - data_bytes(store) -
+                    (int64_t)heap_idle_bytes(store->heap) -
+                    (int64_t)heap_released_bytes(store->heap);
+    int64_t before =
+        atomic_load_explicit(&store->evictor.other_bytes, memory_order_relaxed);
+
+    if (other > 0) other = (int64_t)charge(store, (uint64_t)other);
+    /* clients' buffers come and go within a tick: a peak is remembered */
+    if (other < before - before / 16) other = before - before / 16;
+    if (other < 0 || rss_bytes == 0) other = 0;
+    atomic_store_explicit(&store->evictor.other_bytes, other,
+                          memory_order_relaxed);
+}
+
+bool
+store_step(struct store *store)
+{
+    struct evictor *evictor = &store->evictor;
+    uint32_t slabs = (uint32_t)min_u64(evictor->trim_slabs, STEP_SLABS);
+
+    if (slabs > 0) {
+        evictor->trim_slabs -= slabs;
+        heap_trim(store->heap, slabs);
+    } else if (evictor->must_purge) {
+        evictor->must_purge = false;
+        heap_purge(store->heap);
+    } else {
+        return !store_is_reclaiming(store) && compressor_step(store);
+    }
+    return true;
+}
+
+bool
+store_begin_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
+                 int64_t wall_ms)
+{
+    uint64_t max_bytes =
+        atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
+    bool has_more;
+    uint32_t i;
+
+    store_measure(store, rss_bytes);
+    while (store_step(store))
+        ;
+    store->evictor.ahead_bytes = 0; /* the peers may owe nothing */
+    heap_age_released(store->heap);
+    /* The walks below would reclaim every slot that they lock. */
+    if (store_reclaim(store)) return false;
+    has_more = store_expire(store, budget, wall_ms);
+    if (store->ring != NULL) {
+        const struct store_order *order = order_begin(store);
+
+        tombstone_purge(store, budget * PURGE_TIMES, wall_ms);
+        order_end(order);
+    }
+    compressor_tick(store);
+    compress_ahead(store, 2 * STEP_BYTES);
+    collection_tidy(store, wall_ms);
+    lock_take(&store->evictor.lock);
+    if ((uint64_t)used_bytes(store) < max_bytes / 8 * AMPLE_EIGHTHS)
+        compressor_note_space(store);
+    if (plain_is_compressing(store)) slabs_gather(store, STEP_BYTES);
+    candidates_tick(store);
+    evict_age(store, (uint64_t)data_bytes(store));
+    collection_defrag_tick(store, (uint64_t)data_bytes(store));
+    lock_drop(&store->evictor.lock);
+    training_tick(store);
+    slabs_return_saved(store);
+    plan_give_back(store, rss_bytes, max_bytes);
+    for (i = 0; max_bytes > 0 && i < TICK_STEPS; i++) {
+        if (store_make_room(store, 0, wall_ms) != ERR_OK) break; /* as it is */
+        if (used_bytes(store) <= aim_bytes(max_bytes)) break;
+    }
+    return has_more;
+}
+
+bool
+store_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
+           int64_t wall_ms)
+{
+    bool has_more = store_begin_tick(store, rss_bytes, budget, wall_ms);
+
+    while (store_step(store))
+        ;
+    return has_more;
+}
+
+void
+store_stats(const struct store *store, struct store_stats *stats)
+{
+    stats->expired = atomic_load(&store->expired);
+    stats->expired_fields = atomic_load(&store->expired_fields);
+    stats->evicted = atomic_load(&store->evicted);
+    stats->heap_bytes = heap_taken_bytes(store->heap);
+    stats->spare_bytes = heap_free_cell_bytes(store->heap);
+    stats->object_bytes = stats->heap_bytes - stats->spare_bytes;
+    stats->spare_bytes +=
+        heap_idle_bytes(store->heap) + heap_away_bytes(store->heap);
+    stats->table_bytes = (uint64_t)atomic_load(&store->table_bytes) +
+                         store->slot_count * sizeof(struct slot);
+    stats->used_bytes = (uint64_t)used_bytes(store);
+    stats->relocations = atomic_load(&store->relocations);
+}
+
+void
+store_stats_reset(struct store *store)
+{
+    atomic_store(&store->expired, 0);
+    atomic_store(&store->expired_fields, 0);
+    atomic_store(&store->evicted, 0);
+}
+
+void
+store_set_disk_full(struct store *store, bool is_full)
+{
+    atomic_store_explicit(&store->is_disk_full, is_full, memory_order_relaxed);
+}
+
+bool
+store_is_disk_full(const struct store *store)
+{
+    return atomic_load_explicit(&store->is_disk_full, memory_order_relaxed);
+}

@@ -1,0 +1,93 @@
+#include "storage/store/large_values.h"
+
+#include "base/memory.h"
+#include "storage/object/checksum.h"
+#include "storage/object/codec.h"
+#include "storage/object/pins.h"
+#include "storage/store/compression/compression.h"
+#include "storage/store/lookup.h"
+#include "storage/store/reclaim.h"
+#include "storage/store/state.h"
+
+_Static_assert((int)LARGE_VALUE_BYTES > (int)HEAP_CELL_MAX,
+               "objects in slabs move, so they cannot be pinned");
+
+void
+large_values_pin(struct store *store, const struct object *object)
+{
+    ASSERT(object_is_plain_string(object) && !compression_is_copy(object) &&
+           object_value(object).size >= LARGE_VALUE_BYTES);
+    pins_add(heap_pins(store->heap), object);
+}
+
+void
+large_values_unpin(struct store *store, const struct object *object)
+{
+    pins_remove(heap_pins(store->heap), object);
+}
+
+bool
+large_values_offer(struct store *store, size_t key_size, size_t size,
+                   bool has_expiry, struct large_offer *offer)
+{
+    size_t at = sizeof(struct object) + key_size +
+                object_lead(OBJECT_WIDE | (has_expiry ? OBJECT_EXPIRY : 0) |
+                            (store->keeps_places ? OBJECT_PLACED : 0));
+    void *block = mem_try(at + size);
+
+    ASSERT(size >= LARGE_VALUE_BYTES);
+    if (block == NULL) return false;
+    pins_offer(heap_pins(store->heap), block, at + size);
+    *offer = (struct large_offer){.object = block,
+                                  .value = (char *)block + at,
+                                  .size = size,
+                                  .room = mem_room(block) - at};
+    offer->object->check = 0;
+    return true;
+}
+
+/* The checksum is cheapest now, while the bytes are in the CPU's cache. */
+void
+large_values_receive(struct large_offer *offer, struct bytes part)
+{
+    size_t from = offer->received;
+
+    ASSERT(part.size <= offer->size - from && from < offer->size);
+    if (part.data != offer->value + from)
+        memcpy(offer->value + from, part.data, part.size);
+    offer->received += part.size;
+    if (offer->object == NULL) return;
+    offer->object->check ^= checksum_of_range(
+        bytes_of(offer->value, offer->size), from, offer->received);
+}
+
+size_t
+large_values_peek(struct store *store, const struct store_key *key)
+{
+    struct place place;
+    size_t size = 0;
+
+    if (!store_try_lock_lazily(store, key->slot)) return 0;
+    place = lookup_key(store, key).place;
+    if (place.bucket != NULL && object_type(place_object(place)) == TYPE_STRING)
+        size = codec_plain_bytes(place_object(place));
+    store_unlock(store, key->slot);
+    return size;
+}
+
+bool
+large_values_may_pin(struct store *store, const struct store_key *key)
+{
+    const struct object *object;
+    struct place place;
+    bool may_pin;
+
+    if (!store_try_lock_lazily(store, key->slot)) return false;
+    place = lookup_key(store, key).place;
+    object = place.bucket != NULL ? place_object(place) : NULL;
+    may_pin = object != NULL && object_is_plain_string(object) &&
+              !codec_is_used(object) &&
+              object_value(object).size >= LARGE_VALUE_BYTES;
+    store_unlock(store, key->slot);
+    return may_pin;
+}

@@ -1,0 +1,40 @@
+#include "storage/store/merge/causality.h"
+
+#include "storage/object/siblings.h"
+#include "storage/store/entry.h"
+#include "storage/store/horizon.h"
+#include "storage/store/slot.h"
+#include "storage/version/counter.h"
+
+static void
+see_object(const struct store *store, uint32_t slot,
+           const struct object *object, int64_t wall_ms, struct vector *room)
+{
+    if (object_is_counter(object)) {
+        counter_see(object_value(object), room);
+    } else {
+        vector_see(room, object->stamp);
+    }
+    siblings_see(object_siblings(object), room);
+    /* what all have, and everywhere, nobody has anything older than */
+    if (!horizon_may_purge(store, slot, object_newest(object), wall_ms))
+        vector_see_all(room, object_vector(object));
+    vector_drop(room, store->node);
+}
+
+const struct tail *
+causality_compute(const struct store *store, const struct found *found,
+                  int64_t wall_ms, struct tail *tail)
+{
+    struct vector *room = &tail->room;
+
+    room->count = 0;
+    if (found->place.bucket != NULL) {
+        see_object(store, slot_index(store, found->slot),
+                   place_object(found->place), wall_ms, room);
+    }
+    if (vector_is_revocable(vector_bytes(room))) vector_drop(room, 0);
+    tail->vector = vector_bytes(room);
+    tail->siblings = bytes_of(NULL, 0);
+    return room->count > 0 ? tail : NULL;
+}

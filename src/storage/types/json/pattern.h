@@ -1,0 +1,19 @@
+/*
+ * pattern.h - regular expressions with a limit on their work, over PCRE2.
+ */
+#ifndef STORAGE_TYPES_JSON_PATTERN_H
+#define STORAGE_TYPES_JSON_PATTERN_H
+
+#include "base/bytes.h"
+
+struct pattern;
+
+/* Return true if `source` matches a part of `text`. An invalid expression
+ * matches nothing. *cache starts as NULL, and keeps the last one compiled. The
+ * work is subtracted from *spare and then from *steps, which is negative if the
+ * search gave up. With `spare` NULL, work is counted as at feature level 4. */
+bool pattern_search_text(struct pattern **cache, struct bytes source,
+                         struct bytes text, int64_t *steps, int64_t *spare);
+void pattern_destroy(struct pattern *pattern); /* NULL is fine */
+
+#endif

@@ -1,0 +1,129 @@
+#include "system/admin/health.h"
+
+#include "base/memory.h"
+#include "cluster/diagnosis/advice.h"
+#include "system/admin/document.h"
+
+#include <stdlib.h>
+
+static const void *
+read_field(const void *map, const char *name)
+{
+    return json_object_get(map, name);
+}
+
+static const void *
+read_element(const void *array, size_t index)
+{
+    return json_array_get(array, index);
+}
+
+static size_t
+read_count(const void *array)
+{
+    return json_array_size(array);
+}
+
+static int64_t
+read_number(const void *value)
+{
+    return json_is_true((const json_t *)value) ? 1 : json_integer_value(value);
+}
+
+static const char *
+read_text(const void *value)
+{
+    const char *text = json_string_value(value);
+
+    return text != NULL ? text : "";
+}
+
+static const struct datum_reader reader = {read_field, read_element, read_count,
+                                           read_number, read_text};
+
+static int
+by_number(const void *one, const void *other)
+{
+    int64_t a = datum_int(((const struct verdict_node *)one)->row, "number");
+    int64_t b = datum_int(((const struct verdict_node *)other)->row, "number");
+
+    return (a > b) - (a < b);
+}
+
+/* The caller frees the nodes. A node without a number cannot be asked. */
+static struct verdict_input
+read_input(struct datum overview)
+{
+    struct verdict_input input = {.status = datum_find(overview, "status"),
+                                  .topology = datum_find(overview, "topology"),
+                                  .host = "localhost"};
+    struct datum rows = datum_find(input.status, "nodes");
+
+    input.nodes =
+        mem_must_array(NULL, datum_count(rows) + 1, sizeof(*input.nodes));
+    for (size_t i = 0; i < datum_count(rows); i++) {
+        struct verdict_node node = {.row = datum_at(rows, i),
+                                    .answer = {&reader, NULL},
+                                    .error = "no answer over the bus"};
+        int64_t number = datum_int(node.row, "number");
+
+        if (datum_is(node.row, "health", "removed")) continue;
+        if (datum_bool(node.row, "self"))
+            node.answer = input.status;
+        else if (number != 0)
+            node.answer = datum_find(datum_node(overview, number), "status");
+        node.is_heard = node.answer.value != NULL || number == 0;
+        input.nodes[input.count++] = node;
+    }
+    qsort(input.nodes, input.count, sizeof(*input.nodes), by_number);
+    return input;
+}
+
+static void
+add_finding(void *health, const char *kind, struct bytes text,
+            const char *command, const void *finding)
+{
+    (void)finding;
+    if (verdict_degrades(kind) &&
+        json_string_length(json_object_get(health, "reason")) == 0)
+        (void)json_object_set_new(health, "reason", document_text(text));
+    (void)json_array_append_new(json_object_get(health, "findings"),
+                                json_pack("{s:s,s:o,s:s}", "kind", kind, "text",
+                                          document_text(text), "command",
+                                          command));
+}
+
+static json_t *
+make_health(const struct verdict_input *input)
+{
+    struct verdict verdict = verdict_judge(input);
+    const char *at = verdict.problem_count > 0 ? verdict.problems.data : "";
+    json_t *problems = json_array();
+    json_t *health = json_pack(
+        "{s:s,s:o,s:o,s:[]}", "verdict", verdict_word(&verdict), "reason",
+        document_text(bytes_str(at)), "problems", problems, "findings");
+
+    for (uint32_t i = 0; i < verdict.problem_count; i++, at += strlen(at) + 1)
+        (void)json_array_append_new(problems, document_text(bytes_str(at)));
+    advice_report(input, &(struct advice_sink){add_finding, health});
+    buf_deinit(&verdict.problems);
+    return health;
+}
+
+void
+health_add(json_t *overview)
+{
+    struct verdict_input input = read_input((struct datum){&reader, overview});
+    json_t *nodes = json_object_get(overview, "nodes");
+
+    (void)json_object_set_new(overview, "health", make_health(&input));
+    mem_free(input.nodes);
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        json_t *node = json_array_get(nodes, i);
+
+        (void)json_object_set(
+            node, "findings",
+            json_object_get(json_object_get(node, "status"), "findings"));
+        (void)json_object_del(node, "status");
+    }
+}

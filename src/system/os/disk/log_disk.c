@@ -1,0 +1,1001 @@
+/*
+ * Nothing is remembered of a segment but what a task says: a mapping needs no
+ * descriptor, and files are found by their names.
+ *
+ * What a mapping holds of a file is the kernel's memory, to be had back at any
+ * time. Yet it would be counted as this process's, so pages that are synced
+ * are let go of; who writes there all the same finds them again.
+ */
+#include "system/os/disk/log_disk.h"
+
+#include "base/err.h"
+#include "base/log_line.h"
+#include "base/memory.h"
+#include "system/os/disk/log_manifest.h"
+#include "system/os/disk/log_pages.h"
+#include "system/os/disk/log_reads.h"
+#include "system/os/disk/log_space.h"
+#include "system/os/disk/mapped_file.h"
+#include "system/os/disk/snapshot_dir.h"
+#include "system/os/process/clock.h"
+#include "system/os/process/crash.h"
+#include "system/os/process/signals.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { RELEASE_BYTES = 1024 * 1024 }; /* so many synced pages at a time */
+
+struct log_disk {
+    int data_fd;               /* the data directory; borrowed */
+    int dir_fd;                /* the log's */
+    int event_fd;              /* readable: there is something to do */
+    struct log_reads *reads;   /* owned */
+    struct manifest *manifest; /* owned */
+    uint64_t linked_id;        /* last segment of the snapshot being made */
+    struct log *log;
+    log_disk_footer *footer; /* NULL: none */
+    void (*moved)(void *self);
+    void *self;
+    pthread_t thread;
+    bool has_thread;
+    uint64_t page;                  /* bytes */
+    uint64_t released_id, released; /* bytes let go of, of the last segment */
+    uint32_t syncs_since_touch;
+    int64_t space_due_ms;
+    bool grows_quickly;
+    int told_error;      /* what the server's log said last */
+    uint64_t told_stays; /* the same: a segment that stays */
+    bool is_snapshot;
+    _Atomic bool is_diverted;
+    bool releases_pages;
+    uint64_t
+        unsafe_id; /* no segment up to this one counts as kept; 0: all do */
+};
+
+/* ---- names ---- */
+
+void
+log_disk_name(uint64_t id, char out[LOG_DISK_NAME_ROOM])
+{
+    (void)snprintf(out, LOG_DISK_NAME_ROOM, "kula.%016" PRIx64 ".log", id);
+}
+
+/* 0: not a segment's name. */
+static uint64_t
+id_of(const char *name)
+{
+    char again[LOG_DISK_NAME_ROOM];
+    uint64_t id;
+
+    if (strncmp(name, "kula.", 5) != 0) return 0;
+    id = strtoull(name + 5, NULL, 16);
+    log_disk_name(id, again);
+    return strcmp(name, again) == 0 ? id : 0;
+}
+
+static int
+open_segment(const struct log_disk *disk, uint64_t id, int flags)
+{
+    char name[LOG_DISK_NAME_ROOM];
+
+    log_disk_name(id, name);
+    return openat(disk->dir_fd, name, flags | O_CLOEXEC, 0600);
+}
+
+/* ---- the directory ---- */
+
+static int remove_snapshot(int data_fd, const char *name);
+
+int
+log_disk_open(struct log_disk **out, int dir_fd, const char *name)
+{
+    struct log_disk *disk;
+    int fd, event_fd, kept;
+
+    *out = NULL;
+    if (mkdirat(dir_fd, name, 0700) == 0) {
+        if (fsync(dir_fd) < 0) return ERR_SYSTEM;
+    } else if (errno != EEXIST) {
+        return ERR_SYSTEM;
+    }
+    fd = openat(dir_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) return ERR_SYSTEM;
+    event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (event_fd < 0) {
+        kept = errno;
+        (void)close(fd);
+        errno = kept;
+        return ERR_SYSTEM;
+    }
+    disk = mem_must_zero(sizeof(*disk));
+    disk->data_fd = dir_fd;
+    disk->dir_fd = fd;
+    disk->event_fd = event_fd;
+    disk->reads = log_reads_new(fd);
+    disk->manifest = mem_must_zero(sizeof(*disk->manifest));
+    disk->page = (uint64_t)sysconf(_SC_PAGESIZE);
+    disk->is_snapshot =
+        snapshot_dir_is_reserved(name) && strcmp(name, SNAPSHOT_TEMPORARY) != 0;
+    /* of a life that ended meanwhile: it would keep old segments on the disk */
+    if (!disk->is_snapshot) (void)remove_snapshot(dir_fd, SNAPSHOT_NEW);
+    *out = disk;
+    return ERR_OK;
+}
+
+void
+log_disk_free(struct log_disk *disk)
+{
+    if (disk == NULL) return;
+    ASSERT(!disk->has_thread);
+    manifest_deinit(disk->manifest);
+    mem_free(disk->manifest);
+    log_reads_free(disk->reads);
+    (void)close(disk->event_fd);
+    (void)close(disk->dir_fd);
+    mem_free(disk);
+}
+
+struct log_reads *
+log_disk_reads(struct log_disk *disk)
+{
+    return disk->reads;
+}
+
+static int
+compare_files(const void *left, const void *right)
+{
+    const struct log_disk_file *a = left, *b = right;
+
+    return a->id < b->id ? -1 : a->id > b->id;
+}
+
+/* Adds the segment of this name, if it is one. */
+static int
+list_one(int dir_fd, const char *name, struct log_disk_file **files,
+         uint32_t *count)
+{
+    struct log_disk_file file = {.id = id_of(name)};
+    struct stat status;
+
+    if (file.id == 0) return ERR_OK;
+    if (fstatat(dir_fd, name, &status, 0) < 0) return ERR_SYSTEM;
+    file.bytes = (uint64_t)status.st_size;
+    if ((*count & (*count - 1)) == 0) /* 0, 1, 2, 4 ... are there */
+        *files =
+            mem_must_array(*files, *count > 0 ? 2 * *count : 1, sizeof(file));
+    (*files)[(*count)++] = file;
+    return ERR_OK;
+}
+
+int
+log_disk_list(const struct log_disk *disk, struct log_disk_file **files,
+              uint32_t *count)
+{
+    return log_disk_list_at(disk->dir_fd, files, count);
+}
+
+int
+log_disk_list_at(int dir_fd, struct log_disk_file **files, uint32_t *count)
+{
+    int fd = openat(dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+    const struct dirent *entry;
+    int err = ERR_OK, kept;
+
+    *files = NULL;
+    *count = 0;
+    if (dir == NULL) {
+        if (fd >= 0) (void)close(fd);
+        return ERR_SYSTEM;
+    }
+    errno = 0;
+    while (err == ERR_OK && (entry = readdir(dir)) != NULL)
+        err = list_one(fd, entry->d_name, files, count);
+    if (err == ERR_OK && errno != 0) err = ERR_SYSTEM;
+    kept = errno;
+    (void)closedir(dir);
+    errno = kept;
+    if (err != ERR_OK) {
+        mem_free(*files);
+        *files = NULL;
+        *count = 0;
+    } else if (*count > 0) {
+        qsort(*files, *count, sizeof(**files), compare_files);
+    }
+    return err;
+}
+
+/* ---- the manifest ---- */
+
+const struct manifest *
+log_disk_check(struct log_disk *disk, bool *is_valid)
+{
+    manifest_deinit(disk->manifest);
+    *is_valid = log_manifest_check(disk->dir_fd, disk->manifest);
+    /* An outdated one must go before the files that show it is outdated. */
+    (void)log_manifest_save(disk->dir_fd, disk->manifest);
+    return disk->manifest;
+}
+
+void
+log_disk_track(const struct log_disk *disk, const struct log_disk_file *files,
+               uint32_t count)
+{
+    uint32_t i;
+
+    for (i = 0; i < count; i++)
+        log_manifest_add(disk->dir_fd, disk->manifest, files[i].id,
+                         files[i].frames_end, files[i].has_end);
+    (void)log_manifest_save(disk->dir_fd, disk->manifest);
+}
+
+static int
+untrack(const struct log_disk *disk, uint64_t first_id, uint64_t last_id)
+{
+    manifest_remove(disk->manifest, first_id, last_id);
+    errno = log_manifest_save(disk->dir_fd, disk->manifest);
+    return errno == 0 ? ERR_OK : ERR_SYSTEM;
+}
+
+int
+log_disk_untrack(const struct log_disk *disk, uint64_t last_id)
+{
+    return untrack(disk, 0, last_id);
+}
+
+/* The manifest changes last, so an interrupted attempt is repeated. */
+int
+log_disk_retire(const struct log_disk *disk, uint64_t last_id)
+{
+    char name[LOG_DISK_NAME_ROOM], stale[LOG_DISK_NAME_ROOM + 8];
+    struct log_disk_file *files;
+    uint32_t count, i;
+    int err = log_disk_list(disk, &files, &count);
+
+    for (i = 0; err == ERR_OK && i < count && files[i].id <= last_id; i++) {
+        log_disk_name(files[i].id, name);
+        (void)snprintf(stale, sizeof(stale), "%s%s", name, LOG_DISK_STALE);
+        if (renameat(disk->dir_fd, name, disk->dir_fd, stale) < 0)
+            err = ERR_SYSTEM;
+    }
+    mem_free(files);
+    if (err != ERR_OK || fsync(disk->dir_fd) < 0) return ERR_SYSTEM;
+    return log_disk_untrack(disk, last_id);
+}
+
+/* ---- notes ---- */
+
+static const char *const notes[] = {[LOG_DISK_KEPT] = "kept",
+                                    [LOG_DISK_UNSAFE] = "unsafe",
+                                    [LOG_DISK_TIER] = "tier",
+                                    [LOG_DISK_IMPLIED] = "implied",
+                                    [LOG_DISK_AUTOLOAD] = SNAPSHOT_AUTOLOAD};
+
+static bool
+is_note(const char *name)
+{
+    uint32_t i;
+
+    for (i = 0; i < ARRAY_LEN(notes); i++) {
+        if (strcmp(name, notes[i]) == 0) return true;
+    }
+    return false;
+}
+
+static int
+make_note(int dir_fd, enum log_disk_note note)
+{
+    int fd = openat(dir_fd, notes[note], O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+
+    if (fd < 0) return errno;
+    (void)close(fd);
+    return 0;
+}
+
+bool
+log_disk_has_at(int dir_fd, enum log_disk_note note)
+{
+    return faccessat(dir_fd, notes[note], F_OK, 0) == 0;
+}
+
+bool
+log_disk_has(const struct log_disk *disk, enum log_disk_note note)
+{
+    return log_disk_has_at(disk->dir_fd, note);
+}
+
+int
+log_disk_note(const struct log_disk *disk, enum log_disk_note note, bool is_set)
+{
+    if (log_disk_has(disk, note) == is_set) return ERR_OK;
+    if (is_set) {
+        if (make_note(disk->dir_fd, note) != 0) return ERR_SYSTEM;
+    } else if (unlinkat(disk->dir_fd, notes[note], 0) < 0) {
+        return ERR_SYSTEM;
+    }
+    return fsync(disk->dir_fd) < 0 ? ERR_SYSTEM : ERR_OK;
+}
+
+bool
+log_disk_is_snapshot(const struct log_disk *disk)
+{
+    return disk->is_snapshot;
+}
+
+/* ---- segments of an earlier life ---- */
+
+/* Where the file's data ends: behind it is room that was never written to. */
+static uint64_t
+end_of_data(int fd, uint64_t bytes)
+{
+    off_t at = 0, end = 0;
+
+    while (at >= 0 && (uint64_t)at < bytes) {
+        at = lseek(fd, end, SEEK_DATA);
+        if (at < 0) return errno == ENXIO ? (uint64_t)end : bytes;
+        end = lseek(fd, at, SEEK_HOLE);
+        if (end < 0) return bytes;
+        at = end;
+    }
+    return bytes;
+}
+
+/* The first `size` bytes of a segment; 0: as many as are data. */
+static int
+map(const struct log_disk *disk, const struct log_disk_file *file,
+    uint64_t size, struct bytes *bytes)
+{
+    int fd = open_segment(disk, file->id, O_RDONLY), kept;
+    void *memory = NULL;
+
+    *bytes = bytes_of(NULL, 0);
+    if (fd < 0) return ERR_SYSTEM;
+    if (size == 0) size = end_of_data(fd, file->bytes);
+    if (size > 0) memory = mmap(NULL, size, PROT_READ, MAP_PRIVATE, fd, 0);
+    kept = errno;
+    (void)close(fd);
+    errno = kept;
+    if (memory == MAP_FAILED) return ERR_SYSTEM;
+    *bytes = bytes_of(memory, size);
+    return ERR_OK;
+}
+
+int
+log_disk_map(const struct log_disk *disk, const struct log_disk_file *file,
+             struct bytes *bytes)
+{
+    return map(disk, file, 0, bytes);
+}
+
+void
+log_disk_release(const struct log_disk *disk, struct bytes part)
+{
+    if (disk->releases_pages && part.size > 0) log_pages_release(part);
+}
+
+int
+log_disk_read(const struct log_disk *disk, struct bytes part)
+{
+    size_t step = disk->releases_pages ? LOG_RELEASE_BYTES : part.size, at;
+    int err = ERR_OK;
+
+    for (at = 0; at < part.size; at += step) {
+        size_t size = min_u64(step, part.size - at);
+
+        if (log_pages_read(bytes_of(part.data + at, size)) != ERR_OK)
+            err = ERR_SYSTEM;
+        log_disk_release(disk, bytes_of(part.data, at + size));
+    }
+    if (err != ERR_OK) errno = EIO;
+    return err;
+}
+
+int
+log_disk_set_aside(const struct log_disk *disk, uint64_t id)
+{
+    char name[LOG_DISK_NAME_ROOM], aside[LOG_DISK_NAME_ROOM + 8];
+
+    log_disk_name(id, name);
+    (void)snprintf(aside, sizeof(aside), "%s%s", name, LOG_DISK_ASIDE);
+    if (linkat(disk->dir_fd, name, disk->dir_fd, aside, 0) < 0 &&
+        errno != EEXIST) {
+        return ERR_SYSTEM;
+    }
+    return ERR_OK;
+}
+
+void
+log_disk_expect(struct bytes bytes)
+{
+    if (bytes.size == 0) return;
+    (void)madvise((void *)(uintptr_t)bytes.data, bytes.size, MADV_WILLNEED);
+}
+
+void
+log_disk_unmap(struct bytes bytes)
+{
+    if (bytes.size > 0) (void)munmap((void *)(uintptr_t)bytes.data, bytes.size);
+}
+
+/* An errno, or 0. */
+static int
+settle(const struct log_disk *disk, uint64_t id, uint64_t bytes)
+{
+    int fd = open_segment(disk, id, O_RDWR), error = 0;
+
+    if (fd < 0) return errno;
+    if (ftruncate(fd, (off_t)bytes) < 0 || fsync(fd) < 0) error = errno;
+    (void)close(fd);
+    return error;
+}
+
+int
+log_disk_settle(const struct log_disk *disk, const struct log_disk_file *file)
+{
+    errno = settle(disk, file->id, file->bytes);
+    return errno == 0 ? ERR_OK : ERR_SYSTEM;
+}
+
+int
+log_disk_remove(const struct log_disk *disk, const struct log_disk_file *files,
+                uint32_t count)
+{
+    char name[LOG_DISK_NAME_ROOM];
+    uint32_t i;
+
+    for (i = 0; i < count; i++) {
+        const struct manifest_entry *entry =
+            manifest_find(disk->manifest, files[i].id);
+
+        /* A lost segment stays listed until compaction passes it. */
+        if (entry != NULL && entry->state == MANIFEST_PRESENT &&
+            untrack(disk, files[i].id, files[i].id) != ERR_OK)
+            return ERR_SYSTEM;
+        log_disk_name(files[i].id, name);
+        if (unlinkat(disk->dir_fd, name, 0) < 0 && errno != ENOENT)
+            return ERR_SYSTEM;
+        /* any part of the log that begins later is a right one; no other is */
+        if (fsync(disk->dir_fd) < 0) return ERR_SYSTEM;
+    }
+    return ERR_OK;
+}
+
+/* ---- tasks: each returns an errno, or 0 ---- */
+
+/* Room is taken on the disk here, so that a full one is an error now and not
+ * when a frame is appended. */
+static int
+reserve(int fd, uint64_t bytes)
+{
+    int error;
+
+    do {
+        error = posix_fallocate(fd, 0, (off_t)bytes);
+    } while (error == EINTR);
+    return error;
+}
+
+static int
+make(const struct log_disk *disk, struct log_task *task)
+{
+    void *memory = MAP_FAILED;
+    char name[LOG_DISK_NAME_ROOM];
+    int fd, error;
+
+    /* no number is used twice: one that is there is of an attempt that failed,
+     * and could not be removed then */
+    log_disk_name(task->id, name);
+    (void)unlinkat(disk->dir_fd, name, 0);
+    fd = open_segment(disk, task->id, O_RDWR | O_CREAT | O_EXCL);
+    if (fd < 0) return errno;
+    error = reserve(fd, task->bytes);
+    if (error == 0) {
+        memory =
+            mmap(NULL, task->bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+        if (memory == MAP_FAILED) error = errno;
+    }
+    if (error == 0 && (fsync(fd) < 0 || fsync(disk->dir_fd) < 0)) error = errno;
+    task->to = log_space_free(fd);
+    (void)close(fd);
+    if (error == 0) {
+        /* Readahead would create large folios, which every sync writes whole.
+         */
+        (void)madvise(memory, task->bytes, MADV_RANDOM);
+        task->memory = memory;
+        return 0;
+    }
+    if (memory != MAP_FAILED) (void)munmap(memory, task->bytes);
+    (void)unlinkat(disk->dir_fd, name, 0);
+    return error;
+}
+
+/* Large folios save page faults, but a sync writes a dirty folio whole. Use
+ * them only while the log grows by megabytes between syncs. */
+static bool
+choose_large_folios(struct log_disk *disk, const struct log_task *task)
+{
+    bool is_large;
+
+    if (task->from > 0) { /* not a spare, whose touch shows no rate */
+        disk->grows_quickly = disk->syncs_since_touch <= 1;
+        disk->syncs_since_touch = 0;
+    }
+    is_large = disk->grows_quickly && !log_is_strict(disk->log);
+    (void)madvise(task->memory, task->bytes,
+                  is_large ? MADV_NORMAL : MADV_RANDOM);
+    return is_large;
+}
+
+/* Pages are there, and may be written to, before somebody waits for them. */
+static int
+touch(struct log_disk *disk, const struct log_task *task)
+{
+    uint64_t from = task->from / disk->page * disk->page;
+
+    if (!choose_large_folios(disk, task))
+        (void)madvise(task->memory + from, task->to - from, MADV_WILLNEED);
+    if (madvise(task->memory + from, task->to - from, MADV_POPULATE_WRITE) == 0)
+        return 0;
+    return errno;
+}
+
+static void
+release(struct log_disk *disk, const struct log_task *task)
+{
+    uint64_t to = task->to / disk->page * disk->page;
+
+    if (disk->released_id != task->id) {
+        disk->released_id = task->id;
+        disk->released = 0;
+    }
+    if (to < disk->released + RELEASE_BYTES) return;
+    (void)madvise(task->memory + disk->released, to - disk->released,
+                  MADV_DONTNEED);
+    disk->released = to;
+}
+
+/* Of the mapping: a sync of the whole file would wait for what is being
+ * written behind `to`, too. */
+static int
+sync_part(struct log_disk *disk, const struct log_task *task)
+{
+    uint64_t from = task->from / disk->page * disk->page;
+
+    if (msync(task->memory + from, task->to - from, MS_SYNC) < 0) return errno;
+    disk->syncs_since_touch++;
+    release(disk, task);
+    if (task->from == 0)
+        log_disk_track(disk, &(struct log_disk_file){.id = task->id}, 1);
+    return 0;
+}
+
+static bool
+write_at(void *self, uint64_t at, struct bytes bytes)
+{
+    const int *fd = self;
+
+    while (bytes.size > 0) {
+        ssize_t count = pwrite(*fd, bytes.data, bytes.size, (off_t)at);
+
+        if (count < 0 && errno == EINTR) continue;
+        if (count <= 0) return false;
+        at += (uint64_t)count;
+        bytes = bytes_of(bytes.data + count, bytes.size - (size_t)count);
+    }
+    return true;
+}
+
+/* After a bus error, pwrite() either reports the cause or succeeds: some
+ * kernels let it use preallocated blocks that a page fault cannot use. */
+static int
+write_segment(void *self, uint64_t id, char *memory, uint64_t at,
+              const struct bytes *head, const struct bytes *body)
+{
+    int fd, error = 0;
+
+    if (LIKELY(mapped_file_copy(memory + at, *head, *body))) return 0;
+    fd = open_segment(self, id, O_WRONLY);
+    if (fd < 0) return errno;
+    errno = EIO;
+    if (!write_at(&fd, at + head->size, *body) || !write_at(&fd, at, *head))
+        error = errno;
+    (void)close(fd);
+    return error;
+}
+
+/* One that finds no room is not missed: settle() cuts off what there is. */
+static void
+add_footer(const struct log_disk *disk, struct log_task *task)
+{
+    struct bytes segment = bytes_of(task->memory, task->to);
+    uint64_t to = 0;
+    int fd;
+
+    if (disk->footer == NULL) return;
+    if (log_disk_read(disk, segment) != ERR_OK) return; /* a damaged one */
+    fd = open_segment(disk, task->id, O_RDWR);
+    if (fd < 0) return;
+    to = disk->footer(segment, log_pages_release, write_at, &fd);
+    (void)close(fd);
+    if (to > 0) task->to = to;
+}
+
+static int
+close_segment(const struct log_disk *disk, struct log_task *task)
+{
+    const struct log_disk_file file = {.id = task->id,
+                                       .has_end = task->has_end,
+                                       .frames_end =
+                                           task->has_end ? task->to : 0};
+    int error;
+
+    add_footer(disk, task);
+    if (munmap(task->memory, task->bytes) < 0) return errno;
+    error = settle(disk, task->id, task->to);
+    if (error == 0) log_disk_track(disk, &file, 1);
+    return error;
+}
+
+static int
+remove_segment(const struct log_disk *disk, const struct log_task *task)
+{
+    char name[LOG_DISK_NAME_ROOM];
+
+    if (task->memory != NULL) { /* a spare, which was never listed */
+        (void)munmap(task->memory, task->bytes);
+    } else if (log_disk_untrack(disk, task->id) != ERR_OK) {
+        return errno;
+    }
+    log_disk_name(task->id, name);
+    /* one that is gone may be gone in memory only */
+    if (unlinkat(disk->dir_fd, name, 0) < 0 && errno != ENOENT) return errno;
+    log_reads_forget(disk->reads, task->id); /* nobody opens it any more */
+    return fsync(disk->dir_fd) < 0 ? errno : 0;
+}
+
+static int
+open_again(const struct log_disk *disk, struct log_task *task)
+{
+    const struct log_disk_file file = {.id = task->id, .bytes = task->bytes};
+    struct bytes bytes;
+
+    if (map(disk, &file, file.bytes, &bytes) != ERR_OK) return errno;
+    task->memory = (char *)(uintptr_t)bytes.data;
+    return 0;
+}
+
+static int
+read_part(const struct log_disk *disk, const struct log_task *task)
+{
+    struct bytes part =
+        bytes_of(task->memory + task->from, task->to - task->from);
+    int error = log_disk_read(disk, part) != ERR_OK ? errno : 0;
+
+    log_disk_release(disk, bytes_of(task->memory, task->to));
+    return error;
+}
+
+/* ---- snapshots ---- */
+
+/* So that a start on it with other directives loses nobody's backup. */
+static int
+note_in_snapshot(const struct log_disk *disk, int dir_fd)
+{
+    int error = make_note(dir_fd, LOG_DISK_KEPT);
+
+    if (error == 0 && log_disk_has(disk, LOG_DISK_TIER))
+        error = make_note(dir_fd, LOG_DISK_TIER);
+    if (error == 0 && !log_disk_has(disk, LOG_DISK_KEPT))
+        error = make_note(dir_fd, LOG_DISK_AUTOLOAD);
+    return error;
+}
+
+/* A directory of segments; and of notes, if a server has started on it. */
+static int
+remove_snapshot(int data_fd, const char *name)
+{
+    int fd = openat(data_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+    const struct dirent *entry;
+    int error = 0;
+
+    if (fd < 0) return errno == ENOENT ? 0 : errno;
+    if (dir == NULL) {
+        (void)close(fd);
+        return ENOMEM;
+    }
+    while ((entry = readdir(dir)) != NULL) {
+        if ((id_of(entry->d_name) != 0 || is_note(entry->d_name) ||
+             strcmp(entry->d_name, LOG_DISK_CATALOG) == 0 ||
+             strncmp(entry->d_name, LOG_MANIFEST_FILE,
+                     strlen(LOG_MANIFEST_FILE)) == 0) &&
+            unlinkat(fd, entry->d_name, 0) < 0)
+            error = errno;
+    }
+    (void)closedir(dir);
+    if (error == 0 && unlinkat(data_fd, name, AT_REMOVEDIR) < 0) error = errno;
+    return error;
+}
+
+void
+log_disk_remove_snapshot(int data_fd, const char *name)
+{
+    (void)remove_snapshot(data_fd, name);
+}
+
+void
+log_disk_divert(struct log_disk *disk, bool is_on)
+{
+    atomic_store(&disk->is_diverted, is_on);
+}
+
+static int
+link_segment(struct log_disk *disk, const struct log_task *task)
+{
+    char name[LOG_DISK_NAME_ROOM];
+    int error = 0, fd;
+
+    if (disk->is_snapshot) return EBUSY; /* it would take the log's place */
+    /* what an attempt before has left goes */
+    if (task->id == task->from)
+        error = remove_snapshot(disk->data_fd, SNAPSHOT_NEW);
+    if (error != 0) return error;
+    if (mkdirat(disk->data_fd, SNAPSHOT_NEW, 0700) < 0 && errno != EEXIST)
+        return errno;
+    fd =
+        openat(disk->data_fd, SNAPSHOT_NEW, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) return errno;
+    log_disk_name(task->id, name);
+    if (linkat(disk->dir_fd, name, fd, name, 0) < 0) error = errno;
+    disk->linked_id = task->id;
+    if (error == 0) error = note_in_snapshot(disk, fd);
+    (void)close(fd);
+    return error;
+}
+
+/* Also syncs the snapshot's directory. */
+static int
+save_snapshot_manifest(const struct log_disk *disk, int dir_fd)
+{
+    struct manifest linked = *disk->manifest;
+
+    while (linked.count > 0 &&
+           linked.entries[linked.count - 1].id > disk->linked_id)
+        linked.count--;
+    return log_manifest_save(dir_fd, &linked);
+}
+
+/* 1. the new one is on disk, 2. the old one aside, 3. the new one in its place,
+ * 4. that is on disk, 5. the old one goes */
+static int
+publish(const struct log_disk *disk)
+{
+    int data_fd = disk->data_fd, error;
+    int fd = openat(data_fd, SNAPSHOT_NEW, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    if (fd < 0) return errno;
+    if (atomic_load(&disk->is_diverted)) { /* no later run needs it */
+        (void)close(fd);
+        (void)remove_snapshot(data_fd, SNAPSHOT_BACKUP);
+        return renameat(data_fd, SNAPSHOT_NEW, data_fd, SNAPSHOT_BACKUP) < 0
+                   ? errno
+                   : 0;
+    }
+    error = linkat(data_fd, LOG_DISK_CATALOG, fd, LOG_DISK_CATALOG, 0) < 0 &&
+                    errno != ENOENT
+                ? errno
+                : save_snapshot_manifest(disk, fd);
+    (void)close(fd);
+    if (error == 0) error = remove_snapshot(data_fd, SNAPSHOT_OLD);
+    if (error != 0) return error;
+    if (renameat(data_fd, SNAPSHOT, data_fd, SNAPSHOT_OLD) < 0 &&
+        errno != ENOENT) {
+        return errno;
+    }
+    if (renameat(data_fd, SNAPSHOT_NEW, data_fd, SNAPSHOT) < 0) return errno;
+    if (fsync(data_fd) < 0) return errno;
+    return remove_snapshot(data_fd, SNAPSHOT_OLD);
+}
+
+/* ---- the thread ---- */
+
+static int
+carry_out(struct log_disk *disk, struct log_task *task)
+{
+    switch (task->kind) {
+    case LOG_TASK_MAKE: return make(disk, task);
+    case LOG_TASK_TOUCH: return touch(disk, task);
+    case LOG_TASK_SYNC: return sync_part(disk, task);
+    case LOG_TASK_CLOSE: return close_segment(disk, task);
+    case LOG_TASK_REMOVE: return remove_segment(disk, task);
+    case LOG_TASK_REPLACE:
+        return log_manifest_replace(disk->dir_fd, disk->manifest, disk->reads,
+                                    task);
+    case LOG_TASK_OPEN: return open_again(disk, task);
+    case LOG_TASK_READ: return read_part(disk, task);
+    case LOG_TASK_FORGET:
+        return munmap(task->memory, task->bytes) < 0 ? errno : 0;
+    case LOG_TASK_LINK: return link_segment(disk, task);
+    case LOG_TASK_PUBLISH: return publish(disk);
+    case LOG_TASK_WAIT:
+    case LOG_TASK_DONE: break;
+    }
+    return 0;
+}
+
+static void
+tell_error(struct log_disk *disk)
+{
+    int error = log_error(disk->log);
+
+    if (error == disk->told_error) return;
+    /* Only a spare segment is missing. */
+    if (error == ENOSPC && log_may_write(disk->log) && log_may_grow(disk->log))
+        return;
+    disk->told_error = error;
+    if (error != 0) {
+        log_line(LOG_LEVEL_WARNING, "the commit log cannot be written: %s",
+                 strerror(error));
+    } else {
+        log_line(LOG_LEVEL_NOTICE, "the commit log can be written again");
+    }
+}
+
+/* It is tried again twice a second. */
+static void
+tell_stays(struct log_disk *disk, uint64_t id, int error)
+{
+    char name[LOG_DISK_NAME_ROOM];
+
+    if (disk->told_stays == id) return;
+    disk->told_stays = id;
+    log_disk_name(id, name);
+    log_line(
+        LOG_LEVEL_WARNING,
+        "Cannot remove %s: %s; compaction frees no space until this is fixed",
+        name, strerror(error));
+}
+
+/* The segment could not be synced. A disk that takes no note of it either may
+ * have lost more. */
+static void
+note_unsafe(struct log_disk *disk, uint64_t id)
+{
+    disk->unsafe_id = max_u64(disk->unsafe_id, id);
+    (void)log_disk_note(disk, LOG_DISK_UNSAFE, true);
+}
+
+/* Old segments go when all that they had is safe elsewhere. */
+static void
+note_safe(struct log_disk *disk)
+{
+    struct log_stats stats;
+
+    log_stats(disk->log, &stats);
+    if (stats.first_id > disk->unsafe_id &&
+        log_disk_note(disk, LOG_DISK_UNSAFE, false) == ERR_OK)
+        disk->unsafe_id = 0;
+}
+
+/* Until there is nothing to do now; then *task says how long. */
+static void
+work(struct log_disk *disk, struct log_task *task)
+{
+    for (;;) {
+        int error;
+
+        log_space_measure(disk->log, disk->dir_fd, disk->data_fd,
+                          &disk->space_due_ms);
+        log_next(disk->log, clock_mono_ms(), task);
+        tell_error(disk);
+        if (task->kind == LOG_TASK_WAIT || task->kind == LOG_TASK_DONE) return;
+        error = carry_out(disk, task);
+        if (error != 0 &&
+            (task->kind == LOG_TASK_SYNC || task->kind == LOG_TASK_CLOSE))
+            note_unsafe(disk, task->id);
+        if (error != 0 && task->kind == LOG_TASK_REMOVE)
+            tell_stays(disk, task->id, error);
+        log_done(disk->log, task, error, clock_mono_ms());
+        tell_error(disk);
+        if (UNLIKELY(disk->unsafe_id != 0)) note_safe(disk);
+        disk->moved(disk->self);
+    }
+}
+
+static void
+wait_until(struct log_disk *disk, int64_t until_ms)
+{
+    struct pollfd event = {.fd = disk->event_fd, .events = POLLIN};
+    int64_t left_ms = until_ms - clock_mono_ms();
+    uint64_t count;
+
+    if (left_ms <= 0) return;
+    if (poll(&event, 1, (int)min_u64((uint64_t)left_ms, LOG_SPACE_MS)) > 0 &&
+        read(disk->event_fd, &count, sizeof(count)) < 0) {
+        ASSERT(errno == EAGAIN || errno == EINTR);
+    }
+}
+
+static void *
+thread_main(void *argument)
+{
+    struct log_disk *disk = argument;
+    struct log_task task;
+
+    crash_thread_begin();
+    signals_block();
+    for (;;) {
+        work(disk, &task);
+        if (task.kind == LOG_TASK_DONE) break;
+        wait_until(disk, task.until_ms);
+    }
+    crash_thread_end();
+    return NULL;
+}
+
+int
+log_disk_start(struct log_disk *disk, struct log *log,
+               void (*moved)(void *self), void *self)
+{
+    struct log_task task;
+    int code;
+
+    ASSERT(!disk->has_thread);
+    disk->log = log;
+    mapped_file_init();
+    log_set_writer(log, write_segment, disk);
+    if (disk->releases_pages) log_set_releaser(log, log_pages_release);
+    disk->moved = moved;
+    disk->self = self;
+    if (log_disk_has(disk, LOG_DISK_UNSAFE))
+        disk->unsafe_id = max_u64(disk->unsafe_id, log_next_id(log) - 1);
+    work(disk, &task);
+    code = pthread_create(&disk->thread, NULL, thread_main, disk);
+    disk->has_thread = code == 0;
+    if (code == 0) return ERR_OK;
+    errno = code;
+    return ERR_SYSTEM;
+}
+
+void
+log_disk_set_footer(struct log_disk *disk, log_disk_footer *footer)
+{
+    disk->footer = footer;
+}
+
+void
+log_disk_limit_mapping(struct log_disk *disk)
+{
+    disk->releases_pages = true;
+}
+
+void
+log_disk_kick(struct log_disk *disk)
+{
+    const uint64_t one = 1;
+
+    if (write(disk->event_fd, &one, sizeof(one)) < 0) ASSERT(errno == EAGAIN);
+}
+
+void
+log_disk_stop(struct log_disk *disk)
+{
+    if (!disk->has_thread) return;
+    log_close(disk->log);
+    log_disk_kick(disk);
+    (void)pthread_join(disk->thread, NULL);
+    disk->has_thread = false;
+}

@@ -1,0 +1,28 @@
+/*
+ * snapshot_dir.h - the directories in which log_disk.c keeps snapshots.
+ */
+#ifndef SYSTEM_OS_DISK_SNAPSHOT_DIR_H
+#define SYSTEM_OS_DISK_SNAPSHOT_DIR_H
+
+#include "base/base.h"
+
+#define SNAPSHOT "snapshot"
+#define SNAPSHOT_NEW "snapshot.new"
+#define SNAPSHOT_OLD "snapshot.old"
+/* For a log that exists only to write or load a snapshot. */
+#define SNAPSHOT_TEMPORARY "snapshot.tmp"
+/* The snapshot that kula-ctl backup is reading. */
+#define SNAPSHOT_BACKUP "snapshot.backup"
+/* An empty file in a snapshot that was taken without appendonly. */
+#define SNAPSHOT_AUTOLOAD "autoload"
+
+/* Return true for one of those directories. */
+bool snapshot_dir_is_reserved(const char *name);
+/* Return true if there is a snapshot with SNAPSHOT_AUTOLOAD. Puts the previous
+ * one back if a crash interrupted its replacement. */
+bool snapshot_dir_find_autoload(int data_fd);
+/* Link the snapshot's log into the directory `name`, which has no log.
+ * ERR_SYSTEM: errno. */
+WARN_UNUSED int snapshot_dir_link(int data_fd, const char *name);
+
+#endif

@@ -1,0 +1,482 @@
+/*
+ *   begin --> LOADING --(a thread: log_load)--> OPEN --> end
+ *     |                                        ^    |
+ *     +---- appendonly no ----> CLOSED --------+    |   CONFIG SET appendonly
+ *                                 ^-----------------+
+ */
+#include "system/server/log_setup.h"
+
+#include "base/err.h"
+#include "base/hash.h"
+#include "base/log_line.h"
+#include "base/memory.h"
+#include "node/storage/log.h"
+#include "node/storage/save.h"
+#include "redis/command/server/info/info.h"
+#include "storage/persist/set_recovery.h"
+#include "system/os/disk/file_memory.h"
+#include "system/os/disk/log_space.h"
+#include "system/os/disk/snapshot_dir.h"
+#include "system/os/process/process.h"
+#include "system/server/wall_time.h"
+
+#include <errno.h>
+#include <string.h>
+
+enum { SEGMENT_BYTES_MIN = 4 * 1024 * 1024, SEGMENTS_PER_DISK = 16 };
+
+struct log_facts *
+log_setup_facts(const struct log_setup *setup)
+{
+    return &node_shared(setup->node)->log_facts;
+}
+
+struct log_disk *
+log_setup_disk(const struct log_setup *setup)
+{
+    return setup->temporary != NULL ? setup->temporary : setup->disk;
+}
+
+bool
+log_setup_is_kept(const struct log_setup *setup)
+{
+    if (node_has_ring(setup->node)) return setup->is_ordered;
+    return settings_int(setup->settings, SETTING_APPENDONLY) != 0;
+}
+
+bool
+log_setup_has_tier(const struct log_setup *setup)
+{
+    return settings_int(setup->settings, SETTING_DISK_MAX_BYTES) > 0;
+}
+
+bool
+log_setup_is_wanted(const struct log_setup *setup)
+{
+    return log_setup_is_kept(setup) || log_setup_has_tier(setup);
+}
+
+static enum log_policy
+policy(const struct log_setup *setup)
+{
+    static const enum log_policy policies[] = {
+        [FSYNC_EVERYSEC] = LOG_SYNC_EVERYSEC,
+        [FSYNC_ALWAYS] = LOG_SYNC_ALWAYS,
+        [FSYNC_NO] = LOG_SYNC_NO,
+    };
+
+    return policies[settings_int(setup->settings, SETTING_APPENDFSYNC)];
+}
+
+int
+log_setup_open_disk(struct log_setup *setup)
+{
+    char *name;
+    int err;
+
+    if (setup->disk != NULL) return ERR_OK;
+    name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
+    err = log_disk_open(&setup->disk, setup->dir_fd, name);
+    if (err != ERR_OK) {
+        log_line(LOG_LEVEL_WARNING,
+                 "Cannot open the commit log directory '%s': %s", name,
+                 strerror(errno));
+    } else if (log_disk_is_snapshot(setup->disk)) {
+        log_line(LOG_LEVEL_WARNING,
+                 "SAVE and BGSAVE are disabled because a snapshot would "
+                 "replace the commit log in '%s'; use another appenddirname",
+                 name);
+    }
+    if (err == ERR_OK && log_setup_has_tier(setup))
+        log_disk_limit_mapping(setup->disk);
+    mem_free(name);
+    return err;
+}
+
+/* ---- open, closed ---- */
+
+/* With appendonly no the log has only what memory has no room for, and the next
+ * start removes it: not one that was kept, and whose directive got lost. */
+static void
+note_kept(const struct log_setup *setup)
+{
+    if (setup->disk == NULL ||
+        (log_disk_note(setup->disk, LOG_DISK_IMPLIED, setup->is_implied) ==
+             ERR_OK &&
+         log_disk_note(setup->disk, LOG_DISK_KEPT, log_setup_is_kept(setup)) ==
+             ERR_OK &&
+         log_disk_note(setup->disk, LOG_DISK_TIER, log_setup_has_tier(setup)) ==
+             ERR_OK))
+        return;
+    log_line(LOG_LEVEL_WARNING,
+             "Cannot update the marker files in the commit log directory: %s",
+             strerror(errno));
+}
+
+static void
+moved(void *self)
+{
+    struct log_setup *setup = self;
+
+    node_log_moved(setup->node);
+}
+
+void
+log_setup_skip_ids(struct log_setup *setup, const struct log_disk_file *files,
+                   uint32_t count)
+{
+    if (count > 0 && files[count - 1].id >= setup->next_id)
+        setup->next_id = files[count - 1].id + 1;
+}
+
+static uint64_t
+turns_of(const struct log_setup *setup, uint32_t worker)
+{
+    return metric_get(&node_shared(setup->node)->envs[worker].metrics.turns);
+}
+
+static bool
+is_unused(const struct log_setup *setup, const struct retired_log *retired)
+{
+    uint32_t i;
+
+    for (i = 0; i < setup->worker_count; i++) {
+        /* the turn that had begun may have fetched the log late */
+        if (turns_of(setup, i) < retired->turns[i] + 3) return false;
+    }
+    return true;
+}
+
+static void
+free_retired(struct retired_log **link)
+{
+    while (*link != NULL) {
+        struct retired_log *retired = *link;
+
+        *link = retired->next;
+        log_free(retired->log);
+        log_disk_free(retired->disk);
+        mem_free(retired);
+    }
+}
+
+/* Also free the earlier ones that no worker can see any more. */
+static void
+retire(struct log_setup *setup)
+{
+    struct retired_log *retired = mem_must_zero(
+        sizeof(*retired) + setup->worker_count * sizeof(*retired->turns));
+    struct retired_log **link = &setup->retired;
+    uint32_t i;
+
+    while (*link != NULL && !is_unused(setup, *link))
+        link = &(*link)->next;
+    free_retired(link);
+    retired->next = setup->retired;
+    retired->log = setup->log;
+    retired->disk = setup->temporary;
+    for (i = 0; i < setup->worker_count; i++)
+        retired->turns[i] = turns_of(setup, i);
+    setup->retired = retired;
+    setup->log = NULL;
+    setup->temporary = NULL;
+}
+
+static struct set_recovery *
+empty_recovery(void)
+{
+    struct set_recovery *recovery = mem_must_zero(sizeof(*recovery));
+
+    recovery->prefix.boot = process_boot_id();
+    log_prefix_finish(&recovery->prefix);
+    set_recovery_finish(recovery);
+    return recovery;
+}
+
+/* Compaction needs several segments, so a small disk gets small ones. On a full
+ * disk, a spare one must still hold the live data of any existing file. */
+static uint32_t
+fit_segment(const struct log_setup *setup, const struct log_disk_file *files,
+            uint32_t count)
+{
+    uint64_t share = log_space_free(setup->dir_fd) / SEGMENTS_PER_DISK;
+    uint64_t least = SEGMENT_BYTES_MIN;
+    uint32_t bytes = LOG_SEGMENT_BYTES;
+
+    for (uint32_t i = 0; i < count; i++) {
+        share += files[i].bytes / SEGMENTS_PER_DISK;
+        least = max_u64(least, files[i].bytes);
+    }
+    while (bytes > share && bytes / 2 >= least)
+        bytes /= 2;
+    return bytes;
+}
+
+int
+log_setup_open(struct log_setup *setup, const struct log_disk_file *files,
+               uint32_t count, bool is_new)
+{
+    struct log_config config = {.position = setup->position,
+                                .damage = setup->damage,
+                                .policy = policy(setup)};
+    uint32_t i;
+
+    log_setup_skip_ids(setup, files, count);
+    config.next_id = setup->next_id;
+    node_size_log(setup->settings, &config);
+    if (setup->temporary != NULL) { /* spare segments take disk space */
+        uint64_t live = info_live_bytes(node_shared(setup->node)->store);
+
+        config.policy = LOG_SYNC_NO;
+        while (config.segment_bytes > live / 8 &&
+               config.segment_bytes > SEGMENT_BYTES_MIN)
+            config.segment_bytes /= 2;
+    } else if (!log_setup_has_tier(setup)) {
+        config.segment_bytes = fit_segment(setup, files, count);
+    }
+    process_random(&config.seed, sizeof(config.seed));
+    setup->log = log_new(&config);
+    for (i = 0; i < count; i++)
+        log_adopt(setup->log, files[i].id, files[i].bytes, files[i].has_end);
+    if (setup->recovery != NULL) {
+        node_order_log(setup->node, setup->log, setup->recovery,
+                       wall_time_ms(setup->node));
+        setup->recovery = NULL;
+    } else if (setup->is_ordered) {
+        node_begin_ordered_log(setup->node, setup->log, empty_recovery(),
+                               wall_time_ms(setup->node));
+    }
+    if (log_disk_start(log_setup_disk(setup), setup->log, moved, setup) !=
+        ERR_OK) {
+        log_line(LOG_LEVEL_WARNING, "cannot start the commit log thread: %s",
+                 strerror(errno));
+        if (setup->is_ordered) retire(setup); /* the replica sets have it */
+        log_free(setup->log);
+        setup->log = NULL;
+        return ERR_SYSTEM;
+    }
+    if (setup->temporary == NULL) {
+        note_kept(setup);
+        atomic_store(&log_setup_facts(setup)->is_on_demand, false);
+    }
+    atomic_store(&setup->kicked, log_setup_disk(setup));
+    node_set_log(setup->node, setup->log, is_new);
+    return ERR_OK;
+}
+
+void
+log_setup_close(struct log_setup *setup)
+{
+    struct log_facts *facts = log_setup_facts(setup);
+
+    if (setup->log != NULL) {
+        node_set_log(setup->node, NULL, false);
+        log_disk_stop(log_setup_disk(setup));
+        atomic_store(&setup->kicked, NULL);
+        setup->next_id = log_next_id(setup->log);
+        setup->position = log_position(setup->log);
+    }
+    if (setup->temporary != NULL)
+        log_disk_remove_snapshot(setup->dir_fd, SNAPSHOT_TEMPORARY);
+    if (setup->log != NULL || setup->temporary != NULL) retire(setup);
+    atomic_store(&facts->is_on_demand, atomic_load(&facts->can_open));
+}
+
+int
+log_setup_make_temporary(struct log_setup *setup)
+{
+    log_disk_remove_snapshot(setup->dir_fd, SNAPSHOT_TEMPORARY);
+    if (log_disk_open(&setup->temporary, setup->dir_fd, SNAPSHOT_TEMPORARY) ==
+        ERR_OK)
+        return ERR_OK;
+    log_line(LOG_LEVEL_WARNING, "Cannot create the directory '%s': %s",
+             SNAPSHOT_TEMPORARY, strerror(errno));
+    return ERR_SYSTEM;
+}
+
+bool
+log_setup_open_temporary(struct log_setup *setup)
+{
+    bool is_open;
+
+    lock_take(&setup->lock);
+    if (setup->log == NULL && setup->load == NULL &&
+        log_setup_make_temporary(setup) == ERR_OK &&
+        log_setup_open(setup, NULL, 0, true) != ERR_OK)
+        log_setup_close(setup);
+    is_open = setup->log != NULL;
+    lock_drop(&setup->lock);
+    return is_open;
+}
+
+static void
+report_save(struct log_setup *setup)
+{
+    int64_t began_ms = atomic_load(&log_setup_facts(setup)->save_began_ms);
+    struct log_stats stats;
+    int error = log_error(setup->log);
+
+    if (began_ms <= setup->reported_save_ms) return; /* it served a backup */
+    setup->reported_save_ms = began_ms;
+    if (!atomic_load(&log_setup_facts(setup)->save_failed)) {
+        log_line(LOG_LEVEL_NOTICE, "Snapshot saved");
+        return;
+    }
+    log_stats(setup->log, &stats);
+    if (error == 0) error = stats.snapshot_error;
+    log_line(LOG_LEVEL_WARNING, "Cannot save a snapshot: %s",
+             strerror(error != 0 ? error : ENOSPC));
+}
+
+void
+log_setup_close_temporary(struct log_setup *setup)
+{
+    lock_take(&setup->lock);
+    if (setup->temporary != NULL && setup->log != NULL) {
+        report_save(setup);
+        log_setup_close(setup);
+    }
+    lock_drop(&setup->lock);
+}
+
+int
+log_setup_remove(struct log_setup *setup)
+{
+    struct log_disk_file *files = NULL;
+    uint32_t count = 0;
+    int err = log_setup_open_disk(setup);
+
+    if (err != ERR_OK) return err;
+    err = log_disk_list(setup->disk, &files, &count);
+    if (err == ERR_OK) err = log_disk_untrack(setup->disk, UINT64_MAX);
+    if (err == ERR_OK) err = log_disk_remove(setup->disk, files, count);
+    if (err == ERR_OK) err = log_disk_note(setup->disk, LOG_DISK_UNSAFE, false);
+    mem_free(files);
+    if (err != ERR_OK) {
+        log_line(LOG_LEVEL_WARNING, "cannot remove the old log: %s",
+                 strerror(errno));
+    }
+    return err;
+}
+
+int
+log_setup_open_empty(struct log_setup *setup)
+{
+    int err = log_setup_remove(setup);
+
+    return err == ERR_OK ? log_setup_open(setup, NULL, 0, true) : err;
+}
+
+/* A disk tier's log is open already, and has all the keys. */
+static void
+follow_order(struct log_setup *setup)
+{
+    bool is_kept = settings_int(setup->settings, SETTING_APPENDONLY) != 0;
+
+    if (!node_has_ring(setup->node) || setup->is_ordered == is_kept) return;
+    setup->is_ordered = is_kept;
+    if (!is_kept) {
+        node_end_ordered_log(setup->node, wall_time_ms(setup->node));
+    } else if (log_setup_has_tier(setup) && setup->log != NULL) {
+        node_begin_ordered_log(setup->node, setup->log, empty_recovery(),
+                               wall_time_ms(setup->node));
+    }
+}
+
+void
+log_setup_follow_settings(struct log_setup *setup)
+{
+    follow_order(setup);
+    if (setup->temporary != NULL) {
+        if (!log_setup_is_wanted(setup)) return;
+        log_setup_close(
+            setup); /* a save that still waits goes on with the new log */
+    }
+    if (!log_setup_is_wanted(setup)) {
+        log_setup_close(setup);
+        note_kept(setup);
+    } else if (setup->log != NULL) {
+        log_set_policy(setup->log, policy(setup));
+        log_disk_kick(setup->disk);
+        note_kept(setup);
+    } else if (log_setup_open_empty(setup) != ERR_OK &&
+               settings_compute(setup->settings, SETTING_APPENDONLY,
+                                bytes_str("no")) == ERR_OK) {
+        setup->is_implied = false;
+        follow_order(setup);
+        log_line(LOG_LEVEL_WARNING,
+                 "Cannot open the commit log; appendonly was reset to no");
+    }
+}
+
+void
+log_setup_imply(struct log_setup *setup, bool is_on)
+{
+    if (settings_compute(setup->settings, SETTING_APPENDONLY,
+                         bytes_str(is_on ? "yes" : "no")) != ERR_OK)
+        return;
+    setup->is_implied = is_on;
+    log_line(LOG_LEVEL_NOTICE,
+             is_on ? "appendonly is on, because a ring saves its data in the "
+                     "commit log"
+                   : "appendonly is off again, because there is no save rule");
+}
+
+/* Return true if appendonly has changed. */
+static bool
+follow_save_rules(struct log_setup *setup)
+{
+    bool is_needed = save_needs_log(setup->node) &&
+                     atomic_load(&log_setup_facts(setup)->can_open);
+
+    if (atomic_load(&node_shared(setup->node)->loading.is_on) ||
+        (is_needed ? settings_int(setup->settings, SETTING_APPENDONLY) != 0
+                   : !setup->is_implied))
+        return false;
+    log_setup_imply(setup, is_needed);
+    return true;
+}
+
+void
+log_setup_changed(struct log_setup *setup, enum setting id)
+{
+    lock_take(&setup->lock);
+    if (id == SETTING_APPENDONLY) setup->is_implied = false;
+    /* who reads the log back looks at the settings in the end */
+    if ((follow_save_rules(setup) || id != SETTING_SAVE) && setup->load == NULL)
+        log_setup_follow_settings(setup);
+    lock_drop(&setup->lock);
+}
+
+const char *
+log_setup_refusal(const struct log_setup *setup)
+{
+    if (!node_has_ring(setup->node) ||
+        setup->is_ordered ==
+            (settings_int(setup->settings, SETTING_APPENDONLY) != 0))
+        return NULL;
+    return atomic_load(&node_shared(setup->node)->loading.is_on)
+               ? "it cannot be changed while the data is being loaded"
+               : NULL;
+}
+
+void
+log_setup_kick(struct log_setup *setup)
+{
+    struct log_disk *disk = atomic_load(&setup->kicked);
+
+    if (disk != NULL) log_disk_kick(disk);
+}
+
+void
+log_setup_deinit(struct log_setup *setup)
+{
+    free_retired(&setup->retired);
+    log_load_free(setup->load);
+    if (setup->recovery != NULL) set_recovery_deinit(setup->recovery);
+    mem_free(setup->recovery);
+    rdb_load_deinit(&setup->rdb);
+    log_disk_free(setup->disk);
+    log_disk_free(setup->temporary);
+    file_memory_free(setup->heads);
+}

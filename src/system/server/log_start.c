@@ -1,0 +1,311 @@
+#include "system/server/log_start.h"
+
+#include "base/err.h"
+#include "base/log_line.h"
+#include "base/memory.h"
+#include "node/services/settings/catalog_sync.h"
+#include "node/storage/log.h"
+#include "node/storage/save.h"
+#include "redis/command/server/save_rules.h"
+#include "storage/persist/disk_tier.h"
+#include "storage/persist/footer.h"
+#include "storage/persist/set_recovery.h"
+#include "storage/store/tier.h"
+#include "system/os/disk/file_memory.h"
+#include "system/os/disk/log_reads.h"
+#include "system/os/disk/snapshot_dir.h"
+#include "system/os/loop/loop.h"
+#include "system/os/process/process.h"
+#include "system/server/log_survey.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+static void
+tell_ignored(const struct log_setup *setup)
+{
+    char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
+
+    (void)log_survey_directory(setup->dir_fd, ".", setup->rdb.name);
+    if (log_survey_directory(setup->dir_fd, name, NULL) &&
+        !log_setup_is_wanted(setup)) {
+        log_line(LOG_LEVEL_WARNING,
+                 "appendonly is no: the commit log in '%s' is not loaded, and "
+                 "CONFIG SET appendonly yes, or a save rule in a ring, will "
+                 "delete it; to load it, start again with --appendonly yes",
+                 name);
+    }
+    mem_free(name);
+}
+
+static size_t
+read_value(void *self, uint64_t place, char *out, size_t size)
+{
+    return log_reads_now(self, place, out, size);
+}
+
+static bool
+read_cached(void *self, uint64_t place, char *out, size_t size)
+{
+    return log_reads_cached(self, place, out, size);
+}
+
+static bool
+grow_heads(void *self)
+{
+    return file_memory_grow(self, MAPPED_HEAP_GROWTH);
+}
+
+static bool
+is_page_out(void *self, const void *at, size_t size, uint64_t *place)
+{
+    if (!file_memory_is_out(self, at, size, place)) return false;
+    *place += LOG_READS_OTHER;
+    return true;
+}
+
+/* Values may leave memory, and then what is left of their keys, too. */
+static void
+begin_tier(struct log_setup *setup)
+{
+    struct log_reads *reads = log_disk_reads(setup->disk);
+    struct disk_tier_io tier = {
+        .read = read_value, .self = reads, .read_cached = read_cached};
+
+    /* an entry is never larger than its value's part of the log */
+    setup->heads = file_memory_new(
+        setup->dir_fd,
+        min_u64((uint64_t)settings_int(setup->settings, SETTING_DISK_MAX_BYTES),
+                MAPPED_HEAP_MAX));
+    if (setup->heads != NULL) {
+        tier.heads = (struct mapped_heap_memory){
+            file_memory_first(setup->heads), grow_heads, setup->heads};
+        tier.is_out = is_page_out;
+        log_reads_from_other(reads, file_memory_descriptor(setup->heads));
+    } else {
+        log_line(LOG_LEVEL_WARNING,
+                 "Cannot create the disk tier's key file (%s); all keys stay "
+                 "in memory",
+                 strerror(errno));
+    }
+    disk_tier_attach(node_shared(setup->node)->store, &tier);
+    loops_read_from(setup->loops, reads);
+    log_disk_set_footer(setup->disk, footer_write);
+}
+
+/* Values were on disk alone, and now all have to be in memory: most would be
+ * evicted at once, and for good, if only a directive got lost. */
+static bool
+is_too_much(const struct log_setup *setup)
+{
+    uint64_t most = (uint64_t)settings_int(setup->settings, SETTING_MAXMEMORY);
+    const struct log_disk_file *files;
+    uint64_t bytes = 0;
+    uint32_t count, i;
+    bool is_safe;
+
+    if (log_setup_has_tier(setup) ||
+        !log_disk_has(log_setup_disk(setup), LOG_DISK_TIER))
+        return false;
+    files = log_load_files(setup->load, &count, &is_safe);
+    for (i = 0; i < count; i++)
+        bytes += files[i].bytes;
+    if (most == 0 || bytes <= most) return false;
+    log_line(LOG_LEVEL_WARNING,
+             "cannot start: disk-max-bytes is 0, and the log's %" PRIu64
+             " MiB may exceed maxmemory: start with --disk-max-bytes or a "
+             "larger --maxmemory; to evict what does not fit, remove the file "
+             "'tier' in the %s's directory",
+             bytes >> 20, setup->loads_snapshot ? "snapshot" : "log");
+    return true;
+}
+
+static void
+kick(void *self)
+{
+    log_setup_kick(self);
+}
+
+/* Decide on dump.rdb, and discard what an interrupted load of it has logged. */
+static int
+begin_rdb(struct log_setup *setup)
+{
+    struct cmd_shared *shared = node_shared(setup->node);
+    int err = rdb_load_begin(&setup->rdb, shared, setup->dir_fd);
+
+    if (err == ERR_OK && setup->rdb.has_old_log) err = log_setup_remove(setup);
+    if (err == ERR_OK && setup->rdb.has_old_log)
+        err = log_disk_note(setup->disk, LOG_DISK_KEPT, false);
+    if (err != ERR_OK) return err;
+    if (setup->loads_snapshot) rdb_load_deinit(&setup->rdb);
+    if (setup->rdb.name == NULL) return rdb_load_end(&setup->rdb);
+    rdb_load_libraries(&setup->rdb);
+    (void)catalog_sync_save(setup->node);
+    setup->rdb.kick = kick;
+    setup->rdb.self = setup;
+    /* The first worker looks after the log meanwhile. */
+    store_share(shared->store, true);
+    node_begin_load(setup->node);
+    return ERR_OK;
+}
+
+/* Decide whether this run can take snapshots, and loads the last one. */
+static void
+plan_snapshots(struct log_setup *setup)
+{
+    char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
+    struct log_facts *facts = log_setup_facts(setup);
+    bool can_open = !snapshot_dir_is_reserved(name);
+    bool is_writable = faccessat(setup->dir_fd, ".", W_OK, 0) == 0;
+    bool is_in_ring = save_was_in_ring(setup->node);
+    bool has_snapshot = can_open && snapshot_dir_find_autoload(setup->dir_fd);
+
+    mem_free(name);
+    if (can_open) log_disk_remove_snapshot(setup->dir_fd, SNAPSHOT_TEMPORARY);
+    if (can_open) log_disk_remove_snapshot(setup->dir_fd, SNAPSHOT_BACKUP);
+    facts->can_open = facts->is_on_demand = can_open;
+    if (!is_writable) save_ignore_rules(setup->node);
+    facts->is_reloaded = can_open && is_writable && !is_in_ring;
+    setup->loads_snapshot =
+        has_snapshot && !log_setup_is_kept(setup) && !is_in_ring;
+    if (has_snapshot && !setup->loads_snapshot && !setup->is_implied) {
+        log_line(
+            LOG_LEVEL_WARNING, "The directory '" SNAPSHOT "' is not loaded: %s",
+            log_setup_is_kept(setup)
+                ? "with appendonly yes, only the commit log is. To convert "
+                  "a snapshot, load it with appendonly no and use CONFIG "
+                  "SET appendonly yes"
+                : "in a ring, it could bring deleted keys back");
+    }
+    facts->cannot_save = !(can_open && is_writable);
+    if (facts->cannot_save && !log_setup_is_kept(setup) &&
+        save_rules_exist(setup->settings)) {
+        log_line(LOG_LEVEL_WARNING,
+                 "save has no effect, and all data is lost at a restart: %s",
+                 can_open
+                     ? "the data directory is not writable"
+                     : "snapshots need the directory that appenddirname names");
+    }
+}
+
+/* Recovery may rename and truncate files, so it works on links to them. */
+static int
+link_snapshot(struct log_setup *setup)
+{
+    char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
+    int err = log_setup_has_tier(setup) ? log_setup_remove(setup)
+                                        : log_setup_make_temporary(setup);
+
+    if (err == ERR_OK)
+        err = snapshot_dir_link(setup->dir_fd, log_setup_has_tier(setup)
+                                                   ? name
+                                                   : SNAPSHOT_TEMPORARY);
+    if (err != ERR_OK) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cannot start: cannot load the directory '" SNAPSHOT
+                 "': %s; move it away to do without it",
+                 strerror(errno));
+    }
+    mem_free(name);
+    return err;
+}
+
+static int
+prepare_load(struct log_setup *setup)
+{
+    char why[LOG_LOAD_WHY];
+    struct log_survey survey;
+    int err = log_survey_segments(log_setup_disk(setup),
+                                  node_has_replicas(setup->node), &survey);
+
+    if (err != ERR_OK) return err;
+    setup->damage.lost_segments = survey.lost_segments;
+    setup->next_id = survey.last_id + 1;
+    err = log_load_new(&setup->load, log_setup_disk(setup), why);
+    if (err != ERR_OK) {
+        log_line(LOG_LEVEL_WARNING, "cannot start: the %s: %s",
+                 setup->loads_snapshot ? "snapshot" : "log", why);
+        return err;
+    }
+    if (is_too_much(setup)) return ERR_STATE;
+    /* One-way repair removes surplus keys, so nothing need be discarded. An
+     * upgrade merges the copies instead. */
+    log_load_expect(setup->load, survey.manifest,
+                    node_has_replicas(setup->node) &&
+                        (!setup->is_ordered || setup->joins_copies));
+    log_load_order(setup->load, setup->recovery, survey.lost_segments > 0);
+    node_begin_load(setup->node);
+    return ERR_OK;
+}
+
+static bool
+has_note(const struct log_setup *setup, enum log_disk_note note)
+{
+    char *name = settings_text(setup->settings, SETTING_APPENDDIRNAME);
+    int fd = openat(setup->dir_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool has_it = fd >= 0 && log_disk_has_at(fd, note);
+
+    if (fd >= 0) (void)close(fd);
+    mem_free(name);
+    return has_it;
+}
+
+/* A ring member with a save rule also takes over a log that appendonly has
+ * kept, because it would otherwise replace it by an empty one. */
+static void
+find_implied_log(struct log_setup *setup)
+{
+    if (settings_int(setup->settings, SETTING_APPENDONLY) != 0 ||
+        !(has_note(setup, LOG_DISK_IMPLIED) ||
+          (has_note(setup, LOG_DISK_KEPT) && save_was_in_ring(setup->node) &&
+           save_rules_exist(setup->settings))))
+        return;
+    log_setup_imply(setup, true);
+    save_begin_with_log(setup->node);
+}
+
+static void
+begin_order(struct log_setup *setup)
+{
+    setup->is_ordered = node_has_ring(setup->node) &&
+                        settings_int(setup->settings, SETTING_APPENDONLY) != 0;
+    if (!setup->is_ordered) return;
+    setup->recovery = mem_must_zero(sizeof(*setup->recovery));
+    setup->recovery->prefix.boot = process_boot_id();
+}
+
+int
+log_start_prepare(struct log_setup *setup)
+{
+    int err;
+
+    setup->next_id = 1;
+    find_implied_log(setup);
+    begin_order(setup);
+    plan_snapshots(setup);
+    err = begin_rdb(setup);
+    if (err != ERR_OK) return err;
+    tell_ignored(setup);
+    if (log_setup_is_wanted(setup)) err = log_setup_open_disk(setup);
+    if (err != ERR_OK) return err;
+    if (log_setup_has_tier(setup)) begin_tier(setup);
+    if (log_setup_has_tier(setup) && !log_setup_is_kept(setup) &&
+        log_disk_has(setup->disk, LOG_DISK_KEPT)) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cannot start: appendonly no with disk-max-bytes would delete "
+                 "the existing commit log: start with --appendonly yes, or "
+                 "move the log away");
+        return ERR_STATE;
+    }
+    if (setup->loads_snapshot) {
+        err = link_snapshot(setup);
+        return err == ERR_OK ? prepare_load(setup) : err;
+    }
+    if (!log_setup_is_wanted(setup)) return ERR_OK;
+    if (setup->rdb.name != NULL) return log_setup_open(setup, NULL, 0, false);
+    if (!log_setup_is_kept(setup)) return log_setup_open_empty(setup);
+    return prepare_load(setup);
+}

@@ -1,0 +1,318 @@
+#include "system/server/upgrade.h"
+
+#include "base/err.h"
+#include "base/log_line.h"
+#include "base/memory.h"
+#include "bus/wire.h"
+#include "cluster/member/layout.h"
+#include "node/services/settings/feature.h"
+#include "node/storage/log.h"
+#include "system/os/disk/log_disk.h"
+#include "system/os/disk/small_file.h"
+#include "system/server/probe.h"
+#include "system/server/ring_setup.h"
+#include "system/server/seeds.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Its text is LOAD_LOG or nothing. */
+#define MARKER "kula.upgrade"
+#define LOAD_LOG "load the commit log\n"
+
+static int
+refuse(const char *why)
+{
+    log_line(LOG_LEVEL_WARNING, "cannot start: %s", why);
+    return ERR_STATE;
+}
+
+/* ---- What the old release has left ---- */
+
+/* A file that cannot be read is empty here; ring_setup reports it later. */
+static struct buf
+read_file(enum node_file file)
+{
+    char why[SMALL_FILE_WHY];
+    struct buf text = {0};
+
+    if (small_file_load(AT_FDCWD, ring_setup_file_name(file),
+                        RING_SETUP_MEMBERS_MAX, &text, why) != ERR_OK)
+        text.used = 0;
+    return text;
+}
+
+static void
+ignore_line(void *self, const char *line)
+{
+    (void)self;
+    (void)line;
+}
+
+/* The table is never ticked, so it neither sends nor saves. With incarnation 0,
+ * its own one follows that of the last run. */
+static struct members *
+read_members(struct member_config *config, const struct identity *identity)
+{
+    static const struct member_effects effects = {.log = ignore_line};
+    struct buf saved = read_file(NODE_FILE_MEMBERS);
+    struct members *members = NULL;
+
+    memcpy(config->self.bytes, identity->node_id, NODE_ID_BYTES);
+    config->saved = buf_bytes(&saved);
+    if (members_saved_is_whole(config->saved))
+        members = members_new(config, &effects, 0, 0);
+    config->saved = bytes_of(NULL, 0);
+    buf_deinit(&saved);
+    return members;
+}
+
+/* The record of a stop is: u64 ceiling, u64 and u64 hashes, and a bit for each
+ * slot that had all writes. A later run would have raised the ceiling. */
+static bool
+has_stopped_healthy(const struct members *members)
+{
+    enum { CEILING_BYTES = 8, HEAD_BYTES = 24 };
+    struct ring_map *map =
+        members_map(members, members_shape(members).replicas);
+    struct buf ceiling = read_file(NODE_FILE_CEILING);
+    struct buf record = read_file(NODE_FILE_STOPPED);
+    bool is_healthy = map != NULL && ceiling.used == CEILING_BYTES &&
+                      record.used == HEAD_BYTES + SLOT_COUNT / 8 &&
+                      memcmp(ceiling.data, record.data, CEILING_BYTES) == 0;
+
+    for (uint32_t slot = 0; is_healthy && slot < SLOT_COUNT; slot++) {
+        const struct ring_list *list = ring_map_list(map, slot);
+
+        is_healthy =
+            list->pending == RING_NOBODY &&
+            (!ring_list_owns(list, members_self_number(members)) ||
+             ((uint8_t)record.data[HEAD_BYTES + slot / 8] >> slot % 8 & 1));
+    }
+    ring_map_free(map);
+    buf_deinit(&ceiling);
+    buf_deinit(&record);
+    return is_healthy;
+}
+
+/* A run with appendonly no leaves an earlier run's log as it is, and that one
+ * must not be loaded unasked. */
+static bool
+was_log_kept_since(const struct settings *settings, uint64_t wall_ms)
+{
+    char *directory = settings_text(settings, SETTING_APPENDDIRNAME);
+    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct log_disk_file *files = NULL;
+    bool is_fresh = false;
+    uint32_t count = 0;
+
+    mem_free(directory);
+    if (fd < 0) return false;
+    if (faccessat(fd, "kept", F_OK, 0) != 0 ||
+        log_disk_list_at(fd, &files, &count) != ERR_OK)
+        count = 0;
+    for (uint32_t i = 0; i < count && !is_fresh; i++) {
+        char name[LOG_DISK_NAME_ROOM];
+        struct stat status;
+
+        log_disk_name(files[i].id, name);
+        is_fresh = fstatat(fd, name, &status, 0) == 0 &&
+                   (uint64_t)status.st_mtim.tv_sec * 1000 +
+                           (uint64_t)status.st_mtim.tv_nsec / 1000000 >=
+                       wall_ms;
+    }
+    mem_free(files);
+    (void)close(fd);
+    return is_fresh;
+}
+
+static void
+survey(struct upgrade *upgrade, const struct settings *settings,
+       const struct members *members)
+{
+    upgrade->is_pending = true;
+    upgrade->is_unhealthy =
+        members_count(members) > 1 && !has_stopped_healthy(members);
+    /* An incarnation is the wall time at which a run began. */
+    upgrade->has_fresh_log =
+        was_log_kept_since(settings, members_life(members).began);
+}
+
+/* ---- Step 1 ---- */
+
+/* `members` may be NULL. */
+static int
+check_peers(const struct settings *settings, const struct member_config *config,
+            const struct members *members, struct loops *loops)
+{
+    uint32_t rows = members != NULL ? members_count(members) : 0, count = 0;
+    struct probe_target *targets =
+        mem_must_array(NULL, rows + config->seed_count + 1, sizeof(*targets));
+    char *name = settings_text(settings, SETTING_RING_NAME);
+    const struct probe_target *old;
+    struct member_view view;
+    int err = ERR_OK;
+
+    for (uint32_t i = 0; i < rows && members_at(members, i, &view); i++) {
+        if (!view.is_self && view.health != MEMBER_REMOVED)
+            targets[count++] =
+                (struct probe_target){view.facts->host, view.facts->bus_port};
+    }
+    for (uint32_t i = 0; i < config->seed_count; i++)
+        targets[count++] =
+            (struct probe_target){config->seeds[i].host, config->seeds[i].port};
+    ring_setup_source(settings, loops);
+    old = probe_find_old(targets, count, name, loops);
+    if (old != NULL) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cannot start: the node at %s:%u runs Kula 0.1, whose bus "
+                 "protocol differs. Nothing was changed. Start the old binary "
+                 "here again, stop the whole ring with 'kula-ctl upgrade "
+                 "prepare', and then start the new binary on every node. To "
+                 "avoid downtime, fill a new ring with 'kula-ctl import "
+                 "--follow'",
+                 old->host, (unsigned)old->port);
+        err = ERR_STATE;
+    }
+    mem_free(name);
+    mem_free(targets);
+    return err;
+}
+
+/* ring_setup reports errors in these settings. */
+static struct member_config *
+make_config(const struct settings *settings)
+{
+    struct member_config *config = mem_must_zero(sizeof(*config));
+    struct buf text = {0};
+    char why[256];
+
+    (void)ring_setup_location(&config->facts, settings);
+    config->slot_count = SLOT_COUNT;
+    config->vnodes = (uint32_t)settings_int(settings, SETTING_VNODES);
+    config->node_timeout_ms = settings_int(settings, SETTING_NODE_TIMEOUT_MS);
+    settings_show(settings, SETTING_RING_SEEDS, &text);
+    if (text.used > 0 && seeds_parse(buf_bytes(&text), config, why) != ERR_OK)
+        config->seed_count = 0;
+    text.used = 0;
+    settings_show(settings, SETTING_REPLICAS, &text);
+    if (ring_replicas_parse(buf_bytes(&text), &config->replicas) != ERR_OK)
+        config->replicas = (struct ring_replicas){.count = 1};
+    buf_deinit(&text);
+    return config;
+}
+
+int
+upgrade_check(struct upgrade *upgrade, const struct settings *settings,
+              struct loops *loops)
+{
+    struct identity identity = {0};
+    bool exists = identity_peek(&identity);
+    struct member_config *config;
+    struct members *members;
+    int err;
+
+    if (exists && identity.version >= FEATURE_LEVEL_ORDERED) return ERR_OK;
+    config = make_config(settings);
+    members = exists ? read_members(config, &identity) : NULL;
+    err = check_peers(settings, config, members, loops);
+    if (members != NULL) survey(upgrade, settings, members);
+    members_free(members);
+    mem_free(config);
+    return err;
+}
+
+/* ---- Steps 2 and 3 ---- */
+
+static int
+convert(const struct upgrade *upgrade, const struct settings *settings,
+        struct identity *identity)
+{
+    char why[SMALL_FILE_WHY];
+
+    if (upgrade->is_pending) {
+        if (small_file_save(upgrade->dir_fd, MARKER,
+                            bytes_str(upgrade->has_fresh_log ? LOAD_LOG : ""),
+                            why) != ERR_OK)
+            return refuse(why);
+        /* Its format has changed. */
+        (void)unlinkat(upgrade->dir_fd, ring_setup_file_name(NODE_FILE_STOPPED),
+                       0);
+    }
+    if (upgrade->is_unhealthy &&
+        (upgrade->has_fresh_log || settings_int(settings, SETTING_APPENDONLY)))
+        log_line(LOG_LEVEL_WARNING,
+                 "upgrade: this node has no record that the old ring stopped "
+                 "healthy. The copies are merged, so a deleted key may return "
+                 "if one owner missed the deletion");
+    return identity_set_version(identity, FEATURE_LEVEL_ORDERED, why) == ERR_OK
+               ? ERR_OK
+               : refuse(why);
+}
+
+static int
+resume(struct upgrade *upgrade, struct settings *settings)
+{
+    char why[SMALL_FILE_WHY];
+    struct buf text = {0};
+    int err =
+        small_file_load(upgrade->dir_fd, MARKER, sizeof(LOAD_LOG), &text, why);
+    bool loads_log = text.used > 0;
+
+    buf_deinit(&text);
+    upgrade->is_pending = err == ERR_OK;
+    if (err != ERR_OK) return err == ERR_UNKNOWN ? ERR_OK : refuse(why);
+    log_line(LOG_LEVEL_NOTICE,
+             "upgrade: converting a data directory of Kula 0.1");
+    if (!loads_log || settings_int(settings, SETTING_APPENDONLY) != 0)
+        return ERR_OK;
+    log_line(LOG_LEVEL_WARNING,
+             "upgrade: appendonly is on for this run, to load the commit log "
+             "of the old release");
+    return settings_compute(settings, SETTING_APPENDONLY, BYTES_LIT("yes"));
+}
+
+int
+upgrade_begin(struct upgrade *upgrade, struct settings *settings,
+              struct identity *identity, struct node_ring *ring)
+{
+    int err = ERR_OK;
+
+    upgrade->dir_fd = identity->dir_fd;
+    if (identity->version < FEATURE_LEVEL_ORDERED) {
+        err = convert(upgrade, settings, identity);
+        ring->stopped = bytes_of(NULL, 0);
+    }
+    if (err == ERR_OK) err = resume(upgrade, settings);
+    ring->joins_copies = upgrade->is_pending;
+    return err;
+}
+
+/* ---- Step 4 ---- */
+
+void
+upgrade_tick(struct upgrade *upgrade, struct node *node)
+{
+    struct log *log = atomic_load(&node_shared(node)->log);
+
+    if (!upgrade->is_pending) return;
+    if (!upgrade->is_joined) {
+        if (!node_has_joined_copies(node)) return;
+        upgrade->is_joined = true;
+        upgrade->joined_at = log != NULL ? log_position(log) : 0;
+        if (log != NULL) log_force_sync(log);
+    }
+    if (log != NULL && log_synced(log) < upgrade->joined_at) return;
+    upgrade->is_pending = false;
+    if (unlinkat(upgrade->dir_fd, MARKER, 0) == 0 &&
+        fsync(upgrade->dir_fd) == 0) {
+        log_line(LOG_LEVEL_NOTICE, "upgrade: finished on this node");
+    } else {
+        log_line(LOG_LEVEL_WARNING,
+                 "upgrade: finished, but cannot remove " MARKER
+                 ": %s; remove it before the next start",
+                 strerror(errno));
+    }
+}

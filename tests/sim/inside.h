@@ -78,6 +78,8 @@ struct sim_log_state {
     bool is_loading;  /* until then; nobody changes the store meanwhile: */
     uint64_t digests; /* of its slots */
     int64_t wake_ms;  /* an EVENT_LOG is on its way for then; 0: none */
+    int64_t load_began_ms, load_ms;
+    int64_t next_load_ms; /* of sim_start_slowly(); 0: by sim_log */
     struct recovery load;
     struct set_recovery *sets; /* owned while an ordered log is loading */
     uint64_t reboots;

@@ -93,13 +93,32 @@ end_load(struct sim *sim, uint32_t index)
     push(sim, index, sim->now_ms);
 }
 
+/* The log was applied at the start. Only its progress is played out. */
+static void
+continue_load(struct sim *sim, uint32_t index)
+{
+    enum { STEP_MS = 1000, BYTES_PER_MS = 100 * 1000 };
+    struct sim_log_state *state = state_of(sim, index);
+    struct load_facts *facts = &node_shared(sim->nodes[index].node)->loading;
+    int64_t done_ms = sim->now_ms - state->load_began_ms;
+    int64_t left_ms = state->load_ms - done_ms;
+
+    if (left_ms <= 0) {
+        end_load(sim, index);
+        return;
+    }
+    facts->total_bytes = (uint64_t)state->load_ms * BYTES_PER_MS;
+    facts->loaded_bytes = (uint64_t)done_ms * BYTES_PER_MS;
+    push(sim, index, sim->now_ms + (left_ms < STEP_MS ? left_ms : STEP_MS));
+}
+
 void
 log_node_event(struct sim *sim, uint32_t node)
 {
     struct sim_log_state *state = state_of(sim, node);
 
     if (sim->now_ms < state->wake_ms) return;
-    if (state->is_loading) end_load(sim, node);
+    if (state->is_loading) continue_load(sim, node);
     if (state->log == NULL) return;
     state->wake_ms = 0;
     if (state->is_busy) {
@@ -171,13 +190,22 @@ log_node_start(struct sim *sim, uint32_t index)
     state->digests = log_node_digest(sim, index);
     state->is_loading = true;
     state->wake_ms = 0;
-    if (config->load_most_ms == 0) {
-        end_load(sim, index);
-        return;
-    }
-    push(sim, index,
-         sim->now_ms + config->load_most_ms / 2 +
-             (int64_t)rng_below(&sim->rng, (uint64_t)config->load_most_ms / 2));
+    state->load_began_ms = sim->now_ms;
+    state->load_ms = state->next_load_ms;
+    state->next_load_ms = 0;
+    if (state->load_ms == 0 && config->load_most_ms != 0)
+        state->load_ms =
+            config->load_most_ms / 2 +
+            (int64_t)rng_below(&sim->rng, (uint64_t)config->load_most_ms / 2);
+    continue_load(sim, index);
+}
+
+void
+sim_start_slowly(struct sim *sim, uint32_t node, int64_t load_ms)
+{
+    ASSERT(sim->config.log != NULL && load_ms > 0);
+    state_of(sim, node)->next_load_ms = load_ms;
+    sim_start(sim, node);
 }
 
 void

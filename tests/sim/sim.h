@@ -159,6 +159,8 @@ sim_run_for(struct sim *sim, int64_t ms)
 
 /* A node that is down starts with the files it saved and no memory. */
 void sim_start(struct sim *sim, uint32_t node);
+/* The same, but it takes `load_ms` to read its log, at an even pace. */
+void sim_start_slowly(struct sim *sim, uint32_t node, int64_t load_ms);
 /* Its memory is lost. silent: nobody is told (the host is gone, its disk keeps
  * what was synced); else its connections are reset at once, and what was
  * written to the log is in the kernel's hands. */

@@ -67,6 +67,23 @@ CASE(ring_load, who_loads_has_others_run_commands)
     sim_free(sim);
 }
 
+CASE(ring_load, a_load_can_last_for_minutes)
+{
+    struct sim *sim = ring_with_logs(&STRICT, 3, 407, &slow_log);
+
+    set_keys(sim, 0, 40, "old");
+    sim_exit(sim, 2);
+    sim_start_slowly(sim, 2, 120 * 1000);
+    (void)sim_run_for(sim, 60 * 1000 + 500);
+    cr_assert(strstr(sim_call(sim, 2, "INFO persistence"),
+                     "\nloading_loaded_perc:50.00"));
+    set_keys(sim, 0, 40, "new");
+    (void)sim_run_for(sim, 60 * 1000);
+    is_equal(sim, 3);
+    has_keys(sim, 2, 40, "new");
+    sim_free(sim);
+}
+
 /* Without request numbers, only one write to a key may be under way. */
 CASE(ring_load, a_departed_clients_writes_are_forwarded_one_by_one)
 {

@@ -11,6 +11,8 @@
 enum {
     COMPRESSED_BYTES_MIN = 64,
     SAVED_BYTES_MIN = 16,
+    FAILURES_PER_SKIP = 32,
+    SKIPS_MAX = 15,
     INT_32_DIGITS_MAX = 11
 };
 
@@ -69,18 +71,31 @@ put_integer(struct rdb_output *output, struct bytes text)
     return true;
 }
 
+/* LZF takes longest on strings that it cannot shrink. After a long run of
+ * those, only some of that size are tried, until one shrinks. A run must be
+ * long, so that few of the compressible strings are missed. */
 static bool
 put_compressed(struct rdb_output *output, struct bytes text)
 {
     struct buf packed = {0};
+    struct rdb_backoff *backoff;
     bool is_smaller;
 
-    if (!output->compresses || text.size < COMPRESSED_BYTES_MIN ||
+    if (!output->compresses || text.size < COMPRESSED_BYTES_MIN) return false;
+    backoff = &output->backoffs[min_u64(
+        63 - (uint64_t)__builtin_clzll(text.size / COMPRESSED_BYTES_MIN),
+        ARRAY_LEN(output->backoffs) - 1)];
+    if (backoff->skipped++ < backoff->failures / FAILURES_PER_SKIP ||
         buf_reserve(&packed, text.size) != ERR_OK)
         return false;
     packed.used = lzf_compress(text.data, (unsigned)text.size, packed.data,
                                (unsigned)text.size - SAVED_BYTES_MIN);
     is_smaller = packed.used > 0;
+    *backoff = (struct rdb_backoff){
+        .failures = is_smaller ? 0
+                               : (uint16_t)min_u64(backoff->failures + 1U,
+                                                   (uint64_t)SKIPS_MAX *
+                                                       FAILURES_PER_SKIP)};
     if (is_smaller) {
         rdb_output_little(output, RDB_STRING_LZF, 1);
         rdb_output_length(output, packed.used);

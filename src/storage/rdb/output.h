@@ -13,6 +13,10 @@ struct rdb_output {
     struct buf buf;
     bool compresses; /* LZF needs a large stack: not for worker threads */
     bool has_failed; /* out of memory; the contents are useless */
+    /* Of compression, for each doubling of a string's size. */
+    struct rdb_backoff {
+        uint16_t failures, skipped;
+    } backoffs[12];
 };
 
 void rdb_output_raw(struct rdb_output *output, struct bytes data);

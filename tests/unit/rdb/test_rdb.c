@@ -2,6 +2,7 @@
  * Encodings that no current server writes, damage, and lack of memory. The
  * files of real servers are read in tests/system/test_migration.py.
  */
+#include "base/hash.h"
 #include "storage/rdb/crc64.h"
 #include "storage/rdb/format.h"
 #include "storage/rdb/reader.h"
@@ -57,6 +58,51 @@ CASE(rdb, the_checksum_has_its_check_value)
     uint64_t crc = crc64_update(0, BYTES_LIT("1234"));
 
     cr_assert(crc64_update(crc, BYTES_LIT("56789")) == 0xe9c6d914c4b8d9ca);
+}
+
+CASE(rdb, the_checksum_of_words_equals_that_of_bytes)
+{
+    char data[4099];
+    uint64_t crc = 0;
+
+    for (size_t i = 0; i < sizeof(data); i++) {
+        data[i] = (char)hash_mix(i + 1, 1);
+        crc = crc64_update(crc, bytes_of(data + i, 1));
+        cr_assert(crc64_update(0, bytes_of(data, i + 1)) == crc);
+    }
+}
+
+/* Return how many of `count` strings were compressed. */
+static uint32_t
+write_strings(struct rdb_output *output, uint32_t count, size_t size,
+              bool is_random)
+{
+    uint32_t compressed = 0;
+    char text[512] = {0};
+
+    for (size_t i = 0; is_random && i < size; i++)
+        text[i] = (char)(hash_mix(i + 1, 1) >> 24);
+    for (uint32_t i = 0; i < count; i++) {
+        output->buf.used = 0;
+        rdb_output_string(output, bytes_of(text, size));
+        compressed += output->buf.used < size;
+    }
+    return compressed;
+}
+
+CASE(rdb, only_a_long_run_of_random_strings_pauses_compression)
+{
+    struct rdb_output output = {.compresses = true};
+
+    for (uint32_t i = 0; i < 50; i++) {
+        cr_assert(write_strings(&output, 20, 100, true) == 0);
+        cr_assert(write_strings(&output, 1, 100, false) == 1);
+    }
+    (void)write_strings(&output, 100000, 100, true);
+    cr_assert(write_strings(&output, 1, 500, false) == 1);
+    cr_assert(write_strings(&output, 16, 100, false) < 16);
+    cr_assert(write_strings(&output, 100, 100, false) == 100);
+    buf_deinit(&output.buf);
 }
 
 /* clang-format off */

@@ -208,7 +208,7 @@ download_all(struct backup_job *job, struct snapshot *snapshot)
 /* Without `frames`, only scan the segments for the prefix. */
 static enum extract_result
 read_segments(struct backup_job *job, struct snapshot *snapshot,
-              struct frame_file *frames)
+              struct frame_parts *frames)
 {
     enum extract_result result = EXTRACT_OK;
 
@@ -233,7 +233,7 @@ read_segments(struct backup_job *job, struct snapshot *snapshot,
         } else {
             result = extract_frames(&snapshot->prefix, segment->id,
                                     bytes_of(memory, segment->bytes),
-                                    job->node->slots, frame_file_add, frames);
+                                    job->node->slots, frame_parts_add, frames);
         }
         (void)munmap(memory, segment->bytes);
         job->done += segment->bytes;
@@ -245,7 +245,7 @@ read_segments(struct backup_job *job, struct snapshot *snapshot,
 
 /* The node was running, so its log must count up to the end. */
 static enum extract_result
-choose_frames(struct backup_job *job, struct frame_file *frames)
+choose_frames(struct backup_job *job, struct frame_parts *frames)
 {
     struct snapshot snapshot = {0};
     enum extract_result result = download_all(job, &snapshot)
@@ -254,6 +254,7 @@ choose_frames(struct backup_job *job, struct frame_file *frames)
 
     if (result == EXTRACT_OK) {
         log_prefix_finish(&snapshot.prefix);
+        frame_parts_init(frames, &job->frames, job->total);
         result = snapshot.prefix.cut >= snapshot.end
                      ? read_segments(job, &snapshot, frames)
                      : EXTRACT_DAMAGED;
@@ -267,7 +268,7 @@ choose_frames(struct backup_job *job, struct frame_file *frames)
 static bool
 convert(struct backup_job *job, struct cut_node *node)
 {
-    struct frame_file frames = {.job = &job->frames};
+    struct frame_parts frames = {0};
     enum extract_result result;
 
     job->node = node;
@@ -276,8 +277,8 @@ convert(struct backup_job *job, struct cut_node *node)
     result = choose_frames(job, &frames);
     job->done = 0;
     job->total = frames.bytes;
-    if (result == EXTRACT_OK) result = frame_file_replay(&frames);
-    frame_file_close(&frames);
+    if (result == EXTRACT_OK) result = frame_parts_replay(&frames);
+    frame_parts_close(&frames);
     job->nodes_done++;
     if (result == EXTRACT_NO_MEMORY) return failure_no_memory(&job->failure);
     return result == EXTRACT_OK ||

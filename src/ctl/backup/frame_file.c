@@ -11,7 +11,7 @@
 
 enum {
     REPLAY_BYTES = 32 * 1024 * 1024, /* of frames in one store */
-    PARTS_MAX = 64,
+    BUFFER_BYTES = 32 * 1024,
     DEPTH_MAX = 12,
 };
 
@@ -47,18 +47,20 @@ frame_job_open_file(const struct frame_job *job)
     return NULL;
 }
 
-bool
-frame_file_add(void *context, const struct log_frame *frame)
+static bool
+append(const struct frame_job *job, struct frame_file *file,
+       const struct log_frame *frame)
 {
-    struct frame_file *file = context;
     const struct head head = {(uint32_t)frame->payload.size, frame->slot,
                               frame->kind, frame->flags};
     uint64_t hash;
 
     if (file->stream == NULL) {
-        file->stream = frame_job_open_file(file->job);
-        file->slot = frame->slot;
+        file->stream = frame_job_open_file(job);
         if (file->stream == NULL) return false;
+        file->slot = frame->slot;
+        file->buffer = mem_must(BUFFER_BYTES);
+        (void)setvbuf(file->stream, file->buffer, _IOFBF, BUFFER_BYTES);
     }
     file->has_other_slots |= frame->slot != file->slot;
     if (!file->has_other_keys && extract_key_hash(frame, &hash)) {
@@ -67,22 +69,23 @@ frame_file_add(void *context, const struct log_frame *frame)
         file->key_hash = hash;
     }
     file->bytes += sizeof(head) + head.bytes;
-    return (fwrite(&head, sizeof(head), 1, file->stream) == 1 &&
-            (head.bytes == 0 ||
-             fwrite(frame->payload.data, head.bytes, 1, file->stream) == 1)) ||
-           frame_job_fail(file->job);
+    return (fwrite_unlocked(&head, sizeof(head), 1, file->stream) == 1 &&
+            (head.bytes == 0 || fwrite_unlocked(frame->payload.data, head.bytes,
+                                                1, file->stream) == 1)) ||
+           frame_job_fail(job);
 }
 
-void
-frame_file_close(struct frame_file *file)
+static void
+close_file(struct frame_file *file)
 {
     if (file->stream != NULL) (void)fclose(file->stream);
-    file->stream = NULL;
+    mem_free(file->buffer);
+    *file = (struct frame_file){0};
 }
 
 /* Visit all frames, and close the file. */
 static bool
-consume(struct frame_file *file,
+consume(const struct frame_job *job, struct frame_file *file,
         bool (*visit)(void *context, const struct log_frame *frame),
         void *context)
 {
@@ -92,7 +95,7 @@ consume(struct frame_file *file,
 
     for (uint64_t at = 0; is_ok && at < file->bytes;) {
         errno = EIO;
-        if (fread(&head, sizeof(head), 1, file->stream) != 1) {
+        if (fread_unlocked(&head, sizeof(head), 1, file->stream) != 1) {
             is_ok = false;
             break;
         }
@@ -100,16 +103,16 @@ consume(struct frame_file *file,
             payload.room = head.bytes + (size_t)1;
             payload.data = mem_must_array(payload.data, payload.room, 1);
         }
-        is_ok =
-            fread(payload.data, 1, head.bytes, file->stream) == head.bytes &&
-            visit(context,
-                  &(struct log_frame){head.slot, head.kind, head.flags,
-                                      bytes_of(payload.data, head.bytes)});
+        is_ok = fread_unlocked(payload.data, 1, head.bytes, file->stream) ==
+                    head.bytes &&
+                visit(context,
+                      &(struct log_frame){head.slot, head.kind, head.flags,
+                                          bytes_of(payload.data, head.bytes)});
         at += sizeof(head) + head.bytes;
     }
-    if (!is_ok) (void)frame_job_fail(file->job);
+    if (!is_ok) (void)frame_job_fail(job);
     buf_deinit(&payload);
-    frame_file_close(file);
+    close_file(file);
     return is_ok;
 }
 
@@ -132,93 +135,102 @@ apply(void *context, const struct log_frame *frame)
 }
 
 static enum extract_result
-replay_whole(struct frame_file *file)
+replay_whole(const struct frame_job *job, struct frame_file *file)
 {
-    struct replay replay = {.job = file->job};
+    struct replay replay = {.job = job};
     enum extract_result result = EXTRACT_STOPPED;
 
-    extract_init(&replay.extract, file->job->is_of_ring, file->job->wall_ms);
-    if (consume(file, apply, &replay))
-        result = extract_keys(&replay.extract, &file->job->visitor);
+    extract_init(&replay.extract, job->is_of_ring, job->wall_ms);
+    if (consume(job, file, apply, &replay))
+        result = extract_keys(&replay.extract, &job->visitor);
     extract_deinit(&replay.extract);
     return result;
 }
 
 /* ---- Dividing ---- */
 
-struct division {
-    struct frame_file *parts;
-    uint32_t count, depth;
-    bool is_by_key;
-};
-
-static bool
-distribute(void *context, const struct log_frame *frame)
+void
+frame_parts_init(struct frame_parts *parts, const struct frame_job *job,
+                 uint64_t bytes)
 {
-    const struct division *division = context;
-    const struct frame_job *job = division->parts->job;
+    *parts = (struct frame_parts){
+        .job = job,
+        .count = (uint32_t)min_u64(max_u64(2 * bytes / REPLAY_BYTES, 1),
+                                   FRAME_PARTS_MAX),
+    };
+}
+
+void
+frame_parts_close(struct frame_parts *parts)
+{
+    for (uint32_t i = 0; i < parts->count; i++)
+        close_file(&parts->files[i]);
+}
+
+bool
+frame_parts_add(void *context, const struct log_frame *frame)
+{
+    struct frame_parts *parts = context;
     uint64_t hash = frame->slot;
 
-    job->progress(job->visitor.context, 0);
-    if (!division->is_by_key || extract_key_hash(frame, &hash)) {
-        hash = hash_mix(hash + 1, division->depth + 1) >> 16;
-        return frame_file_add(&division->parts[hash % division->count], frame);
+    parts->bytes += sizeof(struct head) + frame->payload.size;
+    if (!parts->is_by_key || extract_key_hash(frame, &hash)) {
+        hash = hash_mix(hash + 1, parts->depth + 1) >> 16;
+        return append(parts->job, &parts->files[hash % parts->count], frame);
     }
-    for (uint32_t i = 0; i < division->count; i++) {
-        if (!frame_file_add(&division->parts[i], frame)) return false;
+    for (uint32_t i = 0; i < parts->count; i++) {
+        if (!append(parts->job, &parts->files[i], frame)) return false;
     }
     return true;
 }
 
-struct pending {
-    struct frame_file file;
-    uint32_t depth;
-};
-
-/* Replace a file by its parts, on the stack of files to replay. */
 static bool
-divide(struct pending *whole, struct buf *stack)
+add_again(void *context, const struct log_frame *frame)
 {
-    struct frame_file parts[PARTS_MAX];
-    struct division division = {
-        .parts = parts,
-        .count =
-            (uint32_t)min_u64(2 * whole->file.bytes / REPLAY_BYTES, PARTS_MAX),
-        .depth = whole->depth,
-        .is_by_key = !whole->file.has_other_slots,
-    };
-    bool is_ok;
+    const struct frame_parts *parts = context;
 
-    for (uint32_t i = 0; i < PARTS_MAX; i++)
-        parts[i] = (struct frame_file){.job = whole->file.job};
-    is_ok = consume(&whole->file, distribute, &division);
-    for (uint32_t i = 0; i < division.count; i++)
-        buf_must_add(stack, &(struct pending){parts[i], whole->depth + 1},
-                     sizeof(struct pending));
-    return is_ok;
+    parts->job->progress(parts->job->visitor.context, 0);
+    return frame_parts_add(context, frame);
+}
+
+/* Move a file's frames into new parts. */
+static bool
+divide(const struct frame_parts *parent, struct frame_file *file,
+       struct frame_parts *parts)
+{
+    frame_parts_init(parts, parent->job, file->bytes);
+    parts->depth = parent->depth + 1;
+    parts->is_by_key = !file->has_other_slots;
+    return consume(parent->job, file, add_again, parts);
 }
 
 enum extract_result
-frame_file_replay(struct frame_file *file)
+frame_parts_replay(struct frame_parts *parts)
 {
+    struct frame_parts *stack =
+        mem_must_array(NULL, DEPTH_MAX + 1, sizeof(*stack));
     enum extract_result result = EXTRACT_OK;
-    struct pending next = {*file, 0};
-    struct buf stack = {0};
 
-    file->stream = NULL;
-    buf_must_add(&stack, &next, sizeof(next));
-    while (stack.used > 0) {
-        stack.used -= sizeof(next);
-        memcpy(&next, stack.data + stack.used, sizeof(next));
-        if (result != EXTRACT_OK || next.file.stream == NULL) {
-            frame_file_close(&next.file);
-        } else if (next.file.bytes <= REPLAY_BYTES ||
-                   !next.file.has_other_keys || next.depth == DEPTH_MAX) {
-            result = replay_whole(&next.file);
-        } else if (!divide(&next, &stack)) {
+    stack[0] = *parts;
+    parts->count = 0;
+    for (uint32_t used = 1; used > 0;) {
+        struct frame_parts *top = &stack[used - 1];
+        struct frame_file *file;
+
+        if (top->count == 0) {
+            used--;
+            continue;
+        }
+        file = &top->files[--top->count];
+        if (result != EXTRACT_OK || file->stream == NULL) {
+            close_file(file);
+        } else if (file->bytes <= REPLAY_BYTES || !file->has_other_keys ||
+                   top->depth == DEPTH_MAX) {
+            result = replay_whole(top->job, file);
+        } else if (!divide(top, file, &stack[used++])) {
             result = EXTRACT_STOPPED;
         }
     }
-    buf_deinit(&stack);
+    mem_free(stack);
     return result;
 }

@@ -126,20 +126,29 @@ class Runner:
             else:
                 self.keys[test] = self.passes.key_of(
                     test, self.environment_of(test))
-        jobs = list(schedule.jobs_of(list(self.keys), SOURCE))
-        if self.options.serial:
-            self.run_jobs(jobs, 1, 1)
-        else:
-            servers, compute = ([job for job in jobs
-                                 if kind_of(job.tests[0]) == kind]
-                                for kind in KINDS)
-            with ThreadPoolExecutor() as pool:
-                other = pool.submit(self.run_jobs, compute, JOBS, JOBS)
-                self.run_jobs(servers, JOBS + 2, 4 * JOBS)
-                other.result()
+        with ThreadPoolExecutor() as pool:
+            work = pool.submit(self.run_tests, list(self.keys))
+            # The kernel may give a signal to any thread. Python handles it
+            # only in this one, and only once this one wakes.
+            while wait([work], 0.2).not_done:
+                pass
+            work.result()
         if self.is_interrupted:
             self.record([results.Case("failed", "interrupted")])
         return self.cases
+
+    def run_tests(self, tests):
+        jobs = list(schedule.jobs_of(tests, SOURCE))
+        if self.options.serial:
+            self.run_jobs(jobs, 1, 1)
+            return
+        servers, compute = ([job for job in jobs
+                             if kind_of(job.tests[0]) == kind]
+                            for kind in KINDS)
+        with ThreadPoolExecutor() as pool:
+            other = pool.submit(self.run_jobs, compute, JOBS, JOBS)
+            self.run_jobs(servers, JOBS + 2, 4 * JOBS)
+            other.result()
 
     def run_jobs(self, jobs, usual, most):
         """Run `usual` jobs at once, or up to `most` while a core is idle."""

@@ -102,6 +102,25 @@ def test_resume_after_an_interruption_and_a_change(runner, tmp_path):
         assert take_trace(tmp_path) == repeated
 
 
+def test_a_signal_to_any_thread_interrupts(runner, tmp_path):
+    """A signal for a thread's id is for its process, but that thread gets it."""
+    write_script(tmp_path / "test", """#!/bin/sh
+        runner=$(cut -d' ' -f4 /proc/$PPID/stat)
+        sleep 0.5
+        kill $(ls /proc/$runner/task | grep -vx $runner | head -n 1)
+        sleep 600""")
+    assert runner("--serial", "test") == (1, "0 passed, 1 failed, 0 skipped")
+
+
+def test_tests_inherit_no_ignored_signal(tmp_path):
+    """nohup and a script's background jobs ignore these."""
+    write_script(tmp_path / "test", """#!/bin/sh
+        grep 'SigIgn:.*0$' /proc/$$/status""")
+    done = run("sh", "-c", 'trap "" HUP INT QUIT; exec "$0" test',
+               TOP / "tests/run", cwd=tmp_path, env={"PATH": os.environ["PATH"]})
+    assert done.returncode == 0, done.stdout
+
+
 @pytest.mark.ci
 def test_resume_in_a_longer_gate(runner, tmp_path):
     file = "tests/system/test_a.py"

@@ -18,7 +18,11 @@ from . import results, resume, schedule
 SOURCE = Path(os.environ.get("KULA_TOP_SRCDIR", ".")).resolve()
 BUILD = Path(os.environ.get("KULA_TOP_BUILDDIR", ".")).resolve()
 LOGS = BUILD / "tests/logs"
-JOBS = int(os.environ.get("KULA_TEST_JOBS", len(os.sched_getaffinity(0))))
+JOBS = int(os.environ.get("KULA_TEST_JOBS") or subprocess.check_output(
+    Path(__file__).resolve().parents[2] / "utils/cores"))
+# Under a CPU quota, the host's idle cores are of no use.
+MOST_SERVER_JOBS = (4 * JOBS if JOBS >= len(os.sched_getaffinity(0))
+                    else JOBS + 2)
 KINDS = ("servers", "compute")
 PYTEST_SELECTED_NOTHING = 5
 COMPAT_PORTS = 6
@@ -41,6 +45,7 @@ ENVIRONMENT = {
     "CRITERION_JOBS": "1",
     **os.environ,
     "KULA_TEST_PRINT_CPU": "1",
+    "KULA_TEST_JOBS": str(JOBS),
     "LC_ALL": "C",
     "KULA_TOP_SRCDIR": str(SOURCE),
     "KULA_TOP_BUILDDIR": str(BUILD),
@@ -147,7 +152,7 @@ class Runner:
                             for kind in KINDS)
         with ThreadPoolExecutor() as pool:
             other = pool.submit(self.run_jobs, compute, JOBS, JOBS)
-            self.run_jobs(servers, JOBS + 2, 4 * JOBS)
+            self.run_jobs(servers, JOBS + 2, MOST_SERVER_JOBS)
             other.result()
 
     def run_jobs(self, jobs, usual, most):

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from conda_forge import find_programs
-from harness import TOP, run
+from harness import SERVER, TOP, free_port, run
 
 
 def write_script(path, text):
@@ -103,7 +103,7 @@ def test_resume_after_an_interruption_and_a_change(runner, tmp_path):
 
 
 def test_a_signal_to_any_thread_interrupts(runner, tmp_path):
-    """A signal for a thread's id is for its process, but that thread gets it."""
+    """kill with a thread's id signals the process, through that thread."""
     write_script(tmp_path / "test", """#!/bin/sh
         runner=$(cut -d' ' -f4 /proc/$PPID/stat)
         sleep 0.5
@@ -117,7 +117,7 @@ def test_tests_inherit_no_ignored_signal(tmp_path):
     write_script(tmp_path / "test", """#!/bin/sh
         grep 'SigIgn:.*0$' /proc/$$/status""")
     done = run("sh", "-c", 'trap "" HUP INT QUIT; exec "$0" test',
-               TOP / "tests/run", cwd=tmp_path, env={"PATH": os.environ["PATH"]})
+               TOP / "tests/run", cwd=tmp_path, env={"PATH": os.defpath})
     assert done.returncode == 0, done.stdout
 
 
@@ -140,6 +140,59 @@ def test_slow(): trace("slow"); sum(range(10 ** 7))""")
     assert take_trace(tmp_path) == ["quick", "flaky", "flaky", "slow"]
     cpu_of_slow = (tmp_path / "all").read_text().split()[-1]
     assert float(cpu_of_slow) > 0
+
+
+@pytest.mark.parametrize("membership, files, cores", [
+    ("0::/", {"cpu.max": "max 100000"}, 64),
+    ("0::/", {"cpu.max": "150000 100000"}, 2),
+    ("0::/", {"cpu.max": "9900000 100000"}, 64),
+    ("0::/a/b", {"a/cpu.max": "1000 100000", "a/b/cpu.max": "8000 1000"}, 1),
+    ("0::/a", {"b/cpu.max": "1000 100000", "cpu.max": "1 0"}, 64),
+    ("3:cpuset:/\n2:cpu,cpuacct:/docker/unseen",
+     {"cpu,cpuacct/cpu.cfs_quota_us": "300000",
+      "cpu,cpuacct/cpu.cfs_period_us": "100000"}, 3),
+    ("1:cpu:/", {"cpu/cpu.cfs_quota_us": "-1",
+                 "cpu/cpu.cfs_period_us": "100000"}, 64)])
+def test_a_cpu_quota_limits_the_cores(tmp_path, membership, files, cores):
+    for name, text in {**files, "self": membership,
+                       "nproc": "#!/bin/sh\necho 64"}.items():
+        write_script(tmp_path / name, text)
+    done = run(TOP / "utils/cores", tmp_path / "self", tmp_path,
+               env={"PATH": f"{tmp_path}:{os.defpath}"})
+    assert (done.stdout, done.stderr) == (f"{cores}\n", "")
+
+
+@pytest.mark.ci
+def test_one_usable_core_runs_three_server_jobs(runner, tmp_path):
+    write_script(tmp_path / "bin/nproc", "#!/bin/sh\necho 1")
+    for name in "abcd":
+        write_script(tmp_path / name, """#!/bin/sh
+            echo +$KULA_TEST_JOBS >>tests/logs/trace
+            until [ $(grep -c + tests/logs/trace) -ge 3 ]; do sleep 0.1; done
+            sleep 0.2
+            echo - >>tests/logs/trace""")
+    runner(*"abcd", PATH=f"{tmp_path}/bin:{os.environ['PATH']}")
+    trace = take_trace(tmp_path)
+    assert trace[:3] == ["+1"] * 3 and trace.count("+1") == 4
+    # With one real core, a fourth may start while it is idle.
+    assert trace[3] == "-" or len(os.sched_getaffinity(0)) == 1
+
+
+@pytest.mark.skipif(not shutil.which("redis-cli"), reason="needs redis-cli")
+def test_an_interrupted_npm_ci_is_repeated(tmp_path):
+    modules = tmp_path / "redis-compat/node/node_modules"
+    (modules / "redis-5").mkdir(parents=True)
+    write_script(tmp_path / "bin/npm",
+                 "#!/bin/sh\necho ci >>node_modules/whole")
+    write_script(tmp_path / "bin/node", f"""#!/bin/sh
+        [ -e '{modules}/whole' ] && echo '1 passed, 0 failed'""")
+    for _ in range(2):
+        done = run(TOP / "redis-compat/run-clients", "redis-5", env={
+            "PATH": f"{tmp_path}/bin:{os.environ['PATH']}",
+            "KULA_TOP_BUILDDIR": tmp_path, "KULA_SERVER": SERVER,
+            "KULA_PORTS": str(free_port(6))})
+        assert done.returncode == 0, done.stdout + done.stderr
+        assert (modules / "whole").read_text() == "ci\n"
 
 
 @pytest.mark.full

@@ -244,7 +244,7 @@ op_outbox_has_arrived(struct coord *coord, struct op *op,
         op->outbox.used = 0;
     }
     if ((op->place != NULL && !lanes_has_sent(op->place, worker, receipt)) ||
-        !hub_has_arrived(hub, worker, receipt, HUB_WAIT_ALL))
+        !hub_has_arrived(hub, worker, receipt, HUB_WAIT_HEALTHY))
         return false;
     if (op->place != NULL) leave_place(op);
     return true;

@@ -41,9 +41,9 @@ sender_must_wait(const struct cmd_call *call)
     if (!may_publish_in_log(coord, call->client->quorum) ||
         !order_rule_is_chain(coord, call->client) ||
         hub_has_arrived(call->env->shared->hub, call->env->worker,
-                        &sender->receipt, HUB_WAIT_ALL))
+                        &sender->receipt, HUB_WAIT_HEALTHY))
         return false;
-    sender->wait = HUB_WAIT_ALL;
+    sender->wait = HUB_WAIT_HEALTHY;
     return true;
 }
 

@@ -135,7 +135,7 @@ def test_a_write_that_changes_nothing_invalidates_nothing(start_ring):
         client.set("key", 1)
         data = receive(listener)["data"]
         assert data == ["key"] or any(
-            each.info("stats")["pubsub_feeds_lost"] for each in ring)
+            each.info("stats")["pubsub_feeds_interrupted"] for each in ring)
         client.execute_command("CLIENT TRACKING OFF")
         listener.close()
         for other in ring:
@@ -147,12 +147,12 @@ def test_subscriptions_survive_a_partition(start_ring):
     ring = start_ring(5, relay=True)
     listener = subscribe(ring[0], "news")
     ring.partition(ring[:2])
-    wait_for(lambda: ring[0].info("stats")["pubsub_feeds_lost"] >= 3)
-    assert ring[4].call("PUBLISH", "news", "lost") == 0
+    wait_for(lambda: ring[0].info("stats")["pubsub_feeds_interrupted"] >= 3)
+    assert ring[4].call("PUBLISH", "news", "late") == 0
     ring.heal()
     wait_for(lambda: ring[4].call("PUBSUB NUMSUB", "news") == [("news", 1)])
     assert ring[4].call("PUBLISH", "news", "healed") == 1
-    assert receive(listener)["data"] == "healed"
+    assert [receive(listener)["data"] for _ in range(2)] == ["late", "healed"]
 
 
 @pytest.mark.full
@@ -162,7 +162,7 @@ def test_a_write_from_a_partition_invalidates_when_it_merges(start_ring):
     _, listener = tracked_client(ring[0], ring[0], "BCAST")
     ring.partition(ring[3:])
     for node in ring[3:]:
-        wait_for(lambda: node.info("stats")["pubsub_feeds_lost"] >= 1)
+        wait_for(lambda: node.info("stats")["pubsub_feeds_interrupted"] >= 1)
     names = {f"key{i}" for i in range(50)}
     for name in names:
         wait_for(lambda: ring[4].call("SET", name, "new"))

@@ -147,7 +147,7 @@ sequences_close(struct coord *coord, struct op *op, bool is_void)
     /* It keeps them while an earlier reply waits for its messages. */
     if (is_void && request->sequence > sequences->answered + 1 &&
         sequences->reply_bytes >= LARGE_BYTES &&
-        coord_now(coord) < sequences->large_ms + FEED_LEASE_MS)
+        coord_now(coord) < sequences->large_ms + FEED_SILENCE_MS)
         waits_stop_timeout(op, WAIT_REFUSED, coord_now(coord));
     while (sequences->answered < sequences->last &&
            request_at(sequences, sequences->answered + 1)->users == 0)

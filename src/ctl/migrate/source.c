@@ -181,7 +181,9 @@ note_state(struct source *source, const redisReply *status,
     uint64_t before = source->state;
     bool has_restarted = false;
 
-    source->state = hash_plain(value_info(info, "pubsub_feeds_lost"));
+    source->state =
+        hash_mix(hash_plain(value_info(info, "pubsub_feeds_lost")),
+                 hash_plain(value_info(info, "pubsub_feeds_interrupted")));
     for (size_t i = 0; i < value_count(rows); i++) {
         const redisReply *row = value_at(rows, i);
 

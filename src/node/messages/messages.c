@@ -6,6 +6,7 @@
  */
 #include "node/messages/messages.h"
 
+#include "base/feature_level.h"
 #include "base/memory.h"
 #include "cluster/replication/host/sets.h"
 #include "node/inside.h"
@@ -428,6 +429,12 @@ is_joining(const struct worker *worker)
            worker->bus->peer_count + worker->bus->seed_count > 0;
 }
 
+static bool
+is_mixed(const struct worker *worker)
+{
+    return !cmd_has_level(worker->env->shared, FEATURE_LEVEL_10);
+}
+
 static void
 report_members(struct worker *worker)
 {
@@ -449,7 +456,7 @@ report_members(struct worker *worker)
     atomic_store(&worker->node->own_number, ring->view->self);
     hub_set_ring(hub_of(worker),
                  &(struct hub_ring){ring->view->self, is_joining(worker),
-                                    members, count},
+                                    members, count, is_mixed(worker)},
                  time_of(worker));
     mem_free(members);
 }
@@ -462,8 +469,8 @@ ship(struct worker *worker)
     const struct bus *bus = worker->bus;
 
     if (bus != NULL) {
-        uint64_t view =
-            ((uint64_t)bus->epoch + bus->roster) << 1 | is_joining(worker);
+        uint64_t view = ((uint64_t)bus->epoch + bus->roster) << 2 |
+                        (uint64_t)is_mixed(worker) << 1 | is_joining(worker);
 
         if (view != messages->ring_view) report_members(worker);
         messages->ring_view = view;

@@ -67,8 +67,10 @@ subscriber_add(struct cmd_env *env, struct client *client, enum topic_kind kind,
                                            &subscriber_of(env, client)->topics);
 
     if (interest == NULL) return false;
-    if (interest->count == 0 &&
-        !hub_subscribe(env->shared->hub, env->worker, kind, name)) {
+    if (interest->count == 0)
+        interest->mark =
+            hub_subscribe(env->shared->hub, env->worker, kind, name);
+    if (interest->mark == 0) {
         topics_remove(env->topics, interest);
         return false;
     }

@@ -3,7 +3,8 @@
  * do.
  *
  * Its interests are in its worker's table, env->topics, and are counted in the
- * hub. Only its worker touches it, except for `reader`, which is the hub's.
+ * hub. Their marks are their tickets. Only its worker touches it, except for
+ * `reader`, which is the hub's.
  */
 #ifndef REDIS_COMMAND_SUBSCRIBER_H
 #define REDIS_COMMAND_SUBSCRIBER_H

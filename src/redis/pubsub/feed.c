@@ -58,10 +58,9 @@ feed_restart(struct feed *feed, int64_t now_ms, uint64_t wall_us)
 }
 
 int64_t
-feed_expiry_ms(const struct feed *feed)
+feed_alive_ms(const struct feed *feed)
 {
-    return (feed->heard_ms < feed->acked_ms ? feed->heard_ms : feed->acked_ms) +
-           FEED_LEASE_MS;
+    return feed->heard_ms < feed->acked_ms ? feed->heard_ms : feed->acked_ms;
 }
 
 /* The own epoch stays, or two sides could restart each other for ever. */

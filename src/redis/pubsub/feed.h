@@ -21,15 +21,18 @@
 
 enum {
     FEED_HEARTBEAT_MS = 400,
-    FEED_LEASE_MS = 2000, /* without data, or without an ACK: give up */
+    /* Without data, or without an ACK, a feed is silent and finally ends. */
+    FEED_SILENCE_MS = 2000,
+    FEED_LEASE_MS = 30 * 1000,
     FEED_PACKET_BYTES = 64 * 1024,
     FEED_WINDOW_BYTES = 4 << 20, /* sent and not acknowledged */
 };
 
 enum feed_flag {
     FEED_ACK = 1,
-    FEED_GAP = 2,  /* in an ACK */
-    FEED_BUSY = 4, /* in an ACK: publishers are to wait */
+    FEED_GAP = 2,     /* in an ACK */
+    FEED_BUSY = 4,    /* in an ACK: publishers are to wait */
+    FEED_LAGGING = 8, /* with data: scripts have not waited for it */
 };
 
 struct feed_packet {
@@ -71,8 +74,8 @@ feed_backlog(const struct feed *feed)
     return feed->out.used - feed->out_at;
 }
 
-/* When the lease ends, unless the peer is heard. */
-int64_t feed_expiry_ms(const struct feed *feed);
+/* Return the last time by which both data and an ACK had come. */
+int64_t feed_alive_ms(const struct feed *feed);
 
 /* Call it first for each packet. Return true if the packet has a newer epoch:
  * both streams then start again from nothing. */

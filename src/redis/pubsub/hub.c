@@ -21,6 +21,7 @@ hub_new(uint32_t worker_count, const uint8_t hash_seed[32],
     hub->signals = signals;
     hub->worker_count = worker_count;
     hub->ticket = 1;
+    hub->ship_ms = INT64_MAX;
     topics_init(&hub->topics, &hub->key);
     topics_init(&hub->tracked, &hub->key);
     chain_init(&hub->peers);
@@ -121,19 +122,23 @@ change_interest(struct hub *hub, struct interest *interest, bool is_added)
     hub_route_update_listening(hub);
 }
 
-bool
+uint64_t
 hub_subscribe(struct hub *hub, uint32_t worker, enum topic_kind kind,
               struct bytes name)
 {
     struct interest *interest;
+    uint64_t ticket = 0;
 
     hub_activate(hub);
     lock_take(&hub->lock);
     interest =
         topics_add(&hub->topics, kind, name, &hub->workers[worker].interests);
-    if (interest != NULL) change_interest(hub, interest, true);
+    if (interest != NULL) {
+        change_interest(hub, interest, true);
+        ticket = ++hub->ticket;
+    }
     lock_drop(&hub->lock);
-    return interest != NULL;
+    return ticket;
 }
 
 void
@@ -294,7 +299,17 @@ hub_stats(struct hub *hub, struct hub_stats *stats)
     memcpy(stats->topics, hub->local_topics, sizeof(stats->topics));
     stats->topics[TOPIC_KEY] = hub->tracked.topic_counts[TOPIC_KEY];
     stats->tracked_items = hub->tracked.interest_counts[TOPIC_KEY];
+    stats->feeds_interrupted = hub->feeds_interrupted;
     stats->feeds_lost = hub->feeds_lost;
+    stats->loss_disconnections = hub->loss_disconnections;
+    lock_drop(&hub->lock);
+}
+
+void
+hub_note_disconnections(struct hub *hub, uint64_t count)
+{
+    lock_take(&hub->lock);
+    hub->loss_disconnections += count;
     lock_drop(&hub->lock);
 }
 
@@ -438,7 +453,8 @@ hub_take(struct hub *hub, uint32_t worker, struct buf *items)
 
     ASSERT(empty.used == 0);
     lock_take(&hub->lock);
-    if (from->has_overflowed && item_put(&from->queue, &flush))
+    if (from->has_overflowed && item_put(&from->queue, &flush) &&
+        loss_report_overflow(from))
         from->has_overflowed = false;
     *items = from->queue;
     from->queue = empty;

@@ -39,10 +39,10 @@ void hub_remove_client(struct hub *hub, const struct hub_client *client);
 struct hub_client *hub_find_client(struct hub *hub, uint64_t id,
                                    uint32_t worker);
 
-/* Count one more or one less subscriber of a worker. Return false if the table
- * is full. */
-bool hub_subscribe(struct hub *hub, uint32_t worker, enum topic_kind kind,
-                   struct bytes name);
+/* Count one more or one less subscriber of a worker. Return the subscription's
+ * ticket, for ITEM_LOSS, or 0 if the table is full. */
+uint64_t hub_subscribe(struct hub *hub, uint32_t worker, enum topic_kind kind,
+                       struct bytes name);
 void hub_unsubscribe(struct hub *hub, uint32_t worker, enum topic_kind kind,
                      struct bytes name);
 /* Return a ticket for everything sent so far, or 0 if there is no other node.
@@ -77,9 +77,11 @@ uint64_t hub_list(struct hub *hub, enum topic_kind kind, bool is_local,
 struct hub_stats {
     uint64_t topics[TOPIC_KINDS]; /* of this node's clients */
     uint64_t tracked_items;
-    uint64_t feeds_lost;
+    uint64_t feeds_interrupted, feeds_lost, loss_disconnections;
 };
 void hub_stats(struct hub *hub, struct hub_stats *stats);
+/* Count clients that were disconnected because of ITEM_LOSS. */
+void hub_note_disconnections(struct hub *hub, uint64_t count);
 
 /* ---- sending ---- */
 
@@ -91,8 +93,8 @@ struct hub_receipt {
 
 enum hub_wait {
     HUB_WAIT_NONE,
-    HUB_WAIT_PROMPT, /* for the nodes that are less than 100 ms behind */
-    HUB_WAIT_ALL,
+    HUB_WAIT_PROMPT,  /* for the nodes that are less than 100 ms behind */
+    HUB_WAIT_HEALTHY, /* for the reachable ones that do not lag by 400 ms */
 };
 
 /* Strike off the nodes that have the messages, or whose feed has ended. After
@@ -155,6 +157,9 @@ struct hub_ring {
     bool is_joining; /* the members are not known yet: nothing is confirmed */
     const struct hub_member *members; /* all others */
     uint32_t count;
+    /* Release 0.7 may be among them. It promises the order of a connection's
+     * messages, so scripts wait for every feed, and a silent feed ends. */
+    bool is_mixed;
 };
 
 void hub_set_ring(struct hub *hub, const struct hub_ring *ring,

@@ -1,6 +1,7 @@
 /*
  * The hub's feeds. A new feed starts with all of this node's interests and an
- * ITEM_SYNC. When a feed ends, the peer's interests go with it.
+ * ITEM_SYNC. Without a round trip it falls silent, but keeps its messages until
+ * its lease expires. loss.c deals with those that are discarded then.
  */
 #include "redis/pubsub/hub_state.h"
 
@@ -9,6 +10,7 @@
 enum {
     RETRY_MS = 20,    /* while there is no link */
     BUSY_POLL_MS = 2, /* while the peer is busy */
+    STALL_MS = 100,   /* hub_ship() is so late: this node has stalled */
 };
 
 /* ---- tickets ---- */
@@ -16,7 +18,7 @@ enum {
 static bool
 is_awaited(const struct hub_peer *peer)
 {
-    return hub_peer_is_present(peer) && !peer->is_late;
+    return hub_peer_is_present(peer) && !peer->is_late && !peer->is_overdue;
 }
 
 static void
@@ -34,7 +36,8 @@ update_signals(struct hub *hub)
         if (!is_awaited(peer)) continue;
         confirmed = min_u64(confirmed, peer->acked_ticket);
         is_synced &= peer->seen_ticket > 0;
-        lacks_subscribers |= peer->seen_ticket == 0 && peer->had_subscribers;
+        lacks_subscribers |= peer->seen_ticket == 0 &&
+                             !chain_is_empty(&peer->interests.interests);
     }
     hub->lacks_subscribers = lacks_subscribers;
     if (atomic_load(&hub->signals->is_synced) != is_synced)
@@ -46,20 +49,69 @@ update_signals(struct hub *hub)
     }
 }
 
-/* ---- starting and ending ---- */
+/* ---- silence ---- */
+
+static int64_t
+expiry_ms(const struct hub *hub, const struct hub_peer *peer)
+{
+    bool is_kept =
+        feed_is_open(&peer->feed) && !peer->is_closing && !hub->is_mixed;
+
+    return feed_alive_ms(&peer->feed) +
+           (is_kept ? FEED_LEASE_MS : FEED_SILENCE_MS);
+}
 
 static void
-forget(struct hub *hub, struct hub_peer *peer, bool was_open)
+begin_silence(struct hub *hub, struct hub_peer *peer, int64_t now_ms)
 {
-    if (peer->seen_ticket > 0)
-        peer->had_subscribers = !chain_is_empty(&peer->interests.interests);
-    topics_remove_holder(&hub->topics, &peer->interests);
-    hub_route_update_listening(hub);
+    peer->flush_ms = now_ms + FEED_SILENCE_MS;
+    peer->is_new = peer->is_heard = false;
+    hub->feeds_interrupted++;
+    hub_route_flush(hub, FLUSH_LOST, 0);
+    arrival_wake(hub);
+}
+
+static void
+end_silence(struct hub *hub, struct hub_peer *peer)
+{
+    const struct item flush = {.type = ITEM_FLUSH, .tag = FLUSH_MISSED};
+
+    peer->flush_ms = 0;
+    if (hub_route_is_tracking(&peer->interests))
+        hub_route_to_peer(hub, peer, &flush);
+}
+
+/* Tracking clients must not keep keys that a silent peer may be writing. Return
+ * when to look again. */
+static int64_t
+watch_silence(struct hub *hub, struct hub_peer *peer, int64_t now_ms)
+{
+    int64_t silence_ms = feed_alive_ms(&peer->feed) + FEED_SILENCE_MS;
+
+    if (now_ms < silence_ms) return silence_ms;
+    if (!hub_peer_is_silent(peer)) begin_silence(hub, peer, now_ms);
+    if (now_ms >= peer->flush_ms) {
+        if (peer->is_wanted) hub_route_flush(hub, FLUSH_MISSED, 0);
+        peer->flush_ms = now_ms + FEED_SILENCE_MS;
+    }
+    return peer->flush_ms;
+}
+
+/* ---- starting and ending ---- */
+
+/* `acked` is that of the feed that has ended. */
+static void
+forget(struct hub *hub, struct hub_peer *peer, bool was_open, uint64_t acked)
+{
+    if (was_open) loss_note_end(hub, peer, acked);
+    if (!peer->is_member) loss_drop_stale(hub, peer);
     peer->sent_ticket = peer->acked_ticket = peer->seen_ticket = 0;
     peer->is_broken = peer->is_busy = peer->is_closing = false;
-    arrival_confirm(hub, peer, UINT64_MAX);
+    arrival_reset(hub, peer);
+    hub->feeds_interrupted += was_open && !hub_peer_is_silent(peer);
     hub->feeds_lost += was_open;
-    if (was_open) hub_route_flush(hub, FLUSH_LOST);
+    peer->flush_ms = 0;
+    if (was_open) hub_route_flush(hub, FLUSH_LOST, 0);
 }
 
 static void
@@ -67,11 +119,11 @@ give_up(struct hub *hub, struct hub_peer *peer, struct hub_time time)
 {
     bool was_open = feed_is_open(&peer->feed);
 
-    forget(hub, peer, was_open);
+    forget(hub, peer, was_open, peer->feed.acked);
     peer->is_new = peer->is_heard = false;
     feed_restart(&peer->feed, time.now_ms, time.wall_us);
     /* It is alive, and may be writing keys that this node's clients read. */
-    if (!was_open) hub_route_flush(hub, FLUSH_MISSED);
+    if (!was_open) hub_route_flush(hub, FLUSH_MISSED, 0);
 }
 
 static void
@@ -80,7 +132,9 @@ write_snapshot(struct hub *hub, struct hub_peer *peer)
     struct chain *link;
     uint32_t kind;
 
+    peer->opened_ticket = atomic_load(&hub->signals->confirmed);
     peer->snapshot_bytes = TOPICS_BYTES_MAX;
+    loss_report(hub, peer);
     if (hub->setting.used > 0) {
         hub_route_to_peer(hub, peer,
                           &(struct item){.type = ITEM_SETTING,
@@ -121,17 +175,20 @@ set_reach(struct hub *hub, struct hub_peer *peer, enum hub_reach reach,
 {
     if (reach == peer->reach) return;
     if (peer->reach == HUB_REACHABLE) peer->is_heard = false;
-    if (reach == HUB_REACHABLE) peer->is_new = peer->is_late = false;
-    if (reach == HUB_REACHABLE)
-        hub->unheard_until_ms = time.now_ms + FEED_LEASE_MS;
+    if (reach == HUB_REACHABLE) {
+        peer->is_new = peer->is_late = peer->is_overdue = false;
+        peer->excused_ms = time.now_ms;
+        hub->unheard_until_ms = time.now_ms + FEED_SILENCE_MS;
+    }
     peer->reach = reach;
+    arrival_wake(hub);
 }
 
 void
 hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
 {
     const struct hub_member *members = ring->members;
-    uint8_t reaches[RING_NUMBERS] = {HUB_SILENT};
+    const struct hub_member *by_node[RING_NUMBERS] = {NULL};
     bool has_far_peer = false;
     struct chain *link;
     uint32_t i;
@@ -139,15 +196,21 @@ hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
     lock_take(&hub->lock);
     hub->self = ring->self;
     hub->is_joining = ring->is_joining;
+    hub->is_mixed = ring->is_mixed;
     for (i = 0; i < ring->count; i++) {
         add_peer(hub, members[i].node, time)->is_far = members[i].is_far;
-        reaches[members[i].node] = (uint8_t)members[i].reach;
+        by_node[members[i].node] = &members[i];
         has_far_peer |= members[i].is_far;
     }
     hub->has_far_peer = has_far_peer;
-    CHAIN_FOR(link, &hub->peers)
-        set_reach(hub, PEER_OF(link),
-                  (enum hub_reach)reaches[PEER_OF(link)->node], time);
+    CHAIN_FOR(link, &hub->peers) {
+        struct hub_peer *peer = PEER_OF(link);
+        const struct hub_member *member = by_node[peer->node];
+
+        peer->is_member = member != NULL;
+        set_reach(hub, peer, member != NULL ? member->reach : HUB_SILENT, time);
+        if (member == NULL) loss_drop_stale(hub, peer);
+    }
     update_signals(hub);
     hub_route_ship_soon(hub);
     lock_drop(&hub->lock);
@@ -201,24 +264,33 @@ pass_notice(struct hub *hub, struct hub_peer *peer, const struct item *notice)
 
 static void
 take_item(struct hub *hub, struct hub_peer *peer, const struct item *item,
-          struct hub_received *received)
+          uint8_t flags, struct hub_received *received)
 {
     const struct hub_route route = {
         .types = ITEM_BIT(ITEM_MESSAGE) | ITEM_BIT(ITEM_TENURE) |
                  ITEM_BIT(ITEM_INVALIDATE) | ITEM_BIT(ITEM_FLUSH),
         .is_local = true};
+    bool is_of_lane = item->type == ITEM_MESSAGE && item->number != 0;
     struct hub_sent sent = {0};
 
     if (hub->is_closed && item->type == ITEM_MESSAGE) return;
     /* After a freeze, a primary no longer waits for what the socket still
      * holds. Its client's next message may have come another way. */
-    if (peer->is_broken && item->type == ITEM_MESSAGE && item->number != 0) {
+    if (peer->is_broken && is_of_lane) {
         hub->dropped++;
         return;
     }
+    /* Its primary went on without this node, and was replaced meanwhile. */
+    if ((flags & FEED_LAGGING) && is_of_lane &&
+        hub_route_is_outdated(hub, item))
+        loss_note_outdated(hub, item);
     switch (item->type) {
     case ITEM_INTEREST: set_interest(hub, peer, item); break;
-    case ITEM_SYNC: peer->seen_ticket = item->number; break;
+    case ITEM_SYNC:
+        if (peer->seen_ticket == 0) loss_drop_stale(hub, peer);
+        peer->seen_ticket = item->number;
+        break;
+    case ITEM_LOSS: loss_receive(hub, peer, item); break;
     case ITEM_NOTICE: pass_notice(hub, peer, item); break;
     case ITEM_SETTING:
         if (item->data.size <= HUB_SETTING_BYTES_MAX)
@@ -240,7 +312,7 @@ on_data(struct hub *hub, struct hub_peer *peer,
     struct item item;
 
     while ((result = item_read(&rest, &item)) == ITEM_READ)
-        take_item(hub, peer, &item, received);
+        take_item(hub, peer, &item, packet->flags, received);
     if (result == ITEM_MALFORMED) {
         rest.size = 0;
         peer->is_broken = true;
@@ -251,7 +323,8 @@ on_data(struct hub *hub, struct hub_peer *peer,
     in->used = rest.size;
     ack.ticket = peer->seen_ticket;
     if (hub_route_has_full_queue(hub)) ack.flags |= FEED_BUSY;
-    received->ack = ack;
+    /* The peer must not take a dropped message for a delivered one. */
+    if (!peer->is_broken) received->ack = ack;
 }
 
 static void
@@ -262,17 +335,40 @@ on_ack(struct hub *hub, struct hub_peer *peer, const struct feed_packet *packet,
 
     if (!feed_on_ack(feed, packet, now_ms)) return;
     peer->is_closing = false; /* the notice may have been an earlier run's */
-    arrival_confirm(hub, peer, feed->acked);
+    arrival_confirm(hub, peer, now_ms);
     peer->is_busy = (packet->flags & FEED_BUSY) != 0;
     if (peer->is_busy) feed->heartbeat_ms = now_ms + BUSY_POLL_MS;
     if (peer->is_busy || feed->sent - feed->acked < feed_backlog(feed))
         hub_route_ship_soon(hub);
     if (packet->ticket <= peer->acked_ticket || packet->ticket > hub->ticket)
         return;
-    /* Until now it did not know that clients of this node track keys. */
-    if (peer->acked_ticket == 0) hub_route_flush(hub, FLUSH_MISSED);
+    /* Some clients may have begun to track keys without its knowledge. */
+    if (peer->acked_ticket == 0) {
+        hub_route_flush(hub, FLUSH_MISSED, 0);
+    } else if (peer->acked_ticket < atomic_load(&hub->signals->confirmed)) {
+        hub_route_flush(hub, FLUSH_MISSED, peer->acked_ticket + 1);
+    }
     peer->acked_ticket = packet->ticket;
     peer->is_late = false;
+}
+
+/* Bring the feed's state up to date for a packet that has come. */
+static void
+admit(struct hub *hub, struct hub_peer *peer, const struct feed_packet *packet,
+      int64_t now_ms)
+{
+    struct feed *feed = &peer->feed;
+    bool was_open = feed_is_open(feed);
+    uint64_t acked = feed->acked;
+
+    peer->is_broken |= was_open && now_ms >= expiry_ms(hub, peer);
+    /* The peer has restarted with its clock set back. */
+    peer->is_broken |=
+        hub_peer_is_silent(peer) && packet->epoch < feed->peer_epoch;
+    if (peer->is_broken) hub_route_ship_soon(hub);
+    if (!feed_adopt(feed, packet, now_ms)) return;
+    forget(hub, peer, was_open, acked);
+    write_snapshot(hub, peer);
 }
 
 void
@@ -281,23 +377,20 @@ hub_receive(struct hub *hub, uint32_t node, struct bytes payload,
 {
     struct feed_packet packet;
     struct hub_peer *peer;
-    bool was_open;
 
     *received = (struct hub_received){0};
     if (node >= RING_NUMBERS || !feed_packet_read(payload, &packet)) return;
     lock_take(&hub->lock);
     peer = add_peer(hub, node, time);
-    was_open = feed_is_open(&peer->feed);
-    peer->is_broken |= was_open && time.now_ms >= feed_expiry_ms(&peer->feed);
-    if (feed_adopt(&peer->feed, &packet, time.now_ms)) {
-        forget(hub, peer, was_open);
-        write_snapshot(hub, peer);
-    }
-    peer->is_heard |= feed_is_current(&peer->feed, &packet);
+    admit(hub, peer, &packet, time.now_ms);
     if (packet.flags & FEED_ACK) {
         on_ack(hub, peer, &packet, time.now_ms);
     } else {
         on_data(hub, peer, &packet, time.now_ms, received);
+    }
+    if (time.now_ms < feed_alive_ms(&peer->feed) + FEED_SILENCE_MS) {
+        if (hub_peer_is_silent(peer)) end_silence(hub, peer);
+        peer->is_heard |= feed_is_current(&peer->feed, &packet);
     }
     update_signals(hub);
     lock_drop(&hub->lock);
@@ -316,7 +409,7 @@ keep_lease(struct hub *hub, struct hub_peer *peer, struct hub_time time)
         feed_restart(&peer->feed, time.now_ms, time.wall_us);
     peer->is_wanted = is_wanted;
     if (!is_wanted && !is_open) return false;
-    if (peer->is_broken || time.now_ms >= feed_expiry_ms(&peer->feed)) {
+    if (peer->is_broken || time.now_ms >= expiry_ms(hub, peer)) {
         peer->is_late = !is_open;
         give_up(hub, peer, time);
     }
@@ -332,18 +425,21 @@ ship_to(struct hub *hub, struct hub_peer *peer, const struct hub_wire *wire,
     struct feed *feed = &peer->feed;
     struct feed_packet packet;
 
-    if (feed_is_open(feed) && peer->sent_ticket < hub->ticket) {
+    if (feed_is_open(feed) &&
+        (peer->sent_ticket < hub->ticket || arrival_needs_probe(peer))) {
         peer->sent_ticket = hub->ticket;
         hub_route_to_peer(hub, peer, &sync);
+        arrival_mark_sync(hub, peer);
     }
     for (;;) {
         if (peer->is_broken) return now_ms;
         if (!wire->has_room(wire->self, peer->node)) return now_ms + RETRY_MS;
         if (!feed_next(feed, now_ms, &packet)) break;
+        if (peer->is_lagging) packet.flags |= FEED_LAGGING;
         wire->send(wire->self, peer->node, &packet);
     }
     return (int64_t)min_u64((uint64_t)feed->heartbeat_ms,
-                            (uint64_t)feed_expiry_ms(feed));
+                            (uint64_t)expiry_ms(hub, peer));
 }
 
 int64_t
@@ -355,16 +451,20 @@ hub_ship(struct hub *hub, const struct hub_wire *wire, struct hub_time time)
     lock_take(&hub->lock);
     /* A ring that is founded again counts from the start. */
     if (hub->primary.until_ms == 0)
-        hub->primary.until_ms = time.now_ms + FEED_LEASE_MS;
+        hub->primary.until_ms = time.now_ms + FEED_LEASE_MS + FEED_SILENCE_MS;
     if (time.now_ms > hub->primary.until_ms)
         hub->primary.generation = hub->primary.tenure = 0;
     CHAIN_FOR(link, &hub->peers) {
-        if (!keep_lease(hub, PEER_OF(link), time)) continue;
-        next_ms = min_u64(
-            next_ms, (uint64_t)ship_to(hub, PEER_OF(link), wire, time.now_ms));
-        next_ms = min_u64(
-            next_ms, (uint64_t)arrival_ship(hub, PEER_OF(link), time.now_ms));
+        struct hub_peer *peer = PEER_OF(link);
+        int64_t now_ms = time.now_ms;
+
+        if (now_ms - STALL_MS > hub->ship_ms) peer->excused_ms = now_ms;
+        if (!keep_lease(hub, peer, time)) continue;
+        next_ms = min_u64(next_ms, (uint64_t)watch_silence(hub, peer, now_ms));
+        next_ms = min_u64(next_ms, (uint64_t)ship_to(hub, peer, wire, now_ms));
+        next_ms = min_u64(next_ms, (uint64_t)arrival_ship(hub, peer, now_ms));
     }
+    hub->ship_ms = (int64_t)next_ms;
     update_signals(hub);
     atomic_store(&hub->signals->must_ship, false);
     lock_drop(&hub->lock);

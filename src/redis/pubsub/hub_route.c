@@ -11,14 +11,15 @@
 
 /* ---- queues and feeds ---- */
 
-void
+bool
 hub_route_to_worker(struct hub *hub, uint32_t worker, const struct item *item)
 {
     struct hub_worker *to = &hub->workers[worker];
+    bool fits = to->queue.used <= HUB_HARD_BYTES && item_put(&to->queue, item);
 
-    if (to->queue.used > HUB_HARD_BYTES || !item_put(&to->queue, item))
-        to->has_overflowed = true;
+    to->has_overflowed |= !fits;
     hub_route_wake(hub, worker);
+    return fits;
 }
 
 void
@@ -41,12 +42,12 @@ hub_route_to_peers(struct hub *hub, const struct item *item)
         hub_route_to_peer(hub, PEER_OF(link), item);
 }
 
-/* An unreachable peer counts too, until its lease expires: it may only have
+/* An unreachable peer counts too, until its feed is silent: it may only have
  * stalled. */
 bool
 hub_route_is_congested(const struct hub_peer *peer)
 {
-    return !peer->is_closing &&
+    return !peer->is_closing && !hub_peer_is_silent(peer) &&
            (peer->is_busy || feed_backlog(&peer->feed) > HUB_SOFT_BYTES);
 }
 
@@ -112,20 +113,25 @@ static void
 deliver_to_peer(struct hub *hub, struct hub_peer *peer,
                 const struct delivery *delivery)
 {
-    bool is_skipped = delivery->item->type == ITEM_INVALIDATE &&
-                      peer->node == delivery->route->skip_node;
+    const struct item *item = delivery->item;
+    /* When a silence ends, one flush replaces its invalidations. */
+    bool is_skipped =
+        item->type == ITEM_INVALIDATE &&
+        (peer->node == delivery->route->skip_node || hub_peer_is_silent(peer));
 
     if (delivery->route->is_local || is_skipped ||
         peer->last_item == hub->item_serial)
         return;
     peer->last_item = hub->item_serial;
-    hub_route_to_peer(hub, peer, delivery->item);
+    hub_route_to_peer(hub, peer, item);
+    if (delivery->is_awaited && item->number != 0 && feed_is_open(&peer->feed))
+        peer->lane_end = hub_peer_end(peer);
     if (delivery->is_awaited) arrival_mark(hub, peer, &delivery->sent->receipt);
     delivery->sent->is_congested |= hub_route_is_congested(peer);
 }
 
 static void
-deliver_to_worker(struct hub *hub, const struct interest *interest,
+deliver_to_worker(struct hub *hub, struct interest *interest,
                   const struct delivery *delivery)
 {
     const struct hub_worker *worker =
@@ -139,7 +145,9 @@ deliver_to_worker(struct hub *hub, const struct interest *interest,
                          .data = delivery->item->data};
 
     if (topic->kind == TOPIC_ANY_KEY) return; /* hub->tracked says who */
-    hub_route_to_worker(hub, (uint32_t)(worker - hub->workers), &match);
+    if (!hub_route_to_worker(hub, (uint32_t)(worker - hub->workers), &match) &&
+        topic->kind != TOPIC_PREFIX)
+        interest->mark = HUB_DISCARDED;
     delivery->sent->is_congested |= worker->queue.used > HUB_SOFT_BYTES;
 }
 
@@ -151,11 +159,13 @@ deliver(struct hub *hub, const struct topic *topic,
 
     if (topic == NULL) return;
     CHAIN_FOR(link, &topic->interests) {
-        const struct interest *interest = INTEREST_IN_TOPIC(link);
+        struct interest *interest = INTEREST_IN_TOPIC(link);
         bool is_remote = interest->holder->is_remote;
 
         if (is_remote) {
             deliver_to_peer(hub, peer_of(interest), delivery);
+            if (!delivery->route->is_local)
+                interest->mark = hub_peer_end(peer_of(interest));
         } else {
             deliver_to_worker(hub, interest, delivery);
         }
@@ -166,14 +176,22 @@ deliver(struct hub *hub, const struct topic *topic,
 
 /* ---- messages and events ---- */
 
-/* Return false if a successor of the item's primary has been heard. */
+bool
+hub_route_is_outdated(const struct hub *hub, const struct item *item)
+{
+    return item->client != hub->primary.generation
+               ? item->client < hub->primary.generation
+               : item->number < hub->primary.tenure;
+}
+
+/* Return false if the item is outdated. */
 static bool
 take_tenure(struct hub *hub, const struct item *item)
 {
-    if (item->client != hub->primary.generation
-            ? item->client < hub->primary.generation
-            : item->number < hub->primary.tenure)
-        return false;
+    if (hub_route_is_outdated(hub, item)) return false;
+    if (item->client != hub->primary.generation ||
+        item->number != hub->primary.tenure)
+        hub->primary.ticket = hub->ticket;
     hub->primary.generation = item->client;
     hub->primary.tenure = item->number;
     hub->primary.until_ms = 0;
@@ -294,11 +312,12 @@ hub_route_is_tracking(const struct topic_holder *holder)
 }
 
 void
-hub_route_flush(struct hub *hub, enum flush_cause cause)
+hub_route_flush(struct hub *hub, enum flush_cause cause, uint64_t ticket)
 {
     struct item flush = {.type = ITEM_FLUSH,
                          .tag = (uint8_t)cause,
-                         .number = atomic_load(&hub->signals->confirmed)};
+                         .number = atomic_load(&hub->signals->confirmed),
+                         .client = ticket};
     uint32_t i;
 
     for (i = 0; i < hub->worker_count; i++) {
@@ -315,7 +334,7 @@ route_flush(struct hub *hub, const struct delivery *delivery)
     struct chain *link;
 
     if (delivery->item->tag > FLUSH_MISSED) return;
-    hub_route_flush(hub, (enum flush_cause)delivery->item->tag);
+    hub_route_flush(hub, (enum flush_cause)delivery->item->tag, 0);
     hub->item_serial++;
     CHAIN_FOR(link, &hub->peers) {
         if (hub_route_is_tracking(&PEER_OF(link)->interests))

@@ -1,6 +1,6 @@
 /*
- * hub_state.h - the hub's data, and what hub_route.c offers to hub.c and
- * hub_peers.c. Every function here needs the lock.
+ * hub_state.h - the hub's data, and what its files offer to each other.
+ * Every function here needs the lock.
  */
 #ifndef REDIS_PUBSUB_HUB_STATE_H
 #define REDIS_PUBSUB_HUB_STATE_H
@@ -14,6 +14,9 @@ enum {
         4 << 20, /* in a queue, feed or all lanes: publishers wait */
     HUB_HARD_BYTES = 64 << 20, /* its content is given up */
 };
+
+/* The mark of an interest that has missed a message; see loss.c. */
+#define HUB_DISCARDED UINT64_MAX
 
 struct hub_worker {
     struct topic_holder
@@ -32,16 +35,21 @@ struct hub_peer {
     size_t snapshot_bytes; /* do not count towards the hard limit */
     uint64_t sent_ticket, acked_ticket, seen_ticket; /* of ITEM_SYNC */
     uint64_t last_item;                              /* hub.item_serial */
-    bool is_broken; /* an item was dropped: the feed must restart */
-    bool is_late;   /* its feed did not open: nobody waits until it does */
+    uint64_t lane_end;      /* the feed's offset behind a lane's last message */
+    uint64_t opened_ticket; /* signals.confirmed when the feed started */
+    int64_t flush_ms; /* the feed is silent: the next flush; otherwise 0 */
+    bool is_broken;   /* an item was dropped: the feed must restart */
+    bool is_late;     /* its feed did not open: nobody waits until it does */
     /* The node's view of who is reachable lags behind a start or a return. */
     bool is_new;     /* it has not been reachable yet, nor been given up */
     bool is_heard;   /* its feed has worked since it last became unreachable */
     bool is_closing; /* see hub_note_closing() */
     bool is_busy, is_wanted;
-    bool is_far, is_behind;
-    bool had_subscribers; /* when its last feed ended */
-    struct buf marks;     /* arrival.c */
+    bool is_member, is_far;
+    /* arrival.c */
+    bool is_behind, is_lagging, is_overdue;
+    int64_t excused_ms; /* a delay before this time does not count */
+    struct buf marks;
 };
 
 struct hub {
@@ -53,8 +61,10 @@ struct hub {
     struct chain peers;
     struct hub_peer *by_node[RING_NUMBERS];
     uint32_t self, events;
-    bool is_active, is_joining, is_closed;
-    uint64_t ticket, item_serial, feeds_lost;
+    bool is_active, is_joining, is_closed, is_mixed;
+    uint64_t ticket, item_serial;
+    uint64_t feeds_interrupted, feeds_lost, loss_disconnections;
+    int64_t ship_ms; /* what hub_ship() has last returned */
     uint64_t local_topics[TOPIC_KINDS];
     struct buf channel; /* of the event that is being routed */
     struct buf setting; /* of the last hub_announce() */
@@ -70,6 +80,7 @@ struct hub {
     struct chain publishing; /* places with messages */
     struct {
         uint64_t generation, tenure;
+        uint64_t ticket;  /* hub.ticket when its first message came */
         int64_t until_ms; /* 0: it has just been used */
     } primary;            /* the latest whose messages have come */
     uint32_t worker_count;
@@ -87,17 +98,52 @@ hub_peer_is_present(const struct hub_peer *peer)
            (peer->is_new && peer->reach != HUB_SILENT);
 }
 
-/* The current message has been appended to the peer's feed. */
+static inline bool
+hub_peer_is_silent(const struct hub_peer *peer)
+{
+    return peer->flush_ms != 0;
+}
+
+/* Return the feed's offset behind the last item that was routed to the peer,
+ * or HUB_DISCARDED. */
+static inline uint64_t
+hub_peer_end(const struct hub_peer *peer)
+{
+    if (!feed_is_open(&peer->feed) || peer->is_broken) return HUB_DISCARDED;
+    return peer->feed.acked + feed_backlog(&peer->feed);
+}
+
+/* The current message has been routed to the peer. */
 void arrival_mark(struct hub *hub, struct hub_peer *peer,
                   struct hub_receipt *receipt);
-/* Nothing before this offset of the feed is on its way any more. */
-void arrival_confirm(struct hub *hub, struct hub_peer *peer, uint64_t offset);
-/* Return when the peer will be behind. */
+/* Likewise an ITEM_SYNC. */
+void arrival_mark_sync(struct hub *hub, struct hub_peer *peer);
+/* Return true if only an ITEM_SYNC can show that the peer has caught up. */
+bool arrival_needs_probe(const struct hub_peer *peer);
+/* Take note of the feed's acknowledged offset. */
+void arrival_confirm(struct hub *hub, struct hub_peer *peer, int64_t now_ms);
+/* The feed has ended. */
+void arrival_reset(struct hub *hub, struct hub_peer *peer);
+/* Judge the peer's delay, and return when to do that again. */
 int64_t arrival_ship(struct hub *hub, struct hub_peer *peer, int64_t now_ms);
 void arrival_wake(struct hub *hub);
-/* Return true if a peer that is present lacks any of the messages. */
-bool arrival_is_expected(const struct hub *hub,
-                         const struct hub_receipt *receipt);
+/* Return true if a peer that is present lacks a message of a lane. */
+bool arrival_is_expected(const struct hub *hub);
+
+/* The peer's feed has ended, with so many bytes acknowledged. */
+void loss_note_end(struct hub *hub, struct hub_peer *peer, uint64_t acked);
+/* Begin a new feed with the losses. */
+void loss_report(struct hub *hub, struct hub_peer *peer);
+/* Remove the interests that the peer's present feed has not named. */
+void loss_drop_stale(struct hub *hub, struct hub_peer *peer);
+/* Pass a peer's ITEM_LOSS to the workers. */
+void loss_receive(struct hub *hub, const struct hub_peer *peer,
+                  const struct item *loss);
+/* Tell the workers that a former primary's message is dropped. */
+void loss_note_outdated(struct hub *hub, const struct item *message);
+/* Append the losses of a queue that has overflowed. Return false without
+ * memory. */
+bool loss_report_overflow(struct hub_worker *worker);
 
 static inline void
 hub_set_bit(_Atomic uint64_t *bits, uint32_t worker)
@@ -123,13 +169,16 @@ hub_route_ship_soon(struct hub *hub)
     hub_set_bit(&hub->signals->unroused, 0);
 }
 
-void hub_route_to_worker(struct hub *hub, uint32_t worker,
+/* Return false if the item is dropped. */
+bool hub_route_to_worker(struct hub *hub, uint32_t worker,
                          const struct item *item);
 void hub_route_to_peer(struct hub *hub, struct hub_peer *peer,
                        const struct item *item);
 void hub_route_to_peers(struct hub *hub, const struct item *item);
 bool hub_route_is_congested(const struct hub_peer *peer);
 bool hub_route_has_full_queue(const struct hub *hub);
+/* Return true if a successor of the item's primary has been heard. */
+bool hub_route_is_outdated(const struct hub *hub, const struct item *item);
 /* Call it after topics have come or gone. */
 void hub_route_update_listening(struct hub *hub);
 
@@ -139,7 +188,8 @@ struct hub_client *hub_route_find_client(const struct hub *hub, uint64_t id);
 bool hub_route_is_tracking(const struct topic_holder *holder);
 /* Notify the key's readers and forget it. */
 void hub_route_invalidate(struct hub *hub, struct topic *key, uint64_t writer);
-void hub_route_flush(struct hub *hub, enum flush_cause cause);
+/* Flush the clients whose tracking began with this ticket or a later one. */
+void hub_route_flush(struct hub *hub, enum flush_cause cause, uint64_t ticket);
 bool hub_route_notice(struct hub *hub, const struct item *notice);
 void hub_route_item(struct hub *hub, const struct item *item,
                     const struct hub_route *route, struct hub_sent *sent);

@@ -20,7 +20,8 @@ enum item_type {
     /* tag: database; number: class; name: key; data: the event's name */
     ITEM_EVENT = 2,
     ITEM_INVALIDATE = 3, /* tag: database, unused by clients; name: key */
-    /* tag: enum flush_cause. In a queue, number: the confirmed ticket */
+    /* tag: enum flush_cause. In a queue, it is for the clients whose tracking
+     * began with a ticket from `client` to `number`. */
     ITEM_FLUSH = 4,
     /* tag: enum topic_kind; name; number: the node's subscribers, or 0 */
     ITEM_INTEREST = 5,
@@ -34,6 +35,9 @@ enum item_type {
     /* client: a generation; number: a tenure in it. Messages of earlier
      * primaries are dropped from now on. Level 9. */
     ITEM_TENURE = 10,
+    /* tag: enum topic_kind; name: a topic whose messages were discarded. In a
+     * queue, number: the last ticket of the subscriptions that it concerns. */
+    ITEM_LOSS = 11,
 };
 
 enum flush_cause {

@@ -194,17 +194,15 @@ lanes_dropped(const struct hub *hub)
 bool
 lanes_have_messages(struct hub *hub)
 {
-    bool has_any = false;
     struct chain *link;
+    bool has_any;
 
     lock_take(&hub->lock);
+    has_any = arrival_is_expected(hub);
     CHAIN_FOR(link, &hub->publishing) {
-        const struct lane_place *place =
-            CONTAINER_OF(link, struct lane_place, in_publishing);
-
-        has_any = place->lane != NULL ||
-                  arrival_is_expected(hub, &place->sent.receipt);
         if (has_any) break;
+        has_any =
+            CONTAINER_OF(link, struct lane_place, in_publishing)->lane != NULL;
     }
     lock_drop(&hub->lock);
     return has_any;

@@ -41,7 +41,7 @@ struct interest {
     struct chain in_topic, in_holder;
     struct topic *topic;
     struct topic_holder *holder;
-    uint64_t count; /* the caller's; starts at 0 */
+    uint64_t count, mark; /* the caller's; both start at 0 */
 };
 
 struct topics {

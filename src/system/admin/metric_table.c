@@ -120,6 +120,12 @@ const struct metric metric_table[] = {
      "Channels with subscribers."},
     {"redis_pubsub_patterns", GAUGE, "info/stats/pubsub_patterns", 1,
      "Patterns with subscribers."},
+    {"kula_pubsub_feeds_lost_total", COUNTER, "info/stats/pubsub_feeds_lost", 1,
+     "Message feeds that ended, by a long outage, a full buffer or a peer's "
+     "restart."},
+    {"kula_pubsub_loss_disconnections_total", COUNTER,
+     "info/stats/pubsub_loss_disconnections", 1,
+     "Subscribers disconnected because they may have missed a message."},
     {"redis_acl_access_denied_auth_total", COUNTER,
      "info/stats/acl_access_denied_auth", 1, "Failed authentications."},
     {"redis_acl_access_denied_cmd_total", COUNTER,

@@ -95,10 +95,69 @@ CASE(messages, a_frozen_node_delays_only_those_who_publish_to_it)
         cr_expect(duration_ms(other, "PUBLISH d x") < 50);
         cr_expect(duration_ms(other, SCRIPT("d")) < 50);
     }
-    cr_expect(duration_ms(s.sender, SCRIPT("c")) <= FEED_LEASE_MS);
+    cr_expect(duration_ms(s.sender, SCRIPT("c")) < 500);
     cr_expect(duration_ms(s.sender, SCRIPT("c")) < 50);
     peer_close(other);
     peer_close(near);
+    scene_end(&s);
+}
+
+/* Return the longest of some waits, each for a script and then a PUBLISH. */
+static int64_t
+longest_ms(struct scene *s, int count)
+{
+    uint64_t most = 0;
+
+    for (; count > 0; count--) {
+        most = max_u64(most, (uint64_t)duration_ms(s->sender, SCRIPT("c")));
+        most = max_u64(most, (uint64_t)duration_ms(s->sender, "PUBLISH c x"));
+        (void)sim_run_for(s->sim, 300);
+    }
+    return (int64_t)most;
+}
+
+CASE(messages, nobody_waits_for_a_killed_node)
+{
+    struct scene s = scene_new();
+
+    sim_crash(s.sim, s.far, false);
+    cr_expect(lt(i64, longest_ms(&s, 10), 50));
+    scene_end(&s);
+}
+
+/* It stays reachable, and has nothing outstanding between two messages. */
+CASE(messages, a_lagging_node_is_awaited_once_and_again_when_it_has_caught_up)
+{
+    struct scene s = scene_new();
+
+    for (int64_t ms = 50; ms <= 450; ms += 50) {
+        sim_slow(s.sim, s.primary, s.far, ms);
+        (void)sim_run_for(s.sim, 600);
+    }
+    cr_expect(lt(i64, longest_ms(&s, 1), 500));
+    cr_expect(lt(i64, longest_ms(&s, 10), 50));
+    for (int i = 0; i < 22; i++)
+        cr_assert(*peer_next(s.listener, 2000) == 'm', "%d", i);
+    sim_slow(s.sim, s.primary, s.far, 100);
+    (void)sim_run_for(s.sim, 2000);
+    ASKS(s.sender, SCRIPT("c") "\nPUBLISH c x", "1");
+    HEARS(s.listener, "message c 12");
+    HEARS(s.listener, "message c x");
+    scene_end(&s);
+}
+
+CASE(messages, a_narrow_link_delays_subscribing_by_two_seconds_at_most)
+{
+    struct scene s = scene_new();
+    struct peer *other = peer_open(s.sim, s.home, 0);
+
+    sim_throttle(s.sim, s.home, s.far);
+    ASKS(s.sender, "EVAL \"redis.call('PUBLISH', 'c', ('x'):rep(2^19))\" 0",
+         "nil");
+    peer_send(other, "SUBSCRIBE d");
+    cr_expect(eq(str, peer_next(other, FEED_SILENCE_MS), "subscribe d 1"));
+    cr_expect(*peer_next(s.listener, 3 * RECOVERY_MS) == 'm');
+    peer_close(other);
     scene_end(&s);
 }
 
@@ -178,7 +237,7 @@ expect_no_stall(struct scene *s)
     int64_t began_ms = sim_now_ms(s->sim), up_ms = began_ms;
 
     sim_exit_when_stopped(s->sim);
-    while (sim_now_ms(s->sim) < up_ms + 2 * FEED_LEASE_MS) {
+    while (sim_now_ms(s->sim) < up_ms + 2 * FEED_SILENCE_MS) {
         cr_assert(lt(i64, duration_ms(s->sender, SCRIPT("c")), 500));
         cr_assert(lt(i64, duration_ms(s->sender, "PUBLISH c x"), 500));
         if (sim_is_up(s->sim, s->far)) {
@@ -458,7 +517,8 @@ FULL_CASE(messages, the_feed_to_a_frozen_node_is_dropped_at_its_limit)
         HEARS(senders[i], "nil");
         peer_close(senders[i]);
     }
-    cr_expect(sim_now_ms(s.sim) - began_ms < FEED_LEASE_MS - FEED_HEARTBEAT_MS);
+    cr_expect(sim_now_ms(s.sim) - began_ms <
+              FEED_SILENCE_MS - FEED_HEARTBEAT_MS);
     cr_expect(strstr(sim_call(s.sim, s.primary, "INFO stats"),
                      "pubsub_feeds_lost:1") != NULL);
     scene_end(&s);

@@ -245,13 +245,14 @@ CASE(pubsub, subscriptions_are_learnt_again_after_a_partition)
     SAYS(sim, 1, "PUBLISH a near", ":2\r\n");
     HEARS(old, "message a near");
     (void)sim_run_for(sim, 5000);
-    SAYS(sim, 3, "PUBLISH a lost", ":0\r\n");
+    SAYS(sim, 3, "PUBLISH a late", ":0\r\n");
     peer_close(gone);
     fresh = subscriber(sim, 1, "SUBSCRIBE b");
     sim_heal(sim);
     becomes_quiet(sim, NODES, QUIET_MS);
     SAYS(sim, 3, "PUBLISH a far", ":1\r\n");
     SAYS(sim, 4, "PUBLISH b far", ":1\r\n");
+    HEARS(old, "message a late");
     HEARS(old, "message a far");
     HEARS(fresh, "message b far");
     peer_close(old);

@@ -1,16 +1,31 @@
 #include "sim/swarms/message_clients.h"
 
+#include "base/hash.h"
 #include "cluster/replication/host/state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { BURST = 5, HANG_MS = 30 * 1000, REST_MS = 1500, KEYLESS_KINDS = 3 };
+enum {
+    BURST = 5,
+    HANG_MS = 30 * 1000,
+    REST_MS = 1500,
+    KEYLESS_KINDS = 3,
+    SETS_MOST = 32,
+    STALL_MS = 200, /* with a stalled feed on top, a node lags */
+};
+
+struct leaders {
+    uint64_t tenures; /* a hash of all sets' tenures; 0: nobody leads */
+    uint32_t node;    /* the primary, while there is one set */
+};
 
 struct sent {
-    uint32_t connection, kind;
-    uint32_t heard_by, hearers; /* a bit for each subscriber */
-    bool is_event, is_answered, is_refused, is_chained;
+    uint32_t connection, kind, home;
+    struct leaders leaders; /* when it was sent */
+    /* A bit for each subscriber. */
+    uint32_t heard_by, hearers, late_from_home, late_from_primary;
+    bool is_event, is_answered, is_refused, is_chained, has_one_primary;
 };
 
 struct heard {
@@ -51,31 +66,43 @@ roll(const struct message_clients *all, uint32_t below)
     return (uint32_t)rng_below(sim_rng(all->world->sim), below);
 }
 
-/* Return 0 if nobody leads. sets_primary() would still name the last primary.
- */
-static uint64_t
-held_tenure(struct sim *sim)
+/* sets_primary() would still name the last primary of a set without one. */
+static struct leaders
+leaders_of(const struct ordered_world *world)
 {
-    uint64_t tenure = 0;
+    uint64_t ids[SETS_MOST] = {0}, tenures[SETS_MOST] = {0};
+    struct leaders leaders = {0};
 
-    for (uint32_t i = 0; i < HOMES; i++) {
-        const struct sets *sets = sim_is_up(sim, i) ? sim_sets(sim, i) : NULL;
-        const struct local_set *local =
-            sets != NULL && sets->present.own_count > 0
-                ? sets->present.views[0].local
-                : NULL;
+    for (uint32_t node = 0; node < world->nodes; node++) {
+        const struct sets *sets =
+            sim_is_up(world->sim, node) ? sim_sets(world->sim, node) : NULL;
 
-        if (local != NULL)
-            tenure = max_u64(tenure, rset_held_tenure(local->log));
+        for (uint32_t i = 0; sets != NULL && i < sets->present.own_count; i++) {
+            const struct local_set *local =
+                sets->present.views[sets->present.own[i]].local;
+            uint32_t at = 0;
+
+            if (local == NULL) continue;
+            while (ids[at] != 0 && ids[at] != local->set->id)
+                ASSERT(++at < SETS_MOST);
+            ids[at] = local->set->id;
+            if (rset_held_tenure(local->log) <= tenures[at]) continue;
+            tenures[at] = rset_held_tenure(local->log);
+            leaders.node = node % HOMES;
+        }
     }
-    return tenure;
+    for (uint32_t at = 0; at < SETS_MOST; at++)
+        leaders.tenures +=
+            tenures[at] != 0 ? hash_mix(ids[at], tenures[at]) : 0;
+    return leaders;
 }
 
 /* Events of different primaries have no order. */
 static void
 watch_primary(struct message_clients *all)
 {
-    all->is_calm &= held_tenure(all->world->sim) == all->tenure;
+    all->has_one_primary &= leaders_of(all->world).tenures == all->tenures;
+    all->is_calm &= all->has_one_primary;
 }
 
 static uint64_t
@@ -97,27 +124,62 @@ has_rival(const struct message_clients *all)
     return count > 1;
 }
 
+/* Return true if the primary sends it, and not the client's node. */
+static bool
+is_logged(const struct sent *sent)
+{
+    return sent->kind >= KEYLESS_KINDS &&
+           strstr(KINDS[sent->kind], "DBSIZE") == NULL;
+}
+
 static bool
 is_promised(const struct message_clients *all, const struct sent *sent)
 {
-    bool is_keyless = sent->kind < KEYLESS_KINDS;
+    if (sent->kind < KEYLESS_KINDS || sent->has_one_primary) return true;
+    if (sent->is_event) return false;
+    return all->promise == PROMISE_ALL ||
+           (all->promise == PROMISE_UNTIL_RIVAL && !has_rival(all));
+}
 
-    if (sent->is_event && !all->is_calm) return false;
-    switch (all->promise) {
-    case PROMISE_ALL: return true;
-    case PROMISE_UNTIL_RIVAL: return is_keyless || !has_rival(all);
-    case PROMISE_KEYLESS: return is_keyless;
-    case PROMISE_LOGGED:
-        return !is_keyless && strstr(KINDS[sent->kind], "DBSIZE") == NULL;
-    case PROMISE_NONE: break;
+/* Return a bit for each subscriber that the node reaches late. */
+static uint32_t
+late_from(const struct message_clients *all, uint32_t node)
+{
+    uint32_t late = all->troubled[node];
+
+    for (uint32_t i = 0; i < HOMES; i++) {
+        if (sim_now_ms(all->world->sim) < all->lags_until_ms[i])
+            late |= i == node ? (1U << HOMES) - 1 : 1U << i;
     }
-    return false;
+    return late & ~(1U << node);
+}
+
+static void
+note_trouble(const struct message_clients *all, struct sent *sent)
+{
+    sent->late_from_home |= late_from(all, sent->home);
+    sent->late_from_primary |= late_from(all, sent->leaders.node);
+}
+
+/* Return the subscribers at which it may swap with another sender's message. */
+static uint32_t
+late_hearers(const struct sent *sent)
+{
+    return sent->late_from_home |
+           (is_logged(sent) && sent->has_one_primary ? sent->late_from_primary
+                                                     : 0);
+}
+
+static uint32_t
+sent_count(const struct message_clients *all)
+{
+    return (uint32_t)(all->messages.used / sizeof(struct sent));
 }
 
 static struct sent *
 sent_at(const struct message_clients *all, uint64_t index)
 {
-    ASSERT(index < all->messages.used / sizeof(struct sent));
+    ASSERT(index < sent_count(all));
     return (struct sent *)(void *)all->messages.data + index;
 }
 
@@ -141,7 +203,10 @@ take_reply(struct message_client *client, const char *text)
     sent = sent_at(client->all, (uint64_t)index);
     sent->is_answered = text[0] != '-' && strstr(text, "\n-") == NULL;
     sent->is_refused = strncmp(text, "-NOQUORUM", 9) == 0;
-    watch_primary(client->all);
+    sent->has_one_primary =
+        sent->leaders.tenures != 0 &&
+        sent->leaders.tenures == leaders_of(client->all->world).tenures;
+    note_trouble(client->all, sent);
     if (!is_promised(client->all, sent)) sent->hearers = 0;
     sent->is_chained = !(client->all->unchained >> client->node & 1);
 }
@@ -227,12 +292,15 @@ send_any(struct message_client *client)
     struct message_clients *all = client->all;
     struct sent sent = {.connection = client->connection,
                         .kind = roll(all, ARRAY_LEN(KINDS)),
+                        .home = client->node,
+                        .leaders = leaders_of(all->world),
                         .hearers = all->hearers};
     int64_t index = -1;
 
     sent.is_event = KINDS[sent.kind][0] == 'S';
     if (strchr(KINDS[sent.kind], '@') != NULL) {
-        index = (int64_t)(all->messages.used / sizeof(sent));
+        index = sent_count(all);
+        note_trouble(all, &sent);
         buf_must_add(&all->messages, &sent, sizeof(sent));
     }
     send_lines(client, KINDS[sent.kind], index);
@@ -256,12 +324,38 @@ reconnects(struct message_clients *all, struct message_client *client,
     return true;
 }
 
+/* With threads, the seed suspends workers for long enough to make a node lag.
+ */
+static void
+watch_workers(struct message_clients *all, uint32_t node)
+{
+    struct sim *sim = all->world->sim;
+    bool is_suspended = false;
+
+    for (uint32_t i = 0; i < sim_workers(sim); i++)
+        is_suspended |= sim_is_suspended(sim, node, i);
+    all->stalled_ms[node] = is_suspended ? all->stalled_ms[node] + 1 : 0;
+    if (all->stalled_ms[node] >= STALL_MS)
+        all->lags_until_ms[node] = sim_now_ms(sim) + STALL_MS;
+}
+
+void
+message_clients_wait(struct message_clients *all, int64_t ms)
+{
+    for (; ms > 0; ms--) {
+        (void)sim_run_for(all->world->sim, 1);
+        watch_primary(all);
+        for (uint32_t i = 0; i < HOMES && all->world->has_threads; i++)
+            watch_workers(all, i);
+    }
+}
+
 static void
 await_replies(const struct message_client *client)
 {
     for (int ms = 0; ms < HANG_MS; ms++) {
         if (client->due.used == 0 || sim_is_closed(client->conn)) return;
-        (void)sim_run_for(client->all->world->sim, 1);
+        message_clients_wait(client->all, 1);
     }
     ordered_fail(client->all->world, "a client of node %u hangs", client->node);
 }
@@ -271,9 +365,11 @@ message_clients_begin(struct message_clients *all, bool is_calm)
 {
     all->period++;
     all->is_calm = is_calm;
+    all->has_one_primary = true;
     all->hearers = (1U << HOMES) - 1;
-    all->promise = is_calm ? PROMISE_ALL : PROMISE_LOGGED;
-    all->tenure = held_tenure(all->world->sim);
+    all->promise = PROMISE_ALL;
+    all->first = sent_count(all);
+    all->tenures = leaders_of(all->world).tenures;
     for (uint32_t i = 0; i < HOMES; i++) {
         struct message_client *client = &all->subscribers[i];
 
@@ -298,8 +394,7 @@ message_clients_work(struct message_clients *all, int64_t ms)
             for (uint32_t left = 1 + roll(all, BURST); left > 0; left--)
                 send_any(client);
         }
-        (void)sim_run_for(all->world->sim, 1);
-        watch_primary(all);
+        message_clients_wait(all, 1);
     }
 }
 
@@ -311,20 +406,79 @@ message_clients_rest(struct message_clients *all)
     (void)sim_run_for(all->world->sim, REST_MS);
 }
 
+void
+message_clients_note_death(struct message_clients *all, uint32_t node)
+{
+    for (uint32_t i = all->first; i < sent_count(all); i++) {
+        struct sent *sent = sent_at(all, i);
+
+        sent->hearers &= ~(1U << node);
+        if (sent->is_event ? sent->leaders.node == node
+                           : !is_logged(sent) && sent->home == node)
+            sent->hearers = 0;
+    }
+    all->hearers &= ~(1U << node);
+}
+
+void
+message_clients_note_healing(struct message_clients *all)
+{
+    uint64_t tenures = leaders_of(all->world).tenures;
+
+    for (uint32_t i = all->first; i < sent_count(all); i++) {
+        struct sent *sent = sent_at(all, i);
+
+        if (is_logged(sent) && !sent->is_event &&
+            sent->leaders.tenures != tenures)
+            sent->hearers &= ~sent->late_from_primary;
+    }
+}
+
+void
+message_clients_check_closed(struct message_clients *all, uint32_t nodes)
+{
+    for (uint32_t node = 0; node < HOMES; node++) {
+        if (!sim_is_closed(all->subscribers[node].conn)) continue;
+        if (!(nodes >> node & 1))
+            ordered_fail(all->world, "node %u closes its subscriber", node);
+        all->closed += all->hearers >> node & 1;
+        for (uint32_t i = all->first; i < sent_count(all); i++)
+            sent_at(all, i)->hearers &= ~(1U << node);
+    }
+}
+
+/* Return true if `sent` may come after the later message `ahead`. */
+static bool
+may_swap(const struct message_clients *all, const struct sent *sent,
+         const struct sent *ahead, uint32_t node)
+{
+    return all->world->level == 0 && (is_logged(sent) || is_logged(ahead)) &&
+           (late_hearers(sent) | late_hearers(ahead)) >> node & 1 &&
+           (is_logged(sent) != is_logged(ahead) || !sent->is_chained ||
+            !ahead->is_chained);
+}
+
 static void
 check_order(struct message_clients *all, const struct message_client *client)
 {
     const struct heard *heard = (const void *)client->heard.data;
-    uint64_t last[SIM_CONNS_MAX] = {0}, number = 0;
+    uint64_t last[SIM_CONNS_MAX][2] = {0}; /* by is_logged() */
+    uint64_t number = 0;
 
     for (size_t i = 0; i < client->heard.used / sizeof(*heard); i++) {
         struct sent *sent = sent_at(all, heard[i].index);
         const char *fault = NULL;
 
         if (sent->is_answered && !sent->is_event) {
-            if (heard[i].index < last[sent->connection])
-                fault = "after a later one of its connection";
-            last[sent->connection] = heard[i].index;
+            uint64_t *latest = last[sent->connection];
+
+            for (int k = 0; k < 2; k++) {
+                if (heard[i].index < latest[k] &&
+                    !may_swap(all, sent, sent_at(all, latest[k]), client->node))
+                    fault = "after a later one of its connection";
+            }
+            latest[is_logged(sent)] =
+                max_u64(latest[is_logged(sent)], heard[i].index);
         }
         if (sent->is_chained && heard[i].number != 0) {
             if (heard[i].number <= number)
@@ -358,12 +512,17 @@ message_clients_end(struct message_clients *all)
         check_order(all, &all->subscribers[i]);
         close_client(&all->subscribers[i]);
     }
-    for (uint32_t i = 0; i < all->messages.used / sizeof(struct sent); i++) {
+    for (uint32_t i = 0; i < sent_count(all); i++) {
         const struct sent *sent = sent_at(all, i);
 
-        if (sent->is_answered && (sent->hearers & ~sent->heard_by) != 0)
-            ordered_fail(all->world, "message %u of kind %u is lost", i,
-                         sent->kind);
+        if (!sent->is_answered) continue;
+        all->delayed += (sent->hearers & late_hearers(sent)) != 0;
+        if ((sent->hearers & ~sent->heard_by) != 0)
+            ordered_fail(
+                all->world,
+                "message %u of kind %u from node %u is lost at node %d", i,
+                sent->kind, sent->home,
+                __builtin_ctz(sent->hearers & ~sent->heard_by));
     }
     if (all->events == 0) ordered_fail(all->world, "no event has come");
     for (uint32_t i = 0; i < SENDERS; i++)

@@ -4,17 +4,24 @@
  * The oracles, for each subscriber:
  *
  * - No message arrives twice, or after NOQUORUM.
- * - A connection's answered messages arrive in order.
- * - So do the numbers that scripts take from a counter, while there is one log.
- * - No event arrives twice.
- * - Without a failure, no answered message is lost between nodes that stay up.
- *   Until the primary changes, no event is lost either, and each fits the state
- *   that the key's earlier events have left.
- * - A failure loses no message of a script or transaction that the primary has
- *   answered before.
- * - A rival can depose a new primary before a write has committed, and then
- *   answers without the write's messages. That is excused in the new sets of a
- *   division, and in a stop once there has been a second candidate.
+ * - A connection's answered messages arrive in order. From level 10, those that
+ *   different nodes send may swap, if one of them crosses a troubled link.
+ * - The numbers that scripts take from a counter arrive in order, while there
+ * is one log.
+ * - No event arrives twice. In a calm period, each fits the state that the
+ * key's earlier events have left.
+ * - Every answered message and event arrives, or the subscriber is
+ * disconnected. That needs a fault of over 20 s, or a broken link and a change
+ * of primary.
+ *
+ * These losses are excused, as in the manual:
+ *
+ * - A node dies with what it has not sent. That never includes the message of a
+ *   script or transaction that it has answered as the primary.
+ * - The primary changes during a write, and its successor answers. In a planned
+ *   stop, that excuses a message only once there has been a second candidate.
+ * - The primary is replaced while its last messages wait, because it is frozen
+ *   or cut off for under a second.
  */
 #ifndef SIM_MESSAGE_CLIENTS_H
 #define SIM_MESSAGE_CLIENTS_H
@@ -23,13 +30,11 @@
 
 enum { HOMES = 3, SENDERS = 2 * HOMES, EVENT_KEYS = 8 };
 
-/* Which answered messages must reach the hearers. */
+/* Whether the messages of a write must survive a change of primary. */
 enum promise {
     PROMISE_ALL,
-    PROMISE_UNTIL_RIVAL, /* then as PROMISE_KEYLESS */
-    PROMISE_KEYLESS,
-    PROMISE_LOGGED, /* those that the primary sends */
-    PROMISE_NONE,
+    PROMISE_UNTIL_RIVAL, /* then as PROMISE_ONE_PRIMARY */
+    PROMISE_ONE_PRIMARY,
 };
 
 struct message_client {
@@ -47,20 +52,34 @@ struct message_clients {
     struct message_client senders[SENDERS], subscribers[HOMES];
     struct buf messages;
     uint32_t connections, period;
+    uint32_t first;     /* the period's first message */
     uint32_t unchained; /* a bit for each node that may lack one log */
     uint32_t hearers;   /* a bit for each node that must lose no message */
-    uint64_t tenure;
+    /* For each node, a bit for each other that it reaches late. */
+    uint32_t troubled[HOMES];
+    int64_t stalled_ms[HOMES], lags_until_ms[HOMES]; /* by its threads */
+    uint64_t tenures;          /* at the start of the period */
     uint64_t elections[HOMES]; /* in which each stood before the period */
     bool is_calm;
+    bool has_one_primary; /* so far in the period */
     enum promise promise;
     uint64_t numbers, events, expired, evicted; /* that were checked */
+    uint64_t delayed, closed; /* messages promised in trouble; subscribers */
 };
 
 /* Connect all that are not. The period has its own keys. */
 void message_clients_begin(struct message_clients *all, bool is_calm);
 void message_clients_work(struct message_clients *all, int64_t ms);
+/* Let time pass without new commands. */
+void message_clients_wait(struct message_clients *all, int64_t ms);
 /* Wait for all replies and messages. */
 void message_clients_rest(struct message_clients *all);
+/* Excuse what a node that has died may not have sent. */
+void message_clients_note_death(struct message_clients *all, uint32_t node);
+/* Excuse the waiting messages of the primaries that have been replaced. */
+void message_clients_note_healing(struct message_clients *all);
+/* End a period, and check that only these nodes' subscribers were closed. */
+void message_clients_check_closed(struct message_clients *all, uint32_t nodes);
 void message_clients_end(struct message_clients *all);
 
 #endif

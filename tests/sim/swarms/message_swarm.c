@@ -1,19 +1,23 @@
 /*
- * The order of messages and events through delays, failures and a division.
+ * The order and delivery of messages and events through delays, failures and a
+ * division. Every fifth seed runs at level 9, as in a ring with release 0.7.
  * message_clients.h has the oracles.
  *
  *     message_swarm [--seed FIRST] [--count SEEDS] [--noisy 1]
  */
+#include "base/feature_level.h"
 #include "base/memory.h"
 #include "cluster/replication/host/sets.h"
+#include "redis/pubsub/feed.h"
 #include "sim/swarms/message_clients.h"
 #include "support/plain.h"
 
 enum {
     DEFAULT_SEEDS = 3,
     WORK_MS = 200,
-    LONG_MS =
-        2600, /* feeds end, and so do the chains of a node that is cut off */
+    SHORT_MS = 1000, /* messages outlast this below level 10 */
+    LONG_MS = 2600,  /* feeds fall silent, and a cut-off node's chains end */
+    OUTLASTED_MS = 20 * 1000,
     HANG_MS = 60 * 1000,
     FREE_BYTES = 250 * 1000,
     ALL_HOMES = (1 << HOMES) - 1,
@@ -63,6 +67,7 @@ run_calm(struct ordered_world *world, struct message_clients *clients)
     message_clients_work(clients, WORK_MS);
     sim_hold_output(world->sim, slow, false);
     message_clients_rest(clients);
+    message_clients_check_closed(clients, 0);
     limit_memory(world->sim, false);
 }
 
@@ -75,27 +80,56 @@ recover(struct ordered_world *world, struct message_clients *clients)
     (void)sim_run_for(world->sim, LONG_MS);
 }
 
-static void
-run_failure(struct ordered_world *world, struct message_clients *clients)
+static int64_t
+roll_duration(const struct ordered_world *world)
 {
-    struct sim *sim = world->sim;
-    uint32_t node = HOMES - 1, other, fault = roll(world, CRASH + 1);
-    int64_t ms = roll(world, 5) == 0 ? LONG_MS : 300 + roll(world, 600);
+    switch (roll(world, 8)) {
+    case 0: return LONG_MS;
+    case 1: return OUTLASTED_MS;
+    case 2: return FEED_LEASE_MS + roll(world, 10 * 1000) - 2000;
+    default: return 300 + roll(world, 600);
+    }
+}
 
-    message_clients_begin(clients, fault == RESET || fault == SHUTDOWN);
-    while (node > 0 &&
-           ordered_number(world, node) != sets_primary(sim_sets(sim, 0), 0))
-        node--;
-    if (roll(world, 4) == 0) node = roll(world, HOMES);
-    if (fault != RESET) clients->hearers ^= 1U << node;
-    other = (node + 1 + roll(world, 2)) % HOMES;
-    message_clients_work(clients, WORK_MS / 2);
-    stall_feeds(world, node);
-    message_clients_work(clients, 30);
-    if (ms == LONG_MS) clients->unchained = 1U << node;
-    if (fault != RESET)
-        clients->promise =
-            fault == SHUTDOWN ? PROMISE_UNTIL_RIVAL : PROMISE_NONE;
+/* A long fault has a few bursts of work. */
+static void
+work_for(struct message_clients *clients, int64_t ms)
+{
+    for (; ms > LONG_MS; ms -= 1000) {
+        message_clients_work(clients, 20);
+        message_clients_wait(clients, 980);
+    }
+    message_clients_work(clients, ms);
+}
+
+static void
+note_troubled(struct message_clients *clients, uint32_t node, uint32_t others)
+{
+    clients->troubled[node] = others;
+    for (uint32_t i = 0; i < HOMES; i++) {
+        if (others >> i & 1) clients->troubled[i] = 1U << node;
+    }
+}
+
+/* Return true if a fault of links may cost subscribers their connections. */
+static bool
+may_close(const struct message_clients *clients, uint32_t fault, int64_t ms)
+{
+    if (fault == RESET) return false;
+    if (clients->world->level != 0) return ms > SHORT_MS;
+    return ms > OUTLASTED_MS || (fault != PAUSE && !clients->has_one_primary);
+}
+
+static void
+inject(struct message_clients *clients, uint32_t fault, uint32_t node,
+       int64_t ms)
+{
+    struct sim *sim = clients->world->sim;
+    uint32_t other = (node + 1 + roll(clients->world, 2)) % HOMES;
+
+    if (fault < SHUTDOWN)
+        note_troubled(clients, node,
+                      fault >= RESET ? 1U << other : ALL_HOMES ^ 1U << node);
     switch (fault) {
     case PAUSE: sim_pause(sim, node, sim_now_ms(sim) + ms); break;
     case PARTITION:
@@ -104,16 +138,46 @@ run_failure(struct ordered_world *world, struct message_clients *clients)
     case RESET: sim_reset_between(sim, node, other); break;
     case CUT: sim_cut(sim, node, other, true); break;
     case SHUTDOWN: (void)sim_call(sim, node, "SHUTDOWN"); break;
-    default: sim_crash(sim, node, roll(world, 2) == 0); break;
+    default: sim_crash(sim, node, roll(clients->world, 2) == 0); break;
     }
-    message_clients_work(clients, ms);
+    if (fault == CRASH) message_clients_note_death(clients, node);
+}
+
+static void
+run_failure(struct ordered_world *world, struct message_clients *clients)
+{
+    struct sim *sim = world->sim;
+    uint32_t node = HOMES - 1, fault = roll(world, CRASH + 1);
+    int64_t ms = roll_duration(world);
+
+    message_clients_begin(clients, fault == RESET || fault == SHUTDOWN);
+    while (node > 0 &&
+           ordered_number(world, node) != sets_primary(sim_sets(sim, 0), 0))
+        node--;
+    if (roll(world, 3) == 0) node = roll(world, HOMES);
+    if (fault == SHUTDOWN) clients->hearers ^= 1U << node;
+    message_clients_work(clients, WORK_MS / 2);
+    stall_feeds(world, node);
+    message_clients_work(clients, 30);
+    if (ms >= LONG_MS) clients->unchained = 1U << node;
+    if (fault != RESET)
+        clients->promise =
+            fault == SHUTDOWN ? PROMISE_UNTIL_RIVAL : PROMISE_ONE_PRIMARY;
+    inject(clients, fault, node, ms);
+    work_for(clients, ms);
     if (fault == SHUTDOWN) clients->promise = PROMISE_ALL;
+    if (ms < LONG_MS || fault == PAUSE) message_clients_note_healing(clients);
     sim_heal(sim);
     if (!sim_is_up(sim, node)) sim_start(sim, node);
     if (fault == SHUTDOWN)
         message_clients_work(clients, 3 * WORK_MS); /* it leads again */
     recover(world, clients);
+    message_clients_check_closed(clients, fault >= SHUTDOWN ? 1U << node
+                                          : may_close(clients, fault, ms)
+                                              ? ALL_HOMES
+                                              : 0);
     clients->unchained = 0;
+    memset(clients->troubled, 0, sizeof(clients->troubled));
 }
 
 static void
@@ -131,8 +195,9 @@ run_division(struct ordered_world *world, struct message_clients *clients)
         message_clients_work(clients, 1);
     clients->is_calm = false;
     if (status->total == 1) ordered_fail(world, "the ring has not divided");
-    clients->promise = PROMISE_KEYLESS;
+    clients->promise = PROMISE_ONE_PRIMARY;
     recover(world, clients);
+    message_clients_check_closed(clients, 0);
 }
 
 static void
@@ -150,6 +215,7 @@ run_seed(struct ordered_world *world, struct message_clients *clients,
     world->ring.net_delay_ms = 1 + (int64_t)rng_below(&dice, 6);
     world->has_threads = rng_below(&dice, 2) == 0;
     world->log = rng_below(&dice, 4) == 0 ? &log : NULL;
+    if (seed % 5 == 0) world->level = FEATURE_LEVEL_9;
     ordered_start(world, seed, 2 + seed % 2, HOMES, is_noisy);
     if (rng_below(&dice, 3) == 0)
         sim_set_setting(world->sim, SETTING_PIPELINE_ORDER, "strict");
@@ -168,6 +234,7 @@ main(int argc, char **argv)
     uint64_t first = plain_option(argc, argv, "--seed", 1);
     uint64_t end = first + plain_option(argc, argv, "--count", DEFAULT_SEEDS);
     unsigned long long numbers = 0, events = 0, expired = 0, evicted = 0;
+    unsigned long long delayed = 0, closed = 0;
     struct plain tally = {0};
 
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
@@ -187,9 +254,14 @@ main(int argc, char **argv)
         events += clients.events;
         expired += clients.expired;
         evicted += clients.evicted;
+        delayed += clients.delayed;
+        closed += clients.closed;
     }
     printf("%llu numbered messages; %llu events, of which %llu expired and "
            "%llu evicted\n",
            numbers, events, expired, evicted);
+    printf("%llu messages crossed a troubled link; %llu subscribers were told "
+           "of a loss\n",
+           delayed, closed);
     return plain_end(&tally);
 }

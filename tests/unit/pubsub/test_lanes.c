@@ -38,7 +38,9 @@ delivers(struct hub *hub, struct feed_packet *packet, uint64_t tenure,
                                               .name = BYTES_LIT("c")}));
     hub_receive(hub, 2, buf_bytes(&frame), (struct hub_time){now_ms, 1},
                 &received);
-    packet->offset = received.ack.offset;
+    packet->offset = hub->by_node[2]->feed.received;
+    /* The sender must not take a dropped message for a delivered one. */
+    cr_expect((received.ack.flags != 0) == (now_ms < FEED_LEASE_MS));
     (void)hub_take(hub, 0, &queue);
     is_delivered = queue.used > 0;
     buf_deinit(&frame);

@@ -10,6 +10,7 @@
 #include "redis/command/server/cluster/cluster.h"
 #include "redis/command/subscriber.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define INVALIDATE_CHANNEL "__redis__:invalidate"
@@ -25,6 +26,7 @@ struct pusher {
     struct session *running;
     struct reply text;
     struct buf broadcasts; /* struct broadcast, until the items end */
+    uint32_t losses;       /* clients that on_loss() has disconnected */
 };
 
 /* ---- one client ---- */
@@ -255,6 +257,7 @@ on_flush(struct pusher *pusher, const struct item *flush)
         if (one->is_remote_target && flush->tag == FLUSH_LOST)
             push_invalidation(pusher, one->client, NULL);
         if (!(one->client->flags & CLIENT_TRACKING) ||
+            one->tracking_since < flush->client ||
             one->tracking_since > flush->number)
             continue;
         hub_untrack(env->shared->hub, &one->reader);
@@ -367,6 +370,42 @@ on_message(struct pusher *pusher, const struct item *match)
     }
 }
 
+/* As on Redis, only a closed connection tells a subscriber of a gap. */
+static void
+on_loss(struct pusher *pusher, const struct item *loss)
+{
+    const struct topic *topic =
+        topics_find(worker_env(pusher->worker)->topics,
+                    (enum topic_kind)loss->tag, loss->name);
+    struct chain *link;
+
+    if (topic == NULL) return;
+    CHAIN_FOR(link, &topic->interests) {
+        struct client *client = subscriber_at(link)->client;
+
+        if (INTEREST_IN_TOPIC(link)->mark > loss->number ||
+            (client->flags & CLIENT_KILLED))
+            continue;
+        client->flags |= CLIENT_KILLED;
+        worker_wake(pusher->worker, (struct session *)(void *)client);
+        pusher->losses++;
+    }
+}
+
+static void
+report_losses(const struct pusher *pusher)
+{
+    const struct node_effects *effects =
+        node_effects(worker_node(pusher->worker));
+    char line[96];
+
+    hub_note_disconnections(worker_shared(pusher->worker)->hub, pusher->losses);
+    (void)snprintf(line, sizeof(line),
+                   "Disconnected %u subscriber%s that may have missed messages",
+                   pusher->losses, pusher->losses == 1 ? "" : "s");
+    if (effects->log != NULL) effects->log(effects->self, line);
+}
+
 void
 pushes_deliver(struct worker *worker, struct bytes items,
                struct session *running)
@@ -380,7 +419,9 @@ pushes_deliver(struct worker *worker, struct bytes items,
             (item.tag == TOPIC_PREFIX ? on_prefix : on_message)(&pusher, &item);
         if (item.type == ITEM_NOTICE) on_notice(&pusher, &item);
         if (item.type == ITEM_FLUSH) on_flush(&pusher, &item);
+        if (item.type == ITEM_LOSS) on_loss(&pusher, &item);
     }
+    if (pusher.losses > 0) report_losses(&pusher);
     send_broadcasts(&pusher);
     buf_deinit(&pusher.broadcasts);
     reply_deinit(&pusher.text);

@@ -569,7 +569,10 @@ info_stats(struct info *info)
     put_int(info, "pubsub_channels", (int64_t)hub.topics[TOPIC_CHANNEL]);
     put_int(info, "pubsub_patterns", (int64_t)hub.topics[TOPIC_PATTERN]);
     put_int(info, "pubsubshard_channels", (int64_t)hub.topics[TOPIC_SHARD]);
+    put_int(info, "pubsub_feeds_interrupted", (int64_t)hub.feeds_interrupted);
     put_int(info, "pubsub_feeds_lost", (int64_t)hub.feeds_lost);
+    put_int(info, "pubsub_loss_disconnections",
+            (int64_t)hub.loss_disconnections);
     put_int(info, "pubsub_dropped", (int64_t)lanes_dropped(info->shared->hub));
     put_fixed(info,
               "latest_fork_usec:0\r\n"

@@ -1,0 +1,158 @@
+"""What subscribers get while a node is frozen, and in a rolling restart."""
+
+import contextlib
+import itertools
+import threading
+import time
+
+import pytest
+import redis
+
+from harness import SERVER, wait_for
+from releases import HIGHEST_LEVEL, LATEST, finalize, old_server
+from test_pubsub import receive, subscribe
+
+SCRIPT = "redis.call('INCR', KEYS[1]) redis.call('PUBLISH', 'c', ARGV[1])"
+
+
+def total(nodes, field):
+    return sum(node.info("stats").get(field, 0) for node in nodes)
+
+
+def followers(ring):
+    return sorted(ring, key=lambda node: node.info("ring")["replica_sets_led"])[:-1]
+
+
+@contextlib.contextmanager
+def publishing(node):
+    """Count on one connection, by PUBLISH and by a script in turn."""
+    client, sent, stop = node.client(), [], threading.Event()
+
+    def publish():
+        for number in itertools.count(step=2):
+            pipeline = client.pipeline(transaction=False)
+            pipeline.publish("c", number).eval(SCRIPT, 1, "n", number + 1)
+            pipeline.execute()
+            sent.extend([number, number + 1])
+            if stop.wait(0.01):
+                client.publish("c", "end")
+                return
+
+    thread = threading.Thread(target=publish)
+    thread.start()
+    try:
+        wait_for(lambda: sent)
+        yield sent
+    finally:
+        stop.set()
+        thread.join()
+
+
+def numbers(listener):
+    return [int(text) for text in iter(lambda: receive(listener)["data"], "end")]
+
+
+@pytest.mark.ci
+def test_messages_outlast_a_freeze(start_ring):
+    home, far = followers(start_ring(3, "--node-timeout-ms", 60000))
+    listener = subscribe(far, "c")
+    far.pause()
+    client = home.client()
+    for number in range(20):
+        client.publish("c", number)
+        if number == 10:
+            wait_for(lambda: total([home], "pubsub_feeds_interrupted"))
+    client.publish("c", "end")
+    far.resume()
+    assert numbers(listener) == list(range(20))
+
+
+@pytest.mark.full
+def test_a_subscriber_is_disconnected_after_a_loss(start_ring):
+    home, far = followers(start_ring(3))
+    listener, idle = subscribe(far, "c"), subscribe(far, "idle")
+    far.pause()
+    for _ in range(70):
+        home.call("PUBLISH", "c", "x" * 2**20)
+    wait_for(lambda: total([home], "pubsub_feeds_lost"))
+    far.resume()
+    with pytest.raises(redis.ConnectionError):
+        while True:
+            listener.connection.read_response()
+    assert total([far], "pubsub_loss_disconnections") == 1
+    assert "1 subscriber that may have missed messages" in far.log()
+    home.call("PUBLISH", "idle", "kept")
+    assert receive(idle)["data"] == "kept"
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("old_count", [1, 2])
+def test_a_mixed_ring_keeps_the_promises_of_the_previous_release(make_ring,
+                                                                 old_count):
+    ring = make_ring(3, "--node-timeout-ms", 60000)
+    for node in ring:
+        node.server = old_server(LATEST)
+    ring.start()
+
+    def upgrade(nodes):
+        for node in nodes:
+            node.server = SERVER
+            node.restart()
+            ring.wait_healthy()
+
+    upgrade(ring[old_count:])
+    for home in ring:
+        listeners = [subscribe(node, "c") for node in ring]
+        far = next(node for node in followers(ring) if node is not home)
+        before = total(ring, "pubsub_feeds_lost"), followers(ring)
+        with publishing(home) as sent:
+            far.pause()
+            time.sleep(0.8)
+            far.resume()
+        # A busy machine can prolong the freeze, or depose the primary.
+        if before == (total(ring, "pubsub_feeds_lost"), followers(ring)):
+            assert [numbers(each) for each in listeners] == [sent] * 3
+        for each in listeners:
+            each.close()
+
+    # After a longer freeze, a subscription resumes by itself.
+    for home, far in (ring[0], ring[2]), (ring[2], ring[0]):
+        listener = subscribe(far, "c")
+        lost = total([home], "pubsub_feeds_lost")
+        far.pause()
+        wait_for(lambda: total([home], "pubsub_feeds_lost") > lost)
+        home.call("PUBLISH", "c", "lost")
+        far.resume()
+        wait_for(lambda: home.call("PUBLISH", "c", "resumed") == 1)
+        assert receive(listener)["data"] == "resumed"
+        listener.close()
+        ring.wait_healthy()
+    assert total(ring, "pubsub_loss_disconnections") == 0
+
+    upgrade(ring[:old_count])
+    finalize(ring, HIGHEST_LEVEL - 1)
+    home, far = followers(ring)
+    listener = subscribe(far, "c")
+    silences = total([home], "pubsub_feeds_interrupted")
+    far.pause()
+    wait_for(lambda: total([home], "pubsub_feeds_interrupted") > silences)
+    home.call("PUBLISH", "c", "kept")
+    far.resume()
+    assert receive(listener)["data"] == "kept"
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("count", [3, 5])
+def test_a_rolling_restart_disconnects_no_other_subscriber(start_ring, count):
+    ring = start_ring(count)
+    listeners = {node: subscribe(node, "c") for node in ring}
+    for index, node in enumerate(ring):
+        with publishing(ring[index - 1]):
+            assert total(ring, "pubsub_loss_disconnections") == 0
+            node.restart()
+            listeners[node] = subscribe(node, "c")
+            ring.wait_healthy()
+        for each in listeners.values():
+            heard = numbers(each)
+            assert len(heard) == len(set(heard))
+    assert total(ring, "pubsub_loss_disconnections") == 0

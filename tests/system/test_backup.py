@@ -308,6 +308,26 @@ def test_a_degraded_ring(start_ring, start_node, tmp_path):
     assert (backup / "backup.rdb").read_bytes() == earlier
 
 
+def test_a_large_snapshot_is_removed_in_parts(start_node, tmp_path):
+    node = start_node("--appendonly", "yes")
+    client = node.client(decode_responses=False,
+                         single_connection_client=False)
+    for step in "BEGIN", "CUT":
+        client.execute_command("KULA.BACKUP", step)
+    wait_for((node.dir / "snapshot.backup").exists)
+    for number in range(4):  # as if compaction had dropped them meanwhile
+        path = node.dir / f"snapshot.backup/kula.{1000 + number:016x}.log"
+        path.touch()
+        os.truncate(path, 64 << 20)
+    pipeline = client.pipeline(transaction=False)
+    for step in "END", "BEGIN":
+        pipeline.execute_command("KULA.BACKUP", step)
+    ended, begun = pipeline.execute(raise_on_error=False)
+    assert ended == b"OK" and "another backup" in str(begun)
+    wait_for(lambda: not leftovers([node]))
+    succeed(node, "backup", tmp_path / "backup")
+
+
 @pytest.mark.full
 def test_a_pause_ends_by_itself(start_ring):
     ring = start_ring(3, "--quorum-timeout-ms", 1000)

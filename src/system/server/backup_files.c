@@ -7,11 +7,19 @@
 #include "system/server/backup_child.h"
 #include "system/server/log_setup.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
+
+enum {
+    REMOVED_BYTES = 96 * 1024 * 1024, /* in one tick */
+    LINK_AS_BYTES = REMOVED_BYTES / 256,
+};
 
 static void
 divert(void *self, bool is_on)
@@ -24,11 +32,37 @@ divert(void *self, bool is_on)
     lock_drop(&setup->lock);
 }
 
-static void
-remove_all(void *self)
+/* A worker calls this. A segment that compaction has dropped meanwhile loses
+ * its last link here, and freeing its blocks takes milliseconds. After a long
+ * backup, that can be the whole log. */
+static bool
+remove_part(void *self)
 {
-    log_disk_remove_snapshot(((const struct log_setup *)self)->dir_fd,
-                             SNAPSHOT_BACKUP);
+    const struct log_setup *setup = self;
+    int fd = openat(setup->dir_fd, SNAPSHOT_BACKUP,
+                    O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+    const struct dirent *entry;
+    uint64_t work = 0;
+
+    while (dir != NULL && work < REMOVED_BYTES &&
+           (entry = readdir(dir)) != NULL) {
+        struct stat file;
+
+        if (fnmatch("kula.*.log", entry->d_name, 0) == 0 &&
+            fstatat(fd, entry->d_name, &file, AT_SYMLINK_NOFOLLOW) == 0 &&
+            unlinkat(fd, entry->d_name, 0) == 0)
+            work += LINK_AS_BYTES +
+                    (file.st_nlink == 1 ? (uint64_t)file.st_size : 0);
+    }
+    if (dir != NULL) {
+        (void)closedir(dir);
+    } else if (fd >= 0) {
+        (void)close(fd);
+    }
+    if (work >= REMOVED_BYTES) return false;
+    log_disk_remove_snapshot(setup->dir_fd, SNAPSHOT_BACKUP);
+    return true;
 }
 
 static int
@@ -78,7 +112,7 @@ read_part(void *self, uint64_t id, uint64_t offset, struct buf *out)
 
 const struct backup_files backup_files = {
     .divert = divert,
-    .remove = remove_all,
+    .remove = remove_part,
     .list = list,
     .read = read_part,
     .describe = strerror,

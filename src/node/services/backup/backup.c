@@ -30,7 +30,7 @@ enum backup_state { BACKUP_BEGUN, BACKUP_LINKING, BACKUP_CUT, BACKUP_FAILED };
 struct backup {
     struct worker *_Atomic worker; /* of the connection; NULL: no backup */
     /* Only that worker uses the rest. */
-    const struct session *owner; /* NULL: it has gone while LINKING */
+    const struct session *owner; /* NULL: it has gone; the backup is ending */
     enum backup_state state;
     bool has_paused;
     const struct log *log; /* while LINKING */
@@ -180,7 +180,8 @@ backup_tick(struct worker *worker)
     if (LIKELY(atomic_load(&backup->worker) != worker)) return;
     look_at_links(node);
     if (backup->owner != NULL || backup->state == BACKUP_LINKING) return;
-    node_effects(node)->backup->remove(node_effects(node)->backup_self);
+    if (!node_effects(node)->backup->remove(node_effects(node)->backup_self))
+        return;
     if (log != NULL) log_note_backup(log, false);
     backup->state = BACKUP_BEGUN;
     atomic_store(&save_log_request(node)->is_open, false);

@@ -37,7 +37,8 @@ enum backup_channel { BACKUP_COMMANDS, BACKUP_OUTPUT, BACKUP_CHANNELS };
 struct backup_files {
     /* While this is on, the log's snapshots go to the backup's directory. */
     void (*divert)(void *self, bool is_on);
-    void (*remove)(void *self);
+    /* Remove a part of the snapshot. Return false if more remains. */
+    bool (*remove)(void *self);
     /* Append u64 id | u64 bytes for each segment, in ascending order. */
     int (*list)(void *self, struct buf *out);
     /* Fill `out` up to its capacity, or to the end of the segment. */

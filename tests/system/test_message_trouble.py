@@ -20,7 +20,7 @@ def total(nodes, field):
 
 
 def followers(ring):
-    return sorted(ring, key=lambda node: node.info("ring")["replica_sets_led"])[:-1]
+    return sorted(ring, key=lambda node: node.info()["replica_sets_led"])[:-1]
 
 
 @contextlib.contextmanager
@@ -49,7 +49,26 @@ def publishing(node):
 
 
 def numbers(listener):
-    return [int(text) for text in iter(lambda: receive(listener)["data"], "end")]
+    return list(map(int, iter(lambda: receive(listener)["data"], "end")))
+
+
+def check_order_in_short_freeze(ring, home):
+    """Return False if a busy machine has ended a feed or a primary's term."""
+    def state():
+        return total(ring, "pubsub_feeds_lost"), followers(ring)
+
+    with contextlib.ExitStack() as stack:
+        listeners = [stack.enter_context(subscribe(node, "c")) for node in ring]
+        far = next(node for node in followers(ring) if node is not home)
+        before = state()
+        with publishing(home) as sent:
+            far.pause()
+            time.sleep(0.8)
+            far.resume()
+        if state() != before:
+            return False
+        assert [numbers(each) for each in listeners] == [sent] * 3
+    return True
 
 
 @pytest.mark.ci
@@ -102,18 +121,7 @@ def test_a_mixed_ring_keeps_the_promises_of_the_previous_release(make_ring,
 
     upgrade(ring[old_count:])
     for home in ring:
-        listeners = [subscribe(node, "c") for node in ring]
-        far = next(node for node in followers(ring) if node is not home)
-        before = total(ring, "pubsub_feeds_lost"), followers(ring)
-        with publishing(home) as sent:
-            far.pause()
-            time.sleep(0.8)
-            far.resume()
-        # A busy machine can prolong the freeze, or depose the primary.
-        if before == (total(ring, "pubsub_feeds_lost"), followers(ring)):
-            assert [numbers(each) for each in listeners] == [sent] * 3
-        for each in listeners:
-            each.close()
+        wait_for(lambda: check_order_in_short_freeze(ring, home))
 
     # After a longer freeze, a subscription resumes by itself.
     for home, far in (ring[0], ring[2]), (ring[2], ring[0]):

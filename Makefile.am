@@ -5,7 +5,7 @@
 #                     process, compatibility
 #   make check-core   of those, the programs: unit, sim, fuzz corpora
 #   make check-servers   of those, the scripts: tests of real servers
-#   make check-unsanitized  the programs that utils/test runs in its gcc build
+#   make check-unsanitized  the tests that utils/test runs in its gcc build
 #   make check-sanitize  for a build with AddressSanitizer
 #   make check-threads   for a build with ThreadSanitizer
 #   make check-bugs   the simulator must find planted bugs
@@ -209,8 +209,8 @@ check-local: src/kula-server $(check_helpers)
 check-servers: server-programs
 	@$(RUN_TESTS) --kind=servers $(scripts)
 
-check-unsanitized: unsanitized-programs
-	@$(RUN_TESTS) --kind=compute $(plain_programs) $(scripts)
+check-unsanitized: server-programs unsanitized-programs
+	@$(RUN_TESTS) $(plain_programs) $(scripts)
 
 check-core: check-programs
 	@$(RUN_TESTS) $(check_PROGRAMS)

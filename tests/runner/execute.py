@@ -143,10 +143,14 @@ class Runner:
         return self.cases
 
     def run_tests(self, tests):
-        jobs = list(schedule.jobs_of(tests, SOURCE))
+        shared, alone = schedule.jobs_of(tests, SOURCE)
         if self.options.serial:
-            self.run_jobs(jobs, 1, 1)
-            return
+            self.run_jobs(shared, 1, 1)
+        else:
+            self.run_in_parallel(shared)
+        self.run_jobs(alone, 1, 1)
+
+    def run_in_parallel(self, jobs):
         servers, compute = ([job for job in jobs
                              if kind_of(job.tests[0]) == kind]
                             for kind in KINDS)
@@ -194,10 +198,14 @@ class Runner:
                 or not (self.marker or "").isidentifier()
                 or f"mark.{self.marker}" in (SOURCE / test).read_text())
 
-    def pytest_command(self, tests, junit):
+    def marker_of(self, job):
+        return " and ".join(f"({marker})" for marker
+                            in (self.marker, job.marker) if marker)
+
+    def pytest_command(self, job, junit):
         return [ENVIRONMENT["KULA_PYTHON"], "-m", "pytest", "-rfE",
-                *(SOURCE / test for test in tests), f"--junitxml={junit}",
-                *(["-m", self.marker] if self.marker else [])]
+                *(SOURCE / test for test in job.tests),
+                f"--junitxml={junit}", "-m", self.marker_of(job)]
 
     def execute(self, command, environment, log):
         """Return exit status and CPU seconds. Leaves no process behind."""
@@ -228,7 +236,8 @@ class Runner:
         if self.is_interrupted:
             return
         files = list(filter(schedule.is_pytest, job.tests))
-        selection = files and [self.marker, *map(ENVIRONMENT.get, resume.GATE)]
+        selection = files and [self.marker_of(job),
+                               *map(ENVIRONMENT.get, resume.GATE)]
         key = resume.digest([self.keys[test] for test in job.tests],
                             job.options, selection)
         cases, earlier, text = [], [], "  resumed\n"
@@ -270,7 +279,7 @@ class Runner:
         junit.unlink(missing_ok=True)
         path = BUILD / test if (BUILD / test).exists() else SOURCE / test
         is_pytest = schedule.is_pytest(test)
-        command = self.pytest_command(job.tests, junit) if is_pytest else [path]
+        command = self.pytest_command(job, junit) if is_pytest else [path]
         command += job.options
         passed = {case.name: case for case in earlier}
         if passed:

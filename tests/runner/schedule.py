@@ -37,6 +37,9 @@ LONG = {
     "redis-compat/run-clients-ring": 1,
     "redis-compat/run-differ": 1,
 }
+# Scripts that are what pytest.mark.alone makes a case: a busy machine changes
+# what they measure.
+ALONE = ("tests/process/ring_repair.py",)
 NAME_ENDINGS = string.ascii_letters + string.digits + "_"
 # pytest takes as long to start as a short file takes to run.
 FILES_PER_JOB = 6
@@ -51,9 +54,12 @@ class Job(NamedTuple):
     tests: list[str]  # several only for pytest
     shard: int = 0
     shards: int = 1
+    marker: str = ""  # selects pytest cases
 
     @property
     def suffix(self):
+        if self.marker == "alone":
+            return ".alone"
         if len(self.tests) > 1:
             return f"+{len(self.tests) - 1}"
         return f".{self.shard + 1}" if self.shards > 1 else ""
@@ -77,7 +83,19 @@ class Job(NamedTuple):
 
 
 def jobs_of(tests, source):
-    is_full = os.environ.get("KULA_FULL") == "1"
+    """Return the jobs that share the machine, and those that run alone."""
+    if os.environ.get("KULA_FULL") != "1":
+        return list(shared_jobs(tests, source, is_full=False)), []
+    measuring = [test for test in filter(is_pytest, tests)
+                 if "mark.alone" in (source / test).read_text()]
+    others = [test for test in tests if test not in ALONE]
+    shared = [job._replace(marker="not alone") if is_pytest(job.tests[0])
+              else job for job in shared_jobs(others, source, is_full=True)]
+    return shared, ([Job([test], marker="alone") for test in measuring]
+                    + [Job([test]) for test in tests if test in ALONE])
+
+
+def shared_jobs(tests, source, is_full):
     long = [test for test in LONG
             if test in tests and (is_full or not is_pytest(test))]
     others = [test for test in tests if test not in long]

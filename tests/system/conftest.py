@@ -1,5 +1,6 @@
 """Fixtures that start servers and remove them after each test."""
 
+import re
 import shutil
 import sys
 from pathlib import Path
@@ -32,7 +33,7 @@ def pytest_collection_modifyitems(config, items):
                      len(items) * (index + 1) // count]
     # The common ring then runs no longer than it is needed.
     items.sort(key=lambda item: "common_ring" in item.fixturenames)
-    asked = config.option.markexpr.split()[:1]  # as in `-m full`
+    asked = re.findall(r"\w+", config.option.markexpr)[:1]  # as in `-m full`
     passed = Path(config.getoption("passed")).read_text().splitlines()
     for item in items:
         gate = next(filter(item.get_closest_marker, GATES), None)

@@ -306,6 +306,7 @@ def test_demo_scales_out_and_in(tmp_path):
 
 
 @pytest.mark.full
+@pytest.mark.alone
 def test_one_busy_thread_is_cpu_load(start_ring):
     [node] = start_ring(1, *QUICK, *ONE_COPY, "--io-threads", 24,
                         "--scale-cpu-high", 5)

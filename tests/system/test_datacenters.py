@@ -159,6 +159,7 @@ def test_adding_one_as_the_manual_says(start_ring):
 
 
 @pytest.mark.full
+@pytest.mark.alone
 def test_only_remote_writes_wait_for_the_wan(sites):
     _, east, west = sites
     for node in east + west:

@@ -209,6 +209,7 @@ def limit_cpu():
 
 
 @pytest.mark.release
+@pytest.mark.alone
 def test_saturating_writes_divide_nodes_with_cpu_quotas(six, limit_cpu):
     def saturate(node):
         connection = node.client().connection_pool.get_connection("SET")

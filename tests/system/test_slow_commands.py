@@ -52,6 +52,7 @@ def links_lost(ring):
 
 @pytest.mark.parametrize("workers, loop, tls",
                          [(2, "io_uring", False), (1, "epoll", True)])
+@pytest.mark.alone
 def test_slow_command_costs_no_link(make_ring, authority, workers, loop, tls):
     ring = make_ring(3, *OPTIONS, "--io-threads", workers,
                      *(["--tls-replication", "yes"] if tls else []))

@@ -94,6 +94,7 @@ def calls_per_set(ring, clients, path, count=80):
 @pytest.mark.full
 @pytest.mark.skipif(not shutil.which("strace"), reason="needs strace")
 @pytest.mark.parametrize("loop", ["io_uring", "epoll"])
+@pytest.mark.alone
 def test_a_lone_set_takes_few_system_calls(start_ring, monkeypatch, tmp_path,
                                            loop):
     """pytest -s shows the figures. A tracer that waits for a core makes turns

@@ -304,6 +304,7 @@ def test_idle_connections_leave_the_memory_to_keys(start_secure, authority):
 
 @pytest.mark.full
 @pytest.mark.parametrize("threads", [1, 2])
+@pytest.mark.alone
 def test_a_storm_of_connections_is_served(start_secure, authority, threads):
     """More clients than descriptors have said hello when the server wakes.
     Of two workers, one is slow to take those that the other has accepted."""

@@ -1,6 +1,7 @@
 """The test runner and the script linter must never hide a failure."""
 
 import os
+import re
 import shutil
 import sys
 
@@ -83,6 +84,53 @@ def take_trace(folder):
     words = trace.read_text().split()
     trace.write_text("")
     return words
+
+
+@pytest.mark.ci
+def test_long_gates_run_what_measures_alone(runner, tmp_path):
+    file, script = "tests/system/test_a.py", "tests/process/ring_repair.py"
+    write_script(tmp_path / file, """import pytest
+def trace(word): print(word, file=open("tests/logs/trace", "a"), flush=True)
+@pytest.mark.alone
+def test_measures(): trace("measures")
+def test_other(): trace("other")""")
+    for name, seconds in (script, 0), ("tests/sim/slow", 3):
+        write_script(tmp_path / name, f"""#!/bin/sh
+            sleep {seconds}; basename $0 >>tests/logs/trace""")
+    assert runner(script, file, "tests/sim/slow", KULA_FULL="1") == (
+        0, "4 passed, 0 failed, 0 skipped")
+    assert take_trace(tmp_path)[2:] == ["measures", "ring_repair.py"]
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("gate, checks", [
+    ("--full", "unsanitized sanitize sanitize threads"),
+    ("--release", "unsanitized sanitize threads debian container emulated")])
+def test_long_gates_compile_first(tmp_path, gate, checks):
+    """Every program that utils/test starts only notes what it was asked."""
+    for name in "utils/test", "utils/common":
+        write_script(tmp_path / name, (TOP / name).read_text())
+    for name in ("configure", "Makefile.in", "deps/sysroot", "tests/run",
+                 "bin/make", "bin/clang", "bin/python"):
+        write_script(tmp_path / name, f"""#!/bin/sh
+            echo "$0 $*" >>'{tmp_path}/trace'
+            case $* in *check-debian* | *=servers*)
+                sleep 0.3; echo ended >>'{tmp_path}/trace'
+            esac""")
+    done = run(tmp_path / "utils/test", gate, "--no-install", env={
+        "PATH": f"{tmp_path}/bin:{os.defpath}",
+        "KULA_PYTHON": tmp_path / "bin/python",
+        "KULA_TEST_CACHE": tmp_path / "cache"})
+    assert done.returncode == 0, done.stdout + done.stderr
+    trace = (tmp_path / "trace").read_text()
+    before, _, after = trace.partition(" check-unsanitized ")
+    assert all(word in before for word in (
+        "releases.py", "thread-programs", " lint ", "check-bugs"))
+    assert " -j " not in after and "configure" not in after
+    assert " ".join(re.findall(r" check-(?!bugs|programs)(\w+)", trace)) \
+        == checks
+    following = "check-threads" if gate == "--full" else "check-container"
+    assert after.index("\nended\n") < after.index(following)
 
 
 def test_resume_after_an_interruption_and_a_change(runner, tmp_path):

@@ -16,7 +16,7 @@ from ports import free_port, is_free
 
 PORTS = 12
 QUICK = ["gossip", "hints", "vectors"]
-SLOW = ["hashing", "quorums", "repair", "disk", "datacenters", "scaling"]
+SLOW = ["quorums", "disk", "datacenters", "scaling"]
 # These count repaired keys exactly. A primary that the machine stalls for a
 # second is replaced, which adds repairs of its own.
 COUNTING = ["hashing", "repair"]
@@ -62,18 +62,18 @@ def tour(tmp_path):
 
 @pytest.mark.parametrize("step", [
     *(pytest.param(step, marks=pytest.mark.ci) for step in QUICK),
-    *(pytest.param(step, marks=pytest.mark.full) for step in SLOW)])
+    *(pytest.param(step, marks=pytest.mark.full) for step in SLOW),
+    *(pytest.param(step, marks=[pytest.mark.full, pytest.mark.alone])
+      for step in COUNTING)])
 def test_step(tour, step):
     code, output = tour.run(step)
-    if code == 1 and step in COUNTING and "MENDED" in output.split("$ ")[-1]:
-        code, output = tour.run(step)
     assert code == 0 and "\n    $ " in output
     assert tour.is_gone()
 
 
 def test_every_step_is_tested_and_in_the_readme(tour):
     steps = re.findall(r"^ +(\d) (\w+) ", tour.run("--help")[1], re.M)
-    assert sorted(name for _, name in steps) == sorted(QUICK + SLOW)
+    assert sorted(name for _, name in steps) == sorted(QUICK + SLOW + COUNTING)
     assert [number for number, _ in steps] == re.findall(
         r"^  (\d)\. ", (TOP / "README").read_text(), re.M)
 

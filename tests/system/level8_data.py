@@ -22,6 +22,7 @@ import level4_data
 import level6_data
 from harness import lasting_ring, wait_for
 from level5_data import OPTIONS
+from resident import await_maxmemory
 from sample_data import FAR_MS
 
 FULL_OPTIONS = ("--appendonly", "yes", "--maxmemory", "48mb",
@@ -51,8 +52,9 @@ def check_full(node):
     for n in EDITED[::2]:
         assert node.call("HPEXPIRETIME", n, "FIELDS", 1, "f0") == [FAR_MS]
     info = node.info()
-    assert info["used_memory"] < info["maxmemory"] < (
+    assert info["maxmemory"] < (
         info["used_memory_dataset"] + info["compression_saved_bytes"])
+    await_maxmemory(node)
 
 
 def make_full_fixture(scratch):

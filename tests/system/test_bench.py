@@ -65,7 +65,10 @@ def test_growth_compares_selected_rows():
     require("redis-server")
     output = bench("growth", "--brief", "--nodes", 1, "--only", "HLEN", "--all")
     kula, peer, times = map(float, row(output, "HLEN hash"))
-    assert min(kula, peer) > 0 and times >= 0  # the ratio may round to 0.0
+    assert min(kula, peer) > 0
+    # Each figure is rounded to one decimal.
+    assert ((kula - 0.05) / (peer + 0.05) - 0.051 <= times
+            <= (kula + 0.05) / (peer - 0.05) + 0.051)
     assert "HGETALL" not in output
 
 

@@ -6,9 +6,9 @@ import pytest
 import redis
 
 from harness import pairs, run, wait_for
+from resident import await_maxmemory
 from sample_data import KEYS, KINDS, add, change, dump, fill
 
-MB = 1024 * 1024
 
 
 def log_bytes(node):
@@ -113,7 +113,7 @@ def test_collections_are_evicted_within_maxmemory(start_node):
     for i in range(300):
         assert client.zunionstore(f"zset:{i}", ["zset:first"]) == 5000
     assert node.info("stats")["evicted_keys"] > 100
-    wait_for(lambda: node.info("memory")["used_memory"] <= 34 * MB)
+    await_maxmemory(node)
 
 
 def test_a_full_node_refuses_elements_but_lets_them_go(start_node):

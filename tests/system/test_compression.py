@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from harness import run, wait_for
+from resident import await_maxmemory
 from test_backup import succeed
 
 LIMIT = 80 << 20
@@ -197,7 +198,7 @@ def test_a_node_relearns_its_dictionaries(make_node, tmp_path, source):
     client = node.client()
     info = client.info("memory")
     assert info["compression_dictionaries_trained"] > 0
-    assert info["used_memory"] < info["maxmemory"]
+    await_maxmemory(node)
     # A log or snapshot loads without waiting for the trainer's thread. Values
     # that arrive meanwhile are compressed later. This needs all three kinds.
     wait_for(lambda: client.info()["compression_saved_bytes"] > 28 << 20,

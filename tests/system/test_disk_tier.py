@@ -9,6 +9,7 @@ import pytest
 import redis
 from harness import wait_for
 from redis.crc import key_slot
+from resident import await_maxmemory
 
 MIB = 1024 * 1024
 KINDS = ("hash", "set", "zset", "list", "stream")
@@ -153,7 +154,7 @@ def test_a_restart_above_the_limit_costs_no_key_or_write(start_node, policy):
     client = node.start().client()
     wait_for(client.dbsize)
     assert client.set("new", "value")
-    wait_for(lambda: node.info()["used_memory"] < 64 * MIB)
+    await_maxmemory(node)
     assert client.dbsize() == len(sizes) + 1
     assert all(client.llen(key) == size for key, size in sizes.items())
 

@@ -7,7 +7,7 @@ import pytest
 import redis
 
 from harness import wait_for
-from test_disk_space import resident_bytes
+from resident import await_maxmemory, resident_bytes
 
 LIMIT = 64 * 1024 * 1024
 # The long timeout keeps links open if a busy host stalls a worker for seconds.
@@ -37,7 +37,7 @@ def assert_evicts(ring, size):
     write(ring[0], size, 2 * LIMIT)
     for node in ring:
         assert node.info()["evicted_keys"] > 0
-        wait_for(lambda: node.info()["used_memory"] <= LIMIT, "eviction")
+        await_maxmemory(node)
 
 
 @pytest.mark.ci

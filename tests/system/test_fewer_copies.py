@@ -7,6 +7,7 @@ import shutil
 import pytest
 
 from harness import wait_for
+from resident import await_maxmemory
 
 pytestmark = pytest.mark.full
 
@@ -94,4 +95,4 @@ def test_the_primary_evicts_for_the_holders(start_ring):
     assert ring[0].info("stats")["evicted_keys"] > 0
     assert ring[0].call("DBSIZE") > limit / 4000
     for node in ring:
-        assert node.info("memory")["used_memory"] < 1.1 * limit
+        await_maxmemory(node)

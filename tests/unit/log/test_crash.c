@@ -230,7 +230,8 @@ CASE(crash, what_was_synced_is_there_in_the_next_life)
     world->writes = mem_must(HISTORY * sizeof(struct write));
     for (i = 0; i < LIVES; i++) {
         live(world);
-        if (world->disk->count > 500) {
+        /* Each life reads the whole disk. */
+        if (world->disk->count > (is_full_run() ? 500U : 100U)) {
             disk_free(world->disk);
             world->disk = disk_new(i);
             memset(world->found, 0, sizeof(world->found));

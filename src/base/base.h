@@ -42,13 +42,14 @@ NORETURN void base_assert_failed(const char *file, int line,
             base_assert_failed(__FILE__, __LINE__, #condition);                \
     } while (0)
 
-/* For checks that cost more than O(1); on with --enable-checked. */
+/* For checks that cost more than O(1); on with --enable-checked. Otherwise the
+ * condition is dead code. In sizeof, clang would warn of unneeded functions. */
 #ifdef KULA_CHECKED
 #define ASSERT_SLOW(condition) ASSERT(condition)
 #else
 #define ASSERT_SLOW(condition)                                                 \
     do {                                                                       \
-        (void)sizeof(condition);                                               \
+        if (0) (void)(condition);                                              \
     } while (0)
 #endif
 

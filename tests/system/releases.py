@@ -1,13 +1,16 @@
-"""The servers of earlier releases, and a data set to upgrade.
+"""The server of the previous release, and the stored data of all releases.
 
-The environment variables below name the kula-server of each commit. Without
-them, it is built from git, once, into $KULA_TEST_CACHE/releases. Tests that
-need an older one than LATEST run only under --release.
+KULA_PREVIOUS_SERVER names that kula-server. Without it, the server is built
+from git, once, into $KULA_TEST_CACHE/releases. Running this file does that.
 
-tests/golden/ring-*.tar.xz hold what write_all() writes. Do not alter that.
+No older server is built, because rings upgrade one release at a time. What
+those stored is in tests/golden, and found_at_level() starts a ring of theirs.
 """
 
+import contextlib
 import fcntl
+import functools
+import hashlib
 import os
 import shutil
 import tarfile
@@ -15,43 +18,40 @@ from pathlib import Path
 
 import pytest
 
-from cases import GATES
-from harness import TIMEOUT, TOP, pairs, run, wait_for
-from sample_data import FAR_MS, change, dump, fill
+from harness import TIMEOUT, TOP, pairs, run
+from servers import BUILD
 
-FIRST, PREVIOUS = "1b8e980", "cb986b6"  # both are release 0.1
-LEVEL4 = "65fb382"  # release 0.2
-LEVEL5 = "cf24b13"  # release 0.3
-LEVEL6 = "061cc2e"  # release 0.4
-LEVEL7 = "5f9a9e3"  # release 0.5
-LEVEL8 = "7279775e"  # release 0.6
-LEVEL9 = "517ea12d"  # release 0.7
-LATEST = LEVEL9
+LATEST = "517ea12d"  # release 0.7
 HIGHEST_LEVEL = 10
-VARIABLES = {FIRST: "KULA_RELEASED_SERVER", PREVIOUS: "KULA_PREVIOUS_SERVER",
-             LEVEL4: "KULA_LEVEL4_SERVER", LEVEL5: "KULA_LEVEL5_SERVER",
-             LEVEL6: "KULA_LEVEL6_SERVER", LEVEL7: "KULA_LEVEL7_SERVER",
-             LEVEL8: "KULA_LEVEL8_SERVER", LEVEL9: "KULA_LEVEL9_SERVER"}
 STRINGS = {f"key{i}": str(i) * (i % 20) for i in range(2000)}
 LIBRARY = """#!lua name=upgraded
 redis.register_function('answer', function() return 42 end)"""
+ZEROS = bytes(1 << 16)
+
+
+@contextlib.contextmanager
+def locked(folder):
+    folder.mkdir(parents=True, exist_ok=True)
+    with (folder / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
 
 
 def build(commit, target):
     environment = {name: value for name, value in os.environ.items()
                    if not name.startswith(("MAKE", "MFLAGS"))}
+    jobs = int(run(TOP / "utils/cores").stdout)
     top = target.with_name("build")
     shutil.rmtree(top, ignore_errors=True)
     top.mkdir()
     if not shutil.which("git") or run(
             "git", "archive", "-o", top / "source.tar", commit,
             cwd=TOP).returncode != 0:
-        pytest.skip(f"needs commit {commit} or {VARIABLES[commit]}")
+        pytest.skip(f"needs commit {commit} or KULA_PREVIOUS_SERVER")
     for command in (["tar", "xf", "source.tar"], ["autoreconf", "-i"],
                     ["./configure", "--disable-lto",
                      "--disable-dependency-tracking", "CFLAGS=-O0 -pipe"],
-                    ["make", f"-j{len(os.sched_getaffinity(0))}",
-                     "src/kula-server"]):
+                    ["make", f"-j{jobs}", "src/kula-server"]):
         result = run(*command, cwd=top, env=environment,
                      timeout=20 * TIMEOUT)
         assert result.returncode == 0, result.stdout + result.stderr
@@ -60,17 +60,13 @@ def build(commit, target):
 
 
 def old_server(commit):
-    if os.environ.get(VARIABLES[commit]):
-        return Path(os.environ[VARIABLES[commit]]).resolve()
-    if (commit != LATEST and not GATES["release"]
-            and "PYTEST_CURRENT_TEST" in os.environ):
-        pytest.skip("needs --release")
+    assert commit == LATEST, "tests build only the previous release"
+    if os.environ.get("KULA_PREVIOUS_SERVER"):
+        return Path(os.environ["KULA_PREVIOUS_SERVER"]).resolve()
     cache = os.environ.get("KULA_TEST_CACHE") or Path(
         os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kula")
     server = Path(cache, "releases", commit, "kula-server").resolve()
-    server.parent.mkdir(parents=True, exist_ok=True)
-    with server.with_name("lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    with locked(server.parent):
         if not server.exists():
             build(commit, server)
     return server
@@ -88,58 +84,58 @@ def finalize(nodes, before=4):
     assert {level(node) for node in nodes} == {HIGHEST_LEVEL}
 
 
+class SparseTar(tarfile.TarFile):
+    """Most of a fixture is the zeros of preallocated log segments."""
+
+    def makefile(self, tarinfo, targetpath):
+        with self.extractfile(tarinfo) as source, \
+                open(targetpath, "wb") as target:
+            while block := source.read(len(ZEROS)):
+                if block == ZEROS:
+                    target.seek(len(block), os.SEEK_CUR)
+                else:
+                    target.write(block)
+            target.truncate()
+
+
+@functools.cache
+def unpacked(fixture):
+    """Return the folder of tests/golden/FIXTURE.tar.xz. Only read it."""
+    archive = TOP / f"tests/golden/{fixture}.tar.xz"
+    cache = os.environ.get("KULA_TEST_CACHE") or BUILD / "tests/logs"
+    place = Path(cache, "golden",
+                 hashlib.sha256(archive.read_bytes()).hexdigest()).resolve()
+    with locked(place):
+        if not (place / fixture).exists():
+            shutil.rmtree(place / "partial", ignore_errors=True)
+            with SparseTar.open(archive) as tar:
+                tar.extractall(place / "partial")
+            (place / "partial").rename(place / fixture)
+    return place / fixture
+
+
 def restore(node, fixture, name="single"):
     """Copy one data directory of a fixture over the node's."""
-    folder = node.dir.parent / fixture
-    if not folder.exists():
-        with tarfile.open(TOP / f"tests/golden/{fixture}.tar.xz") as archive:
-            archive.extractall(folder)
-    shutil.copytree(folder / name, node.dir, dirs_exist_ok=True)
+    # An upgrade from release 0.1 depends on the times of the log's files.
+    run("cp", "-RT", "--sparse=always", "--preserve=timestamps",
+        unpacked(fixture) / name, node.dir, check=True)
 
 
-def write_all(nodes, commit):
-    """Write everything that the release can store."""
-    client = nodes[0].client()
-    client.mset({**STRINGS, "deleted": 1})
-    client.delete("deleted")
-    client.pexpireat("key1", FAR_MS)
-    for node in nodes:
-        node.call("INCRBY", "counter", 10)
-    nodes[0].client(db=3).set("other", "database")
-    client.execute_command("KULA.PREFIX", "SET", "rule:", "R", 1)
-    client.config_set("read-quorum", 3)
-    if commit != FIRST:
-        fill(client)
-        change(client)
-        client.execute_command("FUNCTION", "LOAD", LIBRARY)
-        client.execute_command("ACL", "SETUSER", "reader", "on", ">secret",
-                               "~*", "+get")
-    for node in nodes:
-        wait_for(lambda: has_ring_state(node, commit), "the ring's state")
-        wait_for(lambda: all(
-            word in (node.dir / "kula.members").read_bytes()
-            for word in (b"read-quorum", b"prefix:")), "the saved settings")
+def restore_ring(ring, fixture, name="."):
+    for node in ring:
+        restore(node, fixture, f"{name}/{node.dir.name}")
+    return ring
 
 
-def has_ring_state(node, commit):
-    return (node.call("CONFIG", "GET", "read-quorum")[1] == "3"
-            and "rule:" in str(node.call("KULA.PREFIX", "LIST"))
-            and (commit == FIRST or node.call("FCALL", "answer", 0) == 42
-                 and "reader" in node.call("ACL", "USERS")))
+def found_at_level(ring, number):
+    """Start a ring that an earlier release founded and nobody has finalized."""
+    for name in "kula.node", "kula.members":
+        shutil.copyfile(unpacked(f"level{number}") / "saved" / name,
+                        ring[0].dir / name)
+    ring[0].start()
+    assert {level(node) for node in ring.start()} == {number}
+    return ring
 
 
-def check_all(nodes, commit, collections):
-    """`collections` is the dump() of a server after fill() and change()."""
-    for node in nodes:
-        client = node.client()
-        assert has_ring_state(node, commit)
-        assert client.mget(list(STRINGS)) == list(STRINGS.values())
-        assert not client.exists("deleted")
-        assert node.call("PEXPIRETIME", "key1") == FAR_MS
-        assert node.client(db=3).get("other") == "database"
-        assert client.get("counter") == str(10 * len(nodes))
-        assert level(node) == 4
-        if commit != FIRST:
-            assert dump(client) == collections
-            reader = node.client(username="reader", password="secret")
-            assert reader.get("key1") == STRINGS["key1"]
+if __name__ == "__main__":
+    print(old_server(LATEST))

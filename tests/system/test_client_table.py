@@ -17,7 +17,7 @@ import pytest
 from client_table import CLIENTS, MODES, STORED, Failed, Program, installed
 from harness import SERVER, TIMEOUT, Node, lasting_ring, run, wait_for
 from ports import free_port
-from releases import LEVEL6, old_server
+from releases import LATEST, old_server
 from sentinels import Wire, enable_sentinel, master_of
 from test_cluster_clients import (agree, ask_to_leave, enable, enable_replica,
                                   masters)
@@ -282,7 +282,7 @@ def test_what_works_on_valkey_works_on_kula(control, tmp_path, count, replicas):
 
 @RELEASE
 @pytest.mark.parametrize("aliases", ["no", "yes"])
-def test_what_works_on_release_0_4_still_works(tmp_path_factory, aliases):
+def test_what_worked_in_the_last_release_still_works(tmp_path_factory, aliases):
     """Aliases are only for phpredis. Without them it never reloads its map, on
     either release. After the loss of a node, MULTI and SCAN then need a new
     client object. All other work must succeed with the old one."""
@@ -291,7 +291,7 @@ def test_what_works_on_release_0_4_still_works(tmp_path_factory, aliases):
     if not clients:
         pytest.skip("KULA_CLIENTS names no such client")
     failures = None
-    for server in old_server(LEVEL6), SERVER:
+    for server in old_server(LATEST), SERVER:
         folder = tmp_path_factory.mktemp("release")
         with lasting_ring(folder, 3, "--cluster-aliases", aliases) as ring:
             kula = Kula(ring, server, has_replicas=False)

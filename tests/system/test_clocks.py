@@ -6,7 +6,7 @@ import pytest
 
 from fake_clock import FakeClock
 from harness import SERVER, wait_for
-from releases import LEVEL7, old_server
+from releases import LATEST, old_server
 
 HOUR, DAY = 3600, 86400
 
@@ -52,17 +52,16 @@ def test_a_wrong_clock_is_named_and_shifts_no_expiry(start_ring, tmp_path):
 
 
 @pytest.mark.full
-def test_a_node_takes_the_time_of_release_0_5_and_rolls_back(make_ring,
-                                                             tmp_path):
+def test_a_wrong_clock_in_an_upgrade_and_rollback(make_ring, tmp_path):
     ring, clock = make_ring(3, "--appendonly", "yes"), FakeClock(tmp_path)
     for node in ring:
-        node.server = old_server(LEVEL7)
+        node.server = old_server(LATEST)
     wrong = ring.start()[1]
     wrong.call("SET", "session", 1, "EX", HOUR)
     clock.set(2 * HOUR)
     wrong.server = SERVER
     restart(ring, wrong, env=clock.env)
     check_service(ring, wrong)
-    wrong.server = old_server(LEVEL7)
+    wrong.server = old_server(LATEST)
     restart(ring, wrong)
     check_service(ring, wrong)

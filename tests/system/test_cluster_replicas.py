@@ -12,7 +12,7 @@ from redis.crc import key_slot
 
 from client_table import Program
 from harness import SERVER, TIMEOUT, lasting_ring, pairs, run, wait_for
-from releases import LEVEL6, LEVEL7, old_server
+from releases import LATEST, found_at_level, old_server
 from sentinels import Wire
 from test_applications import require
 from test_cluster_clients import (DATA, agree, enable, enable_replica, join,
@@ -340,13 +340,9 @@ def test_status_names_a_copied_port(make_ring):
 @pytest.mark.full
 def test_replicas_wait_for_feature_level_7(make_ring):
     ring = make_ring(3)
+    enable(*ring), enable_replica(*ring)
+    agree(found_at_level(ring, 6))
     for node in ring:
-        enable(node).server = old_server(LEVEL6)
-    for node in ring.start():
-        enable_replica(node)
-        node.server = SERVER
-        node.restart()
-        ring.wait_healthy()
         assert {len(row) for row in slots(node)} == {3}
     wait_for(lambda: ring[0].call("KULA.FEATURE", "RAISE"))
     wait_for(lambda: lists_replicas(ring), "the replicas")
@@ -358,9 +354,8 @@ def test_anchors_wait_for_feature_level_8(make_ring):
     ring = make_ring(4)
     enable(*ring)
     for node in ring:
-        node.server = old_server(LEVEL7)
-    ring.start()
-    for node in ring:
+        node.server = old_server(LATEST)
+    for node in found_at_level(ring, 7):
         node.server = SERVER
         node.restart()
         ring.wait_healthy()

@@ -10,7 +10,7 @@ import redis
 from admin_port import basic, start_with_admin
 from harness import SERVER, pairs, wait_for
 from ports import free_port
-from releases import LEVEL4, LEVEL5, old_server
+from releases import LATEST, found_at_level, old_server
 
 KEYS = {f"q:{number}": str(number) for number in range(2000)}
 ADD_JOB = """
@@ -143,14 +143,7 @@ def test_a_backlog_keeps_its_rule_while_its_owners_have_memory(start_ring):
 
 @pytest.mark.full
 def test_no_pattern_is_learned_below_level_5(make_ring):
-    ring = make_ring(4)
-    for node in ring:
-        node.server = old_server(LEVEL4)
-    ring.start()
-    ring[0].kill()
-    ring[0].server = SERVER
-    ring[0].start()
-    ring.wait_healthy()
+    ring = found_at_level(make_ring(4), 4)
     queues = [f"app:t{number}:" for number in range(30)] * 5
     for prefix in "mail:", "later:":
         learn(ring[0], queues + [prefix] * 80, prefix)
@@ -161,9 +154,8 @@ def test_no_pattern_is_learned_below_level_5(make_ring):
 def test_a_large_rule_ends_at_once_below_level_6(make_ring):
     ring = make_ring(4, "--colocation-max-keys", 100)
     for node in ring:
-        node.server = old_server(LEVEL5)
-    ring.start()
-    ring[0].client().mset(KEYS)
+        node.server = old_server(LATEST)
+    found_at_level(ring, 5)[0].client().mset(KEYS)
     for node in ring:
         node.kill()
         node.server = SERVER

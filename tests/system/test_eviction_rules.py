@@ -10,7 +10,7 @@ import pytest
 import redis
 
 from harness import SERVER, TIMEOUT, pairs, run, wait_for
-from releases import LEVEL4, finalize, old_server
+from releases import finalize, restore
 from test_applications import application, require
 
 MB = 1024 * 1024
@@ -180,10 +180,10 @@ def test_the_rules_of_a_removed_node_end(make_ring):
 
 
 @pytest.mark.full
-def test_rules_wait_for_the_feature_level(start_node):
-    node = start_node("--appendonly", "yes", server=old_server(LEVEL4))
-    node.server = SERVER
-    node.restart()
+def test_rules_wait_for_the_feature_level(make_node):
+    node = make_node()
+    restore(node, "level4", "saved")
+    node.start()
     commands = [(name, "SET", 1, POLICY, "noeviction")
                 for name in ("KULA.PREFIX", "KULA.DATABASE")]
     for command in commands:

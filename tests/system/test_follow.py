@@ -13,7 +13,7 @@ import redis
 
 from harness import CTL, SERVER, TIMEOUT, pairs, wait_for
 from redis_peer import LIBRARY, PEERS, REDIS, connect, contents, fill
-from releases import PREVIOUS, old_server
+from releases import LATEST, old_server
 from test_migration import report
 
 EVENTS = "notify-keyspace-events"
@@ -614,7 +614,7 @@ def test_more_changes_than_fit_in_memory(follow, start_redis, start_node):
     False, pytest.param(True, marks=pytest.mark.full)])
 def test_follow_another_ring(follow, make_ring, start_node, start_ring,
                              is_previous):
-    server = old_server(PREVIOUS) if is_previous else SERVER
+    server = old_server(LATEST) if is_previous else SERVER
     ring = make_ring(3)
     node = start_ring(3)[0] if is_previous else start_node()
     for member in ring:

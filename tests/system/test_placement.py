@@ -8,8 +8,8 @@ from collections import Counter
 
 import pytest
 
-from harness import SERVER, TIMEOUT, TOP, pairs, wait_for
-from releases import LEVEL4, finalize, old_server
+from harness import TIMEOUT, TOP, pairs, wait_for
+from releases import finalize, found_at_level
 from steady_load import SteadyLoad
 
 SLOTS = 16384
@@ -136,16 +136,7 @@ def test_a_nearly_full_ring_moves_copies_directly(start_ring):
 
 @pytest.mark.full
 def test_an_upgraded_ring_keeps_its_tokens_until_told(make_ring):
-    ring = make_ring(4, "--ring-weight", 1)
-    for node in ring:
-        node.server = old_server(LEVEL4)
-    ring.start()
-    refusal = ring[0].ctl("rebalance", "--yes")
-    assert refusal.returncode == REFUSED and "finalize" in refusal.stderr
-    for node in ring:
-        node.stop()
-        node.server = SERVER
-        ring.start()
+    ring = found_at_level(make_ring(4, "--ring-weight", 1), 4)
     refusal = ring[0].ctl("rebalance", "--yes")
     assert refusal.returncode == REFUSED and "finalize" in refusal.stderr
     finalize(ring)

@@ -2,8 +2,6 @@
 level9_data.py describe them."""
 
 import json
-import shutil
-import tarfile
 
 import pytest
 import redis
@@ -12,104 +10,100 @@ import level6_data
 import level7_data
 import level8_data
 import level9_data
-from harness import TOP, wait_for
+from harness import wait_for
 from level4_data import (HINTED, check_keys, check_rules,
                          check_users_and_functions)
 from level5_data import OPTIONS, TIER_OPTIONS, check_more, check_tier
-from releases import HIGHEST_LEVEL, finalize, level
+from releases import (HIGHEST_LEVEL, finalize, level, restore, restore_ring,
+                      unpacked)
 
-
-@pytest.fixture(scope="module", params=[4, 5, 6, 7, 8, 9])
-def files(request, tmp_path_factory):
-    folder = tmp_path_factory.mktemp("level") / str(request.param)
-    with tarfile.open(TOP / f"tests/golden/level{folder.name}.tar.xz") as tar:
-        tar.extractall(folder)
-    yield folder
-    shutil.rmtree(folder)
+EVERY_LEVEL = pytest.mark.parametrize("old", range(4, HIGHEST_LEVEL))
 
 
 def only_level(*numbers):
-    return pytest.mark.parametrize("files", numbers, indirect=True)
+    return pytest.mark.parametrize("old", numbers)
 
 
-def check(node, files, has_rules=True):
-    check_keys(node, json.loads((files / "replies/keys.json").read_text()))
+def check(node, old, has_rules=True):
+    replies = unpacked(f"level{old}") / "replies/keys.json"
+    check_keys(node, json.loads(replies.read_text()))
     check_users_and_functions(node)
-    if files.name != "4":
+    if old > 4:
         check_more(node, has_rules)
 
 
-def test_ring_with_undelivered_hints(make_ring, files):
+@EVERY_LEVEL
+def test_ring_with_undelivered_hints(make_ring, old):
     ring = make_ring(5, "--appendonly", "yes", *OPTIONS,
-                     *["--read-quorum", 3] * (int(files.name) >= 6))
-    for node in ring:
-        shutil.copytree(files / node.dir.name, node.dir, dirs_exist_ok=True)
+                     *["--read-quorum", 3] * (old >= 6))
+    restore_ring(ring, f"level{old}")
     client = ring.start()[4].client()
     wait_for(lambda: client.mget(list(HINTED)) == list(HINTED.values()))
     for node in ring:
         check_rules(node)
         info = node.info()
         assert info["log_lost_segments"] == info["log_damaged_bytes"] == 0
-    check(ring[2], files)
-    if int(files.name) >= 6:
+    check(ring[2], old)
+    if old >= 6:
         level6_data.check_settings(ring[0])
-    finalize(ring, int(files.name))
+    finalize(ring, old)
 
 
-def test_single_node_keeps_its_level_until_it_is_raised(make_node, files):
+@EVERY_LEVEL
+def test_single_node_keeps_its_level_until_it_is_raised(make_node, old):
     node = make_node(*OPTIONS)
-    shutil.copytree(files / "saved", node.dir, dirs_exist_ok=True)
+    restore(node, f"level{old}", "saved")
     check_rules(node.start())
-    assert f"\nversion {files.name}\n" in (node.dir / "kula.node").read_text()
-    finalize([node.restart()], int(files.name))
+    assert f"\nversion {old}\n" in (node.dir / "kula.node").read_text()
+    finalize([node.restart()], old)
     node.kill()
     assert f"\nversion {HIGHEST_LEVEL}\n" in (
         node.dir / "kula.node").read_text()
     assert level(node.start()) == HIGHEST_LEVEL
-    check(node, files)
+    check(node, old)
 
 
 @pytest.mark.sanitize
-def test_snapshot_of_a_log(make_node, files):
+@EVERY_LEVEL
+def test_snapshot_of_a_log(make_node, old):
     node = make_node("--appendonly", "yes", *OPTIONS)
-    shutil.copytree(files / "snapshot", node.dir, dirs_exist_ok=True)
-    check(node.start(), files, has_rules=False)
+    restore(node, f"level{old}", "snapshot")
+    check(node.start(), old, has_rules=False)
 
 
-def test_backup(start_node, files):
+@EVERY_LEVEL
+def test_backup(start_node, old):
     node = start_node(*OPTIONS)
-    result = node.ctl("restore", files / "backup")
+    result = node.ctl("restore", unpacked(f"level{old}") / "backup")
     assert result.returncode == 0, result.stderr
-    check(node, files)
-    if int(files.name) >= 9:
+    check(node, old)
+    if old >= 9:
         level9_data.check_compression_rule(node)
 
 
 @only_level(5)
-def test_disk_tier(make_node, files):
+def test_disk_tier(make_node, old):
     node = make_node(*TIER_OPTIONS)
-    shutil.copytree(files / "tier", node.dir, dirs_exist_ok=True)
+    restore(node, f"level{old}", "tier")
     check_tier(node.start())
     finalize([node], 5)
     check_tier(node.restart())
 
 
 @only_level(6, 7, 8, 9)
-def test_disk_tier_with_changed_collections(make_node, files):
+def test_disk_tier_with_changed_collections(make_node, old):
     node = make_node(*TIER_OPTIONS)
-    shutil.copytree(files / "tier", node.dir, dirs_exist_ok=True)
+    restore(node, f"level{old}", "tier")
     level6_data.check_tier(node.start())
-    finalize([node], int(files.name))
+    finalize([node], old)
     level6_data.check_tier(node.restart())
 
 
 @pytest.mark.full
 @only_level(6)
-def test_ring_whose_rule_was_ending_in_slices(make_ring, files):
+def test_ring_whose_rule_was_ending_in_slices(make_ring, old):
     ring = make_ring(4, *level6_data.SPREADING_OPTIONS)
-    for node in ring:
-        shutil.copytree(files / "spreading" / node.dir.name, node.dir,
-                        dirs_exist_ok=True)
+    restore_ring(ring, f"level{old}", "spreading")
     # The slices wait for the last node, and only its file has the policy.
     for node in ring[:3]:
         node.start(wait=False)
@@ -131,11 +125,9 @@ def test_ring_whose_rule_was_ending_in_slices(make_ring, files):
 
 
 @only_level(7)
-def test_ring_with_automatic_copies(make_ring, files):
+def test_ring_with_automatic_copies(make_ring, old):
     ring = make_ring(4, *level7_data.AUTO_OPTIONS)
-    for node in ring:
-        shutil.copytree(files / "auto" / node.dir.name, node.dir,
-                        dirs_exist_ok=True)
+    restore_ring(ring, f"level{old}", "auto")
     for node in ring.start():
         level7_data.check_auto(node)
     finalize(ring, 7)
@@ -143,21 +135,19 @@ def test_ring_with_automatic_copies(make_ring, files):
 
 @pytest.mark.ci
 @only_level(8, 9)
-def test_log_that_fits_only_with_a_dictionary(make_node, files):
+def test_log_that_fits_only_with_a_dictionary(make_node, old):
     node = make_node(*level8_data.FULL_OPTIONS)
-    shutil.copytree(files / "full", node.dir, dirs_exist_ok=True)
+    restore(node, f"level{old}", "full")
     level8_data.check_full(node.start())
     assert node.call("SET", "more", "data")
-    finalize([node], int(files.name))
+    finalize([node], old)
     level8_data.check_full(node.restart())
 
 
 @only_level(8)
-def test_ring_without_logs_keeps_its_users_and_settings(make_ring, files):
+def test_ring_without_logs_keeps_its_users_and_settings(make_ring, old):
     ring = make_ring(3)
-    for node in ring:
-        shutil.copytree(files / "cache" / node.dir.name, node.dir,
-                        dirs_exist_ok=True)
+    restore_ring(ring, f"level{old}", "cache")
     assert all(map(level8_data.has_cache_settings, ring.start()))
     finalize(ring, 8)
     ring[0].call("SET", "key", "value")
@@ -166,38 +156,36 @@ def test_ring_without_logs_keeps_its_users_and_settings(make_ring, files):
 
 
 @only_level(9)
-def test_ring_whose_scripts_published(make_ring, files):
+def test_ring_whose_scripts_published(make_ring, old):
     ring = make_ring(3, "--appendonly", "yes")
-    for node in ring:
-        shutil.copytree(files / "messages" / node.dir.name, node.dir,
-                        dirs_exist_ok=True)
+    restore_ring(ring, f"level{old}", "messages")
     for node in ring.start():
         level9_data.check_messages(node)
     finalize(ring, 9)
 
 
 @only_level(9)
-def test_node_that_began_with_dump_rdb(make_node, files):
+def test_node_that_began_with_dump_rdb(make_node, old):
     node = make_node()
-    shutil.copytree(files / "imported", node.dir, dirs_exist_ok=True)
+    restore(node, f"level{old}", "imported")
     level9_data.check_imported(node.start())
     finalize([node], 9)
     level9_data.check_imported(node.restart())
 
 
 @only_level(5)
-def test_snapshot_with_the_tail_of_an_older_one(start_node, files):
+def test_snapshot_with_the_tail_of_an_older_one(start_node, old):
     node = start_node()
-    result = node.ctl("restore", files / "nightly/dump.rdb")
+    result = node.ctl("restore", unpacked(f"level{old}") / "nightly/dump.rdb")
     assert result.returncode == 0, result.stderr
     assert node.call("MGET", *range(100)) == [
         f"value{n}" if n < 50 else None for n in range(100)]
 
 
 @only_level(4)
-def test_snapshots_and_cbor_wait_for_the_raise(make_node, files):
+def test_snapshots_and_cbor_wait_for_the_raise(make_node, old):
     node = make_node()
-    shutil.copytree(files / "saved", node.dir, dirs_exist_ok=True)
+    restore(node, f"level{old}", "saved")
     payload = bytes.fromhex("078145e25238df912c040501f5000e00524a0dcb474141e0")
     with pytest.raises(redis.ResponseError, match="feature level"):
         node.start().call("SYNC")

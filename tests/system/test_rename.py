@@ -3,7 +3,7 @@
 import pytest
 
 from harness import wait_for
-from releases import LEVEL4, old_server
+from releases import LATEST, old_server
 
 MEMBERS = [f"{i:500}" for i in range(2000)]
 KEYS = [(0, "{t}a"), (0, "{t}b"), (0, "{t}c"), (1, "{t}a")]
@@ -121,6 +121,6 @@ def test_a_node_without_a_bus_can_roll_back(make_node, tmp_path):
     client.rename("a", "b")
     client.eval("redis.call('copy', 'b', 'c')", 0)
     node.kill()
-    node.server = old_server(LEVEL4)
+    node.server = old_server(LATEST)
     node.start()
     assert [node.call("SCARD", key) for key in "abc"] == [0, 750, 750]

@@ -8,9 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import pairs, wait_for
+from harness import TOP, pairs, run, wait_for
 from private_machine import IS_CGROUP2, parent_cgroups
-from releases import LEVEL6, old_server
+from releases import found_at_level
 
 MAXMEMORY, SIZE = 96 << 20, 4000
 
@@ -79,10 +79,9 @@ def test_min_replicas_is_checked_against_three(make_node):
 
 
 @pytest.mark.full
-def test_ring_of_the_previous_release_keeps_three_copies(make_ring):
-    ring = make_ring(1)
-    ring[0].server = old_server(LEVEL6)
-    ring.start()[0].call("SET", "key", 1)
+def test_ring_of_level_6_keeps_three_copies(make_ring):
+    ring = found_at_level(make_ring(1), 6)
+    ring[0].call("SET", "key", 1)
     for node in ring.add(2):
         node.options += ["--replicas", "auto"]
     ring.start()
@@ -206,6 +205,14 @@ def limit_cpu():
     for group, node in groups.items():
         node.kill()
         group.rmdir()
+
+
+@pytest.mark.release
+def test_the_gates_see_a_real_cpu_quota(start_node, limit_cpu):
+    node = start_node()
+    limit_cpu(node, 50)
+    done = run(TOP / "utils/cores", f"/proc/{node.pid}/cgroup")
+    assert done.stdout == "1\n"
 
 
 @pytest.mark.release

@@ -4,7 +4,7 @@ import pytest
 
 from admin_port import start_with_admin
 from harness import wait_for
-from releases import LEVEL7, old_server
+from releases import LATEST, old_server
 from test_reload import reload, setting, use_file
 
 
@@ -120,12 +120,12 @@ def test_only_a_valid_new_secret_is_kept(make_node, tmp_path):
 
 
 @pytest.mark.full
-def test_the_last_release_connects_but_cannot_rotate(make_ring, tmp_path):
+def test_the_last_release_connects_and_rotates(make_ring, tmp_path):
     ring = make_ring(3, "--ring-secret-file", tmp_path / "secret")
     (tmp_path / "secret").write_text("old")
     new = ring[0].server
     for node in ring:
-        node.server = old_server(LEVEL7)
+        node.server = old_server(LATEST)
     admins = start_with_admin(ring)
     assert ring[0].ctl("safe-to-stop", "--wait").returncode == 0
     ring[0].server = new
@@ -136,4 +136,8 @@ def test_the_last_release_connects_but_cannot_rotate(make_ring, tmp_path):
     (tmp_path / "secret").write_text("new")
     for node in ring:
         reload(node)
-    assert "has not loaded" in ring[0].ctl("safe-to-stop").stdout
+    for count, node in enumerate(ring[:2], 1):
+        assert node.ctl("safe-to-stop", "--reserve", "--wait").returncode == 0
+        node.restart()
+        ring.wait_healthy()
+        assert node.call("INCR", "restarts") == count

@@ -3,7 +3,6 @@
 import contextlib
 import random
 import shutil
-import tarfile
 import threading
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
@@ -11,10 +10,11 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import level8_data
-from harness import SERVER, TIMEOUT, TOP, wait_for
+from harness import SERVER, TIMEOUT, wait_for
 from level4_data import (check_keys, check_rules, check_users_and_functions,
                          read_keys, write_keys, write_rules)
-from releases import HIGHEST_LEVEL, LATEST, finalize, level, old_server, restore
+from releases import (HIGHEST_LEVEL, LATEST, finalize, found_at_level, level,
+                      old_server, restore)
 from test_applications import application, require
 
 pytestmark = pytest.mark.full
@@ -39,13 +39,8 @@ def old_ring(make_ring, old):
         ring = make_ring(count, *options)
         for node in ring:
             node.server = old
-        if old_level < OLD_LEVEL:  # founded earlier, and never finalized
-            archive = TOP / f"tests/golden/level{old_level}.tar.xz"
-            with tarfile.open(archive) as tar:
-                for name in "kula.node", "kula.members":
-                    (ring[0].dir / name).write_bytes(
-                        tar.extractfile(f"saved/{name}").read())
-            ring[0].start()
+        if old_level < OLD_LEVEL:
+            return found_at_level(ring, old_level)
         assert {level(node) for node in ring.start()} == {old_level}
         return ring
 

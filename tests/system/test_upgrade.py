@@ -3,21 +3,29 @@
 tests/golden/ring-COMMIT.tar.xz holds the data directories of a ring of three
 that this commit's server wrote. That of the first release was killed, and the
 other was stopped by `kula-ctl upgrade prepare`. Neither has an agreed layout.
+level3_data.py describes the other states.
 """
 
+import contextlib
 import json
+import select
+import socket
+import socketserver
+import ssl
+import threading
 
 import pytest
 import redis
 
-from harness import SERVER, TIMEOUT, lasting_ring, pairs, wait_for
-from releases import (FIRST, PREVIOUS, STRINGS, check_all, finalize,
-                      old_server, restore, write_all)
+from harness import (CTL, TIMEOUT, TOP, free_port, lasting_ring, pairs, run,
+                     wait_for)
+from level3_data import (FIRST, LOGGED, LONG_STRINGS, SECOND, STOPS, check_all,
+                         kill)
+from releases import STRINGS, finalize, restore, restore_ring
 from sample_data import change, dump, fill
-from test_log_loss import EXPECTED, contents, corrupt, write_history
+from test_log_loss import EXPECTED, contents, corrupt
 from test_requirepass import call, expect, set_password
 
-LOGGED = ["--appendonly", "yes"]
 WARNING = "a deleted key may return"
 
 
@@ -31,19 +39,10 @@ def collections(tmp_path_factory):
 
 
 @pytest.fixture
-def old_ring(make_ring):
-    def start(commit, count, *options):
-        ring = make_ring(count, *options)
-        for node in ring:
-            node.server = old_server(commit)
-        return ring.start()
-
-    return start
-
-
-def switch(nodes):
-    for node in nodes:
-        node.server = SERVER
+def stopped(make_ring):
+    """stopped(state, count, *options) returns an unstarted ring of 0.1."""
+    return lambda state, *arguments: restore_ring(make_ring(*arguments),
+                                                  "stopped-0.1", state)
 
 
 def finish(ring):
@@ -54,23 +53,58 @@ def finish(ring):
     return ring
 
 
-def prepare(ring, *options, code=0):
-    if code == 0:
-        # An old node that stalls misses writes, and needs a repair first.
-        wait_for(lambda: ring[0].ctl("upgrade", "prepare", "--dry-run")
-                 .returncode == 0, "a healthy ring")
-    result = ring[0].ctl("upgrade", "prepare", "--yes", "--json", *options)
-    assert result.returncode == code, result.stderr
-    if code == 0 and "--dry-run" not in options:
-        assert [node.process.wait(TIMEOUT) for node in ring] == [0] * len(ring)
+def prepare(port, *options, code=0):
+    result = run(CTL, "-p", port, "upgrade", "prepare", "--yes", "--json",
+                 *options)
+    assert result.returncode == code, result.stdout + result.stderr
     return json.loads(result.stdout)
 
 
-def kill(nodes):
-    for node in nodes:
-        node.pause()
-    for node in nodes:
-        node.kill()
+@contextlib.contextmanager
+def serving(handle):
+    """Yield a port on which handle(connection) serves each client."""
+    with socketserver.ThreadingTCPServer(
+            ("127.0.0.1", free_port()), lambda client, *_: handle(client),
+            bind_and_activate=False) as server:
+        server.allow_reuse_address = server.daemon_threads = True
+        server.server_bind()
+        server.server_activate()
+        threading.Thread(target=server.serve_forever, args=[0.05]).start()
+        try:
+            yield server.server_address[1]
+        finally:
+            server.shutdown()
+
+
+def without_feature_levels(node):
+    """Relay to a node, which then seems not to know KULA.FEATURE."""
+    def relay(client):
+        with contextlib.suppress(OSError), socket.create_connection(
+                (node.host, node.port)) as server:
+            while data := (source := select.select(
+                    [client, server], [], [])[0][0]).recv(1 << 16):
+                (server if source is client else client).sendall(
+                    data.replace(b"KULA.FEATURE", b"KULA.UNKNOWN"))
+
+    return serving(relay)
+
+
+def old_bus(authority=None):
+    """Answer every connection with the handshake of release 0.1."""
+    lines = (TOP / "tests/golden/handshake-challenge-release-1").read_text()
+    challenge = bytes.fromhex("".join(
+        line.partition("#")[0] for line in lines.splitlines()))
+
+    def answer(client):
+        if authority:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(*authority.node)
+            client = context.wrap_socket(client, server_side=True)
+        with client, contextlib.suppress(OSError):
+            while client.recv(4096):
+                client.sendall(challenge)
+
+    return serving(answer)
 
 
 def files(node):
@@ -91,11 +125,9 @@ def test_new_ring_is_at_the_highest_level(start_node):
 
 @pytest.mark.sanitize
 @pytest.mark.parametrize("commit, options", [
-    pytest.param(FIRST, LOGGED, marks=pytest.mark.full), (PREVIOUS, [])])
+    pytest.param(FIRST, LOGGED, marks=pytest.mark.full), (SECOND, [])])
 def test_ring_fixture(make_ring, collections, commit, options):
-    ring = make_ring(3, *options)
-    for index, node in enumerate(ring):
-        restore(node, f"ring-{commit}", f"node{index}")
+    ring = restore_ring(make_ring(3, *options), f"ring-{commit}")
     identities = [(node.dir / "kula.node").read_text() for node in ring]
     check_all(finish(ring), commit, collections)
     for node, identity in zip(ring, identities):
@@ -103,7 +135,7 @@ def test_ring_fixture(make_ring, collections, commit, options):
         assert (WARNING in node.log()) == (commit == FIRST)
     assert ring[0].call("HINCRBY", "new hash", "field", 1) == 1
     finalize(ring)
-    assert "needs no preparation" in prepare(ring, code=8)["error"]
+    assert "needs no preparation" in prepare(ring[0].port, code=8)["error"]
 
 
 @pytest.mark.parametrize("fixtures", [
@@ -127,39 +159,37 @@ def test_single_node_fixture(make_node, collections, fixtures):
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("commit, count, stop", [
-    (FIRST, 1, "kill"), (FIRST, 3, "prepare"), (PREVIOUS, 1, "kill"),
-    (PREVIOUS, 1, "prepare"), (PREVIOUS, 5, "prepare")])
-def test_restart(old_ring, collections, commit, count, stop):
-    # On a busy machine, old nodes stall for longer than the default timeout.
-    ring = old_ring(commit, count, "--node-timeout-ms", 30000,
-                    *(LOGGED if stop == "kill" else []))
-    write_all(ring, commit)
-    if stop == "kill":
-        kill(ring)
-    else:
-        assert prepare(ring, "--dry-run")["dry_run"]
-        assert ring[0].info()["aof_enabled"] == 0
-        assert prepare(ring, "--wait")["stopped"] == count
-    old = ring[0].server
-    switch(ring)
+@pytest.mark.parametrize("commit, count, stop", STOPS)
+def test_restart(stopped, collections, commit, count, stop):
+    ring = stopped(f"{commit}-{count}-{stop}", count,
+                   *LOGGED * (stop == "kill"))
     check_all(finish(ring), commit, collections)
     assert commit == FIRST or not any(WARNING in node.log() for node in ring)
 
-    ring[0].stop()
-    ring[0].server = old
-    assert ring[0].start(wait=False).process.wait(TIMEOUT) == 1
+
+@pytest.mark.full
+def test_prepare_writes_the_logs_and_stops_a_healthy_ring(start_ring):
+    ring = start_ring(3)
+    ring[0].client().mset(STRINGS)
+    with without_feature_levels(ring[0]) as port:
+        ring[2].stop()
+        wait_for(lambda: ring[0].ctl("status").returncode)
+        assert "not healthy" in prepare(port, code=8)["error"]
+        ring.start()
+        assert prepare(port, "--dry-run", "--wait")["dry_run"]
+        assert ring[0].info()["aof_enabled"] == 0
+        assert prepare(port, "--wait")["stopped"] == 3
+    for node in ring:
+        assert node.process.wait(TIMEOUT) == 0
+        node.options += LOGGED
+    assert ring.start()[1].call("MGET", *STRINGS) == list(STRINGS.values())
 
 
 @pytest.mark.full
-def test_upgrade_with_a_password(make_ring):
-    ring = make_ring(3, "--requirepass", "a")
+def test_upgrade_with_a_password(stopped):
+    ring = stopped("password", 3, "--requirepass", "a")
     for node in ring:
-        node.server = old_server(FIRST)
         node.ctl_options = ["--pass", "a"]
-    call(ring.start()[0], "a", "SET", "key", "value")
-    prepare(ring, "--wait")
-    switch(ring)
     expect(finish(ring), "a")
     set_password(ring[0], "a", "b")
     expect(ring, "b")
@@ -167,21 +197,16 @@ def test_upgrade_with_a_password(make_ring):
 
 
 @pytest.mark.full
-def test_log_of_an_earlier_run_is_not_loaded(old_ring):
-    node, = ring = old_ring(PREVIOUS, 1, *LOGGED)
-    node.call("SET", "stale", 1)
-    del node.options[-len(LOGGED):]
-    node.restart().stop()
-    switch(ring)
+def test_log_of_an_earlier_run_is_not_loaded(stopped):
+    node, = ring = stopped("stale_log", 1)
+    assert any(b"stale" in path.read_bytes()
+               for path in node.dir.glob("appendonlydir/*.log"))
     assert finish(ring)[0].call("DBSIZE") == 0
 
 
 @pytest.mark.full
-def test_interrupted_upgrade(old_ring, collections):
-    ring = old_ring(PREVIOUS, 3)
-    write_all(ring, PREVIOUS)
-    prepare(ring, "--wait")
-    switch(ring)
+def test_interrupted_upgrade(make_ring, collections):
+    ring = restore_ring(make_ring(3), f"ring-{SECOND}")
     # Alone, a node converts its directory but cannot finish.
     ring[0].start(wait=False)
     wait_for(lambda: "Commit log loaded" in ring[0].log())
@@ -191,74 +216,42 @@ def test_interrupted_upgrade(old_ring, collections):
         node.start(wait=False)
     wait_for(lambda: ring[0].info()["replica_sets"] > 0, "the first sets")
     kill(ring[:2])
-    check_all(finish(ring), PREVIOUS, collections)
+    check_all(finish(ring), SECOND, collections)
 
 
 @pytest.mark.full
-def test_ring_that_is_killed_during_a_join(old_ring):
-    ring = old_ring(PREVIOUS, 3, *LOGGED)
-    data = {key: value * 50 for key, value in STRINGS.items()}
-    ring[0].client().mset(data)
-    assert ring[0].ctl("--timeout", TIMEOUT, "weight", 1, 2, "--yes",
-                       "--wait").returncode == 0
-    assert ring[0].ctl("jobs", "throttle", "1kb").returncode == 0
-    joiner, = ring.add()
-    joiner.server = ring[0].server
-    joiner.start(wait=False)
-    wait_for(lambda: pairs(joiner.call("KULA.STATUS"))["pending"] > 0)
-    kill(ring)
-    switch(ring)
+def test_ring_that_is_killed_during_a_join(stopped):
+    ring = stopped("joining", 4, *LOGGED)
     for node in ring:
         node.start(wait=False)
     wait_for(lambda: ring[0].ctl("jobs", "throttle", "off").returncode == 0)
     for node in finish(ring):
-        assert node.client().mget(list(data)) == list(data.values())
+        assert node.call("MGET", *LONG_STRINGS) == list(LONG_STRINGS.values())
         assert WARNING in node.log()
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("commit, uses_tls", [(FIRST, False),
-                                              (PREVIOUS, True)])
-def test_new_binary_beside_an_old_ring(old_ring, make_node, authority, commit,
-                                       uses_tls):
+@pytest.mark.parametrize("uses_tls", [False, True])
+def test_new_binary_beside_an_old_ring(stopped, make_node, authority, uses_tls):
     tls = [*authority.server_options(), "--tls-cluster", "yes"] * uses_tls
-    ring = old_ring(commit, 3, *LOGGED, *tls)
-    ring[0].client().mset(STRINGS)
-    member, old = ring[2], ring[2].server
-    member.stop()
-    for node in member, make_node("--ring-seeds", ring.seeds[0], *tls):
-        node.server = SERVER
-        before = files(node)
-        assert node.start(wait=False).process.wait(TIMEOUT) == 1
-        assert "kula-ctl upgrade prepare" in node.log()
-        assert files(node) == before
-    assert "not healthy" in prepare(ring, code=8)["error"]
-    assert len(ring[0].call("KULA.NODES")) == 3
-    member.server = old
-    ring.start()
-    assert member.client().mget(list(STRINGS)) == list(STRINGS.values())
+    with old_bus(authority if uses_tls else None) as port:
+        for node in stopped("differing", 1, *LOGGED)[0], make_node():
+            node.options += ["--ring-seeds", f"127.0.0.1:{port}", *tls]
+            before = files(node)
+            assert node.start(wait=False).process.wait(TIMEOUT) == 1
+            assert "kula-ctl upgrade prepare" in node.log()
+            assert files(node) == before
 
 
 @pytest.mark.full
-def test_a_healthy_stop_in_one_rack_gives_no_warning(old_ring):
-    ring = old_ring(PREVIOUS, 4, "--rack", "shared")
-    prepare(ring, "--wait")
-    switch(ring)
+def test_a_healthy_stop_in_one_rack_gives_no_warning(stopped):
+    ring = stopped("one_rack", 4, "--rack", "shared")
     assert not any(WARNING in node.log() for node in finish(ring))
 
 
 @pytest.mark.full
-def test_copies_that_differ_are_merged(old_ring):
-    ring = old_ring(PREVIOUS, 3, *LOGGED, "--node-timeout-ms", 1000)
-    kill(ring)
-    for index, node in enumerate(ring):
-        client = node.start().client()
-        client.execute_command("KULA.QUORUM", "R", 1, "W", 1)
-        wait_for(lambda: client.set(f"only{index}", index))
-        client.set("shared", index)
-        node.kill()
-    switch(ring)
-    for node in finish(ring):
+def test_copies_that_differ_are_merged(stopped):
+    for node in finish(stopped("differing", 3, *LOGGED)):
         assert node.client().mget("only0", "only1", "only2", "shared") == \
             ["0", "1", "2", "2"]
         assert WARNING in node.log()
@@ -266,17 +259,10 @@ def test_copies_that_differ_are_merged(old_ring):
 
 @pytest.mark.full
 @pytest.mark.parametrize("in_header", [False, True])
-def test_corrupt_deletion_is_not_undone(make_ring, in_header):
-    ring = make_ring(1, *LOGGED, "--appendfsync", "always",
-                     "--write-quorum", 3)
-    ring[0].server = old_server(PREVIOUS)
-    segment = write_history(ring.start()[0])[1]
-    ring.add(2)
-    for node in ring:
-        node.server = ring[0].server
-    ring.start()
-    kill(ring)
+def test_corrupt_deletion_is_not_undone(stopped, in_header):
+    ring = stopped("history", 3, *LOGGED, "--appendfsync", "always",
+                   "--write-quorum", 3)
+    segment = sorted(ring[0].dir.glob("appendonlydir/*.log"))[1]
     corrupt(segment, b"deleted", in_header)
-    switch(ring)
     for node in finish(ring):
         assert contents(node) == EXPECTED

@@ -10,7 +10,6 @@ from resident import await_maxmemory
 from sample_data import KEYS, KINDS, add, change, dump, fill
 
 
-
 def log_bytes(node):
     return node.info("persistence")["aof_current_size"]
 

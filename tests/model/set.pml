@@ -46,6 +46,10 @@
 #define THREADS 0 /* other steps come between a write's admission and entry */
 #endif
 
+#ifndef SLOW
+#define SLOW N /* the owner whose repair never ends; N: none */
+#endif
+
 #define ELECTION (VOTERS - Q + 1) /* also the read quorum */
 #define LENGTH (TENURES + REQUESTS + 1)
 #define NOBODY N
@@ -270,6 +274,30 @@ inline end_repair(n, t)
     acknowledge(t, n)
 }
 
+/* Other searches overwrite any copy that is behind, so they are safe for every
+ * choice. With SLOW, the choice is that of stream.c, and must lead to a commit.
+ */
+#if SLOW < N
+bool is_overdue[N]; /* it is empty, or its repair has taken some ticks */
+
+#ifdef WAIT_FOR_LONG_REPAIR
+#define IS_ABSENT(o) false
+#else
+#define IS_ABSENT(o) is_overdue[o]
+#endif
+#define IS_OLDER(o, f) \
+    (position[o] < position[f] || (position[o] == position[f] && o < f))
+#define GOES_BEFORE(o, f) \
+    (o != f && promise[o] == promise[f] && state[o] != LOST && \
+     ((state[o] == WHOLE && CONTAINS(END(promise[f]), position[o])) || \
+      (!IS_ABSENT(o) && (state[o] == REPAIRING || IS_OLDER(o, f)))))
+#define MAY_OVERWRITE(f) \
+    (commit_tenure == promise[f] || \
+     GOES_BEFORE(0, f) + GOES_BEFORE(1, f) + GOES_BEFORE(2, f) < Q)
+#else
+#define MAY_OVERWRITE(f) true
+#endif
+
 /* ---- lost data ---- */
 
 inline lose(n)
@@ -486,6 +514,13 @@ active [N] proctype owner()
     STEP(executing[n] != 0)
         execute(n, executing[n]);
         executing[n] = 0 DONE
+#elif SLOW < N
+    STEP(state[n] == REPAIRING && !is_overdue[n])
+        is_overdue[n] = true DONE
+    /* Nothing else can happen. A primary that all follow has committed. */
+    :: timeout && role[n] == PRIMARY && promise[0] == promise[1] &&
+       promise[1] == promise[2] ->
+        assert(commit_tenure == OWN)
 #else
     STEP(role[n] == PRIMARY)
         execute(n, OWN) DONE
@@ -496,9 +531,10 @@ active [N] proctype owner()
         acknowledge(OWN, n) DONE
 
     /* A copy that is behind, or whose tail has lost, may be repaired. */
-    STEP(state[n] == WHOLE && FOLLOWS && position[n] != END(OWN))
+    STEP(state[n] == WHOLE && FOLLOWS && position[n] != END(OWN) &&
+         MAY_OVERWRITE(n))
         state[n] = REPAIRING DONE
-    STEP(state[n] == REPAIRING && FOLLOWS)
+    STEP(state[n] == REPAIRING && FOLLOWS && n != SLOW)
         end_repair(n, OWN) DONE
 
     STEP(losses < LOSSES)

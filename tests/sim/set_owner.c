@@ -141,7 +141,9 @@ owner_compare_key(struct owner *node, uint32_t follower)
     uint32_t *uncompared = &node->uncompared[follower];
     struct change piece = {0};
 
-    if (*uncompared == 0 || node->is_comparison_paused) return false;
+    if (*uncompared == 0 || node->is_comparison_paused ||
+        (node->world->slow >> follower & 1))
+        return false;
     do
         piece.key = world_random(node->world, KEYS);
     while (!(*uncompared & 1U << piece.key));

@@ -8,7 +8,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { SETTLE_ROUNDS_MAX = 5000, SMALL_BUDGET = 1, LARGE_BUDGET = 4096 };
+enum { SETTLE_ROUNDS_MAX = 5000, TICK_ROUNDS_MAX = 200 };
+enum { SMALL_BUDGET = 1, LARGE_BUDGET = 4096 };
 
 struct world *
 world_new(uint64_t seed, const struct rset_options *options)
@@ -251,12 +252,12 @@ world_step(struct world *world)
 }
 
 /* Polling a read can make a message due, so one quiet round is not enough. */
-void
-world_settle(struct world *world)
+static bool
+becomes_idle(struct world *world, uint32_t rounds)
 {
     uint32_t quiet_rounds = 0;
 
-    for (uint32_t round = 0; round < SETTLE_ROUNDS_MAX; round++) {
+    for (uint32_t round = 0; round < rounds; round++) {
         bool has_acted = false;
 
         FOR_NODES(world, from) {
@@ -264,9 +265,28 @@ world_settle(struct world *world)
                 has_acted |= step_link(world, from->id, to->id);
         }
         quiet_rounds = has_acted ? 0 : quiet_rounds + 1;
-        if (quiet_rounds == 2 || world->failure[0] != '\0') return;
+        if (quiet_rounds == 2 || world->failure[0] != '\0') return true;
     }
-    world_fail(world, "the set never becomes idle");
+    return false;
+}
+
+void
+world_settle(struct world *world)
+{
+    if (!becomes_idle(world, SETTLE_ROUNDS_MAX))
+        world_fail(world, "the set never becomes idle");
+}
+
+void
+world_tick(struct world *world, uint32_t ticks)
+{
+    for (; ticks > 0; ticks--) {
+        FOR_NODES(world, node) {
+            if (node->set != NULL) rset_tick(node->set);
+        }
+        /* A client that is refused keeps asking. */
+        (void)becomes_idle(world, TICK_ROUNDS_MAX);
+    }
 }
 
 struct owner *

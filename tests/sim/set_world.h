@@ -110,6 +110,7 @@ struct world {
     struct owner nodes[NODES_MAX];
     struct link links[NODES_MAX][NODES_MAX];
     uint32_t preferred; /* as the primary; may be RSET_NO_OWNER */
+    uint32_t slow;      /* a bit for each owner whose repair does not end */
     bool has_journal;   /* every request also writes key 0 */
     bool has_threads;   /* events reach a set while its writes execute */
     bool is_noisy;
@@ -147,6 +148,8 @@ void world_tell(struct owner *from, struct owner *to);
 void world_step(struct world *world);
 /* Run until nothing is due. It is a failure if that never happens. */
 void world_settle(struct world *world);
+/* Let so many of the host's ticks pass, with many steps after each. */
+void world_tick(struct world *world, uint32_t ticks);
 /* The running primary with the highest tenure, or NULL. */
 struct owner *world_primary(struct world *world);
 

@@ -167,6 +167,68 @@ the_last_other_copy_is_overwritten_last(struct world *world)
     a->is_comparison_paused = false;
 }
 
+/* Two copies commit without a tick, because an empty one takes long to fill. */
+static void
+no_commit_waits_for_a_refill(struct world *world)
+{
+    world->slow = 1U << c->id;
+    rset_stop(c->set);
+    world_settle(world);
+    restart(c, RESTART_ORDERLY);
+    world_settle(world);
+    (void)append_at(a);
+    restart(a, RESTART_CRASH);
+    write_at(b);
+    EXPECT(world, rset_info(c->set).is_repairing);
+}
+
+/* C's position says nothing about the length of its repair. */
+static void
+no_commit_waits_for_an_old_repair(struct world *world)
+{
+    world->slow = 1U << c->id;
+    owner_damage(c);
+    world_tick(world, 10);
+    world_isolate(world, a->id, true);
+    (void)append_at(a);
+    world_settle(world);
+    EXPECT(world, is_primary(b));
+    world_isolate(world, a->id, false);
+    write_at(b);
+    EXPECT(world, rset_info(c->set).is_repairing);
+}
+
+static void
+a_commit_waits_briefly_for_a_new_repair(struct world *world)
+{
+    world->slow = 1U << c->id;
+    put_a_ahead(world);
+    world_hold(world, a->id, c->id, false);
+    world_hold(world, a->id, b->id, true);
+    world_settle(world);
+    world_hold(world, a->id, b->id, false);
+    client_write(b);
+    world_tick(world, 2);
+    EXPECT(world, rset_info(b->set).is_whole && client_is_waiting(b));
+    world_tick(world, 2);
+    EXPECT(world, rset_info(c->set).is_repairing && !client_is_waiting(b));
+}
+
+/* If A failed now, the whole follower would go on without any of the write. */
+static void
+an_oversized_write_overwrites_one_follower_at_a_time(struct world *world)
+{
+    struct rset_ticket ticket = append_at(a);
+
+    world->slow = 1U << b->id | 1U << c->id;
+    rset_drop_backlog(a->set);
+    world_tick(world, 50);
+    EXPECT(world, rset_info(b->set).is_whole != rset_info(c->set).is_whole);
+    world->slow = 1U << (rset_info(b->set).is_whole ? c : b)->id;
+    world_tick(world, 60);
+    EXPECT(world, rset_outcome(a->set, ticket, 2) == RSET_COMMITTED);
+}
+
 static void
 writes_survive_in_a_copy_under_repair(struct world *world)
 {
@@ -446,6 +508,10 @@ static const struct story stories[] = {
     STORY(no_election_by_a_forgotten_vote, 5, 3),
     STORY(one_bad_link_causes_no_election, 3, 2),
     STORY(the_last_other_copy_is_overwritten_last, 3, 2),
+    STORY(no_commit_waits_for_a_refill, 3, 2),
+    STORY(no_commit_waits_for_an_old_repair, 3, 2),
+    STORY(a_commit_waits_briefly_for_a_new_repair, 3, 2),
+    STORY(an_oversized_write_overwrites_one_follower_at_a_time, 3, 2),
     STORY(writes_survive_in_a_copy_under_repair, 3, 2),
     STORY(a_larger_write_quorum_waits, 3, 2),
     STORY(a_write_takes_one_round_trip, 3, 2),
@@ -485,6 +551,7 @@ run(struct plain *tally, const struct story *story, uint64_t seed,
             &world->nodes[(world_primary(world)->id + i) % story->owners];
     world->totals.repairs = 0;
     story->tell(world);
+    world->slow = 0;
     FOR_NODES(world, owner) {
         owner->is_detector_slow = false;
         world_isolate(world, owner->id, false);

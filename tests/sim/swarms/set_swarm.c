@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 enum { DEFAULT_SEEDS = 200, FULL_SEEDS = 5000, FAULTS_PER_SEED = 40 };
+enum { DELAY_TICKS = 5, FAULTS_PER_REPAIR = 6 };
 
 enum fault {
     FAULT_RESTART,
@@ -24,6 +25,7 @@ enum fault {
     FAULT_RESET,
     FAULT_SUSPECT,
     FAULT_RETIRE,
+    FAULT_DELAY,
     FAULTS
 };
 
@@ -172,6 +174,10 @@ inject(struct world *world, const struct plan *plan)
         rset_reachable(node->set, other->id, false);
         break;
     case FAULT_RETIRE: client_retire(node, other); break;
+    case FAULT_DELAY:
+        for (uint32_t i = 0; i < DELAY_TICKS; i++)
+            rset_tick(node->set);
+        break;
     default: break;
     }
 }
@@ -230,6 +236,44 @@ fail_over(struct world *world, const struct plan *plan)
     converge(world);
 }
 
+/* One owner's repair does not end, while the others fail without losing data.
+ * Their clients must then get every reply. */
+static void
+outlast_repair(struct world *world, const struct plan *plan)
+{
+    struct owner *slow = any_node(world);
+    struct plan harmless = *plan;
+
+    if (world->options.quorum < 2 ||
+        world_voters(world) == world->options.quorum)
+        return;
+    harmless.restarts = harmless.weights[FAULT_STOP] = 0;
+    world->slow = 1U << slow->id;
+    if (world_random(world, 2)) {
+        owner_damage(slow);
+    } else {
+        owner_stop(slow,
+                   world_random(world, 2) ? RESTART_EMPTY : RESTART_ORDERLY);
+        owner_start(slow);
+    }
+    for (uint32_t i = 0; i < FAULTS_PER_REPAIR; i++) {
+        work(world, plan);
+        inject(world, &harmless);
+    }
+    FOR_NODES(world, node)
+        world_isolate(world, node->id, false);
+    start_all(world);
+    world_tick(world, DELAY_TICKS);
+    world_settle(world);
+    FOR_NODES(world, node) {
+        if (node != slow && client_is_waiting(node))
+            world_fail(world, "a client of owner %u waits for the repair of %u",
+                       node->id, slow->id);
+    }
+    world->slow = 0;
+    converge(world);
+}
+
 static void
 add_totals(struct world_totals *sum, const struct world_totals *totals)
 {
@@ -268,6 +312,7 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
         inject(world, &plan);
     }
     if (!world->failure[0]) heal(world);
+    if (!world->failure[0]) outlast_repair(world, &plan);
     if (!world->failure[0]) fail_over(world, &plan);
     if (!world->failure[0]) heal(world);
     PLAIN_CHECK(tally, !world->failure[0],

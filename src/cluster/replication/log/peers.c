@@ -80,7 +80,7 @@ rset_doubted(const struct rset *set)
 }
 
 void
-rset_tick(struct rset *set)
+set_peers_tick(struct rset *set)
 {
     const struct set_status *own = set->own;
 

@@ -353,7 +353,7 @@ rset_lease_tick(struct rset *set)
     set_lease_judge(set, now_ms);
     advance(set);
     /* A link between followers can fail long before anybody notices. */
-    if (set->own->lease.holders != 0) rset_tick(set);
+    if (set->own->lease.holders != 0) set_peers_tick(set);
     delay_ms = set_lease_next_ms(set, now_ms);
     set->leases.is_active = delay_ms != 0;
     return delay_ms;
@@ -449,6 +449,13 @@ rset_flush(struct rset *set, uint32_t to, size_t budget)
     if (set->own->role == SET_PRIMARY) set_stream_flush(set, to, budget);
     if (set_peers_has_news(set, to))
         set_peers_send(set, to, SET_BODY_ENTRIES, bytes_of(NULL, 0));
+}
+
+void
+rset_tick(struct rset *set)
+{
+    set_stream_tick(set);
+    set_peers_tick(set);
 }
 
 bool
@@ -565,6 +572,7 @@ rset_append(struct rset *set, const struct rset_request *request,
 void
 rset_drop_backlog(struct rset *set)
 {
+    set_stream_expect_long_repairs(set);
     set_copy_drop_backlog(set);
     advance(set);
 }

@@ -176,8 +176,9 @@ void rset_synced(struct rset *set, struct position position);
  * this for each owner after a batch of other calls, and when a link drains.
  * With a budget of 0, for a full link, nothing is sent. */
 void rset_flush(struct rset *set, uint32_t to, size_t budget);
-/* Make due what can wait for the next message, but has found none. Followers
- * keep their last entries until then. No request waits for this call. */
+/* Call every 100 ms. It makes due what can wait for the next message, but has
+ * found none; followers keep their last entries until then. It also limits how
+ * long a commit waits for one copy's repair. */
 void rset_tick(struct rset *set);
 
 /* ---- Writes ---- */

@@ -64,6 +64,7 @@ struct set_owner {
     uint64_t sent;    /* the sequence of our last message */
     uint64_t round;   /* the last that we asked it to echo */
     struct set_stream stream;
+    int32_t repair_ticks; /* for which it has needed a repair; see stream.c */
 
     struct set_holding holding;
     uint64_t grant; /* the last request of this run that we have granted */
@@ -284,6 +285,8 @@ uint64_t set_peers_ask(struct rset *set, uint32_t owner);
 void set_peers_restart_streams(struct rset *set);
 /* Tell the links that a flush may be due. */
 void set_peers_changed(const struct rset *set);
+/* Make due the changes that wait for the next message. */
+void set_peers_tick(struct rset *set);
 bool set_peers_has_news(const struct rset *set, uint32_t to);
 void set_peers_send(struct rset *set, uint32_t to, enum set_body kind,
                     struct bytes body);
@@ -313,6 +316,9 @@ uint32_t set_fork_able_owners(const struct rset *set);
 
 /* Decide which followers are spared because their disks are full. */
 void set_stream_spare(struct rset *set, uint32_t able);
+void set_stream_tick(struct rset *set);
+/* Call before dropping the backlog for an entry that omits its changes. */
+void set_stream_expect_long_repairs(struct rset *set);
 void set_stream_flush(struct rset *set, uint32_t to, size_t budget);
 /* Return true if a whole follower gets entries, and so needs no repair. */
 bool set_stream_is_following(const struct rset *set, uint32_t follower);

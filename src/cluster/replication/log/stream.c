@@ -7,12 +7,49 @@
 enum { CHECK_BEHIND_BYTES = 1 << 20 }; /* of unsent entries, at most */
 enum { SHORT_BYTES = 2048 }; /* a longer entry is not worth copying again */
 enum { BATCH_BYTES = 8192 };
+/* How long a commit may wait for one repair, to keep another copy whole. */
+enum { PATIENCE_TICKS = 4, OVERSIZED_PATIENCE_TICKS = 100 };
 
 static bool
 needs_repair(const struct rset *set, const struct set_status *status)
 {
     return status->is_repairing || status->has_declined ||
            !set_copy_continues(set, status->position);
+}
+
+/* Followers count too, so that a new primary knows of a long repair at once. */
+void
+set_stream_tick(struct rset *set)
+{
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        struct set_owner *owner = &set->owners[i];
+
+        if (set->own->role == SET_PRIMARY ? !needs_repair(set, &owner->status)
+                                          : !owner->status.is_repairing) {
+            owner->repair_ticks = 0;
+        } else if (owner->repair_ticks < PATIENCE_TICKS &&
+                   ++owner->repair_ticks == PATIENCE_TICKS) {
+            set_peers_changed(set);
+        }
+    }
+}
+
+/* These followers all lack the same changes, so a second repair would end no
+ * sooner than the first. */
+void
+set_stream_expect_long_repairs(struct rset *set)
+{
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        if (set_stream_is_following(set, i) && !(set->avoided >> i & 1))
+            set->owners[i].repair_ticks = -OVERSIZED_PATIENCE_TICKS;
+    }
+}
+
+static bool
+has_long_repair(const struct set_owner *owner)
+{
+    return owner->status.position.tenure == 0 ||
+           owner->repair_ticks == PATIENCE_TICKS;
 }
 
 /* Return true if `other` should be relied on for a commit before `follower` is
@@ -26,8 +63,9 @@ goes_before(const struct rset *set, uint32_t other, uint32_t follower)
     if (!owner->is_reachable || owner->status.promise != set->own->promise ||
         owner->status.may_have_lost)
         return false;
-    if (owner->status.is_repairing || !needs_repair(set, &owner->status))
-        return true;
+    if (!needs_repair(set, &owner->status)) return true;
+    if (has_long_repair(owner)) return false;
+    if (owner->status.is_repairing) return true;
     return position_equal(owner->status.position, position)
                ? other < follower
                : position_less(owner->status.position, position);

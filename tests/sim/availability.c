@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "cluster/member/layout.h"
-#include "cluster/replication/host/sets.h"
+#include "cluster/replication/host/state.h"
 #include "sim/check.h"
 
 enum {
@@ -15,12 +15,15 @@ struct availability {
     struct verdict *verdict;
     uint32_t nodes;
     int64_t unserved_ms[SIM_NODES_MAX]; /* when that was last so */
+    uint64_t losses[SIM_NODES_MAX];     /* that `holders` reflects */
+    uint32_t *holders; /* owned; by slot, the nodes that have its data */
 };
 
 /* The ring at one moment. Each field has a bit for each node. */
 struct network {
-    uint32_t running, in_sync;
+    uint32_t running;
     uint32_t links[SIM_NODES_MAX]; /* in both directions */
+    const struct layout *layout;   /* the latest; NULL if no node runs */
 };
 
 static bool
@@ -32,6 +35,12 @@ is_running(struct sim *sim, uint32_t node)
            sets_status(sim_sets(sim, node))->epoch != 0;
 }
 
+static bool
+carries(const struct sim *sim, uint32_t from, uint32_t to)
+{
+    return !sim_is_cut(sim, from, to) && !sim_is_throttled(sim, from, to);
+}
+
 static struct network
 survey(const struct availability *availability)
 {
@@ -39,16 +48,59 @@ survey(const struct availability *availability)
     struct network network = {0};
 
     for (uint32_t a = 0; a < availability->nodes; a++) {
+        const struct layout *layout;
+
         if (!is_running(sim, a)) continue;
         network.running |= 1U << a;
-        if (sets_status(sim_sets(sim, a))->unsettled == 0)
-            network.in_sync |= 1U << a;
+        layout = members_layout(sim_members(sim, a));
+        if (network.layout == NULL || layout->epoch > network.layout->epoch)
+            network.layout = layout;
         for (uint32_t b = 0; b < availability->nodes; b++) {
-            if (a == b || (!sim_is_cut(sim, a, b) && !sim_is_cut(sim, b, a)))
+            if (a == b || (carries(sim, a, b) && carries(sim, b, a)))
                 network.links[a] |= 1U << b;
         }
     }
     return network;
+}
+
+static bool
+is_member(const struct ring_sets *table, uint32_t slot, uint32_t number)
+{
+    return table != NULL &&
+           ring_set_member_index(ring_sets_of_slot(table, slot), number) >= 0;
+}
+
+/* A suspended worker may be in the middle of changing the sets. */
+static bool
+has_whole_copy(const struct sets *sets, uint32_t slot)
+{
+    const struct generation *present = &sets->present;
+    const struct local_set *local;
+
+    if (lock_is_taken(&sets->lock) || present->table == NULL) return false;
+    local = present->views[present->table->of_slot[slot]].local;
+    return local != NULL && rset_info(local->log).is_whole;
+}
+
+static void
+update_holders(struct availability *availability, const struct layout *layout,
+               uint32_t node)
+{
+    struct sim *sim = availability->sim;
+    uint32_t number = members_self_number(sim_members(sim, node));
+    bool has_lost = availability->losses[node] != sim_losses(sim, node);
+
+    availability->losses[node] = sim_losses(sim, node);
+    for (uint32_t slot = 0; slot < layout->slot_count; slot++) {
+        uint32_t *holders = &availability->holders[slot];
+
+        if (has_lost || !(is_member(layout->sets, slot, number) ||
+                          is_member(layout->sets_before, slot, number)))
+            *holders &= ~(1U << node);
+        else if (!(*holders >> node & 1) &&
+                 has_whole_copy(sim_sets(sim, node), slot))
+            *holders |= 1U << node;
+    }
 }
 
 /* Return true if `needed` of the nodes all have links to each other. */
@@ -66,47 +118,51 @@ has_clique(const struct network *network, uint32_t nodes, uint32_t needed)
 }
 
 static bool
-reaches_all(struct sim *sim, const struct network *network, uint32_t node,
+has_quorum(struct sim *sim, const struct network *network, uint32_t nodes,
+           const struct ring_set *set)
+{
+    uint32_t voters = 0;
+
+    for (; nodes != 0; nodes &= nodes - 1) {
+        uint32_t node = (uint32_t)__builtin_ctz(nodes);
+        int index = ring_set_member_index(
+            set, members_self_number(sim_members(sim, node)));
+
+        if (index >= 0 && ring_set_is_voter(set, (uint32_t)index))
+            voters |= 1U << node;
+    }
+    return has_clique(network, voters,
+                      (uint32_t)max_u64(set->quorum, ring_set_overlap(set)));
+}
+
+static bool
+reaches_all(const struct availability *availability,
+            const struct network *network, uint32_t node,
             const struct ring_sets *table)
 {
-    for (uint32_t i = 0; table != NULL && i < table->count; i++) {
-        const struct ring_set *set = &table->sets[i];
-        uint32_t electors = ring_set_overlap(set);
-        uint32_t members = 0;
+    for (uint32_t slot = 0; table != NULL && slot < table->slot_count; slot++) {
+        uint32_t holders = availability->holders[slot];
 
-        for (uint32_t left = network->in_sync & network->links[node]; left != 0;
-             left &= left - 1) {
-            uint32_t other = (uint32_t)__builtin_ctz(left);
-            uint32_t number = members_self_number(sim_members(sim, other));
-            int index = ring_set_member_index(set, number);
-
-            if (index >= 0 && ring_set_is_voter(set, (uint32_t)index))
-                members |= 1U << other;
-        }
-        if (!has_clique(network, members,
-                        (uint32_t)max_u64(set->quorum, electors)))
+        if (slot > 0 && table->of_slot[slot] == table->of_slot[slot - 1] &&
+            holders == availability->holders[slot - 1])
+            continue;
+        if (!has_quorum(availability->sim, network,
+                        holders & network->running & network->links[node],
+                        ring_sets_of_slot(table, slot)))
             return false;
     }
     return true;
 }
 
 static bool
-is_served(struct sim *sim, const struct network *network, uint32_t node)
+is_served(const struct availability *availability,
+          const struct network *network, uint32_t node)
 {
-    const struct layout *layout;
-
-    if (!(network->running >> node & 1) ||
-        members_self_is_removed(sim_members(sim, node)))
-        return false;
-    layout = members_layout(sim_members(sim, node));
-    for (uint32_t left = network->running; left != 0; left &= left - 1) {
-        const struct layout *other =
-            members_layout(sim_members(sim, (uint32_t)__builtin_ctz(left)));
-
-        if (other->epoch > layout->epoch) layout = other;
-    }
-    return reaches_all(sim, network, node, layout->sets) &&
-           reaches_all(sim, network, node, layout->sets_before);
+    return (network->running >> node & 1) &&
+           !members_self_is_removed(sim_members(availability->sim, node)) &&
+           reaches_all(availability, network, node, network->layout->sets) &&
+           reaches_all(availability, network, node,
+                       network->layout->sets_before);
 }
 
 static void
@@ -114,8 +170,11 @@ look(struct availability *availability)
 {
     struct network network = survey(availability);
 
+    for (uint32_t left = network.running; left != 0; left &= left - 1)
+        update_holders(availability, network.layout,
+                       (uint32_t)__builtin_ctz(left));
     for (uint32_t node = 0; node < availability->nodes; node++) {
-        if (!is_served(availability->sim, &network, node))
+        if (!is_served(availability, &network, node))
             availability->unserved_ms[node] = sim_now_ms(availability->sim);
     }
 }
@@ -135,10 +194,16 @@ availability_new(struct sim *sim, uint32_t nodes, struct verdict *verdict)
 {
     struct availability *availability = mem_must_zero(sizeof(*availability));
 
-    *availability =
-        (struct availability){.sim = sim, .verdict = verdict, .nodes = nodes};
-    for (uint32_t node = 0; node < nodes; node++)
+    *availability = (struct availability){
+        .sim = sim,
+        .verdict = verdict,
+        .nodes = nodes,
+        .holders = mem_must_zero(SLOT_COUNT * sizeof(uint32_t)),
+    };
+    for (uint32_t node = 0; node < nodes; node++) {
         availability->unserved_ms[node] = -RECOVERY_MS;
+        availability->losses[node] = sim_losses(sim, node);
+    }
     keep_looking(availability);
     return availability;
 }
@@ -146,6 +211,7 @@ availability_new(struct sim *sim, uint32_t nodes, struct verdict *verdict)
 void
 availability_free(struct availability *availability)
 {
+    if (availability != NULL) mem_free(availability->holders);
     mem_free(availability);
 }
 
@@ -160,8 +226,11 @@ void
 availability_judge(struct availability *availability,
                    const struct answered_command *command)
 {
+    struct bytes reply =
+        command->reply.size > 0 ? command->reply : BYTES_LIT("nothing\r\n");
+
     if (availability == NULL ||
-        !(begins(command->reply, "-NOQUORUM") ||
+        !(command->reply.size == 0 || begins(command->reply, "-NOQUORUM") ||
           begins(command->reply, "-BUSY a key is locked") ||
           begins(command->reply, "-UNCERTAIN")))
         return;
@@ -174,5 +243,5 @@ availability_judge(struct availability *availability,
         "node %u reaches all quorums, but a %s of %lld got at %lld: %.*s",
         command->node, command->is_transaction ? "transaction" : "command",
         (long long)command->sent_ms, (long long)sim_now_ms(availability->sim),
-        (int)min_u64(command->reply.size - 2, 60), command->reply.data);
+        (int)min_u64(reply.size - 2, 60), reply.data);
 }

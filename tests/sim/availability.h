@@ -2,10 +2,15 @@
  * availability.h - the oracle "no error while a quorum is reachable".
  *
  * A node is served if, in every replica set, it has links to enough members to
- * commit and to elect. Those must be running, in sync and linked to each other.
- * The simulated network decides that, not what the nodes believe. Once a node
- * has been served for some seconds, its clients must get no quorum error,
- * whatever else fails. This needs the ring's quorums.
+ * commit and to elect. Those must be running, have their data, and be linked to
+ * each other. Once a node has been served for some seconds, its clients must
+ * get their replies, and no quorum error, whatever else fails. This needs the
+ * ring's quorums.
+ *
+ * The injected faults decide that, not what the nodes believe: a ring that
+ * fails to commit also calls itself unsettled. A member lacks its data only
+ * after a loss, or if the slots are new to it. It is believed only when it says
+ * that this refill has ended.
  */
 #ifndef SIM_AVAILABILITY_H
 #define SIM_AVAILABILITY_H
@@ -19,7 +24,7 @@ struct answered_command {
     uint32_t node;
     int64_t sent_ms;
     bool is_transaction; /* on several slots, and it cannot be split */
-    struct bytes reply;
+    struct bytes reply;  /* empty: its client has given up */
 };
 
 struct availability *availability_new(struct sim *sim, uint32_t nodes,

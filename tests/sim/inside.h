@@ -98,7 +98,8 @@ struct sim_node {
     struct node *node; /* NULL: not started, or crashed */
     struct settings *settings;
     struct sim_worker workers[WORKERS_MAX];
-    uint64_t life; /* counts starts */
+    uint64_t life;   /* counts starts */
+    uint64_t losses; /* see sim_losses() */
     int64_t offset_ms, drift_ppm;
     int64_t paused_until_ms;
     int64_t missed_ms; /* by its monotonic clock; see sim_suspend() */

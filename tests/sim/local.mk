@@ -108,7 +108,8 @@ tests_sim_ring_stories_SOURCES = \
 tests_sim_ring_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ring_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
 tests_sim_ring_swarm_SOURCES = tests/sim/swarms/ring_swarm.c \
-	tests/sim/swarms/ring_swarm_run.c tests/sim/swarms/ring_swarm_faults.c tests/sim/swarms/churn.c
+	tests/sim/swarms/ring_swarm_run.c tests/sim/swarms/ring_swarm_faults.c \
+	tests/sim/swarms/ring_swarm_large.c tests/sim/swarms/churn.c
 tests_sim_ring_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ring_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 

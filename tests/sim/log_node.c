@@ -255,6 +255,7 @@ log_node_wipe(struct sim *sim, uint32_t node)
 
     disk_free(state->disk);
     state->disk = NULL;
+    sim->nodes[node].losses++;
 }
 
 struct log *

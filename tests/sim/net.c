@@ -637,6 +637,12 @@ sim_throttle(struct sim *sim, uint32_t from, uint32_t to)
     sim->net->bytes_per_ms[from][to] = SLOW_BYTES_PER_MS;
 }
 
+bool
+sim_is_throttled(const struct sim *sim, uint32_t from, uint32_t to)
+{
+    return sim->net->bytes_per_ms[from][to] == SLOW_BYTES_PER_MS;
+}
+
 void
 sim_unthrottle(struct sim *sim)
 {

@@ -674,13 +674,20 @@ think(void *context)
     struct ring_clients_config *config = &client->all->config;
     struct rng *rng = sim_rng(config->sim);
     int64_t now_ms = sim_now_ms(config->sim);
+    const struct pending *oldest = &client->pending[client->first];
     uint32_t burst =
         client->is_pipelining ? 1 + (uint32_t)rng_below(rng, 8) : 1;
     struct buf bytes = {0};
 
-    if (client->was_closed ||
-        (client->count > 0 && now_ms - client->pending[client->first].sent_ms >
-                                  config->patience_ms)) {
+    if (client->was_closed) {
+        give_up(client);
+    } else if (client->count > 0 &&
+               now_ms - oldest->sent_ms > config->patience_ms) {
+        availability_judge(config->availability,
+                           &(struct answered_command){
+                               .node = client->node,
+                               .sent_ms = oldest->sent_ms,
+                               .is_transaction = oldest->is_transaction});
         give_up(client);
     }
     if (client->all->is_stopping && client->count == 0) return;

@@ -172,6 +172,8 @@ void sim_exit_when_stopped(struct sim *sim);
 struct store *sim_hints(struct sim *sim, uint32_t node); /* or NULL */
 bool sim_is_up(const struct sim *sim, uint32_t node);
 uint64_t sim_life(const struct sim *sim, uint32_t node); /* counts starts */
+/* Counts the crashes and wipes that may have cost it acknowledged writes. */
+uint64_t sim_losses(const struct sim *sim, uint32_t node);
 /* Forgets the node's files, too: it will be another node. While down. */
 void sim_wipe(struct sim *sim, uint32_t node);
 /* `to`, which is down, gets a copy of the files that `from` has now: it will be
@@ -207,6 +209,7 @@ void sim_stall_worker(struct sim *sim, uint32_t node, uint32_t worker,
                       int64_t until_ms);
 /* Limit what one node sends to another to 50 KB/s. */
 void sim_throttle(struct sim *sim, uint32_t from, uint32_t to);
+bool sim_is_throttled(const struct sim *sim, uint32_t from, uint32_t to);
 /* Give all links full bandwidth. */
 void sim_unthrottle(struct sim *sim);
 /* Both ways between two sets of nodes (bit i: node i). */

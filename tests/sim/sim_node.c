@@ -470,7 +470,11 @@ end(struct sim *sim, uint32_t index, bool silent)
 void
 sim_crash(struct sim *sim, uint32_t index, bool silent)
 {
+    const struct sim_log *log = sim->config.log;
+
     end(sim, index, silent);
+    sim->nodes[index].losses +=
+        log == NULL || (silent && log->policy != LOG_SYNC_ALWAYS);
     sim->nodes[index].is_lost = silent;
     sim->nodes[index].paused_until_ms = 0;
 }
@@ -509,6 +513,12 @@ uint64_t
 sim_life(const struct sim *sim, uint32_t index)
 {
     return sim->nodes[index].life;
+}
+
+uint64_t
+sim_losses(const struct sim *sim, uint32_t index)
+{
+    return sim->nodes[index].losses;
 }
 
 void

@@ -9,6 +9,7 @@
  *     tests/sim/ring_swarm --seed 17 --count 1 --datacenters 1  two or three
  *     tests/sim/ring_swarm --seed 17 --count 1 --hints 1   hints are lost
  *     tests/sim/ring_swarm --seed 17 --count 1 --threads 1 workers interleave
+ *     tests/sim/ring_swarm --seed 17 --count 1 --large 1   long refills
  */
 #include "sim/swarms/ring_swarm.h"
 
@@ -28,6 +29,7 @@ enum { /* of a run without --seed */
        TYPES_SEEDS = SCALED(16, 4),
        DATACENTER_SEEDS = SCALED(12, 3),
        HINTS_SEEDS = SCALED(16, 8),
+       LARGE_SEEDS = SCALED(8, 4),
        LOG_SEEDS = SCALED(30, 6),
        LEAN_SEEDS = SCALED(15, 3), /* likewise */
 };
@@ -53,6 +55,7 @@ static const char *const fault_names[FAULT_KINDS] = {
     "membership changes proposed",
     "restarts with an empty directory",
     "removed nodes that joined again",
+    "long refills",
     "rings with slow links",
     "rings with clocks apart",
     "rings with clocks that drift",
@@ -88,7 +91,8 @@ enum {
     TOPOLOGY = 8,
     TYPES = 16,
     DATACENTERS = 32,
-    HINTS = 64
+    HINTS = 64,
+    LARGE = 256
 };
 
 static const struct {
@@ -98,7 +102,8 @@ static const struct {
     {"--quorums", &with.quorums}, {"--log", &with.logs},
     {"--lean", &with.lean},       {"--topology", &with.churn},
     {"--types", &with.types},     {"--datacenters", &with.datacenters},
-    {"--hints", &with.hints},     {"--threads", &with.threads}};
+    {"--hints", &with.hints},     {"--threads", &with.threads},
+    {"--large", &with.large}};
 
 static uint32_t
 options_of(int argc, char **argv)
@@ -210,6 +215,7 @@ main(int argc, char **argv)
         {seed, is_all ? HINTS_SEEDS : 0, HINTS},
         {SEVERAL_FROM, is_all ? HINTS_SEEDS / 4 : 0, HINTS | LOG},
         {SEVERAL_FROM, is_all ? HINTS_SEEDS / 4 : 0, HINTS | TYPES},
+        {seed, is_all ? LARGE_SEEDS : 0, LARGE | LOG},
     };
     uint64_t passed = 0, failed = 0;
     struct totals totals = {0};

@@ -4,6 +4,7 @@
  *   ring_swarm.c         options, batches of seeds and totals
  *   ring_swarm_run.c     one seed: its plan, clients and final checks
  *   ring_swarm_faults.c  its faults and membership changes
+ *   ring_swarm_large.c   distant nodes that load and refill for a long time
  */
 #ifndef SIM_RING_SWARM_H
 #define SIM_RING_SWARM_H
@@ -29,6 +30,7 @@ struct swarm_options {
     bool datacenters;    /* a WAN, scopes and a home */
     bool hints;          /* holders of hints lose their data */
     bool threads;        /* the workers are interleaved */
+    bool large;          /* loads and refills are long, and nodes distant */
 };
 
 /* What a seed is about. */
@@ -71,6 +73,10 @@ struct world {
     bool is_noisy;
     uint32_t recycled;
     uint32_t several; /* see ring_client.h */
+    struct {
+        uint32_t node;
+        int64_t until_ms; /* at the latest; 0: no node is refilled slowly */
+    } refill;
 };
 
 enum fault_kind {
@@ -92,6 +98,7 @@ enum fault_kind {
     CHANGE,
     WIPED,
     REMOVED,
+    LONG_REFILL,
     SLOW_LINKS,
     OFFSETS,
     DRIFT,
@@ -117,6 +124,8 @@ bool swarm_run_seed(uint64_t number, const struct swarm_options *with,
 void faults_inject(struct world *world, struct totals *totals);
 /* Cut two nodes off so that hints arise, and soon wipe a node that has some. */
 void faults_wipe_hints(struct world *world, struct totals *totals);
+/* Crash a node that is up, and wipe its log or all its files. */
+void faults_wipe(struct world *world, uint32_t node, bool keeps_id);
 /* End the faults that are due, or all of them if `at_once`. */
 void faults_end(struct world *world, bool at_once);
 /* Start the next node that has never run. */
@@ -125,5 +134,14 @@ void faults_join(struct world *world, struct totals *totals);
 void faults_change_members(struct world *world, struct totals *totals);
 /* A removed node exits, and a new one starts at its address. */
 void faults_recycle_removed(struct world *world, bool at_once);
+
+/* With --large. Move the nodes of a quiet ring apart, and fill it. */
+void large_begin(struct world *world);
+/* Now and then, replace a node's disk and have it refilled slowly. */
+void large_step(struct world *world, struct totals *totals);
+/* Start a node, which may then load for a long time. */
+void large_start(struct world *world, uint32_t node);
+/* Check that the ring still has all keys of large_begin(). */
+void large_check(struct world *world);
 
 #endif

@@ -234,6 +234,15 @@ faults_join(struct world *world, struct totals *totals)
 }
 
 void
+faults_wipe(struct world *world, uint32_t node, bool keeps_id)
+{
+    say(world, "wipe", node);
+    crash_one(world, node, false);
+    (keeps_id ? log_node_wipe : sim_wipe)(world->sim, node);
+    world->may_lose = false;
+}
+
+void
 faults_change_members(struct world *world, struct totals *totals)
 {
     uint32_t node = (uint32_t)rng_below(&world->dice, world->present);
@@ -244,10 +253,7 @@ faults_change_members(struct world *world, struct totals *totals)
     if (rng_below(&world->dice, 150) != 0 || !world->may_lose ||
         !sim_is_up(world->sim, node))
         return;
-    say(world, "wipe", node);
-    crash_one(world, node, false);
-    sim_wipe(world->sim, node);
-    world->may_lose = false;
+    faults_wipe(world, node, false);
     totals->faults[WIPED]++;
 }
 
@@ -279,7 +285,11 @@ faults_end(struct world *world, bool at_once)
         if (sim_is_up(world->sim, i)) continue;
         if (!at_once && world->back_ms[i] > now_ms) continue;
         say(world, "start", i);
-        sim_start(world->sim, i);
+        if (world->with.large) {
+            large_start(world, i);
+        } else {
+            sim_start(world->sim, i);
+        }
     }
     if (world->heal_ms != 0 && (at_once || world->heal_ms <= now_ms)) {
         say(world, "heal", 0);

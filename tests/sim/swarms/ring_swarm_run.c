@@ -119,6 +119,7 @@ check_end(struct world *world)
 
     check_equal(world);
     types_clients_check(world->types, &world->verdict);
+    if (world->with.large) large_check(world);
     check_limits(world->sim, &world->verdict);
     if (world->probes != NULL) probes_check(world->probes);
     check_history(&world->history, rules, &world->verdict);
@@ -184,6 +185,7 @@ run_faults(struct world *world, struct totals *totals)
             faults_recycle_removed(world, false);
             faults_change_members(world, totals);
         }
+        if (world->with.large) large_step(world, totals);
         if (world->with.hints) faults_wipe_hints(world, totals);
         if (world->plan.has_faults &&
             rng_below(&world->dice, world->plan.fault_one_in) == 0) {
@@ -203,6 +205,7 @@ run_faults(struct world *world, struct totals *totals)
     /* what is side by side when they are apart is to be found in the end */
     if (world->plan.keeps_siblings) ring_clients_stop(world->clients);
     faults_end(world, true);
+    if (world->with.large) sim_unthrottle(world->sim);
     /* after a cancelled replacement, only replace-after removes a dead member
      */
     if (world->churn.has_cancelled && !world->plan.heals_itself)
@@ -227,7 +230,8 @@ start_clients(struct world *world, uint32_t workers)
         .several = world->several,
         .large_one_in = rng_below(dice, 3) == 0 ? 20 : 0,
         .think_ms = 20 + (int64_t)rng_below(dice, 200),
-        .patience_ms = 3000,
+        /* A command that is relayed can wait behind a refill's queue. */
+        .patience_ms = world->with.large ? 30000 : 3000,
         .has_quorums = world->with.quorums,
     };
 
@@ -313,6 +317,18 @@ add_hints(struct plan *plan, struct rng *dice)
     plan->is_strict = false;
 }
 
+/* Faults are rare, so that the ring must serve for long between them. */
+static void
+add_size(struct plan *plan)
+{
+    plan->nodes = (uint32_t)max_u64(plan->nodes, 3);
+    plan->joiners = 0;
+    plan->clients = 1 + plan->clients / 2;
+    plan->fault_ms += 60000;
+    plan->fault_one_in += 80;
+    plan->has_faults = true;
+}
+
 /* Two data centres with two or three copies each, or three with two. */
 static void
 add_datacenters(struct world *world, struct sim_ring *ring)
@@ -379,11 +395,12 @@ swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
         world->plan.nodes = 5;
     if (with->hints) add_hints(&world->plan, dice);
     if (with->churn) add_churn(&world->plan, dice);
+    if (with->large) add_size(&world->plan);
     if (with->datacenters) add_datacenters(world, &ring);
     /* by the number, so that the others' dice fall as they did without */
     world->plan.keeps_siblings = seed % 8 == 3 && !with->quorums &&
                                  !with->churn && !with->datacenters &&
-                                 !with->hints;
+                                 !with->hints && !with->large;
     world->plan.writes_alone =
         world->plan.keeps_siblings && !world->plan.is_strict;
     world->plan.policy = log.policy =
@@ -405,11 +422,12 @@ swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
     ring.is_strict = world->plan.is_strict;
     ring.keeps_siblings = world->plan.keeps_siblings;
     ring.seeds = rng_below(dice, 2) == 0 || world->plan.joiners > 0 ? 1 : 0;
-    if (with->churn) ring.seeds = 0; /* an empty sole seed would found a ring */
+    if (with->churn || with->large)
+        ring.seeds = 0; /* an empty sole seed would found a ring */
     ring.net_delay_ms = (int64_t)rng_below(dice, 20);
     ring.slow_links = rng_below(dice, 4) == 0 ? 4 : 0;
     /* who wants all three waits for what is queued on a slow one */
-    if (with->quorums || with->datacenters) ring.slow_links = 0;
+    if (with->quorums || with->datacenters || with->large) ring.slow_links = 0;
     ring.clock_offset_ms = rng_below(dice, 2) == 0 ? OFFSET_MS / 2 : 0;
     ring.drift_ppm = rng_below(dice, 2) == 0 ? 100 : 0;
     ring.started = world->present = world->plan.nodes - world->plan.joiners;
@@ -448,6 +466,7 @@ swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
     if (wait_quiet(world, UP_MOST_MS, "start")) {
         if (with->quorums) set_prefixes(world);
         if (with->lean) set_lean(world);
+        if (with->large) large_begin(world);
         if (!with->quorums && !with->datacenters && ring.slow_links == 0 &&
             config.nodes > 1)
             world->availability =

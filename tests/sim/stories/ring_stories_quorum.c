@@ -600,7 +600,10 @@ CASE(ring_quorum, a_write_and_a_read_take_one_round_trip_between_nodes)
     uint32_t i;
 
     /* A follower gets an early reply only if it has acknowledged all commits.
-     * The last entry of the ring's formation may still be under way. */
+     * So no other entry may be under way: neither the last of the ring's
+     * formation, nor a new horizon. */
+    for (i = 0; i < 3; i++)
+        sim_sets(sim, i)->horizon_ms = INT64_MAX;
     (void)sim_run_for(sim, MOST_MS);
     for (i = 0; i < 60; i++) {
         (void)snprintf(line, sizeof(line), "SET k%u v", i / 3);

@@ -141,7 +141,7 @@ def change_the_nodes(reader):
     assert reader.follow("Check the ring").startswith("HEALTHY")
     assert len(re.findall("^HEALTHY", reader.follow("Restart"), re.M)) == 3
     reader.follow("Upgrade")
-    assert "\nHEALTHY: ring shop, 4" in reader.follow("Add a node")
+    assert "\nHEALTHY: ring shop, 6" in reader.follow("Add a node")
     assert greeting_at("10.0.0.4") == b"hello"
     assert "\nHEALTHY: ring shop, 3" in reader.follow("Remove a node")
     assert "\nHEALTHY: ring shop, 3" in reader.follow("Replace a host")

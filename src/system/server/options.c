@@ -119,5 +119,16 @@ options_help(void)
            "Examples:\n"
            "  kula-server /etc/kula/kula.conf\n"
            "  kula-server --port 7000 --maxmemory 1gb\n"
-           "  echo 'port 7000' | kula-server - --loglevel verbose\n";
+           "  echo 'port 7000' | kula-server - --loglevel verbose\n"
+           "\n"
+           "A ring of three nodes on this machine (first-ring.md in the\n"
+           "manual continues from here):\n"
+           "  mkdir n1 n2 n3\n"
+           "  kula-server --port 6379 --dir n1 "
+           "--ring-seeds 127.0.0.1:16379 >n1/log &\n"
+           "  kula-server --port 6380 --dir n2 "
+           "--ring-seeds 127.0.0.1:16379 >n2/log &\n"
+           "  kula-server --port 6381 --dir n3 "
+           "--ring-seeds 127.0.0.1:16379 >n3/log &\n"
+           "  kula-ctl status --wait --nodes 3\n";
 }

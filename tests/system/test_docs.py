@@ -1,6 +1,7 @@
-"""Run the examples of the README and the reference, and check their lists.
+"""Run the README's demo and the reference's files, and check their lists.
 
-test_guide.py runs the guide, and utils/lint/links checks the links.
+test_guide.py runs the guide, test_examples.py the sessions of the reference,
+and utils/lint/links checks the links.
 """
 
 import contextlib
@@ -42,19 +43,23 @@ def shell(script, **options):
     return result.stdout
 
 
-@pytest.fixture
-def root(tmp_path):
-    """A directory whose daemons are killed, by pid file, after the test."""
-    yield tmp_path
-    for pid_file in list(tmp_path.rglob("*pid")):
+def remove_with_daemons(folder):
+    """Kill the daemons that have pid files in the folder, and delete it."""
+    for pid_file in list(folder.rglob("*pid")):
         with contextlib.suppress(OSError):
             pid = int(pid_file.read_text())
-            if tmp_path in Path(f"/proc/{pid}/cwd").resolve().parents:
+            if folder in Path(f"/proc/{pid}/cwd").resolve().parents:
                 os.kill(pid, signal.SIGKILL)
-    shutil.rmtree(tmp_path, ignore_errors=True)
+    shutil.rmtree(folder, ignore_errors=True)
 
 
-def make_built_clone(root, port):
+@pytest.fixture
+def root(tmp_path):
+    yield tmp_path
+    remove_with_daemons(tmp_path)
+
+
+def make_built_clone(root, addresses):
     """Lay out a clone in which utils/start has nothing to install or build."""
     for folder in ("utils", "src/ctl", "deps", "build/run"):
         (root / folder).mkdir(parents=True)
@@ -63,10 +68,7 @@ def make_built_clone(root, port):
         shutil.copy(TOP / name, root / name)
     start = root / "utils/start"
     start.chmod(0o755)
-    start.write_text(re.sub(
-        "(2?6|8|9)379",
-        lambda m: str(port if m[0] == "6379" else free_port(3)),
-        start.read_text()))
+    start.write_text(addresses.localize(start.read_text()))
     for program in (SERVER, CTL):
         (root / "src" / program.name).symlink_to(program)
     (root / "deps/install").symlink_to(shutil.which("true"))
@@ -77,10 +79,9 @@ def make_built_clone(root, port):
 
 
 def test_readme_demo(root):
-    port = free_port(3)
-    make_built_clone(root, port)
-    text = re.sub(r"\b63(79|80|81)\b", lambda m: str(port + int(m[0]) - 6379),
-                  (TOP / "README").read_text())
+    addresses = Addresses(3)
+    make_built_clone(root, addresses)
+    text = addresses.localize((TOP / "README").read_text())
     steps = re.findall(r"^    \$ (.*)\n((?:    [^$].*\n)*)", text, re.M)
     assert any(command.startswith("kill ") for command, _ in steps)
     for command, printed in steps:
@@ -105,11 +106,15 @@ def test_readme_demo(root):
 class Addresses:
     """Maps the manual's hosts and ports to loopback and free ports."""
 
-    def __init__(self):
-        self.port = free_port()
-        self.aliases = {"6379": self.port, "16379": self.port + BUS_ABOVE,
-                        "8379": free_port(), "9379": free_port(),
-                        "26379": free_port()}
+    def __init__(self, nodes=1, ports=(6379, 8379, 9379, 26379)):
+        """Each of `ports` is the first of `nodes` consecutive ones."""
+        self.aliases = {}
+        for port in ports:
+            first = free_port(nodes)
+            for i in range(nodes):
+                self.aliases[str(port + i)] = first + i
+        self.port = self.aliases["6379"]
+        self.aliases["16379"] = self.port + BUS_ABOVE
 
     def localize(self, text):
         text = re.sub(rf"\b({'|'.join(self.aliases)})\b",

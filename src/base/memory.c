@@ -38,6 +38,7 @@ static _Thread_local struct counter *mine;
 /* A sum that is known at all times, so that no peak goes unseen. */
 static _Atomic int64_t rough_bytes, rough_peak;
 static _Thread_local int64_t unreported_bytes;
+static _Atomic int64_t unused_region_bytes;
 static mem_fault *_Atomic fault_hook;
 
 #ifdef KULA_JEMALLOC
@@ -193,31 +194,58 @@ mem_try_aligned(size_t size, size_t align)
     return counted(block);
 }
 
-void *
-mem_try_pages(size_t size, size_t align)
+static void *
+new_region(size_t size)
 {
-    void *block = mem_try_aligned(size, align);
+    void *region = NULL;
 
-    if (block != NULL) (void)madvise(block, size, MADV_HUGEPAGE);
-    return block;
+    if (posix_memalign(&region, HUGE_PAGE, size) != 0) return NULL;
+    (void)madvise(region, size, MADV_HUGEPAGE);
+    unused_region_bytes += (int64_t)malloc_usable_size(region);
+    count(0, 1);
+    return region;
 }
 
 void *
-mem_must_pages(size_t size, size_t align)
+mem_try_region(size_t size)
 {
-    void *block = NULL;
+    return must_fail(size) ? NULL : new_region(size);
+}
 
-    if (posix_memalign(&block, align, size) != 0) out_of_memory(size);
-    (void)madvise(block, size, MADV_HUGEPAGE);
-    return counted(block);
+void *
+mem_must_region(size_t size)
+{
+    void *region = new_region(size);
+
+    if (region == NULL) out_of_memory(size);
+    return region;
+}
+
+void
+mem_count_region(int64_t bytes)
+{
+    unused_region_bytes -= bytes;
+    count(bytes, 0);
+}
+
+void
+mem_free_region(void *region)
+{
+    unused_region_bytes -= (int64_t)malloc_usable_size(region);
+    count(0, -1);
+    free(region);
 }
 
 void *
 mem_try_table(size_t size)
 {
+    void *table;
+
     if (size < HUGE_PAGE / 4) return mem_try_aligned(size, 64);
-    return mem_try_pages((size + HUGE_PAGE - 1) & ~(size_t)(HUGE_PAGE - 1),
-                         HUGE_PAGE);
+    size = (size + HUGE_PAGE - 1) & ~(size_t)(HUGE_PAGE - 1);
+    table = mem_try_aligned(size, HUGE_PAGE);
+    if (table != NULL) (void)madvise(table, size, MADV_HUGEPAGE);
+    return table;
 }
 
 void
@@ -332,13 +360,14 @@ mem_take_fall(void)
 }
 
 #ifdef KULA_JEMALLOC
+/* The allocator takes all of a region for allocated and resident. */
 static uint64_t
 fact(const char *name)
 {
     size_t value = 0, size = sizeof(value);
 
     if (mallctl(name, &value, &size, NULL, 0) != 0) return 0;
-    return value;
+    return value - min_u64(value, (uint64_t)unused_region_bytes);
 }
 
 void

@@ -23,19 +23,25 @@ WARN_UNUSED void *mem_try_resize(void *old, size_t size);
 WARN_UNUSED void *mem_must_array(void *old, size_t count, size_t size);
 /* Aligned to `align` (a power of two); NULL when there is no memory. */
 WARN_UNUSED void *mem_try_aligned(size_t size, size_t align);
-/* As mem_try_aligned, for big areas: asks the kernel for huge pages. */
-WARN_UNUSED void *mem_try_pages(size_t size, size_t align);
-/* As mem_try_pages; aborts when there is no memory. */
-void *mem_must_pages(size_t size, size_t align);
+/* Address space that is aligned to huge pages, and asks the kernel for them. It
+ * counts as live only as far as mem_count_region() says. */
+WARN_UNUSED void *mem_try_region(size_t size);
+/* As mem_try_region; aborts when there is no memory. */
+void *mem_must_region(size_t size);
+/* So many more bytes of regions are in use, or fewer if it is negative. */
+void mem_count_region(int64_t bytes);
+/* No part of the region may still be counted. */
+void mem_free_region(void *region);
 /* For tables that are read at random: one of 512 KiB or more begins a huge page
  * and has no other blocks beside it. */
 WARN_UNUSED void *mem_try_table(size_t size);
-/* Whole pages inside a block from mem_try_pages: their content is dropped and
+/* Whole pages inside a region: their content is dropped and
  * their memory goes back until they are touched again (then: zeros). */
 void mem_forget_pages(void *start, size_t size);
 /* Zero a part of a block. Most pages of a large part are not made resident. */
 void mem_clear(void *start, size_t size);
-/* Whether the kernel may fill what was dropped there, to make a huge page. */
+/* Whether the kernel may fill what was dropped there, to make a huge page.
+ * Call it for whole regions: a part would become a mapping of its own. */
 void mem_fill_pages(void *start, size_t size, bool may);
 /* A terminated copy of `size` bytes; aborts when there is no memory. */
 char *mem_must_text(const char *data, size_t size);

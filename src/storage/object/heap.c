@@ -80,31 +80,6 @@ class_cells(uint32_t cell_bytes)
     return cells;
 }
 
-static inline void
-enter(const struct heap *heap, struct lock *lock)
-{
-    if (heap->is_shared) lock_take(lock);
-}
-
-static inline void
-leave(const struct heap *heap, struct lock *lock)
-{
-    if (heap->is_shared) lock_drop(lock);
-}
-
-static inline void
-tally(const struct heap *heap, _Atomic uint64_t *counter, uint64_t delta)
-{
-    if (heap->is_shared) {
-        atomic_fetch_add_explicit(counter, delta, memory_order_relaxed);
-    } else {
-        atomic_store_explicit(
-            counter,
-            atomic_load_explicit(counter, memory_order_relaxed) + delta,
-            memory_order_relaxed);
-    }
-}
-
 struct heap *
 heap_new(bool is_shared)
 {
@@ -125,119 +100,17 @@ heap_new(bool is_shared)
 void
 heap_free(struct heap *heap)
 {
-    size_t i;
-
     if (heap == NULL) return;
     mem_free(heap->stocks);
-    for (i = 0; i < heap->chunk_count; i++)
-        mem_free(heap->chunks[i].base);
-    mem_free(heap->chunks);
+    heap_chunks_free(heap);
     mem_free(heap);
-}
-
-static bool
-chunk_add(struct heap *heap, bool is_required)
-{
-    char *base = (is_required ? mem_must_pages : mem_try_pages)(
-        HEAP_CHUNK_BYTES, HEAP_CHUNK_BYTES);
-    size_t at;
-
-    if (base == NULL) return false;
-    for (at = 0; at < heap->chunk_count; at++) {
-        if (heap->chunks[at].base == NULL) break; /* a gap to fill */
-    }
-    if (at == heap->chunk_room) {
-        size_t room = heap->chunk_room * 2 + 16;
-        struct chunk *more =
-            is_required ? mem_must_array(heap->chunks, room, sizeof(*more))
-                        : mem_try_resize(heap->chunks, room * sizeof(*more));
-
-        if (more == NULL) {
-            mem_free(base);
-            return false;
-        }
-        heap->chunks = more;
-        heap->chunk_room = room;
-    }
-    if (at == heap->chunk_count) heap->chunk_count++;
-    heap->chunks[at] = (struct chunk){.base = base, .idle_mask = UINT32_MAX};
-    /* a huge page is resident as a whole with the first touch */
-    tally(heap, &heap->idle_bytes, HEAP_CHUNK_BYTES);
-    if (at < heap->chunk_hint) heap->chunk_hint = at;
-    return true;
-}
-
-static void
-chunk_drop(struct heap *heap, struct chunk *chunk)
-{
-    uint64_t away = (uint64_t)__builtin_popcount(chunk->away_mask);
-
-    tally(heap, &heap->idle_bytes, -((CHUNK_SLABS - away) * HEAP_SLAB_BYTES));
-    tally(heap, &heap->away_bytes, -(away * HEAP_SLAB_BYTES));
-    mem_forget_pages(chunk->base,
-                     HEAP_CHUNK_BYTES); /* no allocator's to keep */
-    mem_free(chunk->base);
-    *chunk = (struct chunk){0};
-}
-
-/* An idle slab, lowest chunk first so that high ones can empty. */
-static struct heap_slab *
-slab_take(struct heap *heap, bool is_required)
-{
-    struct heap_slab *slab = NULL;
-    struct chunk *chunk;
-    uint32_t index;
-
-    enter(heap, &heap->lock);
-    for (;;) {
-        while (heap->chunk_hint < heap->chunk_count &&
-               heap->chunks[heap->chunk_hint].idle_mask == 0) {
-            heap->chunk_hint++;
-        }
-        if (heap->chunk_hint < heap->chunk_count) break;
-        if (!chunk_add(heap, is_required)) goto out;
-    }
-    chunk = &heap->chunks[heap->chunk_hint];
-    index = (uint32_t)__builtin_ctz(chunk->idle_mask);
-    chunk->idle_mask &= ~(1u << index);
-    slab = (struct heap_slab *)(void *)(chunk->base +
-                                        (size_t)index * HEAP_SLAB_BYTES);
-    memset(slab, 0, sizeof(*slab));
-    slab->index = (uint16_t)index;
-    slab->chunk_at = (uint32_t)heap->chunk_hint;
-    if (chunk->away_mask & 1u << index) {
-        tally(heap, &heap->away_bytes, -(uint64_t)HEAP_SLAB_BYTES);
-        chunk->away_mask &= ~(1u << index);
-        if (chunk->away_mask == 0)
-            mem_fill_pages(chunk->base, HEAP_CHUNK_BYTES, true);
-    } else {
-        tally(heap, &heap->idle_bytes, -(uint64_t)HEAP_SLAB_BYTES);
-    }
-    tally(heap, &heap->taken_bytes, HEAP_SLAB_BYTES);
-out:
-    leave(heap, &heap->lock);
-    return slab;
 }
 
 static void
 slab_give(struct heap *heap, struct heap_slab *slab)
 {
-    char *base = (char *)slab - (size_t)slab->index * HEAP_SLAB_BYTES;
-    size_t at = slab->chunk_at;
-
     ASAN_UNPOISON_MEMORY_REGION(slab, HEAP_SLAB_BYTES);
-    enter(heap, &heap->lock);
-    ASSERT(at < heap->chunk_count && heap->chunks[at].base == base);
-    heap->chunks[at].idle_mask |= 1u << slab->index;
-    if (at < heap->chunk_hint) heap->chunk_hint = at;
-    tally(heap, &heap->taken_bytes, -(uint64_t)HEAP_SLAB_BYTES);
-    tally(heap, &heap->idle_bytes, HEAP_SLAB_BYTES);
-    if (heap->chunks[at].idle_mask == UINT32_MAX &&
-        atomic_load_explicit(&heap->idle_bytes, memory_order_relaxed) >=
-            (uint64_t)(CHUNK_SLABS + IDLE_KEEP) * HEAP_SLAB_BYTES) {
-        chunk_drop(heap, &heap->chunks[at]);
-    }
-    leave(heap, &heap->lock);
+    heap_chunks_give(heap, slab);
 }
 
 static void
@@ -273,8 +146,8 @@ static void
 slab_uncount(struct heap *heap, const struct heap_slab *slab)
 {
     heap->classes[slab->class_at].slabs--;
-    tally(heap, &heap->free_cell_bytes,
-          -((uint64_t)slab->cells * slab->cell_bytes));
+    heap_tally(heap, &heap->free_cell_bytes,
+               -((uint64_t)slab->cells * slab->cell_bytes));
 }
 
 static void
@@ -312,13 +185,13 @@ cell_take(struct heap *heap, uint32_t class_at, uint32_t owner,
     void *cell;
 
     if (UNLIKELY(slab == NULL)) {
-        slab = slab_take(heap, is_required);
+        slab = heap_chunks_take(heap, is_required);
         if (slab == NULL) return NULL;
         slab_set_up(slab, class_at, class);
         class->slabs++;
         ring_add(&class->open, slab);
-        tally(heap, &heap->free_cell_bytes,
-              (uint64_t)slab->cells * slab->cell_bytes);
+        heap_tally(heap, &heap->free_cell_bytes,
+                   (uint64_t)slab->cells * slab->cell_bytes);
     }
     if (slab->free != NULL) {
         cell = slab->free;
@@ -384,7 +257,7 @@ stock_up(struct heap *heap, uint32_t class_at, struct free_cell **end)
     uint32_t most = class->cells_per_slab / STOCK_PART, count = 0;
 
     if (most > STOCK_CELLS) most = STOCK_CELLS;
-    enter(heap, &class->lock);
+    heap_enter(heap, &class->lock);
     while (count < most) {
         struct free_cell *cell =
             cell_take(heap, class_at, HEAP_OWNER_FREE, false);
@@ -395,8 +268,9 @@ stock_up(struct heap *heap, uint32_t class_at, struct free_cell **end)
         end = &cell->next;
         count++;
     }
-    tally(heap, &heap->free_cell_bytes, -(uint64_t)count * class->cell_bytes);
-    leave(heap, &class->lock);
+    heap_tally(heap, &heap->free_cell_bytes,
+               -(uint64_t)count * class->cell_bytes);
+    heap_leave(heap, &class->lock);
 }
 
 static void *
@@ -428,13 +302,13 @@ count_large(struct heap *heap, uint64_t bytes, bool is_taken)
         &heap->released[power * 4 + (bytes >> (power - 2) & 3)];
     uint64_t delta;
 
-    enter(heap, &heap->lock);
+    heap_enter(heap, &heap->lock);
     delta = is_taken ? -min_u64(bytes, *released) : bytes;
     *released += delta;
-    tally(heap, &heap->released_bytes, delta);
-    tally(heap, &heap->taken_bytes, is_taken ? bytes : -bytes);
-    tally(heap, &heap->large_bytes, is_taken ? bytes : -bytes);
-    leave(heap, &heap->lock);
+    heap_tally(heap, &heap->released_bytes, delta);
+    heap_tally(heap, &heap->taken_bytes, is_taken ? bytes : -bytes);
+    heap_tally(heap, &heap->large_bytes, is_taken ? bytes : -bytes);
+    heap_leave(heap, &heap->lock);
 }
 
 static inline void *
@@ -444,11 +318,11 @@ class_take(struct heap *heap, uint32_t class_at, uint32_t owner,
     struct class_state *class = &heap->classes[class_at];
     void *cell;
 
-    enter(heap, &class->lock);
+    heap_enter(heap, &class->lock);
     cell = cell_take(heap, class_at, owner, is_required);
     if (cell != NULL)
-        tally(heap, &heap->free_cell_bytes, -(uint64_t) class->cell_bytes);
-    leave(heap, &class->lock);
+        heap_tally(heap, &heap->free_cell_bytes, -(uint64_t) class->cell_bytes);
+    heap_leave(heap, &class->lock);
     return cell;
 }
 
@@ -490,8 +364,8 @@ give_large(struct heap *heap, void *cell)
     uint64_t bytes = mem_room(cell);
 
     if (pins_adopt(&heap->pins, cell)) {
-        tally(heap, &heap->taken_bytes, -bytes);
-        tally(heap, &heap->large_bytes, -bytes);
+        heap_tally(heap, &heap->taken_bytes, -bytes);
+        heap_tally(heap, &heap->large_bytes, -bytes);
         return;
     }
     count_large(heap, bytes, false);
@@ -512,7 +386,7 @@ heap_give(struct heap *heap, void *cell, size_t size)
     }
     slab = slab_of(cell);
     class = &heap->classes[slab->class_at];
-    enter(heap, &class->lock);
+    heap_enter(heap, &class->lock);
     ASSERT(slab->used > 0);
     atomic_store_explicit(&slab->owner[cell_index(slab, cell)], HEAP_OWNER_FREE,
                           memory_order_relaxed);
@@ -522,7 +396,7 @@ heap_give(struct heap *heap, void *cell, size_t size)
         ring_add(&class->open, slab);
     slab->used--;
     class->used--;
-    tally(heap, &heap->free_cell_bytes, slab->cell_bytes);
+    heap_tally(heap, &heap->free_cell_bytes, slab->cell_bytes);
     if (slab->used == 0 && !slab->is_draining && class->open != NULL &&
         class->open->next != class->open) { /* never the class's last */
         ring_remove(&class->open, slab);
@@ -533,7 +407,7 @@ heap_give(struct heap *heap, void *cell, size_t size)
         slab_uncount(heap, slab);
         is_idle = true;
     }
-    leave(heap, &class->lock);
+    heap_leave(heap, &class->lock);
     if (is_idle) slab_give(heap, slab);
 }
 
@@ -611,13 +485,13 @@ reduce_released(struct heap *heap, uint32_t parts)
     uint32_t i;
 
     if (heap_released_bytes(heap) == 0) return;
-    enter(heap, &heap->lock);
+    heap_enter(heap, &heap->lock);
     for (i = 0; i < LARGE_CLASSES; i++) {
         heap->released[i] -= heap->released[i] / parts;
         total += heap->released[i];
     }
     atomic_store_explicit(&heap->released_bytes, total, memory_order_relaxed);
-    leave(heap, &heap->lock);
+    heap_leave(heap, &heap->lock);
 }
 
 void
@@ -631,32 +505,6 @@ heap_purge(struct heap *heap)
 {
     reduce_released(heap, 1);
     mem_purge();
-}
-
-void
-heap_trim(struct heap *heap, uint32_t slabs)
-{
-    size_t at;
-
-    enter(heap, &heap->lock);
-    for (at = heap->chunk_hint; at < heap->chunk_count && slabs > 0; at++) {
-        struct chunk *chunk = &heap->chunks[at];
-        uint32_t resident = chunk->idle_mask & ~chunk->away_mask;
-
-        if (resident != 0 && chunk->away_mask == 0)
-            mem_fill_pages(chunk->base, HEAP_CHUNK_BYTES, false);
-        for (; resident != 0 && slabs > 0; slabs--) {
-            uint32_t index = (uint32_t)__builtin_ctz(resident);
-
-            mem_forget_pages(chunk->base + (size_t)index * HEAP_SLAB_BYTES,
-                             HEAP_SLAB_BYTES);
-            resident &= ~(1u << index);
-            chunk->away_mask |= 1u << index;
-            tally(heap, &heap->idle_bytes, -(uint64_t)HEAP_SLAB_BYTES);
-            tally(heap, &heap->away_bytes, HEAP_SLAB_BYTES);
-        }
-    }
-    leave(heap, &heap->lock);
 }
 
 /* Bytes of a class's free cells if it could lose a slab: they must fill more
@@ -681,9 +529,9 @@ loosest_class(struct heap *heap)
         struct class_state *class = &heap->classes[i];
         uint64_t bytes;
 
-        enter(heap, &class->lock);
+        heap_enter(heap, &class->lock);
         bytes = loose_bytes(class);
-        leave(heap, &class->lock);
+        heap_leave(heap, &class->lock);
         if (bytes > best_bytes) {
             best = class;
             best_bytes = bytes;
@@ -700,7 +548,7 @@ heap_drain_begin(struct heap *heap)
     uint32_t looked = 0;
 
     if (class == NULL) return NULL;
-    enter(heap, &class->lock);
+    heap_enter(heap, &class->lock);
     slab = class->open;
     while (slab != NULL && looked < DRAIN_LOOK) {
         if (best == NULL || slab->used < best->used) best = slab;
@@ -713,7 +561,7 @@ heap_drain_begin(struct heap *heap)
         ring_remove(&class->open, best);
         best->is_draining = true;
     }
-    leave(heap, &class->lock);
+    heap_leave(heap, &class->lock);
     return best;
 }
 
@@ -723,7 +571,7 @@ heap_drain_end(struct heap *heap, struct heap_slab *slab)
     struct class_state *class = &heap->classes[slab->class_at];
     bool is_idle;
 
-    enter(heap, &class->lock);
+    heap_enter(heap, &class->lock);
     slab->is_draining = false;
     is_idle = slab->used == 0;
     if (is_idle) {
@@ -731,7 +579,7 @@ heap_drain_end(struct heap *heap, struct heap_slab *slab)
     } else if (slab->used < slab->cells) {
         ring_add(&class->open, slab);
     }
-    leave(heap, &class->lock);
+    heap_leave(heap, &class->lock);
     if (is_idle) slab_give(heap, slab);
 }
 
@@ -794,7 +642,7 @@ static void
 count_large_block(struct heap *heap, uint64_t bytes, bool is_taken)
 {
     count_large(heap, bytes, is_taken);
-    tally(heap, &heap->large_block_bytes, is_taken ? bytes : -bytes);
+    heap_tally(heap, &heap->large_block_bytes, is_taken ? bytes : -bytes);
 }
 
 static void *
@@ -834,7 +682,7 @@ void
 heap_block_give(struct heap *heap, void *block, size_t size)
 {
     if (UNLIKELY(size > HEAP_CELL_MAX)) {
-        tally(heap, &heap->large_block_bytes, -(uint64_t)mem_room(block));
+        heap_tally(heap, &heap->large_block_bytes, -(uint64_t)mem_room(block));
     } else {
         ASAN_POISON_MEMORY_REGION((struct free_cell *)block + 1,
                                   size - sizeof(struct free_cell));
@@ -865,10 +713,10 @@ heap_retire_block_slabs(struct heap *heap)
     for (i = CLASS_COUNT; i < ALL_CLASSES; i++) {
         struct class_state *class = &heap->classes[i];
 
-        enter(heap, &class->lock);
+        heap_enter(heap, &class->lock);
         if (class->open != NULL && class->open->used == 0)
             evacuate_slab(heap, class, class->open);
-        leave(heap, &class->lock);
+        heap_leave(heap, &class->lock);
     }
 }
 
@@ -891,10 +739,10 @@ heap_count_blocks(struct heap *heap)
     for (i = CLASS_COUNT; i < ALL_CLASSES; i++) {
         struct class_state *class = &heap->classes[i];
 
-        enter(heap, &class->lock);
+        heap_enter(heap, &class->lock);
         blocks.count += class->used;
         blocks.spare_bytes += spare_slabs(class) * HEAP_SLAB_BYTES;
-        leave(heap, &class->lock);
+        heap_leave(heap, &class->lock);
     }
     return blocks;
 }
@@ -941,10 +789,10 @@ heap_evacuate_begin(struct heap *heap)
     for (i = CLASS_COUNT; i < ALL_CLASSES; i++) {
         struct class_state *class = &heap->classes[i];
 
-        enter(heap, &class->lock);
+        heap_enter(heap, &class->lock);
         if (spare_slabs(class) > 0)
             evacuate_class(heap, class, spare_slabs(class));
-        leave(heap, &class->lock);
+        heap_leave(heap, &class->lock);
     }
 }
 
@@ -957,7 +805,7 @@ heap_evacuate_end(struct heap *heap)
     for (i = CLASS_COUNT; i < ALL_CLASSES; i++) {
         struct class_state *class = &heap->classes[i];
 
-        enter(heap, &class->lock);
+        heap_enter(heap, &class->lock);
         while (class->evacuated != NULL) {
             struct heap_slab *slab = class->evacuated;
 
@@ -966,7 +814,7 @@ heap_evacuate_end(struct heap *heap)
             slab->is_draining = false;
             bytes += HEAP_SLAB_BYTES;
         }
-        leave(heap, &class->lock);
+        heap_leave(heap, &class->lock);
     }
     return bytes;
 }

@@ -93,19 +93,24 @@ bool
 heap_ok(const struct heap *heap, uint64_t large_bytes)
 {
     struct census census = {0};
+    uint64_t away = 0;
     size_t at;
 
     for (at = 0; at < heap->chunk_count; at++) {
         const struct chunk *chunk = &heap->chunks[at];
 
-        if (chunk->base == NULL) {
-            if (chunk->idle_mask != 0) return false;
+        if ((heap->has_idle[at / 64] >> at % 64 & 1) != (chunk->idle_mask != 0))
+            return false;
+        if (!chunk->is_present) {
+            if (chunk->idle_mask != 0 || at < heap->absent_hint) return false;
             continue;
         }
         if (at < heap->chunk_hint && chunk->idle_mask != 0) return false;
         if (!chunk_ok(chunk, at, &census)) return false;
     }
-    return classes_ok(heap, &census) &&
+    for (uint32_t i = 0; i < heap->region_count; i++)
+        away += (uint64_t)heap->regions[i].away_slabs;
+    return classes_ok(heap, &census) && away == census.away &&
            heap_taken_bytes(heap) == census.taken * HEAP_SLAB_BYTES +
                                          large_bytes +
                                          heap->large_block_bytes &&

@@ -1,5 +1,5 @@
 /*
- * heap_state.h - the heap's data structures, for heap.c and heap_check.c.
+ * heap_state.h - the heap's data structures, for the files that implement it.
  */
 #ifndef STORAGE_OBJECT_HEAP_STATE_H
 #define STORAGE_OBJECT_HEAP_STATE_H
@@ -58,10 +58,19 @@ struct class_state {
     uint32_t cells_per_slab;
 };
 
+/* Address space for chunks; see heap_chunks.c. */
+struct region {
+    char *base; /* owned */
+    size_t bytes;
+    int64_t away_slabs;
+};
+
 struct chunk {
     char *base;         /* HEAP_CHUNK_BYTES, aligned to as much */
     uint32_t idle_mask; /* bit i: slab i belongs to no class */
     uint32_t away_mask; /* of those: trimmed, not resident */
+    uint32_t region;
+    bool is_present; /* otherwise it has no slabs and takes no memory */
 };
 
 /* Cells that one of the threads which fill the heap has taken in advance. */
@@ -72,9 +81,13 @@ struct stock {
 struct heap {
     struct class_state classes[ALL_CLASSES];
     _Alignas(64) struct lock lock; /* chunks */
-    struct chunk *chunks;
-    size_t chunk_count, chunk_room;
-    size_t chunk_hint; /* no chunk below this has an idle slab */
+    struct region *regions;
+    struct chunk *chunks; /* of all regions */
+    uint64_t *has_idle;   /* a bit for each chunk whose idle_mask is not 0 */
+    uint32_t region_count;
+    size_t chunk_count;
+    size_t chunk_hint;  /* no chunk below this has an idle slab */
+    size_t absent_hint; /* all chunks below this are present */
     _Atomic uint64_t taken_bytes, idle_bytes, away_bytes, free_cell_bytes;
     _Atomic uint64_t released_bytes;    /* the sum of `released` */
     uint64_t released[LARGE_CLASSES];   /* bytes; under the chunk lock */
@@ -86,5 +99,43 @@ struct heap {
     uint32_t stock_count;
     struct pins pins;
 };
+
+static inline void
+heap_enter(const struct heap *heap, struct lock *lock)
+{
+    if (heap->is_shared) lock_take(lock);
+}
+
+static inline void
+heap_leave(const struct heap *heap, struct lock *lock)
+{
+    if (heap->is_shared) lock_drop(lock);
+}
+
+static inline void
+heap_tally(const struct heap *heap, _Atomic uint64_t *counter, uint64_t delta)
+{
+    if (heap->is_shared) {
+        atomic_fetch_add_explicit(counter, delta, memory_order_relaxed);
+    } else {
+        atomic_store_explicit(
+            counter,
+            atomic_load_explicit(counter, memory_order_relaxed) + delta,
+            memory_order_relaxed);
+    }
+}
+
+/* The length of `has_idle` for so many chunks. */
+static inline size_t
+chunk_words(size_t chunks)
+{
+    return (chunks + 63) / 64;
+}
+
+/* Take an idle slab. Without memory, return NULL or, if required, abort. */
+struct heap_slab *heap_chunks_take(struct heap *heap, bool is_required);
+/* Make an empty slab idle. It must belong to no class. */
+void heap_chunks_give(struct heap *heap, struct heap_slab *slab);
+void heap_chunks_free(struct heap *heap);
 
 #endif

@@ -94,6 +94,13 @@ struct order {
     uint64_t unordered_id; /* the segment in use when the order began, or 0 */
 };
 
+/* The leading OLD segments. A large log has tens of thousands, so routine work
+ * uses these sums, and walks only the segments behind them. */
+struct closed {
+    uint32_t count;
+    uint64_t used, size;
+};
+
 struct log {
     struct lock lock;
     struct segment *current; /* NULL: none yet, or closed */
@@ -103,6 +110,7 @@ struct log {
     uint32_t copy_count;
     struct segment **segments; /* owned, as all they point to; ascending */
     uint32_t count, room;
+    struct closed closed;
     uint64_t next_id;
     struct rng rng;
     uint32_t segment_bytes;
@@ -179,6 +187,10 @@ void log_done_clean(struct log *log, const struct log_task *task, int error);
 /* The first of the segments made ahead, or NULL. */
 struct segment *log_spare(const struct log *log);
 struct segment *log_add_segment(struct log *log, uint64_t id);
+/* Extend `closed` over the OLD segments that follow it. */
+void log_count_closed(struct log *log);
+/* Return the index of the first segment whose number is at least `id`. */
+uint32_t log_find(const struct log *log, uint64_t id);
 /* The spare segment takes the place of the current one; false: there is none,
  * or none for a frame of `size` bytes. */
 bool log_switch(struct log *log, uint64_t size);

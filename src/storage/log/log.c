@@ -78,6 +78,35 @@ log_add_segment(struct log *log, uint64_t id)
     return segment;
 }
 
+void
+log_count_closed(struct log *log)
+{
+    struct closed *closed = &log->closed;
+
+    while (closed->count < log->count &&
+           log->segments[closed->count]->state == OLD) {
+        closed->used += log->segments[closed->count]->used;
+        closed->size += log->segments[closed->count++]->size;
+    }
+}
+
+uint32_t
+log_find(const struct log *log, uint64_t id)
+{
+    uint32_t low = 0, high = log->count;
+
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+
+        if (log->segments[middle]->id < id) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
 uint64_t
 log_next_id(const struct log *log)
 {
@@ -94,6 +123,7 @@ log_adopt(struct log *log, uint64_t id, uint64_t bytes, bool has_end)
     segment->state = OLD;
     segment->has_end = has_end;
     log->stats.base_bytes += bytes;
+    log_count_closed(log);
 }
 
 void

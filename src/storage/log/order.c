@@ -128,6 +128,7 @@ synced_place(const struct log *log)
         const struct segment *segment = log->segments[i - 1];
 
         /* adopted and spare segments have no salt */
+        if (segment->salt == 0 && segment->state == OLD) break;
         if (segment->salt != 0 && segment->used > 0 && segment->base < synced)
             return log_place(segment->id,
                              LOG_HEAD_BYTES + synced - segment->base);

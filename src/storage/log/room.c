@@ -87,7 +87,7 @@ log_judge(struct log *log)
 {
     uint64_t left = log->has_failed_make ? room_left(log) : UINT64_MAX;
     uint64_t reserve = log->segment_bytes / RESERVE_SHARE;
-    uint64_t least = cleaning_needs(log) + reserve;
+    uint64_t least = (log->has_failed_make ? cleaning_needs(log) : 0) + reserve;
     /* Deleting the large value ends that failure. */
     bool may_delete = log->lacks_large && log->write_error == 0;
 
@@ -206,10 +206,11 @@ log_write_max(const struct log *log)
 void
 log_note_free(struct log *log, uint64_t free_bytes)
 {
-    uint64_t bytes = 0;
+    uint64_t bytes;
 
     lock_take(&log->lock);
-    for (uint32_t i = 0; i < log->count; i++)
+    bytes = log->closed.size;
+    for (uint32_t i = log->closed.count; i < log->count; i++)
         bytes += log->segments[i]->size;
     lock_drop(&log->lock);
     log->disk_bytes = free_bytes != UINT64_MAX ? bytes + free_bytes : 0;

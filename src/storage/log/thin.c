@@ -107,13 +107,14 @@ int
 log_thin_begin(struct log *log, uint64_t id)
 {
     int err = ERR_STATE;
+    struct segment *segment;
+    uint32_t at;
 
     lock_take(&log->lock);
-    for (uint32_t i = 1;
-         i < log->count && log->clean.id == 0 && log->link_below == 0; i++) {
-        struct segment *segment = log->segments[i];
-
-        if (segment->id != id || !may_thin(log, segment)) continue;
+    at = log_find(log, id);
+    segment = at > 0 && at < log->count ? log->segments[at] : NULL;
+    if (segment != NULL && segment->id == id && may_thin(log, segment) &&
+        log->clean.id == 0 && log->link_below == 0) {
         segment->thin_from = 2 * log->next_id - id; /* at twice its age */
         log->clean = (struct cleaning){
             .id = id, .size = segment->size, .must_end = true};

@@ -12,36 +12,61 @@
 
 static const char zeros[PAGE];
 
+/* Before a segment changes its size or goes. */
+static void
+uncount(struct log *log, uint32_t at)
+{
+    if (at >= log->closed.count) return;
+    log->closed.used -= log->segments[at]->used;
+    log->closed.size -= log->segments[at]->size;
+}
+
 static void
 take_out(struct log *log, uint32_t at)
 {
-    struct segment *segment = log->segments[at];
-
+    uncount(log, at);
+    if (at < log->closed.count) log->closed.count--;
+    mem_free(log->segments[at]);
     log->count--;
     for (; at < log->count; at++)
         log->segments[at] = log->segments[at + 1];
-    mem_free(segment);
+}
+
+/* A remnant of `bytes` has replaced the segment's file. */
+static void
+shrink(struct log *log, uint32_t at, uint64_t bytes)
+{
+    struct segment *segment = log->segments[at];
+
+    uncount(log, at);
+    segment->size = segment->used = segment->synced = bytes;
+    if (at >= log->closed.count) return;
+    log->closed.used += bytes;
+    log->closed.size += bytes;
 }
 
 static struct segment *
 find_segment(const struct log *log, uint64_t id, uint32_t *at)
 {
-    for (*at = 0; *at < log->count; (*at)++) {
-        if (log->segments[*at]->id == id) return log->segments[*at];
-    }
-    return NULL;
+    *at = log_find(log, id);
+    return *at < log->count && log->segments[*at]->id == id ? log->segments[*at]
+                                                            : NULL;
 }
 
 static uint64_t
-bytes_from(const struct log *log, uint64_t id)
+bytes_from(const struct log *log, uint32_t at)
 {
     uint64_t bytes = 0;
-    uint32_t i;
 
-    for (i = 0; i < log->count; i++) {
-        if (log->segments[i]->id >= id) bytes += log->segments[i]->used;
-    }
+    for (; at < log->count; at++)
+        bytes += log->segments[at]->used;
     return bytes;
+}
+
+static uint64_t
+all_bytes(const struct log *log)
+{
+    return log->closed.used + bytes_from(log, log->closed.count);
 }
 
 /* ---- positions ---- */
@@ -58,7 +83,7 @@ reached(const struct log *log)
 {
     uint32_t i;
 
-    for (i = 0; i < log->count; i++) {
+    for (i = log->closed.count; i < log->count; i++) {
         const struct segment *segment = log->segments[i];
 
         if (segment->state != FULL && segment->state != CURRENT) continue;
@@ -74,7 +99,8 @@ is_tried_below(const struct log *log, uint64_t id)
 {
     uint32_t i;
 
-    for (i = 0; i < log->count && log->segments[i]->id < id; i++) {
+    for (i = log->closed.count; i < log->count && log->segments[i]->id < id;
+         i++) {
         if (log_is_unsynced(log->segments[i])) return false;
     }
     return true;
@@ -166,7 +192,7 @@ next_sync(struct log *log, int64_t now_ms, struct log_task *task)
 {
     uint32_t i;
 
-    for (i = 0; i < log->count; i++) {
+    for (i = log->closed.count; i < log->count; i++) {
         struct segment *segment = log->segments[i];
         int64_t at;
 
@@ -261,7 +287,7 @@ next_unwanted(const struct log *log, struct log_task *task)
 {
     uint32_t i;
 
-    for (i = 0; i < log->count; i++) {
+    for (i = log->closed.count; i < log->count; i++) {
         if (log->segments[i]->state != UNWANTED) continue;
         remove_task(log->segments[i], task);
         return true;
@@ -301,7 +327,7 @@ next_close(const struct log *log, struct log_task *task)
 {
     uint32_t i;
 
-    for (i = 0; i < log->count; i++) {
+    for (i = log->closed.count; i < log->count; i++) {
         const struct segment *segment = log->segments[i];
 
         if (segment->state != FULL || log_is_unsynced(segment)) continue;
@@ -322,10 +348,9 @@ next_link(const struct log *log, struct log_task *task)
     uint32_t i;
 
     if (log->link_below == 0) return false;
-    for (i = 0; i < log->count; i++) {
+    for (i = log_find(log, log->link_next); i < log->count; i++) {
         const struct segment *segment = log->segments[i];
 
-        if (segment->id < log->link_next) continue;
         if (segment->id >= log->link_below) break;
         if (segment->state != OLD) return false; /* not yet closed */
         task->kind = LOG_TASK_LINK;
@@ -605,7 +630,7 @@ removed(struct log *log, uint32_t at, int error, int64_t now_ms)
     }
     free_some(log, segment->size);
     take_out(log, at);
-    log->stats.base_bytes = bytes_from(log, 0);
+    log->stats.base_bytes = all_bytes(log);
 }
 
 /* A large segment counts in full only once it is used. Otherwise its writer
@@ -613,10 +638,10 @@ removed(struct log *log, uint32_t at, int error, int64_t now_ms)
 static uint64_t
 file_bytes(const struct log *log)
 {
-    uint64_t bytes = 0;
+    uint64_t bytes = log->closed.size;
     uint32_t i;
 
-    for (i = 0; i < log->count; i++) {
+    for (i = log->closed.count; i < log->count; i++) {
         const struct segment *segment = log->segments[i];
         uint64_t most = max_u64(segment->used, log->segment_bytes);
 
@@ -652,7 +677,7 @@ log_done(struct log *log, const struct log_task *task, int error,
     case LOG_TASK_REPLACE:
         ASSERT(segment != NULL);
         free_some(log, segment->size - min_u64(task->to, segment->size));
-        segment->size = segment->used = segment->synced = task->to;
+        shrink(log, at, task->to);
         log_done_clean(log, task, error);
         break;
     case LOG_TASK_OPEN:
@@ -667,6 +692,7 @@ log_done(struct log *log, const struct log_task *task, int error,
     case LOG_TASK_TOUCH:
     case LOG_TASK_DONE: break;
     }
+    log_count_closed(log);
     publish(log);
     if (log->missed_hold.from == UINT64_MAX) log->lacks_large = false;
     if (log->lost_hold.from == UINT64_MAX && !log->lacks_large &&
@@ -758,7 +784,8 @@ log_rewrite_end(struct log *log)
     log->stats.is_rewriting = false;
     if (log->rewrite_from != 0) {
         log->stats.rewrites++;
-        log->stats.base_bytes = bytes_from(log, log->rewrite_from);
+        log->stats.base_bytes =
+            bytes_from(log, log_find(log, log->rewrite_from));
         log->remove_below = log->rewrite_from;
         if (log->lost_hold.from == UINT64_MAX) log_order_mark(log, 0);
         log->remove_when = log_position(log); /* what was missed included */
@@ -924,7 +951,7 @@ log_stats(struct log *log, struct log_stats *stats)
     *stats = log->stats;
     stats->segments = log->count;
     stats->first_id = log->count > 0 ? log->segments[0]->id : log->next_id;
-    stats->bytes = bytes_from(log, 0);
+    stats->bytes = all_bytes(log);
     stats->file_bytes = log->file_bytes;
     stats->appended = log->position - log->began_at;
     stats->unsynced = log->position - reached(log);

@@ -656,13 +656,6 @@ free_tier(struct store_tier *hooks)
 void
 disk_tier_attach(struct store *store, const struct disk_tier_io *io)
 {
-    static const struct store_tier HOOKS = {
-        .spill = disk_tier_spill,
-        .load = read_back,
-        .page_out = page_out_some,
-        .read = read_log,
-        .free = free_tier,
-    };
     struct disk_tier *tier;
 
     ASSERT(io->read != NULL);
@@ -670,7 +663,12 @@ disk_tier_attach(struct store *store, const struct disk_tier_io *io)
     tier = tier_of(store);
     if (tier == NULL) {
         tier = mem_must_zero(sizeof(*tier));
-        tier->hooks = HOOKS;
+        /* One by one, so that the unused counters do not become resident. */
+        tier->hooks.spill = disk_tier_spill;
+        tier->hooks.load = read_back;
+        tier->hooks.page_out = page_out_some;
+        tier->hooks.read = read_log;
+        tier->hooks.free = free_tier;
     }
     tier->io = *io;
     store->tier = &tier->hooks;

@@ -13,7 +13,7 @@
 struct cold_reads;
 struct found;
 
-enum { TIER_SEGMENTS = 32 * 1024 };
+enum { TIER_SEGMENTS = 128 * 1024 }; /* 8 TB of full ones */
 
 /* Callbacks from the store into the disk tier. */
 struct store_tier {

@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/memory.h"
 #include "storage/log/inside.h"
+#include "storage/log/room.h"
 #include "support/case.h"
 #include "support/disk.h"
 
@@ -775,5 +776,38 @@ CASE(log, a_log_that_lacks_something_makes_no_snapshot)
     log_stats(world.log, &stats);
     cr_expect(stats.snapshots == 0 && stats.snapshot_error == EIO);
     cr_expect(log_snapshot(world.log) == ERR_STATE);
+    drop_world(&world);
+}
+
+/* They are made to look unwanted and huge, which any walk would report. */
+CASE(log, routine_work_does_not_walk_the_closed_segments)
+{
+    enum { CLOSED = 50 };
+    struct world world = make_world(LOG_SYNC_ALWAYS);
+    struct segment saved[CLOSED];
+    struct log_stats stats;
+    uint64_t bytes = 0, position = 0;
+
+    while (world.log->count < CLOSED + 12) {
+        (void)say(&world, 1, SEGMENT / 4);
+        (void)work(&world);
+    }
+    for (uint32_t i = 0; i < CLOSED; i++) {
+        saved[i] = *world.log->segments[i];
+        world.log->segments[i]->state = UNWANTED;
+        world.log->segments[i]->size = world.log->segments[i]->used = 1U << 30;
+    }
+    for (uint32_t i = 0; i < 10; i++) {
+        position = say(&world, 1, SEGMENT / 4);
+        (void)work(&world);
+    }
+    log_stats(world.log, &stats);
+    log_note_free(world.log, 0);
+    cr_assert(stats.first_id == saved[0].id);
+    for (uint32_t i = 0; i < world.log->count; i++)
+        bytes += i < CLOSED ? saved[i].used : world.log->segments[i]->used;
+    cr_expect(log_synced(world.log) >= position && stats.bytes == bytes);
+    cr_expect(stats.file_bytes <= (uint64_t)stats.segments * SEGMENT &&
+              log_disk_bytes(world.log) == stats.file_bytes);
     drop_world(&world);
 }

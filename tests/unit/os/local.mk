@@ -12,6 +12,7 @@ tests_unit_os_test_os_SOURCES = \
 	tests/unit/os/test_socket.c \
 	tests/unit/os/test_bulk_budget.c \
 	tests/unit/os/test_thread_plan.c \
+	tests/unit/os/test_tls.c \
 	tests/unit/os/test_yield.c
 tests_unit_os_test_os_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_unit_os_test_os_LDADD = $(TEST_LDADD)

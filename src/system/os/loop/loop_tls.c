@@ -9,6 +9,10 @@
 #include <openssl/ssl.h>
 #include <sys/socket.h>
 
+/* A link may last for months. RFC 8446, section 5.5, allows an AES-GCM key
+ * about 390 GB, and an update costs only microseconds. */
+enum { LINK_KEY_BYTES = 1 << 30 };
+
 void
 loops_swap_tls(struct loops *all, struct loop_tls *tls)
 {
@@ -40,6 +44,8 @@ loops_new_tls(struct loops *all, enum loop_tls_role role, int fd)
     if (all->tls_contexts[role] != NULL)
         tls = tls_new(all->tls_contexts[role], fd);
     lock_drop(&all->tls_lock);
+    if (tls != NULL && role != LOOP_TLS_CLIENTS)
+        tls_update_keys_every(tls, LINK_KEY_BYTES);
     return tls;
 }
 

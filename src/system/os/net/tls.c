@@ -34,6 +34,8 @@ struct tls {
     struct bytes input; /* during tls_decrypt */
     struct buf out;     /* ciphertext, sent up to out_at */
     size_t out_at;
+    uint64_t key_bytes; /* of ciphertext, both ways, since the last update */
+    uint64_t key_bytes_most; /* 0: the keys are never updated */
 };
 
 static bool
@@ -140,6 +142,7 @@ bio_write(BIO *bio, const char *data, size_t size, size_t *taken)
             tls->out.used < OUT_MAX && buf_add(&tls->out, data, size) == 0;
 
         *taken = is_kept ? size : 0;
+        tls->key_bytes += size;
         return is_kept;
     }
     sent = send(tls->fd, data, size, MSG_NOSIGNAL);
@@ -334,6 +337,7 @@ tls_decrypt(struct tls *tls, char *data, size_t size, struct bytes *plain)
     enum tls_status status = TLS_OK;
 
     tls->input = bytes_of(data, size);
+    tls->key_bytes += size;
     while (tls->input.size > 0 && status == TLS_OK) {
         if (SSL_read_ex(tls->ssl, out + used, room - used, &got) == 1)
             used += got;
@@ -369,12 +373,31 @@ flush(struct tls *tls)
     return true;
 }
 
+void
+tls_update_keys_every(struct tls *tls, uint64_t bytes)
+{
+    tls->key_bytes_most = bytes;
+}
+
+/* The next write carries the update. It asks the peer for one too, because an
+ * earlier release starts none. After a refusal, the next write tries again. */
+static void
+update_keys(struct tls *tls)
+{
+    if (SSL_version(tls->ssl) < TLS1_3_VERSION) return;
+    if (SSL_key_update(tls->ssl, SSL_KEY_UPDATE_REQUESTED) == 1)
+        tls->key_bytes = 0;
+    ERR_clear_error();
+}
+
 static bool
 seal(struct tls *tls, const char *data, size_t size)
 {
     size_t taken;
 
     if (tls->error != NULL) return false;
+    if (tls->key_bytes_most > 0 && tls->key_bytes >= tls->key_bytes_most)
+        update_keys(tls);
     if (SSL_write_ex(tls->ssl, data, size, &taken) == 1) return true;
     (void)status_of(tls, 0);
     return false;

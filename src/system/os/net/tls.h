@@ -62,6 +62,10 @@ size_t tls_headroom(const struct tls *tls);
 enum tls_status tls_decrypt(struct tls *tls, char *data, size_t size,
                             struct bytes *plain);
 
+/* With TLS 1.3, update the keys of both directions at the first write after
+ * each `bytes` of traffic. OpenSSL never does that by itself. */
+void tls_update_keys_every(struct tls *tls, uint64_t bytes);
+
 /* Encrypt and send until the socket is full. Return the bytes of plaintext
  * taken, or -1 if the connection is gone. While tls_has_unsent, call it again
  * when the socket is writable, if need be with no pieces. */

@@ -13,10 +13,15 @@
  *
  * With a disk tier the values of the older segments are left where they are.
  * Then the footer says all there is to know of a segment that has one.
+ *
+ * A log may have more segments than a process may have mappings. Only the first
+ * MAPPED_MOST stay mapped between the passes. Each later one is mapped while it
+ * is read, and no thread leads another by more than that many.
  */
 #include "system/server/log_load.h"
 
 #include "base/err.h"
+#include "base/lock.h"
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "storage/log/manifest.h"
@@ -45,10 +50,11 @@ enum {
     CUT_LEAST = 256 * 1024,   /* less is not worth a change */
     LEAD_SHARE = 32,          /* of maxmemory; see keep_pace */
     PACE_US = 100,
+    MAPPED_MOST = 256,
 };
 
 struct segment {
-    struct bytes file;       /* mapped */
+    struct bytes file;       /* its data is NULL while it is not mapped */
     struct bytes bytes;      /* without its footer */
     struct log_range footer; /* empty: none */
     uint64_t end;            /* what follows is empty; thread 0 */
@@ -80,6 +86,8 @@ struct log_load {
     uint32_t delay_us;
     uint64_t max_bytes;       /* maxmemory; 0: none */
     const struct part *parts; /* during log_load_run */
+    struct lock map_lock;
+    _Atomic int map_error; /* an errno, which has stopped the load */
     _Atomic bool is_stopping;
     _Atomic uint64_t damages, lost_bytes;
 };
@@ -138,6 +146,46 @@ read_ends(const struct log_disk *disk, struct segment *segment)
     read_part(disk, segment, bytes_of(file.data + file.size - last, last));
 }
 
+static void
+unmap_segment(struct segment *segment)
+{
+    if (segment->file.data != NULL) log_disk_unmap(segment->file);
+    segment->file.data = segment->bytes.data = NULL;
+}
+
+/* A pass is done with the segment, and another will follow. */
+static void
+put_aside(struct log_load *load, uint32_t at)
+{
+    if (at < MAPPED_MOST) {
+        log_disk_release(load->disk, load->segments[at].file);
+    } else {
+        unmap_segment(&load->segments[at]);
+    }
+}
+
+/* Map it again if need be. A failure stops the load, and returns false. */
+static bool
+map_again(struct log_load *load, uint32_t at)
+{
+    struct segment *segment = &load->segments[at];
+    struct bytes file;
+
+    lock_take(&load->map_lock);
+    if (segment->file.data == NULL && segment->file.size > 0) {
+        if (log_disk_map_first(load->disk, &load->files[at], segment->file.size,
+                               &file) == ERR_OK) {
+            segment->file.data = segment->bytes.data = file.data;
+            read_ends(load->disk, segment);
+        } else {
+            atomic_store(&load->map_error, errno);
+            log_load_stop(load);
+        }
+    }
+    lock_drop(&load->map_lock);
+    return !atomic_load(&load->is_stopping);
+}
+
 /* What is not ours ends the start; what was ours and is damaged does not. */
 static int
 check_head(struct segment *segment, const struct log_disk_file *file,
@@ -191,7 +239,7 @@ log_load_new(struct log_load **out, const struct log_disk *disk,
             read_ends(disk, segment);
             segment->footer = log_take_footer(&segment->bytes);
             err = check_head(segment, &load->files[i], why);
-            log_disk_release(disk, segment->file);
+            put_aside(load, i);
         } else {
             (void)refuse(why, &load->files[i], strerror(errno));
         }
@@ -206,7 +254,7 @@ log_load_free(struct log_load *load)
 
     if (load == NULL) return;
     for (i = 0; load->segments != NULL && i < load->count; i++)
-        log_disk_unmap(load->segments[i].file);
+        unmap_segment(&load->segments[i]);
     mem_free(load->segments);
     mem_free(load->files);
     mem_free(load);
@@ -596,6 +644,7 @@ expect_segment(const struct part *part, uint32_t at)
 {
     const struct segment *segment = &part->all->segments[at];
 
+    if (!map_again(part->all, at)) return;
     log_disk_expect(is_footer_enough(part, segment) ? footer_of(segment)
                                                     : segment->bytes);
 }
@@ -646,8 +695,20 @@ read_segment(struct part *part, uint32_t at)
     part->reader.at = 0;
     log_disk_release(part->all->disk, segment->file);
     if (atomic_fetch_sub(&segment->readers, 1) > 1) return;
-    log_disk_unmap(segment->file);
-    segment->file = bytes_of(NULL, 0);
+    unmap_segment(segment);
+}
+
+/* Wait until few enough segments are mapped, and map this one. */
+static bool
+reach_segment(struct part *part, uint32_t at)
+{
+    struct log_load *load = part->all;
+
+    atomic_store(&part->applied_bytes, part->done_bytes);
+    while (at >= MAPPED_MOST && !atomic_load(&load->is_stopping) &&
+           atomic_load(&load->segments[at - MAPPED_MOST].readers) > 0)
+        clock_rest(PACE_US);
+    return map_again(load, at);
 }
 
 static void *
@@ -658,10 +719,8 @@ thread_main(void *argument)
 
     crash_thread_begin();
     signals_block();
-    for (i = 0; i < part->all->count; i++) {
-        if (atomic_load(&part->all->is_stopping)) break;
+    for (i = 0; i < part->all->count && reach_segment(part, i); i++)
         read_segment(part, i);
-    }
     atomic_store(&part->applied_bytes, UINT64_MAX);
     crash_thread_end();
     return NULL;
@@ -701,7 +760,7 @@ find_prefix(struct log_load *load)
     struct log_prefix *prefix = &load->sets->prefix;
     uint32_t i;
 
-    for (i = 0; i < load->count && !atomic_load(&load->is_stopping); i++) {
+    for (i = 0; i < load->count && map_again(load, i); i++) {
         struct segment *segment = &load->segments[i];
 
         segment->is_summarized = scan_footer(load, i);
@@ -711,7 +770,7 @@ find_prefix(struct log_load *load)
         }
         log_prefix_note_synced(prefix, segment->synced);
         segment->marks_end = log_prefix_scanned(prefix);
-        log_disk_release(load->disk, segment->file);
+        put_aside(load, i);
     }
     log_prefix_finish(prefix);
     for (i = 0; i < load->count; i++) {
@@ -866,6 +925,8 @@ sum_up(struct log_load *load, const struct part *parts, uint32_t count)
                  "version cannot decode them",
                  unknown);
     }
+    errno = atomic_load(&load->map_error);
+    if (errno != 0) return ERR_SYSTEM;
     if (atomic_load(&load->is_stopping)) return ERR_STATE;
     if (is_full) return ERR_MEMORY;
     if (atomic_load(&load->has_discarded)) keep_discarded(load);

@@ -17,6 +17,7 @@
 #include "system/os/loop/loop.h"
 #include "system/os/process/process.h"
 #include "system/server/log_survey.h"
+#include "system/server/prepare.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -91,6 +92,7 @@ begin_tier(struct log_setup *setup)
                  "in memory",
                  strerror(errno));
     }
+    log_reads_allow(reads, prepare_tier_files(setup->settings));
     disk_tier_attach(node_shared(setup->node)->store, &tier);
     loops_read_from(setup->loops, reads);
     log_disk_set_footer(setup->disk, footer_write);

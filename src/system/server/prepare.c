@@ -4,6 +4,7 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "config/choices.h"
+#include "storage/log/log.h"
 #include "system/admin/http.h"
 #include "system/os/disk/log_file.h"
 #include "system/os/disk/log_reads.h"
@@ -23,6 +24,7 @@ enum {
     WORKER_FILES = 8,       /* epoll, io_uring, inbox and runner, of each */
     LINK_FILES = 1024,      /* to other nodes; of few a quarter */
     HANDSHAKE_FILES = 1024, /* unfinished TLS handshakes; of few an eighth */
+    SEGMENT_FILES_MOST = 256 * 1024, /* of a disk tier: 16 TB */
     MEMORY_SHARE_PERCENT = 80,
 };
 
@@ -97,7 +99,7 @@ reserved_files(const struct settings *settings)
 
     return RESERVED_FILES + workers * WORKER_FILES +
            (settings_int(settings, SETTING_ADMIN_PORT) != 0 ? HTTP_FILES : 0) +
-           (has_tier ? LOG_READS_FILES_MOST : 0);
+           (has_tier ? LOG_READS_FILES_LEAST : 0);
 }
 
 uint64_t
@@ -113,6 +115,23 @@ prepare_files(const struct settings *settings)
     reserved += min_u64(LINK_FILES, got / 4) + min_u64(handshakes, got / 8);
     if (got >= wanted + reserved) return wanted;
     return got > reserved ? got - reserved : 1;
+}
+
+/* The tier takes only half of the spare descriptors, because a large ring may
+ * need more than LINK_FILES. */
+uint32_t
+prepare_tier_files(const struct settings *settings)
+{
+    uint64_t segments =
+        min_u64((uint64_t)settings_int(settings, SETTING_DISK_MAX_BYTES) /
+                    LOG_SEGMENT_BYTES,
+                SEGMENT_FILES_MOST);
+    uint64_t others = (uint64_t)settings_int(settings, SETTING_MAXCLIENTS) +
+                      reserved_files(settings) + LINK_FILES + HANDSHAKE_FILES;
+    uint64_t got = process_raise_files(others + 2 * segments);
+    uint64_t share = (got - min_u64(got, others)) / 2;
+
+    return LOG_READS_FILES_LEAST + (uint32_t)min_u64(share, SEGMENT_FILES_MOST);
 }
 
 static void

@@ -23,6 +23,9 @@ WARN_UNUSED int prepare_listeners(const struct settings *settings,
 void prepare_oom_score(const struct settings *settings);
 /* maxclients as far as descriptors allow: what is allowed now. */
 uint64_t prepare_files(const struct settings *settings);
+/* Raise the limit for the segments of a disk tier, and return how many of them
+ * may stay open. */
+uint32_t prepare_tier_files(const struct settings *settings);
 /* What depends on the machine and nobody has set: maxmemory (80 % of what the
  * machine or the control group has) and io-threads (one per core). */
 void prepare_defaults(struct settings *settings);

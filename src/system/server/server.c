@@ -27,6 +27,7 @@
 #include "storage/store/eviction/pressure.h"
 #include "system/admin/http.h"
 #include "system/os/disk/log_file.h"
+#include "system/os/disk/log_reads.h"
 #include "system/os/disk/small_file.h"
 #include "system/os/loop/loop.h"
 #include "system/os/net/errand.h"
@@ -266,6 +267,10 @@ on_config_changed(void *self, enum setting id)
                      "will fail; raise 'ulimit -n'",
                      wanted);
         }
+        if (settings_int(settings, SETTING_DISK_MAX_BYTES) > 0 &&
+            server->log.disk != NULL)
+            log_reads_allow(log_disk_reads(server->log.disk),
+                            prepare_tier_files(settings));
     } else if (settings_is_tls(id)) {
         (void)tls_setup_load(&server->tls);
     } else if (id == SETTING_BIND_SOURCE_ADDR) {

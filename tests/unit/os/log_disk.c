@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "support/plain.h"
 #include "system/os/disk/log_reads.h"
+#include "system/os/disk/log_space.h"
 #include "system/os/loop/value_reads.h"
 #include "system/os/process/clock.h"
 
@@ -459,6 +460,39 @@ values_are_read_from_many_segments(void)
     place_close(&place);
 }
 
+static void
+a_large_snapshot_is_measured_in_steps(void)
+{
+    enum { FILES = LOG_SPACE_FILES + 10 };
+    struct log *log =
+        log_new(&(struct log_config){.segment_bytes = SEGMENT, .next_id = 1});
+    struct log_space space = {0};
+    struct place place;
+    uint64_t own[3];
+
+    place_open(&place);
+    (void)mkdirat(place.fd, "snapshot", 0700);
+    for (uint32_t i = 0; i < FILES; i++) {
+        char path[32];
+        int fd;
+
+        (void)snprintf(path, sizeof(path), "snapshot/%u", i);
+        fd = openat(place.fd, path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+        ASSERT(fd >= 0 && ftruncate(fd, 1) == 0 && close(fd) == 0);
+    }
+    for (uint32_t i = 0; i < ARRAY_LEN(own); i++) {
+        if (i == 2) (void)renameat(place.fd, "snapshot", place.fd, "moved");
+        space.due_ms = 0;
+        log_space_measure(&space, log, place.fd, place.fd);
+        own[i] = log_snapshot_space(log).own;
+    }
+    PLAIN_CHECK(&tally, own[0] == 0 && own[1] == FILES && own[2] == 0,
+                "%d, %d, %d", (int)own[0], (int)own[1], (int)own[2]);
+    log_space_deinit(&space);
+    log_free(log);
+    place_close(&place);
+}
+
 /* Those that a worker asks for together do not depend on each other. */
 static void
 a_removed_segment_holds_up_no_other_read(void)
@@ -508,6 +542,7 @@ main(void)
     PLAIN_CASE(&tally, a_snapshot_takes_the_place_of_the_one_before());
     PLAIN_CASE(&tally, a_snapshot_is_whole_whatever_else_fails());
     PLAIN_CASE(&tally, values_are_read_from_many_segments());
+    PLAIN_CASE(&tally, a_large_snapshot_is_measured_in_steps());
     PLAIN_CASE(&tally, a_removed_segment_holds_up_no_other_read());
     PLAIN_CHECK(&tally, mem_live_count() == 0, "memory is left");
     return plain_end(&tally);

@@ -54,7 +54,7 @@ struct log_disk {
     uint64_t page;                  /* bytes */
     uint64_t released_id, released; /* bytes let go of, of the last segment */
     uint32_t syncs_since_touch;
-    int64_t space_due_ms;
+    struct log_space space;
     bool grows_quickly;
     int told_error;      /* what the server's log said last */
     uint64_t told_stays; /* the same: a segment that stays */
@@ -142,6 +142,7 @@ log_disk_free(struct log_disk *disk)
     ASSERT(!disk->has_thread);
     manifest_deinit(disk->manifest);
     mem_free(disk->manifest);
+    log_space_deinit(&disk->space);
     log_reads_free(disk->reads);
     (void)close(disk->event_fd);
     (void)close(disk->dir_fd);
@@ -353,10 +354,10 @@ end_of_data(int fd, uint64_t bytes)
     return bytes;
 }
 
-/* The first `size` bytes of a segment; 0: as many as are data. */
-static int
-map(const struct log_disk *disk, const struct log_disk_file *file,
-    uint64_t size, struct bytes *bytes)
+int
+log_disk_map_first(const struct log_disk *disk,
+                   const struct log_disk_file *file, uint64_t size,
+                   struct bytes *bytes)
 {
     int fd = open_segment(disk, file->id, O_RDONLY), kept;
     void *memory = NULL;
@@ -377,7 +378,7 @@ int
 log_disk_map(const struct log_disk *disk, const struct log_disk_file *file,
              struct bytes *bytes)
 {
-    return map(disk, file, 0, bytes);
+    return log_disk_map_first(disk, file, 0, bytes);
 }
 
 void
@@ -430,14 +431,18 @@ log_disk_unmap(struct bytes bytes)
     if (bytes.size > 0) (void)munmap((void *)(uintptr_t)bytes.data, bytes.size);
 }
 
-/* An errno, or 0. */
+/* An errno, or 0. A needless truncation would cost a journal commit, for each
+ * segment at every start. */
 static int
 settle(const struct log_disk *disk, uint64_t id, uint64_t bytes)
 {
     int fd = open_segment(disk, id, O_RDWR), error = 0;
 
     if (fd < 0) return errno;
-    if (ftruncate(fd, (off_t)bytes) < 0 || fsync(fd) < 0) error = errno;
+    if ((lseek(fd, 0, SEEK_END) != (off_t)bytes &&
+         ftruncate(fd, (off_t)bytes) < 0) ||
+        fsync(fd) < 0)
+        error = errno;
     (void)close(fd);
     return error;
 }
@@ -672,7 +677,8 @@ open_again(const struct log_disk *disk, struct log_task *task)
     const struct log_disk_file file = {.id = task->id, .bytes = task->bytes};
     struct bytes bytes;
 
-    if (map(disk, &file, file.bytes, &bytes) != ERR_OK) return errno;
+    if (log_disk_map_first(disk, &file, file.bytes, &bytes) != ERR_OK)
+        return errno;
     task->memory = (char *)(uintptr_t)bytes.data;
     return 0;
 }
@@ -897,8 +903,7 @@ work(struct log_disk *disk, struct log_task *task)
     for (;;) {
         int error;
 
-        log_space_measure(disk->log, disk->dir_fd, disk->data_fd,
-                          &disk->space_due_ms);
+        log_space_measure(&disk->space, disk->log, disk->dir_fd, disk->data_fd);
         log_next(disk->log, clock_mono_ms(), task);
         tell_error(disk);
         if (task->kind == LOG_TASK_WAIT || task->kind == LOG_TASK_DONE) return;

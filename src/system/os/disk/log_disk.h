@@ -88,6 +88,10 @@ WARN_UNUSED int log_disk_retire(const struct log_disk *disk, uint64_t last_id);
 WARN_UNUSED int log_disk_map(const struct log_disk *disk,
                              const struct log_disk_file *file,
                              struct bytes *bytes);
+/* The same for exactly `size` bytes, unless that is 0. */
+WARN_UNUSED int log_disk_map_first(const struct log_disk *disk,
+                                   const struct log_disk_file *file,
+                                   uint64_t size, struct bytes *bytes);
 /* A part of it is about to be read: what the disk can't give is zeros then, and
  * no SIGBUS. ERR_SYSTEM, errno: there is such a thing. */
 int log_disk_read(const struct log_disk *disk, struct bytes part);

@@ -3,6 +3,9 @@
  * use them without holding a lock. A file that is removed takes its room on the
  * disk until its last reader is done with it, and no longer. A log may have
  * more segments than the process may have descriptors: some are closed in time.
+ *
+ * Each chain has its own lock, so opening a file delays only the readers of a
+ * few segments. No thread holds two of these locks.
  */
 #include "system/os/disk/log_reads.h"
 
@@ -15,7 +18,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { CHAINS = 1024 };
+enum { CHAINS = 8192 };
 
 struct log_file {
     struct log_file *next;
@@ -25,12 +28,17 @@ struct log_file {
     bool is_gone; /* from the table: the last user closes it */
 };
 
+struct file_chain {
+    struct lock lock;
+    struct log_file *first;
+};
+
 struct log_reads {
     int dir_fd;
-    struct log_file other; /* of no segment */
-    struct lock lock;
-    struct log_file *chains[CHAINS];
-    uint32_t count, hand; /* of files in the chains; the next chain to close */
+    struct log_file other;        /* of no segment */
+    _Atomic uint32_t count, most; /* of files in the chains */
+    _Atomic uint32_t hand;        /* the next chain to close one of */
+    struct file_chain chains[CHAINS];
 };
 
 struct log_reads *
@@ -39,6 +47,7 @@ log_reads_new(int dir_fd)
     struct log_reads *reads = mem_must_zero(sizeof(*reads));
 
     reads->dir_fd = dir_fd;
+    reads->most = LOG_READS_FILES_LEAST;
     return reads;
 }
 
@@ -56,89 +65,101 @@ close_file(struct log_file *file)
     mem_free(file);
 }
 
+/* Return false if all files are in use. */
+static bool
+close_one(struct log_reads *reads)
+{
+    for (uint32_t i = 0; i < CHAINS && reads->count > 0; i++) {
+        struct file_chain *chain = &reads->chains[reads->hand++ % CHAINS];
+        struct log_file **at = &chain->first, *file;
+
+        lock_take(&chain->lock);
+        while (*at != NULL && (*at)->users > 0)
+            at = &(*at)->next;
+        file = *at;
+        if (file != NULL) *at = file->next;
+        lock_drop(&chain->lock);
+        if (file == NULL) continue;
+        reads->count--;
+        close_file(file);
+        return true;
+    }
+    return false;
+}
+
+static void
+close_excess(struct log_reads *reads)
+{
+    while (reads->count > reads->most && close_one(reads))
+        ;
+}
+
+void
+log_reads_allow(struct log_reads *reads, uint32_t files)
+{
+    reads->most = files;
+    close_excess(reads);
+}
+
 void
 log_reads_free(struct log_reads *reads)
 {
-    uint32_t i;
-
     if (reads == NULL) return;
-    for (i = 0; i < CHAINS; i++) {
-        while (reads->chains[i] != NULL) {
-            struct log_file *file = reads->chains[i];
-
-            ASSERT(file->users == 0);
-            reads->chains[i] = file->next;
-            close_file(file);
-        }
-    }
+    log_reads_allow(reads, 0);
+    ASSERT(reads->count == 0);
     mem_free(reads);
 }
 
-/* So that there are fewer than `most`. The lock is held. */
-static void
-close_unused(struct log_reads *reads, uint32_t most)
-{
-    uint32_t i;
-
-    for (i = 0; i < CHAINS && reads->count >= most; i++) {
-        struct log_file **at = &reads->chains[reads->hand++ % CHAINS];
-
-        while (*at != NULL) {
-            struct log_file *file = *at;
-
-            if (file->users > 0) {
-                at = &file->next;
-                continue;
-            }
-            *at = file->next;
-            reads->count--;
-            close_file(file);
-        }
-    }
-}
-
-/* The lock is held. */
+/* The chain's lock is held, so that log_reads_forget() cannot miss the file. */
 static struct log_file *
-open_file(struct log_reads *reads, uint64_t id)
+open_file(struct log_reads *reads, struct file_chain *chain, uint64_t id)
 {
-    struct log_file **chain = &reads->chains[id % CHAINS], *file;
     char name[LOG_DISK_NAME_ROOM];
+    struct log_file *file;
     int fd;
 
-    close_unused(reads, LOG_READS_FILES_MOST);
     log_disk_name(id, name);
     fd = openat(reads->dir_fd, name, O_RDONLY | O_CLOEXEC);
-    if (fd < 0 && errno == EMFILE && reads->count > 0) {
-        close_unused(reads, reads->count);
-        fd = openat(reads->dir_fd, name, O_RDONLY | O_CLOEXEC);
-    }
     if (fd < 0) return NULL;
-    file = mem_must_zero(sizeof(*file));
-    file->id = id;
-    file->fd = fd;
-    file->next = *chain;
-    *chain = file;
+    file = mem_must(sizeof(*file));
+    *file = (struct log_file){.next = chain->first, .id = id, .fd = fd};
+    chain->first = file;
     reads->count++;
+    return file;
+}
+
+/* Without a file, *error is an errno. */
+static struct log_file *
+use_file(struct log_reads *reads, uint64_t id, int *error)
+{
+    struct file_chain *chain = &reads->chains[id % CHAINS];
+    struct log_file *file;
+
+    lock_take(&chain->lock);
+    file = chain->first;
+    while (file != NULL && file->id != id)
+        file = file->next;
+    if (file == NULL) file = open_file(reads, chain, id);
+    if (file != NULL) file->users++;
+    *error = errno;
+    lock_drop(&chain->lock);
     return file;
 }
 
 struct log_file *
 log_reads_take(struct log_reads *reads, uint64_t place, int *fd)
 {
-    uint64_t id = place >> 32;
     struct log_file *file;
+    int error;
 
     if (UNLIKELY(place >= LOG_READS_OTHER)) {
         *fd = reads->other.fd;
         return &reads->other;
     }
-    lock_take(&reads->lock);
-    file = reads->chains[id % CHAINS];
-    while (file != NULL && file->id != id)
-        file = file->next;
-    if (file == NULL) file = open_file(reads, id);
-    if (file != NULL) file->users++;
-    lock_drop(&reads->lock);
+    do {
+        file = use_file(reads, place >> 32, &error);
+    } while (file == NULL && error == EMFILE && close_one(reads));
+    close_excess(reads);
     *fd = file != NULL ? file->fd : -1;
     return file;
 }
@@ -146,13 +167,15 @@ log_reads_take(struct log_reads *reads, uint64_t place, int *fd)
 void
 log_reads_give(struct log_reads *reads, struct log_file *file)
 {
+    struct lock *lock;
     bool is_last;
 
     if (file == NULL || file == &reads->other) return;
-    lock_take(&reads->lock);
+    lock = &reads->chains[file->id % CHAINS].lock;
+    lock_take(lock);
     file->users--;
     is_last = file->is_gone && file->users == 0;
-    lock_drop(&reads->lock);
+    lock_drop(lock);
     if (is_last) close_file(file);
 }
 
@@ -201,9 +224,10 @@ log_reads_cached(struct log_reads *reads, uint64_t place, char *out,
 void
 log_reads_forget(struct log_reads *reads, uint64_t id)
 {
-    struct log_file **at = &reads->chains[id % CHAINS], *file;
+    struct file_chain *chain = &reads->chains[id % CHAINS];
+    struct log_file **at = &chain->first, *file;
 
-    lock_take(&reads->lock);
+    lock_take(&chain->lock);
     while (*at != NULL && (*at)->id != id)
         at = &(*at)->next;
     file = *at;
@@ -213,6 +237,6 @@ log_reads_forget(struct log_reads *reads, uint64_t id)
         file->is_gone = true;
         if (file->users > 0) file = NULL; /* theirs */
     }
-    lock_drop(&reads->lock);
+    lock_drop(&chain->lock);
     close_file(file);
 }

@@ -7,9 +7,9 @@
 
 #include "base/base.h"
 
-/* Descriptors, but for those in use. Where the process has fewer it goes on
- * with one. */
-enum { LOG_READS_FILES_MOST = 256 };
+/* Descriptors that are kept open, until log_reads_allow() says otherwise. Where
+ * the process has fewer it goes on with one. */
+enum { LOG_READS_FILES_LEAST = 256 };
 
 struct log_reads;
 struct log_file;
@@ -17,6 +17,8 @@ struct log_file;
 /* dir_fd: the log's directory; borrowed. */
 struct log_reads *log_reads_new(int dir_fd);
 void log_reads_free(struct log_reads *reads); /* NULL is fine */
+/* Keep up to so many descriptors open. More may be in use for a moment. */
+void log_reads_allow(struct log_reads *reads, uint32_t files);
 /* Places from LOG_READS_OTHER on are offsets in this file; borrowed, before
  * anybody reads. */
 #define LOG_READS_OTHER (UINT64_C(1) << 63)

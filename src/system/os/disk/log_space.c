@@ -3,7 +3,6 @@
 #include "system/os/disk/snapshot_dir.h"
 #include "system/os/process/clock.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -19,40 +18,66 @@ log_space_free(int fd)
     return (uint64_t)disk.f_bavail * disk.f_frsize;
 }
 
-/* The snapshot may be from an earlier run, and an operator may remove it. */
-static struct snapshot_space
-measure_snapshot(int dir_fd, int data_fd)
+void
+log_space_deinit(struct log_space *space)
+{
+    if (space->snapshot != NULL) (void)closedir(space->snapshot);
+    space->snapshot = NULL;
+    space->sum = (struct snapshot_space){0};
+}
+
+/* The snapshot may be from an earlier run. A save may replace it, and an
+ * operator may remove it. Return false if there is none. */
+static bool
+follow_snapshot(struct log_space *space, int data_fd)
 {
     int fd = openat(data_fd, SNAPSHOT, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
-    struct snapshot_space space = {0};
-    const struct dirent *entry;
+    struct stat now, listed;
 
-    if (dir == NULL) {
-        if (fd >= 0) (void)close(fd);
-        return space;
+    if (fd < 0) return false;
+    if (space->snapshot == NULL || fstat(fd, &now) < 0 ||
+        fstat(dirfd(space->snapshot), &listed) < 0 ||
+        now.st_ino != listed.st_ino) {
+        log_space_deinit(space);
+        space->snapshot = fdopendir(fd);
+        if (space->snapshot != NULL) return true;
     }
-    while ((entry = readdir(dir)) != NULL) {
+    (void)close(fd);
+    return space->snapshot != NULL;
+}
+
+/* Add some more of its files. Return true after the last. */
+static bool
+measure_snapshot(struct log_space *space, int dir_fd)
+{
+    for (uint32_t i = 0; i < LOG_SPACE_FILES; i++) {
+        const struct dirent *entry = readdir(space->snapshot);
         struct stat file, logged;
 
-        if (fstatat(fd, entry->d_name, &file, 0) < 0 || !S_ISREG(file.st_mode))
+        if (entry == NULL) return true;
+        if (fstatat(dirfd(space->snapshot), entry->d_name, &file, 0) < 0 ||
+            !S_ISREG(file.st_mode))
             continue;
         if (file.st_nlink == 1) {
-            space.own += (uint64_t)file.st_size;
+            space->sum.own += (uint64_t)file.st_size;
         } else if (fstatat(dir_fd, entry->d_name, &logged, 0) == 0 &&
                    logged.st_ino == file.st_ino) {
-            space.shared += (uint64_t)file.st_size;
+            space->sum.shared += (uint64_t)file.st_size;
         }
     }
-    (void)closedir(dir);
-    return space;
+    return false;
 }
 
 void
-log_space_measure(struct log *log, int dir_fd, int data_fd, int64_t *due_ms)
+log_space_measure(struct log_space *space, struct log *log, int dir_fd,
+                  int data_fd)
 {
-    if (clock_mono_ms() < *due_ms) return;
-    *due_ms = clock_mono_ms() + LOG_SPACE_MS;
-    log_note_snapshot(log, measure_snapshot(dir_fd, data_fd));
+    if (clock_mono_ms() < space->due_ms) return;
+    space->due_ms = clock_mono_ms() + LOG_SPACE_MS;
+    if (!follow_snapshot(space, data_fd)) log_space_deinit(space);
+    if (space->snapshot == NULL || measure_snapshot(space, dir_fd)) {
+        log_note_snapshot(log, space->sum);
+        log_space_deinit(space);
+    }
     log_note_free(log, log_space_free(dir_fd));
 }

@@ -6,11 +6,25 @@
 
 #include "storage/log/room.h"
 
-enum { LOG_SPACE_MS = 2000 }; /* between measurements */
+#include <dirent.h>
 
+enum {
+    LOG_SPACE_MS = 2000, /* between measurements */
+    /* Of a snapshot, in each of them. The log's syncs wait meanwhile. */
+    LOG_SPACE_FILES = 2048,
+};
+
+/* Start with zeros. */
+struct log_space {
+    int64_t due_ms;
+    DIR *snapshot;             /* NULL unless it is partly measured */
+    struct snapshot_space sum; /* so far */
+};
+
+void log_space_deinit(struct log_space *space);
 uint64_t log_space_free(int fd); /* UINT64_MAX: unknown */
-/* Tell the log its space if *due_ms has passed, and advance that time. */
-void log_space_measure(struct log *log, int dir_fd, int data_fd,
-                       int64_t *due_ms);
+/* Tell the log its space, if that is due. */
+void log_space_measure(struct log_space *space, struct log *log, int dir_fd,
+                       int data_fd);
 
 #endif

@@ -119,6 +119,21 @@ CASE(overhead, a_heap_whose_size_is_reported_late_does_not_become_lasting)
         cr_assert(tick(&overhead, MB(80), MB(65), 0) <= MB(21), "tick %u", i);
 }
 
+CASE(overhead, connections_do_not_make_an_earlier_burst_lasting)
+{
+    for (uint64_t burst = 0; burst <= MB(20); burst += MB(10)) {
+        struct overhead overhead = {.host_bytes = MB(4000)};
+
+        (void)tick(&overhead, MB(20), MB(5), 0);
+        (void)tick(&overhead, MB(20) + burst, MB(5) + burst, 0);
+        /* They reuse its pages. Only a sixteenth of maxmemory counts. */
+        overhead.client_bytes = MB(30);
+        for (uint32_t i = 0; i < 100 * OVERHEAD_SAMPLES_PER_SECOND; i++)
+            (void)tick(&overhead, MB(50), MB(35), 0);
+        cr_expect(eq(u64, tick(&overhead, MB(50), MB(35), 0), MB(26)));
+    }
+}
+
 CASE(overhead, a_buffer_is_exempt_until_it_has_had_time_to_leave)
 {
     struct overhead overhead = {.host_bytes = MB(4000)};

@@ -68,14 +68,14 @@ lasting_bytes(const struct overhead *overhead, uint64_t bytes)
     return bytes;
 }
 
-/* A running script's size is reported late. What its heap had added by then
- * must not stay in the baseline, where it would become lasting. */
+/* The overhead that scripts and clients cannot explain. A burst must be no part
+ * of that: they would reuse its pages, and keep it counted until it is lasting.
+ * The same goes for what a script's heap adds before its size is reported. */
 static uint64_t
-baseline(const struct overhead *overhead, uint64_t script_bytes)
+baseline(const struct overhead *overhead)
 {
-    return script_bytes >= TEMPORARY_LEAST && overhead->samples > 0
-               ? lasting_bytes(overhead, overhead->rest_bytes)
-               : overhead->rest_bytes;
+    return overhead->samples > 0 ? lasting_bytes(overhead, overhead->rest_bytes)
+                                 : overhead->rest_bytes;
 }
 
 /* The sizes are estimates, so they only ever explain growth. Freed memory needs
@@ -85,7 +85,8 @@ overhead_exempt(struct overhead *overhead, uint64_t bytes, uint64_t max_bytes)
 {
     uint64_t clients = atomic_load(&overhead->client_bytes);
     uint64_t scripts = atomic_load(&overhead->script_bytes);
-    uint64_t growth = bytes - min_u64(bytes, baseline(overhead, scripts));
+    uint64_t growth = bytes - min_u64(bytes, baseline(overhead));
+    uint64_t rise = bytes - min_u64(bytes, overhead->rest_bytes);
     /* Lua's many small blocks are rounded up, and leave gaps. */
     uint64_t held = (scripts >= TEMPORARY_LEAST ? scripts + scripts / 2 : 0) +
                     clients - min_u64(clients, max_bytes / CLIENTS_SHARE);
@@ -94,12 +95,12 @@ overhead_exempt(struct overhead *overhead, uint64_t bytes, uint64_t max_bytes)
      * reported, and one sample that nothing explains could evict every key. */
     held = max_u64(held, overhead->held_bytes);
     overhead->held_bytes = held - held / DECAY_SHARE;
-    if (max_bytes == 0 || overhead->rest_bytes == 0) growth = 0;
+    if (max_bytes == 0 || overhead->rest_bytes == 0) growth = rise = 0;
     overhead->exempt_bytes =
         min_u64(growth, min_u64(held, spare(overhead, max_bytes)));
-    overhead->rest_bytes =
-        bytes - min_u64(growth, overhead->exempt_bytes +
-                                    RESIDENT_TIMES * overhead->freed_bytes);
+    rise = min_u64(rise, overhead->exempt_bytes +
+                             RESIDENT_TIMES * overhead->freed_bytes);
+    overhead->rest_bytes = bytes - max_u64(overhead->exempt_bytes, rise);
     return overhead->rest_bytes;
 }
 

@@ -209,7 +209,9 @@ rewrite_step(struct store *store, struct log_rewrite *rewrite, uint64_t bytes)
 
     rewrite->is_waiting = false;
     /* Flushed keys write no bytes, so one step would free them all. */
-    if (!rewrite->is_alone && store_reclaim(store)) return false;
+    if (!rewrite->is_alone && store_has_marked_slots(store) &&
+        store_reclaim(store))
+        return false;
     if (!relog_step(store, bytes, &rewrite->bytes)) return false;
     while (!is_done && writer.bytes < bytes && !writer.is_short) {
         bool was_last;

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "storage/store/collections/collection_entry.h"
 #include "storage/store/databases.h"
+#include "storage/store/detached.h"
 #include "storage/store/entry.h"
 #include "storage/store/eviction/heat.h"
 #include "storage/store/flush.h"
@@ -165,6 +166,47 @@ slot_ok(const struct store *store, uint32_t slot_at, struct tally *tally)
     return true;
 }
 
+/* Only the store's totals include a detached entry. */
+static void
+tally_detached(const struct store *store, const struct detached *detached,
+               struct place place, struct tally *tally)
+{
+    const struct object *object = place_object(place);
+
+    if (object_bytes(object) > HEAP_CELL_MAX)
+        tally->large_bytes += mem_room(object);
+    tally->paged += mapped_heap_has(store->heads, object);
+    tally->fresh += heat_of(place) < HEAT_MAIN;
+    tally->dbs[object_db(object)].expires +=
+        detached->counts[object_db(object)] && place_has_expiry(place);
+    if (!(object->flags & OBJECT_TOMBSTONE)) return;
+    tally->tombstones++;
+    tally->tombstone_bytes += object_total_bytes(object);
+}
+
+static bool
+detached_ok(const struct store *store, struct detached *detached,
+            struct tally *tally)
+{
+    struct hand hand = {0};
+    const struct table *table;
+    uint32_t used = 0;
+
+    for (; (table = slot_hand_table(&detached->tables, &hand)) != NULL;
+         hand.bucket++) {
+        if (hand.bucket == 0 && !table_ok(table)) return false;
+        tally->buckets++;
+        for (uint32_t i = 0; i < BUCKET_ENTRIES; i++) {
+            struct place place = {&table->buckets[hand.bucket], i};
+
+            if (place.bucket->entry[i] == 0) continue;
+            tally_detached(store, detached, place, tally);
+            used++;
+        }
+    }
+    return used == detached->tables.used;
+}
+
 bool
 store_slot_ok(const struct store *store, uint32_t slot)
 {
@@ -183,6 +225,10 @@ store_ok(const struct store *store)
 
     for (i = 0; i < store->slot_count; i++) {
         if (!slot_ok(store, i, &tally)) return false;
+        for (struct detached *each = store->dbs[i].detached; each != NULL;
+             each = each->next) {
+            if (!detached_ok(store, each, &tally)) return false;
+        }
     }
     for (i = 0; i < STORE_DBS; i++) {
         if (atomic_load(&store->keys[i]) != dbs[i].keys) return false;

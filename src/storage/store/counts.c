@@ -55,25 +55,40 @@ note_least(struct ring_slot *ring, uint64_t newest)
 }
 
 void
-counts_add_tombstone(struct store *store, uint32_t slot,
-                     const struct object *object, int32_t delta)
+counts_add_slot_tombstone(struct store *store, uint32_t slot,
+                          const struct object *object, int32_t delta)
+{
+    struct ring_slot *ring = &store->ring->slots[slot];
+
+    ring->tombstones += (uint32_t)delta;
+    ring->tombstone_sum += (uint64_t)delta * hash_mix(object->stamp.bits, 0);
+    if (delta > 0) note_least(ring, object_newest(object).bits);
+    if (UNLIKELY(receipts_is_one(object))) ring->receipts += (uint32_t)delta;
+}
+
+void
+counts_add_store_tombstone(struct store *store, const struct object *object,
+                           int32_t delta)
 {
     struct ring *ring = store->ring;
     int64_t bytes = delta * (int64_t)object_total_bytes(object);
 
-    ring->slots[slot].tombstones += (uint32_t)delta;
-    ring->slots[slot].tombstone_sum +=
-        (uint64_t)delta * hash_mix(object->stamp.bits, 0);
-    if (delta > 0) note_least(&ring->slots[slot], object_newest(object).bits);
     atomic_fetch_add_explicit(&ring->tombstones, delta, memory_order_relaxed);
     atomic_fetch_add_explicit(&ring->tombstone_bytes, bytes,
                               memory_order_relaxed);
     if (UNLIKELY(receipts_is_one(object))) {
-        ring->slots[slot].receipts += (uint32_t)delta;
         counts_add(store, &ring->shedding.receipt_bytes, bytes);
     } else if (object_expiry_ms(object) == 0) {
         counts_add(store, &ring->shedding.deleted_bytes, bytes);
     }
+}
+
+void
+counts_add_tombstone(struct store *store, uint32_t slot,
+                     const struct object *object, int32_t delta)
+{
+    counts_add_slot_tombstone(store, slot, object, delta);
+    counts_add_store_tombstone(store, object, delta);
 }
 
 uint32_t
@@ -108,15 +123,14 @@ store_ring_stats(const struct store *store, struct store_ring_stats *out)
 }
 
 void
-counts_add_external(struct store *store, const struct slot *slot,
-                    uint32_t bytes, bool is_stub, int32_t sign)
+counts_add_external(struct store *store, uint32_t bytes, bool is_stub,
+                    int32_t sign)
 {
     atomic_fetch_add_explicit(&store->external_count, sign,
                               memory_order_relaxed);
     if (is_stub) {
         atomic_fetch_add_explicit(&store->stub_count, sign,
                                   memory_order_relaxed);
-        store->ring->slots[slot_index(store, slot)].stubs += (uint32_t)sign;
         return;
     }
     atomic_fetch_add_explicit(&store->disk_bytes, sign * (int64_t)bytes,

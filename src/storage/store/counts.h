@@ -31,11 +31,17 @@ counts_changes(struct store *store, uint32_t slot)
 }
 
 static inline void
-counts_add_change(struct store *store, uint32_t slot)
+counts_add_changes(struct store *store, uint32_t slot, uint64_t count)
 {
     _Atomic uint64_t *changes = counts_changes(store, slot);
 
-    metric_add(changes, metric_get(changes) < COUNTS_CHANGES_PAUSED);
+    metric_add(changes, count * (metric_get(changes) < COUNTS_CHANGES_PAUSED));
+}
+
+static inline void
+counts_add_change(struct store *store, uint32_t slot)
+{
+    counts_add_changes(store, slot, 1);
 }
 
 static inline void
@@ -62,8 +68,14 @@ counts_unpaged_headers(const struct store *store)
 /* Count one more (1) or one fewer (-1). The slot must be locked. */
 void counts_add_tombstone(struct store *store, uint32_t slot,
                           const struct object *object, int32_t delta);
-void counts_add_external(struct store *store, const struct slot *slot,
-                         uint32_t bytes, bool is_stub, int32_t sign);
+/* The two halves of that: the slot's counts, and the store's. */
+void counts_add_slot_tombstone(struct store *store, uint32_t slot,
+                               const struct object *object, int32_t delta);
+void counts_add_store_tombstone(struct store *store,
+                                const struct object *object, int32_t delta);
+/* This leaves the slot's count of stubs to the caller. */
+void counts_add_external(struct store *store, uint32_t bytes, bool is_stub,
+                         int32_t sign);
 
 /* Sums over all databases. */
 uint64_t counts_all_keys(const struct store *store);

@@ -13,6 +13,7 @@
 struct slot_dbs {
     _Atomic bool has_flushed;
     uint16_t reclaimed; /* the tables before this one have no flushed entry */
+    struct detached *_Atomic detached; /* detached.h; an owned list */
 };
 
 /* One slot's bitmaps for a group of STORE_LOW_DBS consecutive databases. */

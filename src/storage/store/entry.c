@@ -376,18 +376,19 @@ note_location(struct store *store, struct found *found,
     uint32_t bytes = object_external_bytes(object),
              bytes_before = old->external_bytes;
 
-    if (bytes_before > 0) {
-        counts_add_external(store, found->slot, bytes_before, old->was_stub,
-                            -1);
-    }
-    if (bytes > 0) {
-        counts_add_external(store, found->slot, bytes, object_is_stub(object),
-                            1);
-    }
-    if (!old->was_stub)
+    if (bytes_before > 0)
+        counts_add_external(store, bytes_before, old->was_stub, -1);
+    if (bytes > 0) counts_add_external(store, bytes, object_is_stub(object), 1);
+    if (old->was_stub) {
+        store->ring->slots[key->slot].stubs--;
+    } else {
         tier_count_value(store->tier, old->place, -(int64_t)bytes_before);
-    if (!object_is_stub(object))
+    }
+    if (object_is_stub(object)) {
+        store->ring->slots[key->slot].stubs++;
+    } else {
         tier_count_value(store->tier, object_place(object), bytes);
+    }
     if ((bytes > 0) == (bytes_before > 0)) return;
     if (object->flags & OBJECT_TOMBSTONE) return; /* its heat says so */
     if (bytes > 0) {
@@ -678,52 +679,63 @@ entry_convert(struct store *store, struct found *found, enum object_form form,
 /* ---- removing ---- */
 
 void
-entry_unlink(struct store *store, struct found *found, struct object *object,
-             uint64_t hash, int64_t wall_ms)
+entry_release(struct store *store, uint32_t slot_at, struct table *table,
+              struct place place, uint64_t hash)
 {
-    struct slot *slot = found->slot;
-    uint32_t db = object_db(object);
+    struct slot *slot = &store->slots[slot_at];
+    struct object *object = place_object(place);
     struct removals *removals = store->watches.own;
     uint64_t newest = object_newest(object).bits;
-    bool is_counted =
-        LIKELY(store->flushed_count == 0) ||
-        !databases_is_uncounted(store, slot_index(store, slot), db);
 
-    (void)wall_ms;
     listener_changed(store, hash);
-    slot->digest ^= entry_digest(hash, object);
     if (codec_is_used(object)) {
         plain_count_saving(store, object, -1);
         dictionaries_refer(store->compression.dictionaries,
                            codec_dictionary(object), -1);
     }
-    plain_refund(store, slot_index(store, slot), found->place);
-    slot->used--;
     slot->removed.bits = max_u64(slot->removed.bits, newest);
-    if (removals != NULL)
-        removals_add(removals, slot_index(store, slot), hash, newest);
-    if (UNLIKELY(object->flags & OBJECT_TOMBSTONE)) {
-        counts_add_tombstone(store, slot_index(store, slot), object, -1);
-    } else {
-        counts_add_change(store, slot_index(store, slot));
-        databases_count_key(store, slot_index(store, slot), db, -1);
-        if (is_counted) counts_add(store, &store->keys[db], -1);
-    }
-    if (is_counted && place_has_expiry(found->place))
-        counts_add_expiry(store, db, -1);
+    if (removals != NULL) removals_add(removals, slot_at, hash, newest);
+    if (UNLIKELY(object->flags & OBJECT_TOMBSTONE))
+        counts_add_store_tombstone(store, object, -1);
     if (UNLIKELY(object_is_external(object)))
-        counts_add_external(store, slot, object_external_bytes(object),
+        counts_add_external(store, object_external_bytes(object),
                             object_is_stub(object), -1);
     if (UNLIKELY(object_location(object) == LOCATION_DISK))
         tier_count_value(store->tier, object_place(object),
                          -(int64_t)object_external_bytes(object));
-    heat_release(store, found->place);
-    if (UNLIKELY(place_is_candidate(found->place)))
-        candidates_mark(store, slot_index(store, slot), found->place, false);
-    table_remove(found->table, found->place);
+    heat_release(store, place);
+    table_remove(table, place);
     if (UNLIKELY(object_is_indirect(object)))
         layout_destroy(collection_of(object));
     free_object(store, object, object_bytes(object));
+}
+
+/* What this adds to entry_release(), detached_take() does for a whole slot. */
+void
+entry_unlink(struct store *store, struct found *found, struct object *object,
+             uint64_t hash, int64_t wall_ms)
+{
+    uint32_t at = slot_index(store, found->slot), db = object_db(object);
+    bool is_counted = LIKELY(store->flushed_count == 0) ||
+                      !databases_is_uncounted(store, at, db);
+
+    (void)wall_ms;
+    found->slot->digest ^= entry_digest(hash, object);
+    found->slot->used--;
+    plain_refund(store, at, found->place);
+    if (UNLIKELY(object->flags & OBJECT_TOMBSTONE)) {
+        counts_add_slot_tombstone(store, at, object, -1);
+    } else {
+        counts_add_change(store, at);
+        databases_count_key(store, at, db, -1);
+        if (is_counted) counts_add(store, &store->keys[db], -1);
+    }
+    if (is_counted && place_has_expiry(found->place))
+        counts_add_expiry(store, db, -1);
+    if (UNLIKELY(object_is_stub(object))) store->ring->slots[at].stubs--;
+    if (UNLIKELY(place_is_candidate(found->place)))
+        candidates_mark(store, at, found->place, false);
+    entry_release(store, at, found->table, found->place, hash);
 }
 
 void

@@ -83,5 +83,8 @@ void entry_drop(struct store *store, struct found *found, struct object *object,
 /* The same without shrinking the table, for loops over its buckets. */
 void entry_unlink(struct store *store, struct found *found,
                   struct object *object, uint64_t hash, int64_t wall_ms);
+/* The same for an entry that its slot no longer counts (detached.h). */
+void entry_release(struct store *store, uint32_t slot, struct table *table,
+                   struct place place, uint64_t hash);
 
 #endif

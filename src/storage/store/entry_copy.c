@@ -5,6 +5,7 @@
 #include "storage/object/codec.h"
 #include "storage/store/collections/last_edit.h"
 #include "storage/store/counts.h"
+#include "storage/store/detached.h"
 #include "storage/store/entry.h"
 #include "storage/store/eviction/heat.h"
 #include "storage/store/key_use.h"
@@ -50,6 +51,7 @@ entry_copy_make(struct entry_copy *copy, struct store *store,
     const struct object *object;
 
     entry_copy_drop(copy);
+    detached_free_key(store, key);
     copy->removed = found.slot->removed;
     copy->last_removal = last_removal(store, key, &found);
     copy->edited_ms = 0;

@@ -245,7 +245,7 @@ store_expire(struct store *store, uint32_t budget, int64_t wall_ms)
 {
     const struct store_order *order = order_begin(store);
     bool has_more =
-        !store_is_reclaiming(store) && expire_due(store, budget, wall_ms);
+        !store_has_marked_slots(store) && expire_due(store, budget, wall_ms);
 
     order_end(order);
     return has_more;

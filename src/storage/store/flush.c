@@ -4,6 +4,7 @@
 #include "storage/store/collections/collection_merge.h"
 #include "storage/store/compression/training.h"
 #include "storage/store/databases.h"
+#include "storage/store/detached.h"
 #include "storage/store/entry.h"
 #include "storage/store/lookup.h"
 #include "storage/store/merge/merge.h"
@@ -152,6 +153,7 @@ flush_slot(struct store *store, uint32_t at, int32_t db, int64_t wall_ms)
             (void)set_floors(store, at, STORE_ALL_HIGH_DBS, floor);
     }
     training_note_flush(store, db);
+    detached_uncount(store, at, db);
     if (!databases_may_be_in(store, at, db)) return;
     if (store->ring == NULL) observer_wipe(store, at, db);
     databases_mark(store, at, db, true);
@@ -228,12 +230,20 @@ store_flush_lazily(struct store *store, int32_t db, int64_t wall_ms)
 }
 
 void
+store_flush_async(struct store *store, int32_t db, int64_t wall_ms)
+{
+    store_flush_lazily(store, db, wall_ms);
+    for (uint32_t at = 0; at < store->slot_count; at++)
+        store_reclaim_slot(store, at);
+}
+
+void
 store_flush(struct store *store, int32_t db, bool all_held, int64_t wall_ms)
 {
     if (!all_held) store_lock_all(store);
-    store_flush_lazily(store, db, wall_ms);
+    store_flush_async(store, db, wall_ms);
     for (uint32_t at = 0; at < store->slot_count; at++) {
-        store_reclaim_slot(store, at);
+        (void)detached_free(store, at, UINT32_MAX);
         if (!all_held) store_unlock(store, at);
     }
 }

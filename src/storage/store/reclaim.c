@@ -3,6 +3,7 @@
 #include "storage/store/compression/compression.h"
 #include "storage/store/compression/plain.h"
 #include "storage/store/databases.h"
+#include "storage/store/detached.h"
 #include "storage/store/entry.h"
 #include "storage/store/flush.h"
 #include "storage/store/lookup.h"
@@ -49,9 +50,15 @@ flush_matching(struct store *store, struct slot *slot, flush_filter *goes,
 }
 
 bool
-store_is_reclaiming(const struct store *store)
+store_has_marked_slots(const struct store *store)
 {
     return store->flushed_count > 0;
+}
+
+bool
+store_is_reclaiming(const struct store *store)
+{
+    return store->flushed_count > 0 || store->detached_count > 0;
 }
 
 struct marked {
@@ -76,6 +83,11 @@ free_marked(struct store *store, uint32_t at, uint32_t budget)
     struct slot *slot = &store->slots[at];
 
     if (!store->dbs[at].has_flushed) return budget;
+    if (detached_take(store, at)) {
+        databases_unmark(store, at);
+        budget_spend(&budget, 1);
+        return budget;
+    }
     for (uint32_t i = store->dbs[at].reclaimed; i < slot_table_count(slot);) {
         struct table *table = slot_table(slot, i);
 
@@ -93,7 +105,7 @@ free_marked(struct store *store, uint32_t at, uint32_t budget)
 void
 store_reclaim_slot(struct store *store, uint32_t slot)
 {
-    if (UNLIKELY(store_is_reclaiming(store)))
+    if (UNLIKELY(store->flushed_count > 0))
         (void)free_marked(store, slot, UINT32_MAX);
 }
 
@@ -182,23 +194,27 @@ bool
 store_visit_within(struct store *store, uint32_t slot, uint32_t *budget)
 {
     if (!store_visit_lazily(store, slot)) return false;
-    if (LIKELY(!store_is_reclaiming(store))) return true;
+    if (LIKELY(store->flushed_count == 0)) return true;
     *budget = free_marked(store, slot, *budget);
     if (!store->dbs[slot].has_flushed) return true;
     store_unlock(store, slot);
     return false;
 }
 
-bool
-store_reclaim_from(struct store *store, uint32_t *at)
+static bool
+reclaim_step(struct store *store, uint32_t *at, bool frees_detached)
 {
     uint32_t budget = RECLAIM_STEP_ENTRIES;
 
     if (!store_is_reclaiming(store)) return true;
     for (; *at < store->slot_count; ++*at) {
-        if (!store->dbs[*at].has_flushed || !store_visit_lazily(store, *at))
+        const struct slot_dbs *dbs = &store->dbs[*at];
+
+        if (!(dbs->has_flushed || (frees_detached && dbs->detached != NULL)) ||
+            !store_visit_lazily(store, *at))
             continue;
         budget = free_marked(store, *at, budget);
+        if (frees_detached) budget = detached_free(store, *at, budget);
         store_unlock(store, *at);
         if (!store_is_reclaiming(store)) return true;
         if (budget == 0) break;
@@ -207,12 +223,24 @@ store_reclaim_from(struct store *store, uint32_t *at)
 }
 
 bool
+store_reclaim_from(struct store *store, uint32_t *at)
+{
+    return reclaim_step(store, at, true);
+}
+
+/* The marks go first, because expiry waits for that. But a slow command may
+ * hold a marked slot, so a pass that reaches the end frees detached tables. */
+bool
 store_reclaim(struct store *store)
 {
     uint32_t at;
 
     if (LIKELY(!store_is_reclaiming(store))) return false;
     at = store->reclaim_hand;
-    store->reclaim_hand = store_reclaim_from(store, &at) ? 0 : at;
+    if (store->flushed_count == 0 || reclaim_step(store, &at, false)) {
+        at %= store->slot_count;
+        if (reclaim_step(store, &at, true)) at = 0;
+    }
+    store->reclaim_hand = at;
     return true;
 }

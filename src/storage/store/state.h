@@ -245,8 +245,9 @@ struct store {
     struct slot_dbs *dbs;        /* per slot; databases.h */
     _Atomic uint64_t
         *changes; /* per slot, under its lock; if is_single, only the first */
-    _Atomic uint32_t db_end;        /* see store_db_end() */
-    _Atomic uint32_t flushed_count; /* of slots with flushed entries */
+    _Atomic uint32_t db_end;         /* see store_db_end() */
+    _Atomic uint32_t flushed_count;  /* of slots with flushed entries */
+    _Atomic uint32_t detached_count; /* of struct detached */
     _Atomic uint32_t reclaim_hand;
     struct heap *heap;
     struct mapped_heap *heads; /* owned; headers of values on disk, or NULL */

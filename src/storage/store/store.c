@@ -10,6 +10,7 @@
 #include "storage/store/compression/compression.h"
 #include "storage/store/compression/training.h"
 #include "storage/store/databases.h"
+#include "storage/store/detached.h"
 #include "storage/store/flush.h"
 #include "storage/store/observer.h"
 #include "storage/store/reclaim.h"
@@ -81,6 +82,7 @@ store_free(struct store *store)
     mem_free(atomic_exchange(&store->watches.own, NULL));
     mem_free(store->watches.summary);
     for (i = 0; i < store->slot_count; i++) {
+        (void)detached_free(store, i, UINT32_MAX);
         flush_entries(store, &store->slots[i], -1, STAMP_EPOCH_MS);
         slot_drop_directory(&store->slots[i]); /* if deletions emptied it */
         compression_finish(store, i);

@@ -13,6 +13,7 @@
 #include "storage/store/watch.h"
 
 #include "base/memory.h"
+#include "storage/store/detached.h"
 #include "storage/store/floors.h"
 #include "storage/store/horizon.h"
 #include "storage/store/lookup.h"
@@ -129,6 +130,7 @@ token_stamp(uint64_t token, struct stamp clock, int64_t wall_ms)
 static uint64_t
 last_removal(struct store *store, const struct store_key *key)
 {
+    detached_free_key(store, key);
     return store->watches.own != NULL
                ? removals_last(store->watches.own, key->slot, key->hash)
                : store->slots[key->slot].removed.bits;
@@ -244,7 +246,8 @@ watch_note_copy(struct store *store, const struct store_key *key,
         removals_add(store->watches.own, origin, key->hash, newest.bits);
 }
 
-/* Locking a slot also removes its flushed entries, so the report has them. */
+/* Locking a slot also removes its flushed entries, so the report has them. For
+ * detached ones it has only a bound. */
 void
 watch_stamp_move(struct store *store)
 {
@@ -258,6 +261,9 @@ watch_stamp_move(struct store *store)
     for (uint32_t slot = 0; slot < store->slot_count; slot++) {
         store_lock(store, slot);
         newest.bits = max_u64(newest.bits, store->slots[slot].clock.bits);
+        if (store->dbs[slot].detached != NULL)
+            removals_add_unknown(ensure_table(store, &store->watches.own), slot,
+                                 store->slots[slot].clock.bits);
         store_unlock(store, slot);
     }
     raise_stamp(move, stamp_next(newest, 0, is_slice ? IS_SLICE : 0).bits);

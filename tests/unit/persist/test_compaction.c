@@ -75,6 +75,7 @@ unfreed_entries(const struct store *store)
 static void
 compacts_after_a_flush(bool thins)
 {
+    enum { KEYS = 40000, KEPT = 10 * SLOTS };
     struct compaction clean = {.thinned_id = thins};
     struct buf remnant = {0};
     struct world world;
@@ -82,7 +83,7 @@ compacts_after_a_flush(bool thins)
     char name[16];
 
     world_begin(&world, ALONE);
-    for (uint32_t i = 0; i < 8 * RECLAIM_STEP_ENTRIES; i++) {
+    for (uint32_t i = 0; i < KEYS; i++) {
         struct store_key key;
 
         (void)snprintf(name, sizeof(name), "%u", i);
@@ -91,7 +92,14 @@ compacts_after_a_flush(bool thins)
                   ERR_OK);
         if (i % 100 == 0) (void)disk_work(world.disk, world.log, world.now_ms);
     }
-    store_flush_lazily(world.store, -1, WALL);
+    /* Another database keeps the slots from detaching their tables. */
+    for (uint32_t i = 0; i < KEPT; i++) {
+        struct store_key key = store_key(world.store, 1, bytes_of(&i, 4));
+
+        cr_assert(store_put_plain(world.store, &key, BYTES_LIT("v"), WALL) ==
+                  ERR_OK);
+    }
+    store_flush_lazily(world.store, 0, WALL);
     for (uint32_t step = 0; step < 100 && !is_over; step++) {
         uint64_t before = unfreed_entries(world.store);
         struct bytes segment = first_segment(&world);
@@ -100,10 +108,10 @@ compacts_after_a_flush(bool thins)
             thins
                 ? thinning_step(world.store, &clean, segment, &remnant, SEGMENT)
                 : compaction_step(world.store, &clean, segment, SEGMENT);
-        cr_assert(before - unfreed_entries(world.store) <
-                  UINT64_C(2) * RECLAIM_STEP_ENTRIES);
+        cr_assert(before - unfreed_entries(world.store) < KEYS / 4);
     }
-    cr_expect(is_over && clean.bytes == 0 && unfreed_entries(world.store) == 0);
+    cr_expect(is_over && clean.bytes == 0 &&
+              unfreed_entries(world.store) == KEPT);
     buf_deinit(&remnant);
     world_end(&world);
 }

@@ -9,6 +9,7 @@ tests_unit_store_test_store_SOURCES = \
 	tests/unit/store/test_eviction.c \
 	tests/unit/store/test_fault.c \
 	tests/unit/store/test_field_expiry.c \
+	tests/unit/store/test_flush.c \
 	tests/unit/store/test_key_use.c \
 	tests/unit/store/test_memory.c \
 	tests/unit/store/test_merge.c \

@@ -14,6 +14,7 @@
 #include "storage/store/collections/collection_view.h"
 #include "storage/store/collections/last_edit.h"
 #include "storage/store/moving.h"
+#include "storage/store/reclaim.h"
 #include "storage/store/write_context.h"
 
 /* ---- a few keys by name ---- */
@@ -367,7 +368,12 @@ flush(struct cmd_call *call, int32_t db)
         return;
     }
     if (call->all_held || call->is_in_exec || host == NULL) {
-        store_flush(call->store, db, call->all_held, call->wall_ms);
+        if (call->all_held && call->arg_count == 2 &&
+            cmd_arg_is(call, 1, "async")) {
+            store_flush_async(call->store, db, call->wall_ms);
+        } else {
+            store_flush(call->store, db, call->all_held, call->wall_ms);
+        }
         notify_flush(call);
         reply_ok(call->reply);
     } else {

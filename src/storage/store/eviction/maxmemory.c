@@ -417,6 +417,20 @@ compress_ahead(struct store *store, uint64_t budget)
     lock_drop(&store->evictor.lock);
 }
 
+/*
+ * Flushed keys are freed slot by slot, which empties hardly a slab before the
+ * end. So once enough bytes are free, work towards whole slabs. Return true if
+ * none can be gained, as from the blocks of collections: the write must not
+ * wait for the end, and proceeds on the credit of the free cells.
+ */
+static bool
+fits_after_flush(struct store *store, const struct room *room,
+                 uint64_t max_bytes, size_t bytes)
+{
+    return room->lacks == 0 && !room->has_slabs && !slabs_empty_one(store) &&
+           fits_overshoot(store, max_bytes, bytes);
+}
+
 /* Return true if evicting every key would not be enough. */
 static bool
 can_never_fit(const struct store *store, uint64_t max_bytes, size_t bytes)
@@ -454,7 +468,6 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
             used_bytes(store) < step_end) {
             return ERR_OK; /* on the way down */
         }
-        if (store_reclaim(store)) continue;
         if (store->pool.garbage_count > 0) {
             (void)tree_sweep(&store->pool, SWEEP_NODES);
             continue;
@@ -465,6 +478,10 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
         }
         if (room.must_trim) {
             heap_trim(store->heap, UINT32_MAX);
+            continue;
+        }
+        if (store_reclaim(store)) {
+            if (fits_after_flush(store, &room, max_bytes, bytes)) return ERR_OK;
             continue;
         }
         if (!room.has_slabs && defragment(store, &steps)) continue;
@@ -509,7 +526,9 @@ fits_meanwhile(const struct store *store, uint64_t max_bytes, size_t bytes)
            (store->tier != NULL && !atomic_load(&store->is_tier_spent)) ||
            is_data_minor(store) ||
            awaits_compression(store, max_bytes, bytes) ||
-           (evict_has_candidates(store, atomic_load(&store->evictor.policy)) &&
+           ((store_is_reclaiming(store) ||
+             evict_has_candidates(store,
+                                  atomic_load(&store->evictor.policy))) &&
             fits_overshoot(store, max_bytes, bytes));
 }
 
@@ -622,7 +641,6 @@ store_tier_room(struct store *store, int64_t wall_ms)
      * would take the sets' lock after the evictor's. */
     lock_order.is_writing = false;
     while (!look_at_room(store, max_bytes, 0).is_enough) {
-        if (store_reclaim(store)) continue;
         if (store->pool.garbage_count > 0) {
             (void)tree_sweep(&store->pool, SWEEP_NODES);
             continue;
@@ -630,6 +648,12 @@ store_tier_room(struct store *store, int64_t wall_ms)
         search.enough = search.bytes + BATCH_BYTES;
         if (look_at_room(store, max_bytes, 0).can_purge) {
             heap_purge(store->heap);
+            continue;
+        }
+        if (store_reclaim(store)) {
+            struct room room = look_at_room(store, max_bytes, 0);
+
+            if (fits_after_flush(store, &room, max_bytes, 0)) break;
             continue;
         }
         if (!look_at_room(store, max_bytes, 0).has_slabs &&
@@ -870,7 +894,7 @@ charge(struct store *store, uint64_t bytes)
 {
     struct overhead *overhead = &store->evictor.overhead;
     uint64_t max_bytes = atomic_load(&store->evictor.max_bytes);
-    uint64_t data = (uint64_t)data_bytes(store);
+    uint64_t data = (uint64_t)data_bytes(store), charged;
 
     /* Simulated nodes share a heap, and have no host. */
     if (overhead->host_bytes > 0)
@@ -879,10 +903,9 @@ charge(struct store *store, uint64_t bytes)
                                heap_away_bytes(store->heap),
                            mem_take_fall());
     bytes = overhead_exempt(overhead, bytes, max_bytes);
+    charged = overhead_charge(overhead, bytes, data, max_bytes);
     /* With a disk tier, making space for a burst costs no key. */
-    return store->tier != NULL
-               ? bytes
-               : overhead_charge(overhead, bytes, data, max_bytes);
+    return store->tier != NULL ? bytes : charged;
 }
 
 void
@@ -934,8 +957,8 @@ store_begin_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
         ;
     store->evictor.ahead_bytes = 0; /* the peers may owe nothing */
     heap_age_released(store->heap);
-    /* The walks below would reclaim every slot that they lock. */
-    if (store_reclaim(store)) return false;
+    /* The walks below would reclaim every marked slot that they lock. */
+    if (store_reclaim(store) && store_has_marked_slots(store)) return false;
     has_more = store_expire(store, budget, wall_ms);
     if (store->ring != NULL) {
         const struct store_order *order = order_begin(store);
@@ -943,6 +966,7 @@ store_begin_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
         tombstone_purge(store, budget * PURGE_TIMES, wall_ms);
         order_end(order);
     }
+    if (store_is_reclaiming(store)) return has_more;
     compressor_tick(store);
     compress_ahead(store, 2 * STEP_BYTES);
     collection_tidy(store, wall_ms);

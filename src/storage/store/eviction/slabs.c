@@ -1,6 +1,7 @@
 #include "storage/store/eviction/slabs.h"
 
 #include "storage/store/compression/plain.h"
+#include "storage/store/detached.h"
 #include "storage/store/lookup.h"
 #include "storage/store/slot.h"
 
@@ -9,7 +10,8 @@ enum {
     FREE_BYTES = 1024 * 1024,
 };
 
-/* Moves the object in a cell elsewhere; its slot is locked. */
+/* Moves the object in a cell elsewhere, or frees it if it was flushed; its slot
+ * is locked. */
 static bool
 move_object(struct store *store, struct slot *slot, uint32_t slot_at,
             struct object *object)
@@ -21,7 +23,12 @@ move_object(struct store *store, struct slot *slot, uint32_t slot_at,
     size_t bytes = object_bytes(object);
     void *cell;
 
-    ASSERT(place.bucket != NULL);
+    if (place.bucket == NULL) {
+        bool is_freed = detached_free_object(store, slot_at, object, hash);
+
+        ASSERT(is_freed);
+        return false;
+    }
     cell = heap_take(store->heap, bytes, slot_at);
     if (cell == NULL) return false;
     memcpy(cell, object, bytes);

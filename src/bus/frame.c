@@ -247,6 +247,7 @@ frame_is_known(uint8_t type)
     case FRAME_TLS_OFFER:
     case FRAME_TLS_SWITCH:
     case FRAME_BUSY:
+    case FRAME_LOADING:
     case FRAME_CLOCK:
     case FRAME_REQUEST:
     case FRAME_REPLY:

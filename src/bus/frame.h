@@ -78,6 +78,7 @@ enum frame_type {
     FRAME_OUTBOX = 86,    /* coord/op_outbox.h */
     FRAME_DEAD_KEYS = 98, /* node/dead_keys.h */
     FRAME_BUSY = 99,      /* bus/busy.h */
+    FRAME_LOADING = 100,  /* node/links/loading.h */
     FRAME_CLOCK = 105,    /* node/time/clock_frame.h */
 };
 

@@ -16,6 +16,7 @@ import redis
 from admin_port import AdminPort, start_with_admin
 from harness import wait_for
 from ports import free_port
+from test_long_load import fill, load_slowly
 
 pytestmark = pytest.mark.full
 HOSTILE = "<img src=x onerror=document.title='owned'></code><b>&amp;#?"
@@ -335,3 +336,20 @@ def test_sign_in(make_node, page, bind):
         assert page.text("#verdict") == "HEALTHY"
     page.driver.get(f"http://default:secret@{admin.address}/login")
     page.wait_text("#slowlog", "No slow commands")
+
+
+def test_a_loading_node(make_ring, page):
+    ring = make_ring(3, "--appendonly", "yes")
+    admins = start_with_admin(ring)
+    fill(ring[0])
+    load_slowly(ring[2], 100000)
+    page.driver.get(f"http://{admins[0].address}/")
+    page.wait_text("#nodes .badge", r"loading \d+%")
+    page.wait_text("#findings", "to finish loading")
+    assert "is loading its data" in page.text("#reason")
+    assert page.text("#ring .count") == "2 of 3"
+    page.check_layouts("loading")
+    page.driver.get(f"http://{admins[2].address}/")
+    page.wait_text("#findings", "does not know the ring's state")
+    assert page.texts("#nodes .badge").count("unknown") == 2
+    page.check_layouts("loading-itself")

@@ -1,5 +1,7 @@
 #include "cluster/diagnosis/advice.h"
 
+#include <stdio.h>
+
 enum { NAMES_LISTED = 6 };
 
 static struct datum
@@ -61,6 +63,29 @@ is_reported_before(const struct verdict_input *input,
     return false;
 }
 
+/* A node of release 0.7, or one that a loading node has not called, takes that
+ * node's closed bus port for a mistake. */
+static bool
+blames_loading_node(const struct verdict_input *input, const char *text)
+{
+    static const char start[] = "Cannot connect to ";
+    char address[sizeof(struct verdict_text)];
+
+    if (strncmp(text, start, strlen(start)) != 0) return false;
+    for (uint32_t i = 0; i < input->count; i++) {
+        struct datum row = input->nodes[i].row;
+        const char *host = datum_text(row, "host");
+
+        (void)snprintf(
+            address, sizeof(address),
+            strchr(host, ':') != NULL ? " at [%s]:%lld:" : " at %s:%lld:", host,
+            (long long)datum_int(row, "bus_port"));
+        if (strstr(text, address) != NULL)
+            return verdict_is_loading(&input->nodes[i]);
+    }
+    return false;
+}
+
 /* Write one kind of finding: of all nodes, or only of the first. */
 static void
 put_kind(const struct verdict_input *input, const struct advice_sink *sink,
@@ -77,6 +102,7 @@ put_kind(const struct verdict_input *input, const struct advice_sink *sink,
             const char *text = datum_text(finding, "text");
 
             if (!datum_is(finding, "kind", kind) ||
+                blames_loading_node(input, text) ||
                 (is_from_all && is_reported_before(input, node, text)))
                 continue;
             line.used = 0;
@@ -91,33 +117,58 @@ put_kind(const struct verdict_input *input, const struct advice_sink *sink,
     buf_deinit(&line);
 }
 
+typedef bool node_test(const struct verdict_node *node);
+
+static bool
+is_running_unheard(const struct verdict_node *node)
+{
+    return node->answer.value != NULL && datum_int(node->row, "number") != 0 &&
+           !datum_is(node->row, "health", "up") && !verdict_is_loading(node);
+}
+
+static bool
+is_loading_unheard(const struct verdict_node *node)
+{
+    return verdict_is_loading(node) && !datum_bool(node->row, "loading");
+}
+
+/* Write a fix about the nodes that pass the test. Return false if none does. */
+static bool
+put_about(const struct verdict_input *input, const struct advice_sink *sink,
+          node_test *test, const char *before, const char *after)
+{
+    struct buf line = {0};
+
+    for (uint32_t i = 0; i < input->count; i++) {
+        if (test(&input->nodes[i]))
+            buf_must_printf(&line, "%s%s", line.used > 0 ? ", " : before,
+                            verdict_label(input, input->nodes[i].row).text);
+    }
+    if (line.used == 0) return false;
+    buf_must_printf(&line, "%s", after);
+    sink->take(sink->self, "fix", buf_bytes(&line), "", NULL);
+    buf_deinit(&line);
+    return true;
+}
+
 /* A node that answers is not lost, so its removal is never advised. */
 static void
 put_fix(const struct verdict_input *input, const struct advice_sink *sink)
 {
-    struct buf line = {0};
-    uint32_t count = 0, i;
-
-    for (i = 0; i < input->count; i++) {
-        const struct verdict_node *node = &input->nodes[i];
-
-        if (node->answer.value == NULL || datum_int(node->row, "number") == 0 ||
-            datum_is(node->row, "health", "up"))
-            continue;
-        buf_must_printf(&line, "%s%s",
-                        count++ > 0 ? ", "
-                                    : "Running, but not heard by the "
-                                      "node that was asked: ",
-                        verdict_label(input, node->row).text);
-    }
-    if (count == 0) {
+    if (verdict_is_blind(input)) {
+        if (input->count > 1)
+            sink->take(sink->self, "fix",
+                       BYTES_LIT("A loading node does not know the ring's "
+                                 "state. Wait, or ask a node that has loaded."),
+                       "", NULL);
+    } else if (!put_about(input, sink, is_running_unheard,
+                          "Running, but not heard by the node that was asked: ",
+                          ". Wait if a node is starting; otherwise restore the "
+                          "network between the bus ports.") &&
+               !put_about(input, sink, is_loading_unheard, "Wait for ",
+                          " to finish loading.")) {
         put_kind(input, sink, "fix", false);
-        return;
     }
-    buf_must_printf(&line, ". Wait if a node is starting; otherwise restore "
-                           "the network between the bus ports.");
-    sink->take(sink->self, "fix", buf_bytes(&line), "", NULL);
-    buf_deinit(&line);
 }
 
 void

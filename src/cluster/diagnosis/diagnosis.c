@@ -267,15 +267,23 @@ is_unreachable(const struct diagnosis_input *input,
                const struct diagnosis_member *member)
 {
     (void)input;
-    return !member->is_reachable;
+    return !member->is_reachable && !member->is_loading;
+}
+
+static bool
+is_loading(const struct diagnosis_input *input,
+           const struct diagnosis_member *member)
+{
+    (void)input;
+    return member->is_loading;
 }
 
 static bool
 is_one_way(const struct diagnosis_input *input,
            const struct diagnosis_member *member)
 {
-    (void)input;
-    return !member->is_reachable && !member->is_failed && member->is_calling;
+    return is_unreachable(input, member) && !member->is_failed &&
+           member->is_calling;
 }
 
 static bool
@@ -462,13 +470,14 @@ report_outage(struct writer *writer)
 {
     const struct diagnosis_input *input = writer->input;
     uint32_t unreachable = count_members(input, is_unreachable), i;
+    uint32_t loading = count_members(input, is_loading);
     bool is_rebuilding = has_removed_owner(input), has_failures;
     bool have_failed = count_members(input, is_failed) == unreachable;
     bool may_lack_data = false;
     enum impact_state states[RING_NUMBERS] = {0};
     struct impact impact;
 
-    if (unreachable == 0 && !is_rebuilding) return;
+    if (unreachable == 0 && loading == 0 && !is_rebuilding) return;
     for (i = 0; i < input->member_count; i++) {
         const struct diagnosis_member *member = &input->members[i];
 
@@ -483,7 +492,11 @@ report_outage(struct writer *writer)
     has_failures = report_rules(writer, states, &impact);
     report_margin(writer, &impact,
                   has_failures || input->refuses_writes != NULL);
-    if (unreachable == 0) {
+    if (unreachable == 0 && loading > 0) {
+        say(writer, "Wait for ");
+        say_names(writer, is_loading);
+        say(writer, " to finish loading.");
+    } else if (unreachable == 0) {
         say(writer, "The ring is rebuilding a removed node's copies. Wait:");
         buf_must_printf(&writer->command, "kula-ctl jobs --wait");
     } else if (are_heirs_stuck(input, unreachable)) {

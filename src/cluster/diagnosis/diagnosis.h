@@ -17,7 +17,8 @@ struct diagnosis_member {
     char name[DIAGNOSIS_NAME_BYTES], rack[DIAGNOSIS_NAME_BYTES];
     char address[DIAGNOSIS_ADDRESS_BYTES]; /* HOST:PORT, or "" */
     bool is_self, is_spare, is_reachable, is_returning;
-    bool is_failed;  /* SUSPECT or DOWN */
+    bool is_loading; /* it is unreachable because it reads its log */
+    bool is_failed;  /* SUSPECT or DOWN, and not loading */
     bool is_awaited; /* by the oldest of `stuck_transactions` */
     bool has_heir;   /* a new node with its name or address waits to join */
     bool is_calling; /* it has a connection to this node */

@@ -49,13 +49,28 @@ verdict_own_row(const struct verdict_node *node)
     return node->row;
 }
 
+bool
+verdict_is_loading(const struct verdict_node *node)
+{
+    return datum_bool(verdict_own_row(node), "loading");
+}
+
+bool
+verdict_is_blind(const struct verdict_input *input)
+{
+    return datum_bool(input->status, "loading") &&
+           verdict_is_loading(&(struct verdict_node){
+               .row = {input->status.reader, NULL}, .answer = input->status});
+}
+
 const char *
 verdict_role(const struct verdict_input *input, const struct verdict_node *node)
 {
     struct datum row =
         datum_node(input->topology, datum_int(node->row, "number"));
 
-    return row.value != NULL ? datum_text(row, "role") : "member";
+    if (row.value == NULL || verdict_is_blind(input)) return "member";
+    return datum_text(row, "role");
 }
 
 bool
@@ -130,6 +145,15 @@ check_state(struct judge *judge, const struct verdict_node *node)
 {
     struct verdict_text state = verdict_state(judge->input, node);
 
+    if (verdict_is_loading(node)) {
+        problem(judge, "%s is loading its data: %lld%%", PLACE(node),
+                (long long)datum_int(verdict_own_row(node), "loaded_percent"));
+        return;
+    }
+    /* Its row is then from the first node's last run. */
+    if (verdict_is_blind(judge->input) && node->is_heard &&
+        node->answer.value == NULL)
+        return;
     if (!node->is_heard && strstr(node->error, "hostname mismatch") != NULL) {
         problem(judge,
                 "%s runs, but its TLS certificate does not cover that "
@@ -157,6 +181,17 @@ check_state(struct judge *judge, const struct verdict_node *node)
                 "%s is moving restored keys to their slots; a write to one of "
                 "them would replace it",
                 LABEL(node));
+    }
+}
+
+static void
+check_states(struct judge *judge, bool of_absent)
+{
+    for (uint32_t i = 0; i < judge->input->count; i++) {
+        const struct verdict_node *node = &judge->input->nodes[i];
+
+        if ((!node->is_heard || verdict_is_loading(node)) == of_absent)
+            check_state(judge, node);
     }
 }
 
@@ -308,6 +343,16 @@ check_datacenter(struct judge *judge, const struct verdict_node *node)
             PLACE(node), datum_text(verdict_own_row(node), "datacenter"));
 }
 
+static bool
+is_number_loading(const struct verdict_input *input, int64_t number)
+{
+    for (uint32_t i = 0; i < input->count; i++) {
+        if (datum_int(input->nodes[i].row, "number") == number)
+            return verdict_is_loading(&input->nodes[i]);
+    }
+    return false;
+}
+
 /* How it sees the others: only what the state column doesn't say already. */
 static void
 check_view(struct judge *judge, const struct verdict_node *node)
@@ -325,6 +370,9 @@ check_view(struct judge *judge, const struct verdict_node *node)
 
         if (datum_bool(row, "self") || datum_is(row, "health", "removed") ||
             datum_is(row, "phase", "fresh"))
+            continue;
+        if (!datum_bool(row, "reachable") &&
+            is_number_loading(judge->input, datum_int(row, "number")))
             continue;
         if (!datum_is(row, "health", "up") &&
             !datum_is(known, "health", datum_text(row, "health")) &&
@@ -396,7 +444,7 @@ check_majority(struct judge *judge)
         if (datum_int(node->row, "number") == 0)
             continue; /* not yet a member */
         members++;
-        if (datum_is(node->row, "health", "up")) up++;
+        up += datum_is(node->row, "health", "up") || verdict_is_loading(node);
     }
     if (members == 0 || 2 * up > members) return;
     problem(judge,
@@ -412,11 +460,13 @@ check(struct judge *judge)
 
     for (i = 0; i < judge->input->count; i++)
         check_finding(judge, &judge->input->nodes[i], is_unusable);
-    for (i = 0; i < judge->input->count; i++)
-        check_state(judge, &judge->input->nodes[i]);
+    check_states(judge, true); /* the others' states often follow from these */
+    check_states(judge, false);
+    if (verdict_is_blind(judge->input)) return;
     check_ring(judge);
     check_majority(judge);
     for (i = 0; i < judge->input->count; i++) {
+        if (verdict_is_loading(&judge->input->nodes[i])) continue;
         check_room(judge, &judge->input->nodes[i]);
         check_figures(judge, &judge->input->nodes[i]);
         check_partial(judge, &judge->input->nodes[i]);

@@ -44,6 +44,11 @@ bool verdict_degrades(const char *kind);
 
 /* What a node says of itself, or else what the first one knows of it. */
 struct datum verdict_own_row(const struct verdict_node *node);
+/* Return true if the node is reading its log. verdict_own_row() then has its
+ * loaded_percent, and the rest of its answer is from its last run. */
+bool verdict_is_loading(const struct verdict_node *node);
+/* Return true if the first node is, and so knows nothing of the others. */
+bool verdict_is_blind(const struct verdict_input *input);
 /* member, spare, joining, leaving or retiring */
 const char *verdict_role(const struct verdict_input *input,
                          const struct verdict_node *node);

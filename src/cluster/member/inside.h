@@ -69,6 +69,13 @@ struct witness {
     uint8_t spread; /* transmissions left */
 };
 
+/* A member's attempts to load its log since it was last heard. */
+struct load_attempts {
+    struct node_life life; /* the latest one */
+    uint32_t progress, furthest;
+    int64_t told_ms, advanced_ms; /* `furthest` last rose */
+};
+
 struct member {
     struct node_id id;
     uint32_t number; /* by its own facts */
@@ -106,6 +113,7 @@ struct member {
     struct member_endpoint endpoint;
     uint64_t endpoint_version; /* as extras_version */
     struct member_condition condition;
+    struct load_attempts loading;
 };
 
 struct seed {
@@ -230,7 +238,9 @@ struct members {
     void *listener_self;
     bool has_saved_facts; /* this node's own were read from kula.members */
 
-    int64_t now_ms, wall_ms, started_ms, ticked_ms, grace_ms;
+    int64_t now_ms, wall_ms, ticked_ms, grace_ms;
+    int64_t created_ms;  /* the heartbeat counts from here */
+    int64_t started_ms;  /* it has listened to the others since */
     int64_t busy_ms;     /* of members_was_busy, since the last tick */
     int64_t mass_ms;     /* is_mass was true last */
     uint64_t beat_extra; /* heartbeats beyond what time gives */
@@ -419,6 +429,10 @@ const struct member_endpoint *endpoints_of(const struct member *member);
 void condition_put(const struct members *members, struct buf *out);
 bool condition_take(struct members *members, const struct node_id *from,
                     struct bytes body);
+
+/* ---- loading.c ---- */
+void loading_fill_view(const struct members *members,
+                       const struct member *member, struct member_view *view);
 
 /* ---- layout_gossip.c ---- */
 void layout_gossip_put(const struct members *members, struct buf *out);

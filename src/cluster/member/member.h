@@ -39,6 +39,7 @@ enum {
     MEMBER_TICK_MS = 100,
     MEMBER_GOSSIP_MS = 1000, /* a heartbeat, and three exchanges */
     MEMBER_SETTINGS_MAX = 64 * 1024,
+    MEMBER_LOADED = 1000, /* the progress of a finished load */
 };
 
 enum member_phase {
@@ -119,6 +120,12 @@ struct member_view {
     int64_t told_ms;     /* monotonic, about: as of when its load is known;
                           * INT64_MIN: it told none in its present life */
     int64_t up_since_ms; /* its age, by its own account */
+    /* Monotonic: it was last heard, or got further in a load than before. The
+     * wait for its removal counts from here. */
+    int64_t absent_ms;
+    int64_t loading_ms; /* monotonic: it last reported a load; 0: never */
+    uint32_t loaded_percent;
+    bool is_loading; /* another node reads its log; its health is unaffected */
     bool is_self;
 };
 
@@ -210,6 +217,11 @@ void members_reached(struct members *members, const struct node_id *id,
 void members_heard_busy(struct members *members, const struct node_id *id,
                         const struct node_life *life, int64_t now_ms,
                         int64_t wall_ms);
+/* That run of a member is reading its log, and has got to `progress` of
+ * MEMBER_LOADED. This is no heartbeat, and is not gossiped. */
+void members_heard_loading(struct members *members, const struct node_id *id,
+                           const struct node_life *life, uint32_t progress,
+                           int64_t now_ms);
 /* This node's next tick is late by `busy_ms`, but its peers heard from it
  * meanwhile, so that time is no outage. */
 void members_was_busy(struct members *members, int64_t busy_ms);

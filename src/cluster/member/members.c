@@ -91,6 +91,7 @@ members_new(const struct member_config *config,
     members->bootstrap_expect = config->bootstrap_expect;
     memcpy(members->hash_seed, config->hash_seed, 32);
     members->now_ms = members->started_ms = members->ticked_ms = now_ms;
+    members->created_ms = now_ms;
     members->wall_ms = wall_ms;
     members->grace_ms = now_ms;
     members->mass_ms = now_ms - config->node_timeout_ms;
@@ -153,7 +154,7 @@ void
 members_own_beat(struct members *members)
 {
     const struct member *self = members->self;
-    int64_t passed_ms = members->now_ms - members->started_ms;
+    int64_t passed_ms = members->now_ms - members->created_ms;
     uint64_t passed = passed_ms > 0 ? (uint64_t)passed_ms / BEAT_MS : 0;
     uint64_t beat = self->life.began / BEAT_MS + passed + members->beat_extra;
 

@@ -82,6 +82,7 @@ fill_view(const struct members *members, const struct member *member,
         view->told_ms = member->pulse->moved_ms - (int64_t)(since * BEAT_MS);
     }
     view->up_since_ms = view->heard_ms - (int64_t)(age * BEAT_MS);
+    loading_fill_view(members, member, view);
     if (member->is_removed)
         view->health = MEMBER_REMOVED;
     else if (member->is_down)

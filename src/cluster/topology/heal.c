@@ -83,7 +83,7 @@ heal_member(const struct members *members, const struct topology_input *input,
     if (heir == 0) {
         if (!is_stable || view->health != MEMBER_DOWN ||
             input->replace_after_ms == 0 ||
-            input->now_ms - view->heard_ms < input->replace_after_ms)
+            input->now_ms - view->absent_ms < input->replace_after_ms)
             return false;
         reason = "it was down for longer than replace-after";
         heir = find_spare(members, view);

@@ -526,7 +526,7 @@ is_silent_for(const struct planner *planner, uint32_t number, int64_t ms)
 
     return !members_by_number(planner->members, number, &view) ||
            (view.health != MEMBER_UP &&
-            planner->input->now_ms - view.heard_ms >= ms);
+            planner->input->now_ms - view.absent_ms >= ms);
 }
 
 /* Several members that are down may be alive behind a partition. Self-healing

@@ -16,6 +16,7 @@
 
 struct status {
     const struct ctl *ctl;
+    struct ctl detour; /* what `ctl` points to, if the contacted node loads */
     struct gather gather;
     redisReply *topology, *feature; /* owned; NULL from an older node */
     struct verdict_input input;     /* owns its array of nodes */
@@ -155,8 +156,11 @@ put_row(const struct status *status, const struct gathered *node,
         struct table *table)
 {
     const redisReply *row = own_row(node);
+    bool is_loading = verdict_is_loading(judged(status, node));
+    bool is_blind = verdict_is_blind(&status->input);
     struct verdict_text state =
-        verdict_state(&status->input, judged(status, node));
+        is_loading ? (struct verdict_text){"LOADING"}
+                   : verdict_state(&status->input, judged(status, node));
     int64_t slots = value_int(status->gather.status, "slots");
     int64_t owns = value_int(node->row, "owns");
     int64_t unsettled = value_int(row, "unsettled");
@@ -167,8 +171,9 @@ put_row(const struct status *status, const struct gathered *node,
     table_put(table, TABLE_PLAIN, "%s", node->address);
     table_put(table, is_normal ? TABLE_GOOD : TABLE_BAD, "%s", state.text);
     table_put(table, TABLE_PLAIN, "%s", value_text(row, "rack"));
-    table_put(table, TABLE_PLAIN, "%s", table_share(owns, slots).text);
-    if (is_down) {
+    table_put(table, TABLE_PLAIN, "%s",
+              is_blind ? "-" : table_share(owns, slots).text);
+    if (is_down || is_loading || is_blind) {
         table_put(table, TABLE_PLAIN, "-");
     } else {
         table_put(table, unsettled > 0 ? TABLE_BAD : TABLE_PLAIN, "%s",
@@ -209,7 +214,12 @@ write_text(const struct status *status, struct buf *out)
     put_verdict(status, out);
     status_findings_write_text(&status->input, &status->gather, status->ctl,
                                out);
-    put_quorums(status, out);
+    if (!verdict_is_blind(&status->input)) put_quorums(status, out);
+    if (status->ctl == &status->detour)
+        buf_must_printf(
+            out,
+            "The contacted node is loading, so this is node %lld's view.\n",
+            (long long)value_int(status->gather.status, "number"));
     if (status->is_outside)
         buf_must_printf(out, "Only the contacted node can be reached from "
                              "here, so this is its view.\n"
@@ -244,7 +254,7 @@ json_node(const struct status *status, const struct gathered *node,
 {
     static const char *const numbers[] = {
         "unsettled",    "hints",     "dirty_slots", "keys",
-        "memory_bytes", "ops_per_s", "age_s",
+        "memory_bytes", "ops_per_s", "age_s",       "loaded_percent",
     };
     const redisReply *row = own_row(node);
     size_t i;
@@ -259,6 +269,7 @@ json_node(const struct status *status, const struct gathered *node,
     json_text(json, "role", verdict_role(&status->input, judged(status, node)));
     json_text(json, "health", value_text(node->row, "health"));
     json_text(json, "phase", value_text(row, "phase"));
+    json_bool(json, "loading", verdict_is_loading(judged(status, node)));
     json_bool(json, "answers", node->answer != NULL);
     if (node->answer == NULL) json_text(json, "error", node->error);
     json_text(json, "datacenter", value_text(row, "datacenter"));
@@ -367,12 +378,46 @@ judge(struct status *status)
     status->verdict = verdict_judge(&status->input);
 }
 
+/* Return a member that knows the ring's state, if the first one does not. */
+static const struct gathered *
+find_serving_node(const struct gather *gather)
+{
+    const struct gathered *found = NULL;
+
+    for (uint32_t i = 0; i < gather->count; i++) {
+        const struct gathered *node = &gather->nodes[i];
+
+        if (node->is_first && !value_bool(node->row, "loading")) return NULL;
+        if (found == NULL && !node->is_first && node->answer != NULL &&
+            !value_bool(node->answer, "loading") &&
+            value_is(own_row(node), "id", value_text(node->row, "id")))
+            found = node;
+    }
+    return found;
+}
+
+static bool
+gather_status(struct status *status)
+{
+    const char *words[] = {"KULA.STATUS"};
+    const struct gathered *serving;
+
+    if (!gather_run(&status->gather, status->ctl, 1, words)) return false;
+    serving = find_serving_node(&status->gather);
+    if (serving == NULL) return true;
+    status->detour = *status->ctl;
+    status->ctl = &status->detour;
+    gather_contact(&status->detour, serving);
+    gather_deinit(&status->gather);
+    return gather_run(&status->gather, status->ctl, 1, words);
+}
+
 static int
 look(struct status *status, const struct ctl *ctl)
 {
     *status = (struct status){.ctl = ctl};
-    if (!gather_run(&status->gather, ctl, 1, (const char *[]){"KULA.STATUS"}))
-        return status->gather.code;
+    if (!gather_status(status)) return status->gather.code;
+    ctl = status->ctl;
     status->is_outside =
         status->gather.missing > 0 && gather_is_outside(&status->gather, ctl);
     discard_foreign_answers(&status->gather);

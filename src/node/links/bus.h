@@ -93,7 +93,8 @@ struct bus_link {
     bool is_counted;    /* members know that it is open: members_meet */
     int64_t made_ms;    /* its nonce is as old */
     int64_t open_ms;
-    uint8_t peer_level; /* the feature level that the peer supports */
+    int64_t loading_due_ms; /* of the next FRAME_LOADING */
+    uint8_t peer_level;     /* the feature level that the peer supports */
     enum link_close own_close, peer_close; /* this node stops; the peer does */
     char address[BUS_ADDRESS_MAX];
     struct round_trip_probe probe;

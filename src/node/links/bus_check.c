@@ -7,6 +7,7 @@
  */
 #include "coord/coord.h"
 #include "node/inside.h"
+#include "node/links/loading.h"
 
 /* Who has just returned would else be taken for what it was before. */
 static bool
@@ -154,10 +155,12 @@ bus_tick(struct worker *worker)
             drop_removed(worker, link);
         bus_look_at(worker, link);
     }
-    if (worker_is_reading(worker))
+    if (worker_is_reading(worker)) {
         health_update(worker); /* bus_check may not run meanwhile */
-    else if (worker->index == 0)
+        if (worker->index == 0) loading_announce(worker);
+    } else if (worker->index == 0) {
         discovery_tick(worker);
+    }
 }
 
 /* coord/ may have broken a link since the last look. */

@@ -12,6 +12,7 @@
 #include "node/dead_keys.h"
 #include "node/links/busy.h"
 #include "node/links/features.h"
+#include "node/links/loading.h"
 #include "node/messages/letters.h"
 #include "node/sets_host.h"
 #include "node/sickness_host.h"
@@ -157,6 +158,10 @@ on_frame(void *self, struct link *base, const struct frame *frame)
     }
     if (frame->type == FRAME_BUSY) {
         busy_peer_heard(worker, base);
+        return;
+    }
+    if (frame->type == FRAME_LOADING) {
+        loading_frame(worker, base, frame);
         return;
     }
     if (frame->type == FRAME_MAIL) {

@@ -17,7 +17,10 @@ void
 dial_fault_note(struct dial_fault *fault, enum dial_cause cause,
                 const char *detail, int64_t now_ms)
 {
-    if (fault->cause == DIAL_FINE) fault->since_ms = now_ms;
+    /* A node that was down turns its first callers away when it starts. */
+    if (fault->cause == DIAL_FINE ||
+        (fault->cause <= DIAL_NO_LISTENER && cause > DIAL_NO_LISTENER))
+        fault->since_ms = now_ms;
     fault->cause = cause;
     (void)snprintf(fault->detail, sizeof(fault->detail), "%s", detail);
 }

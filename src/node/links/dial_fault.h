@@ -11,7 +11,7 @@ enum dial_cause {
     DIAL_NO_NAME,   /* the lookup failed or hangs */
     DIAL_NO_ANSWER, /* no TCP connection: time-out, or no route */
     DIAL_NO_LISTENER,
-    DIAL_TLS,
+    DIAL_TLS, /* from here on, something listens at the address */
     DIAL_CLOSED,  /* by the other side, during the handshake */
     DIAL_NOT_BUS, /* silence, or another protocol */
     DIAL_SECRET,

@@ -86,7 +86,9 @@ collect_members(const struct ring *ring, struct diagnosis_input *input)
             view.is_self ||
             (ring_view_health(ring_view(ring), view.number) & PEER_REACHABLE);
         member->is_returning = view.facts->phase == MEMBER_RETURNING;
-        member->is_failed = !member->is_reachable && view.health != MEMBER_UP;
+        member->is_loading = view.is_loading;
+        member->is_failed = !member->is_reachable && !view.is_loading &&
+                            view.health != MEMBER_UP;
         member->is_calling = health_is_called(ring, view.number);
         member->has_heir =
             member->is_failed && has_heir(ring_members(ring), &view);

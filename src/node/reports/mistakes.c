@@ -238,6 +238,16 @@ keeps_calling(const struct mistakes *all, const struct bus_peer *peer)
            all->worker->env->now_ms - peer->called_ms >= PATIENCE_MS;
 }
 
+/* A loading member accepts no links. Once it has finished, the fault stays
+ * until the next attempt. */
+static bool
+is_excused(const struct mistakes *all, const struct member_view *view)
+{
+    return view->is_loading || (view->loading_ms != 0 &&
+                                all->worker->env->now_ms - view->loading_ms <
+                                    PATIENCE_MS + BUS_BACKOFF_MAX_MS);
+}
+
 static void
 check_members(struct mistakes *all)
 {
@@ -249,7 +259,8 @@ check_members(struct mistakes *all)
         const struct bus_peer *peer = bus->peers[i];
         struct label address;
 
-        if (peer->is_gone || !members_find(ring->members, &peer->id, &view))
+        if (peer->is_gone || !members_find(ring->members, &peer->id, &view) ||
+            is_excused(all, &view))
             continue;
         address = address_of(view.facts->host, view.facts->bus_port);
         if (!bus_is_open(peer->dial.link) && is_lasting(all, &peer->dial.fault))

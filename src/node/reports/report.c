@@ -13,7 +13,7 @@
 #include "cluster/member/condition.h"
 #include "cluster/replication/host/summary.h"
 #include "coord/coord.h"
-#include "node/links/bus.h"
+#include "node/links/loading.h"
 #include "node/readiness.h"
 #include "node/reports/datacenters.h"
 #include "node/reports/findings.h"
@@ -220,7 +220,7 @@ is_reachable(const struct report *report, const struct member_view *view)
            (ring_view_health(report->view, view->number) & PEER_REACHABLE);
 }
 
-enum { NODE_PAIRS = 29 };
+enum { NODE_PAIRS = 31 };
 
 static const char *
 phase_of(const struct member_facts *facts)
@@ -263,6 +263,20 @@ put_endpoint(struct report *report, const struct member_endpoint *endpoint)
 }
 
 static void
+put_loading(struct report *report, const struct member_view *view)
+{
+    bool is_loading = view->is_loading;
+    uint32_t percent = view->loaded_percent;
+
+    if (view->is_self && node_shared(report->node)->loading.is_on) {
+        is_loading = true;
+        percent = loading_progress(report->node) * 100 / MEMBER_LOADED;
+    }
+    put_bool(report, "loading", is_loading);
+    put_int(report, "loaded_percent", percent);
+}
+
+static void
 put_member(struct report *report, const struct member_view *view,
            const char *id)
 {
@@ -299,6 +313,7 @@ put_member(struct report *report, const struct member_view *view,
     put_int(report, "tls_port",
             view->extras != NULL ? view->extras->tls_port : 0);
     put_endpoint(report, view->endpoint);
+    put_loading(report, view);
 }
 
 /* A node without a ring: it owns all slots, and misses nothing. */
@@ -735,7 +750,7 @@ static void
 info_members(struct report *report)
 {
     uint32_t counts[MEMBER_REMOVED + 1] = {0}, joining = 0, i;
-    uint32_t probation = 0, sick = 0;
+    uint32_t probation = 0, sick = 0, loading = 0;
     struct member_view view;
 
     if (report->ring == NULL) {
@@ -747,6 +762,7 @@ info_members(struct report *report)
             if (view.health == MEMBER_REMOVED) continue;
             if (view.facts->phase == MEMBER_JOINING) joining++;
             if (view.facts->is_on_probation) probation++;
+            loading += view.is_loading;
             sick += members_condition(ring_members(report->ring), view.number)
                         .cause != SICK_NONE;
         }
@@ -758,6 +774,7 @@ info_members(struct report *report)
     line(report, "ring_nodes_joining", joining);
     line(report, "ring_nodes_on_probation", probation);
     line(report, "ring_nodes_sick", sick);
+    line(report, "ring_nodes_loading", loading);
 }
 
 static void

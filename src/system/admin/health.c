@@ -50,7 +50,8 @@ by_number(const void *one, const void *other)
     return (a > b) - (a < b);
 }
 
-/* The caller frees the nodes. A node without a number cannot be asked. */
+/* The caller frees the nodes. A node without a number cannot be asked, and a
+ * loading node asks nobody. */
 static struct verdict_input
 read_input(struct datum overview)
 {
@@ -72,7 +73,8 @@ read_input(struct datum overview)
             node.answer = input.status;
         else if (number != 0)
             node.answer = datum_find(datum_node(overview, number), "status");
-        node.is_heard = node.answer.value != NULL || number == 0;
+        node.is_heard = node.answer.value != NULL || number == 0 ||
+                        verdict_is_blind(&input);
         input.nodes[input.count++] = node;
     }
     qsort(input.nodes, input.count, sizeof(*input.nodes), by_number);

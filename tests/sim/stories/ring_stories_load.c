@@ -3,6 +3,7 @@
  */
 #include "sim/stories/story.h"
 
+#include "cluster/member/member.h"
 #include "node/readiness.h"
 
 #include <stdio.h>
@@ -81,6 +82,120 @@ CASE(ring_load, a_load_can_last_for_minutes)
     (void)sim_run_for(sim, 60 * 1000);
     is_equal(sim, 3);
     has_keys(sim, 2, 40, "new");
+    sim_free(sim);
+}
+
+enum { REPLACE_MS = 10 * 1000, REMOVAL_MS = 5 * 1000 };
+
+static struct sim *
+healing_ring(uint32_t nodes, uint64_t seed)
+{
+    struct sim *sim = ring_with_logs(&STRICT, nodes, seed, &QUICK);
+
+    set_keys(sim, 0, 40, "v");
+    sim_set_setting(sim, SETTING_REPLACE_AFTER, "10");
+    return sim;
+}
+
+static struct member_view
+seen_by(struct sim *sim, uint32_t observer, uint32_t number)
+{
+    struct member_view view;
+
+    cr_assert(members_by_number(sim_members(sim, observer), number, &view));
+    return view;
+}
+
+static uint32_t
+number_of(struct sim *sim, uint32_t node)
+{
+    return members_self_number(sim_members(sim, node));
+}
+
+static uint64_t
+suspicions_of(struct sim *sim, uint32_t node)
+{
+    struct member_stats stats;
+
+    members_stats(sim_members(sim, node), &stats);
+    return stats.suspicions;
+}
+
+CASE(ring_load, a_node_may_load_for_longer_than_replace_after)
+{
+    struct sim *sim = healing_ring(4, 408);
+    uint32_t number = number_of(sim, 3);
+    struct member_view view;
+    uint64_t suspicions;
+
+    sim_crash(sim, 3, true);
+    (void)sim_run_for(sim, REPLACE_MS - 2000);
+    sim_start_slowly(sim, 3, 50 * 1000);
+    (void)sim_run_for(sim, 25 * 1000 + 900);
+    view = seen_by(sim, 0, number);
+    cr_assert(view.health == MEMBER_DOWN && view.is_loading);
+    cr_assert(eq(u32, view.loaded_percent, 50));
+    cr_assert(strstr(sim_call(sim, 1, "INFO ring"), "ring_nodes_loading:1"));
+    cr_assert(strstr(sim_call(sim, 1, "KULA.STATUS"), "to finish loading."));
+    suspicions = suspicions_of(sim, 0);
+    (void)sim_run_for(sim, 35 * 1000);
+    is_equal(sim, 4);
+    view = seen_by(sim, 0, number);
+    cr_assert(view.health == MEMBER_UP && !view.is_loading);
+    cr_assert(eq(u64, suspicions_of(sim, 0), suspicions));
+    cr_assert(eq(u64, suspicions_of(sim, 3), 0));
+    sim_free(sim);
+}
+
+CASE(ring_load, a_node_that_crashes_in_every_load_is_removed)
+{
+    struct sim *sim = healing_ring(4, 409);
+    uint32_t number = number_of(sim, 3);
+
+    for (int64_t ms = 0; ms < 4500 + REPLACE_MS + REMOVAL_MS; ms += 4500) {
+        sim_crash(sim, 3, false);
+        (void)sim_run_for(sim, 100);
+        cr_assert(not(seen_by(sim, 0, number).is_loading));
+        sim_start_slowly(sim, 3, 20 * 1000);
+        (void)sim_run_for(sim, 4400);
+    }
+    cr_assert(seen_by(sim, 0, number).health == MEMBER_REMOVED);
+    sim_free(sim);
+}
+
+CASE(ring_load, a_node_whose_load_hangs_is_removed)
+{
+    struct sim *sim = healing_ring(4, 410);
+    uint32_t number = number_of(sim, 3);
+
+    sim_exit(sim, 3);
+    sim_start_slowly(sim, 3, INT64_C(1000) * 3600 * 1000);
+    (void)sim_run_for(sim, REPLACE_MS - 1000);
+    cr_assert(seen_by(sim, 0, number).is_loading);
+    (void)sim_run_for(sim, REMOVAL_MS);
+    cr_assert(seen_by(sim, 0, number).health == MEMBER_REMOVED);
+    sim_free(sim);
+}
+
+/* Node number 1 proposes the removals. */
+CASE(ring_load, a_load_does_not_count_towards_the_absence_of_others)
+{
+    struct sim *sim = healing_ring(5, 411);
+    uint32_t first = 0, victim, number;
+
+    while (number_of(sim, first) != 1)
+        first++;
+    victim = (first + 1) % 5;
+    number = number_of(sim, victim);
+    sim_set_setting(sim, SETTING_REPLACE_AFTER, "30");
+    sim_exit(sim, first);
+    sim_start_slowly(sim, first, 40 * 1000);
+    (void)sim_run_for(sim, 34 * 1000);
+    sim_crash(sim, victim, false);
+    (void)sim_run_for(sim, 25 * 1000);
+    cr_assert(seen_by(sim, first, number).health == MEMBER_DOWN);
+    (void)sim_run_for(sim, 15 * 1000);
+    cr_assert(seen_by(sim, first, number).health == MEMBER_REMOVED);
     sim_free(sim);
 }
 

@@ -103,6 +103,21 @@ expect(struct bed *bed, const char *part)
               bed->report);
 }
 
+CASE(diagnosis, a_loading_node_is_awaited_and_never_removed)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abcde");
+    bed.members[4].is_reachable = false;
+    bed.members[4].is_loading = bed.members[4].is_calling = true;
+    expect(&bed, "keys.\nWait for c4 to finish loading.\n");
+    fail(&bed, 3);
+    expect(&bed,
+           "\nRestart c3, or restore the network. If it is lost for good, "
+           "remove it");
+    cr_assert(strstr(bed.report, "c4") == NULL);
+}
+
 CASE(diagnosis, follows_a_ring_down_to_its_last_node)
 {
     struct bed bed;

@@ -225,3 +225,21 @@ CASE(detector, the_own_heartbeat_is_above_what_others_know)
     cr_expect(self->pulse->heartbeat < known + 100);
     bench_deinit(&bench);
 }
+
+/* The frame advances the heartbeat by the time of the load. */
+CASE(detector, the_heartbeat_goes_on_after_a_frame_that_ends_a_long_load)
+{
+    struct member_view before, after;
+    struct bench bench;
+
+    four(&bench);
+    members_flush(bench.members);
+    bench_restart(&bench);
+    bench.now_ms += 60 * 1000;
+    bench_beat(&bench, &peers[0], 240);
+    cr_assert(bench_view(&bench, 1, &before));
+    live(&bench, 1000, 7);
+    cr_assert(bench_view(&bench, 1, &after));
+    cr_expect(eq(u64, after.heartbeat - before.heartbeat, 1000 / BEAT_MS));
+    bench_deinit(&bench);
+}

@@ -11,6 +11,8 @@
  * @property {string} health
  * @property {string} phase
  * @property {boolean} reachable
+ * @property {boolean} loading It is reading its log.
+ * @property {number} loaded_percent
  * @property {boolean} self
  * @property {number} owns
  * @property {number} keys

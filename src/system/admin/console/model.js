@@ -119,13 +119,24 @@ function activityOf(now, before, ofQuorums) {
 }
 
 /**
+ * A node that is loading has no map, and knows the others from its last run.
+ *
+ * @param {import("./api.js").Status} status
+ */
+function isBlind({nodes}) {
+    return nodes.some(node => node.self && node.loading);
+}
+
+/**
  * @param {import("./api.js").Member} member
  * @param {Overview} overview
  */
-function stateOf(member, {topology}) {
+function stateOf(member, {status, topology}) {
     const row = topology && topology.nodes.find(
         ({number}) => number === member.number);
 
+    if (member.loading) return "loading";
+    if (isBlind(status)) return "unknown";
     if (member.health !== "up") return member.health;
     if (!member.reachable) return "unreachable";
     if (member.phase !== "fresh" && row && row.role !== "member") {
@@ -167,6 +178,8 @@ export function nodesOf(overview, previous) {
 
         return {
             ...member, state, tone: toneOf(state), report,
+            owns: isBlind(overview.status) ? NaN : member.owns,
+            keys: state === "unknown" ? NaN : member.keys,
             activity: report && before && activityOf(report, before, ofQuorums),
         };
     });

@@ -58,7 +58,8 @@ function identity(node, slots) {
     const {report} = node;
 
     return [
-        ["State", badge(node.tone, node.state)],
+        ["State", badge(node.tone,
+            node.loading ? `loading, ${node.loaded_percent}%` : node.state)],
         ["Address", address(node)],
         ["Rack", [node.rack, node.datacenter].filter(Boolean).join(", ")],
         ["Version", node.version],

@@ -111,6 +111,7 @@ export function showNodes(status, nodes) {
         ["Node", "", node => [nodeName(node.number, labelOf(node)),
             html("small", "", address(node))]],
         ["State", "", node => [badge(node.tone, node.state),
+            node.loading ? badge("warn", `${node.loaded_percent}%`) : "",
             isFull(node) ? badge("warn", "full") : ""]],
         ["Rack", "wide", node => [node.rack,
             html("small", "", node.datacenter)]],

@@ -112,7 +112,8 @@ function highlights({slot, owners}, nodes, slots, size) {
  */
 export function drawRing(nodes, ranges, slots, placement) {
     const size = Math.min(16, 2.4 * NODE_RADIUS / nodes.length);
-    const up = nodes.filter(node => node.tone !== "bad").length;
+    const up = nodes.some(node => node.state === "unknown") ? "?"
+        : nodes.filter(node => node.tone !== "bad" && !node.loading).length;
 
     fill(byId("ring"),
         svg("circle", {class: "track", r: NODE_RADIUS}),

@@ -23,6 +23,7 @@
 #include "node/messages/queries.h"
 #include "node/readiness.h"
 #include "node/reports/datacenters.h"
+#include "node/reports/ring_log.h"
 #include "node/reports/vitals.h"
 #include "node/services/autoscale/scaler.h"
 #include "node/services/backup/backup_relay.h"
@@ -114,6 +115,7 @@ static const struct row {
     {TICK(topology_host_tick), UPKEEP},
     {SERVICE(placement_host), UPKEEP},
     {SERVICE(readiness), UPKEEP},
+    {SERVICE(ring_log), UPKEEP},
     /* Storage. */
     {SERVICE(log), WORKER_0},
     {SERVICE(backup_relay), ALWAYS},

@@ -214,7 +214,7 @@ topology_host_explain(const struct ring *ring, const struct layout *layout,
 void
 topology_host_status(struct ring *ring, struct reply *reply)
 {
-    char text[TOPOLOGY_TEXT_BYTES] = "";
+    char text[COPIES_DIVISION_BYTES] = "";
     bool is_auto = false, is_small = false;
 
     if (ring != NULL) {
@@ -223,6 +223,8 @@ topology_host_status(struct ring *ring, struct reply *reply)
         is_small =
             small_node_is(ring->members, members_self_number(ring->members));
         topology_host_explain(ring, members_layout(ring->members), text);
+        copies_add_division(members_layout(ring->members),
+                            topology_load(ring->topology), text, sizeof(text));
         lock_drop(&ring->lock);
     }
     control_put_text(reply, "replicas_mode", is_auto ? "auto" : "fixed");

@@ -144,12 +144,6 @@ has_witness(const struct members *members, const struct member *target)
 static void
 declare_down(struct members *members, struct member *member)
 {
-    char hex[NODE_ID_HEX];
-
-    node_id_hex(&member->id, hex);
-    members_log(members, "members: node %u (%s at %s:%u) is DOWN",
-                member->number, hex, member->facts.host,
-                member->facts.bus_port);
     set_down(members, member, true);
     members->stats.downs++;
     rumour_set(members, &member->news_spread, rumour_count(members));

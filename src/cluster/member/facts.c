@@ -312,12 +312,6 @@ take_over(struct members *members, struct member *member,
                     member->facts.host, member->facts.bus_port,
                     record->facts.host, record->facts.bus_port);
     }
-    if (member->facts.is_on_probation != record->facts.is_on_probation)
-        members_log(members, "members: node %u (%s:%u) is %s", record->number,
-                    record->facts.host, record->facts.bus_port,
-                    record->facts.is_on_probation
-                        ? "on probation and will not act as a primary"
-                        : "no longer on probation");
     facts_deinit(&member->facts);
     member->facts = record->facts;
     record->facts.tokens = NULL;

@@ -365,23 +365,52 @@ copies_explain(enum copies_reason reason)
     return texts[reason];
 }
 
-void
-copies_add_losses(const struct layout *layout, const struct copies_load *load,
-                  char *text, size_t size)
+static void
+add_clause(char *text, size_t size, const char *clause)
+{
+    size_t used = strlen(text);
+
+    (void)snprintf(text + used, size - used, "%s%s", used > 0 ? "; " : "",
+                   clause);
+}
+
+static void
+add_losses(const struct copies_load *load, char *text, size_t size)
 {
     static const char *const losses[] = {
         "MSET is not atomic without multi-key-isolation yes",
         "pipelines can reorder without pipeline-order strict",
         "a cut-off zone can be stale without quorum-mode strict"};
 
-    if (!layout->replicas.is_auto || !copies_are_divided(layout)) return;
-    for (size_t i = 0; i < ARRAY_LEN(losses); i++) {
-        size_t used = strlen(text);
+    for (size_t i = 0; i < ARRAY_LEN(losses); i++)
+        if (load->losses >> i & 1) add_clause(text, size, losses[i]);
+}
 
-        if (load->losses >> i & 1)
-            (void)snprintf(text + used, size - used, "%s%s",
-                           used > 0 ? "; " : "", losses[i]);
-    }
+void
+copies_add_losses(const struct layout *layout, const struct copies_load *load,
+                  char *text, size_t size)
+{
+    if (layout->replicas.is_auto && copies_are_divided(layout))
+        add_losses(load, text, size);
+}
+
+/* Any other number of copies is not the default, and so is a decision. */
+void
+copies_add_division(const struct layout *layout, const struct copies_load *load,
+                    char *text, size_t size)
+{
+    bool has_advice = text[0] != '\0';
+
+    if (!copies_are_divided(layout) || layout->replicas.is_auto ||
+        layout->replicas.dc_count > 0 ||
+        layout->replicas.count != RING_AUTO_COPIES || load->losses == 0)
+        return;
+    add_clause(text, size, "the keys are divided among the nodes");
+    add_losses(load, text, size);
+    if (!has_advice && count_owners(layout) <= RING_OWNERS_MAX)
+        add_clause(text, size,
+                   "'kula-ctl replicas auto' keeps every key on every node "
+                   "instead, if memory and racks allow");
 }
 
 /* ---- the pace ---- */

@@ -78,6 +78,12 @@ bool copies_are_divided(const struct layout *layout);
  * settings that restore it. */
 void copies_add_losses(const struct layout *layout,
                        const struct copies_load *load, char *text, size_t size);
+/* If the ring has outgrown its fixed three copies, append what is weaker and
+ * the remedies. COPIES_DIVISION_BYTES are enough, also after another note. */
+enum { COPIES_DIVISION_BYTES = 512 };
+void copies_add_division(const struct layout *layout,
+                         const struct copies_load *load, char *text,
+                         size_t size);
 
 /* When to act on a choice. All zero is the initial state. */
 struct copies_pace {

@@ -91,7 +91,7 @@ redial(struct worker *worker, struct bus_dial *dial,
     if (link->open_ms == 0)
         dial_fault_note_link(&dial->fault, link, now_ms);
     else
-        dial->fault.cause = DIAL_FINE;
+        dial->fault = (struct dial_fault){.has_worked = true};
     bus_dial_later(worker, dial,
                    link->open_ms > 0 &&
                        now_ms - link->open_ms > BUS_BACKOFF_MAX_MS);
@@ -186,7 +186,9 @@ on_refused(struct worker *worker, struct bus_link *link)
         if (base->is_caller) note_own_seed(worker, link);
         return;
     }
-    ring_log_refusal(worker->node->ring, link);
+    /* A partition times out every handshake. mistakes.c reports that once. */
+    if (base->refusal != LINK_REFUSED_TIME)
+        ring_log_refusal(worker->node->ring, link);
     atomic_fetch_add(&worker->node->ring->failures.refusals, 1);
     /* whoever has not proved itself may say what it likes */
     if (base->refusal == LINK_REFUSED_TWIN && base->was_refused_by_peer &&

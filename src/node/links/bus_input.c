@@ -14,6 +14,7 @@
 #include "node/links/features.h"
 #include "node/links/loading.h"
 #include "node/messages/letters.h"
+#include "node/reports/ring_log.h"
 #include "node/sets_host.h"
 #include "node/sickness_host.h"
 #include "node/stop.h"
@@ -43,7 +44,7 @@ take_seed(struct worker *worker, struct bus_link *link)
     struct bus_peer *peer = bus_find(worker->bus, &link->link.peer);
     struct bus_link *other;
 
-    seed->dial.fault.cause = DIAL_FINE;
+    seed->dial.fault = (struct dial_fault){.has_worked = true};
     seed->is_known = true;
     seed->id = link->link.peer;
     if (peer == NULL) return true; /* until the members know it */
@@ -141,6 +142,9 @@ on_frame(void *self, struct link *base, const struct frame *frame)
         return;
     }
     if (UNLIKELY(frame->type == FRAME_CLOSING || frame->type == FRAME_CLOSED)) {
+        if (frame->type == FRAME_CLOSING)
+            ring_log_note_shutdown(worker->node, link->number,
+                                   &base->peer_life);
         stop_frame(worker, link, frame->type);
         return;
     }

@@ -27,7 +27,7 @@ dial_fault_note(struct dial_fault *fault, enum dial_cause cause,
 
 /* DIAL_FINE if the attempt shows nothing wrong with the address. */
 static enum dial_cause
-cause_of(const struct bus_link *link)
+cause_of(const struct bus_link *link, bool has_worked)
 {
     switch (link->link.refusal) {
     case LINK_REFUSED_NONE: break;
@@ -35,8 +35,8 @@ cause_of(const struct bus_link *link)
     case LINK_REFUSED_SECRET: return DIAL_SECRET;
     case LINK_REFUSED_RING: return DIAL_RING_NAME;
     case LINK_REFUSED_ID: return DIAL_OTHER_NODE;
-    case LINK_REFUSED_FORMAT:
-    case LINK_REFUSED_TIME: return DIAL_NOT_BUS;
+    case LINK_REFUSED_FORMAT: return DIAL_NOT_BUS;
+    case LINK_REFUSED_TIME: return has_worked ? DIAL_SILENT : DIAL_NOT_BUS;
     case LINK_REFUSED_VERSION:
     case LINK_REFUSED_TWIN:
     case LINK_REFUSED_YIELDS:
@@ -52,7 +52,7 @@ void
 dial_fault_note_link(struct dial_fault *fault, const struct bus_link *link,
                      int64_t now_ms)
 {
-    enum dial_cause cause = cause_of(link);
+    enum dial_cause cause = cause_of(link, fault->has_worked);
 
     if (cause != DIAL_FINE)
         dial_fault_note(fault, cause, link->link.reason, now_ms);

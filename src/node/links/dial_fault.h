@@ -11,8 +11,9 @@ enum dial_cause {
     DIAL_NO_NAME,   /* the lookup failed or hangs */
     DIAL_NO_ANSWER, /* no TCP connection: time-out, or no route */
     DIAL_NO_LISTENER,
-    DIAL_TLS, /* from here on, something listens at the address */
+    DIAL_TLS,     /* from here on, something listens at the address */
     DIAL_CLOSED,  /* by the other side, during the handshake */
+    DIAL_SILENT,  /* although it has answered before */
     DIAL_NOT_BUS, /* silence, or another protocol */
     DIAL_SECRET,
     DIAL_RING_NAME,
@@ -23,6 +24,7 @@ enum dial_cause {
 struct dial_fault {
     enum dial_cause cause; /* of the last attempt */
     int64_t since_ms;      /* the first of the attempts that have all failed */
+    bool has_worked;       /* some attempt has ended in an open link */
     char detail[LINK_REASON_MAX + 1];
 };
 

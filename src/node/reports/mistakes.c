@@ -153,10 +153,14 @@ static const struct {
                   "Both nodes need the same tls-cluster, and valid "
                   "certificates from a CA that the other one trusts.",
                   true, true},
-    [DIAL_CLOSED] = {"it closes the connection",
-                     "Unless it is loading its data, check that this is its "
-                     "bus port, and that both nodes have the same tls-cluster "
-                     "and ring-secret.",
+    [DIAL_CLOSED] =
+        {"it closes the connection",
+         "If that node is up and has loaded its data, check that this is its "
+         "bus port, and that both nodes have the same tls-cluster "
+         "and ring-secret.",
+         false, false},
+    [DIAL_SILENT] = {"it no longer answers",
+                     "That node is frozen, or the network drops its packets.",
                      false, false},
     [DIAL_NOT_BUS] = {"it does not answer as a bus port",
                       "Unless that node is frozen, the port is wrong: the bus "

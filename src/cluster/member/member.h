@@ -178,6 +178,8 @@ struct members;
 
 /* What was saved is as it was written. */
 bool members_saved_is_whole(struct bytes bytes);
+/* Return true if it is whole, and lists another member that is not REMOVED. */
+bool members_saved_has_peers(struct bytes bytes);
 
 struct members *members_new(const struct member_config *config,
                             const struct member_effects *effects,

@@ -199,6 +199,43 @@ members_saved_is_whole(struct bytes bytes)
     return hash_plain(bytes_of(bytes.data, bytes.size - 8)) == wire_u64(&tail);
 }
 
+static void
+ignore_line(void *self, const char *line)
+{
+    (void)self;
+    (void)line;
+}
+
+/* The table is never ticked, so it neither sends nor saves. */
+bool
+members_saved_has_peers(struct bytes bytes)
+{
+    static const struct member_effects effects = {.log = ignore_line};
+    struct member_config *config;
+    struct wire_reader reader = wire_reader(bytes);
+    struct members *members;
+    struct node_id self;
+    bool has_peers = false;
+
+    (void)wire_u32(&reader);
+    (void)wire_u8(&reader);
+    self = wire_node_id(&reader);
+    if (!members_saved_is_whole(bytes) || node_id_is_zero(&self)) return false;
+    config = mem_must_zero(sizeof(*config));
+    config->self = self;
+    config->slot_count = SLOT_COUNT;
+    config->replicas.count = config->vnodes = 1;
+    config->node_timeout_ms = 1;
+    config->saved = bytes;
+    members = members_new(config, &effects, 0, 0);
+    for (uint32_t i = 0; i < members->count; i++)
+        has_peers |=
+            members->rows[i] != members->self && rows_is_live(members->rows[i]);
+    members_free(members);
+    mem_free(config);
+    return has_peers;
+}
+
 bool
 saved_read(struct members *members, struct bytes bytes)
 {

@@ -6,8 +6,10 @@
 #include "config/min_replicas.h"
 #include "config/renames.h"
 #include "redis/command/command.h"
+#include "system/os/disk/small_file.h"
 #include "system/os/net/socket.h"
 #include "system/server/acl_file.h"
+#include "system/server/ring_setup.h"
 #include "system/server/secret.h"
 #include "system/server/seeds.h"
 #include "system/server/tls_setup.h"
@@ -17,6 +19,7 @@
 #include <libgen.h>
 #include <limits.h>
 #include <netdb.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -249,6 +252,45 @@ check_bus(struct preflight *check)
     buf_deinit(&secret);
 }
 
+static bool
+was_member(const struct preflight *check)
+{
+    char why[SMALL_FILE_WHY];
+    struct buf saved = {0};
+    bool was =
+        check->dir_fd >= 0 &&
+        small_file_load(check->dir_fd, ring_setup_file_name(NODE_FILE_MEMBERS),
+                        RING_SETUP_MEMBERS_MAX, &saved, why) == ERR_OK &&
+        members_saved_has_peers(buf_bytes(&saved));
+
+    buf_deinit(&saved);
+    return was;
+}
+
+/* Without a bus, a node serves alone. If it belongs to a ring, its clients
+ * would get other data than the ring's, and the same locks. */
+static void
+check_alone(struct preflight *check)
+{
+    const char *need =
+        !is_empty(check, SETTING_RING_SEEDS) ? "it has ring-seeds"
+        : settings_int(check->settings, SETTING_BOOTSTRAP_EXPECT) > 1
+            ? "it has bootstrap-expect"
+        : was_member(check) ? "its data directory is that of a ring's member"
+                            : NULL;
+    char cause[256];
+
+    if (need == NULL) return;
+    (void)snprintf(cause, sizeof(cause),
+                   "this node needs a bus, because %s, but %s; set bus-port to "
+                   "a free port",
+                   need,
+                   settings_main_port(check->settings) == 0
+                       ? "there is no client port to derive one from"
+                       : "its client port plus 10000 exceeds 65535");
+    report(check, SETTING_BUS_PORT, cause);
+}
+
 /* A name that does not resolve here is not judged. */
 static bool
 has_remote_seed(const struct settings *settings)
@@ -424,7 +466,10 @@ check_config(const struct settings *settings, struct buf *problems)
     if (settings_main_port(settings) != 0 && is_empty(&check, SETTING_BIND))
         report(&check, SETTING_BIND,
                "give at least one address, or set port 0");
-    if (has_bus(settings)) check_bus(&check);
+    if (has_bus(settings))
+        check_bus(&check);
+    else
+        check_alone(&check);
     check_min_replicas(&check);
     check_extra_port(&check, SETTING_CLUSTER_CLIENT_PORT);
     check_extra_port(&check, SETTING_CLUSTER_REPLICA_PORT);

@@ -441,6 +441,22 @@ can_never_fit(const struct store *store, uint64_t max_bytes, size_t bytes)
            !(is_data_minor(store) && bytes < max_bytes / OVERSHOOT_SHARE);
 }
 
+/* Free memory that holds no key. Return false if none would help. */
+static bool
+release_unused(struct store *store, const struct room *room)
+{
+    if (store->pool.garbage_count > 0) {
+        (void)tree_sweep(&store->pool, SWEEP_NODES);
+    } else if (room->can_purge) {
+        heap_purge(store->heap);
+    } else if (room->must_trim) {
+        heap_trim(store->heap, UINT32_MAX);
+    } else {
+        return false;
+    }
+    return true;
+}
+
 static NOINLINE int
 find_room(struct store *store, uint64_t max_bytes, size_t bytes,
           int64_t wall_ms)
@@ -468,18 +484,7 @@ find_room(struct store *store, uint64_t max_bytes, size_t bytes,
             used_bytes(store) < step_end) {
             return ERR_OK; /* on the way down */
         }
-        if (store->pool.garbage_count > 0) {
-            (void)tree_sweep(&store->pool, SWEEP_NODES);
-            continue;
-        }
-        if (room.can_purge) {
-            heap_purge(store->heap);
-            continue;
-        }
-        if (room.must_trim) {
-            heap_trim(store->heap, UINT32_MAX);
-            continue;
-        }
+        if (release_unused(store, &room)) continue;
         if (store_reclaim(store)) {
             if (fits_after_flush(store, &room, max_bytes, bytes)) return ERR_OK;
             continue;
@@ -640,25 +645,17 @@ store_tier_room(struct store *store, int64_t wall_ms)
     /* The collections that are logged here are no part of a write's step, which
      * would take the sets' lock after the evictor's. */
     lock_order.is_writing = false;
-    while (!look_at_room(store, max_bytes, 0).is_enough) {
-        if (store->pool.garbage_count > 0) {
-            (void)tree_sweep(&store->pool, SWEEP_NODES);
-            continue;
-        }
-        search.enough = search.bytes + BATCH_BYTES;
-        if (look_at_room(store, max_bytes, 0).can_purge) {
-            heap_purge(store->heap);
-            continue;
-        }
-        if (store_reclaim(store)) {
-            struct room room = look_at_room(store, max_bytes, 0);
+    for (;;) {
+        struct room room = look_at_room(store, max_bytes, 0);
 
+        if (room.is_enough) break;
+        if (release_unused(store, &room)) continue;
+        if (store_reclaim(store)) {
             if (fits_after_flush(store, &room, max_bytes, 0)) break;
             continue;
         }
-        if (!look_at_room(store, max_bytes, 0).has_slabs &&
-            defragment(store, &steps))
-            continue;
+        if (!room.has_slabs && defragment(store, &steps)) continue;
+        search.enough = search.bytes + BATCH_BYTES;
         if (!send_batch(store, &search, EVICT_BATCH_MOST)) break;
     }
     /* a recovery has no tick that would return them */

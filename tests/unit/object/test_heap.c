@@ -2,6 +2,7 @@
 #include "base/rng.h"
 #include "storage/object/heap.h"
 #include "support/case.h"
+#include "support/mappings.h"
 #include "support/scaled.h"
 
 #include <stdio.h>
@@ -154,37 +155,24 @@ CASE(heap, what_the_heap_does_not_count_any_more_is_not_resident)
     mem_free(cells);
 }
 
-static uint32_t
-mapping_count(void)
-{
-    FILE *file = fopen("/proc/self/maps", "r");
-    uint32_t count = 0;
-
-    cr_assert(file != NULL);
-    for (int c; (c = fgetc(file)) != EOF;)
-        count += c == '\n';
-    (void)fclose(file);
-    return count;
-}
-
 CASE(heap, mappings_do_not_grow_with_chunks_or_trimmed_slabs)
 {
     enum { CHUNKS = 128, CHUNK_CELLS = 4 * 32, COUNT = CHUNKS * CHUNK_CELLS };
     struct heap *heap = heap_new(true);
     char **cells = mem_must(COUNT * sizeof(*cells));
-    uint32_t before = mapping_count();
+    uint32_t before = mappings_count();
     uint64_t live = mem_live_bytes();
 
     for (uint32_t i = 0; i < COUNT; i++)
         cells[i] = heap_take(heap, HEAP_CELL_MAX, 1);
-    cr_expect(lt(u32, mapping_count() - before, CHUNKS / 4));
+    cr_expect(lt(u32, mappings_count() - before, CHUNKS / 4));
     /* Of three chunks, one stays full, one loses half, and one goes. */
     for (uint32_t i = 0; i < COUNT; i++) {
         if (i % CHUNK_CELLS < i / CHUNK_CELLS % 3 * CHUNK_CELLS / 2)
             heap_give(heap, cells[i], HEAP_CELL_MAX);
     }
     heap_trim(heap, UINT32_MAX);
-    cr_expect(lt(u32, mapping_count() - before, CHUNKS / 4));
+    cr_expect(lt(u32, mappings_count() - before, CHUNKS / 4));
     cr_expect(heap_ok(heap, 0));
     cr_expect(
         lt(u64, mem_live_bytes() - live,

@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "support/case.h"
+#include "support/mappings.h"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -30,6 +31,23 @@ CASE(file_memory, it_grows_in_one_piece_up_to_its_end)
     cr_expect(file_memory_is_out(memory, first + PART + 10, 4, &offset) ==
               false);
     cr_expect(eq(u64, offset, PART + 10));
+    file_memory_free(memory);
+    (void)close(fd);
+}
+
+CASE(file_memory, its_parts_share_one_mapping)
+{
+    enum { PARTS = 64 };
+    int fd = open("/tmp", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct file_memory *memory = file_memory_new(fd, (uint64_t)PARTS * PART);
+    uint32_t before = mappings_count();
+
+    cr_assert(memory != NULL);
+    for (size_t i = 0; i < PARTS; i++) {
+        cr_assert(file_memory_grow(memory, PART));
+        file_memory_first(memory)[i * PART] = 1;
+    }
+    cr_expect(lt(u32, mappings_count(), before + PARTS / 2));
     file_memory_free(memory);
     (void)close(fd);
 }

@@ -169,7 +169,10 @@ class Terminal:
         if REPORT.match(command):
             with contextlib.suppress(AssertionError):
                 return wait_for(attempt, errors=Mismatch)
-        return attempt()
+        attempt()
+        # On a busy machine, the script returns before the ring has settled.
+        if command.startswith("utils/start"):
+            self.check("$", f"kula-ctl status --wait={TIMEOUT}", "")
 
     def follow(self, text, varies=()):
         """`varies` has patterns for further parts of the output to ignore."""

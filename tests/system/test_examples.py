@@ -13,16 +13,13 @@ from test_docs import DOCS, Addresses, remove_with_daemons
 
 PAGES = {path.name: path.read_text() for path in (
     DOCS / "first-ring.md", *sorted(DOCS.glob("reference/*.md")))}
-START = """```console
-$ utils/start
-$ kula-ctl status --wait --nodes 3
-```"""
 # Output that depends on chance, besides times and sizes.
 VARIES = {
     "autoscaling.md": ["no change is needed"],
     "commands.md": ["primary|owner"],
     "connecting.md": ['"6379"'],
-    "latency.md": [r"127.0.0.1:\d{5}", r"on \d'"],
+    "latency.md": [r"127.0.0.1:\d{5}", r"on \d'", "No key stands out.",
+                   "No clients.", "^None."],
     "server-view.md": [r"fd=\d+"]}
 # By default, a page with its own servers waits for --full.
 MARKS = {"first-ring.md": [pytest.mark.ci], "consistency.md": [pytest.mark.ci],
@@ -57,7 +54,7 @@ def started(tmp_path_factory):
     """The ring of utils/start. A page must undo its changes of settings."""
     folder = tmp_path_factory.mktemp("clone")
     with open_terminal(folder, Addresses(3)) as shared:
-        shared.follow(START)
+        shared.check("$", "utils/start", "")
         yield shared
 
 

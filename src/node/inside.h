@@ -124,6 +124,10 @@ struct upkeep_log {
     bool is_stuck;          /* that did not help */
     uint32_t in_vain;       /* ticks or segments without progress */
     uint64_t was_live;      /* at the last tick */
+    uint64_t peer_capacity; /* see peer_disks.h */
+    int64_t peer_capacity_due_ms;
+    bool is_crowded;  /* other files leave it less space than other owners */
+    bool lacks_space; /* and that is about to run out */
 };
 
 struct node {

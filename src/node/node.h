@@ -120,10 +120,6 @@ void worker_turn_end(struct worker *worker);
 
 /* ---- the commit log: log/log.h ---- */
 
-/* How large the log's segments are to be (small ones for a small disk), and the
- * whole log before writers wait for its cleaning. */
-void node_size_log(const struct settings *settings, struct log_config *config);
-
 /* The log of the last life is about to be read: the store takes the hash key
  * and the number that this node had; until the end clients hear LOADING, and
  * this node has no links to others. Before the loops run. */

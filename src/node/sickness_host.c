@@ -12,6 +12,7 @@
 #include "cluster/topology/small_node.h"
 #include "cluster/topology/topology.h"
 #include "node/inside.h"
+#include "node/storage/disk_limit.h"
 #include "storage/log/log.h"
 
 enum {
@@ -223,6 +224,8 @@ end_reading(struct worker *worker)
     }
     host->verdict = sickness_step(&host->sickness, reading);
     if (!cmd_has_level(env->shared, FEATURE_LEVEL_5)) return;
+    host->verdict.report.capacity_bytes =
+        disk_limit_reported_capacity(env->shared);
     members_set_report(members, &host->verdict.report);
     for (uint32_t i = 0; host->verdict.is_suspect && i < SICKNESS_WITNESSES;
          i++) {
@@ -277,6 +280,8 @@ sickness_host_tick(struct worker *worker)
         begin_reading(ring);
     }
     if (2 * host->fit_peers > host->peers) cause = host->verdict.cause;
+    if (worker->node->log_upkeep.lacks_space && host->fit_peers > 0)
+        cause = SICK_SPACE;
     if (is_stalled && host->fit_peers > 0) cause = SICK_DISK;
     members_set_sickness(ring->members, cause);
     ring_leave(worker);

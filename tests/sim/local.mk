@@ -260,6 +260,15 @@ tests_sim_ordered_stories_SOURCES = tests/sim/stories/ordered_stories.c \
 tests_sim_ordered_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_ordered_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
 
+# One node that is slow or short of space.
+trouble_world_sources = tests/sim/trouble_world.c tests/sim/meters.c
+check_PROGRAMS += tests/sim/trouble_stories
+unsanitized_programs += tests/sim/trouble_stories
+tests_sim_trouble_stories_SOURCES = tests/sim/stories/trouble_stories_disk.c \
+	tests/sim/stories/story.c $(trouble_world_sources)
+tests_sim_trouble_stories_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_trouble_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
+
 # The order of messages and events.
 check_PROGRAMS += tests/sim/message_swarm tests/sim/message_stories
 unsanitized_programs += tests/sim/message_stories

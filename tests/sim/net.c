@@ -632,9 +632,15 @@ sim_cut(struct sim *sim, uint32_t from, uint32_t to, bool cut)
 }
 
 void
+sim_limit(struct sim *sim, uint32_t from, uint32_t to, int64_t bytes_per_ms)
+{
+    sim->net->bytes_per_ms[from][to] = bytes_per_ms;
+}
+
+void
 sim_throttle(struct sim *sim, uint32_t from, uint32_t to)
 {
-    sim->net->bytes_per_ms[from][to] = SLOW_BYTES_PER_MS;
+    sim_limit(sim, from, to, SLOW_BYTES_PER_MS);
 }
 
 bool

@@ -207,7 +207,10 @@ void sim_slow(struct sim *sim, uint32_t from, uint32_t to, int64_t delay_ms);
  * connections, as lost packets do. The node's other workers overtake it. */
 void sim_stall_worker(struct sim *sim, uint32_t node, uint32_t worker,
                       int64_t until_ms);
-/* Limit what one node sends to another to 50 KB/s. */
+/* Limit what one node sends to another, on each connection. */
+void sim_limit(struct sim *sim, uint32_t from, uint32_t to,
+               int64_t bytes_per_ms);
+/* The same, to 50 KB/s. */
 void sim_throttle(struct sim *sim, uint32_t from, uint32_t to);
 bool sim_is_throttled(const struct sim *sim, uint32_t from, uint32_t to);
 /* Give all links full bandwidth. */

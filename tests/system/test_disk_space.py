@@ -14,7 +14,7 @@ from admin_port import AdminPort
 from harness import wait_for
 from production_ring import production_ring
 from small_disk import MIB, small_disks, status_text
-from test_sick import primary_first
+from test_sick import leads, primary_first
 from values import size_of, value_of, write_commands
 
 CACHE = ("--maxmemory-policy", "allkeys-lru")
@@ -221,10 +221,73 @@ def test_status_warns_of_a_tier_beyond_its_disk(make_node):
         wait_for(lambda: "smaller than disk-max-bytes" in status_text(node))
 
 
+def leave_free(node, size):
+    """Make another program's file leave at most so many bytes of the disk."""
+    disk = os.statvfs(node.dir)
+    taken = disk.f_bavail * disk.f_frsize - size
+    with open(node.dir / "other", "ab") as file:
+        if taken > 0:
+            os.posix_fallocate(file.fileno(), file.tell(), taken)
+
+
+@pytest.mark.parametrize("limit, other_mib", [
+    pytest.param("100mb", 20, marks=pytest.mark.ci),
+    pytest.param("100gb", 0, marks=pytest.mark.full)])
+def test_a_tier_fits_its_disk(make_node, limit, other_mib):
+    node = make_node("--disk-max-bytes", limit, "--maxmemory", "32mb", *CACHE)
+    with small_disks([node], 100):
+        leave_free(node, (100 - other_mib) * MIB)
+        client, value = node.start().client(), os.urandom(20_000)
+        for batch in range(200):
+            client.mset({f"{batch}:{n}": value for n in range(50)})
+        assert 1500 < client.dbsize() < 5000
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("kind", ["SET", "HSET"])
+def test_a_crowded_tier_hands_over_and_evicts_nothing(make_ring, kind):
+    ring = make_ring(3, "--disk-max-bytes", "200mb", "--maxmemory", "40mb",
+                     "--appendonly", "yes", *CACHE)
+    with small_disks(ring, 200):
+        crowded, other, _ = primary_first(ring.start())
+        client, count = other.client(), 0
+
+        def write(keys):
+            nonlocal count
+            pipeline = client.pipeline(transaction=False)
+            for count in range(count + 1, count + 1 + keys):
+                field = ["field"] if kind == "HSET" else []
+                pipeline.execute_command(kind, count, *field, os.urandom(9000))
+            pipeline.execute()
+
+        def crowd():
+            disk = os.statvfs(crowded.dir)
+            leave_free(crowded, disk.f_bavail * disk.f_frsize - MIB)
+            write(5)
+            time.sleep(0.1)  # the node measures its disk every two seconds
+            return "is short of disk space" in crowded.log()
+
+        for _ in range(60):
+            write(100)
+        leave_free(crowded, 60 * MIB)
+        wait_for(crowd)
+        assert "is short of disk space" in status_text(crowded)
+        wait_for(lambda: not leads(crowded))
+        leave_free(crowded, 0)
+        for _ in range(50):
+            write(100)
+        wait_for(lambda: "refuses writes" in crowded.log())
+        assert client.dbsize() == count
+        (crowded.dir / "other").unlink()
+        wait_for(lambda: other.ctl("status").returncode == 0)
+        assert client.dbsize() == count
+
+
 @pytest.mark.ci
 def test_a_missing_spare_segment_is_only_a_warning(make_node):
     node = make_node("--appendonly", "yes", "--disk-max-bytes", "2gb")
-    with small_disks([node], 136):
+    with small_disks([node], 256):
+        leave_free(node, 17 * MIB)
         node.start()
         wait_for(lambda: "log's next segment" in status_text(node))
         assert node.call("SET", "key", 1)

@@ -36,6 +36,7 @@ condition_put(const struct members *members, struct buf *out)
     wire_put_u8(out, (uint8_t)own->report.paused_percent);
     wire_put_u32(out, own->report.quota_cores);
     wire_put_u32(out, own->report.trip_ms);
+    wire_put_varint(out, own->report.capacity_bytes);
     codec_section_end(out, place);
 }
 
@@ -53,6 +54,8 @@ condition_take(struct members *members, const struct node_id *from,
     condition.report.paused_percent = wire_u8(&reader);
     condition.report.quota_cores = wire_u32(&reader);
     condition.report.trip_ms = wire_u32(&reader);
+    if (!wire_is_done(&reader))
+        condition.report.capacity_bytes = wire_varint(&reader);
     if (reader.is_bad) return false;
     if (member != NULL) member->condition = condition;
     return true;

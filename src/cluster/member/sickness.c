@@ -171,6 +171,7 @@ sickness_text(enum sickness_cause cause)
         [SICK_DELAY] = "has a slow network",
         [SICK_LOSS] = "is losing packets",
         [SICK_DISK] = "has a stalled disk",
+        [SICK_SPACE] = "is short of disk space",
     };
 
     return texts[cause];

@@ -19,6 +19,7 @@ enum sickness_cause {
     SICK_DELAY,
     SICK_LOSS,
     SICK_DISK,
+    SICK_SPACE,
     SICK_CAUSES,
 };
 
@@ -27,6 +28,7 @@ struct sickness_report {
     uint32_t paused_percent;
     uint32_t quota_cores; /* rounded up; 0: no quota */
     uint32_t trip_ms;     /* a slow round trip on its best link; 0: unknown */
+    uint64_t capacity_bytes; /* of its commit log; 0 from release 0.7 */
 };
 
 /* One second's probes of one witness. Zeroed memory means none. */
@@ -57,7 +59,7 @@ struct sickness {
 };
 
 struct sickness_verdict {
-    enum sickness_cause cause; /* never SICK_DISK, which needs no comparison */
+    enum sickness_cause cause; /* never one of the disk */
     bool is_suspect;           /* more probes and recent reports are wanted */
     struct sickness_report report;
 };

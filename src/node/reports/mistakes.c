@@ -647,8 +647,7 @@ static void
 check_space(struct mistakes *all)
 {
     const struct node *node = all->worker->node;
-    const char *warning =
-        disk_limit_warning(&node->shared, vitals_free_bytes(node));
+    const char *warning = disk_limit_warning(node, vitals_free_bytes(node));
     const char *why = cmd_refuses_writes(all->worker->env);
     int64_t now_ms = all->worker->env->now_ms;
 

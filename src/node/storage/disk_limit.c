@@ -19,12 +19,19 @@
  *
  * Without disk-max-bytes, a cache's limit is its log plus the free space. The
  * log holds most values plain, so it can fill the disk before memory is full.
+ * That is also the limit of a tier whose disk has less than disk-max-bytes.
+ *
+ * Eviction removes a key from all copies. So a node does not evict for other
+ * files on its disk while a quorum of other owners has space (peer_disks.h).
+ * It makes up for a small difference by compacting more. With a larger one it
+ * is "crowded": it delays no other node, and hands over before it is full.
  */
 #include "node/storage/disk_limit.h"
 
 #include "cluster/replication/host/sets.h"
 #include "node/evict.h"
 #include "node/inside.h"
+#include "node/storage/peer_disks.h"
 #include "redis/command/server/info/info.h"
 #include "redis/command/server/save.h"
 #include "redis/command/server/save_rules.h"
@@ -45,6 +52,10 @@ enum {
     UNSYNCED_SHARE = 8,       /* of maxmemory */
     WAIT_TICKS_MOST = 100,    /* for compaction, without a tier */
     UNSYNCED_MIN = 8 * 1024 * 1024,
+    /* With this part less space than it needs, compaction writes eight bytes
+     * for each new one, instead of four. */
+    CROWDED_SHARE = 10,
+    PEER_CAPACITY_MS = 1000,
 };
 
 static uint64_t
@@ -54,9 +65,9 @@ most_bytes(const struct settings *settings)
 }
 
 static uint32_t
-segment_bytes(const struct settings *settings)
+segment_bytes(uint64_t most)
 {
-    uint64_t most = most_bytes(settings), bytes = most / SEGMENTS_LEAST;
+    uint64_t bytes = most / SEGMENTS_LEAST;
 
     if (most == 0 || bytes > LOG_SEGMENT_BYTES) return LOG_SEGMENT_BYTES;
     if (bytes < SEGMENT_LEAST) bytes = SEGMENT_LEAST;
@@ -82,7 +93,16 @@ marks_of(uint64_t segment_size, uint64_t most)
 uint64_t
 disk_limit_capacity(const struct settings *settings)
 {
-    return marks_of(segment_bytes(settings), most_bytes(settings)).lives;
+    uint64_t most = most_bytes(settings);
+
+    return marks_of(segment_bytes(most), most).lives;
+}
+
+/* Return the lesser of a tier's limit and `disk`, which is 0 if unknown. */
+static uint64_t
+tier_bytes(const struct settings *settings, uint64_t disk)
+{
+    return min_u64(most_bytes(settings), disk > 0 ? disk : UINT64_MAX);
 }
 
 /* Return maxmemory if keys are evicted for the file system, or else 0. */
@@ -120,20 +140,63 @@ disk_limit_log_capacity(const struct cmd_shared *shared)
     return marks_of(log_segment_size(log), most).lives;
 }
 
-/* Return the live bytes above which keys are evicted for the file system, or 0
- * if none are. Other files cannot shrink a cache below maxmemory. */
+/* Return the live bytes that fit if the log has `disk`. A tier does not evict
+ * for a snapshot until that keeps segments which the log has given up. */
 static uint64_t
-cache_capacity(const struct cmd_shared *shared)
+capacity_with(const struct cmd_shared *shared, const struct log *log,
+              uint64_t disk)
 {
-    uint64_t memory = cache_memory(shared);
-    uint64_t capacity = disk_limit_log_capacity(shared);
+    if (most_bytes(shared->settings) > 0) {
+        disk = tier_bytes(shared->settings, disk);
+    } else {
+        disk = usable_bytes(shared, log, disk, log_snapshot_space(log).shared);
+    }
+    return marks_of(log_segment_size(log), disk).lives;
+}
 
-    return capacity > 0 && memory > 0 ? max_u64(capacity, memory) : 0;
+uint64_t
+disk_limit_reported_capacity(const struct cmd_shared *shared)
+{
+    const struct log *log = atomic_load(&shared->log);
+
+    if (log == NULL || shared->log_facts.is_on_demand ||
+        (log_disk_bytes(log) == 0 && most_bytes(shared->settings) == 0))
+        return PEER_DISKS_UNLIMITED;
+    return capacity_with(shared, log, log_disk_bytes(log));
+}
+
+/* Return the live bytes that the ring expects this node to hold: what its peers
+ * can, as far as that would fit without other files. Note if it is crowded. */
+static uint64_t
+judge_share(struct worker *worker, const struct log *log,
+            const struct log_stats *stats, uint64_t live_bytes)
+{
+    const struct cmd_shared *shared = &worker->node->shared;
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    uint64_t disk = log_disk_bytes(log), whole = log_file_system_bytes(log);
+    uint64_t own = capacity_with(shared, log, disk), share;
+
+    if (worker->env->now_ms >= upkeep->peer_capacity_due_ms) {
+        upkeep->peer_capacity_due_ms = worker->env->now_ms + PEER_CAPACITY_MS;
+        upkeep->peer_capacity = peer_disks_capacity(worker->node->ring);
+    }
+    whole -= min_u64(whole, log_snapshot_space(log).own);
+    share = min_u64(capacity_with(shared, log, max_u64(whole, disk)),
+                    upkeep->peer_capacity);
+    upkeep->is_crowded = own < share - share / CROWDED_SHARE &&
+                         upkeep->peer_capacity != PEER_DISKS_UNKNOWN &&
+                         !shared->log_facts.is_on_demand;
+    upkeep->lacks_space =
+        upkeep->is_crowded &&
+        (live_bytes > own ||
+         stats->file_bytes + SEGMENTS_MORE * log_segment_size(log) > disk);
+    return max_u64(own, share);
 }
 
 const char *
-disk_limit_warning(const struct cmd_shared *shared, uint64_t free_bytes)
+disk_limit_warning(const struct node *node, uint64_t free_bytes)
 {
+    const struct cmd_shared *shared = &node->shared;
     const struct log *log = atomic_load(&shared->log);
     uint64_t capacity = disk_limit_log_capacity(shared);
     uint64_t live = info_live_bytes(shared->store);
@@ -147,12 +210,16 @@ disk_limit_warning(const struct cmd_shared *shared, uint64_t free_bytes)
     if (live <= capacity / 5 * 4 && free_bytes < log_segment_size(log))
         return "The disk has no space for the commit log's next segment. "
                "Free some space, or enlarge the disk.";
+    if (node->log_upkeep.is_crowded && live > capacity / 5 * 4)
+        return "Other files leave too little of the disk for the commit log. "
+               "The ring will go on without this copy when it is full. Free "
+               "some space, or enlarge the disk.";
     if (capacity < marks_of(log_segment_size(log), most).lives)
-        return "The disk's space is smaller than disk-max-bytes, so writes "
-               "will be refused when it is full. Lower that limit, free some "
-               "space, or enlarge the disk.";
+        return "The disk's space is smaller than disk-max-bytes, so the tier "
+               "holds less. Free some space, enlarge the disk, or restart with "
+               "a lower limit.";
     if (live <= capacity / 5 * 4) return NULL;
-    if (capacity == cache_capacity(shared))
+    if (cache_memory(shared) > 0 && capacity >= cache_memory(shared))
         return "The disk limits this cache: the commit log is near its "
                "capacity, where keys are evicted. If none can be, writes will "
                "be refused. A larger disk holds more.";
@@ -174,11 +241,13 @@ disk_limit_unsynced(const struct settings *settings)
 }
 
 void
-node_size_log(const struct settings *settings, struct log_config *config)
+disk_limit_size_log(const struct settings *settings, uint64_t file_system_bytes,
+                    struct log_config *config)
 {
-    config->segment_bytes = segment_bytes(settings);
-    config->wait_bytes =
-        marks_of(config->segment_bytes, most_bytes(settings)).waits;
+    uint64_t most = tier_bytes(settings, file_system_bytes);
+
+    config->segment_bytes = segment_bytes(most);
+    config->wait_bytes = marks_of(config->segment_bytes, most).waits;
 }
 
 /* Other primaries count memory, and a cold key frees very little. So the
@@ -284,15 +353,19 @@ fits_snapshot(const struct cmd_shared *shared, const struct log *log,
     return marks_of(segment, rest).lives >= max_u64(live_bytes, memory);
 }
 
+/* Other files cannot shrink a cache below maxmemory. */
 static void
 fit_file_system(struct worker *worker, struct log *log,
-                const struct log_stats *stats, uint64_t live_bytes)
+                const struct log_stats *stats, uint64_t live_bytes,
+                uint64_t share)
 {
     const struct cmd_shared *shared = &worker->node->shared;
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
     struct marks marks = marks_of(log_segment_size(log), log_disk_bytes(log));
-    uint64_t lives = cache_capacity(shared);
     uint64_t capacity = disk_limit_log_capacity(shared);
+    uint64_t memory = cache_memory(shared);
+    /* Keys are evicted above this, unless it is 0. */
+    uint64_t lives = capacity > 0 && memory > 0 ? max_u64(share, memory) : 0;
     bool applies = capacity > 0 && !shared->is_loading &&
                    !store_is_reclaiming(shared->store);
     bool will_fit;
@@ -309,21 +382,36 @@ fit_file_system(struct worker *worker, struct log *log,
     will_fit = applies &&
                (lives > 0 && live_bytes > lives
                     ? evict_excess(worker, log, live_bytes, live_bytes - lives)
-                    : live_bytes <= capacity);
+                    : live_bytes <= (upkeep->is_crowded ? capacity : share));
     if (!(upkeep->is_short || will_fit) || upkeep->in_vain > WAIT_TICKS_MOST)
         marks.waits = 0;
     log_wait_above(log, marks.waits);
     upkeep->was_live = live_bytes;
 }
 
+/* A file that keeps growing would take all that eviction frees, so a tier keeps
+ * half of its size. Evicting what a backup or a snapshot pins frees nothing. */
+static struct marks
+tier_marks(const struct settings *settings, struct log *log, uint64_t share)
+{
+    uint64_t whole = tier_bytes(settings, log_file_system_bytes(log));
+    uint64_t disk = log_disk_bytes(log);
+    uint64_t pinned = log_snapshot_space(log).shared;
+    bool is_futile = log_backup_pins_oldest(log) ||
+                     (pinned > 0 && disk < pinned + whole / 2);
+    struct marks marks = marks_of(
+        log_segment_size(log),
+        is_futile ? whole : max_u64(tier_bytes(settings, disk), whole / 2));
+
+    marks.lives = max_u64(marks.lives, share);
+    return marks;
+}
+
 static void
 fit_tier(struct worker *worker, struct log *log, const struct log_stats *stats,
-         uint64_t live_bytes)
+         uint64_t live_bytes, struct marks marks)
 {
-    const struct settings *settings = worker->node->shared.settings;
     struct upkeep_log *upkeep = &worker->node->log_upkeep;
-    struct marks marks =
-        marks_of(segment_bytes(settings), most_bytes(settings));
     uint64_t cleaned = marks.cleaned, lives = marks.lives;
     /* while writers wait for cleaning there has to be some, even if what takes
      * the room are segments made ahead */
@@ -355,11 +443,13 @@ fit_tier(struct worker *worker, struct log *log, const struct log_stats *stats,
     store_set_disk_full(worker->env->shared->store,
                         live_bytes > lives &&
                             is_full(worker, live_bytes - lives));
-    if (store_is_disk_full(worker->env->shared->store)) marks.waits = 0;
+    /* Compaction may lack the space to copy a large value. */
+    if (store_is_disk_full(worker->env->shared->store) ||
+        log_refuses_large(log))
+        marks.waits = 0;
     log_wait_above(log, marks.waits);
-    log_set_write_max(
-        log, may_drop ? lives
-                      : min_u64(lives, cleaned - min_u64(live_bytes, lives)));
+    cleaned -= min_u64(cleaned, min_u64(live_bytes, lives));
+    log_set_write_max(log, may_drop ? lives : min_u64(lives, cleaned));
 }
 
 void
@@ -368,19 +458,26 @@ disk_limit_tick(struct worker *worker, const struct log_stats *stats,
 {
     struct log *log = atomic_load(&worker->node->shared.log);
     const struct settings *settings = worker->node->shared.settings;
-    uint64_t most = most_bytes(settings);
+    struct upkeep_log *upkeep = &worker->node->log_upkeep;
+    uint64_t most = most_bytes(settings), disk, share;
 
     if (log == NULL) return;
+    disk = log_disk_bytes(log);
+    if (most > 0) disk = tier_bytes(settings, disk);
     /* Copies of a collection share their elements in memory, but not on disk.
      */
     live_bytes += log_hidden_bytes(
-        log, live_bytes,
-        marks_of(log_segment_size(log), most > 0 ? most : log_disk_bytes(log))
-            .cleaned,
-        worker->node->log_upkeep.is_short);
-    if (most > 0) {
-        fit_tier(worker, log, stats, live_bytes);
-    } else {
-        fit_file_system(worker, log, stats, live_bytes);
+        log, live_bytes, marks_of(log_segment_size(log), disk).cleaned,
+        upkeep->is_short);
+    share = judge_share(worker, log, stats, live_bytes);
+    if (most > 0 && !upkeep->is_crowded) {
+        fit_tier(worker, log, stats, live_bytes,
+                 tier_marks(settings, log, share));
+        return;
     }
+    /* A crowded tier is full before it reaches its share, so it only compacts.
+     */
+    upkeep->evicts_disk_values = upkeep->is_stuck = false;
+    if (most > 0) store_set_disk_full(worker->node->shared.store, false);
+    fit_file_system(worker, log, stats, live_bytes, share);
 }

@@ -7,16 +7,24 @@
 #include "config/settings.h"
 
 struct cmd_shared;
+struct log_config;
+struct node;
 struct upkeep_log;
 
+/* Choose the size of a tier's segments, and of its whole log before writers
+ * wait for compaction. `file_system_bytes` is 0 if unknown. */
+void disk_limit_size_log(const struct settings *settings,
+                         uint64_t file_system_bytes, struct log_config *config);
 /* The limit for log_limit_unsynced(); 0 without a disk tier. */
 uint64_t disk_limit_unsynced(const struct settings *settings);
 /* Like disk_limit_capacity(), but the file system is a limit too. 0: no log. */
 uint64_t disk_limit_log_capacity(const struct cmd_shared *shared);
+/* Return the live bytes at which this node's disk makes it evict or refuse
+ * keys, for its peers to plan with (peer_disks.h). */
+uint64_t disk_limit_reported_capacity(const struct cmd_shared *shared);
 /* Return a warning if the disk limits a cache or will soon refuse writes, or
- * else NULL. `free_bytes` is the free space in `dir`. */
-const char *disk_limit_warning(const struct cmd_shared *shared,
-                               uint64_t free_bytes);
+ * else NULL. `free_bytes` is the free space in `dir`. For worker 0. */
+const char *disk_limit_warning(const struct node *node, uint64_t free_bytes);
 /* Call it when compaction has finished a segment. */
 void disk_limit_note_compacted(struct upkeep_log *upkeep);
 

@@ -393,10 +393,15 @@ is_open(const struct worker *worker, const struct log *log)
     return log_of(worker) == log;
 }
 
+/* A larger part of a segment would need one of a special size, for which a full
+ * disk has no space. */
 static uint64_t
 slice_bytes(const struct log *log)
 {
-    return (log_is_behind(log) ? SLICES_LATE : 1) * SLICE_BYTES;
+    uint64_t late =
+        min_u64(SLICES_LATE * SLICE_BYTES, log_segment_size(log) / 4);
+
+    return log_is_behind(log) ? max_u64(late, SLICE_BYTES) : SLICE_BYTES;
 }
 
 /* Return true at the end of the segment. */
@@ -630,12 +635,13 @@ spill_on(struct worker *worker, const struct log *log)
 }
 
 /* No segment can be removed until the missed slots are written again. Waiting
- * for a sync is no reason to delay other nodes: a quorum masks a slow disk. */
+ * for a sync is no reason to delay other nodes: a quorum masks a slow disk, as
+ * it does a crowded one. */
 static bool
 outruns_compaction(const struct worker *worker, struct log *log)
 {
     if (LIKELY(!worker->node->log_upkeep.is_short && !log_is_behind(log)) ||
-        log_error(log) != 0 ||
+        log_error(log) != 0 || worker->node->log_upkeep.is_crowded ||
         !cmd_has_level(&worker->node->shared, FEATURE_LEVEL_6))
         return false;
     return log_awaits_compaction(log) ||

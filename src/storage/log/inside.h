@@ -172,7 +172,8 @@ struct log {
     _Atomic bool refuses_growth;     /* log_may_grow */
     _Atomic bool waits_for_peer;     /* room.h */
     uint64_t wait_bytes, file_bytes; /* log_config; file_bytes() in thread.c */
-    _Atomic uint64_t wait_above, write_max, disk_bytes; /* room.h */
+    _Atomic uint64_t wait_above, write_max; /* room.h */
+    _Atomic uint64_t disk_bytes, file_system_bytes;
     _Atomic uint64_t snapshot_shared, snapshot_own, backup_end;
     _Atomic bool awaits_compaction, refuses_save;
     _Atomic bool is_congested;

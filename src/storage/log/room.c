@@ -204,7 +204,7 @@ log_write_max(const struct log *log)
 }
 
 void
-log_note_free(struct log *log, uint64_t free_bytes)
+log_note_free(struct log *log, uint64_t free_bytes, uint64_t file_system_bytes)
 {
     uint64_t bytes;
 
@@ -213,6 +213,7 @@ log_note_free(struct log *log, uint64_t free_bytes)
     for (uint32_t i = log->closed.count; i < log->count; i++)
         bytes += log->segments[i]->size;
     lock_drop(&log->lock);
+    log->file_system_bytes = file_system_bytes;
     log->disk_bytes = free_bytes != UINT64_MAX ? bytes + free_bytes : 0;
 }
 
@@ -220,6 +221,12 @@ uint64_t
 log_disk_bytes(const struct log *log)
 {
     return atomic_load(&log->disk_bytes);
+}
+
+uint64_t
+log_file_system_bytes(const struct log *log)
+{
+    return atomic_load(&log->file_system_bytes);
 }
 
 uint64_t

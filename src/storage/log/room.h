@@ -29,9 +29,12 @@ void log_set_write_max(struct log *log, uint64_t bytes);
 uint64_t log_write_max(const struct log *log);
 
 /* For the log's thread, between tasks: no file of the log changes size then. */
-void log_note_free(struct log *log, uint64_t free_bytes);
+void log_note_free(struct log *log, uint64_t free_bytes,
+                   uint64_t file_system_bytes);
 /* Return the log's files plus the free space beside them; 0 if unknown. */
 uint64_t log_disk_bytes(const struct log *log);
+/* Return what that would be without any other file; 0 if unknown. */
+uint64_t log_file_system_bytes(const struct log *log);
 uint64_t log_segment_size(const struct log *log);
 
 /* The bytes of the segments in dir/snapshot. */

@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "node/storage/disk_limit.h"
 #include "node/storage/log.h"
 #include "node/storage/save.h"
 #include "redis/command/server/info/info.h"
@@ -223,7 +224,8 @@ log_setup_open(struct log_setup *setup, const struct log_disk_file *files,
 
     log_setup_skip_ids(setup, files, count);
     config.next_id = setup->next_id;
-    node_size_log(setup->settings, &config);
+    disk_limit_size_log(setup->settings, log_space_total(setup->dir_fd),
+                        &config);
     if (setup->temporary != NULL) { /* spare segments take disk space */
         uint64_t live = info_live_bytes(node_shared(setup->node)->store);
 

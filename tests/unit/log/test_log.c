@@ -802,7 +802,7 @@ CASE(log, routine_work_does_not_walk_the_closed_segments)
         (void)work(&world);
     }
     log_stats(world.log, &stats);
-    log_note_free(world.log, 0);
+    log_note_free(world.log, 0, 0);
     cr_assert(stats.first_id == saved[0].id);
     for (uint32_t i = 0; i < world.log->count; i++)
         bytes += i < CLOSED ? saved[i].used : world.log->segments[i]->used;

@@ -18,6 +18,17 @@ log_space_free(int fd)
     return (uint64_t)disk.f_bavail * disk.f_frsize;
 }
 
+uint64_t
+log_space_total(int fd)
+{
+    struct statvfs disk;
+
+    if (fstatvfs(fd, &disk) != 0 || disk.f_blocks == 0) return 0;
+    /* The blocks that are reserved for root do not count. */
+    return (uint64_t)(disk.f_blocks - disk.f_bfree + disk.f_bavail) *
+           disk.f_frsize;
+}
+
 void
 log_space_deinit(struct log_space *space)
 {
@@ -79,5 +90,5 @@ log_space_measure(struct log_space *space, struct log *log, int dir_fd,
         log_note_snapshot(log, space->sum);
         log_space_deinit(space);
     }
-    log_note_free(log, log_space_free(dir_fd));
+    log_note_free(log, log_space_free(dir_fd), log_space_total(dir_fd));
 }

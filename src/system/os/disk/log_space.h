@@ -23,6 +23,8 @@ struct log_space {
 
 void log_space_deinit(struct log_space *space);
 uint64_t log_space_free(int fd); /* UINT64_MAX: unknown */
+/* Return the free space of the file system if it were empty; 0: unknown. */
+uint64_t log_space_total(int fd);
 /* Tell the log its space, if that is due. */
 void log_space_measure(struct log_space *space, struct log *log, int dir_fd,
                        int data_fd);

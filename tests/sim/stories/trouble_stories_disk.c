@@ -1,0 +1,212 @@
+/*
+ * Caches on small disks. They evict for their own size, and for a shortage that
+ * a quorum shares, but not for other files on one disk.
+ */
+#include "sim/stories/story.h"
+
+#include "cluster/replication/host/sets.h"
+#include "sim/trouble_world.h"
+
+enum {
+    MIB = TROUBLE_MIB,
+    DISK = 24 * MIB,
+    PAGES = 6000,       /* more than maxmemory, and well within the disk */
+    MANY_PAGES = 20000, /* more than the disk */
+    SECOND_MS = 1000,
+};
+
+static const struct trouble_config CACHE = {
+    .seed = 7001, .nodes = 3, .disk_bytes = DISK, .memory = "4mb"};
+static const struct trouble_config TIER = {
+    .seed = 7002, .nodes = 3, .disk_bytes = DISK, .tier = "20mb"};
+
+struct scene {
+    struct trouble_world world;
+    uint32_t owners[SIM_NODES_MAX];
+};
+
+static struct trouble_world *
+begin(struct scene *scene, const struct trouble_config *config, uint32_t pages)
+{
+    trouble_world_start(&scene->world, config);
+    trouble_world_owners(&scene->world, "page:0", scene->owners);
+    trouble_world_fill(&scene->world, scene->owners[1], pages);
+    return &scene->world;
+}
+
+/* Other files take the free space, and all that the log gives up. */
+static void
+crowd(struct trouble_world *world, uint32_t nodes, int64_t span_ms)
+{
+    for (int64_t ms = 0; ms < span_ms; ms += 100) {
+        for (uint32_t i = 0; i < world->config.nodes; i++) {
+            uint64_t free_bytes = sim_meters_free_bytes(&world->meters, i);
+
+            if (nodes >> i & 1)
+                sim_meters_leave_free(&world->meters, i,
+                                      free_bytes - free_bytes / 32);
+        }
+        (void)sim_run_for(world->sim, 100);
+    }
+}
+
+static uint64_t
+keys_of(struct trouble_world *world, uint32_t node)
+{
+    return store_count(sim_store(world->sim, node), 0);
+}
+
+static void
+expect_no_trouble(const struct trouble_world *world)
+{
+    cr_expect(eq(u32, world->writer.errors, 0));
+    for (uint32_t i = 0; i < world->config.nodes; i++)
+        cr_expect(!world->was_full[i] && !world->was_on_probation[i], "node %u",
+                  i);
+}
+
+/* The ring is at its capacity, so the least shortage could evict. */
+static void
+check_full_ring_keeps_its_keys(const struct trouble_config *config)
+{
+    struct scene scene;
+    struct trouble_world *world = begin(&scene, config, MANY_PAGES);
+    uint32_t primary = scene.owners[0], other = scene.owners[1];
+    uint64_t keys;
+
+    (void)sim_run_for(world->sim, 5 * SECOND_MS);
+    keys = keys_of(world, other);
+    expect_no_trouble(world);
+    world->writer.longest_ms = 0;
+    trouble_world_write(world, other, 1, 10);
+    crowd(world, 1U << primary, 40 * SECOND_MS);
+    cr_expect(eq(int, trouble_world_sickness(world, primary), SICK_SPACE));
+    cr_expect(world->was_full[primary]);
+    cr_expect(ge(u64, keys_of(world, other), keys - keys / 50));
+    cr_expect(eq(u32, world->writer.errors, 0));
+    cr_expect(lt(i64, world->writer.longest_ms, 500));
+    trouble_world_drain(world);
+    world->meters.nodes[primary].other_bytes = 0;
+    is_equal(world->sim, 3);
+    trouble_world_end(world);
+}
+
+CASE(trouble_disk, one_disk_takes_no_keys_from_a_full_cache)
+{
+    check_full_ring_keeps_its_keys(&CACHE);
+}
+
+FULL_CASE(trouble_disk, one_disk_takes_no_keys_from_a_full_tier)
+{
+    check_full_ring_keeps_its_keys(&TIER);
+}
+
+/* Other files take a fifth of each disk, give or take a few percent. */
+static void
+check_equal_disks(struct trouble_config config)
+{
+    struct trouble_world world;
+
+    trouble_world_start(&world, &config);
+    for (uint32_t i = 0; i < config.nodes; i++)
+        world.meters.nodes[i].other_bytes = DISK / 5 + i * (DISK / 80);
+    (void)sim_run_for(world.sim, 5 * SECOND_MS);
+    trouble_world_fill(&world, 0, MANY_PAGES * config.nodes / 3);
+    expect_no_trouble(&world);
+    cr_expect(gt(u64, trouble_world_evicted(&world, 0), 0));
+    cr_expect(gt(u64, keys_of(&world, 0), PAGES));
+    trouble_world_end(&world);
+}
+
+CASE(trouble_disk, a_cache_on_equal_disks_evicts_before_any_is_full)
+{
+    check_equal_disks(CACHE);
+}
+
+FULL_CASE(trouble_disk, so_does_a_divided_cache)
+{
+    struct trouble_config config = CACHE;
+
+    config.nodes = 5;
+    check_equal_disks(config);
+}
+
+FULL_CASE(trouble_disk, so_does_a_tier_that_is_larger_than_its_disks)
+{
+    struct trouble_config config = TIER;
+
+    config.tier = "1gb";
+    check_equal_disks(config);
+}
+
+FULL_CASE(trouble_disk, a_cache_evicts_for_one_small_file_system)
+{
+    struct scene scene;
+    struct trouble_world *world = begin(&scene, &CACHE, 0);
+
+    world->meters.nodes[scene.owners[2]].file_system_bytes = DISK * 2 / 3;
+    trouble_world_fill(world, scene.owners[0], MANY_PAGES);
+    expect_no_trouble(world);
+    trouble_world_end(world);
+}
+
+/* Return the keys that are left after other files took half of some disks. */
+static uint64_t
+keys_with_half(struct trouble_config config, uint32_t disks)
+{
+    struct scene scene;
+    struct trouble_world *world = begin(&scene, &config, 0);
+    uint64_t keys;
+
+    for (uint32_t i = 0; i < disks; i++)
+        world->meters.nodes[scene.owners[2 - i]].other_bytes = DISK / 2;
+    (void)sim_run_for(world->sim, 5 * SECOND_MS);
+    trouble_world_fill(world, scene.owners[0], 2 * PAGES);
+    expect_no_trouble(world);
+    keys = keys_of(world, scene.owners[0]);
+    trouble_world_end(world);
+    return keys;
+}
+
+FULL_CASE(trouble_disk, a_cache_evicts_for_the_disks_that_writes_need)
+{
+    struct trouble_config config = CACHE;
+
+    cr_expect(lt(u64, keys_with_half(config, 2), PAGES));
+    config.write_quorum = 3;
+    cr_expect(lt(u64, keys_with_half(config, 1), PAGES));
+}
+
+FULL_CASE(trouble_disk, a_restart_of_another_owner_evicts_nothing)
+{
+    struct scene scene;
+    struct trouble_world *world = begin(&scene, &CACHE, PAGES);
+    uint32_t restarted = scene.owners[1];
+
+    /* This exceeds the capacity, and still leaves space for writes. */
+    world->meters.nodes[scene.owners[2]].other_bytes = DISK - 15 * MIB;
+    trouble_world_write(world, scene.owners[0], 1, PAGES);
+    (void)sim_run_for(world->sim, 5 * SECOND_MS);
+    cr_expect(
+        eq(int, trouble_world_sickness(world, scene.owners[2]), SICK_SPACE));
+    sim_exit(world->sim, restarted);
+    world->log.load_most_ms = 8 * SECOND_MS;
+    trouble_world_restart(world, restarted);
+    (void)sim_run_for(world->sim, 15 * SECOND_MS);
+    cr_expect(eq(u64, keys_of(world, scene.owners[0]), PAGES));
+    trouble_world_end(world);
+}
+
+FULL_CASE(trouble_disk, other_files_leave_a_tier_half_of_its_size)
+{
+    struct scene scene;
+    struct trouble_world *world = begin(&scene, &TIER, MANY_PAGES);
+    uint64_t keys = keys_of(world, 0);
+
+    trouble_world_write(world, 0, 1, 10);
+    crowd(world, 7, 60 * SECOND_MS);
+    cr_expect(lt(u64, keys_of(world, 0), keys * 3 / 4));
+    /* Compaction's reserve does not shrink with the tier. */
+    cr_expect(gt(u64, keys_of(world, 0), keys * 3 / 10));
+    trouble_world_end(world);
+}

@@ -12,6 +12,7 @@
 #include "cluster/topology/small_node.h"
 #include "cluster/topology/topology.h"
 #include "node/inside.h"
+#include "node/lag_watch.h"
 #include "node/storage/disk_limit.h"
 #include "storage/log/log.h"
 
@@ -48,7 +49,8 @@ struct sickness_host {
     struct sickness_reading reading; /* under way */
     struct probe probes[SICKNESS_WITNESSES];
     int64_t reading_ms, turn_ms, deadline_ms;
-    uint64_t cpu_us;
+    uint64_t cpu_us, client_bytes;
+    struct lag_watch lag;
     uint32_t peers, fit_peers; /* that are up, and of those not on probation */
 };
 
@@ -91,6 +93,12 @@ void
 sickness_host_note_bytes(struct ring *ring, size_t bytes)
 {
     state_of(ring)->bus_bytes += bytes;
+}
+
+bool
+sickness_host_sees_lag(const struct ring *ring, uint32_t number)
+{
+    return lag_watch_is_lasting(&state_of(ring)->lag, number);
 }
 
 /* ---- Probes ---- */
@@ -193,6 +201,52 @@ begin_reading(struct ring *ring)
     host->reading = next;
 }
 
+static bool
+is_laggard(const struct ring *ring, int64_t now_ms)
+{
+    struct member_view view;
+
+    for (uint32_t i = 0; members_at(ring->members, i, &view); i++) {
+        struct member_condition its =
+            members_condition(ring->members, view.number);
+
+        for (uint32_t k = 0; k < SICKNESS_LAGGARDS; k++) {
+            if (its.report.laggards[k] == ring->view->self &&
+                now_ms - its.heard_ms < RECENT_MS)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* CONFIG RESETSTAT restarts the counters. */
+static uint64_t
+take_client_bytes(struct sickness_host *host, const struct node *node)
+{
+    uint64_t before = host->client_bytes;
+
+    host->client_bytes = 0;
+    for (uint32_t i = 0; i < node->worker_count; i++) {
+        const struct worker *worker = &node->workers[i];
+
+        host->client_bytes +=
+            metric_get(&worker->env->metrics.net_input_bytes) +
+            metric_get(&worker->bus->client_bytes);
+    }
+    return host->client_bytes - min_u64(before, host->client_bytes);
+}
+
+static void
+exchange_with(const struct worker *worker, uint32_t number)
+{
+    struct members *members = worker->node->ring->members;
+    struct member_view view;
+
+    if (members_by_number(members, number, &view))
+        members_exchange(members, &view.id, worker->env->now_ms,
+                         worker->env->wall_ms);
+}
+
 static void
 end_reading(struct worker *worker)
 {
@@ -209,6 +263,8 @@ end_reading(struct worker *worker)
         atomic_exchange(&host->paused_ms, 0) * 100 / span_ms, 100);
     reading->cpu_percent = (uint32_t)((cpu_us - host->cpu_us) / span_ms / 10);
     reading->bus_bytes = atomic_exchange(&host->bus_bytes, 0);
+    reading->client_bytes = take_client_bytes(host, worker->node);
+    reading->is_laggard = is_laggard(worker->node->ring, env->now_ms);
     reading->quota_cores = host->quota_cores;
     reading->threads = worker->node->worker_count;
     host->cpu_us = cpu_us;
@@ -223,17 +279,24 @@ end_reading(struct worker *worker)
             its.heard_ms != 0 && env->now_ms - its.heard_ms < RECENT_MS;
     }
     host->verdict = sickness_step(&host->sickness, reading);
-    if (!cmd_has_level(env->shared, FEATURE_LEVEL_5)) return;
-    host->verdict.report.capacity_bytes =
-        disk_limit_reported_capacity(env->shared);
-    members_set_report(members, &host->verdict.report);
-    for (uint32_t i = 0; host->verdict.is_suspect && i < SICKNESS_WITNESSES;
-         i++) {
-        struct member_view view;
+}
 
-        if (members_by_number(members, reading->witnesses[i].number, &view))
-            members_exchange(members, &view.id, env->now_ms, env->wall_ms);
-    }
+/* Those whom the report concerns get it at once. */
+static void
+report(struct worker *worker, const uint16_t laggards[SICKNESS_LAGGARDS])
+{
+    struct sickness_host *host = state_of(worker->node->ring);
+    struct sickness_report *own = &host->verdict.report;
+
+    if (!cmd_has_level(worker->env->shared, FEATURE_LEVEL_5)) return;
+    own->capacity_bytes = disk_limit_reported_capacity(worker->env->shared);
+    memcpy(own->laggards, laggards, sizeof(own->laggards));
+    members_set_report(worker->node->ring->members, own);
+    for (uint32_t i = 0; host->verdict.is_suspect && i < SICKNESS_WITNESSES;
+         i++)
+        exchange_with(worker, host->reading.witnesses[i].number);
+    for (uint32_t i = 0; i < SICKNESS_LAGGARDS; i++)
+        exchange_with(worker, laggards[i]);
 }
 
 /* ---- The disk ---- */
@@ -270,16 +333,26 @@ sickness_host_tick(struct worker *worker)
     struct ring *ring = worker->node->ring;
     struct sickness_host *host = state_of(ring);
     enum sickness_cause cause = SICK_NONE;
+    bool is_due = worker->env->now_ms - host->reading_ms >= READING_MS;
+    uint16_t laggards[SICKNESS_LAGGARDS];
     bool is_stalled;
 
     if (!host->is_on || !ring->is_joined) return;
     is_stalled = is_disk_stalled(worker);
+    if (is_due) lag_watch_read(&host->lag, worker, laggards);
     ring_enter(worker);
-    if (worker->env->now_ms - host->reading_ms >= READING_MS) {
+    if (is_due) {
         end_reading(worker);
+        report(worker, laggards);
         begin_reading(ring);
     }
     if (2 * host->fit_peers > host->peers) cause = host->verdict.cause;
+    /* A copy that fell from lag into repair has not recovered. */
+    if (members_condition(ring->members, ring->view->self).cause == SICK_LAG &&
+        ring->view->unsettled > 0)
+        cause = SICK_LAG;
+    /* A full disk gets no entries. */
+    if (cause == SICK_LAG && ring->is_hindered) cause = SICK_NONE;
     if (worker->node->log_upkeep.lacks_space && host->fit_peers > 0)
         cause = SICK_SPACE;
     if (is_stalled && host->fit_peers > 0) cause = SICK_DISK;

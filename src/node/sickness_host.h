@@ -22,6 +22,9 @@ void sickness_host_note_save(struct node *node, bool has_ended);
 /* Return a number for the write under way, or 0. Needs no ring. */
 uint64_t sickness_host_pending_save(const struct node *node);
 
+/* Return true if a member stays behind this node's primaries. Any thread. */
+bool sickness_host_sees_lag(const struct ring *ring, uint32_t number);
+
 /* ---- Worker 0 ---- */
 
 void sickness_host_turn(struct worker *worker);

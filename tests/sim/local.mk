@@ -265,6 +265,7 @@ trouble_world_sources = tests/sim/trouble_world.c tests/sim/meters.c
 check_PROGRAMS += tests/sim/trouble_stories
 unsanitized_programs += tests/sim/trouble_stories
 tests_sim_trouble_stories_SOURCES = tests/sim/stories/trouble_stories_disk.c \
+	tests/sim/stories/trouble_stories_lag.c \
 	tests/sim/stories/story.c $(trouble_world_sources)
 tests_sim_trouble_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_trouble_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)

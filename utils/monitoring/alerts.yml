@@ -123,7 +123,15 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: A node is much slower than its peers. Run kula-ctl status.
+          summary: A node is much slower than its peers, or short of disk space. Run kula-ctl status.
+
+      # Only a primary sees its followers lag.
+      - alert: KulaNodeLagging
+        expr: max by (job) (kula_ring_nodes{state="lagging"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A copy stays over a second behind. Run kula-ctl status.
 
       # Half of the default clock-skew-max-ms.
       - alert: KulaClockSkew

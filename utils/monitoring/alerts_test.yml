@@ -249,7 +249,22 @@ tests:
         exp_alerts:
           - exp_labels: {job: kula, severity: warning}
             exp_annotations:
-              summary: A node is much slower than its peers. Run kula-ctl status.
+              summary: A node is much slower than its peers, or short of disk space. Run kula-ctl status.
+
+  - interval: 1m
+    input_series:
+      - series: kula_ring_nodes{job="kula", instance="a", state="lagging"}
+        values: 0x4 1 0x3 1x9
+      - series: kula_ring_nodes{job="kula", instance="b", state="lagging"}
+        values: 0x19
+    alert_rule_test:
+      - {alertname: KulaNodeLagging, eval_time: 7m}
+      - alertname: KulaNodeLagging
+        eval_time: 13m
+        exp_alerts:
+          - exp_labels: {job: kula, severity: warning}
+            exp_annotations:
+              summary: A copy stays over a second behind. Run kula-ctl status.
 
   - interval: 1m
     input_series:

@@ -580,6 +580,16 @@ report_sick(struct writer *writer, const struct diagnosis_member *member)
     emit(writer, "sick", 0, member->slots);
 }
 
+static void
+report_lag(struct writer *writer, const struct diagnosis_member *member)
+{
+    say_name(writer, member);
+    buf_must_printf(&writer->text,
+                    " stays more than a second behind its primary. Its network "
+                    "or CPU does not keep up with the writes.");
+    emit(writer, "sick", 0, member->slots);
+}
+
 /* ---- clocks ---- */
 
 /* Return the member with the median clock, or NULL if all are close enough.
@@ -879,6 +889,8 @@ diagnosis_run(const struct diagnosis_input *input,
             report_full(&writer, &input->members[i]);
         if (input->members[i].sickness != NULL && !input->members[i].is_failed)
             report_sick(&writer, &input->members[i]);
+        else if (input->members[i].lags)
+            report_lag(&writer, &input->members[i]);
     }
     check_clocks(&writer);
     check_quorums(&writer);

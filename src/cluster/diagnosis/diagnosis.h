@@ -22,6 +22,7 @@ struct diagnosis_member {
     bool is_awaited; /* by the oldest of `stuck_transactions` */
     bool has_heir;   /* a new node with its name or address waits to join */
     bool is_calling; /* it has a connection to this node */
+    bool lags;       /* it stays behind this node's primaries */
     bool has_clock;  /* clock_offset_ms is known */
     int64_t clock_offset_ms; /* ahead of this node */
     const char *sickness;    /* a phrase that follows its name, or NULL */

@@ -37,6 +37,8 @@ condition_put(const struct members *members, struct buf *out)
     wire_put_u32(out, own->report.quota_cores);
     wire_put_u32(out, own->report.trip_ms);
     wire_put_varint(out, own->report.capacity_bytes);
+    for (uint32_t i = 0; i < SICKNESS_LAGGARDS; i++)
+        wire_put_varint(out, own->report.laggards[i]);
     codec_section_end(out, place);
 }
 
@@ -56,6 +58,8 @@ condition_take(struct members *members, const struct node_id *from,
     condition.report.trip_ms = wire_u32(&reader);
     if (!wire_is_done(&reader))
         condition.report.capacity_bytes = wire_varint(&reader);
+    for (uint32_t i = 0; i < SICKNESS_LAGGARDS && !wire_is_done(&reader); i++)
+        condition.report.laggards[i] = (uint16_t)wire_varint(&reader);
     if (reader.is_bad) return false;
     if (member != NULL) member->condition = condition;
     return true;

@@ -4,14 +4,13 @@
  *
  * Work is no symptom, because it would follow the primaries to the next node.
  * A slow command does not pause the process, and waits are not counted while
- * the node is busy.
+ * the node is busy. Nor is lag that the node's work explains.
  */
 #include "cluster/member/sickness.h"
 
 #include <string.h>
 
 enum {
-    BAD_READINGS = 4,
     PAUSED_PERCENT = 25,
     PAUSED_FACTOR = 4, /* times the witness's */
     PEAK_FACTOR = 4,
@@ -21,6 +20,8 @@ enum {
     UNSTEADY_PERCENT = 10,
     BUSY_PERCENT = 40, /* per thread */
     BUSY_BYTES = 8 << 20,
+    /* One thread applies all entries, so it alone can cause lag. */
+    SATURATED_PERCENT = 80,
 };
 
 /* Bad readings, compared with one witness. */
@@ -127,6 +128,23 @@ compare(const struct sickness *sickness, const struct sickness_witness *witness)
     return symptoms;
 }
 
+/* The node's own clients compete with entries for its CPU and its network. */
+static bool
+is_lagging(const struct sickness *sickness)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < SICKNESS_WINDOW; i++) {
+        const struct sickness_reading *own = &sickness->readings[i];
+
+        count += own->is_laggard &&
+                 own->cpu_percent <
+                     min_u64(BUSY_PERCENT * own->threads, SATURATED_PERCENT) &&
+                 2 * own->client_bytes <= own->bus_bytes;
+    }
+    return count >= SICKNESS_BAD_READINGS;
+}
+
 struct sickness_verdict
 sickness_step(struct sickness *sickness, const struct sickness_reading *reading)
 {
@@ -148,9 +166,9 @@ sickness_step(struct sickness *sickness, const struct sickness_reading *reading)
         bad = compare(sickness, witness);
         verdict.is_suspect |= bad.paused + bad.delayed + bad.lossy > 0;
         if (!witness->is_recent) continue;
-        starved += bad.paused >= BAD_READINGS;
+        starved += bad.paused >= SICKNESS_BAD_READINGS;
         if (witness->report.trip_ms == 0 ||
-            bad.delayed + bad.lossy < BAD_READINGS)
+            bad.delayed + bad.lossy < SICKNESS_BAD_READINGS)
             continue;
         slow++;
         lossy += bad.lossy > bad.delayed;
@@ -159,6 +177,8 @@ sickness_step(struct sickness *sickness, const struct sickness_reading *reading)
         verdict.cause = SICK_CPU;
     } else if (2 * slow > witnesses && slow > 1) { /* one link has two ends */
         verdict.cause = 2 * lossy > slow ? SICK_LOSS : SICK_DELAY;
+    } else if (is_lagging(sickness)) {
+        verdict.cause = SICK_LAG;
     }
     return verdict;
 }
@@ -172,6 +192,7 @@ sickness_text(enum sickness_cause cause)
         [SICK_LOSS] = "is losing packets",
         [SICK_DISK] = "has a stalled disk",
         [SICK_SPACE] = "is short of disk space",
+        [SICK_LAG] = "lags behind the other copies",
     };
 
     return texts[cause];

@@ -10,7 +10,12 @@
 
 #include "base/base.h"
 
-enum { SICKNESS_WITNESSES = 4, SICKNESS_WINDOW = 6 /* readings */ };
+enum {
+    SICKNESS_WITNESSES = 4,
+    SICKNESS_LAGGARDS = 4,
+    SICKNESS_WINDOW = 6,       /* readings */
+    SICKNESS_BAD_READINGS = 4, /* of those, for a verdict */
+};
 
 /* The values are gossiped. */
 enum sickness_cause {
@@ -20,6 +25,7 @@ enum sickness_cause {
     SICK_LOSS,
     SICK_DISK,
     SICK_SPACE,
+    SICK_LAG,
     SICK_CAUSES,
 };
 
@@ -29,6 +35,8 @@ struct sickness_report {
     uint32_t quota_cores; /* rounded up; 0: no quota */
     uint32_t trip_ms;     /* a slow round trip on its best link; 0: unknown */
     uint64_t capacity_bytes; /* of its commit log; 0 from release 0.7 */
+    /* Its followers that are far behind the others; 0: none. */
+    uint16_t laggards[SICKNESS_LAGGARDS];
 };
 
 /* One second's probes of one witness. Zeroed memory means none. */
@@ -44,6 +52,10 @@ struct sickness_reading {
     uint32_t cpu_percent; /* 100 is one core */
     uint32_t threads;
     uint64_t bus_bytes;
+    /* Received for its own clients: requests, and others' replies and messages.
+     */
+    uint64_t client_bytes;
+    bool is_laggard; /* in a primary's recent report */
     struct sickness_witness {
         uint32_t number; /* 0: none */
         bool is_recent;  /* its report */

@@ -120,6 +120,7 @@ struct bus {
     struct session **due;   /* owned array: session_resume is due */
     uint32_t due_count, due_room;
     _Atomic uint64_t received_bytes, cross_rack_bytes; /* counters for INFO */
+    _Atomic uint64_t client_bytes; /* of replies and messages among those */
 };
 
 /* Counters for INFO, of all workers. */

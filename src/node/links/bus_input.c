@@ -181,6 +181,8 @@ on_frame(void *self, struct link *base, const struct frame *frame)
         return;
     }
     if (link->number == 0) return; /* not one of ours yet, or no more */
+    if (frame->type == FRAME_FEED || frame->type == FRAME_REPLY)
+        metric_add(&worker->bus->client_bytes, frame->payload.size);
     if (frame->type == FRAME_FEED) {
         messages_frame(worker, link, frame);
     } else if ((frame->type >= 16 && frame->type < 32) ||

@@ -15,6 +15,7 @@
 #include "node/services/service/api.h"
 #include "node/services/service/control.h"
 #include "node/services/settings/eviction_rules.h"
+#include "node/sickness_host.h"
 #include "node/time/ring_time.h"
 #include "redis/command/prefix.h"
 
@@ -94,6 +95,7 @@ collect_members(const struct ring *ring, struct diagnosis_input *input)
             member->is_failed && has_heir(ring_members(ring), &view);
         member->sickness = sickness_text(
             members_condition(ring_members(ring), view.number).cause);
+        member->lags = sickness_host_sees_lag(ring, view.number);
         member->has_clock = view.is_self || trip.us != 0;
         member->clock_offset_ms = trip.clock_offset_ms;
         (void)snprintf(member->name, sizeof(member->name), "%s",

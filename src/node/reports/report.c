@@ -21,6 +21,7 @@
 #include "node/reports/vitals.h"
 #include "node/services/colocation/placement_host.h"
 #include "node/services/service/api.h"
+#include "node/sickness_host.h"
 #include "node/topology_host.h"
 #include "redis/command/server/admin.h"
 #include "redis/command/server/info/info.h"
@@ -750,7 +751,7 @@ static void
 info_members(struct report *report)
 {
     uint32_t counts[MEMBER_REMOVED + 1] = {0}, joining = 0, i;
-    uint32_t probation = 0, sick = 0, loading = 0;
+    uint32_t probation = 0, sick = 0, loading = 0, lagging = 0;
     struct member_view view;
 
     if (report->ring == NULL) {
@@ -765,6 +766,7 @@ info_members(struct report *report)
             loading += view.is_loading;
             sick += members_condition(ring_members(report->ring), view.number)
                         .cause != SICK_NONE;
+            lagging += sickness_host_sees_lag(report->ring, view.number);
         }
         lock_drop(ring_lock(report->ring));
     }
@@ -775,6 +777,7 @@ info_members(struct report *report)
     line(report, "ring_nodes_on_probation", probation);
     line(report, "ring_nodes_sick", sick);
     line(report, "ring_nodes_loading", loading);
+    line(report, "ring_nodes_lagging", lagging);
 }
 
 static void

@@ -84,6 +84,22 @@ CASE(sickness, pauses_count_only_if_the_peers_would_do_better)
     cr_expect(repeat(&sickness, reading, 4) == SICK_CPU);
 }
 
+CASE(sickness, lag_counts_unless_the_work_of_the_node_explains_it)
+{
+    struct sickness_reading reading = reading_of(0, 1), busy;
+
+    reading.is_laggard = true;
+    reading.bus_bytes = 100 << 20;
+    cr_expect(repeat(&(struct sickness){0}, reading, 3) == SICK_NONE);
+    cr_expect(judge(reading) == SICK_LAG);
+    busy = reading;
+    busy.threads = 16;
+    busy.cpu_percent = 100;
+    cr_expect(judge(busy) == SICK_NONE);
+    reading.client_bytes = 90 << 20;
+    cr_expect(judge(reading) == SICK_NONE);
+}
+
 static void
 start(struct bench *bench)
 {

@@ -1,9 +1,14 @@
 #include "cluster/replication/host/lag.h"
 
+#include "cluster/member/ring_view.h"
 #include "cluster/replication/host/directory.h"
 #include "cluster/replication/host/local_set.h"
 
-enum { SAMPLE_MS = 5 };
+enum {
+    SAMPLE_MS = 5,
+    /* Followers behind one bottleneck get unequal shares of it. */
+    SHARED_FACTOR = 4,
+};
 
 /* A fork's writes have no positions. A member that it could not reach lacks
  * them until they are delivered, or this copy leads and the member catches up.
@@ -117,6 +122,16 @@ sets_lag_is_dirty(const struct local_set *local, uint32_t member)
            !rset_follower(local->log, member).keeps_up;
 }
 
+static int64_t
+lag_ms(const struct local_set *local, uint32_t member)
+{
+    const struct lag_probe *probe = &local->lag[member];
+    int64_t age_ms = local->sets->time.now_ms - probe->since_ms;
+
+    if (!is_behind(local, member)) return 0;
+    return age_ms > probe->took_ms ? age_ms : probe->took_ms;
+}
+
 int64_t
 sets_lag_ms(struct sets *sets, uint32_t node)
 {
@@ -126,14 +141,66 @@ sets_lag_ms(struct sets *sets, uint32_t node)
     lock_take(&sets->lock);
     for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
         int member = ring_set_member_index(local->set, node);
-        const struct lag_probe *probe;
 
-        if (member < 0 || !is_behind(local, (uint32_t)member)) continue;
-        probe = &local->lag[member];
-        if (probe->took_ms > ms) ms = probe->took_ms;
-        if (sets->time.now_ms - probe->since_ms > ms)
-            ms = sets->time.now_ms - probe->since_ms;
+        if (member >= 0 && lag_ms(local, (uint32_t)member) > ms)
+            ms = lag_ms(local, (uint32_t)member);
     }
     lock_drop(&sets->lock);
     return ms;
+}
+
+uint64_t
+sets_lag_entries(struct sets *sets, uint32_t node)
+{
+    const struct local_set *local;
+    uint64_t count = 0;
+
+    lock_take(&sets->lock);
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        int member = ring_set_member_index(local->set, node);
+        struct rset_follower follower;
+
+        if (member < 0 || rset_held_tenure(local->log) == 0) continue;
+        follower = rset_follower(local->log, (uint32_t)member);
+        if (follower.keeps_up && follower.acknowledged > 0)
+            count += rset_last_index(local->log) - follower.acknowledged;
+    }
+    lock_drop(&sets->lock);
+    return count;
+}
+
+/* A follower in the primary's data centre should keep up with any other. */
+static bool
+stands_out(const struct local_set *local, uint32_t member, int64_t least_ms)
+{
+    const struct ring_view *view = local->sets->config.view;
+    const uint16_t *numbers = local->set->members;
+    uint64_t dc = ring_view_dc(view, numbers[member]);
+    bool is_near = dc == ring_view_dc(view, view->self);
+
+    for (uint32_t i = 0; i < local->set->member_count; i++) {
+        if (i != local->self &&
+            (is_near || ring_view_dc(view, numbers[i]) == dc) &&
+            rset_follower(local->log, i).keeps_up &&
+            lag_ms(local, member) > least_ms + SHARED_FACTOR * lag_ms(local, i))
+            return true;
+    }
+    return false;
+}
+
+bool
+sets_lag_stands_out(struct sets *sets, uint32_t node, int64_t least_ms)
+{
+    const struct local_set *local;
+    bool is_so = false;
+
+    lock_take(&sets->lock);
+    for (uint32_t at = 0; !is_so && (local = sets_next_local(sets, &at));) {
+        int member = ring_set_member_index(local->set, node);
+
+        is_so = member >= 0 && rset_held_tenure(local->log) != 0 &&
+                stands_out(local, (uint32_t)member, least_ms);
+    }
+    lock_drop(&sets->lock);
+    return is_so;
 }

@@ -24,7 +24,8 @@ struct sent {
     uint32_t connection, kind, home;
     struct leaders leaders; /* when it was sent */
     /* A bit for each subscriber. */
-    uint32_t heard_by, hearers, late_from_home, late_from_primary;
+    uint32_t heard_by, hearers;
+    uint32_t late_from_home, late_from_primary, late_from_successor;
     bool is_event, is_answered, is_refused, is_chained, has_one_primary;
 };
 
@@ -101,8 +102,7 @@ leaders_of(const struct ordered_world *world)
 static void
 watch_primary(struct message_clients *all)
 {
-    all->has_one_primary &= leaders_of(all->world).tenures == all->tenures;
-    all->is_calm &= all->has_one_primary;
+    all->is_calm &= leaders_of(all->world).tenures == all->tenures;
 }
 
 static uint64_t
@@ -159,15 +159,20 @@ note_trouble(const struct message_clients *all, struct sent *sent)
 {
     sent->late_from_home |= late_from(all, sent->home);
     sent->late_from_primary |= late_from(all, sent->leaders.node);
+    for (uint32_t i = 0; i < HOMES; i++) {
+        if (i != sent->leaders.node)
+            sent->late_from_successor |= late_from(all, i);
+    }
 }
 
 /* Return the subscribers at which it may swap with another sender's message. */
 static uint32_t
 late_hearers(const struct sent *sent)
 {
+    if (!is_logged(sent)) return sent->late_from_home;
     return sent->late_from_home |
-           (is_logged(sent) && sent->has_one_primary ? sent->late_from_primary
-                                                     : 0);
+           (sent->has_one_primary ? sent->late_from_primary
+                                  : sent->late_from_successor);
 }
 
 static uint32_t
@@ -365,7 +370,6 @@ message_clients_begin(struct message_clients *all, bool is_calm)
 {
     all->period++;
     all->is_calm = is_calm;
-    all->has_one_primary = true;
     all->hearers = (1U << HOMES) - 1;
     all->promise = PROMISE_ALL;
     all->first = sent_count(all);

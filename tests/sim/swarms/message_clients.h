@@ -7,12 +7,12 @@
  * - A connection's answered messages arrive in order. From level 10, those that
  *   different nodes send may swap, if one of them crosses a troubled link.
  * - The numbers that scripts take from a counter arrive in order, while there
- * is one log.
+ *   is one log.
  * - No event arrives twice. In a calm period, each fits the state that the
- * key's earlier events have left.
+ *   key's earlier events have left.
  * - Every answered message and event arrives, or the subscriber is
- * disconnected. That needs a fault of over 20 s, or a broken link and a change
- * of primary.
+ *   disconnected. That takes a fault of over 20 s, or a broken link after which
+ *   its node has dropped a former primary's message.
  *
  * These losses are excused, as in the manual:
  *
@@ -61,7 +61,6 @@ struct message_clients {
     uint64_t tenures;          /* at the start of the period */
     uint64_t elections[HOMES]; /* in which each stood before the period */
     bool is_calm;
-    bool has_one_primary; /* so far in the period */
     enum promise promise;
     uint64_t numbers, events, expired, evicted; /* that were checked */
     uint64_t delayed, closed; /* messages promised in trouble; subscribers */

@@ -8,7 +8,8 @@
 #include "base/feature_level.h"
 #include "base/memory.h"
 #include "cluster/replication/host/sets.h"
-#include "redis/pubsub/feed.h"
+#include "node/services/service/api.h"
+#include "redis/pubsub/lanes.h"
 #include "sim/swarms/message_clients.h"
 #include "support/plain.h"
 
@@ -111,13 +112,21 @@ note_troubled(struct message_clients *clients, uint32_t node, uint32_t others)
     }
 }
 
-/* Return true if a fault of links may cost subscribers their connections. */
-static bool
-may_close(const struct message_clients *clients, uint32_t fault, int64_t ms)
+/* Return the nodes whose subscribers the fault may have disconnected. */
+static uint32_t
+may_close(const struct ordered_world *world, uint32_t fault, uint32_t node,
+          int64_t ms)
 {
-    if (fault == RESET) return false;
-    if (clients->world->level != 0) return ms > SHORT_MS;
-    return ms > OUTLASTED_MS || (fault != PAUSE && !clients->has_one_primary);
+    uint32_t nodes = 0;
+
+    if (fault >= SHUTDOWN) return 1U << node;
+    if (fault == RESET) return 0;
+    if (ms > (world->level == 0 ? OUTLASTED_MS : SHORT_MS)) return ALL_HOMES;
+    for (uint32_t i = 0; i < HOMES && fault != PAUSE; i++) {
+        if (lanes_dropped(node_shared(sim_node(world->sim, i))->hub) > 0)
+            nodes |= 1U << i;
+    }
+    return nodes;
 }
 
 static void
@@ -172,10 +181,7 @@ run_failure(struct ordered_world *world, struct message_clients *clients)
     if (fault == SHUTDOWN)
         message_clients_work(clients, 3 * WORK_MS); /* it leads again */
     recover(world, clients);
-    message_clients_check_closed(clients, fault >= SHUTDOWN ? 1U << node
-                                          : may_close(clients, fault, ms)
-                                              ? ALL_HOMES
-                                              : 0);
+    message_clients_check_closed(clients, may_close(world, fault, node, ms));
     clients->unchained = 0;
     memset(clients->troubled, 0, sizeof(clients->troubled));
 }

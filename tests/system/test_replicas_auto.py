@@ -151,7 +151,8 @@ def test_light_traffic_gets_advice_and_divides_nothing(six):
     ring = six(3)
     sets = [("SET", key, 1) for key in range(20)]
     await_under([("MGET", *range(20))] * 20,
-                lambda: "replicas auto" in status(ring)["replicas_note"])
+                lambda: "this traffic; run 'kula-ctl replicas auto'"
+                in status(ring)["replicas_note"])
     ring[0].call("KULA.TOPOLOGY", "APPLY", "REPLICAS", "auto")
     await_copies(ring, 6)
     end = time.monotonic() + 5

@@ -82,7 +82,9 @@ struct worker {
     struct bus *bus;                /* NULL: no ring */
     struct coord *coord;            /* likewise */
     struct sync_waits sync_waits;
-    struct flush *flushes;  /* owned; under way: flush.c */
+    struct flush *flushes; /* owned; under way: flush.c */
+    int64_t reclaim_ms;    /* likewise: when flushed keys are freed next, */
+    bool was_busy; /* and whether a turn has had an event since the last time */
     struct log *strict_log; /* of this turn: replies wait for it; or NULL */
     struct session *held, *held_end; /* those that do */
     _Atomic uint32_t held_count;     /* read by the log's thread */
@@ -164,7 +166,7 @@ void disk_limit_tick(struct worker *worker, const struct log_stats *stats,
 /* flush.c */
 void host_flush(struct cmd_call *call, int32_t db);
 void flush_forget(struct worker *worker, const struct session *session);
-void flush_turn_end(struct worker *worker); /* if there are flushes */
+void flush_turn_end(struct worker *worker); /* if there is anything to free */
 void flush_end(struct worker *worker);      /* the loop has ended */
 
 /* log.c */

@@ -781,11 +781,9 @@ worker_turn_end(struct worker *worker)
 
     if (UNLIKELY(env->now_ms >= worker->expire_ms)) housekeeping_expire(worker);
     if (UNLIKELY(worker->steps_since_ms != INT64_MAX)) services_slice(worker);
-    if (UNLIKELY(worker->flushes != NULL)) {
+    if (UNLIKELY(worker->flushes != NULL ||
+                 store_is_reclaiming(env->shared->store)))
         flush_turn_end(worker);
-    } else {
-        (void)store_reclaim(env->shared->store);
-    }
     if (worker->strict_log != NULL)
         worker->synced_seen = log_synced(worker->strict_log);
     rdb_sync_advance(worker);
@@ -825,8 +823,11 @@ worker_deadline_ms(const struct worker *worker)
     if (worker->sleeper_count > 0 && worker->wake_ms < deadline)
         deadline = worker->wake_ms;
     if (worker->expire_ms < deadline) deadline = worker->expire_ms;
-    if (worker->flushes != NULL || worker->steps_since_ms != INT64_MAX ||
-        store_is_reclaiming(worker->env->shared->store))
+    if (store_is_reclaiming(worker->env->shared->store) &&
+        worker->reclaim_ms < deadline)
+        deadline = (int64_t)max_u64((uint64_t)worker->reclaim_ms,
+                                    (uint64_t)worker->env->now_ms);
+    if (worker->flushes != NULL || worker->steps_since_ms != INT64_MAX)
         deadline = worker->env->now_ms;
     if (worker->bus != NULL) {
         int64_t ring_ms = ring_deadline_ms(worker);

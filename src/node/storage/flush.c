@@ -71,12 +71,30 @@ flush_forget(struct worker *worker, const struct session *session)
     }
 }
 
+/* Nobody waits for this, in a ring or alone. So a worker that has other work
+ * takes only one step in a millisecond. */
+static void
+reclaim_in_background(struct worker *worker)
+{
+    const struct cmd_env *env = worker->env;
+
+    worker->was_busy |= worker->has_event;
+    if (env->now_ms < worker->reclaim_ms) return;
+    (void)store_reclaim(env->shared->store);
+    worker->reclaim_ms = env->now_ms + worker->was_busy;
+    worker->was_busy = false;
+}
+
 void
 flush_turn_end(struct worker *worker)
 {
     const struct cmd_env *env = worker->env;
     struct flush *flush = worker->flushes;
 
+    if (flush == NULL) {
+        reclaim_in_background(worker);
+        return;
+    }
     if (!store_reclaim_from(env->shared->store, &flush->slot)) return;
     worker->flushes = flush->next;
     note_end(env, flush->db);

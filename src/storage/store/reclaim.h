@@ -12,7 +12,7 @@
 #include "ring/slot.h"
 #include "storage/store/store.h"
 
-enum { RECLAIM_STEP_ENTRIES = 500 }; /* freed between two turns */
+enum { RECLAIM_STEP_ENTRIES = 250 }; /* freed between two turns */
 
 struct slot_bitmap {
     uint64_t words[SLOT_COUNT / 64];

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import wait_for
+from harness import SERVER, wait_for
 from releases import LATEST, old_server
 
 # With 12, the node needs 14 GB of memory and 15 GB of disk.
@@ -185,12 +185,16 @@ def test_key_updates_do_not_interrupt_a_link(make_ring, authority):
     """Links update their keys after each GiB. Release 0.7 only answers."""
     ring = make_ring(2, "--tls-cluster", "yes", "--io-threads", 1,
                      *authority.server_options())
-    ring[0].server = old_server(LATEST)
+    for node in ring:
+        node.server = old_server(LATEST)
     ring.start()
+    ring[1].server = SERVER
+    ring[1].restart()
+    ring.wait_healthy()
+    failures = [node.info()["tls_failures"] for node in ring]
     value = os.urandom(1 << 20)
     for node in ring:
         client = node.client()
         for _ in range(1200):
             assert client.set("key", value)
-    for node in ring:
-        assert node.info()["tls_failures"] == 0, node.log()
+    assert [node.info()["tls_failures"] for node in ring] == failures

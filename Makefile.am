@@ -179,7 +179,7 @@ scripts = $(filter $(quick_scripts),$(check_scripts)) \
 	$(call from_full,$(check_scripts))
 # Before --full, a swarm or a fuzz corpus runs in one build only. The exception
 # is ring_swarm, which runs few seeds under a sanitizer.
-plain_programs = $(filter tests/unit/% %_stories,$(check_PROGRAMS)) \
+plain_programs = $(filter tests/unit/% %_stories %_sweep,$(check_PROGRAMS)) \
 	$(call from_ci,$(unsanitized_programs) tests/sim/ring_swarm) \
 	$(call from_full,$(check_PROGRAMS))
 sanitize_programs = $(filter-out $(unsanitized_programs),$(check_PROGRAMS)) \

@@ -269,6 +269,12 @@ tests_sim_trouble_stories_SOURCES = tests/sim/stories/trouble_stories_disk.c \
 	tests/sim/stories/story.c $(trouble_world_sources)
 tests_sim_trouble_stories_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_trouble_stories_LDADD = $(SIM_LIB) $(TEST_LDADD)
+check_PROGRAMS += tests/sim/trouble_sweep
+unsanitized_programs += tests/sim/trouble_sweep
+tests_sim_trouble_sweep_SOURCES = tests/sim/trouble_sweep.c \
+	tests/sim/sweep_clients.c $(trouble_world_sources)
+tests_sim_trouble_sweep_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_sim_trouble_sweep_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 
 # The order of messages and events.
 check_PROGRAMS += tests/sim/message_swarm tests/sim/message_stories

@@ -228,7 +228,10 @@ owner_start(struct owner *node)
     node->route = RSET_NO_OWNER;
     recover(node);
     rset_start(node->set, node->next_start);
-    rset_prefer(node->set, node->id == node->world->preferred);
+    rset_avoid(node->set, node->world->avoided & ~(1U << node->id));
+    rset_prefer(node->set, node->world->avoided != 0
+                               ? !(node->world->avoided >> node->id & 1)
+                               : node->id == node->world->preferred);
     world_trace(node, "has started");
     check_owner(node);
 }

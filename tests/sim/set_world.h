@@ -110,9 +110,10 @@ struct world {
     struct owner nodes[NODES_MAX];
     struct link links[NODES_MAX][NODES_MAX];
     uint32_t preferred; /* as the primary; may be RSET_NO_OWNER */
-    uint32_t slow;      /* a bit for each owner whose repair does not end */
-    bool has_journal;   /* every request also writes key 0 */
-    bool has_threads;   /* events reach a set while its writes execute */
+    uint32_t avoided; /* a bit for each on probation; the others want to lead */
+    uint32_t slow;    /* a bit for each owner whose repair does not end */
+    bool has_journal; /* every request also writes key 0 */
+    bool has_threads; /* events reach a set while its writes execute */
     bool is_noisy;
 
     struct buf versions; /* of struct version */

@@ -367,6 +367,30 @@ a_handover_has_no_rival_that_missed_the_news(struct world *world)
     EXPECT(world, is_primary(c) && world->totals.tenures == tenures + 1);
 }
 
+/* A is on probation, and hands over to whichever wins. C has the later
+ * tenure, but is one entry behind, and its request for A's vote is stuck. */
+static void
+no_election_waits_for_an_avoided_vote(struct world *world)
+{
+    c->last_tenure += 1000;
+    FOR_NODES(world, owner) {
+        owner->is_detector_slow = true;
+        if (owner == a) continue;
+        rset_avoid(owner->set, 1U << a->id);
+        rset_prefer(owner->set, RSET_PREFERRED);
+    }
+    world_tell(b, a);
+    world_tell(a, c);
+    for (int i = 0; i < 3 && !is_primary(b); i++) {
+        world_tell(a, b);
+        if (!is_primary(b)) world_tell(b, a);
+    }
+    EXPECT(world, is_primary(b));
+    EXPECT(world, rset_info(c->set).tenure > rset_info(b->set).tenure);
+    world_isolate(world, a->id, true);
+    write_at(c);
+}
+
 static void
 two_owners_stop_at_once(struct world *world)
 {
@@ -521,6 +545,7 @@ static const struct story stories[] = {
     STORY(the_uncommitted_tail_has_a_limit, 3, 2),
     STORY(an_orderly_stop_hands_over, 3, 2),
     STORY(a_handover_has_no_rival_that_missed_the_news, 3, 2),
+    STORY(no_election_waits_for_an_avoided_vote, 3, 2),
     STORY(two_owners_stop_at_once, 3, 2),
     STORY(damaged_copies_outrank_an_old_one, 3, 2),
     STORY(a_damaged_primary_leaves_its_last_entry_to_a_follower, 3, 2),

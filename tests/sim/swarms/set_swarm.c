@@ -302,6 +302,7 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
     world->is_noisy = is_noisy;
     world->has_journal = world_random(world, 2);
     if (world_random(world, 2)) world->preferred = any_node(world)->id;
+    if (world->preferred == RSET_NO_OWNER && seed % 3 == 0) world->avoided = 1;
     FOR_NODES(world, node) {
         node->next_start = is_known_to_be_new ? RSET_INTACT : RSET_TRUNCATED;
         node->has_lost = !is_known_to_be_new;

@@ -122,6 +122,26 @@ defers_to_whole_copy(const struct rset *set, uint32_t group)
     return false;
 }
 
+/* An avoided owner may be seconds behind a full link. So an owner that needs
+ * its vote gives way to one that wants to lead, and needs no vote but ours. */
+static bool
+defers_to_prompt_owner(const struct rset *set)
+{
+    uint32_t group = reachable(set, SET_CANDIDATE) & ~set->avoided;
+    uint32_t self = set->options.self;
+
+    if (set->avoided == 0 || has_quorum(set, group, self)) return false;
+    for (uint32_t i = 0; i < set->options.owners; i++) {
+        uint8_t rank = set->owners[i].status.wants_to_lead;
+
+        if (includes(group, i) && rank != RSET_ANY &&
+            rank >= set->own->wants_to_lead &&
+            has_quorum(set, 1U << i | 1U << self, i))
+            return true;
+    }
+    return false;
+}
+
 static uint32_t
 voters(const struct rset *set)
 {
@@ -335,7 +355,8 @@ may_keep_role(const struct rset *set)
     if (highest_promise(set) > set->own->promise || has_handed_over(set))
         return false;
     return set->own->role == SET_PRIMARY ||
-           wins_with(set, voters(set) | reachable(set, SET_CANDIDATE));
+           (wins_with(set, voters(set) | reachable(set, SET_CANDIDATE)) &&
+            !defers_to_prompt_owner(set));
 }
 
 /* Follow a later primary. Vote for a later candidate only without a primary, so
@@ -376,6 +397,7 @@ set_election_advance(struct rset *set)
     if (own->role == SET_FOLLOWER && own->leader == SET_FOLLOWER &&
         !is_another_awaited(set) && !has_handed_over(set) &&
         !defers_to_whole_copy(set, reachable(set, SET_FOLLOWER)) &&
+        !defers_to_prompt_owner(set) &&
         wins_with(set, reachable(set, SET_FOLLOWER)))
         stand(set);
     if (own->role == SET_CANDIDATE && wins_with(set, voters(set)))

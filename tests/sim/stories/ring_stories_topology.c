@@ -94,6 +94,35 @@ await_change(struct sim *sim, uint64_t epoch)
     cr_assert(members_layout(sim_members(sim, 0))->current != NULL);
 }
 
+/* Virtual time stands still while a node works, so only pauses count here. */
+FULL_CASE(topology, a_leaving_node_frees_its_keys_without_pauses)
+{
+    enum { BATCHES = 200, BATCH_KEYS = 500 };
+    struct sim_ring ring = STRICT;
+    struct sim *sim = filled_ring(&ring, 4, NULL);
+    uint32_t freeing_ms = 0;
+
+    for (uint32_t i = 0; i < BATCHES; i++) {
+        char line[128];
+
+        (void)snprintf(line, sizeof(line),
+                       "EVAL \"for i=1,%d do redis.call('SET',KEYS[1]..i,1) "
+                       "end\" 1 {%u}",
+                       BATCH_KEYS, i);
+        SAYS(sim, 0, line, "$-1\r\n");
+    }
+    APPLIES(sim, 0, "LEAVE node3:6379");
+    for (uint32_t ms = 0; ms < LONG_MS && !sim->nodes[3].is_down; ms++) {
+        uint64_t keys = store_count(sim_store(sim, 3), 0);
+
+        freeing_ms += keys > 0 && keys < BATCHES * BATCH_KEYS * 2 / 3;
+        (void)sim_run_for(sim, 1);
+    }
+    cr_assert(sim->nodes[3].is_down && store_count(sim_store(sim, 3), 0) == 0);
+    cr_assert(freeing_ms < TICK_MS / 2, "%u ms", freeing_ms);
+    ends_with(sim, 3);
+}
+
 CASE(topology, half_the_ring_leaves_under_load)
 {
     struct sim_ring ring = STRICT;

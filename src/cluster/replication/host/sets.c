@@ -530,9 +530,10 @@ sets_scrub(struct sets *sets, struct sets_time time)
 {
     bool has_more;
 
-    if (sets->scrub_slots == 0) return false;
+    if (sets->scrub_slots == 0 && !sets->is_freeing_strays) return false;
     guard_share(sets, time);
-    has_more = sets_scrub_step(sets);
+    if (sets->is_freeing_strays) sets_upkeep_drop_strays(sets);
+    has_more = sets_scrub_step(sets) || sets->is_freeing_strays;
     check_all(sets);
     guard_leave(sets);
     return has_more;

@@ -120,7 +120,8 @@ int64_t sets_deadline_ms(const struct sets *sets, uint32_t worker,
  * limit. */
 void sets_tick(struct sets *sets, const struct ring_map *map,
                uint64_t repair_rate, struct sets_time time);
-/* Do a step of the tick's scrub. Return true if more is left. */
+/* Do a step of the tick's scrub, and of freeing the slots that this node has
+ * lost. Return true if more is left. */
 bool sets_scrub(struct sets *sets, struct sets_time time);
 /* What the node's settings and peers say about provisional writes. */
 struct sets_limits {

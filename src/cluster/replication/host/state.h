@@ -362,6 +362,7 @@ struct sets {
         struct buf items;
     } drop_entry; /* that has yet to be appended */
     uint32_t stray_slot;
+    bool is_freeing_strays; /* without waiting for the next tick */
     int64_t horizon_ms, release_ms;
 
     _Atomic bool is_due;

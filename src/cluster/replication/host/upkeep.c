@@ -16,7 +16,7 @@
 enum {
     HORIZON_MS = 5000,
     RELEASE_MS = 60 * 1000, /* after one to two of these, a session is idle */
-    STRAY_ENTRIES = 20 * 1000, /* dropped in one tick */
+    STRAY_ENTRIES = 2000,   /* dropped in one step */
     BUFFER_KEPT = 1 << 20,
 };
 
@@ -276,13 +276,14 @@ release_idle_sessions(struct local_set *local)
 
 /* Until the handover has ended, a set of the generation before may need them.
  */
-static void
-drop_strays(struct sets *sets)
+void
+sets_upkeep_drop_strays(struct sets *sets)
 {
     const struct ring_sets *table = sets->present.table;
     struct store *store = sets->config.store;
     uint64_t dropped = 0;
 
+    sets->is_freeing_strays = false;
     if (table == NULL || sets->before.table != NULL) return;
     while (sets->stray_slot < table->slot_count && dropped < STRAY_ENTRIES) {
         uint32_t slot = sets->stray_slot++;
@@ -297,6 +298,7 @@ drop_strays(struct sets *sets)
         store_forget_slot(store, slot);
         store_unlock(store, slot);
     }
+    sets->is_freeing_strays = dropped >= STRAY_ENTRIES;
     sets->status.has_strays = sets->stray_slot < table->slot_count;
 }
 
@@ -318,7 +320,7 @@ sets_upkeep_tick(struct sets *sets)
     }
     if (now_ms >= sets->release_ms) sets->release_ms = now_ms + RELEASE_MS;
     if (now_ms >= sets->horizon_ms) sets->horizon_ms = now_ms + HORIZON_MS;
-    drop_strays(sets);
+    sets_upkeep_drop_strays(sets);
     if (sets->changes.room > BUFFER_KEPT) buf_deinit(&sets->changes);
     if (sets->drop_entry.items.room > BUFFER_KEPT)
         buf_deinit(&sets->drop_entry.items);

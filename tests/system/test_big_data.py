@@ -151,9 +151,7 @@ def test_repaired_keys_are_evicted_in_order(start_ring, count, missed,
         shutil.rmtree(absent.dir / "appendonlydir")
     write(missed)
     ring.start()
-    # A repair orders the keys in eight bands. Within one, the owners' logs
-    # disagree, so a repair of every key can leave an eighth of a log dead.
-    assert write(2400 * count) > before * (7 / 8 if is_wiped else 0.9)
+    assert write(2400 * count) > before * 0.9
 
 
 @pytest.mark.full

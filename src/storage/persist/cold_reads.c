@@ -95,19 +95,39 @@ cold_reads_begin(struct store *store, uint32_t slot, uint64_t hash,
     return read;
 }
 
+/* Workers combine reads of one place. No value begins a byte before another, so
+ * no client's read is combined with this one. */
+struct cold_read *
+cold_reads_begin_range(struct store *store, uint64_t place, uint32_t bytes)
+{
+    struct cold_reads *reads = reads_of(store);
+    struct cold_read *read;
+
+    if (reads == NULL || reads->count >= READS_MAX) return NULL;
+    read = mem_must(sizeof(*read));
+    *read = (struct cold_read){.key.name = BYTES_LIT(""),
+                               .extent = {place - 1, bytes + 1},
+                               .is_private = true,
+                               .holders = 2};
+    enqueue(reads, read);
+    return read;
+}
+
 bool
 cold_reads_export(struct store *store, const struct cold_read *read,
-                  struct record *record)
+                  uint32_t slot, uint64_t hash, struct record *record)
 {
     const struct object *object;
     struct bytes value;
+    uint64_t at;
 
     if (read == NULL || !read->is_done || read->data.used == 0) return false;
-    object = find_external(store, read->key.slot, read->key.hash);
-    if (object == NULL || object_is_cold_collection(object) ||
-        !disk_tier_plain_value(object, buf_bytes(&read->data), &value) ||
-        !store_head_of(store, read->key.slot, read->key.hash, 0, record) ||
-        !record->lacks_value)
+    object = find_external(store, slot, hash);
+    if (object == NULL || object_is_cold_collection(object)) return false;
+    at = object_place(object) - read->extent.place;
+    if (at >= read->data.used) at = 0; /* compaction may have copied it since */
+    if (!disk_tier_plain_value(object, buf_rest(&read->data, at), &value) ||
+        !store_head_of(store, slot, hash, 0, record) || !record->lacks_value)
         return false;
     record->value = value;
     record->lacks_value = false;

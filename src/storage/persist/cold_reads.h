@@ -31,6 +31,16 @@ struct cold_read {
  * privately. */
 struct cold_read *cold_reads_begin(struct store *store, uint32_t slot,
                                    uint64_t hash, uint32_t private_max);
+/* Read a part of one segment privately, for all values in it. Needs no lock. */
+struct cold_read *cold_reads_begin_range(struct store *store, uint64_t place,
+                                         uint32_t bytes);
+/* Add a holder, which must release the read too. Accepts NULL. */
+static inline struct cold_read *
+cold_reads_share(struct cold_read *read)
+{
+    if (read != NULL) read->holders++;
+    return read;
+}
 static inline bool
 cold_reads_is_pending(const struct cold_read *read)
 {
@@ -39,7 +49,7 @@ cold_reads_is_pending(const struct cold_read *read)
 /* Like overwrite_export(), if a private read has the key's present value. The
  * record borrows from the read, which may be NULL. */
 bool cold_reads_export(struct store *store, const struct cold_read *read,
-                       struct record *record);
+                       uint32_t slot, uint64_t hash, struct record *record);
 /* Release a read, which goes on if it is pending. Accepts NULL. */
 void cold_reads_end(struct store *store, struct cold_read *read);
 /* Return true if reads that are not needed yet should wait. */

@@ -375,6 +375,28 @@ a_repair_carries_a_stub(struct plain *tally)
     end(&story, tally);
 }
 
+/* Deliver all requests, and then their answers. Return the number of those. */
+static uint32_t
+round_trip(struct story *story, int64_t round_trip_ms)
+{
+    uint32_t answers = 0;
+
+    while (world_deliver(story->follower, story->primary))
+        ;
+    while (world_step(story->primary, story->follower))
+        answers++;
+    story->world.wall_ms += round_trip_ms;
+    while (world_deliver(story->primary, story->follower))
+        ;
+    return answers;
+}
+
+static bool
+is_comparing(const struct story *story)
+{
+    return story->world.pieces[TELL_EQUAL] == 0 && story->world.failure == NULL;
+}
+
 /* Return the most requests that the primary answered in one round trip. */
 static uint32_t
 widest_window(struct plain *tally, int64_t round_trip_ms)
@@ -388,18 +410,8 @@ widest_window(struct plain *tally, int64_t round_trip_ms)
     write_keys(story.follower, "extra:", 2000, &story.ignored);
     world_restart(story.follower);
     run_until(&story, PIECE_START);
-    while (story.world.pieces[TELL_EQUAL] == 0 && story.world.failure == NULL) {
-        uint32_t answers = 0;
-
-        while (world_deliver(story.follower, story.primary))
-            ;
-        while (world_step(story.primary, story.follower))
-            answers++;
-        story.world.wall_ms += round_trip_ms;
-        while (world_deliver(story.primary, story.follower))
-            ;
-        widest = (uint32_t)max_u64(widest, answers);
-    }
+    while (is_comparing(&story))
+        widest = (uint32_t)max_u64(widest, round_trip(&story, round_trip_ms));
     end(&story, tally);
     return widest;
 }
@@ -414,6 +426,34 @@ the_window_grows_with_the_round_trip(struct plain *tally)
     PLAIN_CHECK(tally, far == 3 * WINDOW, "%u requests at 25 ms", far);
     PLAIN_CHECK(tally, farthest == WINDOW_MAX, "%u requests at 200 ms",
                 farthest);
+}
+
+static void
+idle_collections_share_round_trips(struct plain *tally)
+{
+    enum { COUNT = 100 };
+    struct story story;
+    uint32_t round_trips = 0;
+
+    begin(&story, 64);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        char name[16];
+
+        (void)snprintf(name, sizeof(name), "list:%u", i);
+        write_elements(story.primary, name, TYPE_LIST, 40, &story.changes);
+        write_elements(story.follower, name, TYPE_LIST, 1, &story.ignored);
+    }
+    world_isolate(story.follower, true);
+    write_append(story.primary, &story.changes);
+    world_isolate(story.follower, false);
+    world_restart(story.follower);
+    run_until(&story, PIECE_START);
+    for (; is_comparing(&story); round_trips++)
+        (void)round_trip(&story, 1);
+    PLAIN_CHECK(tally, story.world.pieces[PIECE_IMAGE_BEGIN] == COUNT,
+                "they were not sent as snapshots");
+    PLAIN_CHECK(tally, round_trips <= COUNT / 4, "%u round trips", round_trips);
+    end(&story, tally);
 }
 
 void
@@ -434,5 +474,6 @@ run_stories(struct plain *tally, uint32_t keys)
     PLAIN_CASE(tally, a_late_failure_prolongs_the_repair(tally));
     PLAIN_CASE(tally, a_whole_copy_reports_a_missing_base(tally));
     PLAIN_CASE(tally, a_repair_carries_a_stub(tally));
+    PLAIN_CASE(tally, idle_collections_share_round_trips(tally));
     PLAIN_CASE(tally, the_window_grows_with_the_round_trip(tally));
 }

@@ -4,6 +4,9 @@ enum {
     UNSENT_MAX = 256 * 1024, /* on a link, before it gets another piece */
     STEPS = 8, /* for one node in one turn, since clients wait meanwhile */
     POLL_MS = 1,
+    LEAD_BYTES =
+        8 << 20, /* of one set's walk through the log, over another's */
+    STALLED_MS = 1000,
 };
 
 /* A set that needs the follower for a commit, or to succeed a stopping primary,
@@ -41,6 +44,39 @@ pause_us(const struct local_set *local, uint16_t node, size_t bytes)
                      ((double)sets->repair_rate * local->set->slot_count));
 }
 
+/* The sets share one commit log. If their repairs of a node keep together, the
+ * disk is read once for all, and that node's log gets the same order. Return
+ * the place that none may pass. */
+static uint64_t
+place_limit(const struct sets *sets, uint16_t node)
+{
+    uint64_t limit = UINT64_MAX;
+    const struct local_set *local;
+
+    for (uint32_t at = 0; (local = sets_next_local(sets, &at));) {
+        int follower = local->oneway != NULL
+                           ? ring_set_member_index(local->set, node)
+                           : -1;
+        uint64_t place =
+            follower >= 0 ? oneway_place(local->oneway, (uint32_t)follower) : 0;
+
+        if (place != 0 &&
+            sets->time.now_ms < local->served_ms[follower] + STALLED_MS)
+            limit = min_u64(limit, place + LEAD_BYTES);
+    }
+    return limit;
+}
+
+static bool
+must_wait_for_other_sets(const struct local_set *local, uint32_t follower)
+{
+    uint64_t place = oneway_place(local->oneway, follower);
+
+    return place > LEAD_BYTES &&
+           place > place_limit(local->sets, local->set->members[follower]) &&
+           !is_urgent(local, follower);
+}
+
 static int64_t
 serve_follower(struct local_set *local, uint32_t follower, size_t unsent,
                uint32_t *steps)
@@ -51,6 +87,9 @@ serve_follower(struct local_set *local, uint32_t follower, size_t unsent,
             *resume_us = &local->resume_us[follower];
     bool is_limited = sets->repair_rate > 0 && !is_urgent(local, follower);
 
+    local->served_ms[follower] = now_ms;
+    if (*steps < STEPS && must_wait_for_other_sets(local, follower))
+        return now_ms + POLL_MS;
     for (; *steps < STEPS; ++*steps) {
         size_t queued = rset_table_unsent(sets->table, node);
         enum repair_step step;

@@ -105,6 +105,7 @@ struct local_set {
     /* At the primary. */
     int64_t written_ms; /* wall time; the horizon has yet to pass it */
     int64_t resume_us[RING_OWNERS_MAX]; /* of each follower's repair */
+    int64_t served_ms[RING_OWNERS_MAX]; /* when that last had work */
     struct lag_probe lag[RING_OWNERS_MAX];
     uint64_t fenced_tenure; /* see guard_fence() */
     int64_t flush_ms;       /* until then, a flush waits for the prepares */

@@ -101,6 +101,14 @@ oneway_step(struct oneway *oneway, uint32_t follower)
     return step;
 }
 
+uint64_t
+oneway_place(const struct oneway *oneway, uint32_t follower)
+{
+    const struct repair_source *source = oneway->sources[follower];
+
+    return source != NULL ? repair_source_place(source) : 0;
+}
+
 /* The follower may still ask for another pass, which gets a new source. */
 static int
 receive_at_primary(struct oneway *oneway, uint32_t from, struct bytes piece)

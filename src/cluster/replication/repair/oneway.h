@@ -33,5 +33,8 @@ uint32_t oneway_slots_left(const struct oneway *oneway);
  * the set's slots must have been appended, and none may run during the call.
  * After REPAIR_NO_VALUE, the repair waits; the call may be repeated. */
 enum repair_step oneway_step(struct oneway *oneway, uint32_t follower);
+/* Return how far that repair has read the commit log, or 0 if it is not going
+ * to read it in order. */
+uint64_t oneway_place(const struct oneway *oneway, uint32_t follower);
 
 #endif

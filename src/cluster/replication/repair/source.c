@@ -2,29 +2,13 @@
 
 #include "base/memory.h"
 #include "cluster/replication/repair/changes.h"
-#include "storage/log/log.h"
+#include "cluster/replication/repair/log_order.h"
 #include "storage/persist/cold_reads.h"
-#include "storage/persist/journal.h"
-#include "storage/store/eviction/policy.h"
 #include "storage/store/lookup.h"
 #include "storage/store/tier.h"
 #include "storage/types/image.h"
 
-enum {
-    RANGE_ENTRIES_MIN = 8,
-    BANDS = 8,
-    UNORDERED_SHARE = 64, /* a repair of fewer keys needs no extra pass */
-};
-
-/* A disk tier that evicts sends its keys oldest first, one band of segments in
- * each pass (README). The numbers are those of segments. */
-struct bands {
-    uint64_t width;     /* 0: no key is held back */
-    uint64_t end;       /* of the log when the repair began */
-    uint64_t limit;     /* this pass holds back the keys from here on */
-    uint64_t next;      /* the lowest that it has held back, or `end` */
-    uint64_t unordered; /* keys that may still be sent ahead of their band */
-};
+enum { RANGE_ENTRIES_MIN = 8, UNANSWERED_MIN = WINDOW / 2 };
 
 struct request {
     enum piece_kind kind;
@@ -32,7 +16,6 @@ struct request {
     uint32_t key_count, keys_sent;
     uint32_t slots[FANOUT];
     uint64_t hashes[FANOUT];
-    bool is_listed; /* for ASK_VALUES: the keys that it is expected to cover */
     uint32_t keys_located;           /* so many have an element in `reads` */
     struct cold_read *reads[FANOUT]; /* owned; NULL: none is needed */
 };
@@ -55,7 +38,9 @@ struct repair_source {
     uint64_t position;          /* in the string or image */
     struct stamp stamp;         /* of the string */
     struct collection snapshot; /* during TRANSFER_IMAGE */
-    struct bands bands;
+    uint64_t version;           /* of its key, when that was taken */
+    uint32_t unanswered;     /* PIECE_IMAGE_ENDs that no transfer waits for */
+    struct log_order *order; /* owned */
     struct buf piece;
     struct store_entry entries[SPAN];
 };
@@ -67,80 +52,6 @@ send_piece(struct repair_source *source)
                              buf_bytes(&source->piece));
 }
 
-/* ---- oldest first ---- */
-
-static struct bands
-plan_bands(const struct repair_scope *scope)
-{
-    struct store *store = scope->store;
-    struct log_stats stats = {0};
-
-    if (store_disk_bytes(store) == 0 || !policy_evicts_some(store))
-        return (struct bands){0};
-    store_lock(store, 0); /* keeps the log attached */
-    if (journal_log(store) != NULL) log_stats(journal_log(store), &stats);
-    store_unlock(store, 0);
-    return (struct bands){
-        .width = (stats.segments + BANDS - 1) / BANDS,
-        .end = stats.first_id + stats.segments,
-        .next = stats.first_id,
-        .unordered = store_external_count(store) * scope->slot_count /
-                     store_slot_count(store) / UNORDERED_SHARE,
-    };
-}
-
-/* Every pass raises the limit, so at most BANDS - 1 hold keys back. */
-static void
-begin_band(struct bands *bands)
-{
-    bands->limit = bands->next + bands->width;
-    bands->next = bands->end;
-    if (bands->limit >= bands->end) bands->width = 0;
-}
-
-/* Return true if the key must wait for a later pass. */
-static bool
-hold_back(struct repair_source *source, uint32_t slot, uint64_t hash)
-{
-    struct store *store = source->scope.store;
-    struct bands *bands = &source->bands;
-    uint64_t segment = 0;
-    struct found found;
-
-    if (bands->width == 0) return false;
-    store_lock(store, slot);
-    found = lookup_by_hash(store, slot, hash);
-    if (found.place.bucket != NULL)
-        segment = object_place(place_object(found.place)) >> 32;
-    store_unlock(store, slot);
-    if (segment < bands->limit) return false;
-    if (bands->unordered > 0) {
-        bands->unordered--;
-        return false;
-    }
-    bands->next = min_u64(bands->next, segment);
-    return true;
-}
-
-static void
-restrict_to_band(struct repair_source *source, struct request *request)
-{
-    uint32_t kept = 0;
-
-    /* A pass begins with the last groups. */
-    if (request->kind == ASK_GROUPS &&
-        request->range.index + SPAN >= source->scope.slot_count)
-        begin_band(&source->bands);
-    if (request->kind == ASK_VALUES && source->bands.width > 0)
-        request->kind = ASK_ENTRIES;
-    for (uint32_t i = 0; i < request->key_count; i++) {
-        if (hold_back(source, request->slots[i], request->hashes[i])) continue;
-        request->slots[kept] = request->slots[i];
-        request->hashes[kept++] = request->hashes[i];
-    }
-    request->key_count = kept;
-}
-
 /* ---- life ---- */
 
 struct repair_source *
@@ -150,13 +61,13 @@ repair_source_new(const struct repair_scope *scope, struct repair_link link)
 
     source->scope = *scope;
     source->link = link;
+    source->order = log_order_new(&source->scope);
     return source;
 }
 
 void
 repair_source_start(struct repair_source *source)
 {
-    source->bands = plan_bands(&source->scope);
     source->piece.used = 0;
     wire_put_u8(&source->piece, PIECE_START);
     wire_put_u64(&source->piece, scope_list_digest(&source->scope));
@@ -182,6 +93,7 @@ repair_source_free(struct repair_source *source)
     while (source->count > 0)
         finish_request(source);
     if (source->transfer == TRANSFER_IMAGE) layout_deinit(&source->snapshot);
+    log_order_free(source->order);
     buf_deinit(&source->piece);
     mem_free(source);
 }
@@ -189,20 +101,23 @@ repair_source_free(struct repair_source *source)
 /* ---- requests ---- */
 
 static bool
-read_request(const struct repair_scope *scope, struct wire_reader *reader,
+read_request(struct repair_source *source, struct wire_reader *reader,
              struct request *request)
 {
+    const struct repair_scope *scope = &source->scope;
+    uint32_t asked = 0;
+
     do {
         uint64_t index = wire_varint(reader), hash = wire_u64(reader);
 
-        if (reader->is_bad || index >= scope->slot_count ||
-            request->key_count == FANOUT)
+        if (reader->is_bad || index >= scope->slot_count || asked++ == FANOUT)
             return false;
         if (request->kind != ASK_KEYS) {
             request->range =
                 (struct hash_range){(uint32_t)index, hash, wire_u64(reader)};
             return wire_is_done(reader) && hash <= request->range.last;
         }
+        if (log_order_hold(source->order, (uint32_t)index, hash)) continue;
         request->slots[request->key_count] = scope->slots[index];
         request->hashes[request->key_count++] = hash;
     } while (!wire_is_done(reader));
@@ -217,9 +132,14 @@ repair_source_receive(struct repair_source *source, struct bytes piece)
     struct request *request;
 
     if (kind >= ASK_KINDS) {
-        if (!wire_is_done(&reader) || source->transfer != TRANSFER_WAITING ||
+        if (!wire_is_done(&reader) ||
             (kind != TELL_BEHIND && kind != TELL_TAKEN))
             return false;
+        if (source->unanswered > 0) {
+            source->unanswered--;
+            return true;
+        }
+        if (source->transfer != TRANSFER_WAITING) return false;
         source->transfer =
             kind == TELL_BEHIND ? TRANSFER_IMAGE_END : TRANSFER_NONE;
         return true;
@@ -228,12 +148,14 @@ repair_source_receive(struct repair_source *source, struct bytes piece)
     request = mem_must(sizeof(*request));
     request->kind = kind;
     request->key_count = request->keys_sent = request->keys_located = 0;
-    if (!read_request(&source->scope, &reader, request)) {
+    if (!read_request(source, &reader, request)) {
         mem_free(request);
         return false;
     }
-    restrict_to_band(source, request);
-    request->is_listed = request->kind != ASK_VALUES;
+    /* A pass begins with the last groups. */
+    if (kind == ASK_GROUPS &&
+        request->range.index + SPAN >= source->scope.slot_count)
+        log_order_begin_pass(source->order);
     source->requests[(source->first + source->count++) % WINDOW_MAX] = request;
     return true;
 }
@@ -337,23 +259,6 @@ list_values(struct repair_source *source, uint32_t slot,
     return bytes <= CHUNK_BYTES;
 }
 
-static void
-list_request(struct repair_source *source, struct request *request)
-{
-    struct hash_range range = request->range;
-    uint32_t slot = source->scope.slots[range.index];
-
-    store_lock(source->scope.store, slot);
-    if (!list_values(source, slot, &range, &request->key_count))
-        request->key_count = 0;
-    store_unlock(source->scope.store, slot);
-    for (uint32_t i = 0; i < request->key_count; i++) {
-        request->slots[i] = slot;
-        request->hashes[i] = source->entries[i].hash;
-    }
-    request->is_listed = true;
-}
-
 /* The slot must be locked. */
 static void
 begin_read(struct store *store, struct request *request, uint32_t at)
@@ -372,40 +277,16 @@ read_ahead(struct repair_source *source)
         struct request *request =
             source->requests[(source->first + i) % WINDOW_MAX];
 
-        if (!request->is_listed) list_request(source, request);
         for (; request->keys_located < request->key_count;
              request->keys_located++) {
             uint32_t at = request->keys_located;
-            bool is_next = i == 0 && request->kind == ASK_VALUES;
 
-            if (!is_next && cold_reads_are_many(store)) return;
+            if (cold_reads_are_many(store)) return;
             store_lock(store, request->slots[at]);
             begin_read(store, request, at);
             store_unlock(store, request->slots[at]);
         }
     }
-}
-
-static bool
-has_pending_reads(const struct request *request)
-{
-    for (uint32_t i = 0; i < request->keys_located; i++) {
-        if (cold_reads_is_pending(request->reads[i])) return true;
-    }
-    return false;
-}
-
-/* The slot must be locked. */
-static bool
-export_value(struct store *store, const struct request *request, uint32_t slot,
-             uint64_t hash, struct record *record)
-{
-    for (uint32_t i = 0; i < request->keys_located; i++) {
-        if (request->hashes[i] == hash && request->slots[i] == slot &&
-            cold_reads_export(store, request->reads[i], record))
-            return true;
-    }
-    return overwrite_export(store, slot, hash, record);
 }
 
 /* Return false unless the values fit one piece. The slot must be locked. */
@@ -427,7 +308,7 @@ put_values(struct repair_source *source, uint32_t slot,
         struct record record;
 
         if (piece->used > CHUNK_BYTES ||
-            !export_value(store, request, slot, entries[i].hash, &record) ||
+            !overwrite_export(store, slot, entries[i].hash, &record) ||
             is_large(&record))
             return false;
         changes_put_record(piece, store, slot, &record);
@@ -437,12 +318,15 @@ put_values(struct repair_source *source, uint32_t slot,
     return true;
 }
 
+/* With values on disk, the follower gets the list and then asks for each key.
+ * So it knows how many are to come, even if they are held back. */
 static bool
 answer_values(struct repair_source *source, const struct request *request)
 {
     uint32_t slot = source->scope.slots[request->range.index];
     bool fits;
 
+    if (store_disk_bytes(source->scope.store) > 0) return false;
     store_lock(source->scope.store, slot);
     fits = put_values(source, slot, request);
     store_unlock(source->scope.store, slot);
@@ -510,6 +394,33 @@ put_image_chunk(struct repair_source *source)
     return progress != IMAGE_NO_MEMORY;
 }
 
+/* The slot must be locked. */
+static uint64_t
+version_of(struct store *store, uint32_t slot, uint64_t hash)
+{
+    struct found found = lookup_by_hash(store, slot, hash);
+
+    return found.place.bucket != NULL
+               ? object_version(place_object(found.place))
+               : 0;
+}
+
+/* The follower can be behind only if the collection has changed in transit. */
+static void
+end_image(struct repair_source *source, const struct request *request)
+{
+    uint32_t at = request->keys_sent - 1, slot = request->slots[at];
+    struct store *store = source->scope.store;
+    bool is_same;
+
+    store_lock(store, slot);
+    is_same = version_of(store, slot, request->hashes[at]) == source->version;
+    store_unlock(store, slot);
+    wire_put_u8(&source->piece, PIECE_IMAGE_END);
+    source->unanswered += is_same;
+    source->transfer = is_same ? TRANSFER_NONE : TRANSFER_WAITING;
+}
+
 /* Add the request's next key, or begin the transfer of a large value. Return
  * false if it must wait for another piece. The slot must be locked. */
 static bool
@@ -524,11 +435,13 @@ put_next_key(struct repair_source *source, struct request *request)
         request->reads[request->keys_located++] = NULL;
     if (request->reads[at] == NULL) begin_read(store, request, at);
     if (cold_reads_is_pending(request->reads[at])) return false;
-    if (!export_value(store, request, slot, hash, &record)) {
+    if (!cold_reads_export(store, request->reads[at], slot, hash, &record) &&
+        !overwrite_export(store, slot, hash, &record)) {
         if (!changes_put_key(&source->piece, store, slot, hash)) return false;
     } else if (!is_large(&record)) {
         changes_put_record(&source->piece, store, slot, &record);
     } else if (source->piece.used == 1) {
+        source->version = version_of(store, slot, hash);
         begin_transfer(source, slot, &record);
     } else {
         return false;
@@ -536,6 +449,24 @@ put_next_key(struct repair_source *source, struct request *request)
     cold_reads_end(store, request->reads[at]);
     request->reads[request->keys_sent++] = NULL;
     return true;
+}
+
+/* No follower checks which keys an answer has. So the first request that has
+ * been answered goes on with the keys of the walk. Return false without any. */
+static bool
+take_walked_keys(struct repair_source *source, struct request *request)
+{
+    uint32_t count = 0;
+
+    if (!log_order_is_walking(source->order)) return false;
+    while (count < FANOUT &&
+           log_order_take(source->order, &request->slots[count],
+                          &request->hashes[count], &request->reads[count]))
+        count++;
+    source->scope.counts->keys_sent += request->key_count;
+    request->key_count = request->keys_located = count;
+    request->keys_sent = 0;
+    return count > 0;
 }
 
 /* Fill a piece with small values, or begin the transfer of a large one. */
@@ -546,7 +477,8 @@ put_keys(struct repair_source *source, struct request *request)
     struct buf *piece = &source->piece;
 
     wire_put_u8(piece, PIECE_KEYS);
-    while (request->keys_sent < request->key_count) {
+    while (request->keys_sent < request->key_count ||
+           take_walked_keys(source, request)) {
         uint32_t slot = request->slots[request->keys_sent];
         bool is_sent;
 
@@ -556,6 +488,10 @@ put_keys(struct repair_source *source, struct request *request)
         store_unlock(store, slot);
         if (source->transfer != TRANSFER_NONE) return true;
         if (!is_sent) return piece->used > 1;
+    }
+    if (log_order_is_walking(source->order)) {
+        if (piece->used == 1) piece->used = 0;
+        return true;
     }
     piece->data[0] = PIECE_KEYS_END;
     source->scope.counts->keys_sent += request->key_count;
@@ -577,13 +513,30 @@ answer_keys(struct repair_source *source, struct request *request)
         put_string_chunk(source, slot, request->hashes[request->keys_sent - 1]);
         store_unlock(source->scope.store, slot);
         break;
-    case TRANSFER_IMAGE_END:
-        wire_put_u8(&source->piece, PIECE_IMAGE_END);
-        source->transfer = TRANSFER_WAITING;
-        break;
+    case TRANSFER_IMAGE_END: end_image(source, request); break;
     case TRANSFER_WAITING: break;
     }
     return true;
+}
+
+/* The follower asks for no piece of the walk, so its window does not limit
+ * them. But it answers the end of an image, even if none has begun. */
+static bool
+ask_for_receipt(struct repair_source *source)
+{
+    if (source->piece.data[0] != PIECE_KEYS ||
+        !log_order_is_walking(source->order))
+        return true;
+    source->piece.used = 0;
+    wire_put_u8(&source->piece, PIECE_IMAGE_END);
+    source->unanswered++;
+    return send_piece(source);
+}
+
+uint64_t
+repair_source_place(const struct repair_source *source)
+{
+    return log_order_place(source->order);
 }
 
 enum repair_step
@@ -591,11 +544,14 @@ repair_source_step(struct repair_source *source)
 {
     struct request *request = source->requests[source->first];
 
-    if (source->count == 0 || source->transfer == TRANSFER_WAITING)
+    if (source->count == 0 || source->transfer == TRANSFER_WAITING ||
+        source->unanswered >= max_u64(source->count, UNANSWERED_MIN))
         return REPAIR_IDLE;
-    if (store_disk_bytes(source->scope.store) > 0) read_ahead(source);
-    if (request->kind == ASK_VALUES && has_pending_reads(request))
-        return REPAIR_NO_VALUE;
+    if (log_order_is_walking(source->order)) {
+        log_order_advance(source->order);
+    } else if (store_disk_bytes(source->scope.store) > 0) {
+        read_ahead(source);
+    }
     source->piece.used = 0;
     if (request->kind == ASK_KEYS) {
         if (!answer_keys(source, request)) return REPAIR_NO_VALUE;
@@ -609,6 +565,7 @@ repair_source_step(struct repair_source *source)
         }
         finish_request(source);
     }
-    return source->piece.used == 0 || send_piece(source) ? REPAIR_WORKED
+    if (source->piece.used == 0) return REPAIR_WORKED;
+    return send_piece(source) && ask_for_receipt(source) ? REPAIR_WORKED
                                                          : REPAIR_ABANDONED;
 }

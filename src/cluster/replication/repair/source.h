@@ -25,5 +25,7 @@ void repair_source_start(struct repair_source *source);
 WARN_UNUSED bool repair_source_receive(struct repair_source *source,
                                        struct bytes piece);
 enum repair_step repair_source_step(struct repair_source *source);
+/* See log_order_place(). */
+uint64_t repair_source_place(const struct repair_source *source);
 
 #endif

@@ -64,6 +64,7 @@ def test_values_of_every_size_arrive_in_order(start_ring):
     send(connect(primary), map(write, range(keys)))
     refill(ring, follower)
     assert are_in_order(logged_numbers(follower), keys // 20)
+    assert follower.info()["log_missed_changes"] == 0
     check_values(follower, keys)
 
 

@@ -144,6 +144,18 @@ log_wait_for_peer(struct log *log, bool is_waiting)
 }
 
 bool
+log_is_pressed(struct log *log)
+{
+    bool awaits_spare;
+
+    lock_take(&log->lock);
+    awaits_spare = log_spare(log) == NULL && !log->has_failed_make &&
+                   log->write_error == 0;
+    lock_drop(&log->lock);
+    return awaits_spare || log_is_congested(log);
+}
+
+bool
 log_delays_writes(const struct log *log)
 {
     return log_is_behind(log) ||

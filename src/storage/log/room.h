@@ -9,6 +9,9 @@
 void log_wait_for_peer(struct log *log, bool is_waiting);
 /* Return true if clients' writes must wait, for this log or for a peer's. */
 bool log_delays_writes(const struct log *log);
+/* Return true while a writer that cannot stop at once should pause: the next
+ * segment is being made, or too much is unsynced. No compaction is awaited. */
+bool log_is_pressed(struct log *log);
 
 /* Make writers wait for compaction while the files exceed `bytes`, which starts
  * as log_config's wait_bytes. Pass 0 while compaction cannot get below it. */

@@ -112,6 +112,23 @@ serve_follower(struct local_set *local, uint32_t follower, size_t unsent,
     return now_ms;
 }
 
+static int64_t
+serve_set(struct local_set *local, uint16_t node, size_t unsent,
+          uint32_t *steps)
+{
+    int member = local->oneway != NULL && (local->repairing != 0 ||
+                                           rset_is_repairing(local->log))
+                     ? ring_set_member_index(local->set, node)
+                     : -1;
+
+    if (member < 0) return INT64_MAX;
+    if (!oneway_resume(local->oneway, (uint32_t)member))
+        return local->sets->time.now_ms + POLL_MS;
+    return local->repairing >> member & 1
+               ? serve_follower(local, (uint32_t)member, unsent, steps)
+               : INT64_MAX;
+}
+
 /* The sets take turns, beginning after the last one that was served. */
 int64_t
 repairs_serve(struct sets *sets, struct sets_peer *peer, size_t unsent)
@@ -124,14 +141,9 @@ repairs_serve(struct sets *sets, struct sets_peer *peer, size_t unsent)
         for (uint32_t at = lap == 0 ? first : 0;
              (local = sets_next_local(sets, &at)) &&
              (lap == 0 || at <= first);) {
-            int follower = local->repairing != 0 && local->oneway != NULL
-                               ? ring_set_member_index(local->set, peer->node)
-                               : -1;
             uint32_t before = steps;
-            int64_t at_ms;
+            int64_t at_ms = serve_set(local, peer->node, unsent, &steps);
 
-            if (follower < 0 || !(local->repairing >> follower & 1)) continue;
-            at_ms = serve_follower(local, (uint32_t)follower, unsent, &steps);
             if (at_ms < next_ms) next_ms = at_ms;
             if (steps > before) peer->next_repair = at;
         }

@@ -1,5 +1,5 @@
 /*
- * repairs.h - pace the repairs that this node's primaries send. The lock must
+ * repairs.h - pace the repairs that this node sends and receives. The lock must
  * be held.
  */
 #ifndef CLUSTER_REPLICATION_HOST_REPAIRS_H

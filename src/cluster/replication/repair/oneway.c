@@ -2,10 +2,14 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "cluster/replication/log/byte_queue.h"
 #include "cluster/replication/repair/apply.h"
 #include "cluster/replication/repair/sink.h"
 #include "ring/map.h"
+#include "storage/log/room.h"
+#include "storage/persist/journal.h"
 #include "storage/store/order.h"
+#include "storage/store/reclaim.h"
 
 struct oneway {
     struct rset *set;
@@ -13,6 +17,9 @@ struct oneway {
     /* Owned; they exist only during a repair. */
     struct repair_source *sources[RING_OWNERS_MAX];
     struct repair_sink *sink;
+    uint64_t sink_repair;      /* the set's count of repairs when it began */
+    bool is_paused;            /* the sink's pieces wait for the commit log */
+    struct byte_queue waiting; /* those pieces, tagged with their receiver */
 };
 
 static void
@@ -31,6 +38,8 @@ drop_sink(struct oneway *oneway)
     order_exclude(oneway->scope.store);
     repair_sink_free(oneway->sink);
     oneway->sink = NULL;
+    oneway->is_paused = false;
+    byte_queue_clear(&oneway->waiting);
 }
 
 struct oneway *
@@ -129,6 +138,51 @@ receive_at_primary(struct oneway *oneway, uint32_t from, struct bytes piece)
 
 /* ---- the follower ---- */
 
+/* A log that is outrun misses frames. Their slots are then written again, which
+ * reads a disk tier at random and spoils its order. */
+static bool
+must_pause(const struct oneway *oneway)
+{
+    struct store *store = oneway->scope.store;
+    bool is_pressed;
+
+    store_lock_lazily(store, 0); /* keeps the log attached */
+    is_pressed =
+        journal_log(store) != NULL && log_is_pressed(journal_log(store));
+    store_unlock(store, 0);
+    return is_pressed;
+}
+
+static bool
+send_from_sink(void *context, uint32_t to, struct bytes piece)
+{
+    struct oneway *oneway = context;
+
+    if (!oneway->is_paused) return rset_send_piece(oneway->set, to, piece);
+    byte_queue_push(&oneway->waiting, to, piece, bytes_of(NULL, 0));
+    return true;
+}
+
+bool
+oneway_resume(struct oneway *oneway, uint32_t primary)
+{
+    struct byte_queue *waiting = &oneway->waiting;
+
+    if (waiting->count == 0 || byte_queue_at(waiting, 0)->tag != primary)
+        return true;
+    /* A later repair would take them for its own requests. */
+    if (rset_info(oneway->set).repairs != oneway->sink_repair) {
+        drop_sink(oneway);
+        return true;
+    }
+    order_exclude(oneway->scope.store);
+    if (must_pause(oneway)) return false;
+    for (; waiting->count > 0; byte_queue_pop(waiting))
+        (void)rset_send_piece(oneway->set, primary, byte_queue_get(waiting, 0));
+    oneway->is_paused = false;
+    return true;
+}
+
 int
 oneway_receive_piece(struct oneway *oneway, uint32_t from, struct bytes piece,
                      int64_t now_ms)
@@ -137,8 +191,11 @@ oneway_receive_piece(struct oneway *oneway, uint32_t from, struct bytes piece,
     if (is_primary(oneway)) return receive_at_primary(oneway, from, piece);
     if (piece.size > 0 && piece.data[0] == PIECE_START) {
         drop_sink(oneway);
-        oneway->sink = repair_sink_new(&oneway->scope, link_to(oneway, from));
+        oneway->sink = repair_sink_new(
+            &oneway->scope, (struct repair_link){send_from_sink, oneway, from});
+        oneway->sink_repair = rset_info(oneway->set).repairs;
     }
+    oneway->is_paused = oneway->waiting.count > 0 || must_pause(oneway);
     if (oneway->sink != NULL &&
         repair_sink_receive(oneway->sink, piece, now_ms))
         return ERR_OK;

@@ -25,6 +25,9 @@ void oneway_begin_repair(struct oneway *oneway, uint32_t follower);
 /* After ERR_SYNTAX, reset the link once the callback has returned. */
 WARN_UNUSED int oneway_receive_piece(struct oneway *oneway, uint32_t from,
                                      struct bytes piece, int64_t now_ms);
+/* A follower asks for no more while its commit log is behind. Send what it has
+ * kept back for this owner. Return false if the call must be repeated soon. */
+bool oneway_resume(struct oneway *oneway, uint32_t primary);
 bool oneway_has_all_keys(struct oneway *oneway);
 /* For a copy under repair: estimate the slots that it lacks. Never 0. */
 uint32_t oneway_slots_left(const struct oneway *oneway);

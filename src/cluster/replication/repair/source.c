@@ -524,7 +524,9 @@ answer_keys(struct repair_source *source, struct request *request)
 static bool
 ask_for_receipt(struct repair_source *source)
 {
-    if (source->piece.data[0] != PIECE_KEYS ||
+    uint8_t kind = (uint8_t)source->piece.data[0];
+
+    if ((kind != PIECE_KEYS && kind != PIECE_STRING_END) ||
         !log_order_is_walking(source->order))
         return true;
     source->piece.used = 0;

@@ -314,6 +314,16 @@ def cpu_us(servers):
                in Path(f"/proc/{server.pid}/task").glob("*/schedstat")) / 1000
 
 
+def settled_cpu_us(servers: list[Server]) -> float:
+    """As cpu_us(), once the followers and other threads have come to rest."""
+    deadline = time.monotonic() + 2
+    while time.monotonic() < deadline and any(
+            ") R " in path.read_text() for server in servers
+            for path in Path(f"/proc/{server.pid}/task").glob("*/stat")):
+        time.sleep(0.002)
+    return cpu_us(servers)
+
+
 def load(server, core=1, timeout=900, others=(), launcher=(), **options):
     """Runs the generator; gives its figures as a dictionary. The servers in
     `others` get equal shares of the connections. A list repeats its option.
@@ -389,7 +399,8 @@ def load_without_errors(servers: list[Server], **options) -> dict:
 def medians(runs):
     """The median of each figure over several runs."""
     return {name: statistics.median(run[name] for run in runs)
-            for name, value in runs[0].items() if not isinstance(value, str)}
+            for name, value in runs[0].items()
+            if not isinstance(value, (str, list))}
 
 
 def table(head, rows):

@@ -331,6 +331,15 @@ draw_port(const struct engine *engine, const struct op *op)
                        op->is_set, engine->run->keys);
 }
 
+static bool
+has_write(const struct conn *conn)
+{
+    for (uint32_t i = 0; i < conn->op_count; i++) {
+        if (conn->ops[i].is_set) return true;
+    }
+    return false;
+}
+
 /* Builds the next batch; it stays empty when the run is over. */
 static void
 conn_fill(struct engine *engine, struct conn *conn)
@@ -359,7 +368,7 @@ conn_fill(struct engine *engine, struct conn *conn)
         engine->drawn++;
         if (is_wanted) put_op(engine, conn, op);
     }
-    if (run->wait_count > 0 && conn->op_count > 0) {
+    if (run->wait_count > 0 && has_write(conn)) {
         conn->ops[conn->op_count++] = (struct op){.is_wait = true};
         conn->out_len +=
             wire_put_wait(conn->out + conn->out_len, run->wait_count);
@@ -511,7 +520,8 @@ conn_take(struct engine *engine, struct conn *conn, size_t size)
     uint32_t taken;
 
     if (!take_replies(engine, conn, size, &taken)) return false;
-    if (engine->run->wait_count > 0) /* nothing is done before the WAIT is */
+    /* Nothing is done before the WAIT is. */
+    if (conn->ops[conn->op_count - 1].is_wait)
         taken = conn->op_next == conn->op_count ? conn->op_count - 1 : 0;
     if (taken == 0) return true;
 

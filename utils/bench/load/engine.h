@@ -50,7 +50,7 @@ struct engine_run {
     bool is_cache_aside;    /* a GET that misses is followed by a SET */
     uint64_t request_limit; /* drawn from keys; the SETs after misses not */
     uint64_t time_limit_ns;
-    uint32_t wait_count; /* replicas that each batch waits for, with WAIT; 0 */
+    uint32_t wait_count; /* replicas that a batch of writes waits for; or 0 */
     uint64_t rate; /* requests a second over all connections; 0: full speed */
     uint32_t sleep_ms; /* with a rate: wait so long instead of spinning */
 };

@@ -28,6 +28,7 @@ struct report {
     double preload_seconds;
     struct engine_result measured;
     struct usage_split server, generator;
+    double each_server_ns[OPTIONS_PORTS_MAX]; /* in the order of --pid */
 };
 
 static bool
@@ -132,26 +133,45 @@ mark_measurement(bool is_on)
     mark(is_on);
 }
 
+struct reading {
+    struct usage servers[OPTIONS_PORTS_MAX], generator;
+};
+
 static bool
-read_usage(const struct options *options, struct usage *server,
-           struct usage *generator)
+read_usage(const struct options *options, struct reading *reading)
 {
-    memset(server, 0, sizeof(*server));
-    memset(generator, 0, sizeof(*generator));
+    memset(reading, 0, sizeof(*reading));
     for (uint32_t i = 0; i < options->pid_count; i++) {
-        if (usage_add((pid_t)options->pids[i], server)) continue;
+        if (usage_add((pid_t)options->pids[i], &reading->servers[i])) continue;
         fprintf(stderr, "kula-load: process %u cannot be read\n",
                 (unsigned)options->pids[i]);
         return false;
     }
-    return usage_add(getpid(), generator);
+    return usage_add(getpid(), &reading->generator);
+}
+
+static void
+report_usage(const struct options *options, const struct reading *from,
+             const struct reading *to, struct report *report)
+{
+    for (uint32_t i = 0; i < options->pid_count; i++) {
+        struct usage_split one =
+            usage_between(&from->servers[i], &to->servers[i]);
+
+        report->each_server_ns[i] = one.total_ns;
+        report->server.total_ns += one.total_ns;
+        report->server.user_ns += one.user_ns;
+        report->server.system_ns += one.system_ns;
+        report->server.wakeups += one.wakeups;
+    }
+    report->generator = usage_between(&from->generator, &to->generator);
 }
 
 static bool
 measure(struct engine *engine, const struct options *options,
         struct report *report)
 {
-    struct usage server_from, server_to, generator_from, generator_to;
+    struct reading from, to;
     struct keys keys;
     struct engine_run run = {
         .keys = &keys,
@@ -180,13 +200,12 @@ measure(struct engine *engine, const struct options *options,
 
     run.request_limit = options->request_count;
     run.time_limit_ns = (uint64_t)(options->seconds * 1e9);
-    if (!read_usage(options, &server_from, &generator_from)) return false;
+    if (!read_usage(options, &from)) return false;
     mark_measurement(true);
     if (!engine_run(engine, &run, &report->measured)) return false;
     mark_measurement(false);
-    if (!read_usage(options, &server_to, &generator_to)) return false;
-    report->server = usage_between(&server_from, &server_to);
-    report->generator = usage_between(&generator_from, &generator_to);
+    if (!read_usage(options, &to)) return false;
+    report_usage(options, &from, &to, report);
     return true;
 }
 
@@ -268,7 +287,11 @@ print_report(const struct options *options, const struct report *report)
         printf("%-20s %.12g\n", figures[i].name, figures[i].value);
     }
     if (options->is_json) {
-        printf(", \"first_error\": ");
+        printf(", \"each_server_total_us\": [");
+        for (i = 0; i < options->pid_count; i++)
+            printf("%s%.0f", i > 0 ? ", " : "",
+                   report->each_server_ns[i] / 1e3);
+        printf("], \"first_error\": ");
         print_quoted(report->measured.first_error);
         printf("}\n");
     } else if (report->measured.errors > 0) {

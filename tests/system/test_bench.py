@@ -1,5 +1,6 @@
 """The benchmarks run as the manual shows them."""
 
+import json
 import lzma
 import os
 import random
@@ -43,10 +44,23 @@ def test_a_peer_can_be_named_without_its_path():
 
 
 @pytest.mark.full
-def test_the_stock_benchmark_runs_at_a_follower():
+def test_the_stock_benchmark_runs_every_default_test():
     require("redis-server")
     output = bench("stock", "--runs", 1, "--requests", 500)
     assert len(row(output, "Kula, three, at a follower")) == 8
+    for title in ("PING_INLINE", "LRANGE_600", "MSET", "ZPOPMIN -P 16",
+                  "MSET -r 100000 -P 16", "RPOP -d 4096"):
+        figures = row(output, title + " ")
+        assert len(figures) == 6 and min(map(float, figures[1:])) > 0
+
+
+@pytest.mark.full
+def test_the_stock_benchmark_compares_two_builds():
+    require("redis-server")
+    output = bench("stock", SERVER, "--runs", 1, "--requests", 500,
+                   "--only", "SADD")
+    assert re.findall(r"^[A-Z]{3,}\S*", output, re.MULTILINE) == ["SADD"] * 2
+    assert len(row(output, "SADD -P 16")) == 8
 
 
 def test_growth_has_a_row_or_a_reason_for_every_command(start_node):
@@ -122,9 +136,23 @@ def test_production_compares_full_caches():
     require("redis-server")
     output = bench("production", "--quick", "--threads", 1, "--rounds", 1,
                    "--rates", 500, "--connections", 12, "--maxmemory", 48)
-    for name in ("Valkey 1", "Kula 1"):
+    for name in ("Valkey 1", "Valkey 1, WAIT 1", "Kula 1", "Kula 1, W = R = 1"):
         *figures, hits, keys, _ = map(float, row(output, name))
         assert min(figures) > 0 and 30 < hits < 100 and keys < 30_000
+        total, busiest = figures[1], figures[4]
+        assert total / 3.1 < busiest < total
+
+
+def test_the_generator_waits_only_after_writes(start_node):
+    node, idle = start_node(), start_node()
+    done = run(LOAD, "--port", node.port, "--gets", 100, "--wait", 1,
+               "--requests", 2000, "--json", "--pid", node.pid,
+               "--pid", idle.pid)
+    report = json.loads(done.stdout)
+    assert "cmdstat_wait" not in node.info("commandstats")
+    assert len(report["each_server_total_us"]) == 2
+    assert sum(report["each_server_total_us"]) == pytest.approx(
+        report["server_us"] * report["requests"], abs=2)
 
 
 def test_the_generator_logs_in_over_tls(start_node, tmp_path):

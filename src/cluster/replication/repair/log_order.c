@@ -167,8 +167,10 @@ filter_bits(uint64_t hash)
 static uint64_t *
 filter_word(const struct buf *filter, uint64_t hash)
 {
-    return (uint64_t *)(void *)filter->data +
-           (uint32_t)(hash >> 12) % (filter->used / sizeof(uint64_t));
+    size_t words = filter->used / sizeof(uint64_t);
+
+    ASSERT(words > 0);
+    return (uint64_t *)(void *)filter->data + (uint32_t)(hash >> 12) % words;
 }
 
 /* Extend a buffer with zeros. Return false without the memory. */

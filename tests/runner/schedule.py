@@ -26,6 +26,7 @@ LONG = {
     "tests/system/test_helm.py": 1,
     "tests/system/test_applications.py": 3,
     "tests/system/test_failover.py": 2,
+    "tests/system/test_released_files.py": 1,
     "tests/system/test_upgrade.py": 1,
     "tests/system/test_autoscale.py": 2,
     "tests/system/test_follow.py": 2,
@@ -108,5 +109,7 @@ def shared_jobs(tests, source, is_full):
         shards = LONG[test] if is_full or test.endswith("_stories") else 1
         yield from (Job([test], shard, shards) for shard in range(shards))
     size = FULL_FILES_PER_JOB if is_full else FILES_PER_JOB
-    yield from (Job(short[at:at + size]) for at in range(0, len(short), size))
+    groups = [short[at:at + size] for at in range(0, len(short), size)]
+    # A long job that starts last leaves the cores idle at the end.
+    yield from map(Job, sorted(groups, key=LONG.keys().isdisjoint))
     yield from (Job([test]) for test in others if not is_pytest(test))

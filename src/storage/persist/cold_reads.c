@@ -105,10 +105,11 @@ cold_reads_begin_range(struct store *store, uint64_t place, uint32_t bytes)
 
     if (reads == NULL || reads->count >= READS_MAX) return NULL;
     read = mem_must(sizeof(*read));
-    *read = (struct cold_read){.key.name = BYTES_LIT(""),
-                               .extent = {place - 1, bytes + 1},
-                               .is_private = true,
-                               .holders = 2};
+    *read =
+        (struct cold_read){.key.name = BYTES_LIT(""),
+                           .extent = {.place = place - 1, .bytes = bytes + 1},
+                           .is_private = true,
+                           .holders = 2};
     enqueue(reads, read);
     return read;
 }

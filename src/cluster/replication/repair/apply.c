@@ -129,7 +129,7 @@ lacks_preload(struct store *store, struct bytes changes)
 }
 
 /* All slots are locked first, so the items after ITEMS_KEPT are decoded twice.
- */
+ * The first pass prefetches for all, since a prefetch skips a locked slot. */
 int
 repair_apply(const struct repair_scope *scope, struct bytes changes,
              struct staging *staging, int64_t wall_ms)
@@ -139,7 +139,7 @@ repair_apply(const struct repair_scope *scope, struct bytes changes,
     struct store_key keys[ITEMS_KEPT];
     struct store *store = scope->store;
     struct slot_set slots;
-    uint32_t count = 0;
+    uint32_t count = 0, cold = 0;
     bool is_applied = true, has_copy = false;
 
     memset(slots.used, 0, sizeof(slots.used));
@@ -158,12 +158,16 @@ repair_apply(const struct repair_scope *scope, struct bytes changes,
             add_slot(&slots, item->source.slot);
             has_copy |= item->kind == ITEM_COPY;
         }
-        if (count == ITEMS_KEPT) continue;
         store_prefetch_slot(store, &item->key);
-        keys[count++] = item->key;
+        keys[cold++] = item->key;
+        if (cold == ITEMS_KEPT || wire_is_done(&reader)) {
+            prefetch_keys(store, keys, cold);
+            cold = 0;
+        }
+        if (count == ITEMS_KEPT) continue;
+        count++;
         rest = reader;
     }
-    if (count > 0) prefetch_keys(store, keys, count);
     if (!lock_slots(&slots, store)) return ERR_LIMIT;
     if (UNLIKELY(has_copy) && staging == NULL &&
         lacks_preload(store, changes)) {

@@ -14,7 +14,10 @@
 enum {
     KEYS_ROOM_FIRST = 16,
     SLOTS_SORTED_MAX = 16, /* up to here, sorting beats the bit set */
-    KEYS_WARM_MAX = 256,   /* prefetched together; more would push others out */
+    /* Prefetched together, and in all. More would push others out of the CPU's
+       first and second cache. */
+    KEYS_WARM_GROUP = 256,
+    KEYS_WARM_MAX = 4096,
 };
 
 /* ---- keys ---- */
@@ -151,11 +154,16 @@ key_locks_swap(struct cmd_env *env)
 void
 key_locks_prefetch(struct cmd_call *call)
 {
-    uint32_t count = (uint32_t)min_u64(call->key_count, KEYS_WARM_MAX), i;
+    uint32_t end = (uint32_t)min_u64(call->key_count, KEYS_WARM_MAX);
 
-    for (i = 0; i < count && (call->spec->flags & CMD_WRITE); i++)
-        store_prefetch_write(call->store, call->keys[i].slot);
-    store_prefetch(call->store, call->keys, count);
+    for (uint32_t at = 0; at < end; at += KEYS_WARM_GROUP) {
+        const struct store_key *keys = &call->keys[at];
+        uint32_t count = (uint32_t)min_u64(end - at, KEYS_WARM_GROUP);
+
+        for (uint32_t i = 0; i < count && (call->spec->flags & CMD_WRITE); i++)
+            store_prefetch_write(call->store, keys[i].slot);
+        store_prefetch(call->store, keys, count);
+    }
 }
 
 static bool

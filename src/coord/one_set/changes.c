@@ -95,18 +95,60 @@ capture_record(struct execution *exec, uint64_t hash, struct record *record)
 /* ---- The changed keys ---- */
 
 enum {
-    FEW_KEYS = 512,
-    SEEN_WORDS = 32,
     RECORD_EXTRA_BYTES = 128, /* usually enough for all other fields */
     CHANGES_MAX = 513 << 20,  /* enough for the largest string */
 };
 
+static size_t
+written_count(const struct ordered *ordered)
+{
+    return ordered->written.used / sizeof(struct written_key);
+}
+
+/* Return the key's cell in ordered->written_index, which is 0 if it is new. */
+static ALWAYS_INLINE uint32_t *
+index_cell(const struct ordered *ordered, const struct store_key *keys,
+           const struct store_key *key)
+{
+    const struct written_key *all = (void *)ordered->written.data;
+    uint32_t *cells = (void *)ordered->written_index.data;
+    size_t mask = ordered->written_index.used / sizeof(*cells) - 1;
+
+    for (size_t i = key->hash & mask;; i = (i + 1) & mask) {
+        if (cells[i] == 0 || (all[cells[i] - 1].hash == key->hash &&
+                              keys[all[cells[i] - 1].at].slot == key->slot))
+            return &cells[i];
+    }
+}
+
+/* Rebuild the index, so that `count` keys fill at most half of it. */
+static void
+size_index(struct ordered *ordered, const struct store_key *keys, size_t count)
+{
+    const struct written_key *all = (void *)ordered->written.data;
+    struct buf *index = &ordered->written_index;
+    size_t size = 2 * sizeof(uint32_t);
+
+    while (size < 2 * count * sizeof(uint32_t))
+        size *= 2;
+    index->used = 0;
+    buf_must_reserve(index, size);
+    memset(index->data, 0, size);
+    index->used = size;
+    for (uint32_t i = 0; i < written_count(ordered); i++)
+        *index_cell(ordered, keys, &keys[all[i].at]) = i + 1;
+}
+
+/* A batch may name one key many times. Only its first mention counts. */
 static void
 note_key(struct execution *exec, const struct store_key *keys, uint32_t at)
 {
     struct coord *coord = exec->coord;
     struct written_key written = {.hash = keys[at].hash, .at = at};
+    uint32_t *cell = index_cell(&coord->ordered, keys, &keys[at]);
 
+    if (*cell != 0) return;
+    *cell = (uint32_t)written_count(&coord->ordered) + 1;
     written.version =
         store_versions(exec->store, &keys[at], &written.string_stamp);
     buf_must_add(&coord->ordered.written, &written, sizeof(written));
@@ -151,6 +193,7 @@ write_changes_begin(struct execution *exec, const struct cmd_call *call,
     exec->is_sorted = false;
     exec->is_oversized = false;
     coord->ordered.written.used = 0;
+    size_index(&coord->ordered, keys, count);
     for (uint32_t i = 0; i < count; i++)
         note_key(exec, keys, i);
 }
@@ -158,6 +201,11 @@ write_changes_begin(struct execution *exec, const struct cmd_call *call,
 void
 write_changes_extend(struct execution *exec, const struct cmd_call *call)
 {
+    struct ordered *ordered = &exec->coord->ordered;
+    size_t count = written_count(ordered) + 1;
+
+    if (ordered->written_index.used < 2 * count * sizeof(uint32_t))
+        size_index(ordered, call->keys, count);
     note_key(exec, call->keys, call->key_count - 1);
 }
 
@@ -178,35 +226,6 @@ reserve(struct execution *exec, const struct record *record)
 
     exec->is_oversized |= !fits && may_omit;
     return fits;
-}
-
-/* A key that is named again comes after its first mention. */
-static int
-compare_keys(const void *left, const void *right)
-{
-    const struct written_key *a = left, *b = right;
-
-    if (a->hash != b->hash) return a->hash < b->hash ? -1 : 1;
-    return (a->at > b->at) - (a->at < b->at);
-}
-
-/* Return true if the key is named earlier too. Many keys are sorted, and a few
- * pass a filter of their hashes. */
-static bool
-is_repeated(const struct written_key *written, size_t at, size_t count,
-            const struct store_key *keys, uint64_t *seen)
-{
-    uint64_t hash = written[at].hash, bit = UINT64_C(1) << hash % 64;
-    uint64_t *word = &seen[hash / 64 % SEEN_WORDS];
-    size_t first = count > FEW_KEYS && at > 0 ? at - 1 : 0;
-
-    for (size_t i = at; (*word & bit) && i-- > first;) {
-        if (written[i].hash == hash &&
-            keys[written[i].at].slot == keys[written[at].at].slot)
-            return true;
-    }
-    *word |= bit;
-    return false;
 }
 
 /* A provisional write goes to nodes that may lack the value. */
@@ -264,8 +283,7 @@ put_receipt(struct execution *exec, const struct store_key *key,
 }
 
 struct written_keys {
-    struct written_key *all;
-    size_t count;
+    struct ordered *ordered;
     const struct store_key *keys;
 };
 
@@ -273,13 +291,10 @@ static uint64_t *
 version_before(void *self, const struct store_key *key)
 {
     const struct written_keys *written = self;
+    struct written_key *all = (void *)written->ordered->written.data;
+    uint32_t cell = *index_cell(written->ordered, written->keys, key);
 
-    for (size_t i = 0; i < written->count; i++) {
-        if (written->all[i].hash == key->hash &&
-            written->keys[written->all[i].at].slot == key->slot)
-            return &written->all[i].version;
-    }
-    return NULL;
+    return cell != 0 ? &all[cell - 1].version : NULL;
 }
 
 bool
@@ -287,25 +302,22 @@ write_changes_end(struct execution *exec, const struct cmd_call *call)
 {
     struct coord *coord = exec->coord;
     struct written_key *written = (void *)coord->ordered.written.data;
-    size_t count = coord->ordered.written.used / sizeof(*written);
+    size_t count = written_count(&coord->ordered);
     uint32_t key_count;
     const struct store_key *keys = cmd_located_keys(call, &key_count);
-    uint64_t seen[SEEN_WORDS] = {0};
     bool is_complete = true;
 
     coord->ordered.changes.used = 0;
-    if (count > FEW_KEYS) qsort(written, count, sizeof(*written), compare_keys);
     wire_put_u8(&coord->ordered.changes, 0);
     if (coord->ordered.context.count > 0)
         copied_write(&coord->ordered.changes, &coord->ordered.context,
                      &(struct copied_keys){
                          exec->store, version_before,
-                         &(struct written_keys){written, count, keys}});
+                         &(struct written_keys){&coord->ordered, keys}});
     for (size_t i = 0; i < count; i++) {
         const struct store_key *key = &keys[written[i].at];
 
         store_set_write_context(exec->store, key->slot, NULL);
-        if (is_repeated(written, i, count, keys, seen)) continue;
         is_complete &= put_key(exec, key, &written[i]);
         if (UNLIKELY(coord->ordered.context.is_provisional))
             is_complete &= put_receipt(exec, key, &written[i]);

@@ -155,6 +155,9 @@ struct ordered {
     struct write_context context; /* the change sets of collections */
     struct buf written;           /* struct written_key */
     struct buf changes;           /* of its entry */
+    /* A hash table with linear probing. Each uint32_t is 0, or a position in
+     * `written` plus one. */
+    struct buf written_index;
 };
 
 /* One attempt to run an op on this node's data. It lives on the stack of

@@ -190,6 +190,7 @@ set_turn_deinit(struct coord *coord)
     sequences_free(coord);
     buf_deinit(&coord->ordered.waiting);
     buf_deinit(&coord->ordered.written);
+    buf_deinit(&coord->ordered.written_index);
     buf_deinit(&coord->ordered.large_reads.replies);
     buf_deinit(&coord->ordered.changes);
 }

@@ -66,24 +66,42 @@ may_fail(const struct cmd_call *call)
     return bytes > SAFE_ARGUMENT_BYTES;
 }
 
+/* `object` is the key's, or NULL. */
+static struct collection *
+begin_edit(struct cmd_call *call, const struct store_key *key,
+           const struct object *object, enum value_type type)
+{
+    if (!is_usable(call, object, type)) return NULL;
+    /* A filter's commands ask for the snapshot, which costs a leaf per bit. */
+    return collection_edit_begin(
+        txn_add_edit(&call->env->txn), call->store, key, object, type,
+        type != TYPE_BLOOM && may_fail(call), call->wall_ms);
+}
+
 struct collection *
 cmd_open_write(struct cmd_call *call, const struct store_key *key,
                enum value_type type)
 {
-    struct txn *txn = &call->env->txn;
-    struct collection *open = txn_find(txn, key);
-    const struct object *object;
+    struct collection *open = txn_find(&call->env->txn, key);
 
     if (open != NULL) {
         ASSERT(collection_type(open) == type);
         return open;
     }
-    object = with_value(call, key, cmd_peek(call, key));
-    if (!is_usable(call, object, type)) return NULL;
-    /* A filter's commands ask for the snapshot, which costs a leaf per bit. */
-    return collection_edit_begin(txn_add_edit(txn), call->store, key, object,
-                                 type, type != TYPE_BLOOM && may_fail(call),
-                                 call->wall_ms);
+    return begin_edit(call, key, with_value(call, key, cmd_peek(call, key)),
+                      type);
+}
+
+bool
+cmd_open_existing(struct cmd_call *call, enum value_type type,
+                  struct collection **collection)
+{
+    const struct store_key *key = &call->key;
+    const struct object *object = with_value(call, key, cmd_peek(call, key));
+
+    ASSERT(txn_find(&call->env->txn, key) == NULL);
+    *collection = object != NULL ? begin_edit(call, key, object, type) : NULL;
+    return object == NULL || *collection != NULL;
 }
 
 void

@@ -28,6 +28,11 @@ const struct collection *cmd_open_read(struct cmd_call *call,
 struct collection *cmd_open_write(struct cmd_call *call,
                                   const struct store_key *key,
                                   enum value_type type);
+/* Open the command's one key for writing, or return false after an error reply.
+ * An absent key gives NULL, which saves an edit for each poll of an empty
+ * queue. */
+bool cmd_open_existing(struct cmd_call *call, enum value_type type,
+                       struct collection **collection);
 /* Call it before the first change if small arguments will cause large changes,
  * so that these can be rolled back. */
 void cmd_expect_large_change(struct cmd_call *call,

@@ -48,9 +48,8 @@ pop(struct cmd_call *call, bool is_right)
         return;
     }
     if (has_count && !arguments_count(call, 2, &count)) return;
-    list = cmd_open_write(call, &call->key, TYPE_LIST);
-    if (list == NULL) return;
-    if (collection_count(list) == 0) {
+    if (!cmd_open_existing(call, TYPE_LIST, &list)) return;
+    if (list == NULL || collection_count(list) == 0) {
         (has_count ? reply_null_array : reply_null)(call->reply);
     } else if (has_count) {
         pop_many(call->reply, list, is_right, count);

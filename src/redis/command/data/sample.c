@@ -292,9 +292,12 @@ run_spop(struct cmd_call *call)
         return;
     }
     if (call->arg_count == 3 && !arguments_count(call, 2, &count)) return;
-    set = cmd_open_write(call, &call->key, TYPE_SET);
-    if (set == NULL) return;
-    if (call->arg_count == 3) {
+    if (!cmd_open_existing(call, TYPE_SET, &set)) return;
+    if (set == NULL && call->arg_count == 3) {
+        reply_set(call->reply, 0);
+    } else if (set == NULL) {
+        reply_null(call->reply);
+    } else if (call->arg_count == 3) {
         pop_several(call, set, (uint64_t)count);
     } else if (reply_one(call, set, &rank)) {
         collection_remove_range(set, rank, 1);

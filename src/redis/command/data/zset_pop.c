@@ -31,8 +31,11 @@ pop(struct cmd_call *call, bool is_max)
         return;
     }
     if (call->arg_count == 3 && !arguments_count(call, 2, &wanted)) return;
-    zset = cmd_open_write(call, &call->key, TYPE_ZSET);
-    if (zset == NULL) return;
+    if (!cmd_open_existing(call, TYPE_ZSET, &zset)) return;
+    if (zset == NULL) {
+        reply_array(call->reply, 0);
+        return;
+    }
     count = min_u64((uint64_t)wanted, collection_count(zset));
     if (call->arg_count == 3) {
         writer = elements_begin_array(call->reply, writer.parts, count);

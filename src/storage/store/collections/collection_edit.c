@@ -291,8 +291,8 @@ stamp_replacement(struct collection_edit *edit, struct store *store)
         collection->horizon = collection->stamp;
 }
 
-bool
-collection_edit_commit(struct collection_edit *edit, struct store *store)
+static bool
+commit_change(struct collection_edit *edit, struct store *store)
 {
     struct write_context *context = context_of(store, edit->key.slot);
     struct collection *collection = edit->view.collection;
@@ -333,6 +333,16 @@ collection_edit_commit(struct collection_edit *edit, struct store *store)
                               buf_bytes(&edit->operations));
     finish(edit);
     return is_stored;
+}
+
+bool
+collection_edit_commit(struct collection_edit *edit, struct store *store)
+{
+    if (edit->kind == EDIT_REPLACE || edit->change.is_changed ||
+        edit->view.collection != &edit->view.local)
+        return commit_change(edit, store);
+    finish(edit); /* an unchanged private copy needs no second lookup */
+    return true;
 }
 
 void

@@ -280,6 +280,54 @@ CASE(batches, they_take_effect_once_if_the_primary_dies_before_it_replies)
     end();
 }
 
+/* A follower gets the smaller entry in one frame, and gathers the larger. */
+CASE(batches, large_pops_get_their_logged_replies_from_the_next_primary)
+{
+    for (int size = 5000; size <= 60000; size *= 12) {
+        struct buf pushes = {0}, replies = {0};
+
+        begin(&STRICT, 3453);
+        for (int i = 0; i < 5; i++) {
+            buf_must_printf(&pushes, "RPUSH a %0*d\r\n", size, i);
+            if (i < 4)
+                buf_must_printf(&replies, "$%d\r\n%0*d\r\n", size, size, i);
+        }
+        buf_must_add(&pushes, "", 1);
+        buf_must_add(&replies, "", 1);
+        (void)replies_to(owners[2], pushes.data, 5);
+        sim_cut(sim, owners[0], owners[1], true);
+        say(owners[1], FOUR("LPOP a\r\n"));
+        SAYS_SOON(sim, owners[2], "LLEN a", ":1\r\n");
+        sim_crash(sim, owners[0], false);
+        cr_expect(strcmp(sim_hear(sim, owners[1], 0, 4), replies.data) == 0);
+        SAYS(sim, owners[1], "LLEN a", ":1\r\n");
+        sim_start(sim, owners[0]);
+        end();
+        buf_deinit(&pushes);
+        buf_deinit(&replies);
+    }
+}
+
+CASE(batches, a_key_that_is_named_again_is_replicated_with_all_its_changes)
+{
+    struct buf lines = {0};
+
+    begin(&SLOPPY, 3454);
+    for (int i = 0; i < 100; i++) {
+        buf_must_printf(&lines, "RPUSH a %d\r\nMSET", i);
+        for (int j = 0; j < 10; j++)
+            buf_must_printf(&lines, " k%d %d", (10 * i + j) % 700, i);
+        buf_must_printf(&lines, "\r\n");
+    }
+    buf_must_add(&lines, "", 1);
+    cr_expect(eq(
+        u32, occurrences(replies_to(owners[1], lines.data, 200), "+OK"), 100));
+    SAYS(sim, owners[2], "LLEN a", ":100\r\n");
+    SAYS(sim, owners[2], "MGET k0 k699", "*2\r\n$2\r\n70\r\n$2\r\n69\r\n");
+    buf_deinit(&lines);
+    end();
+}
+
 CASE(batches, each_command_gets_the_error_of_a_lost_quorum)
 {
     const char *replies;

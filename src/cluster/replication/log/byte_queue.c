@@ -128,6 +128,10 @@ try_add_large(struct byte_queue *queue, uint64_t tag, struct bytes first,
 {
     void *memory;
 
+    if (first.size > HEAD_MAX && first.data + first.size == second.data) {
+        second = bytes_of(first.data, first.size + second.size);
+        first.size = 0;
+    }
     if (first.size <= HEAD_MAX && slice_within(block, second).block != NULL) {
         add_split(queue, tag, first,
                   (struct slice){second, slice_retain(block)});

@@ -25,7 +25,8 @@ struct byte_queue {
 void byte_queue_push(struct byte_queue *queue, uint64_t tag, struct bytes first,
                      struct bytes second);
 /* The same, but return false if there is no memory for a large item. If
- * `second` is in `block`, which may be NULL, the item may refer to it there. */
+ * `second` is in `block`, which may be NULL, the item may refer to it there,
+ * and also to a `first` that directly precedes it. */
 WARN_UNUSED bool byte_queue_try_push(struct byte_queue *queue, uint64_t tag,
                                      struct bytes first, struct bytes second,
                                      struct shared_block *block);

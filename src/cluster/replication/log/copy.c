@@ -44,7 +44,7 @@ set_copy_record(struct rset *set, const struct set_entry *entry)
 {
     const struct rset_host *host = set->options.host;
 
-    set_sessions_record(&set->sessions, entry);
+    set_sessions_record(&set->sessions, entry, set->lent);
     if (UNLIKELY(entry->notes.size > 0) && host->take_notes != NULL)
         host->take_notes(set->options.context, entry->notes, false);
 }
@@ -74,9 +74,8 @@ set_copy_read_records(struct rset *set, struct bytes records)
     return true;
 }
 
-void
-set_copy_add(struct rset *set, const struct set_entry *entry,
-             struct bytes header)
+static void
+add(struct rset *set, const struct set_entry *entry, struct bytes header)
 {
     ASSERT(set_entry_follows(entry, set->own->position));
     ASSERT(!set->own->is_repairing);
@@ -88,6 +87,49 @@ set_copy_add(struct rset *set, const struct set_entry *entry,
     if (!set->options.waits_for_sync) set->own->synced = entry->position;
     set->options.host->log(set->options.context, entry->position, header,
                            entry->changes);
+}
+
+/* The backlog and the session both keep a reply. If it is most of a large
+ * entry, as for a batch of pops, they share one block. */
+static bool
+shares_reply(const struct set_entry *entry)
+{
+    return UNLIKELY(entry->reply.size >= SLICE_MIN_BYTES) &&
+           entry->changes.size <= entry->reply.size / 4;
+}
+
+/* `whole` has the entry's header, and is left empty. */
+static NOINLINE void
+add_shared(struct rset *set, struct buf *whole, struct bytes changes)
+{
+    struct shared_block *lent = set->lent;
+    size_t header_size = whole->used;
+    struct set_entry entry;
+    struct slice all;
+
+    wire_put_raw(whole, changes);
+    all = slice_adopt_trimmed(whole);
+    if (!set_entry_read(all.bytes, &entry)) ASSERT(false);
+    set->lent = all.block;
+    add(set, &entry, bytes_of(all.bytes.data, header_size));
+    set->lent = lent;
+    slice_release(all.block);
+}
+
+void
+set_copy_add(struct rset *set, const struct set_entry *entry,
+             struct bytes header)
+{
+    struct buf whole = {0};
+
+    if (!shares_reply(entry) ||
+        slice_within(set->lent, entry->reply).block != NULL ||
+        buf_reserve(&whole, header.size + entry->changes.size) != ERR_OK) {
+        add(set, entry, header);
+        return;
+    }
+    wire_put_raw(&whole, header);
+    add_shared(set, &whole, entry->changes);
 }
 
 void
@@ -105,8 +147,15 @@ set_copy_append(struct rset *set, struct set_entry *entry)
     entry->position.tenure = set->own->promise;
     entry->position.index = set->own->position.index + 1;
     entry->previous_tenure = set->own->position.tenure;
+    if (shares_reply(entry)) {
+        buf_must_reserve(header, HEADER_KEPT_MAX + entry->reply.size +
+                                     entry->notes.size + entry->changes.size);
+        set_entry_write_header(entry, header);
+        add_shared(set, header, entry->changes);
+        return;
+    }
     set_entry_write_header(entry, header);
-    set_copy_add(set, entry, buf_bytes(header));
+    add(set, entry, buf_bytes(header));
     header->used = 0;
     if (header->room > HEADER_KEPT_MAX) buf_deinit(header);
 }

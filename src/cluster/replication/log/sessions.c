@@ -48,30 +48,48 @@ find_or_add(struct set_sessions *sessions, uint32_t id)
 
 enum { SEQUENCE_BYTES = 8 };
 
+/* Return the reply, and point *head at its sequence. */
+static inline struct bytes
+split_item(const struct set_session *session, size_t at, struct bytes *head)
+{
+    const struct byte_queue_item *item = byte_queue_at(&session->replies, at);
+    struct bytes all = bytes_of(item->data, item->size);
+
+    if (UNLIKELY(item->size >= SLICE_MIN_BYTES)) {
+        all = byte_queue_split(item, head).bytes;
+        if (head->size > 0) return all;
+    }
+    *head = bytes_of(all.data, SEQUENCE_BYTES);
+    return bytes_of(all.data + SEQUENCE_BYTES, all.size - SEQUENCE_BYTES);
+}
+
 static uint64_t
 sequence_at(const struct set_session *session, size_t at)
 {
-    return bytes_little(byte_queue_get(&session->replies, at).data,
-                        SEQUENCE_BYTES);
+    struct bytes head;
+
+    (void)split_item(session, at, &head);
+    return bytes_little(head.data, SEQUENCE_BYTES);
 }
 
 static struct bytes
 reply_at(const struct set_session *session, size_t at)
 {
-    struct bytes item = byte_queue_get(&session->replies, at);
-
-    return bytes_of(item.data + SEQUENCE_BYTES, item.size - SEQUENCE_BYTES);
+    return split_item(session, at, &(struct bytes){0});
 }
 
 static void
 add_reply(struct set_session *session, uint64_t sequence, uint64_t index,
-          struct bytes reply)
+          struct slice reply)
 {
-    char head[SEQUENCE_BYTES];
+    char room[SEQUENCE_BYTES];
+    struct bytes head = bytes_of(room, sizeof(room));
 
-    bytes_put_little(head, sequence, SEQUENCE_BYTES);
-    byte_queue_push(&session->replies, index, bytes_of(head, sizeof(head)),
-                    reply);
+    bytes_put_little(room, sequence, SEQUENCE_BYTES);
+    if (reply.block == NULL ||
+        !byte_queue_try_push(&session->replies, index, head, reply.bytes,
+                             reply.block))
+        byte_queue_push(&session->replies, index, head, reply.bytes);
 }
 
 /* Requests usually run in order, which gives a reply's place at once. */
@@ -115,7 +133,7 @@ set_sessions_clear(struct set_sessions *sessions)
 
 void
 set_sessions_record(struct set_sessions *sessions,
-                    const struct set_entry *entry)
+                    const struct set_entry *entry, struct shared_block *block)
 {
     const struct rset_request *request = &entry->request;
     struct set_session *session;
@@ -137,7 +155,7 @@ set_sessions_record(struct set_sessions *sessions,
     if (entry->kind == SET_ENTRY_REQUEST) {
         session->highest = max_u64(session->highest, request->sequence);
         add_reply(session, request->sequence, entry->position.index,
-                  entry->reply);
+                  (struct slice){entry->reply, block});
     }
     sessions->reply_bytes += session->replies.bytes;
 }
@@ -214,7 +232,8 @@ read_session(struct set_sessions *sessions, struct wire_reader *in)
     while (session->replies.count < count && !in->is_bad) {
         uint64_t index = wire_varint(in), sequence = wire_varint(in);
 
-        add_reply(session, sequence, index, wire_bytes(in));
+        add_reply(session, sequence, index,
+                  (struct slice){wire_bytes(in), NULL});
     }
     sessions->reply_bytes += session->replies.bytes;
     return !in->is_bad;

@@ -29,8 +29,10 @@ struct set_sessions {
 };
 
 void set_sessions_clear(struct set_sessions *sessions);
+/* A large reply that lies in `block`, which may be NULL, is not copied. */
 void set_sessions_record(struct set_sessions *sessions,
-                         const struct set_entry *entry);
+                         const struct set_entry *entry,
+                         struct shared_block *block);
 /* `reply` and `index` are set for a duplicate. */
 enum rset_admission set_sessions_admit(const struct set_sessions *sessions,
                                        const struct rset_request *request,

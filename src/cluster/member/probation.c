@@ -186,6 +186,10 @@ find_broken_link(struct members *members)
         } else if (row->pulse->heard_ms >
                    row->unlinked_ms + members->timeout_ms * 2 / 3) {
             found = i;
+        } else if (members->now_ms >
+                   row->pulse->heard_ms + 2 * (int64_t)MEMBER_GOSSIP_MS) {
+            /* It is away. If it returns, its heartbeat may precede its link. */
+            row->unlinked_ms = members->now_ms;
         }
     }
     return found;

@@ -409,9 +409,10 @@ run_admitted(struct execution *exec, struct cmd_call *call,
         execute_take_reply(op, call, exec->reply_start);
         return verdict_apply(coord, op, SET_NOT_RUN);
     }
-    if (op->set.publishes_in_log &&
-        (rset_is_draining(local->log) ||
-         !lanes_admit(coord->env->shared->hub, coord_now(coord)))) {
+    if (!lanes_admit_events(coord->env->shared->hub, coord_now(coord)) ||
+        (op->set.publishes_in_log &&
+         (rset_is_draining(local->log) ||
+          !lanes_admit(coord->env->shared->hub, coord_now(coord))))) {
         waits_stop_timeout(op, WAIT_ADMISSION, coord_now(coord));
         return outcome_wait(op, WAIT_ADMISSION);
     }

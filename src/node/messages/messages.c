@@ -454,6 +454,7 @@ report_members(struct worker *worker)
                                     ring_view_dc(ring->view, ring->view->self)};
     }
     atomic_store(&worker->node->own_number, ring->view->self);
+    read_events(worker->node); /* a joining node has just learnt them */
     hub_set_ring(hub_of(worker),
                  &(struct hub_ring){ring->view->self, is_joining(worker),
                                     members, count, is_mixed(worker)},

@@ -195,6 +195,7 @@ hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
 
     lock_take(&hub->lock);
     hub->self = ring->self;
+    if (hub->is_joining) hub->started_until_ms = time.now_ms + FEED_SILENCE_MS;
     hub->is_joining = ring->is_joining;
     hub->is_mixed = ring->is_mixed;
     for (i = 0; i < ring->count; i++) {

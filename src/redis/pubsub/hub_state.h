@@ -60,7 +60,8 @@ struct hub {
     struct hash_index clients;
     struct chain peers;
     struct hub_peer *by_node[RING_NUMBERS];
-    uint32_t self, events;
+    uint32_t self;
+    _Atomic uint32_t events;
     bool is_active, is_joining, is_closed, is_mixed;
     uint64_t ticket, item_serial;
     uint64_t feeds_interrupted, feeds_lost, loss_disconnections;
@@ -77,7 +78,8 @@ struct hub {
     _Atomic bool lacks_subscribers; /* see lanes_admit() */
     /* By then, a peer with subscribers has opened its feed by itself. */
     _Atomic int64_t unheard_until_ms;
-    struct chain publishing; /* places with messages */
+    _Atomic int64_t started_until_ms; /* the same, after this node's start */
+    struct chain publishing;          /* places with messages */
     struct {
         uint64_t generation, tenure;
         uint64_t ticket;  /* hub.ticket when its first message came */

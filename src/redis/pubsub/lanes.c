@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "config/events.h"
 #include "redis/pubsub/hub_state.h"
 
 struct lane {
@@ -169,6 +170,17 @@ lanes_admit(struct hub *hub, int64_t now_ms)
     if (atomic_load(&hub->signals->is_synced) ||
         (!hub->lacks_subscribers && now_ms >= hub->unheard_until_ms))
         return !hub->is_paused;
+    hub_activate(hub);
+    return false;
+}
+
+bool
+lanes_admit_events(struct hub *hub, int64_t now_ms)
+{
+    if (LIKELY(now_ms >= hub->started_until_ms) ||
+        !(hub->events & (EVENTS_KEYSPACE | EVENTS_KEYEVENT)) ||
+        atomic_load(&hub->signals->is_synced))
+        return true;
     hub_activate(hub);
     return false;
 }

@@ -34,6 +34,9 @@ bool lanes_are_paused(const struct hub *hub);
 /* Return false in a pause, and while a peer may have unknown subscribers.
  */
 bool lanes_admit(struct hub *hub, int64_t now_ms);
+/* Return false while a node that has just started could send keyspace events
+ * before it knows their subscribers. */
+bool lanes_admit_events(struct hub *hub, int64_t now_ms);
 /* The set that has rset_pin(), or 0. Change it under the sets' lock. */
 uint64_t lanes_pinned_set(const struct hub *hub);
 void lanes_note_pin(struct hub *hub, uint64_t set);

@@ -12,7 +12,8 @@ enum {
     REST_MS = 1500,
     KEYLESS_KINDS = 3,
     SETS_MOST = 32,
-    STALL_MS = 200, /* with a stalled feed on top, a node lags */
+    UNNOTICED_MS = 500, /* until a sender knows that a node lags */
+    STALL_MS = 200,     /* with a stalled feed on top, a node lags */
 };
 
 struct leaders {
@@ -22,7 +23,8 @@ struct leaders {
 
 struct sent {
     uint32_t connection, kind, home;
-    struct leaders leaders; /* when it was sent */
+    int64_t sent_ms;
+    struct leaders leaders; /* at that time */
     /* A bit for each subscriber. */
     uint32_t heard_by, hearers;
     uint32_t late_from_home, late_from_primary, late_from_successor;
@@ -298,6 +300,7 @@ send_any(struct message_client *client)
     struct sent sent = {.connection = client->connection,
                         .kind = roll(all, ARRAY_LEN(KINDS)),
                         .home = client->node,
+                        .sent_ms = sim_now_ms(all->world->sim),
                         .leaders = leaders_of(all->world),
                         .hearers = all->hearers};
     int64_t index = -1;
@@ -425,7 +428,7 @@ message_clients_note_death(struct message_clients *all, uint32_t node)
 }
 
 void
-message_clients_note_healing(struct message_clients *all)
+message_clients_note_healing(struct message_clients *all, int64_t began_ms)
 {
     uint64_t tenures = leaders_of(all->world).tenures;
 
@@ -433,6 +436,7 @@ message_clients_note_healing(struct message_clients *all)
         struct sent *sent = sent_at(all, i);
 
         if (is_logged(sent) && !sent->is_event &&
+            sent->sent_ms < began_ms + UNNOTICED_MS &&
             sent->leaders.tenures != tenures)
             sent->hearers &= ~sent->late_from_primary;
     }

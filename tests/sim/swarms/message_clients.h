@@ -20,8 +20,8 @@
  *   script or transaction that it has answered as the primary.
  * - The primary changes during a write, and its successor answers. In a planned
  *   stop, that excuses a message only once there has been a second candidate.
- * - The primary is replaced while its last messages wait, because it is frozen
- *   or cut off for under a second.
+ * - The primary is replaced while messages from the first half second of a
+ *   fault are on their way.
  */
 #ifndef SIM_MESSAGE_CLIENTS_H
 #define SIM_MESSAGE_CLIENTS_H
@@ -75,8 +75,9 @@ void message_clients_wait(struct message_clients *all, int64_t ms);
 void message_clients_rest(struct message_clients *all);
 /* Excuse what a node that has died may not have sent. */
 void message_clients_note_death(struct message_clients *all, uint32_t node);
-/* Excuse the waiting messages of the primaries that have been replaced. */
-void message_clients_note_healing(struct message_clients *all);
+/* Excuse what a former primary sent into the fault before it could notice. */
+void message_clients_note_healing(struct message_clients *all,
+                                  int64_t began_ms);
 /* End a period, and check that only these nodes' subscribers were closed. */
 void message_clients_check_closed(struct message_clients *all, uint32_t nodes);
 void message_clients_end(struct message_clients *all);

@@ -157,7 +157,7 @@ run_failure(struct ordered_world *world, struct message_clients *clients)
 {
     struct sim *sim = world->sim;
     uint32_t node = HOMES - 1, fault = roll(world, CRASH + 1);
-    int64_t ms = roll_duration(world);
+    int64_t ms = roll_duration(world), began_ms;
 
     message_clients_begin(clients, fault == RESET || fault == SHUTDOWN);
     while (node > 0 &&
@@ -172,10 +172,11 @@ run_failure(struct ordered_world *world, struct message_clients *clients)
     if (fault != RESET)
         clients->promise =
             fault == SHUTDOWN ? PROMISE_UNTIL_RIVAL : PROMISE_ONE_PRIMARY;
+    began_ms = sim_now_ms(sim);
     inject(clients, fault, node, ms);
     work_for(clients, ms);
     if (fault == SHUTDOWN) clients->promise = PROMISE_ALL;
-    if (ms < LONG_MS || fault == PAUSE) message_clients_note_healing(clients);
+    message_clients_note_healing(clients, began_ms);
     sim_heal(sim);
     if (!sim_is_up(sim, node)) sim_start(sim, node);
     if (fault == SHUTDOWN)

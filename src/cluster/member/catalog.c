@@ -382,6 +382,38 @@ catalog_delete(struct catalog *catalog, struct buf *change,
     put_versioned(catalog, change, &record, wall_ms);
 }
 
+void
+catalog_put_again(struct catalog *catalog, struct buf *change,
+                  const struct catalog_record *record, int64_t wall_ms)
+{
+    struct catalog_record again = {
+        .kind = record->kind, .name = record->name, .value = record->value};
+
+    lock_take(&catalog->lock);
+    again.version = max_u64(catalog->highest + 1, (uint64_t)wall_ms);
+    lock_drop(&catalog->lock);
+    catalog_encode_record(change, &again);
+}
+
+bool
+catalog_repeat(struct catalog *catalog, struct bytes change)
+{
+    struct wire_reader reader = wire_reader(change);
+    struct catalog_record put, *own;
+    size_t place;
+    bool is_same;
+
+    if (!read_record(&reader, &put) || !wire_is_done(&reader) || put.is_deleted)
+        return false;
+    lock_take(&catalog->lock);
+    own = find(catalog, put.kind, put.name, &place);
+    is_same =
+        own != NULL && !own->is_deleted && bytes_equal(own->value, put.value);
+    if (is_same) atomic_fetch_add(&own->repeats, 1);
+    lock_drop(&catalog->lock);
+    return is_same;
+}
+
 bool
 catalog_has_room(struct catalog *catalog, struct bytes change)
 {

@@ -39,9 +39,10 @@ enum {
     CATALOG_TOMBSTONES_MAX = 4096, /* the newest are kept */
 };
 
-/* Immutable and reference-counted. */
+/* Reference-counted, and immutable but for its counts. */
 struct catalog_record {
     _Atomic uint32_t references;
+    _Atomic uint32_t repeats; /* see catalog_repeat(); of this process only */
     uint8_t kind;
     bool is_deleted;
     uint64_t version; /* Unix milliseconds, or above all versions seen */
@@ -61,6 +62,13 @@ void catalog_put(struct catalog *catalog, struct buf *change,
                  int64_t wall_ms);
 void catalog_delete(struct catalog *catalog, struct buf *change,
                     enum catalog_kind kind, struct bytes name, int64_t wall_ms);
+/* Append a put of a record's present value. It reserves no version, so changes
+ * that are never merged do not drive versions ahead of the clock. */
+void catalog_put_again(struct catalog *catalog, struct buf *change,
+                       const struct catalog_record *record, int64_t wall_ms);
+/* Return true if the change is one put of a value that the catalog has, in any
+ * version. Count it in that record, but do not merge it. */
+bool catalog_repeat(struct catalog *catalog, struct bytes change);
 /* Return false if the catalog would be above its limits after the change. */
 bool catalog_has_room(struct catalog *catalog, struct bytes change);
 /* Merge a change or another catalog, atomically. Malformed input changes

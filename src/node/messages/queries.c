@@ -29,6 +29,7 @@ struct query {
     struct buf letter, context;
     struct peer *peers; /* that have not answered */
     uint32_t peer_count;
+    uint32_t least_sum;         /* a lower one counts as 0 */
     struct session *session;    /* that waits for the reply, or NULL */
     bool *is_done;              /* of a suspended command, or NULL */
     struct gathering gathering; /* all NULL unless from queries_gather */
@@ -99,7 +100,8 @@ ask_node(struct worker *worker, uint16_t node, enum peer_topic topic,
 static bool
 is_of_catalog(enum peer_topic topic)
 {
-    return topic == TOPIC_CATALOG_MERGE || topic == TOPIC_CATALOG_COMPARE;
+    return topic == TOPIC_CATALOG_MERGE || topic == TOPIC_CATALOG_COMPARE ||
+           topic == TOPIC_CATALOG_REPEAT;
 }
 
 static void
@@ -129,6 +131,8 @@ take(struct worker *worker, const struct head *head, struct bytes body)
     struct buf records = {0};
 
     if (head->topic >= TOPIC_MASTER_NAME) return 0; /* these have no sum */
+    if (head->topic == TOPIC_CATALOG_REPEAT)
+        return body.size == 1 && body.data[0] == 1;
     if (!is_of_catalog(head->topic))
         return sharing_take(worker_env(worker), head->topic, body);
     if (catalog_sync_take(worker, head->topic, body, &records))
@@ -173,6 +177,24 @@ list_peers(const struct worker *worker, struct query *query)
     }
 }
 
+/* This node is one, and so are those that it cannot reach. */
+static uint32_t
+count_members(const struct worker *worker)
+{
+    const struct bus *bus = worker_bus(worker);
+    uint32_t count = 1;
+
+    for (uint32_t i = 0; bus != NULL && i < bus->peer_count; i++)
+        count += !bus->peers[i]->is_gone && !bus->peers[i]->is_forgotten;
+    return count;
+}
+
+static uint64_t
+sum_of(const struct query *query)
+{
+    return query->sum >= query->least_sum ? query->sum : 0;
+}
+
 static void
 send_unsent(struct worker *worker, struct query *query)
 {
@@ -198,6 +220,7 @@ send_query(struct worker *worker, const struct peer_query *request, uint64_t id,
     query->id = id;
     query->request = *request;
     if (gathering != NULL) query->gathering = *gathering;
+    if (request->needs_all) query->least_sum = count_members(worker);
     list_peers(worker, query);
     if (query->peer_count > 0) {
         put_head(worker, &query->letter, id, request->topic);
@@ -272,6 +295,7 @@ begin_query(struct worker *worker, struct peer_query request,
         query = send_query(worker, &request, next_id(worker), NULL);
         query->sum = sum;
         query->session = session;
+        sum = sum_of(query);
         if (!keep_open(worker, query)) {
             free_query(query);
         } else if (session != NULL) {
@@ -296,10 +320,10 @@ reply_to_session(struct worker *worker, const struct query *query)
     reply_init(&reply);
     reply.proto = query->session->client.proto;
     if (request->follow_up != NULL &&
-        request->follow_up(context, query->sum, &next)) {
+        request->follow_up(context, sum_of(query), &next)) {
         waits = begin_query(worker, next, query->session, &reply);
     } else if (request->finish != NULL) {
-        request->finish(worker_env(worker), context, query->sum, &reply);
+        request->finish(worker_env(worker), context, sum_of(query), &reply);
     }
     if (!waits) {
         session_finish(query->session, worker_env(worker),

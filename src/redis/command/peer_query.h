@@ -21,6 +21,7 @@ enum peer_topic {
     TOPIC_SCRIPT_GET = 4,
     TOPIC_SCRIPT_FLUSH = 5,
     TOPIC_SCRIPT_KILL = 6,
+    TOPIC_CATALOG_REPEAT = 7,
     TOPIC_MASTER_NAME = 20, /* sentinel/sentinel.h */
     TOPIC_DATABASES = 30,   /* command/server/info/info_keyspace.h */
     TOPIC_SETTING = 31,     /* settings/config_set.h */
@@ -35,6 +36,7 @@ struct peer_query {
     struct bytes question;
     bool includes_self;  /* this node answers too, at once */
     bool ends_at_first;  /* end as soon as the sum is not 0 */
+    bool needs_all;      /* the sum is 0 unless every member adds 1 to it */
     uint32_t timeout_ms; /* 0: quorum-timeout-ms */
     /* Merge another node's answer into the context. May be NULL. */
     void (*merge)(struct buf *context, struct bytes answer);

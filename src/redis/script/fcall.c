@@ -75,14 +75,43 @@ fcall_call(struct cmd_call *call)
 
 /* ---- changes ---- */
 
+static struct peer_query
+merge_query(struct bytes change)
+{
+    return (struct peer_query){.topic = TOPIC_CATALOG_MERGE,
+                               .question = change,
+                               .includes_self = true};
+}
+
 /* The handler has written its reply. */
 static void
 publish(struct cmd_call *call, const struct buf *change)
 {
+    const struct peer_query query = merge_query(buf_bytes(change));
+
+    call->env->shared->host->ask_peers(call, &query);
+}
+
+static bool
+merge_unless_confirmed(struct bytes change, uint64_t sum,
+                       struct peer_query *next)
+{
+    if (sum == 0) *next = merge_query(change);
+    return sum == 0;
+}
+
+/* Programs load their libraries at every start, and a change costs each node
+ * two syncs. */
+static void
+publish_unless_repeated(struct cmd_call *call, const struct buf *change)
+{
     call->env->shared->host->ask_peers(
-        call, &(struct peer_query){.topic = TOPIC_CATALOG_MERGE,
+        call, &(struct peer_query){.topic = TOPIC_CATALOG_REPEAT,
                                    .question = buf_bytes(change),
-                                   .includes_self = true});
+                                   .includes_self = true,
+                                   .needs_all = true,
+                                   .follow_up = merge_unless_confirmed,
+                                   .context = buf_bytes(change)});
 }
 
 static void
@@ -121,6 +150,8 @@ enum policy { APPEND, REPLACE, FLUSH };
 struct loading {
     struct cmd_call *call;
     enum policy policy;
+    bool is_single; /* the change will have no other record */
+    bool is_repeat; /* and this node has that library already */
     struct buf change;
     struct buf name, value; /* of the last one */
 };
@@ -151,14 +182,12 @@ inspect(struct loading *loading, struct bytes source)
     return false;
 }
 
-/* A cluster client loads the same library at every node. */
 static bool
-is_repeated(const struct cmd_call *call, const struct catalog_record *library,
-            struct bytes source)
+has_source(const struct catalog_record *library, struct bytes source)
 {
     struct wire_reader reader;
 
-    return cluster_is_client(call) &&
+    return library != NULL &&
            bytes_equal(functions_open(library->value, &reader), source);
 }
 
@@ -174,14 +203,21 @@ add_library(struct loading *loading, struct bytes source)
     if (!shebang_of_library(source, &loading->name, call->reply)) return false;
     name = buf_bytes(&loading->name);
     old = functions_find_library(index_of(call), name);
+    /* A cluster client loads the same library at every node. */
     if (loading->policy == APPEND && old != NULL &&
-        !is_repeated(call, old, source)) {
+        !(cluster_is_client(call) && has_source(old, source))) {
         reply_errorf(call->reply,
                      cmd_arg_is(call, 1, "load")
                          ? "ERR Library '%.*s' already exists"
                          : "ERR Library %.*s already exists",
                      (int)name.size, name.data);
         return false;
+    }
+    if (loading->is_single && has_source(old, source)) {
+        catalog_put_again(catalog_of(call), &loading->change, old,
+                          call->wall_ms);
+        loading->is_repeat = true;
+        return true;
     }
     if (!inspect(loading, source)) return false;
     catalog_put(catalog_of(call), &loading->change, CATALOG_FUNCTIONS, name,
@@ -247,7 +283,8 @@ check_change(const struct loading *loading)
 void
 fcall_load(struct cmd_call *call)
 {
-    struct loading loading = {.call = call, .policy = APPEND};
+    struct loading loading = {
+        .call = call, .policy = APPEND, .is_single = true};
     uint32_t last = call->arg_count - 1, i;
 
     for (i = 2; i < last; i++) {
@@ -260,7 +297,11 @@ fcall_load(struct cmd_call *call)
     }
     if (add_library(&loading, call->args[last]) && check_change(&loading)) {
         reply_bulk(call->reply, buf_bytes(&loading.name));
-        publish(call, &loading.change);
+        if (loading.is_repeat) {
+            publish_unless_repeated(call, &loading.change);
+        } else {
+            publish(call, &loading.change);
+        }
     }
     loading_deinit(&loading);
 }

@@ -285,14 +285,16 @@ push_library(lua_State *lua, const struct run *run,
     return true;
 }
 
-/* The library is on top of the stack. */
+/* The library is on top of the stack. Loading it again resets its variables,
+ * although that leaves its record as it is. */
 static bool
-push_callbacks(lua_State *lua, struct run *run)
+push_callbacks(lua_State *lua, struct run *run, uint32_t repeats)
 {
     struct timeline timeline = nested_timeline(run->call);
     int library = lua_gettop(lua), lane = FIRST_LANE + 2 * (int)timeline.lane;
+    const uint64_t id[] = {timeline.id, repeats};
 
-    vm_push_bytes(lua, bytes_of(&timeline.id, sizeof(timeline.id)));
+    vm_push_bytes(lua, bytes_of(id, sizeof(id)));
     lua_rawgeti(lua, library, lane);
     if (UNLIKELY(!lua_rawequal(lua, -1, -2))) {
         lua_pop(lua, 1);
@@ -313,7 +315,7 @@ execute_function(lua_State *lua, void *self)
     prepare(lua, step->run);
     clear_globals(lua);
     if (!push_library(lua, step->run, step->library) ||
-        !push_callbacks(lua, step->run))
+        !push_callbacks(lua, step->run, step->library->repeats))
         return;
     vm_push_bytes(lua, step->run->name);
     lua_rawget(lua, -2);

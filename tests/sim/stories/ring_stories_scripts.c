@@ -3,6 +3,9 @@
  */
 #include "sim/stories/story.h"
 
+#include "cluster/member/catalog.h"
+#include "node/services/service/api.h"
+
 #include <stdio.h>
 
 enum { NODES = 5, SYNC_MS = 8000 };
@@ -178,6 +181,104 @@ CASE(functions, both_sides_of_a_partition_converge)
     reunite(sim);
     all_say(sim, "FUNCTION LIST", "*0\r\n");
     sim_free(sim);
+}
+
+/* ---- loading an unchanged library ---- */
+
+#define LOAD_A(result) LOAD("a", "f", result)
+#define A_IS_LOADED "$1\r\na\r\n"
+
+/* It rises with every change that a node has to save. */
+static uint64_t
+count_changes(struct sim *sim, uint32_t nodes)
+{
+    uint64_t changes = 0;
+
+    for (uint32_t node = 0; node < nodes; node++)
+        changes += catalog_generation(node_catalog(sim_node(sim, node)));
+    return changes;
+}
+
+CASE(functions, loading_an_unchanged_one_writes_nothing)
+{
+    for (uint32_t nodes = 1; nodes <= NODES; nodes += NODES - 1) {
+        struct sim *sim = ring_with_spares(nodes, nodes, 1);
+        uint64_t changes;
+
+        SAYS(sim, 0, LOAD_A("1"), A_IS_LOADED);
+        changes = count_changes(sim, nodes);
+        for (uint32_t i = 0; i < 2 * nodes; i++)
+            SAYS(sim, i % nodes, LOAD_A("1"), A_IS_LOADED);
+        cr_expect(eq(u64, count_changes(sim, nodes), changes));
+        SAYS(sim, 0, LOAD_A("2"), A_IS_LOADED);
+        cr_expect(eq(u64, count_changes(sim, nodes), changes + nodes));
+        sim_free(sim);
+    }
+}
+
+#define LOAD_COUNTER                                                           \
+    "FUNCTION LOAD REPLACE \"#!lua name=a\\nlocal n = 0\\n"                    \
+    "redis.register_function('f', function() n = n + 1 return n end)\""
+
+CASE(functions, loading_an_unchanged_one_resets_its_variables)
+{
+    struct sim *sim = ring_of(&SLOPPY, NODES, 1);
+
+    for (uint32_t round = 0; round < 2; round++) {
+        SAYS(sim, 0, LOAD_COUNTER, A_IS_LOADED);
+        for (uint32_t node = 0; node < NODES; node++) {
+            cr_expect(
+                !strcmp(sim_call_on(sim, node, 0, "FCALL f 0"), ":1\r\n"));
+            cr_expect(
+                !strcmp(sim_call_on(sim, node, 0, "FCALL f 0"), ":2\r\n"));
+        }
+    }
+    sim_free(sim);
+}
+
+enum absence { UNREACHABLE, SILENT, BACK, ABSENCES };
+
+/* Only node 4 has the change. Node 0 then loads what it and the others still
+ * have, and that later load must win. */
+static void
+outlasts(const char *change, enum absence absence, bool is_in_exec)
+{
+    struct sim *sim = ring_with_spares(NODES, NODES, 1);
+
+    SAYS(sim, 0, LOAD_A("1"), A_IS_LOADED);
+    if (absence == UNREACHABLE) {
+        isolate(sim, 1 << 4);
+    } else {
+        sim_partition(sim, 1 << 4, 15);
+    }
+    sim_say(sim, 4, 0, change);
+    (void)sim_run_for(sim, 300);
+    if (absence == BACK) {
+        for (uint32_t node = 0; node < 4; node++)
+            sim_reset_between(sim, node, 4); /* the letters are lost */
+        sim_heal(sim);
+    }
+    cr_assert(info_has(sim, 0, "number_of_functions:1\r"));
+    sim_say(sim, 0, 0,
+            is_in_exec ? "MULTI\r\n" LOAD_A("1") "\r\nEXEC\r\n"
+                       : LOAD_A("1") "\r\n");
+    cr_expect(strstr(sim_hear(sim, 0, 0, is_in_exec ? 3 : 1), A_IS_LOADED) !=
+              NULL);
+    reunite(sim);
+    all_say(sim, "FCALL f 0", ":1\r\n");
+    sim_free(sim);
+}
+
+CASE(functions, an_unchanged_one_outlasts_a_change_that_its_node_missed)
+{
+    static const char *const changes[] = {
+        LOAD_A("2") "\r\n", "FUNCTION DELETE a\r\n", "FUNCTION FLUSH\r\n"};
+
+    for (enum absence absence = 0; absence < ABSENCES; absence++) {
+        for (size_t i = 0; i < ARRAY_LEN(changes); i++)
+            outlasts(changes[i], absence, false);
+    }
+    outlasts(changes[0], BACK, true);
 }
 
 #define SPIN "redis.call('SET', 'k', 'lost') while true do end"

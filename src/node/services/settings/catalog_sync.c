@@ -74,6 +74,11 @@ catalog_sync_answer(struct worker *worker, enum peer_topic topic,
         (void)catalog_sync_save(worker_node(worker));
         return;
     }
+    if (topic == TOPIC_CATALOG_REPEAT) {
+        wire_put_u8(answer, catalog_repeat(catalog, question) &&
+                                catalog_sync_save(worker_node(worker)));
+        return;
+    }
     digest = catalog_digest(catalog);
     if (wire_u64(&reader) == digest) return;
     wire_put_u64(answer, digest);

@@ -5,11 +5,16 @@
  *     topic             question     answer
  *     CATALOG_MERGE     records      nothing, once they are merged and saved
  *     CATALOG_COMPARE   u64 digest   nothing if equal; u64 digest | all records
+ *     CATALOG_REPEAT    one put      u8 1 if its value is already saved here
  *
  * To change the catalog, a command asks CATALOG_MERGE with includes_self. For
  * what that misses, a node compares its catalog with each peer that becomes
  * reachable, and then with one peer a second. If the peer's turns out to lack
  * something, it gets all records. A ring without records sends nothing.
+ *
+ * A put may be left out if every member confirms CATALOG_REPEAT. Fewer will not
+ * do: any other may have a later change, which would then win. Release 0.7
+ * answers with nothing.
  */
 #ifndef NODE_SERVICES_SETTINGS_CATALOG_SYNC_H
 #define NODE_SERVICES_SETTINGS_CATALOG_SYNC_H

@@ -7,12 +7,15 @@
 #include "storage/rdb/input.h"
 #include "storage/rdb/item.h"
 
+#define DECODER_TOO_NEW "the source is newer than Redis 8.8 and Valkey 9.1. "
+
 struct decoder {
     struct rdb_input *input;
     rdb_visitor *visit;
     void *context;
     struct rdb_key key;
     struct buf key_room, name_room, value_room;
+    bool is_file;   /* and not a payload */
     bool is_backup; /* it has read RDB_AUX_BACKUP */
 };
 

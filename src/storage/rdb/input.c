@@ -17,7 +17,7 @@ bool
 rdb_input_fail(struct rdb_input *input, enum rdb_status status,
                const char *format, ...)
 {
-    char what[120];
+    char what[280];
     va_list args;
 
     if (input->status != RDB_OK) return false;

@@ -17,6 +17,7 @@ enum rdb_status {
     RDB_STOPPED, /* by a visitor */
     RDB_TRUNCATED,
     RDB_CORRUPT,
+    RDB_TOO_NEW, /* the error has a remedy */
     RDB_NO_MEMORY,
 };
 
@@ -32,7 +33,7 @@ struct rdb_input {
     uint32_t version;
     bool skips_cbor; /* as nodes below feature level 5 do */
     enum rdb_status status;
-    char error[160]; /* includes the offset */
+    char error[320]; /* includes the offset */
 };
 
 static inline struct rdb_input

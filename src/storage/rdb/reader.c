@@ -28,10 +28,17 @@ read_header(struct rdb_input *input)
            header[at] <= '9';
          at++)
         input->version = input->version * 10 + (uint32_t)(header[at] - '0');
-    if (at < sizeof(header) || input->version == 0) {
+    if (!memcmp(header, "VCS", 3)) { /* Valkey Compressed Stream */
+        (void)rdb_input_fail(
+            input, RDB_TOO_NEW,
+            "unsupported compression: " DECODER_TOO_NEW
+            "Run CONFIG SET rdbcompression yes and SAVE there");
+    } else if (at < sizeof(header) || input->version == 0) {
         (void)rdb_input_fail(input, RDB_CORRUPT, "not an RDB file");
     } else if (input->version > RDB_VERSION_MAX) {
-        (void)rdb_input_fail(input, RDB_CORRUPT, "unsupported RDB version %u",
+        (void)rdb_input_fail(input, RDB_TOO_NEW,
+                             "unsupported RDB version %u: " DECODER_TOO_NEW
+                             "Use a later release of Kula",
                              input->version);
     }
 }
@@ -143,7 +150,7 @@ static bool
 read_file(struct rdb_input *input, rdb_visitor *visit, void *context)
 {
     struct decoder decoder = {
-        .input = input, .visit = visit, .context = context};
+        .input = input, .visit = visit, .context = context, .is_file = true};
 
     read_header(input);
     for (;;) {

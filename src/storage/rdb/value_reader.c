@@ -240,6 +240,17 @@ value_reader_check_type(struct decoder *decoder, uint32_t type)
             : type == RDB_TYPE_VALKEY_HASH_EXPIRY)
         is_known = false;
     if (is_known) return rdb_input_is_ok(input);
+    if (input->version > RDB_VERSION_REDIS_8_8 &&
+        input->version != RDB_VERSION_VALKEY_9)
+        return rdb_input_fail(
+            input, RDB_TOO_NEW,
+            "unknown type %u in RDB version %u: " DECODER_TOO_NEW
+            "%s; see \"Newer encodings\" in migration.md",
+            type, input->version,
+            decoder->is_file
+                ? "Run 'kula-ctl import URL --method scan', which copies the "
+                  "other keys and names those that need converting"
+                : "Convert the key there");
     return rdb_input_fail(input, RDB_CORRUPT,
                           "unknown type %u in RDB version %u", type,
                           input->version);

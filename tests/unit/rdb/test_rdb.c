@@ -136,6 +136,29 @@ CASE(rdb, metadata_is_skipped_in_both_dialects)
                   "at offset 10: unknown type 22 in RDB version 12");
 }
 
+CASE(rdb, a_newer_version_is_not_taken_for_damage)
+{
+    static const struct {
+        const char *start, *error;
+        enum rdb_status status;
+    } files[] = {
+        {"REDIS0015\x1e", "type 30 in RDB version 15: the source is newer", RDB_TOO_NEW},
+        {"REDIS0016\xf1", "--method scan", RDB_TOO_NEW},
+        {"VALKEY081\x17", "Newer encodings", RDB_TOO_NEW},
+        {"VALKEY100", "a later release of Kula", RDB_TOO_NEW},
+        {"VCS\1\1\1\1\4\"M", "CONFIG SET rdbcompression yes", RDB_TOO_NEW},
+        {"REDIS0014\x1e", "unknown type 30", RDB_CORRUPT},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+        struct rdb_input input = rdb_input_of_bytes(bytes_str(files[i].start));
+
+        cr_expect(not(rdb_read_file(&input, NULL, NULL)));
+        cr_expect(input.status == files[i].status, "%s", input.error);
+        cr_expect(strstr(input.error, files[i].error) != NULL, "%s", input.error);
+    }
+}
+
 /* Servers disagree on the width at 2^14 - 1. */
 CASE(rdb, a_backward_length_may_be_padded)
 {

@@ -198,6 +198,10 @@ decode(struct cmd_call *call, struct bytes payload, struct decoded *value)
         (value->type == TYPE_STRING || value->type == TYPE_STREAM ||
          value->builder.element_count > 0))
         return true;
+    if (input.status == RDB_TOO_NEW) {
+        reply_errorf(call->reply, "ERR Bad data format %s", input.error);
+        return false;
+    }
     if (input.status != RDB_NO_MEMORY &&
         (input.status != RDB_STOPPED || value->builder.error != NULL))
         return arguments_fail(call, "ERR Bad data format");

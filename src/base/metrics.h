@@ -16,6 +16,8 @@
     X(clients_blocked)    /* now */                                            \
     X(clients_subscribed) /* now */                                            \
     X(clients_tracking)   /* now */                                            \
+    X(clients_watching)   /* now */                                            \
+    X(clients_watches)    /* now: their keys */                                \
     X(commands_processed)                                                      \
     X(net_input_bytes)                                                         \
     X(net_output_bytes)                                                        \

@@ -1,7 +1,7 @@
 /*
- * ticks.h - the CPU's cycle counter, for statistics, fairness and load gauges.
- * Correctness must not depend on it. The simulator switches it off, so
- * traces stay equal.
+ * ticks.h - the CPU's cycle counter, for statistics, fairness, load gauges and
+ * Lua's os.clock(). Correctness must not depend on it. The simulator switches
+ * it off, so traces stay equal.
  */
 #ifndef BASE_TICKS_H
 #define BASE_TICKS_H

@@ -238,6 +238,15 @@ def test_a_loop_of_scan_and_del_lets_go_of_the_keys_behind_it(start_node):
         client.get("declared")
 
 
+def test_a_script_across_sets_can_use_the_clock_and_wait(common_ring):
+    script = """
+    local start = os.clock()
+    for i = 1, 20 do redis.call('SET', 'key' .. i, i) end
+    while os.clock() < start + 0.01 do end
+    return {redis.call('WAIT', 2, 0), redis.call('WAITAOF', 0, 2, 0)}"""
+    assert common_ring[0].client().eval(script, 0) == [0, [0, 0]]
+
+
 def test_monitor_shows_the_commands_of_scripts_on_any_node(common_ring):
     client = common_ring[0].client()
     script = "redis.call('SET', KEYS[1], ARGV[1])"

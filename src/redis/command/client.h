@@ -55,6 +55,7 @@ struct watched {
     size_t name_bytes;
     uint32_t db;
     struct watch_token token;
+    struct metrics *metrics; /* that count it */
 };
 
 /* What a connection has written in a ring, for WAIT; the router's. */

@@ -6,7 +6,7 @@
 enum { INTSET_MAX = 512, LISTPACK_VALUE_MAX = 64 }; /* Redis's defaults */
 
 struct survey {
-    bool has_text, has_long;
+    bool has_text, has_long, has_expiry;
 };
 
 static bool
@@ -18,6 +18,7 @@ survey_element(void *context, const struct element *element)
     survey->has_text |= !number_parse_int(element->name, &ignored);
     survey->has_long |= element->name.size > LISTPACK_VALUE_MAX ||
                         element->value.size > LISTPACK_VALUE_MAX;
+    survey->has_expiry |= element->expire_ms != 0;
     return true;
 }
 
@@ -36,7 +37,9 @@ encoding_of(const struct collection *collection)
         collection_count(collection) <= INTSET_MAX) {
         return "intset";
     }
-    if (is_small && !survey.has_long) return "listpack";
+    if (is_small && !survey.has_long)
+        return type == TYPE_HASH && survey.has_expiry ? "listpackex"
+                                                      : "listpack";
     return type == TYPE_ZSET ? "skiplist" : "hashtable";
 }
 

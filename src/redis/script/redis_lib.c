@@ -2,6 +2,7 @@
 
 #include "base/log_line.h"
 #include "base/number.h"
+#include "base/ticks.h"
 #include "config/renames.h"
 #include "redis/command/acl/check.h"
 #include "redis/command/server/info/info.h"
@@ -442,7 +443,7 @@ redis_register_function(lua_State *lua)
 
 /* ---- the table ---- */
 
-/* "7.2.4" is 0x070204. */
+/* "7.4.0" is 0x070400. */
 static int
 version_number(const char *version)
 {
@@ -499,4 +500,25 @@ redis_lib_open(lua_State *lua)
     }
     lua_pushliteral(lua, KULA_REDIS_VERSION);
     lua_setfield(lua, -2, "REDIS_VERSION");
+}
+
+/* ---- os ---- */
+
+/* Every interpreter must load a library to the same effect. */
+static int
+os_clock(lua_State *lua)
+{
+    if (run_of(lua)->is_loading)
+        vm_error(lua,
+                 "Script attempted to access nonexistent global variable 'os'");
+    lua_pushnumber(lua, (double)ticks_now() / ticks_per_us / 1e6);
+    return 1;
+}
+
+void
+redis_lib_open_os(lua_State *lua)
+{
+    lua_createtable(lua, 0, 1);
+    lua_pushcfunction(lua, os_clock);
+    lua_setfield(lua, -2, "clock");
 }

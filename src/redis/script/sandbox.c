@@ -41,6 +41,7 @@ sandbox_install(lua_State *lua)
         {"cmsgpack", msgpack_lib_open}, {"math", base_lib_open_math},
         {"redis", redis_lib_open},      {"string", string_lib_open},
         {"struct", struct_lib_open},    {"table", base_lib_open_table},
+        {"os", redis_lib_open_os},
     };
     int globals = lua_gettop(lua) + 1;
     size_t i;

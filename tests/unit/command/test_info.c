@@ -28,7 +28,7 @@ CASE(info, keyspace_has_exactly_three_fields)
 CASE(info, what_clients_look_for_is_there)
 {
     static const char *const fields[] = {
-        "redis_version:7.2.4\r\n", "redis_mode:standalone\r\n",
+        "redis_version:7.4.0\r\n", "redis_mode:standalone\r\n",
         "loading:0\r\n",           "maxmemory_policy:noeviction\r\n",
         "role:master\r\n",         "connected_clients:1\r\n",
         "# Modules\r\n",           "cluster_enabled:0\r\n",

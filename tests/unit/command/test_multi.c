@@ -217,6 +217,33 @@ CASE(multi, client_list_shows_a_running_transaction)
     talk_end(&talk);
 }
 
+CASE(multi, watches_are_counted_while_they_last)
+{
+    static const char *const ends[] = {"UNWATCH\r\n", "MULTI\r\nEXEC\r\n",
+                                       "MULTI\r\nDISCARD\r\n", "RESET\r\n"};
+    struct talk talk;
+    struct talk_peer *peer, *other;
+    const char *text;
+
+    talk_start(&talk, 1);
+    peer = talk_open(&talk, 0);
+    other = talk_open(&talk, 0);
+    SAYS(other, "WATCH c\r\n", "+OK\r\n");
+    for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
+        text = talk_say(&talk, peer,
+                        "WATCH a b a\r\nCONFIG RESETSTAT\r\nCLIENT "
+                        "INFO\r\nINFO clients\r\n");
+        cr_expect(strstr(text, " watch=2 ") != NULL, "%s", text);
+        cr_expect(strstr(text, "watching_clients:2\r") != NULL, "%s", text);
+        cr_expect(strstr(text, "total_watched_keys:3\r") != NULL, "%s", text);
+        (void)talk_say(&talk, peer, ends[i]);
+        text = talk_say(&talk, peer, "INFO clients\r\n");
+        cr_expect(strstr(text, "watching_clients:1\r") != NULL, "%s", text);
+        cr_expect(strstr(text, "total_watched_keys:1\r") != NULL, "%s", text);
+    }
+    talk_end(&talk);
+}
+
 CASE(multi, a_key_that_was_set_only_to_expire_has_changed)
 {
     struct talk talk;

@@ -130,7 +130,7 @@ CASE(scripts, numbers_reach_commands_in_their_shortest_form)
     RETURNS(talk, "return redis.call('ECHO', 1e18)",
             "$19\r\n1000000000000000000\r\n");
     RETURNS(talk, "return redis.call('ECHO', -1/0)", "$4\r\n-inf\r\n");
-    RETURNS(talk, "return redis.REDIS_VERSION_NUM", ":459268\r\n");
+    RETURNS(talk, "return redis.REDIS_VERSION_NUM", ":459776\r\n");
     talk_free(talk);
 }
 
@@ -152,6 +152,31 @@ CASE(scripts, blocking_pops_run_and_do_not_block)
              "redis.call('blmove','to','list','left','left',0) or "
              "redis.call('bzpopmin','z',0) or redis.call('bzpopmax','z',0)"),
         "$-1\r\n");
+    talk_free(talk);
+}
+
+CASE(scripts, waits_report_no_copy_and_do_not_block)
+{
+    struct talk *talk = talk_new(NULL);
+
+    RETURNS(talk, "redis.call('set','k',1) return redis.call('wait',1,0)",
+            ":0\r\n");
+    RETURNS(talk, "return redis.call('waitaof',0,1,0)", "*2\r\n:0\r\n:0\r\n");
+    IS_ERROR(EVAL(talk, "return redis.call('wait',1,-1)"),
+             "ERR timeout is negative");
+    talk_free(talk);
+}
+
+CASE(scripts, os_has_only_a_clock)
+{
+    struct talk *talk = talk_new(NULL);
+
+    RETURNS(talk, "return type(os.clock())", "$6\r\nnumber\r\n");
+    RETURNS(talk,
+            "local names = {} for name in pairs(os) do names[#names + 1] = "
+            "name end return names",
+            "*1\r\n$5\r\nclock\r\n");
+    cr_expect(strstr(EVAL(talk, "os.clock = nil"), "readonly table") != NULL);
     talk_free(talk);
 }
 

@@ -28,7 +28,8 @@ CASE(sandbox, the_globals_are_exactly_these)
         "table.sort(names) names = table.concat(names, ' ') "
         "assert(names == 'ARGV KEYS _G _VERSION assert bit cjson cmsgpack "
         "collectgarbage coroutine error gcinfo getmetatable ipairs math next "
-        "pairs pcall rawequal rawget rawset redis select server setmetatable "
+        "os pairs pcall rawequal rawget rawset redis select server "
+        "setmetatable "
         "string struct table tonumber tostring type unpack xpcall', names)");
     talk_free(talk);
 }
@@ -51,7 +52,7 @@ CASE(sandbox, no_reachable_table_can_be_written)
             "  for key, value in pairs(t) do visit(key) visit(value) end "
             "end "
             "visit(_G) visit(getmetatable('')) return count",
-            ":11\r\n");
+            ":12\r\n");
     talk_free(talk);
 }
 

@@ -1,6 +1,6 @@
 /*
  * rules.h - the rule language of ACL SETUSER, `user` lines and ACL files, as in
- * Redis 7.2.
+ * Redis 7.4.
  */
 #ifndef REDIS_COMMAND_ACL_RULES_H
 #define REDIS_COMMAND_ACL_RULES_H

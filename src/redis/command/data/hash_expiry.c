@@ -1,6 +1,6 @@
 /*
  * Hash commands with a FIELDS list: field expiry, HGETEX, HSETEX and HGETDEL.
- * They are newer than Redis 7.2; replies and errors follow Redis 8. The options
+ * They came with Redis 7.4; replies and errors follow Redis 8. The options
  * NX and XX of HSETEX are those of Valkey 9.
  */
 #include "base/err.h"

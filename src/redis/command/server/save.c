@@ -215,6 +215,10 @@ admin_waitaof(struct cmd_call *call)
                settings_int(env->shared->settings, SETTING_APPENDONLY) == 0) {
         reply_error(call->reply, "ERR WAITAOF cannot be used when numlocal is "
                                  "set but appendonly is disabled.");
+    } else if (call->is_in_script) {
+        reply_array(call->reply, 2);
+        reply_int(call->reply, 0);
+        reply_int(call->reply, 0);
     } else {
         env->shared->host->wait_for_sync(
             call, local > 0 && !call->is_in_exec,

@@ -49,6 +49,12 @@ multi_unwatch(struct client *client)
 {
     uint32_t i;
 
+    if (client->watched_count > 0) {
+        struct metrics *metrics = client->watched->metrics;
+
+        metric_add(&metrics->clients_watching, UINT64_MAX);
+        metric_add(&metrics->clients_watches, -(uint64_t)client->watched_count);
+    }
     for (i = 0; i < client->watched_count; i++)
         mem_free(client->watched[i].name);
     mem_free(client->watched);
@@ -479,9 +485,11 @@ is_watched(const struct client *client, const struct store_key *key)
 }
 
 static bool
-watch_one(struct client *client, const struct store_key *key,
+watch_one(const struct cmd_call *call, const struct store_key *key,
           struct watch_token token)
 {
+    struct client *client = call->client;
+    struct metrics *metrics = &call->env->metrics;
     uint32_t count = client->watched_count;
     struct watched *list = client->watched;
     char *name;
@@ -502,8 +510,11 @@ watch_one(struct client *client, const struct store_key *key,
         .name_bytes = key->name.size,
         .db = key->db,
         .token = token,
+        .metrics = metrics,
     };
     client->watched_count++;
+    metric_add(&metrics->clients_watching, count == 0);
+    metric_add(&metrics->clients_watches, 1);
     return true;
 }
 
@@ -532,7 +543,7 @@ multi_watch_tokens(struct cmd_call *call, const struct watch_token *tokens)
                                      "client-query-buffer-limit");
             return;
         }
-        if (!watch_one(client, &key,
+        if (!watch_one(call, &key,
                        tokens != NULL ? tokens[i - 1] : token_of(call, &key))) {
             reply_error(call->reply, "ERR out of memory");
             return;

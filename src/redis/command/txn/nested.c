@@ -18,6 +18,14 @@ is_allowed_pop(const struct cmd_call *call)
            cmd_has_level(call->env->shared, FEATURE_LEVEL_5);
 }
 
+/* As in Redis 7.4, they may call WAIT and WAITAOF too. A script commits only
+ * when it ends, so those report no copy, and need no other node. */
+static bool
+is_wait(const struct cmd_spec *spec)
+{
+    return spec->route == CMD_ROUTE_WAIT;
+}
+
 static const char *
 refusal(const struct cmd_call *outer, const struct cmd_call *call)
 {
@@ -32,7 +40,8 @@ refusal(const struct cmd_call *outer, const struct cmd_call *call)
     if (!cmd_has_level(call->env->shared, spec->level)) return CMD_LEVEL_ERROR;
     /* Some with CMD_NO_MULTI lock a slot, which the script may hold. */
     if ((spec->flags & (CMD_NO_MULTI | CMD_NESTS)) ||
-        ((spec->flags & CMD_NOSCRIPT) && !is_allowed_pop(call)))
+        ((spec->flags & CMD_NOSCRIPT) && !is_allowed_pop(call) &&
+         !is_wait(spec)))
         return "ERR This Redis command is not allowed from script";
     if ((outer->spec->flags & CMD_READONLY) &&
         (spec->flags & (CMD_WRITE | CMD_MAY_REPLICATE)))
@@ -95,7 +104,11 @@ nested_call(struct cmd_call *outer, const struct bytes *args, uint32_t count,
         reply_error(&writer, error);
     } else if (!nest->is_abandoned) {
         if (call.env->router != NULL && !nest->is_dry) cmd_feed_monitors(&call);
-        nest->ops->run(nest, &call);
+        if (UNLIKELY(is_wait(call.spec))) {
+            call.spec->run(&call);
+        } else {
+            nest->ops->run(nest, &call);
+        }
     }
     if (UNLIKELY(writer.is_broken)) {
         writer.is_broken = false;

@@ -71,8 +71,8 @@ client_line(const struct client *client, int64_t now_ms, struct buf *out)
     buf_must_printf(
         out,
         "id=%llu addr=%s laddr=%s fd=%d name=%s age=%lld idle=%lld flags=%s "
-        "db=%u sub=%u psub=%u ssub=%u multi=%lld qbuf=%zu qbuf-free=%zu "
-        "argv-mem=0 "
+        "db=%u sub=%u psub=%u ssub=%u multi=%lld watch=%u qbuf=%zu "
+        "qbuf-free=%zu argv-mem=0 "
         "multi-mem=%zu rbs=%zu rbp=%zu obl=%zu oll=%d omem=%zu tot-mem=%zu "
         "events=r cmd=%s user=%s redir=%lld resp=%u lib-name=%s "
         "lib-ver=%s tot-net-in=%llu tot-net-out=%llu tot-cmds=%llu",
@@ -83,8 +83,9 @@ client_line(const struct client *client, int64_t now_ms, struct buf *out)
         subscriber_count(client, TOPIC_CHANNEL),
         subscriber_count(client, TOPIC_PATTERN),
         subscriber_count(client, TOPIC_SHARD), (long long)multi_count(client),
-        client->query_used, query_free, multi_bytes(client), client->out_room,
-        client->out_room, out_fixed, out_more > 0, out_more, total,
+        client->watched_count, client->query_used, query_free,
+        multi_bytes(client), client->out_room, client->out_room, out_fixed,
+        out_more > 0, out_more, total,
         client->last_command != NULL ? client->last_command->name : "NULL",
         user_name(client->user).data, (long long)tracking_redirect(client),
         client->proto, or_empty(client->lib_name),

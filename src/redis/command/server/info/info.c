@@ -216,7 +216,9 @@ info_clients_section(struct info *info)
     put_int(info, "blocked_clients", (int64_t)SUM(info, clients_blocked));
     put_int(info, "tracking_clients", (int64_t)SUM(info, clients_tracking));
     put_int(info, "pubsub_clients", (int64_t)SUM(info, clients_subscribed));
+    put_int(info, "watching_clients", (int64_t)SUM(info, clients_watching));
     put_fixed(info, "clients_in_timeout_table:0\r\n");
+    put_int(info, "total_watched_keys", (int64_t)SUM(info, clients_watches));
     put_int(info, "total_blocking_keys",
             (int64_t)waiters_key_count(info->shared->waiters));
     put_fixed(info, "total_blocking_keys_on_nokey:0\r\n");
@@ -279,6 +281,7 @@ info_memory_used(struct info *info, const struct info_memory *memory)
     put_int(info, "allocator_allocated", (int64_t)memory->allocated_bytes);
     put_int(info, "allocator_active", (int64_t)memory->active_bytes);
     put_int(info, "allocator_resident", (int64_t)memory->resident_bytes);
+    put_fixed(info, "allocator_muzzy:0\r\n");
     put_size(info, "total_system_memory",
              info->shared->facts.total_memory_bytes);
     info_memory_scripts(info);
@@ -345,6 +348,7 @@ info_memory_section(struct info *info)
     put_int(info, "mem_clients_normal", (int64_t)memory.clients_bytes);
     put_fixed(info, "mem_cluster_links:0\r\nmem_aof_buffer:0\r\n");
     put(info, "mem_allocator", mem_allocator_name());
+    put_fixed(info, "mem_overhead_db_hashtable_rehashing:0\r\n");
     put_fixed(info, "active_defrag_running:0\r\n"
                     "lazyfree_pending_objects:0\r\nlazyfreed_objects:0\r\n");
     info_compression(info);

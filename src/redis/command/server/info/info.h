@@ -6,7 +6,7 @@
 
 #include "redis/command/command.h"
 
-#define KULA_REDIS_VERSION "7.2.4" /* the series whose clients we serve */
+#define KULA_REDIS_VERSION "7.4.0" /* the series whose clients we serve */
 #ifndef KULA_VERSION
 #define KULA_VERSION "0.8.0"
 #endif

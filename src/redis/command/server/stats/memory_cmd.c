@@ -98,6 +98,7 @@ allocator_stats(struct reply *reply, const struct info_memory *memory)
     admin_pair_int(reply, "allocator.active", (int64_t)memory->active_bytes);
     admin_pair_int(reply, "allocator.resident",
                    (int64_t)memory->resident_bytes);
+    admin_pair_int(reply, "allocator.muzzy", 0);
     pair_double(reply, "allocator-fragmentation.ratio",
                 ratio(memory->active_bytes, memory->allocated_bytes));
     admin_pair_int(reply, "allocator-fragmentation.bytes",
@@ -147,7 +148,7 @@ admin_memory_stats(struct cmd_call *call)
     struct reply *reply = call->reply;
     struct info_memory memory;
     size_t place = reply_defer(reply);
-    int64_t pairs = 27;
+    int64_t pairs = 30;
     uint64_t net;
 
     info_memory(call->env, &memory);
@@ -165,6 +166,11 @@ admin_memory_stats(struct cmd_call *call)
     admin_pair_int(reply, "functions.caches",
                    (int64_t)scripting_stats(call).library_bytes);
     pairs += database_stats(call);
+    /* Redis 7.4 also has db.dict.rehashing.count. Older releases of redis-py
+     * take that for a database, and fail. */
+    admin_pair_int(reply, "overhead.db.hashtable.lut",
+                   (int64_t)(memory.keys * 16));
+    admin_pair_int(reply, "overhead.db.hashtable.rehashing", 0);
     admin_pair_int(reply, "overhead.total", (int64_t)memory.overhead_bytes);
     admin_pair_int(reply, "keys.count", (int64_t)memory.keys);
     admin_pair_int(reply, "keys.bytes-per-key",

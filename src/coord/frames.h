@@ -7,6 +7,8 @@
  *     varint argument count |
  *     with REQUEST_USER: bytes name, bytes rules without passwords |
  *     each argument: varint length, bytes
+ *
+ * A read that names its R uses no lease, unless R has REQUEST_MAY_LEASE.
  */
 #ifndef COORD_FRAMES_H
 #define COORD_FRAMES_H
@@ -41,6 +43,8 @@ _Static_assert(REQUEST_NO_TOUCH + REQUEST_SLOPPY + REQUEST_STRICT +
 _Static_assert(REQUEST_SCOPE_MASK << REQUEST_SCOPE_SHIFT <
                    REQUEST_IMPORT_SOURCE,
                "the scope ends below the last flag");
+
+enum { REQUEST_MAY_LEASE = 128 }; /* added to an R of 1, from level 10 */
 
 struct request_head {
     uint8_t hops, proto, db, flags, r, w;

@@ -247,12 +247,22 @@ op_is_watching(const struct cmd_call *call)
             (call->client->flags & proxy) == proxy);
 }
 
+/* Return true for a read that its client's node has denied a lease. */
+static inline bool
+op_needs_round(const struct cmd_call *call)
+{
+    const uint32_t proxy = CLIENT_PROXY | CLIENT_NEEDS_ROUND;
+
+    return (call->client->flags & proxy) == proxy;
+}
+
 /* Return the flags of a connection that its command depends on. */
 static inline uint32_t
 op_flags_of(const struct cmd_env *env, const struct cmd_call *call)
 {
     return (call->client->flags & (CLIENT_NO_TOUCH | CLIENT_IMPORT_SOURCE)) |
            (op_is_watching(call) ? CLIENT_WATCHING : 0) |
+           (op_needs_round(call) ? CLIENT_NEEDS_ROUND : 0) |
            (cmd_sees_lfu(env, call->client) ? CLIENT_LFU : 0) |
            (UNLIKELY(call->spec->flags & CMD_NESTS) && cmd_is_monitored(call)
                 ? CLIENT_MONITORED

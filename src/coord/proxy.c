@@ -198,7 +198,8 @@ take_set(struct op_set *set, const struct request_set *from)
 static struct quorum
 quorum_in(const struct request_head *head)
 {
-    struct quorum own = {.r = head->r, .w = head->w};
+    struct quorum own = {.r = (uint8_t)(head->r & ~REQUEST_MAY_LEASE),
+                         .w = head->w};
 
     if (head->flags & REQUEST_SLOPPY) own.mode = MODE_SLOPPY;
     if (head->flags & REQUEST_STRICT) own.mode = MODE_STRICT;
@@ -237,6 +238,7 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame,
         return refuse(coord, link, frame, REPLY_LATE);
     coord_set_proxy(coord, head.proto, head.db,
                     request_client_flags(head.flags), own);
+    if (head.r == 1) coord->proxy.flags |= CLIENT_NEEDS_ROUND;
     if (UNLIKELY(frame->request_id == coord_link_of(link)->monitored_request))
         coord->proxy.flags |= CLIENT_MONITORED;
     if (UNLIKELY(head.flags & REQUEST_USER))

@@ -182,18 +182,38 @@ quorum_needs_of_rule(const struct ring_view *view,
     return needs;
 }
 
-static inline bool
-is_leasable(const struct cmd_call *call, struct quorum inherited)
+/* Otherwise any copy will do, and its reads must not keep up a lease for which
+ * writes would wait. */
+static NOINLINE bool
+is_one_current(const struct ring_view *view, struct quorum prefix,
+               struct quorum own, uint32_t slot)
 {
-    struct quorum quorum = quorum_over(call->client->quorum, inherited);
+    const struct ring_map *map = ring_view_map(view);
 
-    return quorum.r == 0 && quorum.mode != MODE_STRICT &&
-           quorum.scope != SCOPE_EACH;
+    return map != NULL &&
+           quorum_resolve(view, prefix, own).r + view->write_quorum >
+               ring_map_list(map, slot)->count;
+}
+
+static inline bool
+is_leasable(const struct ring_view *view, struct quorum prefix,
+            struct quorum own, uint32_t slot)
+{
+    /* With leases, the ring's R is 1 or unset. An unset one is at least 2. */
+    const struct quorum ring = {.r = view->read_quorum == 1,
+                                .mode =
+                                    view->is_strict ? MODE_STRICT : MODE_SLOPPY,
+                                .scope = view->scope};
+    struct quorum quorum = quorum_over(own, quorum_over(prefix, ring));
+
+    return quorum.mode != MODE_STRICT && quorum.scope != SCOPE_EACH &&
+           (LIKELY(quorum.r == 0) ||
+            (quorum.r == 1 && is_one_current(view, prefix, own, slot)));
 }
 
 static NOINLINE bool
 prefixes_allow_lease(const struct prefixes *prefixes,
-                     const struct cmd_call *call, struct quorum ring)
+                     const struct cmd_call *call, const struct ring_view *view)
 {
     uint32_t count;
     const struct store_key *keys = cmd_located_keys(call, &count);
@@ -201,8 +221,8 @@ prefixes_allow_lease(const struct prefixes *prefixes,
     for (uint32_t i = 0; i < count; i++) {
         const struct prefix_rule *rule = prefixes_find(prefixes, keys[i].name);
 
-        if (!is_leasable(call,
-                         rule != NULL ? quorum_over(rule->quorum, ring) : ring))
+        if (!is_leasable(view, rule != NULL ? rule->quorum : (struct quorum){0},
+                         call->client->quorum, keys[i].slot))
             return false;
     }
     return true;
@@ -213,17 +233,17 @@ quorum_allows_lease(const struct coord *coord, const struct cmd_call *call)
 {
     const struct prefixes *prefixes = coord->env->shared->prefixes;
     const struct ring_view *view = coord->view;
-    const struct quorum ring = {.mode =
-                                    view->is_strict ? MODE_STRICT : MODE_SLOPPY,
-                                .scope = view->scope};
+    uint32_t count;
+    const struct store_key *keys = cmd_located_keys(call, &count);
 
-    if (view->lease_ms == 0 || op_is_watching(call) ||
+    if (view->lease_ms == 0 || op_is_watching(call) || op_needs_round(call) ||
         ((call->spec->flags & CMD_INTERNAL) &&
          call->spec->route != CMD_ROUTE_BATCH))
         return false;
     return LIKELY(prefixes == NULL)
-               ? is_leasable(call, ring)
-               : prefixes_allow_lease(prefixes, call, ring);
+               ? is_leasable(view, (struct quorum){0}, call->client->quorum,
+                             count > 0 ? keys->slot : 0)
+               : prefixes_allow_lease(prefixes, call, view);
 }
 
 bool

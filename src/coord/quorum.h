@@ -60,7 +60,8 @@ uint32_t quorum_surviving_voters(const struct coord *coord,
 bool quorum_is_lost(const struct coord *coord, const struct cmd_call *call);
 
 /* Return true if a lease may replace the round of a located read. It may not in
- * strict mode, with an explicit R or scope each, or for a transaction. */
+ * strict mode, with an explicit R above 1 or scope each, or for a transaction.
+ * An R of 1 that need not see every commit has no round to replace. */
 bool quorum_allows_lease(const struct coord *coord,
                          const struct cmd_call *call);
 

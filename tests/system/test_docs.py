@@ -201,6 +201,14 @@ def test_man_page_names_every_working_directive():
     assert [name for name in names if f"\\fB{name}\\fP" not in manual] == []
 
 
+def test_quorum_table_is_the_one_that_the_simulator_checks():
+    story = TOP / "tests/sim/stories/ring_stories_quorum_table.c"
+    checked = re.findall(r'^ +"(\|.*\|)",$', story.read_text(), re.M)
+    manual = (DOCS / "reference/consistency.md").read_text()
+    assert len(checked) == 10
+    assert "--|\n" + "\n".join(checked) + "\n\n" in manual
+
+
 def test_sample_configuration_is_valid(tmp_path):
     result = run(SERVER, TOP / "utils/kula.conf", "--check-config",
                  cwd=tmp_path)

@@ -218,6 +218,46 @@ def test_a_mixed_ring_flushes(old_ring, old_level):
         assert not any(other.call("EXISTS", *keys) for other in ring)
 
 
+def check_current_reads(ring, clients):
+    for number in range(120):
+        ring[number % len(ring)].call("SET", f"key{number % 3}", number)
+        assert {client.get(f"key{number % 3}")
+                for client in clients} == {str(number)}
+
+
+@pytest.mark.parametrize("options", [(), ("--read-quorum", 1)])
+def test_r_1_stays_current_in_a_mixed_ring(old_ring, options):
+    """Only upgraded nodes take leases for it, also from the others."""
+    def connect():
+        clients = [node.client() for node in ring]
+        for client in clients:
+            client.execute_command("KULA.QUORUM", "R", 1)
+        return clients
+
+    ring = old_ring(4, "--write-quorum", 3, *options)
+    for node in ring[:2]:
+        switch(ring, node, SERVER)
+    clients = connect()
+    wait_for(lambda: check_current_reads(ring, clients) or
+             any(node.info()["local_reads"] for node in ring[:2]),
+             "reads under a lease")
+    for node in ring[2:]:
+        switch(ring, node, SERVER)
+    finalize(ring, OLD_LEVEL)
+    check_current_reads(ring, connect())
+
+
+def test_a_mixed_ring_writes_an_unchanged_library(old_ring):
+    source = "#!lua name=a\nredis.register_function('f', function() end)"
+    ring = old_ring(3)
+    switch(ring, ring[0], SERVER)
+    catalogs = set()
+    for _ in range(2):
+        assert ring[0].call("FUNCTION", "LOAD", "REPLACE", source) == "a"
+        catalogs.add((ring[1].dir / "kula.catalog").read_bytes())
+    assert len(catalogs) == 2
+
+
 def test_the_raise_needs_every_node_and_is_final(old_ring, old):
     ring = old_ring(3)
     for node in ring[:2]:

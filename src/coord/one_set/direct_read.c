@@ -47,7 +47,7 @@ pick_follower(const struct coord *coord, const struct set_route *route)
 
 static bool
 is_plain_read(const struct coord *coord, const struct op *op,
-              const struct cmd_call *call)
+              const struct cmd_call *call, const struct ring_set *set)
 {
     struct quorum quorum;
 
@@ -55,7 +55,12 @@ is_plain_read(const struct coord *coord, const struct op *op,
         (!op_is_batch(op) && (op->spec->flags & (CMD_ANY_KEYS | CMD_INTERNAL))))
         return false;
     quorum = quorum_of_call(coord, call);
-    return quorum.r == 2 && quorum.scope <= SCOPE_ALL;
+    if (quorum.scope > SCOPE_ALL) return false;
+    /* If the ring writes to all owners, R = 1 consults two of three. */
+    return quorum.r == 2 ||
+           (quorum.r == 1 && op->touched_count > 0 &&
+            quorum_in_set(coord->view, quorum, set, op->touched->slot, true)
+                    .read == 2);
 }
 
 static bool
@@ -93,7 +98,8 @@ direct_read_begin(struct coord *coord, struct op *op,
             op_set_timer(coord, op, OVERDUE_MS);
         return;
     }
-    if (op_has(op, OP_WAS_DIRECT) || !is_plain_read(coord, op, call) ||
+    if (op_has(op, OP_WAS_DIRECT) ||
+        !is_plain_read(coord, op, call, &route->set) ||
         target != route->primary ||
         route->set.member_count > route->set.quorum + 1 ||
         expects_lease(coord, call, target) ||

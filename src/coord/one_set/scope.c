@@ -110,6 +110,8 @@ set_scope_can_lease(const struct coord *coord, const struct ring_set *set,
     const struct ring_view *view = coord->view;
     uint32_t near = 0;
 
+    if (r == 1 && ring_view_w(view, list) == list->count)
+        r = ring_set_overlap(set);
     for (uint32_t i = 0; i < set->member_count; i++)
         near += ring_view_dc(view, set->members[i]) ==
                 ring_view_dc(view, view->self);

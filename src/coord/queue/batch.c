@@ -28,7 +28,8 @@ is_divisible(const struct coord *coord)
 }
 
 /* An owner sees no WATCH, and plans a batch by its first key. So such a read
- * keeps its round by naming R, as a connection would. */
+ * keeps its round by naming R, as a connection would. An R of 1 allows a lease,
+ * so that takes a flag as well. */
 static bool
 must_name_r(const struct coord *coord, const struct cmd_call *call,
             const struct queue_item *item)
@@ -38,6 +39,13 @@ must_name_r(const struct coord *coord, const struct cmd_call *call,
             coord->env->shared->prefixes != NULL) &&
            !item->is_alone && !(call->spec->flags & CMD_ANY_KEYS) &&
            coord->view->lease_ms != 0 && !quorum_allows_lease(coord, call);
+}
+
+static void
+name_r(const struct coord *coord, struct batch_kind *kind)
+{
+    kind->own.r = ring_view_as_set(coord->view, kind->quorum.r);
+    if (kind->own.r == 1) kind->flags |= CLIENT_NEEDS_ROUND;
 }
 
 static struct lone_script *
@@ -105,7 +113,7 @@ batch_new_item(struct coord *coord, const struct cmd_call *call)
             ? (uint8_t)write_class_of(call->spec, call->args, call->arg_count)
             : WRITE_OVERWRITE;
     if (!item->is_write && must_name_r(coord, call, item))
-        item->kind.own.r = ring_view_as_set(coord->view, item->kind.quorum.r);
+        name_r(coord, &item->kind);
     if (UNLIKELY(call->spec->flags & CMD_NESTS) && !item->is_alone)
         note_script(coord, item, call->args[1]);
     return item;
@@ -302,9 +310,8 @@ batch_put(struct coord *coord, struct queue_item *item,
         if (after->may_stall ||
             (client != NULL && (client->flags & CLIENT_TRACKING)))
             search.owner = client != NULL ? client->id : UINT64_MAX;
-    } else if (after->needs_round && item->kind.own.r == 0 &&
-               item->kind.quorum.mode != MODE_STRICT) {
-        search.kind.own.r = ring_view_as_set(coord->view, item->kind.quorum.r);
+    } else if (after->needs_round && !batch_keeps_round(&item->kind)) {
+        name_r(coord, &search.kind);
     }
     is_shared = may_share(coord, &search, reply);
     batch = is_shared ? find(coord, &search) : NULL;

@@ -68,6 +68,14 @@ batch_request_of(const struct queue_item *item, uint64_t set)
     return request;
 }
 
+/* Return true if reads of this kind use no lease, whatever the ring allows. */
+static inline bool
+batch_keeps_round(const struct batch_kind *kind)
+{
+    return kind->own.r > 1 || (kind->flags & CLIENT_NEEDS_ROUND) ||
+           kind->quorum.mode == MODE_STRICT;
+}
+
 /* Return an item for a located call, or NULL without memory. */
 struct queue_item *batch_new_item(struct coord *coord,
                                   const struct cmd_call *call);

@@ -79,8 +79,7 @@ pass_read(struct coord *coord, struct queue_item *item,
         return false;
     if (batch != NULL) {
         after.least_batch = batch->serial;
-        after.needs_round |=
-            batch->kind.own.r != 0 || batch->kind.quorum.mode == MODE_STRICT;
+        after.needs_round |= batch_keeps_round(&batch->kind);
     }
     item->has_passed = true;
     item->least = unreachable;

@@ -31,8 +31,9 @@ enum client_flag {
     CLIENT_READONLY = 1 << 16,   /* reads of this node's copies are not MOVED */
     CLIENT_AT_REPLICA = 1 << 17, /* a cluster client that sees a replica */
     CLIENT_PIPELINED = 1 << 18,  /* it has sent several commands at once */
-    CLIENT_SENTINEL = 1 << 19,   /* came over sentinel-port */
-    CLIENT_SUBSCRIBED = 1 << 20, /* to a channel or pattern */
+    CLIENT_NEEDS_ROUND = CLIENT_PIPELINED, /* of a proxy: no read lease */
+    CLIENT_SENTINEL = 1 << 19,             /* came over sentinel-port */
+    CLIENT_SUBSCRIBED = 1 << 20,           /* to a channel or pattern */
     CLIENT_TRACKING = 1 << 21,
     CLIENT_CONFIRMING =
         1 << 22, /* WAITING until other nodes know of a change */

@@ -227,6 +227,8 @@ step(void *context)
         send_request(client);
     }
     client->is_excused |= all->world->disturbed >> client->node & 1;
+    client->is_excused |= all->writes_need_all && client->kind >= INCR &&
+                          all->world->disturbed != 0;
 }
 
 void

@@ -32,6 +32,7 @@ struct lease_client {
 struct lease_clients {
     struct ordered_world *world;
     bool is_resting;
+    bool writes_need_all; /* so any node's trouble may fail them */
     bool has_clock_fault; /* leased reads may be stale */
     uint64_t stale;       /* and so many were */
     /* The last key is in database 1, and absent in its even versions. */

@@ -1,11 +1,14 @@
 /*
  * lease_swarm.c - read leases under random faults, with default settings.
  *
- *     lease_swarm [--seed N] [--count N] [--noisy 1]
+ *     lease_swarm [--seed N] [--count N] [--noisy 1] [--quorums 1]
  *
  * All faults of an event hit one node, so no set forks. Reads must then be
  * linearizable, and the clients of other nodes get no error. The seed also
  * chooses the ring's size, commit logs and interleaved threads.
+ *
+ * With --quorums 1, and in some seeds of the default run, the ring starts with
+ * R = 1 and W = N. One of them changes just before each fault.
  */
 #include "coord/coord.h"
 #include "node/inside.h"
@@ -30,11 +33,16 @@ enum fault {
     FAULTS
 };
 
+/* R + W > N also holds while a change to a neighbouring value spreads. */
+enum quorums { ONE_AND_ALL, MAJORITY_AND_ALL, MAJORITIES, DEFAULTS };
+
 struct run {
     struct ordered_world world;
     struct lease_clients clients;
     uint32_t members; /* the first nodes */
     bool is_noisy;
+    bool has_prefix; /* that sets R = 1, in place of the ring */
+    enum quorums quorums;
 };
 
 struct totals {
@@ -42,13 +50,15 @@ struct totals {
 };
 
 static uint64_t running;
+static bool running_has_quorums;
 
 static void
 on_abort(int number)
 {
     /* NOLINTNEXTLINE(bugprone-signal-handler): the process is ending anyway */
-    (void)printf("replay: tests/sim/lease_swarm --seed %llu --count 1\n",
-                 (unsigned long long)running);
+    (void)printf(
+        "replay: tests/sim/lease_swarm --seed %llu --count 1 --quorums %d\n",
+        (unsigned long long)running, running_has_quorums);
     (void)number;
 }
 
@@ -131,6 +141,40 @@ disturb(struct run *run, enum fault fault, uint32_t node)
 }
 
 static void
+configure(struct run *run, const char *line)
+{
+    if (strcmp(sim_call(run->world.sim, 0, line), "+OK\r\n") != 0)
+        ordered_fail(&run->world, "%s has failed", line);
+}
+
+static void
+set_quorum(struct run *run, const char *name, uint32_t copies)
+{
+    char line[64];
+
+    (void)snprintf(line, sizeof(line), "CONFIG SET %s %u", name, copies);
+    configure(run, line);
+}
+
+static void
+change_quorums(struct run *run)
+{
+    uint32_t all = run->world.ring.replicas, majority = all / 2 + 1;
+    enum quorums from = run->quorums, to = MAJORITY_AND_ALL;
+
+    if (from == MAJORITY_AND_ALL) to = roll(run, 3) ? ONE_AND_ALL : MAJORITIES;
+    if (from == MAJORITIES || to == MAJORITIES) {
+        set_quorum(run, "write-quorum", to == MAJORITIES ? majority : all);
+    } else if (!run->has_prefix) {
+        set_quorum(run, "read-quorum", to == ONE_AND_ALL ? 1 : majority);
+    } else {
+        configure(run, to == ONE_AND_ALL ? "KULA.PREFIX SET counter R 1"
+                                         : "KULA.PREFIX DEL counter");
+    }
+    run->quorums = to;
+}
+
+static void
 run_event(struct run *run)
 {
     struct ordered_world *world = &run->world;
@@ -140,6 +184,7 @@ run_event(struct run *run)
 
     run->clients.is_resting = false;
     (void)sim_run_for(world->sim, 250 + roll(run, 100));
+    if (run->quorums != DEFAULTS && roll(run, 3) != 0) change_quorums(run);
     world->disturbed = 1U << node;
     disturb(run, fault, node);
     (void)sim_run_for(world->sim, 400);
@@ -169,17 +214,20 @@ count_reads(struct run *run, struct totals *totals)
 }
 
 static void
-run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
+run_seed(struct plain *tally, uint64_t seed, bool is_noisy, bool has_quorums,
          struct totals *totals)
 {
     const struct sim_log log = {.policy = (enum log_policy)(seed / 15 % 3),
                                 .segment_bytes = 128 * 1024,
                                 .task_most_ms = 3};
     struct run run = {.members = 3 + (uint32_t)(seed % 3),
-                      .is_noisy = is_noisy};
+                      .is_noisy = is_noisy,
+                      .has_prefix = seed % 2 == 1,
+                      .quorums = has_quorums ? ONE_AND_ALL : DEFAULTS};
     struct ordered_world *world = &run.world;
 
     running = seed;
+    running_has_quorums = has_quorums;
     world->nodes = run.members + 1;
     world->has_threads = seed % 4 == 0;
     world->log = seed % 5 == 0 ? &log : NULL;
@@ -189,19 +237,27 @@ run_seed(struct plain *tally, uint64_t seed, bool is_noisy,
                           .vnodes = seed >= SIM_TOKENS ? SIM_VNODES : 0,
                           .net_delay_ms = 1 + (int64_t)(seed % 7 / 2),
                           .clock_offset_ms = 100};
+    if (has_quorums) {
+        world->ring.write_quorum = world->ring.replicas;
+        world->ring.read_quorum = run.has_prefix ? 0 : 1;
+        run.clients.writes_need_all = true;
+    }
     ordered_start(world, seed,
                   world->has_threads ? sim_threads_of_seed(seed / 4) : 1,
                   run.members, is_noisy);
     for (uint32_t i = 0; i < world->nodes; i++)
         sim_lease_clock(world->sim, i, sim_now_ms(world->sim), any_drift(&run));
+    if (has_quorums && run.has_prefix)
+        configure(&run, "KULA.PREFIX SET counter R 1");
     lease_clients_start(&run.clients, world);
     for (uint32_t i = 0; i < EVENTS && world->failure[0] == '\0'; i++)
         run_event(&run);
     lease_clients_end(&run.clients);
     count_reads(&run, totals);
-    PLAIN_CHECK(tally, world->failure[0] == '\0',
-                "%s\nreplay: tests/sim/lease_swarm --seed %llu --count 1",
-                world->failure, (unsigned long long)seed);
+    PLAIN_CHECK(
+        tally, world->failure[0] == '\0',
+        "%s\nreplay: tests/sim/lease_swarm --seed %llu --count 1 --quorums %d",
+        world->failure, (unsigned long long)seed, has_quorums);
     sim_free(world->sim);
 }
 
@@ -217,7 +273,10 @@ main(int argc, char **argv)
     (void)signal(SIGABRT, on_abort);
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     for (uint64_t seed = first; seed < end; seed++)
-        run_seed(&tally, seed, plain_option(argc, argv, "--noisy", 0), &totals);
+        run_seed(
+            &tally, seed, plain_option(argc, argv, "--noisy", 0),
+            plain_option(argc, argv, "--quorums", argc == 1 && seed % 3 == 2),
+            &totals);
     printf("%llu requests; %llu of %llu reads were local; %llu were stale "
            "after a clock had stopped\n",
            (unsigned long long)totals.replies,

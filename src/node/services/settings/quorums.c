@@ -51,7 +51,8 @@ quorums_apply_lease(struct ring *ring)
 {
     const struct cmd_shared *shared = ring_shared(ring);
     bool is_on = shared->feature_level >= FEATURE_LEVEL_6 &&
-                 settings_is_derived(shared->settings, SETTING_READ_QUORUM);
+                 (settings_is_derived(shared->settings, SETTING_READ_QUORUM) ||
+                  ring_setting(ring, SETTING_READ_QUORUM) == 1);
 
     atomic_store(&ring_view(ring)->lease_ms,
                  is_on ? (uint32_t)ring_setting(ring, SETTING_READ_LEASE_MS)

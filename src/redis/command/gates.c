@@ -268,7 +268,8 @@ gates_has_room(struct cmd_call *call)
     return has_room(call) && !gates_names_overfull(call);
 }
 
-/* In a transaction everything that would be kept needs room. */
+/* As in Redis 7.4, a full node queues reads and deletes. Kula counts the queue
+ * in maxmemory, so a large one needs free memory whatever its commands. */
 static bool
 wants_room(const struct cmd_call *call)
 {
@@ -277,7 +278,8 @@ wants_room(const struct cmd_call *call)
     if (call->spec->run == multi_exec) flags = multi_flags(call->client);
     if (flags & CMD_DENYOOM) return true;
     return (call->client->flags & CLIENT_MULTI) &&
-           !(call->spec->flags & CMD_IN_MULTI);
+           !(call->spec->flags & CMD_IN_MULTI) &&
+           multi_bytes(call->client) + call_bytes(call) >= LARGE_BYTES;
 }
 
 /* This command is one that the log would have to take, which it can't. */

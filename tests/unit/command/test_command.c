@@ -115,6 +115,7 @@ CASE(command, without_memory_writes_are_refused)
 {
     struct talk talk;
     struct talk_peer *peer;
+    uint32_t queued = 0;
 
     talk_start(&talk, 1);
     peer = talk_open(&talk, 0);
@@ -123,7 +124,13 @@ CASE(command, without_memory_writes_are_refused)
     SAYS(peer, "SET a 2\r\nGET a\r\nDEL a\r\n",
          "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
          "$1\r\n1\r\n:1\r\n");
-    SAYS(peer, "MULTI\r\nGET a\r\nEXEC\r\n",
+    SAYS(peer, "MULTI\r\nGET stays\r\nDEL a\r\nEXEC\r\n",
+         "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n$1\r\n1\r\n:0\r\n");
+    SAYS(peer, "MULTI\r\n", "+OK\r\n");
+    while (strcmp(talk_say(&talk, peer, "GET a\r\n"), "+QUEUED\r\n") == 0)
+        cr_assert(++queued < 10000, "a full node queues only 64 KiB");
+    SAYS(peer, "DISCARD\r\n", "+OK\r\n");
+    SAYS(peer, "MULTI\r\nSET a 2\r\nEXEC\r\n",
          "+OK\r\n-OOM command not allowed when used memory > 'maxmemory'.\r\n"
          "-EXECABORT Transaction discarded because of previous errors.\r\n");
     store_limit(node_shared(talk.node)->store, 0, POLICY_NOEVICTION);

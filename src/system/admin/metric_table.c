@@ -177,8 +177,7 @@ const struct metric metric_table[] = {
      "0 if memory or disk limits stop writes."},
     {"kula_ring_members", GAUGE, "status/members", 1, "Members of the ring."},
     {"kula_ring_nodes", GAUGE, "info/ring/ring_nodes_{state}", 1,
-     "Members by state. Joining, on_probation, sick and lagging overlap the "
-     "others."},
+     "Members by state. Only up, suspect and down exclude each other."},
     {"kula_node_state", GAUGE,
      "status/nodes/{peer=number,state=health,phase=phase}", 1,
      "A member's health and phase, as seen from this node."},

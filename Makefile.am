@@ -13,6 +13,7 @@
 #   make check-container  the image, with real container runtimes
 #   make check-emulated  for a cross build: unit tests and a mixed ring
 #   make check-long   long versions: more seeds, longer streams
+#   make profiled     a profile-guided build, in place of `make`
 #   make deb          the Debian package, in the build folder
 #   make archive      the programs with their libraries, for any Linux
 #   make lint         layers, symbols, cycles, format, static analysis, scripts
@@ -270,16 +271,21 @@ clean-local:
 
 # ---- by profile ----------------------------------------------------------
 
-# Builds all twice: a server that counts what it does under load, then one laid
-# out by that. What was not seen is built as ever. For gcc.
-COUNTING = -fprofile-generate -fprofile-update=prefer-atomic
+# Build a server that counts its branches, run utils/bench/exercise on it, and
+# build again with those counts. This needs gcc. `make deb`, `make archive` and
+# `make install` then take that build.
+#
+# The counters are placed before link-time optimisation, so the first build
+# saves its time. Code that never ran is optimised as usual. Code that ran but
+# is not hot is optimised for size, so nearly all of it must count as hot.
+COUNTING = -fprofile-generate -fprofile-update=prefer-atomic -g0
 COUNTED = -fprofile-use -fprofile-partial-training -fprofile-correction \
-	-Wno-missing-profile
+	--param=hot-bb-count-ws-permille=999 -fno-plt -Wno-missing-profile
 
 profiled:
 	@$(MAKE) mostlyclean
 	@find src utils -name '*.gcda' -exec rm -f {} +
-	@$(MAKE) CFLAGS='$(CFLAGS) $(COUNTING)' \
+	@$(MAKE) CFLAGS='$(CFLAGS) $(COUNTING)' LTO_FLAGS= \
 	    src/kula-server src/kula-ctl utils/bench/kula-load
 	KULA_SERVER='$(abs_top_builddir)/src/kula-server' \
 	KULA_CTL='$(abs_top_builddir)/src/kula-ctl' \

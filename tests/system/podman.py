@@ -1,5 +1,7 @@
 """Run Podman in a private machine, and build the Dockerfile with it."""
 
+import os
+
 from debian_root import NO_OPTIMISATION, Root, check
 
 SETTINGS = """
@@ -45,5 +47,6 @@ def build_image(machine, archive):
     Root(machine.root).add_sources("/sources")
     machine.run("podman", "build", "--pull-never", "--network=host",
                 "-f", "sources/utils/container/Dockerfile", "-t", IMAGE,
+                "--build-arg", "BUILD=" + os.getenv("KULA_IMAGE_BUILD", "all"),
                 "sources", online=True)
     machine.run("podman", "save", "-o", archive, IMAGE)

@@ -143,6 +143,11 @@ def test_production_compares_full_caches():
         assert total / 3.1 < busiest < total
 
 
+@pytest.mark.release
+def test_the_training_load_gets_no_errors():
+    assert bench("exercise", "--percent", 1) == ""
+
+
 def test_the_generator_waits_only_after_writes(start_node):
     node, idle = start_node(), start_node()
     done = run(LOAD, "--port", node.port, "--gets", 100, "--wait", 1,

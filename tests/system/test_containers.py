@@ -2,6 +2,7 @@
 
 This needs root and a Debian mirror. `make check-container` runs this file.
 KULA_IMAGE names a file from `podman save` to use in place of a build.
+KULA_IMAGE_BUILD=profiled builds the profile-guided image.
 """
 
 import contextlib

@@ -1,4 +1,4 @@
-"""Four production workloads, for `cores`.
+"""Four production workloads for `cores`, and the cache of `production`.
 
 read-mostly, churn and counters follow the statistics of clusters 52, 12 and 23
 in Twitter's cache traces of March 2020 (github.com/twitter/cache-trace, CC BY).
@@ -60,3 +60,17 @@ WORKLOADS = {  # weights are in thousandths
     "profiles": Workload(
         23, 100, 0.99, HMSET, "500 HGETALL KEY", [f"500 {HMSET}"]),
 }
+
+CACHE_SET = "SET KEY VALUE EX 3600"
+CACHE_MIX = {"read": "9 GET KEY", "command": f"1 {CACHE_SET}",
+             "refill": CACHE_SET, "order": "zipf"}
+CACHE_KEYS_PER_MIB = 1250  # about three times what fits
+
+
+def load_cache(servers: list[Any], **options: Any) -> dict[str, Any]:
+    """Run kula-load on production nodes, as their application."""
+    files = servers[0].files
+    done: dict[str, Any] = bench.load_without_errors(
+        servers, core=None, cacert=files.ca, user="app", log_sizes=True,
+        value_size="100-10000", **{"pass": files.passwords["app"]}, **options)
+    return done

@@ -3,6 +3,8 @@
 #   docker build -f utils/container/Dockerfile -t kula .
 #   docker run -p 127.0.0.1:6379:6379 kula --requirepass PASSWORD
 #
+# Add `--build-arg BUILD=profiled` for a profile-guided build.
+#
 # Arguments of `docker run` go to kula-server, unless the first names another
 # program. The data directory is /data, which user 10001 must be able to write.
 
@@ -11,8 +13,11 @@ WORKDIR /kula
 # A layer of their own keeps the packages when the sources change.
 COPY deps/install deps/table deps/
 RUN deps/install --yes --group build,deb
+ARG BUILD=all
+RUN [ "$BUILD" != profiled ] || { apt-get update \
+    && apt-get install -y --no-install-recommends python3 openssl; }
 COPY . .
-RUN autoreconf -fi && ./configure && make -j"$(nproc)" deb
+RUN autoreconf -fi && ./configure && make -j"$(nproc)" "$BUILD" && make deb
 
 FROM debian:12-slim
 COPY --from=build /kula/kula_*.deb /tmp/

@@ -1,6 +1,7 @@
 """Small file systems for the data directories of test nodes."""
 
 import contextlib
+import os
 
 import pytest
 
@@ -20,6 +21,15 @@ def small_disks(nodes, mib):
                 pytest.skip("cannot mount a small file system")
             stack.callback(run, "umount", "--lazy", node.dir)
         yield
+
+
+def leave_free(node, size):
+    """Make another program's file leave at most so many bytes of the disk."""
+    disk = os.statvfs(node.dir)
+    taken = disk.f_bavail * disk.f_frsize - size
+    with open(node.dir / "other", "ab") as file:
+        if taken > 0:
+            os.posix_fallocate(file.fileno(), file.tell(), taken)
 
 
 def status_text(node):

@@ -13,7 +13,7 @@ import redis
 from admin_port import AdminPort
 from harness import wait_for
 from production_ring import production_ring
-from small_disk import MIB, small_disks, status_text
+from small_disk import MIB, leave_free, small_disks, status_text
 from test_sick import leads, primary_first
 from values import size_of, value_of, write_commands
 
@@ -219,15 +219,6 @@ def test_status_warns_of_a_tier_beyond_its_disk(make_node):
     with small_disks([node], 100):
         node.start()
         wait_for(lambda: "smaller than disk-max-bytes" in status_text(node))
-
-
-def leave_free(node, size):
-    """Make another program's file leave at most so many bytes of the disk."""
-    disk = os.statvfs(node.dir)
-    taken = disk.f_bavail * disk.f_frsize - size
-    with open(node.dir / "other", "ab") as file:
-        if taken > 0:
-            os.posix_fallocate(file.fileno(), file.tell(), taken)
 
 
 @pytest.mark.parametrize("limit, other_mib", [

@@ -12,7 +12,7 @@ import redis
 
 from admin_port import AdminPort
 from harness import TOP, run, wait_for
-from small_disk import small_disks, status_text
+from small_disk import MIB, leave_free, small_disks, status_text
 
 SOURCE = (TOP / "src/redis/command/gates.c").read_text()
 GATES = re.findall(r"GATE_(?!OPEN)(\w+)",
@@ -70,9 +70,10 @@ class Cases:
         return node, "the last save failed"
 
     def log_growth(self):
-        # A tier's segments do not shrink with the disk.
+        # A tier yields at most half of its disk to other files.
         node = self.make_node(*LOG, "--disk-max-bytes", "2gb")
-        fill(self._start(node, small=[node]), "MISCONF")
+        leave_free(self._start(node, small=[node]), 10 * MIB)
+        fill(node, "MISCONF")
         assert node.call("DEL", 1) == 1
         return node, "No space left on device"
 

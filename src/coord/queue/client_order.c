@@ -325,7 +325,10 @@ send_by_ranks(struct coord *coord, struct client_queue *queue)
     struct front front;
 
     front_begin(&front, queue);
-    if (queue->held == queue->cursor) queue->held = NULL;
+    /* A read that was returned in the turn that sent it is held behind the
+     * cursor. The walk passes that one too. */
+    if (queue->held != NULL && queue->held->serial >= queue->cursor->serial)
+        queue->held = NULL;
     for (struct queue_item *item = queue->cursor; item; item = item->next) {
         struct predecessor after = {0};
 

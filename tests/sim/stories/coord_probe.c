@@ -2,6 +2,7 @@
 
 #include "cluster/replication/host/state.h"
 #include "coord/coord_link.h"
+#include "coord/reads/answers.h"
 #include "coord/txn/cross.h"
 #include "node/inside.h"
 
@@ -37,4 +38,11 @@ coord_probe_slots_written(const struct coord *coord)
     for (uint32_t slot = 0; slot < coord->view->slot_count; slot++)
         count += coord->ordered.sets->leases.last_entries[slot] != 0;
     return count;
+}
+
+void
+coord_probe_make_overdue(struct coord *coord)
+{
+    for (int i = 0; i < 10; i++)
+        read_answers_check_overdue(coord);
 }

@@ -17,5 +17,7 @@ void coord_probe_end_avoidance(struct coord *coord);
 struct node;
 /* Occupy every place for a cross-node transaction, or free them again. */
 void coord_probe_fill_transactions(struct node *node, bool is_full);
+/* Return the reads that wait for holders, as their timer would. */
+void coord_probe_make_overdue(struct coord *coord);
 
 #endif

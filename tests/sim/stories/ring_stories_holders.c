@@ -207,6 +207,44 @@ CASE(holders, a_read_does_not_go_back_behind_a_returned_one)
     sim_free(sim);
 }
 
+static void
+make_overdue(void *heard, struct sim_conn *conn, struct bytes fresh,
+             int64_t wall_ms)
+{
+    (void)heard, (void)conn, (void)wall_ms;
+    if (bytes_equal(fresh, BYTES_LIT("+PONG\r\n")))
+        coord_probe_make_overdue(coord_of(asker));
+}
+
+static void
+collect(void *heard, struct sim_conn *conn, struct bytes bytes)
+{
+    (void)conn;
+    buf_must_add(heard, bytes.data, bytes.size);
+}
+
+/* The read leaves and is returned while the write before it has yet to be sent.
+ * Both are then answered in one turn. */
+CASE(holders, a_read_is_returned_in_the_turn_that_sent_it)
+{
+    struct buf heard = {0};
+    struct sim_conn *conn;
+
+    begin(8230);
+    conn = sim_connect(sim, asker, 0, &heard, make_overdue, collect);
+    sim_send_together(sim, true);
+    sim_send(sim, conn, BYTES_LIT("PING\r\nSET other x\r\nGET key\r\n"));
+    (void)sim_run_for(sim, 0);
+    sim_pause(sim, asker, sim_now_ms(sim) + 30);
+    (void)sim_run_for(sim, 200);
+    cr_expect(coord_stats(coord_of(asker))->hedged_reads > 0);
+    cr_expect(
+        bytes_equal(buf_bytes(&heard), BYTES_LIT("+PONG\r\n+OK\r\n" OLD)));
+    sim_disconnect(sim, conn);
+    buf_deinit(&heard);
+    sim_free(sim);
+}
+
 CASE(holders, a_stalled_asker_does_not_blame_the_holder)
 {
     begin(8209);

@@ -1,5 +1,6 @@
 #include "coord/one_set/sloppy.h"
 
+#include "cluster/replication/host/forks/own_writes.h"
 #include "cluster/replication/host/forks/sloppy.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
@@ -115,12 +116,27 @@ sloppy_has_hope(const struct coord *coord, const struct op *op,
     return needed != 0 && !(impact_failing(&needs, &side) >> class & 1);
 }
 
+/* Stand-ins do not deliver to each other, and another can become the first at
+ * any time. So a slot stays with the one that has this node's writes. */
+static uint32_t
+standin_for(const struct coord *coord, uint32_t slot)
+{
+    struct sets *sets = coord->ordered.sets;
+    uint32_t holder;
+    uint16_t first;
+
+    waiting_lock(coord);
+    holder = own_writes_holder(sets, slot);
+    sets_leave(sets);
+    if (holder != RING_NOBODY) return holder;
+    return quorum_standins(coord, slot, &first, 1) > 0 ? first : RING_NOBODY;
+}
+
 uint32_t
 sloppy_executor(const struct coord *coord, const struct op *op,
                 const struct cmd_call *call, const struct set_route *route)
 {
     const struct ring_set *set = &route->set;
-    uint16_t standin;
 
     if (LIKELY(route->acting == RING_NOBODY && route->primary != RING_NOBODY) ||
         route->is_waiting || nodes_needed(coord, op, call) == 0)
@@ -131,10 +147,7 @@ sloppy_executor(const struct coord *coord, const struct op *op,
             coord_link_is_usable(coord, set->members[i]))
             return RING_NOBODY;
     }
-    if (needs_keys(call)) return RING_NOBODY;
-    return quorum_standins(coord, first_slot(op), &standin, 1) > 0
-               ? standin
-               : RING_NOBODY;
+    return needs_keys(call) ? RING_NOBODY : standin_for(coord, first_slot(op));
 }
 
 bool

@@ -581,6 +581,86 @@ CASE(ring_outages, an_mget_finds_own_writes_at_several_standins)
     sim_free(sim);
 }
 
+/* Six nodes, of which the three stand-ins of `k` are cut off from its owners.
+ * List them in their order. */
+static struct sim *
+ring_of_standins(uint32_t standins[3])
+{
+    struct sim *sim = ring_of(&SLOPPY, 6, 841);
+    uint32_t slot = store_key(sim_store(sim, 0), 0, BYTES_LIT("k")).slot;
+    uint32_t side = 0;
+    uint16_t numbers[3];
+
+    cr_assert(ring_map_standins(ring_view_map(sim_ring_view(sim, 0)), slot,
+                                numbers, 3) == 3);
+    for (uint32_t node = 0; node < 6; node++) {
+        for (uint32_t i = 0; i < 3; i++) {
+            if (sim_ring_view(sim, node)->self != numbers[i]) continue;
+            standins[i] = node;
+            side |= 1U << node;
+        }
+    }
+    (void)sim_run_for(sim, LONG_MS);
+    sim_partition(sim, side, 077 & ~side);
+    return sim;
+}
+
+static void
+link_again(struct sim *sim, uint32_t one, uint32_t other)
+{
+    sim_cut(sim, one, other, false);
+    sim_cut(sim, other, one, false);
+}
+
+CASE(ring_outages, a_returning_standin_does_not_hide_an_own_write)
+{
+    uint32_t standins[3];
+    struct sim *sim = ring_of_standins(standins);
+    uint32_t first = standins[0], holder = standins[1], node = standins[2];
+
+    (void)sim_run_for(sim, LONG_MS);
+    SAYS(sim, node, "SET k old", "+OK\r\n");
+    sim_partition(sim, 1U << first, 1U << holder | 1U << node);
+    (void)sim_run_for(sim, LONG_MS);
+    SAYS(sim, node, "SET k new", "+OK\r\n");
+    link_again(sim, first, holder);
+    link_again(sim, first, node);
+    (void)sim_run_for(sim, LONG_MS);
+    SAYS(sim, node, "GET k", "$3\r\nnew\r\n");
+    SAYS(sim, node, "SET k last", "+OK\r\n");
+    SAYS(sim, node, "GET k", "$4\r\nlast\r\n");
+    sim_heal(sim);
+    is_equal(sim, 6);
+    SAYS(sim, first, "GET k", "$4\r\nlast\r\n");
+    sim_free(sim);
+}
+
+/* As a partition heals, the client's node hears that the majority has declared
+ * the holder DOWN. That is no longer a stand-in, but still has the write. */
+CASE(ring_outages, an_own_write_is_read_at_a_standin_that_was_declared_down)
+{
+    uint32_t standins[3], owners[3];
+    struct sim *sim = ring_of_standins(standins);
+    uint32_t holder = standins[0], other = standins[1], node = standins[2];
+    uint32_t number = sim_ring_view(sim, holder)->self;
+
+    owners_of(sim, 6, "k", owners);
+    for (uint32_t i = 0; i < 3; i++)
+        link_again(sim, other, owners[i]);
+    sim_partition(sim, 1U << other, 1U << holder | 1U << node);
+    (void)sim_run_for(sim, LONG_MS);
+    SAYS(sim, node, "SET k new", "+OK\r\n");
+    link_again(sim, node, other);
+    for (uint32_t ms = 0;
+         !(ring_view_health(sim_ring_view(sim, node), number) & PEER_RETURNING);
+         ms++) {
+        cr_assert(lt(u32, ms, UP_MS));
+        (void)sim_run_for(sim, 1);
+    }
+    SAYS(sim, node, "GET k", "$3\r\nnew\r\n");
+    sim_free(sim);
+}
+
 /* Only the client's node is cut off from the owners. */
 CASE(ring_outages, a_standin_relays_an_isolated_mset)
 {

@@ -173,6 +173,21 @@ own_writes_locate(struct sets *sets, uint32_t slot)
     return place;
 }
 
+uint32_t
+own_writes_holder(struct sets *sets, uint32_t slot)
+{
+    uint32_t node = RING_NOBODY;
+
+    for (const struct write_holder *holder = sets->own_writes.holders;
+         holder != NULL; holder = holder->next) {
+        if (holder->states[slot] != UNMARKED &&
+            is_reachable(sets, holder->node) &&
+            (node == RING_NOBODY || holder->node == sets->self))
+            node = holder->node;
+    }
+    return node;
+}
+
 void
 own_writes_answer(struct sets *sets, uint16_t node,
                   const struct cells_message *answer)

@@ -33,6 +33,9 @@ void own_writes_deinit(struct sets *sets);
 /* Call it before the write's client gets its reply. */
 void own_writes_mark(struct sets *sets, uint16_t holder, uint32_t slot);
 uint32_t own_writes_locate(struct sets *sets, uint32_t slot);
+/* Return a reachable holder of the slot, this node if it is one, or
+ * RING_NOBODY. */
+uint32_t own_writes_holder(struct sets *sets, uint32_t slot);
 /* Take CELLS_HURRIED. */
 void own_writes_answer(struct sets *sets, uint16_t holder,
                        const struct cells_message *answer);

@@ -69,6 +69,16 @@ def test_a_ring_that_loads_as_a_whole(start_ring):
     assert not re.search(BLAME, ring[0].ctl("status").stdout)
 
 
+@pytest.mark.ci
+def test_the_first_pass_over_the_log_counts_as_progress(start_ring):
+    """On a slow disk, that pass alone can outlast replace-after."""
+    ring = start_ring(2, "--appendonly", "yes")
+    fill(ring[0])
+    load_slowly(ring[1])
+    wait_for(lambda: re.search(r"is loading its data: (9|1\d)%",
+                               ring[0].ctl("status").stdout))
+
+
 @pytest.mark.full
 def test_progress_and_the_end_of_a_load_with_tls(tmp_path):
     with production_ring(tmp_path) as ring:
@@ -77,7 +87,7 @@ def test_progress_and_the_end_of_a_load_with_tls(tmp_path):
         founder, *others = sorted(
             ring, key=lambda node: pairs(node.call("KULA.STATUS"))["number"])
         load_slowly(founder, 20000)
-        wait_for(lambda: re.search(r"is loading its data: [1-9]\d%",
+        wait_for(lambda: re.search(r"is loading its data: [2-9]\d%",
                                    others[0].ctl("status").stdout))
         ring.wait_healthy()
         for node in others:

@@ -51,6 +51,7 @@ enum {
     LEAD_SHARE = 32,          /* of maxmemory; see keep_pace */
     PACE_US = 100,
     MAPPED_MOST = 256,
+    SCAN_SHARE = 10, /* of the progress, for find_prefix */
 };
 
 struct segment {
@@ -399,6 +400,8 @@ tell_progress(struct part *part)
     int64_t now_ms = clock_mono_ms();
     uint64_t percent;
 
+    if (part->all->sets != NULL && done < total)
+        done += (total - done) / SCAN_SHARE;
     atomic_store_explicit(&facts->loaded_bytes, done, memory_order_relaxed);
     if (now_ms < part->said_ms + PROGRESS_EVERY_MS) return;
     part->said_ms = now_ms;
@@ -754,10 +757,13 @@ scan_footer(struct log_load *load, uint32_t at)
     return false;
 }
 
+/* This can read the whole log, and the ring removes a node whose load makes no
+ * progress. So it counts as the load's first part. */
 static void
 find_prefix(struct log_load *load)
 {
     struct log_prefix *prefix = &load->sets->prefix;
+    uint64_t scanned = 0;
     uint32_t i;
 
     for (i = 0; i < load->count && map_again(load, i); i++) {
@@ -770,6 +776,8 @@ find_prefix(struct log_load *load)
         }
         log_prefix_note_synced(prefix, segment->synced);
         segment->marks_end = log_prefix_scanned(prefix);
+        scanned += segment->bytes.size;
+        atomic_store(&load->facts->loaded_bytes, scanned / SCAN_SHARE);
         put_aside(load, i);
     }
     log_prefix_finish(prefix);

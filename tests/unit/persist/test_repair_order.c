@@ -405,3 +405,26 @@ CASE(repair_order, no_key_is_missing_after_writes_and_compaction)
     finish(&pair);
     end(&pair);
 }
+
+/* A worker would block on reading them from their new places. */
+CASE(repair_order, the_walk_leaves_keys_that_have_moved_to_the_next_one)
+{
+    struct pair pair;
+    uint32_t reads_before, served_before;
+
+    begin(&pair, POLICY_NOEVICTION);
+    fill(&pair, KEYS, VALUE_BYTES);
+    start_repair(&pair);
+    while (pair.counts.keys_received <= UNORDERED)
+        answer_one(&pair);
+    while (pair.bed.cleaned < KEYS * VALUE_BYTES / BED_SEGMENT / 2)
+        bed_work(&pair.bed);
+    reads_before = pair.bed.reads;
+    served_before = pair.reads;
+    finish(&pair);
+    /* The answer that was under way had already taken its keys. */
+    cr_assert(pair.bed.reads - reads_before <=
+                  pair.reads - served_before + FANOUT,
+              "the repair waited for the disk");
+    end(&pair);
+}

@@ -51,6 +51,7 @@ struct segment {
 
 struct queued_key {
     struct held_key key;
+    uint64_t place;
     struct cold_read *read;
 };
 
@@ -378,9 +379,9 @@ queue_keys(struct store *store, struct plan *plan, struct buf *heap)
             break;
         if (key.bytes > 0 && to == 0) from = key.offset;
         if (key.bytes > 0) to = (uint64_t)key.offset + key.bytes;
-        *queued_at(plan, plan->count++) = (struct queued_key){
-            key, key.bytes > 0 ? NULL : read_alone(store, key)};
         plan->place = log_place(id, key.offset);
+        *queued_at(plan, plan->count++) = (struct queued_key){
+            key, plan->place, key.bytes > 0 ? NULL : read_alone(store, key)};
         heap_pop(heap);
     } while (heap->used > 0 && plan->count - first < READ_KEYS &&
              !cold_reads_are_many(store));
@@ -429,20 +430,45 @@ log_order_advance(struct log_order *order)
     }
 }
 
+/* Compaction can overtake a walk. The shared read then lacks the value, and a
+ * worker would block on reading it from its new place. */
+static bool
+has_moved(struct store *store, const struct queued_key *queued)
+{
+    struct found found;
+    bool is_elsewhere;
+
+    if (queued->key.bytes == 0) return false;
+    store_lock(store, queued->key.slot);
+    found = lookup_by_hash(store, queued->key.slot, queued->key.hash);
+    is_elsewhere = found.place.bucket == NULL ||
+                   object_place(place_object(found.place)) != queued->place;
+    store_unlock(store, queued->key.slot);
+    return is_elsewhere;
+}
+
 bool
 log_order_take(struct log_order *order, uint32_t *slot, uint64_t *hash,
                struct cold_read **read)
 {
+    struct store *store = order->scope->store;
     struct plan *plan = &order->plan;
-    const struct queued_key *queued = queued_at(plan, 0);
 
-    if (plan->count == 0) return false;
-    *slot = queued->key.slot;
-    *hash = queued->key.hash;
-    *read = queued->read;
-    plan->first = (plan->first + 1) % QUEUE_KEYS;
-    plan->count--;
-    return true;
+    while (plan->count > 0) {
+        const struct queued_key *queued = queued_at(plan, 0);
+
+        plan->first = (plan->first + 1) % QUEUE_KEYS;
+        plan->count--;
+        if (has_moved(store, queued)) {
+            cold_reads_end(store, queued->read);
+            continue;
+        }
+        *slot = queued->key.slot;
+        *hash = queued->key.hash;
+        *read = queued->read;
+        return true;
+    }
+    return false;
 }
 
 uint64_t

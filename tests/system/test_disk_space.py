@@ -251,16 +251,20 @@ def test_a_crowded_tier_hands_over_and_evicts_nothing(make_ring, kind):
                 pipeline.execute_command(kind, count, *field, os.urandom(9000))
             pipeline.execute()
 
+        def capacity():
+            return crowded.info("ring")["log_capacity_bytes"]
+
         def crowd():
-            disk = os.statvfs(crowded.dir)
-            leave_free(crowded, disk.f_bavail * disk.f_frsize - MIB)
+            """Take some space, and wait until the node has measured it."""
+            disk, before = os.statvfs(crowded.dir), capacity()
+            leave_free(crowded, disk.f_bavail * disk.f_frsize - 3 * MIB)
             write(5)
-            time.sleep(0.1)  # the node measures its disk every two seconds
+            wait_for(lambda: capacity() < before - MIB)
             return "is short of disk space" in crowded.log()
 
         for _ in range(60):
             write(100)
-        leave_free(crowded, 60 * MIB)
+        leave_free(crowded, 40 * MIB)
         wait_for(crowd)
         assert "is short of disk space" in status_text(crowded)
         wait_for(lambda: not leads(crowded))

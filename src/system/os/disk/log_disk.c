@@ -924,11 +924,12 @@ static void
 wait_until(struct log_disk *disk, int64_t until_ms)
 {
     struct pollfd event = {.fd = disk->event_fd, .events = POLLIN};
-    int64_t left_ms = until_ms - clock_mono_ms();
+    int64_t due_ms = disk->space.due_ms;
+    int64_t left_ms = (until_ms < due_ms ? until_ms : due_ms) - clock_mono_ms();
     uint64_t count;
 
     if (left_ms <= 0) return;
-    if (poll(&event, 1, (int)min_u64((uint64_t)left_ms, LOG_SPACE_MS)) > 0 &&
+    if (poll(&event, 1, (int)left_ms) > 0 &&
         read(disk->event_fd, &count, sizeof(count)) < 0) {
         ASSERT(errno == EAGAIN || errno == EINTR);
     }

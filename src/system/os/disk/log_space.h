@@ -9,9 +9,9 @@
 #include <dirent.h>
 
 enum {
-    LOG_SPACE_MS = 2000, /* between measurements */
+    LOG_SPACE_MS = 500, /* between measurements */
     /* Of a snapshot, in each of them. The log's syncs wait meanwhile. */
-    LOG_SPACE_FILES = 2048,
+    LOG_SPACE_FILES = 512,
 };
 
 /* Start with zeros. */

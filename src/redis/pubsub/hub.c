@@ -46,6 +46,7 @@ hub_free(struct hub *hub)
         topics_remove_holder(&hub->topics, &peer->interests);
         feed_deinit(&peer->feed);
         buf_deinit(&peer->marks);
+        buf_deinit(&peer->outdated);
         mem_free(peer);
     }
     ASSERT(chain_is_empty(&hub->lanes) && hub->lane_bytes == 0);

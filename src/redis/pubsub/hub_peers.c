@@ -105,6 +105,8 @@ forget(struct hub *hub, struct hub_peer *peer, bool was_open, uint64_t acked)
 {
     if (was_open) loss_note_end(hub, peer, acked);
     if (!peer->is_member) loss_drop_stale(hub, peer);
+    if (!hub->is_mixed) loss_report_outdated(hub, peer);
+    buf_deinit(&peer->outdated);
     peer->sent_ticket = peer->acked_ticket = peer->seen_ticket = 0;
     peer->is_broken = peer->is_busy = peer->is_closing = false;
     arrival_reset(hub, peer);
@@ -265,7 +267,7 @@ pass_notice(struct hub *hub, struct hub_peer *peer, const struct item *notice)
 
 static void
 take_item(struct hub *hub, struct hub_peer *peer, const struct item *item,
-          uint8_t flags, struct hub_received *received)
+          int64_t now_ms, struct hub_received *received)
 {
     const struct hub_route route = {
         .types = ITEM_BIT(ITEM_MESSAGE) | ITEM_BIT(ITEM_TENURE) |
@@ -281,10 +283,8 @@ take_item(struct hub *hub, struct hub_peer *peer, const struct item *item,
         hub->dropped++;
         return;
     }
-    /* Its primary went on without this node, and was replaced meanwhile. */
-    if ((flags & FEED_LAGGING) && is_of_lane &&
-        hub_route_is_outdated(hub, item))
-        loss_note_outdated(hub, item);
+    if (is_of_lane && hub_route_is_outdated(hub, item))
+        loss_note_outdated(peer, item, now_ms);
     switch (item->type) {
     case ITEM_INTEREST: set_interest(hub, peer, item); break;
     case ITEM_SYNC:
@@ -313,7 +313,13 @@ on_data(struct hub *hub, struct hub_peer *peer,
     struct item item;
 
     while ((result = item_read(&rest, &item)) == ITEM_READ)
-        take_item(hub, peer, &item, packet->flags, received);
+        take_item(hub, peer, &item, now_ms, received);
+    /* If a former primary went on without this node, it has answered for the
+     * dropped messages. It says so only after they have left. */
+    if (packet->flags & FEED_LAGGING) loss_report_outdated(hub, peer);
+    if (now_ms >= peer->outdated_ms + FEED_SILENCE_MS &&
+        !hub_peer_is_silent(peer))
+        buf_deinit(&peer->outdated);
     if (result == ITEM_MALFORMED) {
         rest.size = 0;
         peer->is_broken = true;

@@ -50,6 +50,9 @@ struct hub_peer {
     bool is_behind, is_lagging, is_overdue;
     int64_t excused_ms; /* a delay before this time does not count */
     struct buf marks;
+    /* loss.c: its dropped messages, without payloads, and the last's time */
+    struct buf outdated;
+    int64_t outdated_ms;
 };
 
 struct hub {
@@ -141,8 +144,11 @@ void loss_drop_stale(struct hub *hub, struct hub_peer *peer);
 /* Pass a peer's ITEM_LOSS to the workers. */
 void loss_receive(struct hub *hub, const struct hub_peer *peer,
                   const struct item *loss);
-/* Tell the workers that a former primary's message is dropped. */
-void loss_note_outdated(struct hub *hub, const struct item *message);
+/* Remember that a former primary's message is dropped. */
+void loss_note_outdated(struct hub_peer *peer, const struct item *message,
+                        int64_t now_ms);
+/* Tell the workers of those messages, and forget them. */
+void loss_report_outdated(struct hub *hub, struct hub_peer *peer);
 /* Append the losses of a queue that has overflowed. Return false without
  * memory. */
 bool loss_report_overflow(struct hub_worker *worker);

@@ -100,16 +100,33 @@ loss_receive(struct hub *hub, const struct hub_peer *peer,
 }
 
 void
-loss_note_outdated(struct hub *hub, const struct item *message)
+loss_note_outdated(struct hub_peer *peer, const struct item *message,
+                   int64_t now_ms)
 {
+    struct item name = {
+        .type = ITEM_MESSAGE, .tag = message->tag, .name = message->name};
+
+    /* Without an ACK, the sender reports the loss. */
+    peer->is_broken |= !item_put(&peer->outdated, &name);
+    peer->outdated_ms = now_ms;
+}
+
+void
+loss_report_outdated(struct hub *hub, struct hub_peer *peer)
+{
+    struct bytes rest = buf_bytes(&peer->outdated);
+    struct item message;
     struct chain *link;
 
-    tell_workers(hub, topic_of(hub, message), hub->primary.ticket);
-    if (message->tag != TOPIC_CHANNEL) return;
-    CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PATTERN]) {
-        if (glob_match(TOPIC_OF(link)->name, message->name, false))
-            tell_workers(hub, TOPIC_OF(link), hub->primary.ticket);
+    while (item_read(&rest, &message) == ITEM_READ) {
+        tell_workers(hub, topic_of(hub, &message), hub->primary.ticket);
+        if (message.tag != TOPIC_CHANNEL) continue;
+        CHAIN_FOR(link, &hub->topics.kinds[TOPIC_PATTERN]) {
+            if (glob_match(TOPIC_OF(link)->name, message.name, false))
+                tell_workers(hub, TOPIC_OF(link), hub->primary.ticket);
+        }
     }
+    buf_deinit(&peer->outdated);
 }
 
 bool

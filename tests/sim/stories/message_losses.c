@@ -250,6 +250,23 @@ CASE(losses, a_dropped_message_of_a_former_primary_closes_its_subscribers)
     scene_end(&s);
 }
 
+/* The packet left before the primary knew that it would not wait for it. */
+CASE(losses, so_does_one_that_was_on_its_way_when_its_script_was_answered)
+{
+    struct scene s = scene_new();
+
+    sim_partition(s.sim, 1U << s.primary, 1U << s.far);
+    ASKS(s.sender, SCRIPT, "2");
+    sim_partition(s.sim, 1U << s.primary, 7 ^ 1U << s.primary);
+    ASKS(s.sender, SCRIPT, "2");
+    HEARS(s.listeners[3], "message script x");
+    heal(&s);
+    cr_assert(stat_of(s.sim, s.far, "pubsub_dropped") == 1);
+    for (uint32_t i = 0; i < LISTENERS; i++)
+        cr_expect(sim_is_closed(s.listeners[i]->conn) == (i % KIND_COUNT == 3));
+    scene_end(&s);
+}
+
 /* Its heartbeat returns before its links. A healthy node must not take that for
  * a broken link, and hand over with the messages that it has kept. */
 CASE(losses, messages_outlast_a_short_partition_of_the_primary)

@@ -21,7 +21,7 @@
  * - The primary changes during a write, and its successor answers. In a planned
  *   stop, that excuses a message only once there has been a second candidate.
  * - The primary is replaced while messages from the first half second of a
- *   fault are on their way.
+ *   fault are on their way, and the fault is a freeze or lasts under a second.
  */
 #ifndef SIM_MESSAGE_CLIENTS_H
 #define SIM_MESSAGE_CLIENTS_H

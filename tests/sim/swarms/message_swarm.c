@@ -112,10 +112,17 @@ note_troubled(struct message_clients *clients, uint32_t node, uint32_t others)
     }
 }
 
-/* Return the nodes whose subscribers the fault may have disconnected. */
+static uint64_t
+dropped_at(const struct ordered_world *world, uint32_t node)
+{
+    return lanes_dropped(node_shared(sim_node(world->sim, node))->hub);
+}
+
+/* Return the nodes whose subscribers the fault may have disconnected. `dropped`
+ * has each node's count from before the fault. */
 static uint32_t
 may_close(const struct ordered_world *world, uint32_t fault, uint32_t node,
-          int64_t ms)
+          int64_t ms, const uint64_t dropped[HOMES])
 {
     uint32_t nodes = 0;
 
@@ -123,8 +130,7 @@ may_close(const struct ordered_world *world, uint32_t fault, uint32_t node,
     if (fault == RESET) return 0;
     if (ms > (world->level == 0 ? OUTLASTED_MS : SHORT_MS)) return ALL_HOMES;
     for (uint32_t i = 0; i < HOMES && fault != PAUSE; i++) {
-        if (lanes_dropped(node_shared(sim_node(world->sim, i))->hub) > 0)
-            nodes |= 1U << i;
+        if (dropped_at(world, i) > dropped[i]) nodes |= 1U << i;
     }
     return nodes;
 }
@@ -158,7 +164,10 @@ run_failure(struct ordered_world *world, struct message_clients *clients)
     struct sim *sim = world->sim;
     uint32_t node = HOMES - 1, fault = roll(world, CRASH + 1);
     int64_t ms = roll_duration(world), began_ms;
+    uint64_t dropped[HOMES];
 
+    for (uint32_t i = 0; i < HOMES; i++)
+        dropped[i] = dropped_at(world, i);
     message_clients_begin(clients, fault == RESET || fault == SHUTDOWN);
     while (node > 0 &&
            ordered_number(world, node) != sets_primary(sim_sets(sim, 0), 0))
@@ -176,13 +185,15 @@ run_failure(struct ordered_world *world, struct message_clients *clients)
     inject(clients, fault, node, ms);
     work_for(clients, ms);
     if (fault == SHUTDOWN) clients->promise = PROMISE_ALL;
-    message_clients_note_healing(clients, began_ms);
+    if (ms < LONG_MS || fault == PAUSE || world->level != 0)
+        message_clients_note_healing(clients, began_ms);
     sim_heal(sim);
     if (!sim_is_up(sim, node)) sim_start(sim, node);
     if (fault == SHUTDOWN)
         message_clients_work(clients, 3 * WORK_MS); /* it leads again */
     recover(world, clients);
-    message_clients_check_closed(clients, may_close(world, fault, node, ms));
+    message_clients_check_closed(clients,
+                                 may_close(world, fault, node, ms, dropped));
     clients->unchained = 0;
     memset(clients->troubled, 0, sizeof(clients->troubled));
 }

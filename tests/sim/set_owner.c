@@ -228,7 +228,7 @@ owner_start(struct owner *node)
     node->route = RSET_NO_OWNER;
     recover(node);
     rset_start(node->set, node->next_start);
-    rset_avoid(node->set, node->world->avoided & ~(1U << node->id));
+    rset_avoid(node->set, node->world->avoided);
     rset_prefer(node->set, node->world->avoided != 0
                                ? !(node->world->avoided >> node->id & 1)
                                : node->id == node->world->preferred);

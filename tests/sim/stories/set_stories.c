@@ -367,6 +367,27 @@ a_handover_has_no_rival_that_missed_the_news(struct world *world)
     EXPECT(world, is_primary(c) && world->totals.tenures == tenures + 1);
 }
 
+/* C wants to lead, but its entries are queued on a narrow link. */
+static void
+writes_do_not_pause_for_an_owner_far_behind(struct world *world)
+{
+    a->is_detector_slow = c->is_detector_slow = true;
+    world->links[a->id][c->id].is_held = true;
+    write_at(a);
+    rset_prefer(c->set, RSET_FIRST_CHOICE);
+    world_settle(world);
+    EXPECT(world, is_primary(a) && !rset_may_append(a->set));
+    world_tick(world, 6);
+    EXPECT(world, rset_may_append(a->set));
+    write_at(a);
+    rset_avoid(a->set, 1U << a->id); /* on probation, it must hand over */
+    EXPECT(world, !rset_may_append(a->set));
+    rset_avoid(a->set, 0);
+    world_hold(world, a->id, c->id, false);
+    world_settle(world);
+    EXPECT(world, is_primary(c));
+}
+
 /* A is on probation, and hands over to whichever wins. C has the later
  * tenure, but is one entry behind, and its request for A's vote is stuck. */
 static void
@@ -545,6 +566,7 @@ static const struct story stories[] = {
     STORY(the_uncommitted_tail_has_a_limit, 3, 2),
     STORY(an_orderly_stop_hands_over, 3, 2),
     STORY(a_handover_has_no_rival_that_missed_the_news, 3, 2),
+    STORY(writes_do_not_pause_for_an_owner_far_behind, 3, 2),
     STORY(no_election_waits_for_an_avoided_vote, 3, 2),
     STORY(two_owners_stop_at_once, 3, 2),
     STORY(damaged_copies_outrank_an_old_one, 3, 2),

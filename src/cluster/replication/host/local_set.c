@@ -412,7 +412,8 @@ local_set_refresh(struct local_set *local)
     }
     read_leases_allow(local);
     rset_note_disk(local->log, sets->disk);
-    rset_avoid(local->log, hindered_members(local));
+    rset_avoid(local->log, hindered_members(local) | (uint32_t)!sets->may_lead
+                                                         << local->self);
     rset_prefer(local->log, rank_in(local));
     if (sets->is_stopping) {
         rset_stop(local->log);

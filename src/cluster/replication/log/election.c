@@ -242,7 +242,8 @@ has_handed_over(const struct rset *set)
 }
 
 /* The pause for a preferred owner starts only when it has been sent everything,
- * and so lasts about one round trip. */
+ * and so lasts about one round trip. But seconds of entries may be queued on a
+ * narrow link, as after a refill. A fit primary then goes on serving. */
 bool
 set_election_is_yielding(const struct rset *set)
 {
@@ -250,7 +251,17 @@ set_election_is_yielding(const struct rset *set)
 
     return set->own->is_stopping ||
            (preferred != NULL && preferred->stream.state == STREAM_ENTRIES &&
-            preferred->stream.sent == set->own->position.index);
+            preferred->stream.sent == set->own->position.index &&
+            (set->is_avoided ||
+             preferred->status.position.index >= set->past_commits[0]));
+}
+
+void
+set_election_tick(struct rset *set)
+{
+    for (uint32_t i = 1; i < SET_BEHIND_TICKS; i++)
+        set->past_commits[i - 1] = set->past_commits[i];
+    set->past_commits[SET_BEHIND_TICKS - 1] = set->own->commit;
 }
 
 /* Owners that may have lost entries count if the group lets them recover. */

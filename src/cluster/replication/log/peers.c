@@ -66,7 +66,8 @@ infers_commit(const struct rset *set, const struct set_owner *follower)
 void
 rset_avoid(struct rset *set, uint32_t owners)
 {
-    set->avoided = owners;
+    set->avoided = owners & ~(1U << set->options.self);
+    set->is_avoided = owners != set->avoided;
 }
 
 uint32_t

@@ -454,6 +454,7 @@ rset_flush(struct rset *set, uint32_t to, size_t budget)
 void
 rset_tick(struct rset *set)
 {
+    set_election_tick(set);
     set_stream_tick(set);
     set_peers_tick(set);
 }

@@ -145,7 +145,8 @@ enum rset_rank { RSET_ANY, RSET_PREFERRED, RSET_FIRST_CHOICE };
 
 /* An owner that has caught up replaces a primary of a lower rank. */
 void rset_prefer(struct rset *set, enum rset_rank rank);
-/* Reads ask these owners last; a bit for each. */
+/* Reads ask these owners last; a bit for each. With its own bit, a primary
+ * hands over however long its writes must pause for that. */
 void rset_avoid(struct rset *set, uint32_t owners);
 /* Return a bit for each owner that says it may have lost entries. */
 uint32_t rset_doubted(const struct rset *set);
@@ -178,7 +179,7 @@ void rset_synced(struct rset *set, struct position position);
 void rset_flush(struct rset *set, uint32_t to, size_t budget);
 /* Call every 100 ms. It makes due what can wait for the next message, but has
  * found none; followers keep their last entries until then. It also limits how
- * long a commit waits for one copy's repair. */
+ * long a commit waits for one copy's repair, or writes for a handover. */
 void rset_tick(struct rset *set);
 
 /* ---- Writes ---- */

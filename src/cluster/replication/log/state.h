@@ -70,6 +70,9 @@ struct set_owner {
     uint64_t grant; /* the last request of this run that we have granted */
 };
 
+/* A follower that lacks what had committed so many ticks ago is far behind. */
+enum { SET_BEHIND_TICKS = 6 };
+
 struct rset {
     struct rset_options options;
     struct set_status *own; /* the status of owners[self] */
@@ -84,7 +87,9 @@ struct rset {
     uint32_t removed; /* a bit for each owner */
     uint32_t late;    /* those that did not answer the last overdue read */
     uint32_t avoided; /* see rset_avoid() */
+    bool is_avoided;  /* this owner itself */
     enum rset_rank rank;
+    uint64_t past_commits[SET_BEHIND_TICKS]; /* by tick, the oldest first */
     uint64_t stop_round; /* statuses that echo it know that we are stopping */
     uint64_t later_run;
     uint64_t first_index; /* at a primary: that of its tenure's first entry */
@@ -306,6 +311,7 @@ bool set_election_is_possible(const struct rset *set);
 /* Return true if the primary takes no writes because it is about to step down.
  */
 bool set_election_is_yielding(const struct rset *set);
+void set_election_tick(struct rset *set);
 
 /* ---- fork.c: what happens without a quorum ---- */
 

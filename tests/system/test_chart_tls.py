@@ -13,8 +13,7 @@ pytestmark = pytest.mark.full
 
 def render(has_tls, config, is_monitored=True):
     values = {"tls": {"enabled": has_tls}, "config": config,
-              "monitoring": {"serviceMonitor": is_monitored},
-              "startupProbe": {"failureThreshold": 60}}
+              "monitoring": {"serviceMonitor": is_monitored}}
     path = find_programs("helm", ["helm"], ["kubernetes-helm"])
     return run("helm", "template", "kula", TOP / "utils/helm/kula", "-f", "-",
                input=json.dumps(values), env={"PATH": path})
@@ -36,3 +35,9 @@ def test_all_use_one_protocol(has_tls, config, is_https):
 def test_with_tls_no_password_goes_over_http():
     assert "password over HTTP" in render(True, "admin-tls no").stderr
     assert '"scheme":"HTTP"' in render(True, "admin-tls no", False).stdout
+
+
+def test_a_large_log_has_time_to_open():
+    text = render(False, "").stdout
+    probe = json.loads(re.search("startupProbe: (.*)", text)[1])
+    assert probe["periodSeconds"] * probe["failureThreshold"] >= 15 * 60

@@ -145,7 +145,8 @@ backup:
 # Fields that replace those of the chart's probes, such as failureThreshold.
 livenessProbe: {}
 readinessProbe: {}
-# There is no startup probe unless this has a field.
+# A node answers only after it has opened each segment of its log. That can take
+# minutes with terabytes on a network disk. Without a field, this allows 30.
 startupProbe: {}
 
 # Added to the server's container and pod.

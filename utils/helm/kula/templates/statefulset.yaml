@@ -92,9 +92,8 @@ spec:
           {{- $readiness := dict "timeoutSeconds" 2 "periodSeconds" 2 }}
           livenessProbe: {{ include "kula.probe" (list "/healthz" .Values.livenessProbe $scheme $liveness) }}
           readinessProbe: {{ include "kula.probe" (list "/readyz" .Values.readinessProbe $scheme $readiness) }}
-          {{- with .Values.startupProbe }}
-          startupProbe: {{ include "kula.probe" (list "/healthz" . $scheme dict) }}
-          {{- end }}
+          {{- $startup := dict "timeoutSeconds" 5 "periodSeconds" 2 "failureThreshold" 900 }}
+          startupProbe: {{ include "kula.probe" (list "/healthz" (.Values.startupProbe | default $startup) $scheme dict) }}
           lifecycle:
             preStop:
               exec:

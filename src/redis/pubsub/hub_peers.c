@@ -105,7 +105,6 @@ forget(struct hub *hub, struct hub_peer *peer, bool was_open, uint64_t acked)
 {
     if (was_open) loss_note_end(hub, peer, acked);
     if (!peer->is_member) loss_drop_stale(hub, peer);
-    if (!hub->is_mixed) loss_report_outdated(hub, peer);
     buf_deinit(&peer->outdated);
     peer->sent_ticket = peer->acked_ticket = peer->seen_ticket = 0;
     peer->is_broken = peer->is_busy = peer->is_closing = false;

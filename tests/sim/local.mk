@@ -85,6 +85,7 @@ tests_sim_ring_stories_SOURCES = \
 	tests/sim/stories/ring_stories_pipelines.c \
 	tests/sim/stories/ring_stories_one_server.c \
 	tests/sim/stories/ring_stories_quorum.c \
+	tests/sim/stories/ring_stories_quorum_table.c \
 	tests/sim/stories/ring_stories_ranks.c \
 	tests/sim/stories/ring_stories_reads.c \
 	tests/sim/stories/ring_stories_ready.c \

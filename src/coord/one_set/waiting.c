@@ -122,6 +122,30 @@ is_fresh_write(const struct coord *coord, const struct op *op,
            op->set.tenure == rset_held_tenure(local->log);
 }
 
+/* A numbered write runs again if its entry is lost. A stand-in that had the
+ * first attempt would deliver that as well. */
+static bool
+may_ship(const struct op_set *set, const struct local_set *local)
+{
+    return set->request.sequence == 0 || set->shipment->asked != 0 ||
+           (local != NULL && local->run == set->run &&
+            rset_outcome(local->log, set->ticket, 0) == RSET_COMMITTED);
+}
+
+static void
+end_shipment(struct coord *coord, struct op_set *set)
+{
+    if (set->shipment != NULL) sloppy_end(coord->ordered.sets, set->shipment);
+    set->shipment = NULL;
+}
+
+static struct outcome
+end_in_doubt(struct coord *coord, struct op *op)
+{
+    end_shipment(coord, &op->set);
+    return verdict_apply(coord, op, SET_IN_DOUBT);
+}
+
 struct outcome
 waiting_poll(struct coord *coord, struct op *op)
 {
@@ -134,19 +158,17 @@ waiting_poll(struct coord *coord, struct op *op)
         set->awaits_value = false;
         return outcome_of(op, OUTCOME_RUN_AGAIN);
     }
-    if (set->shipment != NULL) {
+    if (UNLIKELY(set->shipment != NULL) && may_ship(set, local)) {
         if (!sloppy_poll(coord->ordered.sets, set->shipment))
             return waiting_go_on(coord, op);
-        sloppy_end(coord->ordered.sets, set->shipment);
-        set->shipment = NULL;
+        end_shipment(coord, set);
         if (set->request.sequence == 0) { /* it waits for no commit */
             wait_track_note(op);
             return outcome_of(op, OUTCOME_DONE);
         }
     }
     /* A ticket means nothing in a copy that has been started again. */
-    if (local == NULL || local->run != set->run)
-        return verdict_apply(coord, op, SET_IN_DOUBT);
+    if (local == NULL || local->run != set->run) return end_in_doubt(coord, op);
     if (set->stage == STAGE_FOLLOWING) return poll_following(coord, op, local);
     ASSERT(set->stage != STAGE_NONE && set->stage != STAGE_CONFIRMED);
     if (set->stage == STAGE_COMMITTING) {
@@ -158,7 +180,7 @@ waiting_poll(struct coord *coord, struct op *op)
     }
     info = rset_info(local->log);
     if (outcome == RSET_SUPERSEDED || !can_complete(op, &info))
-        return verdict_apply(coord, op, SET_IN_DOUBT);
+        return end_in_doubt(coord, op);
     if (info.backlog_bytes > SLOW_BYTES && info.is_established &&
         info.commit < set->ticket.index &&
         rset_outage(local->log).acting == RSET_NO_OWNER)

@@ -369,18 +369,20 @@ await_commit(struct coord *coord, struct op *op, const struct local_set *local)
     return waiting_poll(coord, op);
 }
 
-/* The write's cells are provisional, so that stand-ins can deliver them. Return
- * false if they cannot be sent. */
+/* The write's cells are provisional, so that stand-ins can deliver them. They
+ * leave once the entry has committed. Return false if they cannot be sent. */
 static bool
 ship_to_standins(struct execution *exec, struct local_set *local)
 {
-    const struct sloppy_site site = {exec->sets, local->set->id, local, false};
+    const struct sloppy_site site = {.sets = exec->sets,
+                                     .set = local->set->id,
+                                     .local = local,
+                                     .is_ordered = true};
     struct op_set *set = &exec->op->set;
 
     if (LIKELY(exec->standins.needed == 0) ||
         exec->coord->ordered.changes.used <= 1 || set->verdict != SET_DONE)
         return true;
-    (void)sloppy_begin_write(&site, 0);
     set->shipment = sloppy_ship(&site, &exec->standins,
                                 buf_bytes(&exec->coord->ordered.changes));
     return set->shipment != NULL;

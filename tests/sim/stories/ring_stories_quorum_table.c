@@ -44,8 +44,9 @@ static uint32_t nodes, owners[3];
 static void
 ask(uint32_t node, const char *line, const char *reply)
 {
-    cr_assert(strcmp(sim_call_on(sim, node, 0, line), reply) == 0,
-              "node %u: %s", node, line);
+    const char *got = sim_call_on(sim, node, 0, line);
+
+    cr_assert(strcmp(got, reply) == 0, "node %u: %s: %s", node, line, got);
 }
 
 static void
@@ -350,5 +351,31 @@ CASE(read_one, is_local_where_auto_copies_make_it_a_majority)
     ask_all("KULA.QUORUM R 1");
     for (uint32_t i = 0; i < nodes; i++)
         cr_expect(eq(u32, read_trips(i), 0));
+    sim_free(sim);
+}
+
+/* ---- W = N ---- */
+
+/* The primary uses a stand-in for one follower, and then loses the other. Its
+ * entry is lost, and the two followers run the write again. */
+CASE(write_all, runs_once_if_the_primary_is_replaced)
+{
+    const struct sets_status *status;
+    uint32_t client;
+
+    begin(5, 3, 0);
+    set_hops(1);
+    status = sets_status(sim_sets(sim, owners[0]));
+    client = an_outsider();
+    sim_pause(sim, owners[2], sim_now_ms(sim) + 3100);
+    (void)sim_run_for(sim, 3000);
+    ask(client, "SET key 0", OK);
+    cr_assert(gt(u64, status->provisional_writes, 0));
+    sim_partition(sim, 1U << owners[0], 1U << owners[1] | 1U << owners[2]);
+    ask(client, "INCR key", ":1\r\n");
+    sim_heal(sim);
+    (void)sim_run_for(sim, ROUNDS_MS);
+    ask(client, "GET key", "$1\r\n1\r\n");
+    is_equal(sim, nodes);
     sim_free(sim);
 }

@@ -27,13 +27,15 @@ sloppy_site_find(struct sets *sets, uint64_t set, struct sloppy_site *site)
 
     if (local == NULL && view != NULL && view->interim.term != 0) {
         *site =
-            (struct sloppy_site){sets, set, NULL, view->interim.has_old_keys};
+            (struct sloppy_site){.sets = sets,
+                                 .set = set,
+                                 .has_old_keys = view->interim.has_old_keys};
         return true;
     }
     if (local == NULL || local->acting_term == 0) return false;
     outage = rset_outage(local->log);
-    *site =
-        (struct sloppy_site){sets, set, local->is_blind ? NULL : local, false};
+    *site = (struct sloppy_site){
+        .sets = sets, .set = set, .local = local->is_blind ? NULL : local};
     if (outage.acting != local->self) return false;
     return rset_info(local->log).holds_tenure
                ? outage.may_append && !local->is_blind
@@ -165,11 +167,11 @@ add_cells(const struct sloppy_site *site, const struct change_item *item,
     uint32_t slot = item->key.slot;
     bool is_added = true;
 
-    if (site->local != NULL) {
-        forks_note(sets, slot, 0);
-    } else {
+    if (site->local == NULL) {
         delivery_note(&sets->sloppy.hints, slot, 0);
         pass_clock(store, sets->config.store, slot);
+    } else if (!site->is_ordered) {
+        forks_note(sets, slot, 0);
     }
     if (item->kind != ITEM_RECORD) return false;
     if (item->record.kind == RECORD_CHANGES ||
@@ -207,8 +209,9 @@ sloppy_ship(const struct sloppy_site *site, const struct copy_plan *plan,
         message.term =
             info.holds_tenure ? info.tenure : site->local->acting_term;
     }
-    delivery_require(site->local != NULL ? &sloppy->keys : &sloppy->hints,
-                     plan->copies);
+    if (!site->is_ordered)
+        delivery_require(site->local != NULL ? &sloppy->keys : &sloppy->hints,
+                         plan->copies);
     (void)wire_u8(&reader); /* the entry's flags */
     while (!wire_is_done(&reader) &&
            changes_read(&reader, store_of(site), &item))

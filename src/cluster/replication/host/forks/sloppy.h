@@ -16,6 +16,9 @@ struct sloppy_site {
     /* The node's store has the keys of the set's predecessors. They may be
      * sealed, so a key is copied to the hints before it changes. */
     bool has_old_keys;
+    /* The write is numbered, and runs again if its entry is lost. So this copy
+     * must not deliver it, and sloppy_begin_write() is not called. */
+    bool is_ordered;
 };
 
 /* Return false if this node does not act for the set. */
@@ -41,13 +44,13 @@ bool sloppy_has_hint(const struct sloppy_site *site, uint32_t slot,
                      uint64_t hash);
 /* For each of the write's slots, before it runs. */
 void sloppy_prepare_slot(const struct sloppy_site *site, uint32_t slot);
-/* Start to send the changes, which are in the format of an entry. The caller
+/* Prepare to send the changes, which are in the format of an entry. The caller
  * has appended them if it is the primary. Return NULL if a value cannot be
  * loaded. */
 struct shipment *sloppy_ship(const struct sloppy_site *site,
                              const struct copy_plan *plan,
                              struct bytes changes);
-/* Return true once the write is stored often enough. */
+/* Send what is due. Return true once the write is stored often enough. */
 bool sloppy_poll(struct sets *sets, struct shipment *shipment);
 void sloppy_end(struct sets *sets, struct shipment *shipment);
 

@@ -278,12 +278,16 @@ clean-local:
 # The counters are placed before link-time optimisation, so the first build
 # saves its time. Code that never ran is optimised as usual. Code that ran but
 # is not hot is optimised for size, so nearly all of it must count as hot.
+# With counts, gcc copies paths that cannot run, and warns of overflows on them.
+# The other builds keep those warnings.
 COUNTING = -fprofile-generate -fprofile-update=prefer-atomic -g0
 COUNTED = -fprofile-use -fprofile-partial-training -fprofile-correction \
-	--param=hot-bb-count-ws-permille=999 -fno-plt -Wno-missing-profile
+	--param=hot-bb-count-ws-permille=999 -fno-plt -Wno-missing-profile \
+	-Wno-stringop-overflow -Wno-stringop-overread
 
 profiled:
 	@$(MAKE) mostlyclean
+	@$(MKDIR_P) src utils
 	@find src utils -name '*.gcda' -exec rm -f {} +
 	@$(MAKE) CFLAGS='$(CFLAGS) $(COUNTING)' LTO_FLAGS= \
 	    src/kula-server src/kula-ctl utils/bench/kula-load

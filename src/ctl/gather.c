@@ -198,15 +198,30 @@ gather_list_nodes(struct gather *gather, const struct ctl *ctl)
     choose_addresses(gather, ctl);
 }
 
+/* A frozen node still accepts connections, so its error has no address. */
+static bool
+fails_at_first(struct gather *gather, const struct peer *peer,
+               const struct ctl *ctl)
+{
+    if (peer->code != CTL_TIMED_OUT || ctl->socket_path != NULL ||
+        ctl->is_source)
+        return fails(gather, peer);
+    gather->code = peer->code;
+    (void)snprintf(gather->error, sizeof(gather->error),
+                   "%.200s:%u: %.200s (use -h and -p to choose another node)",
+                   ctl->host, ctl->port, peer->error);
+    return false;
+}
+
 static bool
 ask_first(struct gather *gather, struct peer *peer, const struct ctl *ctl,
           int count, const char **words)
 {
     size_t i;
 
-    if (!peer_open_first(peer, ctl)) return fails(gather, peer);
-    gather->status = peer_call(peer, 1, (const char *[]){"KULA.STATUS"});
-    if (gather->status == NULL) return fails(gather, peer);
+    if (peer_open_first(peer, ctl))
+        gather->status = peer_call(peer, 1, (const char *[]){"KULA.STATUS"});
+    if (gather->status == NULL) return fails_at_first(gather, peer, ctl);
     gather_list_nodes(gather, ctl);
     for (i = 0; count > 0 && i < gather->count; i++) {
         if (!gather->nodes[i].is_first) continue;

@@ -3,6 +3,7 @@
 import contextlib
 import csv
 import shutil
+import signal
 import socket
 import subprocess
 
@@ -93,3 +94,15 @@ def test_not_healthy_while_only_gossip_gets_through(make_ring):
     assert status.returncode == 1
     assert "(bus address 127.0.0.9 port" in status.stdout
     assert "bus-bind does not include" in ring[0].log()
+
+
+def test_status_names_a_frozen_node(start_node):
+    node = start_node()
+    node.process.send_signal(signal.SIGSTOP)
+    try:
+        done = node.ctl("--timeout", "0.2", "status")
+    finally:
+        node.process.send_signal(signal.SIGCONT)
+    assert done.returncode == 5
+    assert f":{node.port}: KULA.STATUS: no answer in time" in done.stderr
+    assert "-h and -p to choose another node" in done.stderr

@@ -194,7 +194,7 @@ def test_reference_has_every_kula_command(start_node):
 
 
 def test_man_page_names_every_working_directive():
-    names = re.findall(r'^X\(\w+, "([^"]+)", \w+, WORKS,(?!.*F_HIDDEN)',
+    names = re.findall(r'^X\(\w+, "([^"]+)", \w+, WORKS,',
                        (TOP / "src/config/directives.h").read_text(), re.M)
     manual = (TOP / "utils/kula.conf.5").read_text().replace("\\-", "-")
     assert names

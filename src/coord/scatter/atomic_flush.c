@@ -195,7 +195,7 @@ atomic_flush_start(struct coord *coord, struct op *op,
     sets_leave(coord->ordered.sets);
     if (readiness == UNREACHABLE || (readiness == FORKED && has_missed)) {
         mem_free(attempt);
-        *outcome = outcome_wait(op, WAIT_NO_PRIMARY);
+        *outcome = outcome_wait(op, WAIT_NO_QUORUM);
         return readiness == UNREACHABLE || !takes_forks;
     }
     attempt = mem_must_array(

@@ -176,6 +176,23 @@ CASE(ring_quorum, a_lower_w_goes_on_where_the_ring_wants_all_owners)
     sim_free(sim);
 }
 
+CASE(ring_quorum, a_flush_that_lacks_an_owner_does_not_blame_the_primary)
+{
+    struct sim_ring ring = STRICT;
+    struct sim *sim;
+
+    ring.write_quorum = 3;
+    sim = ring_of(&ring, 3, 1);
+    sim_crash(sim, 0, false);
+    (void)sim_run_for(sim, ROUNDS_MS);
+    for (uint32_t node = 1; node < 3; node++) {
+        const char *reply = sim_call(sim, node, "FLUSHALL");
+
+        cr_expect(strstr(reply, "(no_quorum)") != NULL, "%s", reply);
+    }
+    sim_free(sim);
+}
+
 CASE(ring_quorum, a_short_tenure_becomes_full_for_a_strict_write)
 {
     struct sim *sim = ring_of(&SLOPPY, NODES, 406);

@@ -197,17 +197,21 @@ const char *
 disk_limit_warning(const struct node *node, uint64_t free_bytes)
 {
     const struct cmd_shared *shared = &node->shared;
-    const struct log *log = atomic_load(&shared->log);
+    struct log *log = atomic_load(&shared->log);
     uint64_t capacity = disk_limit_log_capacity(shared);
     uint64_t live = info_live_bytes(shared->store);
     uint64_t most = most_bytes(shared->settings);
+    struct log_stats stats;
 
     if (capacity == 0 && save_rules_apply(shared) &&
         save_state(shared) == SAVE_NONE && live > free_bytes / 5 * 4)
         return "The disk is nearly too full for the next snapshot. Writes are "
                "refused if a save fails. Free some space, or enlarge the disk.";
     if (capacity == 0 || log == NULL) return NULL;
-    if (live <= capacity / 5 * 4 && free_bytes < log_segment_size(log))
+    /* `free_bytes` can be seconds older than the capacity. */
+    log_stats(log, &stats);
+    if (live <= capacity / 5 * 4 && log_disk_bytes(log) > 0 &&
+        stats.file_bytes + log_segment_size(log) > log_disk_bytes(log))
         return "The disk has no space for the commit log's next segment. "
                "Free some space, or enlarge the disk.";
     if (node->log_upkeep.is_crowded && live > capacity / 5 * 4)

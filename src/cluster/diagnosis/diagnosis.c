@@ -550,9 +550,15 @@ report_full(struct writer *writer, const struct diagnosis_member *self)
 
     /* The other owner reports itself, with the remedy. */
     if (slots == 0 || strstr(why, "another owner") != NULL) return;
-    say(writer, "Writes that add data can fail on ");
-    say_share(writer, slots);
-    say(writer, ", because ");
+    if (strstr(why, "max") == NULL && writer->input->member_count > 1) {
+        say(writer, "On ");
+        say_share(writer, slots);
+        say(writer, ", writes fail if they need this node's copy, because ");
+    } else {
+        say(writer, "Writes that add data can fail on ");
+        say_share(writer, slots);
+        say(writer, ", because ");
+    }
     say_name(writer, self);
     if (strcmp(why, "maxmemory") == 0) {
         say(writer, " has reached maxmemory. Delete keys, add a node, or raise "

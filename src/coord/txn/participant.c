@@ -233,7 +233,8 @@ participant_stage(struct coord *coord, struct routing *routing,
     }
     if (set_locks_refuse_stage(coord, op, call) ||
         ((head.flags & BRANCH_NEEDS_ROOM) && !cmd_check_room(call)) ||
-        ((head.flags & BRANCH_WRITES) && !cmd_check_log(call)))
+        ((head.flags & BRANCH_WRITES) &&
+         !gates_check_branch_log(call, head.flags & BRANCH_NEEDS_ROOM)))
         return execute_finish(coord, routing, call, start);
     offers_copies = (head.flags & BRANCH_SCRIPT) && head.limits.has_level_5;
     has_room =

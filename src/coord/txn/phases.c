@@ -7,6 +7,7 @@
 #include "coord/one_set/parallel.h"
 #include "coord/txn/key_locks.h"
 #include "coord/waits.h"
+#include "redis/command/gates.h"
 #include "storage/txn/key_set.h"
 
 enum {
@@ -63,10 +64,9 @@ bool
 phases_check_node(struct cmd_call *call)
 {
     size_t start = call->reply->out.used;
+    bool grows = call->args[1].data[0] & BRANCH_NEEDS_ROOM;
 
-    if ((!(call->args[1].data[0] & BRANCH_NEEDS_ROOM) ||
-         cmd_check_room(call)) &&
-        cmd_check_log(call))
+    if ((!grows || cmd_check_room(call)) && gates_check_branch_log(call, grows))
         return true;
     call->reply->out.used = start;
     execute_reply_branch(call, BRANCH_LOST);

@@ -151,6 +151,16 @@ put_small_nodes(const struct status *status, struct buf *out)
     }
 }
 
+/* A node whose log refuses writes gets none, and cannot tell what it lacks. */
+static bool
+misses_writes(const struct status *status, const struct gathered *node)
+{
+    const char *why = value_text(node->answer, "refuses_writes");
+
+    return status->gather.count > 1 && why[0] != '\0' &&
+           strstr(why, "max") == NULL && strstr(why, "another owner") == NULL;
+}
+
 static void
 put_row(const struct status *status, const struct gathered *node,
         struct table *table)
@@ -173,7 +183,7 @@ put_row(const struct status *status, const struct gathered *node,
     table_put(table, TABLE_PLAIN, "%s", value_text(row, "rack"));
     table_put(table, TABLE_PLAIN, "%s",
               is_blind ? "-" : table_share(owns, slots).text);
-    if (is_down || is_loading || is_blind) {
+    if (is_down || is_loading || is_blind || misses_writes(status, node)) {
         table_put(table, TABLE_PLAIN, "-");
     } else {
         table_put(table, unsettled > 0 ? TABLE_BAD : TABLE_PLAIN, "%s",

@@ -364,15 +364,33 @@ disk_error(const struct log *log)
                                : "No space left on device";
 }
 
+/* The row of KULA.EXEC says nothing about the commands in it. */
+static bool
+is_growing_transaction(const struct cmd_call *call)
+{
+    struct packed_reader reader;
+    struct named_command command;
+
+    if (call->spec->run != packed_run || !packed_open(&reader, call))
+        return false;
+    while (packed_next_command(&reader, &command)) {
+        if (command.spec->flags & CMD_DENYOOM) return true;
+    }
+    return false;
+}
+
 static NOINLINE bool
-passes_log(struct cmd_call *call)
+passes_log(struct cmd_call *call, bool grows)
 {
     struct log *log =
         atomic_load_explicit(&call->env->shared->log, memory_order_acquire);
     const struct cmd_shared *shared = call->env->shared;
-    enum gate gate = disk_gate(shared, log, call->spec->flags & CMD_DENYOOM);
+    enum gate gate = disk_gate(shared, log, true);
     char text[96];
 
+    if (UNLIKELY(gate != GATE_OPEN) && !grows &&
+        !(call->spec->flags & CMD_DENYOOM) && !is_growing_transaction(call))
+        gate = disk_gate(shared, log, false);
     if ((call->spec->flags & CMD_RENEWS) &&
         UNLIKELY(store_is_disk_full(call->store)) && would_renew(call)) {
         reject_oom(call);
@@ -396,16 +414,48 @@ passes_log(struct cmd_call *call)
     return false;
 }
 
+static inline bool
+needs_log_check(const struct cmd_call *call)
+{
+    const struct cmd_shared *shared = call->env->shared;
+
+    return (call->spec->flags & CMD_RENEWS) ||
+           atomic_load_explicit(&shared->log_facts.save_failed,
+                                memory_order_relaxed) ||
+           atomic_load_explicit(&shared->log, memory_order_relaxed) != NULL;
+}
+
 bool
 cmd_check_log(struct cmd_call *call)
 {
-    if (LIKELY(!(call->spec->flags & CMD_RENEWS) &&
-               !atomic_load_explicit(&call->env->shared->log_facts.save_failed,
-                                     memory_order_relaxed) &&
-               atomic_load_explicit(&call->env->shared->log,
-                                    memory_order_relaxed) == NULL))
-        return true;
-    return passes_log(call);
+    return LIKELY(!needs_log_check(call)) || passes_log(call, false);
+}
+
+bool
+gates_check_branch_log(struct cmd_call *call, bool grows)
+{
+    return LIKELY(!needs_log_check(call)) || passes_log(call, grows);
+}
+
+/* Return true if this node's log is full, but the command may run on another.
+ * Whichever node executes a write in a ring checks its own log first. */
+static NOINLINE bool
+is_left_to_primary(const struct cmd_call *call)
+{
+    const struct log *log = atomic_load(&call->env->shared->log);
+
+    return call->env->router != NULL && log != NULL &&
+           !(log_may_write(log) && log_may_grow(log)) &&
+           log_failed_at(log) == LOG_NO_FAILURE &&
+           (call->spec->key_shape != CMD_KEYS_NONE ||
+            call->spec->run == multi_exec);
+}
+
+bool
+gates_check_log(struct cmd_call *call)
+{
+    return LIKELY(!needs_log_check(call)) || is_left_to_primary(call) ||
+           passes_log(call, false);
 }
 
 void
@@ -585,7 +635,7 @@ passes_slowly(struct cmd_call *call)
         return false;
     }
     evict_for_expansion(call);
-    if (!cmd_check_log(call)) return false;
+    if (!gates_check_log(call)) return false;
     if ((call->client->flags & CLIENT_SUBSCRIBED) && call->client->proto == 2 &&
         !pubsub_allows(spec)) {
         reject_subscribed(call);
@@ -626,7 +676,7 @@ gates_pass(struct cmd_call *call)
         return false;
     }
     evict_for_expansion(call);
-    return cmd_check_log(call);
+    return gates_check_log(call);
 }
 
 bool

@@ -22,6 +22,11 @@ bool gates_pass(struct cmd_call *call);
 bool gates_has_room(struct cmd_call *call);
 /* Return true if another owner of its keys is far above maxmemory. */
 bool gates_names_overfull(const struct cmd_call *call);
+/* As cmd_check_log(), for a command that has not been routed yet. In a ring, a
+ * node with a full disk lets it pass, because its primary may have space. */
+bool gates_check_log(struct cmd_call *call);
+/* As cmd_check_log(), for a transaction's branch, which may add data. */
+bool gates_check_branch_log(struct cmd_call *call, bool grows);
 /* Replace the reply that begins at `start` if the log failed while the command
  * ran: without replicas, the write would not survive the process. */
 void gates_check_logged(struct cmd_call *call, size_t start, bool is_write);

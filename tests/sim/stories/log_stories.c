@@ -306,7 +306,9 @@ CASE(log_stories, a_node_whose_disk_is_full_holds_up_nobody)
         }
     }
     cr_expect(failed < 10, "%u writes failed", failed);
-    REFUSES(sim, 1, "SET k v", "-MISCONF ");
+    cr_assert(not(log_may_grow(sim_log(sim, 1))));
+    SAYS(sim, 1, "SET k forwarded", "+OK\r\n");
+    SAYS(sim, 1, "GET k", "$9\r\nforwarded\r\n");
     SAYS(sim, 1, "PING", "+PONG\r\n");
     for (i = 0; i < 50; i++) {
         (void)snprintf(line, sizeof(line), "STRLEN key:%u", i);

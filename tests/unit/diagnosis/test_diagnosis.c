@@ -299,6 +299,7 @@ CASE(diagnosis, names_the_limit_of_a_full_node)
     expect(&bed, "restart it with a higher limit.\n");
     bed.input.refuses_writes = "No space left on device";
     expect(&bed, "c0 cannot write its commit log");
+    expect(&bed, "On 75.0% of the keys, writes fail if they need this node's");
 }
 
 CASE(diagnosis, names_the_clock_that_differs_from_most)

@@ -567,7 +567,8 @@ send_attempt(struct blocked *blocked, struct listing_group *group,
         .wall_ms = env->wall_ms,
     };
 
-    if (blocked->pass.step == TAKING && !cmd_check_log(&call)) return ANSWERED;
+    if (blocked->pass.step == TAKING && !gates_check_log(&call))
+        return ANSWERED;
     if (env->router == NULL) {
         enum cmd_result result = cmd_execute(&call, false);
 

@@ -1,0 +1,94 @@
+"""Another program fills one node's disk. That node's clients are served by the
+other owners, and its status and log tell the truth."""
+
+import os
+import re
+
+import pytest
+import redis
+
+from harness import wait_for
+from small_disk import leave_free, small_disks, status_text
+from test_sick import leads, primary_first
+
+
+def write_some(client):
+    pipeline = client.pipeline(transaction=False)
+    for _ in range(200):
+        pipeline.set(os.urandom(8), os.urandom(9000))
+    return pipeline.execute(raise_on_error=False)
+
+
+def fill_until_refused(client, node):
+    def is_refused():
+        write_some(client)
+        return "refuses writes: No space" in status_text(node)
+
+    leave_free(node, 0)
+    wait_for(is_refused)
+
+
+def check_writes(client):
+    for number in range(50):
+        assert client.set("key", number)
+        assert client.get("key") == str(number).encode()
+    assert client.set("large", os.urandom(1 << 20))
+    assert client.mset({"a": 1, "b": 2})
+    for is_atomic, count in (True, 2), (False, 3):
+        pipeline = client.pipeline(is_atomic).incr("a").get("a").delete("c")
+        assert pipeline.execute() == [count, str(count).encode(), 0]
+    assert client.eval("return redis.call('INCR', KEYS[1])", 1, "b") == 3
+    assert client.rpush("list", "x") == 1
+    assert client.blpop("list", 1) == (b"list", b"x")
+    assert client.expire("b", 100)
+    assert client.delete("a", "b") == 2
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("options", [
+    (), ("--appendfsync", "always"), ("--disk-max-bytes", "200mb")])
+def test_a_full_node_forwards_writes(make_ring, options):
+    ring = make_ring(3, "--appendonly", "yes", *options)
+    with small_disks(ring, 256):
+        full, other, _ = primary_first(ring.start())
+        fill_until_refused(other.client(), full)
+        wait_for(lambda: not leads(full))
+        check_writes(full.client(decode_responses=False))
+        assert full.ctl("ready").returncode == 0
+        status = status_text(full)
+        assert "can fail on" not in status
+        assert "fail if they need this node's copy" in status
+        assert re.search(rf":{full.port} \D+\S* 100\S*% - ", status)
+
+        logged = len(full.log())
+        (full.dir / "other").unlink()
+        wait_for(lambda: "accepts writes again" in full.log()[logged:])
+        assert "has no space" not in full.log()[logged:]
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("count", [3, 5])
+def test_a_ring_of_full_disks_refuses_writes_and_stays_ready(make_ring, count):
+    def is_full():
+        return all("MISCONF" in str(reply) for reply in write_some(client))
+
+    ring = make_ring(count, "--appendonly", "yes")
+    with small_disks(ring, 256):
+        client = ring.start()[0].client()
+        client.set("kept", 1)
+        for node in ring:
+            leave_free(node, 0)
+        wait_for(is_full)
+        for node in ring:
+            client = node.client()
+            with pytest.raises(redis.ResponseError, match="MISCONF"):
+                client.mset({f"new:{number}": 1 for number in range(50)})
+            for is_atomic, others in (False, 0), (True, 0), (True, 50):
+                pipeline = client.pipeline(is_atomic).incr("kept")
+                for number in range(others):
+                    pipeline.incr(f"new:{number}")
+                with pytest.raises(redis.ResponseError, match="MISCONF"):
+                    pipeline.execute()
+            assert int(client.get("kept")) == 1
+            assert client.pipeline().delete("absent").execute() == [0]
+            assert node.ctl("ready").returncode == 0

@@ -120,6 +120,7 @@ static void
 begin_changes(struct coord *coord, bool is_provisional)
 {
     coord->ordered.context.is_provisional = is_provisional;
+    coord->ordered.context.is_numbered = false;
     coord->ordered.changes.used = 0;
     wire_put_u8(&coord->ordered.changes, 0);
 }

@@ -22,10 +22,11 @@ marked(const struct store *store, const struct slot *slot)
     uint32_t at = (uint32_t)(slot - store->slots);
     const struct write_context *context = store->ring->slots[at].context;
 
-    return clock_marks_stamps(store, at)
-               ? stamp_marked(slot->clock,
-                              context != NULL && context->is_provisional)
-               : slot->clock;
+    if (UNLIKELY(context != NULL && context->is_provisional))
+        return context->is_numbered ? stamp_numbered(slot->clock)
+                                    : stamp_marked(slot->clock, true);
+    return clock_marks_stamps(store, at) ? stamp_marked(slot->clock, false)
+                                         : slot->clock;
 }
 
 int64_t

@@ -262,6 +262,7 @@ struct store {
     bool is_moving;          /* changes under all locks */
     bool is_single;
     _Atomic bool keeps_siblings; /* conflict-policy */
+    _Atomic uint64_t withheld;   /* see cell_withhold_numbered() */
     struct stamp life;           /* when this process run began */
     _Atomic uint64_t stamp_mark; /* see store_watch_stamps */
     _Atomic uint64_t stamp_top;

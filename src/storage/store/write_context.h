@@ -37,6 +37,7 @@ struct write_context {
      * been written just now, so its first edit is captured as a whole value. */
     bool is_self_contained;
     bool is_provisional;             /* see stamp_is_provisional() */
+    bool is_numbered;                /* only with is_provisional */
     struct captured_change *changes; /* owned; in the order they were made */
     uint32_t count, room;
     struct buf bytes;

@@ -279,6 +279,13 @@ has_mark(const struct collection *collection, const struct mark *mark)
 bool
 overlay_absorb(struct collection *winner, const struct collection *loser)
 {
+    return overlay_absorb_except(winner, loser, STAMP_NEVER);
+}
+
+bool
+overlay_absorb_except(struct collection *winner, const struct collection *loser,
+                      struct stamp withheld)
+{
     const struct overlay *overlay = loser->overlay;
     struct tree_cursor cursor;
     struct mark mark;
@@ -294,8 +301,8 @@ overlay_absorb(struct collection *winner, const struct collection *loser)
     }
     for (i = 0; i < overlay->marks.count; i++) {
         mark_at(overlay, &cursor, i, &mark);
-        if (!mark.is_unfenced || !admits(winner, mark.of, mark.stamp) ||
-            has_mark(winner, &mark)) {
+        if (!mark.is_unfenced || stamp_is_withheld(mark.stamp, withheld) ||
+            !admits(winner, mark.of, mark.stamp) || has_mark(winner, &mark)) {
             continue;
         }
         (void)overlay_ensure(winner); /* before the stamp moves */

@@ -68,5 +68,9 @@ void overlay_sweep(struct collection *collection, struct stamp through,
 bool overlay_clear(struct collection *collection, struct stamp floor);
 /* Apply the loser's floor and unfenced writes. Return true on a change. */
 bool overlay_absorb(struct collection *winner, const struct collection *loser);
+/* The same, without the writes that stamp_is_withheld() accepts. */
+bool overlay_absorb_except(struct collection *winner,
+                           const struct collection *loser,
+                           struct stamp withheld);
 
 #endif

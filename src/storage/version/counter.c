@@ -239,11 +239,12 @@ counter_rebase(struct bytes value, int64_t base, struct stamp stamp,
 }
 
 size_t
-counter_provisional(struct bytes value, struct stamp since, uint8_t *out,
-                    struct stamp *oldest)
+counter_provisional(struct bytes value, struct stamp since,
+                    struct stamp withheld, uint8_t *out, struct stamp *oldest)
 {
     struct stamp base = counter_base_stamp(value);
-    bool has_base = stamp_is_provisional(base) && base.bits > since.bits;
+    bool has_base = stamp_is_provisional(base) && base.bits > since.bits &&
+                    !stamp_is_withheld(base, withheld);
     size_t count = share_count(value), kept = 0;
 
     /* A base that no node wrote may be as old as the horizon. */
@@ -252,7 +253,8 @@ counter_provisional(struct bytes value, struct stamp since, uint8_t *out,
         struct share share = share_get(value, i);
 
         if (!stamp_is_provisional((struct stamp){share.birth}) ||
-            share.stamp <= since.bits)
+            share.stamp <= since.bits ||
+            stamp_is_withheld((struct stamp){share.stamp}, withheld))
             continue;
         if (oldest->bits == 0) oldest->bits = share.birth;
         share_put(out, kept++, share);
@@ -261,6 +263,13 @@ counter_provisional(struct bytes value, struct stamp since, uint8_t *out,
     counter_begin(out, has_base ? counter_base(value) : 0,
                   has_base ? base : STAMP_NEVER);
     return COUNTER_BASE_BYTES + kept * COUNTER_SHARE_BYTES;
+}
+
+static bool
+is_same_kind(struct stamp a, struct stamp b)
+{
+    return stamp_is_provisional(a) == stamp_is_provisional(b) &&
+           stamp_is_numbered(a) == stamp_is_numbered(b);
 }
 
 size_t
@@ -277,8 +286,7 @@ counter_add(struct bytes value, int64_t delta, struct stamp stamp,
         if (share.birth < life.bits) break;
         if (stamp_node((struct stamp){share.birth}) != stamp_node(stamp))
             continue;
-        if (has_marks && stamp_is_provisional((struct stamp){share.birth}) !=
-                             stamp_is_provisional(stamp))
+        if (has_marks && !is_same_kind((struct stamp){share.birth}, stamp))
             continue;
         share.stamp = stamp.bits;
         share.amount = (int64_t)((uint64_t)share.amount + (uint64_t)delta);

@@ -65,14 +65,17 @@ size_t counter_rebase(struct bytes value, int64_t base, struct stamp stamp,
  * to (birth >= life, same node number as stamp), or to a new one. `out` has
  * COUNTER_BYTES_MAX bytes and may be `value.data`. Returns the bytes written;
  * 0 if a new share is needed and there are COUNTER_SHARES_MAX already.
- * With `has_marks`, provisional increments have a share of their own.
+ * With `has_marks`, provisional increments have a share of their own, and
+ * numbered ones another.
  */
 size_t counter_add(struct bytes value, int64_t delta, struct stamp stamp,
                    struct stamp life, bool has_marks, uint8_t *out);
 /* Keep only what provisional writes after `since` have made. A base that no
  * node wrote stays too, because it ends an expired counter. Set *oldest to the
- * first such write, or STAMP_NEVER. `out` has COUNTER_BYTES_MAX bytes. */
-size_t counter_provisional(struct bytes value, struct stamp since, uint8_t *out,
+ * first such write, or STAMP_NEVER. `out` has COUNTER_BYTES_MAX bytes.
+ * `withheld` is for stamp_is_withheld(). */
+size_t counter_provisional(struct bytes value, struct stamp since,
+                           struct stamp withheld, uint8_t *out,
                            struct stamp *oldest);
 
 /*

@@ -66,12 +66,40 @@ stamp_is_provisional(struct stamp stamp)
     return stamp.bits >> STAMP_NODE_BITS & 1;
 }
 
-/* Return the stamp, or its successor, with that mark set or clear. */
+/* A counter that ends in binary 11 marks a provisional write that is numbered:
+ * it runs again if its entry is lost. Up to 0.7, any provisional write could
+ * have such a counter. */
+static inline bool
+stamp_is_numbered(struct stamp stamp)
+{
+    return (stamp.bits >> STAMP_NODE_BITS & 3) == 3;
+}
+
+/* Return true if it is numbered and later than `after`, unless that is 0. */
+static inline bool
+stamp_is_withheld(struct stamp stamp, struct stamp after)
+{
+    return after.bits != 0 && stamp.bits > after.bits &&
+           stamp_is_numbered(stamp);
+}
+
+/* Return the first stamp from this one on that is ordered, or else provisional
+ * but not numbered. */
 static inline struct stamp
 stamp_marked(struct stamp stamp, bool is_provisional)
 {
-    if (stamp_is_provisional(stamp) != is_provisional)
-        stamp.bits += UINT64_C(1) << STAMP_NODE_BITS;
+    uint64_t tick = stamp.bits >> STAMP_NODE_BITS;
+
+    stamp.bits += (is_provisional ? (1 - tick) & 3 : tick & 1)
+                  << STAMP_NODE_BITS;
+    return stamp;
+}
+
+/* Return the first numbered stamp from this one on. */
+static inline struct stamp
+stamp_numbered(struct stamp stamp)
+{
+    stamp.bits |= UINT64_C(3) << STAMP_NODE_BITS;
     return stamp;
 }
 

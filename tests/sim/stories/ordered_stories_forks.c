@@ -553,6 +553,22 @@ CASE(hints, of_a_fork_at_a_sealed_primary_survive_a_kill)
 
 /* ---- Outages in a handover ---- */
 
+/* As if a primary had ordered it, and had needed a stand-in. */
+static void
+put_numbered_key(uint32_t node, struct stamp stamp)
+{
+    struct store *store = sim_store(world.sim, node);
+    const struct store_key key = store_key(store, 0, BYTES_LIT("numbered"));
+    struct record record;
+
+    record_begin(&record, RECORD_VALUE, 0, key.name, stamp_numbered(stamp));
+    record.value = BYTES_LIT("1");
+    store_lock(store, key.slot);
+    cr_assert(store_merge(store, &key, &record, sim_true_ms(world.sim), NULL) ==
+              STORE_STORED);
+    store_unlock(store, key.slot);
+}
+
 /* Node 3 joins, and two owners die before the seal has committed. */
 static void
 lose_quorum_in_a_handover(bool survives_primary, const struct sim_log *log)
@@ -566,6 +582,9 @@ lose_quorum_in_a_handover(bool survives_primary, const struct sim_log *log)
     ALL_SAY(0, "SET gone:", "old", "+OK\r\n");
     ALL_SAY(0, "HSET h:", "old 1", ":1\r\n");
     for (uint32_t node = 0; node < 3; node++) {
+        if (log == NULL)
+            put_numbered_key(node,
+                             stamp_next(STAMP_NEVER, sim_true_ms(sim), 1));
         if (node != primary) sim_slow(sim, primary, node, 150);
     }
     sim_start(sim, 3);
@@ -585,6 +604,7 @@ lose_quorum_in_a_handover(bool survives_primary, const struct sim_log *log)
     ALL_SAY(3, "HLEN h:", "", ":2\r\n");
     ALL_SAY(3, "GET gone:", "", "$-1\r\n");
     cr_assert(count_replies(3, "SET lock:", "x NX", "+OK\r\n") == 0);
+    if (log == NULL) REFUSES(sim, 3, "INCR numbered", "-NOQUORUM");
     SAYS(sim, 3, "MSET {t}a 1 {t}b 2", "+OK\r\n");
     SAYS(sim, 3, "MGET {t}a {t}b", "*2\r\n$1\r\n1\r\n$1\r\n2\r\n");
     SAYS(sim, 3, "EVAL_RO \"return redis.call('get',KEYS[2])\" 2 {t}a {t}b",

@@ -379,3 +379,174 @@ CASE(write_all, runs_once_if_the_primary_is_replaced)
     is_equal(sim, nodes);
     sim_free(sim);
 }
+
+enum { SIX = 6, ALL_SIX = (1 << SIX) - 1, STALL_MS = 800 };
+
+static uint64_t
+provisional_writes(uint32_t node)
+{
+    return sets_status(sim_sets(sim, node))->provisional_writes;
+}
+
+static void
+begin_six(const struct sim_log *log)
+{
+    nodes = SIX;
+    ring =
+        (struct sim_ring){.replicas = 3, .write_quorum = 3, .net_delay_ms = 1};
+    sim = ring_with_logs(&ring, nodes, 7200, log);
+    owners_of(sim, nodes, "key", owners);
+}
+
+/* Return while the primary uses a stand-in, just before the follower is back.
+ */
+static void
+miss_a_follower(const char *line)
+{
+    sim_pause(sim, owners[2], sim_now_ms(sim) + 3030);
+    (void)sim_run_for(sim, 3000);
+    cr_assert(sim_call_on(sim, an_outsider(), 0, line)[0] != '-', "%s", line);
+    cr_assert(gt(u64, provisional_writes(owners[0]), 0));
+}
+
+static void
+cut_off_the_primary(void)
+{
+    sim_partition(sim, 1U << owners[0], 1U << owners[1] | 1U << owners[2]);
+}
+
+/* One client sends `first`, `stale` and `later`, and all are acknowledged. */
+static const struct stale_case {
+    const char *first, *stale, *later;
+    const char *in_fork; /* the old primary's own write */
+    const char *read, *after_restart, *after_fork;
+} STALE_CASES[] = {
+    {"INCR key", "INCR key\r\n", "INCR key", "INCRBY key 4", "GET key",
+     "$1\r\n3\r\n", "$1\r\n7\r\n"},
+    {"SET key 0", "SET key old\r\n", "SET key new", "SET {key}2 0", "GET key",
+     NEW, NEW},
+    {"SET key 0", "DEL key\r\n", "SET key new", "SET {key}2 0", "GET key", NEW,
+     NEW},
+    {"HSET key f 0", "HSET key f old\r\n", "HSET key f new", "HSET key g old",
+     "HMGET key f g", "*2\r\n" NEW "$-1\r\n", "*2\r\n" NEW OLD},
+    {"SET {key}2 0", "SADD key old\r\n", "SREM key old", "SADD key new",
+     "SMEMBERS key", "*0\r\n", "*1\r\n" NEW},
+};
+
+/* The primary stalls with a request in its socket. When it runs that, its
+ * successor has run it too, and a later write. So the lost entry has the latest
+ * stamp. */
+static void
+run_stale_write(const struct stale_case *one)
+{
+    uint32_t client = an_outsider();
+    uint64_t writes;
+    int64_t end_ms;
+
+    miss_a_follower(one->first);
+    writes = provisional_writes(owners[0]);
+    end_ms = sim_now_ms(sim) + STALL_MS;
+    cut_off_the_primary();
+    sim_pause(sim, owners[0], end_ms);
+    sim_say(sim, client, 0, one->stale);
+    cr_assert(sim_hear(sim, client, 0, 1)[0] != '-');
+    cr_assert(sim_call_on(sim, client, 0, one->later)[0] != '-');
+    cr_assert(lt(i64, sim_now_ms(sim), end_ms));
+    (void)sim_run(sim, end_ms + 50);
+    cr_assert(gt(u64, provisional_writes(owners[0]), writes));
+}
+
+static void
+heal_and_read(const char *line, const char *reply)
+{
+    sim_heal(sim);
+    (void)sim_run_for(sim, ROUNDS_MS);
+    ask(an_outsider(), line, reply);
+    is_equal(sim, nodes);
+    sim_free(sim);
+}
+
+CASE(write_all, delivers_no_lost_entry_after_a_restart)
+{
+    for (size_t i = 0; i < ARRAY_LEN(STALE_CASES); i++) {
+        begin_six(&QUICK);
+        run_stale_write(&STALE_CASES[i]);
+        sim_crash(sim, owners[0], false);
+        sim_start(sim, owners[0]);
+        heal_and_read(STALE_CASES[i].read, STALE_CASES[i].after_restart);
+    }
+}
+
+CASE(write_all, delivers_no_lost_entry_from_a_fork)
+{
+    for (size_t i = 0; i < ARRAY_LEN(STALE_CASES); i++) {
+        uint32_t side;
+
+        begin_six(NULL);
+        run_stale_write(&STALE_CASES[i]);
+        side = 1U << owners[1] | 1U << owners[2] | 1U << an_outsider();
+        sim_partition(sim, side, ALL_SIX & ~side);
+        (void)sim_run_for(sim, DOWN_MS);
+        cr_assert(sim_call(sim, owners[0], STALE_CASES[i].in_fork)[0] != '-');
+        heal_and_read(STALE_CASES[i].read, STALE_CASES[i].after_fork);
+    }
+}
+
+/* A stand-in needs a list whole. By the time it could say so, the list has an
+ * element that never commits, with a stamp from a fast clock. */
+CASE(write_all, gives_a_stand_in_no_later_entry)
+{
+    uint32_t primary;
+
+    begin_six(NULL);
+    configure("CONFIG SET conditional-writes available");
+    primary = owners[0];
+    sim_clock_jump(sim, primary, 200);
+    (void)sim_run_for(sim, 5000);
+    miss_a_follower("RPUSH key 0");
+    for (uint32_t i = 0; i < nodes; i++) {
+        if (i != primary && i != owners[1]) sim_slow(sim, i, primary, 20);
+    }
+    sim_say(sim, primary, 0, "RPUSH key 1\r\n");
+    (void)sim_run_for(sim, 12);
+    cut_off_the_primary();
+    sim_say(sim, primary, 1, "RPUSH key old\r\n");
+    (void)sim_run_for(sim, 40);
+    for (uint32_t i = 1; i < 3; i++)
+        sim_reset_between(sim, primary, owners[i]);
+    sim_crash(sim, primary, false);
+    sim_heal(sim);
+    ask(an_outsider(), "RPUSH key new", ":3\r\n");
+    sim_start(sim, primary);
+    heal_and_read("LINDEX key -1", NEW);
+}
+
+/* Both owners that have the writes lose their data. */
+CASE(write_all, survives_at_the_stand_in_alone)
+{
+    static const char *const lines[] = {
+        "INCRBY {key}n 2",    "INCRBY {key}n 5",  "HSET {key}h f old",
+        "HSET {key}h g new",  "RPUSH {key}l old", "RPUSH {key}l new",
+        "EXPIRE {key}h 1000", "DEL {key}gone"};
+    uint32_t client;
+
+    begin_six(NULL);
+    configure("CONFIG SET conditional-writes available");
+    client = an_outsider();
+    ask(client, "SET {key}gone old", OK);
+    sim_partition(sim, 1U << owners[2], ALL_SIX & ~(1U << owners[2]));
+    miss_a_follower("SET key new");
+    for (size_t i = 0; i < ARRAY_LEN(lines); i++)
+        cr_assert(sim_call(sim, client, lines[i])[0] == ':', "%s", lines[i]);
+    for (uint32_t i = 0; i < 2; i++)
+        sim_crash(sim, owners[i], false);
+    for (uint32_t i = 0; i < 2; i++)
+        sim_start(sim, owners[i]);
+    sim_heal(sim);
+    (void)sim_run_for(sim, ROUNDS_MS);
+    ask(client, "MGET {key}n {key}gone", "*2\r\n$1\r\n7\r\n$-1\r\n");
+    ask(client, "HMGET {key}h f g", "*2\r\n" OLD NEW);
+    ask(client, "PERSIST {key}h", ":1\r\n");
+    ask(client, "LRANGE {key}l 0 -1", "*2\r\n" OLD NEW);
+    heal_and_read("GET key", NEW);
+}

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "node/services/settings/feature.h"
+#include "storage/store/merge/provisional.h"
 
 enum { FIRST = 1, SECOND = 2, THIRD = 4 }; /* seeds */
 
@@ -853,6 +854,49 @@ CASE(ring, newer_settings_without_the_raise_do_not_lower_the_feature_level)
     pump.is_cut[1] = false;
     pump_time(&pump, 10000);
     cr_expect(feature_level(pump.nodes[1].node->ring) == FEATURE_LEVEL_MAX);
+    pump_end(&pump);
+}
+
+/* Return true if the node would deliver a numbered write of that time. */
+static bool
+delivers_numbered(struct pump *pump, uint32_t node, int64_t wall_ms)
+{
+    struct store *store = pump->nodes[node].node->shared.store;
+    const struct store_key key = store_key(store, 0, BYTES_LIT("k"));
+    struct buf cells = {0};
+    struct record record;
+    bool has_cell;
+
+    record_begin(&record, RECORD_VALUE, 0, key.name,
+                 stamp_numbered(stamp_next(STAMP_NEVER, wall_ms, 9)));
+    record.value = BYTES_LIT("v");
+    store_lock(store, key.slot);
+    (void)store_merge(store, &key, &record, wall_ms, NULL);
+    cr_assert(cell_export(store, key.slot, key.hash, STAMP_NEVER, &cells));
+    store_unlock(store, key.slot);
+    has_cell = cells.used > 0;
+    buf_deinit(&cells);
+    return has_cell;
+}
+
+CASE(ring, only_stamps_after_the_raise_count_as_numbered)
+{
+    struct pump pump;
+    int64_t wall_ms;
+
+    pump_start(&pump);
+    pump_run(&pump, 0, FIRST, "");
+    pump.nodes[0].node->ring->is_first_run = false; /* as after an upgrade */
+    pump_run(&pump, 1, FIRST, "");
+    cr_assert(pump_until(&pump, pump_is_whole, 20000));
+    wall_ms = node_worker(pump.nodes[0].node, 0)->env->wall_ms;
+    cr_expect(delivers_numbered(&pump, 1, wall_ms));
+    SAYS(pump_client(&pump, 0, 0), "KULA.FEATURE RAISE", "+OK\r\n");
+    pump_time(&pump, 5000);
+    for (uint32_t i = 0; i < 2; i++) {
+        cr_expect(delivers_numbered(&pump, i, wall_ms + 1));
+        cr_expect(not(delivers_numbered(&pump, i, wall_ms + 5000)));
+    }
     pump_end(&pump);
 }
 

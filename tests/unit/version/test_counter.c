@@ -231,8 +231,8 @@ CASE(counter, a_base_that_no_node_wrote_is_not_the_oldest_provisional_write)
     struct stamp oldest;
 
     add(&counter, 5, 101, 2, 100);
-    cell.size =
-        counter_provisional(bytes(&counter), STAMP_NEVER, cell.data, &oldest);
+    cell.size = counter_provisional(bytes(&counter), STAMP_NEVER, STAMP_NEVER,
+                                    cell.data, &oldest);
     cr_assert(equal(&cell, &counter));
     cr_assert(eq(u64, oldest.bits, stamp(101, 2).bits));
 }

@@ -130,6 +130,7 @@ shipment_answer(struct hash_index *all, uint16_t node,
         if (answer->kind == CELLS_TAKEN) {
             shipment->taken |= bit;
         } else if (answer->kind == CELLS_LACKING && !(shipment->resent & bit) &&
+                   shipment->store != NULL &&
                    resend_whole(shipment, node, links)) {
             shipment->resent |= bit;
         } else {

@@ -25,7 +25,7 @@ struct shipment {
     struct copy_plan plan;
     struct cells_message message; /* its cells are in `cells` */
     struct buf cells;
-    struct store *store;                    /* where the write ran */
+    struct store *store; /* where the write ran; NULL: never send more of it */
     uint32_t asked, taken, refused, resent; /* bits by position in the plan */
     int64_t asked_ms;
     uint64_t

@@ -12,8 +12,13 @@
 #include "node/services/service/api.h"
 #include "node/services/settings/pairs.h"
 #include "node/services/settings/state.h"
+#include "storage/store/merge/provisional.h"
+#include "storage/store/stamp_time.h"
 
 #define LINE_NAME "feature-level"
+/* Its version is the time from which stamp_is_numbered() can be trusted. A ring
+ * that never had a node of 0.7 has no such line. */
+#define NUMBERED_NAME "numbered-stamps"
 
 uint32_t
 feature_level(const struct ring *ring)
@@ -21,15 +26,23 @@ feature_level(const struct ring *ring)
     return atomic_load(&ring_shared(ring)->feature_level);
 }
 
+static uint64_t
+version_in(struct bytes settings, struct bytes name)
+{
+    struct pairs *pairs = mem_must_zero(sizeof(*pairs));
+    uint64_t version;
+
+    pairs_take(pairs, settings);
+    version = pairs_version(pairs, name);
+    mem_free(pairs);
+    return version;
+}
+
 static uint32_t
 level_in(struct bytes settings)
 {
-    struct pairs *pairs = mem_must_zero(sizeof(*pairs));
-    uint64_t level;
+    uint64_t level = version_in(settings, BYTES_LIT(LINE_NAME));
 
-    pairs_take(pairs, settings);
-    level = pairs_version(pairs, BYTES_LIT(LINE_NAME));
-    mem_free(pairs);
     return (uint32_t)min_u64(max_u64(level, FEATURE_LEVEL_ORDERED),
                              FEATURE_LEVEL_MAX);
 }
@@ -47,6 +60,30 @@ void
 feature_propose_highest(struct ring *ring)
 {
     keep_line(ring, FEATURE_LEVEL_MAX);
+}
+
+void
+feature_raise(struct ring *ring, int64_t wall_ms)
+{
+    int64_t from_ms = stamp_time_ms(ring_shared(ring)->store, wall_ms) +
+                      ring_setting(ring, SETTING_CLOCK_SKEW_MAX_MS);
+
+    if (feature_level(ring) < FEATURE_LEVEL_10)
+        buf_must_printf(&ring_settings(ring)->agreed_text,
+                        NUMBERED_NAME " %lld on\n", (long long)from_ms);
+    feature_propose_highest(ring);
+}
+
+/* Older stamps may be of 0.7's provisional writes, which must be delivered. */
+static void
+withhold_numbered(struct ring *ring, uint32_t level, struct bytes settings)
+{
+    int64_t from_ms = (int64_t)version_in(settings, BYTES_LIT(NUMBERED_NAME));
+
+    cell_withhold_numbered(ring_shared(ring)->store,
+                           level >= FEATURE_LEVEL_10
+                               ? stamp_next(STAMP_NEVER, from_ms, 0)
+                               : STAMP_NEVER);
 }
 
 void
@@ -72,6 +109,7 @@ feature_update(struct ring *ring)
     if (level < before &&
         level_in(buf_bytes(&ring_settings(ring)->agreed_text)) >= before)
         return;
+    withhold_numbered(ring, level, settings);
     keep_line(ring, level);
     /* The level falls only if an empty one-node ring yields to an older one. */
     if (effects->require_level != NULL && (has_ring || before != 0))

@@ -19,6 +19,8 @@ uint32_t feature_level(const struct ring *ring);
 /* Read the level from the ring-wide settings. The ring lock is held. */
 void feature_update(struct ring *ring);
 void feature_propose_highest(struct ring *ring);
+/* The same for a ring that may have had older nodes until this time. */
+void feature_raise(struct ring *ring, int64_t wall_ms);
 
 /* A peer that supports this level has become reachable. */
 void feature_note_peer(struct ring *ring, uint32_t number, uint8_t level);

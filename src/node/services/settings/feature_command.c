@@ -67,8 +67,9 @@ is_down(const struct ring *ring, uint32_t index)
 
 /* FORCE skips dead members: removing one needs the raise to happen first. */
 static void
-raise_level(struct reply *reply, struct ring *ring, bool is_forced)
+raise_level(struct reply *reply, struct worker *worker, bool is_forced)
 {
+    struct ring *ring = worker_ring(worker);
     uint32_t total = members_count(ring_members(ring)), i;
     char text[BLOCKER_BYTES];
 
@@ -82,7 +83,7 @@ raise_level(struct reply *reply, struct ring *ring, bool is_forced)
         reply_errorf(reply, "ERR cannot raise the feature level: %s", text);
         return;
     }
-    feature_propose_highest(ring);
+    feature_raise(ring, worker_env(worker)->wall_ms);
     reply_ok(reply);
 }
 
@@ -101,7 +102,7 @@ control_feature(struct cmd_call *call)
     }
     ring_enter(worker);
     if (is_raise)
-        raise_level(call->reply, ring, is_forced);
+        raise_level(call->reply, worker, is_forced);
     else
         reply_levels(call->reply, ring);
     ring_leave(worker);

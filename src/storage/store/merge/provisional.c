@@ -10,12 +10,18 @@
 #include "storage/types/overlay.h"
 #include "storage/version/counter.h"
 
+/* Which writes an export takes. */
+struct filter {
+    struct stamp since;
+    struct stamp withheld; /* for stamp_is_withheld() */
+};
+
 static bool
-is_wanted(struct stamp stamp, struct stamp since)
+is_wanted(struct stamp stamp, struct filter filter)
 {
-    return since.bits == SINCE_EVER.bits
-               ? stamp.bits != 0
-               : stamp_is_provisional(stamp) && stamp.bits > since.bits;
+    if (filter.since.bits == SINCE_EVER.bits) return stamp.bits != 0;
+    return stamp_is_provisional(stamp) && stamp.bits > filter.since.bits &&
+           !stamp_is_withheld(stamp, filter.withheld);
 }
 
 void
@@ -27,14 +33,15 @@ cell_write(struct buf *out, struct stamp oldest, const struct record *record)
 
 /* The expiry goes along, or increments could outlive their key. */
 static void
-export_counter(struct record record, struct stamp since, struct buf *out)
+export_counter(struct record record, struct filter filter, struct buf *out)
 {
     uint8_t value[COUNTER_BYTES_MAX];
     struct stamp base = counter_base_stamp(record.value), oldest;
 
-    record.value = bytes_of(
-        value, counter_provisional(record.value, since, value, &oldest));
-    if (oldest.bits == 0 && !is_wanted(record.expire_stamp, since)) return;
+    record.value =
+        bytes_of(value, counter_provisional(record.value, filter.since,
+                                            filter.withheld, value, &oldest));
+    if (oldest.bits == 0 && !is_wanted(record.expire_stamp, filter)) return;
     if (counter_base_stamp(record.value).bits != base.bits)
         record.vector = bytes_of(NULL, 0);
     record.stamp = counter_newest(record.value);
@@ -48,15 +55,19 @@ export_counter(struct record record, struct stamp since, struct buf *out)
     cell_write(out, oldest, &record);
 }
 
-/* Return false if it has no provisional mark. */
-static bool
-survey_marks(const struct overlay *overlay, struct stamp since,
-             struct stamp *oldest, bool *has_expiry)
+/* What a map's unfenced marks say. */
+struct mark_survey {
+    struct stamp oldest; /* of the wanted ones; SINCE_EVER: there is none */
+    bool has_expiry, has_withheld;
+};
+
+static struct mark_survey
+survey_marks(const struct overlay *overlay, struct filter filter)
 {
+    struct mark_survey survey = {.oldest = SINCE_EVER};
     struct tree_cursor cursor;
     struct mark mark;
 
-    *oldest = SINCE_EVER;
     for (uint32_t i = 0; overlay != NULL && i < overlay->marks.count; i++) {
         if (i == 0) {
             tree_seek(&overlay->marks, 0, &cursor);
@@ -64,35 +75,36 @@ survey_marks(const struct overlay *overlay, struct stamp since,
             tree_step(&cursor, false);
         }
         overlay_decode(tree_entry(&cursor), &mark);
-        if (!mark.is_unfenced || !is_wanted(mark.stamp, since)) continue;
-        oldest->bits = min_u64(oldest->bits, mark.stamp.bits);
-        *has_expiry |= mark.of.is_expiry;
+        if (!mark.is_unfenced) continue;
+        survey.has_withheld |= stamp_is_withheld(mark.stamp, filter.withheld);
+        if (!is_wanted(mark.stamp, filter)) continue;
+        survey.oldest.bits = min_u64(survey.oldest.bits, mark.stamp.bits);
+        survey.has_expiry |= mark.of.is_expiry;
     }
-    return oldest->bits != SINCE_EVER.bits;
+    return survey;
 }
 
-/* A map with ordered elements travels as its marked elements alone. A new
- * expiry takes all along, because the key may have expired at the primary. */
+/* A map with ordered or withheld elements travels as its marked elements alone.
+ * A new expiry takes all along, because the key may have expired at the
+ * primary. */
 static void
-export_collection(struct record record, struct stamp since, struct buf *out)
+export_collection(struct record record, struct filter filter, struct buf *out)
 {
     struct collection *whole = record.source, marked;
     struct summary summary = overlay_summary(whole);
-    bool has_expiry = false;
-    struct stamp oldest;
+    struct mark_survey survey = survey_marks(whole->overlay, filter);
+    bool is_new = is_wanted(summary.base, filter);
+    bool has_only_marks = summary.base.bits == summary.floor.bits;
+    struct stamp oldest = is_new ? summary.base : survey.oldest;
 
-    if (is_wanted(summary.base, since)) {
-        cell_write(out, summary.base, &record);
-        return;
-    }
-    if (!survey_marks(whole->overlay, since, &oldest, &has_expiry)) return;
-    if (summary.base.bits == summary.floor.bits) {
+    if (oldest.bits == SINCE_EVER.bits) return;
+    if (has_only_marks && (survey.has_expiry || !survey.has_withheld)) {
         cell_write(out, oldest, &record);
-    } else if (has_expiry) {
+    } else if (!has_only_marks && (survey.has_expiry || is_new)) {
         cell_write(out, summary.base, &record);
     } else {
         layout_init(&marked, whole->pool, summary.type);
-        (void)overlay_absorb(&marked, whole);
+        (void)overlay_absorb_except(&marked, whole, filter.withheld);
         marked.expire_ms = whole->expire_ms;
         record.source = &marked;
         record.stamp = marked.stamp;
@@ -102,9 +114,9 @@ export_collection(struct record record, struct stamp since, struct buf *out)
 }
 
 /* A string with a new expiry travels whole, for the same reason. */
-bool
-cell_export(struct store *store, uint32_t slot, uint64_t hash,
-            struct stamp since, struct buf *out)
+static bool
+export_key(struct store *store, uint32_t slot, uint64_t hash,
+           struct filter filter, struct buf *out)
 {
     struct record record;
     bool is_whole;
@@ -113,23 +125,58 @@ cell_export(struct store *store, uint32_t slot, uint64_t hash,
     if (!store_head_of(store, slot, hash, 0, &record) ||
         store_is_stray(store, slot, record.db, record.key))
         return true;
-    is_whole = since.bits == SINCE_EVER.bits || record.siblings.size > 0;
+    is_whole = filter.since.bits == SINCE_EVER.bits || record.siblings.size > 0;
     if (!is_whole && !record_is_counter(&record) &&
         record.form != FORM_INDIRECT) {
-        if (!is_wanted(record.stamp, since) &&
-            !is_wanted(record.expire_stamp, since))
+        if (!is_wanted(record.stamp, filter) &&
+            !is_wanted(record.expire_stamp, filter))
             return true;
         is_whole = true;
     }
     if (!overwrite_export(store, slot, hash, &record)) return false;
     if (!is_whole && record_is_counter(&record)) {
-        export_counter(record, since, out);
+        export_counter(record, filter, out);
     } else if (!is_whole && record.source != NULL) {
-        export_collection(record, since, out);
-    } else if (is_whole || is_wanted(record.stamp, since)) {
+        export_collection(record, filter, out);
+    } else if (is_whole || is_wanted(record.stamp, filter)) {
         cell_write(out, record.stamp, &record);
     }
     return true;
+}
+
+bool
+cell_export(struct store *store, uint32_t slot, uint64_t hash,
+            struct stamp since, struct buf *out)
+{
+    const struct filter filter = {since, {atomic_load(&store->withheld)}};
+
+    return export_key(store, slot, hash, filter, out);
+}
+
+bool
+cell_export_numbered(struct store *store, uint32_t slot, uint64_t hash,
+                     struct stamp since, struct buf *out)
+{
+    return export_key(store, slot, hash, (struct filter){.since = since}, out);
+}
+
+void
+cell_withhold_numbered(struct store *store, struct stamp after)
+{
+    atomic_store(&store->withheld, after.bits);
+}
+
+bool
+cell_is_withheld(struct store *store, uint32_t slot, uint64_t hash)
+{
+    struct buf some = {0}, all = {0};
+    bool is_same = cell_export(store, slot, hash, STAMP_NEVER, &some) &&
+                   cell_export_numbered(store, slot, hash, STAMP_NEVER, &all) &&
+                   bytes_equal(buf_bytes(&some), buf_bytes(&all));
+
+    buf_deinit(&some);
+    buf_deinit(&all);
+    return !is_same;
 }
 
 void
@@ -145,7 +192,7 @@ cell_export_floors(const struct store *store, uint32_t slot, struct stamp since,
                                       .slot = slot,
                                       .stamp = floors[i].stamp};
 
-        if (is_wanted(record.stamp, since))
+        if (is_wanted(record.stamp, (struct filter){.since = since}))
             cell_write(out, record.stamp, &record);
     }
 }

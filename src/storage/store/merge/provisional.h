@@ -26,6 +26,15 @@ struct cell {
  * Return false if its value cannot be loaded. */
 WARN_UNUSED bool cell_export(struct store *store, uint32_t slot, uint64_t hash,
                              struct stamp since, struct buf *out);
+/* The same with numbered writes. They must commit before the cells leave. */
+WARN_UNUSED bool cell_export_numbered(struct store *store, uint32_t slot,
+                                      uint64_t hash, struct stamp since,
+                                      struct buf *out);
+/* From now on, cell_export() treats this store's numbered writes after the
+ * stamp as ordered ones. STAMP_NEVER ends that. Unlocked. */
+void cell_withhold_numbered(struct store *store, struct stamp after);
+/* Return true if the two exports differ, or the value cannot be loaded. */
+bool cell_is_withheld(struct store *store, uint32_t slot, uint64_t hash);
 void cell_export_floors(const struct store *store, uint32_t slot,
                         struct stamp since, struct buf *out);
 void cell_write(struct buf *out, struct stamp oldest,

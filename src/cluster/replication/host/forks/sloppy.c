@@ -7,6 +7,7 @@
 #include "cluster/replication/host/guard.h"
 #include "cluster/replication/repair/changes.h"
 #include "storage/store/eviction/policy.h"
+#include "storage/types/change_set.h"
 
 enum { FULL_MS = 1000, RETURNING_MS = 2000 };
 
@@ -106,7 +107,8 @@ sloppy_has_hint(const struct sloppy_site *site, uint32_t slot, uint64_t hash)
     return is_found;
 }
 
-/* Its ordered writes stay here, since only provisional cells are delivered. */
+/* Its ordered writes stay here, since only provisional cells are delivered. But
+ * hints also deliver numbered ones, which may not have committed. */
 bool
 sloppy_copy_old_key(const struct sloppy_site *site, uint32_t slot,
                     uint64_t hash)
@@ -122,6 +124,7 @@ sloppy_copy_old_key(const struct sloppy_site *site, uint32_t slot,
     cell_export_floors(keys, slot, SINCE_EVER, &cells);
     is_copied =
         !(store_head_of(keys, slot, hash, 0, &head) && record_is_stub(&head)) &&
+        !cell_is_withheld(keys, slot, hash) &&
         cell_export(keys, slot, hash, SINCE_EVER, &cells);
     store_unlock(keys, slot);
     message.cells = buf_bytes(&cells);
@@ -158,6 +161,19 @@ sloppy_prepare_slot(const struct sloppy_site *site, uint32_t slot)
     if (site->local == NULL) pass_clock(keys, store_of(site), slot);
 }
 
+/* A stand-in can keep a change set only if it is unfenced. */
+static bool
+needs_base(const struct record *record)
+{
+    struct wire_reader reader = wire_reader(record->value);
+    struct change_set set;
+
+    return record->kind == RECORD_CHANGES &&
+           !(change_set_read(&reader, &set) && set.mode == CHANGE_UNFENCED);
+}
+
+/* A numbered write's cells must all be taken now. Later, its keys may have
+ * further writes that never commit. */
 static bool
 add_cells(const struct sloppy_site *site, const struct change_item *item,
           struct buf *cells)
@@ -165,7 +181,7 @@ add_cells(const struct sloppy_site *site, const struct change_item *item,
     struct sets *sets = site->sets;
     struct store *store = store_of(site);
     uint32_t slot = item->key.slot;
-    bool is_added = true;
+    bool is_whole, is_added = true;
 
     if (site->local == NULL) {
         delivery_note(&sets->sloppy.hints, slot, 0);
@@ -174,13 +190,15 @@ add_cells(const struct sloppy_site *site, const struct change_item *item,
         forks_note(sets, slot, 0);
     }
     if (item->kind != ITEM_RECORD) return false;
-    if (item->record.kind == RECORD_CHANGES ||
+    is_whole = site->is_ordered && needs_base(&item->record);
+    if ((item->record.kind == RECORD_CHANGES && !is_whole) ||
         item->record.kind == RECORD_FLOOR) {
         cell_write(cells, item->record.stamp, &item->record);
     } else {
         store_lock(store, slot);
-        is_added =
-            cell_export(store, slot, item->key.hash, sets->sloppy.since, cells);
+        is_added = (site->is_ordered ? cell_export_numbered : cell_export)(
+            store, slot, item->key.hash,
+            is_whole ? STAMP_NEVER : sets->sloppy.since, cells);
         store_unlock(store, slot);
     }
     return is_added;
@@ -220,7 +238,7 @@ sloppy_ship(const struct sloppy_site *site, const struct copy_plan *plan,
     if (site->local == NULL) hint_log_append(sets, &message);
     if (is_complete) {
         shipment = shipment_new(&sloppy->shipments, plan, &message, &cells,
-                                store_of(site));
+                                site->is_ordered ? NULL : store_of(site));
         shipment->log_position = forks_log_position(sets);
         sets->status.provisional_writes++;
         sets->status.standin_writes += site->local == NULL;

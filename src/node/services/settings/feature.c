@@ -65,8 +65,9 @@ feature_propose_highest(struct ring *ring)
 void
 feature_raise(struct ring *ring, int64_t wall_ms)
 {
-    int64_t from_ms = stamp_time_ms(ring_shared(ring)->store, wall_ms) +
-                      ring_setting(ring, SETTING_CLOCK_SKEW_MAX_MS);
+    const struct cmd_shared *shared = ring_shared(ring);
+    int64_t from_ms = stamp_time_ms(shared->store, wall_ms) +
+                      settings_int(shared->settings, SETTING_CLOCK_SKEW_MAX_MS);
 
     if (feature_level(ring) < FEATURE_LEVEL_10)
         buf_must_printf(&ring_settings(ring)->agreed_text,

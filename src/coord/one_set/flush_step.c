@@ -78,6 +78,20 @@ flush_hold_delays(const struct ledger_record *hold, const struct cmd_call *call)
     return false;
 }
 
+/* The floor was minted when the hold began. A wrong clock can only end the hold
+ * early, and its coordinator then starts again. */
+int64_t
+flush_hold_age_ms(const struct coord *coord, const struct ledger_record *hold)
+{
+    int64_t known_ms = coord_now(coord) - hold->since_ms, age_ms;
+    struct flush_step step;
+
+    if (!flush_step_read(hold->note.commands, &step)) return known_ms;
+    age_ms =
+        coord_wall(coord) - stamp_wall_ms((struct stamp){(uint64_t)step.floor});
+    return age_ms > known_ms ? age_ms : known_ms;
+}
+
 /* Return the floor of the last flush of the database in this set. */
 static int64_t
 floor_of(const struct execution *exec, int64_t db)

@@ -75,6 +75,10 @@ flush_live_hold_of(const struct local_set *local)
 bool flush_hold_delays(const struct ledger_record *hold,
                        const struct cmd_call *call);
 
+/* Return the hold's age, including the time before this copy loaded it. */
+int64_t flush_hold_age_ms(const struct coord *coord,
+                          const struct ledger_record *hold);
+
 /* Run a step in exec->local and reply. Fill coord->ordered.changes and
  * the ledger's notes. */
 void flush_step_execute(struct execution *exec, struct cmd_call *call,

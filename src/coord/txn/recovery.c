@@ -103,8 +103,8 @@ start_locked(struct coord *coord)
         for (; record != NULL; record = ledger_next(&local->ledger, record)) {
             /* A flush has no lease that would show its coordinator alive. */
             if (record == flush_hold_of(local) &&
-                coord_now(coord) <
-                    record->since_ms + 2 * (int64_t)coord->timeout_ms)
+                flush_hold_age_ms(coord, record) <
+                    2 * (int64_t)coord->timeout_ms)
                 continue;
             if (is_due(coord, record))
                 return begin_attempt(coord, local, record);

@@ -382,6 +382,31 @@ CASE(ring_flush, a_set_that_flushes_late_keeps_its_sloppy_writes)
     lose_a_quorum(true);
 }
 
+CASE(ring_flush, a_restart_does_not_renew_an_abandoned_hold)
+{
+    struct sim *sim = ring_with_logs(&SLOPPY, NODES, 1, &QUICK);
+    int64_t held_ms = 0;
+
+    sim_say(sim, 0, 0, "FLUSHALL\r\n");
+    for (uint32_t ms = 0; count_prepares(sim) < 4; ms++) {
+        cr_assert(ms < 1000);
+        (void)sim_run_for(sim, 1);
+    }
+    for (uint32_t i = 0; i < NODES; i++)
+        sim_crash(sim, i, false);
+    (void)sim_run_for(sim, 2000);
+    for (uint32_t i = 0; i < NODES; i++)
+        sim_start(sim, i);
+    for (int64_t ms = 0; ms < RECOVERY_MS; ms += 50) {
+        (void)sim_run_for(sim, 50);
+        if (count_prepares(sim) > 0) held_ms += 50;
+    }
+    cr_assert(gt(i64, held_ms, 0));
+    cr_assert(lt(i64, held_ms, 1500));
+    SAYS(sim, 1, "SET k v", "+OK\r\n");
+    sim_free(sim);
+}
+
 CASE(ring_flush, one_that_cannot_succeed_holds_no_set)
 {
     for (uint32_t down = 1; down < NODES; down++) {

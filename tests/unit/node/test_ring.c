@@ -900,6 +900,50 @@ CASE(ring, only_stamps_after_the_raise_count_as_numbered)
     pump_end(&pump);
 }
 
+/* As if gossip had brought newer settings with these lines. */
+static void
+hear_settings(struct worker *worker, const char *lines)
+{
+    struct members *members = worker->node->ring->members;
+    struct bytes before;
+
+    ring_enter(worker);
+    cr_assert(members_publish_settings(members,
+                                       members_settings(members, &before) + 1,
+                                       bytes_str(lines)) == ERR_OK);
+    ring_leave(worker);
+}
+
+CASE(ring, the_level_never_spreads_without_the_time_of_its_raise)
+{
+    struct worker *worker;
+    struct pump pump;
+    int64_t wall_ms;
+    char lines[96];
+
+    pump_start(&pump);
+    pump_run(&pump, 0, FIRST, "");
+    pump.nodes[0].node->ring->is_first_run = false; /* as after an upgrade */
+    pump_run(&pump, 1, FIRST, "");
+    cr_assert(pump_until(&pump, pump_is_whole, 20000));
+    worker = node_worker(pump.nodes[0].node, 0);
+    wall_ms = worker->env->wall_ms;
+    (void)snprintf(lines, sizeof(lines),
+                   "feature-level 10 on\nnumbered-stamps %lld on\n",
+                   (long long)wall_ms + 1000);
+    pump.is_cut[1] = true;
+    pump_time(&pump, 5000);
+    hear_settings(worker, lines);
+    hear_settings(worker, "read-quorum 1 2\n");
+    pump_time(&pump, 500);
+    pump.is_cut[1] = false;
+    pump_time(&pump, 10000);
+    cr_assert(feature_level(pump.nodes[1].node->ring) == FEATURE_LEVEL_10);
+    cr_expect(delivers_numbered(&pump, 1, wall_ms));
+    cr_expect(not(delivers_numbered(&pump, 1, wall_ms + 5000)));
+    pump_end(&pump);
+}
+
 CASE(ring, an_empty_ring_that_yields_does_not_raise_the_feature_level)
 {
     struct pump pump;

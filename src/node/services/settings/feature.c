@@ -75,12 +75,20 @@ feature_raise(struct ring *ring, int64_t wall_ms)
     feature_propose_highest(ring);
 }
 
-/* Older stamps may be of 0.7's provisional writes, which must be delivered. */
+/* Older stamps may be of 0.7's provisional writes, which must be delivered. So
+ * the line is kept, and level 10 is never published without it. */
 static void
 withhold_numbered(struct ring *ring, uint32_t level, struct bytes settings)
 {
-    int64_t from_ms = (int64_t)version_in(settings, BYTES_LIT(NUMBERED_NAME));
+    const struct bytes name = BYTES_LIT(NUMBERED_NAME);
+    struct buf *own = &ring_settings(ring)->agreed_text;
+    int64_t heard_ms = (int64_t)version_in(settings, name);
+    int64_t from_ms = (int64_t)version_in(buf_bytes(own), name);
 
+    if (heard_ms > from_ms) {
+        from_ms = heard_ms;
+        buf_must_printf(own, NUMBERED_NAME " %lld on\n", (long long)from_ms);
+    }
     cell_withhold_numbered(ring_shared(ring)->store,
                            level >= FEATURE_LEVEL_10
                                ? stamp_next(STAMP_NEVER, from_ms, 0)
@@ -105,12 +113,12 @@ feature_update(struct ring *ring)
         return;
     ring_settings(ring)->feature.settings_version = version;
     level = level_in(settings);
-    if (level == before) return;
     /* A newer text may come from a node that has not heard of the raise. */
     if (level < before &&
         level_in(buf_bytes(&ring_settings(ring)->agreed_text)) >= before)
         return;
     withhold_numbered(ring, level, settings);
+    if (level == before) return;
     keep_line(ring, level);
     /* The level falls only if an empty one-node ring yields to an older one. */
     if (effects->require_level != NULL && (has_ring || before != 0))

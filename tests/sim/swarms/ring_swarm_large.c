@@ -44,14 +44,25 @@ large_begin(struct world *world)
     }
 }
 
+/* A replacement has no slots at first, and so none that are unsettled. */
+static bool
+has_its_keys(struct sim *sim, uint32_t node)
+{
+    struct member_view view;
+
+    if (!sim_is_up(sim, node) || check_sets_unrest(sim, node) != NULL)
+        return false;
+    for (uint32_t i = 0; members_at(sim_members(sim, node), i, &view); i++) {
+        if (view.is_self) return view.facts->phase == MEMBER_NORMAL;
+    }
+    return false;
+}
+
 static bool
 has_refill_ended(const struct world *world)
 {
-    uint32_t node = world->refill.node;
-
     return sim_now_ms(world->sim) >= world->refill.until_ms ||
-           (sim_is_up(world->sim, node) &&
-            check_sets_unrest(world->sim, node) == NULL);
+           has_its_keys(world->sim, world->refill.node);
 }
 
 void

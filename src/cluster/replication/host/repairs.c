@@ -88,8 +88,9 @@ serve_follower(struct local_set *local, uint32_t follower, size_t unsent,
     bool is_limited = sets->repair_rate > 0 && !is_urgent(local, follower);
 
     local->served_ms[follower] = now_ms;
-    if (*steps < STEPS && must_wait_for_other_sets(local, follower))
-        return now_ms + POLL_MS;
+    if (*steps < STEPS)
+        oneway_pause_walk(local->oneway, follower,
+                          must_wait_for_other_sets(local, follower));
     for (; *steps < STEPS; ++*steps) {
         size_t queued = rset_table_unsent(sets->table, node);
         enum repair_step step;

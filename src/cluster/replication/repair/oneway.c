@@ -118,6 +118,13 @@ oneway_place(const struct oneway *oneway, uint32_t follower)
     return source != NULL ? repair_source_place(source) : 0;
 }
 
+void
+oneway_pause_walk(struct oneway *oneway, uint32_t follower, bool is_paused)
+{
+    if (oneway->sources[follower] != NULL)
+        repair_source_pause_walk(oneway->sources[follower], is_paused);
+}
+
 /* The follower may still ask for another pass, which gets a new source. */
 static int
 receive_at_primary(struct oneway *oneway, uint32_t from, struct bytes piece)

@@ -39,5 +39,9 @@ enum repair_step oneway_step(struct oneway *oneway, uint32_t follower);
 /* Return how far that repair has read the commit log, or 0 if it is not going
  * to read it in order. */
 uint64_t oneway_place(const struct oneway *oneway, uint32_t follower);
+/* While paused, that repair reads no further. It still sends what it has read,
+ * which would otherwise use up the read-ahead budget of all sets. */
+void oneway_pause_walk(struct oneway *oneway, uint32_t follower,
+                       bool is_paused);
 
 #endif

@@ -41,6 +41,7 @@ struct repair_source {
     uint64_t version;           /* of its key, when that was taken */
     uint32_t unanswered;     /* PIECE_IMAGE_ENDs that no transfer waits for */
     struct log_order *order; /* owned */
+    bool is_walk_paused;
     struct buf piece;
     struct store_entry entries[SPAN];
 };
@@ -541,6 +542,12 @@ repair_source_place(const struct repair_source *source)
     return log_order_place(source->order);
 }
 
+void
+repair_source_pause_walk(struct repair_source *source, bool is_paused)
+{
+    source->is_walk_paused = is_paused;
+}
+
 enum repair_step
 repair_source_step(struct repair_source *source)
 {
@@ -550,7 +557,7 @@ repair_source_step(struct repair_source *source)
         source->unanswered >= max_u64(source->count, UNANSWERED_MIN))
         return REPAIR_IDLE;
     if (log_order_is_walking(source->order)) {
-        log_order_advance(source->order);
+        if (!source->is_walk_paused) log_order_advance(source->order);
     } else if (store_disk_bytes(source->scope.store) > 0) {
         read_ahead(source);
     }
@@ -567,7 +574,8 @@ repair_source_step(struct repair_source *source)
         }
         finish_request(source);
     }
-    if (source->piece.used == 0) return REPAIR_WORKED;
+    if (source->piece.used == 0)
+        return source->is_walk_paused ? REPAIR_NO_VALUE : REPAIR_WORKED;
     return send_piece(source) && ask_for_receipt(source) ? REPAIR_WORKED
                                                          : REPAIR_ABANDONED;
 }

@@ -27,5 +27,7 @@ WARN_UNUSED bool repair_source_receive(struct repair_source *source,
 enum repair_step repair_source_step(struct repair_source *source);
 /* See log_order_place(). */
 uint64_t repair_source_place(const struct repair_source *source);
+/* See oneway_pause_walk(). */
+void repair_source_pause_walk(struct repair_source *source, bool is_paused);
 
 #endif

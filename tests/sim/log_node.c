@@ -7,7 +7,10 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "node/storage/disk_limit.h"
 #include "node/storage/log.h"
+#include "storage/log/inside.h"
+#include "storage/persist/disk_tier.h"
 #include "storage/persist/set_recovery.h"
 
 #include <errno.h>
@@ -16,6 +19,14 @@ static struct sim_log_state *
 state_of(struct sim *sim, uint32_t node)
 {
     return &sim->nodes[node].log;
+}
+
+/* Without maxmemory, no value would leave memory. */
+static bool
+has_tier(const struct sim_node *node)
+{
+    return settings_int(node->settings, SETTING_DISK_MAX_BYTES) > 0 &&
+           settings_int(node->settings, SETTING_MAXMEMORY) > 0;
 }
 
 /* ---- the thread ---- */
@@ -79,9 +90,13 @@ end_load(struct sim *sim, uint32_t index)
     struct sim_log_state *state = state_of(sim, index);
     const struct sim_log *config = sim->config.log;
     struct node *node = sim->nodes[index].node;
+    struct log_config size = {.segment_bytes = config->segment_bytes};
 
     ASSERT(log_node_digest(sim, index) == state->digests);
-    state->log = disk_log(state->disk, config->segment_bytes, config->policy);
+    if (has_tier(&sim->nodes[index]))
+        disk_limit_size_log(sim->nodes[index].settings, 0, &size);
+    state->log = disk_log(state->disk, size.segment_bytes, config->policy);
+    state->log->wait_bytes = size.wait_bytes; /* limits the spare segments */
     if (state->sets != NULL)
         node_order_log(node, state->log, state->sets, sim_wall_ms(sim, index));
     state->sets = NULL;
@@ -180,6 +195,10 @@ log_node_start(struct sim *sim, uint32_t index)
     if (config == NULL) return;
     if (state->disk == NULL) state->disk = disk_new(rng_next(&sim->rng));
     disk_start(state->disk);
+    if (has_tier(node))
+        disk_tier_attach(sim_store(sim, index),
+                         &(struct disk_tier_io){.read = disk_read_place,
+                                                .self = state->disk});
     node_begin_load(node->node);
     state->load = (struct recovery){.parts = 1};
     if (sim_sets(sim, index) != NULL) find_prefix(state);

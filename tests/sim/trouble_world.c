@@ -49,7 +49,7 @@ static void
 write_batch(struct trouble_world *world)
 {
     struct trouble_writer *writer = &world->writer;
-    char key[32], value[PAGE_BYTES];
+    char key[32], value[LARGE_PAGE_BYTES];
     struct buf out = {0};
 
     if (writer->sent == writer->answered)
@@ -57,12 +57,12 @@ write_batch(struct trouble_world *world)
     for (uint32_t i = 0;
          i < writer->batch && writer->sent - writer->answered < writer->window;
          i++) {
-        memset(value, 'a' + (int)(writer->sent % 26), sizeof(value));
+        memset(value, 'a' + (int)(writer->sent % 26), writer->page_bytes);
         (void)snprintf(key, sizeof(key), "%s%u", writer->prefix,
                        writer->sent++ % writer->pages);
         sim_command(&out,
                     (struct bytes[]){bytes_str(writer->command), bytes_str(key),
-                                     bytes_of(value, sizeof(value))},
+                                     bytes_of(value, writer->page_bytes)},
                     3);
     }
     if (out.used > 0) sim_send(world->sim, writer->conn, buf_bytes(&out));
@@ -153,13 +153,19 @@ trouble_world_settle(struct trouble_world *world)
     return true;
 }
 
-/* The store takes more than maxmemory, as if it compressed the pages. That is
- * how a cache outgrows its disk, and this way costs no CPU. */
+/* Without a tier, the store takes more than maxmemory, as if it compressed the
+ * pages. That is how a cache outgrows its disk, and this way costs no CPU. */
 void
 trouble_world_restart(struct trouble_world *world, uint32_t node)
 {
+    const struct trouble_config *config = &world->config;
+    int64_t limit = (int64_t)1024 * TROUBLE_MIB;
+
     sim_start(world->sim, node);
-    store_limit(sim_store(world->sim, node), 1024 * TROUBLE_MIB,
+    if (config->tier != NULL && config->memory != NULL)
+        limit = settings_int(node_shared(sim_node(world->sim, node))->settings,
+                             SETTING_MAXMEMORY);
+    store_limit(sim_store(world->sim, node), (uint64_t)limit,
                 POLICY_ALLKEYS_LRU);
 }
 
@@ -182,7 +188,10 @@ trouble_world_start(struct trouble_world *world,
         .log = {.policy = LOG_SYNC_EVERYSEC,
                 .segment_bytes = SEGMENT_BYTES,
                 .task_most_ms = 3},
-        .writer = {.command = "SET", .prefix = "page:", .window = WINDOW}};
+        .writer = {.command = "SET",
+                   .prefix = "page:",
+                   .page_bytes = PAGE_BYTES,
+                   .window = WINDOW}};
     sim = world->sim = sim_new(&(struct sim_config){
         .seed = config->seed,
         .nodes = config->nodes,

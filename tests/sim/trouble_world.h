@@ -11,6 +11,7 @@
 enum {
     TROUBLE_MIB = 1024 * 1024,
     PAGE_BYTES = 1500,
+    LARGE_PAGE_BYTES = 8000,
     NARROW_BYTES_PER_MS = 300,
 };
 
@@ -29,6 +30,7 @@ struct trouble_config {
 struct trouble_writer {
     struct sim_conn *conn;
     const char *command, *prefix; /* at first, "SET" and "page:" */
+    uint32_t page_bytes;          /* at most LARGE_PAGE_BYTES */
     uint32_t batch;               /* pages every 10 ms; 0: it rests */
     uint32_t window;              /* the most that are unanswered */
     uint32_t pages;               /* after so many, it starts again at page:0 */

@@ -1,10 +1,8 @@
 """What a disk tier costs when most of the data is cold."""
 
-import itertools
 import os
 import random
 import re
-import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -122,36 +120,6 @@ def test_a_returning_follower_costs_no_extra_keys(start_ring):
     ring.start()
     settle()
     assert client.dbsize() > 0.9 * before
-
-
-@pytest.mark.full
-@pytest.mark.parametrize("count, missed, is_wiped", [
-    (3, 5000, False), (3, 0, True), (5, 8000, False)])
-def test_repaired_keys_are_evicted_in_order(start_ring, count, missed,
-                                            is_wiped):
-    ring = start_ring(count, *tier(64), "--maxmemory-policy", "allkeys-lru",
-                      "--ring-weight", 1)
-    first, *_, absent = by_role(ring)
-    client, numbers = connect(first), itertools.count()
-
-    def write(keys):
-        """Return the lowest number of keys that the ring had meanwhile."""
-        sizes = []
-        for _ in range(0, keys, 100):
-            fill(client, itertools.islice(numbers, 100))
-            for node in filter(lambda node: node.is_running(), ring):
-                wait_for(lambda node=node: log_bytes(node) <= 56 << 20)
-            sizes.append(client.dbsize())
-        return min(sizes, default=0)
-
-    write(2500 * count)
-    before = write(200 * count)
-    absent.kill()
-    if is_wiped:
-        shutil.rmtree(absent.dir / "appendonlydir")
-    write(missed)
-    ring.start()
-    assert write(2400 * count) > before * 0.9
 
 
 @pytest.mark.full

@@ -1,11 +1,16 @@
 /*
  * Caches on small disks. They evict for their own size, and for a shortage that
- * a quorum shares, but not for other files on one disk.
+ * a quorum shares, but not for other files on one disk, and little for a
+ * refill.
  */
 #include "sim/stories/story.h"
 
 #include "cluster/replication/host/sets.h"
 #include "sim/trouble_world.h"
+#include "storage/store/tier.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
 
 enum {
     MIB = TROUBLE_MIB,
@@ -209,4 +214,73 @@ FULL_CASE(trouble_disk, other_files_leave_a_tier_half_of_its_size)
     /* Compaction's reserve does not shrink with the tier. */
     cr_expect(gt(u64, keys_of(world, 0), keys * 3 / 10));
     trouble_world_end(world);
+}
+
+/* Write pages, and return the fewest keys that the ring had meanwhile. */
+static uint64_t
+fewest_keys(struct trouble_world *world, uint32_t node, uint32_t pages)
+{
+    enum { STEP_PAGES = 100 };
+    uint64_t fewest = UINT64_MAX;
+
+    for (uint32_t done = 0; done < pages; done += STEP_PAGES) {
+        const char *reply;
+
+        trouble_world_fill(world, node, STEP_PAGES);
+        reply = sim_call(world->sim, node, "DBSIZE");
+        cr_assert(reply[0] == ':', "%s", reply);
+        fewest = min_u64(fewest, strtoull(reply + 1, NULL, 10));
+    }
+    return fewest;
+}
+
+/* Every owner drops the keys that one of them evicts. So a full tier shrinks if
+ * a repair leaves one log in another order. Return the share that it keeps, in
+ * thousandths, while all its keys are replaced. */
+static uint64_t
+kept_after_refill(uint32_t nodes, uint32_t missed, bool is_wiped)
+{
+    const struct trouble_config config = {.seed = 7003,
+                                          .nodes = nodes,
+                                          .disk_bytes = (uint64_t)200 * MIB,
+                                          .memory = "32mb",
+                                          .tier = "64mb"};
+    struct scene scene;
+    struct trouble_world *world = begin(&scene, &config, 0);
+    uint32_t primary = scene.owners[0], absent = scene.owners[2];
+    uint64_t before, after;
+
+    world->writer.page_bytes = LARGE_PAGE_BYTES;
+    trouble_world_fill(world, primary, 2500 * nodes);
+    before = fewest_keys(world, primary, 200 * nodes);
+    cr_assert(gt(u64, trouble_world_evicted(world, primary), 0));
+    cr_assert(gt(u64, store_external_count(sim_store(world->sim, primary)), 0));
+    sim_crash(world->sim, absent, false);
+    if (is_wiped) sim_wipe(world->sim, absent);
+    (void)fewest_keys(world, primary, missed);
+    trouble_world_restart(world, absent);
+    cr_assert(trouble_world_settle(world));
+    after = fewest_keys(world, primary, 2400 * nodes);
+    cr_log_info("%" PRIu64 " of %" PRIu64 " keys", after, before);
+    cr_expect(eq(u32, world->writer.errors, 0));
+    trouble_world_end(world);
+    return after * 1000 / before;
+}
+
+FULL_CASE(trouble_refill, a_returning_node_costs_few_keys)
+{
+    cr_expect(gt(u64, kept_after_refill(3, 5000, false), 900));
+}
+
+FULL_CASE(trouble_refill, an_empty_node_costs_few_keys)
+{
+    cr_expect(gt(u64, kept_after_refill(3, 0, true), 900));
+}
+
+/* With this seed, one primary sends two of the node's three sets. If those keep
+ * each other from reading ahead, the third arrives first, and under 92 % stay.
+ */
+FULL_CASE(trouble_refill, several_senders_cost_few_keys)
+{
+    cr_expect(gt(u64, kept_after_refill(5, 8000, false), 930));
 }

@@ -256,6 +256,21 @@ CASE(ring_commit, a_stuck_transaction_locks_only_its_keys_and_is_reported)
     cr_assert(end_whole(&scene, scene.b[1]));
 }
 
+/* It gives up on the decision while it can still reach the prepare. */
+CASE(ring_commit, a_coordinator_in_doubt_leaves_the_prepare)
+{
+    struct scene scene = scene_of(NULL);
+    uint32_t lost = 1U << scene.a[0] | 1U << scene.a[1];
+
+    begin(&scene, "INCR {?}n");
+    run_until_recorded(&scene, scene.a);
+    sim_partition(scene.sim, lost, ((1U << NODES) - 1) & ~lost);
+    cr_assert(strstr(sim_hear(scene.sim, scene.coordinator, 0, 4),
+                     "-UNCERTAIN") != NULL);
+    sim_heal(scene.sim);
+    cr_assert(end_whole(&scene, scene.b[1]));
+}
+
 CASE(ring_commit, a_repaired_copy_gets_the_prepares)
 {
     struct scene scene = scene_of(NULL);

@@ -89,8 +89,8 @@ cut(struct world *world)
     world->heal_ms = sim_now_ms(world->sim) + 100 + roll(world, 5000);
 }
 
-/* Cut a node that holds a prepare or an outcome off from most others, for
- * longer than a coordinator waits. */
+/* Cut a node that holds a prepare or an outcome off from most others. A
+ * coordinator nearly always outwaits that; see sloppy-after-ms. */
 static void
 interrupt_commit(struct world *world)
 {

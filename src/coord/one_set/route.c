@@ -90,7 +90,10 @@ pass_on(struct coord *coord, struct op *op, struct cmd_call *call,
     /* The peer gets what remains of the deadline, and cannot know of delays. */
     until_ms = waiting_disturbed_until_ms(coord, op);
     if (op->asker.deadline_ms < until_ms) op->asker.deadline_ms = until_ms;
-    op->set.asked_tenure = route->tenure;
+    /* A relay itself notices if its primary is replaced. A needless resend
+     * would be answered without the messages of the first attempt. */
+    op->set.asked_tenure =
+        op->is_write && target != route->primary ? 0 : route->tenure;
     direct_read_begin(coord, op, call, route, target);
     return forward_call(coord, op, call, target);
 }

@@ -312,6 +312,56 @@ CASE(losses, a_restarted_primary_sends_the_events_of_its_first_writes)
     scene_end(&s);
 }
 
+/* Without events, only its scripts wait until it knows the subscribers. */
+CASE(losses, a_restarted_primary_publishes_for_its_first_scripts)
+{
+    struct scene s = scene_new();
+    int count = 0;
+
+    SAYS(s.sim, s.home, "CONFIG SET notify-keyspace-events \"\"", "+OK\r\n");
+    sim_exit_when_stopped(s.sim);
+    sim_say(s.sim, s.primary, 0, "SHUTDOWN\n");
+    (void)sim_run_for(s.sim, 3000);
+    sim_slow(s.sim, s.far, s.primary, 90);
+    sim_start(s.sim, s.primary);
+    for (int64_t end_ms = sim_now_ms(s.sim) + 2000; sim_now_ms(s.sim) < end_ms;
+         count++)
+        ASKS(s.sender, SCRIPT, "2");
+    cr_assert(primary_of(s.sim, s.home, 3, "n") == s.primary);
+    for (; count > 0; count--)
+        HEARS(s.listeners[3], "message script x");
+    scene_end(&s);
+}
+
+/* The returning node hears of the successor while a relay has its EXEC. The
+ * messages come back with that reply, and a resend would overtake them. */
+CASE(losses, a_relayed_exec_keeps_its_messages_when_the_primary_is_found)
+{
+    struct scene s = scene_new();
+    struct peer *near = listener(s.sim, s.primary, 2, "SUBSCRIBE script");
+    int64_t end_ms = sim_now_ms(s.sim) + RECOVERY_MS;
+    uint32_t successor, relay;
+
+    sim_set_setting(s.sim, SETTING_PIPELINE_ORDER, "none");
+    sim_partition(s.sim, 1U << s.primary, 7 ^ 1U << s.primary);
+    (void)sim_run_for(s.sim, 1500);
+    successor = primary_of(s.sim, s.home, 3, "n");
+    cr_assert(successor != s.primary);
+    relay = s.home + s.far - successor;
+    sim_slow(s.sim, relay, s.primary, 100);
+    sim_cut(s.sim, s.primary, relay, false);
+    sim_cut(s.sim, relay, s.primary, false);
+    sim_say(s.sim, s.primary, 0, "MULTI\nINCR n\nPUBLISH script x\nEXEC\n");
+    while (strcmp(sim_call(s.sim, successor, "EXISTS n"), ":1\r\n") != 0)
+        cr_assert(sim_now_ms(s.sim) < end_ms);
+    sim_cut(s.sim, s.primary, successor, false);
+    sim_cut(s.sim, successor, s.primary, false);
+    cr_assert(strstr(sim_hear(s.sim, s.primary, 0, 4), "*2\r\n:1\r\n") != NULL);
+    HEARS(near, "message script x");
+    peer_close(near);
+    scene_end(&s);
+}
+
 CASE(losses, tracking_clients_flush_after_two_seconds_and_stay_connected)
 {
     struct scene s = scene_new();

@@ -131,6 +131,18 @@ quorum_of_call(const struct coord *coord, const struct cmd_call *call)
     return quorum;
 }
 
+bool
+quorum_has_safe_key(const struct coord *coord, const struct cmd_call *call)
+{
+    const struct prefixes *prefixes = coord->env->shared->prefixes;
+    struct safety safety = {.by_ring = true};
+
+    if (prefixes != NULL)
+        (void)prefix_quorum(prefixes, call, coord->view, &safety);
+    return (coord->view->is_conditional_safe && safety.by_ring) ||
+           safety.by_rule;
+}
+
 /* `set` has an R or W if a connection or a prefix names one. */
 static struct impact_quorums
 needs_of(const struct ring_view *view, struct quorum quorum, struct quorum set)

@@ -19,8 +19,11 @@ struct quorum quorum_resolve(const struct ring_view *view, struct quorum prefix,
  * quorum. */
 struct quorum quorum_of_call(const struct coord *coord,
                              const struct cmd_call *call);
-/* The same for impact_failing(): for a command, and for the keys of a prefix
- * rule, or of none if that is NULL. */
+/* Return true if a conditional write of the command's keys would be safe. */
+bool quorum_has_safe_key(const struct coord *coord,
+                         const struct cmd_call *call);
+/* The quorums for impact_failing(): for a command, and for the keys of a
+ * prefix rule, or of none if that is NULL. */
 struct impact_quorums quorum_needs(const struct coord *coord,
                                    const struct cmd_call *call);
 struct impact_quorums quorum_needs_of_rule(const struct ring_view *view,

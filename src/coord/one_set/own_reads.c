@@ -82,6 +82,16 @@ own_reads_must_wait(struct coord *coord, const struct cmd_call *call,
     return false;
 }
 
+bool
+own_reads_is_for_exec(const struct op *op)
+{
+    if (op->is_write || op->touched_count == 0) return false;
+    while (op->asker.parent != NULL)
+        op = op->asker.parent;
+    return op->spec->route == CMD_ROUTE_WATCH ||
+           (op->asker.client != NULL && op->asker.client->watched_count > 0);
+}
+
 uint32_t
 own_reads_locate(struct coord *coord, const struct store_key *keys,
                  uint32_t count)

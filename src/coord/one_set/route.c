@@ -212,6 +212,15 @@ try_sloppy(struct coord *coord, struct op *op, struct cmd_call *call,
     struct set_route route;
     uint32_t executor;
 
+    /* EXEC checks only the versions that WATCH saw. If it or a later read used
+     * a fork, the read could be older than those, and EXEC would lose an update
+     * once the quorum is back. */
+    if (op->own.mode != MODE_STRICT && own_reads_is_for_exec(op) &&
+        quorum_has_safe_key(coord, call)) {
+        op->own.mode = MODE_STRICT;
+        *outcome = outcome_of(op, OUTCOME_RUN_AGAIN);
+        return true;
+    }
     if (!find_route(coord, op->set.id, &route)) return false;
     executor = sloppy_executor(coord, op, call, &route);
     if (op->set.must_run_at == OWN_WRITES_AT_STANDIN &&

@@ -125,6 +125,45 @@ CASE(ring_outages, clients_wait_once_for_a_long_one)
     sim_free(sim);
 }
 
+/* A client that got the old value would overwrite the new one with its EXEC. */
+CASE(ring_outages, a_read_after_watch_never_uses_a_fork)
+{
+    struct scene scene = scene_of(&SLOPPY, 803);
+    struct sim *sim = scene.sim;
+    uint32_t node = scene.others[0];
+
+    SAYS(sim, node, "KULA.PREFIX SET {k}free conditional-writes available",
+         "+OK\r\n");
+    (void)sim_run_for(sim, LONG_MS);
+    sim_partition(sim, scene.away, 1U << scene.lone);
+    SAYS(sim, scene.primary, "SET k new", "+OK\r\n");
+    SAYS(sim, node, "WATCH k", "+OK\r\n");
+    cut_for(&scene, 0);
+    REFUSES(sim, node, "GET k", "-NOQUORUM");
+    (void)sim_run_for(sim, LONG_MS);
+    REFUSES(sim, node, "GET k", "-NOQUORUM");
+    REFUSES(sim, node, "MGET k a b c d", "-NOQUORUM");
+    REFUSES(sim, node,
+            "EVAL_RO \"return redis.call('get', KEYS[1])\" 5 k a b c d",
+            "-NOQUORUM");
+    for (uint32_t i = 0; i < 2; i++) {
+        uint32_t other = i == 0 ? scene.lone : scene.others[1];
+
+        REFUSES(sim, other, "WATCH k", "-NOQUORUM");
+        SAYS(sim, other, "UNWATCH", "+OK\r\n");
+        SAYS(sim, other, "GET k", "$3\r\nold\r\n");
+        sim_say(sim, other, 0,
+                "WATCH {k}free\r\nEXISTS {k}free\r\n"
+                "MULTI\r\nDEL {k}free\r\nEXEC\r\n");
+        hears(sim, other, 5, "+OK\r\n:0\r\n+OK\r\n+QUEUED\r\n*1\r\n:0\r\n");
+    }
+    sim_heal(sim);
+    SAYS_SOON(sim, node, "GET k", "$3\r\nnew\r\n");
+    sim_say(sim, node, 0, "MULTI\r\nSET k newer\r\nEXEC\r\n");
+    hears(sim, node, 3, "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
+    sim_free(sim);
+}
+
 /* Return the time from a partition to the first sloppy read. */
 static int64_t
 wait_with(const char *sloppy_after, const char *timeout)

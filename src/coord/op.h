@@ -76,6 +76,7 @@ enum op_history {
     OP_MAY_PARK = 1 << 11,   /* a phase of a short commit that waits for keys */
     OP_WAS_BEHIND = 1 << 12, /* a transaction that waited for its client's */
     OP_LEFT_COPY = 1 << 13,  /* a read that this node's copy could not serve */
+    OP_MAY_FORK = 1 << 14,   /* a read for an EXEC that needs no quorum */
 };
 
 #define WAITS_ANYWHERE UINT32_MAX

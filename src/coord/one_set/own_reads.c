@@ -88,8 +88,10 @@ own_reads_is_for_exec(const struct op *op)
     if (op->is_write || op->touched_count == 0) return false;
     while (op->asker.parent != NULL)
         op = op->asker.parent;
+    /* Pools reuse a connection without UNWATCH if its WATCH has failed. */
     return op->spec->route == CMD_ROUTE_WATCH ||
-           (op->asker.client != NULL && op->asker.client->watched_count > 0);
+           (op->asker.client != NULL && op->asker.client->watched_count > 0 &&
+            !op->asker.client->has_failed_watch);
 }
 
 uint32_t

@@ -29,7 +29,8 @@ uint32_t own_reads_locate(struct coord *coord, const struct store_key *keys,
 bool own_reads_must_wait(struct coord *coord, const struct cmd_call *call,
                          struct op *op);
 
-/* Return true for a WATCH of this node's client, or a read of keys after it. */
+/* Return true for a WATCH of this node's client, or a read of keys on which its
+ * EXEC may depend. */
 bool own_reads_is_for_exec(const struct op *op);
 
 /* Return true if a peer's reply to a read may lack this node's writes, or be
@@ -45,7 +46,9 @@ own_reads_refuse_reply(const struct coord *coord, const struct op *op,
     if (op->set.must_run_at != RING_NOBODY)
         return op->set.holder != op->set.must_run_at;
     /* Only routing decides whether such a read may use a fork. */
-    if (op->set.id != 0 && own_reads_is_for_exec(op)) return true;
+    if (op->set.id != 0 && !op_has(op, OP_MAY_FORK) &&
+        own_reads_is_for_exec(op))
+        return true;
     /* A follower or relay that has just come into reach may still be without a
      * quorum. Its fork lacks what this node has written with one. */
     return op->touched_count > 0 &&

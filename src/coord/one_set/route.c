@@ -204,6 +204,22 @@ needs_several_standins(const struct coord *coord, const struct op *op)
     return false;
 }
 
+/* EXEC checks only the versions that WATCH saw. If it or a later read used a
+ * fork, the read could be older than those, and EXEC would lose an update once
+ * the quorum is back. Return true if the op has become strict for that. */
+static bool
+turns_strict(const struct coord *coord, struct op *op,
+             const struct cmd_call *call)
+{
+    if (op->own.mode == MODE_STRICT || !own_reads_is_for_exec(op)) return false;
+    if (!quorum_has_safe_key(coord, call)) {
+        op_mark(op, OP_MAY_FORK);
+        return false;
+    }
+    op->own.mode = MODE_STRICT;
+    return true;
+}
+
 /* Return true if the command goes on without a quorum. */
 static bool
 try_sloppy(struct coord *coord, struct op *op, struct cmd_call *call,
@@ -212,15 +228,6 @@ try_sloppy(struct coord *coord, struct op *op, struct cmd_call *call,
     struct set_route route;
     uint32_t executor;
 
-    /* EXEC checks only the versions that WATCH saw. If it or a later read used
-     * a fork, the read could be older than those, and EXEC would lose an update
-     * once the quorum is back. */
-    if (op->own.mode != MODE_STRICT && own_reads_is_for_exec(op) &&
-        quorum_has_safe_key(coord, call)) {
-        op->own.mode = MODE_STRICT;
-        *outcome = outcome_of(op, OUTCOME_RUN_AGAIN);
-        return true;
-    }
     if (!find_route(coord, op->set.id, &route)) return false;
     executor = sloppy_executor(coord, op, call, &route);
     if (op->set.must_run_at == OWN_WRITES_AT_STANDIN &&
@@ -281,16 +288,20 @@ static struct outcome
 run_unbound(struct coord *coord, struct op *op, struct cmd_call *call,
             uint64_t id)
 {
-    bool is_first = !op_has(op, OP_HAS_TRIED);
+    bool is_first = !op_has(op, OP_HAS_TRIED), may_fork;
     struct outcome outcome;
     struct set_route route;
 
     ASSERT(!set_route_is_bound(op));
     op->set.id = id;
     op_mark(op, OP_HAS_TRIED);
-    if (UNLIKELY(op->touched_count == 0 || op->set.must_run_at != RING_NOBODY ||
-                 !sets_is_ordered(coord->ordered.sets, op->touched->slot)) &&
-        try_sloppy(coord, op, call, &outcome))
+    may_fork = op->touched_count == 0 || op->set.must_run_at != RING_NOBODY ||
+               !sets_is_ordered(coord->ordered.sets, op->touched->slot);
+    /* A script can also reach the fork of a key that it does not declare. */
+    if (UNLIKELY(may_fork || (call->spec->flags & CMD_NESTS)) &&
+        turns_strict(coord, op, call))
+        return outcome_of(op, OUTCOME_RUN_AGAIN);
+    if (UNLIKELY(may_fork) && try_sloppy(coord, op, call, &outcome))
         return outcome;
     if (UNLIKELY(call->spec->flags & CMD_ATTEMPT) && is_first &&
         !op->is_write && goes_to_primary(coord, op, call, &route))

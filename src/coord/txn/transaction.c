@@ -70,7 +70,7 @@ transaction_watch_read(struct coord *coord, struct op *op)
     };
     struct watch_token *tokens;
     bool is_read;
-    uint32_t i;
+    uint32_t i, watched_before;
 
     if (call.client == NULL ||
         !op_decode_args(coord, buf_bytes(&op->args), op->arg_count))
@@ -81,7 +81,10 @@ transaction_watch_read(struct coord *coord, struct op *op)
     for (i = 0; i < op->arg_count && !is_read; i++)
         tokens[i] = (struct watch_token){.value = 1};
     coord->reply.out.used = 0;
+    watched_before = call.client->watched_count;
     multi_watch_tokens(&call, tokens);
+    if (!is_read && call.client->watched_count > watched_before)
+        call.client->has_failed_watch = true;
     op_set_reply(op, is_read ? buf_bytes(&coord->reply.out) : reply);
     coord->reply.out.used = 0;
     mem_free(tokens);

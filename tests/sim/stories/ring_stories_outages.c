@@ -146,12 +146,19 @@ CASE(ring_outages, a_read_after_watch_never_uses_a_fork)
     REFUSES(sim, node,
             "EVAL_RO \"return redis.call('get', KEYS[1])\" 5 k a b c d",
             "-NOQUORUM");
+    for (char key = 'a'; key <= 'z'; key++) {
+        char line[64];
+
+        (void)snprintf(line, sizeof(line),
+                       "EVAL_RO \"return redis.call('get', 'k')\" 1 %c", key);
+        REFUSES(sim, node, line, "-NOQUORUM");
+    }
     for (uint32_t i = 0; i < 2; i++) {
         uint32_t other = i == 0 ? scene.lone : scene.others[1];
 
         REFUSES(sim, other, "WATCH k", "-NOQUORUM");
-        SAYS(sim, other, "UNWATCH", "+OK\r\n");
         SAYS(sim, other, "GET k", "$3\r\nold\r\n");
+        SAYS(sim, other, "UNWATCH", "+OK\r\n");
         sim_say(sim, other, 0,
                 "WATCH {k}free\r\nEXISTS {k}free\r\n"
                 "MULTI\r\nDEL {k}free\r\nEXEC\r\n");
@@ -162,6 +169,37 @@ CASE(ring_outages, a_read_after_watch_never_uses_a_fork)
     sim_say(sim, node, 0, "MULTI\r\nSET k newer\r\nEXEC\r\n");
     hears(sim, node, 3, "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
     sim_free(sim);
+}
+
+/* Two of five owners are up, and the client's node reaches only one of them. */
+CASE(ring_outages, available_mode_lets_watch_use_a_fork_through_a_relay)
+{
+    for (uint32_t unreached = 0; unreached < 2; unreached++) {
+        struct sim *sim = ring_of(&(struct sim_ring){.replicas = 5}, 7, 804);
+        const struct ring_list *list =
+            ring_map_list(ring_view_map(sim_ring_view(sim, 0)),
+                          store_key(sim_store(sim, 0), 0, BYTES_LIT("k")).slot);
+        uint32_t owners[5], count = 0, node = 0;
+
+        for (uint32_t i = 0; i < 7; i++) {
+            if (ring_list_owns(list, sim_ring_view(sim, i)->self))
+                owners[count++] = i;
+            else
+                node = i;
+        }
+        SAYS(sim, node, "CONFIG SET conditional-writes available", "+OK\r\n");
+        SAYS(sim, node, "SET k old", "+OK\r\n");
+        (void)sim_run_for(sim, LONG_MS);
+        for (uint32_t i = 2; i < count; i++)
+            sim_crash(sim, owners[i], false);
+        sim_cut(sim, node, owners[unreached], true);
+        sim_cut(sim, owners[unreached], node, true);
+        (void)sim_run_for(sim, 2 * LONG_MS);
+        SAYS(sim, node, "GET k", "$3\r\nold\r\n");
+        SAYS(sim, node, "WATCH k", "+OK\r\n");
+        SAYS(sim, node, "GET k", "$3\r\nold\r\n");
+        sim_free(sim);
+    }
 }
 
 /* Return the time from a partition to the first sloppy read. */

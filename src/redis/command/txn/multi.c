@@ -60,6 +60,7 @@ multi_unwatch(struct client *client)
     mem_free(client->watched);
     client->watched = NULL;
     client->watched_count = 0;
+    client->has_failed_watch = false;
 }
 
 void

@@ -162,7 +162,7 @@ FULL = (
     (("DEL", "none"), 0),
     (("PING",), b"+PONG"),
     (("MULTI",), b"+OK"),
-    (("GET", "kept"), OOM),
+    (("SET", "new", "v"), OOM),
     (("EXEC",), b"-EXECABORT Transaction discarded because of previous "
                 b"errors."),
     (("MULTI",), b"+OK"),

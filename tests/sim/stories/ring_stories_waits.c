@@ -43,6 +43,21 @@ CASE(waits, a_pause_stops_the_timeout)
     sim_free(sim);
 }
 
+CASE(waits, a_scan_waits_for_a_dead_primarys_successor)
+{
+    struct sim *sim = ring_of(&STRICT, 5, 6);
+
+    for (uint32_t dead = 1; dead < 5; dead++) {
+        sim_crash(sim, dead, false);
+        (void)sim_run_for(sim, 5);
+        SAYS(sim, 0, "SCAN 0 COUNT 100000", "*2\r\n$1\r\n0\r\n*0\r\n");
+        sim_start(sim, dead);
+        (void)sim_run_for(sim, 30000);
+    }
+    cr_assert(has_waited(sim, 0, "waits_no_primary:"));
+    sim_free(sim);
+}
+
 CASE(waits, a_flush_starts_again_after_a_stall)
 {
     struct sim *sim = ring_of(&STRICT, 5, 2);

@@ -226,6 +226,23 @@ CASE(compression, no_write_waits_for_a_whole_lap_over_random_values)
     finish(store);
 }
 
+CASE(compression, no_tick_compresses_for_a_whole_shortage)
+{
+    enum { COUNT = 30000, NOISE = PAGE_BYTES / 5 * 4 };
+    struct store *store = limited(1, POLICY_ALLKEYS_LRU);
+
+    store_limit(store, 0, POLICY_ALLKEYS_LRU);
+    write_pages(store, 0, COUNT, NOISE);
+    store_limit(store, (uint64_t)store_used_bytes(store) / 21 * 20,
+                POLICY_ALLKEYS_LRU);
+    tick(store, 1);
+    cr_expect(lt(u32, COUNT - count_plain(store, COUNT), COUNT / 10));
+    tick(store, 20);
+    cr_expect(store_count(store, 0) == COUNT &&
+              !store_is_over_maxmemory(store));
+    finish(store);
+}
+
 /* Return the ticks of the hand's first lap that finds the values cold. */
 static uint32_t
 ticks_of_cold_lap(size_t noise)

@@ -259,6 +259,22 @@ CASE(memory, one_call_does_not_evict_gigabytes)
     store_free(store);
 }
 
+CASE(memory, one_tick_does_not_evict_all_small_keys_of_a_shortage)
+{
+    enum { KEYS = 400000 };
+    struct store *store = make_store(1024, true);
+
+    for (uint32_t i = 0; i < KEYS; i++)
+        ASSERT(put_sized(store, i, 100, 0) == ERR_OK);
+    store_limit(store, used(store) / 4 * 3, POLICY_ALLKEYS_LRU);
+    (void)store_tick(store, 0, 100, WALL);
+    cr_expect(gt(u64, store_count(store, 0), KEYS - KEYS / 10));
+    for (uint32_t i = 0; i < 20; i++)
+        (void)store_tick(store, 0, 100, WALL);
+    cr_expect(not(store_is_over_maxmemory(store)));
+    store_free(store);
+}
+
 /* Not as many as there would have to be small ones. */
 CASE(memory, a_large_value_costs_others_no_more_than_its_room)
 {

@@ -49,6 +49,7 @@ enum {
     DISK_STEP_BYTES = 4 * 1024 * 1024, /* asked of others while it is full */
     PURGE_TIMES = 10, /* as many entries: only tombstones are looked at */
     TICK_STEPS = 16,
+    TICK_KEYS = 16 * 1024,
     SWEEP_NODES = 1024, /* of deleted collections, between looks at the room */
     SPARSE_SHARE = 8,   /* of the data in collections: see search.is_sparse */
     EVICT_BATCH = 16,
@@ -940,6 +941,22 @@ store_step(struct store *store)
     return true;
 }
 
+/* Clients wait for the whole tick. A step frees a number of bytes, which takes
+ * long with small keys, or with values that shrink little. */
+static void
+step_down(struct store *store, uint64_t max_bytes, int64_t wall_ms)
+{
+    uint64_t evicted = store->evicted;
+
+    for (uint32_t i = 0; i < TICK_STEPS; i++) {
+        if (store_make_room(store, 0, wall_ms) != ERR_OK ||
+            used_bytes(store) <= aim_bytes(max_bytes) ||
+            awaits_compression(store, max_bytes, 0) ||
+            store->evicted - evicted >= TICK_KEYS)
+            break;
+    }
+}
+
 bool
 store_begin_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
                  int64_t wall_ms)
@@ -947,7 +964,6 @@ store_begin_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
     uint64_t max_bytes =
         atomic_load_explicit(&store->evictor.max_bytes, memory_order_relaxed);
     bool has_more;
-    uint32_t i;
 
     store_measure(store, rss_bytes);
     while (store_step(store))
@@ -978,10 +994,7 @@ store_begin_tick(struct store *store, uint64_t rss_bytes, uint32_t budget,
     training_tick(store);
     slabs_return_saved(store);
     plan_give_back(store, rss_bytes, max_bytes);
-    for (i = 0; max_bytes > 0 && i < TICK_STEPS; i++) {
-        if (store_make_room(store, 0, wall_ms) != ERR_OK) break; /* as it is */
-        if (used_bytes(store) <= aim_bytes(max_bytes)) break;
-    }
+    if (max_bytes > 0) step_down(store, max_bytes, wall_ms);
     return has_more;
 }
 

@@ -96,8 +96,9 @@ service:
 clusterDomain: cluster.local
 
 # The time that a pod has to get its permit to stop, or to move its data away.
-# 600 is enough for 30 GB and 140 million keys in a pod. Beyond that, allow 18
-# for each GB or 4 for each million keys, whichever is more, and add 20.
+# 600 is enough for a pod with 140 million keys and 30 GB before compression.
+# Beyond that, allow 4 for each million keys or 18 for each GB, whichever is
+# more, and add 20.
 terminationGracePeriodSeconds: 600
 # A terminating pod first waits this long for the Service to stop using it.
 preStopDelaySeconds: 3

@@ -168,8 +168,9 @@ put_row(const struct status *status, const struct gathered *node,
     const redisReply *row = own_row(node);
     bool is_loading = verdict_is_loading(judged(status, node));
     bool is_blind = verdict_is_blind(&status->input);
+    static const struct verdict_text loading = {"LOADING"};
     struct verdict_text state =
-        is_loading ? (struct verdict_text){"LOADING"}
+        is_loading ? loading
                    : verdict_state(&status->input, judged(status, node));
     int64_t slots = value_int(status->gather.status, "slots");
     int64_t owns = value_int(node->row, "owns");

@@ -146,7 +146,7 @@ CASE(ring_outages, a_read_after_watch_never_uses_a_fork)
     REFUSES(sim, node,
             "EVAL_RO \"return redis.call('get', KEYS[1])\" 5 k a b c d",
             "-NOQUORUM");
-    for (char key = 'a'; key <= 'z'; key++) {
+    for (int key = 'a'; key <= 'z'; key++) {
         char line[64];
 
         (void)snprintf(line, sizeof(line),

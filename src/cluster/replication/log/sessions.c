@@ -83,9 +83,10 @@ add_reply(struct set_session *session, uint64_t sequence, uint64_t index,
           struct slice reply)
 {
     char room[SEQUENCE_BYTES];
-    struct bytes head = bytes_of(room, sizeof(room));
+    struct bytes head;
 
     bytes_put_little(room, sequence, SEQUENCE_BYTES);
+    head = bytes_of(room, sizeof(room));
     if (reply.block == NULL ||
         !byte_queue_try_push(&session->replies, index, head, reply.bytes,
                              reply.block))

@@ -386,6 +386,9 @@ CASE(read_leases, a_grant_outlives_its_grantors_restart)
     isolate(owners[2]);
     sim_exit(sim, owners[0]);
     sim_start(sim, owners[0]);
+    /* An earlier write could go to the isolated node, and outwait its lease. */
+    (void)sim_run_for(sim, 100);
+    cr_assert(holds_lease(owners[2]));
     (void)write_ms(owners[1]);
     cr_expect(not(holds_lease(owners[2])));
     sim_free(sim);

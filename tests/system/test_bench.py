@@ -59,7 +59,8 @@ def test_the_stock_benchmark_compares_two_builds():
     require("redis-server")
     output = bench("stock", SERVER, "--runs", 1, "--requests", 500,
                    "--only", "SADD")
-    assert re.findall(r"^[A-Z]{3,}\S*", output, re.MULTILINE) == ["SADD"] * 2
+    tables = output.split("\n\n", 1)[1]  # the heading names the processor
+    assert re.findall(r"^[A-Z]{3,}\S*", tables, re.MULTILINE) == ["SADD"] * 2
     assert len(row(output, "SADD -P 16")) == 8
 
 

@@ -14,7 +14,8 @@ enum {
     FEATURE_LEVEL_8 = 8,         /* release 0.6 */
     FEATURE_LEVEL_9 = 9,         /* release 0.7 */
     FEATURE_LEVEL_10 = 10,       /* release 0.8 */
-    FEATURE_LEVEL_MAX = FEATURE_LEVEL_10,
+    FEATURE_LEVEL_11 = 11,       /* release 0.9 */
+    FEATURE_LEVEL_MAX = FEATURE_LEVEL_11,
 };
 
 #endif

@@ -21,8 +21,8 @@ import pytest
 from harness import TIMEOUT, TOP, pairs, run
 from servers import BUILD
 
-LATEST = "517ea12d"  # release 0.7
-HIGHEST_LEVEL = 10
+LATEST = "40ba82b0"  # release 0.8
+HIGHEST_LEVEL = 11
 STRINGS = {f"key{i}": str(i) * (i % 20) for i in range(2000)}
 LIBRARY = """#!lua name=upgraded
 redis.register_function('answer', function() return 42 end)"""

@@ -1,5 +1,5 @@
-"""The files of releases 0.2 to 0.7 open whole. level4_data.py to
-level9_data.py describe them."""
+"""The files of releases 0.2 to 0.8 open whole. level4_data.py to
+level10_data.py describe them."""
 
 import json
 
@@ -10,6 +10,7 @@ import level6_data
 import level7_data
 import level8_data
 import level9_data
+import level10_data
 from harness import wait_for
 from level4_data import (HINTED, check_keys, check_rules,
                          check_users_and_functions)
@@ -90,7 +91,7 @@ def test_disk_tier(make_node, old):
     check_tier(node.restart())
 
 
-@only_level(6, 7, 8, 9)
+@only_level(6, 7, 8, 9, 10)
 def test_disk_tier_with_changed_collections(make_node, old):
     node = make_node(*TIER_OPTIONS)
     restore(node, f"level{old}", "tier")
@@ -134,7 +135,7 @@ def test_ring_with_automatic_copies(make_ring, old):
 
 
 @pytest.mark.ci
-@only_level(8, 9)
+@only_level(8, 9, 10)
 def test_log_that_fits_only_with_a_dictionary(make_node, old):
     node = make_node(*level8_data.FULL_OPTIONS)
     restore(node, f"level{old}", "full")
@@ -155,22 +156,31 @@ def test_ring_without_logs_keeps_its_users_and_settings(make_ring, old):
     assert reader.get("key") == "value"
 
 
-@only_level(9)
+@only_level(9, 10)
 def test_ring_whose_scripts_published(make_ring, old):
     ring = make_ring(3, "--appendonly", "yes")
     restore_ring(ring, f"level{old}", "messages")
     for node in ring.start():
         level9_data.check_messages(node)
-    finalize(ring, 9)
+    finalize(ring, old)
 
 
-@only_level(9)
+@only_level(9, 10)
 def test_node_that_began_with_dump_rdb(make_node, old):
     node = make_node()
     restore(node, f"level{old}", "imported")
     level9_data.check_imported(node.start())
-    finalize([node], 9)
+    finalize([node], old)
     level9_data.check_imported(node.restart())
+
+
+@only_level(10)
+def test_ring_that_was_raised_once_before(make_ring, old):
+    ring = make_ring(3, "--appendonly", "yes")
+    restore_ring(ring, f"level{old}", "raised").start()
+    finalize(ring, old)
+    for node in ring:
+        level10_data.check_raised(node)
 
 
 @only_level(5)

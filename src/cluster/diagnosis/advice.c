@@ -1,19 +1,22 @@
 #include "cluster/diagnosis/advice.h"
 
+#include "cluster/diagnosis/finding.h"
+
 #include <stdio.h>
 
 enum { NAMES_LISTED = 6 };
 
 static struct datum
-findings_of(const struct verdict_node *node)
+findings_of(const struct verdict_node *node, const char *kind)
 {
-    return datum_find(node->answer, "findings");
+    return datum_find(node->answer,
+                      finding_is_note(kind) ? "notes" : "findings");
 }
 
 static bool
-reports(const struct verdict_node *node, const char *text)
+reports(const struct verdict_node *node, const char *kind, const char *text)
 {
-    struct datum findings = findings_of(node);
+    struct datum findings = findings_of(node, kind);
     size_t i;
 
     for (i = 0; i < datum_count(findings); i++)
@@ -26,7 +29,7 @@ static bool
 is_of_setup(const char *kind)
 {
     return !strcmp(kind, "unusable") || !strcmp(kind, "certificate") ||
-           !strcmp(kind, "setup");
+           !strcmp(kind, "setup") || finding_is_note(kind);
 }
 
 /* Append "At a, b: " unless every node that has findings reports this one. */
@@ -40,9 +43,9 @@ put_viewpoint(const struct verdict_input *input, const char *kind,
     for (i = 0; i < input->count; i++) {
         const struct verdict_node *node = &input->nodes[i];
 
-        if (!reports(node, text))
+        if (!reports(node, kind, text))
             others +=
-                findings_of(node).value != NULL &&
+                findings_of(node, kind).value != NULL &&
                 (is_of_setup(kind) || !datum_bool(node->answer, "loading"));
         else if (count++ < NAMES_LISTED)
             buf_must_printf(out, "%s%s", count == 1 ? "At " : ", ",
@@ -56,10 +59,11 @@ put_viewpoint(const struct verdict_input *input, const char *kind,
 
 static bool
 is_reported_before(const struct verdict_input *input,
-                   const struct verdict_node *node, const char *text)
+                   const struct verdict_node *node, const char *kind,
+                   const char *text)
 {
     while (node > input->nodes)
-        if (reports(--node, text)) return true;
+        if (reports(--node, kind, text)) return true;
     return false;
 }
 
@@ -97,13 +101,13 @@ put_kind(const struct verdict_input *input, const struct advice_sink *sink,
 
     for (node = input->nodes; node < input->nodes + input->count; node++) {
         if (!is_from_all && !datum_bool(node->row, "self")) continue;
-        for (i = 0; i < datum_count(findings_of(node)); i++) {
-            struct datum finding = datum_at(findings_of(node), i);
+        for (i = 0; i < datum_count(findings_of(node, kind)); i++) {
+            struct datum finding = datum_at(findings_of(node, kind), i);
             const char *text = datum_text(finding, "text");
 
             if (!datum_is(finding, "kind", kind) ||
                 blames_loading_node(input, text) ||
-                (is_from_all && is_reported_before(input, node, text)))
+                (is_from_all && is_reported_before(input, node, kind, text)))
                 continue;
             line.used = 0;
             if (is_from_all && strcmp(kind, "full") != 0 &&
@@ -184,4 +188,11 @@ advice_report(const struct verdict_input *input, const struct advice_sink *sink)
     put_kind(input, sink, "sick", true);
     put_kind(input, sink, "clock", false);
     put_kind(input, sink, "warning", false);
+}
+
+void
+advice_report_notes(const struct verdict_input *input,
+                    const struct advice_sink *sink)
+{
+    put_kind(input, sink, "note", true);
 }

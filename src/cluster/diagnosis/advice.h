@@ -19,5 +19,8 @@ struct advice_sink {
 /* Report the most urgent first. */
 void advice_report(const struct verdict_input *input,
                    const struct advice_sink *sink);
+/* Report the notes, which are not among the findings. */
+void advice_report_notes(const struct verdict_input *input,
+                         const struct advice_sink *sink);
 
 #endif

@@ -4,6 +4,7 @@
 #ifndef CLUSTER_DIAGNOSIS_DIAGNOSIS_H
 #define CLUSTER_DIAGNOSIS_DIAGNOSIS_H
 
+#include "cluster/diagnosis/finding.h"
 #include "cluster/diagnosis/impact.h"
 
 enum { DIAGNOSIS_NAME_BYTES = 65, DIAGNOSIS_ADDRESS_BYTES = 264 };
@@ -42,28 +43,6 @@ struct diagnosis_input {
     uint32_t stuck_transactions;
     int64_t clock_skew_max_ms;
     int64_t ring_offset_ms; /* of the ring's time, ahead of this node's clock */
-};
-
-struct finding {
-    /* "failing": commands fail; "working": they do not, despite an outage;
-     * "fix": how to end the outage; "full": this node refuses writes;
-     * "sick": a node is slow; "clock": its clock is wrong;
-     * "warning": the ring works, but is badly laid out or configured.
-     * From node/reports/mistakes.h, about the reporting node:
-     * "unusable": its clients fail, or see another ring's data;
-     * "certificate": those that verify its certificate fail;
-     * "setup": why it cannot connect, or another mistake. */
-    const char *kind;
-    uint32_t classes;    /* bitmap of the enum impact_class that fail */
-    uint32_t slots;      /* that it is about */
-    const char *text;    /* whole sentences in printable ASCII */
-    const char *command; /* that the text ends by recommending, or "" */
-};
-
-/* The finding is borrowed for the call. */
-struct diagnosis_sink {
-    void (*take)(void *self, const struct finding *finding);
-    void *self;
 };
 
 /* Report every finding, the most urgent first. A sound ring has none. */

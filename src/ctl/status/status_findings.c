@@ -62,7 +62,9 @@ put(void *self, const char *kind, struct bytes text, const char *command,
         json_close(output->json, '}');
     } else {
         buf_must_printf(output->text, "%s%s%.*s%s\n",
-                        !strcmp(kind, "warning") ? "Warning: " : "",
+                        !strcmp(kind, "warning") ? "Warning: "
+                        : !strcmp(kind, "note")  ? "Note: "
+                                                 : "",
                         table_paint(TABLE_BAD, has_color), (int)text.size,
                         text.data, table_paint(TABLE_PLAIN, has_color));
         if (line.used > 0)
@@ -90,12 +92,21 @@ put_all(const struct verdict_input *input, struct output *output)
     put_settings(output);
 }
 
+static void
+put_notes(const struct verdict_input *input, struct output *output)
+{
+    advice_report_notes(input, &(struct advice_sink){put, output});
+}
+
 void
 status_findings_write_text(const struct verdict_input *input,
                            const struct gather *gather, const struct ctl *ctl,
                            struct buf *out)
 {
-    put_all(input, &(struct output){gather, ctl, out, NULL});
+    struct output output = {gather, ctl, out, NULL};
+
+    put_all(input, &output);
+    put_notes(input, &output);
 }
 
 void
@@ -103,7 +114,12 @@ status_findings_write_json(const struct verdict_input *input,
                            const struct gather *gather, const struct ctl *ctl,
                            struct json *json)
 {
+    struct output output = {gather, ctl, NULL, json};
+
     json_open(json, "findings", '[');
-    put_all(input, &(struct output){gather, ctl, NULL, json});
+    put_all(input, &output);
+    json_close(json, ']');
+    json_open(json, "notes", '[');
+    put_notes(input, &output);
     json_close(json, ']');
 }

@@ -13,7 +13,7 @@ struct verdict_text status_findings_label(const redisReply *row);
 void status_findings_write_text(const struct verdict_input *input,
                                 const struct gather *gather,
                                 const struct ctl *ctl, struct buf *out);
-/* Write the array `findings`. */
+/* Write the arrays `findings` and `notes`. */
 void status_findings_write_json(const struct verdict_input *input,
                                 const struct gather *gather,
                                 const struct ctl *ctl, struct json *json);

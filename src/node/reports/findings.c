@@ -25,6 +25,7 @@
 struct output {
     struct reply *reply;
     uint32_t count;
+    bool wants_notes; /* and nothing else */
 };
 
 static int
@@ -130,6 +131,7 @@ put_finding(void *self, const struct finding *finding)
     struct reply *reply = output->reply;
     enum impact_class which;
 
+    if (finding_is_note(finding->kind) != output->wants_notes) return;
     output->count++;
     reply_map(reply, 5);
     control_put_text(reply, "kind", finding->kind);
@@ -222,6 +224,16 @@ findings_reply(const struct node *node, const char *refuses_writes,
     if (input.map != NULL) diagnose(ring, &input, &output);
     mistakes_report(node, &(struct diagnosis_sink){put_finding, &output});
     check_eviction_rules(node, &output);
+    reply_set_array(reply, place, output.count);
+}
+
+void
+findings_reply_notes(const struct node *node, struct reply *reply)
+{
+    struct output output = {.reply = reply, .wants_notes = true};
+    size_t place = reply_defer(reply);
+
+    mistakes_report(node, &(struct diagnosis_sink){put_finding, &output});
     reply_set_array(reply, place, output.count);
 }
 

@@ -15,6 +15,8 @@ struct ring;
  * Takes the ring lock. */
 void findings_reply(const struct node *node, const char *refuses_writes,
                     struct reply *reply);
+/* Write the array `notes`. */
+void findings_reply_notes(const struct node *node, struct reply *reply);
 /* Write a string for each warning about the ring as a plan would leave it, and
  * return their number. The ring lock is held. */
 uint32_t findings_reply_for_plan(const struct ring *ring,

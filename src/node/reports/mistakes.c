@@ -15,6 +15,7 @@
 #include "cluster/member/founding.h"
 #include "config/choices.h"
 #include "node/inside.h"
+#include "node/reports/checks.h"
 #include "node/reports/vitals.h"
 #include "node/storage/disk_limit.h"
 
@@ -23,11 +24,10 @@
 #include <stdio.h>
 
 enum {
-    FINDINGS_MAX = 16,
+    FINDINGS_MAX = 32,
     DIALS_MAX = 8, /* of those, about addresses that fail */
-    TEXT_BYTES = 1024,
     COMMAND_BYTES = 256,
-    LOOK_MS = 1000,     /* while there is no finding; otherwise in each tick */
+    LOOK_MS = 1000,     /* while there is no warning; otherwise in each tick */
     PATIENCE_MS = 2000, /* a shorter failure may be a node that starts */
     UNCALLED_MS = 5000,
     REOPENED_MS = 5000, /* so that a nearly full node does not flood the log */
@@ -38,7 +38,7 @@ struct list {
     uint32_t count;
     struct {
         const char *kind;
-        char text[TEXT_BYTES], command[COMMAND_BYTES];
+        char text[FINDING_TEXT_BYTES], command[COMMAND_BYTES];
     } items[FINDINGS_MAX];
 };
 
@@ -76,7 +76,7 @@ add(struct mistakes *all, const char *kind, const char *format, ...)
     list->items[list->count].command[0] = '\0';
     text = list->items[list->count++].text;
     va_start(arguments, format);
-    (void)vsnprintf(text, TEXT_BYTES, format, arguments);
+    (void)vsnprintf(text, FINDING_TEXT_BYTES, format, arguments);
     va_end(arguments);
     for (; *text != '\0'; text++)
         if (*text < ' ' || *text > '~') *text = '?';
@@ -602,6 +602,7 @@ look(struct mistakes *all)
     char *announced =
         settings_text(node->shared.settings, SETTING_CLIENT_ANNOUNCE_ADDRESS);
     char host[MEMBER_ADDRESS_MAX + 1] = "";
+    const struct diagnosis_sink sink = {add_finding, all};
 
     all->found.count = all->dial_count = 0;
     if (node->ring != NULL && !worker_is_reading(all->worker) &&
@@ -615,13 +616,13 @@ look(struct mistakes *all)
     mem_free(announced);
     check_limits(all, node->shared.settings);
     if (all->host.files != NULL)
-        all->host.report_files(all->host.files, node,
-                               &(struct diagnosis_sink){add_finding, all});
+        all->host.report_files(all->host.files, node, &sink);
+    checks_run(all->worker, &sink);
 }
 
 static void
-log_once(struct mistakes *all, const char *text, const char *command,
-         uint64_t episode)
+log_once(struct mistakes *all, enum log_level level, const char *text,
+         const char *command, uint64_t episode)
 {
     uint64_t hash =
         hash_plain(bytes_str(text)) ^ hash_plain(bytes_str(command)) ^ episode;
@@ -636,8 +637,7 @@ log_once(struct mistakes *all, const char *text, const char *command,
     }
     if (all->logged[at].hash != hash ||
         now_ms - all->logged[at].seen_ms >= LOG_AGAIN_MS)
-        log_line(LOG_LEVEL_WARNING, "%s%s%s", text,
-                 command[0] != '\0' ? " " : "", command);
+        log_line(level, "%s%s%s", text, command[0] != '\0' ? " " : "", command);
     all->logged[at].hash = hash;
     all->logged[at].seen_ms = now_ms;
 }
@@ -653,7 +653,8 @@ check_space(struct mistakes *all)
 
     if (warning != NULL) add(all, "setup", "%s", warning);
     if (why != NULL) {
-        log_once(all, "This node refuses writes:", why, all->refusals_ended);
+        log_once(all, LOG_LEVEL_WARNING, "This node refuses writes:", why,
+                 all->refusals_ended);
         all->refused_ms = now_ms;
     } else if (all->refused_ms != 0 && now_ms - all->refused_ms > REOPENED_MS) {
         log_line(LOG_LEVEL_NOTICE, "This node accepts writes again");
@@ -671,6 +672,14 @@ mistakes_start(struct node *node, const struct mistakes_host *host)
     return node->mistakes;
 }
 
+static bool
+has_warning(const struct list *list)
+{
+    for (uint32_t i = 0; i < list->count; i++)
+        if (!finding_is_note(list->items[i].kind)) return true;
+    return false;
+}
+
 void
 mistakes_tick(struct node *node)
 {
@@ -678,7 +687,7 @@ mistakes_tick(struct node *node)
     int64_t now_ms = all->worker->env->now_ms;
 
     if (all->started_ms == 0) all->started_ms = now_ms;
-    if (all->found.count == 0 && now_ms - all->looked_ms < LOOK_MS) return;
+    if (!has_warning(&all->found) && now_ms - all->looked_ms < LOOK_MS) return;
     all->looked_ms = now_ms;
     look(all);
     if (!atomic_load(&node->shared.is_loading)) check_space(all);
@@ -688,7 +697,10 @@ mistakes_tick(struct node *node)
            all->found.count * sizeof(*all->found.items));
     lock_drop(&all->lock);
     for (uint32_t i = 0; i < all->found.count; i++)
-        log_once(all, all->found.items[i].text, all->found.items[i].command, 0);
+        log_once(all,
+                 finding_is_note(all->found.items[i].kind) ? LOG_LEVEL_NOTICE
+                                                           : LOG_LEVEL_WARNING,
+                 all->found.items[i].text, all->found.items[i].command, 0);
 }
 
 void

@@ -698,7 +698,7 @@ put_status(struct report *report)
     struct buf policy = {0};
 
     if (report->ring == NULL) report->least = report->most = 1;
-    reply_map(report->reply, FACT_PAIRS + 25 + DATACENTERS_PAIRS);
+    reply_map(report->reply, FACT_PAIRS + 26 + DATACENTERS_PAIRS);
     put_facts(report);
     put_bool(report, "enabled", report->ring != NULL);
     put_text(report, "standing", state);
@@ -736,6 +736,8 @@ put_status(struct report *report)
     reply_bulk_str(report->reply, "vitals");
     vitals_reply(report->node, report->reply);
     topology_host_status(report->ring, report->reply);
+    reply_bulk_str(report->reply, "notes");
+    findings_reply_notes(report->node, report->reply);
 }
 
 /* ---- INFO ---- */

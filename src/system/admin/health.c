@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "cluster/diagnosis/advice.h"
+#include "cluster/diagnosis/finding.h"
 #include "system/admin/document.h"
 
 #include <stdlib.h>
@@ -89,10 +90,10 @@ add_finding(void *health, const char *kind, struct bytes text,
     if (verdict_degrades(kind) &&
         json_string_length(json_object_get(health, "reason")) == 0)
         (void)json_object_set_new(health, "reason", document_text(text));
-    (void)json_array_append_new(json_object_get(health, "findings"),
-                                json_pack("{s:s,s:o,s:s}", "kind", kind, "text",
-                                          document_text(text), "command",
-                                          command));
+    (void)json_array_append_new(
+        json_object_get(health, finding_is_note(kind) ? "notes" : "findings"),
+        json_pack("{s:s,s:o,s:s}", "kind", kind, "text", document_text(text),
+                  "command", command));
 }
 
 static json_t *
@@ -101,13 +102,15 @@ make_health(const struct verdict_input *input)
     struct verdict verdict = verdict_judge(input);
     const char *at = verdict.problem_count > 0 ? verdict.problems.data : "";
     json_t *problems = json_array();
-    json_t *health = json_pack(
-        "{s:s,s:o,s:o,s:[]}", "verdict", verdict_word(&verdict), "reason",
-        document_text(bytes_str(at)), "problems", problems, "findings");
+    json_t *health =
+        json_pack("{s:s,s:o,s:o,s:[],s:[]}", "verdict", verdict_word(&verdict),
+                  "reason", document_text(bytes_str(at)), "problems", problems,
+                  "findings", "notes");
 
     for (uint32_t i = 0; i < verdict.problem_count; i++, at += strlen(at) + 1)
         (void)json_array_append_new(problems, document_text(bytes_str(at)));
     advice_report(input, &(struct advice_sink){add_finding, health});
+    advice_report_notes(input, &(struct advice_sink){add_finding, health});
     buf_deinit(&verdict.problems);
     return health;
 }

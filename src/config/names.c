@@ -26,10 +26,46 @@ settings_use(enum setting id)
     return table_row(id)->use;
 }
 
+enum setting_scope
+settings_scope(enum setting id)
+{
+    return table_row(id)->scope;
+}
+
+enum setting_moment
+settings_moment(enum setting id)
+{
+    return table_row(id)->moment;
+}
+
+const char *
+settings_default(enum setting id)
+{
+    return table_row(id)->fallback;
+}
+
+bool
+settings_is_shared(enum setting id)
+{
+    return (table_row(id)->flags & F_SHARED) != 0;
+}
+
+bool
+settings_spreads(enum setting id)
+{
+    return (table_row(id)->flags & F_SPREADS) != 0;
+}
+
+bool
+settings_is_secret(enum setting id)
+{
+    return (table_row(id)->flags & F_SECRET) != 0;
+}
+
 bool
 settings_is_immutable(enum setting id)
 {
-    return (table_row(id)->flags & F_FIXED) != 0;
+    return settings_moment(id) != MOMENT_LIVE && !settings_is_protected(id);
 }
 
 bool

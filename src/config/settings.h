@@ -33,6 +33,20 @@ enum setting_use {
     USE_REFUSED, /* will never work here; settings_reason says what does */
 };
 
+enum setting_scope {
+    FOR_OWN,   /* describes this node, so `config diff` omits it */
+    FOR_NODE,  /* each node has its own value */
+    FOR_EQUAL, /* likewise, but the status warns if the values differ */
+    FOR_RING,  /* CONFIG SET or a reload on one node changes all */
+};
+
+enum setting_moment {
+    MOMENT_LIVE,    /* at a reload, or by CONFIG SET */
+    MOMENT_RELOAD,  /* at a reload; CONFIG SET refuses */
+    MOMENT_RESTART, /* at the next start */
+    MOMENT_JOIN,    /* when the node joins a ring; later a verb changes it */
+};
+
 enum { SETTING_WHY_BYTES = 256 };
 
 /* Classes of client-output-buffer-limit. */
@@ -87,6 +101,14 @@ const char *settings_reason(enum setting id);
 bool settings_is_listed(const struct settings *settings, enum setting id,
                         bool by_exact_name);
 enum setting_use settings_use(enum setting id);
+enum setting_scope settings_scope(enum setting id);
+enum setting_moment settings_moment(enum setting id);
+/* The default, as CONFIG GET shows it. */
+const char *settings_default(enum setting id);
+/* See F_SHARED, F_SPREADS and F_SECRET in table.h. */
+bool settings_is_shared(enum setting id);
+bool settings_spreads(enum setting id);
+bool settings_is_secret(enum setting id);
 bool settings_is_immutable(enum setting id); /* CONFIG SET refuses */
 /* CONFIG SET refuses unless enable-protected-configs allows it to the client;
  * the caller looks at that: "can't set protected config". */

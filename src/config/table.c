@@ -88,10 +88,13 @@ SETTING_CHOICES(CHOICES_ARRAY)
 #define choices_NONE NULL
 
 static const struct setting_row rows[SETTING_COUNT] = {
-#define ROW(ID, text, KIND, USE, FLAGS, standard, low, high, SET, WHY)         \
+#define ROW(ID, text, KIND, USE, SCOPE, MOMENT, FLAGS, standard, low, high,    \
+            SET, WHY)                                                          \
     [SETTING_##ID] = {.name = text,                                            \
                       .kind = KIND_##KIND,                                     \
                       .use = USE_##USE,                                        \
+                      .scope = FOR_##SCOPE,                                    \
+                      .moment = MOMENT_##MOMENT,                               \
                       .flags = FLAGS,                                          \
                       .fallback = standard,                                    \
                       .least = low,                                            \

@@ -38,15 +38,27 @@ enum setting_kind {
 };
 
 enum setting_flag {
-    F_FIXED = 1 << 0,
-    F_GUARDED = 1 << 1,
-    F_HIDDEN = 1 << 2,
+    /* CONFIG SET needs enable-protected-configs: Redis's "protected". */
+    F_GUARDED = 1 << 0,
+    /* Not of Redis 7.0: CONFIG GET lists it by its exact name, once set. */
+    F_HIDDEN = 1 << 1,
+    /* `kula-ctl config set` can give it a ring-wide value, and `unset` can end
+     * that. The value comes from peers and is stored in clear text, so no
+     * secret, access control, path, address or command may have this flag. Nor
+     * may appendonly: a node must know at start-up whether to load its log. */
+    F_SHARED = 1 << 2,
+    /* With F_SHARED: a client's CONFIG SET makes the value ring-wide too. */
+    F_SPREADS = 1 << 3,
+    /* kula-ctl and findings never print its value. */
+    F_SECRET = 1 << 4,
 };
 
 struct setting_row {
     const char *name;
     enum setting_kind kind;
     enum setting_use use;
+    enum setting_scope scope;
+    enum setting_moment moment;
     uint32_t flags;
     const char *fallback; /* the default, as CONFIG GET shows it */
     int64_t least, most;

@@ -13,40 +13,9 @@
 
 #define SENTINEL_HASH "sentinel-requirepass-sha256"
 
-static const char *const secrets[] = {
-    "*pass", "masterauth", "ring-secret", "hash-seed", "scale-*-command",
-};
-
-/* These normally differ, so diff shows them only on request. */
-static const char *const individual[] = {
-    "admin-*",
-    "announce-address",
-    "bind*",
-    "bus-*",
-    "client-announce-*",
-    "cluster-*-port",
-    "datacenter",
-    "dir",
-    "io-threads",
-    "logfile",
-    "node-name",
-    "pidfile",
-    "port",
-    "rack",
-    "ring-role",
-    "ring-secret-file",
-    "ring-seeds",
-    "ring-weight",
-    "role-*port",
-    "sentinel-*port",
-    "tls-*cert-file",
-    "tls-*key-file",
-    "tls-port",
-    "unixsocket",
-};
-
 struct row {
     const struct gather *gather;
+    enum setting id;
     const char *name;
     const char *field;      /* of CONFIG GET, with the value to compare */
     const char *ring_value; /* NULL: none */
@@ -120,23 +89,33 @@ field_of(const struct gather *gather, enum setting id)
     return has_hash ? SENTINEL_HASH : settings_name(id);
 }
 
-/* NULL if the node did not answer or lacks the setting. */
+static bool
+is_listed_anywhere(const struct row *row)
+{
+    for (uint32_t i = 0; i < row->gather->count; i++) {
+        if (value_find(row->gather->nodes[i].answer, row->field) != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* NULL if the node did not answer, or no node lists the setting. CONFIG GET
+ * omits the newer directives where they have their default. */
 static const char *
 node_value(const struct row *row, uint32_t index)
 {
     const redisReply *all = row->gather->nodes[index].answer;
 
     if (row->users != NULL) return password_hash(&row->users[index]);
-    return value_find(all, row->field) != NULL ? value_text(all, row->field)
-                                               : NULL;
+    if (value_find(all, row->field) != NULL) return value_text(all, row->field);
+    return all != NULL && is_listed_anywhere(row) ? settings_default(row->id)
+                                                  : NULL;
 }
 
 static const char *
 masked(const struct row *row, const char *value)
 {
-    return value[0] != '\0' && matches(secrets, ARRAY_LEN(secrets), row->name)
-               ? "(hidden)"
-               : value;
+    return value[0] != '\0' && settings_is_secret(row->id) ? "(hidden)" : value;
 }
 
 /* Return true if the node has a value, and no earlier node has the same. */
@@ -232,7 +211,7 @@ is_selected(const struct ctl *ctl, enum setting id)
     if (ctl->word_count > 1)
         return matches(ctl->words + 1, ctl->word_count - 1, name);
     return settings_use(id) == USE_WORKS &&
-           !(is_diff(ctl) && matches(individual, ARRAY_LEN(individual), name));
+           !(is_diff(ctl) && settings_scope(id) == FOR_OWN);
 }
 
 static void
@@ -278,7 +257,11 @@ report(const struct ctl *ctl, const struct gather *gather, struct buf *out)
     bool is_ok;
 
     for (id = 0; id < SETTING_COUNT; id++) {
-        struct row row = {gather, settings_name(id), field_of(gather, id), NULL,
+        struct row row = {gather,
+                          id,
+                          settings_name(id),
+                          field_of(gather, id),
+                          NULL,
                           id == SETTING_REQUIREPASS ? users : NULL};
         const redisReply *shared = value_find(ring, row.name);
 
@@ -300,11 +283,16 @@ int
 config_run(struct ctl *ctl)
 {
     const char *action = ctl->word_count > 0 ? ctl->words[0] : "";
+    const char *words[3 + SETTING_COUNT] = {"CONFIG", "GET", SENTINEL_HASH};
+    int count = 3;
 
     if (!strcmp(action, "set") || !strcmp(action, "unset"))
         return config_change(ctl, ctl->word_count, ctl->words);
     if (strcmp(action, "get") != 0 && strcmp(action, "diff") != 0)
         return ctl_usage(ctl);
-    return gather_tell(
-        ctl, 4, (const char *[]){"CONFIG", "GET", "*", SENTINEL_HASH}, report);
+    /* A pattern would not match the newer directives. */
+    for (enum setting id = 0; id < SETTING_COUNT; id++) {
+        if (is_selected(ctl, id)) words[count++] = settings_name(id);
+    }
+    return gather_tell(ctl, count, words, report);
 }

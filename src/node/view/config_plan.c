@@ -4,7 +4,6 @@
  */
 #include "node/view/config_plan.h"
 
-#include "node/services/settings/agreed.h"
 #include "node/view/part.h"
 
 /* Addresses, paths, zones and certificates. */
@@ -29,8 +28,7 @@ is_password(enum setting id)
 static bool
 is_ring_wide(enum setting id)
 {
-    return agreed_has_setting(id) || id == SETTING_MAXMEMORY_POLICY ||
-           id == SETTING_IMPORT_MODE || id == SETTING_NOTIFY_KEYSPACE_EVENTS ||
+    return settings_scope(id) == FOR_RING || settings_spreads(id) ||
            is_password(id);
 }
 

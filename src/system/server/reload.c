@@ -38,7 +38,7 @@ struct changes {
 static bool
 needs_restart(enum setting id)
 {
-    return settings_is_immutable(id) || settings_is_protected(id);
+    return settings_moment(id) != MOMENT_LIVE;
 }
 
 static void

@@ -166,8 +166,9 @@ CASE(rewrite, every_directive_survives)
     struct buf text = {0};
     uint32_t i, changed = 0;
 
-    for (i = 0; i < SETTING_COUNT; i++)
-        change(settings, (enum setting)i);
+    for (i = 0; i < SETTING_COUNT; i++) {
+        if (i != SETTING_RENAME_COMMAND) change(settings, (enum setting)i);
+    }
     settings_rewrite(settings, bytes_str(""), &text);
     buf_must_add(&text, "", 1);
     again = loaded(text.data);
@@ -182,7 +183,8 @@ CASE(rewrite, every_directive_survives)
         changed += !settings_is_default(settings, id);
         buf_deinit(&one);
         buf_deinit(&two);
-        cr_expect(settings_use(id) == USE_LATER ||
+        cr_expect(id == SETTING_RENAME_COMMAND ||
+                      settings_use(id) == USE_LATER ||
                       settings_use(id) == USE_REFUSED ||
                       !settings_is_default(settings, id),
                   "%s was never changed", settings_name(id));

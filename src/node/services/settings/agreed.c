@@ -38,22 +38,15 @@ enum {
     NAME_MAX = 8 + 2 * PREFIX_BYTES_MAX,
 };
 
-static const enum setting agreed[] = {
-    SETTING_READ_QUORUM,         SETTING_WRITE_QUORUM,
-    SETTING_QUORUM_MODE,         SETTING_SLOPPY_QUORUM,
-    SETTING_CONFLICT_POLICY,     SETTING_EXEC_SPANNING,
-    SETTING_NODE_TIMEOUT_MS,     SETTING_CONDITIONAL_WRITES,
-    SETTING_REPLACE_AFTER,       SETTING_TRANSFER_RATE,
-    SETTING_AUTOSCALE,           SETTING_SCALE_MIN_NODES,
-    SETTING_SCALE_MAX_NODES,     SETTING_SCALE_CPU_HIGH,
-    SETTING_SCALE_CPU_LOW,       SETTING_SCALE_OPS_HIGH,
-    SETTING_SCALE_OPS_LOW,       SETTING_SCALE_MEMORY_HIGH,
-    SETTING_SCALE_MEMORY_LOW,    SETTING_SCALE_WINDOW,
-    SETTING_SCALE_COOLDOWN,      SETTING_SCOPE,
-    SETTING_HOME_DATACENTER,     SETTING_COLOCATION_LEARNING,
-    SETTING_COLOCATION_MAX_KEYS,
-};
-_Static_assert(ARRAY_LEN(agreed) <= AGREED_COUNT_MAX, "see agreed_values");
+/* The rows of scope RING, in the order of struct agreed_values. */
+#define ID_IF_OWN(ID)
+#define ID_IF_NODE(ID)
+#define ID_IF_EQUAL(ID)
+#define ID_IF_RING(ID) SETTING_##ID,
+#define ROW(ID, name, KIND, USE, SCOPE, ...) ID_IF_##SCOPE(ID)
+static const enum setting agreed[] = {DIRECTIVES(ROW)};
+#undef ROW
+_Static_assert(ARRAY_LEN(agreed) == AGREED_COUNT, "see agreed_values");
 
 /* The founder publishes this line; see enum quorum_defaults. */
 static const struct pair safe_default = {.name = {"conditional-default", 19},
@@ -64,6 +57,13 @@ static const struct bytes prefix_word = {"prefix:", 7};
 static const struct bytes database_word = {"database:", 9};
 static const struct bytes deleted = {"-", 1};
 
+/* pinned.c and ring_config.c handle the other ring-wide settings. */
+static bool
+is_handled_here(enum setting id)
+{
+    return agreed_has_setting(id) && id != SETTING_PINNED_DATABASES;
+}
+
 /* Another worker may run CONFIG SET at any time: what follows from the values
  * follows from one reading, and what was set after it is seen by the next. */
 static void
@@ -72,7 +72,9 @@ read_value(const struct ring *ring, uint32_t which, char out[AGREED_BYTES])
     struct buf text = {0};
 
     out[0] = '\0'; /* each node derives such a value, and none publishes it */
-    if (settings_is_derived(ring_shared(ring)->settings, agreed[which])) return;
+    if (!is_handled_here(agreed[which]) ||
+        settings_is_derived(ring_shared(ring)->settings, agreed[which]))
+        return;
     settings_show(ring_shared(ring)->settings, agreed[which], &text);
     ASSERT(text.used < AGREED_BYTES);
     memcpy(out, text.data, text.used);
@@ -436,11 +438,7 @@ agreed_prefix(struct cmd_call *call, const struct prefix_rule *rule)
 bool
 agreed_has_setting(enum setting id)
 {
-    size_t i;
-
-    for (i = 0; i < ARRAY_LEN(agreed); i++)
-        if (agreed[i] == id) return true;
-    return id == SETTING_PINNED_DATABASES; /* pinned.c has its line */
+    return settings_scope(id) == FOR_RING && !settings_is_shared(id);
 }
 
 static bool
@@ -522,7 +520,8 @@ take_settings(struct ring *ring, const struct pairs *pairs,
     ring_settings(ring)->agreed = *now;
     for (i = 0; i < pairs->count; i++) {
         for (k = 0; k < ARRAY_LEN(agreed); k++) {
-            if (bytes_equal(bytes_str(settings_name(agreed[k])),
+            if (is_handled_here(agreed[k]) &&
+                bytes_equal(bytes_str(settings_name(agreed[k])),
                             pairs->list[i].name))
                 take_setting(ring, k, pairs->list[i].value);
         }

@@ -19,7 +19,7 @@ struct ring;
 bool agreed_put_all(struct worker *worker, const struct pair *lines,
                     uint32_t count);
 bool agreed_put(struct worker *worker, struct bytes name, struct bytes value);
-/* Return true if even a plain CONFIG SET changes this on every node. */
+/* Return true if this ring-wide setting has a line under its own name. */
 bool agreed_has_setting(enum setting id);
 /* Make this node's value of a setting of ring_config.h the ring's, and append
  * its line. Return false as agreed_put does. Takes the ring lock. */

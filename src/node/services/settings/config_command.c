@@ -69,7 +69,7 @@ list(struct cmd_call *call)
     lock_take(ring_lock(ring));
     pairs_take(pairs, buf_bytes(&ring_settings(ring)->agreed_text));
     for (id = 0; id < SETTING_COUNT; id++) {
-        if (!agreed_has_setting(id) && !ring_config_allows(id)) continue;
+        if (!agreed_has_setting(id) && !settings_is_shared(id)) continue;
         list_one(call, pairs, id);
         count++;
     }
@@ -137,7 +137,7 @@ prepare(const struct cmd_shared *shared, struct bytes name,
     if (id == SETTING_SLOPPY_QUORUM && !cmd_has_level(shared, FEATURE_LEVEL_8))
         return "it needs feature level 8; run kula-ctl upgrade finalize";
     if (settings_use(id) != USE_WORKS) return "it has no effect in Kula";
-    if (ring_config_allows(id)) {
+    if (settings_is_shared(id)) {
         buf_must_add(&change->value, value != NULL ? "=" : "-", 1);
     } else if (!agreed_has_setting(id)) {
         return "it is never shared between nodes; set it on each node";

@@ -3,10 +3,6 @@
 #include "node/services/service/api.h"
 #include "node/services/settings/agreed.h"
 
-/* Any owner would drop an expired key, and any primary can refuse a write. */
-static const enum setting shared[] = {SETTING_IMPORT_MODE,
-                                      SETTING_MAXMEMORY_POLICY};
-
 /* A ring-wide value outlasts restarts. A single server, and a reload of the
  * node's own file, must leave the policy to that file. */
 static bool
@@ -14,9 +10,11 @@ is_shared(const struct cmd_call *call, enum setting id)
 {
     bool is_reload = call->client->id == 0 && !call->is_in_exec;
 
-    return id == SETTING_IMPORT_MODE ||
-           (id == SETTING_MAXMEMORY_POLICY && call->env->router != NULL &&
-            !is_reload);
+    /* The message feeds carry this one, in order with the events. */
+    if (id == SETTING_NOTIFY_KEYSPACE_EVENTS || !settings_is_shared(id))
+        return false;
+    return settings_scope(id) == FOR_RING ||
+           (settings_spreads(id) && call->env->router != NULL && !is_reload);
 }
 
 void
@@ -45,8 +43,10 @@ config_set_adopt(struct worker *worker, struct bytes line)
 {
     const struct node_effects *effects = node_effects(worker_node(worker));
 
-    for (size_t i = 0; i < ARRAY_LEN(shared); i++) {
-        if (agreed_adopt(worker, shared[i], line))
-            effects->config_changed(effects->self, shared[i]);
+    for (enum setting id = 0; id < SETTING_COUNT; id++) {
+        if (settings_is_shared(id) &&
+            (settings_scope(id) == FOR_RING || settings_spreads(id)) &&
+            agreed_adopt(worker, id, line))
+            effects->config_changed(effects->self, id);
     }
 }

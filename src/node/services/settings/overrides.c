@@ -49,7 +49,7 @@ find_one(const struct ring *ring, const struct pairs *pairs, enum setting id,
     struct bytes text;
 
     value->used = 0;
-    if (ring_config_allows(id)) {
+    if (settings_is_shared(id)) {
         if (ring_config_value(pairs, id, &text) == NULL)
             return keeps_applied_value(ring, id, value) ? OVERRIDE_ENDED
                                                         : OVERRIDE_NONE;
@@ -64,13 +64,6 @@ find_one(const struct ring *ring, const struct pairs *pairs, enum setting id,
     return OVERRIDE_ACTIVE;
 }
 
-static bool
-is_published_by_reload(enum setting id)
-{
-    return agreed_has_setting(id) || id == SETTING_IMPORT_MODE ||
-           id == SETTING_NOTIFY_KEYSPACE_EVENTS;
-}
-
 void
 overrides_find(struct node *node, enum override out[SETTING_COUNT])
 {
@@ -83,7 +76,7 @@ overrides_find(struct node *node, enum override out[SETTING_COUNT])
     pairs = read_lines(node_ring(node));
     for (enum setting id = 0; id < SETTING_COUNT; id++) {
         out[id] = find_one(node_ring(node), pairs, id, &value);
-        if (out[id] == OVERRIDE_ACTIVE && is_published_by_reload(id))
+        if (out[id] == OVERRIDE_ACTIVE && settings_scope(id) == FOR_RING)
             out[id] = OVERRIDE_NONE;
     }
     lock_drop(ring_lock(node_ring(node)));

@@ -13,69 +13,6 @@
 
 #include <stdio.h>
 
-/*
- * Lines come from peers and are stored in clear text, so this is an allow list.
- * It has no secrets, access controls, paths, addresses or commands. It omits
- * appendonly, because a node must know at start-up whether to load its log.
- */
-static const enum setting allowed[] = {
-    SETTING_APPENDFSYNC,
-    SETTING_AUTO_AOF_REWRITE_MIN_SIZE,
-    SETTING_AUTO_AOF_REWRITE_PERCENTAGE,
-    SETTING_BACKGROUND_BUDGET,
-    SETTING_BUSY_REPLY_THRESHOLD,
-    SETTING_CLIENT_OUTPUT_BUFFER_LIMIT,
-    SETTING_CLIENT_QUERY_BUFFER_LIMIT,
-    SETTING_CLUSTER_ALIASES,
-    SETTING_CLUSTER_REDIRECTS,
-    SETTING_CLUSTER_SLOT_STATS_ENABLED,
-    SETTING_FORGET_AFTER,
-    SETTING_HINTS_MAX_BYTES,
-    SETTING_IMPORT_MODE,
-    SETTING_LATENCY_MONITOR_THRESHOLD,
-    SETTING_LATENCY_TRACKING,
-    SETTING_LATENCY_TRACKING_INFO_PERCENTILES,
-    SETTING_LOGLEVEL,
-    SETTING_MAXCLIENTS,
-    SETTING_MAXMEMORY,
-    SETTING_MAXMEMORY_POLICY,
-    SETTING_MULTI_KEY_ISOLATION,
-    SETTING_NOTIFY_KEYSPACE_EVENTS,
-    SETTING_PIPELINE_ORDER,
-    SETTING_PROTO_MAX_BULK_LEN,
-    SETTING_QUORUM_ERROR_DISCONNECT,
-    SETTING_QUORUM_TIMEOUT_MS,
-    SETTING_RDBCOMPRESSION,
-    SETTING_READ_LEASE_MS,
-    SETTING_SCRIPT_CACHE_SIZE,
-    SETTING_SCRIPT_MAX_DEPTH,
-    SETTING_SCRIPT_MAX_MEMORY,
-    SETTING_SCRIPT_TIME_LIMIT,
-    SETTING_SERVER_VIEW,
-    SETTING_SHUTDOWN_ON_SIGINT,
-    SETTING_SHUTDOWN_ON_SIGTERM,
-    SETTING_SHUTDOWN_TIMEOUT,
-    SETTING_SLOPPY_AFTER_MS,
-    SETTING_SLOWLOG_LOG_SLOWER_THAN,
-    SETTING_SLOWLOG_MAX_LEN,
-    SETTING_STOP_WRITES_ON_BGSAVE_ERROR,
-    SETTING_STREAM_IDMP_DURATION,
-    SETTING_STREAM_IDMP_MAXSIZE,
-    SETTING_TCP_KEEPALIVE,
-    SETTING_TIMEOUT,
-    SETTING_TRACKING_TABLE_MAX_KEYS,
-};
-
-bool
-ring_config_allows(enum setting id)
-{
-    size_t i;
-
-    for (i = 0; i < ARRAY_LEN(allowed); i++)
-        if (allowed[i] == id) return true;
-    return false;
-}
-
 struct ring_config_key
 ring_config_key(enum setting id)
 {
@@ -101,8 +38,10 @@ const struct pair *
 ring_config_value(const struct pairs *pairs, enum setting id,
                   struct bytes *value)
 {
-    struct ring_config_key key = ring_config_key(id);
-    const struct pair *line = ring_config_find(pairs, key.text);
+    const struct pair *line =
+        settings_is_shared(id)
+            ? ring_config_find(pairs, ring_config_key(id).text)
+            : NULL;
 
     if (line == NULL || line->value.data[0] != '=') return NULL;
     *value = bytes_of(line->value.data + 1, line->value.size - 1);
@@ -154,10 +93,7 @@ apply_line(struct ring *ring, enum setting id, const struct pair *pair,
 void
 ring_config_apply(struct ring *ring, const struct pairs *pairs)
 {
-    size_t i;
-
-    for (i = 0; i < ARRAY_LEN(allowed); i++) {
-        enum setting id = allowed[i];
+    for (enum setting id = 0; id < SETTING_COUNT; id++) {
         struct bytes value;
         const struct pair *line = ring_config_value(pairs, id, &value);
 
@@ -197,13 +133,12 @@ ring_config_recall(struct ring *ring)
 {
     struct pairs *pairs = mem_must_zero(sizeof(*pairs));
     struct bytes text, value;
-    size_t i;
 
     (void)members_settings(ring_members(ring), &text);
     pairs_take(pairs, text);
-    for (i = 0; i < ARRAY_LEN(allowed); i++) {
-        if (ring_config_value(pairs, allowed[i], &value) != NULL)
-            recall_value(ring, allowed[i], value);
+    for (enum setting id = 0; id < SETTING_COUNT; id++) {
+        if (ring_config_value(pairs, id, &value) != NULL)
+            recall_value(ring, id, value);
     }
     mem_free(pairs);
 }

@@ -13,8 +13,6 @@ struct ring_config_key {
     char text[64];
 };
 
-/* Return true if the ring may give this per-node setting a value. */
-bool ring_config_allows(enum setting id);
 /* The name of its line. The line's value is "=VALUE", or "-" once unset. */
 struct ring_config_key ring_config_key(enum setting id);
 /* Return the line with this name, or NULL. */

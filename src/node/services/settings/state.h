@@ -5,16 +5,19 @@
 #define NODE_SERVICES_SETTINGS_STATE_H
 
 #include "cluster/member/transitions.h"
+#include "config/settings.h"
 #include "node/services/service/api.h"
 
+#define AGREED_ROW(ID, name, KIND, USE, SCOPE, ...) +(FOR_##SCOPE == FOR_RING)
+
 enum {
-    AGREED_COUNT_MAX = 32, /* settings of the whole ring */
-    AGREED_BYTES = 72,     /* of a value, and its end */
+    AGREED_COUNT = 0 DIRECTIVES(AGREED_ROW), /* settings of the whole ring */
+    AGREED_BYTES = 72,                       /* of a value, and its end */
 };
 
 /* As CONFIG GET shows them. */
 struct agreed_values {
-    char text[AGREED_COUNT_MAX][AGREED_BYTES];
+    char text[AGREED_COUNT][AGREED_BYTES];
 };
 
 struct feature_state {

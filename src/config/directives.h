@@ -210,6 +210,7 @@ X(SCRIPT_CACHE_SIZE, "script-cache-size", MEMORY, WORKS, NODE, LIVE, F_SHARED, "
 X(RING_NAME, "ring-name", NAME, WORKS, NODE, RESTART, 0, "kula", 1, 0, NONE, NONE) \
 X(RING_SEEDS, "ring-seeds", SEEDS, WORKS, OWN, RESTART, 0, "", 0, 64, NONE, NONE) \
 X(BOOTSTRAP_EXPECT, "bootstrap-expect", INT, WORKS, NODE, RESTART, 0, "0", 0, 64, NONE, NONE) \
+X(RING_FILE, "ring-file", TEXT, WORKS, OWN, RELOAD, 0, "", 0, 0, NONE, NONE) \
 X(RING_SECRET, "ring-secret", TEXT, WORKS, NODE, RELOAD, F_SECRET, "", 0, 0, NONE, NONE) \
 X(RING_SECRET_FILE, "ring-secret-file", TEXT, WORKS, OWN, RELOAD, 0, "", 0, 0, NONE, NONE) \
 X(BUS_PORT, "bus-port", INT, WORKS, OWN, RESTART, 0, "0", 0, 65535, NONE, NONE) \
@@ -312,6 +313,7 @@ X(TLS_CLIENT_KEY_FILE_PASS, "tls-client-key-file-pass", TEXT, WORKS, NODE, LIVE,
 X(TLS_DH_PARAMS_FILE, "tls-dh-params-file", TEXT, WORKS, NODE, LIVE, 0, "", 0, 0, NONE, NONE) \
 X(TLS_CA_CERT_FILE, "tls-ca-cert-file", TEXT, WORKS, OWN, LIVE, 0, "", 0, 0, NONE, NONE) \
 X(TLS_CA_CERT_DIR, "tls-ca-cert-dir", TEXT, WORKS, NODE, LIVE, 0, "", 0, 0, NONE, NONE) \
+X(TLS_NAMES, "tls-names", OTHER, WORKS, OWN, LIVE, 0, "", 0, 0, NONE, NONE) \
 X(TLS_AUTH_CLIENTS, "tls-auth-clients", ENUM, WORKS, NODE, LIVE, 0, "yes", 0, 0, AUTH_CLIENTS, NONE) \
 X(TLS_REPLICATION, "tls-replication", BOOL, WORKS, NODE, LIVE, 0, "no", 0, 1, NONE, NONE) \
 X(TLS_CLUSTER, "tls-cluster", ENUM, WORKS, NODE, LIVE, 0, "no", 0, 0, AUTH_CLIENTS, NONE) \

@@ -6,6 +6,7 @@
 
 #include "base/lock.h"
 #include "config/renames.h"
+#include "config/ring_file.h"
 #include "config/table.h"
 #include "config/value.h"
 
@@ -15,6 +16,7 @@ struct entry {
     bool is_set;      /* a file or the command line named it; under the lock */
     bool is_changed;  /* set after the start; under the lock */
     bool is_computed; /* derived from the machine, not asked for; likewise */
+    bool is_from_ring_file; /* a ring file has named it in this run; likewise */
 };
 
 struct settings {
@@ -26,6 +28,7 @@ struct settings {
     _Atomic int64_t limits[OUTPUT_CLASSES][3];
     struct entry entries[SETTING_COUNT];
     struct renames renames;
+    struct ring_file ring_file; /* as last loaded; under the lock */
     struct buf
         users; /* of each `user` line: its place and itself, each + NUL */
 };
@@ -40,5 +43,8 @@ bool settings_is_changed(const struct settings *settings, enum setting id);
 bool settings_is_computed(const struct settings *settings, enum setting id);
 /* Return a trimmed line without the comment after a list of values. */
 struct bytes settings_strip_comment(struct bytes line, char *scratch);
+/* As settings_load, for a ring file's directives. */
+uint32_t settings_load_private(struct settings *settings, const char *file_name,
+                               struct bytes text, struct buf *problems);
 
 #endif

@@ -7,6 +7,7 @@
  */
 #include "config/settings.h"
 
+#include "base/ascii.h"
 #include "base/err.h"
 #include "base/log_line.h"
 #include "base/memory.h"
@@ -34,6 +35,7 @@ struct loading {
     settings_include *include;
     void *context;
     struct buf *problems;
+    bool is_ring_file;
     char *unquoted; /* room for the longest line's words */
 };
 
@@ -87,6 +89,27 @@ add_hint(struct buf *out, struct bytes line)
     }
 }
 
+/* In a damaged ring file any word may be a secret, unless it names a directive.
+ * That includes the word with which `why` may begin. */
+static uint32_t
+private_problem(struct loading *load, struct bytes line, const char *why,
+                const char *meant)
+{
+    struct bytes name = name_of(line);
+
+    buf_must_printf(load->problems, "%s:%u: ", load->file_name,
+                    load->line_number);
+    if (is_other_directive(name))
+        buf_must_printf(load->problems, "%.*s: ", (int)name.size, name.data);
+    if (why[0] == '\'') why = "invalid value";
+    buf_must_printf(load->problems, "%s", why);
+    if (meant != NULL)
+        buf_must_printf(load->problems, " (did you mean '%s'?)", meant);
+    add_hint(load->problems, line);
+    buf_must_add(load->problems, "\n", 1);
+    return 1;
+}
+
 static uint32_t
 problem(struct loading *load, struct bytes line, const char *why,
         const char *meant)
@@ -94,6 +117,7 @@ problem(struct loading *load, struct bytes line, const char *why,
     size_t size = shown_size(line), i;
     bool is_cut = line.size > size;
 
+    if (load->is_ring_file) return private_problem(load, line, why, meant);
     buf_must_printf(load->problems, "%s:%u: '", load->file_name,
                     load->line_number);
     for (i = 0; i < size; i++) {
@@ -126,6 +150,18 @@ load_include(struct loading *load, struct bytes line, const struct bytes *args,
     }
     return load->include(load->context, args[0], load->settings, load->problems,
                          load->depth + 1);
+}
+
+static uint32_t
+load_ring_file(struct loading *load, struct bytes line, struct bytes path)
+{
+    if (load->include == NULL)
+        return problem(load, line, "ring-file is not possible here", NULL);
+    if (load->settings->ring_file.pem.used > 0)
+        return problem(load, line, "a ring file is loaded already", NULL);
+    if (path.size == 0) return 0;
+    return load->include(load->context, path, load->settings, load->problems,
+                         SETTINGS_RING_FILE);
 }
 
 static uint32_t
@@ -340,6 +376,9 @@ load_line(struct loading *load, struct bytes text)
                      (uint32_t)count - 1, why) != ERR_OK) {
         return problem(load, line, why, NULL);
     }
+    if (load->is_ring_file)
+        load->settings->entries[id].is_from_ring_file = true;
+    if (id == SETTING_RING_FILE) return load_ring_file(load, line, words[1]);
     if (count == 2 && load->file_name[0] != '\0' &&
         line_before_comment(line, load->unquoted, 1, false).size < line.size)
         log_line(LOG_LEVEL_WARNING,
@@ -355,6 +394,34 @@ load_line(struct loading *load, struct bytes text)
     return 0;
 }
 
+static uint32_t
+load_lines(struct loading *load, struct bytes text)
+{
+    uint32_t count = 0;
+
+    load->unquoted = mem_must(text.size + 1);
+    while (text.size > 0) {
+        load->line_number++;
+        count += load_line(load, text_file_trim(text_file_next_line(&text)));
+    }
+    mem_free(load->unquoted);
+    return count;
+}
+
+/* Its lines would be quoted as unknown directives. */
+static bool
+has_private_key(struct bytes text)
+{
+    while (text.size > 0) {
+        struct bytes line = text_file_trim(text_file_next_line(&text));
+
+        if (ascii_starts_with(line, "-----") &&
+            memmem(line.data, line.size, "PRIVATE KEY", 11) != NULL)
+            return true;
+    }
+    return false;
+}
+
 uint32_t
 settings_load(struct settings *settings, const char *file_name,
               struct bytes text, uint32_t depth, settings_include *include,
@@ -367,9 +434,7 @@ settings_load(struct settings *settings, const char *file_name,
         .include = include,
         .context = context,
         .problems = problems,
-        .unquoted = mem_must(text.size + 1),
     };
-    uint32_t count = 0;
 
     ASSERT(depth < SETTINGS_DEPTH_MAX);
     if (text_file_is_wide(text)) {
@@ -377,14 +442,26 @@ settings_load(struct settings *settings, const char *file_name,
             problems,
             "%s: the file is encoded as UTF-16 or UTF-32; save it as UTF-8\n",
             file_name);
-        count = 1;
-    } else {
-        while (text.size > 0) {
-            load.line_number++;
-            count +=
-                load_line(&load, text_file_trim(text_file_next_line(&text)));
-        }
+        return 1;
     }
-    mem_free(load.unquoted);
-    return count;
+    if (has_private_key(text)) {
+        buf_must_printf(problems,
+                        "%s: the file contains a private key; if it is a ring "
+                        "file, load it with ring-file\n",
+                        file_name);
+        return 1;
+    }
+    return load_lines(&load, text);
+}
+
+uint32_t
+settings_load_private(struct settings *settings, const char *file_name,
+                      struct bytes text, struct buf *problems)
+{
+    struct loading load = {.settings = settings,
+                           .file_name = file_name,
+                           .problems = problems,
+                           .is_ring_file = true};
+
+    return load_lines(&load, text);
 }

@@ -15,6 +15,9 @@
  *
  * What an included file says is not known here. A value that has changed and
  * stands before the last include is therefore moved behind it, to the end.
+ *
+ * A ring file's value is never copied, since the copy would outrank later
+ * versions of that file.
  */
 #include "config/settings.h"
 
@@ -57,8 +60,9 @@ read_line(struct bytes text, char *unquoted)
     line.is_header = bytes_equal(trimmed, bytes_str(HEADER));
     if (trimmed.size == 0 || trimmed.data[0] == '#') return line;
     if (line_split(trimmed, unquoted, words, LINE_WORDS_MAX) <= 0) return line;
-    line.is_include = bytes_is_nocase(words[0], "include");
     line.id = settings_find(words[0]);
+    line.is_include =
+        bytes_is_nocase(words[0], "include") || line.id == SETTING_RING_FILE;
     if (line.id >= 0) {
         ASSERT(words[0].size < sizeof(line.name));
         memcpy(line.name, words[0].data, words[0].size);
@@ -148,21 +152,63 @@ write_setting(struct rewriting *job, enum setting id, const char *name)
 }
 
 static bool
-is_same(struct rewriting *job, enum setting id)
+has_value_of(const struct settings *one, const struct settings *other,
+             enum setting id)
 {
-    struct value now, before;
+    struct value first, second;
     bool is_equal;
 
+    settings_value(one, id, &first);
+    settings_value(other, id, &second);
+    is_equal = value_equal(id, &first, &second);
+    value_deinit(&first);
+    value_deinit(&second);
+    return is_equal;
+}
+
+static bool
+is_same(struct rewriting *job, enum setting id)
+{
     /* Without a line, Redis's default rules may apply. */
     if (id == SETTING_SAVE && settings_is_changed(job->settings, id) &&
         !settings_is_set(job->before, id))
         return false;
-    settings_value(job->settings, id, &now);
-    settings_value(job->before, id, &before);
-    is_equal = value_equal(id, &now, &before);
-    value_deinit(&now);
-    value_deinit(&before);
-    return is_equal;
+    return has_value_of(job->settings, job->before, id);
+}
+
+/* Of the directives that a ring file has named, only those are written to which
+ * a command has given another value. A secret never is: it would survive the
+ * next rekey. */
+static void
+spare_ring_file(struct rewriting *job)
+{
+    const struct settings *running = job->settings;
+    struct settings *ring = settings_new();
+    struct buf text = {0}, problems = {0};
+    bool is_named[SETTING_COUNT];
+
+    lock_take(running->lock);
+    buf_must_add(&text, running->ring_file.directives.data,
+                 running->ring_file.directives.used);
+    for (enum setting id = 0; id < SETTING_COUNT; id++)
+        is_named[id] = running->entries[id].is_from_ring_file;
+    lock_drop(running->lock);
+    (void)settings_load_private(ring, "", buf_bytes(&text), &problems);
+    for (enum setting id = 0; id < SETTING_COUNT; id++) {
+        if (!is_named[id]) continue;
+        if (!settings_is_changed(running, id) ||
+            (table_row(id)->flags & F_SECRET) != 0) {
+            job->is_same[id] = true;
+        } else if (has_value_of(running, ring, id)) {
+            /* Drop the lines that say otherwise, and write none. */
+            job->is_same[id] = is_same(job, id);
+            job->is_written[id] = true;
+        }
+    }
+    job->is_same[SETTING_RING_FILE] = true;
+    settings_free(ring);
+    buf_deinit(&text);
+    buf_deinit(&problems);
 }
 
 static void
@@ -193,6 +239,7 @@ compare(struct rewriting *job, struct bytes old, char *unquoted)
             job->is_same[i] = true;
         }
     }
+    spare_ring_file(job);
 }
 
 static void

@@ -39,6 +39,7 @@ settings_free(struct settings *settings)
     for (i = 0; i < SETTING_COUNT; i++)
         mem_free(settings->entries[i].text);
     renames_deinit(&settings->renames);
+    ring_file_deinit(&settings->ring_file);
     buf_deinit(&settings->users);
     mem_free(settings);
 }

@@ -177,9 +177,10 @@ void settings_freeze(struct settings *settings);
  * many were found. `include` is called for an include line: it finds the
  * files of the pattern, reads and loads each at `depth`, and returns the
  * problems of all of them (1, and a line, if it can't). NULL: not possible
- * here, as in the simulator.
+ * here, as in the simulator. For a ring-file line it gets SETTINGS_RING_FILE as
+ * `depth`, and a plain path (config/ring_file.h).
  */
-enum { SETTINGS_DEPTH_MAX = 8 };
+enum { SETTINGS_DEPTH_MAX = 8, SETTINGS_RING_FILE = SETTINGS_DEPTH_MAX };
 
 typedef uint32_t settings_include(void *context, struct bytes pattern,
                                   struct settings *settings,

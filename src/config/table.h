@@ -25,7 +25,7 @@ enum setting_kind {
     KIND_DECIMAL, /* 0, or 0.01 to most */
     KIND_TITLE,
     KIND_WORDS, /* several words */
-    KIND_OTHER, /* several words, of another server: anything goes */
+    KIND_OTHER, /* several words, which are not checked here */
     KIND_SEEDS, /* at most most */
     KIND_REPLICAS,
     KIND_SAVE,

@@ -21,6 +21,7 @@ include_nothing(void *context, struct bytes pattern, struct settings *settings,
     static const char again[] = "timeout 1\ninclude x\n";
 
     (void)pattern;
+    if (depth == SETTINGS_RING_FILE) return 0;
     return settings_load(settings, "included", bytes_str(again), depth,
                          include_nothing, context, problems);
 }
@@ -33,6 +34,7 @@ check_equal(const struct settings *a, const struct settings *b)
     for (i = 0; i < SETTING_COUNT; i++) {
         struct buf one = {0}, two = {0};
 
+        if (i == SETTING_RING_FILE) continue; /* is never written */
         settings_show(a, (enum setting)i, &one);
         settings_show(b, (enum setting)i, &two);
         if (!bytes_equal(buf_bytes(&one), buf_bytes(&two))) abort();

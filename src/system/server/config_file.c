@@ -8,6 +8,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "system/server/ring_loader.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -102,7 +103,13 @@ load(struct settings *settings, const char *path, uint32_t depth,
         return 1;
     }
     err = is_stdin ? read_all(STDIN_FILENO, &text) : read_file(path, &text);
-    if (err == ERR_OK) {
+    if (err == ERR_OK && depth == SETTINGS_RING_FILE) {
+        struct authority *authority =
+            ring_loader_load(settings, name, buf_bytes(&text), problems);
+
+        count = authority == NULL;
+        authority_free(authority);
+    } else if (err == ERR_OK) {
         count = settings_load(settings, name, buf_bytes(&text), depth,
                               include_files, directory, problems);
     } else {
@@ -119,7 +126,8 @@ include_files(void *context, struct bytes pattern, struct settings *settings,
               struct buf *problems, uint32_t depth)
 {
     char *name = mem_must_text(pattern.data, pattern.size);
-    bool is_pattern = strpbrk(name, "*?[") != NULL;
+    bool is_pattern =
+        depth != SETTINGS_RING_FILE && strpbrk(name, "*?[") != NULL;
     char *path = locate(context, pattern, is_pattern);
     uint32_t count = 0;
     glob_t found;

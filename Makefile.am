@@ -52,9 +52,11 @@ AM_CPPFLAGS = -I$(top_srcdir)/src $(KULA_DEFINES) \
 	$(WARN_STRICT) $(LTO_FLAGS)
 AM_CFLAGS = $(KULA_BASE_CFLAGS)
 AM_LDFLAGS = $(KULA_LDFLAGS) $(NO_LTO_FLAGS)
-KULA_LIBS = src/libkulaos.a src/libkula.a $(LIBURING_LIBS) $(LZ4_LIBS) \
+OUTSIDE_LIBS = $(LIBURING_LIBS) $(LZ4_LIBS) \
 	$(JEMALLOC_LIBS) $(SSL_LIBS) $(CRYPTO_LIBS) $(LUA_LIBS) $(LZF_LIBS) \
 	$(JSON_LIBS) $(ZSTD_LIBS) -lm
+KULA_LIBS = src/libkulaos.a src/libkula.a $(OUTSIDE_LIBS)
+CHECKED_LIBS = src/libkulaos.a tests/libchecked.a $(OUTSIDE_LIBS)
 LDADD = $(KULA_LIBS)
 
 TEST_CPPFLAGS = -I$(top_srcdir)/src -I$(top_srcdir)/tests $(KULA_DEFINES) \
@@ -63,9 +65,9 @@ TEST_CPPFLAGS = -I$(top_srcdir)/src -I$(top_srcdir)/tests $(KULA_DEFINES) \
 	$(CRYPTO_CFLAGS) $(SSL_CFLAGS) $(LUA_CFLAGS) $(LZF_CFLAGS) \
 	$(JSON_CFLAGS) \
 	$(CRITERION_CFLAGS) $(HIREDIS_CFLAGS) $(WARN_TEST)
-TEST_LDADD = $(KULA_LIBS) $(CRITERION_LIBS) $(HIREDIS_LIBS)
+TEST_LDADD = $(CHECKED_LIBS) $(CRITERION_LIBS) $(HIREDIS_LIBS)
 # For programs of tests/ without Criterion.
-PLAIN_LDADD = $(KULA_LIBS) $(HIREDIS_LIBS)
+PLAIN_LDADD = $(CHECKED_LIBS) $(HIREDIS_LIBS)
 
 bin_PROGRAMS = src/kula-server
 noinst_LIBRARIES = src/libkula.a src/libkulaos.a
@@ -110,6 +112,25 @@ src_libkulaos_a_LIBADD = $(system_OBJECTS)
 src_libkulaos_a_DEPENDENCIES = $(system_OBJECTS) $(sources_stamp)
 src_kula_server_SOURCES = src/main.c
 src_kula_server_LDFLAGS = $(KULA_LDFLAGS) $(LTO_FLAGS)
+
+# Test programs have the slow assertions in every build. Only the C files that
+# contain one are compiled a second time, so KULA_CHECKED must change no type.
+slow_sources := $(if $(findstring KULA_CHECKED,$(KULA_DEFINES)),, \
+	$(shell cd $(top_srcdir) && grep -lE 'ASSERT_(SLOW|RULE)|CHECK_RULES' \
+	$(pure_OBJECTS:.o=.c)))
+checked_objects = $(patsubst %.c,tests/checked/%.o,$(slow_sources))
+checked_library = $(checked_objects) \
+	$(filter-out $(slow_sources:.c=.o),$(pure_OBJECTS))
+MOSTLYCLEANFILES += $(checked_objects)
+
+tests/checked/%.o: %.c
+	$(AM_V_CC)$(MKDIR_P) $(@D) && $(COMPILE) -DKULA_CHECKED -c -o $@ $<
+
+EXTRA_LIBRARIES = tests/libchecked.a
+CLEANFILES += $(EXTRA_LIBRARIES)
+tests_libchecked_a_SOURCES =
+tests_libchecked_a_LIBADD = $(checked_library)
+tests_libchecked_a_DEPENDENCIES = $(checked_library) $(sources_stamp)
 
 include src/system/admin/local.mk
 include src/ctl/local.mk
@@ -193,7 +214,8 @@ hot_folders = base bus ring redis/resp \
 	$(addprefix storage/,version log object types store persist) \
 	$(addprefix cluster/,replication member topology)
 hot_objects = $(foreach folder,$(hot_folders),src/$(folder)/%.o)
-$(hot_objects) src/config/line.o tests/support/%.o: AM_CFLAGS += -O1
+$(hot_objects) $(addprefix tests/checked/,$(hot_objects)) src/config/line.o \
+	tests/support/%.o: AM_CFLAGS += -O1
 
 thread_programs = $(filter $(check_PROGRAMS) $(check_helpers), \
 	$(thread_tests) $(check_helpers))

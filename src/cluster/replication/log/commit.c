@@ -122,6 +122,7 @@ set_commit_trim(struct rset *set, size_t backlog_bytes)
         set->base.tenure = byte_queue_at(&set->backlog, 0)->tag;
         set->base.index++;
         byte_queue_pop(&set->backlog);
+        CHECK_RULES(set_check_trimmed(set));
     }
     set->own->trimmed = set->base.index;
 }

@@ -13,6 +13,7 @@ set_copy_save(struct rset *set)
 {
     set->own->synced = set->own->position;
     set->options.host->save(set->options.context);
+    CHECK_RULES(set_check_saved(set));
 }
 
 void
@@ -144,6 +145,7 @@ set_copy_append(struct rset *set, struct set_entry *entry)
     struct buf *header = &set->header;
 
     ASSERT(set->own->role == SET_PRIMARY && header->used == 0);
+    CHECK_RULES(set_check_append(set, entry));
     entry->position.tenure = set->own->promise;
     entry->position.index = set->own->position.index + 1;
     entry->previous_tenure = set->own->position.tenure;

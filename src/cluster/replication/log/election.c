@@ -348,6 +348,7 @@ begin_tenure(struct rset *set)
 {
     struct set_entry first = {.kind = SET_ENTRY_FIRST};
 
+    CHECK_RULES(set_check_election(set));
     take_role(set, SET_PRIMARY);
     for (uint32_t i = 0; i < set->options.owners; i++)
         set->owners[i].stream.state = STREAM_NONE;
@@ -418,6 +419,9 @@ set_election_advance(struct rset *set)
 bool
 rset_may_stop(const struct rset *set)
 {
-    return set->own->is_stopping && set->own->role == SET_FOLLOWER &&
-           has_handed_over(set);
+    bool may_stop = set->own->is_stopping && set->own->role == SET_FOLLOWER &&
+                    has_handed_over(set);
+
+    if (may_stop) CHECK_RULES(set_check_stop(set));
+    return may_stop;
 }

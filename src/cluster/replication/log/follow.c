@@ -41,6 +41,7 @@ take_entry(struct rset *set, const struct set_entry *entry, struct bytes bytes)
     if (!set_entry_follows(entry,
                            is_repairing ? set->cursor : set->own->position))
         return;
+    CHECK_RULES(set_check_apply(set, entry));
     if (entry->changes.size > 0)
         set->options.host->apply(set->options.context, entry->changes);
     if (is_repairing) {
@@ -110,6 +111,7 @@ int
 set_follow_receive(struct rset *set, uint32_t from,
                    const struct set_message *message)
 {
+    CHECK_RULES(set_check_follow(set, from, message->kind));
     if (set->recovery_end.tenure == 0)
         set->recovery_end = message->status.position;
     switch (message->kind) {
@@ -167,6 +169,7 @@ set_follow_recover(struct rset *set)
         position_less(own->position, set->recovery_end) ||
         !is_tenure_confirmed(set))
         return;
+    CHECK_RULES(set_check_recovery(set));
     own->may_have_lost = false;
     set_copy_save(set);
 }

@@ -159,6 +159,7 @@ write_head(struct rset *set, uint32_t to, enum set_body kind)
     struct set_owner *owner = &set->owners[to];
     struct set_status status = *set->own;
 
+    CHECK_RULES(set_check_send(set, to, kind));
     status.round = owner->round;
     status.echo = owner->status.round;
     status.lease.ask = owner->holding.ask;
@@ -287,6 +288,8 @@ set_peers_receive(struct rset *set, uint32_t from, struct bytes bytes,
         return 0;
     }
     owner->status = message->status;
+    CHECK_RULES(
+        set_check_heard(set, from, message, set_message_is_delta(bytes)));
     if (set_lease_status_is_used(&message->status.lease) || owner->grant != 0)
         set->leases.is_active = set->options.host->lease_clock_ms != NULL;
     return 1;

@@ -8,8 +8,10 @@ struct rset_read
 rset_begin_read(struct rset *set, uint32_t copies)
 {
     ASSERT(copies >= 1 && copies <= set->options.owners);
+    set->round++;
+    CHECK_RULES(set_check_new_round(set));
     return (struct rset_read){
-        .round = ++set->round,
+        .round = set->round,
         .copies = (uint32_t)min_u64(copies, set_remaining_voters(set))};
 }
 
@@ -106,6 +108,7 @@ confirm(struct rset *set, struct rset_read *read)
         (read->scope.group_count == 0 ||
          set_scope_is_met(set, &read->scope, have, able_owners(set)));
     if (read->is_confirmed && read->is_overdue) set->late = ~have;
+    CHECK_RULES(set_check_confirmed(set, read));
 }
 
 bool
@@ -119,6 +122,7 @@ rset_poll_read(struct rset *set, struct rset_read *read,
         return false;
     }
     if (position_less(set->own->position, read->needs)) return false;
+    CHECK_RULES(set_check_read(set, read));
     *ticket = (struct rset_ticket){set->repairs, set->own->position.index};
     return true;
 }

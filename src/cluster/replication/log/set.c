@@ -36,9 +36,10 @@ check_invariants(const struct rset *set)
 }
 
 static void
-report_change(const struct rset *set)
+report_change(struct rset *set)
 {
     check_invariants(set);
+    CHECK_RULES(set_check_event(set));
     set_peers_changed(set);
     if (set->leases.is_active)
         set->options.host->lease_changed(set->options.context);
@@ -51,6 +52,7 @@ commit_with_leases(struct rset *set)
     int64_t now_ms = set_lease_now_ms(set);
 
     set_lease_advance(set, now_ms);
+    CHECK_RULES(set_check_leases(set, now_ms));
     set_commit_advance(set);
     set_lease_time_holders(set, now_ms);
 }
@@ -145,6 +147,7 @@ rset_start(struct rset *set, enum rset_start how)
 {
     struct set_status *own = set->own;
 
+    CHECK_RULES(set_check_start(set, how));
     if (how == RSET_STOPPED) {
         own->floor = set_status_claim(own);
         own->is_repairing = own->is_damaged = own->is_forked = false;
@@ -431,6 +434,7 @@ rset_synced(struct rset *set, struct position position)
 {
     ASSERT(!position_less(set->own->position, position));
     set->own->synced = position_max(set->own->synced, position);
+    CHECK_RULES(set_check_synced(set, position));
     advance(set);
 }
 

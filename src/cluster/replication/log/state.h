@@ -4,6 +4,7 @@
 #ifndef CLUSTER_REPLICATION_LOG_STATE_H
 #define CLUSTER_REPLICATION_LOG_STATE_H
 
+#include "cluster/replication/log/check.h"
 #include "cluster/replication/log/sessions.h"
 
 /* What a primary sends to one follower. */
@@ -117,6 +118,7 @@ struct rset {
 
     uint64_t jump_index; /* see set_copy_jump() */
     struct set_leases leases;
+    struct set_history history;
 
     struct set_owner owners[];
 };

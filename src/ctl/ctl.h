@@ -28,6 +28,7 @@ enum { CTL_HOST_MAX = 256, CTL_ERROR_MAX = 512 };
 
 enum ctl_method { METHOD_AUTO, METHOD_PSYNC, METHOD_SCAN };
 
+struct authority;
 struct ctl_verb;
 
 /* The texts are arguments of the command line; NULL: not given. */
@@ -35,6 +36,8 @@ struct ctl_tls {
     bool is_on, is_insecure, skips_host_check;
     const char *ca_file, *ca_directory, *cert_file, *key_file, *sni;
     const char *ciphers, *ciphersuites;
+    /* Of a ring file: trusted if ca_file and ca_directory are not given. */
+    const struct authority *authority;
     char first_host[CTL_HOST_MAX]; /* of -h or -u; "" for a source */
 };
 
@@ -49,6 +52,7 @@ struct ctl {
     char *user, *password;                   /* owned; NULL: none */
     char *url_login;                         /* owned; only for options.c */
     char *sentinel_user, *sentinel_password; /* owned; only of a source */
+    const char *ring_path; /* the ring file that gave the password, or NULL */
     bool may_be_user;   /* the password is a URL's single word before the @ */
     struct ctl_tls tls; /* for TCP connections */
     struct ctl_tls source_tls; /* the same, without the environment's part */

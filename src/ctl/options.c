@@ -725,6 +725,22 @@ options_hide_passwords(int argc, char **argv)
     }
 }
 
+/* These outrank the options, which apply to both sides. */
+static void
+take_source_environment(struct ctl_tls *tls)
+{
+    if (env("KULA_SOURCE_CACERT")[0] != '\0') {
+        tls->ca_file = env("KULA_SOURCE_CACERT");
+        tls->ca_directory = NULL;
+    }
+    if (env("KULA_SOURCE_CERT")[0] != '\0') {
+        tls->cert_file = tls->key_file = env("KULA_SOURCE_CERT");
+        if (env("KULA_SOURCE_KEY")[0] != '\0')
+            tls->key_file = env("KULA_SOURCE_KEY");
+    }
+    if (env("KULA_SOURCE_SNI")[0] != '\0') tls->sni = env("KULA_SOURCE_SNI");
+}
+
 bool
 options_of_source(struct ctl *source, const struct ctl *ctl, const char *url)
 {
@@ -738,6 +754,8 @@ options_of_source(struct ctl *source, const struct ctl *ctl, const char *url)
     source->tls = ctl->source_tls;
     source->tls.is_on = false; /* the URL decides */
     source->tls.first_host[0] = '\0';
+    source->tls.authority = NULL;
+    take_source_environment(&source->tls);
     own_env(&source->password, "KULA_SOURCE_AUTH");
     own_env(&source->sentinel_user, "KULA_SENTINEL_USER");
     own_env(&source->sentinel_password, "KULA_SENTINEL_AUTH");

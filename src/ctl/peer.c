@@ -1,5 +1,6 @@
 #include "ctl/peer.h"
 
+#include "ctl/dial.h"
 #include "ctl/tunnel.h"
 
 #include <errno.h>
@@ -190,6 +191,20 @@ enter_as_user(struct peer *peer, const char *user)
 }
 
 static bool
+explain_refusal(struct peer *peer, const struct ctl *ctl)
+{
+    size_t used = strlen(peer->error);
+
+    if (ctl->ring_path != NULL && starts_with(peer->error, "WRONGPASS"))
+        (void)snprintf(peer->error + used, sizeof(peer->error) - used,
+                       " (the node does not use the requirepass of %.200s: "
+                       "either it has another version of that file, or CONFIG "
+                       "SET has overridden the password until the next rekey)",
+                       ctl->ring_path);
+    return false;
+}
+
+static bool
 greet(struct peer *peer, const struct ctl *ctl)
 {
     char db[24];
@@ -200,7 +215,7 @@ greet(struct peer *peer, const struct ctl *ctl)
         words[first] = "AUTH";
         if (!says_yes(peer, 3 - first, words + first) &&
             !(ctl->may_be_user && enter_as_user(peer, ctl->password)))
-            return false;
+            return explain_refusal(peer, ctl);
     }
     if (ctl->db == 0) return true;
     (void)snprintf(db, sizeof(db), "%lld", (long long)ctl->db);
@@ -265,8 +280,9 @@ open_tcp(struct peer *peer, const struct ctl *ctl, const char *host,
          uint16_t port, int64_t timeout_ms, const char *advice)
 {
     struct timeval timeout = interval(timeout_ms);
-    redisContext *context = redisConnectWithTimeout(host, port, timeout);
     char where[CTL_HOST_MAX + 16], why[TLS_WHY_BYTES];
+    int fd = dial_host(host, port, timeout_ms, why);
+    redisContext *context;
 
     *peer = (struct peer){0};
     if (!ctl->tls.is_on)
@@ -274,13 +290,21 @@ open_tcp(struct peer *peer, const struct ctl *ctl, const char *host,
                              ? " (if this is a TLS port, use rediss://)"
                              : " (if this is a TLS port, use --tls)";
     (void)snprintf(where, sizeof(where), "%s:%u", host, port);
-    if (context != NULL && context->err == 0) {
-        (void)redisSetTimeout(context, timeout);
-        note_end(peer, context->fd, true);
-        note_end(peer, context->fd, false);
+    if (fd < 0) {
+        (void)snprintf(why + strlen(why), sizeof(why) - strlen(why), "%s",
+                       advice);
+        return fails(peer, CTL_NO_CONNECTION, where, why);
     }
-    if (context != NULL && context->err == 0 && ctl->tls.is_on) {
-        peer->tunnel = tunnel_open(&ctl->tls, host, context->fd, why);
+    context = redisConnectFd(fd);
+    if (context == NULL) {
+        (void)close(fd);
+        return fails(peer, CTL_NO_CONNECTION, where, "no memory");
+    }
+    (void)redisSetTimeout(context, timeout);
+    note_end(peer, fd, true);
+    note_end(peer, fd, false);
+    if (ctl->tls.is_on) {
+        peer->tunnel = tunnel_open(&ctl->tls, host, fd, why);
         if (peer->tunnel == NULL) {
             redisFree(context);
             return fails(peer, CTL_NO_CONNECTION, where, why);

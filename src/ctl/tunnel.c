@@ -2,6 +2,7 @@
 
 #include "base/lock.h"
 #include "base/memory.h"
+#include "system/os/net/socket.h"
 #include "system/os/net/tls.h"
 
 #include <errno.h>
@@ -26,12 +27,36 @@ struct tunnel {
     char outgoing[CHUNK_BYTES], incoming[TLS_RECORD_BYTES + CHUNK_BYTES];
 };
 
-/* Made once: a key's passphrase is asked for only once. */
+/* A context has one trust store and one certificate, so a ring and a source
+ * with other settings each need their own. */
+struct known_context {
+    struct ctl_tls settings;
+    tls_context *context;
+    struct known_context *next;
+};
+
+/* The texts stay in the arguments or the environment, so pointers suffice. */
+static bool
+can_share(const struct ctl_tls *a, const struct ctl_tls *b)
+{
+    return a->is_insecure == b->is_insecure && a->ca_file == b->ca_file &&
+           a->ca_directory == b->ca_directory && a->authority == b->authority &&
+           a->cert_file == b->cert_file && a->key_file == b->key_file &&
+           a->ciphers == b->ciphers && a->ciphersuites == b->ciphersuites;
+}
+
+static bool
+has_ca_option(const struct ctl_tls *options)
+{
+    return options->ca_file != NULL || options->ca_directory != NULL;
+}
+
+/* Each is made once, so that a key's passphrase is not asked for again. */
 static tls_context *
 shared_context(const struct ctl_tls *ctl, char *why)
 {
     static struct lock lock;
-    static tls_context *shared;
+    static struct known_context *all;
     const struct tls_options options = {
         .verify = ctl->is_insecure ? TLS_VERIFY_NO : TLS_VERIFY_YES,
         .cert_file = ctl->cert_file,
@@ -39,14 +64,23 @@ shared_context(const struct ctl_tls *ctl, char *why)
         .may_prompt = true,
         .ca_file = ctl->ca_file,
         .ca_directory = ctl->ca_directory,
+        .authority = has_ca_option(ctl) ? NULL : ctl->authority,
         .ciphers = ctl->ciphers,
         .ciphersuites = ctl->ciphersuites,
     };
+    struct known_context *known;
     tls_context *context;
 
     lock_take(&lock);
-    if (shared == NULL) shared = tls_context_new(&options, why);
-    context = shared;
+    known = all;
+    while (known != NULL && !can_share(&known->settings, ctl))
+        known = known->next;
+    context = known != NULL ? known->context : tls_context_new(&options, why);
+    if (known == NULL && context != NULL) {
+        known = mem_must(sizeof(*known));
+        *known = (struct known_context){*ctl, context, all};
+        all = known;
+    }
     lock_drop(&lock);
     return context;
 }
@@ -149,7 +183,7 @@ destroy(struct tunnel *tunnel)
 static bool
 checks_host(const struct ctl_tls *options, const char *host)
 {
-    bool is_private = options->ca_file != NULL || options->ca_directory != NULL;
+    bool is_private = has_ca_option(options) || options->authority != NULL;
     bool is_local = strcmp(host, "127.0.0.1") == 0 ||
                     strcmp(host, "::1") == 0 || strcmp(host, "localhost") == 0;
 
@@ -171,13 +205,28 @@ is_expected(const struct tls *tls, const struct ctl_tls *options,
            (strcmp(host, options->first_host) != 0 && tls_peer_is(tls, host));
 }
 
+/* Some proxies route by the name. RFC 6066 allows neither an address nor a
+ * final dot. */
+static bool
+send_name(struct tls *tls, const struct ctl_tls *options, const char *host)
+{
+    char name[CTL_HOST_MAX];
+    union socket_end end;
+    size_t size = strlen(host);
+
+    if (options->sni != NULL) return tls_send_name(tls, options->sni);
+    if (socket_parse(host, &end)) return true;
+    if (size > 0 && host[size - 1] == '.') size--;
+    (void)snprintf(name, sizeof(name), "%.*s", (int)size, host);
+    return tls_send_name(tls, name);
+}
+
 /* Return NULL or the error. */
 static const char *
 shake_hands(struct tunnel *tunnel, const struct ctl_tls *options,
             const char *host)
 {
-    if (options->sni != NULL && !tls_send_name(tunnel->tls, options->sni))
-        return tls_error(tunnel->tls);
+    if (!send_name(tunnel->tls, options, host)) return tls_error(tunnel->tls);
     switch (tls_handshake(tunnel->tls)) {
     case TLS_OK:
         return is_expected(tunnel->tls, options, host)

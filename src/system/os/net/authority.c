@@ -307,8 +307,11 @@ authority_new(const struct authority_plan *plan, char why[TLS_WHY_BYTES])
             add_constraints(&constraints, plan->seeds, true, why);
     buf_must_add(&constraints, "", 1);
     if (is_ok && !create(authority, plan, constraints.data)) {
+        const char *reason = ERR_reason_error_string(ERR_peek_error());
+
         (void)snprintf(why, TLS_WHY_BYTES, "cannot create the CA: %s",
-                       tls_context_take_error());
+                       reason != NULL ? reason : "unknown error");
+        ERR_clear_error();
         is_ok = false;
     }
     buf_deinit(&constraints);

@@ -1,6 +1,7 @@
 #include "system/os/net/tls_context.h"
 
 #include "base/bytes.h"
+#include "system/os/net/authority.h"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -140,7 +141,10 @@ load_authorities(SSL_CTX *context, const struct tls_options *options, char *why)
         return fail(why, "cannot load the CA certificates", file);
     if (is_set(directory) && SSL_CTX_load_verify_dir(context, directory) != 1)
         return fail(why, "cannot use the CA directory", directory);
-    if (!is_set(file) && !is_set(directory) &&
+    if (options->authority != NULL &&
+        !authority_add_trust(options->authority, context))
+        return fail(why, "cannot load the CA certificates", "of ring-file");
+    if (!is_set(file) && !is_set(directory) && options->authority == NULL &&
         options->verify != TLS_VERIFY_NO &&
         SSL_CTX_set_default_verify_paths(context) != 1)
         return fail(why, "cannot load the CA certificates", "of the system");
@@ -213,10 +217,17 @@ load_certificate(SSL_CTX *context, const struct tls_options *options, char *why)
     const char *path = options->cert_file;
     int result;
 
-    if (!is_set(path)) return true;
-    if (SSL_CTX_use_certificate_chain_file(context, path) != 1)
-        return fail(why, "cannot load the certificate", path);
-    if (!load_key(context, options, why)) return false;
+    if (is_set(path)) {
+        if (SSL_CTX_use_certificate_chain_file(context, path) != 1)
+            return fail(why, "cannot load the certificate", path);
+        if (!load_key(context, options, why)) return false;
+    } else if (is_set(options->own_names)) {
+        path = "from the CA of ring-file";
+        if (!authority_certify(options->authority, options->own_names, context))
+            return fail(why, "cannot get a certificate", path);
+    } else {
+        return true;
+    }
     result = verify_own(context, options);
     if (result == X509_V_OK) return true;
     return fail_because(why,

@@ -13,6 +13,8 @@ enum { TLS_WHY_BYTES = 512 };
 
 enum tls_verify { TLS_VERIFY_NO, TLS_VERIFY_YES, TLS_VERIFY_OPTIONAL };
 
+struct authority;
+
 /* Texts are borrowed during tls_context_new. NULL and "" mean unset. */
 struct tls_options {
     bool is_server;
@@ -22,7 +24,10 @@ struct tls_options {
     bool may_prompt;
     /* Reject a certificate that a peer with the same CAs would reject. */
     bool checks_own_chain;
-    const char *ca_file, *ca_directory; /* both unset: the system's CAs */
+    /* The CAs to trust. If all three are unset, they are the system's. */
+    const char *ca_file, *ca_directory;
+    const struct authority *authority;
+    const char *own_names; /* without cert_file: `authority` certifies these */
     const char *dh_file;
     const char *protocols; /* such as "TLSv1.2 TLSv1.3", the default */
     const char *ciphers, *ciphersuites;

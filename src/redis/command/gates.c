@@ -437,7 +437,7 @@ gates_check_branch_log(struct cmd_call *call, bool grows)
     return LIKELY(!needs_log_check(call)) || passes_log(call, grows);
 }
 
-/* Return true if this node's log is full, but the command may run on another.
+/* Return true if this node's log refuses the command, but another may run it.
  * Whichever node executes a write in a ring checks its own log first. */
 static NOINLINE bool
 is_left_to_primary(const struct cmd_call *call)
@@ -446,7 +446,6 @@ is_left_to_primary(const struct cmd_call *call)
 
     return call->env->router != NULL && log != NULL &&
            !(log_may_write(log) && log_may_grow(log)) &&
-           log_failed_at(log) == LOG_NO_FAILURE &&
            (call->spec->key_shape != CMD_KEYS_NONE ||
             call->spec->run == multi_exec);
 }

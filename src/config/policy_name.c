@@ -1,5 +1,6 @@
 #include "config/policy_name.h"
 
+#include "base/printable.h"
 #include "config/table.h"
 
 #include <stdio.h>
@@ -22,16 +23,15 @@ policy_name_find(struct bytes name)
 bool
 policy_name_warning(struct bytes prefix, char out[POLICY_NAME_WARNING_BYTES])
 {
-    char name[POLICY_NAME_PREFIX_MAX + 1] = "";
+    char name[POLICY_NAME_PREFIX_MAX + 1];
 
-    for (size_t i = 0; i < prefix.size && i < POLICY_NAME_PREFIX_MAX; i++) {
-        name[i] = prefix.data[i];
-        if (name[i] < ' ' || name[i] > '~') name[i] = '.';
-    }
+    printable_copy(name, sizeof(name), prefix);
     (void)snprintf(
         out, POLICY_NAME_WARNING_BYTES,
         "The eviction rule '%s' matches only keys with a literal *. A "
         "prefix is not a pattern; end it before the *.",
         name);
-    return strchr(name, '*') != NULL;
+    return prefix.size > 0 &&
+           memchr(prefix.data, '*',
+                  min_u64(prefix.size, POLICY_NAME_PREFIX_MAX)) != NULL;
 }

@@ -15,7 +15,7 @@ int policy_name_find(struct bytes name);
 
 enum { POLICY_NAME_WARNING_BYTES = 256 };
 
-/* Return true, with a warning in printable ASCII, if a rule's prefix was
+/* Return true, with a printable warning, if a rule's prefix was
  * probably meant as a pattern. */
 bool policy_name_warning(struct bytes prefix,
                          char out[POLICY_NAME_WARNING_BYTES]);

@@ -7,7 +7,7 @@
 #include "ctl/value.h"
 
 /* The node answers when the keys have moved. */
-enum { CHANGE_MS = 15 * 60 * 1000, PREFIX_BYTES = 128 };
+enum { CHANGE_MS = 15 * 60 * 1000 };
 
 static struct bytes
 prefix_of(const redisReply *rule)
@@ -49,15 +49,9 @@ write_json(const redisReply *list, struct buf *out)
 static void
 put_rule(struct table *table, const redisReply *rule)
 {
-    struct bytes prefix = prefix_of(rule);
     bool has_slot = value_find(rule, "slot") != NULL;
-    char text[PREFIX_BYTES + 1] = "";
 
-    for (size_t i = 0; i < prefix.size && i < PREFIX_BYTES; i++)
-        text[i] = (char)(prefix.data[i] >= ' ' && prefix.data[i] <= '~'
-                             ? prefix.data[i]
-                             : '.');
-    table_put(table, TABLE_PLAIN, "%s", text);
+    table_put_bytes(table, prefix_of(rule));
     table_put(table, TABLE_PLAIN, "%s", value_text(rule, "kind"));
     table_put(table, TABLE_PLAIN, has_slot ? "%lld" : "-",
               (long long)value_int(rule, "slot"));

@@ -1,6 +1,7 @@
 #include "ctl/json.h"
 
 #include "base/number.h"
+#include "base/printable.h"
 
 static void
 put(struct json *json, const char *text)
@@ -8,37 +9,12 @@ put(struct json *json, const char *text)
     buf_must_add(json->out, text, strlen(text));
 }
 
-/* Bytes of the UTF-8 character that begins the text; 0: none does. */
-static size_t
-utf8_size(struct bytes text)
-{
-    static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
-    const unsigned char *at = (const unsigned char *)text.data;
-    size_t size = at[0] < 0x80   ? 1
-                  : at[0] < 0xc0 ? 0
-                  : at[0] < 0xe0 ? 2
-                  : at[0] < 0xf0 ? 3
-                  : at[0] < 0xf8 ? 4
-                                 : 0;
-    uint32_t code;
-    size_t i;
-
-    if (size <= 1 || size > text.size) return size <= 1 ? size : 0;
-    code = at[0] & (0xffu >> (size + 1));
-    for (i = 1; i < size; i++) {
-        if ((at[i] & 0xc0) != 0x80) return 0;
-        code = code << 6 | (at[i] & 0x3f);
-    }
-    if (code < least[size] || code > 0x10ffff) return 0;
-    return code >= 0xd800 && code <= 0xdfff ? 0 : size;
-}
-
 static void
 put_quoted(struct json *json, struct bytes text)
 {
     put(json, "\"");
     while (text.size > 0) {
-        size_t size = utf8_size(text);
+        size_t size = printable_utf8_size(text);
         unsigned char c = (unsigned char)text.data[0];
 
         if (size == 0) {

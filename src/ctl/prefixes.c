@@ -104,22 +104,6 @@ put_word(struct table *table, const char *word)
     table_put(table, TABLE_PLAIN, "%s", word[0] != '\0' ? word : "-");
 }
 
-/* What a terminal can't show is a dot. */
-static void
-put_name(struct table *table, const redisReply *name)
-{
-    char text[128];
-    size_t i, size = name->len < sizeof(text) ? name->len : sizeof(text) - 1;
-
-    for (i = 0; i < size; i++) {
-        unsigned char c = (unsigned char)name->str[i];
-
-        text[i] = c < ' ' || c == 0x7f ? '.' : (char)c;
-    }
-    text[size] = '\0';
-    table_put(table, TABLE_PLAIN, "%s", text);
-}
-
 static void
 write_table(const struct ctl *ctl, const redisReply *list, struct buf *out)
 {
@@ -134,7 +118,7 @@ write_table(const struct ctl *ctl, const redisReply *list, struct buf *out)
     for (i = 0; i + 1 < value_count(list); i += 2) {
         const redisReply *rule = value_at(list, i + 1);
 
-        put_name(&table, value_at(list, i));
+        table_put_bytes(&table, value_bytes(value_at(list, i)));
         put_count(&table, value_int(rule, "n"));
         put_count(&table, value_int(rule, "r"));
         put_count(&table, value_int(rule, "w"));

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/printable.h"
 #include "storage/persist/inspect.h"
 
 enum {
@@ -65,20 +66,8 @@ key_set_deinit(struct key_set *set)
 void
 segment_put_key(struct buf *out, struct bytes key, size_t most)
 {
-    size_t i;
-
     buf_must_add(out, "\"", 1);
-    for (i = 0; i < key.size && i < most; i++) {
-        unsigned char c = (unsigned char)key.data[i];
-
-        if (c == '"' || c == '\\') {
-            buf_must_printf(out, "\\%c", c);
-        } else if (c >= ' ' && c < 0x7f) {
-            buf_must_add(out, &key.data[i], 1);
-        } else {
-            buf_must_printf(out, "\\x%02x", c);
-        }
-    }
+    printable_add_name(out, bytes_of(key.data, min_u64(key.size, most)));
     buf_must_printf(out, "\"%s", key.size > most ? "..." : "");
 }
 

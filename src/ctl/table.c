@@ -1,9 +1,12 @@
 #include "ctl/table.h"
 
 #include "base/memory.h"
+#include "base/printable.h"
 
 #include <stdarg.h>
 #include <stdio.h>
+
+enum { CELL_BYTES = 1024 };
 
 void
 table_init(struct table *table, const char *const *heads, uint32_t columns,
@@ -27,12 +30,13 @@ table_discard(struct table *table)
 void
 table_put(struct table *table, enum table_color color, const char *format, ...)
 {
-    char text[512];
+    char raw[CELL_BYTES], text[CELL_BYTES];
     va_list args;
 
     va_start(args, format);
-    (void)vsnprintf(text, sizeof(text), format, args);
+    (void)vsnprintf(raw, sizeof(raw), format, args);
     va_end(args);
+    printable_copy(text, sizeof(text), bytes_str(raw));
     table->cells =
         mem_must_array(table->cells, table->count + 1, sizeof(*table->cells));
     table->cells[table->count++] =
@@ -92,8 +96,11 @@ write_row(const struct table *table, const struct table_cell *row,
 void
 table_put_bytes(struct table *table, struct bytes text)
 {
-    if (text.size == 0) text = BYTES_LIT("-");
-    table_put(table, TABLE_PLAIN, "%.*s", (int)text.size, text.data);
+    struct buf shown = {0};
+
+    printable_add_name(&shown, text.size > 0 ? text : BYTES_LIT("-"));
+    table_put(table, TABLE_PLAIN, "%.*s", (int)shown.used, shown.data);
+    buf_deinit(&shown);
 }
 
 void

@@ -30,7 +30,7 @@ void table_discard(struct table *table);
 /* The next cell; after `columns` of them the next row begins. */
 void table_put(struct table *table, enum table_color color, const char *format,
                ...) PRINTF_LIKE(3, 4);
-/* A plain cell of printable bytes; "-" if there are none. */
+/* A plain cell with a name, as base/printable.h shows it; "-" if empty. */
 void table_put_bytes(struct table *table, struct bytes text);
 void table_write(const struct table *table, struct buf *out);
 

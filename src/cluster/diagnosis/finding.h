@@ -21,7 +21,7 @@ struct finding {
     const char *kind;
     uint32_t classes;    /* bitmap of the enum impact_class that fail */
     uint32_t slots;      /* that it is about */
-    const char *text;    /* whole sentences in printable ASCII */
+    const char *text;    /* whole sentences in printable UTF-8 */
     const char *command; /* that the text ends by recommending, or "" */
 };
 

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "base/printable.h"
 #include "redis/command/server/save.h"
 #include "redis/command/server/save_rules.h"
 #include "redis/script/scripts.h"
@@ -461,17 +462,12 @@ static void
 skip(struct loading *loading, const struct rdb_key *key, const char *reason)
 {
     char name[LOGGED_NAME_BYTES + 1];
-    size_t size = min_u64(key->name.size, LOGGED_NAME_BYTES), i;
 
     loading->is_ignored = true;
     if (loading->skipped++ >= SKIPPED_LINES_MAX) return;
-    for (i = 0; i < size; i++)
-        name[i] = key->name.data[i] >= ' ' && key->name.data[i] <= '~'
-                      ? key->name.data[i]
-                      : '?';
-    log_line(LOG_LEVEL_WARNING,
-             "Skipped key '%.*s' in database %" PRIu64 ": %s", (int)size, name,
-             key->db, reason);
+    printable_copy(name, sizeof(name), key->name);
+    log_line(LOG_LEVEL_WARNING, "Skipped key '%s' in database %" PRIu64 ": %s",
+             name, key->db, reason);
 }
 
 static void

@@ -9,6 +9,7 @@ tests_unit_base_test_base_SOURCES = \
 	tests/unit/base/test_histogram.c \
 	tests/unit/base/test_memory.c \
 	tests/unit/base/test_number.c \
+	tests/unit/base/test_printable.c \
 	tests/unit/base/test_rng.c \
 	tests/unit/base/test_slice.c \
 	tests/unit/base/test_ticks.c

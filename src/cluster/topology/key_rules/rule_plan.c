@@ -1,5 +1,6 @@
 #include "cluster/topology/key_rules/rule_plan.h"
 
+#include "base/printable.h"
 #include "cluster/topology/key_rules/rule_slices.h"
 
 enum {
@@ -305,8 +306,11 @@ rule_plan_describe(const struct placement *placement, struct buf *out)
                             rule_change_spreads(change, &placement->rules)
                         ? "began to spread the keys of the rule"
                         : words[change->verb][has_failed]);
-    if (change->rule.size > 0)
-        buf_must_printf(out, " \"%.*s\"", (int)change->rule.size,
-                        change->rule.prefix);
+    if (change->rule.size > 0) {
+        buf_must_printf(out, " \"");
+        printable_add_name(out,
+                           bytes_of(change->rule.prefix, change->rule.size));
+        buf_must_printf(out, "\"");
+    }
     if (reason[0] != '\0') buf_must_printf(out, ": %s", reason);
 }

@@ -10,7 +10,9 @@
  */
 #include "node/services/settings/events.h"
 
+#include "base/ascii.h"
 #include "base/memory.h"
+#include "base/printable.h"
 #include "node/services/service/api.h"
 #include "node/services/service/control.h"
 #include "node/services/settings/agreed.h"
@@ -22,19 +24,6 @@
 static const char *const sources[] = {"operator", "self-healing", "autoscale",
                                       "learning"};
 static const struct bytes prefix = {"event:", 6};
-
-/* Copy text as one printable line: it may include the output of a hook. */
-static void
-copy_printable(char out[EVENT_TEXT_BYTES], struct bytes text)
-{
-    size_t i;
-
-    for (i = 0; i < text.size && i + 1 < EVENT_TEXT_BYTES; i++)
-        out[i] =
-            (char)(text.data[i] >= ' ' && text.data[i] <= '~' ? text.data[i]
-                                                              : ' ');
-    out[i] = '\0';
-}
 
 static void
 replicate(struct worker *worker, const char *line)
@@ -65,7 +54,10 @@ events_record(struct worker *worker, enum event_source source,
     va_start(args, format);
     (void)vsnprintf(line, sizeof(line), format, args);
     va_end(args);
-    copy_printable(text, bytes_str(line));
+    /* It may include several lines of a hook's output. */
+    for (char *at = line; *at != '\0'; at++)
+        if (ascii_is_space(*at)) *at = ' ';
+    printable_copy(text, sizeof(text), bytes_str(line));
     (void)snprintf(line, sizeof(line), "%s: %s: %s", sources[source], action,
                    text);
     ring_log(ring, line);
@@ -90,7 +82,7 @@ put_field(struct reply *reply, const char *name, struct bytes value)
 {
     char text[EVENT_TEXT_BYTES];
 
-    copy_printable(text, value);
+    printable_copy(text, sizeof(text), value);
     control_put_text(reply, name, text);
 }
 

@@ -122,6 +122,12 @@ print_plan(const struct change *change)
     }
     if (change->ctl->is_forced)
         buf_must_printf(&out, "Warning: --force can lose data.\n");
+    if (change->ctl->is_forced &&
+        (strcmp(change->ctl->verb->name, "remove") == 0 ||
+         strcmp(change->ctl->verb->name, "replace") == 0))
+        buf_must_printf(
+            &out,
+            "Warning: first make sure that the lost nodes are stopped.\n");
     ctl_print(&out);
 }
 

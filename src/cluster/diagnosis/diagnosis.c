@@ -332,9 +332,17 @@ is_indispensable(const struct diagnosis_input *input,
     return live < wanted;
 }
 
+/* A node that still runs would go on taking writes that the ring never gets. */
+static void
+say_stop_first(struct writer *writer, uint32_t count)
+{
+    say(writer, count == 1 ? "make sure that it is stopped. Then "
+                           : "make sure that they are stopped. Then ");
+}
+
 /* Write a `replace` command if a live spare can succeed a failed owner. */
 static bool
-recommend_spare(struct writer *writer)
+recommend_spare(struct writer *writer, bool is_forced)
 {
     const struct diagnosis_input *input = writer->input;
     const struct diagnosis_member *end = input->members + input->member_count;
@@ -348,7 +356,9 @@ recommend_spare(struct writer *writer)
                 continue;
             say(writer, " If ");
             say_name(writer, old);
-            say(writer, " is lost for good, replace it with a spare");
+            say(writer, " is lost for good, ");
+            if (is_forced) say_stop_first(writer, 1);
+            say(writer, "replace it with a spare");
             buf_must_printf(&writer->command, "kula-ctl replace");
             add_argument(writer, old);
             add_argument(writer, spare);
@@ -398,8 +408,10 @@ recommend_removal(struct writer *writer, bool lacks_a_copy)
     uint32_t failed = count_members(input, is_failed);
     uint32_t missing = count_members(input, is_failed_owner) + lacks_a_copy;
     bool has_majority = 2 * failed < input->member_count;
+    bool is_forced =
+        !has_majority || (missing > 1 && missing >= input->quorums.w);
 
-    if (!has_majority || !recommend_spare(writer)) {
+    if (!has_majority || !recommend_spare(writer, is_forced)) {
         say(writer, failed == 1 ? " If it is lost for good, "
                                 : " If they are lost for good, ");
         if (has_majority && count_members(input, is_indispensable) > 0) {
@@ -408,10 +420,11 @@ recommend_removal(struct writer *writer, bool lacks_a_copy)
             say(writer, " node-name or address.");
             return;
         }
+        if (is_forced) say_stop_first(writer, failed);
         say(writer, failed == 1 ? "remove it" : "remove them");
         write_removal(writer);
     }
-    if (!has_majority || (missing > 1 && missing >= input->quorums.w)) {
+    if (is_forced) {
         say(writer, ", which loses the data that no live node has");
         buf_must_printf(&writer->command, " --force");
     }
@@ -439,9 +452,11 @@ recommend_heirs(struct writer *writer)
 {
     say(writer, "The ring has no majority, because ");
     say_names(writer, is_replaced);
-    say(writer, " came back without data and cannot join. Restore the data "
-                "directories. If they are lost for good, remove the old "
-                "members, which loses the data that no live node has:");
+    say(writer,
+        " came back without data and cannot join. Restore the data "
+        "directories. If they are lost for good, make sure that the old "
+        "members are stopped. Then remove them, which loses the data that no "
+        "live node has:");
     write_removal(writer);
     buf_must_printf(&writer->command, " --force");
 }
@@ -849,6 +864,32 @@ room_per_slot(const struct diagnosis_member *member)
     return (double)member->capacity_mb / member->slots;
 }
 
+/* Return true if the member's rack has one copy of each key, whatever the
+ * weights are. */
+static bool
+is_rack_share_fixed(const struct diagnosis_input *input,
+                    const struct diagnosis_member *member)
+{
+    uint32_t slots = 0;
+
+    for (uint32_t i = 0; i < input->member_count; i++)
+        if (is_same_rack(member, &input->members[i]))
+            slots += input->members[i].slots;
+    return slots == ring_map_slot_count(input->map);
+}
+
+/* Return true if a lower weight would move keys from one to the other. */
+static bool
+can_shift_keys(const struct diagnosis_input *input,
+               const struct diagnosis_member *from,
+               const struct diagnosis_member *to)
+{
+    return to->slots < ring_map_slot_count(input->map) &&
+           share_copies(input, from, to) &&
+           (is_same_rack(from, to) || (!is_rack_share_fixed(input, from) &&
+                                       !is_rack_share_fixed(input, to)));
+}
+
 /* Equal nodes with unequal shares are a matter of racks, and a small node with
  * a small weight is no limit. Disks are often far larger than they need be, so
  * one larger node means nothing either. */
@@ -860,6 +901,7 @@ check_smallest(struct writer *writer)
     const struct diagnosis_member *end = input->members + input->member_count;
     const struct diagnosis_member *least = NULL, *one;
     uint32_t larger = 0;
+    bool can_shift = false;
 
     for (one = input->members; one < end; one++) {
         if (one->slots > 0 && one->capacity_mb > 0 &&
@@ -867,10 +909,14 @@ check_smallest(struct writer *writer)
             least = one;
     }
     if (least == NULL) return;
-    for (one = input->members; one < end; one++)
-        larger += one->slots > 0 &&
-                  one->capacity_mb > clearly * least->capacity_mb &&
-                  room_per_slot(one) > clearly * room_per_slot(least);
+    for (one = input->members; one < end; one++) {
+        if (one->slots == 0 ||
+            one->capacity_mb <= clearly * least->capacity_mb ||
+            room_per_slot(one) <= clearly * room_per_slot(least))
+            continue;
+        larger++;
+        can_shift |= can_shift_keys(input, least, one);
+    }
     if (2 * larger < count_members(input, is_owner)) return;
     say(writer, "The smallest owner limits the ring: ");
     say_name(writer, least);
@@ -878,6 +924,12 @@ check_smallest(struct writer *writer)
                     " is full at %u MB, while others have space left. Raise "
                     "its maxmemory, or its disk-max-bytes.",
                     least->capacity_mb);
+    if (can_shift) {
+        say(writer, " Or give each node a weight in proportion to its size:");
+        buf_must_printf(&writer->command, "kula-ctl weight");
+        add_argument(writer, least);
+        buf_must_printf(&writer->command, " WEIGHT");
+    }
     emit(writer, "warning", 0, least->slots);
 }
 

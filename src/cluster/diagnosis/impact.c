@@ -92,6 +92,21 @@ can_commit(const struct impact_quorums *quorums, const struct impact_side *side)
             size_of(side->up & ~side->doubted) + commit > side->list->count);
 }
 
+/* If R just overlaps W, the primary reads once a commit quorum has confirmed
+ * its tenure. See is_of_tenure in ring/quorum_plan.h. */
+static bool
+reads_at_primary(const struct impact_quorums *quorums,
+                 const struct impact_side *side)
+{
+    uint32_t owners = side->list->count;
+
+    return side->has_primary && !quorums->is_per_datacenter &&
+           quorum_plan_cap(quorums->r, owners) +
+                   quorum_plan_cap(ring_w_of(quorums), owners) ==
+               owners + 1 &&
+           size_of(side->up & ~side->doubted) >= commit_quorum(quorums, side);
+}
+
 /* Beside a primary, stand-ins count towards R only if the owners overlap every
  * commit. */
 static bool
@@ -100,6 +115,7 @@ can_read(const struct impact_quorums *quorums, const struct impact_side *side)
     if (quorums->holders != 0 &&
         (side->up & ((1U << quorums->holders) - 1)) == 0)
         return false;
+    if (reads_at_primary(quorums, side)) return true;
     if (!is_sloppy(quorums))
         return has_owners(quorums, side, side->up & ~side->doubted, quorums->r);
     if (!can_commit(quorums, side))

@@ -286,7 +286,8 @@ check_partial(struct judge *judge, const struct verdict_node *node)
     if (down.used > 0) {
         problem(judge,
                 "%s may lack writes: safe conditional writes to %lld "
-                "slots can be refused until %.*s returns or is removed "
+                "slots can be refused until %.*s returns, or is stopped and "
+                "then removed "
                 "with `kula-ctl remove%.*s --force`",
                 LABEL(node), slots, (int)down.used, down.data,
                 (int)numbers.used, numbers.data);

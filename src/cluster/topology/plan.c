@@ -588,8 +588,9 @@ check_majority(struct planner *planner)
     if (vote_has_majority(planner->members)) return true;
     if (!planner->request->is_forced || !planner->removes_dead)
         return refuse(planner,
-                      "a majority of the members is not up; start them, or "
-                      "force their removal if they are lost for good");
+                      "a majority of the members is not up; start them, or if "
+                      "they are lost for good, make sure that they are stopped "
+                      "and force their removal");
     for (i = 0; i < planner->draft->count; i++)
         up += plan_is_up(planner->members, planner->draft->members[i].number);
     if (2 * up <= planner->draft->count)
@@ -673,7 +674,8 @@ edit_and_check(struct planner *planner)
         missing >= confirming)
         return refuse(planner,
                       "%u members are down and may hold the only copies of "
-                      "acknowledged writes; start them, or force the removal",
+                      "acknowledged writes; start them, or make sure that they "
+                      "are stopped and force the removal",
                       missing);
     return true;
 }

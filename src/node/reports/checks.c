@@ -1,8 +1,11 @@
 #include "node/reports/checks.h"
 
+#include "node/reports/exposure.h"
+#include "node/reports/outdated_log.h"
+
 void
 checks_run(struct worker *worker, const struct diagnosis_sink *sink)
 {
-    (void)worker;
-    (void)sink;
+    exposure_check(worker, sink);
+    outdated_log_tick(worker);
 }

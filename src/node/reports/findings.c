@@ -12,6 +12,7 @@
 #include "coord/quorum.h"
 #include "node/links/bus.h"
 #include "node/reports/mistakes.h"
+#include "node/reports/outdated_log.h"
 #include "node/services/service/api.h"
 #include "node/services/service/control.h"
 #include "node/services/settings/eviction_rules.h"
@@ -223,6 +224,7 @@ findings_reply(const struct node *node, const char *refuses_writes,
         input.map = ring_view_map(ring_view(ring));
     if (input.map != NULL) diagnose(ring, &input, &output);
     mistakes_report(node, &(struct diagnosis_sink){put_finding, &output});
+    outdated_log_report(node, &(struct diagnosis_sink){put_finding, &output});
     check_eviction_rules(node, &output);
     reply_set_array(reply, place, output.count);
 }

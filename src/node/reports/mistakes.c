@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "base/printable.h"
 #include "cluster/diagnosis/diagnosis.h"
 #include "cluster/member/founding.h"
 #include "config/choices.h"
@@ -53,6 +54,7 @@ struct mistakes {
     int64_t uncalled_ms; /* since when others should have connected; 0: not */
     int64_t refused_ms;  /* the last refusal of writes; 0: it has ended */
     uint64_t refusals_ended;
+    int64_t near_end_s; /* see mistakes_note_near_expiry() */
     uint32_t dial_count;
     char dialled[DIALS_MAX][BUS_ADDRESS_MAX];
     struct {
@@ -69,17 +71,16 @@ add(struct mistakes *all, const char *kind, const char *format, ...)
 {
     struct list *list = &all->found;
     va_list arguments;
-    char *text;
+    char text[FINDING_TEXT_BYTES];
 
     if (list->count == FINDINGS_MAX) return;
     list->items[list->count].kind = kind;
     list->items[list->count].command[0] = '\0';
-    text = list->items[list->count++].text;
     va_start(arguments, format);
-    (void)vsnprintf(text, FINDING_TEXT_BYTES, format, arguments);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    for (; *text != '\0'; text++)
-        if (*text < ' ' || *text > '~') *text = '?';
+    printable_copy(list->items[list->count++].text, sizeof(text),
+                   bytes_str(text));
 }
 
 static void
@@ -471,19 +472,34 @@ directs_clients(const struct settings *settings)
            settings_int(settings, SETTING_CLUSTER_CLIENT_PORT) != 0;
 }
 
+static void
+add_near_expiry(struct mistakes *all, int64_t left_s)
+{
+    enum { DAY_S = 24 * 60 * 60 };
+
+    add(all, "setup",
+        "A TLS certificate or its CA expires within %" PRId64 " day%s. New TLS "
+        "connections will then fail. Replace the files, and send the server "
+        "SIGHUP.",
+        left_s / DAY_S + 1, left_s < DAY_S ? "" : "s");
+}
+
 /* `host` is where the ring sends this node's clients, or "" if they choose. */
 static void
 check_certificate(struct mistakes *all, const char *host)
 {
     const struct cmd_shared *shared = &all->worker->node->shared;
     int64_t expiry_s = atomic_load(&shared->facts.tls_expiry_s);
+    int64_t now_s = all->worker->env->host_ms / 1000;
 
-    if (expiry_s != 0 && expiry_s < all->worker->env->host_ms / 1000)
+    if (expiry_s != 0 && expiry_s < now_s)
         add(all,
             settings_int(shared->settings, SETTING_PORT) == 0 ? "unusable"
                                                               : "certificate",
             "A TLS certificate or its CA has expired, so new TLS connections "
             "fail. Replace the files, and send the server SIGHUP.");
+    else if (all->near_end_s != 0)
+        add_near_expiry(all, all->near_end_s - now_s);
     if (host[0] != '\0' && directs_clients(shared->settings) &&
         all->host.certificate_misses(all->host.self, host))
         add(all, "certificate",
@@ -670,6 +686,12 @@ mistakes_start(struct node *node, const struct mistakes_host *host)
     node->mistakes->host = *host;
     node->mistakes->worker = &node->workers[0];
     return node->mistakes;
+}
+
+void
+mistakes_note_near_expiry(struct node *node, int64_t end_s)
+{
+    if (node->mistakes != NULL) node->mistakes->near_end_s = end_s;
 }
 
 static bool

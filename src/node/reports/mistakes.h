@@ -35,6 +35,9 @@ struct mistakes *mistakes_start(struct node *node,
                                 const struct mistakes_host *host);
 /* Log the settings that contradict each other. For --check-config. */
 void mistakes_warn(const struct settings *settings);
+/* On worker 0: the Unix time at which a certificate that is due for renewal
+ * expires, or 0 if none is due. */
+void mistakes_note_near_expiry(struct node *node, int64_t end_s);
 /* On worker 0, in each tick. */
 void mistakes_tick(struct node *node);
 /* Report what the last tick found. Any thread. */

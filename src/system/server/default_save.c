@@ -47,8 +47,15 @@ default_save_report(enum default_save state, const struct settings *settings,
                 "every node and reload them, or save \"\" to accept that.",
         .command = ""};
 
-    if (state == DEFAULT_SAVE_ENDED &&
-        !settings_is_set(settings, SETTING_SAVE) &&
-        settings_int(settings, SETTING_APPENDONLY) == 0)
+    if (settings_is_set(settings, SETTING_SAVE) ||
+        settings_int(settings, SETTING_APPENDONLY) != 0)
+        return;
+    if (state == DEFAULT_SAVE_ENDED)
         sink->take(sink->self, &finding);
+    else if (state == DEFAULT_SAVE_NONE &&
+             !settings_is_set(settings, SETTING_APPENDONLY))
+        finding_note(sink, "",
+                     "The keys are only in memory, so a restart of all nodes "
+                     "loses them. Configure appendonly yes to keep them, or "
+                     "appendonly no to accept that.");
 }

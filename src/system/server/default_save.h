@@ -17,7 +17,8 @@ enum default_save { DEFAULT_SAVE_NONE, DEFAULT_SAVE_ALONE, DEFAULT_SAVE_ENDED };
 
 /* Call after rdb_load_begin(), before the workers run. */
 enum default_save default_save_begin(struct settings *settings, int dir_fd);
-/* These two run on worker 0. */
+/* These two run on worker 0. The report also notes a node that keeps nothing
+ * on disk although nobody has chosen that. */
 void default_save_tick(enum default_save *state, struct node *node, int dir_fd);
 void default_save_report(enum default_save state,
                          const struct settings *settings,

@@ -485,6 +485,10 @@ tick_tls(struct server *server, struct process_facts *facts)
     reload_poll_secret(&server->reload, clock_mono_ms());
     atomic_store(&facts->tls_expiry_s,
                  atomic_load(&server->tls.expiry.first_s));
+    mistakes_note_near_expiry(
+        server->node,
+        tls_expiry_near_end_s(&server->tls.expiry,
+                              (int64_t)(clock_wall_us() / 1000000)));
     atomic_store(&facts->tls_failures, counts.failures);
     atomic_store(&facts->tls_bytes, tls_memory_bytes());
     atomic_store(&facts->tls_links, counts.tls_links);

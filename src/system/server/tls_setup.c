@@ -236,18 +236,15 @@ hash_files(const struct settings *settings)
 static void
 watch_expiry(struct tls_setup *setup, const struct loop_tls *tls)
 {
-    int64_t first = 0;
-    int i;
+    struct tls_end ends[LOOP_TLS_ROLES] = {{0}};
+    uint32_t count = 0;
 
-    for (i = 0; i < LOOP_TLS_ROLES; i++) {
-        int64_t expiry;
-
+    for (int i = 0; i < LOOP_TLS_ROLES; i++) {
         if (tls->contexts[i] == NULL) continue;
-        expiry = tls_expiry_of(tls->contexts[i]);
-        if (first == 0 || expiry < first) first = expiry;
+        ends[count++] = tls_expiry_of(tls->contexts[i]);
         tls_expiry_watch_peers(tls->contexts[i], &setup->expiry);
     }
-    atomic_store(&setup->expiry.first_s, first);
+    tls_expiry_set(&setup->expiry, ends, count);
 }
 
 static bool

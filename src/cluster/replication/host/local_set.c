@@ -157,6 +157,7 @@ on_piece(void *context, uint32_t from, struct bytes piece)
     struct local_set *local = context;
     bool is_source = rset_info(local->log).holds_tenure;
 
+    local->is_outdated = false;
     if (local->oneway == NULL || (local->is_handed_over && !is_source)) return;
     if (is_source) {
         local->repairing |= 1U << from;
@@ -199,6 +200,8 @@ on_mixed_copy(void *context, struct position start)
 
     (void)start;
     local->has_changed = true;
+    if (local->is_outdated) local->sets->revival.has_happened = true;
+    local->is_outdated = false;
     if (local->set->member_count > 1)
         log_event(local,
                   "no member has a whole copy; continuing from this one");
@@ -285,6 +288,7 @@ start_log(struct local_set *local, struct local_start start)
     local->base_index = start.base.tenure > 0 ? start.base.index : 0;
     local->removed = local->repairing = 0;
     local->is_damaged = false;
+    local->is_outdated = start.is_outdated;
     local->comparison = (struct comparison){.since_ms = sets->time.now_ms};
     local->has_changed =
         start.is_recovered ? start.has_changed : local->base_index == 0;

@@ -24,9 +24,9 @@ struct local_start {
     bool is_heir;            /* see struct local_set */
     struct bytes checkpoint; /* with RSET_STOPPED, or if it is recovered */
 
-    bool is_recovered;           /* from the commit log, with these: */
-    struct bytes entries;        /* after the checkpoint (set_recovery.h) */
-    bool has_voted, has_changed; /* see struct local_set */
+    bool is_recovered;    /* from the commit log, with these: */
+    struct bytes entries; /* after the checkpoint (set_recovery.h) */
+    bool has_voted, has_changed, is_outdated; /* see struct local_set */
 };
 
 struct local_set *local_set_new(struct sets *sets,

@@ -7,6 +7,7 @@ struct checkpoint {
     uint64_t ran_through;
     struct bytes of_log;
     bool is_current; /* no later run has used the set without logging it here */
+    bool is_outdated; /* one is known to have */
 };
 
 static struct set_recovery *
@@ -26,6 +27,7 @@ read_checkpoint(const struct sets *sets, const struct recovered_set *set)
     checkpoint.ran_through = wire_u64(&reader);
     checkpoint.of_log = wire_rest(&reader);
     checkpoint.is_current = last_run != 0 && run >= last_run;
+    checkpoint.is_outdated = run < last_run;
     if (!reader.is_bad) return checkpoint;
     return (struct checkpoint){.flags = DURABLE_CHANGED | DURABLE_DAMAGED};
 }
@@ -108,6 +110,7 @@ recovered_find(const struct sets *sets, uint64_t id, struct local_start *start)
         .entries = buf_bytes(&set->entries),
         .has_voted = checkpoint.flags & DURABLE_VOTED,
         .has_changed = checkpoint.flags & (DURABLE_VOTED | DURABLE_CHANGED),
+        .is_outdated = checkpoint.is_outdated,
     };
     if (set->loss == LOG_LOSS_UNSYNCED && !(checkpoint.flags & DURABLE_STRICT))
         start->how = RSET_TRUNCATED;
@@ -116,4 +119,10 @@ recovered_find(const struct sets *sets, uint64_t id, struct local_start *start)
         start->has_changed = true;
     }
     return true;
+}
+
+struct recovered_revival *
+recovered_revival(struct sets *sets)
+{
+    return &sets->revival;
 }

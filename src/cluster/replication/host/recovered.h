@@ -16,5 +16,7 @@ bool recovered_may_have_run(const struct sets *sets, uint64_t epoch);
 /* Return false if the log knows nothing of the set. */
 bool recovered_find(const struct sets *sets, uint64_t id,
                     struct local_start *start);
+/* Needs no lock, and holds for the whole run. */
+struct recovered_revival *recovered_revival(struct sets *sets);
 
 #endif

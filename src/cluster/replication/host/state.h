@@ -85,10 +85,11 @@ struct local_set {
     uint32_t removed;       /* the members that `log` knows to be removed */
     uint32_t repairing;     /* the members that it may be repairing */
     bool is_damaged;        /* an entry did not apply, or a key is lost */
-    bool has_changed;     /* its keys are no longer those that it began with */
-    bool is_heir;         /* it took the place of this node's predecessors */
-    bool is_handed_over;  /* its successors run here, and have the keys */
-    uint64_t calm_mark;   /* see calm.h */
+    bool is_outdated;    /* it is from an outdated log, and has had no repair */
+    bool has_changed;    /* its keys are no longer those that it began with */
+    bool is_heir;        /* it took the place of this node's predecessors */
+    bool is_handed_over; /* its successors run here, and have the keys */
+    uint64_t calm_mark;  /* see calm.h */
     uint64_t shown_index; /* the latest that other copies showed our readers */
     struct ledger ledger;
     struct comparison comparison;
@@ -279,6 +280,12 @@ struct parcels {
     uint32_t count;
 };
 
+/* Has a set gone on from an outdated commit log? This needs no lock. */
+struct recovered_revival {
+    _Atomic bool has_happened;
+    int64_t reported_ms; /* for whoever reports it */
+};
+
 struct sets {
     struct lock lock;
     bool is_closed;            /* a thread with the gate waits for commands */
@@ -290,6 +297,7 @@ struct sets {
     struct set_execution *executions; /* owned; by worker */
     struct parcels *parcels;          /* likewise */
     struct sets_config config;
+    struct recovered_revival revival;
     uint32_t self;
     struct store_order order;
     struct sets_time time;

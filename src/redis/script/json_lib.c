@@ -48,18 +48,22 @@ escaped_size(struct bytes text)
     return size;
 }
 
-/* Return true if cjson writes the holes of such an array as nulls. */
-static bool
-fills_holes(lua_State *lua, double length, double count)
+/* Return the most holes that cjson writes as nulls in such an array. It
+ * converts keys to an int. On x86-64, one above INT_MAX resets the length, so
+ * that any other key can count as the last. */
+static double
+filled_holes(lua_State *lua, double last_key, double count)
 {
-    double ratio, safe;
+    double ratio, safe, most;
 
     lua_pushvalue(lua, lua_upvalueindex(GETTER));
     lua_call(lua, 0, 3);
     ratio = lua_tonumber(lua, -2);
     safe = lua_tonumber(lua, -1);
     lua_pop(lua, 3);
-    return ratio == 0 || length <= count * ratio || length <= safe;
+    most = ratio == 0 ? INT_MAX : fmin(fmax(count * ratio, safe), INT_MAX);
+    if (last_key > INT_MAX) return most;
+    return last_key <= most ? last_key - count : 0;
 }
 
 static void measure_value(struct measure *measure, int index, uint32_t depth);
@@ -79,18 +83,18 @@ measure_table(struct measure *measure, int table, uint32_t depth)
         double key = key_type == LUA_TNUMBER ? lua_tonumber(lua, -2) : 0;
 
         is_array &= key >= 1 && floor(key) == key;
-        if (key > length && key <= INT_MAX) length = key;
+        if (key > length) length = key;
         count++;
         if (key_type == LUA_TSTRING) measure_value(measure, top - 1, depth);
         measure_value(measure, top, depth);
         lua_pop(lua, 1);
     }
     measure->has_empty_array |= count == 0 && json_arrays_is_marked(lua, table);
-    if (is_array && length > count && fills_holes(lua, length, count)) {
-        add_bytes(measure, (size_t)(length - count) * NULL_BYTES);
-    } else if (!is_array || length != count) {
-        add_bytes(measure, (size_t)count * VALUE_BYTES); /* numeric keys */
-    }
+    if (is_array && length == count) return;
+    add_bytes(measure, (size_t)count * VALUE_BYTES); /* numeric keys */
+    if (is_array)
+        add_bytes(measure,
+                  (size_t)filled_holes(lua, length, count) * NULL_BYTES);
 }
 
 static void

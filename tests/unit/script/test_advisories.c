@@ -125,6 +125,22 @@ CASE(advisory, cve_2022_24834_cjson_gets_no_large_value)
     talk_free(talk);
 }
 
+CASE(advisory, cve_2022_24834_keys_above_an_int_count_too)
+{
+    struct talk *talk = talk_new(NULL);
+
+    FAILS(talk,
+          "cjson.encode_sparse_array(false, 0) "
+          "return cjson.encode({[2^31] = 1})",
+          "the result is too large");
+    FAILS(talk,
+          "cjson.encode_sparse_array(true, 2, 2^30) "
+          "return cjson.encode({[2^40] = 1, [2^30] = 1})",
+          "the result is too large");
+    PASSES(talk, "cjson.encode_sparse_array(true) cjson.encode({[2^40] = 1})");
+    talk_free(talk);
+}
+
 CASE(advisory, cve_2024_31449_tohex_limits_its_width)
 {
     struct talk *talk = talk_new(NULL);

@@ -1,4 +1,5 @@
 #include "play.h"
+#include "talk.h"
 
 #define NOT_A_NUMBER "-ERR One or more scores can't be converted into double"
 
@@ -47,4 +48,17 @@ CASE(sort, patterns_work_in_a_transaction)
     play("SORT s BY w:*", "+QUEUED");
     play("EXEC", "*3 :2 +OK *2 $1 b $1 a");
     play_end();
+}
+
+CASE(sort, a_script_gets_a_set_in_alphabetical_order)
+{
+    struct talk *talk = talk_new(NULL);
+
+    ANSWERS(
+        talk,
+        "EVAL \"for n = 300, 1, -1 do redis.call('SADD', KEYS[1], 'm' .. n) "
+        "end return redis.call('SORT_RO', KEYS[1], 'BY', 'nosort', "
+        "'LIMIT', 0, 3)\" 1 s",
+        "*3\r\n$2\r\nm1\r\n$3\r\nm10\r\n$4\r\nm100\r\n");
+    talk_free(talk);
 }

@@ -370,7 +370,9 @@ select_items(struct sort *sort, const struct collection *source)
                         count, options->is_descending, add_item, sort);
         return;
     }
-    if (options->keeps_order && options->store != 0) { /* a set has no order */
+    /* A set has no order, so Redis sorts it where the result may be stored. */
+    if (options->keeps_order &&
+        (options->store != 0 || sort->call->is_in_script)) {
         options->keeps_order = false;
         options->is_alpha = true;
         options->by = 0;

@@ -290,6 +290,15 @@ def test_bad_requests(start_admin):
 
 
 @pytest.mark.sanitize
+def test_a_response_outlasts_a_half_close(start_admin):
+    with connect(start_admin()) as connection:
+        connection.sendall(b"GET /metrics HTTP/1.0\r\n\r\n")
+        connection.shutdown(socket.SHUT_WR)
+        head, _, body = read_until_closed(connection).partition(b"\r\n\r\n")
+    assert len(body) > 16384
+    assert b"Content-Length: %d" % len(body) in head.split(b"\r\n")
+
+
 def test_idle_connections_cannot_lock_others_out(start_admin):
     admin = start_admin()
     with contextlib.ExitStack() as stack:

@@ -4,6 +4,8 @@
 #include "system/os/process/clock.h"
 
 #include <event2/buffer.h>
+#include <event2/bufferevent.h>
+#include <event2/event.h>
 #include <stdio.h>
 
 static const char *const common_headers[][2] = {
@@ -28,6 +30,8 @@ void
 response_send(struct evhttp_request *request, enum response_status status,
               const char *type, struct bytes body)
 {
+    struct evhttp_connection *connection =
+        evhttp_request_get_connection(request);
     char length[24];
     size_t i;
 
@@ -44,6 +48,11 @@ response_send(struct evhttp_request *request, enum response_status status,
         (void)evbuffer_add(evhttp_request_get_output_buffer(request), body.data,
                            body.size);
     evhttp_send_reply(request, (int)status, NULL, NULL);
+    /* libevent would take a client's half-close for the end, and stop writing.
+     * It reads again once the response is sent. */
+    if (connection != NULL)
+        (void)bufferevent_disable(evhttp_connection_get_bufferevent(connection),
+                                  EV_READ);
 }
 
 void

@@ -154,6 +154,7 @@ struct policies {
     _Atomic uint32_t in_rules;          /* a bit for each policy in them */
     _Atomic uint32_t fallback;          /* for keys without a rule */
     _Atomic uint64_t version;           /* rises before and after a change */
+    _Atomic bool has_implied_expiry;    /* policy_note_implied_expiry() */
 };
 
 /* Guarded by the evictor's lock. */
@@ -164,7 +165,7 @@ struct candidate_pass {
 
 /* candidates.h */
 struct candidates {
-    _Atomic int32_t *_Atomic in_slot; /* owned; NULL until the first rule */
+    _Atomic int32_t *_Atomic in_slot; /* owned; NULL until marks are used */
     _Atomic uint64_t version; /* of the policies, in the last whole pass */
     _Atomic uint64_t protected_bytes, protected_disk_bytes;
     struct candidate_pass pass;

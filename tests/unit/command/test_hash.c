@@ -1,4 +1,5 @@
 #include "play.h"
+#include "talk.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -163,4 +164,46 @@ CASE(hash, a_small_hash_is_scanned_in_one_call)
     play("HSCAN h 0 COUNT 0", SYNTAX);
     play("HSCAN h x", "-ERR invalid cursor");
     play_end();
+}
+
+static const char *
+ask_about(struct talk *talk, const char *before, uint32_t number,
+          const char *after)
+{
+    char line[128];
+
+    (void)snprintf(line, sizeof(line), "%s%u %s", before, number, after);
+    return talk_ask(talk, line);
+}
+
+CASE(hash, volatile_policies_spare_one_whose_only_ttls_are_on_fields)
+{
+    static const enum store_policy policies[] = {
+        POLICY_VOLATILE_LRU, POLICY_VOLATILE_LFU, POLICY_VOLATILE_TTL,
+        POLICY_VOLATILE_RANDOM};
+    enum { HASHES = 100, WRITES = 3000 };
+
+    for (size_t p = 0; p < ARRAY_LEN(policies); p++) {
+        struct talk *talk = talk_new(NULL);
+        uint32_t n;
+
+        store_limit(node_shared(talk->node)->store, 8 << 20, policies[p]);
+        for (n = 0; n <= HASHES; n++) {
+            (void)ask_about(talk, "HSET h", n, "f v");
+            (void)ask_about(talk, "HEXPIRE h", n, "1000 FIELDS 1 f");
+        }
+        (void)ask_about(talk, "EXPIRE h", HASHES, "2000");
+        for (n = 0; n < WRITES; n++) {
+            cr_assert(*ask_about(talk, "SETRANGE page", n, "8000 x") == ':');
+            (void)ask_about(talk, "EXPIRE page", n, "5000");
+        }
+        /* Keys without a TTL then take the place of all that have one. */
+        for (n = 0; *ask_about(talk, "SETRANGE kept", n, "8000 x") == ':'; n++)
+            cr_assert(n < WRITES);
+        for (n = 0; n <= HASHES; n++)
+            cr_assert(ask_about(talk, "EXISTS h", n, "")[1] ==
+                          (n < HASHES ? '1' : '0'),
+                      "policy %d: h%u", policies[p], n);
+        talk_free(talk);
+    }
 }

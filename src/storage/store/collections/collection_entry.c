@@ -5,6 +5,7 @@
 #include "storage/store/compression/plain.h"
 #include "storage/store/counts.h"
 #include "storage/store/entry.h"
+#include "storage/store/eviction/policy.h"
 #include "storage/store/horizon.h"
 #include "storage/store/merge/causality.h"
 #include "storage/store/observer.h"
@@ -133,6 +134,8 @@ put_indirect(struct store *store, struct found *found,
     draft.value_bytes = sizeof(indirect) + (draft.has_expiry ? 0 : 8) +
                         (store->keeps_places ? 0 : 8);
     draft.place = place;
+    if (UNLIKELY(draft.has_expiry && collection->expire_ms == 0))
+        policy_note_implied_expiry(store);
     object = entry_put(store, found, key, &draft);
     if (object == NULL) return NULL;
     found->slot->digest ^= entry_digest(key->hash, object);

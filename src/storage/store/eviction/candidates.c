@@ -1,5 +1,6 @@
 #include "storage/store/eviction/candidates.h"
 
+#include "storage/store/collections/collection_view.h"
 #include "storage/store/counts.h"
 #include "storage/store/eviction/policy.h"
 
@@ -20,7 +21,8 @@ candidates_update(struct store *store, uint32_t slot, struct place place)
     bool is_candidate =
         !(object->flags & OBJECT_TOMBSTONE) &&
         policy_may_evict(store, object_db(object), object_key(object),
-                         place_has_expiry(place));
+                         place_has_expiry(place) &&
+                             store_key_expiry_ms(object) != 0);
 
     if (candidates_are_marked(store))
         candidates_mark(store, slot, place, is_candidate);

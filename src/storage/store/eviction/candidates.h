@@ -4,17 +4,21 @@
  * The mark is a bit in the bucket, so the hands pass protected keys without
  * reading them. Each write sets it. After a change of policy the marks are
  * stale until a pass has visited all entries, so they never decide an eviction
- * alone. Without rules, they are neither set nor used.
+ * alone. They are neither set nor used where the bucket's bit for an expiry
+ * suffices: without rules, and without policy_note_implied_expiry().
  */
 #ifndef STORAGE_STORE_EVICTION_CANDIDATES_H
 #define STORAGE_STORE_EVICTION_CANDIDATES_H
 
+#include "storage/store/eviction/policy.h"
 #include "storage/store/state.h"
 
 static inline bool
 candidates_are_marked(const struct store *store)
 {
-    return UNLIKELY(store->policies.rules != NULL);
+    return UNLIKELY(store->policies.rules != NULL ||
+                    (store->policies.has_implied_expiry &&
+                     policy_is_volatile(store->policies.fallback)));
 }
 
 static inline bool

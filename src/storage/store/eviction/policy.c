@@ -174,6 +174,28 @@ policy_combined(const struct store *store, enum store_policy fallback)
     return (enum store_policy)__builtin_ctz(bits);
 }
 
+static void
+prepare_marks(struct store *store)
+{
+    if (store->candidates.in_slot == NULL)
+        store->candidates.in_slot = mem_must_zero(
+            store->slot_count * sizeof(*store->candidates.in_slot));
+}
+
+void
+policy_note_implied_expiry(struct store *store)
+{
+    struct policies *policies = &store->policies;
+
+    if (policies->has_implied_expiry) return;
+    lock_take(&policies->lock);
+    prepare_marks(store);
+    policies->version++;
+    policies->has_implied_expiry = true;
+    policies->version++;
+    lock_drop(&policies->lock);
+}
+
 struct policy_rules *
 policy_set_rules(struct store *store, struct policy_rules *rules)
 {
@@ -184,9 +206,7 @@ policy_set_rules(struct store *store, struct policy_rules *rules)
     if (are_equal(rules, policies->rules)) {
         mem_free(rules);
     } else {
-        if (store->candidates.in_slot == NULL)
-            store->candidates.in_slot = mem_must_zero(
-                store->slot_count * sizeof(*store->candidates.in_slot));
+        prepare_marks(store);
         policies->version++;
         before = atomic_exchange(&policies->rules, rules);
         policies->in_rules = policies_in(rules);

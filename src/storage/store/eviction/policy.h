@@ -56,6 +56,9 @@ WARN_UNUSED struct policy_rules *policy_set_rules(struct store *store,
                                                   struct policy_rules *rules);
 const struct policy_rules *policy_rules(const struct store *store);
 void policy_set_default(struct store *store, enum store_policy policy);
+/* Call before storing a hash that has an expiry only because all its fields do.
+ * It has no TTL, so volatile policies must tell it from the keys that have. */
+void policy_note_implied_expiry(struct store *store);
 
 /* Return the policy that ranks the evictable keys, given this default. It is
  * allkeys-lru if their policies differ, and noeviction if there are none. */

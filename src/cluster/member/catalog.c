@@ -414,16 +414,28 @@ catalog_repeat(struct catalog *catalog, struct bytes change)
     return is_same;
 }
 
+/* Return true if the change fits even if it replaces nothing. */
+static bool
+has_room_beside(struct catalog *catalog, struct bytes change)
+{
+    bool fits;
+
+    lock_take(&catalog->lock);
+    fits = catalog->bytes + change.size <= CATALOG_BYTES_MAX &&
+           catalog->count + change.size / HEAD_BYTES <= CATALOG_RECORDS_MAX;
+    lock_drop(&catalog->lock);
+    return fits;
+}
+
 bool
 catalog_has_room(struct catalog *catalog, struct bytes change)
 {
-    struct catalog *trial = catalog_new();
     size_t bytes = 0, count = 0, i;
+    struct catalog *trial;
 
-    if (change.size > CATALOG_BYTES_MAX) {
-        catalog_free(trial);
-        return false;
-    }
+    if (change.size > CATALOG_BYTES_MAX) return false;
+    if (has_room_beside(catalog, change)) return true;
+    trial = catalog_new();
     lock_take(&catalog->lock);
     for (i = 0; i < catalog->count; i++) {
         open_gap(trial, i);
@@ -473,17 +485,26 @@ catalog_floor(struct catalog *catalog, enum catalog_kind kind)
     return version;
 }
 
+/* Return the place of a kind's first record, and of the one behind its last. */
+static size_t
+find_kind(const struct catalog *catalog, enum catalog_kind kind, size_t *end)
+{
+    size_t first;
+
+    (void)find(catalog, (uint8_t)kind, bytes_of(NULL, 0), &first);
+    (void)find(catalog, (uint8_t)(kind + 1), bytes_of(NULL, 0), end);
+    return first;
+}
+
 uint64_t
 catalog_newest(struct catalog *catalog, enum catalog_kind kind)
 {
     uint64_t version = 0;
-    size_t i;
+    size_t end;
 
     lock_take(&catalog->lock);
-    for (i = 0; i < catalog->count; i++) {
-        if (catalog->records[i]->kind == kind)
-            version = max_u64(version, catalog->records[i]->version);
-    }
+    for (size_t i = find_kind(catalog, kind, &end); i < end; i++)
+        version = max_u64(version, catalog->records[i]->version);
     lock_drop(&catalog->lock);
     return version;
 }
@@ -492,17 +513,16 @@ struct catalog_record **
 catalog_list(struct catalog *catalog, enum catalog_kind kind, size_t *count)
 {
     struct catalog_record **list;
-    size_t i;
+    size_t i, end;
 
     *count = 0;
     lock_take(&catalog->lock);
-    list =
-        mem_must_array(NULL, catalog->count, sizeof(struct catalog_record *));
-    for (i = 0; i < catalog->count; i++) {
+    i = find_kind(catalog, kind, &end);
+    list = mem_must_array(NULL, end - i, sizeof(struct catalog_record *));
+    for (; i < end; i++) {
         struct catalog_record *record = catalog->records[i];
 
-        if (record->kind == kind && !record->is_deleted)
-            list[(*count)++] = catalog_retain(record);
+        if (!record->is_deleted) list[(*count)++] = catalog_retain(record);
     }
     lock_drop(&catalog->lock);
     return list;
@@ -514,6 +534,7 @@ catalog_encode(struct catalog *catalog, struct buf *out)
     size_t i;
 
     lock_take(&catalog->lock);
+    buf_must_reserve(out, catalog->bytes + CHECK_BYTES);
     for (i = 0; i < catalog->count; i++)
         catalog_encode_record(out, catalog->records[i]);
     lock_drop(&catalog->lock);

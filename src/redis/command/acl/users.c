@@ -14,7 +14,7 @@
 
 struct user_entry {
     struct user *user;
-    uint64_t hash; /* of its record's value */
+    struct catalog_record *record; /* a reference to its source */
 };
 
 /* ---- lists ---- */
@@ -74,49 +74,76 @@ find_entry(const struct users *users, struct bytes name)
 }
 
 static void
-drop_entries(struct users *users)
+drop_entry(struct user_entry *entry)
 {
-    while (users->count > 0)
-        user_release(users->entries[--users->count].user);
+    user_release(entry->user);
+    catalog_release(entry->record);
+}
+
+/* The entries before `first` have been moved or dropped. */
+static void
+drop_entries(struct users *users, size_t first)
+{
+    while (users->count > first)
+        drop_entry(&users->entries[--users->count]);
+    users->count = 0;
     mem_free(users->entries);
     users->entries = NULL;
 }
 
-/* Return false if the table has this user already. */
+/* Give the entry the user of its record. Return false if that is `old`'s. */
 static bool
-read_entry(const struct users *users, const struct catalog_record *record,
-           struct user_entry *entry)
+read_entry(const struct user_entry *old, struct user_entry *entry)
 {
-    const struct user_entry *old = find_entry(users, record->name);
-    struct wire_reader reader = wire_reader(record->value);
+    struct wire_reader reader = wire_reader(entry->record->value);
     uint64_t birth = wire_u64(&reader);
 
-    entry->hash = hash_plain(record->value);
-    if (old != NULL && old->hash == entry->hash) {
+    if (old != NULL && bytes_equal(old->record->value, entry->record->value)) {
         entry->user = user_retain(old->user);
         return false;
     }
-    entry->user = rules_rebuild(record->name, wire_rest(&reader));
+    entry->user = rules_rebuild(entry->record->name, wire_rest(&reader));
     entry->user->birth = birth;
     return true;
 }
 
+/* Both lists are in order of name. Most entries keep their record, and are
+ * moved without a look at it. */
 static void
 rebuild(struct users *users)
 {
-    size_t count, i;
+    size_t count, old = 0;
     struct catalog_record **records =
         catalog_list(users->catalog, CATALOG_USERS, &count);
     struct user_entry *entries =
         mem_must_array(NULL, count + 1, sizeof(*entries));
     bool has_changed = count != users->count;
 
-    for (i = 0; i < count; i++) {
-        has_changed |= read_entry(users, records[i], &entries[i]);
-        catalog_release(records[i]);
+    for (size_t i = 0; i < count; i++) {
+        struct user_entry *same = NULL;
+
+        for (; same == NULL && old < users->count; old++) {
+            struct user_entry *entry = &users->entries[old];
+            int order =
+                entry->record == records[i]
+                    ? 0
+                    : bytes_compare(entry->record->name, records[i]->name);
+
+            if (order > 0) break;
+            if (order == 0) same = entry;
+            if (order < 0) drop_entry(entry);
+        }
+        if (same != NULL && same->record == records[i]) {
+            entries[i] = *same;
+            catalog_release(records[i]);
+            continue;
+        }
+        entries[i].record = records[i];
+        has_changed |= read_entry(same, &entries[i]);
+        if (same != NULL) drop_entry(same);
     }
     mem_free(records);
-    drop_entries(users);
+    drop_entries(users, old);
     users->entries = entries;
     users->count = count;
     if (has_changed) atomic_fetch_add(&users->generation, 1);
@@ -144,7 +171,7 @@ users_init(struct users *users, struct catalog *catalog, struct bytes node_name)
 void
 users_deinit(struct users *users)
 {
-    drop_entries(users);
+    drop_entries(users, 0);
 }
 
 void

@@ -25,6 +25,7 @@
 #include "redis/command/call_stats.h"
 #include "redis/command/pubsub.h"
 #include "redis/command/reply_size.h"
+#include "redis/command/seen_siblings.h"
 #include "redis/command/txn/multi.h"
 #include "redis/resp/reply_limit.h"
 #include "ring/slot.h"
@@ -439,6 +440,16 @@ fetch_ahead(const struct session *session, struct cmd_call *call,
     }
 }
 
+static inline void
+run_command(struct cmd_call *call, bool has_key)
+{
+    if (UNLIKELY(call->spec != NULL && call->spec->uses_siblings)) {
+        seen_siblings_run(call, has_key);
+    } else {
+        cmd_run(call, has_key);
+    }
+}
+
 /* Runs the batch's commands in order; *at: the offset behind the last one
  * that was run. */
 static enum outcome
@@ -488,7 +499,7 @@ run_batch(struct session *session, struct cmd_env *env, struct reply *reply,
         client->last_command = next->spec;
         client->commands++;
         reply->most = reply_size_limit_of(&call) + SESSION_TURN_MAX;
-        cmd_run(&call, next->has_key && next->key.db == client->db);
+        run_command(&call, next->has_key && next->key.db == client->db);
         if (UNLIKELY(call.result == CMD_FETCHING)) {
             client->commands--;
             fetch_ahead(session, &call, batch, i + 1);

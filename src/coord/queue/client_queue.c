@@ -8,6 +8,7 @@
 #include "coord/op_outbox.h"
 #include "coord/queue/abandoned.h"
 #include "coord/queue/ranking.h"
+#include "redis/command/seen_siblings.h"
 #include "redis/resp/quorum_error.h"
 
 enum {
@@ -202,6 +203,8 @@ client_queue_collect(void *self, struct client *client, struct buf *out,
         struct bytes reply = buf_bytes(op != NULL ? &op->reply : &item->data);
 
         if (out->used >= most && reply.size >= SMALL_REPLY && most > 0) break;
+        if (UNLIKELY(client->seen_siblings != NULL))
+            seen_siblings_note_reply(client, item->spec, reply);
         if (!(op != NULL ? op->is_silent : item->is_silent)) {
             if (is_failure(reply) && queue->late.cause == LATE_NONE &&
                 disconnects(self, client, item->spec)) {

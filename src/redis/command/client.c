@@ -22,6 +22,8 @@ client_deinit(struct client *client)
     client->user = NULL;
     buf_deinit(&client->late_keys.written);
     buf_deinit(&client->late_keys.spared);
+    mem_free(client->seen_siblings);
+    client->seen_siblings = NULL;
     mem_free(client->name);
     mem_free(client->lib_name);
     mem_free(client->lib_version);

@@ -119,6 +119,7 @@ enum client_view { VIEW_DEFAULT, VIEW_NODE, VIEW_RING, VIEW_PART };
 
 struct client_queue;
 struct multi_state;
+struct seen_siblings;
 struct sentinel_client;
 struct subscriber;
 struct user;
@@ -154,8 +155,9 @@ struct client {
     struct client_wrote wrote;
     struct lateness late;
     struct late_keys late_keys;
-    struct quorum quorum;          /* KULA.QUORUM: what it says itself */
-    struct subscriber *subscriber; /* subscriber.h; NULL: never needed */
+    struct seen_siblings *seen_siblings; /* owned; NULL until needed */
+    struct quorum quorum;                /* KULA.QUORUM: what it says itself */
+    struct subscriber *subscriber;       /* subscriber.h; NULL: never needed */
     struct hub_client in_hub;
     /* kept up to date by the session, for CLIENT LIST and INFO */
     size_t query_used, query_room, out_used, out_room;

@@ -159,6 +159,7 @@ struct cmd_spec {
         batch_level;    /* from which cmd_batch.h takes it, or 0; set by init */
     bool is_repeatable; /* equal calls may share a reply; set by init */
     uint8_t rank;       /* enum rank (command/rank.h); set by init */
+    bool uses_siblings; /* seen_siblings.h */
     enum cmd_view view;
     /* With a view: the row's handler, which view_run() replaces; set by init */
     void (*run_here)(struct cmd_call *call);

@@ -122,6 +122,56 @@ CASE(ring_versions, siblings_are_kept_on_all_owners_until_they_are_resolved)
     sim_free(sim);
 }
 
+static char
+first_byte(struct sim *sim, uint32_t node, const char *line)
+{
+    return sim_call_on(sim, node, 0, line)[0];
+}
+
+CASE(ring_versions, resolve_refuses_to_drop_a_sibling_that_came_after_the_read)
+{
+    uint32_t b;
+    struct sim *sim = written_apart(304, "SET k one", &b);
+
+    /* The sibling that arrives is older than the value that was read. */
+    SAYS_SOON(sim, b, "SET k two", "+OK\r\n");
+    cr_assert(first_byte(sim, b, "KULA.SIBLINGS k") == '*');
+    sim_heal(sim);
+    is_equal(sim, 3);
+    cr_expect(strstr(sim_call_on(sim, b, 0, "KULA.RESOLVE k x"), "-CONFLICT"));
+    cr_expect(eq(u32, siblings_everywhere(sim, 3, "k"), 2));
+    cr_assert(first_byte(sim, b, "KULA.SIBLINGS k") == '*');
+    cr_expect(first_byte(sim, b, "KULA.RESOLVE k both") == '+');
+    all_say(sim, 3, "GET k", "$4\r\nboth\r\n");
+    sim_free(sim);
+}
+
+CASE(ring_versions, resolve_knows_each_key_of_a_pipeline_at_any_node)
+{
+    enum { NODES = 5, KEYS = 12 };
+    struct sim *sim = ring_of(&ONE, NODES, 306);
+    char line[64];
+
+    for (uint32_t node = 0; node < NODES; node++) {
+        for (uint32_t k = 0; k < KEYS; k++) {
+            (void)snprintf(line, sizeof(line),
+                           "SET k%u a\r\nKULA.SIBLINGS k%u\r\n", k, k);
+            sim_say(sim, node, 0, line);
+        }
+        (void)sim_hear(sim, node, 0, 2 * KEYS);
+        for (uint32_t k = 0; k < KEYS; k++) {
+            (void)snprintf(line, sizeof(line), "SET k%u later", k);
+            if (k % 3 == 0) SAYS(sim, (node + 1) % NODES, line, "+OK\r\n");
+            (void)snprintf(line, sizeof(line), "KULA.RESOLVE k%u merged", k);
+            cr_expect(first_byte(sim, node, line) == (k % 3 == 0 ? '-' : '+'),
+                      "node %u, k%u", node, k);
+            /* A read serves one attempt. */
+            cr_expect(first_byte(sim, node, line) == '+');
+        }
+    }
+    sim_free(sim);
+}
+
 CASE(ring_versions, a_removal_on_one_side_leaves_what_the_other_has_written)
 {
     uint32_t b;

@@ -49,6 +49,24 @@ CASE(level, a_script_gets_an_error_below_the_level)
     talk_free(talk);
 }
 
+CASE(level, resolve_checks_what_was_seen_from_level_11)
+{
+    struct talk *talk = talk_new(NULL);
+
+    node_shared(talk->node)->feature_level = FEATURE_LEVEL_10;
+    ANSWERS(talk, "KULA.RESOLVE k v SEEN", REFUSED);
+    ANSWERS(talk, "KULA.SIBLINGS k\r\nSET k a\r\nKULA.RESOLVE k b",
+            "*0\r\n+OK\r\n+OK\r\n");
+    node_shared(talk->node)->feature_level = FEATURE_LEVEL_11;
+    ANSWER_HAS(talk, "KULA.SIBLINGS k\r\nSET k c\r\nKULA.RESOLVE k d",
+               "+OK\r\n-CONFLICT ");
+    ANSWER_HAS(talk, "KULA.RESOLVE k d SEEN", "-CONFLICT ");
+    ANSWER_HAS(talk, "KULA.RESOLVE k d SEEN x", "-ERR SEEN takes");
+    ANSWER_HAS(talk, "KULA.RESOLVE k d x", "-ERR syntax");
+    ANSWERS(talk, "KULA.RESOLVE new d SEEN", "+OK\r\n");
+    talk_free(talk);
+}
+
 CASE(level, rows_without_a_level_are_those_of_level_4)
 {
     static char golden[64 * 1024];
@@ -65,12 +83,15 @@ CASE(level, rows_without_a_level_are_those_of_level_4)
     cmd_table_init();
     for (uint32_t i = 0; i < cmd_count(); i++) {
         const struct cmd_spec *row = cmd_at(i);
+        int32_t args_max = row->args_max;
         char *found;
 
         if (row->level > FEATURE_LEVEL_ORDERED) continue;
+        /* Its first option waits for a level, as the previous case shows. */
+        if (strcmp(row->name, "kula.resolve") == 0) args_max = row->args_min;
         (void)snprintf(
             line, sizeof(line), "\n%s %d %d%s%s\n", row->name, row->args_min,
-            row->args_max, row->flags & CMD_WRITE ? " write" : "",
+            args_max, row->flags & CMD_WRITE ? " write" : "",
             row->batch_level == FEATURE_LEVEL_ORDERED ? " batchable" : "");
         found = strstr(golden, line);
         cr_expect(found != NULL, "level 4 has no such row:%s", line);

@@ -286,12 +286,70 @@ kula_siblings(struct cmd_call *call)
     }
 }
 
-/* KULA.RESOLVE key value: a write has seen all that is there, so it is SET. */
+enum { FIRST_SEEN = 4 }; /* the argument after SEEN */
+
+static bool
+is_seen(const struct cmd_call *call, struct stamp stamp)
+{
+    int64_t seen;
+
+    for (uint32_t i = FIRST_SEEN; i < call->arg_count; i++) {
+        if (number_parse_int(call->args[i], &seen) &&
+            (uint64_t)seen == stamp.bits)
+            return true;
+    }
+    return false;
+}
+
+static bool
+has_unseen_value(struct cmd_call *call)
+{
+    struct sibling_set set = {.count = 0};
+    struct record record;
+
+    if (!store_record(call->store, &call->key, call->wall_ms, &record) ||
+        record.kind != RECORD_VALUE)
+        return false;
+    sibling_set_add_encoded(&set, record.siblings);
+    for (uint32_t i = 0; i < set.count; i++) {
+        if (is_shown(&set.all[i], call->wall_ms) &&
+            !is_seen(call, set.all[i].stamp))
+            return true;
+    }
+    return !is_seen(call, record.stamp);
+}
+
+/* Return the error with which the SEEN option refuses the write, or NULL. */
+static const char *
+check_seen(struct cmd_call *call)
+{
+    int64_t stamp;
+
+    if (!cmd_arg_is(call, FIRST_SEEN - 1, "seen")) return "ERR syntax error";
+    for (uint32_t i = FIRST_SEEN; i < call->arg_count; i++) {
+        if (!number_parse_int(call->args[i], &stamp))
+            return "ERR SEEN takes the timestamps that KULA.SIBLINGS returns";
+    }
+    if (!cmd_has_level(call->env->shared, FEATURE_LEVEL_11))
+        return CMD_LEVEL_ERROR;
+    return has_unseen_value(call)
+               ? "CONFLICT the key has a value that was not read; repeat "
+                 "KULA.SIBLINGS, and merge again"
+               : NULL;
+}
+
+/* KULA.RESOLVE key value [SEEN [stamp ...]]. A version vector cannot keep two
+ * values of one primary side by side, so an unseen value refuses the write. */
 static void
 kula_resolve(struct cmd_call *call)
 {
-    if (string_put(call, &call->key, call->args[2], EXPIRE_NONE, 0))
+    const char *error = call->arg_count >= FIRST_SEEN ? check_seen(call) : NULL;
+
+    if (error != NULL) {
+        reply_error(call->reply, error);
+    } else if (string_put(call, &call->key, call->args[2], EXPIRE_NONE, 0)) {
         reply_ok(call->reply);
+    }
 }
 
 enum {
@@ -368,13 +426,13 @@ const struct cmd_spec cmd_kula_table[] = {
      .summary = "How comparing and mending copies goes.",
      .syntax = "STATUS"},
     {.name = "kula.resolve", .group = "string",
-     .args_min = 3, .args_max = 3,
-     .flags = CMD_WRITE | CMD_DENYOOM,
+     .args_min = 3, .args_max = CMD_ARGS_ANY,
+     .flags = CMD_WRITE | CMD_DENYOOM, .uses_siblings = true,
      .key_first = 1, .key_last = 1, .key_step = 1,
      .run = kula_resolve, .acl = "write string slow",
      .key_spec = "OW update", .since = "0.1.0", .complexity = "O(1)",
      .summary = "Stores a value in the place of all that stand side by side.",
-     .syntax = "key value"},
+     .syntax = "key value [SEEN [timestamp ...]]"},
     {.name = "kula.ring", .group = "server",
      .args_min = 1, .args_max = CMD_ARGS_ANY, .flags = SHOWS,
      .run = kula_ring, .acl = "admin slow dangerous",
@@ -384,7 +442,7 @@ const struct cmd_spec cmd_kula_table[] = {
     {.name = "kula.siblings", .group = "string",
      .args_min = 2, .args_max = 2, .flags = CMD_READONLY,
      .key_first = 1, .key_last = 1, .key_step = 1,
-     .run = kula_siblings, .acl = "read string slow",
+     .run = kula_siblings, .acl = "read string slow", .uses_siblings = true,
      .key_spec = "RO access", .since = "0.1.0",
      .complexity = "O(N), N values",
      .summary = "All values that were written side by side, with their stamps.",

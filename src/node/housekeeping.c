@@ -7,6 +7,7 @@
 #include "node/services/sentinel/sentinel.h"
 #include "redis/command/buffer_budget.h"
 #include "redis/command/server/info/info.h"
+#include "redis/pubsub/hub.h"
 #include "storage/store/compression/compression.h"
 #include "storage/store/compression/training.h"
 #include "storage/store/eviction/overhead.h"
@@ -114,6 +115,7 @@ housekeeping_store(struct worker *worker)
     store_note_memory(env->shared->store, env->shared->facts.memory_limit_bytes,
                       env->router != NULL ? rss_bytes
                                           : buffer_budget_held(env->shared));
+    store_note_feeds(env->shared->store, hub_feed_bytes(env->shared->hub));
     store_pause_expiry(
         env->shared->store,
         atomic_load(&env->shared->pause_until_ms) > env->now_ms ||
@@ -131,6 +133,7 @@ housekeeping_store(struct worker *worker)
         store_age_key_use(env->shared->store, env->now_ms, env->wall_ms);
         prefix_memory_tick(env);
     }
+    hub_limit_feeds(env->shared->hub, store_feed_budget(env->shared->store));
     info_sample(env->shared, env->now_ms);
 }
 

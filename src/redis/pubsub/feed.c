@@ -1,6 +1,7 @@
 #include "redis/pubsub/feed.h"
 
 #include "base/err.h"
+#include "base/memory.h"
 #include "bus/wire.h"
 
 enum { ROOM_KEPT = 64 * 1024 };
@@ -33,10 +34,75 @@ feed_packet_read(struct bytes payload, struct feed_packet *packet)
            packet->data.size <= FEED_PACKET_BYTES;
 }
 
+static char **
+blocks_of(const struct feed *feed)
+{
+    return (char **)(void *)feed->blocks.data;
+}
+
+/* Return the bytes from a place in the backlog to the end of its block. */
+static char *
+locate(const struct feed *feed, size_t place, size_t *size)
+{
+    size_t at = feed->out_at + place;
+
+    *size = FEED_PACKET_BYTES - at % FEED_PACKET_BYTES;
+    return blocks_of(feed)[at / FEED_PACKET_BYTES] + at % FEED_PACKET_BYTES;
+}
+
+static bool
+add_block(struct feed *feed)
+{
+    char *block = mem_try(FEED_PACKET_BYTES);
+
+    if (block != NULL &&
+        buf_add(&feed->blocks, (void *)&block, sizeof(block)) == ERR_OK)
+        return true;
+    mem_free(block);
+    return false;
+}
+
+static void
+drop_blocks(struct feed *feed, size_t count)
+{
+    size_t bytes = count * sizeof(char *);
+
+    if (count == 0) return;
+    for (size_t i = 0; i < count; i++)
+        mem_free(blocks_of(feed)[i]);
+    feed->blocks.used -= bytes;
+    memmove(feed->blocks.data, feed->blocks.data + bytes, feed->blocks.used);
+}
+
+static void
+free_output(struct feed *feed)
+{
+    drop_blocks(feed, feed->blocks.used / sizeof(char *));
+    buf_deinit(&feed->blocks);
+    feed->out_at = feed->backlog = 0;
+}
+
+bool
+feed_append(struct feed *feed, struct bytes bytes)
+{
+    while (bytes.size > 0) {
+        size_t size;
+        char *to;
+
+        if (feed_room(feed) == 0 && !add_block(feed)) return false;
+        to = locate(feed, feed->backlog, &size);
+        size = min_u64(size, bytes.size);
+        memcpy(to, bytes.data, size);
+        feed->backlog += size;
+        bytes = bytes_of(bytes.data + size, bytes.size - size);
+    }
+    return true;
+}
+
 void
 feed_deinit(struct feed *feed)
 {
-    buf_deinit(&feed->out);
+    free_output(feed);
     buf_deinit(&feed->in);
 }
 
@@ -108,15 +174,11 @@ feed_on_data(struct feed *feed, const struct feed_packet *packet,
 static void
 drop_acknowledged(struct feed *feed, size_t bytes)
 {
-    size_t left;
-
     feed->acked += bytes;
     feed->out_at += bytes;
-    left = feed_backlog(feed);
-    if (feed->out_at == 0 || feed->out_at < left) return;
-    memmove(feed->out.data, feed->out.data + feed->out_at, left);
-    feed->out.used = left;
-    feed->out_at = 0;
+    feed->backlog -= bytes;
+    drop_blocks(feed, feed->out_at / FEED_PACKET_BYTES);
+    feed->out_at = feed->backlog > 0 ? feed->out_at % FEED_PACKET_BYTES : 0;
 }
 
 bool
@@ -148,11 +210,13 @@ feed_next(struct feed *feed, int64_t now_ms, struct feed_packet *packet)
                                    .echo = feed->peer_epoch,
                                    .offset = feed->sent};
     if (size > 0) {
-        packet->data =
-            bytes_of(feed->out.data + feed->out_at + in_flight, size);
+        size_t in_block;
+        const char *data = locate(feed, in_flight, &in_block);
+
+        size = min_u64(size, in_block);
+        packet->data = bytes_of(data, size);
     } else {
-        if (feed->out.used == 0 && feed->out.room > ROOM_KEPT)
-            buf_deinit(&feed->out);
+        if (feed->backlog == 0) free_output(feed);
         if (feed->in.used == 0 && feed->in.room > ROOM_KEPT)
             buf_deinit(&feed->in);
     }

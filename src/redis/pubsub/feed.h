@@ -45,9 +45,12 @@ struct feed_packet {
 
 struct feed {
     uint64_t epoch, peer_epoch; /* peer_epoch 0: not open */
-    struct buf out;             /* the caller appends to it */
-    size_t out_at;              /* bytes of `out` that are acknowledged */
-    uint64_t acked, sent;       /* offsets in the outgoing stream */
+    /* Pointers to the outgoing bytes, in blocks of FEED_PACKET_BYTES. One
+     * buffer would be copied as it grows, and be resident twice. */
+    struct buf blocks;
+    size_t out_at;        /* acknowledged bytes of the first block */
+    size_t backlog;       /* the bytes behind those */
+    uint64_t acked, sent; /* offsets in the outgoing stream */
     uint32_t round;
     struct buf in; /* the caller removes what it has used */
     uint64_t received;
@@ -71,8 +74,20 @@ feed_is_open(const struct feed *feed)
 static inline size_t
 feed_backlog(const struct feed *feed)
 {
-    return feed->out.used - feed->out_at;
+    return feed->backlog;
 }
+
+/* Return how many bytes can be appended without another block. */
+static inline size_t
+feed_room(const struct feed *feed)
+{
+    return feed->blocks.used / sizeof(char *) * FEED_PACKET_BYTES -
+           feed->out_at - feed->backlog;
+}
+
+/* Append to the outgoing stream. Return false without memory: a part may have
+ * been appended, so the feed must restart. */
+bool feed_append(struct feed *feed, struct bytes bytes);
 
 /* Return the last time by which both data and an ACK had come. */
 int64_t feed_alive_ms(const struct feed *feed);
@@ -90,8 +105,8 @@ struct feed_packet feed_on_data(struct feed *feed,
 /* Return false if the ACK is not of the present streams. */
 bool feed_on_ack(struct feed *feed, const struct feed_packet *packet,
                  int64_t now_ms);
-/* Return false if nothing is to be sent. The data is valid until `out` changes.
- */
+/* Return false if nothing is to be sent. The data is valid until the feed
+ * changes. */
 bool feed_next(struct feed *feed, int64_t now_ms, struct feed_packet *packet);
 
 #endif

@@ -22,6 +22,7 @@ hub_new(uint32_t worker_count, const uint8_t hash_seed[32],
     hub->worker_count = worker_count;
     hub->ticket = 1;
     hub->ship_ms = INT64_MAX;
+    hub->feed_budget = UINT64_MAX;
     topics_init(&hub->topics, &hub->key);
     topics_init(&hub->tracked, &hub->key);
     chain_init(&hub->peers);
@@ -54,6 +55,7 @@ hub_free(struct hub *hub)
     for (i = 0; i < hub->worker_count; i++)
         buf_deinit(&hub->workers[i].queue);
     buf_deinit(&hub->channel);
+    buf_deinit(&hub->head);
     buf_deinit(&hub->setting);
     mem_free(hub);
 }

@@ -173,6 +173,12 @@ void hub_close(struct hub *hub);
  * subscribers or waits for it. What it still sends is delivered. */
 void hub_note_closing(struct hub *hub, uint32_t node);
 
+/* Set the memory that the feeds to absent nodes may take together, and end the
+ * largest until the others fit. They may always hold 4 MiB of messages. */
+void hub_limit_feeds(struct hub *hub, uint64_t bytes);
+/* Estimate the memory of all feeds, as far as it is within that limit. */
+uint64_t hub_feed_bytes(struct hub *hub);
+
 enum { HUB_SETTING_BYTES_MAX = 256 };
 
 struct hub_received {

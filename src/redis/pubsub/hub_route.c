@@ -26,10 +26,19 @@ void
 hub_route_to_peer(struct hub *hub, struct hub_peer *peer,
                   const struct item *item)
 {
-    if (!feed_is_open(&peer->feed) || peer->is_broken) return;
+    struct feed *feed = &peer->feed;
+    struct buf *head = &hub->head;
+
+    if (!feed_is_open(feed) || peer->is_broken) return;
+    head->used = 0;
     peer->is_broken =
-        feed_backlog(&peer->feed) > HUB_HARD_BYTES + peer->snapshot_bytes ||
-        !item_put(&peer->feed.out, item);
+        feed_backlog(feed) > HUB_HARD_BYTES + peer->snapshot_bytes ||
+        !item_put_head(head, item);
+    if (head->used + item->data.size > feed_room(feed))
+        feed_budget_make_room(hub, peer, head->used + item->data.size);
+    peer->is_broken = peer->is_broken || !feed_append(feed, buf_bytes(head)) ||
+                      !feed_append(feed, item->data);
+    if (head->room > FEED_PACKET_BYTES) buf_deinit(head);
     hub_route_ship_soon(hub);
 }
 

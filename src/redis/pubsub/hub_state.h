@@ -70,8 +70,10 @@ struct hub {
     uint64_t feeds_interrupted, feeds_lost, loss_disconnections;
     int64_t ship_ms; /* what hub_ship() has last returned */
     uint64_t local_topics[TOPIC_KINDS];
-    struct buf channel; /* of the event that is being routed */
-    struct buf setting; /* of the last hub_announce() */
+    struct buf channel;   /* of the event that is being routed */
+    struct buf head;      /* of the item that is being put into a feed */
+    uint64_t feed_budget; /* see hub_limit_feeds() */
+    struct buf setting;   /* of the last hub_announce() */
     struct chain lanes;
     size_t lane_bytes;         /* of filled places */
     uint64_t awaiting;         /* a bit per worker, for arrival_wake() */
@@ -134,6 +136,11 @@ int64_t arrival_ship(struct hub *hub, struct hub_peer *peer, int64_t now_ms);
 void arrival_wake(struct hub *hub);
 /* Return true if a peer that is present lacks a message of a lane. */
 bool arrival_is_expected(const struct hub *hub);
+
+/* End feeds until the budget allows so many more bytes in the feed to `to`,
+ * which may be among them. */
+void feed_budget_make_room(struct hub *hub, const struct hub_peer *to,
+                           size_t bytes);
 
 /* The peer's feed has ended, with so many bytes acknowledged. */
 void loss_note_end(struct hub *hub, struct hub_peer *peer, uint64_t acked);

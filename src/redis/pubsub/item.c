@@ -5,14 +5,15 @@
 
 enum { SIZE_BYTES = 4, HEAD_BYTES_MAX = SIZE_BYTES + 2 + 4 * 10 };
 
-bool
-item_put(struct buf *out, const struct item *item)
+/* Append all but the data, and leave `room` behind that. */
+static inline bool
+put_head(struct buf *out, const struct item *item, size_t room)
 {
     size_t start = out->used;
-    size_t most =
-        HEAD_BYTES_MAX + item->topic.size + item->name.size + item->data.size;
+    size_t head = HEAD_BYTES_MAX + item->topic.size + item->name.size;
+    size_t most = head + room;
 
-    if (most > ITEM_BYTES_MAX ||
+    if (head + item->data.size > ITEM_BYTES_MAX ||
         (out->room - start < most && buf_reserve(out, most) != ERR_OK))
         return false;
     out->used += SIZE_BYTES;
@@ -22,10 +23,24 @@ item_put(struct buf *out, const struct item *item)
     wire_put_varint(out, item->client);
     wire_put_bytes(out, item->topic);
     wire_put_bytes(out, item->name);
-    wire_put_raw(out, item->data);
-    bytes_put_little(out->data + start, out->used - start - SIZE_BYTES,
+    bytes_put_little(out->data + start,
+                     out->used - start - SIZE_BYTES + item->data.size,
                      SIZE_BYTES);
     return true;
+}
+
+bool
+item_put(struct buf *out, const struct item *item)
+{
+    if (!put_head(out, item, item->data.size)) return false;
+    wire_put_raw(out, item->data);
+    return true;
+}
+
+bool
+item_put_head(struct buf *out, const struct item *item)
+{
+    return put_head(out, item, 0);
 }
 
 enum item_result

@@ -67,6 +67,8 @@ enum { ITEM_BYTES_MAX = 1 << 30 };
 
 /* Return false if the item is too large, or without memory. */
 bool item_put(struct buf *out, const struct item *item);
+/* The same without the bytes of `data`, which the caller sends next. */
+bool item_put_head(struct buf *out, const struct item *item);
 
 enum item_result { ITEM_READ, ITEM_INCOMPLETE, ITEM_MALFORMED };
 

@@ -65,9 +65,8 @@ open_feed(struct bench *b, uint64_t epoch)
 }
 
 static int
-count_losses(const struct buf *buf)
+count_losses(struct bytes items)
 {
-    struct bytes items = buf_bytes(buf);
     struct item item;
     int count = 0;
 
@@ -87,9 +86,12 @@ CASE(loss, a_report_is_repeated_until_it_is_acknowledged)
     open_feed(&b, 5);
     (void)hub_publish(b.hub, TOPIC_CHANNEL, BYTES_LIT("c"), BYTES_LIT("x"));
     for (uint64_t epoch = 6; epoch < 8; epoch++) {
+        struct feed_packet packet;
+
         pass_time(&b, FEED_LEASE_MS);
         open_feed(&b, epoch);
-        cr_expect(count_losses(&feed_of(&b)->out) == 1);
+        cr_assert(feed_next(&b.hub->by_node[PEER]->feed, b.now_ms, &packet));
+        cr_expect(count_losses(packet.data) == 1);
     }
     hub_free(b.hub);
 }
@@ -138,7 +140,7 @@ CASE(loss, a_full_queue_names_the_topics_that_it_has_dropped)
                           bytes_of(payload, sizeof(payload)));
     }
     (void)hub_take(b.hub, 0, &queue);
-    cr_expect(count_losses(&queue) == 1);
+    cr_expect(count_losses(buf_bytes(&queue)) == 1);
     buf_deinit(&queue);
     for (int i = 0; i < 2; i++)
         hub_unsubscribe(b.hub, 0, TOPIC_CHANNEL, names[i]);

@@ -868,6 +868,25 @@ store_note_memory(struct store *store, uint64_t host_bytes,
 }
 
 void
+store_note_feeds(struct store *store, uint64_t bytes)
+{
+    struct overhead *overhead = &store->evictor.overhead;
+
+    overhead->feed_bytes = max_u64(overhead->feed_bytes, bytes);
+}
+
+uint64_t
+store_feed_budget(const struct store *store)
+{
+    const struct overhead *overhead = &store->evictor.overhead;
+
+    /* Without a sample, nothing is known to be short. */
+    return overhead->host_bytes > 0 && overhead->rest_bytes > 0
+               ? overhead->feed_budget
+               : UINT64_MAX;
+}
+
+void
 store_note_scripts(struct store *store, uint64_t bytes)
 {
     atomic_store(&store->evictor.overhead.script_bytes, bytes);
@@ -888,7 +907,7 @@ store_note_transfer(struct store *store, uint64_t bytes)
 
 /* Return how much of the resident memory outside the data counts. */
 static uint64_t
-charge(struct store *store, uint64_t bytes)
+charge(struct store *store, uint64_t bytes, uint64_t rss_bytes)
 {
     struct overhead *overhead = &store->evictor.overhead;
     uint64_t max_bytes = atomic_load(&store->evictor.max_bytes);
@@ -900,6 +919,7 @@ charge(struct store *store, uint64_t bytes)
                            data + heap_idle_bytes(store->heap) +
                                heap_away_bytes(store->heap),
                            mem_take_fall());
+    bytes = overhead_without_feeds(overhead, bytes, rss_bytes, max_bytes);
     bytes = overhead_exempt(overhead, bytes, max_bytes);
     charged = overhead_charge(overhead, bytes, data, max_bytes);
     /* With a disk tier, making space for a burst costs no key. */
@@ -915,7 +935,7 @@ store_measure(struct store *store, uint64_t rss_bytes)
     int64_t before =
         atomic_load_explicit(&store->evictor.other_bytes, memory_order_relaxed);
 
-    if (other > 0) other = (int64_t)charge(store, (uint64_t)other);
+    if (other > 0) other = (int64_t)charge(store, (uint64_t)other, rss_bytes);
     /* clients' buffers come and go within a tick: a peak is remembered */
     if (other < before - before / 16) other = before - before / 16;
     if (other < 0 || rss_bytes == 0) other = 0;

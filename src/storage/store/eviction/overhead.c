@@ -12,6 +12,7 @@ enum {
     EMPTY_BYTES = 1 << 20,
     TEMPORARY_LEAST = 4 << 20, /* less is the ordinary coming and going */
     CLIENTS_SHARE = 16,        /* of maxmemory; not exempt */
+    HOST_SHARE = 10,           /* left free without a maxmemory below it */
     USUAL_TICKS = 1024,        /* far longer than a burst */
 };
 
@@ -76,6 +77,24 @@ baseline(const struct overhead *overhead)
 {
     return overhead->samples > 0 ? lasting_bytes(overhead, overhead->rest_bytes)
                                  : overhead->rest_bytes;
+}
+
+/* Their blocks stay resident for a moment after a feed has ended. */
+uint64_t
+overhead_without_feeds(struct overhead *overhead, uint64_t bytes,
+                       uint64_t rss_bytes, uint64_t max_bytes)
+{
+    uint64_t host = overhead->host_bytes;
+    uint64_t most = spare(overhead, max_bytes) > 0
+                        ? max_bytes + spare(overhead, max_bytes)
+                        : host - host / HOST_SHARE;
+    uint64_t growth = bytes - min_u64(bytes, baseline(overhead));
+    uint64_t feeds =
+        overhead->rest_bytes > 0 ? min_u64(overhead->feed_bytes, growth) : 0;
+
+    overhead->feed_bytes -= overhead->feed_bytes / DECAY_SHARE;
+    overhead->feed_budget = most - min_u64(most, rss_bytes - feeds);
+    return bytes - feeds;
 }
 
 /* The sizes are estimates, so they only ever explain growth. Freed memory needs

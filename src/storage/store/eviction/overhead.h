@@ -6,6 +6,9 @@
  * allocator still keeps. Evicting keys would not make it any smaller. It counts
  * only where it endangers the host's limit.
  *
+ * Feeds of messages never count. They may take the process halfway from
+ * maxmemory to the host's limit, and must give way when anything else grows.
+ *
  * Other overhead that was reached in each of the last 30 seconds is lasting,
  * and counts in full. The rest is a burst of buffers, which is gone sooner than
  * evicted keys could return. It counts only up to a small share of the data,
@@ -40,6 +43,8 @@ struct overhead {
     uint64_t freed_bytes;  /* since the last tick; 0 if that is little */
     uint64_t exempt_bytes; /* in use, and exempt in the last tick */
     uint64_t rest_bytes;   /* not exempt then */
+    uint64_t feed_bytes;   /* as reported; a peak that decays */
+    uint64_t feed_budget;  /* as of the last tick */
     int64_t store_bytes;   /* that the store had allocated then */
     int64_t usual_bytes;   /* allocated by others; follows a rise slowly */
 };
@@ -48,6 +53,9 @@ struct overhead {
  * store among them, and mem_take_fall(). */
 void overhead_note_heap(struct overhead *overhead, uint64_t live_bytes,
                         uint64_t store_bytes, uint64_t fall_bytes);
+/* Return the overhead without the feeds, and set their budget. */
+uint64_t overhead_without_feeds(struct overhead *overhead, uint64_t bytes,
+                                uint64_t rss_bytes, uint64_t max_bytes);
 /* Return the overhead without its temporary memory. */
 uint64_t overhead_exempt(struct overhead *overhead, uint64_t bytes,
                          uint64_t max_bytes);
@@ -60,6 +68,9 @@ struct store;
 /* Call it before each store_tick(), from the same thread. */
 void store_note_memory(struct store *store, uint64_t host_bytes,
                        uint64_t buffer_bytes);
+/* Likewise. After the tick, ask how much the feeds may take. */
+void store_note_feeds(struct store *store, uint64_t bytes);
+uint64_t store_feed_budget(const struct store *store);
 /* Report the sizes of all Lua states, and of all clients' buffers. */
 void store_note_scripts(struct store *store, uint64_t bytes);
 void store_note_clients(struct store *store, uint64_t bytes);

@@ -33,6 +33,7 @@
 #include "node/services/colocation/placement_host.h"
 #include "node/services/colocation/rule_review.h"
 #include "node/services/sentinel/sentinel_host.h"
+#include "node/services/service/pushes.h"
 #include "node/services/settings/access.h"
 #include "node/services/settings/agreed.h"
 #include "node/services/settings/catalog_sync.h"
@@ -91,6 +92,7 @@ static const struct row {
     {TICK(relay_tick), ALWAYS},
     {SERVICE(config_order), ALWAYS},
     {TICK(messages_tick), ALWAYS},
+    {SERVICE(pushes), ALWAYS},
     {SERVICE(failover_host), ALWAYS}, /* sees a leave before the ring ends it */
     /* The ring. */
     {TICK(ring_tick), RING},

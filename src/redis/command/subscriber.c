@@ -14,6 +14,7 @@ subscriber_of(struct cmd_env *env, struct client *client)
     holder_init(&subscriber->topics, false);
     holder_init(&subscriber->reader.keys, false);
     chain_init(&subscriber->in_confirming);
+    chain_init(&subscriber->in_stale);
     chain_append(&env->subscribers, &subscriber->in_env);
     return subscriber;
 }
@@ -108,6 +109,7 @@ subscriber_stop_tracking(struct cmd_env *env, struct client *client)
     if (!(client->flags & CLIENT_TRACKING)) return;
     remove_from(env, client, TOPIC_PREFIX);
     hub_untrack(env->shared->hub, &subscriber->reader);
+    chain_remove(&subscriber->in_stale);
     subscriber->tracking = 0;
     subscriber->redirect = subscriber->caching_for = 0;
 }

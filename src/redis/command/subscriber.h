@@ -37,7 +37,12 @@ struct subscriber {
     uint64_t redirect;    /* a client id, or 0 */
     uint64_t caching_for; /* the client's command that CLIENT CACHING meant */
     uint64_t tracking_since; /* the ticket of CLIENT TRACKING ON */
-    bool is_remote_target;   /* a client of another node redirects to it */
+    /* While it has stale keys; service/pushes.c. */
+    struct chain in_stale;
+    int64_t named_ms; /* when it last took names */
+    /* The other nodes whose clients redirect to it: a bit for each number,
+     * modulo 64. */
+    uint64_t source_nodes;
 };
 
 /* Return the client's subscriber, which lasts until subscriber_free(). */

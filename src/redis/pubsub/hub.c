@@ -6,7 +6,7 @@
 #include "base/glob.h"
 #include "base/memory.h"
 
-enum { TRIM_KEYS = 10 * 1000 };
+enum { TRIM_KEYS = 10 * 1000, STALE_KEYS = 256 /* in one step */ };
 
 struct hub *
 hub_new(uint32_t worker_count, const uint8_t hash_seed[32],
@@ -203,11 +203,20 @@ hub_track(struct hub *hub, struct hub_reader *reader, struct bytes key,
                           .tag = NOTICE_OWN_KEY,
                           .client = reader->client->id,
                           .name = key};
+    struct interest *interest;
 
     lock_take(&hub->lock);
-    if (topics_add(&hub->tracked, TOPIC_KEY, key, &reader->keys) == NULL) {
+    interest = topics_add(&hub->tracked, TOPIC_KEY, key, &reader->keys);
+    if (interest == NULL) {
         hub_route_to_worker(hub, reader->client->worker, &notice);
         most = hub->tracked.topic_counts[TOPIC_KEY] - 1;
+    } else if (interest->count == 0 ||
+               interest->mark < reader->forgotten_below) {
+        /* The stale keys must stay at the front. */
+        interest->count = 1;
+        interest->mark = reader->epoch;
+        chain_remove(&interest->in_holder);
+        chain_append(&reader->keys.interests, &interest->in_holder);
     }
     trim(hub, most, 2);
     lock_drop(&hub->lock);
@@ -219,6 +228,46 @@ hub_untrack(struct hub *hub, struct hub_reader *reader)
     lock_take(&hub->lock);
     topics_remove_holder(&hub->tracked, &reader->keys);
     lock_drop(&hub->lock);
+}
+
+void
+hub_make_stale(struct hub *hub, struct hub_reader *reader, bool are_forgotten)
+{
+    lock_take(&hub->lock);
+    reader->epoch++;
+    if (are_forgotten) reader->forgotten_below = reader->epoch;
+    lock_drop(&hub->lock);
+}
+
+static enum hub_stale
+take_one_stale(struct hub *hub, struct hub_reader *reader, struct buf *notices,
+               size_t bytes)
+{
+    struct item notice = {.type = ITEM_NOTICE, .tag = NOTICE_OWN_KEY};
+    struct interest *oldest;
+
+    if (chain_is_empty(&reader->keys.interests)) return HUB_STALE_NONE;
+    oldest = INTEREST_IN_HOLDER(reader->keys.interests.next);
+    if (oldest->mark == reader->epoch) return HUB_STALE_NONE;
+    notice.name = oldest->topic->name;
+    if (oldest->mark >= reader->forgotten_below &&
+        (notices->used >= bytes || !item_put(notices, &notice)))
+        return HUB_STALE_WAITING;
+    topics_remove(&hub->tracked, oldest);
+    return HUB_STALE_MORE;
+}
+
+enum hub_stale
+hub_take_stale(struct hub *hub, struct hub_reader *reader, struct buf *notices,
+               size_t bytes)
+{
+    enum hub_stale left = HUB_STALE_MORE;
+
+    lock_take(&hub->lock);
+    for (uint32_t i = 0; i < STALE_KEYS && left == HUB_STALE_MORE; i++)
+        left = take_one_stale(hub, reader, notices, bytes);
+    lock_drop(&hub->lock);
+    return left;
 }
 
 void

@@ -15,9 +15,12 @@
 #include "redis/pubsub/item.h"
 #include "redis/pubsub/topics.h"
 
-/* The keys that a tracking client may have cached. */
+/* The keys that a tracking client may have cached. Each has the epoch of its
+ * first read as its mark, and is stale once that epoch has ended. */
 struct hub_reader {
     struct topic_holder keys;
+    uint64_t epoch;
+    uint64_t forgotten_below; /* the client has dropped the keys of those */
     const struct hub_client *client;
     _Atomic bool skips_own; /* NOLOOP */
 };
@@ -55,6 +58,20 @@ uint64_t hub_ticket(struct hub *hub, uint32_t worker);
 void hub_track(struct hub *hub, struct hub_reader *reader, struct bytes key,
                uint64_t most);
 void hub_untrack(struct hub *hub, struct hub_reader *reader);
+/* Make all of the reader's present keys stale. This takes constant time. If
+ * they are forgotten, the client has been told to drop them all. */
+void hub_make_stale(struct hub *hub, struct hub_reader *reader,
+                    bool are_forgotten);
+/* Untrack a bounded number of stale keys. Unless they are forgotten, append a
+ * NOTICE_OWN_KEY for each, until there are `bytes` of those. With 0 bytes, only
+ * forgotten ones go. */
+enum hub_stale {
+    HUB_STALE_NONE,   /* none is left */
+    HUB_STALE_MORE,   /* call it again */
+    HUB_STALE_WAITING /* the next one's notice does not fit */
+};
+enum hub_stale hub_take_stale(struct hub *hub, struct hub_reader *reader,
+                              struct buf *notices, size_t bytes);
 /* Invalidate a bounded number of keys beyond `most`. */
 void hub_trim_tracked(struct hub *hub, uint64_t most);
 

@@ -67,7 +67,7 @@ begin_silence(struct hub *hub, struct hub_peer *peer, int64_t now_ms)
     peer->flush_ms = now_ms + FEED_SILENCE_MS;
     peer->is_new = peer->is_heard = false;
     hub->feeds_interrupted++;
-    hub_route_flush(hub, FLUSH_LOST, 0);
+    hub_route_flush_feed(hub, FLUSH_LOST, peer);
     arrival_wake(hub);
 }
 
@@ -112,7 +112,7 @@ forget(struct hub *hub, struct hub_peer *peer, bool was_open, uint64_t acked)
     hub->feeds_interrupted += was_open && !hub_peer_is_silent(peer);
     hub->feeds_lost += was_open;
     peer->flush_ms = 0;
-    if (was_open) hub_route_flush(hub, FLUSH_LOST, 0);
+    if (was_open) hub_route_flush_feed(hub, FLUSH_LOST, peer);
 }
 
 static void
@@ -350,7 +350,7 @@ on_ack(struct hub *hub, struct hub_peer *peer, const struct feed_packet *packet,
         return;
     /* Some clients may have begun to track keys without its knowledge. */
     if (peer->acked_ticket == 0) {
-        hub_route_flush(hub, FLUSH_MISSED, 0);
+        hub_route_flush_feed(hub, FLUSH_MISSED, peer);
     } else if (peer->acked_ticket < atomic_load(&hub->signals->confirmed)) {
         hub_route_flush(hub, FLUSH_MISSED, peer->acked_ticket + 1);
     }

@@ -289,7 +289,8 @@ hub_route_invalidate(struct hub *hub, struct topic *key, uint64_t writer)
         is_last = link == head;
         if (atomic_load(&reader->skips_own) && reader->client->id == writer)
             continue;
-        hub_route_to_worker(hub, reader->client->worker, &notice);
+        if (interest->mark >= reader->forgotten_below)
+            hub_route_to_worker(hub, reader->client->worker, &notice);
         topics_remove(&hub->tracked, interest);
     }
 }
@@ -320,13 +321,15 @@ hub_route_is_tracking(const struct topic_holder *holder)
     return holder->counts[TOPIC_PREFIX] + holder->counts[TOPIC_ANY_KEY] > 0;
 }
 
-void
-hub_route_flush(struct hub *hub, enum flush_cause cause, uint64_t ticket)
+static void
+flush_workers(struct hub *hub, enum flush_cause cause, uint64_t ticket,
+              struct bytes node)
 {
     struct item flush = {.type = ITEM_FLUSH,
                          .tag = (uint8_t)cause,
                          .number = atomic_load(&hub->signals->confirmed),
-                         .client = ticket};
+                         .client = ticket,
+                         .data = node};
     uint32_t i;
 
     for (i = 0; i < hub->worker_count; i++) {
@@ -335,6 +338,22 @@ hub_route_flush(struct hub *hub, enum flush_cause cause, uint64_t ticket)
         if (hub_route_is_tracking(interests) || cause == FLUSH_LOST)
             hub_route_to_worker(hub, i, &flush);
     }
+}
+
+void
+hub_route_flush(struct hub *hub, enum flush_cause cause, uint64_t ticket)
+{
+    flush_workers(hub, cause, ticket, bytes_of(NULL, 0));
+}
+
+void
+hub_route_flush_feed(struct hub *hub, enum flush_cause cause,
+                     const struct hub_peer *peer)
+{
+    char node[sizeof(peer->node)];
+
+    bytes_put_little(node, peer->node, sizeof(node));
+    flush_workers(hub, cause, 0, bytes_of(node, sizeof(node)));
 }
 
 static void

@@ -205,6 +205,10 @@ bool hub_route_is_tracking(const struct topic_holder *holder);
 void hub_route_invalidate(struct hub *hub, struct topic *key, uint64_t writer);
 /* Flush the clients whose tracking began with this ticket or a later one. */
 void hub_route_flush(struct hub *hub, enum flush_cause cause, uint64_t ticket);
+/* Flush all clients, because the peer's feed has failed or has only now opened.
+ */
+void hub_route_flush_feed(struct hub *hub, enum flush_cause cause,
+                          const struct hub_peer *peer);
 bool hub_route_notice(struct hub *hub, const struct item *notice);
 void hub_route_item(struct hub *hub, const struct item *item,
                     const struct hub_route *route, struct hub_sent *sent);

@@ -21,7 +21,8 @@ enum item_type {
     ITEM_EVENT = 2,
     ITEM_INVALIDATE = 3, /* tag: database, unused by clients; name: key */
     /* tag: enum flush_cause. In a queue, it is for the clients whose tracking
-     * began with a ticket from `client` to `number`. */
+     * began with a ticket from `client` to `number`. If a feed has failed or
+     * opened, data: its node's number, as a little-endian u32. */
     ITEM_FLUSH = 4,
     /* tag: enum topic_kind; name; number: the node's subscribers, or 0 */
     ITEM_INTEREST = 5,
@@ -55,6 +56,10 @@ enum notice_kind {
     /* Several redirected keys; data: their names as bus/wire.h's bytes. An
      * older node takes it for NOTICE_FLUSH. */
     NOTICE_KEYS = 5,
+    /* A tracking client asks whether its target can take more names. That
+     * answers only if it can. Level 11. */
+    NOTICE_PROBE = 6,
+    NOTICE_READY = 7,
 };
 
 struct item {

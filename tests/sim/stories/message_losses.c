@@ -362,7 +362,7 @@ CASE(losses, a_relayed_exec_keeps_its_messages_when_the_primary_is_found)
     scene_end(&s);
 }
 
-CASE(losses, tracking_clients_flush_after_two_seconds_and_stay_connected)
+CASE(losses, tracked_keys_are_named_after_two_seconds_and_clients_stay)
 {
     struct scene s = scene_new();
     struct peer *cache = listener(s.sim, s.far, 3, "CLIENT TRACKING ON");
@@ -370,7 +370,7 @@ CASE(losses, tracking_clients_flush_after_two_seconds_and_stay_connected)
     ASKS(cache, "GET k", "nil");
     isolate(&s);
     ASKS(s.sender, "SET k v", "OK");
-    cr_expect(eq(str, peer_next(cache, FEED_SILENCE_MS), "invalidate nil"));
+    cr_expect(eq(str, peer_next(cache, FEED_SILENCE_MS), "invalidate k"));
     (void)sim_run_for(s.sim, TOO_LONG_MS);
     heal(&s);
     cr_expect(!sim_is_closed(cache->conn) && !sim_is_closed(s.idle->conn));

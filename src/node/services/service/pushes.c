@@ -5,6 +5,7 @@
 #include "node/services/service/pushes.h"
 
 #include "base/err.h"
+#include "base/feature_level.h"
 #include "bus/wire.h"
 #include "node/services/service/api.h"
 #include "redis/command/server/cluster/cluster.h"
@@ -14,6 +15,13 @@
 #include <stdlib.h>
 
 #define INVALIDATE_CHANNEL "__redis__:invalidate"
+
+/* For the names of stale keys. */
+enum {
+    STEP_BYTES = 16 * 1024,    /* of notices */
+    UNSENT_BYTES = 512 * 1024, /* a client with more output gets none */
+    PATIENCE_MS = 30 * 1000,   /* after so long without any, it gets the null */
+};
 
 /* A changed key that matches a prefix of BCAST. */
 struct broadcast {
@@ -220,6 +228,227 @@ invalidate(struct pusher *pusher, struct subscriber *subscriber,
     }
 }
 
+/* ---- stale keys ---- */
+
+/* When invalidations may have been missed, a client is told each of its keys,
+ * because some libraries do not heed the null. It may have a million, so steps
+ * send them, no faster than they are read. These are a worker's clients that
+ * have stale keys left. */
+struct stale_clients {
+    struct chain ready;
+    struct chain waiting; /* for the next tick, or for NOTICE_READY */
+};
+
+static struct stale_clients *
+stale_clients(const struct worker *worker)
+{
+    return worker_state(worker, SERVICE_PUSHES);
+}
+
+static void
+move_to(struct chain *list, struct subscriber *one)
+{
+    chain_remove(&one->in_stale);
+    chain_append(list, &one->in_stale);
+}
+
+static void
+make_ready(struct pusher *pusher, struct subscriber *one)
+{
+    move_to(&stale_clients(pusher->worker)->ready, one);
+    worker_request_steps(pusher->worker);
+}
+
+/* Return 0 for a client that came before its node had a number; see
+ * clients_id_prefix(). */
+static uint32_t
+node_of(uint64_t client_id)
+{
+    if (client_id >> (HUB_CLIENT_ID_BITS - 1) & 1) return 0;
+    return (uint32_t)(client_id >> HUB_CLIENT_ID_BITS) + 1;
+}
+
+/* Return how many bytes of notices a client can take, well within its limits.
+ */
+static size_t
+room_for_names(const struct pusher *pusher, const struct client *client)
+{
+    const struct session *session = (const void *)client;
+    const struct cmd_out_limit *limit =
+        session_out_limit(session, worker_env(pusher->worker));
+    uint64_t most = UNSENT_BYTES;
+    uint64_t unsent = session->out.used - session->out_at +
+                      session->splices.bytes + session->held.used +
+                      session->pushed_behind;
+
+    if (limit->hard_bytes > 0) most = min_u64(most, limit->hard_bytes / 2);
+    if (limit->soft_bytes > 0) most = min_u64(most, limit->soft_bytes / 2);
+    /* A push can be eight times as long as its notice. */
+    return unsent <= most ? min_u64(most / 8 + 1, STEP_BYTES) : 0;
+}
+
+/* A target on another node must be able to answer NOTICE_PROBE. Release 0.8
+ * would take that for a flush. */
+static bool
+takes_names(const struct pusher *pusher, const struct subscriber *one)
+{
+    uint32_t own = node_of(one->client->id), target = node_of(one->redirect);
+
+    if (one->tracking & (TRACKING_BCAST | TRACKING_BROKEN)) return false;
+    if (one->redirect == 0) return true;
+    return own != 0 && target != 0 &&
+           (own == target ||
+            cmd_has_level(worker_shared(pusher->worker), FEATURE_LEVEL_11));
+}
+
+static void
+invalidate_all(struct pusher *pusher, struct subscriber *one)
+{
+    struct hub *hub = worker_shared(pusher->worker)->hub;
+
+    hub_make_stale(hub, &one->reader, true);
+    chain_remove(&one->in_stale);
+    if (hub_take_stale(hub, &one->reader, &(struct buf){0}, 0) !=
+        HUB_STALE_NONE)
+        make_ready(pusher, one);
+    invalidate(pusher, one, NULL);
+}
+
+static void
+invalidate_by_name(struct pusher *pusher, struct subscriber *one)
+{
+    struct hub_reader *reader = &one->reader;
+
+    if (chain_is_empty(&one->in_stale) ||
+        reader->forgotten_below == reader->epoch)
+        one->named_ms = worker_env(pusher->worker)->now_ms;
+    hub_make_stale(worker_shared(pusher->worker)->hub, reader, false);
+    make_ready(pusher, one);
+}
+
+static bool
+notify(struct pusher *pusher, enum notice_kind kind, uint64_t from, uint64_t to)
+{
+    return hub_notify(worker_shared(pusher->worker)->hub,
+                      &(struct item){.type = ITEM_NOTICE,
+                                     .tag = (uint8_t)kind,
+                                     .number = from,
+                                     .client = to});
+}
+
+/* The client's target, or else the client, has to read what it has got. */
+static void
+await_reading(struct pusher *pusher, struct subscriber *one)
+{
+    move_to(&stale_clients(pusher->worker)->waiting, one);
+    if (!takes_names(pusher, one) ||
+        worker_env(pusher->worker)->now_ms - one->named_ms > PATIENCE_MS ||
+        (one->redirect != 0 &&
+         !notify(pusher, NOTICE_PROBE, one->client->id, one->redirect)))
+        invalidate_all(pusher, one);
+}
+
+static void
+send_names(struct pusher *pusher, struct subscriber *one)
+{
+    size_t room =
+        takes_names(pusher, one) ? room_for_names(pusher, one->client) : 0;
+    struct buf notices = {0};
+    enum hub_stale left = hub_take_stale(worker_shared(pusher->worker)->hub,
+                                         &one->reader, &notices, room);
+    struct bytes rest = buf_bytes(&notices);
+    struct item notice;
+
+    /* As in Redis, each push has one key. */
+    while (item_read(&rest, &notice) == ITEM_READ) {
+        one->named_ms = worker_env(pusher->worker)->now_ms;
+        invalidate(pusher, one, &notice);
+        if (one->tracking & TRACKING_BROKEN) break;
+    }
+    if (left == HUB_STALE_NONE) {
+        chain_remove(&one->in_stale);
+    } else if (notices.used > 0 ? one->redirect != 0
+                                : left == HUB_STALE_WAITING) {
+        await_reading(pusher, one);
+    } else {
+        make_ready(pusher, one);
+    }
+    buf_deinit(&notices);
+}
+
+static void
+start(struct node *node, const struct node_config *config)
+{
+    (void)config;
+    for (uint32_t i = 0; i < node_worker_count(node); i++) {
+        chain_init(&stale_clients(node_worker(node, i))->ready);
+        chain_init(&stale_clients(node_worker(node, i))->waiting);
+    }
+}
+
+static bool
+step(struct worker *worker)
+{
+    struct chain *ready = &stale_clients(worker)->ready;
+    struct pusher pusher = {.worker = worker};
+
+    if (chain_is_empty(ready)) return false;
+    reply_init(&pusher.text);
+    send_names(&pusher, CONTAINER_OF(ready->next, struct subscriber, in_stale));
+    reply_deinit(&pusher.text);
+    return !chain_is_empty(ready);
+}
+
+/* A target that was busy does not answer later, so it is asked again. */
+static void
+tick(struct worker *worker)
+{
+    struct chain *waiting = &stale_clients(worker)->waiting;
+    struct chain *last = waiting->prev, *link = NULL;
+    struct pusher pusher = {.worker = worker};
+
+    if (chain_is_empty(waiting)) return;
+    reply_init(&pusher.text);
+    while (link != last) {
+        struct subscriber *one;
+
+        link = waiting->next;
+        one = CONTAINER_OF(link, struct subscriber, in_stale);
+        (one->redirect != 0 ? await_reading : make_ready)(&pusher, one);
+    }
+    reply_deinit(&pusher.text);
+}
+
+const struct service pushes_service = {
+    .id = SERVICE_PUSHES,
+    .worker_bytes = sizeof(struct stale_clients),
+    .start = start,
+    .tick = tick,
+    .step = step,
+};
+
+/* ---- notices and flushes ---- */
+
+static void
+on_redirected(struct pusher *pusher, struct client *target,
+              const struct item *notice)
+{
+    uint32_t source = node_of(notice->number);
+
+    if (source == 0 || source != node_of(target->id))
+        subscriber_of(worker_env(pusher->worker), target)->source_nodes |=
+            source != 0 ? UINT64_C(1) << source % 64 : UINT64_MAX;
+    if (notice->tag == NOTICE_PROBE) {
+        if (room_for_names(pusher, target) > 0)
+            (void)notify(pusher, NOTICE_READY, target->id, notice->number);
+    } else if (notice->tag != NOTICE_ATTACH) {
+        push_invalidation(
+            pusher, target,
+            notice->tag == NOTICE_KEY || notice->tag == NOTICE_KEYS ? notice
+                                                                    : NULL);
+    }
+}
+
 static void
 on_notice(struct pusher *pusher, const struct item *notice)
 {
@@ -232,36 +461,44 @@ on_notice(struct pusher *pusher, const struct item *notice)
     } else if (notice->tag == NOTICE_DETACHED) {
         if (is_tracking && client->subscriber->redirect == notice->number)
             break_redirect(pusher, client->subscriber);
+    } else if (notice->tag == NOTICE_READY) {
+        if (is_tracking && !chain_is_empty(&client->subscriber->in_stale))
+            make_ready(pusher, client->subscriber);
     } else {
-        if ((notice->number ^ client->id) >> HUB_CLIENT_ID_BITS != 0)
-            subscriber_of(worker_env(pusher->worker), client)
-                ->is_remote_target = true;
-        if (notice->tag == NOTICE_ATTACH) return;
-        push_invalidation(
-            pusher, client,
-            notice->tag == NOTICE_KEY || notice->tag == NOTICE_KEYS ? notice
-                                                                    : NULL);
+        on_redirected(pusher, client, notice);
     }
 }
 
-/* A client that still waited for CLIENT TRACKING ON has cached nothing. */
+/* A client that still waited for CLIENT TRACKING ON has cached nothing. Nobody
+ * knows the names that a full queue has dropped, or that were redirected
+ * through a feed that has failed. */
 static void
 on_flush(struct pusher *pusher, const struct item *flush)
 {
     struct cmd_env *env = worker_env(pusher->worker);
+    uint64_t node = flush->data.size > 0
+                        ? bytes_little(flush->data.data, flush->data.size)
+                        : 0;
+    bool has_overflowed = flush->tag == FLUSH_LOST && node == 0;
+    uint64_t lost = has_overflowed ? UINT64_MAX : UINT64_C(1) << node % 64;
     struct chain *link;
 
     CHAIN_FOR(link, &env->subscribers) {
         struct subscriber *one = CONTAINER_OF(link, struct subscriber, in_env);
 
-        if (one->is_remote_target && flush->tag == FLUSH_LOST)
+        if (flush->tag == FLUSH_LOST && (one->source_nodes & lost))
             push_invalidation(pusher, one->client, NULL);
         if (!(one->client->flags & CLIENT_TRACKING) ||
             one->tracking_since < flush->client ||
             one->tracking_since > flush->number)
             continue;
-        hub_untrack(env->shared->hub, &one->reader);
-        invalidate(pusher, one, NULL);
+        if (flush->tag == FLUSH_COMMAND || has_overflowed ||
+            !takes_names(pusher, one) ||
+            (one->redirect != 0 && node_of(one->redirect) == node)) {
+            invalidate_all(pusher, one);
+        } else {
+            invalidate_by_name(pusher, one);
+        }
     }
 }
 

@@ -4,9 +4,11 @@
 #ifndef NODE_SERVICES_SERVICE_PUSHES_H
 #define NODE_SERVICES_SERVICE_PUSHES_H
 
+#include "node/services/service/service.h"
 #include "session/session.h"
 
-struct worker;
+/* Its steps tell tracking clients the names of their stale keys. */
+extern const struct service pushes_service;
 
 /* `running` is the session whose turn it is, or NULL. It must be between two
  * commands. */

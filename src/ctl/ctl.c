@@ -8,6 +8,7 @@
 #include "ctl/json.h"
 #include "ctl/manual.h"
 #include "ctl/peer.h"
+#include "ctl/setup/ring_option.h"
 #include "ctl/value.h"
 #include "system/os/process/arguments.h"
 
@@ -29,8 +30,11 @@ advice_for(const char *name)
     static const struct {
         const char *words[6], *advice;
     } rows[] = {
-        {{"add", "add-node", "join", "meet", "create"},
-         "to add a node, start kula-server with ring-seeds and an empty dir"},
+        {{"add", "add-node", "meet"},
+         "to add a node, run 'kula-ctl join' on its host, or start kula-server "
+         "with ring-seeds and an empty dir"},
+        {{"create", "new", "setup"}, "did you mean 'init'?"},
+        {{"rotate", "passwd"}, "did you mean 'rekey'?"},
         {{"get", "set", "del", "keys", "scan", "flushall"},
          "send commands with redis-cli"},
         {{"info", "health", "check", "cluster", "stats"},
@@ -138,9 +142,9 @@ ctl_print(struct buf *text)
 static const char overview_end[] =
     "\n"
     "'kula-ctl help VERB' explains a verb and its options, with examples.\n"
-    "To add a node, start kula-server with ring-seeds and an empty dir.\n"
     "\n"
     "Common options ('kula-ctl help options' has all, also those for TLS):\n"
+    "  --ring FILE               hosts, CA and password from a ring file\n"
     "  -h HOST[:PORT], -p PORT   any node of the ring (127.0.0.1:6379)\n"
     "  -u URL                    redis[s]://[[user:]password@]host[:port]\n"
     "  --user NAME, -a PASSWORD  the login (prefer REDISCLI_AUTH to -a)\n"
@@ -148,9 +152,8 @@ static const char overview_end[] =
     "\n"
     "Exit codes: 0 success, 1 not healthy or check failed, 2 usage, 3 cannot\n"
     "  connect, 4 authentication failed, 5 timed out, or only some nodes\n"
-    "  answered, 6 cannot read or write a file, 7 a log or RDB file is\n"
-    "  damaged, 8 change refused (1 for colocate), 9 change cancelled,\n"
-    "  130 ended by Ctrl-C\n";
+    "  answered, 6 cannot read or write a file, 7 a file is damaged, 8 change\n"
+    "  refused (1 for colocate), 9 change cancelled, 130 ended by Ctrl-C\n";
 
 static void
 put_overview(struct buf *out)
@@ -255,6 +258,7 @@ main(int argc, char **argv)
     (void)signal(SIGPIPE, SIG_IGN);
     (void)signal(SIGINT, on_interrupt); /* demo has its own */
     code = options_read(&ctl, argc, arguments);
+    if (code == CTL_OK && ctl.verb != NULL) code = ring_option_apply(&ctl);
     if (code == CTL_OK && ctl.verb != NULL) code = ctl.verb->run(&ctl);
     options_deinit(&ctl);
     arguments_free(arguments);

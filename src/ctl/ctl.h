@@ -18,7 +18,7 @@ enum ctl_exit {
     CTL_NO_AUTH = 4,
     CTL_TIMED_OUT = 5, /* or only some of the nodes answered */
     CTL_NO_FILE = 6,   /* a file can't be read or written */
-    CTL_DAMAGED = 7,   /* a log or RDB file is */
+    CTL_DAMAGED = 7,   /* a log, RDB file or ring file is */
     CTL_REFUSED = 8,   /* the ring refused a change */
     CTL_CANCELLED = 9, /* a change was cancelled during --wait */
     CTL_INTERRUPTED = 130,
@@ -48,11 +48,15 @@ struct ctl {
     uint32_t word_count;
     char host[CTL_HOST_MAX];
     uint16_t port;
+    bool has_host, has_port, has_scheme;     /* the user gave them */
     const char *socket_path;                 /* NULL: TCP */
     char *user, *password;                   /* owned; NULL: none */
     char *url_login;                         /* owned; only for options.c */
     char *sentinel_user, *sentinel_password; /* owned; only of a source */
     const char *ring_path; /* the ring file that gave the password, or NULL */
+    const char *ring;      /* of --ring or KULA_RING; NULL: none */
+    struct authority *ring_authority; /* owned; what `tls` has from that file */
+    char *ring_ca_file;               /* likewise */
     bool may_be_user;   /* the password is a URL's single word before the @ */
     struct ctl_tls tls; /* for TCP connections */
     struct ctl_tls source_tls; /* the same, without the environment's part */
@@ -73,6 +77,10 @@ struct ctl {
     bool is_functions_only; /* of a relayed backup */
     enum ctl_method method; /* import */
     int64_t target_version; /* export: 100 * major + minor; 0: not given */
+    const char **names;     /* owned; init: each --name */
+    uint32_t name_count;
+    const char *address, *into;  /* join; NULL: not given */
+    bool is_cache, is_finishing; /* init; rekey */
     bool is_json, has_color;
 };
 
@@ -81,6 +89,9 @@ struct ctl {
  * code. The verb's syntax and help are its entries in the manual (manual.h).
  */
 #define CTL_VERBS(X)                                                           \
+    X("init", init_run)                                                        \
+    X("join", join_run)                                                        \
+    X("rekey", rekey_run)                                                      \
     X("status", status_run)                                                    \
     X("ready", ready_run)                                                      \
     X("ring", ring_run)                                                        \

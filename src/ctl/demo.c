@@ -7,6 +7,7 @@
 #include "ctl/demo_traffic.h"
 #include "ctl/gather.h"
 #include "ctl/json.h"
+#include "ctl/setup/host_server.h"
 
 #include "base/memory.h"
 #include "base/number.h"
@@ -67,24 +68,6 @@ pause_ms(long ms)
 }
 
 /* ---- what is needed ---- */
-
-/* The server that lies beside this program, else the one in PATH. */
-static void
-find_server(struct demo *demo)
-{
-    static const char name[] = "kula-server";
-    ssize_t size = readlink("/proc/self/exe", demo->server,
-                            sizeof(demo->server) - sizeof(name));
-    char *slash;
-
-    demo->server[size > 0 ? size : 0] = '\0';
-    slash = strrchr(demo->server, '/');
-    if (slash != NULL) {
-        memcpy(slash + 1, name, sizeof(name));
-        if (access(demo->server, X_OK) == 0) return;
-    }
-    memcpy(demo->server, name, sizeof(name));
-}
 
 static bool
 is_free(uint16_t port)
@@ -464,7 +447,7 @@ run(struct demo *demo)
     uint32_t i;
     int code;
 
-    find_server(demo);
+    (void)host_server_program(demo->server, sizeof(demo->server));
     if (!find_ports(demo)) {
         return ctl_fail(demo->ctl, CTL_NEGATIVE,
                         "cannot find %u free ports up to %d", 2 * demo->count,

@@ -10,6 +10,7 @@
 #include "base/spelling.h"
 #include "ctl/manual.h"
 #include "storage/object/limits.h"
+#include "system/os/net/authority.h"
 #include "system/os/process/arguments.h"
 
 #include <stdio.h>
@@ -70,6 +71,7 @@ read_port(struct ctl *ctl, const char *text)
 
     if (!read_number(text, 1, UINT16_MAX, &port)) return false;
     ctl->port = (uint16_t)port;
+    ctl->has_port = true;
     return true;
 }
 
@@ -90,6 +92,7 @@ read_host(struct ctl *ctl, const char *data, size_t size)
     if (size == 0 || size >= CTL_HOST_MAX) return false;
     memcpy(ctl->host, data, size);
     ctl->host[size] = '\0';
+    ctl->has_host = true;
     ctl->socket_path = NULL;
     return true;
 }
@@ -139,6 +142,7 @@ read_scheme(struct ctl *ctl, const char *url)
 
         if (strncasecmp(url, schemes[i].prefix, size) != 0) continue;
         if (schemes[i].is_tls) ctl->tls.is_on = true;
+        ctl->has_scheme = true;
         return url + size;
     }
     return NULL;
@@ -292,6 +296,7 @@ enum option {
     OPTION_RESERVE,
     OPTION_NODES,
     OPTION_KEY,
+    OPTION_NAME,
     OPTION_METHOD,
     OPTION_TARGET,
     OPTION_RELAY_FUNCTIONS,
@@ -318,6 +323,7 @@ static const struct row {
     {"-u", OPTION_URL, VALUE, 0},
     {"--url", OPTION_URL, VALUE, 0},
     {"--uri", OPTION_URL, VALUE, 0},
+    {"--ring", TEXT(ring)},
     {"--user", OPTION_USER, VALUE, 0},
     {"--username", OPTION_USER, VALUE, 0},
     {"-a", OPTION_PASS, VALUE, 0},
@@ -356,6 +362,11 @@ static const struct row {
     {"--method", OPTION_METHOD, VALUE, 0},
     {"--valkey", FLAG(is_for_valkey)},
     {"--target", OPTION_TARGET, VALUE, 0},
+    {"--name", OPTION_NAME, VALUE, 0},
+    {"--cache", FLAG(is_cache)},
+    {"--address", TEXT(address)},
+    {"--into", TEXT(into)},
+    {"--finish", FLAG(is_finishing)},
     {"--relay", FLAG(is_relayed)},
     {"--relay-functions", OPTION_RELAY_FUNCTIONS, NOTHING, 0},
     {"--help", OPTION_HELP, NOTHING, 0},
@@ -418,6 +429,7 @@ apply(struct parse *parse, const struct row *row, const char *value)
         else
             ctl->key = value;
         return true;
+    case OPTION_NAME: ctl->names[ctl->name_count++] = value; return true;
     case OPTION_METHOD: return read_method(ctl, value);
     case OPTION_TARGET: return read_target(ctl, value);
     case OPTION_RELAY_FUNCTIONS:
@@ -672,6 +684,7 @@ options_read(struct ctl *ctl, int argc, char **argv)
                         .timeout_ms = TIMEOUT_MS,
                         .wait_ms = -1};
     ctl->words = mem_must_array(NULL, (size_t)argc + 1, sizeof(char *));
+    ctl->names = mem_must_array(NULL, (size_t)argc + 1, sizeof(char *));
     for (i = 1; i < argc; i++) /* so that every error comes in that form */
         if (!strcmp(argv[i], "--json")) ctl->is_json = true;
     code = take_environment(ctl);
@@ -690,6 +703,7 @@ options_read(struct ctl *ctl, int argc, char **argv)
         }
     }
     resolve_login(ctl);
+    default_from_env(&ctl->ring, "KULA_RING");
     ctl->has_color = has_color(parse.color) && !ctl->is_json;
     memcpy(ctl->tls.first_host, ctl->host, sizeof(ctl->host));
     if (code == CTL_OK) code = find_private_key(ctl);
@@ -769,6 +783,9 @@ void
 options_deinit(struct ctl *ctl)
 {
     mem_free(ctl->words);
+    mem_free(ctl->names);
+    authority_free(ctl->ring_authority);
+    mem_free(ctl->ring_ca_file);
     mem_free(ctl->user);
     mem_free(ctl->password);
     mem_free(ctl->url_login);

@@ -1,0 +1,130 @@
+#include "ctl/setup/password.h"
+
+#include "base/memory.h"
+#include "config/line.h"
+
+#include <openssl/sha.h>
+#include <stdio.h>
+#include <sys/random.h>
+
+static void
+put_hex(const unsigned char *data, size_t size, char *out)
+{
+    for (size_t i = 0; i < size; i++)
+        (void)snprintf(out + 2 * i, 3, "%02x", data[i]);
+}
+
+void
+password_new(char out[PASSWORD_ROOM])
+{
+    unsigned char random[PASSWORD_ROOM / 2];
+    int result = getentropy(random, sizeof(random));
+
+    ASSERT(result == 0);
+    put_hex(random, sizeof(random), out);
+}
+
+void
+password_rule(struct bytes password, char out[PASSWORD_RULE_ROOM])
+{
+    unsigned char hash[SHA256_DIGEST_LENGTH];
+
+    (void)SHA256((const unsigned char *)password.data, password.size, hash);
+    out[0] = '#';
+    put_hex(hash, sizeof(hash), out + 1);
+}
+
+/* Walks over the words of a line, so that an edit keeps the rest as typed. */
+struct words {
+    struct bytes rest;
+    char *scratch; /* owned */
+    uint32_t count;
+    struct bytes typed; /* the present word, with the blanks before it */
+    struct bytes word;  /* the same without blanks and quotes */
+};
+
+static struct words
+words_of(struct bytes line)
+{
+    char *scratch = mem_must(line.size + 1);
+
+    return (struct words){.rest = line_before_comment(line, scratch, 2, true),
+                          .scratch = scratch};
+}
+
+static bool
+next_word(struct words *words)
+{
+    struct bytes rest = words->rest;
+
+    for (size_t size = 1; size <= rest.size; size++) {
+        if (size < rest.size && strchr(" \t\r\n", rest.data[size]) == NULL)
+            continue;
+        words->typed = bytes_of(rest.data, size);
+        if (line_split(words->typed, words->scratch, &words->word, 1) != 1)
+            continue;
+        words->rest = bytes_of(rest.data + size, rest.size - size);
+        words->count++;
+        return true;
+    }
+    return false;
+}
+
+static bool
+is_password(const struct words *words)
+{
+    return words->count > 2 && words->word.size > 0 &&
+           (words->word.data[0] == '>' || words->word.data[0] == '#');
+}
+
+static bool
+grants(struct bytes rule, struct bytes password)
+{
+    char hashed[PASSWORD_RULE_ROOM];
+
+    password_rule(password, hashed);
+    return rule.data[0] == '#'
+               ? bytes_equal(rule, bytes_str(hashed))
+               : bytes_equal(bytes_of(rule.data + 1, rule.size - 1), password);
+}
+
+bool
+password_add(struct bytes line, struct bytes password, struct buf *out)
+{
+    struct words words = words_of(line);
+    char rule[PASSWORD_RULE_ROOM];
+    size_t end = 0;
+
+    while (next_word(&words)) {
+        if (is_password(&words)) end = (size_t)(words.rest.data - line.data);
+    }
+    mem_free(words.scratch);
+    if (end == 0) return false;
+    password_rule(password, rule);
+    buf_must_add(out, line.data, end);
+    buf_must_printf(out, " %s", rule);
+    buf_must_add(out, line.data + end, line.size - end);
+    return true;
+}
+
+bool
+password_keep_only(struct bytes line, struct bytes password, struct buf *out)
+{
+    struct words words = words_of(line);
+    bool has_it = false, has_other = false;
+    size_t start = out->used;
+
+    while (next_word(&words)) {
+        if (is_password(&words) && !grants(words.word, password)) {
+            has_other = true;
+            continue;
+        }
+        has_it |= is_password(&words);
+        buf_must_add(out, words.typed.data, words.typed.size);
+    }
+    buf_must_add(out, words.rest.data,
+                 line.size - (size_t)(words.rest.data - line.data));
+    mem_free(words.scratch);
+    if (!has_it || !has_other) out->used = start;
+    return has_it && has_other;
+}

@@ -1,0 +1,27 @@
+/*
+ * password.h - random secrets, and the passwords in a `user` line.
+ */
+#ifndef CTL_SETUP_PASSWORD_H
+#define CTL_SETUP_PASSWORD_H
+
+#include "base/buf.h"
+
+#define PASSWORD_SUFFIX                                                        \
+    ".password" /* of a user's file in the ring's folder                       \
+                 */
+
+enum { PASSWORD_ROOM = 49, PASSWORD_RULE_ROOM = 66 };
+
+/* Make 192 random bits, in hexadecimal. */
+void password_new(char out[PASSWORD_ROOM]);
+/* Make the ACL rule that grants a password by its hash: "#" and SHA-256. */
+void password_rule(struct bytes password, char out[PASSWORD_RULE_ROOM]);
+/* Copy a `user` line, and add `password` after the last one that it has. Return
+ * false, and copy nothing, if the user has none. */
+bool password_add(struct bytes line, struct bytes password, struct buf *out);
+/* Copy a `user` line without its other passwords. Return false, and copy
+ * nothing, unless the line has both `password` and another. */
+bool password_keep_only(struct bytes line, struct bytes password,
+                        struct buf *out);
+
+#endif

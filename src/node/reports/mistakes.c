@@ -19,6 +19,7 @@
 #include "node/reports/checks.h"
 #include "node/reports/vitals.h"
 #include "node/storage/disk_limit.h"
+#include "redis/command/acl/users.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -588,6 +589,80 @@ mistakes_warn(const struct settings *settings)
     mem_free(all);
 }
 
+/* ---- a ring that has drifted away from its ring file ---- */
+
+static bool
+has_ring_file(const struct mistakes *all)
+{
+    return !settings_is_default(all->worker->node->shared.settings,
+                                SETTING_RING_FILE);
+}
+
+static bool
+is_seed(const struct worker *worker, const struct member_view *view)
+{
+    struct label address = address_of(view->facts->host, view->facts->bus_port);
+
+    for (uint32_t i = 0; i < worker->bus->seed_count; i++) {
+        const struct bus_seed *seed = &worker->bus->seeds[i];
+
+        if ((seed->is_self && view->is_self) ||
+            (seed->is_known && node_id_equal(&seed->id, &view->id)) ||
+            strcmp(seed_address(worker, i).text, address.text) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A seed may name a member by another address, which shows only once it has
+ * answered. So this waits until every member is up. A single seed is no mistake
+ * while it is a member: it may be a load balancer. */
+static void
+check_seeds_left(struct mistakes *all)
+{
+    const struct worker *worker = all->worker;
+    const struct members *members = worker->node->ring->members;
+    uint32_t listed = 0, count = 0, seeds = 0;
+    struct member_view view;
+    uint16_t port;
+
+    if (!has_ring_file(all)) return;
+    for (uint32_t i = 0; i < worker->bus->seed_count; i++)
+        listed += discovery_address(worker, i, &port) != NULL;
+    for (uint32_t i = 0;
+         i < members_count(members) && members_at(members, i, &view); i++) {
+        if (view.health == MEMBER_REMOVED) continue;
+        if (view.health != MEMBER_UP) return;
+        count++;
+        seeds += is_seed(worker, &view);
+    }
+    if (seeds < min_u64(listed, 2) && count > 1)
+        add(all, "setup",
+            "%s is in ring-seeds, so new hosts %s. List three members in the "
+            "ring file, install it on every host, and restart one at a time.",
+            seeds == 0 ? "No member" : "Only one member",
+            seeds == 0 ? "cannot join" : "can join only while it is up");
+}
+
+/* A reload applies only the lines that were edited, so it repairs nothing. */
+static void
+check_file_users(struct mistakes *all)
+{
+    struct cmd_shared *shared = &all->worker->node->shared;
+    struct buf names = {0};
+
+    if (!has_ring_file(all) || atomic_load(&shared->is_loading)) return;
+    users_name_overridden(&shared->users, &names);
+    if (names.used > 0)
+        add(all, "setup",
+            "These users are not as the ring file defines them: %.*s. A "
+            "restore, an ACL command or another node's file has changed them, "
+            "and a reload does not undo that. To put a user's line in force, "
+            "run 'kula-ctl rekey FOLDER USER'.",
+            (int)min_u64(names.used, 300), names.data);
+    buf_deinit(&names);
+}
+
 /* ---- the tick ---- */
 
 /* Sets `host` for check_certificate(). The ring lock is held. */
@@ -603,6 +678,7 @@ check_ring(struct mistakes *all, char host[MEMBER_ADDRESS_MAX + 1])
     check_founding(all, &state);
     check_members(all);
     check_seeds(all, !has_peers);
+    check_seeds_left(all);
     check_callers(
         all, has_peers || (state.is_seed && state.wait == FOUNDING_FOR_OTHERS));
     if (!has_peers || !members_find(ring->members, &ring->link.self, &self))
@@ -630,6 +706,9 @@ look(struct mistakes *all)
     }
     check_certificate(all, announced[0] != '\0' ? announced : host);
     mem_free(announced);
+    if (all->host.report_certificate != NULL)
+        all->host.report_certificate(all->host.self, &sink);
+    check_file_users(all);
     check_limits(all, node->shared.settings);
     if (all->host.files != NULL)
         all->host.report_files(all->host.files, node, &sink);

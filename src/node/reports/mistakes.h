@@ -21,6 +21,8 @@ struct mistakes_host {
     bool is_bus_local; /* the bus listens only on loopback */
     /* Return true if clients would reject the certificate for this host. */
     bool (*certificate_misses)(void *self, const char *host);
+    /* Or NULL. Warns of names that the node could not sign. */
+    void (*report_certificate)(void *self, const struct diagnosis_sink *sink);
     void *self;
     /* About the configuration files; see server/reload.h. */
     void (*report_files)(struct reload *files, struct node *node,

@@ -18,6 +18,7 @@
 #include "system/os/process/process.h"
 #include "system/server/secret.h"
 #include "system/server/seeds.h"
+#include "system/server/tls_setup.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -507,17 +508,27 @@ ring_setup_deinit(struct ring_setup *setup)
 }
 
 static bool
-certificate_misses(void *loops, const char *host)
+certificate_misses(void *self, const char *host)
 {
-    return loops_certificate_misses(loops, host);
+    const struct tls_setup *tls = self;
+
+    return loops_certificate_misses(tls->loops, host);
+}
+
+static void
+report_certificate(void *self, const struct diagnosis_sink *sink)
+{
+    tls_setup_report(self, sink);
 }
 
 struct mistakes *
-ring_setup_watch(struct node *node, struct loops *loops, struct reload *reload)
+ring_setup_watch(struct node *node, struct tls_setup *tls,
+                 struct reload *reload)
 {
-    const struct mistakes_host host = {listeners_public_bus(loops) == NULL,
+    const struct mistakes_host host = {listeners_public_bus(tls->loops) == NULL,
                                        certificate_misses,
-                                       loops,
+                                       report_certificate,
+                                       tls,
                                        reload_report,
                                        reload_check_restart,
                                        reload};

@@ -54,9 +54,11 @@ bool ring_setup_save(struct ring_setup *setup, enum node_file file,
  * workers (1 for 2), in quarters, from 0.25 to 16. */
 double ring_setup_weight(uint64_t memory_bytes, uint32_t worker_count);
 
+struct tls_setup;
+
 /* Call mistakes_start() with what the listeners, certificates and files tell.
  */
-struct mistakes *ring_setup_watch(struct node *node, struct loops *loops,
+struct mistakes *ring_setup_watch(struct node *node, struct tls_setup *tls,
                                   struct reload *reload);
 
 #endif

@@ -639,6 +639,9 @@ open_ports(struct server *server)
                           server->loops);
     loops_keepalive(server->loops,
                     settings_int(server->settings, SETTING_TCP_KEEPALIVE));
+    if (err == ERR_OK &&
+        !tls_setup_announce(&server->tls, server->ring.ring.member.facts.host))
+        return ERR_STATE;
     return err;
 }
 
@@ -918,7 +921,7 @@ start_and_serve(struct server *server)
         make_node(server);
         if (node_has_ring(server->node)) server->saver.node = server->node;
         server->mistakes =
-            ring_setup_watch(server->node, server->loops, &server->reload);
+            ring_setup_watch(server->node, &server->tls, &server->reload);
         err = start_threads(server);
         if (err == ERR_OK) err = begin_log(server);
         if (err == ERR_OK) err = serve(server);
@@ -938,6 +941,7 @@ start_and_serve(struct server *server)
     loops_free(server->loops);
     log_setup_deinit(&server->log);
     ring_setup_deinit(&server->ring);
+    tls_setup_deinit(&server->tls);
     return err;
 }
 

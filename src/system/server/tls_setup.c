@@ -7,6 +7,8 @@
 #include "base/hash.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "system/os/process/clock.h"
+#include "system/server/node_certificate.h"
 
 #include <stdio.h>
 #include <sys/stat.h>
@@ -89,13 +91,16 @@ read_text(const struct settings *settings, enum text which)
 }
 
 static const char *
-find_missing(const struct settings *settings, char *const *texts)
+find_missing(const struct settings *settings, char *const *texts,
+             const struct node_certificate *own)
 {
-    if (texts[CERT][0] == '\0' || texts[KEY][0] == '\0')
+    if (own->names.used == 0 &&
+        (texts[CERT][0] == '\0' || texts[KEY][0] == '\0'))
         return "TLS needs tls-cert-file and tls-key-file";
     if ((texts[CLIENT_CERT][0] == '\0') != (texts[CLIENT_KEY][0] == '\0'))
         return "set both tls-client-cert-file and tls-client-key-file";
     if (texts[CA_FILE][0] == '\0' && texts[CA_DIRECTORY][0] == '\0' &&
+        own->authority == NULL &&
         (bus_mode(settings) != BUS_TLS_NO ||
          (uses_role(settings, LOOP_TLS_CLIENTS) &&
           settings_int(settings, SETTING_TLS_AUTH_CLIENTS) != TLS_VERIFY_NO)))
@@ -106,7 +111,7 @@ find_missing(const struct settings *settings, char *const *texts)
 
 static struct tls_options
 options_for(enum loop_tls_role role, const struct settings *settings,
-            char *const *texts)
+            char *const *texts, const struct node_certificate *own)
 {
     bool is_separate =
         role == LOOP_TLS_BUS_CLIENT && texts[CLIENT_CERT][0] != '\0';
@@ -119,6 +124,8 @@ options_for(enum loop_tls_role role, const struct settings *settings,
         .checks_own_chain = role != LOOP_TLS_CLIENTS && role != LOOP_TLS_ADMIN,
         .ca_file = texts[CA_FILE],
         .ca_directory = texts[CA_DIRECTORY],
+        .authority = own->authority,
+        .own_names = own->names.data,
         .dh_file = texts[DH_FILE],
         .protocols = texts[PROTOCOLS],
         .ciphers = texts[CIPHERS],
@@ -151,12 +158,13 @@ needs_bus(const struct settings *settings, bool has_links)
            !settings_is_default(settings, SETTING_RING_SEEDS);
 }
 
-/* The caller frees the contexts, also after a failure. On success, `why` is
- * empty or says why other nodes would refuse this one. */
+/* The caller frees the contexts and `own`, also after a failure. On success,
+ * `why` is empty or says why other nodes would refuse this one. */
 static bool
-make_contexts(const struct settings *settings, bool has_links,
-              struct loop_tls *tls, char *why)
+make_contexts(const struct tls_setup *setup, bool has_links,
+              struct loop_tls *tls, struct node_certificate *own, char *why)
 {
+    const struct settings *settings = setup->settings;
     char *texts[TEXT_COUNT];
     const char *missing;
     bool is_ok;
@@ -165,14 +173,15 @@ make_contexts(const struct settings *settings, bool has_links,
     why[0] = '\0';
     *tls = (struct loop_tls){.bus = bus_mode(settings)};
     if (!tls_setup_is_on(settings)) return true;
+    if (!node_certificate_init(own, settings, setup->host, why)) return false;
     for (i = 0; i < TEXT_COUNT; i++)
         texts[i] = read_text(settings, (enum text)i);
-    missing = find_missing(settings, texts);
+    missing = find_missing(settings, texts, own);
     is_ok = missing == NULL;
     if (!is_ok) (void)snprintf(why, TLS_WHY_BYTES, "%s", missing);
     for (i = 0; i < LOOP_TLS_ROLES && is_ok; i++) {
         struct tls_options options =
-            options_for((enum loop_tls_role)i, settings, texts);
+            options_for((enum loop_tls_role)i, settings, texts, own);
 
         if (!uses_role(settings, (enum loop_tls_role)i)) continue;
         tls->contexts[i] = tls_context_new(&options, why);
@@ -200,9 +209,12 @@ free_contexts(struct loop_tls *tls)
 static bool
 check(const struct settings *settings, bool has_links, char *why)
 {
+    const struct tls_setup trial = {.settings = settings};
+    struct node_certificate own = {0};
     struct loop_tls tls;
-    bool is_ok = make_contexts(settings, has_links, &tls, why);
+    bool is_ok = make_contexts(&trial, has_links, &tls, &own, why);
 
+    node_certificate_deinit(&own);
     free_contexts(&tls);
     return is_ok;
 }
@@ -261,21 +273,45 @@ tls_setup_check_change(const struct tls_setup *setup, char why[TLS_WHY_BYTES])
     return check(setup->settings, has_links(setup), why);
 }
 
+/* After a failure the old contexts stay, so their renewal stays due. */
+static void
+note_signing(struct tls_setup *setup, const struct node_certificate *own,
+             bool is_ok, int64_t wall_s)
+{
+    bool signs = is_ok ? own->names.used > 0 : setup->signed_s != 0;
+
+    setup->signed_s = signs ? wall_s : 0;
+    setup->has_failed = !is_ok;
+    if (!is_ok) return;
+    setup->left_out.used = 0;
+    buf_must_add(&setup->left_out, own->left_out.data, own->left_out.used);
+}
+
+static int64_t
+wall_seconds(void)
+{
+    return (int64_t)(clock_wall_us() / 1000000);
+}
+
 bool
 tls_setup_load(struct tls_setup *setup)
 {
+    struct node_certificate own = {0};
+    int64_t wall_s = wall_seconds();
     char why[TLS_WHY_BYTES];
     struct loop_tls tls;
     bool is_ok;
 
     lock_take(&setup->lock);
     atomic_store(&setup->files, hash_files(setup->settings));
-    is_ok = make_contexts(setup->settings, has_links(setup), &tls, why);
+    is_ok = make_contexts(setup, has_links(setup), &tls, &own, why);
+    note_signing(setup, &own, is_ok, wall_s);
     if (is_ok) {
         watch_expiry(setup, &tls);
         loops_swap_tls(setup->loops, &tls);
     }
     lock_drop(&setup->lock);
+    node_certificate_deinit(&own);
     free_contexts(&tls);
     if (!is_ok)
         log_line(LOG_LEVEL_WARNING, "TLS certificates not loaded: %s", why);
@@ -286,12 +322,40 @@ tls_setup_load(struct tls_setup *setup)
     return is_ok;
 }
 
+bool
+tls_setup_announce(struct tls_setup *setup, const char *host)
+{
+    lock_take(&setup->lock);
+    (void)snprintf(setup->host, sizeof(setup->host), "%s", host);
+    lock_drop(&setup->lock);
+    return setup->signed_s == 0 || tls_setup_load(setup);
+}
+
+void
+tls_setup_report(struct tls_setup *setup, const struct diagnosis_sink *sink)
+{
+    if (setup->signed_s == 0) return;
+    lock_take(&setup->lock);
+    node_certificate_report(buf_bytes(&setup->left_out), sink);
+    lock_drop(&setup->lock);
+}
+
+void
+tls_setup_deinit(struct tls_setup *setup)
+{
+    buf_deinit(&setup->left_out);
+}
+
 void
 tls_setup_tick(struct tls_setup *setup, int64_t now_ms)
 {
     int64_t interval_s =
         settings_int(setup->settings, SETTING_TLS_AUTO_RELOAD_INTERVAL);
+    int64_t signed_s = setup->signed_s;
 
+    if (signed_s != 0 &&
+        node_certificate_is_due(signed_s, setup->has_failed, wall_seconds()))
+        (void)tls_setup_load(setup);
     if (interval_s == 0 || now_ms - setup->checked_ms < interval_s * 1000)
         return;
     setup->checked_ms = now_ms;

@@ -436,3 +436,24 @@ users_adopt_file(struct users *users, const struct user_list *file,
     buf_deinit(&change);
     buf_deinit(&noted);
 }
+
+void
+users_name_overridden(struct users *users, struct buf *out)
+{
+    struct buf noted = read_noted(users);
+    struct wire_reader reader = wire_reader(buf_bytes(&noted));
+    struct bytes name;
+    uint64_t hash;
+
+    while (next_noted(&reader, &name, &hash)) {
+        struct user *user = users_find(users, name);
+
+        /* requirepass has a say in the default user. */
+        if ((user == NULL || hash_of(user) != hash) &&
+            !bytes_equal(name, DEFAULT_NAME))
+            buf_must_printf(out, "%s%.*s", out->used > 0 ? ", " : "",
+                            (int)name.size, name.data);
+        user_release(user);
+    }
+    buf_deinit(&noted);
+}

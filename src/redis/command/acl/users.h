@@ -66,5 +66,8 @@ bool users_commit(struct users *users, const struct buf *change);
  * from this node's files since they were last noted. */
 void users_adopt_file(struct users *users, const struct user_list *file,
                       int64_t wall_ms);
+/* Append the names of those that are no longer as this node's files define
+ * them, separated by commas. */
+void users_name_overridden(struct users *users, struct buf *out);
 
 #endif

@@ -1,0 +1,125 @@
+#include "system/server/node_certificate.h"
+
+#include "config/ring_file.h"
+
+enum { RENEW_S = 24 * 3600, RETRY_S = 3600, SHOWN_BYTES_MAX = 400 };
+
+static bool
+next_word(struct bytes *rest, struct bytes *word)
+{
+    while (rest->size > 0 && rest->data[0] == ' ')
+        *rest = bytes_of(rest->data + 1, rest->size - 1);
+    *word = bytes_of(rest->data, 0);
+    while (word->size < rest->size && rest->data[word->size] != ' ')
+        word->size++;
+    if (word->size == 0) return false;
+    *rest = bytes_of(rest->data + word->size, rest->size - word->size);
+    return true;
+}
+
+static void
+add_once(struct buf *list, struct bytes name)
+{
+    struct bytes rest = buf_bytes(list), word;
+
+    while (next_word(&rest, &word)) {
+        if (bytes_equal(word, name)) return;
+    }
+    if (list->used > 0) buf_must_add(list, " ", 1);
+    buf_must_add(list, name.data, name.size);
+}
+
+/* One forbidden name would make clients refuse the whole certificate. */
+static void
+choose_names(struct node_certificate *certificate,
+             const struct settings *settings, const char *host)
+{
+    static const enum setting ids[] = {SETTING_ANNOUNCE_ADDRESS,
+                                       SETTING_CLIENT_ANNOUNCE_ADDRESS,
+                                       SETTING_TLS_NAMES};
+    struct buf wanted = {0};
+    struct bytes rest, name;
+
+    buf_must_printf(&wanted, "127.0.0.1 ::1 localhost %s", host);
+    for (size_t i = 0; i < ARRAY_LEN(ids); i++) {
+        buf_must_add(&wanted, " ", 1);
+        settings_show(settings, ids[i], &wanted);
+    }
+    for (rest = buf_bytes(&wanted); next_word(&rest, &name);)
+        add_once(authority_permits(certificate->authority, name)
+                     ? &certificate->names
+                     : &certificate->left_out,
+                 name);
+    buf_must_add(&certificate->names, "", 1);
+    buf_deinit(&wanted);
+}
+
+bool
+node_certificate_init(struct node_certificate *certificate,
+                      const struct settings *settings, const char *host,
+                      char why[TLS_WHY_BYTES])
+{
+    struct buf pem = {0};
+
+    *certificate = (struct node_certificate){0};
+    if (!ring_file_pem(settings, &pem)) return true;
+    certificate->authority = authority_parse(buf_bytes(&pem), why);
+    buf_deinit(&pem);
+    if (certificate->authority == NULL) return false;
+    if (settings_is_default(settings, SETTING_TLS_CERT_FILE))
+        choose_names(certificate, settings, host);
+    return true;
+}
+
+void
+node_certificate_deinit(struct node_certificate *certificate)
+{
+    authority_free(certificate->authority);
+    buf_deinit(&certificate->names);
+    buf_deinit(&certificate->left_out);
+}
+
+/* The wall clock decides validity, so this also covers its jumps. */
+bool
+node_certificate_is_due(int64_t tried_s, bool has_failed, int64_t wall_s)
+{
+    return wall_s < tried_s ||
+           wall_s - tried_s >= (has_failed ? RETRY_S : RENEW_S);
+}
+
+static void
+add_shown(struct buf *list, struct bytes name)
+{
+    if (list->used > 0) buf_must_printf(list, ", ");
+    for (size_t i = 0; i < name.size; i++) {
+        bool is_printable = name.data[i] > ' ' && name.data[i] < 0x7f;
+
+        buf_must_add(list, is_printable ? &name.data[i] : "?", 1);
+    }
+}
+
+void
+node_certificate_report(struct bytes left_out,
+                        const struct diagnosis_sink *sink)
+{
+    struct buf forbidden = {0}, invalid = {0};
+    struct bytes name;
+
+    while (next_word(&left_out, &name))
+        add_shown(authority_is_name(name) ? &forbidden : &invalid, name);
+    if (forbidden.used > 0)
+        finding_warn(sink, "kula-ctl rekey FOLDER",
+                     "The certificate omits %.*s, which a CA of the ring file "
+                     "forbids. List it in the file's tls-names, and complete a "
+                     "rekey.",
+                     (int)min_u64(forbidden.used, SHOWN_BYTES_MAX),
+                     forbidden.data);
+    if (invalid.used > 0)
+        finding_warn(sink, "",
+                     "The certificate omits %.*s, which is not a host name or "
+                     "an IP address. Correct tls-names or the announced "
+                     "address.",
+                     (int)min_u64(invalid.used, SHOWN_BYTES_MAX), invalid.data);
+    buf_deinit(&forbidden);
+    buf_deinit(&invalid);
+}

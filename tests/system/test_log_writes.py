@@ -73,6 +73,32 @@ def test_ring_member_answers_after_a_write_error(start_ring, asked):
     wait_for(lambda: failing.call("SET", "last", VALUE))
 
 
+@pytest.mark.parametrize("nodes, policy", [
+    pytest.param(3, "everysec", marks=pytest.mark.ci),
+    pytest.param(5, "always", marks=pytest.mark.full)])
+def test_ring_member_forwards_writes_after_a_write_error(start_ring, nodes, policy):
+    ring = start_ring(nodes, "--appendonly", "yes", "--appendfsync", policy)
+    failing, keys = ring[0], range(20)
+    resource.prlimit(failing.process.pid, resource.RLIMIT_FSIZE, (1 << 16, 1 << 16))
+    os.truncate(min(failing.dir.glob("appendonlydir/*.log")), 1 << 16)
+    for key in range(100):
+        wait_for(lambda: ring[1].call("SET", key, os.urandom(5000).hex()))
+    assert failing.info()["aof_last_write_status"] == "err"
+    client = failing.client()
+    for key in keys:  # it may still be handing over its primaries
+        wait_for(lambda: client.set(key, 0))
+    for isolation in "yes", "no":
+        ring[1].call("CONFIG", "SET", "multi-key-isolation", isolation)
+        assert client.mset({key: 1 for key in keys})
+        assert client.pipeline().incr(0).incr(1).execute() == [2, 2]
+        assert client.eval("return redis.call('INCR', KEYS[1])", 1, 0) == 3
+        assert ring[1].call("GET", 0) == client.get(0) == "3"
+        assert client.delete(*keys) == len(keys)
+        assert client.rpush("queue", "job") == 1
+        assert client.blpop("queue") == ("queue", "job")
+    assert failing.info()["aof_last_write_status"] == "err"
+
+
 @pytest.fixture
 def btrfs_node(make_node, tmp_path):
     """An unstarted node whose directory is a small btrfs."""
@@ -142,6 +168,25 @@ def test_full_copy_on_write_disk(btrfs_node, policy, shared, recover):
         node.kill()
     assert node.start().call("EXISTS", "first", *keys) == 1 + len(keys)
     assert node.info()["log_lost_segments"] == 0
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("quota", [None, "250M"])
+def test_overwrites_do_not_fill_a_btrfs(btrfs_node, quota):
+    """Its free space is seconds old, and omits a quota."""
+    node = btrfs_node
+    if quota:
+        run("btrfs", "quota", "enable", node.dir, check=True)
+        run("btrfs", "qgroup", "limit", quota, node.dir, check=True)
+    node.options += ["--auto-aof-rewrite-percentage", "0"]
+    client, value = node.start().client(), os.urandom(100_000)
+    for key in range(6000):
+        if quota:  # nothing warns of it, so writes may fail for a moment
+            wait_for(lambda: client.set(key % 1000, value))
+        else:
+            client.set(key % 1000, value)
+    node.kill()
+    assert node.start().call("DBSIZE") == 1000
 
 
 @pytest.mark.release

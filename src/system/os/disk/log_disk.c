@@ -11,6 +11,7 @@
 #include "base/err.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "system/os/disk/log_btrfs.h"
 #include "system/os/disk/log_manifest.h"
 #include "system/os/disk/log_pages.h"
 #include "system/os/disk/log_reads.h"
@@ -44,6 +45,7 @@ struct log_disk {
     int event_fd;              /* readable: there is something to do */
     struct log_reads *reads;   /* owned */
     struct manifest *manifest; /* owned */
+    struct log_btrfs *btrfs;   /* owned */
     uint64_t linked_id;        /* last segment of the snapshot being made */
     struct log *log;
     log_disk_footer *footer; /* NULL: none */
@@ -55,6 +57,7 @@ struct log_disk {
     uint64_t released_id, released; /* bytes let go of, of the last segment */
     uint32_t syncs_since_touch;
     struct log_space space;
+    bool has_resized; /* a file of the log, since that was measured */
     bool grows_quickly;
     int told_error;      /* what the server's log said last */
     uint64_t told_stays; /* the same: a segment that stays */
@@ -125,6 +128,7 @@ log_disk_open(struct log_disk **out, int dir_fd, const char *name)
     disk->dir_fd = fd;
     disk->event_fd = event_fd;
     disk->reads = log_reads_new(fd);
+    disk->btrfs = log_btrfs_new(fd);
     disk->manifest = mem_must_zero(sizeof(*disk->manifest));
     disk->page = (uint64_t)sysconf(_SC_PAGESIZE);
     disk->is_snapshot =
@@ -144,6 +148,7 @@ log_disk_free(struct log_disk *disk)
     mem_free(disk->manifest);
     log_space_deinit(&disk->space);
     log_reads_free(disk->reads);
+    log_btrfs_free(disk->btrfs);
     (void)close(disk->event_fd);
     (void)close(disk->dir_fd);
     mem_free(disk);
@@ -483,17 +488,6 @@ log_disk_remove(const struct log_disk *disk, const struct log_disk_file *files,
 /* Room is taken on the disk here, so that a full one is an error now and not
  * when a frame is appended. */
 static int
-reserve(int fd, uint64_t bytes)
-{
-    int error;
-
-    do {
-        error = posix_fallocate(fd, 0, (off_t)bytes);
-    } while (error == EINTR);
-    return error;
-}
-
-static int
 make(const struct log_disk *disk, struct log_task *task)
 {
     void *memory = MAP_FAILED;
@@ -506,7 +500,8 @@ make(const struct log_disk *disk, struct log_task *task)
     (void)unlinkat(disk->dir_fd, name, 0);
     fd = open_segment(disk, task->id, O_RDWR | O_CREAT | O_EXCL);
     if (fd < 0) return errno;
-    error = reserve(fd, task->bytes);
+    error = log_btrfs_allocate(disk->btrfs, fd, task->bytes,
+                               log_segment_size(disk->log) / 2);
     if (error == 0) {
         memory =
             mmap(NULL, task->bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
@@ -550,6 +545,7 @@ touch(struct log_disk *disk, const struct log_task *task)
 {
     uint64_t from = task->from / disk->page * disk->page;
 
+    if (log_btrfs_is_short(disk->btrfs)) return 0;
     if (!choose_large_folios(disk, task))
         (void)madvise(task->memory + from, task->to - from, MADV_WILLNEED);
     if (madvise(task->memory + from, task->to - from, MADV_POPULATE_WRITE) == 0)
@@ -609,10 +605,12 @@ static int
 write_segment(void *self, uint64_t id, char *memory, uint64_t at,
               const struct bytes *head, const struct bytes *body)
 {
+    const struct log_disk *disk = self;
     int fd, error = 0;
 
     if (LIKELY(mapped_file_copy(memory + at, *head, *body))) return 0;
-    fd = open_segment(self, id, O_WRONLY);
+    log_btrfs_release(disk->btrfs);
+    fd = open_segment(disk, id, O_WRONLY);
     if (fd < 0) return errno;
     errno = EIO;
     if (!write_at(&fd, at + head->size, *body) || !write_at(&fd, at, *head))
@@ -896,6 +894,18 @@ note_safe(struct log_disk *disk)
         disk->unsafe_id = 0;
 }
 
+static void
+measure_space(struct log_disk *disk)
+{
+    if (clock_mono_ms() < disk->space.due_ms) return;
+    if (disk->has_resized)
+        log_btrfs_commit(disk->btrfs, log_segment_size(disk->log));
+    disk->has_resized = false;
+    disk->space.margin_bytes =
+        log_btrfs_margin(disk->btrfs, log_segment_size(disk->log));
+    log_space_measure(&disk->space, disk->log, disk->dir_fd, disk->data_fd);
+}
+
 /* Until there is nothing to do now; then *task says how long. */
 static void
 work(struct log_disk *disk, struct log_task *task)
@@ -903,11 +913,14 @@ work(struct log_disk *disk, struct log_task *task)
     for (;;) {
         int error;
 
-        log_space_measure(&disk->space, disk->log, disk->dir_fd, disk->data_fd);
+        measure_space(disk);
         log_next(disk->log, clock_mono_ms(), task);
         tell_error(disk);
         if (task->kind == LOG_TASK_WAIT || task->kind == LOG_TASK_DONE) return;
         error = carry_out(disk, task);
+        disk->has_resized |= error == 0 && (task->kind == LOG_TASK_MAKE ||
+                                            task->kind == LOG_TASK_REMOVE ||
+                                            task->kind == LOG_TASK_REPLACE);
         if (error != 0 &&
             (task->kind == LOG_TASK_SYNC || task->kind == LOG_TASK_CLOSE))
             note_unsafe(disk, task->id);

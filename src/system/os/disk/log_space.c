@@ -83,6 +83,8 @@ void
 log_space_measure(struct log_space *space, struct log *log, int dir_fd,
                   int data_fd)
 {
+    uint64_t free_bytes, total_bytes;
+
     if (clock_mono_ms() < space->due_ms) return;
     space->due_ms = clock_mono_ms() + LOG_SPACE_MS;
     if (!follow_snapshot(space, data_fd)) log_space_deinit(space);
@@ -90,5 +92,8 @@ log_space_measure(struct log_space *space, struct log *log, int dir_fd,
         log_note_snapshot(log, space->sum);
         log_space_deinit(space);
     }
-    log_note_free(log, log_space_free(dir_fd), log_space_total(dir_fd));
+    free_bytes = log_space_free(dir_fd);
+    total_bytes = log_space_total(dir_fd);
+    log_note_free(log, free_bytes - min_u64(free_bytes, space->margin_bytes),
+                  total_bytes - min_u64(total_bytes, space->margin_bytes));
 }

@@ -17,7 +17,8 @@ enum {
 /* Start with zeros. */
 struct log_space {
     int64_t due_ms;
-    DIR *snapshot;             /* NULL unless it is partly measured */
+    uint64_t margin_bytes; /* of the free space, which the log is not told of */
+    DIR *snapshot;         /* NULL unless it is partly measured */
     struct snapshot_space sum; /* so far */
 };
 

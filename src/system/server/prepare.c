@@ -26,6 +26,7 @@ enum {
     HANDSHAKE_FILES = 1024, /* unfinished TLS handshakes; of few an eighth */
     SEGMENT_FILES_MOST = 256 * 1024, /* of a disk tier: 16 TB */
     MEMORY_SHARE_PERCENT = 80,
+    MAPPED_SEGMENTS = 5, /* current, full, two spare, and one being compacted */
 };
 
 int
@@ -276,16 +277,26 @@ prepare_listeners(const struct settings *settings, struct loops *loops)
     return err;
 }
 
+/* The commit log counts even if it is off, because CONFIG SET can open it. */
+static uint64_t
+mappable_bytes(const struct settings *settings)
+{
+    return process_memory_mappable(
+        (uint32_t)settings_int(settings, SETTING_IO_THREADS),
+        (uint64_t)MAPPED_SEGMENTS * LOG_SEGMENT_BYTES);
+}
+
 void
 prepare_defaults(struct settings *settings)
 {
-    if (!settings_is_set(settings, SETTING_MAXMEMORY)) {
-        set_number(settings, SETTING_MAXMEMORY,
-                   process_memory_limit() / 100 * MEMORY_SHARE_PERCENT);
-    }
     if (!settings_is_set(settings, SETTING_IO_THREADS)) {
         set_number(settings, SETTING_IO_THREADS,
                    min_u64(process_core_count(), LOOP_WORKERS_MAX));
+    }
+    if (!settings_is_set(settings, SETTING_MAXMEMORY)) {
+        set_number(settings, SETTING_MAXMEMORY,
+                   min_u64(process_memory_limit(), mappable_bytes(settings)) /
+                       100 * MEMORY_SHARE_PERCENT);
     }
 }
 
@@ -315,6 +326,13 @@ prepare_announce(const struct settings *settings, struct loops *loops,
              " MiB, port %" PRId64,
              worker_count, worker_count == 1 ? "" : "s", loops_api(loops),
              limit >> 20, settings_main_port(settings));
+    if ((uint64_t)limit > mappable_bytes(settings)) {
+        log_line(LOG_LEVEL_WARNING,
+                 "Strict overcommit or a resource limit (ulimit -d, -v) may "
+                 "allow only %" PRIu64 " MiB, and the node can abort beyond "
+                 "that. Lower maxmemory, or raise the limit.",
+                 mappable_bytes(settings) >> 20);
+    }
     announce_port(settings, SETTING_TLS_PORT, "TLS");
     announce_port(settings, SETTING_CLUSTER_CLIENT_PORT, "Cluster clients");
     announce_port(settings, SETTING_CLUSTER_REPLICA_PORT, "Cluster replica");

@@ -103,10 +103,64 @@ own_cgroup(void)
     return cgroup_read("/proc/self/cgroup", "/sys/fs/cgroup");
 }
 
+static uint64_t
+resource_limit(int resource)
+{
+    struct rlimit limit;
+
+    return getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY
+               ? limit.rlim_cur
+               : UINT64_MAX;
+}
+
+/* The kernel enforces CommitLimit only with vm.overcommit_memory=2. */
+static uint64_t
+commit_limit(void)
+{
+    static const char field[] = "\nCommitLimit:";
+    char text[FILE_ROOM];
+    const char *line;
+    uint64_t kib;
+
+    if (!read_small("/proc/sys/vm/overcommit_memory", text) || text[0] != '2' ||
+        !read_small("/proc/meminfo", text))
+        return UINT64_MAX;
+    line = strstr(text, field);
+    kib = line != NULL ? strtoull(line + strlen(field), NULL, 10) : 0;
+    return kib > 0 ? kib * 1024 : UINT64_MAX;
+}
+
+static uint64_t
+writable_limit(void)
+{
+    return min_u64(commit_limit(), resource_limit(RLIMIT_DATA));
+}
+
 uint64_t
 process_memory_limit(void)
 {
-    return min_u64(process_memory_total(), own_cgroup().memory_bytes);
+    return min_u64(min_u64(process_memory_total(), own_cgroup().memory_bytes),
+                   min_u64(writable_limit(), resource_limit(RLIMIT_AS)));
+}
+
+/* These limits count what is mapped, not what is resident. The slabs and the
+ * allocator each keep their largest extent, so the two can take twice the
+ * memory in use when the sizes of values change. */
+static uint64_t
+usable_part(uint64_t limit, uint64_t fixed_bytes)
+{
+    if (limit == UINT64_MAX) return limit;
+    return (limit - min_u64(fixed_bytes, limit / 2)) / 2;
+}
+
+uint64_t
+process_memory_mappable(uint32_t workers, uint64_t file_bytes)
+{
+    enum { OTHER_THREADS = 8, STACK_BYTES = 8 << 20 };
+    uint64_t stacks = (uint64_t)(workers + OTHER_THREADS) * STACK_BYTES;
+
+    return min_u64(usable_part(writable_limit(), stacks),
+                   usable_part(resource_limit(RLIMIT_AS), stacks + file_bytes));
 }
 
 uint32_t

@@ -22,8 +22,12 @@ WARN_UNUSED int process_init(void);
 
 /* Resident memory and CPU time so far. For one thread, after daemonizing. */
 void process_use(struct process_use *use);
-/* The smaller of RAM and this control group's limit. */
+/* The least of RAM, this control group's limit, RLIMIT_AS, RLIMIT_DATA and,
+ * under strict overcommit, CommitLimit. */
 uint64_t process_memory_limit(void);
+/* Return the resident memory that surely fits the last three, beside the stacks
+ * and `file_bytes` of mapped files. UINT64_MAX: there is no such limit. */
+uint64_t process_memory_mappable(uint32_t workers, uint64_t file_bytes);
 uint64_t process_memory_total(void);          /* RAM */
 uint32_t process_core_count(void);            /* by affinity and CPU quota */
 void process_os_name(char *out, size_t room); /* "Linux 6.1.0 x86_64" */

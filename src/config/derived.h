@@ -17,6 +17,9 @@ void settings_derive(struct settings *settings, enum setting id,
                      int64_t number);
 /* Make such a setting unset again. It keeps its value until it is derived. */
 void settings_unset(struct settings *settings, enum setting id);
+/* Return true if the command line replaced a value that a file had set, other
+ * than the default. */
+bool settings_is_overridden(const struct settings *settings, enum setting id);
 /* Return availability-zone, or else the rack. The caller frees it. */
 char *settings_zone(const struct settings *settings);
 

@@ -16,6 +16,9 @@ struct entry {
     bool is_set;      /* a file or the command line named it; under the lock */
     bool is_changed;  /* set after the start; under the lock */
     bool is_computed; /* derived from the machine, not asked for; likewise */
+    /* These change only while the configuration loads. */
+    bool is_from_file;      /* a file gave it a value other than the default */
+    bool is_overridden;     /* and the command line replaced that */
     bool is_from_ring_file; /* a ring file has named it in this run; likewise */
 };
 

@@ -12,6 +12,7 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "config/check.h"
+#include "config/derived.h"
 #include "config/inside.h"
 #include "config/line.h"
 #include "config/renames.h"
@@ -335,6 +336,44 @@ settings_strip_comment(struct bytes line, char *scratch)
     return rest;
 }
 
+/* Where lines add up, the command line removes nothing. */
+static bool
+has_kept(enum setting id, const struct value *before, const struct value *now)
+{
+    enum setting_kind kind = table_row(id)->kind;
+
+    if (kind == KIND_SAVE || kind == KIND_SEEDS || kind == KIND_POLICY_RULES)
+        return now->text[0] != '\0';
+    return kind == KIND_OUTPUT_LIMITS || value_equal(id, before, now);
+}
+
+static bool
+load_setting(struct loading *load, enum setting id, const struct bytes *args,
+             uint32_t count, char why[SETTING_WHY_BYTES])
+{
+    struct entry *entry = &load->settings->entries[id];
+    struct value before, now;
+    bool is_set;
+
+    settings_value(load->settings, id, &before);
+    is_set = settings_set(load->settings, id, args, count, why) == ERR_OK;
+    settings_value(load->settings, id, &now);
+    if (strcmp(load->file_name, "command line") != 0) {
+        entry->is_from_file = !settings_is_default(load->settings, id);
+    } else if (entry->is_from_file && !has_kept(id, &before, &now)) {
+        entry->is_overridden = true;
+    }
+    value_deinit(&before);
+    value_deinit(&now);
+    return is_set;
+}
+
+bool
+settings_is_overridden(const struct settings *settings, enum setting id)
+{
+    return settings->entries[id].is_overridden;
+}
+
 static uint32_t
 load_line(struct loading *load, struct bytes text)
 {
@@ -372,8 +411,8 @@ load_line(struct loading *load, struct bytes text)
     if (id < 0) return load_unknown(load, line, words[0]);
     if (id == SETTING_SAVE && count == 2 && is_empty_quotes(words[1]))
         words[1].size = 0;
-    if (settings_set(load->settings, (enum setting)id, words + 1,
-                     (uint32_t)count - 1, why) != ERR_OK) {
+    if (!load_setting(load, (enum setting)id, words + 1, (uint32_t)count - 1,
+                      why)) {
         return problem(load, line, why, NULL);
     }
     if (load->is_ring_file)

@@ -1,34 +1,38 @@
 #include "ctl/status/status_settings.h"
 
 #include "base/memory.h"
+#include "config/settings.h"
 
 #include <math.h>
 #include <stdlib.h>
 
-enum { FIRST_SETTING = 2 };
+/* The verdict already has a problem for the exceptions. */
+static bool
+is_compared(enum setting id)
+{
+    return (settings_scope(id) == FOR_EQUAL ||
+            settings_scope(id) == FOR_RING) &&
+           id != SETTING_MAXMEMORY_POLICY && id != SETTING_SCOPE &&
+           id != SETTING_HOME_DATACENTER;
+}
 
-/* These decide what happens to a key or a command, which must not depend on the
- * node that has it. Another maxmemory-policy is a problem, not a warning. */
-static const char *const question[] = {
-    "CONFIG",
-    "GET",
-    "appendfsync",
-    "appendonly",
-    "busy-reply-threshold",
-    "databases",
-    "maxmemory",
-    "multi-key-isolation",
-    "pipeline-order",
-    "proto-max-bulk-len",
-    "quorum-error-disconnect",
-    "quorum-timeout-ms",
-    "read-lease-ms",
-    "script-time-limit",
-    "sloppy-after-ms",
-    "sloppy-quorum",
-    "stop-writes-on-bgsave-error",
-    "timeout",
-};
+/* CONFIG GET omits the newer directives where they have their default. */
+static const char *
+value_of(const struct gathered *node, enum setting id)
+{
+    return value_find(node->answer, settings_name(id)) != NULL
+               ? value_text(node->answer, settings_name(id))
+               : settings_default(id);
+}
+
+/* A node that is still starting has not taken the ring's values yet. */
+static bool
+takes_part(const struct gathered *status, enum setting id)
+{
+    if (id == SETTING_MAXMEMORY) return !value_bool(status->answer, "small");
+    return settings_scope(id) != FOR_RING ||
+           !value_bool(status->answer, "loading");
+}
 
 static bool
 is_about_equal(double a, double b)
@@ -51,21 +55,20 @@ has_fitting_memory(const struct gathered *a, const struct gathered *b)
 
 static bool
 differs(const struct gather *status, const struct gathered *nodes,
-        const char *name)
+        enum setting id)
 {
     const struct gathered *first = NULL;
-    bool is_memory = strcmp(name, "maxmemory") == 0;
 
     for (uint32_t i = 0; i < status->count; i++) {
         const struct gathered *node = &nodes[i];
 
-        if (value_find(node->answer, name) == NULL ||
-            (is_memory && value_bool(status->nodes[i].answer, "small")))
+        if (value_count(node->answer) == 0 ||
+            !takes_part(&status->nodes[i], id))
             continue;
         if (first == NULL) first = node;
-        if (is_memory ? !has_fitting_memory(first, node)
-                      : !value_is(node->answer, name,
-                                  value_text(first->answer, name)))
+        if (id == SETTING_MAXMEMORY
+                ? !has_fitting_memory(first, node)
+                : strcmp(value_of(node, id), value_of(first, id)) != 0)
             return true;
     }
     return false;
@@ -75,29 +78,32 @@ void
 status_settings_check(const struct gather *gather, const struct ctl *ctl,
                       struct buf *warning)
 {
-    const char *words[ARRAY_LEN(question)];
+    const char *words[2 + SETTING_COUNT] = {"CONFIG", "GET"};
     struct gathered *nodes;
     uint32_t found = 0;
+    int count = 2;
 
     if (gather->count < 2) return;
-    memcpy((void *)words, (const void *)question, sizeof(words));
+    for (enum setting id = 0; id < SETTING_COUNT; id++) {
+        if (is_compared(id)) words[count++] = settings_name(id);
+    }
     nodes = mem_must_array(NULL, gather->count, sizeof(*nodes));
     for (uint32_t i = 0; i < gather->count; i++) {
         nodes[i] = gather->nodes[i];
         nodes[i].answer = NULL;
         if (gather->nodes[i].answer != NULL)
-            gather_ask(&nodes[i], ctl, ARRAY_LEN(words), words);
+            gather_ask(&nodes[i], ctl, count, words);
     }
-    for (size_t i = FIRST_SETTING; i < ARRAY_LEN(words); i++) {
-        if (differs(gather, nodes, words[i]))
+    for (enum setting id = 0; id < SETTING_COUNT; id++) {
+        if (is_compared(id) && differs(gather, nodes, id))
             buf_must_printf(warning, "%s%s",
                             found++ == 0 ? "The nodes differ in " : ", ",
-                            words[i]);
+                            settings_name(id));
     }
     if (found > 0)
         buf_must_printf(warning,
-                        ". CONFIG SET lasts until a restart; "
-                        "'kula-ctl config set' changes all nodes for good.");
+                        ". Make their files equal, or change all nodes for "
+                        "good with 'kula-ctl config set'.");
     for (uint32_t i = 0; i < gather->count; i++)
         freeReplyObject(nodes[i].answer);
     mem_free(nodes);

@@ -7,12 +7,13 @@
 #include "cluster/diagnosis/diagnosis.h"
 #include "config/choices.h"
 #include "config/derived.h"
-#include "node/services/service/own_call.h"
+#include "config/min_replicas.h"
 #include "node/services/settings/access.h"
 #include "redis/command/acl/login.h"
 #include "redis/command/acl/user_file.h"
 #include "system/server/acl_file.h"
 #include "system/server/config_file.h"
+#include "system/server/edits.h"
 #include "system/server/preflight.h"
 #include "system/server/prepare.h"
 #include "system/server/secret.h"
@@ -25,37 +26,6 @@
 
 enum { POLL_MS = 1000 };
 
-/* CONFIG SET for the directives that differ. */
-struct changes {
-    struct bytes args[2 + 2 * SETTING_COUNT];
-    uint32_t arg_count;
-    struct buf values[SETTING_COUNT];
-    enum override overrides[SETTING_COUNT];
-    bool is_edited[SETTING_COUNT];
-    bool has_password; /* requirepass differs */
-};
-
-static bool
-needs_restart(enum setting id)
-{
-    return settings_moment(id) != MOMENT_LIVE;
-}
-
-static void
-remember(struct reload *reload, const struct settings *settings, bool is_start)
-{
-    enum setting id;
-
-    for (id = 0; id < SETTING_COUNT; id++) {
-        if (!is_start && needs_restart(id)) continue;
-        reload->is_pending[id] = false;
-        reload->values[id].text.used = 0;
-        reload->values[id].is_named = settings_is_set(settings, id);
-        if (!settings_is_derived(settings, id))
-            settings_show(settings, id, &reload->values[id].text);
-    }
-}
-
 void
 reload_init(struct reload *reload, const struct options *options,
             const struct link_ring *link, const struct settings *settings)
@@ -67,16 +37,13 @@ reload_init(struct reload *reload, const struct options *options,
     reload->link = link;
     reload->running = settings;
     reload->directory = mem_must_text(directory, strlen(directory));
-    remember(reload, settings, true);
+    file_lines_init(&reload->lines, settings);
 }
 
 void
 reload_deinit(struct reload *reload)
 {
-    enum setting id;
-
-    for (id = 0; id < SETTING_COUNT; id++)
-        buf_deinit(&reload->values[id].text);
+    file_lines_deinit(&reload->lines);
     buf_deinit(&reload->polled_secret);
     mem_free(reload->directory);
 }
@@ -102,10 +69,11 @@ reload_note_rewrite(struct reload *reload)
     struct buf problems = {0};
     struct settings *settings;
 
-    lock_take(&reload->lock);
+    lock_take(&reload->lines.lock);
     settings = read_again(reload, &problems);
-    if (settings != NULL) remember(reload, settings, false);
-    lock_drop(&reload->lock);
+    if (settings != NULL)
+        edits_note_rewrite(&reload->lines, settings, reload->running);
+    lock_drop(&reload->lines.lock);
     settings_free(settings);
     buf_deinit(&problems);
 }
@@ -182,118 +150,23 @@ reload_poll_secret(struct reload *reload, int64_t now_ms)
     mem_free(path);
 }
 
+/* A node that read a pipe has no file to correct, so it gets no warning. */
 static void
-find_changes(const struct reload *reload, const struct settings *settings,
-             struct cmd_shared *shared, struct changes *changes)
+reject(struct reload *reload, struct node *node, struct buf *problems)
 {
-    enum setting id;
-
-    changes->args[changes->arg_count++] = BYTES_LIT("config");
-    changes->args[changes->arg_count++] = BYTES_LIT("set");
-    for (id = 0; id < SETTING_COUNT; id++) {
-        struct buf *value = &changes->values[id];
-
-        buf_must_reserve(value, 1);
-        if (!settings_is_derived(settings, id))
-            settings_show(settings, id, value);
-        changes->is_edited[id] =
-            reload->is_pending[id] ||
-            (id == SETTING_SAVE && settings_is_set(settings, id) &&
-             !reload->values[id].is_named) ||
-            !bytes_equal(buf_bytes(value), buf_bytes(&reload->values[id].text));
-        if (changes->overrides[id] == OVERRIDE_ACTIVE) continue;
-        if ((id == SETTING_RING_SECRET || id == SETTING_RING_SECRET_FILE) &&
-            can_rotate(reload, settings))
-            continue;
-        if (changes->overrides[id] != OVERRIDE_ENDED && !changes->is_edited[id])
-            continue;
-        /* CONFIG SET cannot bring back the default save rules. */
-        if (needs_restart(id) || settings_is_derived(settings, id) ||
-            (id == SETTING_SAVE && !settings_is_set(settings, id) &&
-             reload->default_save == DEFAULT_SAVE_ALONE)) {
-            log_line(LOG_LEVEL_WARNING, "reload: changing %s needs a restart",
-                     settings_name(id));
-            continue;
-        }
-        if (id == SETTING_REQUIREPASS) {
-            changes->has_password = true;
-            /* CONFIG SET would change it on all nodes at once. That is needed
-             * only to replace passwords that came from ACL rules. */
-            if (login_uses_requirepass(shared)) continue;
-        }
-        changes->args[changes->arg_count++] = bytes_str(settings_name(id));
-        changes->args[changes->arg_count++] = buf_bytes(value);
-    }
-}
-
-static bool
-apply_changes(struct worker *worker, const struct changes *changes,
-              struct buf *problems)
-{
-    struct reply reply;
-    bool is_ok;
-    uint32_t i;
-
-    if (changes->arg_count == 2) return true;
-    reply_init(&reply);
-    is_ok =
-        own_call_run(worker, NULL, changes->args, changes->arg_count, &reply);
-    if (!is_ok && reply.out.used > 3)
-        buf_must_add(problems, reply.out.data + 1, reply.out.used - 3);
-    for (i = 2; is_ok && i < changes->arg_count; i += 2)
-        log_line(LOG_LEVEL_NOTICE, "reload: changed %s", changes->args[i].data);
-    reply_deinit(&reply);
-    return is_ok;
-}
-
-static void
-apply_password(struct node *node, struct bytes password)
-{
-    struct cmd_shared *shared = node_shared(node);
-    char why[SETTING_WHY_BYTES];
-
-    if (!settings_text_is(shared->settings, SETTING_REQUIREPASS, password) &&
-        settings_set(shared->settings, SETTING_REQUIREPASS, &password, 1,
-                     why) == ERR_OK)
-        log_line(LOG_LEVEL_NOTICE, "reload: changed requirepass");
-    access_reload_password(node, password, wall_time_ms(node));
-}
-
-static bool
-apply_settings(struct reload *reload, const struct settings *settings,
-               struct node *node, struct buf *problems)
-{
-    struct changes *changes = mem_must_zero(sizeof(*changes));
-    enum setting id;
-    bool is_ok;
-
-    overrides_find(node, changes->overrides);
-    find_changes(reload, settings, node_shared(node), changes);
-    is_ok = apply_changes(node_worker(node, 0), changes, problems);
-    if (is_ok && changes->has_password)
-        apply_password(node, buf_bytes(&changes->values[SETTING_REQUIREPASS]));
-    if (is_ok) remember(reload, settings, false);
-    for (id = 0; id < SETTING_COUNT; id++) {
-        if (is_ok && changes->overrides[id] == OVERRIDE_ENDED)
-            overrides_forget(node, id);
-        if (is_ok && changes->overrides[id] == OVERRIDE_ACTIVE)
-            reload->is_pending[id] = changes->is_edited[id];
-        buf_deinit(&changes->values[id]);
-    }
-    mem_free(changes);
-    return is_ok;
-}
-
-static void
-log_problems(struct buf *problems)
-{
-    const char *line;
+    const char *line, *known = reload->lines.rejection;
     char *rest;
 
     buf_must_add(problems, "", 1);
     rest = problems->data;
     while ((line = strtok_r(rest, "\n", &rest)) != NULL)
         log_line(LOG_LEVEL_WARNING, "reload: %s", line);
+    line = problems->data; /* now only the first */
+    if (strstr(line, CONFIG_FILE_IS_PIPE) == NULL &&
+        (known == NULL || strcmp(known, line) != 0)) {
+        file_lines_set_text(&reload->lines.rejection, line);
+        edits_record_event(node, "rejected its files", bytes_str(line));
+    }
     log_line(LOG_LEVEL_WARNING, "reload failed; no setting was changed");
 }
 
@@ -301,26 +174,48 @@ static void
 log_finding(void *self, const struct finding *finding)
 {
     (void)self;
+    if (finding_is_note(finding->kind)) return;
     log_line(LOG_LEVEL_WARNING, "reload: %s %s", finding->text,
              finding->command);
+}
+
+static bool
+has_valid_quorum(const struct settings *settings, struct buf *problems)
+{
+    const char *problem = min_replicas_check(settings);
+
+    if (problem != NULL) buf_must_printf(problems, "%s\n", problem);
+    return problem == NULL;
 }
 
 static bool
 apply_all(struct reload *reload, const struct settings *settings,
           struct node *node, struct buf *problems)
 {
+    struct edits *edits = edits_new(
+        &reload->lines, settings, node,
+        (struct edits_facts){.rotates_secret = can_rotate(reload, settings),
+                             .has_default_save =
+                                 reload->default_save == DEFAULT_SAVE_ALONE});
     struct user_list users = {0};
     struct buf secret = {0};
     bool is_ok = acl_file_load(node_shared(node)->settings, settings, AT_FDCWD,
                                &users, problems) == 0 &&
                  (cmd_has_level(node_shared(node), FEATURE_LEVEL_5) ||
                   user_file_fits_level_4(&users, problems)) &&
+                 has_valid_quorum(settings, problems) &&
                  read_secret(reload, settings, &secret, problems) &&
-                 apply_settings(reload, settings, node, problems);
+                 edits_apply_tls(edits, problems);
 
-    if (is_ok) node_adopt_users(node, &users, wall_time_ms(node));
-    if (is_ok && secret.used > 0)
-        rotate_secret(reload, settings, node, buf_bytes(&secret));
+    if (is_ok) {
+        /* The files are valid. A line that is held by now stays unapplied. */
+        edits_apply(edits);
+        if (!file_lines_is_held(&reload->lines, SETTING_ACLFILE))
+            node_adopt_users(node, &users, wall_time_ms(node));
+        if (secret.used > 0)
+            rotate_secret(reload, settings, node, buf_bytes(&secret));
+    }
+    edits_free(edits);
     buf_deinit(&secret);
     user_list_deinit(&users);
     return is_ok;
@@ -332,19 +227,25 @@ reload_apply(struct reload *reload, struct node *node)
     struct buf problems = {0};
     struct settings *settings;
 
-    lock_take(&reload->lock);
+    lock_take(&reload->lines.lock);
     settings = read_again(reload, &problems);
     if (settings != NULL && apply_all(reload, settings, node, &problems)) {
-        node_publish_settings(node);
-        overrides_report(node, reload->values,
+        file_lines_set_text(&reload->lines.rejection, NULL);
+        overrides_report(node, reload->lines.values,
                          &(struct diagnosis_sink){log_finding, NULL});
         log_line(LOG_LEVEL_NOTICE, "configuration reloaded");
     } else {
-        log_problems(&problems);
+        reject(reload, node, &problems);
     }
-    lock_drop(&reload->lock);
+    lock_drop(&reload->lines.lock);
     settings_free(settings);
     buf_deinit(&problems);
+}
+
+void
+reload_tick(struct reload *reload, struct node *node)
+{
+    edits_apply_released(&reload->lines, node);
 }
 
 void
@@ -360,9 +261,7 @@ reload_report(struct reload *reload, struct node *node,
 
     if (secrets_changes(reload->link) > 0) sink->take(sink->self, &rotation);
     default_save_report(reload->default_save, reload->running, sink);
-    lock_take(&reload->lock);
-    overrides_report(node, reload->values, sink);
-    lock_drop(&reload->lock);
+    file_lines_report(&reload->lines, node, sink);
 }
 
 /* The process has left the directory where a relative `dir` starts. */

@@ -8,10 +8,9 @@
 #ifndef SYSTEM_SERVER_RELOAD_H
 #define SYSTEM_SERVER_RELOAD_H
 
-#include "base/lock.h"
 #include "node/node.h"
-#include "node/services/settings/overrides.h"
 #include "system/server/default_save.h"
+#include "system/server/file_lines.h"
 #include "system/server/options.h"
 
 struct reload {
@@ -19,9 +18,7 @@ struct reload {
     const struct link_ring *link;   /* borrowed */
     const struct settings *running; /* borrowed */
     char *directory;                /* where relative file names start */
-    struct lock lock;               /* guards values and is_pending */
-    struct file_value values[SETTING_COUNT]; /* as last read */
-    bool is_pending[SETTING_COUNT]; /* edited under a ring-wide value */
+    struct file_lines lines;
     enum default_save default_save;
     int64_t polled_ms;
     struct buf polled_secret;
@@ -31,9 +28,11 @@ struct reload {
 void reload_init(struct reload *reload, const struct options *options,
                  const struct link_ring *link, const struct settings *settings);
 void reload_deinit(struct reload *reload);
-/* On worker 0: apply all changes to directives and users, or none, and log the
- * result. */
+/* On worker 0: apply the edits of directives and users that can take effect
+ * now, and record why the others cannot. An invalid file changes nothing. */
 void reload_apply(struct reload *reload, struct node *node);
+/* On worker 0: apply the lines whose hold has ended. */
+void reload_tick(struct reload *reload, struct node *node);
 /* On worker 0: load a changed ring-secret-file. Kubernetes updates a Secret
  * without a signal, and a restarted pod has only the new one. */
 void reload_poll_secret(struct reload *reload, int64_t now_ms);

@@ -519,6 +519,7 @@ on_tick(void *self)
 
     tick_tls(server, facts);
     tick_disk(server);
+    if (server->is_serving) reload_tick(&server->reload, server->node);
     default_save_tick(&server->reload.default_save, server->node,
                       server->identity.dir_fd);
     start_timer_set_saving(server->start_timer, save_is_stopping(server->node));

@@ -588,6 +588,19 @@ agreed_recall(struct ring *ring)
 }
 
 void
+agreed_refresh_policies(struct ring *ring)
+{
+    struct pairs *pairs = mem_must_zero(sizeof(*pairs));
+    struct bytes gossiped;
+
+    (void)members_settings(ring_members(ring), &gossiped);
+    pairs_take(pairs, agreed_text(ring));
+    pairs_take(pairs, gossiped);
+    take_policies(ring, pairs);
+    mem_free(pairs);
+}
+
+void
 agreed_forget(struct ring *ring)
 {
     lock_take(ring_lock(ring));

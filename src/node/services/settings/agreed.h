@@ -38,6 +38,9 @@ void agreed_start(struct ring *ring);
 bool agreed_take(struct worker *worker);
 /* Apply the saved eviction rules, before any key is loaded. */
 void agreed_recall(struct ring *ring);
+/* Apply the eviction rules again, after kula.conf's have changed. Needs the
+ * ring lock. */
+void agreed_refresh_policies(struct ring *ring);
 /* Another ring has other ones. */
 void agreed_forget(struct ring *ring);
 /* SET and DEL of KULA.PREFIX and KULA.DATABASE: any worker. */

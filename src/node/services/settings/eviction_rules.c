@@ -4,9 +4,11 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "cluster/diagnosis/finding.h"
 #include "cluster/member/catalog.h"
 #include "config/policy_name.h"
 #include "node/services/service/api.h"
+#include "node/services/settings/agreed.h"
 #include "node/services/settings/state.h"
 
 #include <string.h>
@@ -27,6 +29,9 @@ struct file_rules {
     uint64_t generation; /* of the catalog, as last applied */
     uint64_t orphans;    /* digest of the records without a member */
     int64_t orphans_since_ms, review_ms;
+    /* Without a ring, nothing tells when the workers have left a replaced
+     * table. So these pointers are freed with the node. */
+    struct buf replaced;
 };
 
 static struct file_rules *
@@ -317,7 +322,76 @@ eviction_rules_tick(struct worker *worker)
     lock_drop(ring_lock(ring));
 }
 
+void
+eviction_rules_reload(struct node *node)
+{
+    struct file_rules *state = node_state(node, SERVICE_EVICTION_RULES);
+    struct ring *ring = node_ring(node);
+    void *old;
+
+    eviction_rules_warn(node_shared(node)->settings);
+    if (ring == NULL) {
+        old = policy_set_rules(node_shared(node)->store,
+                               eviction_rules_new(node, false));
+        buf_must_add(&state->replaced, (const void *)&old, sizeof(old));
+        return;
+    }
+    lock_take(ring_lock(ring));
+    agreed_refresh_policies(ring);
+    lock_drop(ring_lock(ring));
+    state->review_ms = 0;
+}
+
+static void
+release(struct node *node)
+{
+    struct file_rules *state = node_state(node, SERVICE_EVICTION_RULES);
+    void *old;
+
+    for (size_t at = 0; at < state->replaced.used; at += sizeof(old)) {
+        memcpy((void *)&old, state->replaced.data + at, sizeof(old));
+        mem_free(old);
+    }
+    buf_deinit(&state->replaced);
+}
+
 /* ---- Commands ---- */
+
+static bool
+overrides(struct policy_rule in_force, struct policy_rule own)
+{
+    return own.is_set && in_force.is_set && !in_force.is_from_file &&
+           in_force.policy != own.policy;
+}
+
+/* The text names no prefix: that is part of users' key names. */
+void
+eviction_rules_report(const struct node *node,
+                      const struct diagnosis_sink *sink)
+{
+    const struct policy_rules *rules = policy_rules(node_shared(node)->store);
+    struct policy_rules *own = read_file(node_shared(node)->settings);
+    bool has_prefix = false, has_database = false;
+
+    for (uint32_t i = 0; own != NULL && i < own->prefix_count; i++) {
+        const struct policy_prefix *prefix = &own->prefixes[i];
+
+        has_prefix |= overrides(
+            policy_get_prefix(rules, bytes_of(prefix->name, prefix->size)),
+            prefix->rule);
+    }
+    for (uint32_t db = 0; own != NULL && db < STORE_DBS; db++)
+        has_database |=
+            overrides(policy_get_database(rules, db), own->databases[db]);
+    if (has_prefix)
+        finding_note(sink, "",
+                     "KULA.PREFIX overrides a rule of eviction-policy-prefix.");
+    if (has_database)
+        finding_note(sink, "",
+                     "KULA.DATABASE overrides a rule of "
+                     "eviction-policy-database.");
+    mem_free(own);
+}
 
 void
 eviction_rules_add(struct policy_rules **rules, const struct prefix_rule *rule)
@@ -337,4 +411,5 @@ const struct service eviction_rules_service = {
     .id = SERVICE_EVICTION_RULES,
     .node_bytes = sizeof(struct file_rules),
     .tick = eviction_rules_tick,
+    .release = release,
 };

@@ -18,6 +18,7 @@
 #include "redis/command/prefix.h"
 #include "storage/store/eviction/policy.h"
 
+struct diagnosis_sink;
 struct ring;
 
 /* Return a new table with the rules of all nodes' files, or NULL for none. */
@@ -29,6 +30,11 @@ void eviction_rules_merge(struct policy_rules **rules, struct bytes record);
 bool eviction_rules_are_uneven(const struct ring *ring);
 /* Log a warning for each prefix in the file that looks like a pattern. */
 void eviction_rules_warn(const struct settings *settings);
+/* On worker 0: put this node's edited rules in force, and publish them. */
+void eviction_rules_reload(struct node *node);
+/* On worker 0: note if a command overrides a rule of this node's file. */
+void eviction_rules_report(const struct node *node,
+                           const struct diagnosis_sink *sink);
 /* Add the policy of a ring-wide rule, if it has one. It replaces the file's. */
 void eviction_rules_add(struct policy_rules **rules,
                         const struct prefix_rule *rule);

@@ -1,7 +1,8 @@
 #include "node/services/settings/overrides.h"
 
 #include "base/memory.h"
-#include "cluster/diagnosis/diagnosis.h"
+#include "cluster/diagnosis/finding.h"
+#include "config/derived.h"
 #include "node/services/service/api.h"
 #include "node/services/settings/agreed.h"
 #include "node/services/settings/ring_config.h"
@@ -9,7 +10,7 @@
 
 #include <stdio.h>
 
-enum { TEXT_BYTES = 512, VALUE_BYTES = 160 };
+enum { TEXT_BYTES = 512, VALUE_BYTES = 160, DETAILED_MAX = 3 };
 
 /* The result borrows from the ring, whose lock is held. The caller frees it. */
 static struct pairs *
@@ -55,13 +56,14 @@ find_one(const struct ring *ring, const struct pairs *pairs, enum setting id,
                                                         : OVERRIDE_NONE;
         buf_must_add(value, text.data, text.size);
     } else if (agreed_has_setting(id) &&
-               ring_config_find(pairs, settings_name(id)) != NULL) {
+               (ring_config_find(pairs, settings_name(id)) != NULL ||
+                id == SETTING_PINNED_DATABASES)) {
         /* A value of CONFIG SET is published in the next tick. */
         settings_show(ring_shared(ring)->settings, id, value);
     } else {
         return OVERRIDE_NONE;
     }
-    return OVERRIDE_ACTIVE;
+    return settings_scope(id) == FOR_RING ? OVERRIDE_SHARED : OVERRIDE_ACTIVE;
 }
 
 void
@@ -74,11 +76,8 @@ overrides_find(struct node *node, enum override out[SETTING_COUNT])
     if (node_ring(node) == NULL) return;
     lock_take(ring_lock(node_ring(node)));
     pairs = read_lines(node_ring(node));
-    for (enum setting id = 0; id < SETTING_COUNT; id++) {
+    for (enum setting id = 0; id < SETTING_COUNT; id++)
         out[id] = find_one(node_ring(node), pairs, id, &value);
-        if (out[id] == OVERRIDE_ACTIVE && settings_scope(id) == FOR_RING)
-            out[id] = OVERRIDE_NONE;
-    }
     lock_drop(ring_lock(node_ring(node)));
     mem_free(pairs);
     buf_deinit(&value);
@@ -107,30 +106,83 @@ quote(const struct buf *value)
     return out;
 }
 
-static void
-report_one(enum setting id, enum override state, const char *of_ring,
-           const char *of_file, const struct diagnosis_sink *sink)
+static bool
+has_datacenter(const struct ring *ring, struct bytes name)
 {
+    struct member_view view;
+
+    for (uint32_t i = 0; members_at(ring_members(ring), i, &view); i++) {
+        if (view.health != MEMBER_REMOVED &&
+            bytes_equal(bytes_str(view.facts->dc), name))
+            return true;
+    }
+    return bytes_equal(name, BYTES_LIT("none"));
+}
+
+static void
+report_one(const struct ring *ring, enum setting id, enum override state,
+           const struct buf *value, const struct file_value *file,
+           const struct diagnosis_sink *sink)
+{
+    struct quoted of_file = quote(&file->text);
     const char *name = settings_name(id), *remedy;
-    char text[TEXT_BYTES], command[TEXT_BYTES] = "";
+    char command[TEXT_BYTES] = "";
 
     if (state == OVERRIDE_ENDED) {
         remedy = "It was unset, so a reload (SIGHUP) or a restart ends that.";
+    } else if (id == SETTING_HOME_DATACENTER &&
+               !has_datacenter(ring, buf_bytes(&file->text))) {
+        remedy = "That data centre has no nodes, so correct the file.";
     } else if (agreed_has_setting(id)) {
         remedy = "Correct the file, or change the ring:";
         (void)snprintf(command, sizeof(command), "kula-ctl config set %s %s",
-                       name, of_file);
+                       name, of_file.text);
     } else {
         remedy = "To return to the file, run this and then reload the nodes:";
         (void)snprintf(command, sizeof(command), "kula-ctl config unset %s",
                        name);
     }
-    (void)snprintf(text, sizeof(text),
-                   "The ring-wide %s %s overrides the configured %s. %s", name,
-                   of_ring, of_file, remedy);
-    sink->take(
-        sink->self,
-        &(struct finding){.kind = "setup", .text = text, .command = command});
+    finding_warn(sink, command,
+                 "The ring-wide %s %s overrides the configured %s. %s", name,
+                 quote(value).text, of_file.text, remedy);
+}
+
+static void
+report_all(const struct ring *ring, const struct pairs *pairs,
+           const struct file_value files[SETTING_COUNT],
+           const struct diagnosis_sink *sink)
+{
+    struct buf value = {0}, others = {0}, absent = {0};
+    uint32_t count = 0;
+
+    for (enum setting id = 0; id < SETTING_COUNT; id++) {
+        enum override state = find_one(ring, pairs, id, &value);
+
+        if (state == OVERRIDE_NONE ||
+            bytes_equal(buf_bytes(&value), buf_bytes(&files[id].text)))
+            continue;
+        if (files[id].is_named && count++ < DETAILED_MAX) {
+            report_one(ring, id, state, &value, &files[id], sink);
+        } else if (files[id].is_named) {
+            buf_must_printf(&others, ", %s", settings_name(id));
+        } else if (state != OVERRIDE_ENDED &&
+                   !settings_is_derived(ring_shared(ring)->settings, id)) {
+            buf_must_printf(&absent, ", %s %s", settings_name(id),
+                            quote(&value).text);
+        }
+    }
+    if (others.used > 0)
+        finding_warn(sink, "kula-ctl config get",
+                     "Ring-wide values also override the configured %.*s.",
+                     (int)others.used - 2, others.data + 2);
+    if (absent.used > 0)
+        finding_note(sink, "",
+                     "The configuration files lack these ring-wide values: "
+                     "%.*s. Add them, or undo them with 'kula-ctl config'.",
+                     (int)absent.used - 2, absent.data + 2);
+    buf_deinit(&value);
+    buf_deinit(&others);
+    buf_deinit(&absent);
 }
 
 void
@@ -138,23 +190,12 @@ overrides_report(struct node *node,
                  const struct file_value files[SETTING_COUNT],
                  const struct diagnosis_sink *sink)
 {
-    struct buf value = {0};
     struct pairs *pairs;
 
     if (node_ring(node) == NULL) return;
     lock_take(ring_lock(node_ring(node)));
     pairs = read_lines(node_ring(node));
-    for (enum setting id = 0; id < SETTING_COUNT; id++) {
-        enum override state;
-
-        if (!files[id].is_named) continue;
-        state = find_one(node_ring(node), pairs, id, &value);
-        if (state != OVERRIDE_NONE &&
-            !bytes_equal(buf_bytes(&value), buf_bytes(&files[id].text)))
-            report_one(id, state, quote(&value).text,
-                       quote(&files[id].text).text, sink);
-    }
+    report_all(node_ring(node), pairs, files, sink);
     lock_drop(ring_lock(node_ring(node)));
     mem_free(pairs);
-    buf_deinit(&value);
 }

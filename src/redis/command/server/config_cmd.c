@@ -14,7 +14,7 @@
 enum {
     GET_MAX = 512, /* names and patterns in one CONFIG GET: each is compared
                     * with all directives, and with those before it */
-    SET_MAX = 64,  /* directives changed by one CONFIG SET */
+    SET_MAX = SETTING_COUNT, /* a reload changes all in one CONFIG SET */
 };
 
 static void

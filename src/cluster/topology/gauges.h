@@ -28,6 +28,8 @@ enum {
     FLAG_OVERFULL = 32, /* store_is_overfull() */
     FLAG_HAS_EVICTED = 64,
     FLAG_WANTS_ONE_LOG = 128, /* its settings make a divided ring slow */
+    FLAG_LOG_REFUSES = 256,   /* writes; from level 11 */
+    FLAG_HOLDS_LIMIT = 512,   /* its files' limit is held back: low_limit.h */
 };
 
 /* A node's limits in MiB, above its flags. Release 0.5 sends zeros. */

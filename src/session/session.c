@@ -22,6 +22,7 @@
 #include "config/renames.h"
 #include "coord/sender.h"
 #include "redis/command/acl/login.h"
+#include "redis/command/buffer_budget.h"
 #include "redis/command/call_stats.h"
 #include "redis/command/pubsub.h"
 #include "redis/command/reply_size.h"
@@ -621,6 +622,36 @@ trim_query(struct session *session)
     }
 }
 
+static bool
+awaits_rest_of_set(const struct resp_parser *parser, const char *request)
+{
+    struct bytes name;
+
+    if (parser->args_left <= 0 || parser->arg_count == 0) return false;
+    name = resp_parser_partial_arg(parser, request, 0);
+    return bytes_is_nocase(name, "set") || bytes_is_nocase(name, "setex") ||
+           bytes_is_nocase(name, "psetex");
+}
+
+/* `data` is the newest part of the input, which has `total` bytes with it. A
+ * stalled pipeline has a budget of its own. */
+static bool
+is_too_large(const struct session *session, const struct cmd_env *env,
+             const char *data, size_t total)
+{
+    const struct buf *query = &session->query;
+    uint64_t bytes = max_u64(total, resp_parser_wants(&session->parser));
+
+    if (total > env->limits.query_bytes) return true;
+    if (bytes < SESSION_ROOM_LEAST || session->is_stalled ||
+        session->direct_set != NULL)
+        return false;
+    if (query->used > session->query_at) data = query->data + session->query_at;
+    /* Other commands can need one more copy, as for a script's arguments. */
+    if (!awaits_rest_of_set(&session->parser, data)) bytes += bytes / 3;
+    return !buffer_budget_affords(env, bytes, query->room);
+}
+
 static void
 keep(struct session *session, struct cmd_env *env, struct reply *reply,
      const char *data, size_t size)
@@ -628,7 +659,7 @@ keep(struct session *session, struct cmd_env *env, struct reply *reply,
     size_t total = session->query.used - session->query_at + size;
 
     if (size == 0) return;
-    if (total > env->limits.query_bytes) {
+    if (is_too_large(session, env, data, total)) {
         metric_add(&env->metrics.query_limit_disconnections, 1);
         if (session->client.flags & CLIENT_WAITING) {
             kill_now(session); /* the error would answer the wrong command */

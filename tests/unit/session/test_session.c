@@ -323,6 +323,49 @@ CASE(session, scarce_memory_limits_the_reply_of_a_read_but_not_of_a_write)
     talk_end(&talk);
 }
 
+/* Return true if the node takes a SET of this size. */
+static bool
+takes_set(struct talk *talk, size_t size)
+{
+    static const char piece[64 * 1024];
+    struct talk_peer *peer = talk_open(talk, 0);
+    const char *reply;
+    char head[64];
+
+    talk_bytes(peer, head,
+               (size_t)snprintf(head, sizeof(head),
+                                "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%zu\r\n",
+                                size));
+    for (size_t at = 0; at < size; at += sizeof(piece))
+        talk_bytes(peer, piece, sizeof(piece));
+    talk_bytes(peer, "\r\n", 2);
+    reply = talk_heard(peer);
+    if (strcmp(reply, "+OK\r\n") == 0) return true;
+    cr_expect(strstr(reply, "-ERR the request is larger") == reply);
+    return false;
+}
+
+CASE(session, a_large_request_is_refused_only_while_memory_is_lacking)
+{
+    const size_t size = 10 << 20;
+    struct talk talk;
+    void *other;
+
+    talk_start(&talk, 1);
+    node_shared(talk.node)->facts.memory_limit_bytes =
+        mem_live_bytes() + 4 * size;
+    other = mem_must(3 * size);
+    cr_expect(!takes_set(&talk, size));
+    mem_free(other);
+    cr_expect(takes_set(&talk, size));
+    node_shared(talk.node)->facts.memory_limit_bytes = 1;
+    cr_expect(takes_set(&talk, 512 << 10));
+    cr_expect(!takes_set(&talk, size));
+    talk_set(&talk, SETTING_CLIENT_QUERY_BUFFER_LIMIT, "20mb");
+    cr_expect(takes_set(&talk, size));
+    talk_end(&talk);
+}
+
 CASE(session, draining_discards_input_and_ends_at_its_deadline)
 {
     struct talk talk;

@@ -170,3 +170,21 @@ CASE(overhead, any_allocation_is_a_burst_but_evicted_values_are_not)
     cr_expect(tick(&overhead, MB(30), MB(5), MB(10)) == MB(30));
     cr_expect(tick(&overhead, MB(60), MB(45), 0) == MB(21));
 }
+
+CASE(overhead, feeds_do_not_count_and_may_take_what_can_be_spared)
+{
+    struct overhead overhead = {.host_bytes = MB(140)};
+
+    (void)tick(&overhead, MB(20), MB(5), 0);
+    overhead.feed_bytes = MB(30);
+    cr_expect(overhead_without_feeds(&overhead, MB(50), MB(100), MB(100)) ==
+              MB(20));
+    cr_expect(overhead.feed_budget == MB(50));
+    /* The data has grown to maxmemory. */
+    overhead.feed_bytes = MB(30);
+    (void)overhead_without_feeds(&overhead, MB(50), MB(130), MB(100));
+    cr_expect(overhead.feed_budget == MB(20));
+    /* An estimate that is too high hides no other memory. */
+    cr_expect(overhead_without_feeds(&overhead, MB(20), MB(100), MB(100)) ==
+              MB(20));
+}

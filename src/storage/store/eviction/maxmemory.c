@@ -886,6 +886,18 @@ store_feed_budget(const struct store *store)
                : UINT64_MAX;
 }
 
+/* The allocated bytes include new buffers, but not the program or any gaps. The
+ * used ones do, and may include the caller's until keys are evicted for it. */
+uint64_t
+store_needed_bytes(const struct store *store, uint64_t bytes)
+{
+    uint64_t max_bytes = atomic_load(&store->evictor.max_bytes);
+    uint64_t used = (uint64_t)used_bytes(store), live = mem_live_bytes();
+
+    live -= min_u64(live, bytes + heap_away_bytes(store->heap));
+    return max_u64(live, max_bytes > 0 ? min_u64(used, max_bytes) : used);
+}
+
 void
 store_note_scripts(struct store *store, uint64_t bytes)
 {

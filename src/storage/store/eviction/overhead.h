@@ -71,6 +71,10 @@ void store_note_memory(struct store *store, uint64_t host_bytes,
 /* Likewise. After the tick, ask how much the feeds may take. */
 void store_note_feeds(struct store *store, uint64_t bytes);
 uint64_t store_feed_budget(const struct store *store);
+/* Estimate the memory that the process needs at this moment, without `bytes`
+ * that the caller has allocated. Any thread may ask. The resident size would be
+ * up to a tick old, and include freed buffers that can be reused. */
+uint64_t store_needed_bytes(const struct store *store, uint64_t bytes);
 /* Report the sizes of all Lua states, and of all clients' buffers. */
 void store_note_scripts(struct store *store, uint64_t bytes);
 void store_note_clients(struct store *store, uint64_t bytes);

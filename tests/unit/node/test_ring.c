@@ -1,6 +1,7 @@
 #include "unit/node/pump.h"
 
 #include "base/err.h"
+#include "node/services/settings/agreed.h"
 #include "node/services/settings/feature.h"
 #include "storage/store/merge/provisional.h"
 
@@ -760,7 +761,7 @@ all_have_quorum_one(struct pump *pump)
 /* The text that a node publishes for the ring, without events, and with N for
  * the versions. */
 static void
-agreed_text(struct pump *pump, uint32_t place, char *out, size_t room)
+read_agreed_text(struct pump *pump, uint32_t place, char *out, size_t room)
 {
     struct members *members = pump->nodes[place].node->ring->members;
     struct bytes text;
@@ -805,9 +806,9 @@ CASE(ring, what_all_agree_on_is_a_text_of_lines)
     SAYS(pump_client(&pump, 0, 1), "KULA.PREFIX DEL x", "+OK\r\n");
     SAYS(pump_client(&pump, 2, 1), "CONFIG SET write-quorum 1", "+OK\r\n");
     pump_time(&pump, 5000);
-    agreed_text(&pump, 0, text, sizeof(text));
+    read_agreed_text(&pump, 0, text, sizeof(text));
     cr_expect(eq(str, text, (char *)(uintptr_t)expected));
-    agreed_text(&pump, 2, text, sizeof(text));
+    read_agreed_text(&pump, 2, text, sizeof(text));
     cr_expect(eq(str, text, (char *)(uintptr_t)expected));
     pump_end(&pump);
 }
@@ -944,6 +945,23 @@ CASE(ring, the_level_never_spreads_without_the_time_of_its_raise)
     pump_end(&pump);
 }
 
+CASE(ring, a_joining_node_keeps_the_level_that_it_has_heard)
+{
+    struct worker *worker;
+    struct pump pump;
+
+    pump_start(&pump);
+    pump_run(&pump, 0, FIRST, "");
+    pump_run(&pump, 1, FIRST, "");
+    cr_assert(pump_until(&pump, pump_is_whole, 20000));
+    worker = node_worker(pump.nodes[1].node, 0);
+    cr_assert(feature_level(worker->node->ring) == FEATURE_LEVEL_MAX);
+    agreed_forget(worker->node->ring); /* as when it takes the ring's seed */
+    hear_settings(worker, "read-quorum 1 2\n");
+    cr_expect(eq(u32, feature_level(worker->node->ring), FEATURE_LEVEL_MAX));
+    pump_end(&pump);
+}
+
 CASE(ring, an_empty_ring_that_yields_does_not_raise_the_feature_level)
 {
     struct pump pump;
@@ -1065,7 +1083,7 @@ CASE(ring, what_is_set_while_something_else_is_published_is_published_too)
         cr_assert(pump.nodes[0].on_save == NULL);
         SAYS(client, "CONFIG GET write-quorum",
              "*2\r\n$12\r\nwrite-quorum\r\n$1\r\n1\r\n");
-        agreed_text(&pump, 0, text, sizeof(text));
+        read_agreed_text(&pump, 0, text, sizeof(text));
         cr_expect(strstr(text, "write-quorum N 1\n") != NULL, "%s", text);
         SAYS(client, "CONFIG SET read-quorum 3 write-quorum 3", "+OK\r\n");
     }

@@ -26,6 +26,7 @@
 #include "node/services/service/api.h"
 #include "node/services/settings/events.h"
 #include "node/services/settings/eviction_rules.h"
+#include "node/services/settings/feature.h"
 #include "node/services/settings/quorums.h"
 #include "node/services/settings/ring_config.h"
 #include "node/services/settings/state.h"
@@ -604,7 +605,7 @@ void
 agreed_forget(struct ring *ring)
 {
     lock_take(ring_lock(ring));
-    ring_settings(ring)->agreed_text.used = 0;
+    feature_forget_other_lines(ring);
     ring_settings(ring)->defaults = DEFAULTS_AVAILABLE;
     memset(ring_settings(ring)->applied, 0,
            sizeof(ring_settings(ring)->applied));

@@ -95,6 +95,21 @@ withhold_numbered(struct ring *ring, uint32_t level, struct bytes settings)
                                : STAMP_NEVER);
 }
 
+/* feature_update() has dropped an earlier ring's lines by now. Without the new
+ * ring's, a text from a node that has missed a raise would lower the level. */
+void
+feature_forget_other_lines(struct ring *ring)
+{
+    struct buf *own = &ring_settings(ring)->agreed_text;
+    uint64_t from_ms = version_in(buf_bytes(own), BYTES_LIT(NUMBERED_NAME));
+    uint32_t level = level_in(buf_bytes(own));
+
+    own->used = 0;
+    if (from_ms != 0)
+        buf_must_printf(own, NUMBERED_NAME " %lld on\n", (long long)from_ms);
+    keep_line(ring, level);
+}
+
 void
 feature_update(struct ring *ring)
 {

@@ -21,6 +21,9 @@ void feature_update(struct ring *ring);
 void feature_propose_highest(struct ring *ring);
 /* The same for a ring that may have had older nodes until this time. */
 void feature_raise(struct ring *ring, int64_t wall_ms);
+/* Drop this node's ring-wide settings, except the level that it has heard from
+ * the ring that it joins. The ring lock is held. */
+void feature_forget_other_lines(struct ring *ring);
 
 /* A peer that supports this level has become reachable. */
 void feature_note_peer(struct ring *ring, uint32_t number, uint8_t level);

@@ -3,6 +3,7 @@
 #include "coord/one_set/waiting.h"
 #include "coord/op_stats.h"
 #include "coord/queue/batch.h"
+#include "coord/queue/check.h"
 #include "coord/queue/client_order.h"
 #include "coord/queue/client_queue.h"
 #include "coord/queue/early_read.h"
@@ -91,6 +92,7 @@ take_failure(struct coord *coord, const struct op *op, struct queue_item *item)
                                    waits_reason_of(error));
         if (error.size > 0 || op_has(op, OP_CROSS) || item->was_returned)
             queue_item_isolate(item);
+        CHECK_RULES(queue_check_returned(op));
         item->was_returned = true;
         return BYTES_LIT("");
     }

@@ -3,6 +3,7 @@
 #include "cluster/replication/host/execution.h"
 #include "cluster/replication/host/forks/own_writes.h"
 #include "cluster/replication/host/read_leases.h"
+#include "coord/one_set/check.h"
 #include "coord/quorum.h"
 #include "coord/route.h"
 #include "redis/command/buffer_budget.h"
@@ -30,6 +31,7 @@ enter(void *self, struct cmd_call *call)
 
     for (uint32_t i = 0; i < count; i++) {
         if (!read_leases_cover(sets, keys[i].slot, now_ms)) return false;
+        CHECK_RULES(op_check_leased(sets, &keys[i], now_ms));
     }
     if (read->peer != NULL) {
         uint64_t id = sets->ids[keys->slot];

@@ -4,6 +4,7 @@
 #include "cluster/replication/host/read_leases.h"
 #include "coord/coord_link.h"
 #include "coord/execute.h"
+#include "coord/one_set/check.h"
 #include "coord/one_set/parallel.h"
 #include "coord/one_set/scope.h"
 #include "coord/one_set/sloppy.h"
@@ -199,6 +200,7 @@ look_up(struct execution *exec, struct cmd_call *call, struct local_set *local,
     exec->last_entry = is_local ? UINT64_MAX : 0;
     op->set.awaits_value = false;
     if (parallel_is_ruled_out(local)) guard_exclude(local->sets);
+    CHECK_RULES(op_check_look_up(exec, is_local));
     parallel_begin(exec);
     result = execute(exec, call);
     execution_end(local->sets);
@@ -210,6 +212,7 @@ look_up(struct execution *exec, struct cmd_call *call, struct local_set *local,
         op_set_restart(&op->set);
         return outcome_wait(op, op_is_batch(op) ? WAIT_TURN : WAIT_OWNERSHIP);
     }
+    if (result == CMD_DONE) CHECK_RULES(op_check_looked(exec, call));
     if (result == CMD_SPANNING) {
         op_mark(op, OP_CROSS);
         return outcome_of(op, OUTCOME_RUN_AGAIN);
@@ -323,6 +326,7 @@ run_locked(struct execution *exec, struct cmd_call *call,
         set->tenure =
             plan.is_of_tenure || info.is_established ? info.tenure : 0;
         set->read = rset_begin_read(local->log, plan.copies);
+        CHECK_RULES(op_check_round(exec, local));
         if (!exec->is_leased) set_scope_begin_read(exec, local);
         op_set_restart(set);
     }

@@ -5,6 +5,7 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/one_set/changes.h"
+#include "coord/one_set/check.h"
 #include "coord/one_set/flush.h"
 #include "coord/one_set/flush_step.h"
 #include "coord/one_set/stubs.h"
@@ -434,6 +435,7 @@ run_locked(struct execution *exec, struct cmd_call *call,
         call->key = call->keys[0];
     }
     exec->local = site.local;
+    CHECK_RULES(op_check_sloppy(exec, call));
     if (!op->is_write) return run_read(exec, call, &site);
     if (is_refused && sloppy_allow_eviction(sets) && op->set.holds++ == 0)
         return outcome_wait(op, WAIT_ADMISSION);

@@ -3,6 +3,7 @@
 #include "cluster/replication/host/access.h"
 #include "cluster/replication/host/forks/sloppy.h"
 #include "cluster/replication/host/read_leases.h"
+#include "coord/one_set/check.h"
 #include "coord/one_set/sequences.h"
 #include "coord/one_set/waiting.h"
 #include "coord/op_outbox.h"
@@ -49,6 +50,7 @@ verdict_apply(struct coord *coord, struct op *op, enum verdict_of_set verdict)
 {
     bool may_have_run = op_has(op, OP_HAS_RUN);
 
+    CHECK_RULES(op_check_verdict(coord, op, verdict));
     op_set_restart(&op->set);
     if (verdict == SET_IN_DOUBT)
         waits_stop_timeout(op, WAIT_TURN, coord_now(coord));

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "cluster/replication/host/forks/sloppy.h"
 #include "cluster/replication/host/scrub.h"
+#include "coord/one_set/check.h"
 #include "coord/one_set/scope.h"
 #include "coord/one_set/verdict.h"
 #include "coord/scatter/wait_track.h"
@@ -159,6 +160,7 @@ waiting_poll(struct coord *coord, struct op *op)
         return outcome_of(op, OUTCOME_RUN_AGAIN);
     }
     if (UNLIKELY(set->shipment != NULL) && may_ship(set, local)) {
+        CHECK_RULES(op_check_shipment(op, local));
         if (!sloppy_poll(coord->ordered.sets, set->shipment))
             return waiting_go_on(coord, op);
         end_shipment(coord, set);

@@ -12,6 +12,7 @@
 #include "coord/coord_link.h"
 #include "coord/execute.h"
 #include "coord/one_set/changes.h"
+#include "coord/one_set/check.h"
 #include "coord/one_set/early_reply.h"
 #include "coord/one_set/flush.h"
 #include "coord/one_set/flush_step.h"
@@ -25,6 +26,7 @@
 #include "coord/op_outbox.h"
 #include "coord/quorum.h"
 #include "coord/slot_waits.h"
+#include "coord/txn/check.h"
 #include "coord/txn/key_locks.h"
 #include "coord/txn/phases.h"
 #include "coord/waits.h"
@@ -44,6 +46,7 @@ append(struct execution *exec, struct bytes reply, struct bytes changes,
     set->ticket = local_set_append_notes(exec->local, &set->request, reply,
                                          changes, notes);
     exec->has_appended = true;
+    CHECK_RULES(txn_check_entry(exec->local, changes, notes.size > 0));
     if (UNLIKELY(exec->coord->env->outbox.used > 0) && set->verdict == SET_DONE)
         op_outbox_reserve(exec);
 }
@@ -223,6 +226,7 @@ execute_keyed(struct execution *exec, struct cmd_call *call, bool is_refused)
     /* A batch never waits. Its commands start again one by one. */
     enum cmd_result result = op_is_batch(exec->op) ? CMD_SPANNING : CMD_REFUSED;
 
+    CHECK_RULES(op_check_write(exec));
     parallel_begin(exec);
     if (op_is_batch(exec->op) ? screen_batch(exec, call, is_refused)
                               : !parallel_must_wait(exec, call)) {

@@ -7,6 +7,7 @@
 
 #include "cluster/replication/host/read_leases.h"
 #include "coord/queue/batch.h"
+#include "coord/queue/check.h"
 #include "coord/queue/early_read.h"
 
 static const struct position unreachable = {UINT64_MAX, UINT64_MAX};
@@ -119,6 +120,7 @@ send_item(struct coord *coord, struct queue_item *item,
                            : send_first(coord, item)))
         return false;
     item->batch->has_riders |= item->rides;
+    CHECK_RULES(queue_check_chained(item, previous));
     return true;
 }
 

@@ -12,6 +12,7 @@
 #include "coord/queue/abandoned.h"
 #include "coord/queue/batch.h"
 #include "coord/queue/chain.h"
+#include "coord/queue/check.h"
 #include "coord/queue/order_rule.h"
 #include "coord/queue/ranking.h"
 #include "coord/reads/choice.h"
@@ -260,53 +261,6 @@ may_leave(struct coord *coord, struct front *front, struct queue_item *item,
     return true;
 }
 
-/* Return true if the item's new batch has, or comes after, an earlier item. */
-static bool
-is_chained(const struct queue_item *item, const struct queue_item *earlier)
-{
-    uint64_t sequence = batch_request_of(earlier, item->kind.set).sequence;
-
-    return sequence != 0 && (earlier->batch == item->batch ||
-                             sequence <= item->batch->number.after);
-}
-
-/* Invariants 3 and 8, for an item that has just joined a batch. */
-static bool
-is_in_order(const struct queue_item *item)
-{
-    for (uint32_t i = 0; i < item->key_count && !item->has_passed; i++) {
-        const struct queue_key *key =
-            queue_key_neighbour(&item->keys[i], false);
-
-        if (key != NULL && !is_chained(item, key->item)) return false;
-    }
-    for (const struct queue_item *other = item->queue->open;
-         item->follows != 0 && other != item; other = other->next) {
-        if (other->state != QUEUE_ANSWERED &&
-            (item->follows >> other->rank & 1) &&
-            !(item->rides && is_chained(item, other)) &&
-            !(other->key_count > 0 && other->keys->slot == item->keys->slot))
-            return false;
-    }
-    return true;
-}
-
-/* Invariant 5. */
-static bool
-is_consistent(const struct client_queue *queue)
-{
-    for (const struct queue_item *item = queue->open; item; item = item->next) {
-        int carriers =
-            (item->batch != NULL) + (item->op != NULL) + (item->asked != NULL);
-
-        if (item->state == QUEUE_SENT && carriers != 1) return false;
-        if (item->state == QUEUE_WAITING &&
-            (carriers != 0 || item->serial < queue->held->serial))
-            return false;
-    }
-    return true;
-}
-
 /* The entries that this turn has applied have displaced the table of sets. */
 static void
 prefetch_sets(const struct coord *coord, const struct queue_item *item)
@@ -337,7 +291,7 @@ send_by_ranks(struct coord *coord, struct client_queue *queue)
         if (may_leave(coord, &front, item, &after) &&
             batch_put(coord, item, &after)) {
             item->batch->has_riders |= item->rides;
-            ASSERT_SLOW(is_in_order(item));
+            CHECK_RULES(queue_check_ranked(item));
             continue;
         }
         queue_item_note_held(item);
@@ -356,7 +310,7 @@ send_from_cursor(struct coord *coord, struct client_queue *queue)
     }
     queue->cursor = NULL;
     ASSERT(queue->open->state == QUEUE_SENT); /* invariant 6 */
-    ASSERT_SLOW(is_consistent(queue));
+    CHECK_RULES(queue_check_turn(queue));
 }
 
 void

@@ -2,6 +2,7 @@
 
 #include "coord/one_set/waiting.h"
 #include "coord/quorum.h"
+#include "coord/txn/check.h"
 #include "coord/txn/cross_request.h"
 #include "coord/txn/cross_short.h"
 #include "coord/txn/cross_stage.h"
@@ -232,6 +233,8 @@ decide(const struct commit *commit)
             decision = DECISION_YES;
             request_read_answers(cross, &request, &rest);
         }
+        if (decision != DECISION_UNKNOWN)
+            CHECK_RULES(txn_check_outcome(reply, decision == DECISION_YES));
     }
     request_deinit(&request);
     return decision;
@@ -278,6 +281,7 @@ finish(const struct commit *commit, bool commits)
             (struct finishing){cross->id, decider->set, decider->number});
     } else {
         is_finished = cross_round(cross, parts) && finishing_is_complete(parts);
+        if (is_finished) CHECK_RULES(txn_check_settled(parts, PHASE_FINISH));
     }
     if (!cross->is_cancelled) cross->ending = ending;
     cross->nest.is_abandoned = !cross_is_running(cross);

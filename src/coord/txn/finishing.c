@@ -2,6 +2,7 @@
 
 #include "coord/one_set/waiting.h"
 #include "coord/route.h"
+#include "coord/txn/check.h"
 #include "coord/txn/participant.h"
 #include "storage/txn/branch_format.h"
 
@@ -39,11 +40,13 @@ finishing_join(struct coord *coord, struct op *op)
 {
     const struct finishing *outcome = (const void *)op->args.data;
 
-    if (finishing_is_complete(op->parts))
+    if (finishing_is_complete(op->parts)) {
+        CHECK_RULES(txn_check_settled(op->parts, PHASE_FINISH));
         participant_tell(
             coord, outcome->primary,
             (struct branch_news){.transaction = outcome->transaction,
                                  .settled_set = outcome->set});
+    }
     return outcome_of(op, OUTCOME_DONE);
 }
 

@@ -5,6 +5,7 @@
 #include "cluster/replication/host/transactions.h"
 #include "coord/execute.h"
 #include "coord/one_set/parallel.h"
+#include "coord/txn/check.h"
 #include "coord/txn/key_locks.h"
 #include "coord/waits.h"
 #include "redis/command/gates.h"
@@ -78,20 +79,24 @@ phases_admit(struct execution *exec, struct cmd_call *call)
 {
     struct local_set *local = exec->local;
     enum branch_result result = BRANCH_OK;
+    uint64_t fence = 0;
     struct branch_head head;
 
     if (!branch_read_head(call->args[1], &head)) return true;
+    CHECK_RULES(fence = local->sets->fence);
     switch (head.phase) {
     case PHASE_NONE: return true;
     case PHASE_PREPARE:
     case PHASE_DECIDE:
         result = admit_record(local, call, &head);
-        if (result == BRANCH_OK) return true;
-        break;
+        if (result != BRANCH_OK) break;
+        CHECK_RULES(txn_check_phase(local, &head));
+        return true;
     case PHASE_FINISH:
-        if (call->args[2].size > 0 && is_prepared(local, head.transaction))
-            return true;
-        break;
+        if (call->args[2].size == 0 || !is_prepared(local, head.transaction))
+            break;
+        CHECK_RULES(txn_check_phase(local, &head));
+        return true;
     case PHASE_POLL:
     case PHASE_ASK:
         /* Only a flush prepares its deciding set. It is undecided then. */
@@ -102,6 +107,8 @@ phases_admit(struct execution *exec, struct cmd_call *call)
         result = BRANCH_UNKNOWN;
         break;
     }
+    if (head.phase == PHASE_ASK)
+        CHECK_RULES(txn_check_asked(local, &head, result, fence));
     execute_reply_branch(call, result);
     return false;
 }
@@ -193,6 +200,7 @@ may_run_in_batch(void *self, const struct cmd_call *one)
                         key) == KEY_SET_NONE)
             return false;
     }
+    CHECK_RULES(txn_check_phase(local, &head));
     return true;
 }
 

@@ -8,6 +8,7 @@
 #include "coord/one_set/flush_step.h"
 #include "coord/one_set/waiting.h"
 #include "coord/scatter/parts.h"
+#include "coord/txn/check.h"
 #include "coord/txn/lease_queue.h"
 #include "storage/txn/branch_format.h"
 
@@ -151,14 +152,18 @@ conclude(struct coord *coord, const struct parts *answers,
     struct parts *parts;
     struct buf out = {0};
 
-    if (head->phase == PHASE_POLL && is_unknown)
+    if (head->phase == PHASE_POLL && is_unknown) {
+        CHECK_RULES(txn_check_settled(answers, PHASE_POLL));
         transactions_settle(coord->ordered.sets, head->set, head->transaction);
+    }
     if (head->phase != PHASE_ASK || record->note.kind != LEDGER_PREPARE ||
         branch_phase_of(record->note.head) != PHASE_PREPARE ||
         (!is_known && !is_unknown)) {
         record->resolve_ms = coord_now(coord) + AGAIN_MS;
         return NULL;
     }
+    CHECK_RULES(
+        txn_check_outcome(buf_bytes(&answers->part[0].reply), is_known));
     stat_add(&coord->stats.transactions_recovered);
     parts = parts_new(JOIN_TRANSACTION, 2);
     branch_write_in_phase(&out, record->note.head, PHASE_FINISH);

@@ -1,6 +1,7 @@
 #include "storage/txn/leases.h"
 
 #include "base/memory.h"
+#include "base/rule.h"
 
 #include <stdlib.h>
 
@@ -195,6 +196,8 @@ set_holder(struct leases *leases, struct lease *lease, bool is_holder)
     for (i = 0; i < lease->count; i++) {
         uint32_t slot = lease->places[i].slot;
 
+        ASSERT_RULE(1,
+                    leases->queues[slot].holder == (is_holder ? NULL : lease));
         leases->queues[slot].holder = is_holder ? lease : NULL;
         store_set_leased(leases->store, slot, is_holder);
     }

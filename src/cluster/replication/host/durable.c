@@ -7,6 +7,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "cluster/replication/host/check.h"
 #include "storage/log/order.h"
 #include "storage/persist/set_format.h"
 
@@ -290,9 +291,9 @@ end_step(struct sets *sets)
 
         next = stored->next_touched;
         stored->is_touched = false;
-        if (local != NULL && !must_sync)
-            has_progress |=
-                count_as_stored(local, rset_info(local->log).position);
+        if (local == NULL || must_sync) continue;
+        CHECK_RULES(host_check_counts_unsynced(sets));
+        has_progress |= count_as_stored(local, rset_info(local->log).position);
     }
     return has_progress;
 }
@@ -356,6 +357,7 @@ durable_poll(struct sets *sets)
     has_progress = take_synced(durable);
     if (durable->barrier == 0 || durable->synced < durable->barrier)
         return has_progress;
+    CHECK_RULES(host_check_barrier_ends(sets));
     durable->barrier = 0;
     return true;
 }

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "bus/wire.h"
+#include "cluster/replication/host/check.h"
 #include "cluster/replication/host/guard.h"
 #include "cluster/replication/host/local_set.h"
 #include "cluster/replication/host/recovered.h"
@@ -269,8 +270,10 @@ inherit(struct sets *sets, uint32_t index, struct position base)
         .is_heir = true};
     struct set_view *from;
 
-    for (uint32_t at = 0; (from = next_predecessor(sets, index, &at));)
+    for (uint32_t at = 0; (from = next_predecessor(sets, index, &at));) {
+        CHECK_RULES(host_check_inherit(from->local));
         from->local->is_handed_over = true;
+    }
     present->views[index].local =
         local_set_new(sets, present->table, index, start);
 }
@@ -340,8 +343,10 @@ seal(struct local_set *local)
     guard_exclude(local->sets);
     transactions_forget(local);
     if (ledger_next(&local->ledger, NULL) == NULL &&
-        local_set_may_write(local) && rset_request_seal(local->log))
+        local_set_may_write(local) && rset_request_seal(local->log)) {
+        CHECK_RULES(host_check_seal(local));
         rset_seal(local->log);
+    }
 }
 
 int64_t

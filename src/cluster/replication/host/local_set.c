@@ -4,6 +4,7 @@
 #include "bus/wire.h"
 #include "cluster/member/ring_view.h"
 #include "cluster/replication/host/anti_entropy.h"
+#include "cluster/replication/host/check.h"
 #include "cluster/replication/host/durable.h"
 #include "cluster/replication/host/guard.h"
 #include "cluster/replication/host/read_leases.h"
@@ -75,6 +76,7 @@ on_apply(void *context, struct bytes changes)
         return;
     }
     local->sets->entries_applied++;
+    if (error == ERR_OK) CHECK_RULES(host_check_applied(local, changes));
     if (flags & LOCAL_SET_DROPS)
         store_count_drops(local->sets->config.store, expired, evicted);
     if (error != ERR_OK) {
@@ -138,6 +140,7 @@ on_save(void *context)
 
     local->has_voted |= rset_info(local->log).tenure != local->first_promise;
     durable_save(local);
+    CHECK_RULES(host_check_saved(local));
 }
 
 static void
@@ -345,6 +348,7 @@ local_set_new(struct sets *sets, const struct ring_sets *table, uint32_t index,
     }
     local->has_voted = start.has_voted;
     ledger_init(&local->ledger, &sets->ledgers);
+    CHECK_RULES(host_check_start(local, &start));
     durable_attach(local);
     start_log(local, start);
     return local;
@@ -516,6 +520,7 @@ local_set_append_notes(struct local_set *local,
                        const struct rset_request *request, struct bytes reply,
                        struct bytes changes, struct bytes notes)
 {
+    CHECK_RULES(host_check_append(local, request != NULL, changes));
     local->has_changed |= changes.size > 0;
     local->sets->entries_sent += local->set->member_count - 1U;
     guard_note_due(local->sets);
@@ -527,6 +532,7 @@ local_set_raise_horizon(struct local_set *local, struct stamp horizon)
 {
     struct buf *changes = &local->sets->changes;
 
+    CHECK_RULES(host_check_horizon(local, horizon));
     durable_begin(local->sets);
     changes->used = 0;
     wire_put_u8(changes, LOCAL_SET_HORIZON);

@@ -8,6 +8,7 @@
 #include "base/feature_level.h"
 #include "base/memory.h"
 #include "cluster/member/ring_view.h"
+#include "cluster/replication/host/check.h"
 #include "cluster/replication/host/durable.h"
 #include "cluster/replication/host/guard.h"
 #include "cluster/replication/repair/changes.h"
@@ -130,6 +131,7 @@ read_leases_publish(struct local_set *local)
     atomic_store_explicit(&shown->until_ms, lease.until_ms,
                           memory_order_release);
     if (!(shown->serial & 1)) shown->serial++;
+    CHECK_RULES(host_check_published(local));
 }
 
 /* ---- A set's life ---- */

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "cluster/replication/host/carrier.h"
+#include "cluster/replication/host/check.h"
 #include "cluster/replication/host/directory.h"
 #include "cluster/replication/host/durable.h"
 #include "cluster/replication/host/repairs.h"
@@ -69,6 +70,7 @@ serve_peer(struct sets *sets, struct sets_peer *peer, uint32_t worker)
     }
     if (!sets->is_calm)
         sets_call_again(sets, repairs_serve(sets, peer, unsent));
+    CHECK_RULES(host_check_send(sets));
     if (unsent < UNSENT_MAX && take_parcel(sets, peer, &unsent)) return;
     while (unsent < UNSENT_MAX &&
            !rset_table_is_idle(sets->table, peer->node) &&

@@ -2,6 +2,7 @@
 
 #include "bus/wire.h"
 #include "cluster/member/ring_view.h"
+#include "cluster/replication/host/check.h"
 #include "cluster/replication/host/durable.h"
 #include "cluster/replication/host/execution.h"
 #include "cluster/replication/host/local_set.h"
@@ -84,6 +85,7 @@ note_dropped(void *context, uint32_t slot, uint64_t hash, enum store_drop why)
     struct sets *sets = context;
     const struct dropped_key key = {hash, slot, why};
 
+    CHECK_RULES(host_check_dropped(local_of_slot(sets, slot), slot));
     durable_begin(sets);
     if (why == DROP_EVICTED && sets_upkeep_fork_of(sets, slot) != NULL)
         traces_add(sets->config.store, slot, hash, sets->sloppy.since,

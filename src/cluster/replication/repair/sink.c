@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "base/memory.h"
+#include "base/rule.h"
 #include "cluster/replication/repair/apply.h"
 #include "ring/slot.h"
 #include "storage/store/watch.h"
@@ -95,6 +96,7 @@ ask(struct repair_sink *sink, enum piece_kind kind)
     struct buf *queue = &sink->queues[kind], *piece = &sink->piece;
     uint32_t left = kind == ASK_KEYS ? FANOUT : 1;
 
+    ASSERT_RULE(1, kind == ASK_GROUPS || sink->has_differed);
     task->kind = kind;
     task->key_count = 0;
     task->asked_ms = sink->now_ms;
@@ -145,6 +147,9 @@ advance(struct repair_sink *sink)
     fill_window(sink);
     if (sink->count == 0 && sink->has_differed) begin_pass(sink);
     if (sink->count > 0) return;
+    ASSERT_RULE(2, !sink->has_differed);
+    for (uint32_t kind = 0; kind < ASK_KINDS; kind++)
+        ASSERT_RULE(2, sink->queues[kind].used == 0);
     sink->is_comparing = false;
     for (uint32_t i = 0; i < sink->scope.slot_count; i++)
         watch_note_repair(sink->scope.store, sink->scope.slots[i]);

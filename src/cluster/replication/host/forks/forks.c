@@ -2,6 +2,7 @@
 
 #include "cluster/replication/host/directory.h"
 #include "cluster/replication/host/durable.h"
+#include "cluster/replication/host/forks/check.h"
 #include "cluster/replication/host/forks/hint_log.h"
 #include "cluster/replication/host/forks/locked_cells.h"
 #include "cluster/replication/host/forks/own_writes.h"
@@ -120,6 +121,8 @@ send_taken(struct sets *sets, const struct waiting_answer *answer)
 {
     struct cells_message message = answer->question;
 
+    CHECK_RULES(forks_check_taken(sets, &answer->question, answer->ticket,
+                                  answer->log_position));
     message.kind = CELLS_TAKEN;
     message.cells = buf_bytes(&answer->locked);
     sets->sloppy.keys_host.links.send(sets, answer->node, &message);
@@ -193,6 +196,7 @@ join_cell(struct local_set *local, const struct cell *cell, struct stamp since,
     bool has_changed;
     uint64_t digest, tombstones, receipt;
 
+    CHECK_RULES(forks_check_write(sets, local, slot));
     store_lock(store, slot);
     digest = store_digest(store, slot);
     tombstones = store_tombstone_digest(store, slot);

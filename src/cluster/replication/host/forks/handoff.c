@@ -2,6 +2,7 @@
 
 #include "bus/busy.h"
 #include "cluster/replication/host/durable.h"
+#include "cluster/replication/host/forks/check.h"
 #include "cluster/replication/host/forks/forks.h"
 #include "cluster/replication/host/forks/hint_log.h"
 #include "cluster/replication/host/forks/own_writes.h"
@@ -217,9 +218,11 @@ sets_handoff_tick(struct sets *sets)
     struct store_ring_stats stats;
     uint64_t count = 0;
 
-    if (is_in_order(sets))
+    if (is_in_order(sets)) {
         sloppy->since =
             stamp_next(STAMP_NEVER, sets_stamp_ms(sets) - IN_FLIGHT_MS, 0);
+        CHECK_RULES(forks_check_since(sets));
+    }
     sets->status.committed_through = sloppy->since.bits;
     forks_fold_tombstones(sets);
     own_writes_tick(sets);

@@ -2,6 +2,7 @@
 
 #include "cluster/replication/host/directory.h"
 #include "cluster/replication/host/durable.h"
+#include "cluster/replication/host/forks/check.h"
 #include "cluster/replication/host/forks/forks.h"
 #include "cluster/replication/host/forks/hint_log.h"
 #include "cluster/replication/host/guard.h"
@@ -189,6 +190,8 @@ add_cells(const struct sloppy_site *site, const struct change_item *item,
     } else if (!site->is_ordered) {
         forks_note(sets, slot, 0);
     }
+    if (!site->is_ordered)
+        CHECK_RULES(forks_check_write(sets, site->local, slot));
     if (item->kind != ITEM_RECORD) return false;
     is_whole = site->is_ordered && needs_base(&item->record);
     if ((item->record.kind == RECORD_CHANGES && !is_whole) ||
@@ -251,10 +254,13 @@ sloppy_ship(const struct sloppy_site *site, const struct copy_plan *plan,
 bool
 sloppy_poll(struct sets *sets, struct shipment *shipment)
 {
-    return shipment_advance(shipment, &sets->sloppy.keys_host.links,
-                            sets->time.now_ms) &&
-           forks_is_logged(sets, shipment->log_position) &&
-           !durable_is_saving(sets);
+    bool is_done = shipment_advance(shipment, &sets->sloppy.keys_host.links,
+                                    sets->time.now_ms) &&
+                   forks_is_logged(sets, shipment->log_position) &&
+                   !durable_is_saving(sets);
+
+    if (is_done) CHECK_RULES(forks_check_shipped(sets, shipment));
+    return is_done;
 }
 
 void

@@ -144,6 +144,15 @@ return_item(struct coord *coord, struct op *op)
     return outcome_of(op, OUTCOME_DONE);
 }
 
+static inline bool
+must_read_again(const struct op *op)
+{
+    if (op->is_write || op->asker.item == NULL) return false;
+    return (UNLIKELY(op->flags & CLIENT_WATCHING) &&
+            own_reads_leave_watch(op)) ||
+           !client_order_accepts(op->asker.item, &op->order, NULL);
+}
+
 static NOINLINE struct outcome
 run_again(struct coord *coord, struct op *op)
 {
@@ -180,11 +189,8 @@ dispatch_apply(struct coord *coord, struct outcome outcome)
         switch (outcome.kind) {
         case OUTCOME_NONE: return;
         case OUTCOME_DONE:
-            outcome =
-                op->is_write || op->asker.item == NULL ||
-                        client_order_accepts(op->asker.item, &op->order, NULL)
-                    ? finish(coord, op)
-                    : return_item(coord, op);
+            outcome = must_read_again(op) ? return_item(coord, op)
+                                          : finish(coord, op);
             break;
         case OUTCOME_FAILED: outcome = op_fail(coord, op); break;
         case OUTCOME_WAIT:

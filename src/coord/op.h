@@ -77,6 +77,7 @@ enum op_history {
     OP_WAS_BEHIND = 1 << 12, /* a transaction that waited for its client's */
     OP_LEFT_COPY = 1 << 13,  /* a read that this node's copy could not serve */
     OP_MAY_FORK = 1 << 14,   /* a read for an EXEC that needs no quorum */
+    OP_DELEGATED = 1 << 15,  /* this node sends its messages for the asker */
 };
 
 #define WAITS_ANYWHERE UINT32_MAX
@@ -235,6 +236,14 @@ op_renew_id(struct op *op)
     op->id += (uint64_t)1 << 32;
 }
 
+/* Return true if the client's EXEC can succeed, and may rely on its reads. */
+static inline bool
+op_reads_for_exec(const struct client *client)
+{
+    return client->watched_count > 0 && !client->has_failed_watch &&
+           !client->has_weak_read;
+}
+
 /* Return true for a read whose result may go into an EXEC after WATCH, or into
  * a client's cache. The invalidation of an evicted key precedes its commit. */
 static inline bool
@@ -243,7 +252,7 @@ op_is_watching(const struct cmd_call *call)
     const uint32_t proxy = CLIENT_PROXY | CLIENT_WATCHING;
 
     return !(call->spec->flags & CMD_WRITE) &&
-           (call->client->watched_count > 0 ||
+           (op_reads_for_exec(call->client) ||
             (call->client->flags & CLIENT_TRACKING) ||
             (call->client->flags & proxy) == proxy);
 }

@@ -1,6 +1,7 @@
 #include "coord/one_set/own_reads.h"
 
 #include "coord/one_set/waiting.h"
+#include "coord/queue/queue_item.h"
 #include "coord/quorum.h"
 
 /* A flush names no slots, so it marks them all. */
@@ -82,16 +83,60 @@ own_reads_must_wait(struct coord *coord, const struct cmd_call *call,
     return false;
 }
 
+static const struct op *
+root_of(const struct op *op)
+{
+    while (op->asker.parent != NULL)
+        op = op->asker.parent;
+    return op;
+}
+
+/* Only an item with keys can wait in its queue again. */
+static bool
+can_return(const struct op *op)
+{
+    return op->asker.item != NULL && op->asker.item->key_count > 0;
+}
+
 bool
 own_reads_is_for_exec(const struct op *op)
 {
     if (op->is_write || op->touched_count == 0) return false;
-    while (op->asker.parent != NULL)
-        op = op->asker.parent;
-    /* Pools reuse a connection without UNWATCH if its WATCH has failed. */
+    op = root_of(op);
     return op->spec->route == CMD_ROUTE_WATCH ||
-           (op->asker.client != NULL && op->asker.client->watched_count > 0 &&
-            !op->asker.client->has_failed_watch);
+           (op->asker.client != NULL && op_reads_for_exec(op->asker.client));
+}
+
+bool
+own_reads_leave_watch(const struct op *op)
+{
+    struct client *client = op->asker.client;
+    struct queue_item *item = op->asker.item;
+
+    if (client == NULL || !can_return(op) || item->is_unwatched ||
+        item->kind.quorum.mode == MODE_STRICT ||
+        !reply_is_error_of(buf_bytes(&op->reply), "NOQUORUM ") ||
+        ((client->flags & CLIENT_TRACKING) && client->watched_count == 0))
+        return false;
+    client->has_weak_read = client->watched_count > 0;
+    item->is_unwatched = true;
+    if (client->flags & CLIENT_TRACKING) return true;
+    item->kind.flags &= ~(uint32_t)(CLIENT_WATCHING | CLIENT_NEEDS_ROUND);
+    item->kind.own.r = client->quorum.r;
+    return true;
+}
+
+bool
+own_reads_leave_watch_early(const struct coord *coord, const struct op *op)
+{
+    const struct op *root = root_of(op);
+
+    if (root->spec->route == CMD_ROUTE_WATCH || can_return(root) ||
+        sets_is_ordered(coord->ordered.sets, op->touched->slot) ||
+        sets_is_waiting(coord->ordered.sets, op->touched->slot))
+        return false;
+    root->asker.client->has_weak_read = true;
+    return true;
 }
 
 uint32_t

@@ -32,6 +32,14 @@ bool own_reads_must_wait(struct coord *coord, const struct cmd_call *call,
 /* Return true for a WATCH of this node's client, or a read of keys on which its
  * EXEC may depend. */
 bool own_reads_is_for_exec(const struct op *op);
+/* Pools reuse connections without UNWATCH, so a WATCH must not cost a read. If
+ * one has ended with NOQUORUM, give up the client's EXEC instead, and return
+ * true: the item must then run again, as on any other connection. */
+bool own_reads_leave_watch(const struct op *op);
+/* The same for a read for an EXEC that could not run again, such as a script
+ * without declared keys. Return true if its set has no quorum. */
+bool own_reads_leave_watch_early(const struct coord *coord,
+                                 const struct op *op);
 
 /* Return true if a peer's reply to a read may lack this node's writes, or be
  * older than its WATCH, so the read must run again. */

@@ -216,6 +216,7 @@ turns_strict(const struct coord *coord, struct op *op,
         op_mark(op, OP_MAY_FORK);
         return false;
     }
+    if (own_reads_leave_watch_early(coord, op)) return false;
     op->own.mode = MODE_STRICT;
     return true;
 }

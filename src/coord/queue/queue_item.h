@@ -79,6 +79,7 @@ struct queue_item {
     bool has_passed;   /* a read that left before an earlier one's reply */
     bool is_patient;   /* it has been too early once, and passes none now */
     bool is_stale;     /* it left behind an item that has been sent again */
+    bool is_unwatched; /* see own_reads_leave_watch() */
     bool avoids_log;   /* a read that waits for its turn instead */
 };
 

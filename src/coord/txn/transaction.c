@@ -182,6 +182,10 @@ transaction_exec(struct coord *coord, struct routing *routing,
 
     if (!(client->flags & CLIENT_MULTI) || (client->flags & CLIENT_DIRTY_EXEC))
         return execute_local(coord, routing, call); /* for its error */
+    if (client->has_weak_read)
+        return abort_exec(
+            coord, routing, call,
+            "NOQUORUM nothing was written; a read after WATCH had no quorum");
     kind = packed_kind(client);
     if (kind == PACKED_HERE) return execute_local(coord, routing, call);
     if (!coord_is_alone(coord)) call_stats_note(call);

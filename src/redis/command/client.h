@@ -146,7 +146,8 @@ struct client {
     const struct multi_state *running;     /* EXEC's, while it runs */
     struct watched *watched;               /* owned array */
     uint32_t watched_count;
-    bool has_failed_watch;    /* so its EXEC cannot succeed */
+    bool has_failed_watch; /* so its EXEC cannot succeed */
+    bool has_weak_read;    /* without a quorum, after WATCH: EXEC is refused */
     struct client_queue *ops; /* the router's; NULL: nothing is under way */
     uint32_t op_count;        /* the commands in it */
     bool may_send_more;       /* none of them counts against admission */

@@ -125,8 +125,63 @@ CASE(ring_outages, clients_wait_once_for_a_long_one)
     sim_free(sim);
 }
 
+#define READS_K "EVAL_RO \"return redis.call('get', 'k')\" "
+
 /* A client that got the old value would overwrite the new one with its EXEC. */
-CASE(ring_outages, a_read_after_watch_never_uses_a_fork)
+CASE(ring_outages, a_read_after_watch_that_uses_a_fork_fails_the_exec)
+{
+    static const char *const reads[] = {
+        "GET k",       "MGET k a b c d", READS_K "5 k a b c d", READS_K "0",
+        READS_K "1 a", READS_K "1 b",    READS_K "1 c",         READS_K "1 d",
+        READS_K "1 e", READS_K "1 f",    READS_K "1 g",         READS_K "1 h"};
+
+    for (size_t i = 0; i < ARRAY_LEN(reads); i++) {
+        struct scene scene = scene_of(&SLOPPY, 803);
+        struct sim *sim = scene.sim;
+        uint32_t node = scene.others[0];
+        char reply[256];
+
+        sim_partition(sim, scene.away, 1U << scene.lone);
+        SAYS(sim, scene.primary, "SET k new", "+OK\r\n");
+        SAYS(sim, node, "WATCH k", "+OK\r\n");
+        cut_for(&scene, i == 0 ? 0 : LONG_MS);
+        (void)snprintf(reply, sizeof(reply), "%s",
+                       sim_call(sim, node, reads[i]));
+        cr_expect_str_eq(reply, sim_call_on(sim, node, 1, reads[i]), "%s: %s",
+                         reads[i], reply);
+        cr_expect(i > 1 || strstr(reply, "old") != NULL, "%s", reply);
+        sim_heal(sim);
+        SAYS_SOON(sim, node, "GET k", "$3\r\nnew\r\n");
+        SAYS(sim, node, "MULTI", "+OK\r\n");
+        SAYS(sim, node, "SET k lost", "+QUEUED\r\n");
+        if (strstr(reply, "old") != NULL) {
+            REFUSES(sim, node, "EXEC", "-NOQUORUM");
+            sim_say(sim, node, 0,
+                    "WATCH k\r\nGET k\r\nMULTI\r\nDEL k\r\nEXEC\r\n");
+            hears(sim, node, 5,
+                  "+OK\r\n$3\r\nnew\r\n+OK\r\n+QUEUED\r\n*1\r\n:1\r\n");
+        }
+        sim_free(sim);
+    }
+}
+
+CASE(ring_outages, a_forgotten_watch_refuses_no_read_at_the_last_node)
+{
+    struct sim *sim = ring_of(&SLOPPY, 3, 803);
+
+    SAYS(sim, 0, "CONFIG SET sloppy-quorum 1", "+OK\r\n");
+    SAYS(sim, 0, "SET k v", "+OK\r\n");
+    SAYS(sim, 0, "WATCH cart", "+OK\r\n");
+    (void)sim_run_for(sim, LONG_MS);
+    sim_crash(sim, 1, false);
+    sim_crash(sim, 2, false);
+    (void)sim_run_for(sim, LONG_MS);
+    sim_say(sim, 0, 0, "GET k\r\nMGET a k\r\nGET k\r\n");
+    hears(sim, 0, 3, "$1\r\nv\r\n*2\r\n$-1\r\n$1\r\nv\r\n$1\r\nv\r\n");
+    sim_free(sim);
+}
+
+CASE(ring_outages, watch_needs_a_quorum_but_survives_an_outage)
 {
     struct scene scene = scene_of(&SLOPPY, 803);
     struct sim *sim = scene.sim;
@@ -138,21 +193,7 @@ CASE(ring_outages, a_read_after_watch_never_uses_a_fork)
     sim_partition(sim, scene.away, 1U << scene.lone);
     SAYS(sim, scene.primary, "SET k new", "+OK\r\n");
     SAYS(sim, node, "WATCH k", "+OK\r\n");
-    cut_for(&scene, 0);
-    REFUSES(sim, node, "GET k", "-NOQUORUM");
-    (void)sim_run_for(sim, LONG_MS);
-    REFUSES(sim, node, "GET k", "-NOQUORUM");
-    REFUSES(sim, node, "MGET k a b c d", "-NOQUORUM");
-    REFUSES(sim, node,
-            "EVAL_RO \"return redis.call('get', KEYS[1])\" 5 k a b c d",
-            "-NOQUORUM");
-    for (int key = 'a'; key <= 'z'; key++) {
-        char line[64];
-
-        (void)snprintf(line, sizeof(line),
-                       "EVAL_RO \"return redis.call('get', 'k')\" 1 %c", key);
-        REFUSES(sim, node, line, "-NOQUORUM");
-    }
+    cut_for(&scene, 2 * LONG_MS);
     for (uint32_t i = 0; i < 2; i++) {
         uint32_t other = i == 0 ? scene.lone : scene.others[1];
 

@@ -60,7 +60,7 @@ multi_unwatch(struct client *client)
     mem_free(client->watched);
     client->watched = NULL;
     client->watched_count = 0;
-    client->has_failed_watch = false;
+    client->has_failed_watch = client->has_weak_read = false;
 }
 
 void

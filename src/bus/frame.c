@@ -249,6 +249,7 @@ frame_is_known(uint8_t type)
     case FRAME_BUSY:
     case FRAME_LOADING:
     case FRAME_CLOCK:
+    case FRAME_DELEGATE:
     case FRAME_REQUEST:
     case FRAME_REPLY:
     case FRAME_RELEASE:

@@ -80,6 +80,7 @@ enum frame_type {
     FRAME_BUSY = 99,      /* bus/busy.h */
     FRAME_LOADING = 100,  /* node/links/loading.h */
     FRAME_CLOCK = 105,    /* node/time/clock_frame.h */
+    FRAME_DELEGATE = 106, /* coord/op_outbox.h */
 };
 
 struct frame {

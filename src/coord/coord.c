@@ -386,6 +386,9 @@ handle_frame(struct coord *coord, struct link *link, const struct frame *frame)
     case FRAME_RELEASE: release_frame(coord, link, frame); break;
     case FRAME_LEASE: participant_frame(coord, link, frame); break;
     case FRAME_MONITOR: script_monitor_frame(coord, link, frame); break;
+    case FRAME_DELEGATE:
+        coord_link_of(link)->delegated_request = frame->request_id;
+        break;
     case FRAME_OUTBOX:
         op_outbox_frame(coord, op_find(coord, frame->request_id),
                         !op_exists(coord, frame->request_id), frame->payload);

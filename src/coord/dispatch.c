@@ -90,7 +90,7 @@ holds_reply(struct coord *coord, struct op *op, enum reply_status status)
     struct held_reply held = {.op = op, .status = status};
 
     op_outbox_finish(coord, op);
-    if (!op->set.publishes_in_log ||
+    if (!(op->set.publishes_in_log || op_has(op, OP_DELEGATED)) ||
         op_outbox_has_arrived(coord, op, &held.receipt))
         return false;
     buf_must_add(&coord->held, &held, sizeof(held));

@@ -70,6 +70,15 @@ send_request(struct coord *coord, struct op *op, struct link *link)
 
     if (UNLIKELY(op->flags & CLIENT_MONITORED))
         script_monitor_ask(coord, op, link);
+    /* A node without a map has no feeds either. */
+    if (UNLIKELY(op->spec->flags & CMD_NESTS) &&
+        ring_view_map(coord->view) == NULL)
+        link_end(link,
+                 link_begin(link,
+                            &(struct frame){.type = FRAME_DELEGATE,
+                                            .request_id = op->id},
+                            coord_wall(coord)),
+                 false, coord_now(coord));
     place = link_begin(link, &frame, coord_wall(coord));
     request_put_set(&link->out, &op->set);
     request_put_head(&link->out,

@@ -207,12 +207,13 @@ op_outbox_finish(struct coord *coord, struct op *op)
 {
     struct link *link = op->asker.link;
     struct op *parent = op->asker.parent;
+    bool is_delegated = op_has(op, OP_DELEGATED);
     struct hub_route route = {.types = ~(uint32_t)MESSAGES,
                               .writer = writer_of(op)};
 
     if (op->must_fill) fill_place(op);
     if (op->outbox.used == 0) return;
-    if (link != NULL && link->state != LINK_OPEN) link = NULL;
+    if (is_delegated || (link != NULL && link->state != LINK_OPEN)) link = NULL;
     if (link != NULL) route.skip_node = coord_link_of(link)->number;
     send_items(coord, buf_bytes(&op->outbox), route, NULL);
     if (link != NULL &&
@@ -226,7 +227,7 @@ op_outbox_finish(struct coord *coord, struct op *op)
     if (parent != NULL &&
         buf_add(&parent->outbox, op->outbox.data, op->outbox.used) == ERR_OK)
         op->outbox.used = 0;
-    if (op->asker.item == NULL) op_outbox_publish(coord, op);
+    if (op->asker.item == NULL && !is_delegated) op_outbox_publish(coord, op);
 }
 
 bool
@@ -237,7 +238,9 @@ op_outbox_has_arrived(struct coord *coord, struct op *op,
     uint32_t worker = coord->env->worker;
 
     if (op->outbox.used > 0) { /* this node is the sender after all */
-        if (op->asker.item != op->asker.item->queue->open) return false;
+        if (op->asker.item != NULL &&
+            op->asker.item != op->asker.item->queue->open)
+            return false;
         *receipt = hub_send(hub, buf_bytes(&op->outbox),
                             (struct hub_route){.types = MESSAGES})
                        .receipt;

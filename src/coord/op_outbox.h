@@ -11,6 +11,10 @@
  *
  * An OUTBOX frame precedes the REPLY with the same request id. Its payload is
  * items (pubsub/item.h).
+ *
+ * A loading node cannot send messages. So an empty DELEGATE frame precedes the
+ * REQUEST for its script. The receiver then sends the messages, and its reply
+ * waits for them. Release 0.8 skips the frame, and returns the messages.
  */
 #ifndef COORD_OP_OUTBOX_H
 #define COORD_OP_OUTBOX_H
@@ -21,8 +25,9 @@
 /* An earlier attempt has run, and its messages may be on their way. */
 void op_outbox_rejoin(struct coord *coord, struct op *op,
                       const struct local_set *local);
-/* After op_outbox_finish(), with publishes_in_log: return true if the reply may
- * leave. `receipt` starts as zero, and is kept between calls. */
+/* After op_outbox_finish(), with publishes_in_log or OP_DELEGATED: return true
+ * if the reply may leave. `receipt` starts as zero, and is kept between calls.
+ */
 bool op_outbox_has_arrived(struct coord *coord, struct op *op,
                            struct hub_receipt *receipt);
 /* The items are lost without memory. */

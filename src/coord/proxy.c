@@ -275,6 +275,11 @@ proxy_request(struct coord *coord, struct link *link, const struct frame *frame,
         if (!op_keep_args(routing.op, &call))
             return op_error(coord, routing.op, "ERR out of memory");
     }
+    if (UNLIKELY(frame->request_id == coord_link_of(link)->delegated_request)) {
+        if (!op_keep_call(coord, &routing, &call))
+            return op_error(coord, routing.op, "ERR out of memory");
+        op_mark(routing.op, OP_DELEGATED);
+    }
     /* If it were refused, the client's next command could overtake it. */
     if (UNLIKELY(coord_link_is_backlogged(link)))
         return route_wait(coord, &routing, &call, WAIT_LINK_FULL);

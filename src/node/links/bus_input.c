@@ -186,7 +186,7 @@ on_frame(void *self, struct link *base, const struct frame *frame)
     if (frame->type == FRAME_FEED) {
         messages_frame(worker, link, frame);
     } else if ((frame->type >= 16 && frame->type < 32) ||
-               frame->type == FRAME_OUTBOX) {
+               frame->type == FRAME_OUTBOX || frame->type == FRAME_DELEGATE) {
         coord_frame(worker->coord, base, frame);
     } else if (frame->type == FRAME_EVICT &&
                !evict_frame(worker->node->ring, link->number, frame->payload)) {

@@ -159,6 +159,10 @@ publish(struct cmd_call *call, enum topic_kind kind)
         sent = hub_publish(shared->hub, kind, message.name, message.data);
         subscriber_note_sent(call->env, call->client, sent.receipt);
         if (UNLIKELY(sent.is_congested)) shared->host->throttle(call);
+    } else if (UNLIKELY(atomic_load(&shared->passes_on))) {
+        /* This script has used no key, or it would be running at a peer. */
+        reply_error(call->reply, PUBSUB_LOADING_ERROR);
+        return;
     } else {
         sent.receivers = hub_receivers(shared->hub, kind, message.name);
         if (!outbox_add(call, &message)) {

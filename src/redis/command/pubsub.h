@@ -6,6 +6,9 @@
 
 #include "redis/command/command.h"
 
+#define PUBSUB_LOADING_ERROR                                                   \
+    "LOADING this node does not know the ring's subscribers yet"
+
 /* Return true for SUBSCRIBE, UNSUBSCRIBE and their variants. Accepts NULL. */
 bool pubsub_changes_subscriptions(const struct cmd_spec *spec);
 /* Return true if a subscribed RESP2 client may send the command. */

@@ -413,7 +413,7 @@ CASE(link, frames_of_unknown_types_are_skipped)
 
     pair_init(&pair);
     pair_open(&pair);
-    for (type = FRAME_CLOCK + 1; type < 256; type++)
+    for (type = FRAME_DELEGATE + 1; type < 256; type++)
         send_type(&pair, &pair.caller, (enum frame_type)type, "what?");
     send_type(&pair, &pair.caller, FRAME_REPLY, "known");
     pair_carry(&pair);

@@ -279,9 +279,10 @@ node_new(const struct node_config *config)
     node->shared.slowlog = slowlog_new();
     node->shared.latency = latency_new();
     node->shared.waiters = waiters_new();
-    store_set_listener(
-        node->shared.store,
-        &(struct store_listener){on_change, messages_key_lost, node});
+    store_set_listener(node->shared.store,
+                       &(struct store_listener){on_change, messages_key_lost,
+                                                node, messages_hear_expiry,
+                                                messages_expiry_pace});
     node->shared.host = &host;
     node->shared.host_self = node;
     node->shared.worker_count = config->worker_count;
@@ -345,7 +346,7 @@ worker_deinit(struct worker *worker)
         message_free(worker->outbox);
         worker->outbox = next;
     }
-    buf_deinit(&worker->messages.items);
+    messages_end(worker);
     mem_free(worker->monitors);
     reply_deinit(&worker->reply);
     cmd_env_deinit(worker->env);
@@ -765,7 +766,10 @@ worker_turn(struct worker *worker, int64_t now_ms, uint64_t host_us)
     worker->has_event = false;
     ring_time_turn(worker, host_us);
     metric_add(&env->metrics.turns, 1);
-    if (worker->bus != NULL) atomic_fetch_add(&worker->turns, 1);
+    if (worker->bus != NULL) {
+        atomic_fetch_add(&worker->turns, 1);
+        messages_turn(worker);
+    }
     log_turn(worker);
     if (UNLIKELY(worker->sleeper_count > 0)) wake_sleepers(worker);
     if (UNLIKELY(worker->postponed_count > 0) && paused_until_ms(worker) == 0)

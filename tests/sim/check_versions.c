@@ -182,8 +182,9 @@ tap_node(struct check_versions *versions, uint32_t node)
 
     if (!versions->rules->keeps_siblings || store->listener.self == tap) return;
     *tap = (struct tap){versions, store, store->listener};
-    store_set_listener(store,
-                       &(struct store_listener){tap_changed, tap_lost, tap});
+    store_set_listener(store, &(struct store_listener){.changed = tap_changed,
+                                                       .lost = tap_lost,
+                                                       .self = tap});
 }
 
 static void

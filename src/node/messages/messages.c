@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "cluster/replication/host/sets.h"
 #include "node/inside.h"
+#include "node/messages/held_events.h"
 #include "node/readiness.h"
 #include "node/services/service/pushes.h"
 #include "node/services/settings/access.h"
@@ -34,6 +35,12 @@ static struct hub_signals *
 signals_of(const struct worker *worker)
 {
     return &worker->node->shared.hub_signals;
+}
+
+static struct held_events *
+held_of(const struct node *node)
+{
+    return node->workers[0].messages.held;
 }
 
 static struct hub_time
@@ -70,6 +77,15 @@ messages_start(struct node *node, const struct node_config *config)
         chain_init(&worker->messages.awaiting);
         worker->messages.ship_ms = INT64_MAX;
     }
+    node->workers[0].messages.held = held_events_new(hub);
+}
+
+void
+messages_end(struct worker *worker)
+{
+    buf_deinit(&worker->messages.items);
+    held_events_free(worker->messages.held);
+    worker->messages.held = NULL;
 }
 
 /* ---- clients ---- */
@@ -152,7 +168,7 @@ messages_gate(struct cmd_call *call)
         pubsub_changes_subscriptions(call->spec) || readiness_await_ring(call))
         return NULL;
     if (atomic_load(&call->env->shared->is_loading))
-        return "LOADING this node does not know the ring's subscribers yet";
+        return PUBSUB_LOADING_ERROR;
     hub_activate(hub_of(worker));
     worker_postpone(worker, session_of_call(call));
     cmd_defer(call, CMD_FETCHING);
@@ -295,38 +311,77 @@ is_primary(const struct node *node, uint32_t slot)
     return map == NULL || ring_primary(node->ring, slot) == view->self;
 }
 
+/* Return NULL unless this node has replica sets. */
+static struct sets *
+sets_of(const struct node *node)
+{
+    return node->ring != NULL && !atomic_load(&node->ring->view->is_alone)
+               ? node->ring->sets
+               : NULL;
+}
+
 static void
-send_event(struct node *node, uint32_t kind, const char *name,
-           const struct store_key *key)
+put_event(const struct node *node, struct buf *events, uint32_t kind,
+          const char *name, const struct store_key *key)
 {
     struct item event = {.type = ITEM_EVENT,
                          .tag = (uint8_t)key->db,
                          .number = kind,
                          .name = key->name,
                          .data = bytes_str(name)};
-    const struct sets *sets = node->ring != NULL ? node->ring->sets : NULL;
 
     if ((atomic_load(&node->shared.hub_signals.listening) & kind) &&
         (kind == EVENTS_EVICTED ||
          !notify_defer_expiry(node->shared.store, key->slot, &event)))
-        lanes_send(node->shared.hub,
-                   sets != NULL ? sets_id(sets, key->slot) : 0, &event);
+        (void)item_put(events, &event);
 }
 
-/* Every owner expires a key, but only its primary evicts it. */
+static void
+announce_loss(struct node *node, enum store_loss why,
+              const struct store_key *key, enum held_role role)
+{
+    const struct item invalidation = {.type = ITEM_INVALIDATE,
+                                      .name = key->name};
+    struct buf events = {0};
+    bool is_invalidated = false;
+
+    if (why == LOSS_EXPIRED)
+        put_event(node, &events, EVENTS_EXPIRED, "expired", key);
+    if (why == LOSS_EVICTED)
+        put_event(node, &events, EVENTS_EVICTED, "evicted", key);
+    if (why == LOSS_FIELDS || why == LOSS_ALL_FIELDS)
+        put_event(node, &events, EVENTS_HASH, "hexpired", key);
+    if (why == LOSS_ALL_FIELDS)
+        put_event(node, &events, EVENTS_GENERIC, "del", key);
+    if (role == HELD_PRIMARY) {
+        is_invalidated = held_events_add(held_of(node), sets_of(node), why, key,
+                                         buf_bytes(&events));
+    } else if (events.used > 0) {
+        lanes_send(node->shared.hub,
+                   node->ring != NULL ? sets_id(node->ring->sets, key->slot)
+                                      : 0,
+                   buf_bytes(&events));
+    }
+    buf_deinit(&events);
+    if (!is_invalidated &&
+        (atomic_load(&node->shared.hub_signals.listening) & HUB_TRACKING))
+        hub_send_one(node->shared.hub, &invalidation);
+}
+
+/* Every owner finds expired fields, but only the primary reports them. */
 void
 messages_key_lost(void *self, enum store_loss why, const struct store_key *key)
 {
     struct node *node = self;
     const struct store *store = node->shared.store;
-    uint32_t listening = atomic_load(&node->shared.hub_signals.listening);
-    bool is_fields = why == LOSS_FIELDS || why == LOSS_ALL_FIELDS;
+    bool is_expiry =
+        why == LOSS_EXPIRED || why == LOSS_FIELDS || why == LOSS_ALL_FIELDS;
+    bool is_own = is_primary(node, key->slot);
+    enum held_role role;
 
-    if ((why == LOSS_EXPIRED || is_fields) && !is_primary(node, key->slot))
-        return;
-    if (why == LOSS_EXPIRED) node->shared.primary_expired++;
+    if (why == LOSS_EXPIRED && is_own) node->shared.primary_expired++;
     if (why == LOSS_EVICTED) node->shared.primary_evicted++;
-    if (listening == 0) return;
+    if (atomic_load(&node->shared.hub_signals.listening) == 0) return;
     if (why == LOSS_FLOOR_REPAIRED) {
         atomic_store(&node->has_repaired_floor, true);
         return;
@@ -336,14 +391,25 @@ messages_key_lost(void *self, enum store_loss why, const struct store_key *key)
     if (store_is_stray(store, key->slot, key->db, key->name) &&
         !(why == LOSS_EVICTED && store_is_holding(store)))
         return;
-    if (why == LOSS_EXPIRED) send_event(node, EVENTS_EXPIRED, "expired", key);
-    if (why == LOSS_EVICTED) send_event(node, EVENTS_EVICTED, "evicted", key);
-    if (is_fields) send_event(node, EVENTS_HASH, "hexpired", key);
-    if (why == LOSS_ALL_FIELDS) send_event(node, EVENTS_GENERIC, "del", key);
-    if (listening & HUB_TRACKING) {
-        hub_send_one(node->shared.hub, &(struct item){.type = ITEM_INVALIDATE,
-                                                      .name = key->name});
-    }
+    role = held_events_role(sets_of(node), key->slot);
+    if (!is_expiry || role == HELD_PRIMARY || (role == HELD_ALONE && is_own))
+        announce_loss(node, why, key, role);
+}
+
+bool
+messages_hear_expiry(void *self)
+{
+    const struct node *node = self;
+
+    return sets_of(node) != NULL &&
+           (atomic_load(&node->shared.hub_signals.listening) &
+            (EVENTS_EXPIRED | EVENTS_HASH | HUB_TRACKING));
+}
+
+enum store_pace
+messages_expiry_pace(void *node, uint32_t slot)
+{
+    return held_events_pace(held_of(node), sets_of(node), slot);
 }
 
 /* ---- notify-keyspace-events ---- */
@@ -483,6 +549,26 @@ ship(struct worker *worker)
 
 /* ---- time ---- */
 
+static void
+release_events(struct worker *worker)
+{
+    const struct node *node = worker->node;
+
+    held_events_turn(
+        held_of(node), node->ring->sets,
+        (struct sets_time){worker->env->now_ms, worker->env->wall_ms},
+        settings_int(node->shared.settings, SETTING_CLOCK_SKEW_MAX_MS));
+}
+
+void
+messages_turn(struct worker *worker)
+{
+    int64_t now_ms = worker->env->now_ms;
+
+    if (now_ms - atomic_load(&signals_of(worker)->awake_ms) >= HUB_AWAKE_MS)
+        hub_note_time(hub_of(worker), now_ms);
+}
+
 void
 messages_turn_end(struct worker *worker)
 {
@@ -490,6 +576,8 @@ messages_turn_end(struct worker *worker)
     uint64_t unroused;
 
     if (UNLIKELY(worker->env->outbox.used > 0)) send_outbox(worker, NULL);
+    if (UNLIKELY(held_events_exist(held_of(worker->node))))
+        release_events(worker);
     if (worker->index == 0) ship(worker);
     if (UNLIKELY(worker->messages.may_confirm)) {
         worker->messages.may_confirm = false;

@@ -9,6 +9,7 @@
 
 struct bus_link;
 struct frame;
+struct held_events;
 struct node;
 struct node_config;
 struct worker;
@@ -22,9 +23,11 @@ struct messages {
     /* worker 0 */
     uint64_t ring_view; /* changes with the members and their health */
     int64_t ship_ms;
+    struct held_events *held; /* owned; for all workers */
 };
 
 void messages_start(struct node *node, const struct node_config *config);
+void messages_end(struct worker *worker);
 void messages_open(struct worker *worker, struct session *session);
 void messages_close(struct worker *worker, struct session *session);
 
@@ -43,6 +46,8 @@ void messages_send(void *self, struct bytes items, struct hub_route route,
 /* ---- for store_listener ---- */
 void messages_key_lost(void *node, enum store_loss why,
                        const struct store_key *key);
+bool messages_hear_expiry(void *node);
+enum store_pace messages_expiry_pace(void *node, uint32_t slot);
 
 /* ---- events ---- */
 void messages_frame(struct worker *worker, struct bus_link *link,
@@ -52,6 +57,8 @@ void messages_frame(struct worker *worker, struct bus_link *link,
 bool messages_hold_output(struct worker *worker, struct session *session);
 /* Return true while postponed publishers must go on waiting. */
 bool messages_holds_back(const struct worker *worker);
+/* Before anything else in a turn. */
+void messages_turn(struct worker *worker);
 /* Deliver the queue, outside any client's turn. */
 void messages_deliver(struct worker *worker);
 /* The same, then wake other workers and send the feeds. */

@@ -41,6 +41,7 @@ hub_free(struct hub *hub)
     struct chain *link, *next;
     uint32_t i;
 
+    waking_end(hub);
     CHAIN_FOR_SAFE(link, next, &hub->peers) {
         struct hub_peer *peer = PEER_OF(link);
 
@@ -402,8 +403,13 @@ hub_send(struct hub *hub, struct bytes items, struct hub_route route)
     struct item item;
 
     lock_take(&hub->lock);
-    while (item_read(&items, &item) == ITEM_READ)
-        hub_route_item(hub, &item, &route, &sent);
+    while (item_read(&items, &item) == ITEM_READ) {
+        if (UNLIKELY(hub->waking.is_on) && waking_holds(hub, &item, &route)) {
+            sent.is_congested = true; /* so that its successors wait too */
+        } else {
+            hub_route_item(hub, &item, &route, &sent);
+        }
+    }
     lock_drop(&hub->lock);
     return sent;
 }

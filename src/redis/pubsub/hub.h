@@ -181,6 +181,10 @@ struct hub_ring {
 
 void hub_set_ring(struct hub *hub, const struct hub_ring *ring,
                   struct hub_time time);
+/* Any worker calls it before its turn, if signals.awake_ms is HUB_AWAKE_MS old.
+ * That is how the hub notices that the process was frozen. */
+enum { HUB_AWAKE_MS = 50 };
+void hub_note_time(struct hub *hub, int64_t now_ms);
 /* Open feeds to all members from now on. Until then the hub only answers. */
 void hub_activate(struct hub *hub);
 /* Deliver no more messages of other nodes. Call it before they learn of a stop:

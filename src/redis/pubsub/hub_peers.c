@@ -11,6 +11,7 @@ enum {
     RETRY_MS = 20,    /* while there is no link */
     BUSY_POLL_MS = 2, /* while the peer is busy */
     STALL_MS = 100,   /* hub_ship() is so late: this node has stalled */
+    FROZEN_MS = 1000, /* no worker has had a turn: its feeds may have ended */
 };
 
 /* ---- tickets ---- */
@@ -40,6 +41,8 @@ update_signals(struct hub *hub)
                              !chain_is_empty(&peer->interests.interests);
     }
     hub->lacks_subscribers = lacks_subscribers;
+    waking_review(hub, is_synced);
+    is_synced &= !hub->waking.is_on;
     if (atomic_load(&hub->signals->is_synced) != is_synced)
         atomic_store(&hub->signals->is_synced, is_synced);
     if (confirmed <= before) return;
@@ -197,6 +200,7 @@ hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
     lock_take(&hub->lock);
     hub->self = ring->self;
     if (hub->is_joining) hub->started_until_ms = time.now_ms + FEED_SILENCE_MS;
+    if (hub->is_joining || ring->is_joining) waking_begin(hub, time.now_ms);
     hub->is_joining = ring->is_joining;
     hub->is_mixed = ring->is_mixed;
     for (i = 0; i < ring->count; i++) {
@@ -215,6 +219,40 @@ hub_set_ring(struct hub *hub, const struct hub_ring *ring, struct hub_time time)
     }
     update_signals(hub);
     hub_route_ship_soon(hub);
+    lock_drop(&hub->lock);
+}
+
+/* The peers still look as they did before the freeze. */
+static void
+wake(struct hub *hub, int64_t now_ms)
+{
+    struct chain *link;
+
+    waking_begin(hub, now_ms);
+    hub->ticket++;
+    CHAIN_FOR(link, &hub->peers) {
+        struct hub_peer *peer = PEER_OF(link);
+
+        if (peer->wake_ticket != 0 ||
+            (is_awaited(peer) && !hub_peer_is_silent(peer)))
+            peer->wake_ticket = hub->ticket;
+    }
+    hub_route_ship_soon(hub);
+}
+
+void
+hub_note_time(struct hub *hub, int64_t now_ms)
+{
+    int64_t awake_ms;
+
+    lock_take(&hub->lock);
+    awake_ms = atomic_load(&hub->signals->awake_ms);
+    if (awake_ms != 0 && now_ms - awake_ms >= FROZEN_MS) {
+        wake(hub, now_ms);
+        update_signals(hub); /* before another worker can skip this call */
+    }
+    if (now_ms > awake_ms) atomic_store(&hub->signals->awake_ms, now_ms);
+    if (hub->waking.is_on) update_signals(hub);
     lock_drop(&hub->lock);
 }
 

@@ -37,6 +37,7 @@ struct hub_peer {
     uint64_t last_item;                              /* hub.item_serial */
     uint64_t lane_end;      /* the feed's offset behind a lane's last message */
     uint64_t opened_ticket; /* signals.confirmed when the feed started */
+    uint64_t wake_ticket;   /* waking.c waits for its ACK; 0: it does not */
     int64_t flush_ms; /* the feed is silent: the next flush; otherwise 0 */
     bool is_broken;   /* an item was dropped: the feed must restart */
     bool is_late;     /* its feed did not open: nobody waits until it does */
@@ -90,6 +91,11 @@ struct hub {
         uint64_t ticket;  /* hub.ticket when its first message came */
         int64_t until_ms; /* 0: it has just been used */
     } primary;            /* the latest whose messages have come */
+    struct {
+        bool is_on;
+        int64_t until_ms;
+        struct buf items;
+    } waking;
     uint32_t worker_count;
     struct hub_worker workers[64];
 };
@@ -141,6 +147,19 @@ bool arrival_is_expected(const struct hub *hub);
  * which may be among them. */
 void feed_budget_make_room(struct hub *hub, const struct hub_peer *to,
                            size_t bytes);
+
+void waking_begin(struct hub *hub, int64_t now_ms);
+/* Send all that is held. */
+void waking_end(struct hub *hub);
+/* End the hold if it is time. `is_synced` is as the feeds have it. */
+void waking_review(struct hub *hub, bool is_synced);
+/* During the hold: something waits for the feeds. */
+void waking_open_feeds(struct hub *hub);
+/* During the hold: return true if the item is kept until its end. */
+bool waking_holds(struct hub *hub, const struct item *item,
+                  const struct hub_route *route);
+/* Send the filled places at the front of each lane. */
+void lanes_advance_all(struct hub *hub);
 
 /* The peer's feed has ended, with so many bytes acknowledged. */
 void loss_note_end(struct hub *hub, struct hub_peer *peer, uint64_t acked);

@@ -19,8 +19,9 @@ struct hub_signals {
     /* The enabled event classes, if the ring has a subscriber, and
      * HUB_TRACKING. While it is 0, commands need not report anything. */
     _Atomic uint32_t listening;
-    _Atomic bool is_synced; /* all reachable nodes' subscriptions are known */
-    _Atomic bool must_ship; /* worker 0 is to call hub_ship() */
+    _Atomic bool is_synced;   /* all reachable nodes' subscriptions are known */
+    _Atomic bool must_ship;   /* worker 0 is to call hub_ship() */
+    _Atomic int64_t awake_ms; /* see hub_note_time() */
     _Atomic uint64_t confirmed; /* see hub_ticket() */
     _Atomic uint64_t due;       /* a bit per worker: call hub_take() */
     _Atomic uint64_t unroused;  /* workers to wake; cleared by who does it */

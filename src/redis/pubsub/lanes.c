@@ -1,5 +1,6 @@
 /*
- * A lane exists while it has places, and its first place is never filled.
+ * A lane exists while it has places, and its first place is never filled. The
+ * hold of waking.c suspends both rules.
  */
 #include "redis/pubsub/lanes.h"
 
@@ -101,6 +102,15 @@ advance(struct hub *hub, struct lane *lane)
 }
 
 void
+lanes_advance_all(struct hub *hub)
+{
+    struct chain *link, *next;
+
+    CHAIN_FOR_SAFE(link, next, &hub->lanes)
+        advance(hub, CONTAINER_OF(link, struct lane, in_hub));
+}
+
+void
 lanes_fill(struct lane_place *place, struct bytes items)
 {
     struct hub *hub = place->hub;
@@ -109,7 +119,8 @@ lanes_fill(struct lane_place *place, struct bytes items)
     lock_take(&hub->lock);
     lane = place->lane;
     ASSERT(lane != NULL && place->items.used == 0);
-    if (lane->places.next == &place->in_lane) {
+    if (UNLIKELY(hub->waking.is_on) && items.size > 0) waking_open_feeds(hub);
+    if (lane->places.next == &place->in_lane && !hub->waking.is_on) {
         send_place(hub, place, items);
         advance(hub, lane);
     } else if (items.size > 0 && hub->lane_bytes <= HUB_HARD_BYTES &&
@@ -135,15 +146,12 @@ lanes_leave(struct lane_place *place)
 }
 
 void
-lanes_send(struct hub *hub, uint64_t set, const struct item *event)
+lanes_send(struct hub *hub, uint64_t set, struct bytes events)
 {
     struct lane_place *place = lanes_reserve(hub, set);
-    struct buf items = {0};
 
-    (void)item_put(&items, event);
-    lanes_fill(place, buf_bytes(&items));
+    lanes_fill(place, events);
     lanes_leave(place);
-    buf_deinit(&items);
 }
 
 bool

@@ -16,8 +16,8 @@ struct lane_place *lanes_reserve(struct hub *hub, uint64_t set);
 /* Take the events among `items`. Call it exactly once, or the lane stops. */
 void lanes_fill(struct lane_place *place, struct bytes items);
 void lanes_leave(struct lane_place *place);
-/* Send an event of no command, behind the places that are reserved. */
-void lanes_send(struct hub *hub, uint64_t set, const struct item *event);
+/* Send events of no command, behind the places that are reserved. */
+void lanes_send(struct hub *hub, uint64_t set, struct bytes events);
 
 /* ---- messages ---- */
 

@@ -31,7 +31,8 @@ enum {
 struct expiry {
     uint32_t budget; /* entries */
     uint32_t looked, dropped;
-    int64_t wall_ms;
+    int64_t wall_ms;   /* in a ring, less the clock skew */
+    int64_t prompt_ms; /* the present slot's keys are dropped up to here */
 };
 
 /* Replace an expired value by a tombstone, or remove it if none is needed. */
@@ -85,6 +86,25 @@ expire_on_access(struct store *store, struct found *found,
     atomic_fetch_add_explicit(&store->expired, 1, memory_order_relaxed);
 }
 
+/* A hash with expiring fields waits, so that its events keep their order. */
+static bool
+is_due(const struct object *object, const struct expiry *expiry)
+{
+    return object_is_expired(object, expiry->wall_ms) ||
+           (object_is_expired(object, expiry->prompt_ms) &&
+            !(object_is_indirect(object) &&
+              field_expiry_is_used(object_indirect(object).collection)));
+}
+
+/* Return the first tick that is not due. Prompt expiry includes the present
+ * one, and so may visit a table several times for it. */
+static uint32_t
+end_tick(const struct expiry *expiry)
+{
+    return expire_tick(expiry->prompt_ms) +
+           (expiry->prompt_ms > expiry->wall_ms);
+}
+
 /* Drops what has expired; returns the time of the next expiry. */
 static uint32_t
 expire_table(struct store *store, struct slot *slot, struct table *table,
@@ -105,7 +125,7 @@ expire_table(struct store *store, struct slot *slot, struct table *table,
 
             if (!place_has_expiry(found.place)) continue;
             object = place_object(found.place);
-            if (may_drop && object_is_expired(object, wall_ms) &&
+            if (may_drop && is_due(object, expiry) &&
                 !lookup_is_held(store, slot_index(store, slot), object)) {
                 end_expired(store, &found, object,
                             lookup_object_hash(store, object), wall_ms);
@@ -166,11 +186,12 @@ expire_slot(struct store *store, uint32_t at, uint32_t from, uint32_t now,
 {
     struct slot *slot = &store->slots[at];
     uint32_t count = slot_table_count(slot), next = EXPIRE_NEVER, i;
+    uint32_t end = end_tick(expiry);
 
     for (i = 0; i < count; i++) {
         struct table *table = slot_table(slot, i);
 
-        if (i >= from && table->expire_at < now) {
+        if (i >= from && table->expire_at < end) {
             if (expiry->budget == 0) {
                 store->expire_table = i;
                 return false;
@@ -208,7 +229,10 @@ static bool
 expire_due(struct store *store, uint32_t budget, int64_t wall_ms)
 {
     struct expiry expiry = {.budget = budget, .wall_ms = wall_ms};
-    uint32_t from = store->expire_table, now, i;
+    const struct store_listener *listener = &store->listener;
+    bool is_paced =
+        listener->is_paced != NULL && listener->is_paced(listener->self);
+    uint32_t from = store->expire_table, now, end, i;
 
     if (atomic_load(&store->is_expiry_paused) ||
         expiry_clock(store, wall_ms) != wall_ms)
@@ -216,18 +240,24 @@ expire_due(struct store *store, uint32_t budget, int64_t wall_ms)
     if (store->ring != NULL) expiry.wall_ms -= store->ring->skew_ms;
     now = expire_tick(expiry.wall_ms);
     atomic_store(&store->expire_now, now);
-    if (from == 0 && !is_any_due(store, now)) return false;
+    expiry.prompt_ms = is_paced ? wall_ms : expiry.wall_ms;
+    end = end_tick(&expiry);
+    if (from == 0 && !is_any_due(store, end)) return false;
 
     /* The first slot may be entered in the middle, so it also comes last. */
     for (i = 0; i < store->slot_count + (from > 0); i++) {
         uint32_t at = (store->expire_hand + i) & (store->slot_count - 1);
+        uint32_t due =
+            atomic_load_explicit(&store->expire_at[at], memory_order_relaxed);
+        enum store_pace pace;
         bool is_done;
 
-        if (atomic_load_explicit(&store->expire_at[at], memory_order_relaxed) >=
-            now) {
+        if (due >= end) continue;
+        pace = is_paced ? listener->pace(listener->self, at) : PACE_LATE;
+        expiry.prompt_ms = pace == PACE_PROMPT ? wall_ms : expiry.wall_ms;
+        if (pace == PACE_WAIT || due >= end_tick(&expiry) ||
+            !store_visit_slot(store, at))
             continue;
-        }
-        if (!store_visit_slot(store, at)) continue;
         is_done = store_is_leased(store, at) ||
                   expire_slot(store, at, i == 0 ? from : 0, now, &expiry);
         order_unlock(store, at);
@@ -249,6 +279,12 @@ store_expire(struct store *store, uint32_t budget, int64_t wall_ms)
 
     order_end(order);
     return has_more;
+}
+
+uint32_t
+store_expiry_tick(const struct store *store)
+{
+    return atomic_load(&store->expire_now);
 }
 
 void

@@ -239,6 +239,9 @@ void store_measure(struct store *store, uint64_t rss_bytes);
  * stopped. Return true if many had expired and more are due, so that the caller
  * should call again soon. */
 bool store_expire(struct store *store, uint32_t budget, int64_t wall_ms);
+/* Return a number that grows with time. Active expiry is reporting the hash
+ * fields that have expired before it. */
+uint32_t store_expiry_tick(const struct store *store);
 /* While paused, expired keys are hidden, and removed only by writes. */
 void store_pause_expiry(struct store *store, bool is_paused);
 /* Start or stop holding expired keys, for import-mode. A held key is live,
@@ -294,13 +297,23 @@ enum store_loss {
     LOSS_FLOOR_REPAIRED, /* likewise by a flush; the key has no name */
 };
 
-/* Both run with the slot locked, and must not call the store. */
+/* When active expiry drops a slot's keys in a ring. */
+enum store_pace {
+    PACE_LATE,   /* once all clocks have passed their time */
+    PACE_PROMPT, /* once this node's clock has; hash fields stay late */
+    PACE_WAIT,   /* not now */
+};
+
+/* The first two run with the slot locked. None may call the store. */
 struct store_listener {
     /* The key gets a new value or is removed, for whatever reason. */
     void (*changed)(void *self, uint64_t key_hash);
     /* May be NULL. The key's hash is not set. */
     void (*lost)(void *self, enum store_loss why, const struct store_key *key);
     void *self;
+    /* Both or neither. `pace` is asked only while `is_paced` returns true. */
+    bool (*is_paced)(void *self);
+    enum store_pace (*pace)(void *self, uint32_t slot);
 };
 /* Call before other threads use the store. */
 void store_set_listener(struct store *store,

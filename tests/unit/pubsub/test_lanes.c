@@ -11,9 +11,12 @@ CASE(lanes, a_lane_behind_a_stuck_write_has_a_limit)
     struct hub_signals signals = {0};
     struct hub *hub = hub_new(1, (uint8_t[32]){0}, &signals);
     struct lane_place *stuck = lanes_reserve(hub, 1);
+    struct buf events = {0};
 
+    cr_assert(item_put(&events, &event));
     for (int i = 0; i < 80; i++)
-        lanes_send(hub, 1, &event);
+        lanes_send(hub, 1, buf_bytes(&events));
+    buf_deinit(&events);
     cr_expect(hub_is_congested(hub));
     cr_expect(hub->lane_bytes < HUB_HARD_BYTES + 3 * sizeof(name));
     cr_expect(lanes_dropped(hub) >= 80 - 65);

@@ -1,0 +1,304 @@
+/*
+ * A group has the losses of one set between two of its entries, and a place in
+ * the set's lane. At the end of the turn it gets a ticket for the end of the
+ * log, which by then has the entry that removes its keys.
+ *
+ * A key that expires promptly may still be visible at a follower with a slower
+ * clock. Its event and invalidation wait until every copy has the entry, or the
+ * allowed clock skew has passed. An invalidation is never dropped, because a
+ * successor may commit the entry.
+ */
+#include "node/messages/held_events.h"
+
+#include "base/chain.h"
+#include "base/memory.h"
+#include "cluster/replication/host/access.h"
+#include "cluster/replication/host/durable.h"
+#include "redis/pubsub/lanes.h"
+
+/* Later events wait in the lane behind a prompt expiry. So a follower that lags
+ * by this much makes expiry late again. */
+enum { PROMPT_LAG_MS = 100 };
+
+struct group {
+    struct chain in_held;
+    struct lane_place *place; /* NULL: the events are sent or dropped */
+    struct buf events, invalidations;
+    uint64_t set, run, tenure;
+    uint64_t index;      /* the log's last one at the time of the losses */
+    uint64_t worker;     /* a bit, if an executing command has found them */
+    uint32_t field_tick; /* not 0: active expiry has reported hash fields */
+    struct rset_ticket ticket; /* index 0: none yet */
+    int64_t hidden_ms; /* all clocks have passed the keys' time; 0: not set */
+    bool is_prompt, is_committed;
+};
+
+struct held_events {
+    struct hub *hub;
+    struct chain groups;
+    bool is_prompt; /* the slot that active expiry is visiting */
+    _Atomic bool has_any, lacks_ticket;
+    _Atomic uint64_t progress; /* of the sets, at the last look */
+};
+
+#define GROUP_OF(link) CONTAINER_OF(link, struct group, in_held)
+
+static void
+end_events(struct group *group, bool sends)
+{
+    if (group->place == NULL) return;
+    lanes_fill(group->place, sends ? buf_bytes(&group->events) : BYTES_LIT(""));
+    lanes_leave(group->place);
+    group->place = NULL;
+}
+
+static void
+free_group(struct group *group)
+{
+    end_events(group, false);
+    chain_remove(&group->in_held);
+    buf_deinit(&group->events);
+    buf_deinit(&group->invalidations);
+    mem_free(group);
+}
+
+struct held_events *
+held_events_new(struct hub *hub)
+{
+    struct held_events *held = mem_must_zero(sizeof(*held));
+
+    held->hub = hub;
+    chain_init(&held->groups);
+    return held;
+}
+
+void
+held_events_free(struct held_events *held)
+{
+    struct chain *link, *next;
+
+    if (held == NULL) return;
+    CHAIN_FOR_SAFE(link, next, &held->groups)
+        free_group(GROUP_OF(link));
+    mem_free(held);
+}
+
+/* ---- roles ---- */
+
+static struct local_set *
+local_of(const struct sets *sets, uint32_t slot)
+{
+    const struct generation *present = &sets->present;
+
+    return present->table != NULL
+               ? present->views[present->table->of_slot[slot]].local
+               : NULL;
+}
+
+/* Return true while this node serves the set's clients without a quorum. */
+static bool
+acts_alone(const struct local_set *local)
+{
+    const struct sets *sets = local->sets;
+
+    return local->acting_term != 0 && sets->sloppy.limits.is_sloppy &&
+           sets_primary(sets, local->slots[0]) == sets->self &&
+           !sets_is_ordered(sets, local->slots[0]);
+}
+
+static enum held_role
+role_in(const struct local_set *local)
+{
+    if (local == NULL || acts_alone(local)) return HELD_ALONE;
+    return rset_held_tenure(local->log) != 0 ? HELD_PRIMARY : HELD_FOLLOWER;
+}
+
+enum held_role
+held_events_role(struct sets *sets, uint32_t slot)
+{
+    enum held_role role;
+    bool was_taken;
+
+    if (sets == NULL || lock_order.sets == SETS_HOLD_NONE) return HELD_ALONE;
+    was_taken = execution_lock(sets);
+    role = role_in(local_of(sets, slot));
+    execution_unlock(sets, was_taken);
+    return role;
+}
+
+static bool
+do_all_keep_up(const struct local_set *local)
+{
+    for (uint32_t i = 0; i < local->set->member_count; i++) {
+        const struct lag_probe *probe = &local->lag[i];
+        int64_t lag_ms =
+            local->sets->time.now_ms - probe->since_ms + probe->took_ms;
+
+        if (i != local->self && ring_set_is_voter(local->set, i) &&
+            (!rset_follower(local->log, i).keeps_up ||
+             (probe->index != 0 && lag_ms >= PROMPT_LAG_MS)))
+            return false;
+    }
+    return true;
+}
+
+/* A primary that cannot commit leaves its keys to whoever can. That also limits
+ * the groups to what its backlog takes. */
+enum store_pace
+held_events_pace(struct held_events *held, struct sets *sets, uint32_t slot)
+{
+    const struct local_set *local;
+
+    if (sets == NULL || !lock_order.is_dropping) return PACE_LATE;
+    local = local_of(sets, slot);
+    held->is_prompt = false;
+    if (role_in(local) != HELD_PRIMARY) return PACE_LATE;
+    if (!local_set_may_write(local)) return PACE_WAIT;
+    held->is_prompt = do_all_keep_up(local);
+    return held->is_prompt ? PACE_PROMPT : PACE_LATE;
+}
+
+/* ---- holding ---- */
+
+static struct group *
+group_for(struct held_events *held, const struct local_set *local)
+{
+    uint64_t index = rset_last_index(local->log);
+    uint64_t worker = lock_order.sets == SETS_HOLD_RETURNED
+                          ? UINT64_C(1) << lock_order.worker
+                          : 0;
+    struct group *group;
+
+    if (!chain_is_empty(&held->groups)) {
+        group = GROUP_OF(held->groups.prev);
+        if (group->set == local->set->id && group->index == index &&
+            group->worker == worker && group->hidden_ms == 0)
+            return group;
+    }
+    group = mem_must(sizeof(*group));
+    *group = (struct group){.place = lanes_reserve(held->hub, local->set->id),
+                            .set = local->set->id,
+                            .run = local->run,
+                            .tenure = rset_held_tenure(local->log),
+                            .index = index,
+                            .worker = worker};
+    chain_append(&held->groups, &group->in_held);
+    held->has_any = held->lacks_ticket = true;
+    return group;
+}
+
+bool
+held_events_add(struct held_events *held, struct sets *sets,
+                enum store_loss why, const struct store_key *key,
+                struct bytes events)
+{
+    bool was_taken = execution_lock(sets), is_invalidated = false;
+    const struct local_set *local = local_of(sets, key->slot);
+    bool is_prompt =
+        why == LOSS_EXPIRED && lock_order.is_dropping && held->is_prompt;
+    uint32_t field_tick = why == LOSS_FIELDS && lock_order.is_dropping
+                              ? store_expiry_tick(sets->config.store)
+                              : 0;
+
+    if (events.size > 0 || is_prompt) {
+        struct group *group = group_for(held, local);
+
+        if (buf_reserve(&group->events, events.size) == ERR_OK)
+            buf_must_add(&group->events, events.data, events.size);
+        if (field_tick != 0) group->field_tick = field_tick;
+        group->is_prompt |= is_prompt;
+        is_invalidated =
+            is_prompt && item_put(&group->invalidations,
+                                  &(struct item){.type = ITEM_INVALIDATE,
+                                                 .name = key->name});
+    }
+    execution_unlock(sets, was_taken);
+    return is_invalidated;
+}
+
+/* ---- releasing ---- */
+
+/* Only an entry from after the losses shows that this node was still primary.
+ */
+static void
+take_ticket(struct group *group, struct local_set *local)
+{
+    if (group->field_tick != 0 || rset_last_index(local->log) == group->index) {
+        if (!local_set_may_write(local)) return;
+        durable_begin(local->sets);
+        (void)local_set_append(local, NULL, BYTES_LIT(""), BYTES_LIT(""));
+    }
+    group->ticket = (struct rset_ticket){rset_info(local->log).repairs,
+                                         rset_last_index(local->log)};
+}
+
+static bool
+has_copies(const struct group *group, const struct local_set *local,
+           uint32_t copies)
+{
+    return local != NULL && group->ticket.index != 0 &&
+           rset_outcome(local->log, group->ticket, copies) == RSET_COMMITTED &&
+           !sets_are_saving(local->sets);
+}
+
+/* `local` is NULL if the group's copy has ended. */
+static void
+review(struct held_events *held, struct group *group, struct local_set *local,
+       int64_t now_ms)
+{
+    bool leads = local != NULL && rset_held_tenure(local->log) == group->tenure;
+    bool is_hidden;
+
+    if (leads && group->ticket.index == 0) take_ticket(group, local);
+    group->is_committed |=
+        has_copies(group, local, 0) || (leads && acts_alone(local));
+    is_hidden =
+        !group->is_prompt || now_ms >= group->hidden_ms ||
+        (leads && has_copies(group, local, ring_set_voters(local->set)));
+    if (group->is_committed ? is_hidden : !leads)
+        end_events(group, group->is_committed);
+    if (!is_hidden) return;
+    if (group->invalidations.used > 0)
+        (void)hub_send(held->hub, buf_bytes(&group->invalidations),
+                       (struct hub_route){.types = ITEM_BIT(ITEM_INVALIDATE)});
+    group->invalidations.used = 0;
+    if (group->place == NULL) free_group(group);
+}
+
+bool
+held_events_exist(const struct held_events *held)
+{
+    return atomic_load_explicit(&held->has_any, memory_order_relaxed);
+}
+
+/* Each tick counts as progress, so `hidden_ms` needs no timer. */
+void
+held_events_turn(struct held_events *held, struct sets *sets,
+                 struct sets_time time, int64_t skew_ms)
+{
+    struct chain *link, *next;
+    bool lacks_ticket = false;
+
+    if (!held->lacks_ticket && held->progress == sets_status(sets)->progress)
+        return;
+    sets_enter(sets, time);
+    held->progress = sets_status(sets)->progress;
+    CHAIN_FOR_SAFE(link, next, &held->groups) {
+        struct group *group = GROUP_OF(link);
+        struct local_set *local = sets_find(sets, group->set);
+
+        /* The command's entry may be yet to come. */
+        if (group->hidden_ms == 0 && (sets->executing & group->worker)) {
+            lacks_ticket = true;
+            continue;
+        }
+        if (group->hidden_ms == 0)
+            group->hidden_ms = sets->time.now_ms + skew_ms + 1;
+        review(held, group,
+               local != NULL && local->run == group->run ? local : NULL,
+               time.now_ms);
+    }
+    held->lacks_ticket = lacks_ticket;
+    held->has_any = !chain_is_empty(&held->groups);
+    sets_leave(sets);
+}

@@ -282,11 +282,12 @@ tests_sim_trouble_sweep_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 check_PROGRAMS += tests/sim/message_swarm tests/sim/message_stories
 unsanitized_programs += tests/sim/message_stories
 tests_sim_message_swarm_SOURCES = tests/sim/swarms/message_swarm.c \
-	tests/sim/swarms/message_clients.c tests/sim/ordered_world.c
+	tests/sim/swarms/message_clients.c tests/sim/swarms/message_timers.c \
+	tests/sim/ordered_world.c
 tests_sim_message_swarm_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_sim_message_swarm_LDADD = $(SIM_LIB) $(PLAIN_LDADD)
 tests_sim_message_stories_SOURCES = tests/sim/stories/message_stories.c \
-	tests/sim/stories/message_losses.c \
+	tests/sim/stories/message_losses.c tests/sim/stories/message_pauses.c \
 	tests/sim/stories/event_sweep.c tests/sim/stories/pubsub_client.c \
 	tests/sim/stories/story.c
 tests_sim_message_stories_CPPFLAGS = $(TEST_CPPFLAGS)

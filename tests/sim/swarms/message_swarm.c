@@ -1,7 +1,7 @@
 /*
  * The order and delivery of messages and events through delays, failures and a
  * division. Every fifth seed runs at level 9, as in a ring with release 0.7.
- * message_clients.h has the oracles.
+ * message_clients.h and message_timers.h have the oracles.
  *
  *     message_swarm [--seed FIRST] [--count SEEDS] [--noisy 1]
  */
@@ -11,6 +11,7 @@
 #include "node/services/service/api.h"
 #include "redis/pubsub/lanes.h"
 #include "sim/swarms/message_clients.h"
+#include "sim/swarms/message_timers.h"
 #include "support/plain.h"
 
 enum {
@@ -243,7 +244,6 @@ run_seed(struct ordered_world *world, struct message_clients *clients,
     if (divides) run_division(world, clients);
     run_calm(world, clients);
     message_clients_end(clients);
-    sim_free(world->sim);
 }
 
 int
@@ -253,6 +253,7 @@ main(int argc, char **argv)
     uint64_t end = first + plain_option(argc, argv, "--count", DEFAULT_SEEDS);
     unsigned long long numbers = 0, events = 0, expired = 0, evicted = 0;
     unsigned long long delayed = 0, closed = 0;
+    struct timer_counts timers = {0};
     struct plain tally = {0};
 
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
@@ -263,6 +264,8 @@ main(int argc, char **argv)
 
         run_seed(&world, &clients, seed,
                  plain_option(argc, argv, "--noisy", 0));
+        if (world.failure[0] == '\0') message_timers_run(&world, &timers);
+        sim_free(world.sim);
         PLAIN_CHECK(&tally,
                     world.failure[0] == '\0' && mem_live_count() == blocks,
                     "%s\nreplay: tests/sim/message_swarm --seed %llu --count 1",
@@ -281,5 +284,8 @@ main(int argc, char **argv)
     printf("%llu messages crossed a troubled link; %llu subscribers were told "
            "of a loss\n",
            delayed, closed);
+    printf("%llu renewed keys and fields outlasted a freeze; %llu expired\n",
+           (unsigned long long)timers.renewed,
+           (unsigned long long)timers.expired);
     return plain_end(&tally);
 }

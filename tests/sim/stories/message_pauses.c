@@ -1,0 +1,184 @@
+/*
+ * What a node says after a freeze or during a load, and when keys expire.
+ */
+#include "sim/stories/pubsub_client.h"
+
+#include "redis/pubsub/feed.h"
+
+#include <stdio.h>
+
+#define OK "+OK\r\n"
+#define UNLOCK                                                                 \
+    "EVAL \"redis.call('DEL', KEYS[1]) redis.call('PUBLISH', 'room', "         \
+    "ARGV[1]) return 1\" 1 "
+
+/* The subscriber is at `far`. */
+struct scene {
+    struct sim *sim;
+    uint32_t primary, home, far;
+    struct peer *listener;
+};
+
+static struct scene
+scene_of(struct sim *sim)
+{
+    struct scene s = {.sim = sim, .primary = primary_of(sim, 0, 3, "k")};
+
+    s.home = (s.primary + 1) % 3;
+    s.far = (s.primary + 2) % 3;
+    SAYS(sim, s.home, "CONFIG SET notify-keyspace-events Exeh", OK);
+    s.listener = peer_open(sim, s.far, 0);
+    ASKS(s.listener, "SUBSCRIBE room", "subscribe room 1");
+    ASKS(s.listener, "PSUBSCRIBE *:*ed", "psubscribe *:*ed 2");
+    return s;
+}
+
+static void
+scene_end(struct scene *s)
+{
+    (void)sim_run_for(s->sim, 5000);
+    HEARS_NOTHING(s->listener);
+    cr_expect(!sim_is_closed(s->listener->conn));
+    peer_close(s->listener);
+    sim_free(s->sim);
+}
+
+#define EVENT(name, key) "pmessage *:*ed __keyevent@0__:" name " " key
+
+CASE(pauses, a_primary_that_wakes_reports_no_renewed_key)
+{
+    for (int64_t ms = 4000; ms < 40000; ms += FEED_LEASE_MS) {
+        struct scene s = scene_of(ring_with_spares(3, 3, 1));
+        struct peer *writer = peer_open(s.sim, s.primary, 1);
+
+        SAYS(s.sim, s.home, "HSET h f v g v", ":2\r\n");
+        SAYS(s.sim, s.home, "HPEXPIRE h 3000 FIELDS 1 f", "*1\r\n:1\r\n");
+        SAYS(s.sim, s.home, "SET k v PX 3000", OK);
+        SAYS(s.sim, s.home, "SET touched v PX 3000", OK);
+        SAYS(s.sim, s.home, "SET gone v PX 3000", OK);
+        sim_pause(s.sim, s.primary, sim_now_ms(s.sim) + ms);
+        peer_send(writer, "APPEND touched x");
+        SAYS(s.sim, s.home, "PERSIST k", ":1\r\n");
+        SAYS(s.sim, s.home, "PERSIST touched", ":1\r\n");
+        SAYS(s.sim, s.home, "HPERSIST h FIELDS 1 f", "*1\r\n:1\r\n");
+        HEARS(s.listener, EVENT("expired", "gone"));
+        (void)sim_run_for(s.sim, ms);
+        HEARS(writer, "2");
+        peer_close(writer);
+        scene_end(&s);
+    }
+}
+
+CASE(pauses, a_primary_that_wakes_reports_no_eviction_that_fails)
+{
+    struct scene s = scene_of(ring_with_spares(3, 3, 1));
+    struct store *store = sim_store(s.sim, s.primary);
+    struct peer *writer = peer_open(s.sim, s.primary, 0);
+
+    set_keys(s.sim, s.home, 50, "v");
+    sim_pause(s.sim, s.primary, sim_now_ms(s.sim) + 4000);
+    (void)sim_run_for(s.sim, 3900);
+    store_limit(store, 0, POLICY_ALLKEYS_LRU);
+    cr_assert(store_evict_bytes(store, 1000, NULL, NULL,
+                                sim_wall_ms(s.sim, s.primary)) > 0);
+    (void)sim_run_for(s.sim, 5000);
+    has_keys(s.sim, s.home, 50, "v");
+    peer_close(writer);
+    scene_end(&s);
+}
+
+CASE(pauses, an_event_waits_for_its_quorum_and_then_follows)
+{
+    struct scene s = scene_of(ring_with_spares(3, 3, 1));
+    struct peer *near = peer_open(s.sim, s.primary, 0);
+
+    ASKS(near, "PSUBSCRIBE *:*ed", "psubscribe *:*ed 1");
+    SAYS(s.sim, s.home, "HSET h f v g v", ":2\r\n");
+    SAYS(s.sim, s.home, "HPEXPIRE h 600 FIELDS 1 f", "*1\r\n:1\r\n");
+    SAYS(s.sim, s.home, "SET k v PX 50", OK);
+    sim_pause(s.sim, s.home, sim_now_ms(s.sim) + 2000);
+    sim_pause(s.sim, s.far, sim_now_ms(s.sim) + 2000);
+    cr_assert_str_eq(peer_next(near, 1900), "");
+    for (int i = 0; i < 2; i++) {
+        HEARS(i == 0 ? near : s.listener, EVENT("expired", "k"));
+        HEARS(i == 0 ? near : s.listener, EVENT("hexpired", "h"));
+    }
+    peer_close(near);
+    scene_end(&s);
+}
+
+CASE(pauses, a_node_that_wakes_delivers_what_its_clients_have_sent)
+{
+    static const char *const lines[] = {
+        "PUBLISH room x", "EVAL \"redis.call('PUBLISH', 'room', 'x')\" 0",
+        "MULTI\nPUBLISH room x\nEXEC", UNLOCK "k x"};
+
+    for (size_t i = 0; i < 2 * ARRAY_LEN(lines); i++) {
+        struct scene s = scene_of(ring_with_spares(3, 3, 1));
+        uint32_t node = i % 2 == 0 ? s.home : s.primary;
+        struct peer *sender = peer_open(s.sim, node, 1);
+
+        ASKS(sender, "PUBLISH nobody x", "0");
+        sim_pause(s.sim, node, sim_now_ms(s.sim) + FEED_LEASE_MS + 3000);
+        (void)sim_run_for(s.sim, FEED_LEASE_MS + 2900);
+        peer_send(sender, "%s\nPUBLISH room y", lines[i / 2]);
+        HEARS(s.listener, "message room x");
+        HEARS(s.listener, "message room y");
+        peer_close(sender);
+        scene_end(&s);
+    }
+}
+
+CASE(pauses, expiry_is_reported_within_a_quarter_of_a_second)
+{
+    struct scene s = scene_of(ring_with_spares(3, 3, 1));
+
+    for (int i = 0; i < 10; i++) {
+        (void)sim_run_for(s.sim, 37);
+        SAYS(s.sim, s.home, "SET k v PX 100", OK);
+        cr_assert_str_eq(peer_next(s.listener, 100 + 250),
+                         EVENT("expired", "k"));
+    }
+    scene_end(&s);
+}
+
+/* The reader's node has a slow clock, gets its entries late, and reads alone.
+ */
+CASE(pauses, no_read_returns_a_key_after_its_event)
+{
+    struct scene s = scene_of(ring_with_spares(3, 3, 1));
+
+    SAYS(s.sim, s.home, "KULA.QUORUM R 1", OK);
+    sim_clock_jump(s.sim, s.home, -400);
+    sim_slow(s.sim, s.primary, s.home, 60);
+    for (int i = 0; i < 10; i++) {
+        SAYS(s.sim, s.primary, "SET k v PX 600", OK);
+        HEARS(s.listener, EVENT("expired", "k"));
+        SAYS(s.sim, s.home, "GET k", "$-1\r\n");
+    }
+    scene_end(&s);
+}
+
+CASE(pauses, a_loading_node_loses_no_message_of_a_script)
+{
+    struct scene s = scene_of(ring_with_logs(&SLOPPY, 3, 1, &QUICK));
+    int64_t end_ms;
+    uint32_t sent = 0;
+
+    sim_crash(s.sim, s.home, false);
+    sim_start_slowly(s.sim, s.home, 6000);
+    end_ms = sim_now_ms(s.sim) + 8000;
+    (void)sim_run_for(s.sim, 2000);
+    REFUSES(s.sim, s.home,
+            "EVAL \"return redis.call('PUBLISH', 'room', 'x')\" 0", "-LOADING");
+    for (; sim_now_ms(s.sim) < end_ms; sent++) {
+        char line[160];
+
+        (void)snprintf(line, sizeof(line), UNLOCK "lock%u %u", sent, sent);
+        SAYS(s.sim, s.home, line, ":1\r\n");
+        (void)snprintf(line, sizeof(line), "message room %u", sent);
+        cr_assert_str_eq(peer_next(s.listener, 1000), line);
+    }
+    SAYS(s.sim, s.home, "PUBLISH nobody x", ":0\r\n");
+    scene_end(&s);
+}

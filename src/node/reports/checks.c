@@ -2,10 +2,12 @@
 
 #include "node/reports/exposure.h"
 #include "node/reports/outdated_log.h"
+#include "node/services/settings/access.h"
 
 void
 checks_run(struct worker *worker, const struct diagnosis_sink *sink)
 {
     exposure_check(worker, sink);
+    access_check(worker, sink);
     outdated_log_tick(worker);
 }

@@ -3,9 +3,11 @@
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "bus/secrets.h"
+#include "cluster/diagnosis/finding.h"
 #include "cluster/member/catalog.h"
 #include "config/choices.h"
 #include "node/services/service/api.h"
+#include "node/services/settings/events.h"
 #include "redis/command/acl/denials.h"
 #include "redis/command/acl/login.h"
 #include "redis/command/acl/requirepass.h"
@@ -292,6 +294,33 @@ warn_if_open(struct node *node)
     state_of(node)->has_warned = is_open;
 }
 
+void
+access_check(struct worker *worker, const struct diagnosis_sink *sink)
+{
+    if (users_outlast_file(&worker_shared(worker)->users,
+                           worker_env(worker)->wall_ms))
+        finding_warn(sink, "",
+                     "The files had users and now have none, so those users "
+                     "were kept. Restore the files and reload, or remove the "
+                     "users with ACL DELUSER.");
+}
+
+/* A start removes users before the node can record an event. */
+static void
+record_removals(struct worker *worker)
+{
+    struct ring *ring = worker_ring(worker);
+    struct buf names = {0};
+
+    if (!users_take_removals(&worker_shared(worker)->users, &names)) return;
+    ring_enter(worker);
+    events_record(worker, EVENT_OPERATOR, "users", "node %u removed %.*s",
+                  members_self_number(ring_members(ring)), (int)names.used,
+                  names.data);
+    ring_leave(worker);
+    buf_deinit(&names);
+}
+
 static void
 access_tick(struct worker *worker)
 {
@@ -301,6 +330,7 @@ access_tick(struct worker *worker)
     if (atomic_load(&node_shared(node)->is_loading)) return;
     if (!login_is_provisional(node_shared(node))) warn_if_open(node);
     if (node_ring(node) == NULL) return;
+    record_removals(worker);
     lock_take(&access->lock);
     if (access->is_new &&
         (!update(node) || atomic_load(&ring_view(node_ring(node))->is_alone))) {

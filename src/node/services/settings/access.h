@@ -15,6 +15,8 @@
 #include "bus/link.h"
 #include "node/services/service/service.h"
 
+struct diagnosis_sink;
+
 void access_start(struct node *node, const struct node_config *config);
 void access_end(struct node *node);
 /* A reload has found another requirepass in this node's files. */
@@ -25,6 +27,8 @@ void access_open(struct worker *worker, struct client *client,
                  const struct open_info *info);
 /* Close the connections that changes to users have made invalid. */
 void access_review(struct worker *worker);
+/* Warn while users outlast the files that defined them. On worker 0. */
+void access_check(struct worker *worker, const struct diagnosis_sink *sink);
 
 /* The part of the FEATURES frame that names this node's users and passwords. */
 void access_put_announcement(struct node *node, const struct link *link,

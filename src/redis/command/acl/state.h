@@ -5,7 +5,7 @@
 #ifndef REDIS_COMMAND_ACL_STATE_H
 #define REDIS_COMMAND_ACL_STATE_H
 
-#include "base/bytes.h"
+#include "base/buf.h"
 #include "base/lock.h"
 
 struct catalog;
@@ -36,6 +36,10 @@ struct users {
     _Atomic bool is_awaited;
     _Atomic uint64_t arrived_generation; /* when that last ended */
     struct requirepass requirepass;
+    /* Guarded by change_lock. */
+    bool keeps_users;      /* that this node's files had before they had none */
+    struct buf removals;   /* printable names, for the next event */
+    uint32_t more_removed; /* that did not fit */
 };
 
 /* ACL LOG, newest first. */

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/log_line.h"
 #include "base/memory.h"
+#include "base/printable.h"
 #include "bus/wire.h"
 #include "cluster/member/catalog.h"
 #include "redis/command/acl/rules.h"
@@ -11,6 +12,8 @@
 
 #define DEFAULT_NAME BYTES_LIT("default")
 #define DEFAULT_TEXT BYTES_LIT("on nopass sanitize-payload ~* &* +@all")
+
+enum { REMOVALS_BYTES = 200 }; /* an event has space for these names */
 
 struct user_entry {
     struct user *user;
@@ -172,6 +175,7 @@ void
 users_deinit(struct users *users)
 {
     drop_entries(users, 0);
+    buf_deinit(&users->removals);
 }
 
 void
@@ -279,10 +283,41 @@ users_put(struct users *users, struct buf *change, const struct user *user,
     user_release(old);
 }
 
+static void
+note_removal(struct users *users, struct bytes name)
+{
+    if (users->removals.used >= REMOVALS_BYTES) {
+        users->more_removed++;
+        return;
+    }
+    if (users->removals.used > 0) buf_must_printf(&users->removals, ", ");
+    printable_add_name(&users->removals,
+                       bytes_of(name.data, min_u64(name.size, REMOVALS_BYTES)));
+}
+
+bool
+users_take_removals(struct users *users, struct buf *names)
+{
+    bool has_any;
+
+    lock_take(&users->change_lock);
+    has_any = users->removals.used > 0;
+    if (has_any)
+        buf_must_add(names, users->removals.data, users->removals.used);
+    if (users->more_removed > 0)
+        buf_must_printf(names, " and %u more", users->more_removed);
+    buf_deinit(&users->removals);
+    users->more_removed = 0;
+    lock_drop(&users->change_lock);
+    return has_any;
+}
+
 void
 users_delete(struct users *users, struct buf *change, struct bytes name,
              int64_t wall_ms)
 {
+    /* Another node's files may have removed it first. */
+    if (has_record(users, name)) note_removal(users, name);
     catalog_delete(users->catalog, change, CATALOG_USERS, name, wall_ms);
 }
 
@@ -307,6 +342,7 @@ users_note_file(struct users *users, struct buf *change,
     struct buf value = {0};
     size_t i;
 
+    users->keeps_users = false;
     for (i = 0; i < file->count; i++) {
         wire_put_bytes(&value, file->users[i]->name);
         wire_put_u64(&value, hash_of(file->users[i]));
@@ -320,9 +356,19 @@ void
 users_replace(struct users *users, struct buf *change,
               const struct user_list *file, int64_t wall_ms)
 {
+    struct user_list before = users_list(users);
     size_t i;
 
-    users_delete(users, change, BYTES_LIT(""), wall_ms);
+    for (i = 0; i < before.count; i++) {
+        struct bytes name = before.users[i]->name;
+
+        if (!bytes_equal(name, DEFAULT_NAME) &&
+            user_list_find(file, name) == NULL)
+            note_removal(users, name);
+    }
+    user_list_deinit(&before);
+    catalog_delete(users->catalog, change, CATALOG_USERS, BYTES_LIT(""),
+                   wall_ms);
     for (i = 0; i < file->count; i++)
         users_put(users, change, file->users[i], wall_ms);
     users_note_file(users, change, file, wall_ms);
@@ -396,27 +442,37 @@ log_edit(struct users *users, struct bytes noted, const struct user *user)
     user_release(old);
 }
 
-void
-users_adopt_file(struct users *users, const struct user_list *file,
-                 int64_t wall_ms)
+static bool
+has_noted_user(struct users *users, struct bytes noted)
 {
-    struct buf noted, change = {0};
-    struct wire_reader reader;
+    struct wire_reader reader = wire_reader(noted);
+    struct bytes name;
+    uint64_t hash;
+
+    while (next_noted(&reader, &name, &hash))
+        if (!bytes_equal(name, DEFAULT_NAME) && has_record(users, name))
+            return true;
+    return false;
+}
+
+static void
+adopt_edits(struct users *users, const struct user_list *file,
+            struct bytes noted, int64_t wall_ms)
+{
+    struct wire_reader reader = wire_reader(noted);
+    struct buf change = {0};
     bool is_edited = false;
     size_t i;
     struct bytes name;
     uint64_t hash;
 
-    lock_take(&users->change_lock);
-    noted = read_noted(users);
-    reader = wire_reader(buf_bytes(&noted));
     for (i = 0; i < file->count; i++) {
         const struct user *user = file->users[i];
 
-        if (is_noted(buf_bytes(&noted), user)) continue;
+        if (is_noted(noted, user)) continue;
         is_edited = true;
         if (is_redundant(user) && !has_record(users, user->name)) continue;
-        log_edit(users, buf_bytes(&noted), user);
+        log_edit(users, noted, user);
         users_put(users, &change, user, wall_ms);
     }
     while (next_noted(&reader, &name, &hash)) {
@@ -432,9 +488,41 @@ users_adopt_file(struct users *users, const struct user_list *file,
     /* The file is within the limits, and merges may exceed them. */
     (void)catalog_merge(users->catalog, buf_bytes(&change));
     users_refresh(users);
-    lock_drop(&users->change_lock);
     buf_deinit(&change);
+}
+
+/* The change lock is held. */
+static void
+adopt_file(struct users *users, const struct user_list *file, int64_t wall_ms)
+{
+    struct buf noted = read_noted(users);
+
+    users->keeps_users =
+        file->count == 0 && has_noted_user(users, buf_bytes(&noted));
+    if (!users->keeps_users)
+        adopt_edits(users, file, buf_bytes(&noted), wall_ms);
     buf_deinit(&noted);
+}
+
+void
+users_adopt_file(struct users *users, const struct user_list *file,
+                 int64_t wall_ms)
+{
+    lock_take(&users->change_lock);
+    adopt_file(users, file, wall_ms);
+    lock_drop(&users->change_lock);
+}
+
+bool
+users_outlast_file(struct users *users, int64_t wall_ms)
+{
+    bool keeps;
+
+    lock_take(&users->change_lock);
+    if (users->keeps_users) adopt_file(users, &(struct user_list){0}, wall_ms);
+    keeps = users->keeps_users;
+    lock_drop(&users->change_lock);
+    return keeps;
 }
 
 void

@@ -63,9 +63,15 @@ void users_note_file(struct users *users, struct buf *change,
 bool users_commit(struct users *users, const struct buf *change);
 
 /* At start-up and reload: apply whatever was added to, changed in or removed
- * from this node's files since they were last noted. */
+ * from this node's files since they were last noted. Files without any user
+ * remove none, because a failed template or a full disk leaves such files. */
 void users_adopt_file(struct users *users, const struct user_list *file,
                       int64_t wall_ms);
+/* Return true while a user that such files have lost still exists. */
+bool users_outlast_file(struct users *users, int64_t wall_ms);
+/* Append the names of the users that this node has removed since the last call.
+ * Return false if there are none. */
+bool users_take_removals(struct users *users, struct buf *names);
 /* Append the names of those that are no longer as this node's files define
  * them, separated by commas. */
 void users_name_overridden(struct users *users, struct buf *out);

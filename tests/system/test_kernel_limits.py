@@ -182,7 +182,7 @@ def test_an_ordered_log_of_many_segments(start_ring):
 
 @pytest.mark.release
 def test_key_updates_do_not_interrupt_a_link(make_ring, authority):
-    """Links update their keys after each GiB. Release 0.7 only answers."""
+    """Links update their keys after each GiB, also between releases."""
     ring = make_ring(2, "--tls-cluster", "yes", "--io-threads", 1,
                      *authority.server_options())
     for node in ring:

@@ -9,7 +9,7 @@ import pytest
 import redis
 
 from harness import SERVER, wait_for
-from releases import HIGHEST_LEVEL, LATEST, finalize, old_server
+from releases import LATEST, finalize, found_at_level, old_server
 from test_pubsub import receive, subscribe
 
 SCRIPT = "redis.call('INCR', KEYS[1]) redis.call('PUBLISH', 'c', ARGV[1])"
@@ -106,12 +106,11 @@ def test_a_subscriber_is_disconnected_after_a_loss(start_ring):
 
 @pytest.mark.full
 @pytest.mark.parametrize("old_count", [1, 2])
-def test_a_mixed_ring_keeps_the_promises_of_the_previous_release(make_ring,
-                                                                 old_count):
+def test_a_mixed_ring_keeps_the_promises_of_level_9(make_ring, old_count):
     ring = make_ring(3, "--node-timeout-ms", 60000)
     for node in ring:
         node.server = old_server(LATEST)
-    ring.start()
+    found_at_level(ring, 9)
 
     def upgrade(nodes):
         for node in nodes:
@@ -138,7 +137,7 @@ def test_a_mixed_ring_keeps_the_promises_of_the_previous_release(make_ring,
     assert total(ring, "pubsub_loss_disconnections") == 0
 
     upgrade(ring[:old_count])
-    finalize(ring, HIGHEST_LEVEL - 1)
+    finalize(ring, 9)
     home, far = followers(ring)
     listener = subscribe(far, "c")
     silences = total([home], "pubsub_feeds_interrupted")

@@ -247,7 +247,7 @@ def test_r_1_stays_current_in_a_mixed_ring(old_ring, options):
     check_current_reads(ring, connect())
 
 
-def test_a_mixed_ring_writes_an_unchanged_library(old_ring):
+def test_a_mixed_ring_does_not_write_an_unchanged_library(old_ring):
     source = "#!lua name=a\nredis.register_function('f', function() end)"
     ring = old_ring(3)
     switch(ring, ring[0], SERVER)
@@ -255,7 +255,7 @@ def test_a_mixed_ring_writes_an_unchanged_library(old_ring):
     for _ in range(2):
         assert ring[0].call("FUNCTION", "LOAD", "REPLACE", source) == "a"
         catalogs.add((ring[1].dir / "kula.catalog").read_bytes())
-    assert len(catalogs) == 2
+    assert len(catalogs) == 1
 
 
 def test_the_raise_needs_every_node_and_is_final(old_ring, old):

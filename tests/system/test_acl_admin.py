@@ -1,5 +1,7 @@
 """How limits on keys and databases apply to administrative commands."""
 
+from pathlib import Path
+
 import pytest
 import redis
 
@@ -33,3 +35,28 @@ def test_backup_needs_only_to_read(start_node, tmp_path):
         result = node.ctl("--user", "saver", "-a", "pw", "backup",
                           tmp_path / str(index), "--wait=90")
         assert result.returncode == code, (rules, result.stderr)
+
+
+def cpu_of_new_users(node, prefix):
+    def cpu():
+        return sum(int(path.read_text().split()[0]) for path in
+                   Path(f"/proc/{node.process.pid}/task").glob("*/schedstat"))
+
+    client, costs = node.client(), []
+    for number in range(40):
+        before = cpu()
+        client.execute_command("ACL", "SETUSER", f"{prefix}{number}", "on")
+        costs.append(cpu() - before)
+    return sorted(costs)[len(costs) // 2]
+
+
+@pytest.mark.full
+@pytest.mark.alone
+def test_a_new_user_costs_little_more_among_thousands(start_node, tmp_path):
+    path = tmp_path / "users.acl"
+    path.write_text("")
+    node = start_node("--aclfile", path)
+    few = cpu_of_new_users(node, "a")
+    path.write_text("".join(f"user t{n} on ~t{n}:*\n" for n in range(4000)))
+    node.call("ACL", "LOAD")
+    assert cpu_of_new_users(node, "b") < 3 * few

@@ -13,8 +13,9 @@ findings_of(const struct verdict_node *node, const char *kind)
                       finding_is_note(kind) ? "notes" : "findings");
 }
 
-static bool
-reports(const struct verdict_node *node, const char *kind, const char *text)
+bool
+advice_is_reported(const struct verdict_node *node, const char *kind,
+                   const char *text)
 {
     struct datum findings = findings_of(node, kind);
     size_t i;
@@ -43,7 +44,7 @@ put_viewpoint(const struct verdict_input *input, const char *kind,
     for (i = 0; i < input->count; i++) {
         const struct verdict_node *node = &input->nodes[i];
 
-        if (!reports(node, kind, text))
+        if (!advice_is_reported(node, kind, text))
             others +=
                 findings_of(node, kind).value != NULL &&
                 (is_of_setup(kind) || !datum_bool(node->answer, "loading"));
@@ -63,14 +64,25 @@ is_reported_before(const struct verdict_input *input,
                    const char *text)
 {
     while (node > input->nodes)
-        if (reports(--node, kind, text)) return true;
+        if (advice_is_reported(--node, kind, text)) return true;
     return false;
 }
 
+static uint32_t
+count_silent(const struct verdict_input *input)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < input->count; i++)
+        count += verdict_is_silent(&input->nodes[i]);
+    return count;
+}
+
 /* A node of release 0.7, or one that a loading node has not called, takes that
- * node's closed bus port for a mistake. */
+ * node's closed bus port for a mistake. And if several nodes are not running,
+ * the fix names them all in one line. */
 static bool
-blames_loading_node(const struct verdict_input *input, const char *text)
+is_explained_otherwise(const struct verdict_input *input, const char *text)
 {
     static const char start[] = "Cannot connect to ";
     char address[sizeof(struct verdict_text)];
@@ -85,7 +97,10 @@ blames_loading_node(const struct verdict_input *input, const char *text)
             strchr(host, ':') != NULL ? " at [%s]:%lld:" : " at %s:%lld:", host,
             (long long)datum_int(row, "bus_port"));
         if (strstr(text, address) != NULL)
-            return verdict_is_loading(&input->nodes[i]);
+            return verdict_is_loading(&input->nodes[i]) ||
+                   (verdict_is_silent(&input->nodes[i]) &&
+                    strstr(text, "refused. Start that node") != NULL &&
+                    count_silent(input) > 1);
     }
     return false;
 }
@@ -106,7 +121,7 @@ put_kind(const struct verdict_input *input, const struct advice_sink *sink,
             const char *text = datum_text(finding, "text");
 
             if (!datum_is(finding, "kind", kind) ||
-                blames_loading_node(input, text) ||
+                is_explained_otherwise(input, text) ||
                 (is_from_all && is_reported_before(input, node, kind, text)))
                 continue;
             line.used = 0;

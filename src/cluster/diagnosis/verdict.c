@@ -56,6 +56,14 @@ verdict_is_loading(const struct verdict_node *node)
 }
 
 bool
+verdict_is_silent(const struct verdict_node *node)
+{
+    return !node->is_heard && !verdict_is_loading(node) &&
+           (!datum_is(node->row, "health", "up") ||
+            !datum_bool(node->row, "reachable"));
+}
+
+bool
 verdict_is_blind(const struct verdict_input *input)
 {
     return datum_bool(input->status, "loading") &&
@@ -116,8 +124,8 @@ verdict_name(struct datum row)
     return name;
 }
 
-static struct verdict_text
-place_of(const struct verdict_input *input, struct datum row)
+struct verdict_text
+verdict_place(const struct verdict_input *input, struct datum row)
 {
     struct verdict_text place = verdict_name(row);
     const char *host = datum_text(row, "host");
@@ -132,12 +140,13 @@ place_of(const struct verdict_input *input, struct datum row)
 struct verdict_text
 verdict_label(const struct verdict_input *input, struct datum row)
 {
-    return datum_is(row, "name", "") ? place_of(input, row) : verdict_name(row);
+    return datum_is(row, "name", "") ? verdict_place(input, row)
+                                     : verdict_name(row);
 }
 
 /* ---- what is wrong ---- */
 
-#define PLACE(node) (place_of(judge->input, (node)->row).text)
+#define PLACE(node) (verdict_place(judge->input, (node)->row).text)
 #define LABEL(node) (verdict_label(judge->input, (node)->row).text)
 
 static void

@@ -49,6 +49,8 @@ struct datum verdict_own_row(const struct verdict_node *node);
 bool verdict_is_loading(const struct verdict_node *node);
 /* Return true if the first node is, and so knows nothing of the others. */
 bool verdict_is_blind(const struct verdict_input *input);
+/* Return true if it answers neither the asker nor the first node. */
+bool verdict_is_silent(const struct verdict_node *node);
 /* member, spare, joining, leaving or retiring */
 const char *verdict_role(const struct verdict_input *input,
                          const struct verdict_node *node);
@@ -58,6 +60,9 @@ struct verdict_text verdict_state(const struct verdict_input *input,
 bool verdict_is_normal(const struct verdict_text *state);
 /* A row's node-name, or "node 3". */
 struct verdict_text verdict_name(struct datum row);
+/* The same, followed by " (HOST:PORT)". */
+struct verdict_text verdict_place(const struct verdict_input *input,
+                                  struct datum row);
 /* A row's node-name, or "node 3 (HOST:PORT)". */
 struct verdict_text verdict_label(const struct verdict_input *input,
                                   struct datum row);

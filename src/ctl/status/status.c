@@ -4,6 +4,7 @@
 #include "ctl/status/status.h"
 
 #include "base/memory.h"
+#include "cluster/diagnosis/headline.h"
 #include "ctl/gather.h"
 #include "ctl/json.h"
 #include "ctl/status/status_dc.h"
@@ -21,6 +22,7 @@ struct status {
     redisReply *topology, *feature; /* owned; NULL from an older node */
     struct verdict_input input;     /* owns its array of nodes */
     struct verdict verdict;
+    struct headline headline;
     bool is_outside; /* see gather_is_outside() */
 };
 
@@ -56,10 +58,7 @@ put_verdict(const struct status *status, struct buf *out)
         "%s%s%s: ", table_paint(is_well ? TABLE_GOOD : TABLE_BAD, has_color),
         verdict_word(&status->verdict), table_paint(TABLE_PLAIN, has_color));
     if (!is_healthy) {
-        buf_must_printf(out, "%s", status->verdict.problems.data);
-        if (status->verdict.problem_count > 1)
-            buf_must_printf(out, " (and %u more)",
-                            status->verdict.problem_count - 1);
+        buf_must_printf(out, "%s", status->headline.text.data);
     } else if (value_bool(first, "enabled")) {
         buf_must_printf(out, "ring %s, %u node%s, %lld cop%s of each slot",
                         name, status->gather.count,
@@ -71,6 +70,19 @@ put_verdict(const struct status *status, struct buf *out)
     buf_must_add(out, "\n", 1);
 }
 
+/* The note's first clause is the choice, and each other one a consequence. */
+static void
+put_replicas(const redisReply *first, struct buf *out)
+{
+    const char *note = value_text(first, "replicas_note"), *end;
+
+    if (note[0] == '\0') return;
+    buf_must_printf(out, "Replicas (%s): ", value_text(first, "replicas_mode"));
+    for (; (end = strstr(note, "; ")) != NULL; note = end + 2)
+        buf_must_printf(out, "%.*s;\n  ", (int)(end - note), note);
+    buf_must_printf(out, "%s.\n", note);
+}
+
 static void
 put_quorums(const struct status *status, struct buf *out)
 {
@@ -79,6 +91,8 @@ put_quorums(const struct status *status, struct buf *out)
     long long most = (long long)value_int(first, "copies_most");
     uint64_t copies = (uint64_t)value_int(first, "replicas");
 
+    /* What is configured only applies once the node has peers. */
+    if (status->gather.count == 1 && most == 1) copies = 1;
     buf_must_printf(out, "Reachable copies of each key: %lld", least);
     if (least != most) buf_must_printf(out, " to %lld", most);
     buf_must_printf(
@@ -87,10 +101,7 @@ put_quorums(const struct status *status, struct buf *out)
         (long long)min_u64(copies, (uint64_t)value_int(first, "read_quorum")),
         (long long)min_u64(copies, (uint64_t)value_int(first, "write_quorum")),
         value_text(first, "quorum_mode"));
-    if (value_text(first, "replicas_note")[0] != '\0')
-        buf_must_printf(out, "Replicas (%s): %s.\n",
-                        value_text(first, "replicas_mode"),
-                        value_text(first, "replicas_note"));
+    put_replicas(first, out);
     /* A node without a ring has no level yet. */
     if (!value_bool(first, "loading") &&
         value_int(status->feature, "level") <
@@ -207,13 +218,31 @@ put_row(const struct status *status, const struct gathered *node,
         table_put(table, TABLE_PLAIN, "%s", value_text(row, "datacenter"));
 }
 
+/* A single problem is in the headline already, unless that names only the
+ * nodes that do not answer. */
+static void
+put_problems(const struct headline *headline, struct buf *out)
+{
+    enum { LINES_MAX = 12 };
+    const char *at = headline->lines.data;
+    uint32_t count = headline->line_count;
+
+    if (count == 0 || (count == 1 && strstr(headline->text.data, at) != NULL))
+        return;
+    buf_must_add(out, "\n", 1);
+    for (uint32_t i = 0; i < count && i < LINES_MAX; i++, at += strlen(at) + 1)
+        buf_must_printf(out, "- %s\n", at);
+    if (count > LINES_MAX)
+        buf_must_printf(out, "And %u more; --json lists all.\n",
+                        count - LINES_MAX);
+}
+
 static void
 write_text(const struct status *status, struct buf *out)
 {
     const char *heads[TABLE_COLUMNS_MAX] = {
         ">NODE", "ADDRESS", "STATE",  "RACK",   ">OWNS",  ">SETTLED", ">KEYS",
         ">MEM",  ">OF",     ">OPS/S", ">HINTS", ">DIRTY", "VERSION",  ">AGE"};
-    const char *at = status->verdict.problems.data;
     struct table table;
     uint32_t columns = 0, i;
 
@@ -226,6 +255,8 @@ write_text(const struct status *status, struct buf *out)
     status_findings_write_text(&status->input, &status->gather, status->ctl,
                                out);
     if (!verdict_is_blind(&status->input)) put_quorums(status, out);
+    status_findings_write_notes(&status->input, &status->gather, status->ctl,
+                                out);
     if (status->ctl == &status->detour)
         buf_must_printf(
             out,
@@ -248,13 +279,7 @@ write_text(const struct status *status, struct buf *out)
         buf_must_add(out, "\n", 1);
         status_vitals_write_text(&status->gather, status->ctl->has_color, out);
     }
-    if (status->verdict.problem_count > 1) {
-        buf_must_add(out, "\n", 1);
-        for (i = 0; i < status->verdict.problem_count; i++) {
-            buf_must_printf(out, "- %s\n", at);
-            at += strlen(at) + 1;
-        }
-    }
+    put_problems(&status->headline, out);
 }
 
 /* ---- JSON ---- */
@@ -326,6 +351,7 @@ write_json(const struct status *status, struct buf *out)
     json_text(&json, "quorum_mode", value_text(first, "quorum_mode"));
     json_text(&json, "map_hash", value_text(first, "map_hash"));
     status_dc_write_json(&status->gather, &json);
+    json_text(&json, "headline", status->headline.text.data);
     json_open(&json, "problems", '[');
     for (i = 0; i < status->verdict.problem_count; i++) {
         json_text(&json, NULL, at);
@@ -387,6 +413,7 @@ judge(struct status *status)
             .error = node->error};
     }
     status->verdict = verdict_judge(&status->input);
+    status->headline = headline_make(&status->input, &status->verdict);
 }
 
 /* Return a member that knows the ring's state, if the first one does not. */
@@ -447,6 +474,7 @@ status_deinit(struct status *status)
     freeReplyObject(status->topology);
     freeReplyObject(status->feature);
     buf_deinit(&status->verdict.problems);
+    headline_deinit(&status->headline);
 }
 
 static const char *

@@ -4,7 +4,7 @@
 #include "ctl/status/status_settings.h"
 #include "ctl/table.h"
 
-enum { DEFAULT_PORT = 6379 };
+enum { DEFAULT_PORT = 6379, LINE_WIDTH = 80 };
 
 /* Either `text` or `json` is NULL. */
 struct output {
@@ -39,6 +39,19 @@ put_command(const struct ctl *ctl, const char *command, struct buf *out)
     buf_must_printf(out, "%s", arguments);
 }
 
+/* A text that is too long for one line gets a line for each sentence. */
+static void
+put_sentences(struct bytes text, struct buf *out)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.size > LINE_WIDTH && i > 0 && i + 1 < text.size &&
+            memcmp(text.data + i - 1, ". ", 2) == 0 &&
+            text.data[i + 1] >= 'A' && text.data[i + 1] <= 'Z')
+            buf_must_add(out, "\n ", 2);
+        buf_must_add(out, text.data + i, 1);
+    }
+}
+
 /* `finding` supplies the figures, and may be NULL. */
 static void
 put(void *self, const char *kind, struct bytes text, const char *command,
@@ -61,12 +74,14 @@ put(void *self, const char *kind, struct bytes text, const char *command,
                             value_find(finding, "failing"));
         json_close(output->json, '}');
     } else {
-        buf_must_printf(output->text, "%s%s%.*s%s\n",
+        buf_must_printf(output->text, "%s%s",
                         !strcmp(kind, "warning") ? "Warning: "
                         : !strcmp(kind, "note")  ? "Note: "
                                                  : "",
-                        table_paint(TABLE_BAD, has_color), (int)text.size,
-                        text.data, table_paint(TABLE_PLAIN, has_color));
+                        table_paint(TABLE_BAD, has_color));
+        put_sentences(text, output->text);
+        buf_must_printf(output->text, "%s\n",
+                        table_paint(TABLE_PLAIN, has_color));
         if (line.used > 0)
             buf_must_printf(output->text, "    %.*s\n", (int)line.used,
                             line.data);
@@ -103,10 +118,15 @@ status_findings_write_text(const struct verdict_input *input,
                            const struct gather *gather, const struct ctl *ctl,
                            struct buf *out)
 {
-    struct output output = {gather, ctl, out, NULL};
+    put_all(input, &(struct output){gather, ctl, out, NULL});
+}
 
-    put_all(input, &output);
-    put_notes(input, &output);
+void
+status_findings_write_notes(const struct verdict_input *input,
+                            const struct gather *gather, const struct ctl *ctl,
+                            struct buf *out)
+{
+    put_notes(input, &(struct output){gather, ctl, out, NULL});
 }
 
 void

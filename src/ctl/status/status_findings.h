@@ -13,6 +13,9 @@ struct verdict_text status_findings_label(const redisReply *row);
 void status_findings_write_text(const struct verdict_input *input,
                                 const struct gather *gather,
                                 const struct ctl *ctl, struct buf *out);
+void status_findings_write_notes(const struct verdict_input *input,
+                                 const struct gather *gather,
+                                 const struct ctl *ctl, struct buf *out);
 /* Write the arrays `findings` and `notes`. */
 void status_findings_write_json(const struct verdict_input *input,
                                 const struct gather *gather,

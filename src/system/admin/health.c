@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "cluster/diagnosis/advice.h"
 #include "cluster/diagnosis/finding.h"
+#include "cluster/diagnosis/headline.h"
 #include "system/admin/document.h"
 
 #include <stdlib.h>
@@ -97,18 +98,30 @@ add_finding(void *health, const char *kind, struct bytes text,
 }
 
 static json_t *
+make_lines(const char *at, uint32_t count)
+{
+    json_t *lines = json_array();
+
+    for (uint32_t i = 0; i < count; i++, at += strlen(at) + 1)
+        (void)json_array_append_new(lines, document_text(bytes_str(at)));
+    return lines;
+}
+
+static json_t *
 make_health(const struct verdict_input *input)
 {
     struct verdict verdict = verdict_judge(input);
-    const char *at = verdict.problem_count > 0 ? verdict.problems.data : "";
-    json_t *problems = json_array();
-    json_t *health =
-        json_pack("{s:s,s:o,s:o,s:[],s:[]}", "verdict", verdict_word(&verdict),
-                  "reason", document_text(bytes_str(at)), "problems", problems,
-                  "findings", "notes");
+    struct headline headline = headline_make(input, &verdict);
+    const char *first = verdict.problem_count > 0 ? verdict.problems.data : "";
+    json_t *health = json_pack(
+        "{s:s,s:o,s:o,s:o,s:o,s:[],s:[]}", "verdict", verdict_word(&verdict),
+        "reason", document_text(bytes_str(first)), "headline",
+        document_text(bytes_str(headline.text.data)), "problems",
+        make_lines(first, verdict.problem_count), "causes",
+        make_lines(headline.lines.data, headline.line_count), "findings",
+        "notes");
 
-    for (uint32_t i = 0; i < verdict.problem_count; i++, at += strlen(at) + 1)
-        (void)json_array_append_new(problems, document_text(bytes_str(at)));
+    headline_deinit(&headline);
     advice_report(input, &(struct advice_sink){add_finding, health});
     advice_report_notes(input, &(struct advice_sink){add_finding, health});
     buf_deinit(&verdict.problems);

@@ -77,8 +77,9 @@
  * @typedef {object} Overview
  * @property {number} time_ms
  * @property {Status} status
- * @property {{verdict: string, reason: string, problems: string[],
- *     findings: Finding[]}} health As in kula-ctl status.
+ * @property {{verdict: string, reason: string, headline: string,
+ *     causes: string[], findings: Finding[], notes: Finding[]}} health
+ *     As in kula-ctl status.
  * @property {NodeReport[]} nodes Those that answered.
  * @property {RingEvent[]} [events]
  * @property {{mode: string, state: string, nodes: number, spares: number,

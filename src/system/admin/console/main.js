@@ -54,8 +54,8 @@ function remarks() {
 
 /** @param {Overview} overview */
 function showHealth({health}) {
-    const {verdict: word, findings} = health;
-    const lines = [...health.problems.map(format.visible), ...remarks()];
+    const {verdict: word, findings, notes} = health;
+    const lines = [...health.causes.map(format.visible), ...remarks()];
     const hidden = lines.splice(PROBLEMS_SHOWN).length;
     const tone = word === "NOT HEALTHY" ? "bad" : "warn";
     const list = byId("problems");
@@ -64,11 +64,13 @@ function showHealth({health}) {
     list.hidden = lines.length === 0;
     byId("health").hidden = list.hidden && findings.length === 0;
     byId("health").className = `notice shared ${tone}`;
-    panels.showFindings(findings);
+    panels.showFindings("findings", findings);
+    panels.showFindings("notes", notes);
+    byId("notes").hidden = notes.length === 0;
     fill(list, ...lines.map((text, index) =>
         html("li", index === 0 ? "lead" : "", text)));
     showVerdict(word === "HEALTHY" ? "good" : tone, word,
-        format.visible(health.reason));
+        format.visible(health.headline || health.reason));
 }
 
 /** @param {Overview} overview */

@@ -102,7 +102,7 @@ export function address({host, port}) {
  * @param {RingNode[]} nodes
  */
 export function showNodes(status, nodes) {
-    fill(byId("quorum"), !status.enabled ? "" :
+    fill(byId("quorum"), !status.enabled ? "" : nodes.length === 1 ? "1 copy" :
         `${status.replicas} ${status.replicas === 1 ? "copy" : "copies"}, ` +
         `read quorum ${status.read_quorum}, ` +
         `write quorum ${status.write_quorum}, ${status.quorum_mode}`);
@@ -205,9 +205,12 @@ export function showTransfers({nodes, topology}) {
         ...rows.length > 0 ? rows : [empty("No data is moving.")]);
 }
 
-/** @param {import("./api.js").Finding[]} findings */
-export function showFindings(findings) {
-    fill(byId("findings"), ...findings.map(({kind, text, command}) =>
+/**
+ * @param {string} id
+ * @param {import("./api.js").Finding[]} findings
+ */
+export function showFindings(id, findings) {
+    fill(byId(id), ...findings.map(({kind, text, command}) =>
         html("li", kind, text, ...command ? [" ", code(command)] : [])));
 }
 

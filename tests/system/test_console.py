@@ -168,7 +168,9 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
     assert page.text("#verdict") == "NOT HEALTHY"
     problem = f"cache-4 (127.0.0.1:{ring[4].port}) is DOWN"
     assert problem in page.texts("#problems li")
-    assert page.top("#problems li") < page.top("#problems li + li")
+    assert page.top("#findings") < page.top("#problems li") < \
+        page.top("#problems li + li") < page.top("#notes")
+    assert page.text("#notes").startswith("The keys are only in memory")
     page.wait_text("#repair", r"BehindA copy of [\d,]+ slots")
     assert page.text("#findings").startswith("No command fails")
     assert page.texts("#findings code") == ["kula-ctl remove cache-4"]
@@ -179,7 +181,7 @@ def test_killed_node_is_marked_down(make_ring, traffic, page):
     page.emulate("light", 1280, 600)
     page.driver.execute_script("scrollTo(0, 10000)")
     assert page.top("#nodes") < 0 < page.top("#verdict") < 50
-    assert page.text("#reason") == problem
+    assert page.text("#reason").startswith(f"no command fails; {problem}")
     page.driver.get(f"http://{admin.address}/#node-{number}")
     page.wait_text("#node-memory", "does not answer")
     page.driver.get(f"http://{admin.address}/#")

@@ -266,7 +266,7 @@ def test_status_names_a_firewall_in_either_direction(compose, host):
         host.run(*iptables, "-A", chain, "-p", "tcp", "--dport", 16379,
                  "-j", "DROP")
         wait_for(lambda: re.search(
-            f"(?s:NOT HEALTHY.*){text}.*in the other direction",
+            f"(?s:NOT HEALTHY.*){text}.*\n.*in the other direction",
             host.attempt(CTL, "-a", compose.password, "status").stdout))
         host.run(*iptables, "--flush")
         compose.ctl("status", f"--wait={TIMEOUT}")

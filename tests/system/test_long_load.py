@@ -42,7 +42,7 @@ def test_every_node_reports_the_load_and_blames_nothing(make_ring):
     problem = rf"node \d \(127.0.0.1:{ring[2].port}\) is loading its data: \d+%"
     for node in ring[0], ring[2]:
         text = node.ctl("status").stdout
-        assert re.match(f"NOT HEALTHY: {problem}", text), text
+        assert re.match(f"NOT HEALTHY: no command fails; {problem}", text), text
         assert "to finish loading" in text and "key: 2 of 3" in text
         assert " LOADING " in text and not re.search(BLAME, text)
         assert ("contacted node is loading" in text) == (node is ring[2])

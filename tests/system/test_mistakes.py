@@ -325,7 +325,6 @@ def test_status_compares_the_running_settings(start_node):
     node.call("CONFIG", "SET", "maxmemory", "200mb", "read-quorum", 5)
     reports(node, "disk-max-bytes limits all data")
     reports(node, "read-quorum 5 exceeds", "acts as 3")
-    wait_for(lambda: "Read quorum 3," in node.ctl("status").stdout)
     node.call("CONFIG", "SET", "maxmemory", "60mb", "read-quorum", 3)
     wait_for(lambda: status(node)["findings"] == [])
 

@@ -112,7 +112,8 @@ def test_five_nodes_lose_one_and_then_two(make_ring):
     assert not failing()
     result = ring[0].ctl("status")
     assert result.returncode == 1
-    assert result.stdout.startswith("NOT HEALTHY: cache-4 (")
+    assert result.stdout.startswith(
+        "NOT HEALTHY: no command fails; cache-4 (")
     assert "\nNo command fails, but " in result.stdout
     assert f"    kula-ctl -p {ring[0].port} remove cache-4\n" in result.stdout
     assert ring[0].ctl("remove", "cache-4", "--dry-run").returncode == 0
@@ -139,6 +140,8 @@ def test_partition_shows_both_sides_and_advises_no_removal(make_ring):
              "".join(row["text"] for row in findings(ring[0], "fix")))
     wait_for(lambda: "At cache-0: Reads and writes fail on all keys." in
              ring[0].ctl("status").stdout)
+    wait_for(lambda: status(ring[0])["headline"].startswith(
+        "reads and writes fail on all keys at cache-0; "))
     wait_for(lambda: "At cache-" in findings(ring[0], "working")[0]["text"])
     assert not any(row["command"] for row in status(ring[0])["findings"])
 

@@ -17,6 +17,7 @@ def agreed(admin, verdict, reason=""):
         health = admin.api("overview")["health"]
         status = json.loads(admin.node.ctl("status", "--json").stdout)
         return (health["verdict"] == verdict and reason in health["reason"] and
+                health["headline"][:16] == status["headline"][:16] and
                 health["problems"][:1] == status["problems"][:1] and
                 [row["text"] for row in health["findings"]] ==
                 [row["text"] for row in status["findings"]] and health)

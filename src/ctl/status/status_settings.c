@@ -104,6 +104,9 @@ status_settings_check(const struct gather *gather, const struct ctl *ctl,
         buf_must_printf(warning,
                         ". Make their files equal, or change all nodes for "
                         "good with 'kula-ctl config set'.");
+    if (differs(gather, nodes, SETTING_MAXMEMORY))
+        buf_must_printf(warning, " If the machines differ in size, give each a "
+                                 "matching share with 'kula-ctl weight'.");
     for (uint32_t i = 0; i < gather->count; i++)
         freeReplyObject(nodes[i].answer);
     mem_free(nodes);

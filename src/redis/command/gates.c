@@ -190,19 +190,24 @@ gates_oom(const struct cmd_call *call)
                   store_is_disk_full(call->store);
     const char *label = is_own ? labels->own : labels->overfull;
     struct gates_oom oom = {GATES_OOM_TEXT};
+    size_t used;
 
     lock_take(&labels->lock);
     if (label[0] != '\0')
-        (void)snprintf(oom.text, sizeof(oom.text), "%s Full: %s.",
+        (void)snprintf(oom.text, sizeof(oom.text), "%s Full: %.120s.",
                        GATES_OOM_TEXT, label);
     lock_drop(&labels->lock);
+    used = strlen(oom.text);
     if (store_is_disk_full(call->store) ||
         exceeds_tier(call->env->shared,
                      multi_bytes(call->client) + call_bytes(call))) {
-        size_t used = strlen(oom.text);
-
         (void)snprintf(oom.text + used, sizeof(oom.text) - used,
                        " The write does not fit into disk-max-bytes.");
+    } else if (used > strlen(GATES_OOM_TEXT)) {
+        /* CONFIG SET may have changed only the client's node. */
+        (void)snprintf(
+            oom.text + used, sizeof(oom.text) - used,
+            " 'kula-ctl config set maxmemory SIZE' changes all nodes.");
     }
     return oom;
 }

@@ -134,7 +134,9 @@ CASE(diagnosis, follows_a_ring_down_to_its_last_node)
     fail(&bed, 2);
     expect(&bed, "Conditional writes (SET NX, lists, scripts) fail on 50.0% "
                  "of the keys.\nFLUSHDB and FLUSHALL fail.\nPlain");
-    expect(&bed, "kula-ctl remove c2 c3 --force\n");
+    expect(&bed, "make sure that they are stopped. Then remove them, which "
+                 "loses the data that no live node has: "
+                 "kula-ctl remove c2 c3 --force\n");
     bed.input.quorums.is_strict = true;
     expect(&bed, "Reads and writes fail on 50.0% of the keys.");
     bed.input.quorums.is_strict = false;
@@ -334,6 +336,7 @@ CASE(diagnosis, removes_by_number_when_a_majority_came_back_empty)
     expect(&bed, "kula-ctl remove 2 c2 --force");
     bed.members[2].has_heir = true;
     expect(&bed, "c1 and c2 came back without data");
+    expect(&bed, "make sure that the old members are stopped");
     expect(&bed, "kula-ctl remove 2 3 --force");
 }
 
@@ -406,4 +409,75 @@ CASE(diagnosis, names_the_owner_that_limits_the_ring)
     cr_assert_str_eq(diagnose(&bed), "");
     bed.members[2].capacity_mb = 48;
     expect(&bed, "The smallest owner limits the ring: c2 is full at 48 MB");
+}
+
+CASE(diagnosis, advises_a_weight_only_where_it_moves_keys)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abcabc");
+    for (uint32_t i = 0; i < 6; i++)
+        bed.members[i].capacity_mb = i < 3 ? 4096 : 16384;
+    expect(&bed, "in proportion to its size: kula-ctl weight c");
+    for (uint32_t i = 0; i < 6; i++)
+        bed.members[i].capacity_mb = i % 3 == 0 ? 4096 : 16384;
+    expect(&bed, "Raise its maxmemory, or its disk-max-bytes.\n");
+}
+
+CASE(diagnosis, a_forced_replacement_needs_the_node_stopped)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abcde-");
+    fail(&bed, 3);
+    expect(&bed, "If c3 is lost for good, replace it with a spare:");
+    fail(&bed, 4);
+    expect(&bed, "make sure that it is stopped. Then replace it with a spare");
+}
+
+CASE(diagnosis, with_w_1_the_primary_reads_for_all_owners)
+{
+    struct bed bed;
+
+    bed_init(&bed, "abc");
+    bed.input.quorums = (struct impact_quorums){.r = 3, .w = 1};
+    for (uint32_t slot = 0; slot < SLOTS; slot++)
+        bed.primaries[slot] = 1;
+    fail(&bed, 2);
+    expect(&bed, "No command fails");
+    bed.input.quorums.w = 2;
+    expect(&bed, "Reads fail on all keys.");
+    bed.input.quorums.w = 1;
+    for (uint32_t slot = 0; slot < SLOTS; slot++)
+        bed.primaries[slot] = 3;
+    expect(&bed, "Reads fail on all keys.");
+}
+
+static json_t *
+make_row(int number, const char *health, int hints)
+{
+    return json_pack("{s:i,s:b,s:s,s:b,s:s,s:i}", "number", number, "self",
+                     number == 1, "health", health, "reachable",
+                     strcmp(health, "up") == 0, "phase", "normal", "hints",
+                     hints);
+}
+
+CASE(diagnosis, the_console_gets_one_line_for_each_cause)
+{
+    json_t *overview = json_pack(
+        "{s:{s:[o,o,o,o,o]},s:[{s:i,s:{}},{s:i,s:{}}]}", "status", "nodes",
+        make_row(1, "up", 7), make_row(2, "down", 0), make_row(3, "up", 9),
+        make_row(4, "down", 0), make_row(5, "up", 0), "nodes", "number", 3,
+        "status", "number", 5, "status");
+    const char *headline, *down, *hints;
+
+    health_add(overview);
+    cr_assert_eq(json_unpack(overview, "{s:{s:s,s:[ss!]}}", "health",
+                             "headline", &headline, "causes", &down, &hints),
+                 0);
+    cr_assert_str_eq(headline, "nodes 2 and 4 do not answer");
+    cr_assert_str_eq(down, "nodes 2 and 4 are DOWN");
+    cr_assert_str_eq(hints,
+                     "nodes 1 and 3: up to 9 hints waiting for delivery");
+    json_decref(overview);
 }

@@ -334,6 +334,11 @@ tls_setup_announce(struct tls_setup *setup, const char *host)
 void
 tls_setup_report(struct tls_setup *setup, const struct diagnosis_sink *sink)
 {
+    if (setup->has_failed)
+        finding_warn(sink, "",
+                     "The TLS certificates could not be loaded, so the "
+                     "previous ones stay in use. The log has the reason; "
+                     "correct it, and reload.");
     if (setup->signed_s == 0) return;
     lock_take(&setup->lock);
     node_certificate_report(buf_bytes(&setup->left_out), sink);

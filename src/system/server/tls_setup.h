@@ -17,11 +17,11 @@ struct tls_setup {
     struct tls_expiry expiry; /* of the certificate that expires first */
     _Atomic uint64_t files;   /* a hash of their status at the last load */
     int64_t checked_ms;       /* worker 0: for tls-auto-reload-interval */
+    _Atomic bool has_failed;  /* the last load */
     /* For a certificate that the node signs; the lock guards the first two. */
     char host[SOCKET_HOST_ROOM]; /* that the node announces */
     struct buf left_out;         /* see node_certificate.h */
     _Atomic int64_t signed_s;    /* Unix time of the last attempt; 0: none */
-    _Atomic bool has_failed;     /* in that attempt */
 };
 
 struct diagnosis_sink;
@@ -40,7 +40,7 @@ bool tls_setup_load(struct tls_setup *setup);
 /* The node has chosen its address: sign again, if it signs. Returns as above.
  */
 bool tls_setup_announce(struct tls_setup *setup, const char *host);
-/* Warn of names that the node's own certificate lacks. */
+/* Warn of a load that failed, and of names that the node could not sign. */
 void tls_setup_report(struct tls_setup *setup,
                       const struct diagnosis_sink *sink);
 /* Renew that certificate when it is due. Reload files that have changed, if

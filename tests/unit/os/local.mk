@@ -1,5 +1,6 @@
 check_PROGRAMS += tests/unit/os/test_os tests/unit/os/test_peer
 tests_unit_os_test_os_SOURCES = \
+	tests/unit/os/test_authority.c \
 	tests/unit/os/test_balancer.c \
 	tests/unit/os/test_chore.c \
 	tests/unit/os/test_clock_pair.c \

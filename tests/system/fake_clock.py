@@ -25,6 +25,12 @@ int clock_gettime(clockid_t id, struct timespec *now) {
         now->tv_sec += *seconds;
     return result;
 }
+time_t time(time_t *out) { /* OpenSSL's clock */
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    if (out) *out = now.tv_sec;
+    return now.tv_sec;
+}
 """
 
 

@@ -167,7 +167,8 @@ CASE(rewrite, every_directive_survives)
     uint32_t i, changed = 0;
 
     for (i = 0; i < SETTING_COUNT; i++) {
-        if (i != SETTING_RENAME_COMMAND) change(settings, (enum setting)i);
+        /* At the end of the file, ring-file would outrank the other lines. */
+        if (i != SETTING_RENAME_COMMAND && i != SETTING_RING_FILE) change(settings, (enum setting)i);
     }
     settings_rewrite(settings, bytes_str(""), &text);
     buf_must_add(&text, "", 1);
@@ -183,7 +184,7 @@ CASE(rewrite, every_directive_survives)
         changed += !settings_is_default(settings, id);
         buf_deinit(&one);
         buf_deinit(&two);
-        cr_expect(id == SETTING_RENAME_COMMAND ||
+        cr_expect(id == SETTING_RENAME_COMMAND || id == SETTING_RING_FILE ||
                       settings_use(id) == USE_LATER ||
                       settings_use(id) == USE_REFUSED ||
                       !settings_is_default(settings, id),

@@ -14,8 +14,9 @@ from pathlib import Path
 import pytest
 
 from debian_root import NO_OPTIMISATION, Root, check
-from harness import TOP, free_port
+from harness import TOP, free_port, run
 from ports import FIRST, LAST
+from releases import LATEST
 from test_docs import code_blocks
 
 pytestmark = pytest.mark.full
@@ -78,7 +79,8 @@ def boot(root):
 
     With -icount, a busy guest's clock advances by 1 ns per instruction, so
     its timeouts do not depend on the share of the host's CPU that it gets."""
-    shutil.copy(TOP / "tests/system/package_guest", root.file("/root"))
+    for script in "package_guest", "package_guest_hosts":
+        shutil.copy(TOP / "tests/system" / script, root.file("/root"))
     root.write("/root/manual",
                code_blocks("reference/deployment.md", "Run under systemd",
                            "sh")[0])
@@ -106,9 +108,14 @@ def test_package_runs_a_ring_under_systemd(new_root):
     """apt must find the libraries from the package's own dependencies."""
     builder, root = new_root(), new_root()
     builder.add_sources("/kula")
-    builder.run(BUILD, "/kula")
-    package, = builder.path.glob("kula/kula_*.deb")
-    shutil.copy(package, root.file("/root/kula.deb"))
+    if run("git", "-c", "safe.directory=*", "-C", TOP, "archive", "--prefix",
+           "previous/", "-o", builder.file("/old.tar"), LATEST).returncode != 0:
+        pytest.skip(f"needs commit {LATEST}")
+    builder.run("tar xf old.tar")
+    for name in "kula", "previous":
+        builder.run(BUILD, f"/{name}")
+        package, = builder.path.glob(f"{name}/kula_*.deb")
+        shutil.copy(package, root.file(f"/root/{name}.deb"))
     root.run(INSTALL, DEBIAN_FRONTEND="noninteractive")
     output = boot(root)
     assert "\npackage test: passed" in output, output

@@ -168,7 +168,8 @@ CASE(rewrite, every_directive_survives)
 
     for (i = 0; i < SETTING_COUNT; i++) {
         /* At the end of the file, ring-file would outrank the other lines. */
-        if (i != SETTING_RENAME_COMMAND && i != SETTING_RING_FILE) change(settings, (enum setting)i);
+        if (i != SETTING_RENAME_COMMAND && i != SETTING_RING_FILE)
+            change(settings, (enum setting)i);
     }
     settings_rewrite(settings, bytes_str(""), &text);
     buf_must_add(&text, "", 1);

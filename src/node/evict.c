@@ -224,7 +224,9 @@ send_request(struct worker *worker, uint32_t number, uint8_t type,
 {
     struct link *link = bus_link_to(worker, number);
 
-    if (link == NULL || link_unsent(link) > UNSENT_MOST) return false;
+    if (link == NULL || link_unsent(link) > UNSENT_MOST ||
+        worker_shared(worker)->doubts_limit)
+        return false;
     bus_write(worker, link->owner,
               &(struct frame){.type = type, .payload = payload}, false);
     return true;

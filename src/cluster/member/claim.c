@@ -378,13 +378,20 @@ on_answer(struct members *members, const struct node_id *from,
 }
 
 void
+members_hold_claim(struct members *members, bool is_held)
+{
+    members->claim.is_held = is_held;
+}
+
+void
 claim_tick(struct members *members)
 {
     struct claim *claim = &members->claim;
 
     if (members->self->number != 0 || members->is_self_removed) return;
     if (claim->number == 0) {
-        if (members->now_ms >= claim->next_ms) start_round(members);
+        if (!claim->is_held && members->now_ms >= claim->next_ms)
+            start_round(members);
         return;
     }
     if (members->now_ms - claim->started_ms >= ROUND_MS) {

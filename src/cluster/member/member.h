@@ -278,6 +278,9 @@ struct node_life members_life(const struct members *members);
 bool members_knows(const struct members *members, const struct node_id *id,
                    const struct node_life *life);
 
+/* While this is on, a new node claims no number, and so does not join. */
+void members_hold_claim(struct members *members, bool is_held);
+
 /* Own facts. */
 void members_set_phase(struct members *members, enum member_phase phase);
 void members_set_load(struct members *members, const struct member_facts *load);

@@ -454,9 +454,11 @@ struct cmd_shared {
     _Atomic int64_t pause_until_ms;  /* monotonic; 0: not paused */
     _Atomic bool pause_only_writes;
     _Atomic bool awaits_division; /* writes wait: topology/crowding.h */
-    _Atomic bool is_loading;      /* not yet one of its ring: LOADING */
-    _Atomic bool passes_on;       /* but others of it run commands with keys */
-    _Atomic bool is_twin;         /* and never will be: another has its id */
+    /* Its limit may be absurd; its files' is. See server/limit_guard.h. */
+    _Atomic bool doubts_limit, holds_limit;
+    _Atomic bool is_loading; /* not yet one of its ring: LOADING */
+    _Atomic bool passes_on;  /* but others of it run commands with keys */
+    _Atomic bool is_twin;    /* and never will be: another has its id */
     /* No key can be served here: INFO does not report role:master. */
     _Atomic bool is_unavailable;
     _Atomic bool has_movable_clients; /* one has ever asked for MOVING */

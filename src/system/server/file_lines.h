@@ -47,8 +47,8 @@ void file_lines_set_text(char **place, const char *text);
 /*
  * Keep a valid line out of force because it would harm the ring. Reloads leave
  * the directive alone, and the status warns with the sentences in `why` and
- * with `command`, which may be "". Both are copied. Holding SETTING_ACLFILE
- * holds the files' users. These functions run on worker 0 or before the workers
+ * with `command`, which may be "". Both are copied.
+ * These functions run on worker 0 or before the workers
  * start, with or without the lock.
  */
 void file_lines_hold(struct file_lines *lines, enum setting id, const char *why,

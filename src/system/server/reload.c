@@ -208,10 +208,9 @@ apply_all(struct reload *reload, const struct settings *settings,
                  edits_apply_tls(edits, problems);
 
     if (is_ok) {
-        /* The files are valid. A line that is held by now stays unapplied. */
+        limit_guard_reload(&reload->limit, node, settings);
         edits_apply(edits);
-        if (!file_lines_is_held(&reload->lines, SETTING_ACLFILE))
-            node_adopt_users(node, &users, wall_time_ms(node));
+        node_adopt_users(node, &users, wall_time_ms(node));
         if (secret.used > 0)
             rotate_secret(reload, settings, node, buf_bytes(&secret));
     }
@@ -242,10 +241,12 @@ reload_apply(struct reload *reload, struct node *node)
     buf_deinit(&problems);
 }
 
-void
+bool
 reload_tick(struct reload *reload, struct node *node)
 {
+    if (!limit_guard_tick(&reload->limit, node)) return false;
     edits_apply_released(&reload->lines, node);
+    return true;
 }
 
 void

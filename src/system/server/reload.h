@@ -10,7 +10,7 @@
 
 #include "node/node.h"
 #include "system/server/default_save.h"
-#include "system/server/file_lines.h"
+#include "system/server/limit_guard.h"
 #include "system/server/options.h"
 
 struct reload {
@@ -19,6 +19,7 @@ struct reload {
     const struct settings *running; /* borrowed */
     char *directory;                /* where relative file names start */
     struct file_lines lines;
+    struct limit_guard limit;
     enum default_save default_save;
     int64_t polled_ms;
     struct buf polled_secret;
@@ -31,8 +32,9 @@ void reload_deinit(struct reload *reload);
 /* On worker 0: apply the edits of directives and users that can take effect
  * now, and record why the others cannot. An invalid file changes nothing. */
 void reload_apply(struct reload *reload, struct node *node);
-/* On worker 0: apply the lines whose hold has ended. */
-void reload_tick(struct reload *reload, struct node *node);
+/* On worker 0: apply the lines whose hold has ended. Return false if the node
+ * must stop, as limit_guard.h says. */
+bool reload_tick(struct reload *reload, struct node *node);
 /* On worker 0: load a changed ring-secret-file. Kubernetes updates a Secret
  * without a signal, and a restarted pod has only the new one. */
 void reload_poll_secret(struct reload *reload, int64_t now_ms);

@@ -510,6 +510,13 @@ tick_disk(struct server *server)
                              disk.f_frsize);
 }
 
+static void
+stop_as_failed(struct server *server)
+{
+    atomic_store(&server->has_failed, true);
+    loops_stop(server->loops);
+}
+
 static uint64_t
 on_tick(void *self)
 {
@@ -519,7 +526,9 @@ on_tick(void *self)
 
     tick_tls(server, facts);
     tick_disk(server);
-    if (server->is_serving) reload_tick(&server->reload, server->node);
+    if (server->is_serving && !server->has_failed &&
+        !reload_tick(&server->reload, server->node))
+        stop_as_failed(server);
     default_save_tick(&server->reload.default_save, server->node,
                       server->identity.dir_fd);
     start_timer_set_saving(server->start_timer, save_is_stopping(server->node));
@@ -798,8 +807,7 @@ on_loaded(void *self, bool is_ok)
     if (is_ok) {
         tell_ready(server);
     } else {
-        atomic_store(&server->has_failed, true);
-        loops_stop(server->loops);
+        stop_as_failed(server);
     }
 }
 
@@ -919,7 +927,12 @@ start_and_serve(struct server *server)
                             &server->identity, &server->ring.ring);
     if (err == ERR_OK) err = make_saver(server);
     if (err == ERR_OK) {
+        limit_guard_init(
+            &server->reload.limit, &server->reload.lines, server->settings,
+            server->identity.is_kept ? server->identity.dir_fd : -1,
+            members_saved_has_peers(buf_bytes(&server->ring.saved)));
         make_node(server);
+        limit_guard_attach(&server->reload.limit, server->node);
         if (node_has_ring(server->node)) server->saver.node = server->node;
         server->mistakes =
             ring_setup_watch(server->node, &server->tls, &server->reload);

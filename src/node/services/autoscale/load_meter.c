@@ -193,6 +193,7 @@ measure_storage(const struct cmd_shared *shared, uint64_t *gauges)
 
     gauges[GAUGE_FLAGS] |= gauges_pack_limits(
         (uint64_t)settings_int(shared->settings, SETTING_MAXMEMORY), disk);
+    if (shared->holds_limit) gauges[GAUGE_FLAGS] |= FLAG_HOLDS_LIMIT;
     if (store_is_overfull(store)) gauges[GAUGE_FLAGS] |= FLAG_OVERFULL;
     store_stats(store, &stats);
     gauges[GAUGE_HELD] = memory.held_bytes;

@@ -2,11 +2,13 @@
 
 #include "node/services/service/api.h"
 #include "node/sickness_host.h"
+#include "redis/pubsub/hub_state.h"
 #include "sim/inside.h"
 #include "storage/log/room.h"
+#include "storage/store/state.h"
 #include "system/os/disk/log_space.h"
 
-enum { SAMPLE_MS = 20 };
+enum { SAMPLE_MS = 20, PROGRAM_BYTES = 24 << 20 };
 
 /* Return what the log's files leave of the file system. */
 static uint64_t
@@ -54,6 +56,35 @@ measure_disk(struct sim_meters *meters, uint32_t node)
                   meter->file_system_bytes);
 }
 
+/* The nodes share one heap, so they cannot be measured. */
+uint64_t
+sim_meters_resident_bytes(const struct sim_meters *meters, uint32_t node)
+{
+    const struct cmd_shared *shared = node_shared(sim_node(meters->sim, node));
+    const struct store *store = shared->store;
+    uint64_t bytes = PROGRAM_BYTES + (uint64_t)store_data_bytes(store) +
+                     heap_idle_bytes(store->heap) +
+                     heap_released_bytes(store->heap);
+    struct chain *link;
+
+    CHAIN_FOR(link, &shared->hub->peers)
+        bytes += feed_backlog(&PEER_OF(link)->feed);
+    return bytes;
+}
+
+static void
+measure_memory(struct sim_meters *meters, uint32_t node)
+{
+    struct process_facts *facts =
+        &node_shared(sim_node(meters->sim, node))->facts;
+    struct sim_meter *meter = &meters->nodes[node];
+
+    if (meter->memory_bytes == 0) return;
+    facts->memory_limit_bytes = meter->memory_bytes;
+    facts->rss_bytes = sim_meters_resident_bytes(meters, node);
+    meter->peak_bytes = max_u64(meter->peak_bytes, facts->rss_bytes);
+}
+
 /* A long turn uses the CPU. A pause is noticed when it ends. */
 static void
 measure(struct sim_meters *meters, uint32_t node)
@@ -71,6 +102,7 @@ measure(struct sim_meters *meters, uint32_t node)
     sickness_host_note_cpu(sim_node(sim, node), meter->paused_ms, 0);
     meter->paused_ms = 0;
     measure_disk(meters, node);
+    measure_memory(meters, node);
 }
 
 static void

@@ -521,7 +521,9 @@ tick(struct sim *sim, const struct event *event)
 {
     struct worker *worker = inside_turn(sim, event->node, event->worker);
 
-    worker_tick(worker, 0);
+    /* The resident size is 0 unless meters.h estimates it. */
+    worker_tick(worker,
+                node_shared(sim->nodes[event->node].node)->facts.rss_bytes);
     inside_turn_end(sim, event->node, event->worker);
     inside_push(sim, (struct event){.at_ms = sim->now_ms + TICK_MS,
                                     .type = EVENT_TICK,

@@ -10,6 +10,7 @@
  */
 #include "cluster/replication/host/sets.h"
 #include "node/services/service/api.h"
+#include "redis/pubsub/hub.h"
 #include "sim/inside.h"
 #include "sim/sweep_clients.h"
 #include "sim/trouble_world.h"
@@ -40,6 +41,7 @@ struct cell {
     uint32_t node; /* in trouble */
     uint32_t peer; /* an owner that is a follower at first */
     uint32_t writer_node;
+    struct sim_conn *flooded; /* a subscriber at the node in trouble */
     int64_t began_ms;
     uint32_t primary, changes; /* of the clients' keys */
     struct buf *table;
@@ -199,6 +201,79 @@ expect_refill(struct cell *cell)
           "the refill made the node sick");
 }
 
+static bool
+is_beside_full(const struct cell *cell)
+{
+    return is_cell(cell, "*+full/*");
+}
+
+static void
+ignore_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
+{
+    (void)context, (void)conn, (void)bytes;
+}
+
+/* Give the others a maxmemory with room for one more chunk, and containers of
+ * which that is the default share. The writer will publish instead. */
+static void
+shrink_others(struct cell *cell)
+{
+    struct trouble_world *world = &cell->world;
+
+    for (uint32_t node = 0; node < cell->nodes; node++) {
+        uint64_t bytes =
+            sim_meters_resident_bytes(&world->meters, node) + 3 * TROUBLE_MIB;
+
+        if (node == cell->node) continue;
+        store_limit(sim_store(world->sim, node), bytes, POLICY_ALLKEYS_LRU);
+        world->meters.nodes[node].memory_bytes = bytes / 4 * 5;
+    }
+    cell->flooded =
+        sim_connect(world->sim, cell->node, 0, NULL, NULL, ignore_bytes);
+    sim_send(world->sim, cell->flooded, BYTES_LIT("SUBSCRIBE flood0\r\n"));
+    (void)sim_run_for(world->sim, SECOND_MS);
+    world->writer.command = "PUBLISH";
+    world->writer.prefix = "flood";
+    world->writer.pages = 1;
+    world->writer.page_bytes = LARGE_PAGE_BYTES;
+}
+
+/* The node's subscriber is sent 1.6 MB a second. */
+static void
+kill_in_flood(struct cell *cell, int64_t elapsed_ms)
+{
+    cell->world.writer.batch = 2;
+    kill_node(cell, elapsed_ms);
+}
+
+static void
+freeze_in_flood(struct cell *cell, int64_t elapsed_ms)
+{
+    cell->world.writer.batch = 2;
+    if (elapsed_ms == 0)
+        sim_pause(cell->world.sim, cell->node,
+                  cell->began_ms + ONSET_MS + LASTING_MS);
+}
+
+static void
+end_flood(struct cell *cell)
+{
+    struct sim *sim = cell->world.sim;
+    struct hub_stats stats;
+
+    cell->world.writer.batch = 0;
+    hub_stats(node_shared(sim_node(sim, cell->writer_node))->hub, &stats);
+    CHECK(cell, stats.feeds_lost > 0, "the flood did not end the feed");
+    for (uint32_t node = 0; node < cell->nodes; node++) {
+        const struct sim_meter *meter = &cell->world.meters.nodes[node];
+
+        CHECK(cell, meter->peak_bytes <= meter->memory_bytes,
+              "node %u has outgrown its container", node);
+    }
+    sim_disconnect(sim, cell->flooded);
+    if (cell->trouble->ends_process) restart_node(cell);
+}
+
 static const struct trouble TROUBLES[] = {
     {"killed", kill_node, restart_node, FEW_PAGES, true},
     {"frozen", freeze, NULL, FEW_PAGES, false},
@@ -208,6 +283,8 @@ static const struct trouble TROUBLES[] = {
     {"short-disk", crowd_disk, free_disk, MANY_PAGES, false},
     {"loading", load, expect_loading, FEW_PAGES, true},
     {"refilled", refill, expect_refill, MANY_PAGES, true},
+    {"killed+full", kill_in_flood, end_flood, MANY_PAGES, true},
+    {"frozen+full", freeze_in_flood, end_flood, MANY_PAGES, false},
 };
 
 /* ---- The oracles ---- */
@@ -259,6 +336,10 @@ limit_ms(const struct cell *cell, enum sweep_kind kind)
 static bool
 may_unsubscribe(const struct cell *cell, uint32_t node)
 {
+    /* The feed to the frozen node has ended in both directions. */
+    if (is_cell(cell, "frozen+full/*") &&
+        (node == cell->node || node == cell->writer_node))
+        return true;
     if (is_cell(cell, "cut/*")) return node == cell->node || node == cell->peer;
     return is_cell(cell, "narrow/primary/*") ||
            (node == cell->node && cell->trouble->ends_process);
@@ -348,6 +429,7 @@ prepare(struct cell *cell, uint64_t seed)
     trouble_world_write(world, cell->writer_node, 0, cell->trouble->pages);
     cell->clients = sweep_clients_start(world->sim, cell->nodes, cell->node,
                                         cell->trouble->pages);
+    if (is_beside_full(cell)) shrink_others(cell);
 }
 
 /* Count the changes of primary that the writer's node sees. */
@@ -413,7 +495,8 @@ static bool
 is_quick(const struct cell *cell)
 {
     return is_cell(cell, "frozen/*/3") || is_cell(cell, "narrow/follower/3") ||
-           is_cell(cell, "short-disk/follower/3");
+           is_cell(cell, "short-disk/follower/3") ||
+           is_cell(cell, "frozen+full/follower/3");
 }
 
 int
@@ -428,7 +511,7 @@ main(int argc, char **argv)
     for (int i = 1; i + 1 < argc; i++) {
         if (strcmp(argv[i], "--filter") == 0) filter = argv[i + 1];
     }
-    buf_must_printf(&table, "%-22s", "longest wait (ms)");
+    buf_must_printf(&table, "%-23s", "longest wait (ms)");
     for (enum sweep_kind kind = 0; kind < SWEEP_KINDS; kind++)
         buf_must_printf(&table, " %*s", column_width(kind), KIND_NAMES[kind]);
     for (uint32_t i = 0; i < 4 * ARRAY_LEN(TROUBLES); i++) {
@@ -442,7 +525,7 @@ main(int argc, char **argv)
                        cell.is_primary ? "primary" : "follower", cell.nodes);
         if (filter != NULL ? !is_cell(&cell, filter) : !is_quick(&cell))
             continue;
-        buf_must_printf(&table, "\n%-22s", cell.name);
+        buf_must_printf(&table, "\n%-23s", cell.name);
         run_cell(&cell, seed);
         tally.passed += !cell.has_failed;
         tally.failed += cell.has_failed;

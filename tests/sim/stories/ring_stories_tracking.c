@@ -183,6 +183,139 @@ CASE(tracking, a_write_that_began_before_tracking_is_not_missed)
     sim_free(sim);
 }
 
+/* ---- stale keys are named ---- */
+
+enum { MANY_KEYS = 3000, BYSTANDER = 4 };
+
+static void
+read_many(struct peer *peer)
+{
+    for (int i = 0; i < MANY_KEYS; i++) {
+        peer_send(peer, "EXISTS {t}%d", i);
+        if (i % 100 < 99) continue;
+        for (int k = 0; k < 100; k++)
+            HEARS(peer, "0");
+    }
+}
+
+static void
+hears_many(struct peer *peer, const char *start)
+{
+    char line[64];
+
+    for (int i = 0; i < MANY_KEYS; i++) {
+        (void)snprintf(line, sizeof(line), "%s {t}%d", start, i);
+        HEARS(peer, line);
+    }
+    HEARS_NOTHING(peer);
+}
+
+static void
+restart(struct sim *sim, uint32_t node)
+{
+    sim_crash(sim, node, false);
+    sim_start(sim, node);
+    becomes_quiet(sim, NODES, QUIET_MS);
+}
+
+/* Return a client at node 1 that redirects to the target. */
+static struct peer *
+redirected_to(struct peer *target)
+{
+    char line[64];
+
+    peer_send(target, "CLIENT ID");
+    (void)snprintf(line, sizeof(line), "REDIRECT %.20s",
+                   peer_next(target, PROMPT_MS));
+    ASKS(target, "SUBSCRIBE __redis__:invalidate",
+         "subscribe __redis__:invalidate 1");
+    return tracker(target->sim, 1, line);
+}
+
+CASE(tracking, another_nodes_restart_names_each_key_once)
+{
+    struct sim *sim = five_nodes(&SLOPPY, 6);
+    struct peer *peer = tracker(sim, 0, ""), *idle = tracker(sim, 0, "");
+    struct peer *all = tracker(sim, 0, "BCAST");
+
+    read_many(peer);
+    restart(sim, BYSTANDER);
+    hears_many(peer, "invalidate");
+    HEARS_NOTHING(idle);
+    HEARS(all, "invalidate nil");
+    ASKS(peer, "GET {t}1", "nil");
+    SAYS(sim, 1, "MSET {t}1 v {t}2 v", "+OK\r\n");
+    HEARS(peer, "invalidate {t}1");
+    HEARS_NOTHING(peer);
+    peer_close(peer);
+    peer_close(idle);
+    peer_close(all);
+    sim_free(sim);
+}
+
+/* All names together are more than the output limits. */
+CASE(tracking, names_wait_for_a_slow_reader_or_target)
+{
+    struct sim *sim = five_nodes(&SLOPPY, 7);
+    struct peer *readers[] = {tracker(sim, 0, ""), peer_open(sim, 1, 0),
+                              peer_open(sim, 2, 0)};
+    struct peer *sources[] = {readers[0], redirected_to(readers[1]),
+                              redirected_to(readers[2])};
+
+    for (uint32_t i = 0; i < ARRAY_LEN(readers); i++) {
+        SAYS(sim, i,
+             "CONFIG SET client-output-buffer-limit "
+             "\"normal 80kb 0 0 pubsub 80kb 0 0\"",
+             "+OK\r\n");
+        read_many(sources[i]);
+        sim_hold_output(sim, readers[i]->conn, true);
+    }
+    restart(sim, BYSTANDER);
+    for (uint32_t i = 0; i < ARRAY_LEN(readers); i++) {
+        sim_hold_output(sim, readers[i]->conn, false);
+        hears_many(readers[i],
+                   i == 0 ? "invalidate" : "message __redis__:invalidate");
+        if (i > 0) peer_close(sources[i]);
+        peer_close(readers[i]);
+    }
+    sim_free(sim);
+}
+
+CASE(tracking, a_client_that_reads_no_names_for_long_gets_the_null)
+{
+    struct sim *sim = five_nodes(&SLOPPY, 8);
+    struct peer *peer = tracker(sim, 0, "");
+
+    SAYS(sim, 0, "CONFIG SET client-output-buffer-limit \"normal 80kb 0 0\"",
+         "+OK\r\n");
+    read_many(peer);
+    sim_hold_output(sim, peer->conn, true);
+    restart(sim, BYSTANDER);
+    (void)sim_run_for(sim, 31 * 1000);
+    sim_hold_output(sim, peer->conn, false);
+    while (strcmp(peer_next(peer, RECOVERY_MS), "invalidate nil") != 0)
+        cr_assert(peer->text[0] == 'i');
+    HEARS_NOTHING(peer);
+    cr_expect(strstr(sim_call(sim, 0, "INFO stats"), "tracking_total_keys:0") !=
+              NULL);
+    peer_close(peer);
+    sim_free(sim);
+}
+
+/* Only that node knew the names. */
+CASE(tracking, a_target_gets_the_null_if_the_tracking_clients_node_dies)
+{
+    struct sim *sim = five_nodes(&SLOPPY, 9);
+    struct peer *target = peer_open(sim, 2, 0), *peer = redirected_to(target);
+
+    ASKS(peer, "GET k", "nil");
+    sim_crash(sim, 1, false);
+    HEARS(target, "message __redis__:invalidate nil");
+    peer_close(peer);
+    peer_close(target);
+    sim_free(sim);
+}
+
 /* ---- random faults: in the end no cache may be stale ---- */
 
 enum { KEYS = 8, CACHES = 3 };

@@ -46,22 +46,30 @@ feed_of(const struct bench *b)
     return &b->hub->by_node[PEER]->feed;
 }
 
-/* The peer begins a feed, with a subscriber of the channel c. */
+/* A node begins a feed, with a subscriber of one channel. */
 static void
-open_feed(struct bench *b, uint64_t epoch)
+open_feed_of(struct bench *b, uint32_t node, uint64_t epoch,
+             const char *channel)
 {
     struct buf frame = {0};
     struct hub_received received;
 
     feed_packet_write(
-        &(struct feed_packet){.epoch = epoch, .echo = feed_of(b)->epoch},
+        &(struct feed_packet){.epoch = epoch,
+                              .echo = b->hub->by_node[node]->feed.epoch},
         &frame);
     cr_assert(item_put(&frame, &(struct item){.type = ITEM_INTEREST,
                                               .number = 1,
-                                              .name = BYTES_LIT("c")}));
-    hub_receive(b->hub, PEER, buf_bytes(&frame),
+                                              .name = bytes_str(channel)}));
+    hub_receive(b->hub, node, buf_bytes(&frame),
                 (struct hub_time){b->now_ms, 1}, &received);
     buf_deinit(&frame);
+}
+
+static void
+open_feed(struct bench *b, uint64_t epoch)
+{
+    open_feed_of(b, PEER, epoch, "c");
 }
 
 static int
@@ -144,5 +152,69 @@ CASE(loss, a_full_queue_names_the_topics_that_it_has_dropped)
     buf_deinit(&queue);
     for (int i = 0; i < 2; i++)
         hub_unsubscribe(b.hub, 0, TOPIC_CHANNEL, names[i]);
+    hub_free(b.hub);
+}
+
+static void
+publish_mib(struct bench *b, const char *channel, int count)
+{
+    static const char payload[1 << 20];
+
+    for (; count > 0; count--)
+        (void)hub_publish(b->hub, TOPIC_CHANNEL, bytes_str(channel),
+                          bytes_of(payload, sizeof(payload)));
+    pass_time(b, 0);
+}
+
+CASE(loss, silent_feeds_share_a_budget_and_the_largest_ends_first)
+{
+    const struct hub_member members[] = {{PEER, HUB_REACHABLE, false},
+                                         {PEER + 1, HUB_REACHABLE, false}};
+    const struct feed *small;
+    struct bench b;
+
+    bench_init(&b);
+    hub_set_ring(b.hub,
+                 &(struct hub_ring){.self = 1, .members = members, .count = 2},
+                 (struct hub_time){1, 1});
+    small = &b.hub->by_node[PEER + 1]->feed;
+    open_feed(&b, 5);
+    open_feed_of(&b, PEER + 1, 5, "d");
+    hub_limit_feeds(b.hub, 0);
+    publish_mib(&b, "c", 10);
+    cr_expect(feed_is_open(feed_of(&b)), "a present node has no budget");
+    hub_limit_feeds(b.hub, 13 << 20);
+    pass_time(&b, FEED_SILENCE_MS);
+    publish_mib(&b, "d", 2);
+    cr_expect(feed_is_open(feed_of(&b)));
+    publish_mib(&b, "d", 1);
+    cr_expect(!feed_is_open(feed_of(&b)) && feed_is_open(small));
+    hub_limit_feeds(b.hub, 0);
+    publish_mib(&b, "d", 0);
+    cr_expect(feed_is_open(small), "4 MiB are always kept");
+    publish_mib(&b, "d", 2);
+    cr_expect(!feed_is_open(small));
+    hub_free(b.hub);
+}
+
+/* Steps untrack the forgotten keys, and the client reads on meanwhile. */
+CASE(loss, a_key_that_is_read_again_after_the_null_stays_tracked)
+{
+    const struct hub_client client = {.id = 1};
+    struct hub_reader reader = {.client = &client};
+    struct buf notices = {0};
+    struct bench b;
+
+    bench_init(&b);
+    holder_init(&reader.keys, false);
+    hub_track(b.hub, &reader, BYTES_LIT("again"), 0);
+    hub_track(b.hub, &reader, BYTES_LIT("once"), 0);
+    hub_make_stale(b.hub, &reader, true);
+    hub_track(b.hub, &reader, BYTES_LIT("again"), 0);
+    cr_expect(hub_take_stale(b.hub, &reader, &notices, 100) == HUB_STALE_NONE);
+    cr_expect(notices.used == 0 && reader.keys.counts[TOPIC_KEY] == 1);
+    cr_expect(topics_find(&b.hub->tracked, TOPIC_KEY, BYTES_LIT("again")) !=
+              NULL);
+    hub_untrack(b.hub, &reader);
     hub_free(b.hub);
 }

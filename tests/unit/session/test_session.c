@@ -366,6 +366,26 @@ CASE(session, a_large_request_is_refused_only_while_memory_is_lacking)
     talk_end(&talk);
 }
 
+CASE(session, so_is_a_large_transaction)
+{
+    struct talk talk;
+    struct talk_peer *peer;
+    char line[16 * 1024] = "SET k ";
+
+    memset(line + 6, 'v', sizeof(line) - 9);
+    memcpy(line + sizeof(line) - 3, "\r\n", 3);
+    talk_start(&talk, 1);
+    node_shared(talk.node)->facts.memory_limit_bytes =
+        mem_live_bytes() + (10 << 20);
+    peer = talk_open(&talk, 0);
+    SAYS(peer, "MULTI\r\n", "+OK\r\n");
+    for (int i = 0; i < 320; i++)
+        talk_bytes(peer, line, strlen(line));
+    cr_expect(strstr(talk_heard(peer), "-ERR transaction exceeds") >
+              peer->heard.data + 128 * strlen("+QUEUED\r\n"));
+    talk_end(&talk);
+}
+
 CASE(session, draining_discards_input_and_ends_at_its_deadline)
 {
     struct talk talk;

@@ -14,6 +14,7 @@
 #include "base/err.h"
 #include "base/feature_level.h"
 #include "base/memory.h"
+#include "redis/command/buffer_budget.h"
 #include "redis/command/clock.h"
 #include "redis/command/collections.h"
 #include "redis/command/families.h"
@@ -104,10 +105,12 @@ multi_selected_db(const struct client *client)
     return multi != NULL && multi->count > 0 ? multi->db : client->db;
 }
 
+/* EXEC holds one more copy than a SET. */
 static bool
 is_too_much(const struct cmd_call *call, size_t bytes)
 {
-    return bytes > call->env->limits.query_bytes;
+    return bytes > call->env->limits.query_bytes ||
+           !buffer_budget_affords(call->env, bytes + bytes / 3, bytes);
 }
 
 static void

@@ -13,7 +13,6 @@
 #include "base/chain.h"
 #include "base/memory.h"
 #include "cluster/replication/host/access.h"
-#include "cluster/replication/host/durable.h"
 #include "redis/pubsub/lanes.h"
 
 /* Later events wait in the lane behind a prompt expiry. So a follower that lags
@@ -200,6 +199,8 @@ held_events_add(struct held_events *held, struct sets *sets,
                               ? store_expiry_tick(sets->config.store)
                               : 0;
 
+    /* The previous primary may have reported these fields. */
+    if (field_tick != 0 && field_tick <= local->reported_tick) events.size = 0;
     if (events.size > 0 || is_prompt) {
         struct group *group = group_for(held, local);
 
@@ -225,8 +226,7 @@ take_ticket(struct group *group, struct local_set *local)
 {
     if (group->field_tick != 0 || rset_last_index(local->log) == group->index) {
         if (!local_set_may_write(local)) return;
-        durable_begin(local->sets);
-        (void)local_set_append(local, NULL, BYTES_LIT(""), BYTES_LIT(""));
+        local_set_append_report(local, group->field_tick);
     }
     group->ticket = (struct rset_ticket){rset_info(local->log).repairs,
                                          rset_last_index(local->log)};

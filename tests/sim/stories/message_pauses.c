@@ -159,6 +159,20 @@ CASE(pauses, no_read_returns_a_key_after_its_event)
     scene_end(&s);
 }
 
+/* The successor's clock is behind, so the field expires there afterwards. */
+CASE(pauses, a_successor_does_not_report_a_field_again)
+{
+    struct scene s = scene_of(ring_with_spares(3, 3, 1));
+
+    sim_clock_jump(s.sim, s.home, -400);
+    sim_clock_jump(s.sim, s.far, -400);
+    SAYS(s.sim, s.primary, "HSET h f v g v", ":2\r\n");
+    SAYS(s.sim, s.primary, "HPEXPIRE h 100 FIELDS 1 f", "*1\r\n:1\r\n");
+    HEARS(s.listener, EVENT("hexpired", "h"));
+    (void)sim_call(s.sim, s.primary, "SHUTDOWN");
+    scene_end(&s);
+}
+
 CASE(pauses, a_loading_node_loses_no_message_of_a_script)
 {
     struct scene s = scene_of(ring_with_logs(&SLOPPY, 3, 1, &QUICK));

@@ -1,5 +1,6 @@
 #include "cluster/replication/host/local_set.h"
 
+#include "base/feature_level.h"
 #include "base/memory.h"
 #include "bus/wire.h"
 #include "cluster/member/ring_view.h"
@@ -64,6 +65,7 @@ on_apply(void *context, struct bytes changes)
     uint64_t evicted = flags & LOCAL_SET_DROPS ? wire_varint(&reader) : 0;
     int error = ERR_SYNTAX;
 
+    if (flags & LOCAL_SET_REPORT) local->reported_tick = wire_u32(&reader);
     if (local->is_handed_over || local->is_damaged) return;
     durable_begin(local->sets);
     local->has_changed = true;
@@ -525,6 +527,20 @@ local_set_append_notes(struct local_set *local,
     local->sets->entries_sent += local->set->member_count - 1U;
     guard_note_due(local->sets);
     return rset_append(local->log, request, reply, changes, notes);
+}
+
+void
+local_set_append_report(struct local_set *local, uint32_t tick)
+{
+    struct buf *changes = &local->sets->changes;
+
+    durable_begin(local->sets);
+    changes->used = 0;
+    if (tick != 0 && *local->sets->config.feature_level >= FEATURE_LEVEL_11) {
+        wire_put_u8(changes, LOCAL_SET_REPORT);
+        wire_put_u32(changes, tick);
+    }
+    (void)local_set_append(local, NULL, bytes_of(NULL, 0), buf_bytes(changes));
 }
 
 void

@@ -4,7 +4,8 @@
  * The changes of an entry are empty, or:
  *
  *     u8 enum local_set_flag | with HORIZON: u64 stamp |
- *     with DROPS: varint expired, varint evicted | replication/repair/changes.h
+ *     with DROPS: varint expired, varint evicted | with REPORT: u32 tick |
+ *     replication/repair/changes.h
  */
 #ifndef CLUSTER_REPLICATION_HOST_LOCAL_SET_H
 #define CLUSTER_REPLICATION_HOST_LOCAL_SET_H
@@ -16,6 +17,9 @@ enum local_set_flag {
     LOCAL_SET_HORIZON = 2,
     /* Keys that no command has removed. Every copy counts them for INFO. */
     LOCAL_SET_DROPS = 4,
+    /* The primary announces expired hash fields up to this store_expiry_tick(),
+     * so a successor must not. Level 11. */
+    LOCAL_SET_REPORT = 8,
 };
 
 struct local_start {
@@ -62,6 +66,9 @@ struct rset_ticket local_set_append_notes(struct local_set *local,
                                           struct bytes reply,
                                           struct bytes changes,
                                           struct bytes notes);
+/* Log an entry that changes no key. `tick` is that of LOCAL_SET_REPORT, or 0.
+ */
+void local_set_append_report(struct local_set *local, uint32_t tick);
 /* At the primary or such a copy: let tombstones up to `horizon` be purged. */
 void local_set_raise_horizon(struct local_set *local, struct stamp horizon);
 

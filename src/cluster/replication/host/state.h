@@ -89,7 +89,8 @@ struct local_set {
     bool has_changed;    /* its keys are no longer those that it began with */
     bool is_heir;        /* it took the place of this node's predecessors */
     bool is_handed_over; /* its successors run here, and have the keys */
-    uint64_t calm_mark;  /* see calm.h */
+    uint32_t reported_tick; /* the last of LOCAL_SET_REPORT */
+    uint64_t calm_mark;     /* see calm.h */
     uint64_t shown_index; /* the latest that other copies showed our readers */
     struct ledger ledger;
     struct comparison comparison;

@@ -150,7 +150,7 @@ CASE(pauses, no_read_returns_a_key_after_its_event)
 
     SAYS(s.sim, s.home, "KULA.QUORUM R 1", OK);
     sim_clock_jump(s.sim, s.home, -400);
-    sim_slow(s.sim, s.primary, s.home, 60);
+    sim_slow(s.sim, s.primary, s.home, 30);
     for (int i = 0; i < 10; i++) {
         SAYS(s.sim, s.primary, "SET k v PX 600", OK);
         HEARS(s.listener, EVENT("expired", "k"));

@@ -12,8 +12,14 @@
 
 enum { SEED_TIMEOUT_MS = 2000 };
 
-/* Worst first. A refused login says more than a refused connection. */
-enum answer { ANSWER_NONE, ANSWER_REFUSES, ANSWER_NOT_READY, ANSWER_SERVES };
+/* Worst first. If no seed serves, the user sees the most telling failure. */
+enum answer {
+    ANSWER_NONE,
+    ANSWER_BAD_TLS,
+    ANSWER_REFUSES,
+    ANSWER_NOT_READY,
+    ANSWER_SERVES,
+};
 
 static bool
 needs_ring(const struct ctl *ctl)
@@ -110,12 +116,14 @@ try_seed(struct ctl *ctl, const char *seed)
                      : ANSWER_NOT_READY;
     } else if (peer.code == CTL_NO_AUTH) {
         answer = ANSWER_REFUSES;
+    } else if (strstr(peer.error, "certificate") != NULL) {
+        answer = ANSWER_BAD_TLS;
     }
     peer_close(&peer);
     return answer;
 }
 
-/* If none answers, the verb reports the first one's failure in its own way. */
+/* A failure is left to the verb, which reports it in its own way. */
 static void
 choose_seed(struct ctl *ctl, const struct ring_copy *ring)
 {
@@ -132,7 +140,7 @@ choose_seed(struct ctl *ctl, const struct ring_copy *ring)
             best = answer;
             chosen = i;
         }
-        if (best != ANSWER_NONE || !wait_pause(deadline_ms)) break;
+        if (best >= ANSWER_REFUSES || !wait_pause(deadline_ms)) break;
         wait_explain(&due_ms, "no seed of ring %s answers", ring->name);
     }
     left_ms = deadline_ms - wait_now_ms();

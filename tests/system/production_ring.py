@@ -1,6 +1,6 @@
 """The ring of install.md on loopback: TLS, users, a log and four threads.
 
-utils/bench/guide_ring.py reads its directives from the guide, and
+utils/bench/guide_ring.py gets its ring file from `kula-ctl init`, and
 utils/bench/values.py has values for it."""
 
 import contextlib
@@ -10,7 +10,7 @@ from unittest import mock
 
 from admin_port import AdminPort
 from guide_ring import Files
-from harness import CRASH, Node, Ring
+from harness import CRASH, CTL, Node, Ring
 from ports import free_port
 
 
@@ -33,8 +33,7 @@ class ProductionNode(Node):
         self.ctl_options = files.cli_options()
 
     def _write_config(self):
-        self.omitted = self.files.write(self.config, self.server,
-                                        self.directives)
+        self.files.write(self.config, self.server, self.directives)
 
     def command_line(self):
         self._write_config()
@@ -54,7 +53,7 @@ class ProductionRing(Ring):
     """`directives` override the guide's; see guide_ring.Directives."""
 
     def __init__(self, folder, directives=(), tls=True, relay=False):
-        self.files = Files(folder, tls)
+        self.files = Files(folder, CTL, tls)
         self.files.directives.update(directives)
         if relay:  # it reads who is calling
             self.files.directives["tls-cluster"] = "no"

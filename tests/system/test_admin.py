@@ -12,8 +12,8 @@ import pytest
 import redis
 
 from admin_port import AdminPort, basic, start_with_admin
-from harness import SERVER, TIMEOUT, TOP, pairs, run, wait_for
-from test_docs import code_blocks
+from guide_ring import Files
+from harness import CTL, SERVER, TIMEOUT, TOP, pairs, run, wait_for
 
 PASSWORD = "s3:cr\u00e9t"
 MAX_CONNECTIONS = 64
@@ -212,10 +212,9 @@ def test_info_has_every_module(start_admin):
     assert modules["ReJSON"]["ver"] == modules["bf"]["ver"] == 20600
 
 
-def test_acl_rules_hold(start_admin):
+def test_acl_rules_hold(start_admin, tmp_path):
     admin = start_admin("--admin-bind", "*")
-    config = code_blocks("install.md", "Configure the ring", "sh")[0]
-    rules = config.split("metrics.password)")[1].splitlines()[0].split()
+    rules = Files(tmp_path, CTL).directives["user"][-1].split()[3:]
     admin.node.call("ACL", "SETUSER", "metrics", "on", ">PASSWORD", *rules)
     user = basic("metrics", "PASSWORD")
     assert "\nkula_ring_members 1\n" in admin.request("/metrics", user).body

@@ -162,7 +162,8 @@ def test_the_generator_waits_only_after_writes(start_node):
 
 
 def test_the_generator_logs_in_over_tls(start_node, tmp_path):
-    files, port = Files(tmp_path), free_port()
+    files, port = Files(tmp_path, CTL), free_port()
+    files.certificate_files()
     start_node("--tls-port", port, "--tls-auth-clients", "no",
                "--tls-cert-file", tmp_path / "node.crt",
                "--tls-key-file", tmp_path / "node.key"
@@ -180,7 +181,7 @@ def test_the_generator_logs_in_over_tls(start_node, tmp_path):
     for *words, error in (
             ("--pass", "wrong", "AUTH failed: WRONGPASS"),
             ("--cacert", tmp_path / "none", "cannot read a certificate"),
-            ("--cacert", Files(tmp_path / "other").ca, "TLS handshake")):
+            ("--cacert", Files(tmp_path / "other", CTL).ca, "TLS handshake")):
         done = load(*words)
         assert done.returncode == 1 and error in done.stderr
 

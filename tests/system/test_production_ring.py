@@ -7,18 +7,10 @@ import zlib
 import pytest
 import redis
 
-from guide_ring import GUIDE, Files
-from harness import CTL, SERVER, TOP, free_port, run
+from harness import CTL, SERVER, TOP, run
 from production_ring import production_ring
+from releases import LATEST, old_server
 from values import read_command, value_of, write_commands
-
-
-def files_with(folder, line):
-    """Return the Files of a guide that has one more directive."""
-    guide = folder / "install.md"
-    guide.write_text(GUIDE.read_text().replace("\nring-name ",
-                                               f"\n{line}\nring-name "))
-    return Files(folder, tls=False, guide=guide)
 
 
 @pytest.mark.ci
@@ -34,7 +26,7 @@ def test_every_node_serves_applications(tmp_path):
             assert apps[number % 2].execute_command(
                 *read_command(key, value)) == value
         for node, app in zip(ring, apps):
-            assert not node.omitted
+            assert not node.call("CONFIG", "GET", "tls-cert-file")[1]
             assert node.client().config_get(*expected) == expected
             assert node.admin.status("/readyz") == 200
             assert app.client_list()  # RQ's workers start with this
@@ -42,19 +34,15 @@ def test_every_node_serves_applications(tmp_path):
                 app.flushall()
 
 
-def test_only_unknown_directives_are_omitted(tmp_path):
-    files = files_with(tmp_path, "of-next-release yes\nmaxclients many")
-    file = tmp_path / "kula.conf"
-    assert files.write(file, SERVER, files.ports(free_port(), free_port)) == \
-        ["of-next-release yes\n"]
-    assert file.read_text().startswith("maxclients many\nring-name ")
-
-
-@pytest.mark.parametrize("line", [
-    "node-name $(hostname)", "announce-address 127.0.0.9", "dir /var/lib/kula"])
-def test_a_directive_about_the_guides_hosts_is_refused(tmp_path, line):
-    with pytest.raises(ValueError, match=line.split()[0]):
-        files_with(tmp_path, line)
+@pytest.mark.full
+def test_a_node_of_the_previous_release_fits_in(tmp_path):
+    with production_ring(tmp_path, 3, {"tls-names": "cache.test"}) as ring:
+        for node in ring[:2]:
+            node.server = old_server(LATEST)
+        ring.start()[0].app().set("key", "value")
+        assert ring[2].app().get("key") == "value"
+        assert ["ring-file" in node.config.read_text() for node in ring] == \
+            [False, False, True]
 
 
 def test_most_values_compress():

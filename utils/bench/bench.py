@@ -263,8 +263,10 @@ def start_production_ring(
         program: str | None = None) -> list[ProductionNode]:
     """The guide's ring in three zones, healthy, which ends with the stack."""
     program = program or find_binary("KULA_SERVER", "src/kula-server")
-    files = guide_ring.Files(Path(stack.enter_context(
-        tempfile.TemporaryDirectory(prefix="kula-bench-"))))
+    folder = stack.enter_context(
+        tempfile.TemporaryDirectory(prefix="kula-bench-"))
+    files = guide_ring.Files(Path(folder),
+                             find_binary("KULA_CTL", "src/kula-ctl"))
     ports, nodes = free_pairs(count), []
     seeds = " ".join(f"127.0.0.1:{port + BUS_ABOVE}" for port in ports)
     for number, port in enumerate(ports):

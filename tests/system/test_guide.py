@@ -21,6 +21,8 @@ from harness import SERVER, TIMEOUT, TOP, run, wait_for
 from test_docs import DOCS, Addresses, code_blocks, root, shell  # noqa: F401
 from test_from_sentinel import start_group  # noqa: F401
 
+HOSTS = "10.0.0.1", "10.0.0.2", "10.0.0.3"
+
 
 def procedures():
     """Yield the heading and text of each sh block, in the index's order."""
@@ -31,13 +33,18 @@ def procedures():
                 yield section.split("\n")[0], block
 
 
+def block_of(heading, index=0):
+    return [block for title, block in procedures() if title == heading][index]
+
+
 class Reader(Addresses):
     """Follows the guide on the admin host, and can skip no block."""
 
     def __init__(self, folder):
         super().__init__()
-        self.root, self.home = folder, folder / "root/ring"
+        self.root, self.home = folder, folder / "shop"
         self.remaining = list(procedures())
+        self.kept = ""  # what earlier blocks left in the reader's shell
         (folder / "bin").mkdir()
         for name in ("ssh", "scp", "systemctl", "chown"):
             (folder / "bin" / name).symlink_to(TOP / "tests/system/guide_hosts")
@@ -45,18 +52,50 @@ class Reader(Addresses):
             **os.environ, "GUIDE_ROOT": str(folder),
             "PATH": f"{folder}/bin:{SERVER.parent}:{os.environ['PATH']}"}
 
+    def script(self, block):
+        block = re.sub(r" /(root|backup)\b", rf" {self.root}/\1",
+                       self.localize(block))
+        script = f"cd {self.root}\n{self.kept}{block}"
+        self.kept += "".join(re.findall(
+            r"^export KULA_RING.*?\n|^admin\(.*?^}\n", block, re.M | re.S))
+        return script
+
     def next_script(self, heading):
         title, block = self.remaining.pop(0)
         assert title == heading
-        block = re.sub(r" /(root|backup)\b", rf" {self.root}/\1",
-                       self.localize(block))
-        # Each block gets a new shell, so repeat what earlier ones left in it.
-        if (self.home / "env").exists():
-            return f". {self.home}/env\n{block}"
-        return f"cd {self.home if self.home.exists() else self.root}\n{block}"
+        return self.script(block)
 
     def follow(self, heading):
         return shell(self.next_script(heading), env=self.env)
+
+    def look_up(self, heading, index=0):
+        """Run a block out of order, as when another one refers to it."""
+        return shell(self.script(block_of(heading, index)), env=self.env)
+
+    def edit_ring(self, edit):
+        text, begin, pem = (self.home / "ring").read_text().partition("-----")
+        (self.home / "ring").write_text(edit(text) + begin + pem)
+
+    def setting(self, name):
+        return re.search(rf"^{name} (.*)", (self.home / "ring").read_text(),
+                         re.M)[1]
+
+    def passwords(self):
+        return {user: self.password(user)
+                for user in ("default", "app", "backup", "metrics")}
+
+    def deploy(self):
+        """systemctl does not wait for a reload, so wait for the nodes' logs."""
+        def reloads():
+            return [(self.root / self.localize(host) / "log").read_text()
+                    .count("configuration reloaded") for host in HOSTS]
+
+        before = reloads()
+        self.look_up("Change settings")
+        wait_for(lambda: all(map(int.__gt__, reloads(), before)), "the reloads")
+
+    def restart(self):
+        assert len(re.findall("^HEALTHY", self.look_up("Restart"), re.M)) == 3
 
     @contextlib.contextmanager
     def following(self, heading):
@@ -75,31 +114,39 @@ class Reader(Addresses):
                 copy.kill()
 
     def password(self, user):
+        if user == "default":
+            return self.setting("requirepass")
         return (self.home / f"{user}.password").read_text().strip()
 
     def client(self, host, user, password):
         """Return a client that checks the name in the host's certificate."""
         return redis.Redis(self.localize(host), self.port, username=user,
                            password=password, ssl=True, ssl_check_hostname=True,
-                           ssl_ca_certs=self.home / "kula/ca.crt")
+                           ssl_ca_certs=self.home / "ca.crt")
 
-    def accepts(self, user, password):
+    def accepts(self, user, password, host="10.0.0.2"):
         try:
-            return self.client("10.0.0.2", user, password).ping()
+            return self.client(host, user, password).ping()
+        except redis.exceptions.NoPermissionError:
+            return True
         except (redis.AuthenticationError, redis.ResponseError):
             return False
 
 
-def install(reader):
+def install(reader, edit=str):
     reader.follow("Configure the ring")
-    reader.follow("Configure the ring")
+    reader.edit_ring(lambda text: edit(reader.localize(text)))
     assert "\nHEALTHY: ring shop, 3" in reader.follow("Start the ring")
+    reader.follow("Start the ring")
+
+
+def check_logins(reader):
     assert not reader.accepts(None, None)
     login = base64.b64encode(f"metrics:{reader.password('metrics')}".encode())
     request = urllib.request.Request(
         reader.localize("https://10.0.0.1:8379/metrics"),
         headers={"Authorization": b"Basic " + login})
-    context = ssl.create_default_context(cafile=reader.home / "kula/ca.crt")
+    context = ssl.create_default_context(cafile=reader.home / "ca.crt")
     context.verify_flags |= ssl.VERIFY_X509_STRICT
     opener = urllib.request.build_opener(
         urllib.request.ProxyHandler({}),
@@ -108,8 +155,8 @@ def install(reader):
         assert b"\nkula_available 1" in metrics.read()
 
 
-def connect(reader):
-    names = {"PASSWORD": reader.password("app")}
+def connect(reader, password=None):
+    names = {"PASSWORD": password or reader.password("app")}
     example, = code_blocks("applications.md", "Connect", "python")
     exec(reader.localize(example), names)
     for command in ("FLUSHALL", "FLUSHDB", "CONFIG GET ring-secret"):
@@ -139,36 +186,46 @@ def change_the_nodes(reader):
         return client.get("greeting")
 
     assert reader.follow("Check the ring").startswith("HEALTHY")
+    assert "\nuser metrics on" in reader.follow("Send a command")
     assert len(re.findall("^HEALTHY", reader.follow("Restart"), re.M)) == 3
     reader.follow("Upgrade")
     assert "\nHEALTHY: ring shop, 6" in reader.follow("Add a node")
     assert greeting_at("10.0.0.4") == b"hello"
     assert "\nHEALTHY: ring shop, 3" in reader.follow("Remove a node")
+    assert not list(reader.root.glob(reader.localize("10.0.0.4/etc/kula/*")))
     assert "\nHEALTHY: ring shop, 3" in reader.follow("Replace a host")
     assert greeting_at("10.0.0.3") == b"hello"
 
+    # The third host is stolen. Later blocks get its successor's address.
+    shell(reader.script("ssh 10.0.0.3 systemctl stop kula-server"),
+          env=reader.env)
+    assert "Finished" in reader.follow("Replace a host")
+    assert greeting_at("10.0.0.7") == b"hello"
+    reader.aliases["10.0.0.3"] = "10.0.0.7"
+    reader.edit_ring(lambda text: text.replace("127.0.2.3:", "127.0.2.7:"))
+
 
 def change_the_configuration(reader):
-    admin = reader.client("10.0.0.2", None, reader.password("admin"))
-    address = reader.localize("10.0.0.2"), reader.port
-    certificate = ssl.get_server_certificate(address)
-    reader.follow("Change settings and certificates")
+    admin = reader.client("10.0.0.2", None, reader.password("default"))
+    with (reader.home / "ring").open("a") as ring:
+        ring.write("slowlog-max-len 1000\n")
+    reader.follow("Change settings")
     wait_for(lambda: "1000" in admin.config_get("slowlog-max-len").values())
-    wait_for(lambda: ssl.get_server_certificate(address) != certificate)
     old = reader.password("app")
     reader.follow("Rotate a password")
+    reader.deploy()
     wait_for(lambda: reader.accepts("app", reader.password("app")))
     assert reader.accepts("app", old)
     reader.follow("Rotate a password")
+    reader.deploy()
     wait_for(lambda: not reader.accepts("app", old))
-    old = reader.password("admin")
-    reader.follow("Rotate a password")
-    for host in ("10.0.0.1", "10.0.0.2", "10.0.0.3"):
-        wait_for(reader.client(host, None, reader.password("admin")).ping)
-    assert not reader.accepts(None, old)
-    reader.follow("Rotate the ring secret")
-    reader.remaining.insert(0, ("Restart", dict(procedures())["Restart"]))
-    assert len(re.findall("^HEALTHY", reader.follow("Restart"), re.M)) == 3
+    stolen = reader.password("default")  # the replaced host's file has it
+    reader.follow("Replace all secrets")
+    reader.deploy()
+    reader.restart()
+    reader.follow("Replace all secrets")
+    reader.deploy()
+    assert not any(reader.accepts(None, stolen, host) for host in HOSTS)
 
 
 @pytest.mark.full
@@ -176,7 +233,7 @@ def test_procedures_work_in_order(root, start_group, monkeypatch):  # noqa: F811
     group = start_group(password="of-the-sentinels")
     reader = Reader(root)
     install(reader)
-    monkeypatch.chdir(reader.home / "kula")
+    monkeypatch.chdir(reader.home)
     cache = connect(reader)
     move_from_sentinel(reader, group, cache)
     change_the_nodes(reader)
@@ -185,6 +242,7 @@ def test_procedures_work_in_order(root, start_group, monkeypatch):  # noqa: F811
     reader.follow("Restore")
     assert cache.mget("greeting", "order") == [b"hello", b"7"]
     change_the_configuration(reader)
+    del reader.remaining[:2]  # the next test follows "Adopt a ring file"
     assert "PRIMARY" in reader.follow("Latency is up")
     assert reader.follow("Sloppy or strict") == "OK\n"
     assert reader.remaining == []
@@ -195,58 +253,101 @@ def test_procedures_work_in_order(root, start_group, monkeypatch):  # noqa: F811
     assert wait_for(lambda: cache.get("greeting")) == b"hello"
 
 
+@pytest.mark.full
+def test_a_ring_of_the_former_guide_works_and_adopts_a_ring_file(
+        root, monkeypatch):  # noqa: F811
+    reader, former = Reader(root), root / "root/ring"
+    commands = (TOP / "tests/system/guide_0.8.txt").read_text()
+    made = shell(reader.script(commands), env=reader.env)
+    assert "\nHEALTHY: ring shop, 3" in made
+    monkeypatch.chdir(former / "kula")
+    cache = connect(reader, (former / "app.password").read_text().strip())
+    cache.set("greeting", "hello")
+    address = reader.localize("10.0.0.2"), reader.port
+    certificate = ssl.get_server_certificate(address)
+    shell(". ./env; sh deploy", cwd=former, env=reader.env)
+    wait_for(lambda: ssl.get_server_certificate(address) != certificate)
+
+    reader.look_up("Adopt a ring file")
+    reader.look_up("Start the ring", 1)
+    for host, zone in zip(HOSTS, "abc"):
+        block = block_of("Adopt a ring file", 1).replace("10.0.0.1", host)
+        assert "\nHEALTHY: ring shop, 3" in shell(
+            reader.script(block.replace("zone-a", f"zone-{zone}")),
+            env=reader.env)
+        assert wait_for(lambda: cache.get("greeting")) == b"hello"
+    check_logins(reader)
+
+    old = reader.password("app")
+    reader.look_up("Replace all secrets")
+    reader.deploy()
+    assert cache.get("greeting") == b"hello" and reader.accepts("app", old)
+    reader.look_up("Replace all secrets", 1)
+    reader.deploy()
+    wait_for(lambda: not reader.accepts("app", old))
+
+
 def test_configuration_starts_a_secured_ring(root, monkeypatch):  # noqa: F811
     reader = Reader(root)
     install(reader)
-    monkeypatch.chdir(reader.home / "kula")
+    check_logins(reader)
+    monkeypatch.chdir(reader.home)
     assert connect(reader).set("greeting", "hello")
 
-    with (reader.home / "kula/kula.conf").open("a") as config:
-        config.write("slowlog-maxlen 5\n")
-    deployed = run("sh", "deploy", cwd=reader.home, env=reader.env)
-    assert deployed.returncode == 1 and "slowlog-maxlen" in deployed.stderr
+    # Loops fail at their first bad step, even without the shell's -e.
+    reader.edit_ring(lambda text: text + "slowlog-maxlen 5\n")
+    for heading in "Change settings", "Restart":
+        done = run("sh", "-c", reader.script(block_of(heading)), env=reader.env)
+        assert done.returncode == 7
+        assert done.stderr.count("slowlog-max-len") == 1
     assert ["slowlog-maxlen" in path.read_text()
-            for path in root.glob("*/etc/kula/kula.conf")] == [False] * 3
+            for path in root.glob("*/etc/kula/ring")] == [False] * 3
 
 
-def test_deploy_reports_a_failed_reload(root):  # noqa: F811
+@pytest.mark.ci
+def test_five_unedited_commands_on_hosts_of_their_own():
+    if run("unshare", "--net", "--mount", "ip", "link", "add", "type",
+           "veth").returncode != 0:
+        pytest.skip("needs root and network namespaces")
+    five = block_of("Configure the ring") + block_of("Start the ring")
+    assert five.count("\n") == 5
+    done = run("unshare", "--net", "--mount", "--pid", "--fork", "--kill-child",
+               "--mount-proc", TOP / "tests/system/guide_network",
+               SERVER.parent, five + """
+        ssh root@10.0.0.2 kula-ctl safe-to-stop --wait
+        ssh root@10.0.0.4 'kula-ctl join zone-a && cat /etc/kula/kula.conf &&
+            stat -c "%n %u %a" /etc/kula/*' <shop/ring""")
+    assert done.returncode == 0, done.stdout + done.stderr
+    for expected in ("\nHEALTHY: ring shop, 3 nodes", "(10.0.0.2:6379)\n",
+                     "\nannounce-address 10.0.0.4\nrack zone-a\n/etc/kula/",
+                     "/ring 10001 600\n", "/kula.conf.old 10001 600\n"):
+        assert expected in done.stdout
+    assert "Warning" not in done.stdout
+
+
+@pytest.mark.ci
+def test_own_certificates_replace_those_of_the_ring_file(root):  # noqa: F811
+    page = "reference/security.md", "Use your own CA"
     reader = Reader(root)
-    reader.follow("Configure the ring")
-    reader.follow("Configure the ring")
-    (reader.home / "hosts").write_text("localhost zone-a\n")
-    (reader.home / "systemctl").symlink_to("/bin/false")
-    done = run("sh", "-c", "PATH=$PWD:$PATH sh deploy", cwd=reader.home,
-               env=reader.env)
-    assert done.returncode == 1 and "Failed: localhost" in done.stdout
-    assert (root / "localhost/etc/kula/kula.conf").exists()
-
-
-def test_deploy_takes_names_and_an_untidy_list(root):  # noqa: F811
-    reader = Reader(root)
-    reader.follow("Configure the ring")
-    reader.follow("Configure the ring")
-    (reader.home / "hosts").write_text(
-        "# The ring\r\n127.0.2.1 zone-a\r\n\r\nlocalhost\tzone-b")
-    assert shell(". ./env; sh deploy; echo $HOSTS", cwd=reader.home,
-                 env=reader.env).endswith("\n127.0.2.1 localhost\n")
-    folder = root / "localhost/etc/kula"
-    assert (folder / "host.conf").read_text().endswith("rack zone-b\n")
-    assert "DNS:localhost" in shell("openssl x509 -in node.crt -text",
-                                    cwd=folder)
+    install(reader)
+    home = root / reader.localize("10.0.0.1/etc/kula")
+    shell(reader.localize(*code_blocks(*page, "sh")), cwd=home)
+    with (home / "kula.conf").open("a") as config:
+        lines, = code_blocks(*page, "conf")
+        config.write(lines.replace("/etc/kula", str(home)))
+    shell(reader.script("ssh 10.0.0.1 systemctl reload kula-server"),
+          env=reader.env)
+    ready = reader.script("kula-ctl -h 10.0.0.1 ready --wait --cacert ")
+    assert shell(f"{ready}{home}/ca.crt", env=reader.env) == "READY\n"
 
 
 @pytest.mark.full
 def test_variant_serves_unchanged_clients(root):  # noqa: F811
     """The changes that from-redis.md gives for clients without TLS."""
     reader = Reader(root)
-    reader.remaining = [
-        (heading, block.replace("port 0\ntls-port", "port")
-         .replace("rediss:", "redis:")) for heading, block in reader.remaining]
-    reader.follow("Configure the ring")
-    reader.follow("Configure the ring")
-    assert "\nHEALTHY" in reader.follow("Start the ring")
+    install(reader, lambda text: text.replace("port 0\ntls-port", "port"))
     sentinel = Sentinel([reader.localize("10.0.0.2:26379").split(":")])
-    login = {"password": reader.password("admin")}
+    login = {"password": reader.password("default")}
     assert sentinel.master_for("shop", **login).set("greeting", "hello")
     assert sentinel.slave_for("shop", **login).get("greeting") == b"hello"
 

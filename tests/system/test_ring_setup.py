@@ -1,0 +1,237 @@
+"""What init, join and rekey do to files, and what --ring takes from one.
+
+test_guide.py and test_rekey.py use them on running rings."""
+
+import hashlib
+import json
+import os
+import re
+
+import pytest
+
+from harness import CTL, SERVER, Node, free_port, run
+
+pytestmark = pytest.mark.sanitize
+HOSTS = "127.0.3.1", "127.0.3.2", "127.0.3.3"
+
+
+def ctl(line, code=0, **options):
+    done = run(CTL, *line.split(), **options)
+    assert done.returncode == code, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def join(text, line="zone-a", code=0):
+    return ctl(f"join --into etc --address {HOSTS[0]} {line}", code, input=text)
+
+
+def contents(folder):
+    return {file.name: file.read_bytes() for file in folder.iterdir()}
+
+
+def value(ring, name):
+    return re.findall(rf"^{name} (.*)", ring.read_text(), re.M)[-1]
+
+
+def rule_of(file):
+    return "#" + hashlib.sha256(file.read_bytes().strip()).hexdigest()
+
+
+@pytest.fixture
+def ring(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    ctl(f"init shop {' '.join(HOSTS)} --name a.test --name=b.test")
+    return tmp_path / "shop/ring"
+
+
+def test_init_writes_private_files_and_never_overwrites(ring):
+    files = contents(ring.parent)
+    assert sorted(files) == ["app.password", "backup.password", "ca.crt",
+                             "metrics.password", "ring"]
+    for path in ring.parent, *ring.parent.iterdir():
+        assert path.stat().st_mode & 0o077 == 0
+    assert value(ring, "tls-names") == "a.test b.test"
+    assert rule_of(ring.with_name("app.password")) in value(ring, "user app")
+    assert "never overwrites" in ctl("init shop 127.0.0.1", 6)
+    assert contents(ring.parent) == files
+
+    told = json.loads(ctl("init pages ::1 --cache --json"))
+    assert told["cache"] and len(told["next"]) == 2 and told["warnings"]
+    cache = ring.parents[1] / "pages/ring"
+    assert [value(cache, name) for name in (
+        "ring-seeds", "bus-bind", "appendonly", "maxmemory-policy")] == \
+        ["[::1]:16379", "* ::*", "no", "allkeys-lru"]
+    assert "flushdb" not in value(cache, "user app")
+    # The settings that it suggests in comments are valid too.
+    join(re.sub(r"(?m)^# (?=maxmemory|rack-|sloppy|tls-)", "",
+                cache.read_text()))
+
+
+def test_mistaken_arguments_create_nothing(ring):
+    for line, advice in {
+            "init a": "usage",
+            "init 10.0.0.1 10.0.0.2": "name comes before",
+            "init a/b 10.0.0.1": "letters",
+            "init a 10.0.0.1:6379": "without a port",
+            "init a 10.0.0.1,10.0.0.2": "one word",
+            "init a 10.0.0.1 10.0.0.1": "twice",
+            "init a 10.0.0.1 --name https://a.test": "--name takes",
+            "init a 10.0.0.1 --dry-run": "no --dry-run",
+            "join 10.0.0.1 --into etc": "not an address",
+            "join a --into etc --address 10.0.0.1:1": "without a port",
+            "rekey shop nobody": "no user 'nobody'",
+            "rekey shop app --finish": "usage"}.items():
+        assert advice in ctl(line, 2)
+    assert os.listdir() == ["shop"] and len(os.listdir("shop")) == 5
+
+
+def test_examples_of_the_help_run(tmp_path):
+    for verb in "init", "rekey":
+        for example in re.findall(r"\$ kula-ctl (.*)", ctl(f"help {verb}")):
+            ctl(example, cwd=tmp_path)
+            ctl("rekey shop --finish", cwd=tmp_path)
+    ring = (tmp_path / "shop/ring").read_text().replace("10.0.0.", "127.0.3.")
+    for example in re.findall(r"\$ kula-ctl (.*) <", ctl("help join")):
+        ctl(f"{example} --into etc --address 127.0.3.1", cwd=tmp_path,
+            input=ring)
+
+
+def test_join_keeps_the_hosts_own_files(ring, tmp_path):
+    etc, text = tmp_path / "etc", ring.read_text()
+    assert "name its zone" in join(text, "", 2)
+    assert "--address" in ctl("join a --into etc", 2, input=text)
+    (etc / "kula.conf").write_text(f"include {etc}/seeds.conf\n")
+    (etc / "seeds.conf").write_text("ring-seeds 127.0.3.9:16379\n")
+    (etc / "kula.conf.old").write_text("earlier")
+    assert "--force" in join(text, code=8)
+    assert json.loads(join(text, "zone-a --force --json"))["first"]
+    assert (etc / "kula.conf.old").read_text() == "earlier"
+    assert "include" in (etc / "kula.conf.old2").read_text()
+    assert [value(etc / "kula.conf", name)
+            for name in ("ring-file", "rack", "bind")] == \
+        [f"{etc}/ring", "zone-a", HOSTS[0]]
+
+    before = contents(etc)
+    saved_on_windows = "\ufeff" + text.replace("\n", " \r\n")
+    assert "Only a first join sets rack" in join(saved_on_windows, "zone-b")
+    assert contents(etc) == {**before, "ring": saved_on_windows.encode()}
+
+
+def test_join_refuses_a_wrong_file_and_shows_no_secret(ring, tmp_path):
+    text = ring.read_text()
+    join(text)
+    before = contents(tmp_path / "etc")
+    ctl("init other 127.0.3.1")
+    other = (tmp_path / "other/ring").read_text()
+    key = text.split("PRIVATE KEY-----\n")[1].split()[:2]
+    for code, wrong in (
+            (8, other), (7, ""), (7, text[:-40]), (7, text[400:]),
+            (7, text.replace("-----BEGIN PRIVATE KEY-----\n", "")),
+            (7, text.replace("\nring-seeds", "\n#")),
+            (7, text.replace("\nrequirepass ", "\nrequirepass")),
+            (7, text.replace("+@all", "+@al")),
+            (7, text.replace("role-port 9379", "role-port 6379"))):
+        said = join(wrong, code=code)
+        for secret in *key, value(ring, "requirepass"):
+            assert secret not in said
+        assert contents(tmp_path / "etc") == before
+    join(other, "--force")
+
+
+def test_rekey_adds_passwords_and_finish_drops_the_old(ring):
+    ring.write_text(ring.read_text() + "user guest on nopass +ping\n"
+                    'user "jobs" on ">a b" >c (~q* +get) # >d\n')
+    first = contents(ring.parent)
+    join(ring.read_text())
+    said = ctl("rekey shop/")
+    assert "guest is unchanged" in said
+    for name, data in first.items():
+        assert ring.with_name(f"{name}.old").read_bytes() == data
+        assert ring.with_name(name).read_bytes() != data
+    jobs = rule_of(ring.with_name("jobs.password"))
+    assert value(ring, 'user "jobs"') == f'on ">a b" >c {jobs} (~q* +get) # >d'
+    for name in "requirepass", "ring-secret":
+        assert value(ring, name) not in said + first["ring"].decode()
+    assert ring.read_text().count("PRIVATE KEY") == 2
+    join(ring.read_text())
+    assert "older" in join(first["ring"].decode(), code=8)
+
+    second = contents(ring.parent)
+    for line in "rekey shop", "rekey shop app":
+        assert "--finish" in ctl(line, 8)
+    os.rename("shop/app.password", "away")
+    ctl("rekey shop --finish", 6)
+    os.rename("away", "shop/app.password")
+    assert contents(ring.parent) == second
+
+    assert json.loads(ctl("rekey shop --finish --json"))["finished"]
+    assert sorted(contents(ring.parent)) == sorted([*first, "jobs.password"])
+    assert value(ring, 'user "jobs"') == f"on {jobs} (~q* +get) # >d"
+    assert re.findall("#.*? ", value(ring, "user app")) == \
+        [rule_of(ring.with_name("app.password")) + " "]
+    assert ring.read_text().count("BEGIN CERTIFICATE") == 1
+    assert second["ca.crt"] in ring.read_bytes()
+    join(ring.read_text())
+    assert "nothing old" in ctl("rekey shop --finish")
+
+
+@pytest.mark.parametrize("user, line, files", [
+    ("app", "user app", {"ring", "app.password"}),
+    ("default", "requirepass", {"ring"})])
+def test_rekey_of_a_user_changes_nothing_else(ring, user, line, files):
+    before = contents(ring.parent)
+    ctl(f"rekey shop {user}")
+    ctl(f"rekey shop {user}", 8)
+    ctl("rekey shop --finish")
+    after = contents(ring.parent)
+    assert {name for name in after if after[name] != before[name]} == files
+    changed, = {*after["ring"].splitlines()} - {*before["ring"].splitlines()}
+    assert changed.decode().startswith(line)
+
+
+def test_a_failed_write_changes_nothing(ring):
+    before = contents(ring.parent)
+    (ring.parent / "metrics.password.new").mkdir()
+    assert "cannot write shop/metrics.password" in ctl("rekey shop", 6)
+    (ring.parent / "metrics.password.new").rmdir()
+    assert contents(ring.parent) == before
+
+
+def test_ring_option_finds_a_seed_and_yields_to_other_options(ring, tmp_path):
+    port = free_port()
+    ring.write_text(re.sub(r"(?m)^(\w+-port|ring-seeds|.*bind) .*", "",
+                           ring.read_text()) +
+                    f"tls-port {port}\nbind {HOSTS[1]}\nbus-bind {HOSTS[1]}\n")
+    node = Node(tmp_path / "node", [])
+    node.command_line = lambda: [SERVER, "--ring-file", tmp_path / "alone",
+                                 "--dir", node.dir, "--io-threads", 1,
+                                 "--announce-address", HOSTS[1]]
+    (tmp_path / "alone").write_text(ring.read_text())
+    ring.write_text(ring.read_text() + "ring-seeds " +
+                    " ".join(f"{host}:1" for host in HOSTS))
+    assert "none of the 3 seeds" in ctl("--ring shop/ring status", 3)
+    try:
+        node.start(wait=False)
+        assert HOSTS[1] in ctl("--ring shop/ring status --wait")
+        env = {**os.environ, "KULA_RING": str(ring)}
+        for verb in "safe-to-stop", "ready":
+            assert "with -h" in ctl(verb, 2, env=env)
+        ctl(f"ready --wait -h {HOSTS[1]}", env=env)
+        ctl(f"version -h {HOSTS[0]}", 3, env=env)
+        ctl(f"version -u redis://{HOSTS[1]}:{port}", 3, env=env)
+        ctl("version", 4, env={**env, "REDISCLI_AUTH": "wrong"})
+        ctl("version --user metrics", 4, env=env)
+        password = ring.with_name("metrics.password").read_text().strip()
+        ctl(f"version --user metrics -a {password}", env=env)
+        ctl("init other 127.0.3.1")
+        ctl("version --cacert other/ca.crt", 3, env=env)
+        ctl("rekey shop default")
+        assert "CONFIG SET" in ctl("status", 4, env=env)
+        # The node has only the previous CA, as a thief would.
+        ctl("rekey shop --finish")
+        ctl("rekey shop")
+        assert "TLS failed" in ctl("status", 3, env=env)
+        ctl("status --ring absent", 6)
+        ctl("help --ring absent")
+    finally:
+        node.close()

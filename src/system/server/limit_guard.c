@@ -58,13 +58,24 @@ mebibytes(uint64_t bytes)
     return (bytes + (1 << 19)) >> 20;
 }
 
+/* Running settings refuse disk-max-bytes, so the value is copied from others.
+ * As a computed one, CONFIG REWRITE leaves its line alone. */
 static void
 put_in_force(struct settings *settings, struct limit limit)
 {
-    char text[32];
+    struct settings *source = settings_new();
+    struct settings_backup *value;
+    char text[32], why[SETTING_WHY_BYTES];
+    struct bytes word;
 
     (void)snprintf(text, sizeof(text), "%" PRIu64, limit.bytes);
-    (void)!settings_compute(settings, limit.id, bytes_str(text));
+    word = bytes_str(text);
+    (void)!settings_set(source, limit.id, &word, 1, why);
+    (void)!settings_compute(source, limit.id, word);
+    value = settings_backup(source, &limit.id, 1);
+    settings_restore(settings, value);
+    settings_forget(value);
+    settings_free(source);
 }
 
 /* ---- the file ---- */

@@ -199,6 +199,8 @@ def change_the_nodes(reader):
     # The third host is stolen. Later blocks get its successor's address.
     shell(reader.script("ssh 10.0.0.3 systemctl stop kula-server"),
           env=reader.env)
+    wait_for(lambda: " is DOWN" in run(
+        "sh", "-c", reader.script("kula-ctl status"), env=reader.env).stdout)
     assert "Finished" in reader.follow("Replace a host")
     assert greeting_at("10.0.0.7") == b"hello"
     reader.aliases["10.0.0.3"] = "10.0.0.7"

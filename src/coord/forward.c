@@ -5,6 +5,7 @@
 
 #include "coord/coord_link.h"
 #include "coord/frames.h"
+#include "coord/one_set/check.h"
 #include "coord/one_set/direct_read.h"
 #include "coord/one_set/early_reply.h"
 #include "coord/one_set/own_reads.h"
@@ -111,6 +112,7 @@ forward_call(struct coord *coord, struct op *op, struct cmd_call *call,
         op->args.used > REQUEST_ARGS_BYTES_MAX)
         return op_error(coord, op, "ERR the request is too large for a ring");
     op_note_slots(op, call);
+    CHECK_RULES(op_check_attempt(op));
     op_set_step(coord, op, STEP_FORWARDED);
     op->asked = link;
     coord_link_of(link)->asked_ms = coord_now(coord);

@@ -81,20 +81,20 @@ op_check_verdict(const struct coord *coord, const struct op *op,
 void
 op_check_retry(const struct op *op)
 {
-    if (op->set.request.sequence != 0 && op->step != STEP_RETRY)
-        ASSERT_RULE(3, op_has(op, OP_HAS_RUN));
-}
+    bool has_number = op->set.request.sequence != 0;
 
-void
-op_check_new_attempt(const struct op *op)
-{
-    ASSERT_RULE(3, !op->is_write || !op_has(op, OP_HAS_RUN));
+    if (!op->is_write || op->set.id == 0 || op_has(op, OP_CROSS)) return;
+    if (op_has(op, OP_HAS_RUN)) {
+        ASSERT_RULE(3, has_number);
+    } else {
+        ASSERT_RULE(3, !has_number || op->step == STEP_RETRY);
+    }
 }
 
 void
 op_check_attempt(const struct op *op)
 {
-    if (!op->set.is_foreign && op_has(op, OP_HAS_RUN))
+    if (op->is_write && !op->set.is_foreign && op_has(op, OP_HAS_RUN))
         ASSERT_RULE(3, op->set.request.since != 0);
 }
 
@@ -127,7 +127,7 @@ op_check_sloppy(const struct execution *exec, const struct cmd_call *call)
     if (has_one_worker(exec->sets))
         ASSERT_RULE(7, exec->quorum.mode != MODE_STRICT &&
                            exec->quorum.scope != SCOPE_EACH);
-    op_check_new_attempt(exec->op);
+    ASSERT_RULE(3, !exec->op->is_write || !op_has(exec->op, OP_HAS_RUN));
 }
 
 /* ---- Reads ---- */

@@ -12,9 +12,7 @@ void op_check_verdict(const struct coord *coord, const struct op *op,
                       enum verdict_of_set verdict);
 /* The op waits to be routed again. */
 void op_check_retry(const struct op *op);
-/* A write gets a number, or runs without one. */
-void op_check_new_attempt(const struct op *op);
-/* A numbered write is sent, or runs here. */
+/* The op is sent, or its write runs here. */
 void op_check_attempt(const struct op *op);
 
 /* ---- With the sets' lock ---- */

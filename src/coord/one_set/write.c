@@ -532,6 +532,7 @@ set_write_run(struct coord *coord, struct op *op, struct cmd_call *call)
 
     ASSERT(op->is_write && op->step == STEP_RETRY);
     ASSERT(op->set.stage == STAGE_NONE);
+    CHECK_RULES(op_check_attempt(op));
     if (op_is_batch(op)) {
         if (!cmd_batch_locate(call)) return verdict_apply(coord, op, SET_AGAIN);
         op_note_slots(op, call);

@@ -5,6 +5,7 @@
  */
 #include "coord/txn/parking.h"
 
+#include "coord/one_set/check.h"
 #include "coord/txn/lease_queue.h"
 
 /* Return the transaction that has had one of the op's slots for longest. */
@@ -65,6 +66,7 @@ parking_wait(struct coord *coord, struct op *op, enum wait_reason reason)
         op->waiter != NULL && leases_kind(op->waiter) == LEASE_TRANSACTION;
     struct holder holder;
 
+    CHECK_RULES(op_check_retry(op));
     op_wait(coord, op, reason);
     if (!wants_lease && op->waiter == NULL && must_park(coord, op))
         op->waiter = lease_queue_enter(

@@ -682,8 +682,13 @@ survives_a_failed_sync(struct sim *sim)
     SAYS(sim, 0, "PING", "+PONG\r\n");
     (void)sim_run_for(sim, 20000);
     SAYS(sim, 0, "GET before", "$1\r\nv\r\n");
-    REFUSES(sim, 0, "SET during v", "-MISCONF");
-    if (sim_ring_view(sim, 0) != NULL) SAYS(sim, 1, "SET before v", "+OK\r\n");
+    if (sim_ring_view(sim, 0) != NULL) {
+        SAYS(sim, 0, "SET during v", "+OK\r\n"); /* it forwards that */
+        SAYS(sim, 1, "GET during", "$1\r\nv\r\n");
+        SAYS(sim, 1, "SET before v", "+OK\r\n");
+    } else {
+        REFUSES(sim, 0, "SET during v", "-MISCONF");
+    }
     sim_disk(sim, 0)->errors[LOG_TASK_SYNC] = 0;
     SAYS_SOON(sim, 0, "SET after v", "+OK\r\n");
     restart(sim, 0, true);

@@ -12,6 +12,7 @@
 #include "cluster/diagnosis/impact.h"
 #include "cluster/member/layout.h"
 #include "cluster/replication/host/sets.h"
+#include "cluster/replication/host/unusable.h"
 #include "cluster/topology/stop_permit.h"
 #include "cluster/topology/topology.h"
 #include "node/links/bus.h"
@@ -46,24 +47,14 @@ is_serving(const struct ring *ring, const uint8_t *peers, uint32_t number)
            health_is_linked(ring, number);
 }
 
-/* Return true if the other owners can read, write and elect a primary. Sets
- * *absent to an owner that does not serve, if there is one. */
+/* Return true if these other owners can read, write and elect a primary. */
 static bool
-keeps_quorum(const struct ring *ring, const uint8_t *peers,
-             const struct ring_list *list, uint32_t *absent)
+is_quorum(const struct ring_view *view, const struct ring_list *list,
+          uint32_t serving)
 {
-    const struct ring_view *view = ring_view(ring);
     uint32_t w = ring_view_w(view, list), r = ring_view_r(view, list);
-    uint32_t serving = 0, others, i;
+    uint32_t others = (uint32_t)__builtin_popcount(serving);
 
-    for (i = 0; i < list->count; i++) {
-        if (list->owners[i] == view->self) continue;
-        if (is_serving(ring, peers, list->owners[i]))
-            serving |= 1u << i;
-        else
-            *absent = list->owners[i];
-    }
-    others = (uint32_t)__builtin_popcount(serving);
     if (others < w || others < r) return false;
     if (atomic_load(&view->scope) == SCOPE_EACH &&
         !impact_has_quorum(ring_view_map(view), list, serving, r > w ? r : w,
@@ -75,28 +66,72 @@ keeps_quorum(const struct ring *ring, const uint8_t *peers,
            (!atomic_load(&view->is_strict) && others + 1 == list->count);
 }
 
+/* An owner that does not count, and why. */
+struct absence {
+    uint32_t number;
+    const char *why;
+};
+
+/* Sets *absence if an owner does not count. */
+static bool
+keeps_quorum(const struct ring *ring, const uint8_t *peers, uint32_t slot,
+             const struct ring_list *list, struct absence *absence)
+{
+    const struct ring_view *view = ring_view(ring);
+    struct rset_unusable unusable = sets_unusable(ring_sets(ring), slot, list);
+    uint32_t serving = 0, self = 0, excluded;
+
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (list->owners[i] == view->self)
+            self = 1U << i;
+        else if (is_serving(ring, peers, list->owners[i]))
+            serving |= 1U << i;
+    }
+    excluded = unusable.refusing | unusable.repairing;
+    /* Where full disks stop the writes already, a restart may be the cure. */
+    if ((uint32_t)__builtin_popcount((serving | self) & ~unusable.refusing) <
+        ring_view_w(view, list))
+        excluded &= ~unusable.refusing;
+    if (is_quorum(view, list, serving & ~excluded)) return true;
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (!(((serving & ~excluded) | self) >> i & 1))
+            *absence = (struct absence){
+                list->owners[i],
+                !(serving >> i & 1)
+                    ? "is unreachable, stopping or still catching up"
+                : unusable.refusing >> i & 1 ? "cannot write to its disk"
+                                             : "is under repair"};
+    }
+    return false;
+}
+
 static void
 check_slots(const struct ring *ring, const uint8_t *peers,
             const struct ring_map *map, struct reasons *reasons)
 {
-    uint32_t self = ring_view(ring)->self, absent = RING_NOBODY;
-    uint32_t lost = 0, moving = 0, slot;
+    const struct sets *sets = ring_sets(ring);
+    uint32_t self = ring_view(ring)->self, lost = 0, moving = 0;
+    struct absence absence = {0};
+    bool is_lost = false;
     char text[128] =
         "slots would lose their quorum: they have too few other owners";
 
-    for (slot = 0; slot < ring_map_slot_count(map); slot++) {
+    for (uint32_t slot = 0; slot < ring_map_slot_count(map); slot++) {
         const struct ring_list *list = ring_map_list(map, slot);
         bool is_owner = ring_list_owns(list, self);
 
-        lost += is_owner && !keeps_quorum(ring, peers, list, &absent);
+        if (slot == 0 || ring_map_run(map, slot - 1) == 1 ||
+            sets_id(sets, slot - 1) != sets_id(sets, slot))
+            is_lost =
+                is_owner && !keeps_quorum(ring, peers, slot, list, &absence);
+        lost += is_lost;
         moving += is_owner ? list->pending != RING_NOBODY
                            : ring_map_is_pending(map, slot, self);
     }
-    if (absent != RING_NOBODY)
+    if (absence.why != NULL)
         (void)snprintf(text, sizeof(text),
-                       "slots would lose their quorum: node %u is unreachable, "
-                       "stopping or still catching up",
-                       absent);
+                       "slots would lose their quorum: node %u %s",
+                       absence.number, absence.why);
     add(reasons, lost, text);
     add(reasons, moving, "slots of this node are moving to a new owner");
 }

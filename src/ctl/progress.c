@@ -66,10 +66,24 @@ write_job(const struct gathered *node, bool has_bar, struct buf *out)
                     eta >= 0 ? table_age(eta).text : "-");
 }
 
+/* Only the leader knows. */
+static const char *
+find_awaited(const struct progress *progress)
+{
+    for (uint32_t i = 0; i < progress->gather.count; i++) {
+        const redisReply *job = progress->gather.nodes[i].answer;
+
+        if (!value_is(job, "waits_for", ""))
+            return value_text(job, "waits_for");
+    }
+    return "";
+}
+
 void
 progress_write(const struct progress *progress, bool has_bars, struct buf *out)
 {
     const char *change = value_text(progress->topology, "description");
+    const char *awaited = find_awaited(progress);
     int64_t limit = 0;
     uint32_t i;
 
@@ -88,6 +102,7 @@ progress_write(const struct progress *progress, bool has_bars, struct buf *out)
         if (node->is_first)
             limit = value_int(node->answer, "limit_bytes_per_s");
     }
+    if (awaited[0] != '\0') buf_must_printf(out, "Waiting for %s.\n", awaited);
     if (limit > 0)
         buf_must_printf(out, "Throttle: %s/s per node\n",
                         table_size(limit).text);
@@ -104,6 +119,7 @@ progress_json(const struct progress *progress, struct json *json)
     uint32_t i, k;
 
     json_bool(json, "busy", progress_is_busy(progress));
+    json_text(json, "waits_for", find_awaited(progress));
     json_open(json, "jobs", '[');
     for (i = 0; i < progress->gather.count; i++) {
         const redisReply *job = progress->gather.nodes[i].answer;

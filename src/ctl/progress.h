@@ -21,7 +21,7 @@ void progress_deinit(struct progress *progress);
 bool progress_is_busy(const struct progress *progress);
 void progress_write(const struct progress *progress, bool has_bars,
                     struct buf *out);
-/* Add the fields "busy" and "jobs". */
+/* Add the fields "busy", "waits_for" and "jobs". */
 void progress_json(const struct progress *progress, struct json *json);
 
 #endif

@@ -246,6 +246,13 @@ ring_has_home(const struct ring *ring)
 }
 
 bool
+ring_reports_full_log(const struct ring *ring)
+{
+    return ring->is_hindered &&
+           cmd_has_level(&ring->node->shared, FEATURE_LEVEL_11);
+}
+
+bool
 ring_has_surplus(const struct ring *ring)
 {
     return ring->has_surplus;

@@ -69,9 +69,9 @@ first_sets(const struct members *members, const struct topology_input *input)
 /* Only its own members know whether a set is running. So each needs a commit
  * quorum of live ones, or all that are not removed. A new set must also be able
  * to elect its first primary. */
-static bool
-has_live_quorums(const struct members *members, const bool *is_absent,
-                 const struct ring_sets *sets, bool are_new)
+static const struct ring_set *
+find_without_quorum(const struct members *members, const bool *is_absent,
+                    const struct ring_sets *sets, bool are_new)
 {
     const struct layout *layout = members_layout(members);
 
@@ -86,10 +86,48 @@ has_live_quorums(const struct members *members, const bool *is_absent,
             live += plan_is_up(members, set->members[j]) &&
                     !is_absent[set->members[j]];
         }
-        if (live < min_u64(max_u64(set->quorum, voters), remaining))
-            return false;
+        if (live < min_u64(max_u64(set->quorum, voters), remaining)) return set;
     }
-    return true;
+    return NULL;
+}
+
+static bool
+has_live_quorums(const struct members *members, const bool *is_absent,
+                 const struct ring_sets *sets, bool are_new)
+{
+    return find_without_quorum(members, is_absent, sets, are_new) == NULL;
+}
+
+static uint32_t
+find_needed(const struct members *members, const bool *is_absent,
+            const struct ring_sets *sets, bool are_new)
+{
+    const struct ring_set *set =
+        sets != NULL ? find_without_quorum(members, is_absent, sets, are_new)
+                     : NULL;
+
+    for (uint32_t i = 0; set != NULL && i < set->member_count; i++) {
+        if (ring_set_is_voter(set, i) && is_absent[set->members[i]])
+            return set->members[i];
+    }
+    return RING_NOBODY;
+}
+
+uint32_t
+generations_find_needed(const struct members *members,
+                        const struct topology_input *input,
+                        const struct ring_map *map, const bool *is_absent)
+{
+    const struct layout *layout = members_layout(members);
+    uint32_t number = find_needed(members, is_absent, layout->sets, false);
+    struct ring_sets *next;
+
+    if (number != RING_NOBODY) return number;
+    next =
+        ring_sets_next(layout->sets, map, rules_of(input), layout->epoch + 1);
+    number = find_needed(members, is_absent, next, true);
+    ring_sets_free(next);
+    return number;
 }
 
 static bool
@@ -139,19 +177,17 @@ advance_sets(const struct members *members, const struct topology_input *input,
     return next;
 }
 
-struct layout *
-generations_step(const struct members *members,
-                 const struct topology_input *input, const uint8_t *progress)
+static struct layout *
+step_without(const struct members *members, const struct topology_input *input,
+             const uint8_t *progress, uint8_t excused)
 {
     const struct layout *layout = members_layout(members);
     struct layout *next = NULL;
     struct ring_map *map;
     bool has_arrived, is_absent[RING_NUMBERS] = {false};
 
-    if (layout == NULL || layout->sets == NULL)
-        return first_sets(members, input);
-    if (!generations_are_changing(members, input) ||
-        !plan_are_members_ready(members, progress, is_absent) ||
+    plan_mark_absent(members, progress, excused, is_absent);
+    if (plan_find_unready(layout, progress, is_absent) != RING_NOBODY ||
         !has_live_quorums(members, is_absent, layout->sets, false))
         return NULL;
     map = layout_map(layout);
@@ -164,4 +200,25 @@ generations_step(const struct members *members,
         next = plan_step(members, progress, is_absent);
     ring_map_free(map);
     return next;
+}
+
+/* A member whose log refuses writes gets no entries, so it may never be in
+ * sync. It is left out like one that is down. A set that has no quorum without
+ * it does send it entries, so the step then waits for it as for any other. */
+struct layout *
+generations_step(const struct members *members,
+                 const struct topology_input *input, const uint8_t *progress)
+{
+    const struct layout *layout = members_layout(members);
+    struct layout *next;
+    uint8_t reported = 0;
+
+    if (layout == NULL || layout->sets == NULL)
+        return first_sets(members, input);
+    if (!generations_are_changing(members, input)) return NULL;
+    for (uint32_t i = 0; i < layout->count; i++)
+        reported |= progress[layout->members[i].number];
+    next = step_without(members, input, progress, TOPOLOGY_LOG_REFUSES);
+    if (next != NULL || !(reported & TOPOLOGY_LOG_REFUSES)) return next;
+    return step_without(members, input, progress, 0);
 }

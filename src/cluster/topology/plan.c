@@ -6,6 +6,7 @@
 #include "cluster/topology/plan.h"
 
 #include "cluster/topology/gauges.h"
+#include "cluster/topology/racks.h"
 #include "cluster/topology/ranges.h"
 #include "cluster/topology/steps.h"
 #include "cluster/topology/tokens.h"
@@ -68,6 +69,15 @@ plan_is_up(const struct members *members, uint32_t number)
 
     return members_by_number(members, number, &view) &&
            view.health == MEMBER_UP;
+}
+
+bool
+plan_is_full(const struct members *members, uint32_t number)
+{
+    struct member_view view;
+
+    return members_by_number(members, number, &view) &&
+           (view.extras->gauges[GAUGE_FLAGS] & FLAG_LOG_REFUSES);
 }
 
 bool
@@ -407,15 +417,19 @@ cancel(struct planner *planner)
     planner->copies_tokens = true;
     return has_effect || changes_copies ||
            (moves_tokens && !has_broken_ranges(draft)) ||
-           refuse(
-               planner,
-               "the ring is restoring its copies, which cannot be cancelled");
+           refuse(planner, "%s",
+                  layout->kind == TOPOLOGY_REBALANCE && moves_tokens
+                      ? "the earlier placement does not suit the present racks "
+                        "or members, so this rebalance cannot be cancelled"
+                      : "the ring is restoring its copies, which cannot be "
+                        "cancelled");
 }
 
 static bool
 rebalance(struct planner *planner)
 {
     planner->has_ranges = true;
+    racks_adopt(planner->members, planner->draft, true);
     return planner->input->may_use_ranges ||
            refuse(planner, "rebalancing needs feature level 5; upgrade all "
                            "nodes, then run 'kula-ctl upgrade finalize'");
@@ -772,6 +786,7 @@ starting_map(const struct planner *planner)
     return map;
 }
 
+/* These members cannot be filled. */
 static void
 find_down(const struct members *members, const struct layout *layout,
           bool is_down[RING_NUMBERS])
@@ -779,7 +794,8 @@ find_down(const struct members *members, const struct layout *layout,
     for (uint32_t i = 0; i < layout->count; i++) {
         uint32_t number = layout->members[i].number;
 
-        is_down[number] = !plan_is_up(members, number);
+        is_down[number] =
+            !plan_is_up(members, number) || plan_is_full(members, number);
     }
 }
 
@@ -859,6 +875,7 @@ describe(const struct members *members, const struct topology_request *request,
         buf_must_printf(&text, " to %g", request->weight);
     if (request->kind == TOPOLOGY_REPLICAS)
         describe_replicas(members, &request->replicas, &text);
+    if (request->kind == TOPOLOGY_REBALANCE) racks_describe(members, &text);
     if (request->is_forced) buf_must_printf(&text, " (forced)");
     if (request->reason[0] != '\0')
         buf_must_printf(&text, ": %s", request->reason);
@@ -898,6 +915,7 @@ plan_change(const struct members *members, const struct topology_input *input,
         return NULL;
     }
     planner.has_ranges = layout_has_ranges(planner.draft);
+    racks_adopt(members, planner.draft, false);
     if (!edit_and_check(&planner)) {
         layout_free(planner.draft);
         return NULL;

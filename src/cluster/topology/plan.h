@@ -19,18 +19,24 @@ struct layout *plan_change(const struct members *members,
 /* Return the layout in which every slot is one owner closer to the target, or
  * in which the change has ended. Return NULL while a member is not ready for
  * that. `progress` has the bits of enum topology_progress by node number, and
- * plan_are_members_ready() has returned true. */
+ * plan_find_unready() has found nobody. */
 struct layout *plan_step(const struct members *members, const uint8_t *progress,
                          const bool *is_absent);
 /* Return true if the member holds no slots and can be promoted. */
 bool plan_is_spare(const struct members *members,
                    const struct member_view *view);
 bool plan_is_up(const struct members *members, uint32_t number);
-/* Mark the members that a step can do without: those that are down, and in a
- * division those that catch up. Return true if all others with slots are filled
- * and in sync. */
-bool plan_are_members_ready(const struct members *members,
-                            const uint8_t *progress,
-                            bool is_absent[RING_NUMBERS]);
+/* Return true if the member has gossiped that its log refuses writes. */
+bool plan_is_full(const struct members *members, uint32_t number);
+/* Mark the members that a step can do without: those that are down, those whose
+ * progress has a bit of `excused`, and in a division those that catch up. */
+void plan_mark_absent(const struct members *members, const uint8_t *progress,
+                      uint8_t excused, bool is_absent[RING_NUMBERS]);
+/* Return another member with slots that is not filled and in sync, or 0. */
+uint32_t plan_find_unready(const struct layout *layout, const uint8_t *progress,
+                           const bool *is_absent);
+/* Return a drained member that still holds something, or 0. */
+uint32_t plan_find_undrained(const struct layout *layout,
+                             const uint8_t *progress);
 
 #endif

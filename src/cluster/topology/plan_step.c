@@ -34,24 +34,48 @@ is_dividing(const struct layout *layout)
 }
 
 /* Memory can run out long before a repair ends. */
-bool
-plan_are_members_ready(const struct members *members, const uint8_t *progress,
-                       bool is_absent[RING_NUMBERS])
+void
+plan_mark_absent(const struct members *members, const uint8_t *progress,
+                 uint8_t excused, bool is_absent[RING_NUMBERS])
 {
     const struct layout *layout = members_layout(members);
+
+    if (is_dividing(layout)) excused |= TOPOLOGY_CATCHING_UP;
+    for (uint32_t i = 0; i < layout->count; i++) {
+        uint32_t number = layout->members[i].number;
+
+        is_absent[number] =
+            !plan_is_up(members, number) || (progress[number] & excused);
+    }
+}
+
+uint32_t
+plan_find_unready(const struct layout *layout, const uint8_t *progress,
+                  const bool *is_absent)
+{
     const uint8_t ready = TOPOLOGY_FILLED | TOPOLOGY_IN_SYNC;
 
     for (uint32_t i = 0; i < layout->count; i++) {
         uint32_t number = layout->members[i].number;
 
-        is_absent[number] =
-            !plan_is_up(members, number) ||
-            (is_dividing(layout) && (progress[number] & TOPOLOGY_CATCHING_UP));
         if (layout->members[i].is_active && !is_absent[number] &&
             (progress[number] & ready) != ready)
-            return false;
+            return number;
     }
-    return true;
+    return RING_NOBODY;
+}
+
+uint32_t
+plan_find_undrained(const struct layout *layout, const uint8_t *progress)
+{
+    for (uint32_t i = 0; i < layout->count; i++) {
+        const struct layout_member *member = &layout->members[i];
+
+        if (member->is_active && member->target.token_count == 0 &&
+            !(progress[member->number] & TOPOLOGY_DRAINED))
+            return member->number;
+    }
+    return RING_NOBODY;
 }
 
 static bool
@@ -114,13 +138,8 @@ plan_step(const struct members *members, const uint8_t *progress,
         }
     }
     ring_map_free(map);
-    for (i = 0; has_arrived && i < layout->count; i++) {
-        const struct layout_member *member = &layout->members[i];
-
-        if (member->is_active && member->target.token_count == 0 &&
-            !(progress[member->number] & TOPOLOGY_DRAINED))
-            is_ready = false;
-    }
+    if (has_arrived && plan_find_undrained(layout, progress) != RING_NOBODY)
+        is_ready = false;
     if (has_arrived) finish(next);
     if (is_ready) return next;
     layout_free(next);

@@ -12,6 +12,7 @@
 #include "cluster/topology/mover.h"
 #include "cluster/topology/stop_permit.h"
 #include "cluster/topology/vote.h"
+#include "cluster/topology/waiting.h"
 
 #include <stdio.h>
 
@@ -606,6 +607,20 @@ topology_is_busy(const struct topology *topology)
     }
     return topology->outcome == TOPOLOGY_PENDING || is_changing(topology) ||
            generations_are_changing(topology->members, &topology->input);
+}
+
+void
+topology_explain_wait(const struct topology *topology,
+                      char text[TOPOLOGY_TEXT_BYTES])
+{
+    const struct members *members = topology->members;
+
+    text[0] = '\0';
+    if (topology->input.refusal == NULL && /* it has had a tick */
+        find_leader(topology) == members_self_number(members) &&
+        members_epoch(members) == topology->epoch &&
+        generations_are_changing(members, &topology->input))
+        waiting_explain(members, &topology->input, topology->progress, text);
 }
 
 bool

@@ -61,6 +61,9 @@ enum topology_progress {
      * cluster clients. */
     TOPOLOGY_DRAINED = 4,
     TOPOLOGY_CATCHING_UP = 8, /* instead of those: a copy is under repair */
+    /* Besides those, from level 11: its log refuses writes, and its clients'
+     * requests to earlier sets have ended. */
+    TOPOLOGY_LOG_REFUSES = 16,
 };
 
 /* What the node tells the state machine on every tick. */
@@ -125,6 +128,9 @@ enum topology_outcome topology_outcome(const struct topology *topology,
                                        const char **why);
 /* Return true while a vote, a change or a join is in progress. */
 bool topology_is_busy(const struct topology *topology);
+/* At the leader, say what the next step waits for. The text may be empty. */
+void topology_explain_wait(const struct topology *topology,
+                           char text[TOPOLOGY_TEXT_BYTES]);
 /* Return "member", "spare", "joining", "leaving" or "retiring". */
 const char *topology_role(const struct topology *topology,
                           const struct member_view *view);

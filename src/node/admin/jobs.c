@@ -1,8 +1,10 @@
 /*
- * KULA.JOBS: progress of the data transfer into this node.
+ * KULA.JOBS: progress of the data transfer into this node. The leader also
+ * says what a change of members waits for.
  */
 #include "node/admin/jobs.h"
 
+#include "cluster/topology/topology.h"
 #include "node/services/service/api.h"
 #include "node/services/service/control.h"
 #include "node/sets_host.h"
@@ -32,6 +34,7 @@ control_jobs(struct cmd_call *call)
     struct ring *ring = worker_ring(worker_of_call(call));
     struct reply *reply = call->reply;
     struct transfer_progress progress;
+    char awaited[TOPOLOGY_TEXT_BYTES];
 
     if (call->arg_count != 1) {
         admin_syntax_error(call);
@@ -39,8 +42,9 @@ control_jobs(struct cmd_call *call)
     }
     lock_take(ring_lock(ring));
     progress = *state_of(ring);
+    topology_explain_wait(ring_topology(ring), awaited);
     lock_drop(ring_lock(ring));
-    reply_map(reply, 8);
+    reply_map(reply, 9);
     reply_field(reply, "kind",
                 progress.slots_left == 0 ? "none"
                 : progress.is_resync     ? "resync"
@@ -53,6 +57,7 @@ control_jobs(struct cmd_call *call)
     admin_pair_int(reply, "elapsed_ms", progress.active_ms);
     admin_pair_int(reply, "limit_bytes_per_s",
                    ring_setting(ring, SETTING_TRANSFER_RATE));
+    reply_field(reply, "waits_for", awaited);
 }
 
 const struct service jobs_service = {

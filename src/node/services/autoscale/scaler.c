@@ -56,6 +56,7 @@ own_flags(const struct ring *ring)
     uint64_t flags = FLAG_VALID;
 
     if (atomic_load(&ring_view(ring)->unsettled) == 0) flags |= FLAG_SYNCED;
+    if (ring_reports_full_log(ring)) flags |= FLAG_LOG_REFUSES;
     if (settings_int(settings, SETTING_MULTI_KEY_ISOLATION) ||
         settings_int(settings, SETTING_PIPELINE_ORDER) == ORDER_STRICT)
         flags |= FLAG_WANTS_ONE_LOG;

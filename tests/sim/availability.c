@@ -29,7 +29,10 @@ struct network {
 static bool
 is_running(struct sim *sim, uint32_t node)
 {
+    const struct disk *disk = sim_disk(sim, node);
+
     return sim_is_up(sim, node) && !sim_is_paused(sim, node) &&
+           (disk == NULL || disk->room_bytes != DISK_NO_ROOM) &&
            members_standing(sim_members(sim, node)) != MEMBERS_LOADING &&
            members_layout(sim_members(sim, node)) != NULL &&
            sets_status(sim_sets(sim, node))->epoch != 0;

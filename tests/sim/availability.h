@@ -17,6 +17,10 @@
 
 #include "sim/sim.h"
 
+/* The room_bytes of a disk that other files have filled. Its node counts as not
+ * running. */
+enum { DISK_NO_ROOM = 1 };
+
 struct availability;
 struct verdict;
 

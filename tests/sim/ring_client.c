@@ -476,6 +476,10 @@ outcome_of(struct history *history, const struct item *item, struct bytes reply)
     bool fits = false;
     uint32_t i;
 
+    if (history->has_full_disks && begins(reply, "-MISCONF"))
+        return memchr(reply.data, ';', reply.size) != NULL
+                   ? OUTCOME_UNKNOWN /* "...; the command ran" */
+                   : OUTCOME_REFUSED;
     for (i = 0; i < ARRAY_LEN(refusals); i++) {
         if (begins(reply, refusals[i])) return OUTCOME_REFUSED;
     }

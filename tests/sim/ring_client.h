@@ -59,6 +59,7 @@ struct history {
     uint32_t refused, unknown, done; /* commands */
     uint32_t strange;                /* replies that fit nothing */
     char strange_text[120];          /* the first of them */
+    bool has_full_disks;             /* then MISCONF is no strange reply */
 };
 
 struct ring_clients;

@@ -67,6 +67,32 @@ def test_a_full_node_forwards_writes(make_ring, options):
 
 
 @pytest.mark.full
+def test_a_full_node_is_no_copy_and_can_be_replaced(make_ring):
+    """Not even kula.members can be saved there, and it takes the request."""
+    ring = make_ring(3, "--appendonly", "yes", "--replicas", 3)
+    with small_disks(ring, 64):
+        full, other, _ = primary_first(ring.start())
+        fill_until_refused(other.client(), full)
+        leave_free(full, 0)
+        wait_for(lambda: not leads(full))
+        refusal = other.ctl("safe-to-stop", "--reserve")
+        assert refusal.returncode == 1 and "cannot write" in refusal.stdout
+        assert full.ctl("safe-to-stop").returncode == 0
+
+        spare, = ring.add()
+        spare.options += ["--ring-role", "spare"]
+        spare.start()
+        wait_for(lambda: "SPARE" in status_text(other))
+        keys = other.call("DBSIZE")
+        wait_for(lambda: full.ctl("replace", full.id(), spare.id(), "--yes").returncode == 0)
+        assert other.ctl("jobs", f"--wait={other.timeout}").returncode == 0
+        wait_for(lambda: not full.is_running())
+        other.kill()
+        assert wait_for(lambda: spare.call("DBSIZE")) == keys
+        assert wait_for(lambda: spare.call("SET", "last", 1, "NX"))
+
+
+@pytest.mark.full
 @pytest.mark.parametrize("count", [3, 5])
 def test_a_ring_of_full_disks_refuses_writes_and_stays_ready(make_ring, count):
     def is_full():

@@ -10,6 +10,7 @@
 #include "storage/store/tier.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 enum {
@@ -283,4 +284,140 @@ FULL_CASE(trouble_refill, an_empty_node_costs_few_keys)
 FULL_CASE(trouble_refill, several_senders_cost_few_keys)
 {
     cr_expect(gt(u64, kept_after_refill(5, 8000, false), 930));
+}
+
+/* Other files take a node's disk, until its log refuses writes. */
+static void
+fill_disk(struct trouble_world *world, uint32_t node, uint32_t writer)
+{
+    world->meters.nodes[node].other_bytes = DISK - 1;
+    trouble_world_write(world, writer, 5, 1000);
+    for (uint32_t i = 0; log_may_grow(sim_log(world->sim, node)); i++) {
+        cr_assert(lt(u32, i, 1000));
+        (void)sim_run_for(world->sim, 100);
+    }
+    (void)sim_run_for(world->sim, 3 * SECOND_MS);
+    trouble_world_drain(world);
+    cr_assert(not(log_may_grow(sim_log(world->sim, node))));
+}
+
+static bool
+says(struct sim *sim, uint32_t node, const char *line, const char *part)
+{
+    return strstr(sim_call(sim, node, line), part) != NULL;
+}
+
+static bool
+is_safe_to_stop(struct sim *sim, uint32_t node)
+{
+    return says(sim, node, "KULA.SAFETOSTOP", "safe\r\n:1");
+}
+
+CASE(trouble_disk, safe_to_stop_does_not_count_a_full_owner)
+{
+    struct scene scene;
+    struct trouble_world *world = begin(&scene, &CACHE, 1000);
+    uint32_t *owners = scene.owners;
+
+    fill_disk(world, owners[2], owners[0]);
+    for (uint32_t i = 0; i < 2; i++)
+        cr_expect(says(world->sim, owners[i], "KULA.SAFETOSTOP RESERVE 5",
+                       "cannot write to its disk"));
+    cr_expect(is_safe_to_stop(world->sim, owners[2]));
+    /* Writes fail already, and a restart with a larger disk must be possible.
+     */
+    fill_disk(world, owners[1], owners[0]);
+    cr_expect(is_safe_to_stop(world->sim, owners[1]));
+    trouble_world_end(world);
+}
+
+CASE(trouble_disk, safe_to_stop_does_not_count_an_owner_under_repair)
+{
+    struct scene scene;
+    struct trouble_world *world = begin(&scene, &CACHE, 1000);
+    uint32_t *owners = scene.owners;
+    uint32_t ms = 0;
+
+    trouble_world_narrow(world, owners[2], NARROW_BYTES_PER_MS);
+    trouble_world_write(world, owners[0], 20, 2000);
+    for (; sets_status(sim_sets(world->sim, owners[2]))->unfilled == 0;
+         ms += 100) {
+        cr_assert(lt(u32, ms, 200 * SECOND_MS));
+        (void)sim_run_for(world->sim, 100);
+    }
+    for (uint32_t i = 0; i < 2; i++)
+        cr_expect(
+            says(world->sim, owners[i], "KULA.SAFETOSTOP", "under repair"));
+    trouble_world_drain(world);
+    sim_unthrottle(world->sim);
+    cr_assert(trouble_world_settle(world));
+    cr_expect(is_safe_to_stop(world->sim, owners[1]));
+    trouble_world_end(world);
+}
+
+/* Have `asked` apply a change to a node, and return true if it ends. */
+static bool
+change_ends(struct trouble_world *world, uint32_t asked, const char *verb,
+            uint32_t node)
+{
+    char line[64];
+
+    (void)snprintf(line, sizeof(line), "KULA.TOPOLOGY APPLY %s %u", verb,
+                   members_self_number(sim_members(world->sim, node)));
+    cr_assert(says(world->sim, asked, line, "description"));
+    for (uint32_t i = 0; i < 30; i++) {
+        (void)sim_run_for(world->sim, SECOND_MS);
+        if (says(world->sim, asked, "KULA.TOPOLOGY STATUS", "busy\r\n:0"))
+            return true;
+    }
+    return false;
+}
+
+/* Its clients go on writing meanwhile. */
+CASE(trouble_disk, a_full_member_hands_over_its_slots)
+{
+    struct trouble_config config = CACHE;
+    struct scene scene;
+    struct trouble_world *world;
+    uint32_t full;
+
+    config.nodes = 4;
+    world = begin(&scene, &config, 1000);
+    full = scene.owners[2];
+    fill_disk(world, full, scene.owners[0]);
+    world->writer.errors = 0;
+    trouble_world_write(world, full, 1, 1000);
+    cr_expect(change_ends(world, scene.owners[0], "RETIRE", full));
+    trouble_world_drain(world);
+    cr_expect(eq(u32, world->writer.errors, 0));
+    cr_expect(eq(u64, keys_of(world, full), 0));
+    cr_expect(eq(u64, keys_of(world, scene.owners[0]), 1000));
+    trouble_world_end(world);
+}
+
+/* Of four nodes, the full one would have to take the leaving one's copies. */
+CASE(trouble_disk, a_full_member_takes_the_place_of_no_copy)
+{
+    struct trouble_config config = CACHE;
+    struct scene scene;
+    struct trouble_world *world;
+    uint32_t full, leaving, named = 0;
+    uint64_t keys;
+
+    config.nodes = 4;
+    world = begin(&scene, &config, 1000);
+    full = scene.owners[2];
+    leaving = scene.owners[1];
+    fill_disk(world, full, scene.owners[0]);
+    keys = keys_of(world, leaving);
+    cr_expect(not(change_ends(world, scene.owners[0], "RETIRE", leaving)));
+    cr_expect(eq(u64, keys_of(world, leaving), keys));
+    for (uint32_t i = 0; i < config.nodes; i++)
+        named += says(world->sim, i, "KULA.JOBS", "log refuses writes");
+    cr_expect(eq(u32, named, 1));
+    world->meters.nodes[full].other_bytes = 0;
+    cr_assert(trouble_world_settle(world));
+    cr_expect(eq(u64, keys_of(world, leaving), 0));
+    cr_expect(eq(u64, keys_of(world, full), 1000));
+    trouble_world_end(world);
 }

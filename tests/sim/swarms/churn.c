@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "cluster/member/layout.h"
+#include "cluster/topology/racks.h"
 #include "cluster/topology/topology.h"
 #include "node/inside.h"
 #include "sim/inside.h"
@@ -100,4 +101,88 @@ churn_check(struct churn *churn)
         churn->seen[i] = layout->epoch;
         check_layout(churn, i, layout);
     }
+}
+
+bool
+churn_is_over_or_blocked(struct churn *churn, char why[120])
+{
+    bool is_over = true;
+
+    for (uint32_t i = 0; i < churn->nodes; i++) {
+        const struct node *node = sim_node(churn->sim, i);
+        char text[TOPOLOGY_TEXT_BYTES];
+
+        if (node == NULL || !topology_is_busy(node->ring->topology)) continue;
+        topology_explain_wait(node->ring->topology, text);
+        if (strstr(text, ", which ") != NULL) return true;
+        if (is_over || text[0] != '\0')
+            (void)snprintf(why, 120, "node %u waits for '%.80s'", i, text);
+        is_over = false;
+    }
+    return is_over;
+}
+
+static uint32_t
+count_edited_racks(const struct members *members)
+{
+    const struct layout *layout = members_layout(members);
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < layout->count; i++)
+        count += racks_compare(members, &layout->members[i]) != RACKS_SAME;
+    return count;
+}
+
+bool
+churn_rebalance(struct churn *churn)
+{
+    const struct topology_request request = {.kind = TOPOLOGY_REBALANCE};
+    struct node *node = sim_node(churn->sim, 0);
+    bool adopts = count_edited_racks(node->ring->members) > 0;
+    char why[TOPOLOGY_TEXT_BYTES];
+
+    ring_enter(&node->workers[0]);
+    if (!topology_propose(node->ring->topology, &request, why))
+        verdict_add(churn->verdict, "the rebalance is refused: %s", why);
+    ring_leave(&node->workers[0]);
+    return adopts;
+}
+
+static uint32_t
+count_racks(const struct layout *layout, const struct ring_list *list)
+{
+    uint64_t racks[SIM_NODES_MAX];
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < layout->count; i++) {
+        const struct layout_member *member = &layout->members[i];
+        uint32_t at = 0;
+
+        if (list != NULL ? !ring_list_owns(list, member->number)
+                         : !member->is_active)
+            continue;
+        while (at < count && racks[at] != member->rack)
+            at++;
+        if (at == count) racks[count++] = member->rack;
+    }
+    return count;
+}
+
+void
+churn_check_racks(struct churn *churn)
+{
+    const struct members *members = sim_members(churn->sim, 0);
+    const struct layout *layout = members_layout(members);
+    struct ring_map *map = layout_map(layout);
+
+    if (count_edited_racks(members) > 0)
+        verdict_add(churn->verdict, "the rebalance has not adopted all racks");
+    for (uint32_t slot = 0; slot < layout->slot_count; slot++) {
+        const struct ring_list *list = ring_map_list(map, slot);
+
+        if (count_racks(layout, list) <
+            min_u64(list->count, count_racks(layout, NULL)))
+            verdict_add(churn->verdict, "slot %u is in too few racks", slot);
+    }
+    ring_map_free(map);
 }

@@ -31,5 +31,14 @@ bool churn_propose(struct churn *churn, bool *may_lose);
 /* Check that all nodes follow one history of layouts, in which removals are
  * final. So the sides of a partition cannot have removed each other. */
 void churn_check(struct churn *churn);
+/* Return true once no change runs, or the leader says that it cannot do without
+ * a member. Otherwise set `why`. */
+bool churn_is_over_or_blocked(struct churn *churn, char why[120]);
+/* Have a node of a quiet ring propose a rebalance. Return true if it adopts any
+ * rack. */
+bool churn_rebalance(struct churn *churn);
+/* After that, the layout has every member's rack, and each slot has its copies
+ * in as many racks as it can. */
+void churn_check_racks(struct churn *churn);
 
 #endif

@@ -54,7 +54,8 @@ struct world {
     struct swarm_options with;
     struct plan plan;
     struct sim *sim;
-    uint32_t wrong_clock; /* the node whose clock jumped last */
+    struct sim_ring *ring; /* a node reads it at each start */
+    uint32_t wrong_clock;  /* the node whose clock jumped last */
     int64_t wrong_by_ms;
     struct rng dice; /* of the faults; not the world's */
     struct history history;
@@ -72,6 +73,8 @@ struct world {
     bool may_lose;                  /* settled since the last lost memory */
     bool is_noisy;
     uint32_t recycled;
+    int64_t full_until_ms[SIM_NODES_MAX]; /* of its disk; 0: it has space */
+    bool has_edited_racks;
     uint32_t several; /* see ring_client.h */
     struct {
         uint32_t node;
@@ -98,6 +101,10 @@ enum fault_kind {
     CHANGE,
     WIPED,
     REMOVED,
+    FULL_DISK,
+    PAST_FULL_DISK,
+    RACK_EDIT,
+    RACKS_ADOPTED,
     LONG_REFILL,
     SLOW_LINKS,
     OFFSETS,
@@ -130,8 +137,11 @@ void faults_wipe(struct world *world, uint32_t node, bool keeps_id);
 void faults_end(struct world *world, bool at_once);
 /* Start the next node that has never run. */
 void faults_join(struct world *world, struct totals *totals);
-/* Now and then, propose a membership change or wipe a node. */
+/* Now and then, propose a membership change, wipe a node, fill its disk, or
+ * edit the racks. */
 void faults_change_members(struct world *world, struct totals *totals);
+/* Keep the disks full that are due to be, or free all if `at_once`. */
+void faults_keep_disks_full(struct world *world, bool at_once);
 /* A removed node exits, and a new one starts at its address. */
 void faults_recycle_removed(struct world *world, bool at_once);
 

@@ -9,6 +9,7 @@
 
 #include "cluster/replication/host/sets.h"
 #include "sim/inside.h"
+#include "storage/log/room.h"
 
 #include <stdio.h>
 
@@ -242,11 +243,67 @@ faults_wipe(struct world *world, uint32_t node, bool keeps_id)
     world->may_lose = false;
 }
 
+/* The clients write little, so padding uses up the segments that the log has.
+ */
+static void
+fill_disk(struct sim *sim, uint32_t node)
+{
+    static const char zeros[2048];
+    const struct log_frame pad = {.kind = LOG_KIND_PAD,
+                                  .payload = bytes_of(zeros, sizeof(zeros))};
+    struct log *log = sim_log(sim, node);
+
+    if (!sim_is_up(sim, node) || log == NULL || sim_is_paused(sim, node))
+        return;
+    sim_disk(sim, node)->room_bytes = DISK_NO_ROOM;
+    while (log_may_grow(log) && log_fits(log, sizeof(zeros)))
+        (void)log_append(log, &pad, NULL, 0);
+    log_node_kick(sim, node);
+}
+
+void
+faults_keep_disks_full(struct world *world, bool at_once)
+{
+    for (uint32_t i = 0; i < world->present; i++) {
+        if (world->full_until_ms[i] == 0) continue;
+        if (!at_once && sim_now_ms(world->sim) < world->full_until_ms[i]) {
+            fill_disk(world->sim, i);
+            continue;
+        }
+        say(world, "free the disk of", i);
+        world->full_until_ms[i] = 0;
+        if (sim_disk(world->sim, i) != NULL)
+            sim_disk(world->sim, i)->room_bytes = 0;
+    }
+}
+
+static void
+begin_full_disk(struct world *world, uint32_t node, struct totals *totals)
+{
+    say(world, "fill the disk of", node);
+    world->full_until_ms[node] =
+        sim_now_ms(world->sim) + 2000 + (int64_t)rng_below(&world->dice, 40000);
+    totals->faults[FULL_DISK]++;
+}
+
+/* Each node gets its new rack at its next start. */
+static void
+edit_racks(struct world *world, struct totals *totals)
+{
+    world->ring->racks = 2 + (uint32_t)rng_below(&world->dice, 3);
+    say(world, "edit the racks, to", world->ring->racks);
+    world->has_edited_racks = true;
+    totals->faults[RACK_EDIT]++;
+}
+
 void
 faults_change_members(struct world *world, struct totals *totals)
 {
     uint32_t node = (uint32_t)rng_below(&world->dice, world->present);
 
+    if (world->with.logs && rng_below(&world->dice, 200) == 0)
+        begin_full_disk(world, node, totals);
+    if (rng_below(&world->dice, 300) == 0) edit_racks(world, totals);
     if (rng_below(&world->dice, 10) == 0)
         totals->faults[CHANGE] +=
             churn_propose(&world->churn, &world->may_lose);

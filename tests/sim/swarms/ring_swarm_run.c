@@ -173,6 +173,62 @@ start_probes(struct world *world, uint64_t seed, const struct sim_ring *ring)
     });
 }
 
+static bool
+has_full_disk(const struct world *world)
+{
+    for (uint32_t i = 0; i < world->present; i++) {
+        if (world->full_until_ms[i] != 0) return true;
+    }
+    return false;
+}
+
+static void
+step_beside_full_disks(struct world *world, struct totals *totals)
+{
+    uint64_t epoch = world->churn.seen[0];
+
+    faults_keep_disks_full(world, false);
+    faults_recycle_removed(world, false);
+    totals->faults[PAST_FULL_DISK] +=
+        has_full_disk(world) && world->churn.seen[0] != epoch;
+}
+
+/* All other faults have ended. A change must end too, unless it cannot do
+ * without a full member. */
+static void
+outlast_full_disks(struct world *world, struct totals *totals, int64_t most_ms)
+{
+    int64_t until_ms = sim_now_ms(world->sim) + most_ms;
+    char why[120] = "";
+
+    for (uint32_t i = 0; i < world->present; i++) {
+        if (world->full_until_ms[i] != 0) world->full_until_ms[i] = INT64_MAX;
+    }
+    while (has_full_disk(world) &&
+           !churn_is_over_or_blocked(&world->churn, why)) {
+        if (sim_now_ms(world->sim) >= until_ms) {
+            verdict_add(&world->verdict, "beside a full disk, %s", why);
+            break;
+        }
+        step(world);
+        step_beside_full_disks(world, totals);
+        faults_end(world, true);
+    }
+    faults_keep_disks_full(world, true);
+}
+
+static bool
+adopt_racks(struct world *world, struct totals *totals, int64_t most_ms)
+{
+    if (!world->has_edited_racks || world->churn.keeps_tokens ||
+        world->with.datacenters)
+        return true;
+    totals->faults[RACKS_ADOPTED] += churn_rebalance(&world->churn);
+    if (!wait_quiet(world, most_ms, "rebalance")) return false;
+    churn_check_racks(&world->churn);
+    return true;
+}
+
 static void
 run_faults(struct world *world, struct totals *totals)
 {
@@ -182,7 +238,7 @@ run_faults(struct world *world, struct totals *totals)
         step(world);
         faults_end(world, false);
         if (world->with.churn) {
-            faults_recycle_removed(world, false);
+            step_beside_full_disks(world, totals);
             faults_change_members(world, totals);
         }
         if (world->with.large) large_step(world, totals);
@@ -387,6 +443,9 @@ swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
     bool is_ok;
 
     world->with = *with;
+    world->with.logs |= with->churn && seed % 5 < 3; /* for full disks */
+    world->history.has_full_disks = with->churn && world->with.logs;
+    world->ring = &ring;
     dice->state = seed ^ 0x7069656365736f66;
     world->plan = plan_of(dice);
     if (seed >= PROBES_FROM && world->plan.nodes == 3 && seed % 3 != 0)
@@ -411,7 +470,7 @@ swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
     world->plan.keeps_jumps = world->plan.has_jumps && world->plan.is_strict &&
                               !world->plan.has_evictions &&
                               !world->plan.keeps_siblings && seed % 2 == 0;
-    if (with->logs) config.log = &log;
+    if (world->with.logs) config.log = &log;
     world->is_noisy = is_noisy;
     world->several = seed >= SEVERAL_FROM ? 4 : 0;
     world->may_lose = !world->plan.writes_alone && !world->plan.heals_itself;
@@ -464,6 +523,10 @@ swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
     sim_set_setting(world->sim, SETTING_QUORUM_ERROR_DISCONNECT, "none");
     if (is_noisy) sim_be_noisy(world->sim);
     if (wait_quiet(world, UP_MOST_MS, "start")) {
+        /* what was queued on a slow link takes its time: 50 KB/s */
+        int64_t quiet_ms =
+            (ring.slow_links > 0 ? 5 : 1) * (int64_t)QUIET_MOST_MS;
+
         if (with->quorums) set_prefixes(world);
         if (with->lean) set_lean(world);
         if (with->large) large_begin(world);
@@ -476,15 +539,13 @@ swarm_run_seed(uint64_t number, const struct swarm_options *with, bool is_noisy,
         if (seed >= PROBES_FROM || with->hints)
             start_probes(world, seed, &ring);
         run_faults(world, totals);
+        outlast_full_disks(world, totals, quiet_ms);
         (void)sim_run_for(world->sim, 2000);
         ring_clients_stop(world->clients);
         types_clients_stop(world->types);
-        /* what was queued on a slow link takes its time: 50 KB/s */
-        if (wait_quiet(world,
-                       ring.slow_links > 0 ? 5 * QUIET_MOST_MS : QUIET_MOST_MS,
-                       "end")) {
+        if (wait_quiet(world, quiet_ms, "end") &&
+            adopt_racks(world, totals, quiet_ms))
             check_end(world);
-        }
     }
     is_ok = world->verdict.count == 0;
     if (!is_ok && !is_quiet) {

@@ -28,9 +28,14 @@ put_command(const struct ctl *ctl, const char *command, struct buf *out)
 
     if (arguments == NULL) return;
     buf_must_printf(out, "kula-ctl");
+    if (ctl->ring != NULL)
+        buf_must_printf(
+            out, strchr(ctl->ring, ' ') != NULL ? " --ring '%s'" : " --ring %s",
+            ctl->ring);
     if (ctl->socket_path != NULL) {
         buf_must_printf(out, " -s %s", ctl->socket_path);
-    } else {
+    } else if (ctl->ring != NULL || ctl->ring_authority == NULL) {
+        /* An address would turn off the host's own ring file. */
         if (strcmp(ctl->host, "127.0.0.1") != 0)
             buf_must_printf(out, " -h %s", ctl->host);
         if (ctl->port != DEFAULT_PORT)

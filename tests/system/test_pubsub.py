@@ -109,8 +109,7 @@ def check_tracking(ring):
         assert invalidates(listener, "cached")
         assert client.get("cached") == str(number)
     ring[4].kill()
-    while receive(listener)["data"] is not None:
-        pass
+    assert invalidates(listener, "cached")
 
 
 @pytest.mark.ci

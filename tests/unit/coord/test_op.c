@@ -1,6 +1,7 @@
 /* Transitions, the pool, and the counts of waiting operations. */
 #include "bed.h"
 #include "coord/dispatch.h"
+#include "coord/one_set/verdict.h"
 
 static struct client client;
 static struct coord *coord;
@@ -45,6 +46,18 @@ CASE_ABORTS(op, a_step_cannot_be_skipped)
     op = new_op("set", 1);
     op_set_step(coord, op, STEP_PARTS);
     op_set_step(coord, op, STEP_IN_SET);
+}
+
+/* This is a slow assertion, which test programs must have in every build. */
+CASE_ABORTS(op, an_unanswered_write_is_not_taken_for_refused)
+{
+    struct op *op;
+
+    coord = bed_begin();
+    op = new_op("set", 1);
+    op->set.is_foreign = true;
+    op_set_step(coord, op, STEP_FORWARDED);
+    cr_expect(verdict_apply(coord, op, SET_AGAIN).kind != OUTCOME_NONE);
 }
 
 CASE_ABORTS(op, an_op_is_not_answered_twice)

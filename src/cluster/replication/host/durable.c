@@ -291,9 +291,11 @@ end_step(struct sets *sets)
 
         next = stored->next_touched;
         stored->is_touched = false;
-        if (local == NULL || must_sync) continue;
-        CHECK_RULES(host_check_counts_unsynced(sets));
-        has_progress |= count_as_stored(local, rset_info(local->log).position);
+        if (local != NULL && !must_sync) {
+            CHECK_RULES(host_check_counts_unsynced(sets));
+            has_progress |=
+                count_as_stored(local, rset_info(local->log).position);
+        }
     }
     return has_progress;
 }

@@ -9,10 +9,11 @@
 #include "node/services/service/api.h"
 #include "node/services/service/own_call.h"
 #include "node/services/settings/access.h"
+#include "node/services/settings/agreed.h"
 #include "node/services/settings/events.h"
-#include "node/services/settings/eviction_rules.h"
 #include "node/services/settings/join_lines.h"
 #include "redis/command/acl/login.h"
+#include "storage/store/eviction/policy.h"
 #include "system/server/wall_time.h"
 
 struct edit {
@@ -279,6 +280,8 @@ set_pinned(struct edits *edits)
 static void
 copy_reloadable(struct edits *edits)
 {
+    void *old = NULL;
+
     for (enum setting id = 0; id < SETTING_COUNT; id++) {
         struct settings_backup *value;
 
@@ -291,7 +294,9 @@ copy_reloadable(struct edits *edits)
     }
     if (edits->list[SETTING_PREFIX_POLICY].is_done ||
         edits->list[SETTING_DATABASE_POLICY].is_done)
-        eviction_rules_reload(edits->node);
+        old = agreed_reload_policies(edits->node);
+    if (old != NULL)
+        buf_must_add(&edits->lines->old_rules, (const void *)&old, sizeof(old));
 }
 
 /* A higher number lets the policy evict more kinds of keys. */

@@ -49,6 +49,8 @@ file_lines_init(struct file_lines *lines, const struct settings *files)
 void
 file_lines_deinit(struct file_lines *lines)
 {
+    void *old;
+
     for (enum setting id = 0; id < SETTING_COUNT; id++) {
         buf_deinit(&lines->values[id].text);
         buf_deinit(&lines->started[id]);
@@ -56,6 +58,11 @@ file_lines_deinit(struct file_lines *lines)
         file_lines_release(lines, id, false);
     }
     mem_free(lines->rejection);
+    for (size_t at = 0; at < lines->old_rules.used; at += sizeof(old)) {
+        memcpy((void *)&old, lines->old_rules.data + at, sizeof(old));
+        mem_free(old);
+    }
+    buf_deinit(&lines->old_rules);
 }
 
 void

@@ -31,6 +31,7 @@ struct file_lines {
     char *refusals[SETTING_COUNT]; /* why it is LINE_REFUSED */
     char *rejection;               /* why the last reload failed, or NULL */
     struct line_hold holds[SETTING_COUNT];
+    struct buf old_rules; /* pointers from agreed_reload_policies() */
 };
 
 void file_lines_init(struct file_lines *lines, const struct settings *files);

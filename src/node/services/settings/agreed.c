@@ -588,17 +588,27 @@ agreed_recall(struct ring *ring)
     mem_free(pairs);
 }
 
-void
-agreed_refresh_policies(struct ring *ring)
+struct policy_rules *
+agreed_reload_policies(struct node *node)
 {
-    struct pairs *pairs = mem_must_zero(sizeof(*pairs));
+    struct ring *ring = node_ring(node);
+    struct pairs *pairs;
     struct bytes gossiped;
 
+    eviction_rules_warn(node_shared(node)->settings);
+    if (ring == NULL)
+        return policy_set_rules(node_shared(node)->store,
+                                eviction_rules_new(node, false));
+    pairs = mem_must_zero(sizeof(*pairs));
+    lock_take(ring_lock(ring));
     (void)members_settings(ring_members(ring), &gossiped);
     pairs_take(pairs, agreed_text(ring));
     pairs_take(pairs, gossiped);
     take_policies(ring, pairs);
+    lock_drop(ring_lock(ring));
     mem_free(pairs);
+    eviction_rules_note_edit(ring);
+    return NULL;
 }
 
 void

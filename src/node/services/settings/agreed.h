@@ -38,9 +38,10 @@ void agreed_start(struct ring *ring);
 bool agreed_take(struct worker *worker);
 /* Apply the saved eviction rules, before any key is loaded. */
 void agreed_recall(struct ring *ring);
-/* Apply the eviction rules again, after kula.conf's have changed. Needs the
- * ring lock. */
-void agreed_refresh_policies(struct ring *ring);
+/* Put the edited eviction rules of kula.conf in force. Without a ring, nothing
+ * tells when the workers have left the old table. It is returned then, for the
+ * caller to free after they stop. */
+struct policy_rules *agreed_reload_policies(struct node *node);
 /* Another ring has other ones. */
 void agreed_forget(struct ring *ring);
 /* SET and DEL of KULA.PREFIX and KULA.DATABASE: any worker. */

@@ -8,7 +8,6 @@
 #include "cluster/member/catalog.h"
 #include "config/policy_name.h"
 #include "node/services/service/api.h"
-#include "node/services/settings/agreed.h"
 #include "node/services/settings/state.h"
 
 #include <string.h>
@@ -29,9 +28,6 @@ struct file_rules {
     uint64_t generation; /* of the catalog, as last applied */
     uint64_t orphans;    /* digest of the records without a member */
     int64_t orphans_since_ms, review_ms;
-    /* Without a ring, nothing tells when the workers have left a replaced
-     * table. So these pointers are freed with the node. */
-    struct buf replaced;
 };
 
 static struct file_rules *
@@ -323,36 +319,9 @@ eviction_rules_tick(struct worker *worker)
 }
 
 void
-eviction_rules_reload(struct node *node)
+eviction_rules_note_edit(const struct ring *ring)
 {
-    struct file_rules *state = node_state(node, SERVICE_EVICTION_RULES);
-    struct ring *ring = node_ring(node);
-    void *old;
-
-    eviction_rules_warn(node_shared(node)->settings);
-    if (ring == NULL) {
-        old = policy_set_rules(node_shared(node)->store,
-                               eviction_rules_new(node, false));
-        buf_must_add(&state->replaced, (const void *)&old, sizeof(old));
-        return;
-    }
-    lock_take(ring_lock(ring));
-    agreed_refresh_policies(ring);
-    lock_drop(ring_lock(ring));
-    state->review_ms = 0;
-}
-
-static void
-release(struct node *node)
-{
-    struct file_rules *state = node_state(node, SERVICE_EVICTION_RULES);
-    void *old;
-
-    for (size_t at = 0; at < state->replaced.used; at += sizeof(old)) {
-        memcpy((void *)&old, state->replaced.data + at, sizeof(old));
-        mem_free(old);
-    }
-    buf_deinit(&state->replaced);
+    state_of(ring)->review_ms = 0;
 }
 
 /* ---- Commands ---- */
@@ -411,5 +380,4 @@ const struct service eviction_rules_service = {
     .id = SERVICE_EVICTION_RULES,
     .node_bytes = sizeof(struct file_rules),
     .tick = eviction_rules_tick,
-    .release = release,
 };

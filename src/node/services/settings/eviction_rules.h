@@ -30,8 +30,8 @@ void eviction_rules_merge(struct policy_rules **rules, struct bytes record);
 bool eviction_rules_are_uneven(const struct ring *ring);
 /* Log a warning for each prefix in the file that looks like a pattern. */
 void eviction_rules_warn(const struct settings *settings);
-/* On worker 0: put this node's edited rules in force, and publish them. */
-void eviction_rules_reload(struct node *node);
+/* On worker 0: publish this node's edited rules in the next tick. */
+void eviction_rules_note_edit(const struct ring *ring);
 /* On worker 0: note if a command overrides a rule of this node's file. */
 void eviction_rules_report(const struct node *node,
                            const struct diagnosis_sink *sink);

@@ -17,6 +17,7 @@ import pytest
 import redis
 from redis.sentinel import Sentinel
 
+from directive_table import ROWS
 from harness import CTL, SERVER, TOP, run, wait_for
 from ports import BUS_ABOVE, free_port
 
@@ -193,12 +194,19 @@ def test_reference_has_every_kula_command(start_node):
     assert set(words(" ".join(usage))) - set(words(page)) == set()
 
 
-def test_man_page_names_every_working_directive():
-    names = re.findall(r'^X\(\w+, "([^"]+)", \w+, WORKS,',
-                       (TOP / "src/config/directives.h").read_text(), re.M)
+def test_man_page_marks_each_directive_as_the_table_does():
     manual = (TOP / "utils/kula.conf.5").read_text().replace("\\-", "-")
-    assert names
-    assert [name for name in names if f"\\fB{name}\\fP" not in manual] == []
+    heads = re.findall(r"^\.T[PQ]\n(.*)", manual, re.M)
+    moments = {"RELOAD": "reload", "RESTART": "fixed", "JOIN": "join"}
+    wrong = {}
+    for row in ROWS:
+        mark = ("guarded" if "F_GUARDED" in row.flags else
+                "ring-wide" if row.scope == "RING" else moments.get(row.moment))
+        found = [re.findall(r"\(([a-z-]+)\)\\fP", head) for head in heads
+                 if f"\\fB{row.name}\\fP" in head]
+        if found != [[mark] if mark else []]:
+            wrong[row.name] = mark, found
+    assert ROWS and wrong == {}
 
 
 def test_quorum_table_is_the_one_that_the_simulator_checks():

@@ -81,7 +81,8 @@ put_command(struct table *table, const redisReply *command)
         segment_put_key(&text, bytes_at(command, i), ARGUMENT_BYTES);
     }
     if (i < value_count(command)) buf_must_printf(&text, " ...");
-    table_put_bytes(table, buf_bytes(&text));
+    table_put(table, TABLE_PLAIN, "%.*s", (int)text.used,
+              text.used > 0 ? text.data : "");
     buf_deinit(&text);
 }
 

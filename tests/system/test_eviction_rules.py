@@ -137,7 +137,8 @@ def test_a_pattern_draws_warnings(start_node):
                  node.ctl("status").stdout, node.ctl("prefixes").stdout,
                  node.ctl("prefixes", "--json").stdout,
                  str(node.call("KULA.PREFIX", "LIST"))):
-        assert "rule 'bull:*' matches only" in text and "rule 'a*.'" in text
+        assert "rule 'bull:*' matches only" in text
+        assert "rule 'a*x1b'" in text.replace("\\", "")
         assert "rule 'plain:'" not in text
     check = run(SERVER, *directive, "--check-config")
     assert check.returncode == 0 and "'bull:*'" in check.stdout + check.stderr

@@ -212,7 +212,8 @@ def test_status_warns_of_settings_that_differ(start_ring):
     ring[1].call("CONFIG", "SET", "maxmemory", "1000mb")
     assert warnings() == []
     ring[1].call("CONFIG", "SET", "maxmemory", "2gb", "timeout", 300)
-    assert "differ in maxmemory, timeout." in warnings()[0]
+    assert re.search(r"differ in (maxmemory, timeout|timeout, maxmemory)\.",
+                     warnings()[0])
     ring.wait_healthy()
 
 

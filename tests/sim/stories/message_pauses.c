@@ -142,6 +142,18 @@ CASE(pauses, expiry_is_reported_within_a_quarter_of_a_second)
     scene_end(&s);
 }
 
+/* Put the primary's clock ahead, within clock-skew-max-ms. */
+static void
+hurry_primary(const struct scene *s)
+{
+    for (uint32_t node = 0; node < 3; node++)
+        sim_tolerate_skew(s->sim, node, 60000);
+    sim_clock_jump(s->sim, s->primary, 400);
+    (void)sim_run_for(s->sim, ROUNDS_MS);
+    cr_assert(sim_wall_ms(s->sim, s->primary) >
+              sim_wall_ms(s->sim, s->home) + 300);
+}
+
 /* The reader's node has a slow clock, gets its entries late, and reads alone.
  */
 CASE(pauses, no_read_returns_a_key_after_its_event)
@@ -149,12 +161,15 @@ CASE(pauses, no_read_returns_a_key_after_its_event)
     struct scene s = scene_of(ring_with_spares(3, 3, 1));
 
     SAYS(s.sim, s.home, "KULA.QUORUM R 1", OK);
-    sim_clock_jump(s.sim, s.home, -400);
-    sim_slow(s.sim, s.primary, s.home, 30);
+    hurry_primary(&s);
     for (int i = 0; i < 10; i++) {
         SAYS(s.sim, s.primary, "SET k v PX 600", OK);
+        (void)sim_run_for(s.sim, 550 + i * 5);
+        sim_slow(s.sim, s.primary, s.home, 300);
         HEARS(s.listener, EVENT("expired", "k"));
         SAYS(s.sim, s.home, "GET k", "$-1\r\n");
+        sim_slow(s.sim, s.primary, s.home, 0);
+        (void)sim_run_for(s.sim, 2000);
     }
     scene_end(&s);
 }
@@ -164,8 +179,7 @@ CASE(pauses, a_successor_does_not_report_a_field_again)
 {
     struct scene s = scene_of(ring_with_spares(3, 3, 1));
 
-    sim_clock_jump(s.sim, s.home, -400);
-    sim_clock_jump(s.sim, s.far, -400);
+    hurry_primary(&s);
     SAYS(s.sim, s.primary, "HSET h f v g v", ":2\r\n");
     SAYS(s.sim, s.primary, "HPEXPIRE h 100 FIELDS 1 f", "*1\r\n:1\r\n");
     HEARS(s.listener, EVENT("hexpired", "h"));

@@ -57,9 +57,9 @@ on_bytes(void *context, struct sim_conn *conn, struct bytes bytes)
         listener->in.used -= size;
         memmove(listener->in.data, listener->in.data + size, listener->in.used);
         listener->messages += strstr(text, "\nwoken\r") != NULL;
-        key = strstr(text, "__:timer");
-        if (key != NULL && strstr(text, "expired\r") != NULL)
-            listener->events[strtoul(key + strlen("__:timer"), NULL, 10)]++;
+        key = strstr(text, "\ntimer");
+        if (key != NULL)
+            listener->events[strtoul(key + strlen("\ntimer"), NULL, 10)]++;
     }
 }
 
@@ -226,19 +226,26 @@ message_timers_run(struct ordered_world *world, struct timer_counts *counts)
     struct listener publisher = {0};
     int64_t freeze_ms =
         1000 + roll(&timers, roll(&timers, 3) == 0 ? 4000 : 39001);
-    int64_t freeze_at_ms = sim_now_ms(sim) + 6000 + roll(&timers, 250);
+    int64_t freeze_at_ms;
 
     timers.is_quiet = roll(&timers, 2) == 0;
     choose_nodes(&timers);
+    for (uint32_t from = 0; from < world->nodes; from++) {
+        for (uint32_t to = 0; to < world->nodes; to++)
+            sim_slow(sim, from, to, world->ring.net_delay_ms);
+    }
+    (void)sim_call(sim, 0, "CONFIG SET notify-keyspace-events Exh");
     for (uint32_t node = 0; node < world->nodes; node++)
-        open_and_send(&timers, &timers.listeners[node], node,
-                      "PSUBSCRIBE *timer*");
+        open_and_send(
+            &timers, &timers.listeners[node], node,
+            "SUBSCRIBE room __keyevent@0__:expired __keyevent@0__:hexpired");
     (void)sim_run_for(sim, 1000);
+    freeze_at_ms = sim_now_ms(sim) + 6000 + roll(&timers, 250);
     create_all(&timers, freeze_at_ms, freeze_ms);
     renew_until(&timers, freeze_at_ms);
     open_and_send(&timers, &publisher, timers.frozen, "PING");
     sim_pause(sim, timers.frozen, sim_now_ms(sim) + freeze_ms);
-    sim_send(sim, publisher.conn, BYTES_LIT("PUBLISH timers woken\r\n"));
+    sim_send(sim, publisher.conn, BYTES_LIT("PUBLISH room woken\r\n"));
     renew_until(&timers, sim_now_ms(sim) + freeze_ms + AFTER_MS);
     for (uint32_t i = 0; i < TIMERS; i++)
         check_timer(&timers, i, counts);

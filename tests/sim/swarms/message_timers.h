@@ -20,7 +20,7 @@ struct timer_counts {
     uint64_t renewed, expired;
 };
 
-/* The ring must be settled, and have keyspace events. Adds to `counts`. */
+/* The ring must be settled. Adds to `counts`. */
 void message_timers_run(struct ordered_world *world,
                         struct timer_counts *counts);
 

@@ -160,15 +160,6 @@ hub_unsubscribe(struct hub *hub, uint32_t worker, enum topic_kind kind,
     lock_drop(&hub->lock);
 }
 
-void
-hub_activate(struct hub *hub)
-{
-    lock_take(&hub->lock);
-    if (!hub->is_active) hub_route_ship_soon(hub);
-    hub->is_active = true;
-    lock_drop(&hub->lock);
-}
-
 uint64_t
 hub_ticket(struct hub *hub, uint32_t worker)
 {
@@ -458,21 +449,6 @@ hub_announce(struct hub *hub, struct bytes line)
     buf_must_add(&hub->setting, line.data, line.size);
     hub_route_to_peers(hub, &item);
     lock_drop(&hub->lock);
-}
-
-bool
-hub_is_congested(struct hub *hub)
-{
-    struct chain *link;
-    bool is_congested;
-
-    lock_take(&hub->lock);
-    is_congested =
-        hub_route_has_full_queue(hub) || hub->lane_bytes > HUB_SOFT_BYTES;
-    CHAIN_FOR(link, &hub->peers)
-        is_congested |= hub_route_is_congested(PEER_OF(link));
-    lock_drop(&hub->lock);
-    return is_congested;
 }
 
 bool

@@ -153,8 +153,6 @@ void waking_begin(struct hub *hub, int64_t now_ms);
 void waking_end(struct hub *hub);
 /* End the hold if it is time. `is_synced` is as the feeds have it. */
 void waking_review(struct hub *hub, bool is_synced);
-/* During the hold: something waits for the feeds. */
-void waking_open_feeds(struct hub *hub);
 /* During the hold: return true if the item is kept until its end. */
 bool waking_holds(struct hub *hub, const struct item *item,
                   const struct hub_route *route);
@@ -201,6 +199,14 @@ hub_route_ship_soon(struct hub *hub)
     if (atomic_load(&hub->signals->must_ship)) return;
     atomic_store(&hub->signals->must_ship, true);
     hub_set_bit(&hub->signals->unroused, 0);
+}
+
+/* As hub_activate(). */
+static inline void
+hub_open_feeds(struct hub *hub)
+{
+    if (!hub->is_active) hub_route_ship_soon(hub);
+    hub->is_active = true;
 }
 
 /* Return false if the item is dropped. */

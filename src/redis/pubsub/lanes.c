@@ -119,7 +119,7 @@ lanes_fill(struct lane_place *place, struct bytes items)
     lock_take(&hub->lock);
     lane = place->lane;
     ASSERT(lane != NULL && place->items.used == 0);
-    if (UNLIKELY(hub->waking.is_on) && items.size > 0) waking_open_feeds(hub);
+    if (UNLIKELY(hub->waking.is_on) && items.size > 0) hub_open_feeds(hub);
     if (lane->places.next == &place->in_lane && !hub->waking.is_on) {
         send_place(hub, place, items);
         advance(hub, lane);
@@ -277,4 +277,27 @@ uint64_t
 lanes_progress(const struct hub *hub)
 {
     return hub->progress;
+}
+
+bool
+hub_is_congested(struct hub *hub)
+{
+    struct chain *link;
+    bool is_congested;
+
+    lock_take(&hub->lock);
+    is_congested =
+        hub_route_has_full_queue(hub) || hub->lane_bytes > HUB_SOFT_BYTES;
+    CHAIN_FOR(link, &hub->peers)
+        is_congested |= hub_route_is_congested(PEER_OF(link));
+    lock_drop(&hub->lock);
+    return is_congested;
+}
+
+void
+hub_activate(struct hub *hub)
+{
+    lock_take(&hub->lock);
+    hub_open_feeds(hub);
+    lock_drop(&hub->lock);
 }

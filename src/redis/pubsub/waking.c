@@ -64,13 +64,6 @@ waking_review(struct hub *hub, bool is_synced)
         waking_end(hub);
 }
 
-void
-waking_open_feeds(struct hub *hub)
-{
-    if (!hub->is_active) hub_route_ship_soon(hub);
-    hub->is_active = true;
-}
-
 bool
 waking_holds(struct hub *hub, const struct item *item,
              const struct hub_route *route)
@@ -78,7 +71,7 @@ waking_holds(struct hub *hub, const struct item *item,
     if (route->is_local || item->type >= 32 ||
         !(route->types & HELD_TYPES & ITEM_BIT(item->type)))
         return false;
-    waking_open_feeds(hub);
+    hub_open_feeds(hub);
     if (hub->waking.items.used < HUB_SOFT_BYTES &&
         item_put(&hub->waking.items, item))
         return true;

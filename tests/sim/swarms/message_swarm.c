@@ -146,6 +146,8 @@ inject(struct message_clients *clients, uint32_t fault, uint32_t node,
     if (fault < SHUTDOWN)
         note_troubled(clients, node,
                       fault >= RESET ? 1U << other : ALL_HOMES ^ 1U << node);
+    /* Either end of a cut link can be the one that loses its primary. */
+    if (fault == CUT && ms >= LONG_MS) clients->unchained |= 1U << other;
     switch (fault) {
     case PAUSE: sim_pause(sim, node, sim_now_ms(sim) + ms); break;
     case PARTITION:

@@ -314,8 +314,10 @@ is_lost(const struct look *look, const struct seen *before,
             (look->family == LOCK && !gone->found)) {
             return false;
         }
+        /* A deposed primary may run a resent write under a later stamp than
+         * that of a delete which overlapped it. */
         if (now->value == 0)
-            return first_removal_after(look, gone->replied_ms - 2 * slack_ms,
+            return first_removal_after(look, gone->invoked_ms - 2 * slack_ms,
                                        now->at_ms) == NULL &&
                    all_removals_are_known(look) && look->family != EXPIRING;
         return back == NULL || (back->outcome == OUTCOME_DONE &&

@@ -116,12 +116,16 @@ find_needed(const struct members *members, const bool *is_absent,
 uint32_t
 generations_find_needed(const struct members *members,
                         const struct topology_input *input,
-                        const struct ring_map *map, const bool *is_absent)
+                        const struct ring_map *map, const bool *is_absent,
+                        bool is_any_unready)
 {
     const struct layout *layout = members_layout(members);
     uint32_t number = find_needed(members, is_absent, layout->sets, false);
     struct ring_sets *next;
 
+    /* A set of the generation before may have yet to commit its seal. */
+    if (number == RING_NOBODY && is_any_unready)
+        number = find_needed(members, is_absent, layout->sets_before, false);
     if (number != RING_NOBODY) return number;
     next =
         ring_sets_next(layout->sets, map, rules_of(input), layout->epoch + 1);

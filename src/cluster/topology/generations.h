@@ -17,11 +17,11 @@ bool generations_are_changing(const struct members *members,
 struct layout *generations_step(const struct members *members,
                                 const struct topology_input *input,
                                 const uint8_t *progress);
-/* Return an absent member without which a present or next set has no quorum, or
- * 0. `map` is the layout's. */
+/* Return an absent member without which a set that the step needs has no
+ * quorum, or 0. `map` is the layout's. */
 uint32_t generations_find_needed(const struct members *members,
                                  const struct topology_input *input,
                                  const struct ring_map *map,
-                                 const bool *is_absent);
+                                 const bool *is_absent, bool is_any_unready);
 
 #endif

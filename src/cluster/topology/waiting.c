@@ -32,17 +32,18 @@ find_obstacle(const struct members *members, const struct topology_input *input,
 {
     const struct layout *layout = members_layout(members);
     bool is_absent[RING_NUMBERS] = {false};
-    uint32_t number;
+    uint32_t number, unready;
 
     plan_mark_absent(members, progress, TOPOLOGY_LOG_REFUSES, is_absent);
-    number = generations_find_needed(members, input, map, is_absent);
+    unready = plan_find_unready(layout, progress, is_absent);
+    number = generations_find_needed(members, input, map, is_absent,
+                                     unready != RING_NOBODY);
     if (number != RING_NOBODY)
         return (struct obstacle){number, ", which a quorum needs"};
-    number = plan_find_unready(layout, progress, is_absent);
-    if (number != RING_NOBODY)
-        return (struct obstacle){number, ring_map_pending(map, number) > 0
-                                             ? " to receive its slots"
-                                             : " to catch up"};
+    if (unready != RING_NOBODY)
+        return (struct obstacle){unready, ring_map_pending(map, unready) > 0
+                                              ? " to receive its slots"
+                                              : " to catch up"};
     number = find_absent_receiver(layout, map, is_absent);
     if (number != RING_NOBODY)
         return (struct obstacle){number, ", which is to receive slots"};

@@ -91,8 +91,10 @@ def warnings(node):
 
 
 def test_a_certificate_has_the_permitted_names(file, make_node):
-    file.edit("tls-names .*", f"tls-names {NAME} *.{NAME} bank.example 10.9.8.7")
-    node = file.equip(make_node("--client-announce-address", "10.1.1.1")).start()
+    file.edit("tls-names .*",
+              f"tls-names {NAME} *.{NAME} bank.example 10.9.8.7")
+    node = make_node("--client-announce-address", "10.1.1.1")
+    file.equip(node).start()
     assert names(node, file.ca) == {
         "127.0.0.1", "0:0:0:0:0:0:0:1", "localhost", "10.1.1.1", NAME,
         f"*.{NAME}", "10.9.8.7"}

@@ -26,6 +26,18 @@ add_header(struct evhttp_request *request, const char *name, const char *value)
                             value);
 }
 
+/* libevent would take a client's half-close for the end, and stop writing. It
+ * reads again once the response is sent. A client that pipelines is still read
+ * from, so that the limit on its input applies. */
+static void
+ignore_half_close(struct evhttp_connection *connection)
+{
+    struct bufferevent *stream = evhttp_connection_get_bufferevent(connection);
+
+    if (evbuffer_get_length(bufferevent_get_input(stream)) == 0)
+        (void)bufferevent_disable(stream, EV_READ);
+}
+
 void
 response_send(struct evhttp_request *request, enum response_status status,
               const char *type, struct bytes body)
@@ -48,11 +60,7 @@ response_send(struct evhttp_request *request, enum response_status status,
         (void)evbuffer_add(evhttp_request_get_output_buffer(request), body.data,
                            body.size);
     evhttp_send_reply(request, (int)status, NULL, NULL);
-    /* libevent would take a client's half-close for the end, and stop writing.
-     * It reads again once the response is sent. */
-    if (connection != NULL)
-        (void)bufferevent_disable(evhttp_connection_get_bufferevent(connection),
-                                  EV_READ);
+    if (connection != NULL) ignore_half_close(connection);
 }
 
 void

@@ -9,6 +9,7 @@
 #include "storage/object/codec.h"
 #include "storage/persist/cold_reads.h"
 #include "storage/persist/disk_tier.h"
+#include "storage/persist/frame_prefetch.h"
 #include "storage/persist/journal.h"
 #include "storage/persist/journal_format.h"
 #include "storage/persist/nominees.h"
@@ -273,7 +274,7 @@ step(struct store *store, struct compaction *compaction, struct bytes segment,
      uint64_t bytes)
 {
     struct log_reader *reader = &compaction->reader, before;
-    uint64_t until = reader->at + bytes;
+    uint64_t until = reader->at + bytes, prefetched = 0;
     struct log_frame frame;
     struct log_range range;
     bool is_hurt;
@@ -292,6 +293,8 @@ step(struct store *store, struct compaction *compaction, struct bytes segment,
     compaction->reclaim_budget = RECLAIM_STEP_ENTRIES;
     if (!relog_step(store, bytes, &compaction->bytes)) return false;
     while (reader->at < until) {
+        if (reader->at >= prefetched)
+            prefetched = frame_prefetch(store, *reader);
         before = *reader;
         switch (log_reader_next(reader, &frame, &range)) {
         case LOG_READ_FRAME:

@@ -15,6 +15,7 @@
 #include "base/err.h"
 #include "storage/log/mark.h"
 #include "storage/object/codec.h"
+#include "storage/persist/frame_prefetch.h"
 #include "storage/persist/journal.h"
 #include "storage/persist/journal_format.h"
 #include "storage/persist/relog.h"
@@ -310,7 +311,7 @@ thinning_step(struct store *store, struct compaction *compaction,
 {
     const struct pass pass = {store, compaction, remnant};
     struct log_reader *reader = &compaction->reader;
-    uint64_t until;
+    uint64_t until, prefetched = 0;
 
     ASSERT(!compaction->evicts_disk_values);
     order_exclude(store);
@@ -325,6 +326,8 @@ thinning_step(struct store *store, struct compaction *compaction,
         size_t used = remnant->used;
 
         if (reader->at >= until) return false;
+        if (reader->at >= prefetched)
+            prefetched = frame_prefetch(store, *reader);
         thin_next(&pass);
         if (!compaction_must_pause(compaction)) continue;
         *reader = before; /* this frame is read again later */

@@ -160,17 +160,24 @@ saved_memory_returns_to_the_system(void)
     finish(store);
 }
 
+static uint32_t
+count_wanted(struct store *store)
+{
+    uint32_t wanted = 0;
+
+    for (uint32_t i = RANDOM; i < RANDOM + SOME; i++)
+        wanted += training_wants(store, stored(store, i),
+                                 object_value(stored(store, i)));
+    return wanted;
+}
+
 static void
 random_values_are_only_probed(void)
 {
     struct store *store = tight_learner();
-    uint32_t wanted = 0;
 
     CHECK(writes(store, RANDOM, 2 * SOME));
-    for (uint32_t i = 0; i < SOME; i++)
-        wanted += training_wants(store, stored(store, RANDOM + i),
-                                 object_value(stored(store, RANDOM + i)));
-    CHECK(wanted > 0 && wanted < SOME / 20);
+    CHECK(count_wanted(store) > 0 && count_wanted(store) < SOME / 20);
     CHECK(training_counts(store).added == 0);
     for (uint32_t i = 0; i < 40 && training_counts(store).added == 0; i++)
         CHECK(writes(store, 0, KIND_VALUES));
@@ -184,6 +191,43 @@ forbid(const void *self, struct bytes name)
     (void)self;
     (void)name;
     return STORE_RULE_UNCOMPRESSED;
+}
+
+static void
+hashes_that_shrink_do_not_keep_random_strings_tried(void)
+{
+    struct store *store = tight_learner();
+    uint64_t copy[2 * WORDS];
+    struct object *hash = (void *)copy;
+
+    CHECK(writes(store, RANDOM, 2 * SOME));
+    memcpy(copy, stored(store, RANDOM), object_bytes(stored(store, RANDOM)));
+    hash->flags |= FORM_INLINE;
+    for (uint32_t i = 0; i < 10; i++)
+        training_note(store, hash, sizeof(copy) / 3);
+    CHECK(count_wanted(store) == SOME); /* by a loader, as in release 0.8 */
+    compression_expect(store, 0);
+    CHECK(count_wanted(store) < SOME / 20);
+    finish(store);
+}
+
+static void
+lz4_is_tried_first_only_where_it_suffices(void)
+{
+    struct store *store = tight_learner();
+    uint32_t expected = 0;
+
+    CHECK(writes(store, RANDOM, SOME));
+    CHECK(training_expects_lz4(store, stored(store, RANDOM)));
+    for (uint32_t i = RANDOM; i < RANDOM + SOME; i++) {
+        expected += training_expects_lz4(store, stored(store, i));
+        training_note_lz4(store, stored(store, i), false);
+    }
+    CHECK(expected > SOME / 32 && expected < SOME / 8);
+    for (uint32_t i = 0; i < 8; i++)
+        training_note_lz4(store, stored(store, RANDOM), true);
+    CHECK(training_expects_lz4(store, stored(store, RANDOM)));
+    finish(store);
 }
 
 static void
@@ -365,6 +409,8 @@ main(void)
     PLAIN_CASE(&tally, changing_kinds_fit_without_a_tick());
     PLAIN_CASE(&tally, saved_memory_returns_to_the_system());
     PLAIN_CASE(&tally, random_values_are_only_probed());
+    PLAIN_CASE(&tally, hashes_that_shrink_do_not_keep_random_strings_tried());
+    PLAIN_CASE(&tally, lz4_is_tried_first_only_where_it_suffices());
     PLAIN_CASE(&tally, nothing_is_learned_without_permission());
     PLAIN_CASE(&tally, a_flush_replaces_what_was_learned_from_it());
     PLAIN_CASE(&tally, an_undo_copy_keeps_its_dictionary());

@@ -61,7 +61,8 @@ encoder_encode(struct store *store, const struct object *object,
     bool is_wanted = purpose == ENCODE_AGAIN
                          ? training_has_use(store)
                          : training_wants(store, object, value);
-    bool is_lz4_first = !is_wanted || value.size >= LONG_BYTES;
+    bool is_lz4_first = !is_wanted || (value.size >= LONG_BYTES &&
+                                       training_expects_lz4(store, object));
     bool shrinks;
 
     out->size = out->dictionary = 0;
@@ -71,6 +72,9 @@ encoder_encode(struct store *store, const struct object *object,
     if (out->data == NULL) return;
     if (is_lz4_first) {
         try_lz4(store, value, out);
+        if (is_wanted)
+            training_note_lz4(store, object,
+                              is_lz4_enough(value.size, out->size));
         if (is_lz4_enough(value.size, out->size)) return;
         if (out->size > 0 && purpose == ENCODE_TO_MEASURE) return;
         if (!is_wanted && !(out->size > 0 && training_has_use(store))) return;

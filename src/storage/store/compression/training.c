@@ -28,11 +28,24 @@ enum {
     HIT_WORTH = 16,                 /* misses */
     MISSES_MAX = MISSES_VAIN + 4 * HIT_WORTH,
     PROBE_SHARE = 64,
+    LZ4_VAIN = 16,
+    LZ4_HIT_WORTH = 4,
+    LZ4_PROBE_SHARE = 16,
 };
 
 _Static_assert(CODEC_VALUE_MAX >> SIZE_CLASSES == 0, "a class for each size");
 
 enum phase { PHASE_SAMPLING, PHASE_TRAINING, PHASE_WATCHING };
+
+/* Hashes that shrink say nothing about random strings of their size. */
+enum kind { KIND_STRING, KIND_COLLECTION, KINDS };
+
+/* What has lately become of the values of one size class and kind. */
+struct outcomes {
+    _Atomic uint32_t misses;     /* of the dictionary */
+    _Atomic uint32_t lz4_misses; /* LZ4 alone was not enough */
+    _Atomic bool has_shrunk;
+};
 
 struct training {
     void (*wake)(void *self);
@@ -44,7 +57,7 @@ struct training {
     /* The rest changes under the lock. */
     _Atomic bool is_urgent;
     _Atomic uint32_t phase, ticks;
-    _Atomic uint32_t misses[SIZE_CLASSES];
+    struct outcomes classes[SIZE_CLASSES][KINDS];
     struct sample sample; /* in PHASE_TRAINING, the trainer's alone */
     struct lock lock;
     struct drift drift;
@@ -137,8 +150,8 @@ adopt(struct store *store, struct dictionary *dictionary)
         plain_require_lap(store);
     training->has_dictionary = true;
     training->drift = (struct drift){0};
-    for (uint32_t i = 0; i < SIZE_CLASSES; i++)
-        training->misses[i] = 0;
+    for (uint32_t i = 0; i < SIZE_CLASSES * KINDS; i++)
+        training->classes[i / KINDS][i % KINDS].misses = 0;
 }
 
 void
@@ -186,28 +199,88 @@ training_has_use(const struct store *store)
             dictionaries_current(store->compression.dictionaries) != 0);
 }
 
-static uint32_t
-size_class(struct bytes value)
+static enum kind
+kind_of(const struct object *object)
 {
-    return (uint32_t)(63 - __builtin_clzll(value.size | 1));
+    return object_is_collection(object) ? KIND_COLLECTION : KIND_STRING;
+}
+
+static struct outcomes *
+outcomes_of(struct training *training, struct bytes value, enum kind kind)
+{
+    return &training->classes[63 - __builtin_clzll(value.size | 1)][kind];
+}
+
+/* Dice without shared state, which fall differently in each lap. */
+static bool
+is_probe(const struct training *training, const struct object *object,
+         struct bytes value, uint32_t share)
+{
+    uint64_t key_end;
+
+    memcpy(&key_end, value.data - sizeof(key_end), sizeof(key_end));
+    return hash_mix(key_end, object->stamp.bits + training->ticks) % share == 0;
+}
+
+/* Release 0.8 tried a value whenever the other kind shrank. A log that it has
+ * filled must fit again. */
+static bool
+is_tried_for_loader(const struct store *store, const struct object *object,
+                    struct bytes value)
+{
+    const struct outcomes *other = outcomes_of(
+        store->compression.training, value,
+        kind_of(object) == KIND_STRING ? KIND_COLLECTION : KIND_STRING);
+
+    return store->compression.expected_bytes > 0 && other->has_shrunk &&
+           other->misses < MISSES_VAIN;
 }
 
 bool
 training_wants(const struct store *store, const struct object *object,
                struct bytes value)
 {
-    const struct training *training = store->compression.training;
-    uint64_t key_end;
+    struct training *training = store->compression.training;
 
     if (training == NULL || !training->is_allowed) return false;
-    if (training->misses[size_class(value)] < MISSES_VAIN ||
-        training->phase == PHASE_SAMPLING)
-        return true;
-    /* Dice without shared state, which fall differently in each lap. */
-    memcpy(&key_end, value.data - sizeof(key_end), sizeof(key_end));
-    return hash_mix(key_end, object->stamp.bits + training->ticks) %
-               PROBE_SHARE ==
-           0;
+    return outcomes_of(training, value, kind_of(object))->misses <
+               MISSES_VAIN ||
+           training->phase == PHASE_SAMPLING ||
+           is_probe(training, object, value, PROBE_SHARE) ||
+           is_tried_for_loader(store, object, value);
+}
+
+bool
+training_expects_lz4(const struct store *store, const struct object *object)
+{
+    struct training *training = store->compression.training;
+    struct bytes value = object_value(object);
+
+    return outcomes_of(training, value, kind_of(object))->lz4_misses <
+               LZ4_VAIN ||
+           is_probe(training, object, value, LZ4_PROBE_SHARE);
+}
+
+/* Threads may race here, and lose a count. */
+static void
+count_outcome(_Atomic uint32_t *misses, bool is_hit, uint32_t hit_worth,
+              uint32_t most)
+{
+    uint32_t before = *misses;
+    uint32_t after = (uint32_t)(is_hit ? before - min_u64(before, hit_worth)
+                                       : min_u64(before + 1, most));
+
+    if (after != before) *misses = after;
+}
+
+void
+training_note_lz4(struct store *store, const struct object *object,
+                  bool is_enough)
+{
+    count_outcome(&outcomes_of(store->compression.training,
+                               object_value(object), kind_of(object))
+                       ->lz4_misses,
+                  is_enough, LZ4_HIT_WORTH, 2 * LZ4_VAIN);
 }
 
 bool
@@ -232,21 +305,14 @@ begin_sample(struct training *training, bool is_urgent)
 }
 
 static void
-count_outcome(_Atomic uint32_t *misses, bool has_shrunk)
+watch(struct training *training, const struct object *object, size_t encoded)
 {
-    uint32_t before = *misses;
-    uint32_t after = (uint32_t)(has_shrunk ? before - min_u64(before, HIT_WORTH)
-                                           : min_u64(before + 1, MISSES_MAX));
-
-    if (after != before) *misses = after;
-}
-
-static void
-watch(struct training *training, struct bytes value, size_t encoded)
-{
+    struct bytes value = object_value(object);
+    struct outcomes *outcomes = outcomes_of(training, value, kind_of(object));
     uint64_t bytes = min_u64(value.size, SAMPLE_PIECE_BYTES);
 
-    count_outcome(&training->misses[size_class(value)], encoded > 0);
+    count_outcome(&outcomes->misses, encoded > 0, HIT_WORTH, MISSES_MAX);
+    if (encoded > 0 && !outcomes->has_shrunk) outcomes->has_shrunk = true;
     training->watched_bytes += bytes;
     training->debt_bytes -= min_u64(training->debt_bytes, bytes);
     training->has_drifted |=
@@ -284,7 +350,7 @@ training_note(struct store *store, const struct object *object, size_t encoded)
 
     if (!lock_try(&training->lock)) return; /* any other value will do */
     if (training->phase == PHASE_WATCHING) {
-        watch(training, object_value(object), encoded);
+        watch(training, object, encoded);
     } else if (training->phase == PHASE_SAMPLING) {
         sample_add(sample, object_value(object), source_of(object_db(object)));
         is_complete = training->is_forced ? sample->new_count >= FORCED_VALUES

@@ -38,7 +38,7 @@ struct dictionary_counts training_counts(const struct store *store);
 /* Return true if there is a dictionary to use, or a sample to add to. */
 bool training_has_use(const struct store *store);
 /* Return true if an object's plain value should be tried. Where values of its
- * size have not been shrinking, only a few probes are. */
+ * size and kind have not been shrinking, only a few probes are. */
 bool training_wants(const struct store *store, const struct object *object,
                     struct bytes value);
 
@@ -46,6 +46,12 @@ bool training_wants(const struct store *store, const struct object *object,
 
 /* Return true if the current dictionary is likely to be replaced soon. */
 bool training_is_urgent(const struct store *store);
+/* Return true if LZ4 may make the dictionary unnecessary for a plain value.
+ * Where it seldom has, only a few probes try it first. */
+bool training_expects_lz4(const struct store *store,
+                          const struct object *object);
+void training_note_lz4(struct store *store, const struct object *object,
+                       bool is_enough);
 /* A plain value was tried, and would take `encoded` bytes; 0 if too many. */
 void training_note(struct store *store, const struct object *object,
                    size_t encoded);

@@ -9,6 +9,7 @@
 #include "redis/command/server/info/info.h"
 #include "redis/pubsub/hub.h"
 #include "storage/store/compression/compression.h"
+#include "storage/store/compression/postponed.h"
 #include "storage/store/compression/training.h"
 #include "storage/store/eviction/overhead.h"
 
@@ -141,4 +142,37 @@ bool
 housekeeping_step(struct worker *worker)
 {
     return store_step(worker->env->shared->store);
+}
+
+bool
+housekeeping_compress(struct worker *worker)
+{
+    bool has_more = store_compress_postponed(worker->env->shared->store);
+
+    if (!has_more && worker->is_compressing) worker->is_compressing = false;
+    return has_more;
+}
+
+/* A few values wait for the next tick. For more, other workers are roused, and
+ * this one delays its own clients only if they do not keep up. */
+void
+housekeeping_arrivals(struct worker *worker)
+{
+    enum { HELPER_BYTES = 32 * 1024, STEPS_MAX = 64 };
+    struct node *node = worker->node;
+    struct store *store = node->shared.store;
+    uint64_t helpers = postponed_bytes(store) / HELPER_BYTES;
+
+    if (LIKELY(helpers == 0 && !worker->is_compressing)) return;
+    worker_request_steps(worker);
+    for (uint32_t i = 1; i <= helpers && i < node->worker_count; i++) {
+        uint32_t other = (worker->index + i) % node->worker_count;
+
+        if (!atomic_exchange(&node->workers[other].is_compressing, true))
+            ring_rouse(worker, other);
+    }
+    for (uint32_t i = 0; i < STEPS_MAX && postponed_is_behind(store) &&
+                         store_compress_postponed(store);
+         i++)
+        continue;
 }

@@ -78,6 +78,7 @@ struct worker {
     struct session **monitors;      /* owned array of monitor_count */
     _Atomic uint32_t monitor_count; /* read by other workers */
     _Atomic uint64_t turns;         /* begun; read by worker 0 */
+    _Atomic bool is_compressing;    /* see housekeeping_arrivals() */
     _Atomic bool is_roused;         /* a MESSAGE_ROUSE is on its way */
     struct bus *bus;                /* NULL: no ring */
     struct coord *coord;            /* likewise */

@@ -784,6 +784,7 @@ worker_turn_end(struct worker *worker)
     const struct cmd_env *env = worker->env;
 
     if (UNLIKELY(env->now_ms >= worker->expire_ms)) housekeeping_expire(worker);
+    housekeeping_arrivals(worker);
     if (UNLIKELY(worker->steps_since_ms != INT64_MAX)) services_slice(worker);
     if (UNLIKELY(worker->flushes != NULL ||
                  store_is_reclaiming(env->shared->store)))

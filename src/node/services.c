@@ -134,6 +134,7 @@ static const struct row {
     {TICK(housekeeping_store), WORKER_0},
     {STEP(housekeeping_step), WORKER_0 | LOADED},
     {STEP(sets_host_scrub), UPKEEP},
+    {STEP(housekeeping_compress), RING | LOADED},
 };
 _Static_assert(ARRAY_LEN(rows) <= 64, "see timed_rows and times");
 

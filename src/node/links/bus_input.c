@@ -6,6 +6,7 @@
  *                48 .. 63   members, under the ring's lock
  */
 #include "node/evict.h"
+#include "node/housekeeping.h"
 #include "node/inside.h"
 
 #include "coord/coord.h"
@@ -313,6 +314,7 @@ worker_bus_input(struct worker *worker, struct link *link, struct bytes bytes)
     sickness_host_note_bytes(worker->node->ring, bytes.size);
     count_input(worker->bus, of_link(link)->peer, bytes.size);
     link_input(link, &events, bytes, env->now_ms, env->wall_ms);
+    housekeeping_arrivals(worker); /* one turn's entries can fill the queue */
     if (link->in.used > 0 && link->state == LINK_OPEN)
         note_progress(worker, link, heard_ms);
     if (UNLIKELY(link->ponged_id != ponged_id)) {

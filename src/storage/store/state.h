@@ -121,6 +121,14 @@ struct compressor_pass {
     uint64_t entries, tries, tried_bytes, saved_bytes;
 };
 
+/* compression/postponed.h */
+struct postponed {
+    struct lock lock;               /* for changes; taken last */
+    struct postponed_value *values; /* owned; NULL until needed */
+    uint32_t first;
+    _Atomic uint64_t count, bytes;
+};
+
 /* compression/plain.h */
 struct compression {
     struct plain_slot *_Atomic slots; /* owned; NULL until needed */
@@ -139,7 +147,8 @@ struct compression {
     _Alignas(64) _Atomic int64_t hot_bytes;
     _Atomic int64_t saved_bytes, unlogged_saved_bytes;
     _Atomic uint64_t wanted_bytes; /* by a hot value that found no space */
-    struct hand hand;              /* these three under the evictor's lock */
+    struct postponed postponed;
+    struct hand hand; /* these three under the evictor's lock */
     uint64_t evicted_at_revoking;
     uint64_t failures; /* values in a row that the hand has left plain */
     struct compressor_pass pass; /* of this tick, */

@@ -96,6 +96,7 @@ store_free(struct store *store)
     pool_deinit(&store->pool);
     mem_free(store->needs_tidying);
     mem_free(store->compression.slots);
+    mem_free(store->compression.postponed.values);
     training_free(store);
     mem_free(store->changes);
     mem_free(store->is_leased);

@@ -270,6 +270,9 @@ void store_forget_key_use(struct store *store);
 
 /* Turn compression on or off. It starts off. */
 void store_compress_cold(struct store *store, bool compresses);
+/* Compress a few values of compression/postponed.h, on any thread that holds no
+ * lock. Return true if more can be done at once. */
+bool store_compress_postponed(struct store *store);
 
 /* Per-prefix overrides. */
 enum store_rule {

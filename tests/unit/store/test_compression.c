@@ -1,6 +1,7 @@
 /*
  * Data that fits only when compressed is read, copied, logged and replayed.
  */
+#include "base/lock_order.h"
 #include "pages.h"
 #include "ring.h"
 #include "storage/object/codec.h"
@@ -8,6 +9,7 @@
 #include "storage/persist/recovery.h"
 #include "storage/store/compression/compression.h"
 #include "storage/store/compression/compressor.h"
+#include "storage/store/compression/postponed.h"
 #include "storage/store/eviction/pressure.h"
 #include "storage/store/overwrite.h"
 #include "support/case.h"
@@ -169,6 +171,73 @@ CASE(compression, a_follower_holds_what_its_primary_holds)
         cr_expect(store_digest(from, slot) == store_digest(to, slot));
     finish(from);
     finish(to);
+}
+
+static bool
+write_under_the_sets_lock(struct store *store, uint32_t number)
+{
+    bool is_written;
+
+    lock_order.sets = SETS_HOLD_EXCLUSIVE;
+    is_written = page_write(store, number, PAGE_NOISE);
+    lock_order.sets = SETS_HOLD_NONE;
+    return is_written;
+}
+
+CASE(compression, under_the_sets_lock_a_bounded_queue_takes_new_values)
+{
+    struct store *store = limited(1, POLICY_NOEVICTION);
+    uint32_t plain;
+
+    write_pages(store, 200, PAGES, PAGE_NOISE);
+    tick(store, 10);
+    for (uint32_t i = 0; i < 200; i++)
+        cr_assert(write_under_the_sets_lock(store, i));
+    plain = count_plain(store, 200);
+    cr_expect(plain > 20 && plain * PAGE_BYTES <= PAGES_LIMIT / 128, "%u",
+              plain);
+    cr_expect(postponed_is_behind(store));
+    while (store_compress_postponed(store))
+        continue;
+    cr_expect(count_plain(store, PAGES) == 0 && postponed_bytes(store) == 0);
+    read_pages(store, PAGES, 1, STORE_NO_TOUCH);
+    finish(store);
+}
+
+CASE(compression, postponed_values_cause_no_early_refusal)
+{
+    uint32_t counts[2] = {0};
+
+    for (uint32_t postpones = 0; postpones < 2; postpones++) {
+        struct store *store = limited(1, POLICY_NOEVICTION);
+        uint32_t *count = &counts[postpones];
+
+        /* The queue stays full, which is its worst state. */
+        while (postpones ? write_under_the_sets_lock(store, *count)
+                         : page_write(store, *count, PAGE_NOISE))
+            ++*count;
+        cr_expect(!store_is_over_maxmemory(store));
+        finish(store);
+    }
+    cr_expect(counts[1] >= counts[0] - counts[0] / 200, "%u of %u", counts[1],
+              counts[0]);
+}
+
+CASE(compression, a_postponed_value_waits_for_a_busy_slot_and_survives_a_flush)
+{
+    struct store *store = limited(1, POLICY_NOEVICTION);
+    const uint32_t first = 0;
+    uint32_t slot = page_key(store, &first).slot;
+
+    store->is_single = false;
+    write_pages(store, 0, PAGES, PAGE_NOISE);
+    cr_assert(write_under_the_sets_lock(store, first));
+    store_lock(store, slot);
+    cr_expect(!store_compress_postponed(store) && postponed_bytes(store) > 0);
+    store_unlock(store, slot);
+    store_flush(store, -1, true, WALL);
+    cr_expect(!store_compress_postponed(store) && postponed_bytes(store) == 0);
+    finish(store);
 }
 
 CASE(compression, with_free_memory_only_cold_values_are_compressed)

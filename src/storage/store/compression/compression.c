@@ -5,10 +5,12 @@
  */
 #include "storage/store/compression/compression.h"
 
+#include "base/lock_order.h"
 #include "base/memory.h"
 #include "storage/object/codec.h"
 #include "storage/store/compression/encoder.h"
 #include "storage/store/compression/plain.h"
+#include "storage/store/compression/postponed.h"
 #include "storage/store/databases.h"
 #include "storage/store/entry.h"
 #include "storage/store/lookup.h"
@@ -198,6 +200,16 @@ compression_drop_copies(struct store *store, uint32_t slot)
     }
 }
 
+static bool
+postpone(struct store *store, uint32_t slot, uint64_t hash,
+         const struct object *object)
+{
+    return lock_order.sets != SETS_HOLD_NONE &&
+           postponed_add(
+               store, (struct postponed_value){hash, slot,
+                                               (uint32_t)object_bytes(object)});
+}
+
 NOINLINE void
 compression_finish(struct store *store, uint32_t slot)
 {
@@ -216,7 +228,8 @@ compression_finish(struct store *store, uint32_t slot)
 
         memcpy(&hash, notes->arrivals.data + at, sizeof(hash));
         found = lookup_by_hash(store, slot, hash);
-        if (found.place.bucket != NULL)
+        if (found.place.bucket != NULL &&
+            !postpone(store, slot, hash, place_object(found.place)))
             (void)compression_compress(store, &found);
     }
     buf_deinit(&notes->arrivals);

@@ -33,7 +33,7 @@ compression_is_copy(const struct object *object)
 
 /* Free all of the slot's copies early, between the keys of a long walk. */
 void compression_drop_copies(struct store *store, uint32_t slot);
-/* For store_unlock(): free them, and compress the arrivals (plain.h). */
+/* For store_unlock(): free them, and compress or postpone the arrivals. */
 void compression_finish(struct store *store, uint32_t slot);
 
 /* ---- These need no lock. ---- */

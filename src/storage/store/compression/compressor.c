@@ -7,13 +7,17 @@
  */
 #include "storage/store/compression/compressor.h"
 
+#include "base/lock_order.h"
 #include "storage/object/codec.h"
 #include "storage/store/compression/compression.h"
 #include "storage/store/compression/encoder.h"
+#include "storage/store/compression/postponed.h"
 #include "storage/store/compression/training.h"
 #include "storage/store/counts.h"
 #include "storage/store/eviction/heat.h"
 #include "storage/store/eviction/slabs.h"
+#include "storage/store/lookup.h"
+#include "storage/store/reclaim.h"
 #include "storage/store/slot.h"
 
 enum {
@@ -23,6 +27,7 @@ enum {
     TICK_TRIES = 512,
     STEP_ENTRIES = 128,
     STEP_BYTES = 16 * 1024,
+    STEP_POSTPONED = 32,
     VAIN_FAILURES = 256, /* in a row; then one value in VAIN_SHARE is tried */
     VAIN_SHARE = 16,
     LOCK_BUCKETS = 8,
@@ -200,6 +205,53 @@ compressor_hurry(struct store *store, uint64_t budget)
     store->compression.is_in_vain =
         pass.saved_bytes == 0 && compressor_is_due(store);
     return pass.saved_bytes;
+}
+
+/* The slot is locked. The key may have become hot, or got another value. */
+static void
+compress_postponed(struct store *store, struct postponed_value value)
+{
+    struct found found;
+    int64_t size;
+
+    /* Flushed entries are no longer counted, and must not be replaced. */
+    if (store->dbs[value.slot].has_flushed || !plain_is_compressing(store)) {
+        plain_require_lap(store);
+        return;
+    }
+    found = lookup_by_hash(store, value.slot, value.hash);
+    if (found.place.bucket == NULL) return;
+    size = (int64_t)object_value(place_object(found.place)).size;
+    if (plain_is_compressible(store, place_object(found.place))) {
+        if (plain_is_held_back(store, place_object(found.place))) return;
+        if (plain_may_stay(store, found.place, size)) {
+            plain_charge(store, value.slot, size);
+            return;
+        }
+    }
+    (void)compression_compress(store, &found);
+}
+
+bool
+store_compress_postponed(struct store *store)
+{
+    struct postponed_value values[STEP_POSTPONED];
+    uint32_t count;
+    bool has_busy_slot = false;
+
+    if (LIKELY(postponed_bytes(store) == 0)) return false;
+    ASSERT(lock_order.sets == SETS_HOLD_NONE);
+    count = postponed_take(store, values, STEP_POSTPONED, STEP_BYTES);
+    for (uint32_t i = 0; i < count; i++) {
+        if (store_try_lock_lazily(store, values[i].slot)) {
+            compress_postponed(store, values[i]);
+            store_unlock(store, values[i].slot);
+            continue;
+        }
+        has_busy_slot = true;
+        if (!postponed_add(store, values[i])) plain_require_lap(store);
+    }
+    return postponed_bytes(store) > 0 && !has_busy_slot;
 }
 
 void

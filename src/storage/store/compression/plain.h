@@ -4,7 +4,7 @@
  * Up to half of maxmemory, all may. Above it, memory is *tight*: only hot
  * values may, within a twentieth of the data. The hottest may exceed that up to
  * two thirds of maxmemory. Any other new value is noted as an *arrival*,
- * and compressed when its slot is unlocked.
+ * and compressed when its slot is unlocked, or soon after (postponed.h).
  */
 #ifndef STORAGE_STORE_COMPRESSION_PLAIN_H
 #define STORAGE_STORE_COMPRESSION_PLAIN_H

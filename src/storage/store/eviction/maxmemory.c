@@ -26,6 +26,7 @@
 #include "storage/store/collections/collection_defrag.h"
 #include "storage/store/collections/collection_tidy.h"
 #include "storage/store/compression/compressor.h"
+#include "storage/store/compression/postponed.h"
 #include "storage/store/compression/training.h"
 #include "storage/store/eviction/candidates.h"
 #include "storage/store/eviction/evict.h"
@@ -183,8 +184,9 @@ look_beyond(const struct store *store, uint64_t max_bytes, size_t bytes,
     int64_t reserve = reserve_bytes(max_bytes);
     int64_t idle = (int64_t)heap_idle_bytes(store->heap);
     int64_t released = (int64_t)heap_released_bytes(store->heap);
-    int64_t headroom = aim_bytes(max_bytes) + collection_defrag_credit(store) -
-                       used_bytes(store) - idle - released -
+    int64_t headroom = aim_bytes(max_bytes) + collection_defrag_credit(store) +
+                       (int64_t)postponed_bytes(store) - used_bytes(store) -
+                       idle - released -
                        (added > HEAP_CELL_MAX ? (int64_t)added : 0);
     int64_t slack =
         idle + growth(store, headroom) - (added > 0 ? HEAP_SLAB_BYTES : 0);

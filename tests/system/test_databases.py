@@ -85,7 +85,8 @@ def test_acl_files_wait_for_the_level(make_node, tmp_path):
     node.start()
     path.write_text(high)
     node.process.send_signal(signal.SIGHUP)
-    wait_for(lambda: node.log().count("need feature level 5") == 2)
+    wait_for(lambda: "reload failed" in node.log())
+    assert "need feature level 5" in node.log().split("received SIGHUP")[1]
     with pytest.raises(redis.ResponseError, match="need feature level 5"):
         node.call("ACL", "LOAD")
     finalize([node])

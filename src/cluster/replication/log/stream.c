@@ -63,6 +63,9 @@ goes_before(const struct rset *set, uint32_t other, uint32_t follower)
     if (!owner->is_reachable || owner->status.promise != set->own->promise ||
         owner->status.may_have_lost)
         return false;
+    /* Writes would be refused for as long as a commit relies on it. */
+    if (other != set->options.self && owner->status.disk != RSET_DISK_FREE)
+        return false;
     if (!needs_repair(set, &owner->status)) return true;
     if (has_long_repair(owner)) return false;
     if (owner->status.is_repairing) return true;

@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "cluster/replication/host/access.h"
 #include "redis/pubsub/lanes.h"
+#include "storage/store/collections/field_expiry.h"
 
 /* Later events wait in the lane behind a prompt expiry. So a follower that lags
  * by this much makes expiry late again. */
@@ -200,7 +201,9 @@ held_events_add(struct held_events *held, struct sets *sets,
                               : 0;
 
     /* The previous primary may have reported these fields. */
-    if (field_tick != 0 && field_tick <= local->reported_tick) events.size = 0;
+    if (field_tick != 0 &&
+        field_expiry_first_tick(sets->config.store, key) < local->reported_tick)
+        events.size = 0;
     if (events.size > 0 || is_prompt) {
         struct group *group = group_for(held, local);
 

@@ -64,6 +64,19 @@ report(struct store *store, uint32_t slot, const struct object *object,
     hash->reported_tick = now;
 }
 
+uint32_t
+field_expiry_first_tick(struct store *store, const struct store_key *lost)
+{
+    struct store_key key = store_key(store, lost->db, lost->name);
+    struct found found;
+
+    key.slot = lost->slot;
+    found = lookup_key(store, &key);
+    if (found.place.bucket == NULL) return EXPIRE_NEVER;
+    return expire_tick(
+        next_ms(object_indirect(place_object(found.place)).collection));
+}
+
 void
 field_expiry_before_copy(struct store *store, const struct store_key *key)
 {

@@ -33,6 +33,10 @@ void field_expiry_note(struct store *store, uint32_t slot, struct table *table,
 uint32_t field_expiry_visit(struct store *store, uint32_t slot,
                             struct object *object, uint32_t now,
                             uint32_t *allowance);
+/* For the listener, during field_expiry_visit(): return the tick of the first
+ * field that is being reported. */
+uint32_t field_expiry_first_tick(struct store *store,
+                                 const struct store_key *lost);
 /* The key is about to be copied to another slot. Report the fields that have
  * expired so far, because the copy reports only later ones. */
 void field_expiry_before_copy(struct store *store, const struct store_key *key);

@@ -85,11 +85,12 @@ class Files:
         """Write one node's kula.conf, in which `own` overrides `directives`.
 
         The latter go into a ring file beside it. An older server gets
-        certificate files instead, and only the directives that it knows."""
+        certificate files instead, and only the directives that it knows. Its
+        node keeps those files through an upgrade, as a user's would."""
         shared = {name: value for name, value in self.directives.items()
                   if name not in own}
-        if knows(server, "ring-file"):
-            ring = file.with_suffix(".ring")
+        ring = file.with_suffix(".ring")
+        if knows(server, "ring-file") and (ring.exists() or not file.exists()):
             ring.touch(0o600)
             ring.write_text("".join(lines_of(shared)) + self.pem)
             lines = lines_of({"ring-file": f'"{ring}"', **own})

@@ -2,6 +2,7 @@
 
 test_guide.py and test_rekey.py use them on running rings."""
 
+import fcntl
 import hashlib
 import json
 import os
@@ -110,6 +111,12 @@ def test_join_keeps_the_hosts_own_files(ring, tmp_path):
     assert [value(etc / "kula.conf", name)
             for name in ("ring-file", "rack", "bind")] == \
         [f"{etc}/ring", "zone-a", HOSTS[0]]
+
+    # A node that keeps its data in this folder locks it.
+    locked = os.open(etc, os.O_RDONLY)
+    fcntl.flock(locked, fcntl.LOCK_EX)
+    join(text)
+    os.close(locked)
 
     before = contents(etc)
     saved_on_windows = "\ufeff" + text.replace("\n", " \r\n")

@@ -1,6 +1,7 @@
 #include "ctl/setup/folder.h"
 
 #include "base/err.h"
+#include "ctl/setup/ring_copy.h"
 #include "system/os/disk/small_file.h"
 
 #include <errno.h>
@@ -35,7 +36,9 @@ folder_open(struct folder *folder, const struct ctl *ctl, const char *path)
     if (folder->fd < 0)
         return ctl_fail(ctl, CTL_NO_FILE, "cannot open the folder %s: %s", path,
                         strerror(errno));
-    (void)flock(folder->fd, LOCK_EX); /* some file systems have no locks */
+    /* Not the folder itself, which a node locks if it keeps its data there. */
+    folder->lock_fd = openat(folder->fd, RING_FILE, O_RDONLY | O_CLOEXEC);
+    if (folder->lock_fd >= 0) (void)flock(folder->lock_fd, LOCK_EX);
     return CTL_OK;
 }
 
@@ -51,7 +54,9 @@ folder_close(struct folder *folder)
         at += strlen(name) + 1;
     }
     buf_deinit(&folder->staged);
-    if (folder->fd >= 0) (void)close(folder->fd);
+    if (folder->fd < 0) return;
+    if (folder->lock_fd >= 0) (void)close(folder->lock_fd);
+    (void)close(folder->fd);
     folder->fd = -1;
 }
 

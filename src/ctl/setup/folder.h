@@ -17,12 +17,13 @@
 struct folder {
     const struct ctl *ctl;
     const char *path;  /* borrowed */
-    int fd;            /* locked; -1: not open */
+    int fd;            /* -1: not open */
+    int lock_fd;       /* -1: none */
     struct buf staged; /* names, each with a zero byte */
 };
 
-/* Waits while another kula-ctl has the folder. folder_close() follows in any
- * case. */
+/* Waits while another kula-ctl has the folder's ring file. folder_close()
+ * follows in any case. */
 int folder_open(struct folder *folder, const struct ctl *ctl, const char *path);
 /* Removes the files that were staged but not committed. */
 void folder_close(struct folder *folder);

@@ -41,7 +41,7 @@ def test_a_node_of_the_previous_release_fits_in(tmp_path):
             node.server = old_server(LATEST)
         ring.start()[0].app().set("key", "value")
         assert ring[2].app().get("key") == "value"
-        assert ["ring-file" in node.config.read_text() for node in ring] == \
+        assert ["tls-names" in node.config.read_text() for node in ring] == \
             [False, False, True]
 
 

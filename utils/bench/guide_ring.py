@@ -38,6 +38,7 @@ class Files:
         subprocess.run([ctl, "init", NAME, LOOPBACK], cwd=folder,
                        stdout=subprocess.DEVNULL, check=True)
         self.folder, self.name = folder, NAME
+        self.has_ring_file = True
         self.ca = folder / NAME / "ca.crt"
         text = (folder / NAME / "ring").read_text()
         self.pem = text[text.index("-----BEGIN"):]
@@ -84,19 +85,19 @@ class Files:
     def write(self, file: Path, server: Path | str, own: Directives) -> None:
         """Write one node's kula.conf, in which `own` overrides `directives`.
 
-        The latter go into a ring file beside it. An older server gets
-        certificate files instead, and only the directives that it knows. Its
-        node keeps those files through an upgrade, as a user's would."""
-        shared = {name: value for name, value in self.directives.items()
-                  if name not in own}
-        ring = file.with_suffix(".ring")
-        if knows(server, "ring-file") and (ring.exists() or not file.exists()):
-            ring.touch(0o600)
-            ring.write_text("".join(lines_of(shared)) + self.pem)
+        The latter go into the ring file. Once an older server takes part, all
+        nodes get certificate files instead, and the directives they know."""
+        self.has_ring_file &= knows(server, "ring-file")
+        if self.has_ring_file:
+            # Another node may be reading it.
+            ring, new = self.folder / "ring", self.folder / "ring.new"
+            new.touch(0o600)
+            new.write_text("".join(lines_of(self.directives)) + self.pem)
+            new.replace(ring)
             lines = lines_of({"ring-file": f'"{ring}"', **own})
         else:
             every = {**(self.certificate_files() if self.tls else {}),
-                     **shared, **own}
+                     **self.directives, **own}
             lines = lines_of({name: value for name, value in every.items()
                               if knows(server, name)})
         file.write_text("".join(lines))

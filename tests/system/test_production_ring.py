@@ -35,11 +35,13 @@ def test_every_node_serves_applications(tmp_path):
 
 
 @pytest.mark.full
-def test_a_node_of_the_previous_release_fits_in(tmp_path):
+def test_the_previous_release_can_start_it(tmp_path):
     with production_ring(tmp_path, 3, {"tls-names": "cache.test"}) as ring:
-        for node in ring[:2]:
+        for node in ring:
             node.server = old_server(LATEST)
         ring.start()[0].app().set("key", "value")
+        ring[2].server = SERVER
+        ring[2].restart()
         assert ring[2].app().get("key") == "value"
         assert ["tls-names" in node.config.read_text() for node in ring] == \
             [False, False, True]

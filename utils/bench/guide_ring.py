@@ -54,7 +54,7 @@ class Files:
             for file in (folder / NAME).glob("*.password")}}
         self.tls = ssl.create_default_context(cafile=self.ca) if tls else None
 
-    def certificate_files(self) -> dict[str, str]:
+    def certificate_files(self) -> Directives:
         """Return the TLS directives of a server that reads no ring file."""
         # tests/support/relay.py stands at 127.0.1.N.
         hosts = [LOOPBACK, *(f"127.0.1.{n}" for n in range(1, 17))]

@@ -104,7 +104,7 @@ drop(struct loop *loop, struct handshake *handshake, const char *why)
     tls_free(handshake->tls);
     loop_unwatch(loop, &handshake->source);
     socket_close_gently(handshake->source.fd);
-    atomic_fetch_sub(is_bus ? &loop->peer_count : &loop->conn_count, 1);
+    turn_count_arrival(loop, &handshake->arrival, -1);
     retire(loop, handshake);
 }
 

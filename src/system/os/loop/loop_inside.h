@@ -91,8 +91,11 @@ enum peer_state {
     PEER_FAILED
 };
 
+enum { LOOP_CALLER_CLASSES = 256 };
+
 struct peer {
-    struct source source; /* first; fd -1: none yet */
+    struct source source;           /* first; fd -1: none yet */
+    _Atomic uint32_t *caller_count; /* that includes it; NULL: it was dialled */
     enum peer_state state;
     uint32_t interest;        /* what epoll watches */
     struct link *link;        /* NULL once closed */
@@ -179,6 +182,8 @@ struct loop {
     _Atomic uint64_t cpu_us;
     /* on their way included */
     _Alignas(64) _Atomic uint32_t conn_count, peer_count;
+    /* Accepted bus connections, by a hash of the caller's host. */
+    _Atomic uint32_t caller_counts[LOOP_CALLER_CLASSES];
     struct inbox inbox;
 };
 
@@ -226,6 +231,9 @@ loop_tag(const struct loop *loop, const void *source)
 void loop_report_tls(struct loop *loop, bool is_bus, int fd, const char *why);
 
 /* ---- turn.c ---- */
+/* Count a connection that is given to a worker (1), or never opens (-1). */
+void turn_count_arrival(struct loop *loop, const struct arrival *arrival,
+                        int32_t change);
 /* Adds or removes the listeners. */
 void turn_listen(struct loop *loop, bool is_on);
 
@@ -316,6 +324,9 @@ void conn_tick(struct loop *loop);
 void conn_bury(struct loop *loop);
 
 /* ---- peer.c ---- */
+/* Return the counter for the bus connections that come from that host. */
+_Atomic uint32_t *peer_caller_count(struct loop *loop,
+                                    const union socket_end *caller);
 /* A connection that came to the bus: for this worker. */
 void peer_accept(struct loop *loop, const struct arrival *arrival,
                  struct tls *tls);

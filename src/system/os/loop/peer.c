@@ -23,6 +23,7 @@
  */
 #include "system/os/loop/loop_inside.h"
 
+#include "base/hash.h"
 #include "base/log_line.h"
 #include "base/memory.h"
 #include "node/links/dial_fault.h"
@@ -110,11 +111,23 @@ peer_close(struct loop *loop, struct peer *peer)
     peer->next_dead = loop->dead_peers;
     loop->dead_peers = peer;
     atomic_fetch_sub(&loop->peer_count, 1);
+    if (peer->caller_count != NULL) atomic_fetch_sub(peer->caller_count, 1);
     link->loop_data = NULL;
     worker_bus_closed(loop->worker, link);
 }
 
 /* ---- accepted ---- */
+
+_Atomic uint32_t *
+peer_caller_count(struct loop *loop, const union socket_end *caller)
+{
+    struct bytes host =
+        caller->any.sa_family == AF_INET6
+            ? bytes_of(&caller->v6.sin6_addr, sizeof(caller->v6.sin6_addr))
+            : bytes_of(&caller->v4.sin_addr, sizeof(caller->v4.sin_addr));
+
+    return &loop->caller_counts[hash_plain(host) % LOOP_CALLER_CLASSES];
+}
 
 void
 peer_accept(struct loop *loop, const struct arrival *arrival, struct tls *tls)
@@ -130,11 +143,13 @@ peer_accept(struct loop *loop, const struct arrival *arrival, struct tls *tls)
     }
     atomic_fetch_sub(&loop->peer_count, 1); /* as one on its way */
     if (link == NULL) {
+        atomic_fetch_sub(peer_caller_count(loop, &arrival->peer), 1);
         tls_free(tls);
         (void)close(arrival->fd);
         return;
     }
     peer = peer_new(loop, link, arrival->fd);
+    peer->caller_count = peer_caller_count(loop, &arrival->peer);
     peer->state = PEER_OPEN;
     peer->tls = tls;
     if (!watch(loop, peer, EPOLL_CTL_ADD, EPOLLIN)) {

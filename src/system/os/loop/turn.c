@@ -43,30 +43,47 @@ turn_listen(struct loop *loop, bool is_on)
         set_listening(loop, i, is_on);
 }
 
-static _Atomic uint32_t *
-counter(struct loop *loop, bool is_bus)
+void
+turn_count_arrival(struct loop *loop, const struct arrival *arrival,
+                   int32_t change)
 {
-    return is_bus ? &loop->peer_count : &loop->conn_count;
+    bool is_bus = arrival->listener->is_bus;
+
+    atomic_fetch_add(is_bus ? &loop->peer_count : &loop->conn_count,
+                     (uint32_t)change);
+    if (is_bus)
+        atomic_fetch_add(peer_caller_count(loop, &arrival->peer),
+                         (uint32_t)change);
 }
 
-/* The worker with the fewest connections of the kind; on a tie this one. A new
- * client, which may be a health check, is kept from a slow command. */
+/* A forwarded command runs on the worker that has its link. So each host's
+ * links must be spread, or its clients would all share one worker here. */
+static uint64_t
+load_for(struct loop *loop, const struct arrival *arrival)
+{
+    if (!arrival->listener->is_bus) return loop->conn_count;
+    return (uint64_t)*peer_caller_count(loop, &arrival->peer) << 32 |
+           loop->peer_count;
+}
+
+/* The worker with the least such load; on a tie this one. A new client, which
+ * may be a health check, is kept from a slow command. */
 static struct loop *
-pick_worker(struct loop *loop, bool is_bus)
+pick_worker(struct loop *loop, const struct arrival *arrival)
 {
     enum { SLOW_TURN_MS = 250 };
     struct loop *best = loop;
-    uint32_t least = atomic_load(counter(loop, is_bus)), i;
+    uint64_t least = load_for(loop, arrival);
 
-    for (i = 0; i < loop->all->worker_count; i++) {
+    for (uint32_t i = 0; i < loop->all->worker_count; i++) {
         struct loop *other = &loop->all->loops[i];
-        uint32_t count = atomic_load(counter(other, is_bus));
+        uint64_t load = load_for(other, arrival);
         int64_t turn_ms = atomic_load(&other->turn_ms);
 
-        if (count >= least ||
-            (!is_bus && turn_ms != 0 && loop->now_ms - turn_ms >= SLOW_TURN_MS))
+        if (load >= least || (!arrival->listener->is_bus && turn_ms != 0 &&
+                              loop->now_ms - turn_ms >= SLOW_TURN_MS))
             continue;
-        least = count;
+        least = load;
         best = other;
     }
     return best;
@@ -132,14 +149,14 @@ accept_some(struct loop *loop, const struct listening *listening)
         /* From now on, because it may wait in the inbox of a slow worker. */
         if (arrival.is_tls)
             atomic_fetch_add(&loop->all->handshake_counts[is_bus], 1);
-        target = pick_worker(loop, is_bus);
-        atomic_fetch_add(counter(target, is_bus), 1);
+        target = pick_worker(loop, &arrival);
+        turn_count_arrival(target, &arrival, 1);
         if (target != loop && inbox_put_arrival(&target->inbox, &arrival)) {
             continue;
         }
         if (target != loop) { /* its inbox is full */
-            atomic_fetch_sub(counter(target, is_bus), 1);
-            atomic_fetch_add(counter(loop, is_bus), 1);
+            turn_count_arrival(target, &arrival, -1);
+            turn_count_arrival(loop, &arrival, 1);
         }
         open_arrival(loop, &arrival);
     }
